@@ -194,7 +194,7 @@ struct ch_file *cli_ports_lock(struct cli *cli) CH_WAITS;
 /* Waits some seconds for the lock of a file, which is made when missing. NULL: not taken. */
 struct ch_file *cli_file_lock(struct cli *cli, const char *path) CH_WAITS;
 
-/* ---- starting and stopping machines (machine.c, down.c) ---- */
+/* ---- starting and stopping machines (init.c, down.c) ---- */
 struct base_status cli_machine_start(struct cli *cli,
                                      const struct cli_machine *machine) CH_WAITS BASE_MUST_CHECK;
 /* Stops one machine, or all (NULL), in order or at once. False when a process is left. */

@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "cli.h"
-#include "datastore.h"
+#include "data/datastore.h"
 
 static const char *const states[] = { "pending", "assigned", "starting", "running",
                                       "backoff", "ended",    "lost",     "away" };

@@ -1,4 +1,4 @@
-/* machine.c: a machine: one init process that keeps its clusteragent alive, and its clustermaster
+/* init.c: a machine: one init process that keeps its clusteragent alive, and its clustermaster
  * if it has one. It reads the cell's file again each time it starts a child. `up` starts the init
  * of a simulated machine; `down` and `machine stop` end it. That of an installed machine is a
  * service (packages/README.md).
