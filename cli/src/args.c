@@ -66,6 +66,19 @@ bool cli_take_switch(int *argc, char **argv, const char *name)
     return false;
 }
 
+int64_t cli_seconds_parse(const char *text)
+{
+    static const char units[] = "smhd";
+    static const int64_t seconds[] = { 1, 60, 3600, 86400 }, most = 3650 * (int64_t)86400;
+    char *end;
+    int64_t count = strtoll(text, &end, 10);
+    const char *unit = end[0] && !end[1] ? strchr(units, *end) : NULL;
+
+    return unit && count > 0 && count <= most / seconds[unit - units]
+               ? count * seconds[unit - units]
+               : 0;
+}
+
 bool cli_agreed(bool yes, const char *fmt, ...)
 {
     char answer[16];

@@ -1,15 +1,14 @@
 /* cli.h: what the subcommands of `strata` share. Private to cli. A subcommand is a function on the
- * main fiber of a real env; it returns the exit value. Its cell is in the folder of --dir,
- * $STRATA_DIR, or ./.strata. */
+ * main fiber of a real env; it returns the exit value. Its cell is in the folder cli->dir (main.c). */
 #ifndef CLI_CLI_H
 #define CLI_CLI_H
 
 #include <stdio.h>
 
 #include "base/arena.h"
-#include "chassis/certificate.h"
 #include "chassis/env.h"
 #include "chassis/leader.h"
+#include "chassis/roster.h"
 #include "strata/clustermgr/v1/agent.strata.h"
 #include "strata/clustermgr/v1/cell.strata.h"
 #include "strata/chassis/v1/names.strata.h"
@@ -23,7 +22,7 @@
 
 enum { CLI_OK = 0, CLI_FAILED = 1, CLI_USAGE = 2 };
 enum {
-    CLI_MACHINES_MAX = 64,
+    CLI_MACHINES_MAX = 64, /* on one computer */
     CLI_MASTERS_MAX = 9,
     CLI_ZONES_MAX = 9,
     CLI_FRONTS = 2,
@@ -33,6 +32,7 @@ enum {
 /* ---- the cell's file (cell_file.c): what `up` decided, in DIR/cell.json ---- */
 struct cli_machine {
     char *name, *address, *zone;
+    uint64_t seat; /* in a fleet: chassis/roster.h */
 };
 struct cli_front {
     const char *name;     /* "datastore" */
@@ -51,9 +51,13 @@ struct cli_cell {
     size_t master_count;
     bool founded;
     char *state; /* "etcd://...": where the cell's state is kept; "": with the clustermasters */
-    struct cli_machine machines[CLI_MACHINES_MAX];
+    struct cli_machine *machines; /* with room for CLI_MACHINES_MAX at least */
     size_t machine_count;
     struct cli_front fronts[CLI_FRONTS];
+    /* In a fleet (fleet/fleet.h). Its machines and masters are those of the roster. */
+    struct ch_roster roster;
+    const char *self;       /* the machine that this computer is; "": none */
+    const char *first_zone; /* of its system, until `cell init` is through; then "" */
 };
 
 struct cli {
@@ -74,25 +78,27 @@ struct base_status cli_cell_save(struct cli *cli) CH_WAITS BASE_MUST_CHECK;
 /* sockets.c: enters the folder in which the cell's processes meet; makes it. */
 void cli_sockets_find(struct cli *cli);
 struct base_status cli_sockets_make(struct cli *cli) BASE_MUST_CHECK;
-/* authority.c: a cell's authority in a folder; certificates signed by it in another. */
-struct base_status cli_authority_make(const char *folder, const char *cell) BASE_MUST_CHECK;
-struct base_status cli_authority_issue(const char *folder, enum ch_identity_kind kind,
-                                       const char *name, const char *hosts, int days,
-                                       const char *out) BASE_MUST_CHECK;
-/* Writes a private file, whole or not at all. */
-struct base_status cli_credentials_write(const char *folder, const char *name,
-                                         struct base_bytes data) BASE_MUST_CHECK;
-int cli_authority(int argc, char **argv);
-/* fleet.c: whether the cell is on several computers, or can be. */
-bool cli_is_fleet(const struct cli *cli);
-/* Learns machines that have joined since this computer did. */
-void cli_machines_learn(struct cli *cli) CH_WAITS;
-int cli_machine_token(struct cli *cli, bool clustermaster) CH_WAITS;
-int cli_machine_join(struct cli *cli, int argc, char **argv) CH_WAITS;
+/* Whether the cell is on several computers, or can be. _need says so on stderr when it is not. */
+bool cli_is_fleet(struct cli *cli);
+bool cli_fleet_need(struct cli *cli);
+/* In a fleet: whether this command is an administrator's, and the folder of its credentials. */
+bool cli_is_admin(struct cli *cli);
+const char *cli_credentials_dir(struct cli *cli);
+/* Has the next call connect anew, with the credentials that DIR has then. */
+void cli_reconnect(struct cli *cli) CH_WAITS;
+/* Loads the cell of another folder. The command is about that one from now on. */
+struct base_status cli_cell_enter(struct cli *cli, const char *dir) CH_WAITS BASE_MUST_CHECK;
+/* Gets an administrator's roster anew, and a certificate when one is due. Loads the cell again. */
+struct base_status cli_cell_refresh(struct cli *cli) CH_WAITS BASE_MUST_CHECK;
+const char *cli_path(struct cli *cli, const char *name); /* DIR/name */
+/* From here on all new files are private too. Refuses a folder of another user. */
+struct base_status cli_private_dir_make(struct cli *cli, const char *path) CH_WAITS BASE_MUST_CHECK;
 /* Renames a folder that is no longer used to FOLDER.removed-TIME. */
 struct base_status cli_put_aside(struct cli *cli, const char *folder) CH_WAITS BASE_MUST_CHECK;
 /* Loads the cell's file. When there is none it says so and returns false: return CLI_USAGE. */
 bool cli_cell_need(struct cli *cli) CH_WAITS;
+/* The same without asking a fleet for its roster. */
+bool cli_cell_need_here(struct cli *cli) CH_WAITS;
 /* "127.0.0.1:7340"; those of all clustermasters, with commas between. */
 const char *cli_master_address(struct cli *cli, const char *machine);
 const char *cli_master_addresses(struct cli *cli);
@@ -107,6 +113,19 @@ struct base_status cli_cell_call(struct cli *cli, int method, const void *reques
                                  int64_t timeout_ms, void *reply) CH_WAITS BASE_MUST_CHECK;
 struct base_status cli_names_call(struct cli *cli, int method, const void *request,
                                   int64_t timeout_ms, void *reply) CH_WAITS BASE_MUST_CHECK;
+struct base_status cli_master_call(struct cli *cli, const struct ch_method *method,
+                                   const void *request, int64_t timeout_ms,
+                                   void *reply) CH_WAITS BASE_MUST_CHECK;
+/* Write and delete a node of the names, whatever its version. */
+struct base_status cli_name_set(struct cli *cli, const char *path,
+                                struct base_bytes value) CH_WAITS BASE_MUST_CHECK;
+struct base_status cli_name_delete(struct cli *cli, const char *path) CH_WAITS BASE_MUST_CHECK;
+struct base_status cli_machines_list(struct cli *cli, int64_t timeout_ms,
+                                     CLI_PB(ListMachinesReply) * *reply) CH_WAITS BASE_MUST_CHECK;
+/* NULL: there is none of that name, or no reply. */
+const CLI_PB(Machine) * cli_machine_of(const CLI_PB(ListMachinesReply) * reply, const char *name);
+/* Sleeps between two looks. False: the deadline has passed, or the command was interrupted. */
+bool cli_poll(struct cli *cli, int64_t ms, ch_time deadline) CH_WAITS;
 struct base_status cli_agent_call(struct cli *cli, const char *address, int method,
                                   const void *request, int64_t timeout_ms,
                                   void *reply) CH_WAITS BASE_MUST_CHECK;
@@ -162,6 +181,11 @@ struct base_status cli_master_replace(struct cli *cli, const char *name) CH_WAIT
 struct cli_group;
 /* Asks all txservers, those of other zones too, for every shard. The array lives in cli->arena. */
 size_t cli_shards_ask(struct cli *cli, struct cli_group **shards) CH_WAITS;
+/* How many of them a zone leads, as a text. */
+const char *cli_shards_led(struct cli *cli, const struct cli_group *shards, size_t count,
+                           const char *zone);
+/* Takes the zone's txservers out of all shards' groups. */
+struct base_status cli_shards_leave(struct cli *cli, const char *zone) CH_WAITS BASE_MUST_CHECK;
 
 /* ---- zones (zones.c): a folder may hold the cells of several zones ---- */
 /* Whether it does. */
@@ -218,6 +242,9 @@ struct base_status cli_lock(struct cli *cli, struct ch_file **lock) CH_WAITS BAS
 typedef int cli_fn(struct cli *cli, int argc, char **argv);
 #define CLI_COMMAND(name) int name(struct cli *cli, int argc, char **argv) CH_WAITS
 CLI_COMMAND(cli_cell);
+CLI_COMMAND(cli_admin);
+CLI_COMMAND(cli_authority);
+CLI_COMMAND(cli_context);
 CLI_COMMAND(cli_up);
 CLI_COMMAND(cli_down);
 CLI_COMMAND(cli_status);
@@ -256,6 +283,8 @@ const char *cli_take_flag(int *argc, char **argv, const char *name);
  * stderr, when the value is not min to max. */
 bool cli_take_number(int *argc, char **argv, const char *name, int min, int max, int *number);
 bool cli_take_switch(int *argc, char **argv, const char *name);
+/* "90s", "10m", "2h", "7d", up to ten years. 0: it is no such time. */
+int64_t cli_seconds_parse(const char *text);
 /* Before something that may hurt: says what will happen, and asks. Without a terminal to ask at,
  * only `yes` (the flag --yes) agrees. */
 bool cli_agreed(bool yes, const char *fmt, ...) BASE_PRINTF(2, 3);

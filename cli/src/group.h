@@ -28,6 +28,8 @@ struct cli_group {
  * added lives in `arena`. */
 struct base_status cli_group_add_job(struct cli *cli, const char *job, struct base_arena *arena,
                                      struct cli_group *group) CH_WAITS BASE_MUST_CHECK;
+/* In a fleet: adds the job's tasks in the other zones that answer (zones/trust.c). */
+void cli_group_add_zones(struct cli *cli, const char *job, struct cli_group *group) CH_WAITS;
 /* Asks all members, side by side. */
 void cli_group_ask(struct cli *cli, struct cli_group *group) CH_WAITS;
 

@@ -2,11 +2,14 @@
 #include <libgen.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "chassis/log.h"
 #include "chassis/service.h"
-#include "cli.h"
+#include "fleet/fleet.h"
+
+#define INSTALLED_DIR "/var/lib/strata"
 
 struct command {
     const char *name, *args, *about;
@@ -29,13 +32,15 @@ static const struct command commands[] = {
     { "ps", "[JOB]", "show tasks with their processes", cli_ps, NULL, false },
     { "why", "JOB/INDEX", "say why a task runs where it does, or why it waits", cli_why, NULL,
       false },
-    { "masters", "[add|remove|move-lead …]",
+    { "masters", "[add|remove|move-lead|count …]",
       "show the clustermasters and blockmasters and who leads them; add or remove some",
       cli_masters, NULL, false },
     { "shards", "[move SHARD TASK]",
       "show the transaction layer's shards and who leads them; hand one to another txserver",
       cli_shards, NULL, false, true },
-    { "zones", "", "show the zones, their front doors, and how many shards each one leads",
+    { "zones", "[connect CONTEXT…]",
+      "show the zones, and how many shards each one leads; make cells on several computers the "
+      "zones of one system",
       cli_zones, NULL, false, true },
     { "zone", "stop NAME [-9]|start NAME|cut NAME [in|out]|mend NAME|remove NAME",
       "stop or start a whole zone; cut it off from the others, and mend that; give it up", cli_zone,
@@ -47,10 +52,16 @@ static const struct command commands[] = {
       "add, change, stop or list jobs", cli_job, NULL, false },
     { "names", "[PREFIX]", "list the cell's names", cli_names, NULL, false },
     { "locks", "", "list the cell's locks", cli_locks, NULL, false },
-    { "cell", "init --advertise ADDRESS [--name CELL] [--machine NAME]",
+    { "cell",
+      "init --advertise ADDRESS [--name CELL] [--machine NAME] [--zone-of FIRST_CELL [--witness]]",
       "begin a cell on several computers: this one is its first machine", cli_cell, NULL, false },
-    { "authority", "new FOLDER CELL | issue FOLDER machine|admin NAME OUT [--hosts A,B] [--days N]",
-      "make certificates for a cell on several computers", NULL, cli_authority, false },
+    { "admin", "list|token NAME|delete NAME|recover NAME",
+      "list, invite or lock out the administrators of such a cell; make one on a clustermaster's "
+      "machine",
+      cli_admin },
+    { "context", "[list|join ADDRESS TOKEN|use NAME|delete NAME]",
+      "command such a cell from a computer that is none of its machines", cli_context },
+    { "authority", "", "", cli_authority, NULL, true },
     { "key",
       "create --project P [--role reader|writer|admin] [--expires 90d] [--token-uri URI] [NAME|-] "
       "| list | delete ID",
@@ -59,9 +70,11 @@ static const struct command commands[] = {
     { "kill", "JOB/INDEX [-SIGNAL] | master:MACHINE [-SIGNAL] | machine NAME [-9]",
       "for experiments: signal a task or a clustermaster; stop a machine", cli_kill, NULL, false },
     { "machine",
-      "list|cordon NAME|uncordon NAME|drain NAME|maintenance NAME [10m]|forget NAME|stop NAME "
+      "list|token|join ADDRESS TOKEN|cordon NAME|uncordon NAME|drain NAME|maintenance NAME "
+      "[10m]|forget NAME|replace NAME|stop NAME "
       "[-9]|start NAME",
-      "show the machines; give one no more tasks, empty it, or let it be away for a while; give up "
+      "show the machines; invite a computer, or join from one; give one no more tasks, empty it, "
+      "or let it be away for a while; give up "
       "a lost one; switch one off or on",
       cli_machine, NULL, false },
     { "gql", "'SELECT * FROM Kind …' [--json]", "run a query of the Datastore API", cli_gql, NULL,
@@ -99,19 +112,22 @@ __attribute__((weak)) int cli_new_service(int argc, char **argv)
 
 static void help(FILE *out)
 {
-    fprintf(out, "strata COMMAND [--dir DIR] [--zone NAME]: a cell of Strata on this computer\n\n");
+    fprintf(out, "strata COMMAND [--dir DIR|--context NAME] [--zone NAME]\n\n");
     for (size_t i = 0; i < COMMANDS; i++)
         if (!commands[i].hidden)
             fprintf(out, "  strata %-12s %s\n      %s\n", commands[i].name, commands[i].args,
                     commands[i].about);
-    fprintf(out, "\nA cell lives in a folder: --dir, else $STRATA_DIR, else ./.strata. When that "
-                 "has several zones,\nmost commands mean the first one that runs, or that of "
-                 "--zone.\n");
+    fprintf(out, "\nA cell lives in a folder: that of --dir or --context, else $STRATA_DIR, else "
+                 "./.strata.\n"
+                 "Where that does not exist: the context in use, else " INSTALLED_DIR
+                 " if it is yours.\n"
+                 "When the folder has several zones, most commands mean the first one that runs, "
+                 "or that of --zone.\n");
 }
 
 struct invocation {
     const struct command *command;
-    const char *dir, *zone;
+    const char *dir, *context, *zone;
     int argc;
     char **argv;
 };
@@ -130,6 +146,27 @@ static char *whole_path(const char *path)
     return whole;
 }
 
+/* The cell's folder, as help() says. NULL: there is no such context. */
+static const char *dir_choose(struct cli *cli, const struct invocation *call)
+{
+    const char *usual = getenv("STRATA_DIR"), *context = cli_context_dir(cli, call->context);
+    cli_fn *fn = call->command->fn;
+    bool runs_here = fn == cli_up || fn == cli_down || fn == cli_cell || fn == cli_machine_init ||
+                     (fn == cli_machine && call->argc > 1 && strcmp(call->argv[1], "join") == 0);
+    struct stat installed;
+
+    if (call->dir || call->context)
+        return call->dir ? call->dir : context;
+    if (usual && *usual)
+        return usual;
+    if (access(".strata", F_OK) == 0)
+        return ".strata";
+    if (context && !runs_here)
+        return context;
+    return stat(INSTALLED_DIR, &installed) == 0 && installed.st_uid == geteuid() ? INSTALLED_DIR
+                                                                                 : ".strata";
+}
+
 static int run(struct ch_env *env, void *arg)
 {
     CH_FIBER_ENTRY();
@@ -141,9 +178,17 @@ static int run(struct ch_env *env, void *arg)
 
     ch_log_set(env, "strata", CH_LOG_ERROR);
     base_arena_init(&cli.arena);
+    const char *dir = dir_choose(&cli, invocation);
+
+    if (!dir) {
+        fprintf(stderr, "strata: there is no context %s; strata context lists them\n",
+                invocation->context);
+        base_arena_free(&cli.arena);
+        return CLI_USAGE;
+    }
     self[len > 0 ? len : 0] = '\0';
     cli.bin_dir = strdup(dirname(self));
-    cli.dir = whole_path(invocation->dir);
+    cli.dir = whole_path(dir);
     cli.given_dir = strdup(cli.dir);
     if ((invocation->zone || !invocation->command->all_zones) &&
         !cli_zone_choose(&cli, invocation->zone))
@@ -162,6 +207,7 @@ static int run(struct ch_env *env, void *arg)
 int main(int argc, char **argv)
 {
     const char *dir = cli_take_flag(&argc, argv, "--dir"),
+               *context = cli_take_flag(&argc, argv, "--context"),
                *zone = cli_take_flag(&argc, argv, "--zone");
     struct invocation invocation;
 
@@ -191,10 +237,7 @@ int main(int argc, char **argv)
             }
             return command->plain(argc - 1, argv + 1);
         }
-        const char *usual = getenv("STRATA_DIR");
-        if (!dir)
-            dir = usual && *usual ? usual : ".strata";
-        invocation = (struct invocation){ command, dir, zone, argc - 1, argv + 1 };
+        invocation = (struct invocation){ command, dir, context, zone, argc - 1, argv + 1 };
         return ch_env_run(run, &invocation);
     }
     fprintf(stderr, "strata: there is no command \"%s\"; strata help lists them\n", argv[1]);

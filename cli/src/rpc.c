@@ -4,15 +4,17 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "chassis/naming.h"
 #include "cli.h"
 #include "grpc/health/v1/health.strata.h"
 
-static CH_WAITS struct base_status master_call(struct cli *cli, const struct ch_method *method,
-                                               const void *request, int64_t timeout_ms, void *reply)
+struct base_status cli_master_call(struct cli *cli, const struct ch_method *method,
+                                   const void *request, int64_t timeout_ms, void *reply)
 {
     struct ch_leader_options options = { .deadline = ch_in(cli->env, timeout_ms * CH_MS) };
 
-    if (!cli->master && !cli_init_alive(cli, NULL)) /* nothing runs: fail at once */
+    if (!cli->master && !cli_is_fleet(cli) &&
+        !cli_init_alive(cli, NULL)) /* nothing runs: fail at once */
         return base_status_make(BASE_UNAVAILABLE, "no clustermaster runs");
     if (!cli->master)
         cli->master = ch_leader_new(cli->env, cli_master_addresses(cli), NULL);
@@ -22,15 +24,59 @@ static CH_WAITS struct base_status master_call(struct cli *cli, const struct ch_
 struct base_status cli_cell_call(struct cli *cli, int method, const void *request,
                                  int64_t timeout_ms, void *reply)
 {
-    return master_call(cli, &strata__clustermgr__v1__cell__service.methods[method], request,
-                       timeout_ms, reply);
+    return cli_master_call(cli, &strata__clustermgr__v1__cell__service.methods[method], request,
+                           timeout_ms, reply);
 }
 
 struct base_status cli_names_call(struct cli *cli, int method, const void *request,
                                   int64_t timeout_ms, void *reply)
 {
-    return master_call(cli, &strata__chassis__v1__names__service.methods[method], request,
-                       timeout_ms, reply);
+    return cli_master_call(cli, &strata__chassis__v1__names__service.methods[method], request,
+                           timeout_ms, reply);
+}
+
+struct base_status cli_name_set(struct cli *cli, const char *path, struct base_bytes value)
+{
+    CLI_NAMES_PB(SetRequest) request = STRATA__CHASSIS__V1__SET_REQUEST__INIT;
+    void *reply;
+
+    request.path = ch_data_str(path);
+    request.value = ch_data_of(value);
+    request.expected_version = CH_NAME_ANY;
+    return cli_names_call(cli, STRATA__CHASSIS__V1__NAMES__SET, &request, CLI_CALL_MS, &reply);
+}
+
+struct base_status cli_name_delete(struct cli *cli, const char *path)
+{
+    CLI_NAMES_PB(DeleteRequest) request = STRATA__CHASSIS__V1__DELETE_REQUEST__INIT;
+    void *reply;
+
+    request.path = ch_data_str(path);
+    request.expected_version = CH_NAME_ANY;
+    return cli_names_call(cli, STRATA__CHASSIS__V1__NAMES__DELETE, &request, CLI_CALL_MS, &reply);
+}
+
+struct base_status cli_machines_list(struct cli *cli, int64_t timeout_ms,
+                                     CLI_PB(ListMachinesReply) * *reply)
+{
+    CLI_PB(ListMachinesRequest) request = STRATA__CLUSTERMGR__V1__LIST_MACHINES_REQUEST__INIT;
+
+    return cli_cell_call(cli, STRATA__CLUSTERMGR__V1__CELL__LIST_MACHINES, &request, timeout_ms,
+                         reply);
+}
+
+const CLI_PB(Machine) * cli_machine_of(const CLI_PB(ListMachinesReply) * reply, const char *name)
+{
+    for (size_t i = 0; reply && i < reply->n_machines; i++)
+        if (base_bytes_eq_str(ch_bytes_of(reply->machines[i]->name), name))
+            return reply->machines[i];
+    return NULL;
+}
+
+bool cli_poll(struct cli *cli, int64_t ms, ch_time deadline)
+{
+    return ch_now(cli->env) < deadline &&
+           ch_sleep_until(cli->env, ch_in(cli->env, ms * CH_MS)) == CH_TIMEOUT;
 }
 
 struct base_status cli_agent_call(struct cli *cli, const char *address, int method,
@@ -66,22 +112,15 @@ bool cli_serving(struct cli *cli, const char *address)
 struct base_status cli_agent_address(struct cli *cli, struct base_bytes machine,
                                      const char **address)
 {
-    CLI_PB(ListMachinesRequest) request;
     CLI_PB(ListMachinesReply) *reply = NULL;
-    struct base_status status;
+    const CLI_PB(Machine) * found;
 
-    strata__clustermgr__v1__list_machines_request__init(&request);
-    status = cli_cell_call(cli, STRATA__CLUSTERMGR__V1__CELL__LIST_MACHINES, &request, CLI_CALL_MS,
-                           &reply);
-    if (base_failed(status))
-        return status;
-    for (size_t i = 0; i < reply->n_machines; i++) {
-        if (!base_bytes_eq(ch_bytes_of(reply->machines[i]->name), machine))
-            continue;
-        *address = cli_str(cli, reply->machines[i]->agent);
-        return BASE_STATUS_OK;
-    }
-    return base_status_make(BASE_NOT_FOUND, "the cell has no machine %.*s", BASE_FMT(machine));
+    BASE_TRY(cli_machines_list(cli, CLI_CALL_MS, &reply));
+    found = cli_machine_of(reply, base_bytes_cstr(&cli->arena, machine));
+    if (!found)
+        return base_status_make(BASE_NOT_FOUND, "the cell has no machine %.*s", BASE_FMT(machine));
+    *address = cli_str(cli, found->agent);
+    return BASE_STATUS_OK;
 }
 
 bool cli_task_parse(struct cli *cli, const char *text, const char **job, uint32_t *index)
@@ -133,7 +172,8 @@ struct base_status cli_task_find(struct cli *cli, const char *job, uint32_t inde
 int cli_fail(struct cli *cli, struct base_status status)
 {
     fprintf(stderr, "strata: %s\n", base_status_text(&status));
-    if (status.code == BASE_UNAVAILABLE && cli->cell_there && !cli_init_alive(cli, NULL))
+    if (status.code == BASE_UNAVAILABLE && cli->cell_there && !cli_is_fleet(cli) &&
+        !cli_init_alive(cli, NULL))
         fprintf(stderr, "        the cell in %s is not running: strata up starts it\n", cli->dir);
     else if (cli->cell_there && (status.code == BASE_UNAVAILABLE ||
                                  strstr(base_status_text(&status), "no leader answered")))

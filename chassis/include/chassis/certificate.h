@@ -18,7 +18,9 @@ enum ch_identity_kind { CH_NOBODY, CH_MACHINE, CH_ADMIN };
 struct ch_identity {
     enum ch_identity_kind kind;
     char cell[CH_IDENTITY_NAME_MAX], name[CH_IDENTITY_NAME_MAX]; /* with a NUL */
+    char key[CH_FINGERPRINT_MAX]; /* of a certificate: SHA-256 of its public key, in hex */
 };
+const char *ch_identity_kind_name(enum ch_identity_kind kind); /* "machine" */
 /* False: the URI is no identity of ours. Cells and names are [a-z0-9][a-z0-9-]*. */
 bool ch_identity_parse(struct base_bytes uri, struct ch_identity *identity);
 
@@ -39,6 +41,9 @@ struct base_status ch_authority_cell(struct base_bytes pem,
 /* Makes a key, and a request (PKCS#10, PEM) that proves that the sender holds it. The identity is
  * not in it: whoever signs decides that. */
 void ch_request_make(struct base_buf *key, struct base_buf *request);
+/* The same for a key that exists. DATA_LOSS: it does not decode. */
+struct base_status ch_request_again(struct base_bytes key,
+                                    struct base_buf *request) BASE_MUST_CHECK;
 /* Signs a request. `hosts` are more names and addresses of the holder, as a server:
  * "10.0.0.1,db.example"; may be empty. INVALID_ARGUMENT: it does not decode, its signature or its
  * kind of key is wrong, or nobody can have this identity. */
@@ -50,9 +55,12 @@ struct base_status ch_authority_sign(const struct ch_credential *authority,
 struct ch_certificate_facts {
     struct ch_identity identity; /* CH_NOBODY: it names none, as an authority's */
     int64_t from, until;
+    int64_t lifetime_s;                   /* as given to ch_authority_sign */
     char serial[41];                      /* hex */
     char fingerprint[CH_FINGERPRINT_MAX]; /* SHA-256 of the whole certificate, in hex */
 };
+/* The first certificate of a PEM text, as a part of that text. */
+struct base_bytes ch_certificate_first(struct base_bytes pem);
 /* Reads the first certificate of a PEM text. It does not check who signed it. INVALID_ARGUMENT: it
  * does not decode. */
 struct base_status ch_certificate_read(struct base_bytes pem,

@@ -27,6 +27,8 @@ ch_time ch_call_deadline(const struct ch_call *call); /* CH_NEVER when the clien
 const char *ch_call_peer(const struct ch_call *call); /* "127.0.0.1:4711" */
 /* Who calls, in a cell with certificates. CH_NOBODY: the caller has none, or nobody has. */
 struct ch_identity ch_call_identity(const struct ch_call *call);
+/* Whether the caller is an administrator of this cell. Without certificates everybody is. */
+bool ch_call_is_admin(const struct ch_call *call);
 /* Whether the caller may report in the name of this machine. */
 bool ch_call_speaks_for(const struct ch_call *call, struct base_bytes machine);
 /* The first value of a metadata key (in lower case), or empty. Lives as long as the call. */
@@ -89,6 +91,7 @@ struct ch_server_options {
      * files change, new connections get the new certificate. NULL: plain. A simulated env has no
      * TLS. */
     const char *tls_certificate, *tls_key;
+    const char *program; /* "txserver": some rules of access hold for one program; borrowed */
 };
 struct base_status ch_server_new(struct ch_env *env, const struct ch_server_options *options,
                                  struct ch_server **server) BASE_MUST_CHECK;

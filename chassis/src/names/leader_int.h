@@ -18,6 +18,7 @@ struct ch__member {
     size_t uses;
     ch_time heard;        /* when it last answered anything */
     bool gone;            /* no longer in the list, so no longer asked */
+    bool named;           /* ch_leader_learn has been told of it */
     bool suspect;         /* failed last time */
     bool unwell;          /* the names say so: its machine is silent, or it is just starting */
     ch_time passed_until; /* leader_members.c, invariant 2 */

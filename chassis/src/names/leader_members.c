@@ -110,13 +110,32 @@ struct ch_client *ch__leader_client(struct ch_leader *leader, struct ch__member 
     return member->client;
 }
 
-void ch_leader_learn(struct ch_leader *leader, struct base_bytes address)
+static void member_drop(struct ch_leader *leader, struct ch__member *member)
 {
-    char name[256];
+    member->gone = true;
+    member_break(leader, member);
+    if (member->uses == 0)
+        ch__leader_member_clear(member);
+}
 
-    snprintf(name, sizeof(name), "%.*s", BASE_FMT(address));
-    if (*leader->target != '/' && !member_find(leader, name))
-        (void)ch__leader_member_add(leader, name, name);
+void ch_leader_learn(struct ch_leader *leader, const ProtobufCBinaryData *addresses, size_t count)
+{
+    bool named[CH__LEADER_MEMBERS_MAX] = { false };
+
+    if (*leader->target == '/' || count == 0)
+        return;
+    for (size_t i = 0; i < count; i++) {
+        char name[256];
+
+        snprintf(name, sizeof(name), "%.*s", BASE_FMT(ch_bytes_of(addresses[i])));
+        struct ch__member *member = member_find(leader, name);
+
+        if (member || (member = ch__leader_member_add(leader, name, name)))
+            member->named = named[member - leader->members] = true;
+    }
+    for (size_t i = 0; i < CH__LEADER_MEMBERS_MAX; i++)
+        if (ch__leader_listed(&leader->members[i]) && leader->members[i].named && !named[i])
+            member_drop(leader, &leader->members[i]);
 }
 
 static bool passed_over(const struct ch_leader *leader, const struct ch__member *member)
@@ -318,12 +337,8 @@ static void take_names(struct ch_leader *leader, const struct ch_name_entry *ent
 
         for (size_t k = 0; ch__leader_listed(member) && k < count; k++)
             there = there || strcmp(entries[k].path, member->name) == 0;
-        if (!ch__leader_listed(member) || there)
-            continue;
-        member->gone = true;
-        member_break(leader, member);
-        if (member->uses == 0)
-            ch__leader_member_clear(member);
+        if (ch__leader_listed(member) && !there)
+            member_drop(leader, member);
     }
     for (size_t i = 0; i < count; i++) {
         char address[256];

@@ -176,8 +176,7 @@ static CH_WAITS struct base_status stream_read(struct ch_name_watch *watch,
             break;
         const CH__PB(WatchEvent) *event = message;
         full_seen |= event->full;
-        for (size_t i = 0; i < event->n_masters; i++)
-            ch_leader_learn(watch->naming->masters, ch_bytes_of(event->masters[i]));
+        ch_leader_learn(watch->naming->masters, event->masters, event->n_masters);
         if (full_seen) /* events before the full state cannot show what was missed */
             event_apply(watch, event);
         watch->stream_was_good = full_seen;

@@ -85,7 +85,7 @@ static struct zone *zone_get(struct ch__zones *zones, const char *name)
     for (struct zone *zone = zones->zones; zone; zone = zone->next)
         if (!zone->outdated && strcmp(zone->name, name) == 0)
             return zone;
-    if (!line)
+    if (!line || strcmp(line->masters, "-") == 0)
         return NULL;
 
     struct zone *zone = calloc(1, sizeof(*zone));

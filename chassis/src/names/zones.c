@@ -48,7 +48,7 @@ struct base_status ch_zones_read(struct ch_env *env, const char *file, struct ba
         if (n == 0)
             continue;
         if ((n != 2 && (n != 4 || strcmp(words[2], "via") != 0)) || strchr(words[0], '/') ||
-            !strchr(words[1], ':'))
+            (!strchr(words[1], ':') && strcmp(words[1], "-") != 0))
             return base_status_make(BASE_INVALID_ARGUMENT,
                                     "%s:%zu: must be ZONE HOST:PORT,… [via HOST:PORT]", file, at);
         if (ch_zone_find(*zones, *count, words[0]))

@@ -3,8 +3,7 @@
  *
  * STRATA_SOCKETS      Processes of one host meet at unix sockets there. A socket is named after the
  *                     address that it stands for: "SOCKETS/127.0.0.2:40113".
- * STRATA_CREDENTIALS  Other hosts are reached by mutual TLS, with the files cell.pem (authorities),
- *                     own.pem and own.key. They are read again when they change.
+ * STRATA_CREDENTIALS  Other hosts are reached by mutual TLS (credentials.h).
  *
  * Without the first, processes use TCP on loopback addresses as well. Without the second, they
  * cannot leave the host. */
@@ -14,10 +13,7 @@
 #include <stdbool.h>
 #include <stddef.h>
 
-#include <grpc/grpc_security.h>
-
 #include "base/status.h"
-#include "chassis/certificate.h"
 
 enum { CH__SOCKET_PATH_MAX = 108 };
 
@@ -28,13 +24,6 @@ bool ch__door_socket(const char *address, char path[CH__SOCKET_PATH_MAX]);
  * the port, but no other process gets it until *fd is closed. */
 struct base_status ch__door_reserve(const char *address, char bound[128], int *fd) BASE_MUST_CHECK;
 
-/* Whom this machine's certificate names; CH_NOBODY: there are no certificates. */
-struct base_status ch__door_own(struct ch_identity *own) BASE_MUST_CHECK;
-/* For connections between hosts. NULL: there are no certificates. */
-grpc_server_credentials *ch__door_server_tls(void);
-grpc_channel_credentials *ch__door_client_tls(void);
 bool ch__door_is_loopback(const char *address);
-/* Whom the certificate of a call's client names. False: the call did not come by TLS. */
-bool ch__door_identity(grpc_call *call, struct ch_identity *identity);
 
 #endif

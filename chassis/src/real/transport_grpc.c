@@ -27,6 +27,7 @@ static void grpc_state_free(void *ext)
         grpc_metadata_array_destroy(&call->trailing);
         free(call);
     }
+    ch__credentials_free(&grpc->credentials);
     free(grpc);
 }
 

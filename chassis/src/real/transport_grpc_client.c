@@ -126,7 +126,8 @@ struct ch_tchannel *ch__grpc_channel_new(struct ch_env *env, const char *address
     size_t count = sizeof(args) / sizeof(args[0]);
     bool near = target_text(via ? proxy : address, outside, target);
     grpc_channel_args all = { via ? count : count - 2, args };
-    grpc_channel_credentials *credentials = near ? NULL : ch__door_client_tls();
+    grpc_channel_credentials *credentials =
+        near ? NULL : ch__credentials_client(&channel->grpc->credentials);
     if (!credentials)
         credentials = grpc_insecure_credentials_create();
     channel->channel = grpc_channel_create(target, credentials, &all);

@@ -19,6 +19,7 @@
 #include <grpc/support/alloc.h>
 #include <grpc/support/time.h>
 
+#include "real/credentials.h"
 #include "chassis/transport.h"
 #include "env/env_int.h"
 
@@ -85,6 +86,7 @@ struct ch__grpc {
     /* List head: server calls that will ask for RECV_CLOSE unless they reply at once. */
     struct ch_tcall arm;
     bool armer_running;
+    struct ch__credentials credentials;
 };
 
 /* transport_grpc_locks.cc: call it before any other use of gRPC. */

@@ -216,7 +216,7 @@ static struct base_status listen_inside(struct ch_tlistener *listener, const cha
 {
     char path[CH__SOCKET_PATH_MAX];
     bool sockets = ch__door_socket(address, path);
-    grpc_server_credentials *tls = ch__door_server_tls();
+    grpc_server_credentials *tls = ch__credentials_server(&listener->grpc->credentials);
     if (!tls && !sockets && !ch__door_is_loopback(address))
         return base_status_make(BASE_FAILED_PRECONDITION,
                                 "listen %s: other hosts could command this cell; that needs "
@@ -336,7 +336,7 @@ const char *ch__grpc_peer(const struct ch_tcall *call)
 
 bool ch__grpc_identity(const struct ch_tcall *call, struct ch_identity *identity)
 {
-    return ch__door_identity(call->call, identity);
+    return ch__credentials_caller(&call->grpc->credentials, call->call, identity);
 }
 
 ch_time ch__grpc_deadline(const struct ch_tcall *call)

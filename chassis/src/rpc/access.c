@@ -1,5 +1,5 @@
 /* access.c: who may call which method (docs/adr/0011). The table below is all there is to it. A
- * method that is not in it may be called by every machine of the cell.
+ * method that is not in it is for the cell's administrators alone, so a new one is closed until somebody opens it.
  *
  * It counts in cells that have certificates. Without them all processes are on one host and belong
  * to one user, who may do everything. */
@@ -8,37 +8,75 @@
 #include "chassis/rights.h"
 #include "rpc_server_int.h"
 
-struct rule {
-    const char *path; /* of a method, or what the paths of several begin with */
-    enum { ANYBODY, MACHINES, ADMINS } least;
-    bool zones; /* machines of other zones' cells may call it as well */
+enum { ROSTER_LOOK_MS = 250 };
+
+/* The callers that a rule lets in, besides administrators. */
+enum callers {
+    ADMINS,
+    THIS_MACHINE,
+    SEATED, /* machines that have a clustermaster */
+    MACHINES,
+    ANYBODY,
+};
+static const char *const callers_text[] = {
+    [ADMINS] = "administrators",
+    [THIS_MACHINE] = "administrators and the server's own machine",
+    [SEATED] = "administrators and machines with a clustermaster",
 };
 
+struct rule {
+    const char *path; /* of a method; with a last "/" or ".", of all that begin so */
+    enum callers callers;
+    bool zones;          /* the same callers of other zones' cells may call it as well */
+    const char *program; /* the rule holds in this one; NULL: in all */
+};
+
+/* The first rule that fits counts. */
 static const struct rule rules[] = {
-    /* What runs on the machines, and who belongs to the cell: for people. */
-    { "/strata.clustermgr.v1.Cell/SubmitJob", ADMINS },
-    { "/strata.clustermgr.v1.Cell/UpdateJob", ADMINS },
-    { "/strata.clustermgr.v1.Cell/KillJob", ADMINS },
-    { "/strata.clustermgr.v1.Agent/SignalTask", ADMINS },
-    { "/strata.clustermgr.v1.Agent/Drain", ADMINS },
-    { "/strata.consensus.v1.Consensus/RemoveMember", ADMINS },
-    { "/strata.consensus.v1.Consensus/TransferLeadership", ADMINS },
-    /* A machine that joins has no certificate yet. The handler asks for its token. */
-    { "/strata.clustermgr.v1.Join/Join", ANYBODY },
-    /* Zones share the transaction layer, and find each other's servers by their names. */
-    { "/strata.consensus.v1.Consensus/", MACHINES, true },
+    /* Data. Zones share the transaction layer. */
     { "/strata.txlayer.v1.TxLayer/", MACHINES, true },
+    { "/google.", MACHINES },
+    { "/strata.blockstore.v1.", MACHINES },
+    { "/strata.tablet.v1.", MACHINES },
+    { "/strata.queryapi.v1.", MACHINES },
+    { "/grpc.", MACHINES, true },
+    /* Groups. A member of the clustermasters' group could write any job into their log. */
+    { "/strata.consensus.v1.Consensus/RemoveMember", ADMINS, true, "txserver" },
+    { "/strata.consensus.v1.Consensus/RemoveMember", ADMINS },
+    { "/strata.consensus.v1.Consensus/TransferLeadership", ADMINS, true, "txserver" },
+    { "/strata.consensus.v1.Consensus/TransferLeadership", ADMINS },
+    { "/strata.consensus.v1.Consensus/", MACHINES, true, "txserver" },
+    { "/strata.consensus.v1.Consensus/GetGroup", MACHINES },
+    { "/strata.consensus.v1.Consensus/", SEATED, false, "clustermaster" },
+    { "/strata.consensus.v1.Consensus/", MACHINES },
+    /* Names. Their handlers keep some paths for administrators. */
     { "/strata.chassis.v1.Names/List", MACHINES, true },
     { "/strata.chassis.v1.Names/Watch", MACHINES, true },
-    { "/grpc.", MACHINES, true },
+    { "/strata.chassis.v1.Names/", MACHINES },
+    /* A machine reports, and may look at the cell. It changes nothing there. */
+    { "/strata.clustermgr.v1.Cell/Report", MACHINES },
+    { "/strata.clustermgr.v1.Cell/WatchAssignments", MACHINES },
+    { "/strata.clustermgr.v1.Cell/ListMachines", MACHINES },
+    { "/strata.clustermgr.v1.Cell/ListTasks", MACHINES },
+    { "/strata.clustermgr.v1.Cell/Why", MACHINES },
+    { "/strata.chassis.v1.Process/ListTroubles", MACHINES },
+    { "/strata.clustermgr.v1.Agent/ReadLog", THIS_MACHINE },
+    { "/strata.clustermgr.v1.Agent/Drain", THIS_MACHINE },
+    /* A newcomer has no certificate yet. The handler asks for its token. */
+    { "/strata.clustermgr.v1.Roster/Join", ANYBODY },
+    { "/strata.clustermgr.v1.Roster/Refresh", MACHINES },
+    { "/strata.clustermgr.v1.Roster/Enroll", SEATED },
 };
 
-static struct rule rule_of(const char *path)
+static struct rule rule_of(const char *path, const char *program)
 {
-    for (size_t i = 0; i < sizeof(rules) / sizeof(rules[0]); i++)
-        if (strncmp(path, rules[i].path, strlen(rules[i].path)) == 0)
-            return rules[i];
-    return (struct rule){ path, MACHINES };
+    for (const struct rule *rule = rules; rule < rules + sizeof(rules) / sizeof(rules[0]); rule++) {
+        size_t len = strlen(rule->path);
+        if (strncmp(path, rule->path, len) == 0 && (!path[len] || strchr("/.", path[len - 1])) &&
+            (!rule->program || strcmp(rule->program, program) == 0))
+            return *rule;
+    }
+    return (struct rule){ path, ADMINS };
 }
 
 static bool is_ours(const char *path)
@@ -107,8 +145,6 @@ struct base_status ch_server_allows(struct ch_server *server, const char *author
     return request_check(server, server->guard.check ? &key : NULL, method, request);
 }
 
-/* ---- both ---- */
-
 static struct base_status front_check(struct ch_call *call)
 {
     const char *path = call->endpoint->method->path;
@@ -117,36 +153,96 @@ static struct base_status front_check(struct ch_call *call)
     return call->endpoint->internal ? BASE_STATUS_OK : key_find(call);
 }
 
-struct base_status ch__access_check(struct ch_call *call)
+/* ---- the inner door ---- */
+
+static struct base_status inner_check(const struct ch_call *call)
 {
-    const char *path = call->endpoint->method->path;
-    const struct ch_identity *own = &call->server->own;
-    if (call->front)
-        return front_check(call);
-    if (own->kind == CH_NOBODY)
+    const struct ch_server *server = call->server;
+    const char *path = call->endpoint->method->path, *cell = server->own.cell;
+    struct rule rule = rule_of(path, server->program);
+    if (rule.callers == ANYBODY)
         return BASE_STATUS_OK;
-    struct rule rule = rule_of(path);
     struct ch_identity caller = ch_call_identity(call);
-    if (rule.least == ANYBODY)
-        return BASE_STATUS_OK;
+    const struct ch_holder *holder = ch_roster_find(&server->roster.roster, &caller);
+    bool all_count = server->roster.seen.st_ino == 0;
+    bool own = caller.kind == CH_MACHINE && strcmp(caller.key, server->own.key) == 0;
     if (caller.kind == CH_NOBODY)
         return base_status_make(BASE_UNAUTHENTICATED,
-                                "%s: the caller has no certificate of cell %s", path, own->cell);
-    if (strcmp(caller.cell, own->cell) != 0 && !rule.zones)
+                                "%s: the caller has no certificate of cell %s", path, cell);
+    /* A machine tries again, because this host's roster may be older than the machine. */
+    if (!holder && !all_count && !own)
+        return base_status_make(caller.kind == CH_ADMIN ? BASE_UNAUTHENTICATED : BASE_UNAVAILABLE,
+                                "%s %s is not on the roster of cell %s",
+                                ch_identity_kind_name(caller.kind), caller.name, cell);
+    if (strcmp(caller.cell, cell) != 0 && !rule.zones)
         return base_status_make(BASE_PERMISSION_DENIED, "%s: %s is of another cell, %s", path,
                                 caller.name, caller.cell);
-    if (rule.least == ADMINS && caller.kind != CH_ADMIN)
-        return base_status_make(BASE_PERMISSION_DENIED,
-                                "%s is for administrators, and %s is a machine", path, caller.name);
+    if (caller.kind == CH_ADMIN || rule.callers == MACHINES ||
+        (rule.callers == THIS_MACHINE && own) ||
+        (rule.callers == SEATED && (holder ? holder->seat != 0 : all_count)))
+        return BASE_STATUS_OK;
+    return base_status_make(BASE_PERMISSION_DENIED, "%s is for %s, and the caller is machine %s",
+                            path, callers_text[rule.callers], caller.name);
+}
+
+/* When the roster has changed, cuts the open calls that would now be refused. */
+static void roster_follow(struct ch_server *server, const struct ch_call *except)
+{
+    if (!ch__roster_file_look(&server->roster))
+        return;
+    for (struct ch_call *call = server->calls; call; call = call->next)
+        if (call != except && call->endpoint && !call->front &&
+            base_status_drop(inner_check(call)) != BASE_OK)
+            server->transport->cancel(call->tcall);
+}
+
+static void roster_tick(struct ch_timer *timer)
+{
+    struct ch_server *server =
+        (struct ch_server *)((char *)timer - offsetof(struct ch_server, roster_look));
+    roster_follow(server, NULL);
+    ch_timer_set(timer, ch_in(server->env, ROSTER_LOOK_MS * CH_MS), roster_tick);
+}
+
+struct base_status ch__access_start(struct ch_server *server)
+{
+    BASE_TRY(ch__credentials_own(&server->own));
+    if (server->own.kind != CH_NOBODY) {
+        ch__roster_file_open(&server->roster);
+        roster_tick(&server->roster_look);
+    }
     return BASE_STATUS_OK;
 }
 
-bool ch_call_speaks_for(const struct ch_call *call, struct base_bytes machine)
+void ch__access_stop(struct ch_server *server)
+{
+    ch_timer_clear(&server->roster_look);
+    ch__roster_file_close(&server->roster);
+}
+
+struct base_status ch__access_check(struct ch_call *call)
+{
+    if (call->front)
+        return front_check(call);
+    if (call->server->own.kind == CH_NOBODY || base_status_drop(inner_check(call)) == BASE_OK)
+        return BASE_STATUS_OK;
+    roster_follow(call->server, call); /* the caller may have joined a moment ago */
+    return inner_check(call);
+}
+
+bool ch_call_is_admin(const struct ch_call *call)
 {
     if (call->server->own.kind == CH_NOBODY)
         return true;
     struct ch_identity caller = ch_call_identity(call);
-    return caller.kind == CH_ADMIN ||
-           (caller.kind == CH_MACHINE && strcmp(caller.cell, call->server->own.cell) == 0 &&
-            base_bytes_eq_str(machine, caller.name));
+    return caller.kind == CH_ADMIN && strcmp(caller.cell, call->server->own.cell) == 0;
+}
+
+bool ch_call_speaks_for(const struct ch_call *call, struct base_bytes machine)
+{
+    if (ch_call_is_admin(call))
+        return true;
+    struct ch_identity caller = ch_call_identity(call);
+    return caller.kind == CH_MACHINE && strcmp(caller.cell, call->server->own.cell) == 0 &&
+           base_bytes_eq_str(machine, caller.name);
 }

@@ -48,6 +48,7 @@ struct base_status ch_server_new(struct ch_env *env, const struct ch_server_opti
     server->message_bytes_max =
         options->message_bytes_max ? options->message_bytes_max : CH__REQUEST_BYTES_DEFAULT;
     server->http_handler = options->http;
+    server->program = options->program ? options->program : "";
     ch_gate_init(&server->gate, env, "rpc calls");
     ch_cond_init(&server->health_changed);
     ch_admission_init(&server->admission, env,
@@ -283,7 +284,7 @@ struct base_status ch_server_start(struct ch_server *server)
 {
     char path[CH__SOCKET_PATH_MAX];
     if (!server->env->simulated)
-        BASE_TRY(ch__door_own(&server->own));
+        BASE_TRY(ch__access_start(server));
     bool mixed = (server->http_handler || server->tls_certificate) && !*server->front &&
                  !server->env->simulated && !ch__door_socket(server->addresses, path);
     struct base_status status =
@@ -375,6 +376,7 @@ void ch_server_stop(struct ch_server *server, ch_time deadline)
         server->transport->cancel(call->tcall);
     ch_gate_join_always(&server->gate);
     close_listeners(server);
+    ch__access_stop(server);
     ch_admission_end(&server->admission);
     ch__call_pool_free(server);
     ch__usage_free(server);

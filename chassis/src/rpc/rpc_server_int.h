@@ -7,6 +7,7 @@
 #include "chassis/rpc_server.h"
 #include "chassis/trace.h"
 #include "env/env_int.h"
+#include "real/credentials.h"
 
 enum {
     CH__ADDRESSES_MAX = 8,
@@ -64,6 +65,9 @@ struct ch_server {
     struct ch_guard guard;  /* of the front door; check NULL: none */
     const char *reserved;   /* or NULL */
     struct ch_identity own; /* this machine; CH_NOBODY: the cell has no certificates */
+    const char *program;
+    struct ch__roster_file roster;
+    struct ch_timer roster_look;
     struct ch__door doors[CH__ADDRESSES_MAX + 2];
     size_t door_count;
     struct ch__endpoint *endpoints; /* open addressing by path; power of two */
@@ -118,6 +122,9 @@ void ch__endpoint_count(struct ch_server *server, struct ch__endpoint *endpoint,
 void ch__usage_add(struct ch_server *server, const char *tenant, const struct ch_call *call);
 void ch__usage_free(struct ch_server *server);
 /* ---- access.c ---- */
+/* Reads this machine's certificate, and follows the roster until the stop. */
+struct base_status ch__access_start(struct ch_server *server) BASE_MUST_CHECK;
+void ch__access_stop(struct ch_server *server);
 /* Whether the caller may call the method. Otherwise: the error that it gets. */
 struct base_status ch__access_check(struct ch_call *call) BASE_MUST_CHECK;
 /* The same once the request is there. */

@@ -227,6 +227,7 @@ static struct base_status server_make(struct ch__service *service)
     const struct ch_service_config *common = &service->common;
     BASE_TRY(front_check(common));
     struct ch_server_options options = {
+        .program = service->def->name,
         .address = common->listen,
         .front = common->front,
         .message_bytes_max = service->def->message_bytes_max,

@@ -2,6 +2,7 @@
  * so those steps are asserted. */
 #include "chassis/certificate.h"
 
+#include <arpa/inet.h>
 #include <openssl/x509v3.h>
 #include <stdio.h>
 #include <time.h>
@@ -16,6 +17,11 @@ static const char authority_name[] = "Strata authority";
 static const char *const kinds[] = { "nobody", "machine", "admin" }; /* by ch_identity_kind */
 
 /* ---- identities ---- */
+
+const char *ch_identity_kind_name(enum ch_identity_kind kind)
+{
+    return kinds[kind];
+}
 
 bool ch_identity_parse(struct base_bytes uri, struct ch_identity *identity)
 {
@@ -159,17 +165,22 @@ struct base_status ch_authority_make(const char *cell, int64_t now, struct ch_cr
     return BASE_STATUS_OK;
 }
 
-void ch_request_make(struct base_buf *key, struct base_buf *request)
+static void request_put(EVP_PKEY *key, struct base_buf *request)
 {
-    EVP_PKEY *made = key_new();
     X509_REQ *req = X509_REQ_new();
     BIO *bio = BIO_new(BIO_s_mem());
     BASE_ASSERT(req && bio && X509_REQ_set_version(req, X509_REQ_VERSION_1) == 1 &&
-                X509_REQ_set_pubkey(req, made) == 1 && X509_REQ_sign(req, made, EVP_sha256()) > 0 &&
+                X509_REQ_set_pubkey(req, key) == 1 && X509_REQ_sign(req, key, EVP_sha256()) > 0 &&
                 PEM_write_bio_X509_REQ(bio, req) == 1);
     ch__bio_take(bio, request);
-    ch__private_key_put(made, key);
     X509_REQ_free(req);
+}
+
+void ch_request_make(struct base_buf *key, struct base_buf *request)
+{
+    EVP_PKEY *made = key_new();
+    request_put(made, request);
+    ch__private_key_put(made, key);
     EVP_PKEY_free(made);
 }
 
@@ -191,6 +202,16 @@ static EVP_PKEY *key_decode(struct base_bytes pem)
     return key;
 }
 
+struct base_status ch_request_again(struct base_bytes key, struct base_buf *request)
+{
+    EVP_PKEY *decoded = key_decode(key);
+    if (!decoded)
+        return ch__crypto_fail(BASE_DATA_LOSS, "the private key does not decode");
+    request_put(decoded, request);
+    EVP_PKEY_free(decoded);
+    return BASE_STATUS_OK;
+}
+
 /* The key for which the request asks, borrowed from it. NULL: it is no P-256 key, or the sender did
  * not prove that he holds it. */
 static EVP_PKEY *request_key(X509_REQ *request)
@@ -203,7 +224,15 @@ static EVP_PKEY *request_key(X509_REQ *request)
     return X509_REQ_verify(request, key) == 1 ? key : NULL;
 }
 
-/* Appends "IP:10.0.0.1" or "DNS:db.example" for each. False: one has other characters. */
+static bool is_address(const char *host, int len)
+{
+    char text[INET6_ADDRSTRLEN];
+    struct in6_addr address;
+    return snprintf(text, sizeof(text), "%.*s", len, host) < (int)sizeof(text) &&
+           (inet_pton(AF_INET, text, &address) == 1 || inet_pton(AF_INET6, text, &address) == 1);
+}
+
+/* Appends "IP:10.0.0.1" or "DNS:db.example" for each. False: one is neither. */
 static bool hosts_add(const char *hosts, char *names, size_t size)
 {
     while (*hosts) {
@@ -211,7 +240,7 @@ static bool hosts_add(const char *hosts, char *names, size_t size)
         bool address =
             strspn(hosts, "0123456789.") == (size_t)len || memchr(hosts, ':', (size_t)len);
         size_t at = strlen(names);
-        if (len == 0 ||
+        if (len == 0 || (address && !is_address(hosts, len)) ||
             strspn(hosts, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ"
                           "0123456789.:-") < (size_t)len ||
             snprintf(names + at, size - at, ",%s:%.*s", address ? "IP" : "DNS", len, hosts) >=
@@ -282,6 +311,13 @@ struct base_status ch_authority_cell(struct base_bytes pem, char cell[CH_IDENTIT
                    : ch__crypto_fail(BASE_INVALID_ARGUMENT, "this is no authority's certificate");
 }
 
+struct base_bytes ch_certificate_first(struct base_bytes pem)
+{
+    static const char end[] = "-----END CERTIFICATE-----\n";
+    const uint8_t *at = pem.len ? memmem(pem.data, pem.len, end, sizeof(end) - 1) : NULL;
+    return at ? base_bytes(pem.data, (size_t)(at - pem.data) + sizeof(end) - 1) : pem;
+}
+
 static int64_t seconds_of(const ASN1_TIME *time)
 {
     struct tm parts;
@@ -307,7 +343,10 @@ struct base_status ch_certificate_read(struct base_bytes pem, struct ch_certific
     ch__hex(ASN1_STRING_get0_data(serial), serial_len, facts->serial);
     facts->from = seconds_of(X509_get0_notBefore(certificate));
     facts->until = seconds_of(X509_get0_notAfter(certificate));
+    facts->lifetime_s = facts->until - facts->from - EARLIER_S;
     facts->identity = identity_of(certificate);
+    if (X509_pubkey_digest(certificate, EVP_sha256(), digest, NULL) == 1)
+        ch__hex(digest, sizeof(digest), facts->identity.key);
     X509_free(certificate);
     ERR_clear_error(); /* of a name that did not decode */
     return BASE_STATUS_OK;

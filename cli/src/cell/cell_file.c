@@ -1,22 +1,26 @@
 /* cell_file.c: reads and writes DIR/cell.json, so that the next `up` starts the same cell. It holds
  * the machines with their addresses and zones, which of them have a clustermaster and at what port,
  * whether the clustermasters have founded their group, and the front doors' ports. For a zone of a
- * system, `strata up --zones` writes one without machines first. */
+ * system, `strata up --zones` writes one without machines first.
+ *
+ * In a fleet the roster says which machines and clustermasters there are, once it exists. */
 #include <inttypes.h>
 #include <jansson.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 
 #include "cli.h"
+#include "clustermgr/credentials.h"
 
 static const struct cli_front front_defaults[CLI_FRONTS] = {
     { "datastore", "DATASTORE_EMULATOR_HOST", 8081 },
     { "bigtable", "BIGTABLE_EMULATOR_HOST", 8086 },
 };
 
-static const char *cell_path(struct cli *cli)
+const char *cli_path(struct cli *cli, const char *name)
 {
-    return base_arena_printf(&cli->arena, "%s/cell.json", cli->dir);
+    return base_arena_printf(&cli->arena, "%s/%s", cli->dir, name);
 }
 
 enum { MASTER_PORT = 7340 };
@@ -26,6 +30,41 @@ static char *text_of(struct cli *cli, const json_t *object, const char *key)
     const char *text = json_string_value(json_object_get(object, key));
 
     return base_arena_strdup(&cli->arena, text ? text : "");
+}
+
+/* The newer of the machine's roster and the administrator's. Empty: there is neither. */
+static CH_WAITS struct ch_roster roster_read(struct cli *cli)
+{
+    struct stat machine = { 0 }, admin = { 0 };
+    struct base_bytes text = BASE_BYTES_EMPTY;
+    bool has_machine = stat(cli_path(cli, "credentials/roster"), &machine) == 0;
+    bool has_admin = cli_is_admin(cli) && stat(cli_path(cli, "admin/roster"), &admin) == 0;
+
+    if (has_machine || has_admin)
+        base_status_drop(clu_credentials_read(
+            cli->env, cli_path(cli, admin.st_mtime >= machine.st_mtime ? "admin" : "credentials"),
+            "roster", &cli->arena, &text));
+    return ch_roster_parse(text, &cli->arena);
+}
+
+static void roster_apply(struct cli_cell *cell)
+{
+    cell->machine_count = cell->master_count = 0;
+    for (size_t i = 0; i < cell->roster.count; i++) {
+        struct ch_holder *holder = &cell->roster.holders[i];
+        char *name = holder->identity.name;
+
+        if (holder->identity.kind != CH_MACHINE || strcmp(holder->identity.cell, cell->cell) != 0)
+            continue;
+        if (cell->machine_count == 0 || strcmp(name, cell->self) == 0)
+            cell->host = holder->host;
+        cell->machines[cell->machine_count++] =
+            (struct cli_machine){ name, holder->host, cell->cell, holder->seat };
+        if (holder->seat && cell->master_count < CLI_MASTERS_MAX) {
+            cell->masters[cell->master_count++] = name;
+            cell->master_port = holder->port;
+        }
+    }
 }
 
 static struct base_status cell_read(struct cli *cli, const json_t *root)
@@ -54,6 +93,8 @@ static struct base_status cell_read(struct cli *cli, const json_t *root)
         if (port)
             cell->fronts[i].port = (int)json_integer_value(port);
     }
+    cell->self = text_of(cli, root, "self");
+    cell->first_zone = text_of(cli, root, "first_zone");
     cell->state = text_of(cli, root, "state");
     cell->witness = json_is_true(json_object_get(root, "witness"));
     cell->founded = json_is_true(json_object_get(root, "founded"));
@@ -63,10 +104,12 @@ static struct base_status cell_read(struct cli *cli, const json_t *root)
             cell->masters[cell->master_count++] =
                 base_arena_strdup(&cli->arena, json_string_value(machine));
     }
+    if (cell->roster.count > 0)
+        roster_apply(cell);
     if (cell->master_count == 0 && cell->machine_count > 0) /* written when a cell had but one */
         cell->masters[cell->master_count++] = cell->machines[0].name;
     if (!*cell->cell || !*cell->host || cell->master_port <= 0)
-        return base_status_make(BASE_DATA_LOSS, "%s is incomplete", cell_path(cli));
+        return base_status_make(BASE_DATA_LOSS, "%s is incomplete", cli_path(cli, "cell.json"));
     if (cell->machine_count == 0) /* a zone that was never started */
         return base_status_make(BASE_NOT_FOUND, "the cell in %s has no machine yet", cli->dir);
     return BASE_STATUS_OK;
@@ -77,10 +120,21 @@ struct base_status cli_cell_load(struct cli *cli)
     struct base_buf text = { 0 };
     json_error_t error;
     json_t *root;
-    struct base_status status = ch_file_read_all(cli->env, cell_path(cli), 1 << 20, &text);
+    struct ch_roster roster = roster_read(cli);
+    struct base_status status =
+        ch_file_read_all(cli->env, cli_path(cli, "cell.json"), 1 << 20, &text);
 
     cli->cell = (struct cli_cell){
-        .cell = "local", .master_port = MASTER_PORT, .host = "127.0.0.1", .zones = "", .state = ""
+        .cell = "local",
+        .master_port = MASTER_PORT,
+        .host = "127.0.0.1",
+        .zones = "",
+        .state = "",
+        .self = "",
+        .first_zone = "",
+        .roster = roster,
+        .machines =
+            BASE_NEW_ARRAY(&cli->arena, struct cli_machine, CLI_MACHINES_MAX + roster.count),
     };
     memcpy(cli->cell.fronts, front_defaults, sizeof(front_defaults));
     if (base_failed(status)) {
@@ -90,7 +144,7 @@ struct base_status cli_cell_load(struct cli *cli)
     root = json_loadb((const char *)text.data, text.len, 0, &error);
     base_buf_free(&text);
     if (!root)
-        return base_status_make(BASE_DATA_LOSS, "%s:%d: %s", cell_path(cli), error.line,
+        return base_status_make(BASE_DATA_LOSS, "%s:%d: %s", cli_path(cli, "cell.json"), error.line,
                                 error.text);
     status = cell_read(cli, root);
     json_decref(root);
@@ -122,8 +176,12 @@ struct base_status cli_cell_save(struct cli *cli)
                      cell->zones, "witness", cell->witness, "master_port", cell->master_port,
                      "masters", masters, "founded", cell->founded, "state", cell->state, "machines",
                      machines, "fronts", fronts);
+    if (cli_is_fleet(cli)) {
+        json_object_set_new(root, "self", json_string(cell->self));
+        json_object_set_new(root, "first_zone", json_string(cell->first_zone));
+    }
     text = json_dumps(root, JSON_INDENT(2) | JSON_PRESERVE_ORDER);
-    status = ch_file_write_all(cli->env, cell_path(cli), base_bytes_str(text));
+    status = ch_file_write_all(cli->env, cli_path(cli, "cell.json"), base_bytes_str(text));
     free(text);
     json_decref(root);
     if (base_failed(status) || cell->machine_count == 0)
@@ -132,10 +190,47 @@ struct base_status cli_cell_save(struct cli *cli)
     return *cell->zones ? cli_zone_renew(cli) : status;
 }
 
+struct base_status cli_cell_enter(struct cli *cli, const char *dir)
+{
+    free(cli->dir);
+    cli->dir = strdup(dir);
+    BASE_ASSERT(cli->dir);
+    ch_leader_free(cli->master);
+    cli->master = NULL;
+    return cli_cell_load(cli);
+}
+
+struct base_status cli_cell_refresh(struct cli *cli)
+{
+    const char *before = cli_master_addresses(cli);
+    uint64_t version = 0;
+
+    if (!cli->master)
+        cli->master = ch_leader_new(cli->env, before, NULL);
+    if (cli_is_admin(cli))
+        BASE_TRY(
+            clu_credentials_refresh(cli->env, cli_credentials_dir(cli), cli->master, 0, &version));
+    BASE_TRY(cli_cell_load(cli));
+    if (strcmp(before, cli_master_addresses(cli)) != 0)
+        cli_reconnect(cli);
+    return BASE_STATUS_OK;
+}
+
 bool cli_cell_need(struct cli *cli)
+{
+    if (!cli_cell_need_here(cli))
+        return false;
+    if (cli_is_admin(cli)) /* if it fails, the command's own call will say why */
+        base_status_drop(cli_cell_refresh(cli));
+    return true;
+}
+
+bool cli_cell_need_here(struct cli *cli)
 {
     struct base_status status = cli_cell_load(cli);
 
+    if (!base_failed(status) && cli_is_fleet(cli))
+        status = cli_private_dir_make(cli, cli->dir);
     if (!base_failed(status))
         return true;
     if (status.code == BASE_NOT_FOUND)

@@ -83,15 +83,12 @@ void cli_agent_drain(struct cli *cli, const char *agent)
 
 static CH_WAITS void drain(struct cli *cli, const char *machine)
 {
-    CLI_PB(ListMachinesRequest) request;
     CLI_PB(ListMachinesReply) *reply = NULL;
     struct drain drains[CLI_MACHINES_MAX] = { 0 };
     size_t count = 0;
     struct base_status status;
 
-    strata__clustermgr__v1__list_machines_request__init(&request);
-    status =
-        cli_cell_call(cli, STRATA__CLUSTERMGR__V1__CELL__LIST_MACHINES, &request, REACH_MS, &reply);
+    status = cli_machines_list(cli, REACH_MS, &reply);
     if (base_failed(status)) {
         base_status_free(&status); /* no clustermaster: cli_stop signals the tasks */
         return;
@@ -155,29 +152,37 @@ struct base_status cli_lock(struct cli *cli, struct ch_file **lock)
 
 int cli_down(struct cli *cli, int argc, char **argv)
 {
-    bool at_once = cli_take_switch(&argc, argv, "--kill"), stopped;
+    bool at_once = cli_take_switch(&argc, argv, "--kill"),
+         yes = cli_take_switch(&argc, argv, "--yes"), stopped;
     struct ch_file *lock = NULL;
     size_t before = 0;
     struct base_status status;
 
-    if (!cli_args_end(argc, argv, 0, 0, "down [--kill]"))
+    if (!cli_args_end(argc, argv, 0, 0, "down [--kill] [--yes]"))
         return CLI_USAGE;
     if (cli_has_zones(cli))
         return cli_zones_down(cli, at_once);
-    if (!cli_cell_need(cli))
+    if (!cli_cell_need_here(cli))
         return CLI_USAGE;
+
+    bool a_part = cli_is_fleet(cli) && (cli->cell.machine_count > 1 || !*cli->cell.self);
+
+    if (!cli_agreed(yes || !a_part,
+                    "cell %s has %zu machines, and this stops only what runs on this computer",
+                    cli->cell.cell, cli->cell.machine_count))
+        return CLI_FAILED;
     status = cli_lock(cli, &lock);
     if (base_failed(status))
         return cli_fail(cli, status);
     cli_processes(cli, NULL, &before);
-    stopped = cli_stop(cli, NULL, at_once);
+    stopped = cli_stop(cli, cli_is_fleet(cli) ? cli->cell.self : NULL, at_once);
     ch_file_close(lock);
     if (!stopped) {
         fprintf(stderr, "strata: some processes of the cell in %s did not stop\n", cli->dir);
         return CLI_FAILED;
     }
-    printf(before > 0 ? "the cell is down; its data stays in %s\n"
-                      : "the cell was not running; its data is in %s\n",
-           cli->dir);
+    printf(before > 0 ? "%s is down; its data stays in %s\n"
+                      : "%s was not running; its data is in %s\n",
+           a_part ? "this machine" : "the cell", cli->dir);
     return CLI_OK;
 }

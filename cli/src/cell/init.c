@@ -1,5 +1,5 @@
 /* init.c: a machine: one init process that keeps its clusteragent alive, and its clustermaster
- * if it has one. It reads the cell's file again each time it starts a child. `up` starts the init
+ * if it has one. It reads the cell's file again each time it starts a child. In a fleet the roster says whether it has one, and may change that at any time. `up` starts the init
  * of a simulated machine; `down` and `machine stop` end it. That of an installed machine is a
  * service (packages/README.md).
  *
@@ -11,6 +11,7 @@
 #include <signal.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "chassis/log.h"
@@ -22,7 +23,8 @@ enum {
     BACKOFF_MAX_MS = 5000,
     SETTLED_MS = 10000,
     STOP_MS = 15000,
-    RENEW_MS = 20000
+    RENEW_MS = 20000,
+    LOOK_MS = 250 /* at the roster, and for a cell that the service may run */
 };
 
 struct child {
@@ -33,6 +35,8 @@ struct child {
     const char **argv;
     bool service; /* it writes to the init's stderr, for systemd's journal */
     struct ch_process *process;
+    struct ch_gate gate; /* of its fiber */
+    uint64_t seat;       /* a clustermaster's; 0: none runs */
 };
 
 const char *cli_machine_dir(struct cli *cli, const char *machine)
@@ -73,8 +77,16 @@ struct base_status cli_machine_start(struct cli *cli, const struct cli_machine *
     struct ch_process_spec spec = { argv, environment, cli->dir,
                                     base_arena_printf(&cli->arena, "%s/init.log", dir), false };
     struct ch_process *process = NULL;
+    bool service_waits = cli_signal(cli, NULL, "service", 0) > 0;
     struct base_status status = ch_dir_make(cli->env, dir);
 
+    if (!base_failed(status) && cli_is_fleet(cli)) {
+        status = ch_file_write_all(
+            cli->env, cli_path(cli, "machine"),
+            base_bytes_str(base_arena_printf(&cli->arena, "%s\n", machine->name)));
+        if (service_waits) /* for that file */
+            return status;
+    }
     if (!base_failed(status))
         status = ch_process_start(cli->env, &spec, &process);
     if (!base_failed(status))
@@ -105,6 +117,9 @@ static CH_WAITS struct base_status child_start(struct child *child)
 
     if (base_failed(status))
         return status;
+    if (!cli_machine_find(child->cli, child->machine))
+        return base_status_make(BASE_NOT_FOUND, "the cell no longer has machine %s",
+                                child->machine);
     child->prepare(child);
     spec.argv = child->argv;
     spec.log_path = child->service ? NULL : child->log;
@@ -162,6 +177,17 @@ static const char *fronts_flag(struct cli *cli)
     return flag;
 }
 
+/* 0: the machine is to have no clustermaster. */
+static uint64_t seat_of(struct cli *cli, const char *name)
+{
+    const struct cli_machine *machine = cli_machine_find(cli, name);
+
+    return !machine || !cli_has_master(cli, name) ? 0
+           : machine->seat                        ? machine->seat
+                                                  : CH_FOUNDER_SEAT;
+}
+
+/* Each seat has a folder of its own, because a member that left its group cannot come back. */
 static void master_prepare(struct child *child)
 {
     struct cli *cli = child->cli;
@@ -177,7 +203,12 @@ static void master_prepare(struct child *child)
                                                       (int)strcspn(address, ":"), address);
     argv[n++] = base_arena_printf(&cli->arena, "--cell=%s", cli->cell.cell);
     argv[n++] = base_arena_printf(&cli->arena, "--members=%s", cli_master_addresses(cli));
-    argv[n++] = base_arena_printf(&cli->arena, "--data-dir=%s/master", dir);
+    argv[n++] =
+        child->seat == CH_FOUNDER_SEAT
+            ? base_arena_printf(&cli->arena, "--data-dir=%s/master", dir)
+            : base_arena_printf(&cli->arena, "--data-dir=%s/master-%" PRIu64, dir, child->seat);
+    if (cli_is_fleet(cli))
+        argv[n++] = base_arena_printf(&cli->arena, "--credentials=%s", cli_credentials_dir(cli));
     argv[n++] = base_arena_printf(&cli->arena, "--port-file=%s/master.ports", dir);
     if (*cli->cell.state)
         argv[n++] = base_arena_printf(&cli->arena, "--state=%s", cli->cell.state);
@@ -222,17 +253,43 @@ static CH_WAITS void children_wait(struct child *children, size_t count)
                             &exit_status) == CH_TIMEOUT)
             base_status_drop(ch_process_signal(children[i].process, SIGKILL));
         ch_process_free(children[i].process);
+        children[i].process = NULL;
     }
 }
+
+enum { AGENT, MASTER, CHILDREN };
 
 struct init {
     struct cli *cli;
     const char *machine;
     bool service;
-    struct child children[2];
-    size_t count;
-    struct ch_gate gate;
+    struct child children[CHILDREN];
+    struct timespec roster_time; /* of the roster's file, when it was last read */
 };
+
+/* Starts or stops the clustermaster, as the machine's seat comes and goes. */
+static CH_WAITS struct base_status seat_follow(struct init *init)
+{
+    struct cli *cli = init->cli;
+    struct child *master = &init->children[MASTER];
+    struct stat roster;
+    char path[4096]; /* not in the arena: this runs for years */
+
+    snprintf(path, sizeof(path), "%s/credentials/roster", cli->dir);
+    if (stat(path, &roster) == 0 &&
+        memcmp(&roster.st_mtim, &init->roster_time, sizeof(roster.st_mtim)) != 0) {
+        BASE_TRY(cli_cell_load(cli));
+        init->roster_time = roster.st_mtim;
+    }
+    if (seat_of(cli, init->machine) == master->seat)
+        return BASE_STATUS_OK;
+    ch_gate_stop(&master->gate);
+    children_wait(master, 1);
+    ch_gate_init(&master->gate, cli->env, master->role);
+    master->seat = seat_of(cli, init->machine);
+    return master->seat ? ch_gate_spawn(&master->gate, master->role, child_fiber, master)
+                        : BASE_STATUS_OK;
+}
 
 /* Asks the agent itself, because the clustermasters may be stopping too. */
 static CH_WAITS void tasks_stop(struct cli *cli, const char *machine)
@@ -255,23 +312,36 @@ static void init_stop_fiber(void *arg)
 
     if (init->service)
         tasks_stop(init->cli, init->machine);
-    ch_gate_stop(&init->gate);
-    children_wait(init->children, init->count);
+    for (size_t i = 0; i < CHILDREN; i++)
+        ch_gate_stop(&init->children[i].gate);
+    children_wait(init->children, CHILDREN);
     if (init->service && !cli_end(init->cli, init->machine, false))
         ch_error(init->cli->env, "some tasks did not stop");
 }
 
-/* Without a name it is the service of the machine that DIR/machine names. It goes on as a process
- * with the mark by which other commands find an init. */
+/* Without a name it is the service of the machine that DIR/machine names. Until `cell init` or
+ * `machine join` writes that file, it waits. Other commands find it by the mark in its environment,
+ * which only exec can change. */
 static CH_WAITS struct base_status service_become(struct cli *cli)
 {
     const char *program = base_arena_printf(&cli->arena, "%s/strata", cli->bin_dir), *machine;
-    struct base_status status =
-        line_read(cli, base_arena_printf(&cli->arena, "%s/machine", cli->dir), &machine);
+    const char *path = cli_path(cli, "machine");
 
-    if (base_failed(status))
-        return status;
     setenv("STRATA_CELL_DIR", cli->dir, 1);
+    if (access(path, F_OK) != 0 && !getenv("STRATA_ROLE")) {
+        fprintf(
+            stderr,
+            "this computer is in no cell: waiting for strata cell init or strata machine join\n");
+        setenv("STRATA_ROLE", "service", 1);
+        execl(program, program, "machine-init", "--dir", cli->dir, NULL);
+        return base_status_errno(errno, program);
+    }
+    while (access(path, F_OK) != 0)
+        if (!cli_poll(cli, LOOK_MS, CH_NEVER))
+            return BASE_STATUS_OK;
+    BASE_TRY(line_read(cli, path, &machine));
+    if (cli_signal(cli, machine, "init", SIGTERM) > 0) /* started by hand; its tasks run on */
+        cli_wait_gone(cli, machine, "init", RENEW_MS);
     setenv("STRATA_MACHINE", machine, 1);
     setenv("STRATA_ROLE", "init", 1);
     execl(program, program, "machine-init", machine, "--service", "--dir", cli->dir, NULL);
@@ -285,28 +355,33 @@ int cli_machine_init(struct cli *cli, int argc, char **argv)
     const char *machine;
     struct base_status status = BASE_STATUS_OK;
 
-    if (!cli_args_end(argc, argv, 0, 1, "machine-init [NAME]") || !cli_cell_need(cli))
+    if (!cli_args_end(argc, argv, 0, 1, "machine-init [NAME]"))
         return CLI_USAGE;
-    if (argc == 1)
-        return cli_fail(cli, service_become(cli));
+    if (argc == 1) {
+        status = service_become(cli);
+        return base_failed(status) ? cli_fail(cli, status) : CLI_OK;
+    }
+    if (!cli_cell_need_here(cli))
+        return CLI_USAGE;
     init.machine = machine = argv[1];
     if (!cli_machine_find(cli, machine)) {
         fprintf(stderr, "strata: the cell has no machine %s\n", machine);
         return CLI_FAILED;
     }
-    ch_gate_init(&init.gate, cli->env, "machine");
     ch_gate_init(&stop, cli->env, "machine stop");
-    init.children[init.count++] =
+    init.children[AGENT] =
         (struct child){ cli, "agent", machine, agent_prepare, .service = init.service };
-    if (cli_has_master(cli, machine))
-        init.children[init.count++] =
-            (struct child){ cli, "master", machine, master_prepare, .service = init.service };
-    for (size_t i = 0; i < init.count && !base_failed(status); i++)
-        status = ch_gate_spawn(&init.gate, init.children[i].role, child_fiber, &init.children[i]);
-    while (!base_failed(status) && ch_sleep_until(cli->env, CH_NEVER) != CH_CANCELLED)
-        ;
-    if (!base_failed(status))
-        status = ch_gate_spawn(&stop, "stop", init_stop_fiber, &init);
+    init.children[MASTER] =
+        (struct child){ cli, "master", machine, master_prepare, .service = init.service };
+    for (size_t i = 0; i < CHILDREN; i++)
+        ch_gate_init(&init.children[i].gate, cli->env, init.children[i].role);
+    status = ch_gate_spawn(&init.children[AGENT].gate, "agent", child_fiber, &init.children[AGENT]);
+    for (bool fleet = cli_is_fleet(cli); !base_failed(status) && !ch_cancelled();) {
+        status = seat_follow(&init);
+        if (!base_failed(status))
+            (void)ch_sleep_until(cli->env, fleet ? ch_in(cli->env, LOOK_MS * CH_MS) : CH_NEVER);
+    }
+    BASE_ASSERT(base_status_drop(ch_gate_spawn(&stop, "stop", init_stop_fiber, &init)) == BASE_OK);
     ch_gate_join_always(&stop);
     return base_failed(status) ? cli_fail(cli, status) : CLI_OK;
 }

@@ -26,21 +26,64 @@ static const char *folder_of(struct cli *cli)
                              (unsigned long long)base_hash(dir, strlen(dir), 0));
 }
 
-/* The machine's own processes have its certificate. An administrator's commands have their own,
- * which counts only where callers are asked for one: between hosts. */
-void cli_sockets_find(struct cli *cli)
+bool cli_is_admin(struct cli *cli)
 {
     const char *role = getenv("STRATA_ROLE");
-    const char *admin = base_arena_printf(&cli->arena, "%s/admin", cli->dir);
-    bool as_admin = !(role && *role) && access(admin, X_OK) == 0;
 
+    return !(role && *role) && access(cli_path(cli, "admin"), X_OK) == 0;
+}
+
+const char *cli_credentials_dir(struct cli *cli)
+{
+    return cli_path(cli, cli_is_admin(cli) ? "admin" : "credentials");
+}
+
+bool cli_is_fleet(struct cli *cli)
+{
+    return access(cli_credentials_dir(cli), F_OK) == 0;
+}
+
+bool cli_fleet_need(struct cli *cli)
+{
+    if (!cli_is_fleet(cli))
+        fprintf(stderr, "strata: this cell is all on one computer; strata cell init makes one that "
+                        "others can join\n");
+    return cli_is_fleet(cli);
+}
+
+/* A socket gives the machine's rights. So an administrator's commands take TLS on this host too. */
+void cli_sockets_find(struct cli *cli)
+{
     setenv("STRATA_SOCKETS", folder_of(cli), 1);
     if (!cli_is_fleet(cli))
         return;
-    setenv("STRATA_CREDENTIALS",
-           as_admin ? admin : base_arena_printf(&cli->arena, "%s/credentials", cli->dir), 1);
-    if (as_admin)
+    umask(077);
+    setenv("STRATA_CREDENTIALS", cli_credentials_dir(cli), 1);
+    if (cli_is_admin(cli))
         unsetenv("STRATA_SOCKETS");
+}
+
+void cli_reconnect(struct cli *cli)
+{
+    ch_leader_free(cli->master);
+    cli->master = NULL;
+    cli_sockets_find(cli);
+}
+
+/* Files that root made there would lock the cell's user out. */
+struct base_status cli_private_dir_make(struct cli *cli, const char *path)
+{
+    struct stat found;
+
+    umask(077);
+    if (stat(path, &found) != 0)
+        return ch_dir_make_durable(cli->env, path);
+    if (geteuid() == 0 && found.st_uid != 0)
+        return base_status_make(
+            BASE_PERMISSION_DENIED,
+            "%s belongs to another user; run this as that one: runuser -u strata -- strata …",
+            path);
+    return BASE_STATUS_OK;
 }
 
 struct base_status cli_sockets_make(struct cli *cli)

@@ -10,6 +10,7 @@
 
 #include "cli.h"
 #include "clustermgr/job.h"
+#include "fleet/fleet.h"
 
 enum {
     MACHINES_DEFAULT = 3,
@@ -56,8 +57,7 @@ static void waiting(struct up *up, const char *for_what)
 
 static CH_WAITS bool tick(struct up *up)
 {
-    return ch_now(up->cli->env) < up->deadline &&
-           ch_sleep_until(up->cli->env, ch_in(up->cli->env, POLL_MS * CH_MS)) == CH_TIMEOUT;
+    return cli_poll(up->cli, POLL_MS, up->deadline);
 }
 
 /* ---- what the cell is to be ---- */
@@ -95,10 +95,6 @@ static struct base_status machines_plan(struct up *up)
                 : cli->cell_there     ? (int)cli->cell.machine_count
                                       : MACHINES_DEFAULT;
 
-    if (cli_is_fleet(cli) && (size_t)count > cli->cell.machine_count)
-        return base_status_make(
-            BASE_FAILED_PRECONDITION,
-            "--machines: other computers come by strata machine token and join");
     if (count < 1 || count > CLI_MACHINES_MAX)
         return base_status_make(BASE_INVALID_ARGUMENT, "--machines must be 1 to %d",
                                 CLI_MACHINES_MAX);
@@ -258,17 +254,14 @@ static CH_WAITS struct base_status machines_start(struct up *up)
 static CH_WAITS struct base_status machines_wait(struct up *up)
 {
     struct cli *cli = up->cli;
-    CLI_PB(ListMachinesRequest) request;
     struct base_status status = BASE_STATUS_OK;
 
-    strata__clustermgr__v1__list_machines_request__init(&request);
     do {
         CLI_PB(ListMachinesReply) *reply = NULL;
         size_t ready = 0;
 
         base_status_free(&status);
-        status = cli_cell_call(cli, STRATA__CLUSTERMGR__V1__CELL__LIST_MACHINES, &request, ASK_MS,
-                               &reply);
+        status = cli_machines_list(cli, ASK_MS, &reply);
         if (base_failed(status)) {
             waiting(up, "the clustermaster");
             continue;
@@ -569,6 +562,23 @@ static CH_WAITS struct base_status tasks_wait(struct up *up)
 
 /* ---- the command ---- */
 
+/* The end of `cell init`. Until it is through, `strata up` goes on with it. */
+static CH_WAITS struct base_status fleet_begin(struct up *up)
+{
+    struct cli *cli = up->cli;
+    const char *first = cli->cell.first_zone;
+
+    BASE_TRY(cli_fleet_found(cli));
+    BASE_TRY(jobs_submit(up));
+    cli->cell.first_zone = "";
+    BASE_TRY(cli_cell_save(cli));
+    if (strcmp(first, cli->cell.cell) == 0)
+        return tasks_wait(up);
+    printf("this zone serves Datastore's clients after strata zones connect %s %s\n", first,
+           cli->cell.cell);
+    return BASE_STATUS_OK;
+}
+
 static CH_WAITS struct base_status up_steps(struct up *up)
 {
     struct base_status status = jobs_load(up);
@@ -584,11 +594,11 @@ static CH_WAITS struct base_status up_steps(struct up *up)
         status = machines_wait(up);
     if (ports)
         ch_file_close(ports);
-    if (!base_failed(status))
-        status = jobs_submit(up);
-    if (!base_failed(status))
-        status = tasks_wait(up);
-    return status;
+    BASE_TRY(status);
+    if (cli_is_fleet(up->cli))
+        return fleet_begin(up);
+    BASE_TRY(jobs_submit(up));
+    return tasks_wait(up);
 }
 
 static bool up_flags(struct up *up, int *argc, char **argv)
@@ -670,7 +680,8 @@ static CH_WAITS void endpoints_print(struct up *up)
             printf("  %-9s  %s\n", cli->cell.fronts[i].name,
                    cli_front_address(cli, &cli->cell.fronts[i]));
     }
-    printf("  for clients: eval $(strata env)\n");
+    printf("  for clients: %s\n",
+           cli_is_fleet(cli) ? "strata key create --project NAME" : "eval $(strata env)");
     settings_print(up);
 }
 
@@ -694,7 +705,11 @@ int cli_up(struct cli *cli, int argc, char **argv)
         return cli_zones_up(cli, &wanted, zone_argc, zone_argv);
     if (wanted.delay || wanted.witness)
         return cli_usage("up --zones N [--witness] [--zone-delay 30ms]");
-    status = ch_dir_make(cli->env, cli->dir);
+    status = cli_is_fleet(cli) && (up.wanted_machines || up.wanted_masters || up.wanted_state)
+                 ? base_status_make(BASE_FAILED_PRECONDITION,
+                                    "--machines, --masters and --state are for a cell on one "
+                                    "computer; see strata machine token")
+                 : ch_dir_make(cli->env, cli->dir);
     if (!base_failed(status))
         status = cli_lock(cli, &lock);
     if (!base_failed(status)) {
@@ -703,7 +718,7 @@ int cli_up(struct cli *cli, int argc, char **argv)
             base_status_free(&status);
     }
     if (!base_failed(status))
-        status = up_steps(&up);
+        status = cli_is_fleet(cli) && !*cli->cell.first_zone ? cli_fleet_start(cli) : up_steps(&up);
     if (lock)
         ch_file_close(lock);
     if (base_failed(status))

@@ -1,5 +1,5 @@
 /* machines.c: strata machine shows the cell's machines, switches them off and on, and lets them
- * come and go: cordon, drain, maintenance, forget.
+ * come and go: cordon, drain, maintenance, forget, replace.
  *
  * The clustermaster keeps what a machine is for, and moves tasks that keep nothing. This command
  * does the rest of a drain: it gives the machine's clustermaster to another machine, and releases
@@ -9,33 +9,16 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "cli.h"
+#include "fleet.h"
 
 enum { DOWN_MS = 15000, POLL_MS = 200, TOLD_MS = 5000, ASK_MS = 1000, MAINTENANCE_MINUTES = 10 };
 
 static const char usage[] =
     "machine list|start NAME|stop NAME [-9]|cordon NAME|uncordon NAME|drain "
-    "NAME|maintenance NAME [10m]|forget NAME [--lose-data] [--yes]|token [--clustermaster]|join "
+    "NAME|maintenance NAME [10m]|forget NAME|replace NAME [--lose-data] [--yes]|token|join "
     "ADDRESS TOKEN …";
 
 /* ---- looking ---- */
-
-static CH_WAITS struct base_status machines_get(struct cli *cli, int64_t timeout_ms,
-                                                CLI_PB(ListMachinesReply) * *reply)
-{
-    CLI_PB(ListMachinesRequest) request = STRATA__CLUSTERMGR__V1__LIST_MACHINES_REQUEST__INIT;
-
-    return cli_cell_call(cli, STRATA__CLUSTERMGR__V1__CELL__LIST_MACHINES, &request, timeout_ms,
-                         reply);
-}
-
-static const CLI_PB(Machine) * machine_of(const CLI_PB(ListMachinesReply) * reply, const char *name)
-{
-    for (size_t i = 0; reply && i < reply->n_machines; i++)
-        if (base_bytes_eq_str(ch_bytes_of(reply->machines[i]->name), name))
-            return reply->machines[i];
-    return NULL;
-}
 
 const char *cli_machine_mode(struct cli *cli, const CLI_PB(Machine) * machine)
 {
@@ -55,17 +38,20 @@ static CH_WAITS int list(struct cli *cli)
     CLI_PB(ListMachinesReply) *reply = NULL;
     struct cli_table table;
 
-    if (base_status_drop(machines_get(cli, ASK_MS, &reply)) != BASE_OK)
+    if (base_status_drop(cli_machines_list(cli, ASK_MS, &reply)) != BASE_OK)
         reply = NULL; /* the cell may be down */
     cli_table_init(&table, &cli->arena, 7, heads);
     for (size_t i = 0; i < cli->cell.machine_count; i++) {
         const struct cli_machine *machine = &cli->cell.machines[i];
-        const CLI_PB(Machine) *known = machine_of(reply, machine->name);
+        const CLI_PB(Machine) *known = cli_machine_of(reply, machine->name);
         const char *cells[] = {
             machine->name,
             machine->address,
             machine->zone,
-            cli_init_alive(cli, machine->name) ? "on" : "off",
+            cli_init_alive(cli, machine->name) ? "on"
+            : !cli_is_fleet(cli)               ? "off"
+            : known && known->up               ? "on"
+                                               : "silent",
             known ? cli_machine_mode(cli, known) : "-",
             known ? base_arena_printf(&cli->arena, "%" PRIu32, known->tasks) : "-",
             known ? base_arena_printf(&cli->arena, "%" PRIu64 "/%" PRIu64 "M",
@@ -123,29 +109,16 @@ static CH_WAITS BASE_MUST_CHECK struct base_status mode_set(struct cli *cli, con
                          &reply);
 }
 
-/* "90s", "10m", "2h"; 0: none of these. */
-static uint32_t time_parse(const char *text)
-{
-    char *unit;
-    unsigned long count = strtoul(text, &unit, 10);
-    unsigned long ms = strcmp(unit, "s") == 0   ? 1000
-                       : strcmp(unit, "m") == 0 ? 60000
-                       : strcmp(unit, "h") == 0 ? 3600000
-                                                : 0;
-
-    return count <= 7UL * 24 * 3600 ? (uint32_t)(count * ms <= UINT32_MAX ? count * ms : 0) : 0;
-}
-
 static CH_WAITS int maintenance(struct cli *cli, const char *name, const char *text)
 {
-    uint32_t ms = text ? time_parse(text) : MAINTENANCE_MINUTES * 60000;
+    int64_t ms = text ? cli_seconds_parse(text) * 1000 : MAINTENANCE_MINUTES * 60000;
     struct base_status status;
 
-    if (ms == 0) {
+    if (ms == 0 || ms > UINT32_MAX) {
         fprintf(stderr, "strata: \"%s\" is not a time such as 90s, 10m or 2h\n", text);
         return CLI_USAGE;
     }
-    status = mode_set(cli, name, CLI_MACHINE(MAINTENANCE), ms);
+    status = mode_set(cli, name, CLI_MACHINE(MAINTENANCE), (uint32_t)ms);
     if (base_failed(status))
         return cli_fail(cli, status);
     printf("machine %s may be away for %s: its tasks and data wait for it; strata machine uncordon "
@@ -291,12 +264,11 @@ static CH_WAITS BASE_MUST_CHECK struct base_status down_wait(struct cli *cli, co
         CLI_PB(ListMachinesReply) *reply = NULL;
         const CLI_PB(Machine) * machine;
 
-        BASE_TRY(machines_get(cli, CLI_CALL_MS, &reply));
-        machine = machine_of(reply, name);
+        BASE_TRY(cli_machines_list(cli, CLI_CALL_MS, &reply));
+        machine = cli_machine_of(reply, name);
         if (!machine || !machine->up)
             return BASE_STATUS_OK;
-    } while (ch_now(cli->env) < deadline &&
-             ch_sleep_until(cli->env, ch_in(cli->env, POLL_MS * CH_MS)) == CH_TIMEOUT);
+    } while (cli_poll(cli, POLL_MS, deadline));
     return base_status_make(BASE_DEADLINE_EXCEEDED, "machine %s still reports to the cell", name);
 }
 
@@ -308,11 +280,16 @@ static CH_WAITS BASE_MUST_CHECK struct base_status forget(struct cli *cli, const
     CLI_PB(ForgetMachineReply) *reply = NULL;
     size_t at = 0;
 
-    BASE_TRY(down_wait(cli, name));
+    if (!cli_is_fleet(cli))
+        BASE_TRY(down_wait(cli, name));
     request.name = ch_data_str(name);
     request.lose_data = lose_data;
     BASE_TRY(cli_cell_call(cli, STRATA__CLUSTERMGR__V1__CELL__FORGET_MACHINE, &request, CLI_CALL_MS,
                            &reply));
+    if (cli_is_fleet(cli)) {
+        printf("machine %s is forgotten and locked out\n", name);
+        return BASE_STATUS_OK;
+    }
     BASE_TRY(cli_master_replace(cli, name));
     while (strcmp(cell->machines[at].name, name) != 0)
         at++;
@@ -339,6 +316,32 @@ static CH_WAITS int change(struct cli *cli, const char *name, bool forgets, bool
     return base_failed(status) ? cli_fail(cli, status) : CLI_OK;
 }
 
+static CH_WAITS int invite(struct cli *cli, const char *name)
+{
+    struct base_status status = cli_invite(cli, NULL, name);
+
+    return base_failed(status) ? cli_fail(cli, status) : CLI_OK;
+}
+
+/* forget; with `replaces` also invites or starts a machine of the same name. */
+static CH_WAITS int give_up(struct cli *cli, const char *name, bool replaces, bool lose_data,
+                            bool yes)
+{
+    char *count = base_arena_printf(&cli->arena, "--machines=%zu", cli->cell.machine_count);
+
+    if (!cli_is_fleet(cli) && cli_init_alive(cli, name)) {
+        fprintf(stderr, "strata: machine %s is on; switch it off first: strata machine stop %s\n",
+                name, name);
+        return CLI_FAILED;
+    }
+    if (!cli_agreed(yes, "machine %s is given up for good, with what is on its disks", name) ||
+        change(cli, name, true, lose_data) != CLI_OK)
+        return CLI_FAILED;
+    if (!replaces)
+        return CLI_OK;
+    return cli_is_fleet(cli) ? invite(cli, name) : cli_up(cli, 2, (char *[]){ "up", count, NULL });
+}
+
 int cli_machine(struct cli *cli, int argc, char **argv)
 {
     bool at_once = cli_take_switch(&argc, argv, "-9"),
@@ -347,16 +350,13 @@ int cli_machine(struct cli *cli, int argc, char **argv)
     const struct cli_machine *machine;
     const char *what, *name;
 
-    bool clustermaster = cli_take_switch(&argc, argv, "--clustermaster");
-
     if (argc > 1 && strcmp(argv[1], "join") == 0)
         return cli_machine_join(cli, argc, argv);
     if (!cli_args_end(argc, argv, 1, 3, usage) || !cli_cell_need(cli))
         return CLI_USAGE;
-    cli_machines_learn(cli);
     what = argv[1];
     if (argc == 2 && strcmp(what, "token") == 0)
-        return cli_machine_token(cli, clustermaster);
+        return cli_fleet_need(cli) ? invite(cli, "NAME") : CLI_USAGE;
     if (argc == 2 && strcmp(what, "list") == 0)
         return list(cli);
     if (argc == 2 || (argc == 4 && strcmp(what, "maintenance") != 0))
@@ -368,6 +368,12 @@ int cli_machine(struct cli *cli, int argc, char **argv)
         return CLI_FAILED;
     }
     name = machine->name;
+    if ((strcmp(what, "stop") == 0 || strcmp(what, "start") == 0) && cli_is_fleet(cli) &&
+        strcmp(name, cli->cell.self) != 0) {
+        fprintf(stderr, "strata: %s is another computer; on that one: systemctl %s strata\n", name,
+                what);
+        return CLI_FAILED;
+    }
     if (strcmp(what, "stop") == 0)
         return stop(cli, name, at_once);
     if (strcmp(what, "start") == 0)
@@ -378,14 +384,7 @@ int cli_machine(struct cli *cli, int argc, char **argv)
         return maintenance(cli, name, argc == 4 ? argv[3] : NULL);
     if (strcmp(what, "drain") == 0)
         return change(cli, name, false, false);
-    if (strcmp(what, "forget") != 0)
-        return cli_usage(usage);
-    if (cli_init_alive(cli, name)) {
-        fprintf(stderr, "strata: machine %s is on; switch it off first: strata machine stop %s\n",
-                name, name);
-        return CLI_FAILED;
-    }
-    if (!cli_agreed(yes, "machine %s is given up for good, with what is on its disks", name))
-        return CLI_FAILED;
-    return change(cli, name, true, lose_data);
+    if (strcmp(what, "forget") == 0 || strcmp(what, "replace") == 0)
+        return give_up(cli, name, *what == 'r', lose_data, yes);
+    return cli_usage(usage);
 }

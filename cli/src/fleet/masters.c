@@ -2,7 +2,9 @@
  *
  * Clustermasters are machines of the cell's file, blockmasters are tasks of a job. A new one joins
  * its group by itself, first as a learner; this command starts it and waits until it votes. A
- * removed member never comes back under its old name, so its folder is put aside. */
+ * removed member never comes back under its old name, so its folder is put aside.
+ *
+ * In a fleet the leading clustermaster chooses the machines, and this command only says how many. */
 #include <inttypes.h>
 #include <string.h>
 
@@ -193,16 +195,45 @@ static const char *heir(struct cli *cli, const CLI_PB(ListMachinesReply) * machi
     return best;
 }
 
+static CH_WAITS struct base_status unseated_wait(struct cli *cli, const char *name)
+{
+    ch_time deadline = ch_in(cli->env, 2 * JOIN_MS * CH_MS);
+
+    while (cli_has_master(cli, name)) {
+        if (!cli_poll(cli, 4 * POLL_MS, deadline))
+            return base_status_make(BASE_DEADLINE_EXCEEDED,
+                                    "machine %s still has a clustermaster; strata status says why",
+                                    name);
+        base_status_drop(cli_cell_refresh(cli));
+    }
+    return BASE_STATUS_OK;
+}
+
+static CH_WAITS int count_set(struct cli *cli, const char *count)
+{
+    struct base_status status;
+
+    if (strlen(count) != 1 || !strchr("357", *count))
+        return cli_usage("masters count 3|5|7");
+    status = cli_name_set(
+        cli, base_arena_printf(&cli->arena, "/%s/settings/clustermasters", cli->cell.cell),
+        base_bytes_str(count));
+    if (base_failed(status))
+        return cli_fail(cli, status);
+    printf("the cell will have %s clustermasters when it has as many machines\n", count);
+    return CLI_OK;
+}
+
 struct base_status cli_master_replace(struct cli *cli, const char *name)
 {
-    CLI_PB(ListMachinesRequest) request = STRATA__CLUSTERMGR__V1__LIST_MACHINES_REQUEST__INIT;
     CLI_PB(ListMachinesReply) *machines = NULL;
     const char *next;
 
+    if (cli_is_fleet(cli))
+        return unseated_wait(cli, name);
     if (!cli_has_master(cli, name))
         return BASE_STATUS_OK;
-    BASE_TRY(cli_cell_call(cli, STRATA__CLUSTERMGR__V1__CELL__LIST_MACHINES, &request, CLI_CALL_MS,
-                           &machines));
+    BASE_TRY(cli_machines_list(cli, CLI_CALL_MS, &machines));
     next = heir(cli, machines);
     if (next) {
         BASE_TRY(clustermaster_add(cli, next));
@@ -308,6 +339,10 @@ static CH_WAITS struct base_status change(struct cli *cli, const char *what, con
                                       "the leader is chosen in %s and cannot be moved",
                                       cli->cell.state)
                    : lead_move(cli, group, machine);
+    if (cluster && cli_is_fleet(cli))
+        return base_status_make(BASE_FAILED_PRECONDITION,
+                                "this cell chooses the machines itself: strata masters count says "
+                                "how many, and strata machine drain moves one away");
     if (strcmp(what, "add") == 0)
         return cluster ? clustermaster_add(cli, machine) : blockmaster_add(cli);
     return cluster ? clustermaster_remove(cli, machine) : blockmaster_remove(cli);
@@ -317,7 +352,7 @@ int cli_masters(struct cli *cli, int argc, char **argv)
 {
     static const char usage[] = "masters [add MACHINE|add blockmaster|remove MACHINE|remove "
                                 "blockmaster [--yes]|move-lead [clustermaster|blockmaster] "
-                                "[MACHINE]]";
+                                "[MACHINE]|count 3|5|7]";
     bool yes = cli_take_switch(&argc, argv, "--yes");
     const char *what = argc > 1 ? argv[1] : "", *group = clusters, *machine = NULL;
     bool move = strcmp(what, "move-lead") == 0;
@@ -329,6 +364,8 @@ int cli_masters(struct cli *cli, int argc, char **argv)
         return CLI_USAGE;
     if (argc == 1)
         return show(cli);
+    if (argc == 3 && strcmp(what, "count") == 0)
+        return cli_fleet_need(cli) ? count_set(cli, argv[2]) : CLI_USAGE;
     if (at < argc && (strcmp(argv[at], clusters) == 0 || strcmp(argv[at], blocks) == 0))
         group = strcmp(argv[at++], blocks) == 0 ? blocks : clusters;
     if (at < argc)

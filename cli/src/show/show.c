@@ -103,7 +103,6 @@ static void tasks_print(struct cli *cli, const CLI_PB(ListTasksReply) * reply, b
 
 int cli_status(struct cli *cli, int argc, char **argv)
 {
-    CLI_PB(ListMachinesRequest) request;
     CLI_PB(ListMachinesReply) *machines = NULL;
     CLI_PB(ListTasksReply) *tasks = NULL;
     const char *replicas;
@@ -116,9 +115,7 @@ int cli_status(struct cli *cli, int argc, char **argv)
         return cli_zones_status(cli);
     if (!cli_cell_need(cli))
         return CLI_USAGE;
-    strata__clustermgr__v1__list_machines_request__init(&request);
-    status = cli_cell_call(cli, STRATA__CLUSTERMGR__V1__CELL__LIST_MACHINES, &request, CLI_CALL_MS,
-                           &machines);
+    status = cli_machines_list(cli, CLI_CALL_MS, &machines);
     if (!base_failed(status))
         status = cli_tasks_list(cli, "", &tasks);
     if (base_failed(status))

@@ -26,6 +26,8 @@ size_t cli_shards_ask(struct cli *cli, struct cli_group **shards)
     size_t count = 0;
 
     cli_each_cell(cli, txservers_add, &finding);
+    if (cli_is_fleet(cli))
+        cli_group_add_zones(cli, "txserver", &finding.all);
     *shards = BASE_NEW_ARRAY(&cli->arena, struct cli_group, SHARDS_MAX);
     for (; count < SHARDS_MAX; count++) {
         struct cli_group *shard = &(*shards)[count];
@@ -39,12 +41,44 @@ size_t cli_shards_ask(struct cli *cli, struct cli_group **shards)
     return count;
 }
 
+const char *cli_shards_led(struct cli *cli, const struct cli_group *shards, size_t count,
+                           const char *zone)
+{
+    const char *prefix = base_arena_printf(&cli->arena, "/%s/", zone);
+    size_t leads = 0;
+
+    for (size_t i = 0; i < count; i++) {
+        const struct cli_member *leader = cli_group_leader(&shards[i]);
+
+        leads += leader && strncmp(leader->target, prefix, strlen(prefix)) == 0;
+    }
+    return base_arena_printf(&cli->arena, "%zu", leads);
+}
+
+struct base_status cli_shards_leave(struct cli *cli, const char *zone)
+{
+    const char *prefix = base_arena_printf(&cli->arena, "/%s/", zone);
+    struct cli_group *shards;
+    size_t count = cli_shards_ask(cli, &shards);
+
+    if (count == 0)
+        return base_status_make(BASE_UNAVAILABLE, "no txserver of the other zones answers");
+    for (size_t i = 0; i < count; i++)
+        for (size_t k = 0; k < shards[i].told->n_members; k++) {
+            const char *target = cli_str(cli, shards[i].told->members[k]->member->target);
+
+            if (strncmp(target, prefix, strlen(prefix)) == 0)
+                BASE_TRY(cli_group_remove(cli, &shards[i], target));
+        }
+    return BASE_STATUS_OK;
+}
+
 /* A task as people name it: "txserver/1", and "zone-b/txserver/1" where there are several zones. */
 static const char *task_name(struct cli *cli, const char *target)
 {
     const char *slash = strchr(target + 1, '/');
 
-    return cli_has_zones(cli) || !slash ? target + 1 : slash + 1;
+    return cli_has_zones(cli) || cli_is_fleet(cli) || !slash ? target + 1 : slash + 1;
 }
 
 static const char *others_text(struct cli *cli, const struct cli_group *shard,

@@ -13,6 +13,7 @@
 
 #include "chassis/process.h"
 #include "chassis/zones.h"
+#include "fleet/fleet.h"
 #include "group.h"
 #include "relay.h"
 
@@ -24,11 +25,6 @@ struct system {
     size_t count;
     struct relay_plan relay; /* has the same zones */
 };
-
-static const char *path_of(struct cli *cli, const char *name)
-{
-    return base_arena_printf(&cli->arena, "%s/%s", cli->dir, name);
-}
 
 bool cli_has_zones(const struct cli *cli)
 {
@@ -44,9 +40,9 @@ bool cli_has_zones(const struct cli *cli)
 static CH_WAITS struct base_status system_load(struct cli *cli, struct system *system)
 {
     *system = (struct system){ .cli = cli };
-    BASE_TRY(ch_zones_read(cli->env, path_of(cli, "zones"), &cli->arena, &system->zones,
+    BASE_TRY(ch_zones_read(cli->env, cli_path(cli, "zones"), &cli->arena, &system->zones,
                            &system->count));
-    if (!relay_plan_read(path_of(cli, "relay"), &system->relay) ||
+    if (!relay_plan_read(cli_path(cli, "relay"), &system->relay) ||
         system->relay.count != system->count)
         return base_status_make(BASE_DATA_LOSS, "%s/relay and %s/zones do not fit each other",
                                 cli->dir, cli->dir);
@@ -76,7 +72,7 @@ static CH_WAITS struct cli cell_open(struct cli *cli, const char *zone)
 {
     struct cli cell = { .env = cli->env, .bin_dir = cli->bin_dir };
 
-    cell.dir = cell.given_dir = (char *)path_of(cli, zone);
+    cell.dir = cell.given_dir = (char *)cli_path(cli, zone);
     base_status_drop(cli_cell_load(&cell));
     return cell;
 }
@@ -108,7 +104,7 @@ void cli_each_cell(struct cli *cli, cli_cell_fn *fn, void *arg)
 
 static bool zone_runs(struct cli *cli, const char *zone)
 {
-    struct cli cell = { .env = cli->env, .dir = (char *)path_of(cli, zone) };
+    struct cli cell = { .env = cli->env, .dir = (char *)cli_path(cli, zone) };
     bool runs = cli_init_alive(&cell, NULL);
 
     base_arena_free(&cell.arena);
@@ -135,7 +131,7 @@ bool cli_zone_choose(struct cli *cli, const char *name)
                 name ? name : "", cli->dir);
         return false;
     }
-    dir_set(&cli->dir, path_of(cli, system.zones[at].name));
+    dir_set(&cli->dir, cli_path(cli, system.zones[at].name));
     if (name)
         dir_set(&cli->given_dir, cli->dir);
     return true;
@@ -188,12 +184,13 @@ static bool relay_runs(struct cli *cli)
 static CH_WAITS struct base_status relay_apply(struct system *system)
 {
     struct cli *cli = system->cli;
-    const char *file = path_of(cli, "relay");
+    const char *file = cli_path(cli, "relay");
     const char *argv[] = { base_arena_printf(&cli->arena, "%s/strata", cli->bin_dir), "zone-relay",
                            file, NULL };
     const char *environment[] = { base_arena_printf(&cli->arena, "STRATA_CELL_DIR=%s", cli->dir),
                                   "STRATA_ROLE=relay", NULL };
-    struct ch_process_spec spec = { argv, environment, cli->dir, path_of(cli, "relay.log"), false };
+    struct ch_process_spec spec = { argv, environment, cli->dir, cli_path(cli, "relay.log"),
+                                    false };
     struct ch_process *process;
 
     if (!relay_plan_write(file, &system->relay))
@@ -250,7 +247,7 @@ static CH_WAITS bool run_all(struct cli *cli, const struct ch_zone *zones, size_
 
     ch_gather_init(&gather, "zones");
     for (size_t i = 0; i < count; i++) {
-        const char *dir = path_of(cli, zones[i].name);
+        const char *dir = cli_path(cli, zones[i].name);
 
         parts[i] = (struct part){ .cli = cli,
                                   .argv = BASE_NEW_ARRAY(&cli->arena, const char *, argc + 3),
@@ -387,7 +384,7 @@ static CH_WAITS struct base_status cell_prepare(struct system *system, size_t i,
     if (!cell.cell_there) {
         cell.cell.cell = (char *)system->zones[i].name;
         cell.cell.host = (char *)host_of(system->cli, system->zones[i].name);
-        cell.cell.zones = (char *)path_of(system->cli, "zones");
+        cell.cell.zones = (char *)cli_path(system->cli, "zones");
         cell.cell.witness = cell.cell.witness || witness;
         status = ch_dir_make(cell.env, cell.dir);
         if (!base_failed(status))
@@ -412,7 +409,7 @@ static CH_WAITS struct base_status system_plan(struct cli *cli, struct system *s
     if (!base_failed(status))
         status = zones_plan(system, wanted->zones ? (size_t)wanted->zones : system->count);
     if (!base_failed(status))
-        status = zones_write(cli, path_of(cli, "zones"), system->zones, system->count);
+        status = zones_write(cli, cli_path(cli, "zones"), system->zones, system->count);
     if (!base_failed(status))
         status = relay_apply(system);
     for (size_t i = 0; i < system->count && !base_failed(status); i++)
@@ -451,20 +448,6 @@ int cli_zones_up(struct cli *cli, const struct cli_zones_wanted *wanted, int arg
 
 /* ---- strata zones ---- */
 
-static const char *leads_text(struct cli *cli, const struct cli_group *shards, size_t count,
-                              const char *zone)
-{
-    const char *prefix = base_arena_printf(&cli->arena, "/%s/", zone);
-    size_t leads = 0;
-
-    for (size_t i = 0; i < count; i++) {
-        const struct cli_member *leader = cli_group_leader(&shards[i]);
-
-        leads += leader && strncmp(leader->target, prefix, strlen(prefix)) == 0;
-    }
-    return base_arena_printf(&cli->arena, "%zu", leads);
-}
-
 static CH_WAITS void zone_row(struct system *system, size_t i, struct cli_table *table,
                               const struct cli_group *shards, size_t shard_count)
 {
@@ -490,7 +473,7 @@ static CH_WAITS void zone_row(struct system *system, size_t i, struct cli_table 
                   : base_arena_printf(&cli->arena, "%zu of %zu", on, all),
         doors[0],
         doors[1],
-        leads_text(cli, shards, shard_count, system->zones[i].name),
+        cli_shards_led(cli, shards, shard_count, system->zones[i].name),
     };
 
     cli_table_row(table, cells);
@@ -525,7 +508,12 @@ int cli_zones(struct cli *cli, int argc, char **argv)
     struct cli_table table;
     size_t shard_count;
 
-    if (!cli_args_end(argc, argv, 0, 0, "zones") || !system_need(cli, &system))
+    if (argc > 1 && strcmp(argv[1], "connect") == 0)
+        return cli_zones_connect(cli, argc - 2, argv + 2);
+    if (argc == 1 && cli_is_fleet(cli))
+        return cli_cell_need(cli) ? cli_zones_of_fleet(cli) : CLI_USAGE;
+    if (!cli_args_end(argc, argv, 0, 0, "zones [connect CONTEXT CONTEXT…]") ||
+        !system_need(cli, &system))
         return CLI_USAGE;
     shard_count = cli_shards_ask(cli, &shards);
     cli_table_init(&table, &cli->arena, 7, heads);
@@ -566,25 +554,6 @@ static CH_WAITS int zone_run(struct system *system, size_t i, int argc, const ch
     return CLI_OK;
 }
 
-/* Takes the zone's txservers out of all shards' groups. */
-static CH_WAITS struct base_status members_remove(struct cli *cli, const char *zone)
-{
-    const char *prefix = base_arena_printf(&cli->arena, "/%s/", zone);
-    struct cli_group *shards;
-    size_t count = cli_shards_ask(cli, &shards);
-
-    if (count == 0)
-        return base_status_make(BASE_UNAVAILABLE, "no txserver of the other zones answers");
-    for (size_t i = 0; i < count; i++)
-        for (size_t k = 0; k < shards[i].told->n_members; k++) {
-            const char *target = cli_str(cli, shards[i].told->members[k]->member->target);
-
-            if (strncmp(target, prefix, strlen(prefix)) == 0)
-                BASE_TRY(cli_group_remove(cli, &shards[i], target));
-        }
-    return BASE_STATUS_OK;
-}
-
 /* Gives a zone up. Its folder is put aside: its Bigtable tables are nowhere else. The first zone
  * stays, because a system begins where its file begins (chassis/zones.h). */
 static CH_WAITS int zone_remove(struct system *system, size_t at)
@@ -596,7 +565,7 @@ static CH_WAITS int zone_remove(struct system *system, size_t at)
     if (at == 0)
         return cli_fail(cli, base_status_make(BASE_FAILED_PRECONDITION,
                                               "%s is the first zone, and stays", name));
-    status = members_remove(cli, name); /* while it runs: of two zones both must agree */
+    status = cli_shards_leave(cli, name); /* while it runs: of two zones both must agree */
     if (base_failed(status))
         return cli_fail(cli, status);
     if (zone_runs(cli, name) &&
@@ -607,11 +576,11 @@ static CH_WAITS int zone_remove(struct system *system, size_t at)
             (system->count - at) * sizeof(*system->zones));
     memmove(&system->relay.zones[at], &system->relay.zones[at + 1],
             (system->count - at) * sizeof(*system->relay.zones));
-    status = zones_write(cli, path_of(cli, "zones"), system->zones, system->count);
+    status = zones_write(cli, cli_path(cli, "zones"), system->zones, system->count);
     if (!base_failed(status))
         status = relay_apply(system);
     if (!base_failed(status))
-        status = cli_put_aside(cli, path_of(cli, name));
+        status = cli_put_aside(cli, cli_path(cli, name));
     if (base_failed(status))
         return cli_fail(cli, status);
     printf("zone %s is given up\n", name);
@@ -622,7 +591,7 @@ int cli_zone(struct cli *cli, int argc, char **argv)
 {
     static const char usage[] =
         "zone stop NAME [-9]|start NAME|cut NAME [in|out]|mend NAME|remove NAME";
-    bool at_once = cli_take_switch(&argc, argv, "-9");
+    bool at_once = cli_take_switch(&argc, argv, "-9"), yes = cli_take_switch(&argc, argv, "--yes");
     const char *what = argc > 1 ? argv[1] : "", *way = argc > 3 ? argv[3] : "";
     bool in = strcmp(way, "out") != 0, out = strcmp(way, "in") != 0, is_cut = !strcmp(what, "cut");
     struct system system;
@@ -632,6 +601,8 @@ int cli_zone(struct cli *cli, int argc, char **argv)
         return CLI_USAGE;
     if (*way && (!is_cut || (in && out)))
         return cli_usage(usage);
+    if (cli_is_fleet(cli) && strcmp(what, "remove") == 0)
+        return cli_cell_need(cli) ? cli_zone_distrust(cli, argv[2], yes) : CLI_USAGE;
     if (!system_need(cli, &system))
         return CLI_USAGE;
     while (at < system.count && strcmp(system.zones[at].name, argv[2]) != 0)

@@ -188,12 +188,10 @@ static void masters_take(struct clu_agent *agent, const CLU_PB(Assignments) * ev
 {
     const char *all = "";
 
-    for (size_t i = 0; i < event->n_masters; i++) {
-        struct base_bytes address = ch_bytes_of(event->masters[i]);
-
-        ch_leader_learn(agent->master, address);
-        all = base_arena_printf(arena, "%s%s%.*s", all, i ? "," : "", BASE_FMT(address));
-    }
+    ch_leader_learn(agent->master, event->masters, event->n_masters);
+    for (size_t i = 0; i < event->n_masters; i++)
+        all = base_arena_printf(arena, "%s%s%s", all, i ? "," : "",
+                                clu_str(arena, event->masters[i]));
     if (event->n_masters > 0)
         clu__str_set(&agent->masters, base_bytes_str(all));
 }
@@ -513,6 +511,7 @@ static CH_WAITS struct base_status agent_serve(void *self)
         ch_fiber_fn *fn;
     } fibers[] = { { "assignments", assignments_fiber },
                    { "reports", reports_fiber },
+                   { "credentials", clu__agent_credentials_fiber },
                    { "logs", clu__agent_logs_fiber } };
     struct clu_agent *agent = self;
     struct clu_agent_task *task, *next;

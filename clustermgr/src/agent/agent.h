@@ -131,6 +131,9 @@ bool clu__agent_run_is(struct clu_agent_task *task) CH_WAITS;
 /* Reads how much CPU and memory the tasks' processes use. */
 void clu__agent_usage_read(struct clu_agent *agent) CH_WAITS;
 
+/* ---- agent_credentials.c ---- */
+ch_fiber_fn clu__agent_credentials_fiber;
+
 /* ---- agent_log.c ---- */
 ch_fiber_fn clu__agent_logs_fiber; /* rotates */
 struct base_status clu__agent_read_log(void *self, struct ch_call *call, const void *message,

@@ -65,7 +65,7 @@ static const char **argv_make(const struct clu_agent_task *task, const struct pl
     const struct clu_agent *agent = task->agent;
     const CLU_PB(JobSpec) *spec = task->assignment->spec;
     const char *command = clu_str(arena, spec->command);
-    const char **argv = BASE_NEW_ARRAY(arena, const char *, spec->n_args + 20);
+    const char **argv = BASE_NEW_ARRAY(arena, const char *, spec->n_args + 24);
     size_t n = 0;
 
     argv[n++] =
@@ -84,6 +84,8 @@ static const char **argv_make(const struct clu_agent_task *task, const struct pl
     argv[n++] = base_arena_printf(arena, "--run=%s", task->run_name);
     argv[n++] = base_arena_printf(arena, "--data-dir=%s", places->data_dir);
     argv[n++] = base_arena_printf(arena, "--port-file=%s", places->port_file);
+    if (getenv("STRATA_CREDENTIALS"))
+        argv[n++] = base_arena_printf(arena, "--zones=%s/zones", getenv("STRATA_CREDENTIALS"));
     if (task->assignment->front.len > 0)
         n += front_flags(task, arena, argv + n);
     argv[n] = NULL;

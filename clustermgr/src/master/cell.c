@@ -5,6 +5,7 @@
 
 #include "clustermgr/job.h"
 #include "master.h"
+#include "roster.h"
 #include "schedule.h"
 
 enum {
@@ -324,7 +325,12 @@ static CH_WAITS struct base_status release_task(void *self, struct ch_call *call
 static CH_WAITS struct base_status forget_machine(void *self, struct ch_call *call,
                                                   const void *message, void **out)
 {
-    *out = CLU_NEW(ch_call_arena(call), ForgetMachineReply, forget_machine_reply);
+    const CLU_PB(ForgetMachineRequest) *request = message;
+    struct base_arena *arena = ch_call_arena(call);
+
+    *out = CLU_NEW(arena, ForgetMachineReply, forget_machine_reply);
+    BASE_TRY(clu__barrier(self, call));
+    BASE_TRY(clu__seat_check_leave(self, clu_str(arena, request->name), arena));
     return change(self, call, STRATA__CLUSTERMGR__V1__COMMAND__WHAT_FORGET_MACHINE, message);
 }
 
@@ -532,6 +538,7 @@ static CH_WAITS struct base_status watch_assignments(void *self, struct ch_call 
     while (!base_failed(status) && !clu__stopping(master) && master->term == term) {
         const struct clu_machine *machine = clu__machine_find(master->state, name);
         ch_time heartbeat = ch_in(master->env, CLU_WATCH_HEARTBEAT_MS * CH_MS);
+        uint64_t voters = master->voters;
         CLU_PB(Assignments) event;
 
         if (!machine) {
@@ -549,7 +556,7 @@ static CH_WAITS struct base_status watch_assignments(void *self, struct ch_call 
         while (!base_failed(status) && master->term == term && !clu__stopping(master) &&
                ch_now(master->env) < heartbeat) {
             machine = clu__machine_find(master->state, name); /* after each wait */
-            if (!machine || machine->changed > sent)
+            if (!machine || machine->changed > sent || voters != master->voters)
                 break;
             if (ch_cond_wait(&master->changed, heartbeat) == CH_CANCELLED)
                 status = ch_outcome_status(CH_CANCELLED, "watch assignments");

@@ -12,6 +12,8 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
+#include "roster.h"
+
 #define KEY(field, name, type, fallback, doc) \
     CH_CONFIG(clu_master_config, field, name, type, fallback, doc)
 static const struct ch_config_key keys[] = {
@@ -32,6 +34,8 @@ static const struct ch_config_key keys[] = {
         "for one member, once in the cell's life; the others join"),
     KEY(state, "state", CH_CONFIG_STRING, "",
         "where the cell's state is kept: etcd://host:port,...; empty: in --data-dir"),
+    KEY(credentials, "credentials", CH_CONFIG_STRING, "",
+        "the machine's folder with the authority's key; empty: the cell keeps no roster"),
 };
 
 static void state_changed(void *self)
@@ -174,6 +178,7 @@ static void master_free(struct clu_master *master)
         free(master->fronts[i].name);
         free(master->fronts[i].address);
     }
+    base_arena_free(&master->roster.arena);
     clu__state_free(master->state);
     free(master->cell);
     free(master);
@@ -202,6 +207,7 @@ static CH_WAITS struct base_status master_start(const struct ch_service_start *s
     master->config = start->config;
     master->cell = strdup(start->common->cell);
     master->server = start->server;
+    master->listen = start->common->listen;
     ch_gate_init(&master->gate, master->env, "clustermaster");
     ch_cond_init(&master->changed);
     metrics_init(master);
@@ -220,13 +226,14 @@ static CH_WAITS struct base_status master_start(const struct ch_service_start *s
         status = ch_gate_spawn(&master->gate, "leases", clu__leases_fiber, master);
     if (!base_failed(status))
         status = ch_gate_spawn(&master->gate, "scheduler", clu__scheduler_fiber, master);
+    if (!base_failed(status) && *master->config->credentials)
+        status = clu__roster_start(master);
     if (base_failed(status)) {
         master_stop(master);
         return status;
     }
     clu__names_serve(master, start->server);
     clu__cell_serve(master, start->server);
-    clu__join_serve(master, start->server);
     *self = master;
     return BASE_STATUS_OK;
 }

@@ -5,6 +5,7 @@
 #define CLU_MASTER_H
 
 #include "chassis/metrics.h"
+#include "chassis/roster.h"
 #include "chassis/rpc_server.h"
 #include "chassis/service.h"
 #include "consensus/node.h"
@@ -29,11 +30,23 @@ struct clu_master_config {
     uint64_t snapshot_bytes;
     char *members; /* "127.0.0.1:7340,127.0.0.2:7340": of the group; "": this one alone, for good */
     bool found;
-    char *state; /* "etcd://…"; "": in the data folder */
+    char *state;       /* "etcd://…"; "": in the data folder */
+    char *credentials; /* the folder with the authority's key; "": the cell keeps no roster */
 };
 
 struct clu_front {
     char *name, *address;
+};
+
+/* The roster as the names have it (roster.h). */
+struct clu_roster {
+    struct base_arena arena;
+    uint64_t state_version; /* from which it was made */
+    struct ch_roster all;
+    const char *others[CON_MEMBERS_MAX]; /* the zones that this cell trusts */
+    size_t other_count;
+    const char *text, *zones, *authorities; /* as in Credentials, without this cell's authority */
+    uint64_t version;
 };
 
 struct clu_master {
@@ -49,6 +62,9 @@ struct clu_master {
     struct clu_front fronts[CLU_FRONTS_MAX];
     size_t front_count;
     struct ch_server *server;
+    const char *listen;
+    struct clu_roster roster;
+    uint64_t voters; /* in a fleet, changes when the group's voters do */
     struct {
         struct ch_counter *commands, *sessions_ended, *machines_lost, *placements, *moves;
         struct ch_gauge *sessions, *nodes, *machines_up, *tasks_pending, *version, *leads;
@@ -80,10 +96,18 @@ bool clu__stopping(const struct clu_master *master);
 const char *clu__front_of(const struct clu_master *master, const struct clu_task *task,
                           struct base_arena *arena);
 
-/* names.c, cell.c, join.c: register their handlers. */
+/* names.c, cell.c: register their handlers. */
 void clu__names_serve(struct clu_master *master, struct ch_server *server);
 void clu__cell_serve(struct clu_master *master, struct ch_server *server);
-void clu__join_serve(struct clu_master *master, struct ch_server *server);
+/* names.c: the leader's own writes, as Names.Set and Names.Delete. */
+struct base_status clu__name_set(struct clu_master *master, const char *path,
+                                 struct base_bytes value,
+                                 int64_t expected) CH_WAITS BASE_MUST_CHECK;
+struct base_status clu__name_delete(struct clu_master *master,
+                                    const char *path) CH_WAITS BASE_MUST_CHECK;
+/* The value of /CELL/settings/NAME, or the fallback. */
+const char *clu__setting(const struct clu_master *master, const char *name, const char *fallback,
+                         struct base_arena *arena);
 
 /* lead.c: which member leads. */
 void clu__led(void *self, uint64_t term);

@@ -40,6 +40,47 @@ static struct base_status prefix_check(struct base_arena *arena, struct base_byt
                                  : base_status_wrap(path_check(arena, prefix), "prefix");
 }
 
+/* Whether the path is at or below /CELL/FOLDER. */
+static bool is_in(const struct clu_master *master, const char *path, const char *folder,
+                  struct base_arena *arena)
+{
+    return clu__path_below(path, base_arena_printf(arena, "/%s/%s", master->cell, folder));
+}
+
+/* A machine that could write these would give itself an administrator's rights. */
+static struct base_status write_check(const struct clu_master *master, struct ch_call *call,
+                                      ProtobufCBinaryData path)
+{
+    static const char *const kept[] = { "joins", "keys", "settings", "trust" };
+    struct base_arena *arena = ch_call_arena(call);
+
+    BASE_TRY(path_check(arena, ch_bytes_of(path)));
+    for (size_t i = 0; i < sizeof(kept) / sizeof(kept[0]); i++)
+        if (is_in(master, clu_str(arena, path), kept[i], arena) && !ch_call_is_admin(call))
+            return base_status_make(BASE_PERMISSION_DENIED,
+                                    "/%s/%s is for administrators to change", master->cell,
+                                    kept[i]);
+    return BASE_STATUS_OK;
+}
+
+/* Another zone may look up txservers, and copy the roster and the clients' keys. */
+static struct base_status read_check(const struct clu_master *master, struct ch_call *call,
+                                     ProtobufCBinaryData prefix)
+{
+    static const char *const shared[] = { "txserver", "keys", "trust" };
+    struct base_arena *arena = ch_call_arena(call);
+    struct ch_identity caller = ch_call_identity(call);
+
+    BASE_TRY(prefix_check(arena, ch_bytes_of(prefix)));
+    if (caller.kind == CH_NOBODY || strcmp(caller.cell, master->cell) == 0)
+        return BASE_STATUS_OK;
+    for (size_t i = 0; i < sizeof(shared) / sizeof(shared[0]); i++)
+        if (is_in(master, clu_str(arena, prefix), shared[i], arena))
+            return BASE_STATUS_OK;
+    return base_status_make(BASE_PERMISSION_DENIED,
+                            "cell %s does not show these names to other zones", master->cell);
+}
+
 static struct base_status value_check(struct base_bytes value)
 {
     if (value.len <= CLU_VALUE_MAX)
@@ -99,7 +140,7 @@ static CH_WAITS struct base_status list(void *self, struct ch_call *call, const 
     const CLU_NAMES_PB(ListRequest) *request = message;
     struct base_arena *arena = ch_call_arena(call);
     CLU_NAMES_PB(ListReply) *reply = CLU_NAMES_NEW(arena, ListReply, list_reply);
-    struct base_status status = prefix_check(arena, ch_bytes_of(request->prefix));
+    struct base_status status = read_check(master, call, request->prefix);
 
     if (!base_failed(status))
         status = clu__barrier(master, call);
@@ -145,7 +186,7 @@ static CH_WAITS struct base_status watch(void *self, struct ch_call *call)
     struct base_arena *call_arena = ch_call_arena(call), arena;
     CLU_NAMES_PB(WatchRequest) *request = NULL;
     const char *prefix;
-    uint64_t last = 0, term;
+    uint64_t last = 0, voters = 0, term;
     bool full = true;
     ch_time heartbeat;
     struct base_status status = ch_call_recv(call, NULL, (void **)&request);
@@ -154,7 +195,7 @@ static CH_WAITS struct base_status watch(void *self, struct ch_call *call)
         return status;
     if (!request)
         return base_status_make(BASE_INVALID_ARGUMENT, "Watch takes one request");
-    status = prefix_check(call_arena, ch_bytes_of(request->prefix));
+    status = read_check(master, call, request->prefix);
     if (!base_failed(status))
         status = clu__barrier(master, call);
     prefix = clu_str(call_arena, request->prefix);
@@ -174,15 +215,16 @@ static CH_WAITS struct base_status watch(void *self, struct ch_call *call)
         else if (state->version > last)
             changes_collect(state, prefix, last, &arena, &event);
         last = state->version;
-        if (event.full || event.n_nodes > 0 || event.n_deleted > 0 ||
+        if (event.full || event.n_nodes > 0 || event.n_deleted > 0 || voters != master->voters ||
             ch_now(master->env) >= heartbeat) {
+            voters = master->voters;
             event.masters = clu__masters(master, &arena, &event.n_masters);
             status = ch_call_send(call, &event);
             heartbeat = ch_in(master->env, CLU_WATCH_HEARTBEAT_MS * CH_MS);
             full = false;
         }
-        while (!base_failed(status) && state->version == last && !clu__stopping(master) &&
-               master->term == term && ch_now(master->env) < heartbeat) {
+        while (!base_failed(status) && state->version == last && voters == master->voters &&
+               !clu__stopping(master) && master->term == term && ch_now(master->env) < heartbeat) {
             if (ch_cond_wait(&master->changed, heartbeat) == CH_CANCELLED)
                 status = ch_outcome_status(CH_CANCELLED, "watch");
         }
@@ -222,7 +264,7 @@ static CH_WAITS struct base_status set(void *self, struct ch_call *call, const v
     struct base_arena *arena = ch_call_arena(call);
     CLU_NAMES_PB(SetReply) *reply = *out = CLU_NAMES_NEW(arena, SetReply, set_reply);
 
-    BASE_TRY(path_check(arena, ch_bytes_of(request->path)));
+    BASE_TRY(write_check(self, call, request->path));
     BASE_TRY(value_check(ch_bytes_of(request->value)));
     BASE_TRY(version_check(request->expected_version));
     return propose(self, call, COMMAND(arena, SET, set, request), &reply->version);
@@ -235,9 +277,55 @@ static CH_WAITS struct base_status delete_node(void *self, struct ch_call *call,
     struct base_arena *arena = ch_call_arena(call);
     CLU_NAMES_PB(DeleteReply) *reply = *out = CLU_NAMES_NEW(arena, DeleteReply, delete_reply);
 
-    BASE_TRY(path_check(arena, ch_bytes_of(request->path)));
+    BASE_TRY(write_check(self, call, request->path));
     BASE_TRY(version_check(request->expected_version));
     return propose(self, call, COMMAND(arena, DELETE, delete_, request), &reply->version);
+}
+
+/* ---- for the leader itself ---- */
+
+const char *clu__setting(const struct clu_master *master, const char *name, const char *fallback,
+                         struct base_arena *arena)
+{
+    const struct clu_node *node = clu__node_find(
+        master->state, base_arena_printf(arena, "/%s/settings/%s", master->cell, name));
+
+    return node ? base_bytes_cstr(arena, base_buf_bytes(&node->value)) : fallback;
+}
+
+struct base_status clu__name_set(struct clu_master *master, const char *path,
+                                 struct base_bytes value, int64_t expected)
+{
+    CLU_NAMES_PB(SetRequest) request = STRATA__CHASSIS__V1__SET_REQUEST__INIT;
+    CLU_PB(CommandReply) *done = NULL;
+    struct base_arena arena = { 0 };
+
+    BASE_TRY(value_check(value));
+    request.path = ch_data_str(path);
+    request.value = ch_data_of(value);
+    request.expected_version = expected;
+    struct base_status status = path_check(&arena, base_bytes_str(path));
+
+    if (!base_failed(status))
+        status = clu__propose(master, COMMAND(&arena, SET, set, &request),
+                              clu__propose_deadline(master, NULL), &arena, &done);
+    base_arena_free(&arena);
+    return status;
+}
+
+struct base_status clu__name_delete(struct clu_master *master, const char *path)
+{
+    CLU_NAMES_PB(DeleteRequest) request = STRATA__CHASSIS__V1__DELETE_REQUEST__INIT;
+    CLU_PB(CommandReply) *done = NULL;
+    struct base_arena arena = { 0 };
+
+    request.path = ch_data_str(path);
+    request.expected_version = CH_NAME_ANY;
+    struct base_status status = clu__propose(master, COMMAND(&arena, DELETE, delete_, &request),
+                                             clu__propose_deadline(master, NULL), &arena, &done);
+
+    base_arena_free(&arena);
+    return status;
 }
 
 /* ---- sessions ---- */
@@ -311,7 +399,7 @@ static CH_WAITS struct base_status acquire(void *self, struct ch_call *call, con
     const char *path = clu_str(arena, request->path);
     CLU_NAMES_PB(AcquireReply) *reply = CLU_NAMES_NEW(arena, AcquireReply, acquire_reply);
     uint64_t term;
-    struct base_status status = path_check(arena, ch_bytes_of(request->path));
+    struct base_status status = write_check(self, call, request->path);
 
     if (!base_failed(status))
         status = value_check(ch_bytes_of(request->value));
@@ -360,7 +448,7 @@ static CH_WAITS struct base_status release(void *self, struct ch_call *call, con
     uint64_t number;
 
     *out = CLU_NAMES_NEW(arena, ReleaseReply, release_reply);
-    BASE_TRY(path_check(arena, ch_bytes_of(request->path)));
+    BASE_TRY(write_check(self, call, request->path));
     return propose(self, call, COMMAND(arena, RELEASE, release, request), &number);
 }
 
@@ -371,7 +459,7 @@ static CH_WAITS struct base_status break_lock(void *self, struct ch_call *call, 
     struct base_arena *arena = ch_call_arena(call);
     CLU_NAMES_PB(BreakReply) *reply = *out = CLU_NAMES_NEW(arena, BreakReply, break_reply);
 
-    BASE_TRY(path_check(arena, ch_bytes_of(request->path)));
+    BASE_TRY(write_check(self, call, request->path));
     return propose(self, call, COMMAND(arena, BREAK, break_, request), &reply->epoch);
 }
 

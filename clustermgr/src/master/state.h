@@ -8,6 +8,7 @@
 #include <bsd/sys/queue.h>
 #include <bsd/sys/tree.h>
 
+#include "chassis/roster.h"
 #include "clustermgr/job.h"
 #include "consensus/log.h"
 #include "pb.h"
@@ -122,6 +123,10 @@ struct clu_node *clu__node_find(const struct clu_state *state, const char *path)
 /* The first node at or after `path` / the one after `node`, in order of paths. */
 struct clu_node *clu__node_from(const struct clu_state *state, const char *path);
 struct clu_node *clu__node_next(struct clu_node *node);
+/* Each node whose path begins with a text. The body must not wait and then go on. */
+#define CLU_NODES_FOREACH(node, state, begin)                  \
+    for (struct clu_node *node = clu__node_from(state, begin); \
+         node && strncmp(node->path, begin, strlen(begin)) == 0; node = clu__node_next(node))
 bool clu__path_below(const char *path,
                      const char *prefix); /* at or below; "" and "/" have everything below */
 struct clu_session *clu__session_find(const struct clu_state *state, uint64_t id);
@@ -176,6 +181,12 @@ bool clu__apply_machines(struct clu_state *state, const CLU_PB(Command) * comman
                          struct clu__result *result);
 /* state_machines.c: makes the names tell the mode of a machine that is not open. */
 void clu__machine_publish(struct clu_state *state, const struct clu_machine *machine);
+/* Where the names have a line of this cell's roster (roster.h). */
+const char *clu__holder_path(const struct clu_state *state, enum ch_identity_kind kind,
+                             const char *name, struct base_arena *arena);
+/* Whether the roster has the machine at this address, or the cell keeps none. */
+bool clu__machine_belongs(const struct clu_state *state, const CLU_PB(Machine) * machine,
+                          struct base_arena *arena);
 /* state_cell.c: the task is on no machine from now on. */
 void clu__task_take_off(struct clu_state *state, struct clu_task *task, int64_t wall_us);
 /* Marks the tasks of a machine that is not heard of. */

@@ -187,6 +187,11 @@ static void report(struct clu_state *state, const CLU_PB(ReportRequest) * reques
     const char *name = clu_str(result->arena, request->machine->name);
     struct clu_machine *machine = clu__machine_find(state, name);
 
+    if (!clu__machine_belongs(state, request->machine, result->arena)) {
+        clu__fail(result, BASE_PERMISSION_DENIED, "the roster has no machine %s at this address",
+                  name);
+        return;
+    }
     if (!machine && state->machine_count >= CLU_MACHINES_MAX) {
         clu__fail(result, BASE_RESOURCE_EXHAUSTED, "the cell has %d machines already",
                   CLU_MACHINES_MAX);

@@ -6,7 +6,7 @@
  *    keep data on machines (blockmaster) can follow without asking.
  * 2. A pinned task leaves its machine only while every other task of its job is healthy. So a group
  * never has two members at once that have lost what they kept.
- * 3. A forgotten machine is in no pin and has no task. */
+ * 3. A forgotten machine is in no pin, has no task, and is not on the roster. So it cannot report again. */
 #include "state.h"
 
 #include <inttypes.h>
@@ -187,21 +187,52 @@ static bool loss_check(const struct clu_state *state, const struct clu_machine *
     return true;
 }
 
+const char *clu__holder_path(const struct clu_state *state, enum ch_identity_kind kind,
+                             const char *name, struct base_arena *arena)
+{
+    return base_arena_printf(arena, "/%s/trust/%s/%s/%s", state->cell, state->cell,
+                             ch_identity_kind_name(kind), name);
+}
+
+bool clu__machine_belongs(const struct clu_state *state, const CLU_PB(Machine) * machine,
+                          struct base_arena *arena)
+{
+    const char *all = clu__holder_path(state, CH_MACHINE, "", arena);
+    const struct clu_node *first = clu__node_from(state, all);
+    const struct clu_node *line = clu__node_find(
+        state, clu__holder_path(state, CH_MACHINE, clu_str(arena, machine->name), arena));
+    struct ch_holder holder;
+
+    if (!line)
+        return !first || strncmp(first->path, all, strlen(all)) != 0;
+    return ch_holder_parse(base_buf_bytes(&line->value), &holder) &&
+           base_bytes_eq_str(ch_bytes_of(machine->address), holder.host);
+}
+
+/* A machine that is up can be forgotten only where the roster keeps it from coming back. */
 static void forget_machine(struct clu_state *state, const CLU_PB(ForgetMachineRequest) * request,
                            int64_t wall_us, struct clu__result *result)
 {
     struct clu_machine *machine = clu__machine_find(state, clu_str(result->arena, request->name));
+    const char *path =
+        clu__holder_path(state, CH_MACHINE, clu_str(result->arena, request->name), result->arena);
+    struct clu_node *line = clu__node_find(state, path);
     struct clu_pin *pin, *next;
     struct clu_job *job;
 
-    if (!machine)
-        return;
-    if (machine->up) {
+    if (machine && machine->up && !line) {
         clu__fail(result, BASE_FAILED_PRECONDITION, "machine %s is up: switch it off first",
                   machine->name);
         return;
     }
-    if (!request->lose_data && !loss_check(state, machine, result))
+    if (machine && !request->lose_data && !loss_check(state, machine, result))
+        return;
+    if (line) {
+        clu__node_remove(state, line);
+        clu__change(state);
+        clu__path_changed(state, path);
+    }
+    if (!machine) /* it has never reported */
         return;
     TAILQ_FOREACH_SAFE(pin, &state->pins, entry, next)
     if (strcmp(pin->machine, machine->name) == 0)

@@ -84,7 +84,7 @@ static struct ch_method methods[] = {
     { .path = "/strata.blockstore.v1.BlockServer/Read" },
     { .path = "/strata.clustermgr.v1.Cell/SubmitJob" },
     { .path = "/strata.txlayer.v1.TxLayer/Commit" },
-    { .path = "/strata.clustermgr.v1.Join/Join" },
+    { .path = "/strata.clustermgr.v1.Roster/Join" },
 };
 enum { METHODS = sizeof(methods) / sizeof(methods[0]) };
 

@@ -1,0 +1,48 @@
+/* credentials.h (private to chassis): mutual TLS between hosts, from the files in the folder that
+ * STRATA_CREDENTIALS names (docs/adr/0011):
+ *
+ *     cell.pem            the authorities whose certificates count
+ *     own.pem, own.key    this machine's certificate, or an administrator's
+ *     roster              the holders that count (chassis/roster.h); without it, all do
+ *
+ * The files are read again when they change. Without the folder a process cannot leave its host. */
+#ifndef CHASSIS_CREDENTIALS_H
+#define CHASSIS_CREDENTIALS_H
+
+#include <sys/stat.h>
+
+#include <grpc/grpc_security.h>
+
+#include "base/status.h"
+#include "chassis/roster.h"
+
+/* All connections of an env share this. A zeroed one is ready. */
+struct ch__credentials {
+    grpc_tls_certificate_provider *provider; /* a thread that watches the files */
+    char *watched;                           /* the certificate's path, else the authorities' */
+    struct ch__known_certificate *known;     /* a hash table, because decoding one is slow */
+};
+void ch__credentials_free(struct ch__credentials *credentials);
+/* NULL: there are no certificates. */
+grpc_server_credentials *ch__credentials_server(struct ch__credentials *credentials);
+grpc_channel_credentials *ch__credentials_client(struct ch__credentials *credentials);
+/* The identity in the certificate of a call's client. False: the call did not come by TLS. */
+bool ch__credentials_caller(struct ch__credentials *credentials, grpc_call *call,
+                            struct ch_identity *identity);
+/* The identity in this machine's certificate; CH_NOBODY: there are no certificates. */
+struct base_status ch__credentials_own(struct ch_identity *own) BASE_MUST_CHECK;
+
+/* The roster as it was last read. It stays when its file goes. */
+struct ch__roster_file {
+    char *path;
+    struct stat seen; /* st_ino 0: there has never been a file */
+    struct base_arena arena;
+    struct ch_roster roster;
+};
+/* Needs STRATA_CREDENTIALS. */
+void ch__roster_file_open(struct ch__roster_file *file);
+/* Reads the file if it has changed, and then returns true. */
+bool ch__roster_file_look(struct ch__roster_file *file);
+void ch__roster_file_close(struct ch__roster_file *file);
+
+#endif

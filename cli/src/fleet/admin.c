@@ -1,0 +1,102 @@
+/* admin.c: strata admin invites, lists and deletes the administrators of a fleet. */
+#include <string.h>
+#include <unistd.h>
+
+#include "fleet.h"
+
+enum { KNOWN_MS = 20000, POLL_MS = 50 };
+
+static const char usage[] = "admin list | token NAME | delete NAME [--yes] | recover NAME";
+
+struct base_status cli_admin_wait(struct cli *cli)
+{
+    ch_time deadline = ch_in(cli->env, KNOWN_MS * CH_MS);
+
+    for (;;) {
+        struct base_status status = cli_cell_refresh(cli);
+
+        if (!base_failed(status) || !cli_poll(cli, POLL_MS, deadline))
+            return status;
+        base_status_free(&status);
+    }
+}
+
+struct base_status cli_admin_enroll(struct cli *cli, const char *name)
+{
+    const char *credentials = cli_path(cli, "credentials"), *fresh = cli_path(cli, "admin.new");
+    CLI_PB(EnrollRequest) request = STRATA__CLUSTERMGR__V1__ENROLL_REQUEST__INIT;
+    struct base_bytes certificate;
+    void *reply;
+
+    if (access(cli_path(cli, "credentials/authority.key"), F_OK) != 0)
+        return base_status_make(BASE_FAILED_PRECONDITION,
+                                "this works only on a machine that has a clustermaster");
+    BASE_TRY(cli_authority_issue(cli, credentials, CH_ADMIN, name, "", 0, fresh));
+    BASE_TRY(clu_credentials_read(cli->env, fresh, "own.pem", &cli->arena, &certificate));
+    BASE_TRY(cli_put_aside(cli, cli_path(cli, "admin")));
+    cli_reconnect(cli);
+    request.certificate = ch_data_of(certificate);
+    BASE_TRY(cli_master_call(
+        cli,
+        &strata__clustermgr__v1__roster__service.methods[STRATA__CLUSTERMGR__V1__ROSTER__ENROLL],
+        &request, CLI_CALL_MS, &reply));
+    BASE_TRY(ch_file_rename(cli->env, fresh, cli_path(cli, "admin")));
+    cli_reconnect(cli);
+    return cli_admin_wait(cli);
+}
+
+static size_t admins(struct cli *cli, bool print)
+{
+    size_t count = 0;
+
+    for (size_t i = 0; i < cli->cell.roster.count; i++) {
+        const struct ch_identity *identity = &cli->cell.roster.holders[i].identity;
+
+        if (identity->kind != CH_ADMIN || strcmp(identity->cell, cli->cell.cell) != 0)
+            continue;
+        count++;
+        if (print)
+            printf("%-20s key %.16s\n", identity->name, identity->key);
+    }
+    return count;
+}
+
+static CH_WAITS struct base_status admin_delete(struct cli *cli, const char *name)
+{
+    const char *cell = cli->cell.cell;
+    struct base_status status = cli_name_delete(
+        cli, base_arena_printf(&cli->arena, "/%s/trust/%s/admin/%s", cell, cell, name));
+
+    if (!base_failed(status))
+        printf("administrator %s is locked out\n", name);
+    if (status.code != BASE_NOT_FOUND)
+        return status;
+    base_status_free(&status);
+    return base_status_make(BASE_NOT_FOUND,
+                            "there is no administrator %s; strata admin list shows all", name);
+}
+
+int cli_admin(struct cli *cli, int argc, char **argv)
+{
+    bool yes = cli_take_switch(&argc, argv, "--yes");
+    struct base_status status = BASE_STATUS_OK;
+
+    if (!cli_args_end(argc, argv, 1, 2, usage) || !cli_cell_need(cli) || !cli_fleet_need(cli))
+        return CLI_USAGE;
+    if (argc == 2 && strcmp(argv[1], "list") == 0) {
+        admins(cli, true);
+    } else if (argc == 3 && strcmp(argv[1], "token") == 0) {
+        status = cli_invite(cli, argv[2], NULL);
+    } else if (argc == 3 && strcmp(argv[1], "delete") == 0) {
+        if (!cli_agreed(yes || admins(cli, false) > 1, "the cell has only one administrator"))
+            return CLI_FAILED;
+        status = admin_delete(cli, argv[2]);
+    } else if (argc == 3 && strcmp(argv[1], "recover") == 0) {
+        status = cli_admin_enroll(cli, argv[2]);
+        if (!base_failed(status))
+            printf("commands on this machine are administrator %s now\n", argv[2]);
+    } else {
+        return cli_usage(usage);
+    }
+    return base_failed(status) ? cli_fail(cli, status) : CLI_OK;
+}

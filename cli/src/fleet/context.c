@@ -1,0 +1,119 @@
+/* context.c: strata context lets an administrator command cells from a computer that is none of
+ * their machines. Each context is a folder (fleet.h) in ~/.config/strata/contexts, named after its
+ * cell. The link ~/.config/strata/current names the one in use. */
+#include <errno.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "fleet.h"
+
+static const char usage[] =
+    "context [list] | join ADDRESS TOKEN [--as NAME] | use NAME | delete NAME";
+
+static const char *config_path(struct cli *cli, const char *name)
+{
+    const char *config = getenv("XDG_CONFIG_HOME"), *home = getenv("HOME");
+
+    return config && *config
+               ? base_arena_printf(&cli->arena, "%s/strata/%s", config, name)
+               : base_arena_printf(&cli->arena, "%s/.config/strata/%s", home ? home : "", name);
+}
+
+static const char *folder_of(struct cli *cli, const char *name)
+{
+    return base_arena_printf(&cli->arena, "%s/%s", config_path(cli, "contexts"), name);
+}
+
+static bool name_is_good(const char *name)
+{
+    return *name && !strpbrk(name, "/.");
+}
+
+const char *cli_context_dir(struct cli *cli, const char *name)
+{
+    char link[256] = "";
+
+    if (!name && readlink(config_path(cli, "current"), link, sizeof(link) - 1) > 0)
+        name = basename(link);
+    if (!name || !name_is_good(name) ||
+        access(base_arena_printf(&cli->arena, "%s/cell.json", folder_of(cli, name)), F_OK) != 0)
+        return NULL;
+    return folder_of(cli, name);
+}
+
+static struct base_status use(struct cli *cli, const char *name)
+{
+    const char *link = config_path(cli, "current");
+
+    unlink(link);
+    if (symlink(base_arena_printf(&cli->arena, "contexts/%s", name), link) != 0)
+        return base_status_errno(errno, link);
+    printf("commands go to %s now, unless --dir, $STRATA_DIR or ./.strata names another cell\n",
+           name);
+    return BASE_STATUS_OK;
+}
+
+static CH_WAITS int list(struct cli *cli)
+{
+    const char *current = cli_context_dir(cli, NULL);
+    struct cli_table table;
+    char **names = NULL;
+    size_t count = 0;
+
+    base_status_drop(
+        ch_dir_list(cli->env, config_path(cli, "contexts"), &cli->arena, &names, &count));
+    cli_table_init(&table, &cli->arena, 4,
+                   (const char *[]){ "CONTEXT", "CELL", "CLUSTERMASTERS", "" });
+    for (size_t i = 0; i < count; i++) {
+        const char *dir = cli_context_dir(cli, names[i]);
+
+        if (dir && base_status_drop(cli_cell_enter(cli, dir)) == BASE_OK)
+            cli_table_row(&table,
+                          (const char *[]){ names[i], cli->cell.cell, cli_master_addresses(cli),
+                                            current && strcmp(dir, current) == 0 ? "in use" : "" });
+    }
+    cli_table_print(&table, stdout);
+    return CLI_OK;
+}
+
+static CH_WAITS struct base_status join(struct cli *cli, const char *address,
+                                        const struct ch_join_token *token, const char *name)
+{
+    if (!name_is_good(name))
+        return base_status_make(BASE_INVALID_ARGUMENT, "--as %s: a name has no dot and no slash",
+                                name);
+    base_status_drop(cli_cell_enter(cli, folder_of(cli, name)));
+    BASE_TRY(cli_join(cli, address, token, "", ""));
+    BASE_TRY(cli_admin_wait(cli));
+    return use(cli, name);
+}
+
+int cli_context(struct cli *cli, int argc, char **argv)
+{
+    const char *as = cli_take_flag(&argc, argv, "--as"), *verb = argc > 1 ? argv[1] : "list";
+    struct ch_join_token token;
+    struct base_status status;
+
+    if (!cli_args_end(argc, argv, 0, 3, usage))
+        return CLI_USAGE;
+    if (argc <= 2 && strcmp(verb, "list") == 0)
+        return list(cli);
+    if (argc == 4 && strcmp(verb, "join") == 0) {
+        if (!cli_token_parse(argv[3], &token))
+            return CLI_USAGE;
+        status = join(cli, argv[2], &token, as ? as : token.cell);
+    } else if (argc != 3 || (strcmp(verb, "use") != 0 && strcmp(verb, "delete") != 0)) {
+        return cli_usage(usage);
+    } else if (!cli_context_dir(cli, argv[2])) {
+        status = base_status_make(BASE_NOT_FOUND,
+                                  "there is no context %s; strata context lists them", argv[2]);
+    } else if (strcmp(verb, "use") == 0) {
+        status = use(cli, argv[2]);
+    } else {
+        base_status_drop(ch_file_remove(
+            cli->env, base_arena_printf(&cli->arena, "%s/admin/own.key", folder_of(cli, argv[2]))));
+        status = cli_put_aside(cli, folder_of(cli, argv[2]));
+    }
+    return base_failed(status) ? cli_fail(cli, status) : CLI_OK;
+}

@@ -1,0 +1,291 @@
+/* join.c: `strata cell init` begins a fleet on this computer. `strata machine token` invites another
+ * computer, and `strata machine join` is the answer there. Administrators join in the same way. */
+#include <openssl/pem.h>
+#include <openssl/ssl.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "fleet.h"
+
+enum { TOKEN_S = 3600, UP_MS = 30000, POLL_MS = 100, FETCH_S = 10, LIFETIME_S_MIN = 10 };
+
+/* Makes DIR for a cell that is new on this computer. */
+static CH_WAITS struct base_status folder_begin(struct cli *cli, const char *host)
+{
+    if (base_status_drop(cli_cell_load(cli)) != BASE_NOT_FOUND)
+        return base_status_make(BASE_ALREADY_EXISTS, "%s has a cell already", cli->dir);
+    if (*host && !cli_port_any(host))
+        return base_status_make(BASE_INVALID_ARGUMENT,
+                                "--advertise %s: this computer has no such address", host);
+    return cli_private_dir_make(cli, cli->dir);
+}
+
+struct base_status cli_fleet_start(struct cli *cli)
+{
+    ch_time deadline = ch_in(cli->env, UP_MS * CH_MS);
+    const char *name = cli->cell.self;
+
+    if (!cli_machine_find(cli, name))
+        return base_status_make(BASE_FAILED_PRECONDITION, "this computer is no machine of cell %s",
+                                cli->cell.cell);
+    if (!cli_init_alive(cli, name))
+        BASE_TRY(cli_machine_start(cli, cli_machine_find(cli, name)));
+    do {
+        CLI_PB(ListMachinesReply) *reply = NULL;
+        const CLI_PB(Machine) *machine =
+            base_status_drop(cli_machines_list(cli, CLI_CALL_MS, &reply)) == BASE_OK
+                ? cli_machine_of(reply, name)
+                : NULL;
+
+        if (machine && machine->up)
+            return BASE_STATUS_OK;
+    } while (cli_poll(cli, POLL_MS, deadline));
+    return base_status_make(
+        BASE_DEADLINE_EXCEEDED,
+        "machine %s runs, but the cell does not hear it; see strata logs agent:%s", name, name);
+}
+
+/* ---- strata cell init ---- */
+
+static CH_WAITS struct base_status cell_make(struct cli *cli, const char *cell, const char *machine,
+                                             const char *address, int64_t lifetime_s)
+{
+    const char *credentials = cli_path(cli, "credentials");
+
+    BASE_TRY(folder_begin(cli, address));
+    BASE_TRY(cli_authority_make(cli, credentials, cell));
+    BASE_TRY(cli_authority_issue(cli, credentials, CH_MACHINE, machine, address, lifetime_s,
+                                 credentials));
+    cli->cell.cell = (char *)cell;
+    cli->cell.host = (char *)address;
+    cli->cell.self = machine;
+    cli->cell.machines[cli->cell.machine_count++] =
+        (struct cli_machine){ (char *)machine, (char *)address, (char *)cell };
+    return BASE_STATUS_OK;
+}
+
+int cli_cell(struct cli *cli, int argc, char **argv)
+{
+    const char *address = cli_take_flag(&argc, argv, "--advertise"),
+               *cell = cli_take_flag(&argc, argv, "--name"),
+               *machine = cli_take_flag(&argc, argv, "--machine"),
+               *first = cli_take_flag(&argc, argv, "--zone-of"),
+               *lifetime = cli_take_flag(&argc, argv, "--certificate-lifetime");
+    bool witness = cli_take_switch(&argc, argv, "--witness");
+    int64_t lifetime_s = lifetime ? cli_seconds_parse(lifetime) : 0;
+    struct base_status status;
+
+    if (argc < 2 || strcmp(argv[1], "init") != 0 || !address || (witness && !first) ||
+        (lifetime && lifetime_s < LIFETIME_S_MIN))
+        return cli_usage("cell init --advertise ADDRESS [--name CELL] [--machine NAME] [--zone-of "
+                         "FIRST_CELL [--witness]] "
+                         "[--certificate-lifetime 365d] [flags of strata up]");
+    status = cell_make(cli, cell ? cell : "main", machine ? machine : "m1", address, lifetime_s);
+    cli->cell.first_zone = first ? first : cli->cell.cell;
+    cli->cell.witness = witness;
+    if (!base_failed(status))
+        status = cli_cell_save(cli);
+    if (base_failed(status))
+        return cli_fail(cli, status);
+    argv[1] = "up";
+    return cli_up(cli, argc - 1, argv + 1);
+}
+
+/* No txserver may start before the machine's file of zones names the first one. Otherwise it would
+ * found shards of its own. */
+struct base_status cli_fleet_found(struct cli *cli)
+{
+    const char *first = cli->cell.first_zone;
+    ch_time deadline = ch_in(cli->env, UP_MS * CH_MS);
+    struct base_bytes zones;
+
+    if (!cli_is_admin(cli))
+        BASE_TRY(cli_admin_enroll(cli, "admin"));
+    BASE_TRY(cli_name_set(cli,
+                          base_arena_printf(&cli->arena, "/%s/settings/first-zone", cli->cell.cell),
+                          base_bytes_str(first)));
+    do {
+        base_status_drop(clu_credentials_read(cli->env, cli_path(cli, "credentials"), "zones",
+                                              &cli->arena, &zones));
+        if (base_bytes_starts_with(zones,
+                                   base_bytes_str(base_arena_printf(&cli->arena, "%s ", first))))
+            return BASE_STATUS_OK;
+    } while (cli_poll(cli, POLL_MS, deadline));
+    return base_status_make(BASE_DEADLINE_EXCEEDED,
+                            "this machine gets no roster; see strata logs agent:%s",
+                            cli->cell.self);
+}
+
+/* ---- inviting ---- */
+
+struct base_status cli_invite(struct cli *cli, const char *admin, const char *machine)
+{
+    struct ch_identity identity;
+    struct ch_join_token token;
+    struct base_bytes authorities;
+    struct base_buf text = { 0 };
+    char hash[CH_FINGERPRINT_MAX];
+
+    if (admin &&
+        !ch_identity_parse(base_bytes_str(base_arena_printf(&cli->arena, "spiffe://%s/admin/%s",
+                                                            cli->cell.cell, admin)),
+                           &identity))
+        return base_status_make(BASE_INVALID_ARGUMENT,
+                                "a name may have small letters, digits and hyphens");
+    BASE_TRY(clu_credentials_read(cli->env, cli_credentials_dir(cli), "cell.pem", &cli->arena,
+                                  &authorities));
+    BASE_TRY(ch_join_token_make(cli->cell.cell, authorities, &token));
+    ch_secret_hash(token.secret, hash);
+    BASE_TRY(cli_name_set(
+        cli, base_arena_printf(&cli->arena, "/%s/joins/%s", cli->cell.cell, hash),
+        base_bytes_str(base_arena_printf(&cli->arena, "%lld%s%s",
+                                         (long long)ch_wall_us(cli->env) / 1000000 + TOKEN_S,
+                                         admin ? " " : "", admin ? admin : ""))));
+    ch_join_token_text(&token, &text);
+    if (admin)
+        printf("Within an hour, on the computer of %s:\nstrata context join %s %.*s\n", admin,
+               ch_leader_address(cli->master), BASE_FMT(base_buf_bytes(&text)));
+    else
+        printf("Within an hour, on the new machine:\nstrata machine join %s %.*s --machine %s "
+               "--advertise ITS_ADDRESS\n",
+               ch_leader_address(cli->master), BASE_FMT(base_buf_bytes(&text)), machine);
+    base_buf_free(&text);
+    return BASE_STATUS_OK;
+}
+
+/* ---- joining ---- */
+
+bool cli_token_parse(const char *text, struct ch_join_token *token)
+{
+    if (ch_join_token_parse(text, token))
+        return true;
+    fprintf(stderr,
+            "strata: this is no token; strata machine token and strata admin token make one\n");
+    return false;
+}
+
+/* The certificate with this fingerprint in what the server sends. Nothing else that it says is
+ * believed. */
+static bool authority_pick(SSL *ssl, const char *fingerprint, struct base_buf *pem)
+{
+    STACK_OF(X509) *chain = SSL_get_peer_cert_chain(ssl);
+
+    for (int i = 0; i < sk_X509_num(chain); i++) {
+        struct ch_certificate_facts facts;
+        BIO *bio = BIO_new(BIO_s_mem());
+        char *data;
+        long len;
+
+        base_buf_clear(pem);
+        PEM_write_bio_X509(bio, sk_X509_value(chain, i));
+        len = BIO_get_mem_data(bio, &data);
+        base_buf_put(pem, data, (size_t)len);
+        BIO_free(bio);
+        if (base_status_drop(ch_certificate_read(base_buf_bytes(pem), &facts)) == BASE_OK &&
+            strcmp(facts.fingerprint, fingerprint) == 0)
+            return true;
+    }
+    return false;
+}
+
+/* Blocks this process, which has nothing else to do, for FETCH_S at most. */
+static struct base_status authority_fetch(const char *address, const char *fingerprint,
+                                          struct base_buf *pem)
+{
+    struct base_status status = BASE_STATUS_OK;
+    SSL_CTX *context = SSL_CTX_new(TLS_client_method());
+    BIO *bio = BIO_new_ssl_connect(context);
+    SSL *ssl = NULL;
+
+    BIO_get_ssl(bio, &ssl);
+    SSL_set_alpn_protos(ssl, (const unsigned char *)"\x02h2", 3);
+    BIO_set_conn_hostname(bio, address);
+    if (BIO_do_connect_retry(bio, FETCH_S, 0) != 1 || BIO_do_handshake(bio) != 1)
+        status = base_status_make(BASE_UNAVAILABLE, "no clustermaster answers at %s", address);
+    else if (!authority_pick(ssl, fingerprint, pem))
+        status =
+            base_status_make(BASE_PERMISSION_DENIED,
+                             "the server at %s is not of the cell that the token is for", address);
+    BIO_free_all(bio);
+    SSL_CTX_free(context);
+    return status;
+}
+
+/* Writes the cell's authority and a new key to the folder. */
+static CH_WAITS struct base_status request_make(struct cli *cli, const char *folder,
+                                                const char *address,
+                                                const struct ch_join_token *token,
+                                                ProtobufCBinaryData *out)
+{
+    struct base_buf authority = { 0 }, key = { 0 }, request = { 0 };
+    struct base_status status = authority_fetch(address, token->fingerprint, &authority);
+
+    ch_request_make(&key, &request);
+    *out = ch_data_of(base_bytes_dup(&cli->arena, base_buf_bytes(&request)));
+    if (!base_failed(status))
+        status = cli_private_dir_make(cli, folder);
+    if (!base_failed(status))
+        status = clu_credentials_write(cli->env, folder, "cell.pem", base_buf_bytes(&authority));
+    if (!base_failed(status))
+        status = clu_credentials_write(cli->env, folder, "own.key", base_buf_bytes(&key));
+    ch_credential_free(&(struct ch_credential){ authority, key });
+    base_buf_free(&request);
+    return status;
+}
+
+struct base_status cli_join(struct cli *cli, const char *address, const struct ch_join_token *token,
+                            const char *machine, const char *host)
+{
+    const char *folder = cli_path(cli, *machine ? "credentials" : "admin");
+    CLI_PB(JoinRequest) request = STRATA__CLUSTERMGR__V1__JOIN_REQUEST__INIT;
+    CLI_PB(JoinReply) *reply = NULL;
+
+    BASE_TRY(folder_begin(cli, host));
+    base_status_drop(ch_file_remove(
+        cli->env, base_arena_printf(&cli->arena, "%s/own.pem", folder))); /* of an earlier try */
+    BASE_TRY(request_make(cli, folder, address, token, &request.request));
+    request.secret = ch_data_str(token->secret);
+    request.name = ch_data_str(machine);
+    request.host = ch_data_str(host);
+    cli_reconnect(cli);
+    unsetenv("STRATA_SOCKETS");
+    cli->master = ch_leader_new(cli->env, address, NULL);
+    BASE_TRY(cli_master_call(
+        cli, &strata__clustermgr__v1__roster__service.methods[STRATA__CLUSTERMGR__V1__ROSTER__JOIN],
+        &request, CLI_CALL_MS, &reply));
+    BASE_TRY(clu_credentials_store(cli->env, folder, reply->credentials));
+    for (size_t i = 0; i < CLI_FRONTS; i++) {
+        const char *at = strstr(cli_str(cli, reply->fronts), cli->cell.fronts[i].name),
+                   *colon = at ? strchr(at, ':') : NULL;
+
+        if (colon)
+            cli->cell.fronts[i].port = atoi(colon + 1);
+    }
+    cli->cell.cell = (char *)token->cell;
+    cli->cell.self = machine;
+    cli->cell.founded = true;
+    BASE_TRY(cli_cell_save(cli));
+    cli_reconnect(cli);
+    return cli_cell_load(cli);
+}
+
+int cli_machine_join(struct cli *cli, int argc, char **argv)
+{
+    const char *host = cli_take_flag(&argc, argv, "--advertise"),
+               *machine = cli_take_flag(&argc, argv, "--machine");
+    struct ch_join_token token;
+    struct base_status status;
+
+    if (argc != 4 || !host || !machine || !*host || !*machine)
+        return cli_usage("machine join ADDRESS TOKEN --machine NAME --advertise ITS_ADDRESS");
+    if (!cli_token_parse(argv[3], &token))
+        return CLI_USAGE;
+    status = cli_join(cli, argv[2], &token, machine, host);
+    if (!base_failed(status))
+        status = cli_fleet_start(cli);
+    if (base_failed(status))
+        return cli_fail(cli, status);
+    printf("machine %s is in cell %s now\n", machine, cli->cell.cell);
+    return CLI_OK;
+}

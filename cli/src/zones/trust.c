@@ -1,0 +1,199 @@
+/* trust.c: zones that are fleets. Each has its own authority and its own administrators.
+ *
+ * `strata zones connect` needs a context for each of them. It gives every zone the authority and the
+ * roster of every other one. From then on their clustermasters keep these up to date. */
+#include <string.h>
+
+#include "chassis/naming.h"
+#include "chassis/zones.h"
+#include "fleet/fleet.h"
+#include "group.h"
+
+struct zone {
+    const char *dir, *name;
+    const char *first; /* the zone that founded its system */
+    struct base_bytes authority;
+    struct ch_roster roster;
+};
+
+static CH_WAITS struct base_status zones_read(struct cli *cli, struct ch_zone **zones,
+                                              size_t *count)
+{
+    return ch_zones_read(cli->env,
+                         base_arena_printf(&cli->arena, "%s/zones", cli_credentials_dir(cli)),
+                         &cli->arena, zones, count);
+}
+
+/* ---- connect ---- */
+
+static CH_WAITS struct base_status zone_ask(struct cli *cli, const char *context, struct zone *zone)
+{
+    struct ch_zone *zones;
+    size_t count;
+
+    zone->dir = cli_context_dir(cli, context);
+    if (!zone->dir)
+        return base_status_make(BASE_NOT_FOUND,
+                                "there is no such context; strata context lists them");
+    BASE_TRY(cli_cell_enter(cli, zone->dir));
+    BASE_TRY(cli_cell_refresh(cli));
+    BASE_TRY(zones_read(cli, &zones, &count));
+    BASE_TRY(clu_credentials_read(cli->env, cli_credentials_dir(cli), "cell.pem", &cli->arena,
+                                  &zone->authority));
+    zone->authority = ch_certificate_first(zone->authority);
+    zone->name = cli->cell.cell;
+    zone->first = count > 0 ? zones[0].name : zone->name;
+    zone->roster = cli->cell.roster;
+    return BASE_STATUS_OK;
+}
+
+/* Makes the present cell trust another zone. */
+static CH_WAITS struct base_status trust(struct cli *cli, const struct zone *other)
+{
+    struct base_arena *arena = &cli->arena;
+    const char *folder = base_arena_printf(arena, "/%s/trust/%s", cli->cell.cell, other->name);
+
+    for (size_t i = 0; i < other->roster.count; i++) {
+        const struct ch_holder *holder = &other->roster.holders[i];
+
+        if (strcmp(holder->identity.cell, other->name) == 0)
+            BASE_TRY(cli_name_set(cli,
+                                  base_arena_printf(arena, "%s/%s/%s", folder,
+                                                    ch_identity_kind_name(holder->identity.kind),
+                                                    holder->identity.name),
+                                  base_bytes_str(ch_holder_text(holder, arena))));
+    }
+    return cli_name_set(cli, base_arena_printf(arena, "%s/authority", folder), other->authority);
+}
+
+/* Each zone must trust each other one, and all must have the same log. */
+static struct base_status system_check(const struct zone *zones, int count, const struct zone *zone)
+{
+    if (strcmp(zone->first, zones[0].first) != 0)
+        return base_status_make(BASE_FAILED_PRECONDITION,
+                                "%s and %s each have data of their own. A new zone begins with "
+                                "strata cell init --zone-of %s",
+                                zones[0].name, zone->name, zones[0].first);
+    for (size_t i = 0; i <= zone->roster.count; i++) {
+        const char *known =
+            i < zone->roster.count ? zone->roster.holders[i].identity.cell : zone->first;
+        int named = 0;
+
+        for (int k = 0; k < count; k++)
+            named += strcmp(zones[k].name, known) == 0;
+        if (named != 1)
+            return base_status_make(BASE_INVALID_ARGUMENT,
+                                    "name each zone of the system once, %s too", known);
+    }
+    return BASE_STATUS_OK;
+}
+
+static CH_WAITS struct base_status zones_connect(struct cli *cli, int count, char **contexts)
+{
+    struct zone zones[CLI_ZONES_MAX];
+
+    for (int i = 0; i < count; i++)
+        BASE_TRY(base_status_wrap(zone_ask(cli, contexts[i], &zones[i]), "%s", contexts[i]));
+    for (int i = 0; i < count; i++)
+        BASE_TRY(system_check(zones, count, &zones[i]));
+    for (int i = 0; i < count; i++) {
+        BASE_TRY(cli_cell_enter(cli, zones[i].dir));
+        for (int k = 0; k < count; k++)
+            if (k != i)
+                BASE_TRY(base_status_wrap(trust(cli, &zones[k]), "%s", contexts[i]));
+        BASE_TRY(cli_cell_refresh(cli));
+    }
+    printf("%d zones trust each other. New ones copy the data now; strata shards shows how far "
+           "they are\n",
+           count);
+    return BASE_STATUS_OK;
+}
+
+int cli_zones_connect(struct cli *cli, int count, char **contexts)
+{
+    if (count < 2 || count > CLI_ZONES_MAX)
+        return cli_usage("zones connect CONTEXT CONTEXT…");
+    struct base_status status = zones_connect(cli, count, contexts);
+
+    return base_failed(status) ? cli_fail(cli, status) : CLI_OK;
+}
+
+/* ---- looking ---- */
+
+void cli_group_add_zones(struct cli *cli, const char *job, struct cli_group *group)
+{
+    struct ch_zone *zones;
+    size_t count = 0;
+
+    base_status_drop(zones_read(cli, &zones, &count));
+    for (size_t i = 0; i < count; i++) {
+        struct ch_name_entry *tasks;
+        size_t task_count = 0;
+
+        if (strcmp(zones[i].name, cli->cell.cell) == 0 || strcmp(zones[i].masters, "-") == 0)
+            continue;
+        struct ch_naming *naming = ch_naming_new(cli->env, zones[i].masters);
+
+        base_status_drop(ch_name_list(
+            naming, base_arena_printf(&cli->arena, "/%s/%s", zones[i].name, job),
+            ch_in(cli->env, CLI_CALL_MS / 2 * CH_MS), &cli->arena, &tasks, &task_count));
+        ch_naming_free(naming);
+        for (size_t k = 0; k < task_count && group->count < CLI_MEMBERS_MAX; k++)
+            group->members[group->count++] =
+                (struct cli_member){ tasks[k].path, base_bytes_cstr(&cli->arena, tasks[k].value),
+                                     "-" };
+    }
+}
+
+int cli_zones_of_fleet(struct cli *cli)
+{
+    struct cli_group *shards;
+    struct cli_table table;
+    struct ch_zone *zones;
+    size_t count, shard_count = cli_shards_ask(cli, &shards);
+    struct base_status status = zones_read(cli, &zones, &count);
+
+    if (base_failed(status))
+        return cli_fail(cli, status);
+    cli_table_init(&table, &cli->arena, 3,
+                   (const char *[]){ "ZONE", "CLUSTERMASTERS", "LEADS SHARDS" });
+    for (size_t i = 0; i < count; i++)
+        cli_table_row(&table,
+                      (const char *[]){ zones[i].name, zones[i].masters,
+                                        cli_shards_led(cli, shards, shard_count, zones[i].name) });
+    cli_table_print(&table, stdout);
+    return CLI_OK;
+}
+
+/* ---- remove ---- */
+
+static CH_WAITS struct base_status distrust(struct cli *cli, const char *zone)
+{
+    struct ch_zone *zones;
+    size_t count;
+
+    BASE_TRY(zones_read(cli, &zones, &count));
+    if (!ch_zone_find(zones, count, zone))
+        return base_status_make(BASE_NOT_FOUND, "there is no zone %s; strata zones lists them",
+                                zone);
+    if (strcmp(zone, zones[0].name) == 0)
+        return base_status_make(BASE_FAILED_PRECONDITION, "%s is the first zone, and stays", zone);
+    if (strcmp(zone, cli->cell.cell) == 0)
+        return base_status_make(BASE_FAILED_PRECONDITION,
+                                "give this command in the zones that stay");
+    BASE_TRY(cli_shards_leave(cli, zone));
+    BASE_TRY(cli_name_delete(
+        cli, base_arena_printf(&cli->arena, "/%s/trust/%s/authority", cli->cell.cell, zone)));
+    printf("%s no longer trusts %s%s\n", cli->cell.cell, zone,
+           count > 2 ? "; give this command in each other zone too" : "");
+    return BASE_STATUS_OK;
+}
+
+int cli_zone_distrust(struct cli *cli, const char *zone, bool yes)
+{
+    if (!cli_agreed(yes, "zone %s stops getting commits, for good", zone))
+        return CLI_FAILED;
+    struct base_status status = distrust(cli, zone);
+
+    return base_failed(status) ? cli_fail(cli, status) : CLI_OK;
+}

@@ -1,0 +1,50 @@
+#!/usr/bin/env bash
+# Attacks on the inner doors of a real cell: by strangers, by its own machines, and by those that it has locked out. Certificates last only
+# seconds here, so the cell works only if they renew themselves.   attacks.sh STRATA
+. "$(dirname "$0")/story.sh"
+story_begin 4
+on 1 "$strata" cell init --advertise "$net.1" --name prod --certificate-lifetime 30s
+cp -r h1/credentials expired
+first_master=$(pgrep -f "clustermaster --listen=$net.1:")
+admin() { on 1 "$strata" "$@"; }
+export STRATA_DIR=$dir/h1
+
+step "tokens"
+invitation=$(admin machine token)
+read -r address token < <(awk '/^strata /{print $4, $5}' <<<"$invitation")
+join() { on 2 "$strata" machine join "$address" "$1" --machine "$2" --advertise "$net.2"; }
+zeros=$(printf '0%.0s' {1..64})
+refused 'token is not valid' join "${token%.*}.$zeros" m2
+refused 'not of the cell that the token is for' join "strata-join.prod.$zeros.${token##*.}" m2
+refused 'm1 has this name' join "$token" m1
+refused 'must be small letters' join "$token" ../admin/eve
+refused 'is for strata machine join' "$strata" context join "$address" "$token"
+host_join 2 "$invitation"
+refused 'token is not valid' host_join 3 "$invitation"
+host_join 3 "$(admin machine token)"
+eventually whole
+host_join 4 "$(admin machine token)"
+
+step "a machine's own user"
+refused 'for administrators' on 4 "$strata" job kill queryserver --yes
+refused 'for administrators' on 4 "$strata" machine token
+refused 'for administrators' on 4 "$strata" key create --project shop thief
+refused 'only on a machine that has a clustermaster' on 4 "$strata" admin recover eve
+refused 'for administrators' on 2 "$strata" machine forget m3 --yes
+
+step "an administrator is deleted; another is made on a clustermaster's machine"
+context_join 1 bob
+"$strata" --context prod job list >/dev/null
+admin admin delete bob
+eventually refused 'bob is not on the roster' "$strata" --context prod job list
+on 2 "$strata" admin recover carol
+says carol on 2 "$strata" admin list
+
+step "each inner method, by each kind of caller"
+"$strata" authority issue h3/credentials admin admin minted
+"$strata" authority new foreign prod
+"$strata" authority issue foreign admin admin foreign
+eventually refused . openssl verify -CAfile expired/cell.pem expired/own.pem
+eventually whole
+node "$here/inner.js" cell "$strata" h1
+kill -0 "$first_master" || fail "a new certificate needed a restart"

@@ -1,0 +1,148 @@
+// Calls each method of proto/strata, and Google's at the inner doors, as callers that must not get in. The methods come from the
+// .proto files, so a new one is attacked too.
+//   node inner.js cell STRATA DIR                      with the folders of attacks.sh
+//   node inner.js zones STRATA DIR MACHINE ADMIN       with credentials of another zone
+const { execFileSync } = require('child_process');
+const crypto = require('crypto');
+const fs = require('fs');
+const path = require('path');
+const grpc = require('@grpc/grpc-js');
+const loader = require('@grpc/proto-loader');
+const { assert, check, finish } = require('../clients/check');
+
+const [mode, program, dir, ...guests] = process.argv.slice(2);
+const strata = (...args) => execFileSync(program, ['--dir', dir, ...args], { encoding: 'utf8' });
+const root = path.join(__dirname, '../../proto');
+const files = fs.readdirSync(`${root}/strata`).flatMap(layer => fs.readdirSync(`${root}/strata/${layer}/v1`).map(file => `strata/${layer}/v1/${file}`));
+const loaded = loader.loadSync([...files, 'google/datastore/v1/datastore.proto', 'google/bigtable/v2/bigtable.proto'], { includeDirs: [root, '/usr/include'] });
+const nameOf = method => method.path.split('.').pop(); // "Cell/SubmitJob"
+const methods = Object.values(loaded).filter(entry => !entry.format).flatMap(Object.values);
+const named = name => methods.find(method => nameOf(method) === name);
+
+// `folder`: the caller's credentials; null: it has none.
+function connect(address, folder) {
+  const own = folder ? ['own.key', 'own.pem'].map(file => fs.readFileSync(`${folder}/${file}`)) : [];
+  return new grpc.Client(address, grpc.credentials.createSsl(fs.readFileSync(`${dir}/credentials/cell.pem`), ...own),
+    { 'grpc.ssl_target_name_override': 'strata.internal', 'grpc.use_local_subchannel_pool': 1 });
+}
+
+// Without a request it sends bytes that do not decode. So a caller that gets in has INVALID_ARGUMENT, and does no harm.
+const call = (client, method, request, replied = () => {}) => new Promise(done => {
+  let reply;
+  const stream = client.makeBidiStreamRequest(method.path, bytes => bytes, method.responseDeserialize, { deadline: Date.now() + 60000 });
+  stream.on('data', message => replied(reply = message)).on('error', () => {});
+  stream.on('status', status => setImmediate(() => done({ code: grpc.status[status.code], text: status.details, reply })));
+  stream.end(request ? method.requestSerialize(request) : Buffer.from([0xff]));
+});
+
+async function expect(code, client, name, request) {
+  const got = await call(client, named(name), request);
+  assert.strictEqual(got.code, code, `${name} ${JSON.stringify(request)}: ${got.code}: ${got.text}`);
+  return got.reply;
+}
+
+// A process of each kind, with the methods that it serves.
+async function serversFind(leader) {
+  const admin = connect(leader, `${dir}/admin`), servers = { clustermaster: { address: leader } };
+  servers.clusteragent = { address: (await expect('OK', admin, 'Cell/ListMachines', {})).machines[0].agent };
+  for (const task of (await expect('OK', admin, 'Cell/ListTasks', {})).tasks)
+    if (task.healthy) servers[task.job] ??= { address: task.endpoint, front: task.front };
+  for (const server of Object.values(servers)) {
+    const client = connect(server.address, `${dir}/admin`);
+    server.methods = [];
+    for (const method of methods) {
+      const { code, text } = await call(client, method);
+      assert.match(code, /UNIMPLEMENTED|INVALID_ARGUMENT/, `the administrator calls ${method.path}: ${text}`);
+      if (code !== 'UNIMPLEMENTED') server.methods.push(method);
+    }
+  }
+  return servers;
+}
+
+// Each call gets `code`, but for those that match `open` ("txserver TxLayer/Get"), which get in.
+async function sweep(servers, folder, code, open = /^$/) {
+  let count = 0;
+  for (const [kind, server] of Object.entries(servers)) {
+    const client = connect(server.address, folder);
+    for (const method of server.methods) {
+      const what = `${kind} ${nameOf(method)}`, got = await call(client, method);
+      assert.strictEqual(got.code, open.test(what) ? 'INVALID_ARGUMENT' : code, `${what}: ${got.code}: ${got.text}`);
+      count += got.code === code;
+    }
+    client.close();
+  }
+  return `${count} refused`;
+}
+
+const anyOf = (...patterns) => new RegExp(`(${patterns.join('|')})$`);
+const JOIN = 'Roster/Join';
+const FOR_MACHINES = anyOf(JOIN, 'Roster/Refresh', ' (Names|BlockMaster|BlockServer|Tabletserver|Tabletmaster|TxLayer|Indexes|Datastore|Bigtable)/.*',
+  'Cell/(Report|WatchAssignments|ListMachines|ListTasks|Why)', 'Process/ListTroubles', 'Consensus/GetGroup',
+  '(blockmaster|txserver) Consensus/(Deliver|Join)');
+
+async function strangers(servers, leader) {
+  await check('every method of ours is served somewhere', () => assert.deepStrictEqual(methods.filter(method =>
+    method.path.startsWith('/strata.') && !Object.values(servers).some(server => server.methods.includes(method))).map(nameOf), []));
+  await check('the front doors know none of them', async () => {
+    const fronts = Object.values(servers).filter(server => server.front);
+    assert.strictEqual(fronts.length, 2);
+    for (const client of fronts.map(server => connect(server.front, `${dir}/admin`)))
+      for (const method of methods.filter(each => each.path.startsWith('/strata.'))) await expect('UNIMPLEMENTED', client, nameOf(method));
+  });
+  await check('without TLS', () => expect('UNAVAILABLE', new grpc.Client(leader, grpc.credentials.createInsecure()), JOIN));
+  await check('without a certificate', () => sweep(servers, null, 'UNAUTHENTICATED', anyOf(JOIN)));
+  await check('with an expired one', () => sweep(servers, 'expired', 'UNAVAILABLE'));
+  await check('with one of another authority of the same name', () => sweep(servers, 'foreign', 'UNAVAILABLE'));
+  await check("with one made by the stolen key of the cell's authority", () => sweep(servers, 'minted', 'UNAUTHENTICATED', anyOf(JOIN)));
+  await check('with an invitation that has run out, or a malformed address', async () => {
+    const invite = (secret, seconds) => expect('OK', connect(leader, `${dir}/admin`), 'Names/Set', {
+      path: `/prod/joins/${crypto.createHash('sha256').update(secret).digest('hex')}`, value: Buffer.from(`${Math.floor(Date.now() / 1000) + seconds}`) });
+    const request = execFileSync('openssl', ['req', '-new', '-key', 'minted/own.key', '-subj', '/CN=x']), stranger = connect(leader, null);
+    await invite('old', -1);
+    await invite('new', 600);
+    await expect('UNAUTHENTICATED', stranger, JOIN, { secret: 'old', name: 'm9', host: '10.0.0.9', request });
+    for (const host of ['1.2', '10.0.0.9,db.example', '10.0.0.9 7340 5', 'a\nb', 'a\0b', 'a'.repeat(300)])
+      await expect('INVALID_ARGUMENT', stranger, JOIN, { secret: 'new', name: 'm9', host, request });
+  });
+}
+
+async function machines(servers, leader) {
+  const m4 = connect(leader, 'h4/credentials');
+  await check("with a machine's certificate", () => sweep(servers, 'h4/credentials', 'PERMISSION_DENIED', FOR_MACHINES));
+  await check('a machine speaks for itself alone, and gives itself no rights', async () => {
+    for (const name of ['m2', 'm4', 'm9'])
+      await expect('PERMISSION_DENIED', m4, 'Cell/Report', { machine: { name, address: '10.0.0.9', capacity: {} } });
+    await expect('PERMISSION_DENIED', m4, 'Cell/WatchAssignments', { machine: 'm2' });
+    for (const node of ['joins/a', 'keys/a', 'settings/clustermasters', 'trust/prod/admin/admin'])
+      for (const verb of ['Set', 'Delete', 'Acquire', 'Break']) await expect('PERMISSION_DENIED', m4, `Names/${verb}`, { path: `/prod/${node}` });
+    assert(!(await expect('OK', m4, 'Roster/Refresh', {})).authorityKey);
+  });
+  await check('a forgotten machine loses its open calls, and is refused everywhere', async () => {
+    const others = Object.values(servers).map(server => connect(server.address, 'h4/credentials'));
+    let begin;
+    const watch = await call(m4, named('Names/Watch'), { prefix: '/prod/nothing' }, () => {
+      if (!begin) strata('machine', 'forget', 'm4', '--yes');
+      begin ??= Date.now();
+    });
+    assert(begin && watch.code === 'UNAVAILABLE', watch.text);
+    for (const client of others)
+      while (!/not on the roster/.test((await call(client, named('Process/ListTroubles'))).text)) assert(Date.now() - begin < 60000);
+    return `${Date.now() - begin} ms after the command, ${await sweep(servers, 'h4/credentials', 'UNAVAILABLE', anyOf(JOIN))}`;
+  });
+}
+
+async function zones(servers, leader) {
+  const shared = [JOIN, 'Names/(List|Watch)', 'TxLayer/.*', 'txserver Consensus/(Deliver|Join|GetGroup)'];
+  await check("another zone's machine", () => sweep(servers, guests[0], 'PERMISSION_DENIED', anyOf(...shared)));
+  await check('its administrator', () => sweep(servers, guests[1], 'PERMISSION_DENIED', anyOf(...shared, 'txserver Consensus/.*')));
+  await check('they see only the names that they need', async () => {
+    for (const prefix of ['', '/', '/south', '/south/settings', '/south/joins'])
+      await expect('PERMISSION_DENIED', connect(leader, guests[0]), 'Names/List', { prefix });
+  });
+}
+
+(async () => {
+  const leader = /(\S+:\d+) +\S+ +leader/.exec(strata('masters'))[1], servers = await serversFind(leader);
+  for (const part of mode === 'cell' ? [strangers, machines] : [zones]) await part(servers, leader);
+  finish();
+})();

@@ -1,0 +1,72 @@
+#!/usr/bin/env bash
+# The life of a cell on five hosts, as docs/operations.md tells it. Google's client writes all the while, and no acknowledged write is lost.
+#   life.sh STRATA
+. "$(dirname "$0")/story.sh"
+story_begin 5
+all=$(seq -f "$net.%g" 5)
+boot() { on "$1" "$strata" machine-init >>"h$1.log" 2>&1 & disown; }
+waits() { grep -q 'waiting for strata cell init' "h$1.log"; }
+host_new() { host_kill "$1"; rm -rf "h$1" "h$1.log"; boot "$1"; eventually waits "$1"; }
+cell_begin() {
+  on 1 "$strata" cell init --advertise "$net.1" --name "$1" "${@:2}"
+  context_join 1 anna
+  rm -f web.json
+  "$strata" key create --project shop web
+  cp "config/strata/contexts/$1/admin/cell.pem" roots.pem
+}
+master_host() { "$strata" masters | awk '/:7340 .* leader /{print substr($2, 2)}'; }
+
+step "init"
+for i in 1 2 3 4 5; do host_new $i; done
+cell_begin prod
+load_start $all
+writes_go_on
+
+step "four machines join; the cell gives itself three masters of each kind"
+for i in 2 3 4 5; do host_join $i "$("$strata" machine token)"; done
+eventually whole
+[ "$(ls h*/credentials/authority.key | wc -l)" = 3 ] || fail "the authority's key is on $(ls h*/credentials/authority.key)"
+refused 'stops only what runs on this computer' on 2 "$strata" down
+writes_go_on
+
+step "the host where the cell began burns, and is replaced"
+host_new 1
+writes_go_on
+host_join 1 "$("$strata" machine replace m1 --yes)"
+eventually whole
+writes_go_on
+
+leader=$(master_host)
+step "the cable of m$leader, which leads, is cut and mended"
+host_cut "$leader"
+eventually says "m$leader .* silent" "$strata" machine list
+writes_go_on
+host_mend "$leader"
+eventually whole
+
+leader=$(master_host)
+step "m$leader, which leads, is drained and forgotten"
+says "m$leader is empty" "$strata" machine drain "m$leader"
+eventually test ! -e "h$leader/credentials/authority.key"
+says 'locked out' "$strata" machine forget "m$leader" --yes
+host_kill "$leader"
+eventually whole
+writes_go_on
+
+step "a power cut everywhere"
+for i in 1 2 3 4 5; do host_kill $i; done
+for i in 1 2 3 4 5; do [ $i = "$leader" ] || boot $i; done
+eventually whole
+writes_go_on
+
+step "a backup; everything is destroyed; a new cell gets it back"
+load_stop
+client check $all
+before=$(client digest $all)
+"$strata" backup create "$dir/vault"
+for i in 2 3 4 5; do host_kill $i; rm -rf "h$i"; done
+host_new 1
+cell_begin again
+"$strata" backup restore "$dir/vault"
+says "^$before\$" client digest "$net.1"
+step "the same: $before"

@@ -1,0 +1,48 @@
+#!/usr/bin/env bash
+# Three cells with authorities of their own become the zones of one system. A client's key counts in all of them, also when the zone
+# that made it is lost. A zone gets nothing of another but the transaction layer.   zones.sh STRATA
+. "$(dirname "$0")/story.sh"
+story_begin 3
+
+step "a cell with data"
+on 1 "$strata" cell init --advertise "$net.1" --name north
+context_join 1 anna
+"$strata" key create --project shop web
+cp h1/credentials/cell.pem roots.pem
+load_start "$net.1"
+writes_go_on
+
+step "a second zone and a witness"
+on 2 "$strata" cell init --advertise "$net.2" --name south --zone-of north
+on 3 "$strata" cell init --advertise "$net.3" --name tower --zone-of north --witness
+context_join 3 anna
+context_join 2 anna
+refused 'north too' "$strata" zones connect south tower
+"$strata" zones connect north south tower
+voting() { "$strata" shards | tail -n +2 | tee shards && [ -s shards ] && ! grep -qvE '\(voter.*\(witness|\(witness.*\(voter' shards; }
+eventually voting
+writes_go_on
+load_stop
+cp h2/credentials/cell.pem roots.pem
+eventually client check "$net.2"
+for shard in $(cut -d' ' -f1 shards); do # south can lead once it has copied everything
+  eventually says "^$shard +south" "$strata" shards move "$shard" south/txserver/0
+done
+
+step "one zone's machine and administrator call each method of another zone"
+node "$here/inner.js" zones "$strata" h2 h1/credentials config/strata/contexts/north/admin
+
+step "the first zone is lost"
+host_kill 1
+load_start "$net.2"
+writes_go_on
+on 1 "$strata" up
+load_stop
+eventually client check "$net.1"
+
+step "a key that one zone deletes is refused in the other; a zone is given up"
+"$strata" --context north key delete "$(node -p 'require("./web.json").private_key_id')"
+eventually refused UNAUTHENTICATED client digest "$net.2"
+for zone in north south; do "$strata" --context $zone zone remove tower --yes; done
+eventually bash -c "! grep tower h1/credentials/roster h2/credentials/roster"
+! "$strata" shards | grep tower || fail "the witness is still a member"
