@@ -3,7 +3,8 @@ cmake_minimum_required(VERSION 3.25)
 if(NOT CMAKE_BUILD_TYPE)
   set(CMAKE_BUILD_TYPE RelWithDebInfo CACHE STRING "")
 endif()
-project(strata VERSION 0.1.0 LANGUAGES C CXX)
+project(strata VERSION 0.2.0 LANGUAGES C CXX)
+set(STRATA_LEVEL 1) # the feature level: docs/HACKING.md, changing a format
 
 set(STRATA_LAYERS "base;proto;chassis;consensus;clustermgr;blockstore;tablet;txlayer;queryapi;backup;cli;tests;bench" CACHE STRING
     "folders to build, in order (a part of the stack builds and tests alone)")

@@ -6,7 +6,7 @@
 #include <unistd.h>
 
 #include "chassis/log.h"
-#include "chassis/service.h"
+#include "chassis/version.h"
 #include "fleet/fleet.h"
 
 #define INSTALLED_DIR "/var/lib/strata"

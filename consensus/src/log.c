@@ -13,9 +13,30 @@ struct base_status con_log_open(struct ch_env *env, const struct con_log_options
     if (options->state && !etcd)
         return base_status_make(BASE_INVALID_ARGUMENT,
                                 "open log: state \"%s\" is not etcd://host:port", options->state);
-    return base_status_wrap(etcd ? con__etcd_open(env, options, machine, log)
-                                 : con__group_open(env, options, machine, log),
-                            "open log");
+    BASE_TRY(base_status_wrap(etcd ? con__etcd_open(env, options, machine, log)
+                                   : con__group_open(env, options, machine, log),
+                              "open log"));
+    (*log)->env = env;
+    (*log)->machine = *machine;
+    return BASE_STATUS_OK;
+}
+
+static struct base_status check_level(const struct con_log *log, struct base_bytes command)
+{
+    uint32_t level = con__level(&log->machine, command);
+
+    if (level <= ch_cell_level(log->env))
+        return BASE_STATUS_OK;
+    if (!con_log_term(log)) /* the leader may know better */
+        return con_log_not_leader(log);
+    if (level == CH_LEVEL_UNKNOWN)
+        return base_status_make(BASE_UNIMPLEMENTED,
+                                "the request has a field or value that version %s does not know",
+                                ch_version());
+    return base_status_make(BASE_UNIMPLEMENTED,
+                            "the request needs feature level %u, and the cell has level %u: strata "
+                            "upgrade finish raises it",
+                            level, ch_cell_level(log->env));
 }
 
 static struct base_status check_size(struct base_bytes command)
@@ -31,6 +52,7 @@ struct base_status con_log_propose(struct con_log *log, struct base_bytes comman
                                    struct base_buf *reply)
 {
     BASE_TRY(check_size(command));
+    BASE_TRY(check_level(log, command));
     if (ch_cancelled())
         return base_status_make(BASE_CANCELLED,
                                 "propose: cancelled before the log took the command");
@@ -43,6 +65,7 @@ struct base_status con_log_propose(struct con_log *log, struct base_bytes comman
 struct base_status con_log_submit(struct con_log *log, struct base_bytes command, uint64_t *index)
 {
     BASE_TRY(check_size(command));
+    BASE_TRY(check_level(log, command));
     if (!log->ops->submit)
         return base_status_make(BASE_UNIMPLEMENTED, "this log takes commands only from who waits");
     return log->ops->submit(log, command, index);

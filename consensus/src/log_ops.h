@@ -5,6 +5,7 @@
 #ifndef CON_LOG_OPS_H
 #define CON_LOG_OPS_H
 
+#include "chassis/version.h"
 #include "consensus/log.h"
 
 struct con_log_ops {
@@ -37,7 +38,14 @@ struct con_log_ops {
 
 struct con_log {
     const struct con_log_ops *ops;
+    struct ch_env *env; /* these two are log.c's */
+    struct con_machine machine;
 };
+
+static inline uint32_t con__level(const struct con_machine *machine, struct base_bytes command)
+{
+    return machine->level ? machine->level(machine->self, command) : 1;
+}
 
 /* con_log_open picks one of these two by options->state. */
 struct base_status con__group_open(struct ch_env *env, const struct con_log_options *options,

@@ -15,6 +15,7 @@
 #include <stdlib.h>
 
 #include "master_int.h"
+#include "chassis/version.h"
 
 enum { CALL_MS = 10000, RETIRE_MS = 1000, ELECTION_MS = 700, HEARTBEAT_MS = 230 };
 
@@ -25,6 +26,11 @@ static void machine_apply(void *self, uint64_t index, struct base_bytes command,
 {
     struct blk__master *master = self;
     blk__state_apply(&master->state, command, reply);
+}
+
+static uint32_t machine_level(void *self, struct base_bytes command)
+{
+    return ch_encoded_level(&strata__blockstore__v1__command__descriptor, command);
 }
 
 static void machine_snapshot(void *self, struct base_buf *out)
@@ -327,8 +333,8 @@ struct base_status blk__master_open(struct ch_env *env, const struct blk__master
                                            .election = ELECTION_MS * CH_MS,
                                            .heartbeat = HEARTBEAT_MS * CH_MS,
                                            .awake = true };
-    struct con_machine machine = { machine_apply, machine_snapshot, machine_restore,
-                                   blk__master_lead, master };
+    struct con_machine machine = { machine_apply,    machine_snapshot, machine_restore,
+                                   blk__master_lead, master,           .level = machine_level };
     struct base_status status = con_log_open(env, &log_options, &machine, &master->log);
     if (base_failed(status)) {
         master_free(master);

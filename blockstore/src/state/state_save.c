@@ -1,6 +1,7 @@
 /* state_save.c: saves the blockmaster's state as a snapshot (message State) and loads it. Saving a
  * loaded state gives the same state. */
 #include "state.h"
+#include "chassis/version.h"
 
 static BLK_PB(BlockState) * save_block(const struct blk__block *block, struct base_arena *arena)
 {
@@ -123,6 +124,8 @@ struct base_status blk__state_load(struct blk__state *state, struct base_bytes b
     blk__state_init(state);
     struct base_status status =
         ch_proto_decode(&strata__blockstore__v1__state__descriptor, bytes, &arena, &message);
+    if (!base_failed(status))
+        status = ch_level_readable(ch_message_level(message));
     if (!base_failed(status)) {
         const BLK_PB(State) *in = (const BLK_PB(State) *)message;
         state->next_file = in->next_file;

@@ -77,8 +77,6 @@ struct ch_service_def {
  * hands over, the RPC server drains (CH_SERVICE_DRAIN_MS) and stop() ends the rest. */
 enum { CH_SERVICE_DRAIN_MS = 10000 };
 int ch_service_run(const struct ch_service_def *def, int argc, char **argv);
-/* The version and commit of this program's build. */
-const char *ch_version(void);
 /* The same on an env that exists already (a simulated node's main): argv-style flags, no
  * process-wide effects. */
 struct ch_service_args {

@@ -66,6 +66,7 @@ struct ch_env {
     struct ch_gate main_gate;           /* the main fiber */
     void (*reload)(struct ch_env *env); /* SIGHUP, on the loop; NULL: SIGHUP acts as SIGTERM */
     int exit_value;
+    uint32_t cell_level; /* version.h; 0: not heard yet */
 };
 
 /* Implementations embed these as their first member. */

@@ -1,6 +1,7 @@
 /* rpc_process.c: strata.chassis.v1.Process, which every server answers. It tells `strata status`
- * what makes no progress in this process (trouble.h). */
+ * what makes no progress in this process (trouble.h), and its version. */
 #include "chassis/trouble.h"
+#include "chassis/version.h"
 #include "rpc_server_int.h"
 #include "strata/chassis/v1/process.strata.h"
 
@@ -37,6 +38,26 @@ static struct base_status list_troubles(void *self, struct ch_call *call, const 
     return BASE_STATUS_OK;
 }
 
+static struct base_status get_version(void *self, struct ch_call *call, const void *message,
+                                      void **out)
+{
+    struct ch_server *server = self;
+    struct base_arena *arena = ch_call_arena(call);
+    Strata__Chassis__V1__GetVersionReply *reply = CH_MESSAGE(
+        arena, Strata__Chassis__V1__GetVersionReply, strata__chassis__v1__get_version_reply);
+    Strata__Chassis__V1__ListTroublesReply *all;
+    BASE_TRY(list_troubles(server, call, NULL, (void **)&all));
+    for (size_t i = 0; i < all->n_troubles && reply->stuck.len == 0; i++)
+        if (!all->troubles[i]->ahead)
+            reply->stuck = all->troubles[i]->what;
+    reply->version = ch_data_str(ch_version());
+    reply->level = ch_program_level();
+    reply->cell_level = ch_cell_level(server->env);
+    reply->serving = server->serving;
+    *out = reply;
+    return BASE_STATUS_OK;
+}
+
 void ch__process_register(struct ch_server *server)
 {
     const struct ch_service *service = &strata__chassis__v1__process__service;
@@ -44,4 +65,6 @@ void ch__process_register(struct ch_server *server)
     ch__server_handle_internal(server,
                                &service->methods[STRATA__CHASSIS__V1__PROCESS__LIST_TROUBLES],
                                list_troubles, NULL, server);
+    ch__server_handle_internal(server, &service->methods[STRATA__CHASSIS__V1__PROCESS__GET_VERSION],
+                               get_version, NULL, server);
 }

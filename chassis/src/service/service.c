@@ -375,6 +375,8 @@ static CH_WAITS int service_main(struct ch__service *service)
     if (!base_failed(status))
         status = server_make(service);
     if (!base_failed(status))
+        status = ch__level_follow(service);
+    if (!base_failed(status))
         status = ch_gate_spawn(&service->gate, "start", up_fiber, service);
     if (base_failed(status))
         service_failed(service, status);
@@ -415,12 +417,6 @@ int ch_service_main(struct ch_env *env, void *service_args)
         }
     }
     return exit_value;
-}
-
-/* A program has its own (cmake/version.c.in); a test has none. */
-__attribute__((weak)) const char *ch_version(void)
-{
-    return "unknown";
 }
 
 int ch_service_run(const struct ch_service_def *def, int argc, char **argv)

@@ -4,6 +4,7 @@
 
 #include "chassis/keys.h"
 #include "chassis/service.h"
+#include "chassis/version.h"
 #include "config_int.h"
 #include "env/env_int.h"
 
@@ -31,6 +32,9 @@ struct ch__service {
     struct ch_gate gate;
     ch_time begun;
 };
+
+/* ---- level.c ---- */
+struct base_status ch__level_follow(struct ch__service *service) BASE_MUST_CHECK;
 
 /* ---- admin.c ---- */
 /* The handler of the admin port; it borrows the service. */

@@ -17,6 +17,7 @@
 #include <stdlib.h>
 
 #include "chassis/log.h"
+#include "chassis/version.h"
 
 enum {
     REPORT_TIMEOUT_MS = 2000,
@@ -283,6 +284,7 @@ static CLU_PB(ReportRequest) * report_message(struct clu_agent *agent, struct ba
     struct clu_agent_task *task;
     size_t count = 0;
 
+    out->level = ch_program_level();
     out->machine = CLU_NEW(arena, Machine, machine);
     out->machine->name = ch_data_str(agent->common->machine);
     out->machine->address = ch_data_str(agent->address);

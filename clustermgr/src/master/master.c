@@ -10,8 +10,10 @@
 #include "master.h"
 
 #include <inttypes.h>
+#include <stdio.h>
 #include <stdlib.h>
 
+#include "chassis/version.h"
 #include "roster.h"
 
 #define KEY(field, name, type, fallback, doc) \
@@ -38,10 +40,27 @@ static const struct ch_config_key keys[] = {
         "the machine's folder with the authority's key; empty: the cell keeps no roster"),
 };
 
+/* A clustermaster has the cell's feature level in its own state. */
+static void level_learn(struct clu_master *master)
+{
+    char path[CLU_PATH_MAX + 1];
+    uint32_t before = ch_cell_level(master->env);
+
+    snprintf(path, sizeof(path), CH_LEVEL_NAME, master->cell);
+    const struct clu_node *node = clu__node_find(master->state, path);
+    if (node)
+        ch_cell_level_learn(master->env, base_buf_bytes(&node->value));
+    uint32_t level = ch_cell_level(master->env);
+    if (level > before && level > ch_program_level())
+        ch_service_fail(master->env, base_status_wrap(ch_level_readable(level),
+                                                      "the cell has feature level %u", level));
+}
+
 static void state_changed(void *self)
 {
     struct clu_master *master = self;
 
+    level_learn(master);
     master->metrics.nodes->value = (int64_t)master->state->node_count;
     master->metrics.sessions->value = (int64_t)master->state->session_count;
     master->metrics.version->value = (int64_t)master->state->version;

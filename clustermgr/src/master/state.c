@@ -19,6 +19,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "chassis/version.h"
+
 int clu__node_cmp(const struct clu_node *a, const struct clu_node *b);
 int clu__session_cmp(const struct clu_session *a, const struct clu_session *b);
 int clu__machine_cmp(const struct clu_machine *a, const struct clu_machine *b);
@@ -74,8 +76,7 @@ static void state_apply(void *self, uint64_t index, struct base_bytes bytes, str
     } else if (!clu__apply_names(state, (void *)message, &result) &&
                !clu__apply_cell(state, (void *)message, &result) &&
                !clu__apply_machines(state, (void *)message, &result)) {
-        clu__fail(&result, BASE_UNIMPLEMENTED,
-                  "the log has a command of a later version of clustermaster: upgrade this one");
+        clu__fail(&result, BASE_UNIMPLEMENTED, "the command is empty");
     }
     strata__clustermgr__v1__command_reply__init(&reply);
     reply.code = (int32_t)result.code;
@@ -96,12 +97,18 @@ static void state_lead(void *self, uint64_t term)
         state->led(state->owner, term);
 }
 
+static uint32_t state_level(void *self, struct base_bytes command)
+{
+    return ch_encoded_level(CLU_DESCRIPTOR(command), command);
+}
+
 struct con_machine clu__state_machine(struct clu_state *state)
 {
     return (struct con_machine){ .apply = state_apply,
                                  .snapshot = clu__state_save,
                                  .restore = clu__state_restore,
                                  .lead = state_lead,
+                                 .level = state_level,
                                  .self = state };
 }
 

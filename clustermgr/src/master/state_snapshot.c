@@ -5,6 +5,8 @@
 
 #include <stdlib.h>
 
+#include "chassis/version.h"
+
 /* ---- saving ---- */
 
 static void nodes_save(struct clu_state *state, struct base_arena *arena, CLU_PB(CellState) * out)
@@ -233,6 +235,8 @@ struct base_status clu__state_restore(void *self, struct base_bytes snapshot)
 
     base_arena_init(&arena);
     status = ch_proto_decode(CLU_DESCRIPTOR(cell_state), snapshot, &arena, &message);
+    if (!base_failed(status))
+        status = ch_level_readable(ch_message_level(message));
     if (!base_failed(status)) {
         const CLU_PB(CellState) *from = (void *)message;
 

@@ -36,6 +36,10 @@ struct con_machine {
      * up to this index. After a restart the commands behind it are applied to the snapshot, which
      * may have met them already. NULL: up to the last applied one, and no command comes twice. */
     uint64_t (*covered)(void *self);
+    /* The feature level of a command (chassis/version.h). The log takes no command above the
+     * cell's level. A member whose program is below a command's level applies neither it nor any
+     * later one, because its state would differ from the others'. NULL: all have level 1. */
+    uint32_t (*level)(void *self, struct base_bytes command);
 };
 
 struct con_log_options {
@@ -87,6 +91,7 @@ struct base_status con_log_open(struct ch_env *env, const struct con_log_options
  *
  * - FAILED_PRECONDITION "not the leader; it is at X", or "not the leader; none is known":
  *   nothing was proposed.
+ * - UNIMPLEMENTED: the command is above the cell's feature level. Nothing was proposed.
  * - RESOURCE_EXHAUSTED: too many commands wait, or the disk is full. Nothing was written.
  * - UNAVAILABLE, DEADLINE_EXCEEDED: once the log has taken the command, the outcome is unknown.
  *   From then on cancellation does not end the wait. */
@@ -121,7 +126,7 @@ const char *con_log_leader(const struct con_log *log);
 /* Waits until this member leads (CH_OK, *term) or the deadline. CH_CLOSED: the log has failed. */
 enum ch_outcome con_log_wait_lead(struct con_log *log, ch_time deadline,
                                   uint64_t *term) CH_WAITS BASE_MUST_CHECK;
-/* Why this log has failed for good: a write failed, or a state could not be restored. NULL: it
+/* Why this log has failed for good: a write failed, or a state or command could not be read. NULL: it
  * has not failed. A failed log neither leads nor follows. Close it and open it again. Borrowed
  * until then. */
 const char *con_log_failure(const struct con_log *log);

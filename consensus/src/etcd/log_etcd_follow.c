@@ -33,6 +33,18 @@ enum {
 
 enum applied { APPLIED, OLD, GAP };
 
+/* A member that does not know a command stays before its batch, and so never leads. */
+static struct base_status batch_known(const struct con_etcd_log *log,
+                                      const struct con_etcd_batch *batch)
+{
+    struct base_bytes commands = batch->commands, command;
+
+    for (uint64_t index = batch->first; base_take_lenbytes(&commands, &command); index++)
+        BASE_TRY(base_status_wrap(ch_level_readable(con__level(&log->machine, command)),
+                                  "command %" PRIu64, index));
+    return BASE_STATUS_OK;
+}
+
 static void batch_apply(struct con_etcd_log *log, const struct con_etcd_batch *batch, size_t bytes)
 {
     struct base_bytes commands = batch->commands, command;
@@ -62,6 +74,7 @@ static struct base_status kv_apply(struct con_etcd_log *log, const Mvccpb__KeyVa
     if (batch.first + batch.count - 1 <= log->applied) {
         *what = OLD;
     } else if (batch.first == log->applied + 1) {
+        BASE_TRY(batch_known(log, &batch));
         batch_apply(log, &batch, kv->value.len);
         *what = APPLIED;
     }

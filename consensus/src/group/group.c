@@ -224,6 +224,18 @@ static void entry_apply(struct con__group *group, const struct con_entry *entry)
         con__waiter_end(group, waiter, BASE_STATUS_OK);
 }
 
+/* Stops the log before a command that this program does not know. */
+static bool entry_known(struct con__group *group, const struct con_entry *entry)
+{
+    if (entry->kind != CON_ENTRY_COMMAND || group->witness)
+        return true;
+    struct base_status status = ch_level_readable(con__level(&group->machine, entry->data));
+    if (!base_failed(status))
+        return true;
+    con__group_fail(group, base_status_wrap(status, "command %" PRIu64, entry->index));
+    return false;
+}
+
 /* Does all that an output asks for, except the writes. Invariant 1. */
 static void output_do(struct con__group *group, const struct con_raft_output *out)
 {
@@ -233,8 +245,13 @@ static void output_do(struct con__group *group, const struct con_raft_output *ou
     messages_send(group, out->now, out->now_count);
     if (out->role_changed)
         role_follow(group);
-    for (size_t i = 0; i < out->apply_count; i++)
+    for (size_t i = 0; i < out->apply_count; i++) {
+        if (!entry_known(group, &out->apply[i])) {
+            ch_no_wait_leave();
+            return;
+        }
         entry_apply(group, &out->apply[i]);
+    }
     if (!group->lead_term && !TAILQ_EMPTY(&group->waiters))
         con__waiters_fail(group, BASE_UNAVAILABLE, "leadership was lost; outcome unknown");
     for (size_t i = 0; i < out->read_count; i++)

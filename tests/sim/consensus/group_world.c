@@ -222,11 +222,16 @@ static CH_WAITS void wish_grant(struct member *member)
 
 /* ---- a life ---- */
 
+static uint32_t level(void *self, struct base_bytes command)
+{
+    return ((struct member *)self)->level;
+}
+
 static CH_WAITS struct base_status member_open(struct member *member, struct con_node *node)
 {
     struct world *world = member->world;
     const char *peers[MEMBERS_MAX];
-    struct con_machine machine = { apply, snapshot, restore, lead, member };
+    struct con_machine machine = { apply, snapshot, restore, lead, member, .level = level };
     struct con_log_options options = {
         .dir = "data/log",
         .snapshot_bytes_min = world->snapshot_bytes,

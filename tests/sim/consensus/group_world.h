@@ -35,6 +35,7 @@ struct member {
 
     /* ---- how it is opened ---- */
     bool found, witness, learner, as_alone;
+    uint32_t level; /* the feature level that it finds in every command */
 
     /* ---- of the present life ---- */
     struct ch_env *env;

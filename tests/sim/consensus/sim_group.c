@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "chassis/version.h"
 #include "group_world.h"
 #include "test.h"
 
@@ -268,6 +269,46 @@ Test(sim_group, a_founder_that_lost_its_disk_founds_no_second_group)
     first->found = true;
     member_start(first);
     cr_assert(world_until(world, world_whole, 10 * CH_S));
+    world_end(world);
+    world_free(world);
+}
+
+const char *ch_stamp(void)
+{
+    return CH_STAMP_MARK "2 test";
+}
+
+Test(sim_group, a_member_stops_before_a_command_that_it_does_not_know)
+{
+    /* The others go on. With a later program it applies all that it has missed. */
+    struct world *world = world_formed(31, 3);
+    struct member *old = world_follower(world);
+    size_t applied = old->list.count;
+
+    old->level = CH_LEVEL_UNKNOWN;
+    world_run(world, CH_S);
+    world_goes_on(world, CH_S);
+    cr_assert_eq(old->list.count, applied);
+    cr_assert(!old->log, "its log has not failed");
+    old->level = 1;
+    world_end(world);
+    world_free(world);
+}
+
+Test(sim_group, a_new_command_waits_for_the_level_of_the_cell)
+{
+    /* It is not enough that all members know the command, because they may go back. */
+    struct world *world = world_formed(32, 3);
+
+    for (int i = 0; i < world->count; i++)
+        world->members[i].level = 2;
+    world_run(world, CH_S);
+    size_t applied = world_leader(world)->list.count;
+    world_run(world, CH_S);
+    cr_assert_eq(world_leader(world)->list.count, applied);
+    for (int i = 0; i < world->count; i++)
+        ch_cell_level_learn(world->members[i].env, BASE_BYTES_LIT("2"));
+    world_goes_on(world, CH_S);
     world_end(world);
     world_free(world);
 }

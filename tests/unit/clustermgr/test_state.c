@@ -5,6 +5,7 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
+#include "chassis/version.h"
 #include "test.h"
 
 struct world {
@@ -702,5 +703,19 @@ Test(state, a_bad_snapshot_is_refused)
     status = world.machine.restore(world.machine.self, BASE_BYTES_LIT("\xff\xff\xff"));
     cr_assert(base_failed(status));
     base_status_free(&status);
+    world_free(&world);
+}
+
+Test(state, what_a_later_version_wrote_is_not_taken_in_part)
+{
+    /* Both have field 999. Without it they would seem to be a whole command and a whole state. */
+    struct base_bytes command = BASE_BYTES_LIT("\x12\x03\xb8\x3e\x01");
+    struct base_bytes snapshot = BASE_BYTES_LIT("\xb8\x3e\x01");
+    struct world world;
+
+    world_init(&world);
+    cr_assert_eq(world.machine.level(world.state, command), CH_LEVEL_UNKNOWN);
+    cr_assert_eq(base_status_drop(world.machine.restore(world.state, snapshot)),
+                 BASE_FAILED_PRECONDITION);
     world_free(&world);
 }

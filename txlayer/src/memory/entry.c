@@ -78,11 +78,17 @@ static struct base_status malformed(const char *what, struct base_bytes bytes)
     return base_status_make(BASE_DATA_LOSS, "%s of %zu bytes does not decode", what, bytes.len);
 }
 
+bool txn__entry_known(struct base_bytes bytes)
+{
+    return bytes.len >= 2 && bytes.data[0] == TXN__ENTRY_VERSION &&
+           !(bytes.data[1] & ~TXN__ENTRY_MORE);
+}
+
 struct base_status txn__entry_decode(struct base_bytes bytes, struct txn__entry *entry,
                                      struct txn__zones *zones)
 {
     struct base_bytes in = bytes, head;
-    if (!base_take_bytes(&in, 2, &head) || head.data[0] != TXN__ENTRY_VERSION ||
+    if (!txn__entry_known(bytes) || !base_take_bytes(&in, 2, &head) ||
         !base_take_le64(&in, &entry->term) || !base_take_le64(&in, &entry->limit) ||
         !base_take_le64(&in, &entry->closed) || !take_zones(&in, zones))
         return malformed("log entry", bytes);

@@ -44,6 +44,8 @@ struct txn__entry {
     struct base_bytes body;         /* transactions; an empty one only tells the things above */
 };
 void txn__entry_encode(const struct txn__entry *entry, struct base_buf *out);
+/* Whether this program knows the entry's version and all of its flags. */
+bool txn__entry_known(struct base_bytes bytes);
 /* `body` borrows from `bytes`. DATA_LOSS says what is wrong. */
 struct base_status txn__entry_decode(struct base_bytes bytes, struct txn__entry *entry,
                                      struct txn__zones *zones) BASE_MUST_CHECK;

@@ -10,6 +10,7 @@
 #include "chassis/log.h"
 #include "chassis/service.h"
 #include "chassis/trouble.h"
+#include "chassis/version.h"
 #include "lead.h"
 
 enum { LOOK_S = 5, LOOKS_WITHOUT_LEADER = 2 };
@@ -225,6 +226,11 @@ static void on_entry(void *self, uint64_t index, struct base_bytes command, stru
     arrive(self, index, false, command);
 }
 
+static uint32_t level(void *self, struct base_bytes command)
+{
+    return txn__entry_known(command) ? 1 : CH_LEVEL_UNKNOWN;
+}
+
 /* Every zone must still find in the log what its data table lacks. */
 static uint64_t covered(void *self)
 {
@@ -308,6 +314,7 @@ struct base_status txn__shard_open(struct txn__shard *shard, const struct con_lo
                                    .restore = restore,
                                    .lead = on_lead,
                                    .covered = covered,
+                                   .level = level,
                                    .self = shard };
     struct con_log_options own = *options;
     char dir[512];
