@@ -131,6 +131,8 @@ struct base_status cli_agent_call(struct cli *cli, const char *address, int meth
                                   void *reply) CH_WAITS BASE_MUST_CHECK;
 /* Whether the server at an address says SERVING (grpc.health.v1). */
 bool cli_serving(struct cli *cli, const char *address) CH_WAITS;
+/* Why no blockserver can be spared now. NULL: one can, or the cell is too small ever to. */
+const char *cli_replicas_missing(struct cli *cli, const CLI_PB(ListTasksReply) * tasks) CH_WAITS;
 /* A line that says how many replicas the blocks have and want; NULL: no blockmaster answers. */
 const char *cli_replicas_text(struct cli *cli, const CLI_PB(ListTasksReply) * tasks) CH_WAITS;
 /* How many blocks still need the disks of a machine that is being drained. -1: nobody says. */
@@ -257,6 +259,7 @@ CLI_COMMAND(cli_locks);
 CLI_COMMAND(cli_keys);
 CLI_COMMAND(cli_env);
 CLI_COMMAND(cli_kill);
+CLI_COMMAND(cli_upgrade);
 CLI_COMMAND(cli_masters);
 CLI_COMMAND(cli_shards);
 CLI_COMMAND(cli_zones);

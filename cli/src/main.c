@@ -77,6 +77,10 @@ static const struct command commands[] = {
       "or let it be away for a while; give up "
       "a lost one; switch one off or on",
       cli_machine, NULL, false },
+    { "upgrade", "PACKAGE|status|back|finish [--watch SECONDS] [--patience SECONDS] [--force]",
+      "replace the cell's programs one at a time by those of strata-VERSION.deb or a folder; show "
+      "each process's version; return to the old version; give that up",
+      cli_upgrade, NULL, false },
     { "gql", "'SELECT * FROM Kind …' [--json]", "run a query of the Datastore API", cli_gql, NULL,
       false },
     { "get", "KIND/ID …", "show entities", cli_get, NULL, false },

@@ -77,7 +77,7 @@ async function sweep(servers, folder, code, open = /^$/) {
 const anyOf = (...patterns) => new RegExp(`(${patterns.join('|')})$`);
 const JOIN = 'Roster/Join';
 const FOR_MACHINES = anyOf(JOIN, 'Roster/Refresh', ' (Names|BlockMaster|BlockServer|Tabletserver|Tabletmaster|TxLayer|Indexes|Datastore|Bigtable)/.*',
-  'Cell/(Report|WatchAssignments|ListMachines|ListTasks|Why)', 'Process/ListTroubles', 'Consensus/GetGroup',
+  'Cell/(Report|WatchAssignments|ListMachines|ListTasks|Why)', 'Process/(ListTroubles|GetVersion)', 'Versions/ListVersions', 'Consensus/GetGroup',
   '(blockmaster|txserver) Consensus/(Deliver|Join)');
 
 async function strangers(servers, leader) {

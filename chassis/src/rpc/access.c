@@ -60,6 +60,8 @@ static const struct rule rules[] = {
     { "/strata.clustermgr.v1.Cell/ListTasks", MACHINES },
     { "/strata.clustermgr.v1.Cell/Why", MACHINES },
     { "/strata.chassis.v1.Process/ListTroubles", MACHINES },
+    { "/strata.chassis.v1.Process/GetVersion", MACHINES },
+    { "/strata.clustermgr.v1.Versions/ListVersions", MACHINES },
     { "/strata.clustermgr.v1.Agent/ReadLog", THIS_MACHINE },
     { "/strata.clustermgr.v1.Agent/Drain", THIS_MACHINE },
     /* A newcomer has no certificate yet. The handler asks for its token. */

@@ -17,6 +17,7 @@
 #include "chassis/log.h"
 #include "chassis/process.h"
 #include "cli.h"
+#include "upgrade/trial.h"
 
 enum {
     BACKOFF_MIN_MS = 100,
@@ -156,6 +157,7 @@ static void child_fiber(void *arg)
             ch_process_free(child->process);
             child->process = NULL;
         }
+        cli_init_child_failed(child->role);
         if (ch_now(env) - began > SETTLED_MS * CH_MS)
             backoff_ms = BACKOFF_MIN_MS;
         if (ch_sleep_until(env, ch_in(env, backoff_ms * CH_MS)) != CH_TIMEOUT)
@@ -304,6 +306,15 @@ static CH_WAITS void tasks_stop(struct cli *cli, const char *machine)
     base_status_free(&status); /* no agent: cli_end signals the tasks */
 }
 
+/* The agent stops last, because a machine without one soon counts as dead. */
+static CH_WAITS void children_stop(struct init *init)
+{
+    for (size_t i = CHILDREN; i-- > 0;) {
+        ch_gate_stop(&init->children[i].gate);
+        children_wait(&init->children[i], 1);
+    }
+}
+
 /* On a fiber of its own, because the main one is cancelled by now and cannot wait. */
 static void init_stop_fiber(void *arg)
 {
@@ -312,11 +323,17 @@ static void init_stop_fiber(void *arg)
 
     if (init->service)
         tasks_stop(init->cli, init->machine);
-    for (size_t i = 0; i < CHILDREN; i++)
-        ch_gate_stop(&init->children[i].gate);
-    children_wait(init->children, CHILDREN);
+    children_stop(init);
     if (init->service && !cli_end(init->cli, init->machine, false))
         ch_error(init->cli->env, "some tasks did not stop");
+}
+
+/* The tasks run on. Returns only when the init is told to stop meanwhile, or fails. */
+static CH_WAITS struct base_status version_change(struct init *init)
+{
+    children_stop(init);
+    return ch_cancelled() ? BASE_STATUS_OK
+                          : cli_init_again(init->cli, init->machine, init->service);
 }
 
 /* Without a name it is the service of the machine that DIR/machine names. Until `cell init` or
@@ -361,6 +378,9 @@ int cli_machine_init(struct cli *cli, int argc, char **argv)
         status = service_become(cli);
         return base_failed(status) ? cli_fail(cli, status) : CLI_OK;
     }
+    status = cli_init_version_take(cli, argv[1], init.service);
+    if (base_failed(status))
+        return cli_fail(cli, status);
     if (!cli_cell_need_here(cli))
         return CLI_USAGE;
     init.machine = machine = argv[1];
@@ -376,10 +396,10 @@ int cli_machine_init(struct cli *cli, int argc, char **argv)
     for (size_t i = 0; i < CHILDREN; i++)
         ch_gate_init(&init.children[i].gate, cli->env, init.children[i].role);
     status = ch_gate_spawn(&init.children[AGENT].gate, "agent", child_fiber, &init.children[AGENT]);
-    for (bool fleet = cli_is_fleet(cli); !base_failed(status) && !ch_cancelled();) {
-        status = seat_follow(&init);
+    while (!base_failed(status) && !ch_cancelled()) {
+        status = cli_init_version_due(cli, machine) ? version_change(&init) : seat_follow(&init);
         if (!base_failed(status))
-            (void)ch_sleep_until(cli->env, fleet ? ch_in(cli->env, LOOK_MS * CH_MS) : CH_NEVER);
+            (void)ch_sleep_until(cli->env, ch_in(cli->env, LOOK_MS * CH_MS));
     }
     BASE_ASSERT(base_status_drop(ch_gate_spawn(&stop, "stop", init_stop_fiber, &init)) == BASE_OK);
     ch_gate_join_always(&stop);

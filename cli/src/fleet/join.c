@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "fleet.h"
+#include "chassis/version.h"
 
 enum { TOKEN_S = 3600, UP_MS = 30000, POLL_MS = 100, FETCH_S = 10, LIFETIME_S_MIN = 10 };
 
@@ -247,6 +248,7 @@ struct base_status cli_join(struct cli *cli, const char *address, const struct c
     BASE_TRY(request_make(cli, folder, address, token, &request.request));
     request.secret = ch_data_str(token->secret);
     request.name = ch_data_str(machine);
+    request.level = ch_program_level();
     request.host = ch_data_str(host);
     cli_reconnect(cli);
     unsetenv("STRATA_SOCKETS");

@@ -50,6 +50,25 @@ int64_t cli_blocks_left(struct cli *cli, const CLI_PB(ListTasksReply) * tasks,
     return left;
 }
 
+const char *cli_replicas_missing(struct cli *cli, const CLI_PB(ListTasksReply) * tasks)
+{
+    const BLK_PB(GetStatusReply) *got = status_get(cli, tasks);
+    size_t live = 0, running = 0;
+
+    if (!got)
+        return "no blockmaster leads";
+    for (size_t i = 0; i < got->n_servers; i++)
+        live += got->servers[i]->live && got->servers[i]->heard_ms_ago >= 0;
+    for (size_t i = 0; i < tasks->n_tasks; i++)
+        running += tasks->tasks[i]->healthy &&
+                   base_bytes_eq_str(ch_bytes_of(tasks->tasks[i]->job), "blockserver");
+    if (live < running)
+        return "the blockmaster has not heard all blockservers";
+    return live > 1 && got->bytes_at_risk > 0 && got->failures_survived == 0
+               ? "some blocks have only one copy"
+               : NULL;
+}
+
 const char *cli_replicas_text(struct cli *cli, const CLI_PB(ListTasksReply) * tasks)
 {
     const BLK_PB(GetStatusReply) *got = status_get(cli, tasks);

@@ -4,6 +4,7 @@
 
 #include "cli.h"
 #include "data/datastore.h"
+#include "upgrade/upgrade.h"
 
 static const char *const states[] = { "pending", "assigned", "starting", "running",
                                       "backoff", "ended",    "lost",     "away" };
@@ -61,15 +62,18 @@ static void machines_print(struct cli *cli, const CLI_PB(ListMachinesReply) * re
     cli_table_print(&table, stdout);
 }
 
-static void tasks_print(struct cli *cli, const CLI_PB(ListTasksReply) * reply, bool processes)
+static CH_WAITS void tasks_print(struct cli *cli, const CLI_PB(ListTasksReply) * reply,
+                                 bool processes)
 {
     static const char *const heads[] = { "TASK",     "MACHINE", "STATE", "FOR",      "RESTARTS",
                                          "ENDPOINT", "ADMIN",   "FRONT", "LAST EXIT" };
-    static const char *const process_heads[] = { "TASK",   "MACHINE",  "PID",       "STATE", "CPU",
-                                                 "MEMORY", "RESTARTS", "LAST EXIT", "WHY" };
+    static const char *const process_heads[] = { "TASK",      "MACHINE", "PID",      "STATE",
+                                                 "CPU",       "MEMORY",  "RESTARTS", "VERSION",
+                                                 "LAST EXIT", "WHY" };
+    const char **versions = processes ? cli_task_versions(cli, reply) : NULL;
     struct cli_table table;
 
-    cli_table_init(&table, &cli->arena, 9, processes ? process_heads : heads);
+    cli_table_init(&table, &cli->arena, processes ? 10 : 9, processes ? process_heads : heads);
     for (size_t i = 0; i < reply->n_tasks; i++) {
         const CLI_PB(Task) *task = reply->tasks[i];
         const char *name =
@@ -93,6 +97,7 @@ static void tasks_print(struct cli *cli, const CLI_PB(ListTasksReply) * reply, b
                                                           task->cpu_millis_used),
                                         mib(cli, task->memory_bytes_used),
                                         restarts,
+                                        versions ? versions[i] : "",
                                         cli_str(cli, task->last_exit),
                                         cli_str(cli, task->reason) };
 
@@ -134,7 +139,9 @@ int cli_status(struct cli *cli, int argc, char **argv)
     if (away)
         printf(", %zu for a machine in maintenance", away);
     replicas = cli_replicas_text(cli, tasks);
-    printf("\n%s%s\n", replicas ? replicas : "", replicas ? "\n" : "");
+    printf("\n");
+    cli_versions_print(cli);
+    printf("%s%s\n", replicas ? replicas : "", replicas ? "\n" : "");
     machines_print(cli, machines);
     printf("\n");
     tasks_print(cli, tasks, false);

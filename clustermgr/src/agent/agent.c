@@ -343,8 +343,10 @@ static void reports_fiber(void *arg)
             agent->master,
             &strata__clustermgr__v1__cell__service.methods[STRATA__CLUSTERMGR__V1__CELL__REPORT],
             request, &options, &arena, (void **)&reply);
-        if (!base_failed(status))
+        if (!base_failed(status)) {
             ended_runs_known(agent, request->n_ended_runs);
+            clu__agent_version_accepted(agent);
+        }
         if (base_failed(status) && !failing && !ch_cancelled())
             ch_warn(agent->env, "report: %s", base_status_text(&status));
         failing = base_failed(status);
@@ -488,6 +490,7 @@ static CH_WAITS struct base_status agent_start(const struct ch_service_start *st
             "paths");
     }
     agent->master = ch_leader_new(agent->env, start->common->names, NULL);
+    clu__agent_versions_serve(agent, start);
     ch_server_add_service(start->server, &strata__clustermgr__v1__agent__service);
     ch_server_handle(
         start->server,

@@ -11,6 +11,7 @@
 #include "chassis/rpc_client.h"
 #include "chassis/rpc_server.h"
 #include "chassis/service.h"
+#include "clustermgr/versions.h"
 #include "pb.h"
 
 enum {
@@ -55,6 +56,7 @@ struct clu_agent_task {
     bool healthy;
     /* adopted, no health check yet: not reported, so the master keeps what it knows */
     bool unchecked;
+    char version[CLU_VERSION_MAX + 1]; /* that it starts as; "": the agent's */
     uint32_t restarts, port;
     char *endpoint, *admin, *last_exit; /* endpoint: "" until its port file is there */
     char *run_name;      /* tells this process from the task's others; "" before the first */
@@ -81,6 +83,9 @@ struct clu_agent {
     struct ch_cond report;
     bool dirty; /* there is something to report */
     struct ch_mutex saving;
+    struct ch_naming *naming;
+    struct ch_mutex installing; /* the folder of versions */
+    bool version_accepted;
     /* runs that have ended, oldest first, that the master does not know of yet */
     char *ended_runs[CLU_ENDED_RUNS_MAX];
     size_t ended_count, ended_dropped; /* dropped: since the last report was made */
@@ -115,6 +120,13 @@ struct base_status clu__agent_spawn(struct clu_agent_task *task,
 /* Reads the port file. While there is none: OK, and task->endpoint stays "". */
 struct base_status clu__agent_ports_read(struct clu_agent_task *task) CH_WAITS BASE_MUST_CHECK;
 char *clu__agent_log_path(struct clu_agent_task *task, struct base_arena *arena);
+
+/* ---- agent_versions.c ---- */
+void clu__agent_versions_serve(struct clu_agent *agent, const struct ch_service_start *start);
+/* The clustermaster has taken a report, so the machine may stay at the version that it runs. */
+void clu__agent_version_accepted(struct clu_agent *agent);
+/* The path of the task's program: of the task's version if that is installed, else the agent's. */
+const char *clu__agent_program(struct clu_agent_task *task, struct base_arena *arena) CH_WAITS;
 
 /* ---- agent_state.c: what outlives the agent ---- */
 struct base_status clu__agent_load(struct clu_agent *agent) CH_WAITS BASE_MUST_CHECK;

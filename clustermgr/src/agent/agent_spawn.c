@@ -1,13 +1,13 @@
 /* agent_spawn.c: starts a task's process: its folders, flags (chassis/service.h) and environment,
  * and the port file in which it says where it listens. What the process gets of the assignment is
- * copied before the first wait, because a new assignment may replace it during one. */
+ * copied without a wait, because a new assignment may replace it during one. */
 #include <inttypes.h>
 #include <stdlib.h>
 
 #include "agent.h"
 
 struct places {
-    const char *data_dir, *port_file, *log;
+    const char *program, *data_dir, *port_file, *log;
 };
 
 static const char *job_of(const struct clu_agent_task *task, struct base_arena *arena)
@@ -64,12 +64,10 @@ static const char **argv_make(const struct clu_agent_task *task, const struct pl
 {
     const struct clu_agent *agent = task->agent;
     const CLU_PB(JobSpec) *spec = task->assignment->spec;
-    const char *command = clu_str(arena, spec->command);
     const char **argv = BASE_NEW_ARRAY(arena, const char *, spec->n_args + 24);
     size_t n = 0;
 
-    argv[n++] =
-        command[0] == '/' ? command : base_arena_printf(arena, "%s/%s", agent->bin_dir, command);
+    argv[n++] = places->program;
     for (size_t i = 0; i < spec->n_args; i++)
         argv[n++] = clu_str(arena, spec->args[i]);
     argv[n++] = base_arena_printf(arena, "--listen=%s:%" PRIu32, agent->address, task->port);
@@ -165,14 +163,13 @@ static CH_WAITS struct base_status folders_make(struct clu_agent *agent,
 struct base_status clu__agent_spawn(struct clu_agent_task *task, struct clu_agent_run *run)
 {
     struct clu_agent *agent = task->agent;
-    struct base_arena arena;
-    struct places places;
+    struct base_arena arena = { 0 };
+    struct places places = { .program = clu__agent_program(task, &arena) };
     struct ch_process_spec spec;
     struct base_status status;
     bool front = task->assignment->front.len > 0;
     uint64_t data = task->assignment->data;
 
-    base_arena_init(&arena);
     places.data_dir = base_arena_printf(&arena, "%s/tasks/%s/%" PRIu32, agent->dir,
                                         job_of(task, &arena), task->assignment->index);
     places.port_file = port_path(task, &arena);

@@ -41,6 +41,7 @@ static CLU_PB(AgentState) * state_message(struct clu_agent *agent, struct base_a
         record->pid = task->pid;
         record->start_time = task->start_time;
         record->port = task->port;
+        record->version = ch_data_str(task->version);
         record->restarts = task->restarts;
         record->endpoint = ch_data_str(task->endpoint);
         record->admin = ch_data_str(task->admin);
@@ -100,6 +101,7 @@ struct base_status clu__agent_load(struct clu_agent *agent)
             task->pid = record->pid;
             task->start_time = record->start_time;
             task->port = record->port;
+            snprintf(task->version, sizeof(task->version), "%s", clu_str(&arena, record->version));
             task->restarts = record->restarts;
             task->log_begin = record->log_begin;
             clu__str_set(&task->run_name, ch_bytes_of(record->run));

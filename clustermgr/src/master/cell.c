@@ -7,7 +7,6 @@
 #include "master.h"
 #include "roster.h"
 #include "schedule.h"
-#include "chassis/version.h"
 
 enum {
     HEARTBEAT_MS = 500,
@@ -411,17 +410,6 @@ static struct base_status report_check(const CLU_PB(ReportRequest) * request)
     return BASE_STATUS_OK;
 }
 
-/* A machine whose programs cannot read the cell's data must get no tasks. */
-static struct base_status level_check(const struct clu_master *master, uint32_t level)
-{
-    if ((level ? level : 1) >= ch_cell_level(master->env))
-        return BASE_STATUS_OK;
-    return base_status_make(BASE_FAILED_PRECONDITION,
-                            "the cell has feature level %u, and this machine's programs have level "
-                            "%u: install version %s on it",
-                            ch_cell_level(master->env), level, ch_version());
-}
-
 static struct base_status not_of_machine(const struct ch_call *call, ProtobufCBinaryData machine)
 {
     return base_status_make(BASE_PERMISSION_DENIED,
@@ -447,7 +435,7 @@ static CH_WAITS struct base_status report(void *self, struct ch_call *call, cons
     if (!base_failed(status)) /* a deposed leader must not take reports */
         status = clu__confirm(master, call);
     if (!base_failed(status))
-        status = level_check(master, request->level);
+        status = clu__level_check(master, request->level);
     if (base_failed(status))
         return status;
     name = clu_str(arena, request->machine->name);

@@ -305,6 +305,16 @@ ch_time clu__propose_deadline(struct clu_master *master, struct ch_call *call)
     return deadline < bound ? deadline : bound;
 }
 
+struct base_status clu__level_check(const struct clu_master *master, uint32_t level)
+{
+    if ((level ? level : 1) >= ch_cell_level(master->env))
+        return BASE_STATUS_OK;
+    return base_status_make(BASE_FAILED_PRECONDITION,
+                            "the cell has feature level %u, and this machine's programs have level "
+                            "%u: install version %s on it",
+                            ch_cell_level(master->env), level, ch_version());
+}
+
 bool clu__stopping(const struct clu_master *master)
 {
     return ch_server_stopping(master->server);

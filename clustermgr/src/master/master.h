@@ -91,6 +91,9 @@ struct base_status clu__confirm(struct clu_master *master,
  * NULL. */
 ch_time clu__propose_deadline(struct clu_master *master, struct ch_call *call);
 bool clu__stopping(const struct clu_master *master);
+/* Refuses a machine whose programs, of that feature level, cannot read the cell's data. */
+struct base_status clu__level_check(const struct clu_master *master,
+                                    uint32_t level) BASE_MUST_CHECK;
 /* The front door that a task serves: "host:port" or "". One without a host, ":8081", is at the
  * address of each machine that has a task of the job; another one is served by task 0. */
 const char *clu__front_of(const struct clu_master *master, const struct clu_task *task,

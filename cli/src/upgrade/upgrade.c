@@ -1,0 +1,259 @@
+/* upgrade.c: strata upgrade PACKAGE, back, finish and status (docs/operations.md, upgrades). */
+#include "upgrade.h"
+
+#include <errno.h>
+#include <unistd.h>
+
+enum { PATIENCE_S = 60, WATCH_S = 3, DAY_S = 86400 };
+
+/* The version that most machines run. "": none is known. */
+static const char *version_usual(struct cli_upgrade *upgrade)
+{
+    const struct cli_survey *survey = &upgrade->survey;
+    const char *usual = "";
+    size_t most = 0;
+
+    for (size_t i = 0; i < survey->machine_count; i++) {
+        const char *version = survey->units[i].version;
+        size_t count = 0;
+
+        for (size_t k = 0; k < survey->machine_count; k++)
+            count += strcmp(survey->units[k].version, version) == 0;
+        if (count > most && strcmp(version, "?") != 0) {
+            most = count;
+            usual = version;
+        }
+    }
+    return base_arena_strdup(&upgrade->cli->arena, usual);
+}
+
+/* The version that everything is to run. */
+static const char *version_wanted(struct cli_upgrade *upgrade)
+{
+    const struct cli_record *record = &upgrade->record;
+
+    return *record->next      ? record->next
+           : *record->settled ? record->settled
+                              : version_usual(upgrade);
+}
+
+static CH_WAITS struct base_status prune(struct cli_upgrade *upgrade)
+{
+    CLI_PB(PruneVersionsRequest) request = STRATA__CLUSTERMGR__V1__PRUNE_VERSIONS_REQUEST__INIT;
+
+    BASE_TRY(cli_record_check(upgrade->cli, &upgrade->record));
+    for (size_t i = 0; i < upgrade->survey.machine_count; i++)
+        if (upgrade->survey.units[i].agent)
+            BASE_TRY(cli_unit_call(upgrade->cli, &upgrade->survey.units[i],
+                                   CLI_VERSIONS(PRUNE_VERSIONS), &request));
+    return BASE_STATUS_OK;
+}
+
+/* ---- showing ---- */
+
+static void summary_print(struct cli_upgrade *upgrade)
+{
+    const struct cli_survey *survey = &upgrade->survey;
+    const char *version = version_wanted(upgrade);
+    uint32_t level = upgrade->record.level;
+    size_t others = 0;
+
+    for (size_t i = 0; i < survey->count; i++) {
+        others += survey->units[i].agent && !cli_unit_runs(&survey->units[i], version);
+        if (survey->units[i].says && survey->units[i].says->level > level)
+            level = survey->units[i].says->level;
+    }
+    printf("version %s, feature level %u", *version ? version : "?", upgrade->record.level);
+    if (others)
+        printf("; %zu of %zu machines and tasks run another version (strata upgrade status)",
+               others, survey->count);
+    else if (*upgrade->record.next)
+        printf("; strata upgrade finish keeps it, strata upgrade back returns to %s",
+               upgrade->record.settled);
+    else if (level > upgrade->record.level)
+        printf("; strata upgrade finish raises it to %u", level);
+    printf("\n");
+}
+
+static CH_WAITS struct base_status look(struct cli_upgrade *upgrade)
+{
+    BASE_TRY(cli_survey_take(upgrade->cli, &upgrade->survey));
+    return cli_record_read(upgrade->cli, &upgrade->record);
+}
+
+void cli_versions_print(struct cli *cli)
+{
+    struct cli_upgrade upgrade = { cli };
+
+    if (base_status_drop(look(&upgrade)) == BASE_OK)
+        summary_print(&upgrade);
+    cli_survey_free(&upgrade.survey);
+}
+
+static void process_put(struct cli *cli, struct cli_table *table, const char *name,
+                        const struct cli_unit *unit, const CLI_NAMES_PB(GetVersionReply) * says)
+{
+    const char *cells[] = {
+        name,
+        cli_str(cli, unit->machine->name),
+        says ? cli_str(cli, says->version) : unit->version,
+        says ? base_arena_printf(&cli->arena, "%u of %u", says->cell_level, says->level) : "-",
+        unit->ill ? unit->ill : "",
+    };
+
+    cli_table_row(table, cells);
+}
+
+static void init_put(struct cli *cli, struct cli_table *table, const struct cli_unit *unit)
+{
+    const CLI_PB(ListVersionsReply) *agent = unit->agent;
+    const char *note = agent->on_trial ? "on trial" : cli_str(cli, agent->trial_failure);
+
+    for (size_t i = 0; i < agent->n_installed; i++)
+        note = base_arena_printf(&cli->arena, "%s%s %s", note,
+                                 i       ? ","
+                                 : *note ? "; has"
+                                         : "has",
+                                 cli_str(cli, agent->installed[i]));
+    cli_table_row(table, (const char *[]){ "init", cli_str(cli, unit->machine->name),
+                                           cli_str(cli, agent->init), "-", note });
+}
+
+static void processes_print(struct cli_upgrade *upgrade)
+{
+    static const char *const heads[] = { "PROCESS", "MACHINE", "VERSION", "LEVEL", "" };
+    struct cli *cli = upgrade->cli;
+    struct cli_table table;
+
+    cli_table_init(&table, &cli->arena, 5, heads);
+    for (size_t i = 0; i < upgrade->survey.count; i++) {
+        const struct cli_unit *unit = &upgrade->survey.units[i];
+
+        if (!unit->task && unit->agent)
+            init_put(cli, &table, unit);
+        process_put(cli, &table, unit->task ? unit->name : "clusteragent", unit, unit->says);
+        if (unit->master)
+            process_put(cli, &table, "clustermaster", unit, unit->master);
+    }
+    cli_table_print(&table, stdout);
+}
+
+/* ---- changing ---- */
+
+static CH_WAITS struct base_status back(struct cli_upgrade *upgrade)
+{
+    struct cli_record *record = &upgrade->record;
+
+    if (!*record->next)
+        return base_status_make(BASE_FAILED_PRECONDITION,
+                                "there is no unfinished upgrade to go back from; strata upgrade "
+                                "PACKAGE takes any version of feature level %u or above",
+                                record->level);
+    BASE_TRY(cli_record_write(upgrade->cli, record));
+    BASE_TRY(base_status_wrap(
+        cli_roll_back(upgrade, record->settled),
+        "the cell is not back at %s yet, and strata upgrade back [--force] goes on",
+        record->settled));
+    record->next = "";
+    BASE_TRY(cli_record_write(upgrade->cli, record));
+    return prune(upgrade);
+}
+
+static CH_WAITS struct base_status forward(struct cli_upgrade *upgrade, const char *path)
+{
+    struct cli_record *record = &upgrade->record;
+    const char *version;
+
+    if (access(path, R_OK) != 0)
+        return base_status_errno(errno, path);
+    BASE_TRY(
+        base_status_wrap(cli_roll_ready(upgrade), "an upgrade needs a healthy cell, or --force"));
+    BASE_TRY(cli_deliver(upgrade, path, &version));
+    if (!*record->settled)
+        record->settled = version_usual(upgrade);
+    record->next = strcmp(version, record->settled) == 0 ? "" : version;
+    BASE_TRY(cli_record_write(upgrade->cli, record));
+
+    struct base_status status = cli_roll_forward(upgrade, version);
+    if (!*record->next) /* stragglers have joined the others, so there is nothing to go back to */
+        return base_failed(status) ? status : prune(upgrade);
+    if (!base_failed(status) || status.code == BASE_ABORTED || ch_cancelled() || !upgrade->last)
+        return status;
+    printf("%s\ngoing back to %s\n", base_status_text(&status), record->settled);
+    struct base_status returned = back(upgrade);
+    if (!base_failed(returned))
+        return base_status_wrap(status, "the upgrade failed, and the cell is back at %s",
+                                record->settled);
+    base_status_free(&status);
+    return returned;
+}
+
+/* The old programs go before the level rises, so no machine is left with one that cannot read. */
+static CH_WAITS struct base_status finish(struct cli_upgrade *upgrade, bool yes)
+{
+    struct cli_survey *survey = &upgrade->survey;
+    struct cli_record *record = &upgrade->record;
+    const char *version = version_wanted(upgrade), *foreigner;
+    uint32_t level = record->level;
+
+    for (size_t i = 0; i < survey->count; i++) {
+        const struct cli_unit *unit = &survey->units[i];
+
+        if (!unit->agent)
+            return base_status_make(BASE_FAILED_PRECONDITION,
+                                    "%s %s, so its version is not known: start it, or forget it",
+                                    unit->name, unit->ill);
+        if (!cli_unit_runs(unit, version))
+            return base_status_make(BASE_FAILED_PRECONDITION,
+                                    "%s does not run %s yet: strata upgrade PACKAGE goes on",
+                                    unit->name, version);
+        level = unit->says ? unit->says->level : level;
+    }
+    if (level > record->level && (foreigner = cli_survey_foreigner(survey)) &&
+        !cli_agreed(yes,
+                    "%s and the other zones' txservers will stop, unless their programs have "
+                    "feature level %u",
+                    foreigner, level))
+        return base_status_make(BASE_CANCELLED, "upgrade all zones before you finish in one");
+    if (*record->settled) {
+        *record = (struct cli_record){ version, "", record->level, record->revision };
+        BASE_TRY(cli_record_write(upgrade->cli, record));
+    }
+    BASE_TRY(prune(upgrade));
+    record->level = level;
+    return cli_level_write(upgrade->cli, level);
+}
+
+static CH_WAITS struct base_status verb_run(struct cli_upgrade *upgrade, const char *verb, bool yes)
+{
+    BASE_TRY(look(upgrade));
+    if (strcmp(verb, "status") == 0)
+        processes_print(upgrade);
+    else if (strcmp(verb, "back") == 0)
+        BASE_TRY(back(upgrade));
+    else if (strcmp(verb, "finish") == 0)
+        BASE_TRY(finish(upgrade, yes));
+    else
+        BASE_TRY(forward(upgrade, verb));
+    summary_print(upgrade);
+    return BASE_STATUS_OK;
+}
+
+int cli_upgrade(struct cli *cli, int argc, char **argv)
+{
+    struct cli_upgrade upgrade = { cli, .patience_s = PATIENCE_S, .watch_s = WATCH_S };
+    bool yes = cli_take_switch(&argc, argv, "--yes");
+
+    upgrade.force = cli_take_switch(&argc, argv, "--force");
+    if (!cli_take_number(&argc, argv, "--patience", 1, DAY_S, &upgrade.patience_s) ||
+        !cli_take_number(&argc, argv, "--watch", 0, DAY_S, &upgrade.watch_s) ||
+        !cli_args_end(argc, argv, 1, 1,
+                      "upgrade PACKAGE|status|back|finish [--watch SECONDS] [--patience SECONDS] "
+                      "[--force]") ||
+        !cli_cell_need(cli))
+        return CLI_USAGE;
+    setvbuf(stdout, NULL, _IOLBF, 0);
+    struct base_status status = verb_run(&upgrade, argv[1], yes);
+    cli_survey_free(&upgrade.survey);
+    return base_failed(status) ? cli_fail(cli, status) : CLI_OK;
+}

@@ -1,0 +1,122 @@
+// Formats are kept: today's programs open the folder of a cell that a release wrote, and read what that release read. The cell was killed,
+// so it has data in files and snapshots, and later changes only in logs.   node formats.js BUILD [--write]  (tools/archive-cell)
+process.env.METADATA_SERVER_DETECTION = 'none';
+const { execFile, execFileSync, spawnSync } = require('child_process');
+const fs = require('fs');
+const os = require('os');
+const path = require('path');
+const { promisify } = require('util');
+const { Datastore, PropertyFilter } = require('@google-cloud/datastore');
+const { Bigtable } = require('@google-cloud/bigtable');
+const { assert, check, finish } = require('./check');
+
+const built = path.resolve(process.argv[2], 'bin'), released = path.join(__dirname, 'released');
+const run = (program, ...args) => execFileSync(program, args, { encoding: 'utf8' });
+const strata = (...args) => run(`${bin}/strata`, ...args);
+const range = (from, to) => Array.from({ length: to - from }, (_, i) => from + i);
+
+let bin = built, datastore, table;
+function up() {
+  strata('up', '--enforce-indexes', '--datastore-port', '0', '--bigtable-port', '0');
+  for (const [, name, value] of strata('env').matchAll(/export (\w+_HOST)=(.*)/g)) process.env[name] = value;
+  datastore = new Datastore({ projectId: 'kept' });
+  table = new Bigtable({ projectId: 'kept', metricsEnabled: false }).instance('things').table('events');
+}
+
+async function inFolder(work) {
+  const folder = fs.mkdtempSync(path.join(os.tmpdir(), 'strata-formats-'));
+  process.env.STRATA_DIR = `${folder}/cell`;
+  try {
+    return await work(folder);
+  } finally {
+    spawnSync(`${bin}/strata`, ['down', '--kill']);
+    fs.rmSync(folder, { recursive: true });
+  }
+}
+
+const cityKey = i => datastore.key(['Land', `l${i % 3}`, 'City', i + 1]);
+const city = (i, turn) => ({
+  key: cityKey(i), excludeFromIndexes: ['text'],
+  data: {
+    country: `c${i % 4}`, population: i * 37 % 101 - turn, area: i + 0.5, old: i % 2 === 0, none: null, founded: new Date(1e12 + i),
+    place: datastore.geoPoint({ latitude: i % 90, longitude: -turn }), twin: cityKey(i + 1), flag: Buffer.from([0, i, 255]),
+    tags: ['all', `t${i % 5}`], mayor: { name: `Zoë ${i}`, turn }, text: 'long '.repeat(i % 20 ? 1 : 2000),
+  },
+});
+
+// Each turn adds to, overwrites and deletes some of what the turn before wrote.
+async function change(turn) {
+  const numbers = range(turn * 30, turn * 30 + 40), gone = turn * 5;
+  for (const i of numbers) await datastore.save(city(i, turn));
+  await datastore.delete(cityKey(gone));
+  await table.insert(numbers.map(i => ({ key: `row-${i}`, data: { cf: { a: { value: `${i}.${turn}`, timestamp: 1000 * (turn + 1) }, b: { value: 'b', timestamp: 0 } } } })));
+  await table.row(`row-${gone}`).delete();
+  await table.row(`row-${gone + 1}`).deleteCells(['cf:b']);
+}
+
+// An archive has the answers of its release. So a question may be added here, but not changed.
+async function answers() {
+  const cities = () => datastore.createQuery('City'), entities = async query => (await query.run())[0].map(found => [found[datastore.KEY].path, found]);
+  const keys = async query => (await entities(query)).map(([key]) => key);
+  return JSON.parse(JSON.stringify({
+    entities: await entities(cities()),
+    byProperty: await keys(cities().filter(new PropertyFilter('tags', '=', 't3'))),
+    byCompositeIndex: await keys(cities().filter(new PropertyFilter('country', '=', 'c1')).order('population', { descending: true })),
+    rows: (await table.getRows())[0].map(row => [row.id, row.data]),
+    versionsKept: (await table.getMetadata({ view: 'full' }))[0].columnFamilies.cf.gcRule.maxNumVersions,
+  }));
+}
+
+// The build's programs, with groups that write a snapshot after a few commands.
+function eagerPrograms(folder) {
+  const flags = { clustermaster: '--snapshot-bytes', blockmaster: '--snapshot-bytes', txserver: '--log-bytes' };
+  fs.mkdirSync(folder);
+  for (const name of fs.readdirSync(built)) {
+    if (flags[name]) fs.writeFileSync(`${folder}/${name}`, `#!/bin/sh\nexec '${built}/${name}' "$@" ${flags[name]}=1KiB\n`, { mode: 0o755 });
+    else if (['strata', 'clusteragent'].includes(name)) fs.copyFileSync(`${built}/${name}`, `${folder}/${name}`); // they look beside themselves
+    else fs.symlinkSync(`${built}/${name}`, `${folder}/${name}`);
+  }
+  return folder;
+}
+
+async function write(folder) {
+  const archive = `${released}/${strata('--version').match(/ ([\d.]+)/)[1]}.tar.xz`;
+  // The clustermasters know each other by their port. So it is one that no other cell takes.
+  fs.mkdirSync(`${folder}/cell`, 0o700);
+  fs.writeFileSync(`${folder}/cell/cell.json`, JSON.stringify({ cell: 'local', host: '127.0.0.1', master_port: 17340 }));
+  bin = eagerPrograms(`${folder}/bin`);
+  up();
+  strata('index', 'load', '--project', 'kept', `${__dirname}/index.yaml`);
+  await table.create({ families: [{ name: 'cf', rule: { versions: 3 } }] });
+  await change(0);
+  await promisify(execFile)(`${bin}/strata`, ['down']); // tabletservers flush, and the clients see their connections end
+  bin = built;
+  up();
+  await change(1);
+  fs.writeFileSync(`${folder}/answers.json`, JSON.stringify(await answers()));
+  strata('down', '--kill');
+  run('find', folder, '-type', 'f', '-size', '+64k', '-exec', 'fallocate', '--dig-holes', '{}', ';');
+  fs.mkdirSync(released, { recursive: true });
+  run('tar', '-cJSf', archive, '-C', folder, '--owner=0', '--group=0', ...['sockets', 'agent/logs', 'init.log', 'agent.log', 'master.log'].map(name => `--exclude=${name}`), 'cell', 'answers.json');
+  return `${archive}: ${fs.statSync(archive).size} bytes`;
+}
+
+async function compare(folder, archive) {
+  run('tar', '-xf', `${released}/${archive}`, '-C', folder);
+  up();
+  const then = JSON.parse(fs.readFileSync(`${folder}/answers.json`)), now = await answers();
+  for (const question in then) assert.deepStrictEqual(now[question], then[question]);
+  await change(2);
+  const later = await answers();
+  assert.strictEqual(later.entities.length, then.entities.length + 29);
+  assert.strictEqual(later.rows.length, then.rows.length + 29);
+  assert(later.byCompositeIndex.length > then.byCompositeIndex.length);
+  return `${then.entities.length} entities, ${then.rows.length} rows`;
+}
+
+async function main() {
+  if (process.argv[3] === '--write') await check('a cell is written and packed', () => inFolder(write));
+  for (const archive of fs.readdirSync(released)) await check(`${archive} has what it had, and takes more`, () => inFolder(folder => compare(folder, archive)));
+  finish();
+}
+main();

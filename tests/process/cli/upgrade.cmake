@@ -1,0 +1,8 @@
+if(TARGET strata AND TARGET queryserver)
+  set(clients ${CMAKE_SOURCE_DIR}/tests/clients)
+  add_test(NAME process_cli_upgrade COMMAND ${STRATA_TEST_PREFIX} ${CMAKE_CURRENT_LIST_DIR}/upgrade.sh $<TARGET_FILE:strata>)
+  add_test(NAME client_upgrade COMMAND ${STRATA_TEST_PREFIX} ${clients}/run ${CMAKE_BINARY_DIR} upgrade.js --datastore-port 0 --bigtable-port 0)
+  add_test(NAME client_formats COMMAND ${STRATA_TEST_PREFIX} node ${clients}/formats.js ${CMAKE_BINARY_DIR})
+  set_tests_properties(process_cli_upgrade PROPERTIES LABELS process TIMEOUT 300)
+  set_tests_properties(client_upgrade client_formats PROPERTIES LABELS client TIMEOUT 600)
+endif()
