@@ -1,9 +1,8 @@
-# One on each machine (`strata up` adds more in a larger cell), because a block's replicas lie on different machines. The data stays on the machine's disk.
+# One for each disk of each machine. The clustermaster adds them when a machine joins, and removes them when it leaves.
 name: blockserver
 owner: strata
 command: blockserver
-tasks: 3
-spread: machine
+tasks: every-disk
 pinned: true
 resources: { cpu: 500m, memory: 512MiB, disk: 8GiB }
 after: [blockmaster]

@@ -24,6 +24,7 @@
 #define CLU_NAMES_METHOD(METHOD) \
     (&strata__chassis__v1__names__service.methods[STRATA__CHASSIS__V1__NAMES__##METHOD])
 #define CLU_TASK(STATE) STRATA__CLUSTERMGR__V1__TASK_STATE__TASK_##STATE
+#define CLU_EVERY(WHAT) STRATA__CLUSTERMGR__V1__EVERY__EVERY_##WHAT
 #define CLU_MACHINE(MODE) STRATA__CLUSTERMGR__V1__MACHINE_MODE__MACHINE_##MODE
 
 /* A NUL-terminated copy of a field. */

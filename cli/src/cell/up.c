@@ -413,17 +413,6 @@ static void queryserver_plan(struct up *up, CLI_PB(JobSpec) * spec)
             base_arena_printf(&up->cli->arena, "--export-dir=%s/exports", up->cli->dir));
 }
 
-static bool is_blockserver(const CLI_PB(JobSpec) * spec)
-{
-    return base_bytes_eq_str(ch_bytes_of(spec->command), "blockserver");
-}
-
-/* Whether the job has more tasks in a cell of more machines. */
-static bool grows_with_cell(const CLI_PB(JobSpec) * spec)
-{
-    return spec->group || is_blockserver(spec);
-}
-
 /* Gives a job that is there as many tasks as `wanted` has, unless it has more. */
 static CH_WAITS BASE_MUST_CHECK struct base_status job_grow(struct cli *cli,
                                                             const CLI_PB(JobSpec) * wanted)
@@ -460,8 +449,6 @@ static CH_WAITS struct base_status jobs_submit(struct up *up)
         request.spec = up->specs[i];
         if (request.spec->group)
             group_plan(up, request.spec);
-        if (is_blockserver(request.spec) && request.spec->tasks < cli->cell.machine_count)
-            request.spec->tasks = (uint32_t)cli->cell.machine_count;
         if (is_queryserver(request.spec))
             queryserver_plan(up, request.spec);
         if (request.spec->front.len > 0 && cli_is_fleet(cli)) { /* on each machine that has one */
@@ -480,12 +467,12 @@ static CH_WAITS struct base_status jobs_submit(struct up *up)
                     "note: job %s keeps its settings; to change them: strata job kill %s, then "
                     "strata up with others\n",
                     cli_str(cli, up->specs[i]->name), cli_str(cli, up->specs[i]->name));
-        else if (!grows_with_cell(request.spec))
+        else if (!request.spec->group)
             fprintf(stderr,
                     "note: job %s differs from its job file; strata job update applies the file\n",
                     cli_str(cli, up->specs[i]->name));
         base_status_free(&status);
-        if (grows_with_cell(request.spec))
+        if (request.spec->group)
             status = job_grow(cli, request.spec);
     }
     return status;

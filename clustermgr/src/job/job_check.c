@@ -60,6 +60,20 @@ static struct base_status lists_check(const CLU_PB(JobSpec) * spec)
     return BASE_STATUS_OK;
 }
 
+/* Checks a job that leaves the number of its tasks to the clustermaster. */
+static struct base_status count_check(const CLU_PB(JobSpec) * spec)
+{
+    if ((unsigned)spec->every > CLU_EVERY(DISK))
+        return BAD("every: there is no %d", (int)spec->every);
+    if (spec->every && spec->group)
+        return BAD("tasks: a group needs a number");
+    if (spec->every == CLU_EVERY(DISK) &&
+        (!spec->pinned || spec->distinct_machines || spec->front.len > 0))
+        return BAD(
+            "tasks: every-disk needs pinned: true, and allows neither spread: machine nor front");
+    return BASE_STATUS_OK;
+}
+
 struct base_status clu_job_check(const CLU_PB(JobSpec) * spec)
 {
     struct base_status status;
@@ -89,5 +103,7 @@ struct base_status clu_job_check(const CLU_PB(JobSpec) * spec)
         return BAD("job %.*s: resources: more than any machine has",
                    BASE_FMT(ch_bytes_of(spec->name)));
     status = lists_check(spec);
+    if (!base_failed(status))
+        status = count_check(spec);
     return base_status_wrap(status, "job %.*s", BASE_FMT(ch_bytes_of(spec->name)));
 }

@@ -320,13 +320,26 @@ static struct base_status key_spread(struct parse *parse, const yaml_node_t *nod
                      "machine (no two tasks on one) or wish (apart where possible) is expected");
 }
 
+static struct base_status key_tasks(struct parse *parse, const yaml_node_t *node)
+{
+    const char *text = "";
+
+    BASE_TRY(text_of(parse, node, &text));
+    if (strcmp(text, "every-machine") == 0)
+        parse->spec->every = CLU_EVERY(MACHINE);
+    else if (strcmp(text, "every-disk") == 0)
+        parse->spec->every = CLU_EVERY(DISK);
+    else
+        return u32_of(parse, node, plain, &parse->spec->tasks);
+    return BASE_STATUS_OK;
+}
+
 KEY_FN(key_name, string_of, &parse->spec->name)
 KEY_FN(key_owner, string_of, &parse->spec->owner)
 KEY_FN(key_command, string_of, &parse->spec->command)
 KEY_FN(key_front, string_of, &parse->spec->front)
 KEY_FN(key_pinned, bool_of, &parse->spec->pinned)
 KEY_FN(key_group, bool_of, &parse->spec->group)
-KEY_NUMBER_FN(key_tasks, u32_of, plain, &parse->spec->tasks)
 static struct base_status key_args(struct parse *parse, const yaml_node_t *node)
 {
     return strings_of(parse, node, &parse->spec->args, &parse->spec->n_args);

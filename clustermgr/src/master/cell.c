@@ -113,6 +113,7 @@ static CH_WAITS struct base_status list_jobs(void *self, struct ch_call *call, c
         record->spec = (void *)ch_proto_copy(&job->spec->base, arena);
         record->generation = job->generation;
         for (uint32_t i = 0; i < job->spec->tasks; i++) {
+            record->spec->tasks -= clu__task_vacant(master->state, job->tasks[i]);
             record->tasks_running += job->tasks[i]->state == CLU_TASK(RUNNING);
             record->tasks_healthy +=
                 job->tasks[i]->state == CLU_TASK(RUNNING) && job->tasks[i]->healthy;
@@ -133,6 +134,7 @@ static CLU_PB(Task) * task_message(const struct clu_master *master, const struct
                                    struct base_arena *arena)
 {
     CLU_PB(Task) *out = CLU_NEW(arena, Task, task);
+    const struct clu_pin *pin = clu__task_pin(master->state, task);
 
     out->job = copy_str(arena, task->job->name);
     out->index = task->index;
@@ -152,6 +154,7 @@ static CLU_PB(Task) * task_message(const struct clu_master *master, const struct
     out->front = ch_data_str(clu__front_of(master, task, arena));
     out->cpu_millis_used = task->cpu_millis_used;
     out->memory_bytes_used = task->memory_bytes_used;
+    out->disk = copy_str(arena, pin ? pin->disk : "");
     out->for_later = clu__task_for_later(master->state, task);
     return out;
 }
@@ -177,7 +180,8 @@ static CH_WAITS struct base_status list_tasks(void *self, struct ch_call *call, 
         if (request->job.len > 0 && !base_bytes_eq_str(ch_bytes_of(request->job), job->name))
             continue;
         for (uint32_t i = 0; i < job->spec->tasks; i++)
-            reply->tasks[reply->n_tasks++] = task_message(master, job->tasks[i], arena);
+            if (!clu__task_vacant(master->state, job->tasks[i]))
+                reply->tasks[reply->n_tasks++] = task_message(master, job->tasks[i], arena);
     }
     *out = reply;
     return BASE_STATUS_OK;
@@ -199,7 +203,7 @@ static CH_WAITS struct base_status why(void *self, struct ch_call *call, const v
     if (base_failed(status))
         return status;
     task = clu__task_find(master->state, name, request->index);
-    if (!task)
+    if (!task || clu__task_vacant(master->state, task))
         return base_status_make(BASE_NOT_FOUND, "there is no task %s/%" PRIu32,
                                 base_bytes_show(arena, ch_bytes_of(request->job), 64),
                                 request->index);
@@ -226,6 +230,7 @@ static CLU_PB(Machine) * machine_message(struct clu_master *master, struct clu_m
     out->zone = copy_str(arena, machine->zone);
     out->rack = copy_str(arena, machine->rack);
     out->agent = copy_str(arena, machine->agent);
+    out->disks = copy_str(arena, machine->disks);
     out->up = machine->up;
     out->mode = machine->mode;
     out->until_us = machine->until_us;
@@ -312,7 +317,7 @@ static CH_WAITS struct base_status release_task(void *self, struct ch_call *call
     *out = CLU_NEW(arena, ReleaseTaskReply, release_task_reply);
     BASE_TRY(clu__barrier(master, call));
     task = clu__task_find(master->state, clu_str(arena, request->job), request->index);
-    if (task && task->machine) {
+    if (task && task->machine && !task->job->spec->every) { /* it needs another machine */
         clu__view_make(master, arena, &view, task, &subject);
         stays = clu_schedule_stays(&view, subject, arena);
         if (stays)
@@ -345,7 +350,7 @@ static bool machine_new(const struct clu_machine *machine, const CLU_PB(Machine)
 {
     return !machine || !machine->up || !str_same(machine->address, now->address) ||
            !str_same(machine->zone, now->zone) || !str_same(machine->rack, now->rack) ||
-           !str_same(machine->agent, now->agent) ||
+           !str_same(machine->agent, now->agent) || !str_same(machine->disks, now->disks) ||
            machine->capacity.cpu_millis != now->capacity->cpu_millis ||
            machine->capacity.memory_bytes != now->capacity->memory_bytes ||
            machine->capacity.disk_bytes != now->capacity->disk_bytes;
@@ -395,7 +400,7 @@ static struct base_status report_check(const CLU_PB(ReportRequest) * request)
         return base_status_make(BASE_INVALID_ARGUMENT,
                                 "machine: its name, address and capacity must be given");
     if (machine->address.len > 256 || machine->zone.len > 64 || machine->rack.len > 64 ||
-        machine->agent.len > 256)
+        machine->agent.len > 256 || machine->disks.len > 4096)
         return base_status_make(BASE_INVALID_ARGUMENT, "machine: a text is too long");
     if (request->n_ended_runs > REPORT_RUNS_MAX)
         return base_status_make(BASE_INVALID_ARGUMENT, "ended_runs: %zu, at most %d",
@@ -512,6 +517,7 @@ static void assignments_fill(struct clu_master *master, const struct clu_machine
             record->start_order = start_order(master, spec, 0, arena);
             pin = spec->pinned ? clu__pin_find(master->state, job->name, i) : NULL;
             record->data = pin ? pin->data : 0;
+            record->disk = copy_str(arena, pin ? pin->disk : "");
         }
     }
 }

@@ -188,8 +188,8 @@ static const char *attribute_of(const struct clu_view_machine *machine, const ch
     return strcmp(attribute, "rack") == 0 ? machine->rack : "";
 }
 
-static bool constraint_met(const struct clu_constraint *constraint,
-                           const struct clu_view_machine *machine)
+bool clu_constraint_met(const struct clu_constraint *constraint,
+                        const struct clu_view_machine *machine)
 {
     return (strcmp(attribute_of(machine, constraint->attribute), constraint->value) == 0) !=
            constraint->negated;
@@ -206,7 +206,7 @@ static enum obstacle feasible(const struct pass *pass, const struct clu_view_job
     if (view->mode != CLU_OPEN)
         return OBSTACLE_CLOSED;
     for (size_t i = 0; i < job->constraint_count; i++)
-        if (!job->constraints[i].soft && !constraint_met(&job->constraints[i], view))
+        if (!job->constraints[i].soft && !clu_constraint_met(&job->constraints[i], view))
             return OBSTACLE_CONSTRAINT;
     if (job->distinct_machines && pass->on_machine[machine] > 0)
         return OBSTACLE_DISTINCT;
@@ -252,7 +252,7 @@ static double cost_of(const struct pass *pass, const struct clu_view_job *job, s
 
     most = most > disk ? most : disk;
     for (size_t i = 0; i < job->constraint_count; i++)
-        if (job->constraints[i].soft && !constraint_met(&job->constraints[i], view))
+        if (job->constraints[i].soft && !clu_constraint_met(&job->constraints[i], view))
             cost += COST_WISH;
     return cost + COST_USE * most + COST_STRANDED * (most - least);
 }

@@ -81,6 +81,9 @@ struct clu_plan {
 /* The plan and its texts live in `arena`. */
 void clu_schedule(const struct clu_view *view, struct base_arena *arena, struct clu_plan *plan);
 
+bool clu_constraint_met(const struct clu_constraint *constraint,
+                        const struct clu_view_machine *machine);
+
 /* Why a task must not leave its machine yet: no other has room for it. NULL: it may. It may also
  * when its job wants a machine for each task and every open machine has one. */
 const char *clu_schedule_stays(const struct clu_view *view, size_t task, struct base_arena *arena);

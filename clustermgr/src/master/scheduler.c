@@ -36,7 +36,7 @@ static void job_view(const struct clu_job *job, struct base_arena *arena, struct
         .constraints = constraints_make(spec, arena),
         .constraint_count = spec->n_constraints,
         .distinct_machines = spec->distinct_machines,
-        .pinned = spec->pinned,
+        .pinned = spec->pinned || spec->every,
         .generation = job->generation,
     };
     if (spec->resources)
@@ -48,8 +48,7 @@ static void job_view(const struct clu_job *job, struct base_arena *arena, struct
 static void task_view(struct clu_master *master, const struct clu_task *task, int32_t job,
                       struct clu_view_task *out)
 {
-    const struct clu_pin *pin =
-        task->job->spec->pinned ? clu__pin_find(master->state, task->job->name, task->index) : NULL;
+    const struct clu_pin *pin = clu__task_pin(master->state, task);
     struct clu_machine *pin_machine = pin ? clu__machine_find(master->state, pin->machine) : NULL;
 
     *out = (struct clu_view_task){
@@ -97,6 +96,8 @@ void clu__view_make(struct clu_master *master, struct base_arena *arena, struct 
     {
         job_view(job, arena, &jobs[view->job_count]);
         for (uint32_t i = 0; i < job->spec->tasks; i++) {
+            if (clu__task_vacant(state, job->tasks[i]))
+                continue;
             if (subject && job->tasks[i] == subject)
                 *subject_index = view->task_count;
             task_view(master, job->tasks[i], (int32_t)view->job_count, &tasks[view->task_count++]);

@@ -133,6 +133,7 @@ static void machine_free(struct clu_machine *machine)
     free(machine->zone);
     free(machine->rack);
     free(machine->agent);
+    free(machine->disks);
     free(machine);
 }
 
@@ -316,6 +317,7 @@ void clu__machine_set(struct clu_machine *machine, const CLU_PB(Machine) * from)
     clu__str_set(&machine->zone, ch_bytes_of(from->zone));
     clu__str_set(&machine->rack, ch_bytes_of(from->rack));
     clu__str_set(&machine->agent, ch_bytes_of(from->agent));
+    clu__str_set(&machine->disks, ch_bytes_of(from->disks));
     machine->capacity.cpu_millis = from->capacity ? from->capacity->cpu_millis : 0;
     machine->capacity.memory_bytes = from->capacity ? from->capacity->memory_bytes : 0;
     machine->capacity.disk_bytes = from->capacity ? from->capacity->disk_bytes : 0;
@@ -403,8 +405,16 @@ struct clu_pin *clu__pin_find(const struct clu_state *state, const char *job, ui
     return NULL;
 }
 
-void clu__pin_set(struct clu_state *state, const char *job, uint32_t index, const char *machine,
-                  uint64_t data)
+const struct clu_pin *clu__task_pin(const struct clu_state *state, const struct clu_task *task)
+{
+    const struct clu_job *job = task->job;
+
+    return job->spec->pinned || job->spec->every ? clu__pin_find(state, job->name, task->index)
+                                                 : NULL;
+}
+
+struct clu_pin *clu__pin_set(struct clu_state *state, const char *job, uint32_t index,
+                             const char *machine, uint64_t data)
 {
     struct clu_pin *pin = clu__pin_find(state, job, index);
 
@@ -413,15 +423,18 @@ void clu__pin_set(struct clu_state *state, const char *job, uint32_t index, cons
         pin->data = data;
         pin->index = index;
         clu__str_set(&pin->job, base_bytes_str(job));
+        clu__str_set(&pin->disk, BASE_BYTES_EMPTY);
         TAILQ_INSERT_TAIL(&state->pins, pin, entry);
     }
     clu__str_set(&pin->machine, base_bytes_str(machine));
+    return pin;
 }
 
 void clu__pin_drop(struct clu_state *state, struct clu_pin *pin)
 {
     TAILQ_REMOVE(&state->pins, pin, entry);
     free(pin->job);
+    free(pin->disk);
     free(pin->machine);
     free(pin);
 }

@@ -42,6 +42,7 @@ struct clu_session {
 struct clu_machine {
     RB_ENTRY(clu_machine) entry;
     char *name, *address, *zone, *rack, *agent;
+    char *disks; /* as in Machine of cell.proto */
     struct {
         uint64_t cpu_millis, memory_bytes, disk_bytes;
     } capacity;
@@ -74,7 +75,7 @@ struct clu_job {
 };
 struct clu_pin { /* where a pinned task's data is, also after its job was killed */
     TAILQ_ENTRY(clu_pin) entry;
-    char *job, *machine;
+    char *job, *machine, *disk;
     uint32_t index;
     uint64_t data; /* numbers what it keeps; 0: pinned by an earlier version */
 };
@@ -137,6 +138,11 @@ struct clu_pin *clu__pin_find(const struct clu_state *state, const char *job, ui
 /* Whether a task waits, without harm, for a machine that the cell does not have: its job wants one
  * for each task, and every open machine has one. */
 bool clu__task_for_later(const struct clu_state *state, const struct clu_task *task);
+/* The pin that ties the task to a machine, or NULL. */
+const struct clu_pin *clu__task_pin(const struct clu_state *state, const struct clu_task *task);
+/* state_every.c: whether the task is only a gap in the indexes of a job on every machine. The
+ * scheduler and people never see such a task. */
+bool clu__task_vacant(const struct clu_state *state, const struct clu_task *task);
 
 /* ---- for state_*.c ---- */
 struct clu__result { /* of a command; text in the command's arena */
@@ -165,8 +171,8 @@ struct clu_job *clu__job_make(struct clu_state *state, const CLU_PB(JobSpec) * s
 void clu__job_spec_set(struct clu_job *job, const CLU_PB(JobSpec) * spec);
 void clu__job_remove(struct clu_state *state, struct clu_job *job);
 void clu__machine_remove(struct clu_state *state, struct clu_machine *machine);
-void clu__pin_set(struct clu_state *state, const char *job, uint32_t index, const char *machine,
-                  uint64_t data);
+struct clu_pin *clu__pin_set(struct clu_state *state, const char *job, uint32_t index,
+                             const char *machine, uint64_t data);
 void clu__pin_drop(struct clu_state *state, struct clu_pin *pin);
 struct clu_task *clu__task_new(struct clu_job *job, uint32_t index);
 void clu__task_free(struct clu_task *task);
@@ -189,6 +195,10 @@ bool clu__machine_belongs(const struct clu_state *state, const CLU_PB(Machine) *
                           struct base_arena *arena);
 /* state_cell.c: the task is on no machine from now on. */
 void clu__task_take_off(struct clu_state *state, struct clu_task *task, int64_t wall_us);
+/* Adds or removes tasks at the job's end. */
+void clu__job_resize(struct clu_state *state, struct clu_job *job, uint32_t count, int64_t wall_us);
+/* state_every.c: gives the jobs on every machine the tasks that the machines now call for. */
+void clu__every_follow(struct clu_state *state, int64_t wall_us);
 /* Marks the tasks of a machine that is not heard of. */
 void clu__machine_silent(struct clu_state *state, const struct clu_machine *machine,
                          int64_t wall_us);

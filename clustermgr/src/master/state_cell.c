@@ -69,12 +69,11 @@ static void assignments_changed(struct clu_state *state, struct clu_machine *mac
 
 /* ---- jobs ---- */
 
-/* Makes job->tasks as many as the specification says. */
-static void tasks_resize(struct clu_state *state, struct clu_job *job, uint32_t before,
-                         int64_t wall_us)
+void clu__job_resize(struct clu_state *state, struct clu_job *job, uint32_t count, int64_t wall_us)
 {
-    uint32_t count = job->spec->tasks;
+    uint32_t before = job->tasks ? job->spec->tasks : 0;
 
+    job->spec->tasks = count;
     for (uint32_t i = count; i < before; i++) {
         endpoint_withdraw(state, job->tasks[i]);
         assignments_changed(state, job->tasks[i]->machine);
@@ -91,12 +90,19 @@ static void tasks_resize(struct clu_state *state, struct clu_job *job, uint32_t 
     }
 }
 
+/* How many tasks a job of this specification gets, when it has `now`. */
+static uint32_t tasks_wanted(const CLU_PB(JobSpec) * spec, uint32_t now)
+{
+    return spec->every ? now : spec->tasks;
+}
+
 static void submit_job(struct clu_state *state, const CLU_PB(SubmitJobRequest) * request,
                        int64_t wall_us, struct clu__result *result)
 {
     const char *name = clu_str(result->arena, request->spec->name);
     struct clu_job *job = clu__job_find(state, name);
 
+    request->spec->tasks = tasks_wanted(request->spec, job ? job->spec->tasks : 0);
     if (job) {
         result->number = job->generation;
         if (!ch_proto_equal(&job->spec->base, &request->spec->base))
@@ -111,7 +117,8 @@ static void submit_job(struct clu_state *state, const CLU_PB(SubmitJobRequest) *
     }
     result->number = state->cell_changed = clu__change(state);
     job = clu__job_make(state, request->spec, result->number);
-    tasks_resize(state, job, 0, wall_us);
+    clu__job_resize(state, job, request->spec->tasks, wall_us);
+    clu__every_follow(state, wall_us);
 }
 
 static void update_job(struct clu_state *state, CLU_PB(UpdateJobRequest) * request, int64_t wall_us,
@@ -119,13 +126,14 @@ static void update_job(struct clu_state *state, CLU_PB(UpdateJobRequest) * reque
 {
     const char *name = clu_str(result->arena, request->spec->name);
     struct clu_job *job = clu__job_find(state, name);
-    uint32_t before, wanted = request->spec->tasks;
+    uint32_t before, wanted;
 
     if (!job) {
         clu__fail(result, BASE_NOT_FOUND, "there is no job %s", name);
         return;
     }
     before = job->spec->tasks;
+    wanted = tasks_wanted(request->spec, before);
     request->spec->tasks = before;
     if (!ch_proto_equal(&job->spec->base, &request->spec->base)) {
         job->generation = state->cell_changed = clu__change(state);
@@ -135,9 +143,9 @@ static void update_job(struct clu_state *state, CLU_PB(UpdateJobRequest) * reque
     } else {
         state->cell_changed = clu__change(state);
     }
-    request->spec->tasks = wanted;
     clu__job_spec_set(job, request->spec);
-    tasks_resize(state, job, before, wall_us);
+    clu__job_resize(state, job, wanted, wall_us);
+    clu__every_follow(state, wall_us);
     result->number = job->generation;
 }
 
@@ -203,6 +211,7 @@ static void report(struct clu_state *state, const CLU_PB(ReportRequest) * reques
     clu__machine_set(machine, request->machine);
     machine->up = true;
     clu__machine_publish(state, machine); /* its address may be new */
+    clu__every_follow(state, wall_us);
     for (size_t i = 0; i < request->n_tasks; i++)
         task_report(state, machine, request->tasks[i], wall_us, result->arena);
     for (size_t i = 0; i < request->n_ended_runs; i++) {
@@ -288,9 +297,9 @@ static void decision_apply(struct clu_state *state, const CLU_PB(Decision) * dec
         return;
     switch (decision->kind) {
     case STRATA__CLUSTERMGR__V1__DECISION__KIND__PLACE:
-        pin = task->job->spec->pinned ? clu__pin_find(state, task->job->name, task->index) : NULL;
+        pin = clu__task_pin(state, task);
         if (!machine || !machine->up || machine->mode != CLU_MACHINE(OPEN) ||
-            (pin && strcmp(pin->machine, machine->name) != 0))
+            clu__task_vacant(state, task) || (pin && strcmp(pin->machine, machine->name) != 0))
             return;
         place(state, task, machine, wall_us);
         break;

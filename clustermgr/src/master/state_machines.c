@@ -54,6 +54,27 @@ static void mode_set(struct clu_state *state, struct clu_machine *machine, CLU_P
         clu__machine_silent(state, machine, wall_us);
 }
 
+static bool is_healthy(const struct clu_task *task)
+{
+    return task->state == CLU_TASK(RUNNING) && task->healthy;
+}
+
+/* Whether the task is counted where tasks stand for copies of data. The disks of one machine never
+ * hold two copies, so one task counts for all of them: the first unhealthy one, else the first. */
+static bool is_counted(const struct clu_state *state, const struct clu_task *task)
+{
+    if (!task->job->spec->every)
+        return true;
+    for (uint32_t i = 0; task->machine && i < task->job->spec->tasks; i++) {
+        const struct clu_task *other = task->job->tasks[i];
+
+        if (other->machine == task->machine &&
+            (is_healthy(other) == is_healthy(task) ? i < task->index : is_healthy(task)))
+            return false;
+    }
+    return task->job->spec->pinned && !clu__task_vacant(state, task);
+}
+
 /* Whether the machine's tasks can be elsewhere. Else the result says what stands against it. */
 static bool drain_check(const struct clu_state *state, const struct clu_machine *machine,
                         struct clu__result *result)
@@ -70,10 +91,10 @@ static bool drain_check(const struct clu_state *state, const struct clu_machine 
         bool here = false;
 
         for (uint32_t i = 0; i < job->spec->tasks; i++) {
-            placed += job->tasks[i]->machine != NULL;
+            placed += job->tasks[i]->machine && is_counted(state, job->tasks[i]);
             here |= job->tasks[i]->machine == machine;
         }
-        if (job->spec->distinct_machines)
+        if (job->spec->distinct_machines || job->spec->every)
             needed = placed < SPREAD_MIN ? placed : SPREAD_MIN;
         if (!here || others >= needed)
             continue;
@@ -111,11 +132,6 @@ static void maintenance_end(struct clu_state *state, const CLU_PB(MaintenanceEnd
         mode_set(state, machine, CLU_MACHINE(OPEN), 0, wall_us);
 }
 
-static bool is_healthy(const struct clu_task *task)
-{
-    return task->state == CLU_TASK(RUNNING) && task->healthy;
-}
-
 static void release_task(struct clu_state *state, const CLU_PB(ReleaseTaskRequest) * request,
                          int64_t wall_us, struct clu__result *result)
 {
@@ -141,6 +157,8 @@ static void release_task(struct clu_state *state, const CLU_PB(ReleaseTaskReques
         const struct clu_task *other = task->job->tasks[i];
 
         if (other == task || is_healthy(other) || clu__task_for_later(state, other))
+            continue;
+        if (clu__task_vacant(state, other) || (task->job->spec->every && other->machine == machine))
             continue;
         clu__fail(result, BASE_FAILED_PRECONDITION,
                   "%s/%" PRIu32 " stays until %s/%" PRIu32 " is healthy", task->job->name,
@@ -168,7 +186,7 @@ static bool loss_check(const struct clu_state *state, const struct clu_machine *
         for (uint32_t i = 0; i < job->spec->tasks; i++) {
             const struct clu_pin *pin = clu__pin_find(state, job->name, i);
 
-            if (!pin)
+            if (!pin || !is_counted(state, job->tasks[i]))
                 continue;
             keep++;
             if (strcmp(pin->machine, machine->name) == 0)
@@ -257,9 +275,11 @@ bool clu__apply_machines(struct clu_state *state, const CLU_PB(Command) * comman
     switch (command->what_case) {
     case STRATA__CLUSTERMGR__V1__COMMAND__WHAT_SET_MACHINE:
         set_machine(state, command->set_machine, command->wall_us, result);
+        clu__every_follow(state, command->wall_us);
         return true;
     case STRATA__CLUSTERMGR__V1__COMMAND__WHAT_MAINTENANCE_END:
         maintenance_end(state, command->maintenance_end, command->wall_us, result);
+        clu__every_follow(state, command->wall_us);
         return true;
     case STRATA__CLUSTERMGR__V1__COMMAND__WHAT_RELEASE_TASK:
         release_task(state, command->release_task, command->wall_us, result);

@@ -107,6 +107,7 @@ static void machines_save(struct clu_state *state, struct base_arena *arena,
         record->zone = ch_data_str(machine->zone);
         record->rack = ch_data_str(machine->rack);
         record->agent = ch_data_str(machine->agent);
+        record->disks = ch_data_str(machine->disks);
         record->capacity = CLU_NEW(arena, Resources, resources);
         record->capacity->cpu_millis = machine->capacity.cpu_millis;
         record->capacity->memory_bytes = machine->capacity.memory_bytes;
@@ -127,6 +128,7 @@ static void machines_save(struct clu_state *state, struct base_arena *arena,
         record->index = pin->index;
         record->machine = ch_data_str(pin->machine);
         record->data = pin->data;
+        record->disk = ch_data_str(pin->disk);
     }
 }
 
@@ -219,9 +221,13 @@ static bool jobs_restore(struct clu_state *state, const CLU_PB(CellState) * from
     for (size_t i = 0; i < from->n_tasks; i++)
         if (!task_restore(state, from->tasks[i], arena))
             return false;
-    for (size_t i = 0; i < from->n_pins; i++)
-        clu__pin_set(state, clu_str(arena, from->pins[i]->job), from->pins[i]->index,
-                     clu_str(arena, from->pins[i]->machine), from->pins[i]->data);
+    for (size_t i = 0; i < from->n_pins; i++) {
+        const CLU_PB(PinRecord) *record = from->pins[i];
+        struct clu_pin *pin = clu__pin_set(state, clu_str(arena, record->job), record->index,
+                                           clu_str(arena, record->machine), record->data);
+
+        clu__str_set(&pin->disk, ch_bytes_of(record->disk));
+    }
     return from->n_tasks == expected;
 }
 

@@ -51,6 +51,7 @@ refuses 'switch it off first' machine forget m2 --yes
 "$strata" machine stop m2 || fail "stop m2"
 refuses 'add --yes' machine forget m2
 shows 'm2 is forgotten' machine forget m2 --yes
+[ "$("$strata" ps blockserver | awk 'NR > 1 { print $2 }' | sort | xargs)" = "m1 m3 m4" ] || fail "not one blockserver a machine: $("$strata" ps)"
 
 step "kill m3, forget it"
 "$strata" machine stop m3 -9 || fail "stop m3"

@@ -68,6 +68,8 @@ Test(job, mistakes_name_the_line)
         { "name: a\ncommand: b\npinned: yes\n", "pinned: x.yaml:3: true or false is expected" },
         { "name: a\ncommand: b\nargs: --x\n", "args: x.yaml:3: a list is expected" },
         { "name: a\ncommand: b\nband: gold\n", "band: x.yaml:3:" },
+        { "name: a\ncommand: b\ntasks: every-disk\n", "every-disk needs pinned: true" },
+        { "name: a\ncommand: b\ntasks: every-machine\ngroup: true\n", "a group needs a number" },
         { "name: Web\ncommand: b\n", "name: \"Web\"" },
         { "name: a\n", "command: missing" },
         { "name: a\ncommand: b\ntasks: 1000000\n", "tasks: 1000000, at most 2000" },

@@ -1,0 +1,121 @@
+/* state_every.c: jobs with a task on every machine, or for every disk.
+ *
+ * Such a task gets its pin before it is placed, so the scheduler treats it as any pinned task. When
+ * its machine leaves, the other tasks keep their indexes, which name their folders. The index in
+ * between is vacant until another machine joins.
+ *
+ * Invariants
+ * 1. Each disk of an open machine that meets the job's constraints has a pin of the job, up to
+ *    CLU_TASKS_MAX.
+ * 2. A task is on a machine only while its pin names such a machine and disk.
+ * 3. Nothing here drops a pin. So a disk that was left out of its machine's settings by mistake
+ *    comes back with its data. */
+#include "schedule.h"
+#include "state.h"
+
+static bool constraints_met(const CLU_PB(JobSpec) * spec, const struct clu_machine *machine)
+{
+    struct clu_view_machine view = { .name = machine->name,
+                                     .zone = machine->zone,
+                                     .rack = machine->rack };
+    struct base_arena arena = { 0 };
+    bool met = true;
+
+    for (size_t i = 0; i < spec->n_constraints; i++) {
+        const CLU_PB(Constraint) *one = spec->constraints[i];
+        struct clu_constraint constraint = { clu_str(&arena, one->attribute),
+                                             clu_str(&arena, one->value), one->negated, one->soft };
+
+        met &= one->soft || clu_constraint_met(&constraint, &view);
+    }
+    base_arena_free(&arena);
+    return met;
+}
+
+/* The disks on which the job wants a task, for disk_next. NULL: none. */
+static const char *disks_wanted(const struct clu_job *job, const struct clu_machine *machine)
+{
+    if (!constraints_met(job->spec, machine))
+        return NULL;
+    return job->spec->every == CLU_EVERY(DISK) ? machine->disks : "";
+}
+
+/* Takes the first disk off the list, which is NULL after the last. */
+static struct base_bytes disk_next(const char **list)
+{
+    struct base_bytes disk = base_bytes(*list, strcspn(*list, ","));
+
+    *list = (*list)[disk.len] ? *list + disk.len + 1 : NULL;
+    return disk;
+}
+
+bool clu__task_vacant(const struct clu_state *state, const struct clu_task *task)
+{
+    const struct clu_pin *pin;
+    const struct clu_machine *machine;
+
+    if (!task->job->spec->every)
+        return false;
+    pin = clu__task_pin(state, task);
+    machine = pin ? clu__machine_find(state, pin->machine) : NULL;
+    if (!machine || (task->machine && task->machine != machine))
+        return true;
+    /* A task with data stays on a drained machine until it is released. */
+    if (machine->mode == CLU_MACHINE(DRAINING) && !(task->machine && task->job->spec->pinned))
+        return true;
+    for (const char *disks = disks_wanted(task->job, machine); disks;)
+        if (base_bytes_eq_str(disk_next(&disks), pin->disk))
+            return false;
+    return true;
+}
+
+/* Invariant 1. */
+static void pin_ensure(struct clu_state *state, const struct clu_job *job,
+                       const struct clu_machine *machine, struct base_bytes disk)
+{
+    struct clu_pin *pin;
+    uint32_t index = 0;
+
+    TAILQ_FOREACH(pin, &state->pins, entry)
+    if (strcmp(pin->machine, machine->name) == 0 && strcmp(pin->job, job->name) == 0 &&
+        base_bytes_eq_str(disk, pin->disk))
+        return;
+    while (clu__pin_find(state, job->name, index))
+        index++;
+    if (index >= CLU_TASKS_MAX)
+        return;
+    state->cell_changed = clu__change(state);
+    pin = clu__pin_set(state, job->name, index, machine->name, state->version);
+    clu__str_set(&pin->disk, disk);
+}
+
+static void job_follow(struct clu_state *state, struct clu_job *job, int64_t wall_us)
+{
+    struct clu_machine *machine;
+    struct clu_pin *pin;
+
+    RB_FOREACH(machine, clu_machines, &state->machines)
+    {
+        for (const char *disks = disks_wanted(job, machine);
+             disks && machine->mode == CLU_MACHINE(OPEN);)
+            pin_ensure(state, job, machine, disk_next(&disks));
+    }
+    TAILQ_FOREACH(pin, &state->pins, entry)
+    if (pin->index >= job->spec->tasks && strcmp(pin->job, job->name) == 0)
+        clu__job_resize(state, job, pin->index + 1, wall_us);
+    for (uint32_t i = 0; i < job->spec->tasks; i++) { /* invariant 2 */
+        if (!job->tasks[i]->machine || !clu__task_vacant(state, job->tasks[i]))
+            continue;
+        state->cell_changed = clu__change(state);
+        clu__task_take_off(state, job->tasks[i], wall_us);
+    }
+}
+
+void clu__every_follow(struct clu_state *state, int64_t wall_us)
+{
+    struct clu_job *job;
+
+    RB_FOREACH(job, clu_jobs, &state->jobs)
+    if (job->spec->every)
+        job_follow(state, job, wall_us);
+}
