@@ -116,6 +116,7 @@ struct ask { /* a question to one replica of an unsealed block */
     struct blk_reader *reader;
     struct rblock *block;
     struct base_bytes address;
+    uint64_t server;
     ch_time deadline;
     bool answered, exists;
     uint64_t start, length, committed;
@@ -141,7 +142,8 @@ static void ask_main(void *arg)
                                 BLK_SERVER(GET_REPLICAS), &request, &options, &arena, &reply);
     if (!base_failed(status)) {
         const BLK_PB(GetReplicasReply) *got = reply;
-        if (got->n_replicas == 1 && !got->replicas[0]->doubtful) {
+        if (got->n_replicas == 1 && !got->replicas[0]->doubtful &&
+            (!got->replicas[0]->server || got->replicas[0]->server == ask->server)) {
             ask->answered = true;
             ask->exists = got->replicas[0]->exists && got->replicas[0]->length > 0;
             ask->start = got->replicas[0]->start;
@@ -216,6 +218,7 @@ static CH_WAITS BASE_MUST_CHECK struct base_status ask_tail(struct blk_reader *r
             asks[n] = (struct ask){ .reader = reader,
                                     .block = &layout->blocks[i],
                                     .address = layout->blocks[i].replicas[k].address,
+                                    .server = layout->blocks[i].replicas[k].server,
                                     .deadline = patience < deadline ? patience : deadline };
             ch_gather_add(&gather, ask_main, &asks[n++]);
         }

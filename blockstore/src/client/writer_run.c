@@ -11,8 +11,7 @@
  *     '----------------------7----------------------'
  *
  * 1. The block before it ends. 2 and 4 wait until a quorum of the spare's servers is ready.
- * 2. It is full (--block-bytes), or the spare has more ready replicas than this block has live
- *    ones. From now on it gets no new bytes.
+ * 2. It is full (--block-bytes), or it has lost a replica and the spare is better. From now on it gets no new bytes.
  * 3. All bytes sent to it are acknowledged.
  * 4. It has lost its quorum, or no quorum answers for the writer's patience, or draining takes
  *    longer than that. The next block gets the unacknowledged bytes again.
@@ -285,6 +284,14 @@ static void suspect_silent(struct blk_writer *w, const struct blk__wblock *block
             blk__writer_suspect(w, block->replicas[i].server, false);
 }
 
+/* Two of two replicas are better than two of three. If the writer dies with one of the two, the
+ * last one is enough to end a block of two, but never one of three (R1 in the README). */
+static bool is_better(const struct blk__wblock *spare, const struct blk__wblock *block)
+{
+    size_t ready = blk__wblock_ready(spare), live = blk__wblock_live(block);
+    return ready > live || (ready == live && spare->count < block->count);
+}
+
 static void judge_current(struct blk_writer *w, ch_time now)
 {
     struct blk__wblock *block = w->current;
@@ -302,7 +309,7 @@ static void judge_current(struct blk_writer *w, ch_time now)
     judge_spare(w, now);
     if (!w->spare || blk__wblock_ready(w->spare) < w->spare->quorum)
         return;
-    bool full = block->sent_max >= block->stop, better = blk__wblock_ready(w->spare) > live;
+    bool full = block->sent_max >= block->stop, better = is_better(w->spare, block);
     if (live < block->quorum || (slow && unreported(w) < BLK_UNREPORTED_MAX)) {
         give_up_current(w);
     } else if (full || better || block->draining) {

@@ -28,6 +28,7 @@ struct tail_replica {
 struct tail {
     uint64_t block;
     size_t count, quorum, answered;
+    size_t replaced; /* replicas at whose address another server answered */
     struct tail_replica replicas[BLK_REPLICAS_MAX];
 };
 struct fence_call { /* to one server, for all its blocks */
@@ -93,7 +94,13 @@ static void take_answer(struct recover *r, uint64_t server, const BLK_PB(Replica
     for (size_t i = 0; i < r->tail_count; i++) {
         struct tail *t = &r->tails[i];
         for (size_t k = 0; t->block == info->block && k < t->count; k++) {
-            if (t->replicas[k].server != server || info->doubtful || !info->fenced)
+            if (t->replicas[k].server != server)
+                continue;
+            if (info->server && info->server != server) {
+                t->replaced++;
+                continue;
+            }
+            if (info->doubtful || !info->fenced)
                 continue;
             t->replicas[k].answered = true;
             t->replicas[k].start = info->start;
@@ -112,6 +119,7 @@ static void fence_one(void *arg)
     base_arena_init(&arena);
     BLK_PB(FenceRequest) *request = BLK_NEW(&arena, FenceRequest, fence_request);
     request->epoch = r->epoch;
+    request->server = call->server;
     request->blocks = BASE_NEW_ARRAY(&arena, uint64_t, r->tail_count);
     for (size_t i = 0; i < r->tail_count; i++)
         for (size_t k = 0; k < r->tails[i].count; k++)
@@ -137,11 +145,14 @@ static void fence_one(void *arg)
     ch_cond_broadcast(&r->changed);
 }
 
+/* A replaced disk may have had acknowledged bytes, so its successor's answer proves nothing. But
+ * when every replica that is left has answered, waiting would find no more. */
 static const struct tail *too_few(const struct recover *r)
 {
-    for (size_t i = 0; i < r->tail_count; i++)
-        if (r->tails[i].answered < r->tails[i].count - r->tails[i].quorum + 1)
-            return &r->tails[i];
+    for (const struct tail *t = r->tails; t < r->tails + r->tail_count; t++)
+        if (t->answered < t->count - t->quorum + 1 &&
+            (t->answered == 0 || t->answered + t->replaced < t->count))
+            return t;
     return 0;
 }
 

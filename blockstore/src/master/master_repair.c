@@ -131,6 +131,17 @@ static bool absent_long(struct blk__master *master, uint64_t block, uint64_t ser
     return heard->beats >= absence->beats + ABSENT_BEATS;
 }
 
+static bool machine_has_good(const struct blk__master *master, const char *machine,
+                             const struct blk__repair_view *views, size_t count)
+{
+    for (size_t i = 0; i < count; i++) {
+        const struct blk__server *s = blk__state_server(&master->state, views[i].server);
+        if (s && views[i].standing == BLK_GOOD && strcmp(s->machine, machine) == 0)
+            return true;
+    }
+    return false;
+}
+
 static size_t view_block(struct blk__master *master, const struct blk__block *block,
                          struct blk__repair_view *views)
 {
@@ -146,6 +157,9 @@ static size_t view_block(struct blk__master *master, const struct blk__block *bl
         const struct blk__server *s = blk__state_server(&master->state, views[i].server);
         enum blk__machine_mode mode = s ? blk__master_mode(master, s) : BLK_MACHINE_OPEN;
         if (mode == BLK_MACHINE_LEAVING && views[i].standing == BLK_GOOD)
+            views[i].standing = BLK_LEAVING;
+        /* A disk may come back after another disk of its machine got a copy. Only one counts. */
+        if (s && views[i].standing == BLK_GOOD && machine_has_good(master, s->machine, views, i))
             views[i].standing = BLK_LEAVING;
         if (mode == BLK_MACHINE_AWAY && views[i].standing == BLK_GONE)
             views[i].standing = BLK_WAIT;
@@ -175,7 +189,9 @@ static bool choose_servers(struct copy_job *job, const struct blk__block *block)
             job->request.sources[job->request.n_sources++] =
                 ch_data_str(base_arena_strdup(&job->arena, s->address));
         for (size_t k = 0; k < candidate_count; k++)
-            if (candidates[k].server == views[i].server && views[i].standing != BLK_BROKEN)
+            if (candidates[k].server == views[i].server && views[i].standing == BLK_GONE)
+                candidates[k].usable = false; /* another disk of its machine may take over */
+            else if (candidates[k].server == views[i].server && views[i].standing != BLK_BROKEN)
                 candidates[k].taken = true;
             else if (candidates[k].server == views[i].server && source == BLK_BROKEN)
                 candidates[k].avoid = 1; /* its broken replica may be needed */

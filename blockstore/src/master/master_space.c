@@ -26,6 +26,23 @@ static uint32_t percent_full(const struct blk__heard *heard)
     return total > heard->bytes_free ? (uint32_t)(100 - heard->bytes_free * 100 / total) : 0;
 }
 
+/* A new leader has not heard of all. It does not refuse writes for what it does not know. */
+static bool has_room(const struct blk__master *master, const struct blk__server *s)
+{
+    const struct blk__heard *heard = heard_live(master, s);
+    return (heard && !blk__heard_is_full(heard)) ||
+           blk__reports_health(&master->reports, s->id, ch_now(master->env)) == BLK_UNHEARD;
+}
+
+/* A machine takes one replica of a block, so only one of its disks counts. */
+static bool is_first_with_room(const struct blk__master *master, const struct blk__server *server)
+{
+    for (const struct blk__server *s = master->state.servers; s; s = s->hh.next)
+        if (strcmp(s->machine, server->machine) == 0 && has_room(master, s))
+            return s == server;
+    return false;
+}
+
 const char *blk__master_full(const struct blk__master *master, struct base_arena *arena)
 {
     if (con_log_is_full(master->log))
@@ -34,9 +51,7 @@ const char *blk__master_full(const struct blk__master *master, struct base_arena
     uint32_t room = 0, percent = 100;
     for (const struct blk__server *s = master->state.servers; s; s = s->hh.next) {
         const struct blk__heard *heard = heard_live(master, s);
-        /* A new leader has not heard of all. What it does not know is no reason to refuse. */
-        room += (heard && !blk__heard_is_full(heard)) ||
-                blk__reports_health(&master->reports, s->id, ch_now(master->env)) == BLK_UNHEARD;
+        room += room < master->state.quorum && is_first_with_room(master, s);
         if (!heard || !blk__heard_is_full(heard))
             continue;
         names = base_arena_printf(arena, "%s%s%s", names, *names ? ", " : "", s->machine);
@@ -94,9 +109,11 @@ static void tell(struct blk__master *master, const char *what, const char *why)
         ch_trouble_over(master->env, what);
 }
 
-/* The machine of a failed disk has another one in use by now. */
+/* The machine of a failed disk has another one in use, and the failed one's server has ended. */
 static bool is_replaced(const struct blk__master *master, const struct blk__server *failed)
 {
+    if (!blk__reports_silent(&master->reports, failed->id, ch_now(master->env)))
+        return false;
     for (const struct blk__server *s = master->state.servers; s; s = s->hh.next)
         if (strcmp(s->machine, failed->machine) == 0 && heard_live(master, s))
             return true;

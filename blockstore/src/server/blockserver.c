@@ -15,6 +15,7 @@ static BLK_PB(ReplicaInfo) *
     BLK_PB(ReplicaInfo) *out = BLK_NEW(arena, ReplicaInfo, replica_info);
     struct blk__replica_info info;
     out->block = block;
+    out->server = self->id;
     out->exists = blk__store_info(self->store, block, &info);
     out->doubtful = !out->exists && blk__store_doubts(self->store, block);
     if (!out->exists)
@@ -62,6 +63,8 @@ static CH_WAITS BASE_MUST_CHECK struct base_status serve_fence(void *ptr, struct
         struct blk__replica_info info;
         status = blk__store_fence(self->store, request->blocks[i], request->epoch,
                                   ch_call_deadline(call), &info);
+        if (status.code == BASE_NOT_FOUND && request->server && request->server != self->id)
+            base_status_free(&status); /* its tomb is a fence too */
         if (!base_failed(status))
             out->replicas[out->n_replicas++] = info_message(self, arena, request->blocks[i]);
     }

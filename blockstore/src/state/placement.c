@@ -2,9 +2,12 @@
  *
  * Invariants:
  * 1. It chooses no server twice, none that is unusable and none that is `taken`.
- * 2. Two replicas share a machine only when no usable server on an unused machine is left. (Avoided
- *    servers count only when `least` needs them.) The same holds for zones, after machines.
+ * 2. Two replicas never share a machine. They share a zone only when no usable server in an unused
+ *    zone is left. (Avoided servers count only when `least` needs them.)
  * 3. The same input gives the same choice.
+ * 4. An empty server gets at most twice its share of new replicas, because each one goes to the
+ *    better of two servers that are drawn by lot. The best of all would get a replica of every
+ *    block, and a new machine would have to take the writes of the whole cell.
  * It is greedy, one replica at a time: the set is small, and each step's rule fits in a
  * sentence. */
 #include "placement.h"
@@ -53,17 +56,21 @@ static uint64_t cost_of(const struct blk__candidate *c, uint64_t random)
     return full / 50 * 100 + (uint64_t)c->load * 20 + mix(random ^ c->server) % 200;
 }
 
-static bool better(const struct blk__candidate *a, const struct blk__candidate *b,
-                   const struct used *used, size_t n, uint64_t random)
+/* The draw for one replica: of the candidates of the best rank, the two with the lowest lots. */
+struct draw {
+    uint64_t rank, lots[2];
+    const struct blk__candidate *drawn[2];
+};
+
+static void draw_enter(struct draw *draw, const struct blk__candidate *c, uint64_t rank,
+                       uint64_t lot)
 {
-    size_t am = count_machine(used, n, a->machine), bm = count_machine(used, n, b->machine);
-    if (am != bm)
-        return am < bm;
-    size_t az = count_zone(used, n, a->zone), bz = count_zone(used, n, b->zone);
-    if (az != bz)
-        return az < bz;
-    uint64_t ac = cost_of(a, random), bc = cost_of(b, random);
-    return ac != bc ? ac < bc : a->server < b->server;
+    if (!draw->drawn[0] || rank < draw->rank)
+        *draw = (struct draw){ rank, { lot, UINT64_MAX }, { c, c } };
+    else if (rank == draw->rank && lot < draw->lots[0])
+        *draw = (struct draw){ rank, { lot, draw->lots[0] }, { c, draw->drawn[0] } };
+    else if (rank == draw->rank && lot < draw->lots[1])
+        *draw = (struct draw){ rank, { draw->lots[0], lot }, { draw->drawn[0], c } };
 }
 
 size_t blk__placement_choose(const struct blk__candidate *candidates, size_t count, size_t wanted,
@@ -76,20 +83,18 @@ size_t blk__placement_choose(const struct blk__candidate *candidates, size_t cou
             used[n++] = (struct used){ candidates[i].machine, candidates[i].zone };
     BASE_ASSERT(wanted <= USED_MAX / 2);
     while (got < wanted) {
-        const struct blk__candidate *best = 0;
-        for (size_t i = 0; i < count; i++) {
-            const struct blk__candidate *c = &candidates[i];
-            bool again = c->taken || !c->usable || (c->avoid && got >= least);
-            for (size_t k = 0; k < got; k++)
-                again = again || chosen[k] == c->server;
-            if (again)
+        struct draw draw = { 0 };
+        for (const struct blk__candidate *c = candidates; c < candidates + count; c++) {
+            if (c->taken || !c->usable || (c->avoid && got >= least) ||
+                count_machine(used, n, c->machine) > 0)
                 continue;
-            if (!best || c->avoid < best->avoid ||
-                (best->avoid == c->avoid && better(c, best, used, n, random)))
-                best = c;
+            draw_enter(&draw, c, (uint64_t)c->avoid * USED_MAX + count_zone(used, n, c->zone),
+                       mix(mix(mix(random) + got + 1) ^ c->server));
         }
-        if (!best)
+        if (!draw.drawn[0])
             break;
+        const struct blk__candidate *best =
+            draw.drawn[cost_of(draw.drawn[1], random) < cost_of(draw.drawn[0], random)];
         chosen[got++] = best->server;
         used[n++] = (struct used){ best->machine, best->zone };
     }

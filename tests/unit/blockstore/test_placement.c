@@ -38,7 +38,7 @@ Test(placement, different_machines_whatever_the_chance)
     }
 }
 
-Test(placement, zones_after_machines_and_one_machine_when_there_is_no_other)
+Test(placement, zones_after_machines_and_never_one_machine_twice)
 {
     struct blk__candidate c[4] = { candidate(1, "a", "x"), candidate(2, "b", "x"),
                                    candidate(3, "c", "y"), candidate(4, "c", "z") };
@@ -48,8 +48,8 @@ Test(placement, zones_after_machines_and_one_machine_when_there_is_no_other)
         bool both_x = chosen[0] <= 2 && chosen[1] <= 2;
         cr_assert(!both_x, "two in zone x while others are free");
     }
-    cr_assert_eq(blk__placement_choose(c + 2, 2, 2, 2, 7, chosen), 2,
-                 "the same machine is better than no replica");
+    cr_assert_eq(blk__placement_choose(c + 2, 2, 2, 2, 7, chosen), 1,
+                 "two disks of one machine are no quorum");
 }
 
 Test(placement, only_usable_servers_and_avoided_ones_last)
@@ -88,4 +88,23 @@ Test(placement, spreads_and_prefers_the_empty)
     for (int i = 1; i <= 3; i++)
         cr_assert(count[i] > 200, "server %d got %d of 1000", i, count[i]);
     cr_assert(count[4] < count[1] / 4, "the full one got %d", count[4]);
+}
+
+Test(placement, a_new_machine_is_not_flooded)
+{
+    enum { MACHINES = 30, BLOCKS = 3000, SHARE = 3 * BLOCKS / MACHINES };
+    struct blk__candidate c[MACHINES];
+    char names[MACHINES][2] = { 0 };
+    int got = 0;
+    for (uint64_t i = 0; i < MACHINES; i++) {
+        names[i][0] = (char)('A' + i);
+        c[i] = candidate(i + 1, names[i], "z");
+    }
+    c[0].bytes_free = 100;
+    for (uint64_t random = 0; random < BLOCKS; random++) {
+        uint64_t chosen[3];
+        cr_assert_eq(blk__placement_choose(c, MACHINES, 3, 2, random, chosen), 3);
+        got += chosen[0] == 1 || chosen[1] == 1 || chosen[2] == 1;
+    }
+    cr_assert(got > SHARE * 3 / 2 && got < SHARE * 9 / 4, "it has %d of %d blocks", got, BLOCKS);
 }
