@@ -2,7 +2,8 @@
 name: tabletserver
 owner: strata
 command: tabletserver
-tasks: 3
+tasks: 3 # on one computer
+autoscale: { min: 3, max: 64, cpu: 500m } # on real hosts, at most one a machine
 front: bigtable
 resources: { cpu: 500m, memory: 1GiB }
 after: [tabletmaster]

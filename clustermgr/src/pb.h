@@ -27,6 +27,22 @@
 #define CLU_EVERY(WHAT) STRATA__CLUSTERMGR__V1__EVERY__EVERY_##WHAT
 #define CLU_MACHINE(MODE) STRATA__CLUSTERMGR__V1__MACHINE_MODE__MACHINE_##MODE
 
+enum { CLU_SLOTS = 96, CLU_USAGE_MS = 10000 };
+
+/* The length of a slot of a job's history: a quarter of an hour, when its period is a day. */
+static inline uint32_t clu_slot_ms(const CLU_PB(Autoscale) * autoscale)
+{
+    return (autoscale->period_ms ? autoscale->period_ms : 24 * 3600 * 1000) / CLU_SLOTS;
+}
+
+/* How often agents measure a job's load, and the clustermaster looks at it. */
+static inline uint32_t clu_usage_ms(const CLU_PB(JobSpec) * spec)
+{
+    uint32_t slot_ms = spec->autoscale ? clu_slot_ms(spec->autoscale) : CLU_USAGE_MS;
+
+    return slot_ms < CLU_USAGE_MS ? slot_ms : CLU_USAGE_MS;
+}
+
 /* A NUL-terminated copy of a field. */
 static inline char *clu_str(struct base_arena *arena, ProtobufCBinaryData data)
 {

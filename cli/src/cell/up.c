@@ -454,6 +454,8 @@ static CH_WAITS struct base_status jobs_submit(struct up *up)
         if (request.spec->front.len > 0 && cli_is_fleet(cli)) { /* on each machine that has one */
             request.spec->distinct_machines = true;
             request.spec->tasks = request.spec->tasks < 3 ? 3 : request.spec->tasks;
+        } else if (request.spec->front.len > 0) { /* one address leads to one task */
+            request.spec->autoscale = NULL;
         }
         if (*cli->cell.zones && knows_zones(request.spec))
             add_arg(cli, request.spec,

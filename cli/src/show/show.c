@@ -183,6 +183,10 @@ int cli_why(struct cli *cli, int argc, char **argv)
            since(cli, reply->task->since_us), reply->task->pinned ? ", pinned" : "");
     printf("  because: %s\n", reply->task->reason.len ? cli_str(cli, reply->task->reason)
                                                       : "the scheduler has not considered it yet");
+    if (reply->scale.len)
+        printf("  its job gets %s\n", cli_str(cli, reply->scale));
+    if (reply->task->disk.len)
+        printf("  its disk: %s\n", cli_str(cli, reply->task->disk));
     if (reply->task->last_exit.len)
         printf("  its last process: %s (%" PRIu32 " restarts)\n",
                cli_str(cli, reply->task->last_exit), reply->task->restarts);

@@ -23,7 +23,6 @@ enum {
     REPORT_TIMEOUT_MS = 2000,
     RETRY_MS = 200,
     STREAM_MS = 60000,
-    USAGE_MS = 10000,
     HEARTBEAT_MS = 500,
     DRAIN_POLL_MS = 20
 };
@@ -310,6 +309,17 @@ static CLU_PB(ReportRequest) * report_message(struct clu_agent *agent, struct ba
     return out;
 }
 
+static ch_time usage_interval(const struct clu_agent *agent)
+{
+    const struct clu_agent_task *task;
+    uint32_t ms = CLU_USAGE_MS;
+
+    TAILQ_FOREACH(task, &agent->tasks, entry)
+    if (clu_usage_ms(task->assignment->spec) < ms)
+        ms = clu_usage_ms(task->assignment->spec);
+    return ms * CH_MS;
+}
+
 static void reports_fiber(void *arg)
 {
     CH_FIBER_ENTRY();
@@ -330,9 +340,9 @@ static void reports_fiber(void *arg)
                 break;
             continue;
         }
-        if (ch_now(agent->env) >= usage) {
+        if (ch_now(agent->env) >= usage + usage_interval(agent)) {
             clu__agent_usage_read(agent);
-            usage = ch_in(agent->env, USAGE_MS * CH_MS);
+            usage = ch_now(agent->env);
         }
         base_arena_reset(&arena);
         agent->dirty = false;

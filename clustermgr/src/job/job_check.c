@@ -7,6 +7,7 @@
 #include "pb.h"
 
 enum { ARGS_MAX = 256, TEXT_MAX = 4096, CONSTRAINTS_MAX = 16, AFTER_MAX = 32, GROUP_MAX = 9 };
+enum { PERIOD_MS_MIN = CLU_SLOTS * 500 }; /* agents report twice a second */
 
 static bool name_ok(struct base_bytes name, size_t max)
 {
@@ -63,6 +64,16 @@ static struct base_status lists_check(const CLU_PB(JobSpec) * spec)
 /* Checks a job that leaves the number of its tasks to the clustermaster. */
 static struct base_status count_check(const CLU_PB(JobSpec) * spec)
 {
+    const CLU_PB(Autoscale) *scale = spec->autoscale;
+
+    if (scale && (spec->pinned || spec->group || spec->every))
+        return BAD("autoscale: not for a job that is pinned, a group, or on every machine");
+    if (scale && (scale->min < 1 || scale->min > scale->max || scale->max > CLU_TASKS_MAX))
+        return BAD("autoscale: needs 1 <= min <= max <= %d", CLU_TASKS_MAX);
+    if (scale && scale->cpu_millis == 0)
+        return BAD("autoscale: cpu must say how much a task should use, such as 600m");
+    if (scale && scale->period_ms > 0 && scale->period_ms < PERIOD_MS_MIN)
+        return BAD("autoscale: period must be at least %d s", PERIOD_MS_MIN / 1000);
     if ((unsigned)spec->every > CLU_EVERY(DISK))
         return BAD("every: there is no %d", (int)spec->every);
     if (spec->every && spec->group)

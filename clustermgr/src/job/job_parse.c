@@ -84,7 +84,9 @@ static const struct unit bytes[] = { { "", 1 },
                                      { "GiB", 1ull << 30 },
                                      { "TiB", 1ull << 40 },
                                      { NULL, 0 } };
-static const struct unit times[] = { { "ms", 1 }, { "s", 1000 }, { "m", 60000 }, { NULL, 0 } };
+static const struct unit times[] = {
+    { "ms", 1 }, { "s", 1000 }, { "m", 60000 }, { "h", 3600000 }, { NULL, 0 }
+};
 
 static struct base_status u32_of(struct parse *parse, const yaml_node_t *node,
                                  const struct unit *units, uint32_t *out)
@@ -238,6 +240,20 @@ static struct base_status key_restart(struct parse *parse, const yaml_node_t *no
     return MAP_READ(parse, node, keys);
 }
 
+KEY_NUMBER_FN(key_min, u32_of, plain, &parse->spec->autoscale->min)
+KEY_NUMBER_FN(key_max, u32_of, plain, &parse->spec->autoscale->max)
+KEY_NUMBER_FN(key_target, u32_of, cpus, &parse->spec->autoscale->cpu_millis)
+KEY_NUMBER_FN(key_period, u32_of, times, &parse->spec->autoscale->period_ms)
+static struct base_status key_autoscale(struct parse *parse, const yaml_node_t *node)
+{
+    static const struct key keys[] = {
+        { "min", key_min }, { "max", key_max }, { "cpu", key_target }, { "period", key_period }
+    };
+
+    parse->spec->autoscale = CLU_NEW(parse->arena, Autoscale, autoscale);
+    return MAP_READ(parse, node, keys);
+}
+
 /* The constraint being read is the last one. */
 #define LAST_CONSTRAINT (parse->spec->constraints[parse->spec->n_constraints - 1])
 KEY_FN(key_attribute, string_of, &LAST_CONSTRAINT->attribute)
@@ -356,6 +372,7 @@ static const struct key job_keys[] = {
     { "args", key_args },
     { "environment", key_environment },
     { "tasks", key_tasks },
+    { "autoscale", key_autoscale },
     { "resources", key_resources },
     { "band", key_band },
     { "constraints", key_constraints },

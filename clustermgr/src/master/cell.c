@@ -210,6 +210,8 @@ static CH_WAITS struct base_status why(void *self, struct ch_call *call, const v
     clu__view_make(master, arena, &view, task, &subject);
     clu_schedule_explain(&view, subject, arena, &lines, &count);
     reply->task = task_message(master, task, arena);
+    if (task->job->spec->autoscale)
+        reply->scale = ch_data_str(clu__scale_of(master, task->job, arena).reason);
     reply->machines = BASE_NEW_ARRAY(arena, ProtobufCBinaryData, count + 1);
     for (size_t i = 0; i < count; i++)
         reply->machines[reply->n_machines++] = copy_str(arena, lines[i]); /* one for each machine */

@@ -247,6 +247,8 @@ static CH_WAITS struct base_status master_start(const struct ch_service_start *s
         status = ch_gate_spawn(&master->gate, "scheduler", clu__scheduler_fiber, master);
     if (!base_failed(status) && *master->config->credentials)
         status = clu__roster_start(master);
+    if (!base_failed(status))
+        status = ch_gate_spawn(&master->gate, "autoscaler", clu__autoscaler_fiber, master);
     if (base_failed(status)) {
         master_stop(master);
         return status;

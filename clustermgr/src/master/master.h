@@ -127,6 +127,12 @@ ch_fiber_fn clu__leases_fiber;
 bool clu__lease_extend(struct clu_master *master, uint64_t session);
 void clu__machine_heard(struct clu_master *master, struct clu_machine *machine);
 
+/* autoscaler.c */
+ch_fiber_fn clu__autoscaler_fiber;
+/* The decision for an autoscaled job, by the loads that were last measured. */
+struct clu_scale clu__scale_of(struct clu_master *master, const struct clu_job *job,
+                               struct base_arena *arena);
+
 /* scheduler.c */
 ch_fiber_fn clu__scheduler_fiber;
 struct clu_view;

@@ -444,6 +444,8 @@ bool clu__task_for_later(const struct clu_state *state, const struct clu_task *t
     struct clu_machine *machine;
     size_t placed = 0, open = 0;
 
+    if (task->job->spec->autoscale && task->index >= task->job->spec->autoscale->min)
+        return !task->machine;
     if (task->machine || !task->job->spec->distinct_machines)
         return false;
     for (uint32_t i = 0; i < task->job->spec->tasks; i++)

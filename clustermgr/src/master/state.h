@@ -9,6 +9,7 @@
 #include <bsd/sys/tree.h>
 
 #include "chassis/roster.h"
+#include "autoscale.h"
 #include "clustermgr/job.h"
 #include "consensus/log.h"
 #include "pb.h"
@@ -72,6 +73,10 @@ struct clu_job {
     CLU_PB(JobSpec) * spec;
     uint64_t generation;
     struct clu_task **tasks; /* spec->tasks of them */
+    struct clu_history history;
+    /* the leader's, not part of the state (autoscaler.c) */
+    uint64_t loads[CLU_LOOKS];
+    int64_t look_at;
 };
 struct clu_pin { /* where a pinned task's data is, also after its job was killed */
     TAILQ_ENTRY(clu_pin) entry;
@@ -136,7 +141,7 @@ struct clu_task *clu__task_find(const struct clu_state *state, const char *job, 
 struct clu_machine *clu__machine_find(const struct clu_state *state, const char *name);
 struct clu_pin *clu__pin_find(const struct clu_state *state, const char *job, uint32_t index);
 /* Whether a task waits, without harm, for a machine that the cell does not have: its job wants one
- * for each task, and every open machine has one. */
+ * for each task, and every open machine has one. Or autoscaling added it, and it has no place. */
 bool clu__task_for_later(const struct clu_state *state, const struct clu_task *task);
 /* The pin that ties the task to a machine, or NULL. */
 const struct clu_pin *clu__task_pin(const struct clu_state *state, const struct clu_task *task);

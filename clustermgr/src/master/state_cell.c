@@ -12,6 +12,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/param.h>
 
 /* ---- endpoints as names ---- */
 
@@ -93,6 +94,8 @@ void clu__job_resize(struct clu_state *state, struct clu_job *job, uint32_t coun
 /* How many tasks a job of this specification gets, when it has `now`. */
 static uint32_t tasks_wanted(const CLU_PB(JobSpec) * spec, uint32_t now)
 {
+    if (spec->autoscale)
+        return MAX(spec->autoscale->min, MIN(now, spec->autoscale->max));
     return spec->every ? now : spec->tasks;
 }
 
@@ -121,6 +124,13 @@ static void submit_job(struct clu_state *state, const CLU_PB(SubmitJobRequest) *
     clu__every_follow(state, wall_us);
 }
 
+/* Whether tasks must restart to follow the new specification. It has as many tasks as the old. */
+static bool needs_restart(const CLU_PB(JobSpec) * old, CLU_PB(JobSpec) next)
+{
+    next.autoscale = old->autoscale;
+    return !ch_proto_equal(&old->base, &next.base);
+}
+
 static void update_job(struct clu_state *state, CLU_PB(UpdateJobRequest) * request, int64_t wall_us,
                        struct clu__result *result)
 {
@@ -135,9 +145,9 @@ static void update_job(struct clu_state *state, CLU_PB(UpdateJobRequest) * reque
     before = job->spec->tasks;
     wanted = tasks_wanted(request->spec, before);
     request->spec->tasks = before;
-    if (!ch_proto_equal(&job->spec->base, &request->spec->base)) {
+    if (needs_restart(job->spec, *request->spec)) {
         job->generation = state->cell_changed = clu__change(state);
-    } else if (wanted == before) {
+    } else if (wanted == before && ch_proto_equal(&job->spec->base, &request->spec->base)) {
         result->number = job->generation;
         return;
     } else {
@@ -147,6 +157,19 @@ static void update_job(struct clu_state *state, CLU_PB(UpdateJobRequest) * reque
     clu__job_resize(state, job, wanted, wall_us);
     clu__every_follow(state, wall_us);
     result->number = job->generation;
+}
+
+static void scale(struct clu_state *state, const CLU_PB(Scale) * request, int64_t wall_us,
+                  struct base_arena *arena)
+{
+    struct clu_job *job = clu__job_find(state, clu_str(arena, request->job));
+
+    if (!job || !job->spec->autoscale)
+        return;
+    state->cell_changed = clu__change(state);
+    if (request->peak)
+        clu_history_note(&job->history, request->peak->slot, request->peak->cpu_millis);
+    clu__job_resize(state, job, tasks_wanted(job->spec, request->tasks), wall_us);
 }
 
 static void kill_job(struct clu_state *state, const CLU_PB(KillJobRequest) * request,
@@ -347,6 +370,9 @@ bool clu__apply_cell(struct clu_state *state, const CLU_PB(Command) * command,
         return true;
     case STRATA__CLUSTERMGR__V1__COMMAND__WHAT_KILL_JOB:
         kill_job(state, command->kill_job, result);
+        return true;
+    case STRATA__CLUSTERMGR__V1__COMMAND__WHAT_SCALE:
+        scale(state, command->scale, command->wall_us, result->arena);
         return true;
     case STRATA__CLUSTERMGR__V1__COMMAND__WHAT_REPORT:
         report(state, command->report, command->wall_us, result);

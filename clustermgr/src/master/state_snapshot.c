@@ -69,6 +69,21 @@ static CLU_PB(Task) * task_save(const struct clu_task *task, struct base_arena *
     return out;
 }
 
+static void history_save(const struct clu_history *history, struct base_arena *arena,
+                         CLU_PB(Job) * out)
+{
+    out->peaks = BASE_NEW_ARRAY(arena, CLU_PB(Peak) *, CLU_PEAKS);
+    for (size_t i = 0; i < CLU_PEAKS; i++) {
+        CLU_PB(Peak) * peak;
+
+        if (history->peaks[i].cpu_millis == 0)
+            continue;
+        peak = out->peaks[out->n_peaks++] = CLU_NEW(arena, Peak, peak);
+        peak->slot = history->peaks[i].slot;
+        peak->cpu_millis = history->peaks[i].cpu_millis;
+    }
+}
+
 static void jobs_save(struct clu_state *state, struct base_arena *arena, CLU_PB(CellState) * out)
 {
     struct clu_job *job;
@@ -84,6 +99,7 @@ static void jobs_save(struct clu_state *state, struct base_arena *arena, CLU_PB(
 
         record->spec = job->spec;
         record->generation = job->generation;
+        history_save(&job->history, arena, record);
         for (uint32_t i = 0; i < job->spec->tasks; i++)
             out->tasks[out->n_tasks++] = task_save(job->tasks[i], arena);
     }
@@ -216,6 +232,8 @@ static bool jobs_restore(struct clu_state *state, const CLU_PB(CellState) * from
         job->tasks = calloc(record->spec->tasks + 1, sizeof(*job->tasks));
         if (!job->tasks)
             abort();
+        for (size_t k = 0; k < record->n_peaks; k++)
+            clu_history_note(&job->history, record->peaks[k]->slot, record->peaks[k]->cpu_millis);
         expected += record->spec->tasks;
     }
     for (size_t i = 0; i < from->n_tasks; i++)

@@ -79,6 +79,7 @@ static Strata__Clustermgr__V1__JobSpec *job_load(size_t i)
 
     MUST(!base_failed(status), "%s", base_status_text(&status));
     spec->tasks = cell.options.zones ? 1 : changes[i].tasks;
+    spec->autoscale = NULL;
     spec->front = ch_data_of(BASE_BYTES_EMPTY);
     spec->args = BASE_NEW_ARRAY(&cell.arena, ProtobufCBinaryData, 10);
     for (spec->n_args = 0; changes[i].args[spec->n_args]; spec->n_args++)

@@ -1,0 +1,91 @@
+/* autoscaler.c: the leader's fiber that scales jobs: reported load -> autoscale.c -> a command.
+ * The history is part of the replicated state, so the next leader decides as this one would. */
+#include "chassis/log.h"
+#include "master.h"
+
+/* A job with at most one task a machine must shrink when a machine is drained. Otherwise its task
+ * there would have nowhere to go. */
+static uint32_t room_of(struct clu_state *state, const struct clu_job *job)
+{
+    struct clu_machine *machine;
+    uint32_t room = 0;
+
+    if (!job->spec->distinct_machines)
+        return CLU_TASKS_MAX;
+    RB_FOREACH(machine, clu_machines, &state->machines)
+    room += machine->mode != CLU_MACHINE(DRAINING);
+    return room;
+}
+
+struct clu_scale clu__scale_of(struct clu_master *master, const struct clu_job *job,
+                               struct base_arena *arena)
+{
+    struct clu_scale_view view = { .limits = job->spec->autoscale,
+                                   .history = &job->history,
+                                   .wall_us = ch_wall_us(master->env),
+                                   .tasks = job->spec->tasks,
+                                   .room = room_of(master->state, job),
+                                   .settled = true };
+
+    memcpy(view.loads, job->loads, sizeof(view.loads));
+    for (uint32_t i = 0; i < job->spec->tasks; i++)
+        view.settled &= job->tasks[i]->healthy || !job->tasks[i]->machine;
+    return clu_autoscale(&view, arena);
+}
+
+static void load_measure(struct clu_job *job)
+{
+    memmove(job->loads + 1, job->loads, sizeof(job->loads) - sizeof(job->loads[0]));
+    job->loads[0] = 0;
+    for (uint32_t i = 0; i < job->spec->tasks; i++)
+        if (job->tasks[i]->state == CLU_TASK(RUNNING))
+            job->loads[0] += job->tasks[i]->cpu_millis_used;
+}
+
+/* The job may be gone afterwards. */
+static CH_WAITS void look(struct clu_master *master, struct clu_job *job, struct base_arena *arena)
+{
+    CLU_PB(Command) *command = CLU_NEW(arena, Command, command);
+    CLU_PB(CommandReply) *reply = NULL;
+    struct clu_scale scale;
+
+    job->look_at = ch_in(master->env, clu_usage_ms(job->spec) * CH_MS);
+    load_measure(job);
+    scale = clu__scale_of(master, job, arena);
+    if (scale.tasks != job->spec->tasks)
+        ch_info(master->env, "job %s gets %s", job->name, scale.reason);
+    else if (scale.peak == 0)
+        return;
+    command->what_case = STRATA__CLUSTERMGR__V1__COMMAND__WHAT_SCALE;
+    command->scale = CLU_NEW(arena, Scale, scale);
+    command->scale->job = ch_data_str(base_arena_strdup(arena, job->name));
+    command->scale->tasks = scale.tasks;
+    if (scale.peak > 0) {
+        command->scale->peak = CLU_NEW(arena, Peak, peak);
+        command->scale->peak->slot = scale.slot;
+        command->scale->peak->cpu_millis = scale.peak;
+    }
+    /* After a failure the next look decides again. */
+    base_status_drop(
+        clu__propose(master, command, clu__propose_deadline(master, NULL), arena, &reply));
+}
+
+void clu__autoscaler_fiber(void *arg)
+{
+    CH_FIBER_ENTRY();
+    struct clu_master *master = arg;
+
+    while (!ch_cancelled()) {
+        struct base_arena arena = { 0 };
+        struct clu_job *job, *next = NULL;
+
+        RB_FOREACH(job, clu_jobs, &master->state->jobs)
+        if (master->term > 0 && job->spec->autoscale && (!next || job->look_at < next->look_at))
+            next = job;
+        if (next && next->look_at <= ch_now(master->env))
+            look(master, next, &arena);
+        else if (ch_cond_wait(&master->changed, next ? next->look_at : CH_NEVER) == CH_CANCELLED)
+            return;
+        base_arena_free(&arena);
+    }
+}
