@@ -62,32 +62,74 @@ static CH_WAITS struct base_status jobs_get(struct cli *cli, CLI_PB(ListJobsRepl
                          reply);
 }
 
+static CH_WAITS struct base_status spec_get(struct cli *cli, const char *name,
+                                            CLI_PB(JobSpec) * *spec)
+{
+    CLI_PB(ListJobsReply) *reply = NULL;
+
+    BASE_TRY(jobs_get(cli, &reply));
+    for (size_t i = 0; i < reply->n_jobs; i++) {
+        *spec = reply->jobs[i]->spec;
+        if (base_bytes_eq_str(ch_bytes_of((*spec)->name), name))
+            return BASE_STATUS_OK;
+    }
+    return base_status_make(BASE_NOT_FOUND, "there is no job %s; strata job list shows them", name);
+}
+
+/* Updates the job, or kills it when `next` is NULL. Asks first or refuses when that could hurt. */
+static CH_WAITS struct base_status change(struct cli *cli, const char *name, CLI_PB(JobSpec) * next,
+                                          bool yes)
+{
+    CLI_PB(JobSpec) *now = NULL;
+    struct clu_harm harm;
+
+    BASE_TRY(spec_get(cli, name, &now));
+    harm = clu_job_harm(now, next, &cli->arena);
+    if (harm.refused)
+        return base_status_make(BASE_FAILED_PRECONDITION, "refused: %s", harm.text);
+    if (harm.text && !cli_agreed(yes, "%s", harm.text))
+        return base_status_make(BASE_CANCELLED, "job %s stays as it is", name);
+    return next ? update(cli, next) : kill_job(cli, name);
+}
+
 static CH_WAITS struct base_status scale(struct cli *cli, const char *name, const char *count,
                                          bool yes)
 {
-    CLI_PB(ListJobsReply) *reply = NULL;
+    CLI_PB(JobSpec) *spec = NULL;
     char *end = NULL;
     unsigned long tasks = strtoul(count, &end, 10);
-    struct base_status status;
 
-    if (end == count || *end)
-        return base_status_make(BASE_INVALID_ARGUMENT, "\"%s\" is not a number of tasks", count);
-    status = jobs_get(cli, &reply);
-    if (base_failed(status))
-        return status;
-    for (size_t i = 0; i < reply->n_jobs; i++) {
-        if (!base_bytes_eq_str(ch_bytes_of(reply->jobs[i]->spec->name), name))
-            continue;
-        if (reply->jobs[i]->spec->pinned && tasks < reply->jobs[i]->spec->tasks &&
-            !cli_agreed(yes,
-                        "tasks of %s stop that keep data on their machines; to take a machine out "
-                        "of the cell, strata machine drain first moves what is there",
-                        name))
-            return base_status_make(BASE_CANCELLED, "job %s stays as it is", name);
-        reply->jobs[i]->spec->tasks = (uint32_t)tasks;
-        return update(cli, reply->jobs[i]->spec);
+    if (end == count || *end || tasks > CLU_TASKS_MAX)
+        return base_status_make(BASE_INVALID_ARGUMENT,
+                                "\"%s\" is not a number of tasks from 0 to %d", count,
+                                CLU_TASKS_MAX);
+    BASE_TRY(spec_get(cli, name, &spec));
+    if (spec->every)
+        return base_status_make(BASE_FAILED_PRECONDITION,
+                                "refused: %s runs on every machine, so it grows when one joins; "
+                                "strata machine drain takes one out of the cell safely",
+                                name);
+    spec->tasks = (uint32_t)tasks;
+    if (spec->autoscale) {
+        spec->autoscale->min = spec->tasks;
+        if (spec->autoscale->max < spec->tasks)
+            spec->autoscale->max = spec->tasks;
     }
-    return base_status_make(BASE_NOT_FOUND, "there is no job %s; strata job list shows them", name);
+    BASE_TRY(change(cli, name, spec, yes));
+    if (spec->autoscale)
+        printf("job %s follows its load, now with %lu to %" PRIu32 " tasks\n", name, tasks,
+               spec->autoscale->max);
+    return BASE_STATUS_OK;
+}
+
+static const char *kind_of(struct cli *cli, const CLI_PB(JobSpec) * spec)
+{
+    if (spec->autoscale)
+        return base_arena_printf(&cli->arena, "%" PRIu32 " to %" PRIu32 " by load",
+                                 spec->autoscale->min, spec->autoscale->max);
+    if (spec->every == STRATA__CLUSTERMGR__V1__EVERY__EVERY_DISK)
+        return "on every disk";
+    return spec->every ? "on every machine" : spec->pinned ? "pinned" : "";
 }
 
 static CH_WAITS struct base_status list(struct cli *cli)
@@ -109,7 +151,7 @@ static CH_WAITS struct base_status list(struct cli *cli)
                                 base_arena_printf(&cli->arena, "%" PRIu32, job->tasks_healthy),
                                 cli_str(cli, job->spec->command),
                                 cli_str(cli, job->spec->front),
-                                job->spec->pinned ? "pinned" : "" };
+                                kind_of(cli, job->spec) };
 
         cli_table_row(&table, cells);
     }
@@ -130,9 +172,10 @@ int cli_job(struct cli *cli, int argc, char **argv)
     if (argc == 3 && with_file) {
         status = file_parse(cli, argv[2], &spec);
         if (!base_failed(status))
-            status = strcmp(what, "submit") == 0 ? submit(cli, spec) : update(cli, spec);
+            status = strcmp(what, "submit") == 0 ? submit(cli, spec)
+                                                 : change(cli, cli_str(cli, spec->name), spec, yes);
     } else if (argc == 3 && strcmp(what, "kill") == 0) {
-        status = kill_job(cli, argv[2]);
+        status = change(cli, argv[2], NULL, yes);
     } else if (argc == 4 && strcmp(what, "scale") == 0) {
         status = scale(cli, argv[2], argv[3], yes);
     } else if (argc == 2 && strcmp(what, "list") == 0) {

@@ -21,4 +21,13 @@ struct base_status clu_job_check(const Strata__Clustermgr__V1__JobSpec *spec) BA
 struct base_status clu_job_parse(struct base_bytes yaml, const char *file, struct base_arena *arena,
                                  Strata__Clustermgr__V1__JobSpec **spec) BASE_MUST_CHECK;
 
+/* The harm that a change of a job may do, for tools that ask before they act. */
+struct clu_harm {
+    const char *text; /* what would happen; NULL: no harm */
+    bool refused;     /* asking is not enough; the text says what to do instead */
+};
+/* `next` NULL: the job is to be killed. The text lives in `arena`. */
+struct clu_harm clu_job_harm(const Strata__Clustermgr__V1__JobSpec *now,
+                             const Strata__Clustermgr__V1__JobSpec *next, struct base_arena *arena);
+
 #endif

@@ -37,6 +37,11 @@ step "three machines"
 "$strata" up --machines 3 || fail "up --machines 3"
 three_masters
 refuses 'only 2 others take tasks' machine drain m2
+refuses 'strata machine drain' job scale blockserver 1 --yes
+refuses 'strata masters remove' job scale blockmaster 1 --yes
+refuses 'cannot serve all data' job scale txserver 1 --yes
+refuses 'add --yes' job kill blockserver
+refuses 'would restart without --' job update "$(dirname "$strata")/jobs/queryserver.yaml"
 step "a fourth, and load"
 "$strata" up --machines 4 || fail "up --machines 4"
 load 1 & loads=$!

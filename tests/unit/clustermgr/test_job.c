@@ -95,3 +95,51 @@ Test(job, mistakes_name_the_line)
         base_arena_free(&arena);
     }
 }
+
+Test(job, changes_that_could_hurt_are_asked_about_or_refused)
+{
+    enum verdict { FINE, ASKED, REFUSED };
+    static const struct {
+        const char *both, *now, *next; /* next NULL: it is killed */
+        enum verdict verdict;
+    } cases[] = {
+        { "owner: strata, pinned: true", "tasks: 50", "tasks: 10", REFUSED },
+        { "owner: strata, pinned: true", "tasks: 3", "tasks: 2", ASKED },
+        { "owner: strata, pinned: true", "tasks: 3", "tasks: 5", FINE },
+        { "owner: strata, pinned: true", "tasks: every-disk", "tasks: 10", REFUSED },
+        { "owner: strata, pinned: true", "tasks: 3, spread: machine", "tasks: every-disk", FINE },
+        { "owner: strata, pinned: true, tasks: every-disk", "",
+          "constraints: [{ attribute: rack, value: r }]", REFUSED },
+        { "pinned: true, group: true", "tasks: 5", "tasks: 4", REFUSED },
+        { "owner: strata", "pinned: true", "", REFUSED },
+        { "owner: strata", "tasks: 3", "tasks: 1", FINE },
+        { "owner: strata", "tasks: 3", "tasks: 0", ASKED },
+        { "owner: strata", "spread: machine", "", ASKED },
+        { "owner: strata", "args: [--zones=a]", "args: [--zones=b]", FINE },
+        { "owner: strata", "args: [--zones=a]", "args: [--zone=a]", ASKED },
+        { "owner: strata", "", NULL, ASKED },
+        { "pinned: true", "tasks: 3", "tasks: 1", ASKED },
+        { "pinned: true", "", NULL, ASKED },
+        { "owner: anna", "", NULL, FINE },
+    };
+
+    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+        const char *texts[] = { cases[i].now, cases[i].next };
+        CLU_PB(JobSpec) * specs[2] = { 0 };
+        struct base_arena arena = { 0 };
+        struct clu_harm harm;
+
+        for (size_t k = 0; k < 2 && texts[k]; k++) {
+            const char *yaml = base_arena_printf(&arena, "{ name: a, command: b, %s, %s }",
+                                                 cases[i].both, texts[k]);
+
+            cr_assert(!base_failed(parse(yaml, &arena, &specs[k])), "%s", yaml);
+        }
+        harm = clu_job_harm(specs[0], specs[1], &arena);
+        cr_assert_eq(harm.refused ? REFUSED
+                     : harm.text  ? ASKED
+                                  : FINE,
+                     cases[i].verdict, "case %zu", i);
+        base_arena_free(&arena);
+    }
+}
