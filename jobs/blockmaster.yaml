@@ -7,4 +7,4 @@ tasks: 3
 group: true
 spread: machine
 pinned: true
-resources: { cpu: 250m, memory: 256MiB, disk: 1GiB }
+resources: { cpu: 200m, memory: 256MiB, disk: 1GiB }

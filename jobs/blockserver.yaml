@@ -4,5 +4,5 @@ owner: strata
 command: blockserver
 tasks: every-disk
 pinned: true
-resources: { cpu: 500m, memory: 512MiB, disk: 8GiB }
+resources: { cpu: 200m, memory: 256MiB, disk: 1GiB }
 after: [blockmaster]

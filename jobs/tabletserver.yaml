@@ -5,5 +5,5 @@ command: tabletserver
 tasks: 3 # on one computer
 autoscale: { min: 3, max: 64, cpu: 500m } # on real hosts, at most one a machine
 front: bigtable
-resources: { cpu: 500m, memory: 1GiB }
+resources: { cpu: 300m, memory: 1GiB }
 after: [tabletmaster]

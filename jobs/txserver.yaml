@@ -5,5 +5,5 @@ command: txserver
 tasks: 3
 spread: machine
 pinned: true
-resources: { cpu: 500m, memory: 1GiB, disk: 2GiB }
+resources: { cpu: 300m, memory: 1GiB, disk: 2GiB }
 after: [tabletserver]

@@ -12,6 +12,9 @@ struct ch_process_spec {
     const char *log_path; /* stdout and stderr are appended there */
     /* PR_SET_PDEATHSIG(SIGKILL). Else it is a session of its own and outlives the agent. */
     bool die_with_parent;
+    /* The files cgroup.procs of cgroups that it enters before its program starts, so that no child
+     * of it is born outside. NULL-terminated or NULL. A failure is ignored. */
+    const char *const *cgroups;
 };
 struct base_status ch_process_start(struct ch_env *env, const struct ch_process_spec *spec,
                                     struct ch_process **process) CH_WAITS BASE_MUST_CHECK;

@@ -272,6 +272,8 @@ static void child_main(const struct ch_process_spec *spec, char **environment, p
         _exit(127);
     if (!spec->die_with_parent && setsid() < 0)
         child_fail(report, "setsid");
+    for (const char *const *file = spec->cgroups; file && *file; file++)
+        (void)!write(open(*file, O_WRONLY | O_CLOEXEC), "0", 1);
     int null = open("/dev/null", O_RDONLY);
     if (null < 0 || dup2(null, STDIN_FILENO) < 0)
         child_fail(report, "/dev/null");

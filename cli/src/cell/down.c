@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "cli.h"
+#include "fleet/machine_settings.h"
 
 enum { DRAIN_MS = 20000, INIT_MS = 20000, LEFT_MS = 5000, KILL_MS = 5000, REACH_MS = 2000 };
 
@@ -130,6 +131,7 @@ bool cli_end(struct cli *cli, const char *machine, bool at_once)
     } while (!cli_wait_gone(cli, machine, "", 200) && ch_now(cli->env) < deadline &&
              !ch_cancelled());
     cli_processes(cli, machine, &left);
+    cli_machine_cgroups_sweep(cli, machine);
     return left == 0;
 }
 

@@ -18,6 +18,7 @@
 #include "chassis/process.h"
 #include "cli.h"
 #include "upgrade/trial.h"
+#include "fleet/machine_settings.h"
 
 enum {
     BACKOFF_MIN_MS = 100,
@@ -232,7 +233,9 @@ static void agent_prepare(struct child *child)
     BASE_ASSERT(machine);
     argv[n++] = base_arena_printf(&cli->arena, "%s/clusteragent", cli->bin_dir);
     argv[n++] = base_arena_printf(&cli->arena, "--machine=%s", machine->name);
-    argv[n++] = base_arena_printf(&cli->arena, "--listen=%s:0", machine->address);
+    argv[n++] = base_arena_printf(&cli->arena, "--listen=%s:%d", machine->address,
+                                  cli_is_fleet(cli) ? cli->cell.master_port + 1 : 0);
+    n += cli_machine_settings_flag(cli, machine->name, argv + n);
     argv[n++] = base_arena_printf(&cli->arena, "--admin=%s:0",
                                   cli_is_fleet(cli) ? "127.0.0.1" : machine->address);
     argv[n++] = base_arena_printf(&cli->arena, "--zone=%s", machine->zone);

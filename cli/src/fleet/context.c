@@ -84,7 +84,7 @@ static CH_WAITS struct base_status join(struct cli *cli, const char *address,
         return base_status_make(BASE_INVALID_ARGUMENT, "--as %s: a name has no dot and no slash",
                                 name);
     base_status_drop(cli_cell_enter(cli, folder_of(cli, name)));
-    BASE_TRY(cli_join(cli, address, token, "", ""));
+    BASE_TRY(cli_join(cli, address, token, "", "", NULL));
     BASE_TRY(cli_admin_wait(cli));
     return use(cli, name);
 }

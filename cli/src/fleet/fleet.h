@@ -27,7 +27,8 @@ struct base_status cli_invite(struct cli *cli, const char *admin,
                               const char *machine) CH_WAITS BASE_MUST_CHECK;
 /* Answers an invitation, and makes DIR. `machine` and `host` are "" for an administrator. */
 struct base_status cli_join(struct cli *cli, const char *address, const struct ch_join_token *token,
-                            const char *machine, const char *host) CH_WAITS BASE_MUST_CHECK;
+                            const char *machine, const char *host,
+                            const char *settings) CH_WAITS BASE_MUST_CHECK;
 /* False, with a message on stderr: the text is no token. */
 bool cli_token_parse(const char *text, struct ch_join_token *token);
 int cli_machine_join(struct cli *cli, int argc, char **argv) CH_WAITS;

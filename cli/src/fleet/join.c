@@ -8,6 +8,7 @@
 
 #include "fleet.h"
 #include "chassis/version.h"
+#include "machine_settings.h"
 
 enum { TOKEN_S = 3600, UP_MS = 30000, POLL_MS = 100, FETCH_S = 10, LIFETIME_S_MIN = 10 };
 
@@ -73,18 +74,22 @@ int cli_cell(struct cli *cli, int argc, char **argv)
                *machine = cli_take_flag(&argc, argv, "--machine"),
                *first = cli_take_flag(&argc, argv, "--zone-of"),
                *lifetime = cli_take_flag(&argc, argv, "--certificate-lifetime");
+    const char *settings = cli_machine_settings_take(cli, &argc, argv);
     bool witness = cli_take_switch(&argc, argv, "--witness");
     int64_t lifetime_s = lifetime ? cli_seconds_parse(lifetime) : 0;
     struct base_status status;
 
-    if (argc < 2 || strcmp(argv[1], "init") != 0 || !address || (witness && !first) ||
+    if (!settings || argc < 2 || strcmp(argv[1], "init") != 0 || !address || (witness && !first) ||
         (lifetime && lifetime_s < LIFETIME_S_MIN))
         return cli_usage("cell init --advertise ADDRESS [--name CELL] [--machine NAME] [--zone-of "
                          "FIRST_CELL [--witness]] "
-                         "[--certificate-lifetime 365d] [flags of strata up]");
+                         "[--certificate-lifetime 365d] " CLI_MACHINE_SETTINGS_USAGE
+                         " [flags of strata up]");
     status = cell_make(cli, cell ? cell : "main", machine ? machine : "m1", address, lifetime_s);
     cli->cell.first_zone = first ? first : cli->cell.cell;
     cli->cell.witness = witness;
+    if (!base_failed(status))
+        status = cli_machine_settings_write(cli, cli->cell.self, settings);
     if (!base_failed(status))
         status = cli_cell_save(cli);
     if (base_failed(status))
@@ -236,7 +241,7 @@ static CH_WAITS struct base_status request_make(struct cli *cli, const char *fol
 }
 
 struct base_status cli_join(struct cli *cli, const char *address, const struct ch_join_token *token,
-                            const char *machine, const char *host)
+                            const char *machine, const char *host, const char *settings)
 {
     const char *folder = cli_path(cli, *machine ? "credentials" : "admin");
     CLI_PB(JoinRequest) request = STRATA__CLUSTERMGR__V1__JOIN_REQUEST__INIT;
@@ -267,6 +272,8 @@ struct base_status cli_join(struct cli *cli, const char *address, const struct c
     cli->cell.cell = (char *)token->cell;
     cli->cell.self = machine;
     cli->cell.founded = true;
+    if (settings) /* first, because a waiting init starts the agent when it finds the cell */
+        BASE_TRY(cli_machine_settings_write(cli, machine, settings));
     BASE_TRY(cli_cell_save(cli));
     cli_reconnect(cli);
     return cli_cell_load(cli);
@@ -276,14 +283,16 @@ int cli_machine_join(struct cli *cli, int argc, char **argv)
 {
     const char *host = cli_take_flag(&argc, argv, "--advertise"),
                *machine = cli_take_flag(&argc, argv, "--machine");
+    const char *settings = cli_machine_settings_take(cli, &argc, argv);
     struct ch_join_token token;
     struct base_status status;
 
-    if (argc != 4 || !host || !machine || !*host || !*machine)
-        return cli_usage("machine join ADDRESS TOKEN --machine NAME --advertise ITS_ADDRESS");
+    if (!settings || argc != 4 || !host || !machine || !*host || !*machine)
+        return cli_usage("machine join ADDRESS TOKEN --machine NAME --advertise "
+                         "ITS_ADDRESS " CLI_MACHINE_SETTINGS_USAGE);
     if (!cli_token_parse(argv[3], &token))
         return CLI_USAGE;
-    status = cli_join(cli, argv[2], &token, machine, host);
+    status = cli_join(cli, argv[2], &token, machine, host, settings);
     if (!base_failed(status))
         status = cli_fleet_start(cli);
     if (base_failed(status))

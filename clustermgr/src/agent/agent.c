@@ -34,9 +34,15 @@ static const struct ch_config_key keys[] = {
     KEY(bin_dir, "bin-dir", CH_CONFIG_STRING, "",
         "folder of the programs that jobs name; when not given, the agent's own"),
     KEY(cpu_millis, "cpu-millis", CH_CONFIG_INT, "4000",
-        "thousandths of a core that tasks may ask for"),
-    KEY(memory, "memory", CH_CONFIG_SIZE, "8GiB", "memory that tasks may ask for"),
-    KEY(disk, "disk", CH_CONFIG_SIZE, "16GiB", "disk space that tasks may ask for"),
+        "thousandths of a core that tasks may ask for; 0: detected"),
+    KEY(memory, "memory", CH_CONFIG_SIZE, "8GiB", "memory that tasks may ask for; 0: detected"),
+    KEY(disk, "disk", CH_CONFIG_SIZE, "16GiB", "disk space that tasks may ask for; 0: detected"),
+    KEY(disks, "disks", CH_CONFIG_STRING, "",
+        "a folder on each disk, A,B,..., for jobs on every disk; empty: --data-dir"),
+    KEY(ports, "ports", CH_CONFIG_STRING, "",
+        "the ports that tasks listen on, FIRST-LAST; empty: any"),
+    KEY(limits, "limits", CH_CONFIG_BOOL, "false",
+        "the kernel limits each task's CPU and memory (cgroups)"),
     KEY(log_bytes, "log-bytes", CH_CONFIG_SIZE, "16MiB",
         "size at which a task's log is rotated; one older piece is kept"),
 };
@@ -291,9 +297,10 @@ static CLU_PB(ReportRequest) * report_message(struct clu_agent *agent, struct ba
     out->machine->rack = ch_data_str(agent->config->rack);
     out->machine->agent = ch_data_str(ch_server_address(agent->server));
     out->machine->capacity = CLU_NEW(arena, Resources, resources);
-    out->machine->capacity->cpu_millis = (uint64_t)agent->config->cpu_millis;
-    out->machine->capacity->memory_bytes = agent->config->memory;
-    out->machine->capacity->disk_bytes = agent->config->disk;
+    out->machine->capacity->cpu_millis = agent->host.cpu_millis;
+    out->machine->capacity->memory_bytes = agent->host.memory_bytes;
+    out->machine->capacity->disk_bytes = agent->host.disk_bytes;
+    out->machine->disks = ch_data_str(agent->config->disks);
     TAILQ_FOREACH(task, &agent->tasks, entry)
     count++;
     out->tasks = BASE_NEW_ARRAY(arena, CLU_PB(Task) *, count + 1);
@@ -460,6 +467,7 @@ static CH_WAITS void agent_stop(void *self)
         clu__agent_task_free(TAILQ_FIRST(&agent->tasks));
     if (agent->master)
         ch_leader_free(agent->master);
+    base_arena_free(&agent->host.arena);
     free(agent->dir);
     free(agent->address);
     free(agent->bin_dir);
@@ -535,6 +543,7 @@ static CH_WAITS struct base_status agent_serve(void *self)
     if (base_failed(status))
         return status;
     clu__agent_orphans_kill(agent);
+    BASE_TRY(clu__agent_host_open(agent));
     TAILQ_FOREACH_SAFE(task, &agent->tasks, entry, next)
     task_begin(agent, task);
     for (size_t i = 0; !base_failed(status) && i < sizeof(fibers) / sizeof(fibers[0]); i++)

@@ -12,6 +12,7 @@
 #include "chassis/rpc_server.h"
 #include "chassis/service.h"
 #include "clustermgr/versions.h"
+#include "clustermgr/host.h"
 #include "pb.h"
 
 enum {
@@ -30,6 +31,8 @@ enum {
 
 struct clu_agent_config {
     char *rack, *bin_dir;
+    char *disks, *ports;
+    bool limits;
     int64_t cpu_millis;
     uint64_t memory, disk, log_bytes;
 };
@@ -68,6 +71,15 @@ struct clu_agent_task {
     ch_time cpu_at;
 };
 
+/* The machine as agent_host.c found it at the start. */
+struct clu_agent_host {
+    struct base_arena arena;
+    uint64_t cpu_millis, memory_bytes, disk_bytes; /* that tasks may ask for */
+    uint32_t port_first, port_last, port_next;     /* 0: tasks take any port */
+    bool limited;                                  /* tasks get cgroups */
+    struct clu_cgroups cgroups;
+};
+
 struct clu_agent {
     struct ch_env *env;
     const struct clu_agent_config *config;
@@ -76,6 +88,7 @@ struct clu_agent {
     char *bin_dir;
     struct ch_server *server;
     struct ch_leader *master;
+    struct clu_agent_host host;
     struct ch_gate gate; /* every fiber of the agent */
     TAILQ_HEAD(, clu_agent_task) tasks;
     char *cell_id; /* "" before the first assignments */
@@ -127,6 +140,21 @@ void clu__agent_versions_serve(struct clu_agent *agent, const struct ch_service_
 void clu__agent_version_accepted(struct clu_agent *agent);
 /* The path of the task's program: of the task's version if that is installed, else the agent's. */
 const char *clu__agent_program(struct clu_agent_task *task, struct base_arena *arena) CH_WAITS;
+
+/* ---- agent_host.c: what the machine gives its tasks ---- */
+struct base_status clu__agent_host_open(struct clu_agent *agent) CH_WAITS BASE_MUST_CHECK;
+/* Gives the task a port of the machine's range, unless it has one. */
+struct base_status clu__agent_port_choose(struct clu_agent_task *task) BASE_MUST_CHECK;
+const char *clu__agent_data_dir(const struct clu_agent_task *task, struct base_arena *arena);
+/* Fails when the folder of the disk is not there. "" is the agent's own disk. */
+struct base_status clu__agent_disk_check(struct clu_agent *agent,
+                                         const char *disk) CH_WAITS BASE_MUST_CHECK;
+/* Makes the task's cgroup. Returns `cgroups` for its ch_process_spec. */
+const char **clu__agent_limits_prepare(struct clu_agent_task *task, struct base_arena *arena);
+/* Makes sure that the task's process is in its cgroup, also one that was adopted. */
+void clu__agent_limits_apply(struct clu_agent_task *task);
+/* After the process has ended: notes in last_exit if memory was why, and removes the cgroup. */
+void clu__agent_limits_end(struct clu_agent_task *task) CH_WAITS;
 
 /* ---- agent_state.c: what outlives the agent ---- */
 struct base_status clu__agent_load(struct clu_agent *agent) CH_WAITS BASE_MUST_CHECK;

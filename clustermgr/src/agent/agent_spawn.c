@@ -7,7 +7,7 @@
 #include "agent.h"
 
 struct places {
-    const char *program, *data_dir, *port_file, *log;
+    const char *program, *disk, *data_dir, *port_file, *log;
 };
 
 static const char *job_of(const struct clu_agent_task *task, struct base_arena *arena)
@@ -144,6 +144,7 @@ static CH_WAITS struct base_status folders_make(struct clu_agent *agent,
 {
     struct base_status status = BASE_STATUS_OK;
 
+    BASE_TRY(clu__agent_disk_check(agent, places->disk));
     if (data > 0)
         status = stale_put_aside(agent->env, places->data_dir, data, arena);
     if (!base_failed(status))
@@ -170,8 +171,8 @@ struct base_status clu__agent_spawn(struct clu_agent_task *task, struct clu_agen
     bool front = task->assignment->front.len > 0;
     uint64_t data = task->assignment->data;
 
-    places.data_dir = base_arena_printf(&arena, "%s/tasks/%s/%" PRIu32, agent->dir,
-                                        job_of(task, &arena), task->assignment->index);
+    places.disk = clu_str(&arena, task->assignment->disk);
+    places.data_dir = clu__agent_data_dir(task, &arena);
     places.port_file = port_path(task, &arena);
     places.log = clu__agent_log_path(task, &arena);
     spec = (struct ch_process_spec){
@@ -179,6 +180,7 @@ struct base_status clu__agent_spawn(struct clu_agent_task *task, struct clu_agen
         .environment = environment_make(task, &arena),
         .directory = places.data_dir,
         .log_path = places.log,
+        .cgroups = clu__agent_limits_prepare(task, &arena),
     };
     status = folders_make(agent, &places, data, &arena);
     if (front)

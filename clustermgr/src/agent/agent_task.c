@@ -94,7 +94,9 @@ static CH_WAITS struct base_status run_begin(struct life *life, bool adopt)
         clu__str_set(&task->endpoint, BASE_BYTES_EMPTY);
         clu__str_set(&task->admin, BASE_BYTES_EMPTY);
         state_set(task, CLU_TASK(STARTING), false);
-        status = clu__agent_spawn(task, run);
+        status = clu__agent_port_choose(task);
+        if (!base_failed(status))
+            status = clu__agent_spawn(task, run);
     }
     if (!base_failed(status))
         status = ch_gate_spawn(&agent->gate, "task waiter", waiter_fiber, run);
@@ -105,12 +107,15 @@ static CH_WAITS struct base_status run_begin(struct life *life, bool adopt)
             ch_process_free(run->process);
         }
         free(run);
+        if (!adopt || status.code == BASE_NOT_FOUND) /* else its process runs on */
+            clu__agent_limits_end(task);
         return status;
     }
     task->run = run;
     task->pid = ch_process_pid(run->process);
     task->start_time = ch_process_start_time(run->process);
     life->began = ch_now(life->env);
+    clu__agent_limits_apply(task);
     ch_count(adopt ? agent->metrics.adoptions : agent->metrics.starts, 1);
     ch_info(life->env, "task " NAME_FMT ": %s, pid %" PRId64, NAME_ARGS(task),
             adopt ? "adopted" : "started", task->pid);
@@ -316,6 +321,7 @@ static CH_WAITS void round_end(struct life *life)
     bool asked = !task->wanted || task->replaced || clu__agent_task_held(task);
 
     exit_describe(task);
+    clu__agent_limits_end(task);
     ch_count(task->agent->metrics.exits, 1);
     ch_info(life->env, "task " NAME_FMT ": pid %" PRId64 " %s%s", NAME_ARGS(task), task->pid,
             task->last_exit, asked ? " (told to stop)" : "");

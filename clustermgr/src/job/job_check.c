@@ -113,6 +113,9 @@ struct base_status clu_job_check(const CLU_PB(JobSpec) * spec)
          spec->resources->memory_bytes > 1ull << 50 || spec->resources->disk_bytes > 1ull << 60))
         return BAD("job %.*s: resources: more than any machine has",
                    BASE_FMT(ch_bytes_of(spec->name)));
+    if (spec->memory_limit && spec->resources && spec->memory_limit < spec->resources->memory_bytes)
+        return BAD("job %.*s: resources: memory_limit is less than memory",
+                   BASE_FMT(ch_bytes_of(spec->name)));
     status = lists_check(spec);
     if (!base_failed(status))
         status = count_check(spec);

@@ -191,11 +191,13 @@ static struct base_status map_read(struct parse *parse, const yaml_node_t *node,
 
 KEY_NUMBER_FN(key_cpu, number_of, cpus, &parse->spec->resources->cpu_millis)
 KEY_NUMBER_FN(key_memory, number_of, bytes, &parse->spec->resources->memory_bytes)
+KEY_NUMBER_FN(key_memory_limit, number_of, bytes, &parse->spec->memory_limit)
 KEY_NUMBER_FN(key_disk, number_of, bytes, &parse->spec->resources->disk_bytes)
 static struct base_status key_resources(struct parse *parse, const yaml_node_t *node)
 {
     static const struct key keys[] = { { "cpu", key_cpu },
                                        { "memory", key_memory },
+                                       { "memory_limit", key_memory_limit },
                                        { "disk", key_disk } };
 
     return MAP_READ(parse, node, keys);

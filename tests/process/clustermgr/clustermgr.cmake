@@ -5,6 +5,10 @@ if(TARGET clustermgr_core AND TARGET strata)
   target_compile_definitions(process_clu_cell PRIVATE BIN_DIR="${CMAKE_RUNTIME_OUTPUT_DIRECTORY}"
     JOBS_DIR="${CMAKE_CURRENT_LIST_DIR}/jobs")
   add_dependencies(process_clu_cell clu_echo strata clustermaster clusteragent)
+  add_executable(clu_hog ${CMAKE_CURRENT_LIST_DIR}/hog_service.c)
+  target_link_libraries(clu_hog PRIVATE chassis)
+  add_test(NAME process_clu_host COMMAND ${STRATA_TEST_PREFIX} ${CMAKE_CURRENT_LIST_DIR}/host.sh $<TARGET_FILE:strata>)
+  set_tests_properties(process_clu_host PROPERTIES LABELS process TIMEOUT 300)
 endif()
 # The leader of the clustermasters, then of the blockmasters, killed, paused, cut off, once each: what must hold is checked; how
 # long it takes is printed (bench/failover/run says it with more rounds, on a quiet machine).

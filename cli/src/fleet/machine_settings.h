@@ -1,0 +1,21 @@
+/* machine_settings.h: what a real host gives to its cell: disks, ports, CPU and memory. These are
+ * settings of its clusteragent, and are kept in DIR/machines/NAME/agent.yaml. */
+#ifndef CLI_MACHINE_SETTINGS_H
+#define CLI_MACHINE_SETTINGS_H
+
+#include "cli.h"
+
+#define CLI_MACHINE_SETTINGS_USAGE \
+    "[--disks A,B] [--ports 7342-7399] [--cpu CORES] [--memory 8GiB] [--rack NAME] [--no-limits]"
+
+/* Takes these flags out of argv, and returns the file's text. NULL, with a message on stderr: a
+ * value is wrong. */
+const char *cli_machine_settings_take(struct cli *cli, int *argc, char **argv);
+struct base_status cli_machine_settings_write(struct cli *cli, const char *machine,
+                                              const char *settings) CH_WAITS BASE_MUST_CHECK;
+/* Puts the agent's flag for the file into argv, if the machine has one. Returns 1 or 0. */
+size_t cli_machine_settings_flag(struct cli *cli, const char *machine, const char **argv);
+/* Removes the cgroups of tasks that were killed with their agent. NULL: of all machines here. */
+void cli_machine_cgroups_sweep(struct cli *cli, const char *machine) CH_WAITS;
+
+#endif

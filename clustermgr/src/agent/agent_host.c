@@ -1,0 +1,200 @@
+/* agent_host.c: what the machine gives its tasks: capacity, ports, disks, and limits by the kernel.
+ * A machine that cannot limit its tasks says so once, and runs them without. */
+#include <inttypes.h>
+#include <sys/param.h>
+
+#include "agent.h"
+#include "chassis/log.h"
+#include "chassis/trouble.h"
+
+enum {
+    SYSTEM_SHARE =
+        16, /* one part in so many of the memory is for kernel, agent and clustermaster */
+    REMOVE_TRIES = 50,
+    REMOVE_MS = 10
+};
+
+/* ---- the start ---- */
+
+/* 0 for a disk that has failed, because the machine must start with its others. */
+static CH_WAITS uint64_t disk_size(struct clu_agent *agent, const char *folder)
+{
+    uint64_t total = 0, available;
+
+    return base_status_drop(ch_disk_space(agent->env, folder, &total, &available)) == BASE_OK
+               ? total
+               : 0;
+}
+
+static void limits_open(struct clu_agent *agent, const struct clu_host *found)
+{
+    struct base_status status;
+
+    clu_cgroups_sweep(agent->dir);
+    status = clu_cgroups_open(found, agent->dir, &agent->host.arena, &agent->host.cgroups);
+    agent->host.limited = !base_failed(status);
+    if (base_failed(status))
+        ch_warn(agent->env, "tasks run without limits on CPU and memory: %s",
+                base_status_text(&status));
+    base_status_free(&status);
+}
+
+struct base_status clu__agent_host_open(struct clu_agent *agent)
+{
+    const struct clu_agent_config *config = agent->config;
+    struct clu_agent_host *host = &agent->host;
+    struct clu_host found = { 0 };
+    const char **disks = NULL;
+
+    BASE_TRY(clu_disks_parse(config->disks, &host->arena, &disks));
+    if (*config->ports)
+        BASE_TRY(clu_ports_parse(config->ports, &host->port_first, &host->port_last));
+    host->port_next = host->port_first;
+    if (config->cpu_millis <= 0 || !config->memory || config->limits)
+        found = clu_host_detect("/proc/self", &host->arena);
+    host->cpu_millis = config->cpu_millis > 0 ? (uint64_t)config->cpu_millis : found.cpu_millis;
+    host->memory_bytes =
+        config->memory ? config->memory : found.memory_bytes - found.memory_bytes / SYSTEM_SHARE;
+    host->disk_bytes = config->disk ? config->disk : disk_size(agent, agent->dir);
+    for (; !config->disk && *disks; disks++)
+        host->disk_bytes += disk_size(agent, *disks);
+    if (config->limits)
+        limits_open(agent, &found);
+    return BASE_STATUS_OK;
+}
+
+/* ---- ports and disks ---- */
+
+static bool port_given(const struct clu_agent *agent, uint32_t port)
+{
+    const struct clu_agent_task *task;
+
+    TAILQ_FOREACH(task, &agent->tasks, entry)
+    if (task->port == port)
+        return true;
+    return false;
+}
+
+/* Ports are given in turn. So a task that failed because another program has its port gets the next
+ * one, and callers with an old address seldom reach another task. */
+struct base_status clu__agent_port_choose(struct clu_agent_task *task)
+{
+    struct clu_agent_host *host = &task->agent->host;
+
+    if (!host->port_first || (task->port >= host->port_first && task->port <= host->port_last))
+        return BASE_STATUS_OK;
+    for (uint32_t tries = 0; tries <= host->port_last - host->port_first; tries++) {
+        uint32_t port = host->port_next;
+
+        host->port_next = port < host->port_last ? port + 1 : host->port_first;
+        if (port_given(task->agent, port))
+            continue;
+        task->port = port;
+        return BASE_STATUS_OK;
+    }
+    return base_status_make(BASE_RESOURCE_EXHAUSTED,
+                            "other tasks have all ports of %s; give the machine a wider range",
+                            task->agent->config->ports);
+}
+
+/* A disk may outlive its cell. The cell's id keeps the next one out of the old folders. */
+const char *clu__agent_data_dir(const struct clu_agent_task *task, struct base_arena *arena)
+{
+    const CLU_PB(Assignment) *assignment = task->assignment;
+    const char *top =
+        assignment->disk.len == 0
+            ? base_arena_printf(arena, "%s/tasks", task->agent->dir)
+            : base_arena_printf(arena, "%s/strata-%s", clu_str(arena, assignment->disk),
+                                task->agent->cell_id);
+
+    return base_arena_printf(arena, "%s/%s/%" PRIu32, top, clu_str(arena, assignment->spec->name),
+                             assignment->index);
+}
+
+/* The agent never makes that folder: if the disk is not mounted, its data would fill another. */
+struct base_status clu__agent_disk_check(struct clu_agent *agent, const char *disk)
+{
+    uint64_t total, available;
+
+    return *disk ? base_status_wrap(ch_disk_space(agent->env, disk, &total, &available),
+                                    "its disk is missing")
+                 : BASE_STATUS_OK;
+}
+
+/* ---- limits ---- */
+
+static const char *cgroup_name(const struct clu_agent_task *task, struct base_arena *arena)
+{
+    return base_arena_printf(arena, "%s.%" PRIu32, clu_str(arena, task->assignment->spec->name),
+                             task->assignment->index);
+}
+
+/* A job asks for the memory that it usually needs, and a burst of large requests takes more. So the
+ * default limit is far above that, and stops only a task that runs away (docs/adr/0014). */
+static struct clu_limits limits_of(const struct clu_agent_task *task)
+{
+    const CLU_PB(JobSpec) *spec = task->assignment->spec;
+    struct clu_limits limits = { .memory_max = spec->memory_limit };
+
+    if (spec->resources) {
+        limits.cpu_millis = spec->resources->cpu_millis;
+        limits.memory_bytes = spec->resources->memory_bytes;
+    }
+    if (!limits.memory_max)
+        limits.memory_max = MAX(2 * limits.memory_bytes, task->agent->host.memory_bytes / 2);
+    return limits;
+}
+
+const char **clu__agent_limits_prepare(struct clu_agent_task *task, struct base_arena *arena)
+{
+    const struct clu_agent_host *host = &task->agent->host;
+    struct clu_limits limits = limits_of(task);
+    const char *name = cgroup_name(task, arena);
+
+    if (!host->limited ||
+        base_status_drop(clu_cgroup_set(&host->cgroups, name, &limits)) != BASE_OK)
+        return NULL; /* clu__agent_limits_apply tells of a failure */
+    return clu_cgroup_entries(&host->cgroups, name, arena);
+}
+
+void clu__agent_limits_apply(struct clu_agent_task *task)
+{
+    const struct clu_agent_host *host = &task->agent->host;
+    struct clu_limits limits = limits_of(task);
+    struct base_arena arena = { 0 };
+    struct base_status status;
+    const char *name;
+
+    if (!host->limited)
+        return;
+    name = cgroup_name(task, &arena);
+    status = clu_cgroup_set(&host->cgroups, name, &limits);
+    if (!base_failed(status))
+        status = clu_cgroup_enter(&host->cgroups, name, task->pid);
+    if (base_failed(status))
+        ch_trouble_ahead(task->agent->env, name, "runs without limits: %s",
+                         base_status_text(&status));
+    base_status_free(&status);
+    base_arena_free(&arena);
+}
+
+void clu__agent_limits_end(struct clu_agent_task *task)
+{
+    const struct clu_agent_host *host = &task->agent->host;
+    struct ch_env *env = task->agent->env;
+    struct base_arena arena = { 0 };
+    const char *name;
+
+    if (!host->limited)
+        return;
+    name = cgroup_name(task, &arena);
+    ch_trouble_over(env, name);
+    if (clu_cgroup_out_of_memory(&host->cgroups, name))
+        clu__str_set(&task->last_exit,
+                     base_bytes_str(base_arena_printf(
+                         &arena, "killed: out of memory (its limit is %" PRIu64 " MiB)",
+                         limits_of(task).memory_max >> 20)));
+    for (int i = 0; !clu_cgroup_remove(&host->cgroups, name) && i < REMOVE_TRIES; i++)
+        ch_sleep_until(env, ch_in(env, REMOVE_MS * CH_MS));
+    base_arena_free(&arena);
+}

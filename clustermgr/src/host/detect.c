@@ -1,0 +1,112 @@
+/* detect.c: finds this process's cgroups, and how much CPU and memory it may use. A container sees
+ * all of its host's hardware, so the limits of the cgroups above the process count too. */
+#include <sched.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "base/bytes.h"
+#include "host_int.h"
+
+char *clu__host_read(const char *folder, const char *name, struct base_arena *arena)
+{
+    FILE *file = fopen(base_arena_printf(arena, "%s/%s", folder, name), "re");
+    struct base_buf bytes = { 0 };
+    char *text;
+
+    for (int c; file && (c = getc(file)) != EOF;)
+        base_buf_put_u8(&bytes, (uint8_t)(c ? c : '\n'));
+    if (file)
+        fclose(file);
+    text = base_bytes_cstr(arena, base_buf_bytes(&bytes));
+    base_buf_free(&bytes);
+    return text;
+}
+
+static bool list_has(const char *list, const char *item, struct base_arena *arena)
+{
+    return strstr(base_arena_printf(arena, ",%s,", list), base_arena_printf(arena, ",%s,", item));
+}
+
+/* "/a" of the line "3:cpu,cpuacct:/a", or NULL. The line of version 2 has the controller "". */
+static const char *path_find(const char *proc, const char *controller, struct base_arena *arena)
+{
+    char *rest = clu__host_read(proc, "cgroup", arena), *line;
+
+    while ((line = strsep(&rest, "\n")))
+        if (strsep(&line, ":") && line && list_has(strsep(&line, ":"), controller, arena))
+            return line;
+    return NULL;
+}
+
+/* A line of mountinfo is "ID PARENT DEVICE ROOT MOUNT ... - TYPE SOURCE OPTIONS". In a container
+ * ROOT may be the container's own cgroup. */
+static void cgroup_find(struct clu_host *host, int which, const char *proc,
+                        struct base_arena *arena)
+{
+    const char *name = which == CLU_CPU ? "cpu" : "memory", *v1 = path_find(proc, name, arena);
+    const char *path = v1 ? v1 : path_find(proc, "", arena);
+    char *rest = clu__host_read(proc, "mountinfo", arena), *line;
+
+    while (path && (line = strsep(&rest, "\n"))) {
+        const char *tail = strstr(line, v1 ? " - cgroup " : " - cgroup2 ");
+        char root[1024], mount[1024];
+        size_t len;
+
+        if (!tail || (v1 && !list_has(strrchr(tail, ' ') + 1, name, arena)) ||
+            sscanf(line, "%*s %*s %*s %1023s %1023s", root, mount) != 2)
+            continue;
+        len = root[1] ? strlen(root) : 0;
+        if (strncmp(path, root, len) != 0 || (path[len] && path[len] != '/'))
+            continue;
+        host->cgroups[which].mount = base_arena_strdup(arena, mount);
+        host->cgroups[which].folder =
+            base_arena_printf(arena, "%s%s", mount, path[1] ? path + len : "");
+        host->cgroups[which].v2 = !v1;
+    }
+}
+
+/* The limit of one cgroup. Not positive: it has none ("max", "-1"). */
+static long long limit_read(int which, bool v2, const char *folder, struct base_arena *arena)
+{
+    long long quota, period;
+    char *end;
+
+    if (which == CLU_MEMORY)
+        return strtoll(clu__host_read(folder, v2 ? "memory.max" : "memory.limit_in_bytes", arena),
+                       NULL, 10);
+    quota = strtoll(clu__host_read(folder, v2 ? "cpu.max" : "cpu.cfs_quota_us", arena), &end, 10);
+    period = strtoll(v2 ? end : clu__host_read(folder, "cpu.cfs_period_us", arena), NULL, 10);
+    return period > 0 ? quota * 1000 / period : 0;
+}
+
+static uint64_t least_limit(const struct clu_host *host, int which, uint64_t least,
+                            struct base_arena *arena)
+{
+    if (!host->cgroups[which].folder)
+        return least;
+    for (char *folder = base_arena_strdup(arena, host->cgroups[which].folder);
+         strlen(folder) >= strlen(host->cgroups[which].mount); *strrchr(folder, '/') = '\0') {
+        long long limit = limit_read(which, host->cgroups[which].v2, folder, arena);
+
+        if (limit > 0 && (uint64_t)limit < least)
+            least = (uint64_t)limit;
+    }
+    return least;
+}
+
+struct clu_host clu_host_detect(const char *proc, struct base_arena *arena)
+{
+    struct clu_host host = { 0 };
+    cpu_set_t set;
+    long cores = sched_getaffinity(0, sizeof(set), &set) == 0 ? CPU_COUNT(&set)
+                                                              : sysconf(_SC_NPROCESSORS_ONLN);
+    uint64_t memory = (uint64_t)sysconf(_SC_PHYS_PAGES) * (uint64_t)sysconf(_SC_PAGESIZE);
+
+    cgroup_find(&host, CLU_CPU, proc, arena);
+    cgroup_find(&host, CLU_MEMORY, proc, arena);
+    host.cpu_millis = least_limit(&host, CLU_CPU, (uint64_t)cores * 1000, arena);
+    host.memory_bytes = least_limit(&host, CLU_MEMORY, memory, arena);
+    return host;
+}
