@@ -8,7 +8,7 @@ set_source_files_properties(src/env/version.c PROPERTIES COMPILE_DEFINITIONS STR
 strata_part(obs PUBLIC_DEPS chassis_env DEPS PkgConfig::JANSSON m)
 strata_part(real PUBLIC_DEPS chassis_obs chassis_trust DEPS PkgConfig::GRPC PkgConfig::ABSL_LOCKS Threads::Threads)
 strata_part(sim PUBLIC_DEPS chassis_obs)
-strata_part(http PUBLIC_DEPS chassis_obs DEPS PkgConfig::MICROHTTPD ZLIB::ZLIB Threads::Threads)
+strata_part(http PUBLIC_DEPS chassis_obs DEPS chassis_real PkgConfig::MICROHTTPD ZLIB::ZLIB Threads::Threads)
 strata_part(rpc PUBLIC_DEPS chassis_real chassis_http DEPS PkgConfig::OPENSSL proto_health proto_reflection proto_strata_chassis proto_wkt)
 strata_part(names PUBLIC_DEPS chassis_rpc chassis_trust DEPS proto_strata_chassis proto_health PkgConfig::CRYPTO PkgConfig::JANSSON)
 strata_part(service PUBLIC_DEPS chassis_names chassis_sim DEPS PkgConfig::JANSSON PkgConfig::YAML)

@@ -31,7 +31,8 @@ struct ch_identity ch_call_identity(const struct ch_call *call);
 bool ch_call_is_admin(const struct ch_call *call);
 /* Whether the caller may report in the name of this machine. */
 bool ch_call_speaks_for(const struct ch_call *call, struct base_bytes machine);
-/* The first value of a metadata key (in lower case), or empty. Lives as long as the call. */
+/* The first value of a metadata key (in lower case), or empty. Lives as long as the call.
+ * Our own keys ("strata-…", "x-strata-…") are always empty at a front door. */
 struct base_bytes ch_call_metadata(const struct ch_call *call, const char *key);
 void ch_call_add_trailer(struct ch_call *call, const char *key,
                          struct base_bytes value); /* copied */
@@ -110,10 +111,6 @@ void ch_server_guard(struct ch_server *server, const struct ch_guard *guard);
 /* Keeps clients away from a resource and all below it: "projects/p/instances/i". Before start;
  * borrowed. */
 void ch_server_reserve(struct ch_server *server, const char *resource);
-/* For HTTP handlers: whether the caller may do this. */
-struct base_status ch_server_allows(struct ch_server *server, const char *authorization,
-                                    const struct ch_method *method,
-                                    const ProtobufCMessage *request) BASE_MUST_CHECK;
 /* Makes a service known to reflection and to health. Its methods without a handler answer
  * UNIMPLEMENTED. */
 void ch_server_add_service(struct ch_server *server, const struct ch_service *service);

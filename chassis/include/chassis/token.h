@@ -33,7 +33,7 @@ struct base_status ch_key_decode(struct base_bytes text, struct base_arena *aren
                                  struct ch_key *key) BASE_MUST_CHECK;
 /* Makes an RSA key of 2048 bits for `name` and fills in `key`, whose project, role and times are
  * set. `file` is what the client gets: the only copy of the private half. INVALID_ARGUMENT: the
- * name is not [a-z0-9][a-z0-9-]*, or the project is empty or has blanks. */
+ * name is not [a-z0-9][a-z0-9-]*, or no project can have this id. */
 struct base_status ch_key_make(const char *name, const char *token_uri, struct ch_key *key,
                                struct base_arena *arena, struct base_buf *file) BASE_MUST_CHECK;
 

@@ -9,9 +9,11 @@
 #include <strings.h>
 #include <zlib.h>
 
+#include "base/codec.h"
 #include "chassis/trace.h"
 #include "http_int.h"
 #include "env/env_int.h"
+#include "real/socket_peer.h"
 
 enum phase { HEADERS, BODY, WITH_LOOP, ANSWERED, REFUSED };
 
@@ -23,7 +25,8 @@ struct exchange {
     char *uri; /* raw, in arena */
     struct base_arena arena;
     struct base_buf body;
-    size_t held; /* of server->held_bytes */
+    size_t held;     /* of server->held_bytes */
+    size_t *held_by; /* by its client's address */
     size_t discarded;
     int refusal; /* HTTP code to answer with instead of handling */
     const char *refusal_text;
@@ -32,6 +35,32 @@ struct exchange {
     struct ch_http_reply reply;
 };
 
+/* A body is read before its token is checked, so bodies are counted by address. */
+static size_t address_group(struct MHD_Connection *connection)
+{
+    char peer[CH__PEER_TEXT_MAX] = "";
+    ch__socket_peer(
+        MHD_get_connection_info(connection, MHD_CONNECTION_INFO_CONNECTION_FD)->connect_fd, peer,
+        sizeof(peer));
+    const char *port = strrchr(peer, ':');
+    return base_hash(peer, port ? (size_t)(port - peer) : 0, 0) % CH__HTTP_ADDRESS_GROUPS;
+}
+
+/* Counts the exchange's body as `bytes` long. False: there is no room, and nothing has changed. */
+static bool hold(struct exchange *exchange, size_t bytes)
+{
+    struct ch_http_server *server = exchange->server;
+    size_t all = server->held_bytes - exchange->held + bytes;
+    size_t own = *exchange->held_by - exchange->held + bytes;
+    size_t share = CH__HTTP_HELD_BYTES_MAX / (server->handler.any_host ? CH__HTTP_SHARE : 1);
+    if (bytes > CH__HTTP_SMALL_BODY && (all > CH__HTTP_HELD_BYTES_MAX || own > share))
+        return false;
+    server->held_bytes = all;
+    *exchange->held_by = own;
+    exchange->held = bytes;
+    return true;
+}
+
 void *ch__http_begin(void *arg, const char *uri, struct MHD_Connection *connection)
 {
     struct ch_http_server *server = arg;
@@ -39,6 +68,7 @@ void *ch__http_begin(void *arg, const char *uri, struct MHD_Connection *connecti
     BASE_ASSERT(exchange);
     exchange->server = server;
     exchange->connection = connection;
+    exchange->held_by = &server->held_by[address_group(connection)];
     exchange->uri = base_arena_strdup(&exchange->arena, uri);
     pthread_mutex_lock(&server->mutex);
     server->exchanges++;
@@ -53,7 +83,7 @@ void ch__http_end(void *arg, struct MHD_Connection *connection, void **state,
     struct exchange *exchange = *state;
     if (!exchange)
         return;
-    server->held_bytes -= exchange->held;
+    hold(exchange, 0);
     base_buf_free(&exchange->body);
     base_buf_free(&exchange->reply.body);
     base_arena_free(&exchange->arena);
@@ -161,7 +191,7 @@ static enum MHD_Result body_piece(struct exchange *exchange, const char *data, s
     size_t max = server->handler.body_bytes_max;
     if (exchange->body.len + *len > max)
         refuse(exchange, 413, "the request is too large\n");
-    else if (server->held_bytes + *len > CH__HTTP_HELD_BYTES_MAX)
+    else if (!exchange->refusal && !hold(exchange, exchange->body.len + *len))
         refuse(exchange, 503, "too many request bytes are being held\n");
     if (exchange->refusal) {
         exchange->discarded += *len;
@@ -169,8 +199,6 @@ static enum MHD_Result body_piece(struct exchange *exchange, const char *data, s
             return MHD_NO;
     } else {
         base_buf_put(&exchange->body, data, *len);
-        exchange->held += *len;
-        server->held_bytes += *len;
     }
     *len = 0;
     return MHD_YES;
@@ -187,11 +215,13 @@ static void body_decode(struct exchange *exchange)
         refuse(exchange, 413, "the decoded request is too large\n");
     else if (base_failed(status))
         refuse(exchange, 400, "the body is not gzip\n");
+    else if (!hold(exchange, plain.len))
+        refuse(exchange, 503, "too many request bytes are being held\n");
     base_status_free(&status);
     base_buf_free(&exchange->body);
     exchange->body = plain;
-    exchange->server->held_bytes = exchange->server->held_bytes - exchange->held + plain.len;
-    exchange->held = plain.len;
+    if (exchange->refusal)
+        base_buf_free(&exchange->body);
 }
 
 /* ---- on the loop ---- */

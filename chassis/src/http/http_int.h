@@ -13,6 +13,9 @@ enum {
     CH__HTTP_BODY_DEFAULT = (10 << 20) + (64 << 10),
     CH__HTTP_CONNECTIONS_MAX = 8192,     /* as many as a port has: client_shares.h divides them */
     CH__HTTP_HELD_BYTES_MAX = 512 << 20, /* of bodies, all requests of a server; beyond: 503 */
+    CH__HTTP_SHARE = 4,                  /* under TLS one client address gets a fourth of these */
+    CH__HTTP_ADDRESS_GROUPS = 1024,
+    CH__HTTP_SMALL_BODY = 16 << 10, /* is always taken: the connections limit their sum */
     CH__HTTP_IDLE_S = 60,
     CH__HTTP_GZIP_FROM = 1400, /* bytes of a body worth compressing */
     CH__HTTP_DRAIN_MS = 5000,
@@ -24,7 +27,7 @@ struct ch_http_server {
     struct MHD_Daemon *daemon;
     char address[128];
     struct ch_gate gate;
-    size_t held_bytes; /* MHD's thread only */
+    size_t held_bytes, held_by[CH__HTTP_ADDRESS_GROUPS]; /* MHD's thread only */
     struct ch_counter *requests, *refused;
     /* Shared by MHD's thread and the loop. */
     pthread_mutex_t mutex;

@@ -5,7 +5,6 @@
  * to one user, who may do everything. */
 #include <string.h>
 
-#include "chassis/rights.h"
 #include "rpc_server_int.h"
 
 enum { ROSTER_LOOK_MS = 250 };
@@ -81,12 +80,6 @@ static struct rule rule_of(const char *path, const char *program)
     return (struct rule){ path, ADMINS };
 }
 
-static bool is_ours(const char *path)
-{
-    static const char package[] = "/strata.";
-    return strncmp(path, package, sizeof(package) - 1) == 0;
-}
-
 struct ch_identity ch_call_identity(const struct ch_call *call)
 {
     const struct ch_server *server = call->server;
@@ -95,67 +88,6 @@ struct ch_identity ch_call_identity(const struct ch_call *call)
                ? identity
                : server->own; /* this host's processes are this machine */
 }
-
-/* ---- the front door ---- */
-
-void ch_server_guard(struct ch_server *server, const struct ch_guard *guard)
-{
-    server->guard = *guard;
-}
-
-void ch_server_reserve(struct ch_server *server, const char *resource)
-{
-    server->reserved = resource;
-}
-
-static struct base_status key_find(struct ch_call *call)
-{
-    const struct ch_guard *guard = &call->server->guard;
-    if (!guard->check)
-        return BASE_STATUS_OK;
-    struct base_bytes authorization = ch_call_metadata(call, "authorization");
-    call->key = BASE_NEW(&call->arena, struct ch_key);
-    return guard->check(guard->self,
-                        authorization.len ? base_bytes_cstr(&call->arena, authorization) : NULL,
-                        call->key);
-}
-
-static struct base_status request_check(const struct ch_server *server, const struct ch_key *key,
-                                        const struct ch_method *method,
-                                        const ProtobufCMessage *request)
-{
-    if (server->reserved && ch_request_names(request, server->reserved))
-        return base_status_make(BASE_PERMISSION_DENIED, "%s belongs to this cell itself",
-                                server->reserved);
-    return key ? ch_key_allows(key, method, request) : BASE_STATUS_OK;
-}
-
-struct base_status ch__access_check_request(const struct ch_call *call,
-                                            const ProtobufCMessage *request)
-{
-    return call->endpoint->internal
-               ? BASE_STATUS_OK
-               : request_check(call->server, call->key, call->endpoint->method, request);
-}
-
-struct base_status ch_server_allows(struct ch_server *server, const char *authorization,
-                                    const struct ch_method *method, const ProtobufCMessage *request)
-{
-    struct ch_key key;
-    if (server->guard.check)
-        BASE_TRY(server->guard.check(server->guard.self, authorization, &key));
-    return request_check(server, server->guard.check ? &key : NULL, method, request);
-}
-
-static struct base_status front_check(struct ch_call *call)
-{
-    const char *path = call->endpoint->method->path;
-    if (is_ours(path)) /* as if they were not there */
-        return base_status_make(BASE_UNIMPLEMENTED, "unknown method %s", path);
-    return call->endpoint->internal ? BASE_STATUS_OK : key_find(call);
-}
-
-/* ---- the inner door ---- */
 
 static struct base_status inner_check(const struct ch_call *call)
 {
@@ -224,8 +156,6 @@ void ch__access_stop(struct ch_server *server)
 
 struct base_status ch__access_check(struct ch_call *call)
 {
-    if (call->front)
-        return front_check(call);
     if (call->server->own.kind == CH_NOBODY || base_status_drop(inner_check(call)) == BASE_OK)
         return BASE_STATUS_OK;
     roster_follow(call->server, call); /* the caller may have joined a moment ago */

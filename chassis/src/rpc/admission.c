@@ -9,9 +9,11 @@
 void ch_admission_init(struct ch_admission *admission, struct ch_env *env, size_t calls_max,
                        size_t bytes_max)
 {
-    *admission = (struct ch_admission){
-        .env = env, .calls_max = calls_max, .bytes_max = bytes_max, .pace = calls_max
-    };
+    *admission = (struct ch_admission){ .env = env,
+                                        .calls_max = calls_max,
+                                        .queued_max = calls_max,
+                                        .bytes_max = bytes_max,
+                                        .pace = calls_max };
 }
 
 void ch_admission_end(struct ch_admission *admission)
@@ -85,7 +87,7 @@ static void tick(struct ch_timer *timer)
 
 static size_t queue_max(const struct ch_admission *admission, enum ch_criticality criticality)
 {
-    return admission->calls_max * (size_t)(CH_BACKGROUND + 1 - criticality) / (CH_BACKGROUND + 1);
+    return admission->queued_max * (size_t)(CH_BACKGROUND + 1 - criticality) / (CH_BACKGROUND + 1);
 }
 
 bool ch_admission_full(const struct ch_admission *admission, enum ch_criticality criticality)

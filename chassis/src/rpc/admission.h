@@ -25,7 +25,8 @@ static const ch_time CH__QUEUE_WAIT = 30 * CH_S, CH__PACE_EVERY = 100 * CH_MS,
 
 struct ch_admission {
     struct ch_env *env;
-    size_t calls_max, running, queued; /* at most calls_max wait, too */
+    size_t calls_max, running;
+    size_t queued_max, queued; /* calls_max, unless it is set after init */
     size_t bytes_max, bytes;
     struct ch_wait_list waiters[CH_BACKGROUND + 1];
     /* until pace_until `pace` calls may enter; calls_max or more: any number */

@@ -44,6 +44,17 @@ static uint64_t cookie_of(int fd)
     return getsockopt(fd, SOL_SOCKET, SO_COOKIE, &cookie, &len) == 0 ? cookie : 0;
 }
 
+size_t ch__shares_of_client(const struct ch__shares *shares, const struct sockaddr_storage *client)
+{
+    return shares->held[group_of(shares, client)];
+}
+
+size_t ch__shares_of_connection(const struct ch__shares *shares, int fd)
+{
+    bool counted = (size_t)fd < shares->place_count && shares->places[fd].cookie != 0;
+    return counted ? shares->held[shares->places[fd].group] : 0;
+}
+
 void ch__shares_give_back(struct ch__shares *shares, int fd)
 {
     if ((size_t)fd >= shares->place_count || shares->places[fd].cookie == 0)

@@ -39,6 +39,9 @@ void ch__shares_free(struct ch__shares *shares);
  * its own to choose. */
 enum ch__room ch__shares_take(struct ch__shares *shares, int fd,
                               const struct sockaddr_storage *client);
+/* How many connections this client has, and how many the client of a counted connection has. */
+size_t ch__shares_of_client(const struct ch__shares *shares, const struct sockaddr_storage *client);
+size_t ch__shares_of_connection(const struct ch__shares *shares, int fd);
 /* Makes room at once. Call it before you close the descriptor. */
 void ch__shares_give_back(struct ch__shares *shares, int fd);
 

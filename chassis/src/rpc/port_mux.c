@@ -13,7 +13,7 @@
  *    handshake included. Once its server has closed the connection, it has as long to take at least
  *    a part of what is left for it, again and again.
  * 3. No client address gets more than its share of the connections (client_shares.h). When all are
- *    taken, the one that has been silent for longest makes way for a new one.
+ *    taken, another one makes way for a new one (making_way).
  * 4. A connection that ends is freed after the batch of events that may still name it.
  * 5. The struct lives until the thread has ended and the last post has run. */
 #include "port_mux.h"
@@ -312,14 +312,33 @@ static void conn_event(struct ch_mux *mux, struct conn *conn, uint32_t events)
 
 /* ---- accepting ---- */
 
+/* Chooses the oldest connection of the address that has most, and a silent one before others. So a
+ * client with many addresses keeps nobody out. NULL: the new client has about as many himself. */
+static struct conn *making_way(struct ch_mux *mux, const struct sockaddr_storage *client)
+{
+    struct conn *lists[] = { &mux->waited_for, &mux->open };
+    struct conn *chosen = list_empty(lists[0]) ? NULL : lists[0]->next;
+    size_t most = ch__shares_of_client(&mux->shares, client) + 1;
+    for (size_t i = 0; i < 2; i++)
+        for (struct conn *conn = lists[i]->next; conn != lists[i]; conn = conn->next) {
+            size_t held = ch__shares_of_connection(&mux->shares, conn->fd);
+            if (held > most) {
+                most = held;
+                chosen = conn;
+            }
+        }
+    return chosen;
+}
+
 /* Finds room for a connection, or says why there is none. */
 static bool admit(struct ch_mux *mux, int fd, const struct sockaddr_storage *client)
 {
     enum ch__room room;
+    struct conn *old;
     char text[CH__PEER_TEXT_MAX] = "?";
     while ((room = ch__shares_take(&mux->shares, fd, client)) == CH__FULL &&
-           !list_empty(&mux->waited_for))
-        conn_end(mux, mux->waited_for.next);
+           (old = making_way(mux, client)))
+        conn_end(mux, old);
     if (room != CH__ROOM && now_ms() >= mux->refused_ms) {
         mux->refused_ms = now_ms() + REFUSED_MS;
         ch__socket_peer(fd, text, sizeof(text));

@@ -66,7 +66,8 @@ static void call_free(struct ch_call *call)
         call->next->prev = call->prev;
     if (--server->call_count == 0 && server->stopper && !server->stopper->ended)
         ch_wait_end(server->stopper, CH_OK);
-    ch_admission_hold(&server->admission, call->held_bytes, 0);
+    ch__party_hold(server, call->party, call->held_bytes, 0);
+    ch__front_leave(call);
     if (server->pooled >= CH__POOLED_SERVER_CALLS_MAX) {
         call_memory_free(call);
         return;
@@ -132,6 +133,9 @@ static struct ch_context *context_of(struct ch_call *call)
     context->deadline = server->transport->deadline(call->tcall);
     const struct ch_metadata *pairs = NULL;
     size_t count = server->transport->metadata(call->tcall, &pairs);
+    ch_trace_adopt(context, metadata_of(pairs, count, "traceparent"), server->env);
+    if (call->front) /* clients choose neither their tenant nor their priority */
+        return context;
     struct base_bytes tenant = metadata_of(pairs, count, "x-strata-tenant");
     if (tenant.len < sizeof(context->tenant))
         memcpy(context->tenant, tenant.len ? (const char *)tenant.data : "", tenant.len);
@@ -140,7 +144,6 @@ static struct ch_context *context_of(struct ch_call *call)
         context->criticality = (enum ch_criticality)(criticality.data[0] - '0');
     call->no_retry = context->retries_forbidden =
         metadata_of(pairs, count, "x-strata-no-retry").len > 0;
-    ch_trace_adopt(context, metadata_of(pairs, count, "traceparent"), server->env);
     return context;
 }
 
@@ -148,7 +151,7 @@ static struct ch_context *context_of(struct ch_call *call)
 
 static void hold_bytes(struct ch_call *call, size_t bytes)
 {
-    ch_admission_hold(&call->server->admission, call->held_bytes, bytes);
+    ch__party_hold(call->server, call->party, call->held_bytes, bytes);
     call->held_bytes = bytes;
 }
 
@@ -176,6 +179,13 @@ static CH_WAITS struct base_status recv_bytes(struct ch_call *call, struct base_
     return status;
 }
 
+static struct base_status request_check(const struct ch_call *call, const ProtobufCMessage *request)
+{
+    return call->endpoint->internal
+               ? BASE_STATUS_OK
+               : ch__front_allows(call->server, call->key, call->endpoint->method, request);
+}
+
 struct base_status ch_call_recv(struct ch_call *call, struct base_arena *arena, void **message)
 {
     bool end;
@@ -185,7 +195,7 @@ struct base_status ch_call_recv(struct ch_call *call, struct base_arena *arena, 
         status = ch_proto_decode(call->endpoint->method->request, base_buf_bytes(&call->in),
                                  arena ? arena : &call->arena, &decoded);
     if (call->front && decoded)
-        status = ch__access_check_request(call, decoded);
+        status = request_check(call, decoded);
     keep_small(&call->in); /* the message has a copy of its own */
     *message = decoded;
     return status;
@@ -203,7 +213,7 @@ struct base_status ch_call_recv_into(struct ch_call *call, struct base_buf *byte
     if (!end && !base_failed(status))
         *message = ch__proto_build(type, base_buf_bytes(bytes), arena);
     if (call->front && *message)
-        status = ch__access_check_request(call, *message);
+        status = request_check(call, *message);
     return status;
 }
 
@@ -292,7 +302,7 @@ static struct base_status go_elsewhere(struct ch_call *call)
 static CH_WAITS struct base_status run_admitted(struct ch_call *call, void **reply)
 {
     struct ch_server *server = call->server;
-    BASE_TRY(ch__access_check(call));
+    BASE_TRY(call->front ? ch__front_enter(call) : ch__access_check(call));
     if (call->endpoint->internal)
         return run_handler(call, reply);
     struct ch_context *context = ch_context_current();
@@ -379,7 +389,8 @@ static void call_main(void *arg)
     struct base_status status;
     void *reply = NULL;
     if (endpoint && (endpoint->unary || endpoint->stream)) {
-        ch_context_set(context_of(call));
+        struct ch_context *context = context_of(call);
+        ch_context_set(context);
         struct ch_span span;
         ch_span_begin(&span, server->env, endpoint->full_name);
         endpoint->in_flight->value++;
@@ -387,11 +398,14 @@ static void call_main(void *arg)
         call->at_stop = NULL;
         forbid_retry_above(call, status.code);
         endpoint->in_flight->value--;
+        if (call->front) /* the door has set the tenant in the span's copy of the context */
+            memmove(context->tenant, ch_context_current()->tenant, sizeof(context->tenant));
         ch_span_end(&span, status.code);
         ch__endpoint_count(server, endpoint, status.code, ch_now(server->env) - call->start);
     } else {
         status = unknown_method(call);
     }
+    ch__front_reply(call);
     send_reply(call, &status, reply);
     base_status_free(&status);
     usage_end(call);
@@ -420,6 +434,8 @@ const char *ch_call_peer(const struct ch_call *call)
 struct base_bytes ch_call_metadata(const struct ch_call *call, const char *key)
 {
     const struct ch_metadata *pairs = NULL;
+    if (call->front && strstr(key, "strata-"))
+        return BASE_BYTES_EMPTY;
     size_t count = call->server->transport->metadata(call->tcall, &pairs);
     return metadata_of(pairs, count, key);
 }

@@ -81,6 +81,8 @@ struct ch_server {
     struct ch_call *pool;
     size_t pooled;
     struct ch_admission admission;
+    struct ch__party *parties;                      /* of the front door, by name */
+    size_t strangers;                               /* its calls that have no place of a project */
     struct ch__usage *tenants[CH__TENANTS_MAX + 1]; /* in the order they came; the last: others */
     size_t tenant_count;
     bool serving, stopping;
@@ -92,8 +94,10 @@ struct ch_server {
 struct ch_call {
     struct ch_server *server;
     struct ch_tcall *tcall;
-    bool front;         /* it came through the front door */
-    struct ch_key *key; /* its caller's; NULL: nobody is asked for one */
+    bool front;              /* it came through the front door */
+    struct ch_key *key;      /* its caller's; NULL: nobody is asked for one */
+    struct ch__party *party; /* in whose share it runs; NULL: in none */
+    bool stranger;           /* counted in server->strangers */
     const struct ch__endpoint *endpoint;
     struct ch_call *next, *prev; /* live list; next links the pool */
     struct ch_fiber *fiber;      /* its own, while it runs: they end together */
@@ -127,9 +131,18 @@ struct base_status ch__access_start(struct ch_server *server) BASE_MUST_CHECK;
 void ch__access_stop(struct ch_server *server);
 /* Whether the caller may call the method. Otherwise: the error that it gets. */
 struct base_status ch__access_check(struct ch_call *call) BASE_MUST_CHECK;
-/* The same once the request is there. */
-struct base_status ch__access_check_request(const struct ch_call *call,
-                                            const ProtobufCMessage *request) BASE_MUST_CHECK;
+/* ---- front.c: instead of access.c, for calls through the front door ---- */
+/* Checks the caller's key, and waits for a place in his share. */
+struct base_status ch__front_enter(struct ch_call *call) CH_WAITS BASE_MUST_CHECK;
+/* Whether the holder of the key (NULL: none is asked for) may make this request. */
+struct base_status ch__front_allows(const struct ch_server *server, const struct ch_key *key,
+                                    const struct ch_method *method,
+                                    const ProtobufCMessage *request) BASE_MUST_CHECK;
+/* ch_admission_hold, for the server and the party (or NULL). */
+void ch__party_hold(struct ch_server *server, struct ch__party *party, size_t before, size_t now);
+/* Every call passes these two, before and after its reply is sent. */
+void ch__front_reply(struct ch_call *call);
+void ch__front_leave(struct ch_call *call);
 /* ---- health.c, reflection.c ---- */
 void ch__health_register(struct ch_server *server);
 void ch__reflection_register(struct ch_server *server);

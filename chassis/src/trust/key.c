@@ -79,12 +79,13 @@ struct base_status ch_key_decode(struct base_bytes text, struct base_arena *aren
 
 /* ---- making ---- */
 
+/* It begins with a letter or a digit, because "-" means all projects in the names of resources. */
 static bool project_valid(const char *project)
 {
-    size_t len = 0;
-    while (isgraph((unsigned char)project[len]))
-        len++;
-    return len > 0 && project[len] == '\0';
+    for (const char *at = project; *at; at++)
+        if (!isalnum((unsigned char)*at) && (at == project || !strchr("-_.:", *at)))
+            return strcmp(project, "*") == 0;
+    return *project != '\0';
 }
 
 static struct base_bytes public_key_of(EVP_PKEY *pair, struct base_arena *arena)

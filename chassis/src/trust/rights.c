@@ -74,19 +74,48 @@ static struct base_bytes project_in(struct base_bytes text)
     return slash ? base_bytes(text.data, (size_t)(slash - text.data)) : text;
 }
 
+static struct base_bytes project_of(const char *field, struct base_bytes text)
+{
+    return strcmp(field, "project_id") == 0 ? text : project_in(text);
+}
+
+/* Only the field that says what a request is about counts. A project in another field, such as a
+ * page token, would be a decoy. */
+static bool look_for_subject(void *self, const char *field, struct base_bytes text)
+{
+    static const char *const subjects[] = { "project_id",
+                                            "name",
+                                            "parent",
+                                            "resource",
+                                            "table_name",
+                                            "instance_name",
+                                            "authorized_view_name",
+                                            "materialized_view_name" };
+    for (size_t i = 0; i < sizeof(subjects) / sizeof(subjects[0]); i++)
+        if (strcmp(field, subjects[i]) == 0) {
+            *(struct base_bytes *)self = project_of(field, text);
+            return false;
+        }
+    return true;
+}
+
+struct base_bytes ch_request_project(const ProtobufCMessage *request)
+{
+    struct base_bytes project = BASE_BYTES_EMPTY;
+    if (each_text(request, 1, look_for_subject, &project))
+        each_text(request, DEPTH, look_for_subject, &project);
+    return project;
+}
+
 struct search {
     const char *project;
-    bool found;
     struct base_bytes other;
 };
 
 static bool look_for_project(void *self, const char *field, struct base_bytes text)
 {
     struct search *search = self;
-    struct base_bytes project = strcmp(field, "project_id") == 0 ? text : project_in(text);
-    if (project.len == 0)
-        return true;
-    search->found = true;
+    struct base_bytes project = project_of(field, text);
     if (!base_bytes_eq_str(project, search->project))
         search->other = project;
     return search->other.len == 0;
@@ -106,18 +135,19 @@ struct base_status ch_key_allows(const struct ch_key *key, const struct ch_metho
     if (search.other.len)
         return base_status_make(BASE_PERMISSION_DENIED, "%s may not use project %.*s", key->account,
                                 BASE_FMT(search.other));
-    if (!search.found)
+    if (ch_request_project(request).len == 0)
         return base_status_make(BASE_PERMISSION_DENIED, "%s: the request names no project",
                                 method->name);
     return BASE_STATUS_OK;
 }
 
+/* A NUL ends the name for a handler that prints it. */
 static bool look_for_resource(void *self, const char *field, struct base_bytes text)
 {
     const char *resource = self;
     size_t len = strlen(resource);
     bool same = text.len >= len && memcmp(text.data, resource, len) == 0 &&
-                (text.len == len || text.data[len] == '/');
+                (text.len == len || text.data[len] == '/' || text.data[len] == '\0');
     return !same;
 }
 

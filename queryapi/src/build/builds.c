@@ -14,6 +14,7 @@
 
 #include "base/codec.h"
 #include "build.h"
+#include "request/databases.h"
 
 static const char home[] = "builds", group[] = "B";
 
@@ -28,6 +29,7 @@ struct base_status qry_builds_add(struct qry_request *request)
 {
     struct ch_env *env = request->server->env;
     uint64_t at;
+    BASE_TRY(qry_database_admit(request)); /* a query can make an index, too */
     struct txn_write write = { .key = key_of(request->database),
                                .value = qry_commit_id(env, request->arena) };
     struct txn_commit commit = { .writes = &write,

@@ -18,6 +18,7 @@ enum {
     QRY_BATCH_BYTES = 1 << 20,     /* of a batch, about: clients refuse messages over 4 MiB */
     QRY_COMMITS_BYTES = 128 << 20, /* memory that large commits take at once; others wait */
     QRY_COMMIT_SMALL = 2 << 20,    /* a commit that needs less does not wait */
+    QRY_ADMITTED_MAX = 1024,
 };
 
 struct qry_config {
@@ -27,6 +28,7 @@ struct qry_config {
     bool allow_reset;    /* --allow-reset: POST /reset deletes all entities (reset.c) */
     /* --ttl-every, --statistics-every: the rounds of upkeep.h. 0: never */
     ch_time ttl_every, statistics_every;
+    int64_t project_databases; /* databases.h */
 };
 
 /* The signature of every method: `message` is its request, *reply its reply. */
@@ -48,6 +50,8 @@ struct qry_server {
     struct qry_changed *changed;            /* databases written to lately (upkeep.c) */
     qry_method_fn *commit;                  /* qry_commit, for parts below it */
     const struct qry_config *config;
+    bool client_keys; /* projects are kept apart, and have limits */
+    uint64_t admitted[QRY_ADMITTED_MAX], admitted_seed; /* hashes of names (databases.c) */
     size_t entity_bytes; /* of recent query results, on average: how many to fetch at once */
     struct ch_counter *commits, *commit_retries, *aborted, *expired;
 };

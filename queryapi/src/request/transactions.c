@@ -34,6 +34,7 @@ struct qry_transaction {
     uint64_t timestamp, request_us, since;
     ch_time begun, used;
     size_t holds;
+    struct qry_project_use *project;
     struct qry_reads reads;
     struct ch_cond changed; /* the timestamp is fixed, a commit has ended */
     UT_hash_handle hh;
@@ -41,7 +42,9 @@ struct qry_transaction {
 
 void qry_transactions_init(struct qry_transactions *all, struct ch_env *env, uint32_t task)
 {
-    *all = (struct qry_transactions){ .env = env, .instance = ch_random(env), .task = task };
+    *all = (struct qry_transactions){
+        .env = env, .instance = ch_random(env), .task = task, .project_max = QRY_TRANSACTIONS_MAX
+    };
 }
 
 static void advance(struct qry_transaction *state, enum phase phase)
@@ -53,6 +56,7 @@ static void advance(struct qry_transaction *state, enum phase phase)
 static void drop_reads(struct qry_transactions *all, struct qry_transaction *state)
 {
     all->reads_bytes -= state->reads.bytes;
+    state->project->reads_bytes -= state->reads.bytes;
     base_arena_free(&state->reads.arena);
     state->reads = (struct qry_reads){ 0 };
 }
@@ -61,6 +65,7 @@ static void forget(struct qry_transactions *all, struct qry_transaction *state)
 {
     HASH_DEL(all->all, state);
     all->count--;
+    state->project->count--;
     drop_reads(all, state);
     free(state);
 }
@@ -107,13 +112,13 @@ static bool is_token(struct base_bytes token, const char *database)
            base_get_le64(token.data + CHECKED) == token_check(token.data, database);
 }
 
-/* Forgets a transaction that ended with a commit that wrote nothing: the oldest one. */
-static void forget_ended(struct qry_transactions *all)
+/* Forgets a transaction that ended with a commit that wrote nothing: the oldest one of the project, or of all (NULL). */
+static void forget_ended(struct qry_transactions *all, const struct qry_project_use *project)
 {
     struct qry_transaction *state, *next;
     HASH_ITER(hh, all->all, state, next)
     {
-        if (state->phase == EMPTY && state->holds == 0) {
+        if (state->phase == EMPTY && state->holds == 0 && (!project || state->project == project)) {
             forget(all, state);
             return;
         }
@@ -128,11 +133,19 @@ struct base_status qry_transaction_begin(struct qry_transactions *all, const cha
     bool repeats = previous.len > 0;
     if (repeats && !is_token(previous, database))
         return base_status_make(BASE_INVALID_ARGUMENT, "Invalid previous transaction.");
+    struct qry_project_use *project =
+        &all->projects[base_hash(database, strcspn(database, "/"), 0) % QRY_PROJECT_GROUPS];
+    if (project->count >= all->project_max)
+        forget_ended(all, project);
     if (all->count >= QRY_TRANSACTIONS_MAX)
-        forget_ended(all);
+        forget_ended(all, NULL);
     if (all->count >= QRY_TRANSACTIONS_MAX)
         return base_status_make(BASE_RESOURCE_EXHAUSTED, "%d transactions are open at this server",
                                 QRY_TRANSACTIONS_MAX);
+    if (project->count >= all->project_max)
+        return base_status_make(
+            BASE_RESOURCE_EXHAUSTED,
+            "%zu transactions of the project are open: commit or roll back some.", project->count);
     struct qry_transaction *state = calloc(1, sizeof(*state));
     BASE_ASSERT(state);
     base_put_le64(state->id, ch_random(all->env));
@@ -144,6 +157,8 @@ struct base_status qry_transaction_begin(struct qry_transactions *all, const cha
     ch_cond_init(&state->changed);
     HASH_ADD(hh, all->all, id, sizeof(state->id), state);
     all->count++;
+    state->project = project;
+    project->count++;
     *token = make_token(all, state, database, arena);
     return BASE_STATUS_OK;
 }
@@ -278,14 +293,20 @@ static void *grow(struct base_arena *arena, void *items, size_t count, size_t *c
     return grown;
 }
 
-/* Makes room for `bytes`. The transactions that have been idle for longest lose their reads. */
+static bool loses_before(const struct qry_transaction *a, const struct qry_transaction *b)
+{
+    return a->project == b->project ? a->used < b->used
+                                    : a->project->reads_bytes > b->project->reads_bytes;
+}
+
+/* Makes room for `bytes`: idle transactions lose their reads. */
 static bool make_room(struct qry_transactions *all, size_t bytes)
 {
     while (all->reads_bytes + bytes > QRY_READS_BYTES_MAX) {
         struct qry_transaction *state, *next, *idle = NULL;
         HASH_ITER(hh, all->all, state, next)
         {
-            if (state->holds == 0 && state->reads.bytes > 0 && (!idle || state->used < idle->used))
+            if (state->holds == 0 && state->reads.bytes > 0 && (!idle || loses_before(state, idle)))
                 idle = state;
         }
         if (!idle)
@@ -315,6 +336,7 @@ static struct base_status may_record(struct qry_hold *hold, size_t bytes)
             QRY_READS_RETRY_MS);
     reads->bytes += bytes;
     hold->all->reads_bytes += bytes;
+    hold->state->project->reads_bytes += bytes;
     return BASE_STATUS_OK;
 }
 

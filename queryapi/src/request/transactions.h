@@ -13,7 +13,7 @@
  * 4. A commit whose outcome is unknown is repeated as the same commit: with the same read
  *    timestamp, request time and ids (change.h). So either try may be the one that happened.
  * 5. When the reads of all transactions take too much memory, the one that has been idle for
- *    longest loses its reads. It is ABORTED when it is used again.
+ *    longest in the project that takes most loses its reads. It is ABORTED when it is used again.
  * 6. A token of another instance whose reads are lost is ABORTED, and the client begins anew. A
  *    commit first asks whether it has happened (outcome.h). */
 #ifndef QUERYAPI_TRANSACTIONS_H
@@ -29,6 +29,8 @@
 
 enum {
     QRY_TRANSACTIONS_MAX = 20000,         /* open at a server */
+    QRY_PROJECT_TRANSACTIONS_MAX = 5000,  /* of one project, where clients need keys */
+    QRY_PROJECT_GROUPS = 1024,            /* projects are counted by hash: few share a number */
     QRY_TRANSACTION_READS_MAX = 100000,   /* keys and ranges a transaction */
     QRY_TRANSACTION_BYTES_MAX = 24 << 20, /* that these take */
     QRY_READS_BYTES_MAX = 64 << 20,       /* of all open transactions' together */
@@ -57,6 +59,10 @@ struct qry_transactions {
     struct qry_transaction *all; /* hash by id */
     size_t count;
     size_t reads_bytes;
+    size_t project_max; /* QRY_TRANSACTIONS_MAX, unless it is set after init */
+    struct qry_project_use {
+        size_t count, reads_bytes;
+    } projects[QRY_PROJECT_GROUPS];
 };
 
 /* A request's hold on a transaction. */

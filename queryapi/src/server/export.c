@@ -232,13 +232,13 @@ struct base_status qry_admin_export_entities(struct qry_request *request, void *
     struct base_bytes url = ch_bytes_of(in->output_url_prefix);
     struct qry_transfer *t;
     struct qry_location location;
-    BASE_TRY(qry_transfer_new(request, false, in->entity_filter, &t));
+    BASE_TRY(qry_transfer_new(request, false, in->entity_filter, in->n_labels, &t));
     t->run = run;
     t->metadata->output_url_prefix = ch_data_of(base_bytes_dup(&t->arena, url));
     for (size_t i = 0; i < in->n_labels; i++)
         qry_transfer_label(t, in->labels[i]->key, in->labels[i]->value);
-    struct base_status status = qry_location_new(request->server->config->export_dir, url,
-                                                 ch_wall_us(env), &t->arena, &location);
+    struct base_status status =
+        qry_location_new(t->buckets, url, ch_wall_us(env), &t->arena, &location);
     if (!base_failed(status))
         status = qry_export_open(&t->export, env, location.folder, location.name);
     if (!base_failed(status)) {

@@ -104,13 +104,12 @@ struct base_status qry_admin_import_entities(struct qry_request *request, void *
     struct qry_transfer *t;
     const char *path;
     uint64_t bytes = 0;
-    BASE_TRY(qry_transfer_new(request, true, in->entity_filter, &t));
+    BASE_TRY(qry_transfer_new(request, true, in->entity_filter, in->n_labels, &t));
     t->run = run;
     t->metadata->output_url_prefix = ch_data_of(base_bytes_dup(&t->arena, url)); /* input_url */
     for (size_t i = 0; i < in->n_labels; i++)
         qry_transfer_label(t, in->labels[i]->key, in->labels[i]->value);
-    struct base_status status =
-        qry_location_of(request->server->config->export_dir, url, &t->arena, &path);
+    struct base_status status = qry_location_of(t->buckets, url, &t->arena, &path);
     if (!base_failed(status))
         status = qry_import_find(request->server->env, path, &t->arena, &t->files, &t->file_count,
                                  &bytes);

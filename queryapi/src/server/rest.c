@@ -4,6 +4,7 @@
  * (resources.h). */
 #include <stdlib.h>
 
+#include "chassis/visit.h"
 #include "request/server.h"
 #include "resources.h"
 #include "upkeep/upkeep.h"
@@ -146,59 +147,60 @@ static struct base_status encode(const struct ch_http_request *request,
     return status;
 }
 
-/* What clients of emulators ask for between two tests. */
-static CH_WAITS void reset(struct qry_server *server, struct ch_http_reply *reply)
+/* Clients of emulators ask for this between two tests. */
+static CH_WAITS struct base_status reset(struct qry_server *server, const struct ch_visit *visit,
+                                         struct ch_http_reply *reply)
 {
-    struct base_status status = qry_reset(server);
-    if (base_failed(status)) {
-        put_error(reply, http_code(status.code), &status, false);
-        base_status_free(&status);
-        return;
-    }
-    reply->code = 200;
+    BASE_TRY(ch_visit_allows_all(visit));
+    BASE_TRY(qry_reset(server));
     reply->content_type = "text/plain";
     base_buf_put_str(&reply->body, "All databases are empty.\n");
+    return BASE_STATUS_OK;
+}
+
+/* Sets reply->code only where the status has no word for it. */
+static CH_WAITS struct base_status serve(struct qry_server *server, const struct ch_visit *visit,
+                                         const struct ch_http_request *request, bool protobuf,
+                                         struct ch_http_reply *reply)
+{
+    struct base_bytes project = BASE_BYTES_EMPTY;
+    void *message = NULL, *answer = NULL;
+    const struct qry_resource *resource = qry_resource_find(request);
+    const struct qry_method *method =
+        resource ? qry_resource_method(resource) : find_method(request->path, &project);
+    struct qry_from from = { request->arena, CH_NEVER, false };
+    if (strcmp(request->path, "/reset") == 0 && strcmp(request->method, "POST") == 0)
+        return reset(server, visit, reply);
+    if (!method || (!resource && strcmp(request->method, "POST") != 0)) {
+        reply->code = method ? 405 : 0;
+        return base_status_make(BASE_NOT_FOUND, "%s %s is no method of this service",
+                                request->method, request->path);
+    }
+    BASE_TRY(resource ? qry_resource_decode(resource, request, &message)
+                      : decode(request, method, project, protobuf, &message));
+    BASE_TRY(ch_visit_allows(visit, qry_method_of(method), message));
+    BASE_TRY(qry_method_run(server, method, message, &from, &answer));
+    return encode(request, method, answer, protobuf, reply);
 }
 
 void qry_rest_handle(void *self, const struct ch_http_request *request, struct ch_http_reply *reply)
 {
     struct qry_server *server = self;
-    struct base_bytes project = BASE_BYTES_EMPTY;
-    void *message = NULL, *answer = NULL;
+    struct ch_visit visit;
     bool protobuf = strncmp(request->content_type, PROTOBUF, sizeof(PROTOBUF) - 1) == 0;
-    const struct qry_resource *resource = qry_resource_find(request);
-    const struct qry_method *method =
-        resource ? qry_resource_method(resource) : find_method(request->path, &project);
-    struct base_status status = BASE_STATUS_OK;
     if (strcmp(request->path, "/") == 0) { /* how clients of emulators ask whether one is there */
         reply->code = 200;
         reply->content_type = "text/plain";
         base_buf_put_str(&reply->body, "Ok\n");
         return;
     }
-    if (strcmp(request->path, "/reset") == 0 && strcmp(request->method, "POST") == 0) {
-        reset(server, reply);
-        return;
+    struct base_status status = ch_visit_begin(server->rpc, request, &visit);
+    if (!base_failed(status)) {
+        status = serve(server, &visit, request, protobuf, reply);
+        ch_visit_end(&visit);
     }
-    if (!method || (!resource && strcmp(request->method, "POST") != 0)) {
-        status = base_status_make(BASE_NOT_FOUND, "%s %s is no method of this service",
-                                  request->method, request->path);
-        put_error(reply, method ? 405 : 404, &status, protobuf);
-        base_status_free(&status);
-        return;
-    }
-    status = resource ? qry_resource_decode(resource, request, &message)
-                      : decode(request, method, project, protobuf, &message);
-    struct qry_from from = { request->arena, CH_NEVER, false };
-    if (!base_failed(status))
-        status =
-            ch_server_allows(server->rpc, request->authorization, qry_method_of(method), message);
-    if (!base_failed(status))
-        status = qry_method_run(server, method, message, &from, &answer);
-    if (!base_failed(status))
-        status = encode(request, method, answer, protobuf, reply);
     if (base_failed(status))
-        put_error(reply, http_code(status.code), &status, protobuf);
+        put_error(reply, reply->code ? reply->code : http_code(status.code), &status, protobuf);
     else
         reply->code = 200;
     base_status_free(&status);

@@ -9,7 +9,9 @@
 #include "build/build.h"
 #include "chassis/log.h"
 #include "chassis/metrics.h"
+#include "chassis/rights.h"
 #include "pass.h"
+#include "request/databases.h"
 #include "upkeep/upkeep.h"
 
 #include <stdio.h>
@@ -149,9 +151,9 @@ static CH_WAITS struct base_status run(struct qry_server *server, const struct q
         return status;
     ProtobufCBinaryData project, database;
     scope_of(message, &project, &database);
-    status = qry_request_open(&request, project, database);
-    if (base_failed(status))
-        return status;
+    BASE_TRY(qry_request_open(&request, project, database));
+    if (database.len > 0 && ch_role_needed(qry_method_of(method)) > CH_READER)
+        BASE_TRY(qry_database_admit(&request));
     return method->run(&request, message, reply);
 }
 
@@ -246,6 +248,11 @@ static void init(struct qry_server *server, const struct ch_service_start *start
     server->entity_bytes = 4096;
     server->config = config;
     server->rpc = start->server;
+    server->client_keys = start->common->client_keys;
+    if (server->client_keys) {
+        server->admitted_seed = ch_random(start->env);
+        server->transactions.project_max = QRY_PROJECT_TRANSACTIONS_MAX;
+    }
     server->commit = qry_commit;
     server->commits = ch_counter(start->env, "strata_queryapi_commits_total", "", "Commit calls.");
     server->commit_retries = ch_counter(start->env, "strata_queryapi_commit_retries_total", "",
@@ -309,6 +316,8 @@ static const struct ch_config_key keys[] = {
               "queryservers need the same one. Empty: there are none"),
     CH_CONFIG_LIVE(qry_config, allow_reset, "allow-reset", CH_CONFIG_BOOL, "false",
                    "POST /reset deletes all entities of all databases, for tests; false: refused"),
+    CH_CONFIG_LIVE(qry_config, project_databases, "project-databases", CH_CONFIG_INT, "100",
+                   "how many named databases a project may have, where clients need keys"),
     CH_CONFIG_LIVE(qry_config, ttl_every, "ttl-every", CH_CONFIG_DURATION, "300s",
                    "how often to look for entities whose time to live is over; 0s: never"),
     CH_CONFIG_LIVE(qry_config, statistics_every, "statistics-every", CH_CONFIG_DURATION, "14400s",

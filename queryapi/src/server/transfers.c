@@ -200,7 +200,8 @@ static void run(void *arg)
 /* ---- beginning ---- */
 
 struct base_status qry_transfer_new(struct qry_request *request, bool is_import,
-                                    const qry_entity_filter *filter, struct qry_transfer **out)
+                                    const qry_entity_filter *filter, size_t labels,
+                                    struct qry_transfer **out)
 {
     size_t kinds = filter && filter->n_kinds ? filter->n_kinds : 1,
            spaces = filter && filter->n_namespace_ids ? filter->n_namespace_ids : 1;
@@ -213,10 +214,17 @@ struct base_status qry_transfer_new(struct qry_request *request, bool is_import,
                                 "The entity filter has more than %d pairs of a namespace and a "
                                 "kind.",
                                 QRY_TRANSFER_FILTER_MAX);
+    if (labels > QRY_TRANSFER_LABELS_MAX)
+        return base_status_make(BASE_INVALID_ARGUMENT, "There are more than %d labels.",
+                                QRY_TRANSFER_LABELS_MAX);
     struct qry_transfer *t = *out = calloc(1, sizeof(*t));
     BASE_ASSERT(t);
     struct base_arena *arena = &t->arena;
     t->is_import = is_import;
+    t->buckets = request->server->config->export_dir;
+    if (request->server->client_keys) /* or one project could import another's export */
+        t->buckets = base_arena_printf(arena, "%s/project-%.*s", t->buckets,
+                                       BASE_FMT(request->scope.project));
     t->id = base_arena_printf(arena, "%s-%016" PRIx64, is_import ? "import" : "export",
                               ch_random(request->server->env));
     t->request = (struct qry_request){ .server = request->server,

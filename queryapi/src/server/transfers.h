@@ -18,10 +18,11 @@
 #include "transfer/export_folder.h"
 
 enum {
-    QRY_TRANSFER_BEAT_S = 5,            /* how often the row is written */
-    QRY_TRANSFER_STEP_S = 45,           /* of work, after a write */
-    QRY_TRANSFER_DEAD_S = 60,           /* without a write */
-    QRY_TRANSFERS_MAX = 50,             /* under way in a project */
+    QRY_TRANSFER_BEAT_S = 5,  /* how often the row is written */
+    QRY_TRANSFER_STEP_S = 45, /* of work, after a write */
+    QRY_TRANSFER_DEAD_S = 60, /* without a write */
+    QRY_TRANSFERS_MAX = 50,   /* under way in a project */
+    QRY_TRANSFER_LABELS_MAX = 64,
     QRY_TRANSFER_FILTER_MAX = 100,      /* pairs of a namespace and a kind */
     QRY_TRANSFER_KEEP_S = 7 * 24 * 3600 /* for so long, ended ones are remembered */
 };
@@ -33,6 +34,7 @@ typedef Google__Datastore__Admin__V1__ExportEntitiesMetadata qry_transfer_metada
 struct qry_transfer {
     struct qry_request request;    /* its own; the deadline is that of the current step */
     struct base_arena arena, page; /* of the whole; of a step */
+    const char *buckets;           /* the folder that gs:// means */
     bool is_import;
     const char *id;
     qry_transfer_metadata *metadata; /* kept up by the worker: its progress */
@@ -49,7 +51,7 @@ struct qry_transfer {
 /* A new transfer for a request: its metadata and arena are there to be filled. FAILED_PRECONDITION:
  * this server has no folder for exports. INVALID_ARGUMENT: the filter has too many pairs. */
 struct base_status qry_transfer_new(struct qry_request *request, bool is_import,
-                                    const qry_entity_filter *filter,
+                                    const qry_entity_filter *filter, size_t labels,
                                     struct qry_transfer **transfer) BASE_MUST_CHECK;
 void qry_transfer_free(struct qry_transfer *transfer);
 void qry_transfer_label(struct qry_transfer *transfer, ProtobufCBinaryData key,

@@ -207,6 +207,11 @@ static const struct ch_config_key keys[] = {
                    "move tablets from servers with many to servers with few"),
     CH_CONFIG_LIVE(tab_master_config, balance_interval, "balance-interval", CH_CONFIG_DURATION,
                    "2s", "between two such moves"),
+    CH_CONFIG_LIVE(tab_master_config, project_tables, "project-tables", CH_CONFIG_INT, "1000",
+                   "how many tables a project may have; as many instances, clusters, app profiles "
+                   "and policies"),
+    CH_CONFIG_LIVE(tab_master_config, project_tablets, "project-tablets", CH_CONFIG_INT, "5000",
+                   "up to how many tablets a project may get by the initial splits of its tables"),
 };
 
 const struct ch_service_def tab_tabletmaster_def = {

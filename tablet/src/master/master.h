@@ -9,7 +9,8 @@
 
 struct tab_master_config {
     bool balance;
-    int64_t balance_interval; /* ns */
+    int64_t balance_interval;                /* ns */
+    int64_t project_tables, project_tablets; /* master_quota.h */
 };
 
 struct tab_live { /* a tabletserver's lock and its holder */

@@ -18,6 +18,20 @@ ch_time tab_admin_deadline(struct tab_master *master, const struct ch_call *call
     return deadline < most ? deadline : most;
 }
 
+/* A change is kept whole, in its record and in its operation. Only families and splits may be
+ * many, and master_quota.h limits those. */
+static struct base_status check_size(const ProtobufCMessage *change)
+{
+    size_t bytes = protobuf_c_message_get_packed_size(change);
+    if (bytes <= TAB_CHANGE_BYTES_MAX ||
+        change->descriptor == &google__bigtable__admin__v2__create_table_request__descriptor ||
+        change->descriptor ==
+            &google__bigtable__admin__v2__modify_column_families_request__descriptor)
+        return BASE_STATUS_OK;
+    return base_status_make(BASE_INVALID_ARGUMENT, "The request has %zu bytes; the limit is %d",
+                            bytes, TAB_CHANGE_BYTES_MAX);
+}
+
 static CH_WAITS struct base_status on_call(void *self, struct ch_call *call, const void *request,
                                            void **reply)
 {
@@ -27,6 +41,7 @@ static CH_WAITS struct base_status on_call(void *self, struct ch_call *call, con
     struct base_status status = tab_master_check(master);
     if (base_failed(status) || !entry->method->alone)
         return base_failed(status) ? status : entry->method->fn(&admin, request, reply);
+    BASE_TRY(check_size(request));
     enum ch_outcome outcome = ch_mutex_lock(&master->schema, admin.deadline);
     if (outcome != CH_OK)
         return ch_outcome_status(outcome, "waiting for another change of tables or instances");
@@ -103,7 +118,8 @@ struct base_status tab_check_parent(struct base_bytes parent)
 {
     static const char *const words[] = { "projects/", "/instances/" };
     struct base_bytes rest = parent;
-    bool good = base_bytes_starts_with(rest, base_bytes_str(words[0]));
+    bool good = base_bytes_starts_with(rest, base_bytes_str(words[0])) &&
+                rest.len <= TAB_PARENT_MAX && !memchr(rest.data, 0, rest.len);
     if (good) {
         rest = base_bytes(rest.data + 9, rest.len - 9);
         const uint8_t *slash = memchr(rest.data, '/', rest.len);

@@ -12,8 +12,11 @@ enum {
     TAB_TABLE_ID_MAX = 50,
     TAB_FAMILY_ID_MAX = 64,
     TAB_FAMILIES_MAX = 1000,
+    TAB_MODIFICATIONS_MAX = 2 * TAB_FAMILIES_MAX, /* of one request */
     TAB_GC_RULE_MAX = 500,
     TAB_SPLIT_KEY_MAX = 4096,
+    TAB_PARENT_MAX = 256,
+    TAB_CHANGE_BYTES_MAX = 64 << 10, /* of a request that changes anything but a table */
     TAB_ADMIN_TIMEOUT_S = 60
 };
 

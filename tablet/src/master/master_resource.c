@@ -3,6 +3,7 @@
 
 #include "chassis/proto.h"
 #include "google/longrunning/operations.strata.h"
+#include "master_quota.h"
 
 /* For each instance. Older ones are deleted. */
 enum { OPERATIONS_KEPT = 100 };
@@ -97,6 +98,9 @@ struct base_status tab_resource_create(struct tab_admin *admin,
                                        const void *message)
 {
     struct base_buf key = { 0 };
+    if (kind != &tab_operations) /* old ones make way for them */
+        BASE_TRY(tab_quota_record(admin->master, kind->letter, kind->what, true,
+                                  protobuf_c_message_get_packed_size(message), admin->deadline));
     tab_meta_schema_key(&key, kind->letter, name);
     struct tab_meta_row row = { .key = base_buf_bytes(&key) };
     struct base_status status = write_record(admin, &row, message, true);

@@ -7,6 +7,7 @@
 #include "chassis/log.h"
 #include "master.h"
 #include "master_admin.h"
+#include "master_quota.h"
 #include "metadata/schema.h"
 #include "strata/tablet/v1/tablet.strata.h"
 
@@ -89,6 +90,9 @@ static CH_WAITS struct base_status write_table(struct tab_master *master, const 
                                                ch_time deadline)
 {
     struct base_buf value = { 0 };
+    size_t bytes = protobuf_c_message_get_packed_size(&table->base);
+    if (bytes > row->value.len)
+        BASE_TRY(tab_quota_record(master, 't', "Table", create, bytes - row->value.len, deadline));
     ch_proto_encode(&table->base, &value);
     row->value = base_buf_bytes(&value);
     struct base_status status = tab_metadata_write(master->metadata, row, create, deadline);

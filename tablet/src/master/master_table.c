@@ -5,6 +5,7 @@
 
 #include "chassis/log.h"
 #include "google/bigtable/admin/v2/bigtable_table_admin.strata.h"
+#include "master_quota.h"
 #include "master_resource.h"
 #include "metadata/schema.h"
 #include "strata/tablet/v1/tablet.strata.h"
@@ -76,6 +77,8 @@ static CH_WAITS struct base_status create_table(struct tab_admin *admin, const v
     struct tab_master *master = admin->master;
     table_meta table;
     struct base_status status = plan_table(message, admin->arena, &table);
+    if (!base_failed(status))
+        status = tab_quota_splits(master, table.n_splits, admin->deadline, admin->arena);
     if (!base_failed(status))
         status = tab_master_table_number(master, admin->deadline, &table.id);
     if (!base_failed(status))
@@ -236,6 +239,9 @@ static struct base_status modify(void *self, table_meta *table, struct base_aren
     struct base_status status = BASE_STATUS_OK;
     if (request->n_modifications == 0)
         status = base_status_make(BASE_INVALID_ARGUMENT, "No modifications provided");
+    if (request->n_modifications > TAB_MODIFICATIONS_MAX)
+        status = base_status_make(BASE_INVALID_ARGUMENT, "More than %d modifications",
+                                  TAB_MODIFICATIONS_MAX);
     for (size_t i = 0; i < request->n_modifications && !base_failed(status); i++)
         status = tab_modify_family(table, request->modifications[i], arena);
     table->version++;

@@ -201,6 +201,48 @@ static CH_WAITS void front_door(struct echo *t)
     ch_server_stop(server, ch_in(t->env, CH_S));
 }
 
+static CH_WAITS struct base_status tell_context(void *self, struct ch_call *call,
+                                                const void *request, void **reply)
+{
+    const struct ch_context *context = ch_context_current();
+    return base_status_make(BASE_ABORTED, "<%s %d %zu>", context->tenant, context->criticality,
+                            ch_call_metadata(call, "strata-passed").len);
+}
+
+static CH_WAITS void claims(struct echo *t)
+{
+    const struct ch_metadata claimed[] = { { "x-strata-tenant", BASE_BYTES_LIT("victim") },
+                                           { "strata-passed", BASE_BYTES_LIT("1") } };
+    struct ch_server_options options = { .address = "127.0.0.1:0", .front = "127.0.0.1:0" };
+    struct ch_method method = *ECHO_METHOD(SAY);
+    struct ch_server *server;
+    method.path = "/google.datastore.v1.Datastore/Commit";
+    must(ch_server_new(t->env, &options, &server));
+    ch_server_handle(server, &method, tell_context, NULL);
+    must(ch_server_start(server));
+    for (int front = 0; front < 2; front++) {
+        struct ch_call_options call = { .critical = true,
+                                        .metadata = claimed,
+                                        .metadata_count = 2 };
+        struct base_status status;
+        t->client = ch_client_new(
+            t->env, front ? ch_server_front(server) : ch_server_address(server), NULL);
+        echo_call(t, &method, echo_request(t, "a"), &call, &status);
+        cr_expect(strstr(base_status_text(&status), front ? "< 1 0>" : "<victim 0 1>"), "%s",
+                  base_status_text(&status));
+        base_status_free(&status);
+        ch_client_free(t->client);
+        t->client = NULL;
+    }
+    ch_server_stop(server, ch_in(t->env, CH_S));
+}
+
+/* Otherwise a client could pass others in the queue, or work on their account. */
+Test(access, clients_choose_neither_tenant_nor_priority)
+{
+    echo_run_real(claims);
+}
+
 Test(access, front_doors_serve_nothing_of_our_own)
 {
     echo_run_real(front_door);

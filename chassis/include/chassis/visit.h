@@ -1,0 +1,32 @@
+/* chassis/visit.h: an HTTP request at a front door. It needs the same key as a gRPC call, has the
+ * same rights, and counts against the same limits (docs/adr/0016).
+ *
+ *     begin -> decode the request -> allows -> do the work -> end
+ *
+ * A visit belongs to the fiber of its handler, whose tenant it sets. */
+#ifndef CHASSIS_VISIT_H
+#define CHASSIS_VISIT_H
+
+#include "chassis/http.h"
+#include "chassis/rpc_server.h"
+
+struct ch_visit { /* the fields are private */
+    struct ch_server *server;
+    struct ch_key *key;
+    struct ch__party *party;
+    size_t bytes;
+};
+
+/* Checks the token, and waits for the request's turn. UNAUTHENTICATED: the token is bad.
+ * RESOURCE_EXHAUSTED: the project or the server has too many calls. Only a visit that has begun
+ * must be ended. */
+struct base_status ch_visit_begin(struct ch_server *server, const struct ch_http_request *request,
+                                  struct ch_visit *visit) CH_WAITS BASE_MUST_CHECK;
+/* PERMISSION_DENIED says which right the caller lacks. */
+struct base_status ch_visit_allows(const struct ch_visit *visit, const struct ch_method *method,
+                                   const ProtobufCMessage *request) BASE_MUST_CHECK;
+/* The same for a request that changes all projects. */
+struct base_status ch_visit_allows_all(const struct ch_visit *visit) BASE_MUST_CHECK;
+void ch_visit_end(struct ch_visit *visit);
+
+#endif

@@ -1,0 +1,239 @@
+/* front.c: the callers of a front door: their keys, their tenant, and their share of the server
+ * (docs/adr/0016). See also chassis/visit.h.
+ *
+ * A *party* is the calls of one project. It has an admission of its own before the server's, so its
+ * flood waits in its own queue. A caller without a key may only ask for health and reflection. His
+ * party is his address. A door that asks for no keys has no parties, because a caller could name
+ * any project there.
+ *
+ * Invariants:
+ * 1. A call keeps its place until its reply is sent. A client that does not read its replies uses
+ *    up only its own share.
+ * 2. The server counts a party's bytes only up to the party's share, so they keep no other out.
+ * 3. At most STRANGERS_MAX calls are answered without a project's place. More are cut.
+ * 4. A party exists while it has calls. */
+#include <ctype.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <uthash.h>
+
+#include "chassis/rights.h"
+#include "chassis/visit.h"
+#include "rpc_server_int.h"
+
+enum {
+    SHARE = 4, /* a project gets a fourth of the running calls and of the held bytes */
+    BYTES_SHARE = CH__HELD_BYTES_MAX / SHARE,
+    ADDRESS_CALLS_MAX = 64,
+    STRANGERS_MAX = 2048,
+    PARTY_NAME_MAX = 80
+};
+
+struct ch__party {
+    char name[PARTY_NAME_MAX]; /* "project shop", "address 10.0.0.7" */
+    size_t calls;              /* running or waiting */
+    struct ch_admission admission;
+    UT_hash_handle hh;
+};
+
+void ch_server_guard(struct ch_server *server, const struct ch_guard *guard)
+{
+    server->guard = *guard;
+}
+
+void ch_server_reserve(struct ch_server *server, const char *resource)
+{
+    server->reserved = resource;
+}
+
+/* ---- parties ---- */
+
+static void party_unref(struct ch_server *server, struct ch__party *party)
+{
+    if (--party->calls > 0)
+        return;
+    HASH_DEL(server->parties, party);
+    ch_admission_end(&party->admission);
+    free(party);
+}
+
+static CH_WAITS struct base_status party_enter(struct ch_server *server, const char *name,
+                                               size_t calls_max, size_t queued_max,
+                                               struct ch__party **entered)
+{
+    struct ch__party *party;
+    HASH_FIND_STR(server->parties, name, party);
+    if (!party) {
+        party = calloc(1, sizeof(*party));
+        BASE_ASSERT(party != NULL);
+        snprintf(party->name, sizeof(party->name), "%s", name);
+        ch_admission_init(&party->admission, server->env, calls_max, BYTES_SHARE);
+        party->admission.queued_max = queued_max;
+        HASH_ADD_STR(server->parties, name, party);
+    }
+    party->calls++;
+    struct base_status status =
+        ch_admission_enter(&party->admission, CH_DEFAULT, ch_context_deadline(CH_NEVER));
+    if (!base_failed(status)) {
+        *entered = party;
+        return status;
+    }
+    party_unref(server, party);
+    if (status.code != BASE_RESOURCE_EXHAUSTED)
+        return status;
+    base_status_free(&status);
+    ch_count(ch_counter(server->env, "strata_rpc_server_over_share_total", "",
+                        "Calls refused because their project or address has its share."),
+             1);
+    return base_status_retry_in(
+        base_status_make(BASE_RESOURCE_EXHAUSTED,
+                         "%s uses its whole share of this server: send less at once", name),
+        CH__SHED_RETRY_MS);
+}
+
+static void party_leave(struct ch_server *server, struct ch__party *party)
+{
+    if (!party)
+        return;
+    ch_admission_leave(&party->admission);
+    party_unref(server, party);
+}
+
+static size_t within_share(const struct ch__party *party)
+{
+    return party->admission.bytes < BYTES_SHARE ? party->admission.bytes : BYTES_SHARE;
+}
+
+void ch__party_hold(struct ch_server *server, struct ch__party *party, size_t before, size_t now)
+{
+    if (!party) {
+        ch_admission_hold(&server->admission, before, now);
+        return;
+    }
+    size_t counted = within_share(party);
+    ch_admission_hold(&party->admission, before, now);
+    ch_admission_hold(&server->admission, counted, within_share(party));
+}
+
+/* ---- keys and tenants ---- */
+
+/* The tenant travels as metadata, which takes only printable characters. */
+static void tenant_set(struct base_bytes project)
+{
+    struct ch_context *context = ch_context_current();
+    if (!context || project.len == 0)
+        return;
+    size_t len = project.len < sizeof(context->tenant) ? project.len : sizeof(context->tenant) - 1;
+    for (size_t i = 0; i < len; i++)
+        context->tenant[i] = isgraph(project.data[i]) ? (char)project.data[i] : '?';
+    context->tenant[len] = '\0';
+}
+
+static CH_WAITS struct base_status project_enter(struct ch_server *server,
+                                                 const char *authorization, struct ch_key *key,
+                                                 struct ch__party **party)
+{
+    char name[PARTY_NAME_MAX];
+    size_t all = server->admission.calls_max;
+    BASE_TRY(server->guard.check(server->guard.self, authorization, key));
+    tenant_set(base_bytes_str(key->project));
+    snprintf(name, sizeof(name), "project %s", key->project);
+    return party_enter(server, name, (all + SHARE - 1) / SHARE, all, party);
+}
+
+struct base_status ch__front_allows(const struct ch_server *server, const struct ch_key *key,
+                                    const struct ch_method *method, const ProtobufCMessage *request)
+{
+    if (!key || strcmp(key->project, "*") == 0)
+        tenant_set(ch_request_project(request));
+    if (server->reserved && ch_request_names(request, server->reserved))
+        return base_status_make(BASE_PERMISSION_DENIED, "%s belongs to this cell itself",
+                                server->reserved);
+    return key ? ch_key_allows(key, method, request) : BASE_STATUS_OK;
+}
+
+/* ---- gRPC ---- */
+
+/* Counts the call as one that holds a fiber in no project's name. */
+static void stranger_count(struct ch_call *call)
+{
+    call->stranger = true;
+    if (++call->server->strangers > STRANGERS_MAX)
+        call->server->transport->cancel(call->tcall);
+}
+
+static CH_WAITS struct base_status address_enter(struct ch_call *call)
+{
+    char name[PARTY_NAME_MAX];
+    const char *peer = ch_call_peer(call), *port = strrchr(peer, ':');
+    snprintf(name, sizeof(name), "address %.*s", port ? (int)(port - peer) : 0, peer);
+    stranger_count(call);
+    return party_enter(call->server, name, ADDRESS_CALLS_MAX, 0, &call->party);
+}
+
+struct base_status ch__front_enter(struct ch_call *call)
+{
+    static const char ours[] = "/strata.";
+    const char *path = call->endpoint->method->path;
+    if (strncmp(path, ours, strlen(ours)) == 0) /* as if they were not there */
+        return base_status_make(BASE_UNIMPLEMENTED, "unknown method %s", path);
+    if (!call->server->guard.check)
+        return BASE_STATUS_OK;
+    if (call->endpoint->internal)
+        return address_enter(call);
+    call->key = BASE_NEW(&call->arena, struct ch_key);
+    return project_enter(call->server,
+                         base_bytes_cstr(&call->arena, ch_call_metadata(call, "authorization")),
+                         call->key, &call->party);
+}
+
+void ch__front_reply(struct ch_call *call)
+{
+    if (call->front && call->server->guard.check && !call->party && !call->stranger)
+        stranger_count(call);
+}
+
+void ch__front_leave(struct ch_call *call)
+{
+    call->server->strangers -= call->stranger;
+    party_leave(call->server, call->party);
+}
+
+/* ---- HTTP ---- */
+
+struct base_status ch_visit_begin(struct ch_server *server, const struct ch_http_request *request,
+                                  struct ch_visit *visit)
+{
+    *visit = (struct ch_visit){ .server = server, .bytes = request->body.len };
+    if (server->guard.check) {
+        visit->key = BASE_NEW(request->arena, struct ch_key);
+        BASE_TRY(project_enter(server, request->authorization, visit->key, &visit->party));
+    }
+    struct base_status status = ch_admission_enter(&server->admission, CH_DEFAULT, CH_NEVER);
+    if (base_failed(status))
+        party_leave(server, visit->party);
+    else
+        ch__party_hold(server, visit->party, 0, visit->bytes);
+    return status;
+}
+
+struct base_status ch_visit_allows(const struct ch_visit *visit, const struct ch_method *method,
+                                   const ProtobufCMessage *request)
+{
+    return ch__front_allows(visit->server, visit->key, method, request);
+}
+
+struct base_status ch_visit_allows_all(const struct ch_visit *visit)
+{
+    const struct ch_key *key = visit->key;
+    if (!key || (key->role == CH_KEY_ADMIN && strcmp(key->project, "*") == 0))
+        return BASE_STATUS_OK;
+    return base_status_make(BASE_PERMISSION_DENIED, "%s is no admin of all projects", key->account);
+}
+
+void ch_visit_end(struct ch_visit *visit)
+{
+    ch__party_hold(visit->server, visit->party, visit->bytes, 0);
+    ch_admission_leave(&visit->server->admission);
+    party_leave(visit->server, visit->party);
+}
