@@ -211,7 +211,16 @@ int cli_zones_status(struct cli *cli) CH_WAITS;
 /* Tells the other zones of this cell's clustermasters, when they have changed. */
 struct base_status cli_zone_renew(struct cli *cli) CH_WAITS BASE_MUST_CHECK;
 
+/* ---- front doors (door.c) ---- */
+/* Where clients reach the Datastore API. *named: by the DNS name, not at one machine's address. */
+struct base_status cli_door_address(struct cli *cli, const char **address,
+                                    bool *named) CH_WAITS BASE_MUST_CHECK;
+
 /* ---- ports (ports.c) ---- */
+/* PERMISSION_DENIED says how root lets this user listen at so low a port. */
+struct base_status cli_port_allowed(int port) BASE_MUST_CHECK;
+/* The same for the ports in the flags of `strata up`, which stay in argv. */
+struct base_status cli_ports_allowed(struct cli *cli, int argc, char **argv) BASE_MUST_CHECK;
 bool cli_port_free(const char *host, int port);
 int cli_port_any(const char *host); /* a free one; 0: none */
 /* Held from the choice of ports until they are bound, by one cell of this user at a time. NULL:
@@ -257,6 +266,9 @@ CLI_COMMAND(cli_job);
 CLI_COMMAND(cli_names);
 CLI_COMMAND(cli_locks);
 CLI_COMMAND(cli_keys);
+CLI_COMMAND(cli_door);
+CLI_COMMAND(cli_monitor);
+CLI_COMMAND(cli_page);
 CLI_COMMAND(cli_env);
 CLI_COMMAND(cli_kill);
 CLI_COMMAND(cli_upgrade);

@@ -67,6 +67,15 @@ static const struct command commands[] = {
       "| list | delete ID",
       "make a key file for clients (NAME.json; -: print it), list the keys, or lock one out",
       cli_keys, NULL, false },
+    { "door", "[set DNS_NAME CERTIFICATE.pem KEY.pem | unset]",
+      "show or replace the company's certificate, which clients get that dial this name", cli_door,
+      NULL, false },
+    { "monitor", "create NAME | list | delete NAME",
+      "print a new token that reads metrics and admin pages, list the monitors, or lock one out",
+      cli_monitor, NULL, false },
+    { "page", "JOB/INDEX|master:MACHINE|agent:MACHINE|ADDRESS [PAGE [KEY=VALUE]]",
+      "show an admin page of a process; configz KEY=VALUE changes a live setting", cli_page, NULL,
+      false },
     { "kill", "JOB/INDEX [-SIGNAL] | master:MACHINE [-SIGNAL] | machine NAME [-9]",
       "for experiments: signal a task or a clustermaster; stop a machine", cli_kill, NULL, false },
     { "machine",
@@ -180,6 +189,7 @@ static int run(struct ch_env *env, void *arg)
     ssize_t len = readlink("/proc/self/exe", self, sizeof(self) - 1);
     int value;
 
+    umask(077); /* the cell's processes inherit it, so all its files are private */
     ch_log_set(env, "strata", CH_LOG_ERROR);
     base_arena_init(&cli.arena);
     const char *dir = dir_choose(&cli, invocation);

@@ -70,8 +70,11 @@ static void open_socket(void *arg)
         bind(job->fd, found->ai_addr, found->ai_addrlen) == 0 && listen(job->fd, BACKLOG) == 0) {
         bound_text(job);
     } else {
-        job->status =
-            base_status_make(BASE_UNAVAILABLE, "listen %s: %s", job->address, strerror(errno));
+        job->status = base_status_make(
+            BASE_UNAVAILABLE, "listen %s: %s%s", job->address, strerror(errno),
+            errno == EACCES
+                ? "; root allows a low port by sysctl net.ipv4.ip_unprivileged_port_start=PORT"
+                : "");
         if (job->fd >= 0)
             close(job->fd);
     }

@@ -61,6 +61,7 @@ static const struct rule rules[] = {
     { "/strata.chassis.v1.Process/ListTroubles", MACHINES },
     { "/strata.chassis.v1.Process/GetVersion", MACHINES },
     { "/strata.clustermgr.v1.Versions/ListVersions", MACHINES },
+    { "/strata.chassis.v1.Pages/Get", THIS_MACHINE },
     { "/strata.clustermgr.v1.Agent/ReadLog", THIS_MACHINE },
     { "/strata.clustermgr.v1.Agent/Drain", THIS_MACHINE },
     /* A newcomer has no certificate yet. The handler asks for its token. */

@@ -286,7 +286,8 @@ struct base_status ch_server_start(struct ch_server *server)
     if (!server->env->simulated)
         BASE_TRY(ch__access_start(server));
     bool mixed = (server->http_handler || server->tls_certificate) && !*server->front &&
-                 !server->env->simulated && !ch__door_socket(server->addresses, path);
+                 !server->env->simulated && server->own.kind == CH_NOBODY &&
+                 !ch__door_socket(server->addresses, path);
     struct base_status status =
         mixed ? listen_mixed(server, server->addresses, false, server->bound, sizeof(server->bound))
               : listen_all(server);

@@ -10,6 +10,8 @@
 #include <netinet/tcp.h>
 #include <openssl/err.h>
 #include <openssl/ssl.h>
+#include <openssl/x509v3.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/epoll.h>
@@ -18,15 +20,16 @@
 #include <unistd.h>
 
 #include "base/codec.h"
+#include "chassis/company.h"
 #include "real/socket_peer.h"
 
 enum { TURNS = 16 /* buffers carried before other clients have their turn */ };
 enum { BLOCKED = -1, BROKEN = -2 }; /* instead of a number of bytes; 0: the end */
 
 struct ch__tls_door {
-    SSL_CTX *context;
-    char *certificate, *key;
-    uint64_t stamp;       /* of both files, when they were read */
+    SSL_CTX *context, *company; /* company: NULL without its file */
+    char *certificate, *key, *company_file;
+    uint64_t stamp;       /* of all files, when they were read */
     unsigned char *spare; /* a buffer, for the next that needs one */
 };
 
@@ -55,14 +58,26 @@ struct ch__tls_pipe {
 /* Changes whenever one of the files does, or who may read it. */
 static uint64_t stamp_of(const struct ch__tls_door *door)
 {
-    struct stat certificate = { 0 }, key = { 0 };
-    (void)!stat(door->certificate, &certificate);
-    (void)!stat(door->key, &key);
-    const int64_t facts[] = { (int64_t)certificate.st_ino, certificate.st_size,
-                              certificate.st_ctim.tv_sec,  certificate.st_ctim.tv_nsec,
-                              (int64_t)key.st_ino,         key.st_size,
-                              key.st_ctim.tv_sec,          key.st_ctim.tv_nsec };
-    return base_hash(facts, sizeof(facts), 0);
+    const char *paths[] = { door->certificate, door->key, door->company_file };
+    uint64_t stamp = 0;
+    for (size_t i = 0; i < sizeof(paths) / sizeof(paths[0]); i++) {
+        struct stat file = { 0 };
+        (void)!stat(paths[i], &file);
+        const int64_t facts[] = { (int64_t)file.st_ino, file.st_size, file.st_ctim.tv_sec,
+                                  file.st_ctim.tv_nsec };
+        stamp = base_hash(facts, sizeof(facts), stamp);
+    }
+    return stamp;
+}
+
+static int choose_certificate(SSL *ssl, int *alert, void *arg)
+{
+    const struct ch__tls_door *door = arg;
+    const char *name = SSL_get_servername(ssl, TLSEXT_NAMETYPE_host_name);
+    if (name && door->company &&
+        X509_check_host(SSL_CTX_get0_certificate(door->company), name, 0, 0, NULL) == 1)
+        SSL_set_SSL_CTX(ssl, door->company);
+    return SSL_TLSEXT_ERR_OK;
 }
 
 /* HTTP/2 is gRPC here. Whoever offers HTTP/1.1 too (curl, browsers) is no gRPC client, and wants
@@ -111,23 +126,37 @@ static SSL_CTX *context_new(void)
     return context;
 }
 
-static struct base_status load(struct ch__tls_door *door)
+/* *in_use stays as it is when the files do not load. */
+static struct base_status context_load(struct ch__tls_door *door, const char *certificate,
+                                       const char *key, SSL_CTX **in_use)
 {
     SSL_CTX *context = context_new();
     struct base_status status = BASE_STATUS_OK;
-    door->stamp = stamp_of(door); /* first: what changes while we read is read again */
+    SSL_CTX_set_tlsext_servername_callback(context, choose_certificate);
+    SSL_CTX_set_tlsext_servername_arg(context, door);
     ERR_clear_error();
-    if (SSL_CTX_use_certificate_chain_file(context, door->certificate) != 1)
-        status = file_error("certificate", door->certificate);
-    else if (SSL_CTX_use_PrivateKey_file(context, door->key, SSL_FILETYPE_PEM) != 1)
-        status = file_error("key", door->key);
+    if (SSL_CTX_use_certificate_chain_file(context, certificate) != 1)
+        status = file_error("certificate", certificate);
+    else if (SSL_CTX_use_PrivateKey_file(context, key, SSL_FILETYPE_PEM) != 1)
+        status = file_error("key", key);
     if (base_failed(status)) {
         SSL_CTX_free(context);
         return status;
     }
-    SSL_CTX_free(door->context); /* open connections hold it */
-    door->context = context;
+    SSL_CTX_free(*in_use); /* open connections hold it */
+    *in_use = context;
     return status;
+}
+
+static struct base_status load(struct ch__tls_door *door)
+{
+    door->stamp = stamp_of(door); /* first: what changes while we read is read again */
+    BASE_TRY(context_load(door, door->certificate, door->key, &door->context));
+    if (access(door->company_file, F_OK) == 0)
+        return context_load(door, door->company_file, door->company_file, &door->company);
+    SSL_CTX_free(door->company);
+    door->company = NULL;
+    return BASE_STATUS_OK;
 }
 
 struct base_status ch__tls_door_new(const char *certificate, const char *key,
@@ -138,7 +167,16 @@ struct base_status ch__tls_door_new(const char *certificate, const char *key,
     door->certificate = strdup(certificate);
     door->key = strdup(key);
     BASE_ASSERT(door->certificate && door->key);
+    const char *slash = strrchr(certificate, '/');
+    BASE_ASSERT(asprintf(&door->company_file, "%.*s" CH_COMPANY_FILE,
+                         slash ? (int)(slash + 1 - certificate) : 0, certificate) > 0);
     struct base_status status = load(door);
+    /* A bad certificate of the company must not keep the agent from starting, because the agent
+     * replaces it. The first renewal reports it. */
+    if (base_failed(status) && door->context) {
+        base_status_free(&status);
+        door->stamp = 0;
+    }
     if (base_failed(status))
         ch__tls_door_free(door);
     else
@@ -151,6 +189,8 @@ void ch__tls_door_free(struct ch__tls_door *door)
     if (!door)
         return;
     SSL_CTX_free(door->context);
+    SSL_CTX_free(door->company);
+    free(door->company_file);
     free(door->spare);
     free(door->certificate);
     free(door->key);

@@ -1,4 +1,4 @@
-/* admin.c: the pages of a service's admin port.
+/* admin.c: a service's admin pages, by HTTP at --admin and by RPC (strata.chassis.v1.Pages).
  *
  * /healthz   200 or 503, and what makes no progress
  * /metrics   Prometheus text
@@ -22,6 +22,7 @@
 #include "rpc/rpc_server_int.h"
 #include "service_int.h"
 #include "obs/trace_int.h"
+#include "strata/chassis/v1/pages.strata.h"
 
 static const char text_plain[] = "text/plain; charset=utf-8";
 
@@ -261,4 +262,37 @@ struct ch_http_handler ch__admin_handler(struct ch__service *service)
     return (struct ch_http_handler){ .handle = admin_handle,
                                      .self = service,
                                      .body_bytes_max = 64 * 1024 };
+}
+
+/* ---- by RPC ---- */
+
+static struct base_status page_call(void *self, struct ch_call *call, const void *message,
+                                    void **answer)
+{
+    const Strata__Chassis__V1__PageRequest *asked = message;
+    struct base_arena *arena = ch_call_arena(call);
+    const struct ch_http_request request = {
+        .method = strcmp(call->endpoint->method->name, "Post") == 0 ? "POST" : "GET",
+        .path = base_bytes_cstr(arena, ch_bytes_of(asked->path)),
+        .query = base_bytes_cstr(arena, ch_bytes_of(asked->query)),
+        .arena = arena,
+    };
+    struct ch_http_reply reply = { 0 };
+    Strata__Chassis__V1__PageReply *page =
+        CH_MESSAGE(arena, Strata__Chassis__V1__PageReply, strata__chassis__v1__page_reply);
+    admin_handle(self, &request, &reply);
+    page->code = (uint32_t)reply.code;
+    page->content_type = ch_data_str(reply.content_type);
+    page->body = ch_data_of(base_bytes_dup(arena, base_buf_bytes(&reply.body)));
+    base_buf_free(&reply.body);
+    *answer = page;
+    return BASE_STATUS_OK;
+}
+
+void ch__admin_register(struct ch__service *service)
+{
+    const struct ch_service *rpc = &strata__chassis__v1__pages__service;
+    ch_server_add_service(service->server, rpc);
+    for (size_t i = 0; i < rpc->method_count; i++)
+        ch__server_handle_internal(service->server, &rpc->methods[i], page_call, NULL, service);
 }

@@ -274,6 +274,8 @@ static CH_WAITS struct base_status service_start(struct ch__service *service)
         service->http.self = service;
         service->http.any_host = *service->common.tls_certificate;
     }
+    if (!service->env->simulated) /* the pages read /proc */
+        ch__admin_register(service);
     status = ch_server_start(service->server);
     if (base_failed(status) || service->env->simulated || !*service->common.admin)
         return status;

@@ -39,5 +39,7 @@ struct base_status ch__level_follow(struct ch__service *service) BASE_MUST_CHECK
 /* ---- admin.c ---- */
 /* The handler of the admin port; it borrows the service. */
 struct ch_http_handler ch__admin_handler(struct ch__service *service);
+/* Serves the same pages by RPC. Before the server starts. */
+void ch__admin_register(struct ch__service *service);
 
 #endif

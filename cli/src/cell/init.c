@@ -201,7 +201,7 @@ static void master_prepare(struct child *child)
 
     argv[n++] = base_arena_printf(&cli->arena, "%s/clustermaster", cli->bin_dir);
     argv[n++] = base_arena_printf(&cli->arena, "--listen=%s", address);
-    argv[n++] = cli_is_fleet(cli) ? "--admin=127.0.0.1:0"
+    argv[n++] = cli_is_fleet(cli) ? "--admin="
                                   : base_arena_printf(&cli->arena, "--admin=%.*s:0",
                                                       (int)strcspn(address, ":"), address);
     argv[n++] = base_arena_printf(&cli->arena, "--cell=%s", cli->cell.cell);
@@ -222,11 +222,29 @@ static void master_prepare(struct child *child)
     child->argv = argv;
 }
 
+/* In a secured cell the agent's front door serves the admin pages of its whole machine. */
+static size_t pages_flags(struct cli *cli, const char *host, const char **argv)
+{
+    size_t n = 0;
+
+    if (!cli_is_fleet(cli)) {
+        argv[n++] = base_arena_printf(&cli->arena, "--admin=%s:0", host);
+        return n;
+    }
+    argv[n++] = "--admin=";
+    argv[n++] = base_arena_printf(&cli->arena, "--front=%s:%d", host, cli->cell.master_port - 1);
+    argv[n++] =
+        base_arena_printf(&cli->arena, "--tls-certificate=%s/credentials/own.pem", cli->dir);
+    argv[n++] = base_arena_printf(&cli->arena, "--tls-key=%s/credentials/own.key", cli->dir);
+    argv[n++] = "--client-keys";
+    return n;
+}
+
 static void agent_prepare(struct child *child)
 {
     struct cli *cli = child->cli;
     const struct cli_machine *machine = cli_machine_find(cli, child->machine);
-    const char **argv = BASE_NEW_ARRAY(&cli->arena, const char *, 16);
+    const char **argv = BASE_NEW_ARRAY(&cli->arena, const char *, 32);
     const char *dir = cli_machine_dir(cli, child->machine);
     size_t n = 0;
 
@@ -236,8 +254,7 @@ static void agent_prepare(struct child *child)
     argv[n++] = base_arena_printf(&cli->arena, "--listen=%s:%d", machine->address,
                                   cli_is_fleet(cli) ? cli->cell.master_port + 1 : 0);
     n += cli_machine_settings_flag(cli, machine->name, argv + n);
-    argv[n++] = base_arena_printf(&cli->arena, "--admin=%s:0",
-                                  cli_is_fleet(cli) ? "127.0.0.1" : machine->address);
+    n += pages_flags(cli, machine->address, argv + n);
     argv[n++] = base_arena_printf(&cli->arena, "--zone=%s", machine->zone);
     argv[n++] = base_arena_printf(&cli->arena, "--cell=%s", cli->cell.cell);
     argv[n++] = base_arena_printf(&cli->arena, "--names=%s", cli_master_addresses(cli));

@@ -2,6 +2,7 @@
  * Cells that start at the same time choose and bind one after the other (cli_ports_lock), because
  * clustermasters of two cells at one port would take each other for members. */
 #include <arpa/inet.h>
+#include <errno.h>
 #include <netinet/in.h>
 #include <stdlib.h>
 #include <sys/socket.h>
@@ -28,6 +29,29 @@ static int bind_try(const char *host, int port)
         bound = ntohs(address.sin_port);
     close(fd);
     return bound;
+}
+
+struct base_status cli_port_allowed(int port)
+{
+    if (port <= 0 || bind_try("127.0.0.1", port) == port || errno != EACCES)
+        return BASE_STATUS_OK;
+    return base_status_make(
+        BASE_PERMISSION_DENIED,
+        "only root may listen at port %d here. As root, on each machine:\n"
+        "    echo net.ipv4.ip_unprivileged_port_start=%d >/etc/sysctl.d/strata.conf\n"
+        "    sysctl --system",
+        port, port);
+}
+
+struct base_status cli_ports_allowed(struct cli *cli, int argc, char **argv)
+{
+    char **copy = BASE_NEW_ARRAY(&cli->arena, char *, (size_t)argc + 1);
+
+    memcpy(copy, argv, (size_t)argc * sizeof(*argv));
+    const char *datastore = cli_take_flag(&argc, copy, "--datastore-port");
+    const char *bigtable = cli_take_flag(&argc, copy, "--bigtable-port");
+    BASE_TRY(cli_port_allowed(datastore ? atoi(datastore) : 0));
+    return cli_port_allowed(bigtable ? atoi(bigtable) : 0);
 }
 
 bool cli_port_free(const char *host, int port)

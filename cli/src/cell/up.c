@@ -173,6 +173,7 @@ static struct base_status port_plan(struct cli *cli, const char *what, int asked
         *port = wanted;
         return BASE_STATUS_OK;
     }
+    BASE_TRY(cli_port_allowed(wanted));
     if (asked && !any)
         return base_status_make(BASE_UNAVAILABLE, "port %d for %s is taken by another program",
                                 asked, what);

@@ -85,6 +85,9 @@ int cli_cell(struct cli *cli, int argc, char **argv)
                          "FIRST_CELL [--witness]] "
                          "[--certificate-lifetime 365d] " CLI_MACHINE_SETTINGS_USAGE
                          " [flags of strata up]");
+    status = cli_ports_allowed(cli, argc, argv);
+    if (base_failed(status))
+        return cli_fail(cli, status);
     status = cell_make(cli, cell ? cell : "main", machine ? machine : "m1", address, lifetime_s);
     cli->cell.first_zone = first ? first : cli->cell.cell;
     cli->cell.witness = witness;

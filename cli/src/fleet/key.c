@@ -2,7 +2,6 @@
  * (chassis/token.h). */
 #include <stdlib.h>
 #include <string.h>
-#include <sys/stat.h>
 #include <time.h>
 
 #include "chassis/naming.h"
@@ -42,7 +41,6 @@ static CH_WAITS struct base_status file_write(struct cli *cli, const char *path,
     struct ch_file *file;
     struct base_status status;
 
-    umask(077);
     BASE_TRY(
         ch_file_open(cli->env, path, CH_FILE_WRITE | CH_FILE_CREATE | CH_FILE_EXCLUSIVE, &file));
     status = ch_file_write(file, 0, &part, 1, true);
@@ -83,6 +81,21 @@ static CH_WAITS struct base_status write_and_store(struct cli *cli, const char *
     return status;
 }
 
+static CH_WAITS struct base_status token_uri_find(struct cli *cli, const char **uri)
+{
+    const char *address;
+    bool named;
+
+    BASE_TRY(cli_door_address(cli, &address, &named));
+    *uri = base_arena_printf(&cli->arena, "https://%s/token", address);
+    if (cli_is_fleet(cli) && !named)
+        fprintf(stderr,
+                "strata: some clients fetch their tokens at %s, so they need that machine.\n"
+                "        After strata door set, new keys have a DNS name there.\n",
+                *uri);
+    return BASE_STATUS_OK;
+}
+
 static CH_WAITS int create(struct cli *cli, int argc, char **argv)
 {
     static const char usage[] = "key create --project P [--role reader|writer|admin] "
@@ -106,10 +119,9 @@ static CH_WAITS int create(struct cli *cli, int argc, char **argv)
         return CLI_USAGE;
     snprintf(key.project, sizeof(key.project), "%s", project);
     name = argc > 1 ? argv[1] : ch_role_name(key.role);
-    if (!token_uri)
-        token_uri = base_arena_printf(&cli->arena, "https://%s/token",
-                                      cli_front_address(cli, &cli->cell.fronts[0]));
-    status = ch_key_make(name, token_uri, &key, &cli->arena, &file);
+    status = token_uri ? BASE_STATUS_OK : token_uri_find(cli, &token_uri);
+    if (!base_failed(status))
+        status = ch_key_make(name, token_uri, &key, &cli->arena, &file);
     if (!base_failed(status))
         status = print ? store(cli, &key) : write_and_store(cli, name, &key, &file);
     if (!base_failed(status) && print)

@@ -468,6 +468,8 @@ static CH_WAITS void agent_stop(void *self)
     if (agent->master)
         ch_leader_free(agent->master);
     base_arena_free(&agent->host.arena);
+    if (agent->doors)
+        ch_name_watch_free(agent->doors);
     free(agent->dir);
     free(agent->address);
     free(agent->bin_dir);
@@ -509,6 +511,7 @@ static CH_WAITS struct base_status agent_start(const struct ch_service_start *st
     }
     agent->master = ch_leader_new(agent->env, start->common->names, NULL);
     clu__agent_versions_serve(agent, start);
+    clu__agent_doors_open(agent, start->naming);
     ch_server_add_service(start->server, &strata__clustermgr__v1__agent__service);
     ch_server_handle(
         start->server,
@@ -533,6 +536,7 @@ static CH_WAITS struct base_status agent_serve(void *self)
         const char *name;
         ch_fiber_fn *fn;
     } fibers[] = { { "assignments", assignments_fiber },
+                   { "doors", clu__agent_doors_fiber },
                    { "reports", reports_fiber },
                    { "credentials", clu__agent_credentials_fiber },
                    { "logs", clu__agent_logs_fiber } };
@@ -561,4 +565,5 @@ const struct ch_service_def clu_agent_def = {
     .start = agent_start,
     .serve = agent_serve,
     .stop = agent_stop,
+    .http_handler = clu__agent_pages,
 };

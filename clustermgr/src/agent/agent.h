@@ -99,6 +99,7 @@ struct clu_agent {
     struct ch_naming *naming;
     struct ch_mutex installing; /* the folder of versions */
     bool version_accepted;
+    struct ch_name_watch *doors; /* NULL: the cell has no TLS */
     /* runs that have ended, oldest first, that the master does not know of yet */
     char *ended_runs[CLU_ENDED_RUNS_MAX];
     size_t ended_count, ended_dropped; /* dropped: since the last report was made */
@@ -173,6 +174,14 @@ void clu__agent_usage_read(struct clu_agent *agent) CH_WAITS;
 
 /* ---- agent_credentials.c ---- */
 ch_fiber_fn clu__agent_credentials_fiber;
+
+/* ---- agent_doors.c, agent_pages.c: the outside doors of a secured cell ---- */
+void clu__agent_doors_open(struct clu_agent *agent, struct ch_naming *naming);
+ch_fiber_fn clu__agent_doors_fiber;
+/* Whether an Authorization header has the token of a monitor. */
+bool clu__agent_is_monitor(struct clu_agent *agent, const char *authorization,
+                           struct base_arena *arena);
+struct ch_http_handler clu__agent_pages(void *agent);
 
 /* ---- agent_log.c ---- */
 ch_fiber_fn clu__agent_logs_fiber; /* rotates */

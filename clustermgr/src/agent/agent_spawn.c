@@ -71,8 +71,9 @@ static const char **argv_make(const struct clu_agent_task *task, const struct pl
     for (size_t i = 0; i < spec->n_args; i++)
         argv[n++] = clu_str(arena, spec->args[i]);
     argv[n++] = base_arena_printf(arena, "--listen=%s:%" PRIu32, agent->address, task->port);
-    argv[n++] = base_arena_printf(arena, "--admin=%s:0",
-                                  getenv("STRATA_CREDENTIALS") ? "127.0.0.1" : agent->address);
+    argv[n++] = getenv("STRATA_CREDENTIALS")
+                    ? "--admin="
+                    : base_arena_printf(arena, "--admin=%s:0", agent->address);
     argv[n++] = base_arena_printf(arena, "--names=%s", masters(agent, arena));
     argv[n++] = base_arena_printf(arena, "--cell=%s", agent->common->cell);
     argv[n++] = base_arena_printf(arena, "--task=%s/%" PRIu32, job_of(task, arena),

@@ -1,0 +1,160 @@
+/* agent_pages.c: the admin pages of a machine in a secured cell, by HTTPS at the agent's front
+ * door. They can only be read here, and only with a monitor's token.
+ *
+ * /               the processes of this machine
+ * /metrics        of all of them, with the labels `machine` and `process`
+ * /PROCESS/PAGE   /queryserver/0/configz, /agent/healthz, /master/fibersz
+ *
+ * The agent asks each process at its socket (strata.chassis.v1.Pages). */
+#include <inttypes.h>
+
+#include "agent.h"
+#include "metrics_merge.h"
+#include "strata/chassis/v1/pages.strata.h"
+
+enum { ASK_MS = 5000 }; /* half of what Prometheus waits by default */
+
+struct process {
+    const char *name, *address; /* address "": it does not listen now */
+    struct ch_env *env;
+    const struct ch_http_request *request;
+    const char *path;
+    Strata__Chassis__V1__PageReply *page; /* NULL: it did not answer */
+};
+
+/* The list is a copy, because tasks come and go while they are asked. */
+static size_t processes_list(struct clu_agent *agent, const struct ch_http_request *request,
+                             struct process **list)
+{
+    struct base_arena *arena = request->arena;
+    const char *here = base_arena_printf(arena, "%s:", agent->address);
+    char *masters = base_arena_strdup(arena, agent->masters), *master;
+    struct clu_agent_task *task;
+    size_t count = 0, most = 2;
+
+    for (task = TAILQ_FIRST(&agent->tasks); task; task = TAILQ_NEXT(task, entry))
+        most++;
+    struct process *all = *list = BASE_NEW_ARRAY(arena, struct process, most);
+    all[count++] =
+        (struct process){ "agent", ch_server_address(agent->server), agent->env, request };
+    while (count == 1 && (master = strsep(&masters, ",")))
+        if (strncmp(master, here, strlen(here)) == 0)
+            all[count++] = (struct process){ "master", master, agent->env, request };
+    for (task = TAILQ_FIRST(&agent->tasks); task; task = TAILQ_NEXT(task, entry)) {
+        const char *name =
+            base_arena_printf(arena, "%s/%" PRIu32, clu_str(arena, task->assignment->spec->name),
+                              task->assignment->index);
+
+        all[count++] =
+            (struct process){ name, base_arena_strdup(arena, task->endpoint), agent->env, request };
+    }
+    return count;
+}
+
+static CH_WAITS void ask(void *arg)
+{
+    CH_FIBER_ENTRY();
+    struct process *process = arg;
+    const struct ch_method *get =
+        &strata__chassis__v1__pages__service.methods[STRATA__CHASSIS__V1__PAGES__GET];
+    Strata__Chassis__V1__PageRequest request = STRATA__CHASSIS__V1__PAGE_REQUEST__INIT;
+    struct ch_call_options options = { .deadline = ch_in(process->env, ASK_MS * CH_MS),
+                                       .no_retry = true };
+
+    if (!*process->address)
+        return;
+    struct ch_client *client = ch_client_new(process->env, process->address, NULL);
+    request.path = ch_data_str(process->path);
+    request.query = ch_data_str(process->request->query);
+    if (base_status_drop(ch_client_call(client, get, &request, &options, process->request->arena,
+                                        (void **)&process->page)) != BASE_OK)
+        process->page = NULL;
+    ch_client_free(client);
+}
+
+static void say(struct ch_http_reply *reply, int code, const char *line)
+{
+    reply->code = code;
+    reply->content_type = "text/plain; charset=utf-8";
+    base_buf_printf(&reply->body, "%s\n", line);
+}
+
+static CH_WAITS void metrics_serve(const char *machine, struct process *all, size_t count,
+                                   struct base_arena *arena, struct ch_http_reply *reply)
+{
+    struct clu_metrics_page *pages = BASE_NEW_ARRAY(arena, struct clu_metrics_page, count);
+    struct ch_gather gather;
+
+    ch_gather_init(&gather, "metrics");
+    for (size_t i = 0; i < count; i++) {
+        all[i].path = "/metrics";
+        ch_gather_add(&gather, ask, &all[i]);
+    }
+    ch_gather_wait(&gather);
+    reply->code = 200;
+    reply->content_type = "text/plain; version=0.0.4; charset=utf-8";
+    base_buf_put_str(&reply->body,
+                     "# HELP strata_process_up Whether the process gave its metrics.\n"
+                     "# TYPE strata_process_up gauge\n");
+    for (size_t i = 0; i < count; i++) {
+        pages[i].labels =
+            base_arena_printf(arena, "machine=\"%s\",process=\"%s\"", machine, all[i].name);
+        pages[i].text = all[i].page ? clu_str(arena, all[i].page->body) : "";
+        base_buf_printf(&reply->body, "strata_process_up{%s} %d\n", pages[i].labels,
+                        all[i].page != NULL);
+    }
+    clu_metrics_merge(pages, count, &reply->body);
+}
+
+static CH_WAITS void page_serve(struct process *all, size_t count,
+                                const struct ch_http_request *request, struct ch_http_reply *reply)
+{
+    const char *page = strrchr(request->path, '/');
+    struct process *process = NULL;
+
+    for (size_t i = 0; page && page > request->path && i < count; i++)
+        if (base_bytes_eq_str(base_bytes(request->path + 1, (size_t)(page - request->path) - 1),
+                              all[i].name))
+            process = &all[i];
+    if (!process) {
+        say(reply, 404, "this machine has no such process; / lists them");
+        return;
+    }
+    process->path = page;
+    ask(process);
+    if (!process->page) {
+        say(reply, 502, "the process does not answer; strata ps says how it is");
+        return;
+    }
+    reply->code = (int)process->page->code;
+    reply->content_type = clu_str(request->arena, process->page->content_type);
+    base_buf_put_bytes(&reply->body, ch_bytes_of(process->page->body));
+}
+
+static CH_WAITS void handle(void *self, const struct ch_http_request *request,
+                            struct ch_http_reply *reply)
+{
+    struct clu_agent *agent = self;
+    struct process *all;
+    size_t count = processes_list(agent, request, &all);
+
+    if (!clu__agent_is_monitor(agent, request->authorization, request->arena)) {
+        say(reply, 401, "these pages need a bearer token; strata monitor create makes one");
+    } else if (strcmp(request->method, "GET") != 0 && strcmp(request->method, "HEAD") != 0) {
+        say(reply, 405,
+            "pages are read-only here; an administrator changes settings by strata page");
+    } else if (strcmp(request->path, "/metrics") == 0) {
+        metrics_serve(agent->common->machine, all, count, request->arena, reply);
+    } else if (strcmp(request->path, "/") != 0) {
+        page_serve(all, count, request, reply);
+    } else {
+        say(reply, 200, "/metrics");
+        for (size_t i = 0; i < count; i++)
+            base_buf_printf(&reply->body, "/%s/\n", all[i].name);
+    }
+}
+
+struct ch_http_handler clu__agent_pages(void *agent)
+{
+    return (struct ch_http_handler){ .handle = handle, .self = agent, .body_bytes_max = 1024 };
+}
