@@ -19,6 +19,7 @@
 
 #include "chassis/rights.h"
 #include "chassis/visit.h"
+#include "real/transport_grpc_int.h"
 #include "rpc_server_int.h"
 
 enum {
@@ -171,6 +172,20 @@ static CH_WAITS struct base_status address_enter(struct ch_call *call)
     return party_enter(call->server, name, ADDRESS_CALLS_MAX, 0, &call->party);
 }
 
+/* gRPC has the same limit, but a client escapes it until he acknowledges the server's settings. */
+static struct base_status metadata_check(const struct ch_call *call)
+{
+    const struct ch_metadata *pairs = NULL;
+    size_t count = call->server->transport->metadata(call->tcall, &pairs), bytes = 0;
+    for (size_t i = 0; i < count; i++)
+        bytes += strlen(pairs[i].key) + pairs[i].value.len;
+    if (bytes <= CH__HEADER_BYTES_MAX)
+        return BASE_STATUS_OK;
+    return base_status_make(BASE_RESOURCE_EXHAUSTED,
+                            "the call has %zu bytes of metadata; the limit is %d", bytes,
+                            CH__HEADER_BYTES_MAX);
+}
+
 struct base_status ch__front_enter(struct ch_call *call)
 {
     static const char ours[] = "/strata.";
@@ -179,6 +194,7 @@ struct base_status ch__front_enter(struct ch_call *call)
         return base_status_make(BASE_UNIMPLEMENTED, "unknown method %s", path);
     if (!call->server->guard.check)
         return BASE_STATUS_OK;
+    BASE_TRY(metadata_check(call));
     if (call->endpoint->internal)
         return address_enter(call);
     call->key = BASE_NEW(&call->arena, struct ch_key);

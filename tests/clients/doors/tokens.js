@@ -1,0 +1,87 @@
+// tokens.js: only a good token of the right project and role gets in, by gRPC at both doors and by REST.
+const crypto = require('crypto');
+const { once } = require('events');
+const http2 = require('http2');
+const { Bigtable } = require('@google-cloud/bigtable');
+const { Datastore } = require('@google-cloud/datastore');
+const { assert, check, refuses } = require('../check');
+const c = require('./cell');
+
+const { shop, rival } = c, tables = { parent: 'projects/shop/instances/main' };
+const exchange = assertion => c.http('/token', { body: `grant_type=urn:ietf:params:oauth:grant-type:jwt-bearer&assertion=${assertion}` });
+
+async function refusedEverywhere(token, code, text) {
+  await refuses(code, text, () => c.datastore({ token }, 'Lookup', c.lookup('shop')));
+  await refuses(code, text, () => c.bigtable({ token }, 'ListTables', tables));
+  assert.strictEqual((await c.restLookup({ token }, 'shop')).code, code === c.UNAUTHENTICATED ? 401 : 403);
+  if (code === c.UNAUTHENTICATED) assert.strictEqual((await exchange(token)).code, 400);
+}
+
+const atBothDoors = async (key, status) =>
+  (await Promise.allSettled([c.datastore(key, 'Lookup', c.lookup('shop')), c.bigtable(key, 'ListTables', tables)])).every(call => call.status === status);
+
+module.exports = async () => {
+  const reader = c.keyMake('shop', 'reader', 'reader');
+  await c.until(() => atBothDoors(reader, 'fulfilled'));
+
+  await check("Google's Datastore client works with a key file, at port 443", async () => {
+    const datastore = new Datastore({ apiEndpoint: c.host, keyFilename: shop.file }), key = datastore.key(['Door', 'a']);
+    await datastore.save({ key, data: { n: 1 } });
+    assert.strictEqual((await datastore.get(key))[0].n, 1);
+  });
+  await check("Google's Bigtable client works with a key file", async () => {
+    const bigtable = new Bigtable({ apiEndpoint: `${c.host}:${c.ports.bigtable}`, keyFilename: shop.file, projectId: 'shop', sslCreds: undefined, metricsEnabled: false });
+    const [table] = await bigtable.instance('main').createTable('t', { families: ['f'] });
+    await table.insert({ key: 'a', data: { f: { n: 'one' } } });
+    assert.strictEqual((await table.getRows())[0][0].data.f.n[0].value, 'one');
+  });
+  await check("the token from a key file's token_uri works", async () => {
+    assert.strictEqual(shop.token_uri, `https://${c.host}:443/token`);
+    await c.datastore({ token: JSON.parse((await exchange(shop.token)).text).access_token }, 'Lookup', c.lookup('shop'));
+  });
+
+  const publicKey = crypto.createPublicKey(shop.private_key), past = Math.floor(Date.now() / 1000) - 7200;
+  const hs256 = form => c.tokenOf(shop, { header: { alg: 'HS256' }, sign: text => crypto.createHmac('sha256', publicKey.export(form)).update(text).digest() });
+  for (const [what, token, text] of [
+    ['no token', '', /no token/],
+    ['a token with alg none', c.tokenOf(shop, { header: { alg: 'none' }, sign: () => Buffer.alloc(0) }), /RS256/],
+    ['HS256 with the public key in PEM', hs256({ type: 'spki', format: 'pem' }), /RS256/],
+    ['HS256 with the public key in DER', hs256({ type: 'pkcs1', format: 'der' }), /RS256/],
+    ['a token signed by another key', c.tokenOf({ ...shop, private_key: rival.private_key }), /signature/],
+    ["a token in another account's name", c.tokenOf(rival, { claims: { iss: shop.client_email } }), /issuer/],
+    ['an expired token', c.tokenOf(shop, { claims: { iat: past, exp: past + 3600 } }), /expired/],
+  ]) await check(`${what} is refused`, () => refusedEverywhere(token, c.UNAUTHENTICATED, text));
+  await check('a token of another project is refused', () => refusedEverywhere(rival.token, c.PERMISSION_DENIED, /may not use project shop/));
+
+  await check('a reader cannot write', async () => {
+    const name = `${tables.parent}/tables/t`;
+    for (const [door, method, request] of [
+      [c.datastore, 'Commit', c.commit('shop')], [c.datastore, 'ImportEntities', { projectId: 'shop' }], [c.bigtable, 'MutateRow', { tableName: name }],
+      [c.bigtable, 'ReadModifyWriteRow', { tableName: name }], [c.bigtable, 'CheckAndMutateRow', { tableName: name }], [c.bigtable, 'DeleteTable', { name }],
+    ]) await refuses(c.PERMISSION_DENIED, /is a reader/, () => door(reader, method, request));
+    assert.strictEqual((await c.http('/v1/projects/shop:commit', { token: reader.token, body: JSON.stringify(c.commit('shop')) })).code, 403);
+  });
+  await check('a deleted key is refused, with a token that was good before', async () => {
+    c.strata('key', 'delete', reader.private_key_id);
+    await c.until(() => atBothDoors(reader, 'rejected'));
+    await refusedEverywhere(reader.token, c.UNAUTHENTICATED, /deleted/);
+  });
+  await check('only an admin of all projects may empty all databases', async () => {
+    for (const [token, code] of [['', 401], [rival.token, 403], [c.all.token, 200]])
+      assert.strictEqual((await c.http('/reset', { token, body: '' })).code, code);
+  });
+  await check('a web page is refused, even with a token', async () => {
+    for (const origin of ['https://evil.example', 'null'])
+      assert.strictEqual((await c.restLookup(shop, 'shop', { headers: { origin, 'content-type': 'text/plain' } })).code, 403);
+  });
+  await check('oversized headers are refused', async () => {
+    const headers = { filler: 'x'.repeat(100000) };
+    for (const port of [c.ports.datastore, c.ports.pages]) assert.strictEqual((await c.restLookup(shop, 'shop', { headers, port })).code, 431);
+    const session = http2.connect(`https://${c.host}`, { ca: c.ca, maxSendHeaderBlockLength: 1 << 20 }).on('error', () => {});
+    const [answer] = await once(session.request({
+      ':method': 'POST', ':path': '/google.datastore.v1.Datastore/Lookup', 'content-type': 'application/grpc', te: 'trailers', ...headers }).end(), 'response');
+    session.destroy();
+    assert.strictEqual(Number(answer['grpc-status']), c.RESOURCE_EXHAUSTED);
+    await refusedEverywhere('x'.repeat(10000), c.UNAUTHENTICATED, /too long/);
+  });
+};
