@@ -119,13 +119,13 @@ async function round([lose, restore], zones) {
   await settled(zones);
   await sleep(500 + Math.random() * 500);
   const lost = await leading(), others = zones.filter(zone => zone.name !== lost), start = Date.now();
-  const done = Promise.resolve(lose(lost));
-  while (!others.every(zone => zone.acked.every(at => at >= start))) {
+  await lose(lost);
+  const gone = Date.now(); // a write that began earlier may have got through before the loss
+  while (!others.every(zone => zone.acked.every(at => at >= gone))) {
     assert(Date.now() - start < 60000, `writes go on without ${lost}`);
     await sleep(2);
   }
   const gap = Date.now() - start;
-  await done;
   await sleep(1000);
   await restore(lost);
   return gap;

@@ -1,7 +1,7 @@
 # Sourced first by each test of this folder, whose first argument is the program strata. A test is a story: it ends at its first failure.
 set -euo pipefail
 here=$(dirname "$(readlink -f "$0")") strata=$(readlink -f "$1") dir=$(mktemp -d "${TMPDIR:-/tmp}/strata-fleet-XXXXXX")
-export NODE_PATH=$here/../clients/node_modules
+export NODE_PATH=$here/../clients/node_modules NODE_NO_WARNINGS=1
 . "$here/hosts.sh"
 cd "$dir"
 
@@ -51,13 +51,13 @@ whole() {
 # Google's client (load.js), with the key web.json and the authorities roots.pem.
 export GOOGLE_APPLICATION_CREDENTIALS=$dir/web.json GRPC_DEFAULT_SSL_ROOTS_FILE_PATH=$dir/roots.pem
 client() { node "$here/load.js" "$1" acked "${@:2}"; }
-load_start() { touch acked; node "$here/load.js" write acked "$@" & load=$!; }
+load_start() { touch acked; acked_seen=$(($(wc -l <acked) + 1)); node "$here/load.js" write acked "$@" & load=$!; }
 load_stop() { kill $load; wait $load || true; }
 acked_over() { [ "$(wc -l <acked)" -gt "$1" ]; }
 # writes_go_on: also prints the longest pause between two acknowledgements since it was last called.
 writes_go_on() {
   eventually acked_over $(($(wc -l <acked) + 20))
-  awk -v from="${acked_seen:-1}" 'NR > from && $2 - last > most {most = $2 - last} {last = $2}
+  awk -v from="$acked_seen" 'NR > from && $2 - last > most {most = $2 - last} {last = $2}
     END {printf "        writes go on; longest pause %.1f s\n", most / 1000}' acked
   acked_seen=$(wc -l <acked)
 }

@@ -707,12 +707,17 @@ int cli_up(struct cli *cli, int argc, char **argv)
         if (status.code == BASE_NOT_FOUND)
             base_status_free(&status);
     }
+    bool one_machine = !base_failed(status) && cli_is_fleet(cli) && !*cli->cell.first_zone;
+
     if (!base_failed(status))
-        status = cli_is_fleet(cli) && !*cli->cell.first_zone ? cli_fleet_start(cli) : up_steps(&up);
+        status = one_machine ? cli_fleet_start(cli) : up_steps(&up);
     if (lock)
         ch_file_close(lock);
     if (base_failed(status))
         return cli_fail(cli, status);
-    endpoints_print(&up);
+    if (one_machine)
+        printf("machine %s of cell %s is up\n", cli->cell.self, cli->cell.cell);
+    else
+        endpoints_print(&up);
     return CLI_OK;
 }

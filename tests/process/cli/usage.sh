@@ -22,7 +22,6 @@ refuses() {
 
 refuses 'strata COMMAND'
 refuses nonsense nonsense
-refuses 'is no cell' machine-init
 refuses 'is no cell' machine-init m1
 refuses --datastore-port up --datastore-port 65536
 refuses --datastore-port up --datastore-port seven

@@ -109,6 +109,31 @@ Test(leader, a_hint_may_name_a_member_that_was_not_listed)
     run(learning);
 }
 
+static void forgetting(void *arg)
+{
+    CH_FIBER_ENTRY();
+    struct ch_env *env = arg;
+    struct ch_leader *leader = ch_leader_new(env, all, NULL);
+    const ProtobufCBinaryData first = ch_data_str("10.0.0.1:7000"),
+                              second = ch_data_str("10.0.0.2:7000");
+
+    ch_leader_learn(leader, &first, 1);
+    cr_assert_eq(ch_leader_members(leader), 3, "the others may still be joining");
+    ok(set(leader, env, CH_S, false));
+    ch_leader_learn(leader, &second, 1);
+    fails(set(leader, env, CH_S, false),
+          BASE_DEADLINE_EXCEEDED); /* the first still claims to lead */
+    names.leader = 1;
+    ok(set(leader, env, CH_S, false));
+    ch_leader_free(leader);
+}
+
+Test(leader, a_member_that_has_left_is_not_asked_again)
+{
+    /* A stranger may have its address by now. */
+    run(forgetting);
+}
+
 static void hanging(void *arg)
 {
     CH_FIBER_ENTRY();

@@ -1,4 +1,5 @@
 if(TARGET clustermgr_core)
+  strata_test(test_clu_seats SOURCES ${CMAKE_CURRENT_LIST_DIR}/test_seats.c DEPS clustermgr_roster PRIVATE_OF clustermgr)
   strata_test(test_clu_schedule SOURCES ${CMAKE_CURRENT_LIST_DIR}/test_schedule.c DEPS clustermgr_core base PRIVATE_OF clustermgr)
   strata_test(test_clu_versions SOURCES ${CMAKE_CURRENT_LIST_DIR}/test_versions.c DEPS clustermgr_versions PkgConfig::CRYPTO PRIVATE_OF clustermgr)
   strata_test(test_clu_state SOURCES ${CMAKE_CURRENT_LIST_DIR}/test_state.c DEPS clustermgr_core base PRIVATE_OF clustermgr)
