@@ -3,7 +3,9 @@
  * operations a second, p50/p99/p99.9 in microseconds, errors.
  *
  *   bench_stack HOST:PORT [--outstanding 64] [--seconds 10] [--entities 20000] [--value-bytes 100]
- *               [--phase insert|upsert|lookup] [--together 1]
+ *               [--phase insert|upsert|lookup] [--together 1] [--token JWT]
+ *
+ * It speaks TLS when STRATA_CREDENTIALS names a folder with the cell's authority, cell.pem.
  *
  * Upserts are durable non-transactional commits of one entity, or of several together, with three
  * properties (two indexed) each; lookups read one of those entities, chosen evenly. */
@@ -26,6 +28,7 @@ struct bench {
     uint64_t next, done, failed;
     ch_time end;
     char *filler;
+    char bearer[4096]; /* "": the door asks for no key */
     char first_error[256];
 };
 
@@ -33,9 +36,13 @@ typedef Google__Datastore__V1__Key Key;
 typedef Google__Datastore__V1__Value Value;
 typedef Google__Datastore__V1__Entity Entity;
 
-static const struct ch_method *method(int index)
+static CH_WAITS struct base_status call(struct bench *bench, int method, const void *request,
+                                        struct base_arena *arena, void **reply)
 {
-    return &google__datastore__v1__datastore__service.methods[index];
+    struct ch_metadata token = { "authorization", base_bytes_str(bench->bearer) };
+    struct ch_call_options options = { .metadata = &token, .metadata_count = token.value.len > 0 };
+    return ch_client_call(bench->client, &google__datastore__v1__datastore__service.methods[method],
+                          request, &options, arena, reply);
 }
 
 static Key *make_key(struct base_arena *arena, const char *project, uint64_t number)
@@ -111,8 +118,7 @@ static CH_WAITS struct base_status upsert(struct bench *bench, struct base_arena
         request->mutations[request->n_mutations++] = make_upsert(bench, arena, entity);
     }
     void *reply;
-    return ch_client_call(bench->client, method(GOOGLE__DATASTORE__V1__DATASTORE__COMMIT), request,
-                          NULL, arena, &reply);
+    return call(bench, GOOGLE__DATASTORE__V1__DATASTORE__COMMIT, request, arena, &reply);
 }
 
 static CH_WAITS struct base_status lookup(struct bench *bench, struct base_arena *arena,
@@ -126,8 +132,7 @@ static CH_WAITS struct base_status lookup(struct bench *bench, struct base_arena
     request->n_keys = 1;
     void *reply;
     struct base_status status =
-        ch_client_call(bench->client, method(GOOGLE__DATASTORE__V1__DATASTORE__LOOKUP), request,
-                       NULL, arena, &reply);
+        call(bench, GOOGLE__DATASTORE__V1__DATASTORE__LOOKUP, request, arena, &reply);
     if (!base_failed(status) && ((Google__Datastore__V1__LookupResponse *)reply)->n_found != 1)
         return base_status_make(BASE_DATA_LOSS, "entity %llu is not found",
                                 (unsigned long long)number);
@@ -238,13 +243,17 @@ int main(int argc, char **argv)
             bench.together = atol(value), i++;
         else if (strcmp(argv[i], "--phase") == 0)
             bench.phase = value, i++;
+        else if (strcmp(argv[i], "--token") == 0)
+            snprintf(bench.bearer, sizeof(bench.bearer), "Bearer %s", value), i++;
         else
             bench.target = argv[i];
     }
     if (!bench.target || bench.outstanding < 1 || bench.together < 1 ||
         bench.entities < bench.together) {
-        fprintf(stderr, "usage: bench_stack HOST:PORT [--outstanding N] [--seconds N] [--entities "
-                        "N] [--value-bytes N] [--together N] [--phase insert|upsert|lookup]\n");
+        fprintf(
+            stderr,
+            "usage: bench_stack HOST:PORT [--outstanding N] [--seconds N] [--entities "
+            "N] [--value-bytes N] [--together N] [--phase insert|upsert|lookup] [--token JWT]\n");
         return 2;
     }
     return ch_env_run(bench_main, &bench);
