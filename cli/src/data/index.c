@@ -9,10 +9,27 @@
 
 enum { FILE_MAX = 1 << 20, LOAD_MS = 600000 };
 
+/* A secured front door asks for a project's key. This command has a certificate instead, so it
+ * takes a queryserver's inner door. */
+static CH_WAITS struct ch_client *inner_door(struct cli *cli)
+{
+    CLI_PB(ListTasksReply) *tasks = NULL;
+    struct base_status status = cli_tasks_list(cli, "queryserver", &tasks);
+    for (size_t i = 0; !base_failed(status) && i < tasks->n_tasks; i++)
+        if (tasks->tasks[i]->healthy)
+            return ch_client_new(cli->env, cli_str(cli, tasks->tasks[i]->endpoint), NULL);
+    cli_fail(cli, base_failed(status) ? status
+                                      : base_status_make(BASE_FAILED_PRECONDITION,
+                                                         "no queryserver runs; see strata status"));
+    return NULL;
+}
+
 struct ch_client *cli_datastore(struct cli *cli)
 {
     if (!cli_cell_need(cli))
         return NULL;
+    if (cli_is_fleet(cli))
+        return inner_door(cli);
     for (size_t i = 0; i < CLI_FRONTS; i++)
         if (strcmp(cli->cell.fronts[i].name, "datastore") == 0)
             return ch_client_new(cli->env, cli_front_address(cli, &cli->cell.fronts[i]), NULL);

@@ -29,6 +29,10 @@ module.exports = async () => {
     await datastore.save({ key, data: { n: 1 } });
     assert.strictEqual((await datastore.get(key))[0].n, 1);
   });
+  await check("an administrator's commands need no key", () => {
+    assert.match(c.strata('gql', 'SELECT * FROM Door', '--project', 'shop'), /Door/);
+    c.strata('index', 'list', '--project', 'shop');
+  });
   await check("Google's Bigtable client works with a key file", async () => {
     const bigtable = new Bigtable({ apiEndpoint: `${c.host}:${c.ports.bigtable}`, keyFilename: shop.file, projectId: 'shop', sslCreds: undefined, metricsEnabled: false });
     const [table] = await bigtable.instance('main').createTable('t', { families: ['f'] });
