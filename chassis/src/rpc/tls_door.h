@@ -14,7 +14,8 @@
 /* ---- the certificate ---- */
 struct ch__tls_door;
 /* Reads PEM files, so it may take a while: the certificate with those between it and its authority,
- * and the key. INVALID_ARGUMENT says what is wrong with them. The company's certificate is read too (chassis/company.h). */
+ * and the key. INVALID_ARGUMENT says what is wrong with them.
+ * The company's certificate is read too (chassis/company.h). */
 struct base_status ch__tls_door_new(const char *certificate, const char *key,
                                     struct ch__tls_door **door) BASE_MUST_CHECK;
 void ch__tls_door_free(struct ch__tls_door *door);

@@ -46,7 +46,7 @@ static const char *escaped(struct cli *cli, const char *setting)
     char *query = base_arena_calloc(&cli->arena, strlen(setting) + 1, 3), *end = query;
 
     for (const unsigned char *at = (const unsigned char *)setting; *at; at++)
-        end += sprintf(end, isalnum(*at) || *at == '=' ? "%c" : "%%%02X", *at);
+        end += snprintf(end, sizeof("%XX"), isalnum(*at) || *at == '=' ? "%c" : "%%%02X", *at);
     return query;
 }
 

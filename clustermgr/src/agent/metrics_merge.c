@@ -1,4 +1,4 @@
-/* metrics_merge.c: see metrics_merge.h. Each page is sorted by name, so this merges sorted lists. */
+/* metrics_merge.c: see metrics_merge.h. It relies on each page being sorted by name. */
 #include "metrics_merge.h"
 
 #include <stdlib.h>

@@ -112,7 +112,8 @@ static bool is_token(struct base_bytes token, const char *database)
            base_get_le64(token.data + CHECKED) == token_check(token.data, database);
 }
 
-/* Forgets a transaction that ended with a commit that wrote nothing: the oldest one of the project, or of all (NULL). */
+/* Forgets a transaction that ended with a commit that wrote nothing: the oldest one of the
+ * project, or of all (NULL). */
 static void forget_ended(struct qry_transactions *all, const struct qry_project_use *project)
 {
     struct qry_transaction *state, *next;
