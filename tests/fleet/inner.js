@@ -5,6 +5,7 @@
 const { execFileSync } = require('child_process');
 const crypto = require('crypto');
 const fs = require('fs');
+const net = require('net');
 const path = require('path');
 const grpc = require('@grpc/grpc-js');
 const loader = require('@grpc/proto-loader');
@@ -103,6 +104,18 @@ async function strangers(servers, leader) {
     await expect('UNAUTHENTICATED', stranger, JOIN, { secret: 'old', name: 'm9', host: '10.0.0.9', request });
     for (const host of ['1.2', '10.0.0.9,db.example', '10.0.0.9 7340 5', 'a\nb', 'a\0b', 'a'.repeat(300)])
       await expect('INVALID_ARGUMENT', stranger, JOIN, { secret: 'new', name: 'm9', host, request });
+  });
+  await check('a thousand idle connections and thousands of silent calls leave the clustermaster its places', async () => {
+    const [host, port] = leader.split(':'), clients = Array.from({ length: 8 }, () => connect(leader, null)), CALLS = 4400;
+    const idle = Array.from({ length: 1000 }, () => net.connect(port, host).on('error', () => {}));
+    let open = CALLS;
+    const calls = Array.from({ length: CALLS }, (_, i) =>
+      clients[i % clients.length].makeClientStreamRequest(named(JOIN).path, bytes => bytes, bytes => bytes, () => open--));
+    for (const begin = Date.now(); open > 100; await new Promise(done => setTimeout(done, 100)))
+      assert(Date.now() - begin < 50000, `${open} calls of a stranger are open`);
+    strata('job', 'list');
+    calls.forEach(each => each.cancel());
+    idle.forEach(socket => socket.destroy());
   });
 }
 

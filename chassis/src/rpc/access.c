@@ -7,7 +7,7 @@
 
 #include "rpc_server_int.h"
 
-enum { ROSTER_LOOK_MS = 250 };
+enum { ROSTER_LOOK_MS = 250, STRANGERS_MAX = 32 };
 
 /* The callers that a rule lets in, besides administrators. */
 enum callers {
@@ -90,22 +90,41 @@ struct ch_identity ch_call_identity(const struct ch_call *call)
                : server->own; /* this host's processes are this machine */
 }
 
-static struct base_status inner_check(const struct ch_call *call)
+static bool is_own(const struct ch_server *server, const struct ch_identity *caller)
+{
+    return caller->kind == CH_MACHINE && strcmp(caller->key, server->own.key) == 0;
+}
+
+/* Without a roster, every certificate of the authorities counts. */
+static bool has_roster(const struct ch_server *server)
+{
+    return server->roster.seen.st_ino != 0;
+}
+
+static bool is_known(const struct ch_server *server, const struct ch_identity *caller)
+{
+    return caller->kind != CH_NOBODY && (is_own(server, caller) || !has_roster(server) ||
+                                         ch_roster_find(&server->roster.roster, caller));
+}
+
+static bool is_seated(const struct ch_server *server, const struct ch_identity *caller)
+{
+    const struct ch_holder *holder = ch_roster_find(&server->roster.roster, caller);
+    return holder ? holder->seat != 0 : !has_roster(server);
+}
+
+static struct base_status inner_check(const struct ch_call *call, struct ch_identity caller)
 {
     const struct ch_server *server = call->server;
     const char *path = call->endpoint->method->path, *cell = server->own.cell;
     struct rule rule = rule_of(path, server->program);
     if (rule.callers == ANYBODY)
         return BASE_STATUS_OK;
-    struct ch_identity caller = ch_call_identity(call);
-    const struct ch_holder *holder = ch_roster_find(&server->roster.roster, &caller);
-    bool all_count = server->roster.seen.st_ino == 0;
-    bool own = caller.kind == CH_MACHINE && strcmp(caller.key, server->own.key) == 0;
     if (caller.kind == CH_NOBODY)
         return base_status_make(BASE_UNAUTHENTICATED,
                                 "%s: the caller has no certificate of cell %s", path, cell);
     /* A machine tries again, because this host's roster may be older than the machine. */
-    if (!holder && !all_count && !own)
+    if (!is_known(server, &caller))
         return base_status_make(caller.kind == CH_ADMIN ? BASE_UNAUTHENTICATED : BASE_UNAVAILABLE,
                                 "%s %s is not on the roster of cell %s",
                                 ch_identity_kind_name(caller.kind), caller.name, cell);
@@ -113,8 +132,8 @@ static struct base_status inner_check(const struct ch_call *call)
         return base_status_make(BASE_PERMISSION_DENIED, "%s: %s is of another cell, %s", path,
                                 caller.name, caller.cell);
     if (caller.kind == CH_ADMIN || rule.callers == MACHINES ||
-        (rule.callers == THIS_MACHINE && own) ||
-        (rule.callers == SEATED && (holder ? holder->seat != 0 : all_count)))
+        (rule.callers == THIS_MACHINE && is_own(server, &caller)) ||
+        (rule.callers == SEATED && is_seated(server, &caller)))
         return BASE_STATUS_OK;
     return base_status_make(BASE_PERMISSION_DENIED, "%s is for %s, and the caller is machine %s",
                             path, callers_text[rule.callers], caller.name);
@@ -127,7 +146,7 @@ static void roster_follow(struct ch_server *server, const struct ch_call *except
         return;
     for (struct ch_call *call = server->calls; call; call = call->next)
         if (call != except && call->endpoint && !call->front &&
-            base_status_drop(inner_check(call)) != BASE_OK)
+            base_status_drop(inner_check(call, ch_call_identity(call))) != BASE_OK)
             server->transport->cancel(call->tcall);
 }
 
@@ -155,12 +174,28 @@ void ch__access_stop(struct ch_server *server)
     ch__roster_file_close(&server->roster);
 }
 
+/* A caller that is not on the roster could keep thousands of calls open, by sending no request or
+ * reading no reply. So all such callers together get only a few. */
+static struct base_status stranger_enter(struct ch_call *call)
+{
+    call->stranger = true;
+    if (++call->server->strangers <= STRANGERS_MAX)
+        return BASE_STATUS_OK;
+    call->server->transport->cancel(call->tcall);
+    return base_status_make(BASE_UNAVAILABLE, "too many calls of strangers are open");
+}
+
 struct base_status ch__access_check(struct ch_call *call)
 {
-    if (call->server->own.kind == CH_NOBODY || base_status_drop(inner_check(call)) == BASE_OK)
+    struct ch_server *server = call->server;
+    if (server->own.kind == CH_NOBODY)
         return BASE_STATUS_OK;
-    roster_follow(call->server, call); /* the caller may have joined a moment ago */
-    return inner_check(call);
+    struct ch_identity caller = ch_call_identity(call);
+    if (!is_known(server, &caller))
+        roster_follow(server, call); /* the caller may have joined a moment ago */
+    if (!is_known(server, &caller))
+        BASE_TRY(stranger_enter(call));
+    return inner_check(call, caller);
 }
 
 bool ch_call_is_admin(const struct ch_call *call)

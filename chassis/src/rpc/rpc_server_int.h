@@ -81,8 +81,8 @@ struct ch_server {
     struct ch_call *pool;
     size_t pooled;
     struct ch_admission admission;
-    struct ch__party *parties;                      /* of the front door, by name */
-    size_t strangers;                               /* its calls that have no place of a project */
+    struct ch__party *parties; /* of the front door, by name */
+    size_t strangers;          /* calls without a project's place or a line on the roster */
     struct ch__usage *tenants[CH__TENANTS_MAX + 1]; /* in the order they came; the last: others */
     size_t tenant_count;
     bool serving, stopping;
