@@ -4,9 +4,20 @@
 . "$(dirname "$0")/story.sh"
 story_begin 5
 all=$(seq -f "$net.%g" 5)
+
+# Each host has the packages in a root of its own, and runs them as a user without rights. Its service waits until it is in a cell.
+for version in 1 2; do "$here/../support/other-version" "$(dirname "$strata")/.." "v$version" "9.$version.0" --deb; done
+chmod 755 .
+on() { STRATA_DIR=$dir/h$1 ip netns exec "$space$1" setpriv --reuid nobody --regid nogroup --clear-groups "$dir/root$1/usr/bin/strata" "${@:3}"; }
 boot() { on "$1" "$strata" machine-init >>"h$1.log" 2>&1 & disown; }
-waits() { grep -q 'waiting for strata cell init' "h$1.log"; }
-host_new() { host_kill "$1"; rm -rf "h$1" "h$1.log"; boot "$1"; eventually waits "$1"; }
+host_new() {
+  host_kill "$1"
+  rm -rf "h$1" "h$1.log" "root$1"
+  for package in v1/*.deb; do dpkg-deb --extract "$package" "root$1"; done
+  install -d -m 700 -o nobody "h$1"
+  boot "$1"
+  eventually grep -q 'waiting for strata cell init' "h$1.log"
+}
 cell_begin() {
   on 1 "$strata" cell init --advertise "$net.1" --name "$1" "${@:2}"
   context_join 1 anna
@@ -53,10 +64,19 @@ host_kill "$leader"
 eventually whole
 writes_go_on
 
-step "a power cut everywhere"
+step "an upgrade"
+says 'version 9.2.0.*upgrade finish keeps it' "$strata" upgrade v2/strata-9*.deb --watch 0
+writes_go_on
+
+step "a power cut everywhere: the machines come back with the new version"
 for i in 1 2 3 4 5; do host_kill $i; done
 for i in 1 2 3 4 5; do [ $i = "$leader" ] || boot $i; done
 eventually whole
+writes_go_on
+
+step "back to the old version"
+says 'version 9.2.0.*upgrade finish keeps it' "$strata" upgrade status
+says 'version 9.1.0, feature level [0-9]+$' "$strata" upgrade back
 writes_go_on
 
 step "a backup; everything is destroyed; a new cell gets it back"
