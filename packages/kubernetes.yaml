@@ -29,6 +29,7 @@ kind: StatefulSet
 metadata: { name: strata }
 spec:
   replicas: 3
+  podManagementPolicy: Parallel # no pod is ready before most of them run
   serviceName: strata-machines
   selector: { matchLabels: { app: strata } }
   minReadySeconds: 30 # an update goes on to the next machine when this one has caught up
@@ -36,27 +37,14 @@ spec:
     metadata: { labels: { app: strata } }
     spec:
       terminationGracePeriodSeconds: 120 # it stops its tasks in order
-      securityContext: { runAsNonRoot: true, runAsUser: 10001, runAsGroup: 10001, fsGroup: 10001 }
+      securityContext: { runAsNonRoot: true, runAsUser: 10001, runAsGroup: 10001, fsGroup: 10001, fsGroupChangePolicy: OnRootMismatch }
       affinity:
         podAntiAffinity:
           requiredDuringSchedulingIgnoredDuringExecution:
             - { topologyKey: kubernetes.io/hostname, labelSelector: { matchLabels: { app: strata } } }
-      initContainers:
-        - name: join # once: the first machine makes the cell, the others join it with the token that it gives out
-          image: strata:0.1.0
-          command: [sh, -ec]
-          args:
-            - |
-              [ ! -e "$STRATA_DIR/cell.json" ] || exit 0
-              [ "$HOSTNAME" != strata-0 ] || exec strata cell init
-              until [ -s /join/token ]; do sleep 1; done
-              exec strata machine join "$(cat /join/token)"
-          volumeMounts:
-            - { name: data, mountPath: /var/lib/strata }
-            - { name: join, mountPath: /join }
       containers:
         - name: machine
-          image: strata:0.1.0
+          image: strata:0.2.0
           ports:
             - { name: datastore, containerPort: 8081 }
             - { name: bigtable, containerPort: 8086 }
@@ -68,8 +56,6 @@ spec:
           resources: { requests: { cpu: "2", memory: 4Gi } }
           volumeMounts:
             - { name: data, mountPath: /var/lib/strata }
-      volumes:
-        - { name: join, secret: { secretName: strata-join, optional: true } }
   volumeClaimTemplates:
     - metadata: { name: data }
       spec: { accessModes: [ReadWriteOnce], resources: { requests: { storage: 100Gi } } }

@@ -50,12 +50,20 @@ static bool is_here(struct sockaddr_storage address, socklen_t len)
     return here;
 }
 
+/* A name is not looked up, because that could block the loop. */
+static bool is_own_name(const char *address)
+{
+    const char *host = getenv("STRATA_HOST");
+    return host && strncmp(address, host, strlen(host)) == 0 && address[strlen(host)] == ':';
+}
+
 bool ch__door_socket(const char *address, char path[CH__SOCKET_PATH_MAX])
 {
     const char *folder = getenv("STRATA_SOCKETS");
     struct sockaddr_storage parsed;
     socklen_t len;
-    return folder && *folder && address_parse(address, &parsed, &len) && is_here(parsed, len) &&
+    return folder && *folder &&
+           (address_parse(address, &parsed, &len) ? is_here(parsed, len) : is_own_name(address)) &&
            snprintf(path, CH__SOCKET_PATH_MAX, "%s/%s", folder, address) < CH__SOCKET_PATH_MAX;
 }
 

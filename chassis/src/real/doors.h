@@ -3,6 +3,7 @@
  *
  * STRATA_SOCKETS      Processes of one host meet at unix sockets there. A socket is named after the
  *                     address that it stands for: "SOCKETS/127.0.0.2:40113".
+ *                     STRATA_HOST has this host's name, when the cell knows it by one.
  * STRATA_CREDENTIALS  Other hosts are reached by mutual TLS (credentials.h).
  *
  * Without the first, processes use TCP on loopback addresses as well. Without the second, they

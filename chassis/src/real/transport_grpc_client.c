@@ -20,6 +20,7 @@ enum {
     BACKOFF_MAX_MS = 500,
     IDLE_MS = 10000,   /* a connection without calls is closed; the next call opens another */
     CONNECT_MS = 2000, /* for TCP and the first HTTP/2 settings; a busy peer may be slow */
+    RESOLVE_MS = 1000, /* a host that does not answer may have another address by now */
     FRAME_BYTES_MAX = 1 << 20,
     TARGET_BYTES_MAX = 512,
 };
@@ -107,6 +108,7 @@ struct ch_tchannel *ch__grpc_channel_new(struct ch_env *env, const char *address
         arg_int(GRPC_ARG_INITIAL_RECONNECT_BACKOFF_MS, BACKOFF_FIRST_MS),
         arg_int(GRPC_ARG_MIN_RECONNECT_BACKOFF_MS, CONNECT_MS),
         arg_int(GRPC_ARG_MAX_RECONNECT_BACKOFF_MS, BACKOFF_MAX_MS),
+        arg_int(GRPC_ARG_DNS_MIN_TIME_BETWEEN_RESOLUTIONS_MS, RESOLVE_MS),
         arg_int(GRPC_ARG_CLIENT_IDLE_TIMEOUT_MS, IDLE_MS),
         arg_int(GRPC_ARG_KEEPALIVE_TIME_MS, KEEPALIVE_MS),
         arg_int(GRPC_ARG_KEEPALIVE_TIMEOUT_MS, KEEPALIVE_TIMEOUT_MS),

@@ -3,6 +3,7 @@
  * clustermasters of two cells at one port would take each other for members. */
 #include <arpa/inet.h>
 #include <errno.h>
+#include <netdb.h>
 #include <netinet/in.h>
 #include <stdlib.h>
 #include <sys/socket.h>
@@ -11,6 +12,17 @@
 #include "cli.h"
 
 enum { LOCK_MS = 10000, LOOK_MS = 20 };
+
+static bool resolve(const char *host, struct in_addr *address)
+{
+    struct addrinfo hints = { .ai_family = AF_INET }, *found;
+
+    if (getaddrinfo(host, NULL, &hints, &found) != 0)
+        return false;
+    *address = ((struct sockaddr_in *)found->ai_addr)->sin_addr;
+    freeaddrinfo(found);
+    return true;
+}
 
 /* Binds the port (0: any) and frees it again. Returns its number, or 0 when it is taken. */
 static int bind_try(const char *host, int port)
@@ -23,7 +35,7 @@ static int bind_try(const char *host, int port)
         return 0;
     setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &one,
                sizeof(one)); /* as servers do: connections of an earlier server do not count */
-    if (inet_pton(AF_INET, host, &address.sin_addr) == 1 &&
+    if (resolve(host, &address.sin_addr) &&
         bind(fd, (struct sockaddr *)&address, sizeof(address)) == 0 && listen(fd, 1) == 0 &&
         getsockname(fd, (struct sockaddr *)&address, &len) == 0)
         bound = ntohs(address.sin_port);

@@ -58,6 +58,7 @@ void cli_sockets_find(struct cli *cli)
     if (!cli_is_fleet(cli))
         return;
     umask(077);
+    setenv("STRATA_HOST", cli->cell.host, 1);
     setenv("STRATA_CREDENTIALS", cli_credentials_dir(cli), 1);
     if (cli_is_admin(cli))
         unsetenv("STRATA_SOCKETS");
