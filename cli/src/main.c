@@ -102,10 +102,10 @@ static const struct command commands[] = {
       "store the entities of such files (--kind: of a table's rows without keys)", cli_import, NULL,
       false },
     { "backup",
-      "create|list|verify|restore|delete FOLDER|s3://BUCKET/PREFIX [BACKUP] [--database D|--table "
-      "T] [--as NAME] [--resume] [--rate 50MiB]",
-      "copy all data of the running cell to a folder or an object store, and back", cli_backup,
-      NULL, false },
+      "create|list|verify|restore|delete|schedule|history|clone [FOLDER|s3://BUCKET/PREFIX] …",
+      "copy the running cell's data to a folder or an object store, now or every night, and back; "
+      "get a database back as it was at an earlier time",
+      cli_backup, NULL, false },
     { "sample", "FILE.tsv [--project P]",
       "store the cities of a file as entities and show some queries", cli_sample, NULL, false },
     { "index", "load FILE.yaml|list|yaml|delete ID [--project P] [--database D]",

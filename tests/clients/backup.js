@@ -18,11 +18,12 @@ const folder = fs.mkdtempSync(path.join(os.tmpdir(), 'strata-backup-')), target 
 const ITEMS = 4000, TEXT = 4096, ACCOUNTS = 50, EACH = 100, ROWS = 1000;
 const range = count => Array.from({ length: count }, (_, i) => i);
 
+// Bigtable's client would send its metrics to Google after a minute, and fail for lack of an account.
 let shop, bank, table;
 function connect() {
   shop = new Datastore({ projectId: 'shop' });
   bank = new Datastore({ projectId: 'shop', databaseId: 'bank' });
-  table = new Bigtable({ projectId: 'shop' }).instance('things').table('events');
+  table = new Bigtable({ projectId: 'shop', metricsEnabled: false }).instance('things').table('events');
 }
 const item = (i, turn) => ({
   key: shop.key(['Shelf', 1 + i % 7, 'Item', 1 + i]), excludeFromIndexes: ['text'],
@@ -79,7 +80,7 @@ async function main() {
     const chunks = () => fs.existsSync(`${target}/chunks`) ? fs.readdirSync(`${target}/chunks`).length : 0;
     while (chunks() < 2) await new Promise(done => setTimeout(done, 20));
     killed.kill('SIGKILL');
-    assert.match(await strata('backup', 'list', target), /^BACKUP +PART +ROWS +MIB\n$/);
+    assert.match(await strata('backup', 'list', target), /^BACKUP +PART +ROWS +MIB +AS OF\n$/);
     first = await backup('create', target);
     assert(first.newChunks < first.chunks, JSON.stringify(first));
     return `${first.chunks} chunks, ${first.newChunks} new, ${(first.bytes / first.seconds / 2 ** 20).toFixed(1)} MiB/s`;
@@ -109,10 +110,29 @@ async function main() {
     process.env.AWS_SECRET_ACCESS_KEY = 'secret/+';
     return `${s3.objects.size} objects, ${s3.requests} requests`;
   });
+  await check('the cell makes one in S3 by itself, and shows the secret nowhere', async () => {
+    const until = async (wanted, ...args) => {
+      for (const end = Date.now() + 120000; ; await new Promise(done => setTimeout(done, 200))) {
+        const text = await strata(...args).catch(error => error.stdout);
+        if (wanted.test(text)) return;
+        assert(Date.now() < end, text);
+      }
+    };
+    process.env.AWS_SECRET_ACCESS_KEY = 'secret/+wrong';
+    await strata('backup', 'schedule', 's3://vault/cells/one');
+    await until(/backups: the last try failed.*SignatureDoesNotMatch/, 'status');
+    process.env.AWS_SECRET_ACCESS_KEY = 'secret/+';
+    await strata('backup', 'schedule', 's3://vault/cells/one');
+    await until(/last good +2/, 'backup', 'schedule');
+    assert.match(await strata('names'), /secrets\/backups +\(secret\)/);
+    for (const args of ['backup schedule', 'names', 'locks', 'ps', 'job list', 'logs backupscheduler/0', 'logs master', 'logs agent:m1']) {
+      assert(!(await strata(...args.split(' '))).includes('secret/+'), args);
+    }
+  });
   await check('the cell is lost, and a new one gets everything back', async () => {
     await strata('down', '--kill');
     for (const name of fs.readdirSync(process.env.STRATA_DIR)) fs.rmSync(path.join(process.env.STRATA_DIR, name), { recursive: true });
-    await strata('up', '--enforce-indexes', '--machines', '1');
+    await strata('up', '--enforce-indexes', '--machines', '1', '--datastore-port', '0', '--bigtable-port', '0');
     for (const [, name, value] of (await strata('env')).matchAll(/export (\w+)='?([^'\n]*)/g)) process.env[name] = value;
     connect();
     const restored = await backup('restore', target);
@@ -146,9 +166,17 @@ async function main() {
     assert.strictEqual(accounts.length, ACCOUNTS);
     assert.strictEqual(sum(accounts), ACCOUNTS * EACH);
   });
+  await check('a clone of the past has what was deleted since, with its indexes', async () => {
+    const then = new Date().toISOString();
+    await shop.delete(before.items.slice(0, 400).map(found => found[shop.KEY]));
+    const made = await backup('clone', '--database', 'projects/shop/databases/(default)', '--at', then, '--as', 'projects/shop/databases/undone');
+    const [found] = await new Datastore({ projectId: 'shop', databaseId: 'undone' }).createQuery('Item').filter('tags', 't3').order('n', { descending: true }).run();
+    assert.deepStrictEqual(found.map(one => one.n), [...before.byIndex, -1]);
+    return `${made.chunks} commits`;
+  });
   await check('a table from S3, under another name', async () => {
     await strata('backup', 'restore', 's3://vault/cells/one', '--table', 'projects/shop/instances/things/tables/events', '--as', 'projects/shop/instances/things/tables/again');
-    const [rows] = await new Bigtable({ projectId: 'shop' }).instance('things').table('again').getRows();
+    const [rows] = await new Bigtable({ projectId: 'shop', metricsEnabled: false }).instance('things').table('again').getRows();
     assert.deepStrictEqual(rows.map(row => [row.id, row.data]), before.rows);
   });
 }

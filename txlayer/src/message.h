@@ -11,6 +11,12 @@ enum {
 
 /* Below this name of a zone lie the holds on old versions: locks whose value is a timestamp. */
 #define TXN__HOLDS "/%s/locks/txlayer/held"
-enum { TXN__HOLD_PATH_MAX = 160 };
+enum {
+    TXN__HOLD_PATH_MAX = 160,
+    TXN__HOLD_BEGIN_S = 30, /* a hold's timestamp is at most so old when it appears in the names */
+};
+
+/* The row in which a database has its own retention: le32 seconds. */
+#define TXN__RETENTION_KEY BASE_BYTES_LIT("\0retention")
 
 #endif

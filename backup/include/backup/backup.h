@@ -16,22 +16,30 @@
 
 typedef Strata__Backup__V1__Manifest bak_manifest;
 typedef Strata__Backup__V1__Part bak_part;
+typedef Strata__Backup__V1__S3Access bak_s3_access;
 
 /* ---- where backups are ---- */
 struct bak_store;
-/* `target` is a folder, which is made when missing, or "s3://BUCKET/PREFIX". The latter takes
- * AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY, AWS_SESSION_TOKEN, AWS_REGION and AWS_ENDPOINT_URL from
- * the environment, and needs a real env. */
-struct base_status bak_store_open(struct ch_env *env, const char *target,
+/* Reads AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY, AWS_SESSION_TOKEN, AWS_REGION and
+ * AWS_ENDPOINT_URL. */
+bak_s3_access *bak_s3_from_environment(struct base_arena *arena);
+/* `target` is a folder, which is made when missing, or "s3://BUCKET/PREFIX". The latter needs a
+ * real env, and `s3`; NULL: as the environment says. */
+struct base_status bak_store_open(struct ch_env *env, const char *target, const bak_s3_access *s3,
                                   struct bak_store **store) CH_WAITS BASE_MUST_CHECK;
 void bak_store_close(struct bak_store *store) CH_WAITS;
 
-/* ---- the cell; all is borrowed ---- */
+/* ---- the cell ---- */
 struct bak_cell {
     struct txn_client *txn;
     struct tab_client *tablet;
     struct ch_client *admin; /* of the same target: for google.bigtable.admin.v2 */
+    struct base_arena targets;
 };
+/* `naming` is lent until bak_cell_close. */
+void bak_cell_open(struct bak_cell *cell, struct ch_env *env, struct ch_naming *naming,
+                   const char *name);
+void bak_cell_close(struct bak_cell *cell) CH_WAITS;
 
 struct bak_progress {
     uint64_t rows, bytes;                   /* read from the cell, or from the backup */
@@ -40,7 +48,9 @@ struct bak_progress {
 struct bak_options {
     /* One part: "projects/P/databases/D" or "projects/P/instances/I/tables/T". Both NULL: all. */
     const char *database, *table;
-    uint64_t rate; /* bytes a second, before compression; 0: as fast as possible */
+    uint64_t at;          /* the timestamp at which `database` is read; 0: now */
+    const char *schedule; /* for the manifest: the owner of the schedule; NULL: made by hand */
+    uint64_t rate;        /* bytes a second, before compression; 0: as fast as possible */
     /* Told after each chunk. May be NULL. */
     void (*tell)(void *self, const struct bak_progress *progress);
     void *self;
@@ -49,6 +59,8 @@ struct bak_options {
 /* The transaction layer's name for "projects/P/databases/D": "P/D", and "P/" for "(default)". NULL:
  * this is not such a name. In `arena`. */
 const char *bak_database(struct base_arena *arena, struct base_bytes name);
+/* INVALID_ARGUMENT: this is not the name of a client's database, or table. */
+struct base_status bak_part_check(struct base_bytes name, bool table) BASE_MUST_CHECK;
 
 /* Makes a backup. *name is its name, in `arena`. When it was killed, the next one finds the chunks
  * that were written. Databases without a slash in their names are left out: there servers keep
@@ -83,6 +95,11 @@ struct bak_restore {
 struct base_status bak_restore(struct bak_store *store, const struct bak_cell *cell,
                                const char *name,
                                const struct bak_restore *restore) CH_WAITS BASE_MUST_CHECK;
+
+/* Writes `options.database`, as it was at `options.at`, into the same cell under the name `as`.
+ * This is bak_create and bak_restore without a target between them. To resume, give the same time. */
+struct base_status bak_clone(struct ch_env *env, const struct bak_cell *cell,
+                             const struct bak_restore *restore) CH_WAITS BASE_MUST_CHECK;
 
 /* Deletes a backup, and all chunks that no backup needs. While another backup is being made, chunks
  * stay: *kept is true, and the next call removes them. */

@@ -143,17 +143,6 @@ static bool take_row(void *self, struct base_bytes key, struct base_bytes value)
     return !base_failed(span->creating->work.status);
 }
 
-/* The rows that were read are valid only while the hold is alive. */
-static struct base_status check_hold(const struct creating *c)
-{
-    if (!c->hold || txn_hold_lives(c->hold))
-        return BASE_STATUS_OK;
-    return base_status_make(BASE_ABORTED,
-                            "the cell's masters were out of reach for seconds, so the "
-                            "old state may be gone. Run this again: what was stored "
-                            "stays");
-}
-
 static CH_WAITS void read_span(struct span *span)
 {
     struct creating *c = span->creating;
@@ -170,7 +159,7 @@ static CH_WAITS void read_span(struct span *span)
     } while (status.code == BASE_DEADLINE_EXCEEDED && span->seen > seen &&
              (base_status_free(&status), true));
     if (!base_failed(status))
-        status = check_hold(c);
+        status = bak__hold_check(c->hold);
     if (!base_failed(status) && !base_failed(c->work.status))
         end_chunk(span);
     if (base_failed(status))
@@ -279,7 +268,11 @@ static void run_worker(void *arg)
 static CH_WAITS struct base_status choose_time(struct creating *c, struct base_arena *arena)
 {
     ch_time deadline = ch_in(c->work.env, HOLD_S * CH_S);
-    for (size_t i = 0; i < c->count; i++) {
+    const struct bak_options *options = c->work.options;
+    if (!options->table)
+        BASE_TRY(txn_hold_new(c->cell->txn, deadline, &c->hold));
+    c->timestamp = options->at;
+    for (size_t i = 0; i < c->count && !options->at; i++) {
         uint64_t timestamp;
         if (c->parts[i]->table)
             continue;
@@ -289,8 +282,9 @@ static CH_WAITS struct base_status choose_time(struct creating *c, struct base_a
         if (timestamp > c->timestamp)
             c->timestamp = timestamp;
     }
-    return c->timestamp ? txn_hold_new(c->cell->txn, c->timestamp, deadline, &c->hold)
-                        : BASE_STATUS_OK;
+    if (!c->timestamp && !options->table) /* a first database may appear right now */
+        c->timestamp = (uint64_t)ch_wall_us(c->work.env);
+    return BASE_STATUS_OK;
 }
 
 static int by_first(const void *a, const void *b)
@@ -307,6 +301,7 @@ static CH_WAITS struct base_status write_manifest(struct creating *c, struct bas
     bak_manifest manifest = STRATA__BACKUP__V1__MANIFEST__INIT;
     manifest.begun_us = begun_us;
     manifest.timestamp = c->timestamp;
+    manifest.schedule = ch_data_str(options->schedule ? options->schedule : "");
     manifest.parts = BASE_NEW_ARRAY(arena, bak_part *, c->count);
     for (size_t i = 0; i < c->count; i++) {
         struct pieces *pieces = &c->pieces[i];

@@ -10,8 +10,6 @@
 #define ADMIN_METHOD(NAME)                                       \
     (&google__bigtable__admin__v2__bigtable_table_admin__service \
           .methods[GOOGLE__BIGTABLE__ADMIN__V2__BIGTABLE_TABLE_ADMIN__##NAME])
-/* Here the transaction layer keeps the databases. */
-#define OWN_INSTANCE "projects/strata/instances/strata/"
 
 typedef Google__Bigtable__Admin__V2__Table bt_table;
 typedef Google__Bigtable__V2__MutateRowsRequest__Entry bt_entry;
@@ -25,20 +23,39 @@ enum {
     WRITE_CELLS = 10000,
 };
 
-/* ---- databases ---- */
-
-const char *bak_database(struct base_arena *arena, struct base_bytes name)
+void bak_cell_open(struct bak_cell *cell, struct ch_env *env, struct ch_naming *naming,
+                   const char *name)
 {
-    static const char projects[] = "projects/", databases[] = "/databases/";
-    const char *text = base_bytes_cstr(arena, name), *between = strstr(text, databases);
-    if (strncmp(text, projects, strlen(projects)) != 0 || !between)
-        return NULL;
-    const char *project = text + strlen(projects), *id = between + strlen(databases);
-    return base_arena_printf(arena, "%.*s/%s", (int)(between - project), project,
-                             strcmp(id, "(default)") == 0 ? "" : id);
+    *cell = (struct bak_cell){ 0 };
+    const char *txserver = base_arena_printf(&cell->targets, "/%s/txserver", name),
+               *tabletserver = base_arena_printf(&cell->targets, "/%s/tabletserver", name);
+    struct ch_client_options options = { .resolver = ch_naming_resolver(naming) };
+    cell->txn = txn_client_new(env, &(struct txn_client_options){ naming, txserver });
+    cell->tablet = tab_client_new(env, &(struct tab_client_options){ naming, tabletserver });
+    cell->admin = ch_client_new(env, tabletserver, &options);
 }
 
-/* The inverse. Empty: it is none of a user's. */
+void bak_cell_close(struct bak_cell *cell)
+{
+    txn_client_free(cell->txn);
+    tab_client_free(cell->tablet);
+    ch_client_free(cell->admin);
+    base_arena_free(&cell->targets);
+}
+
+/* ---- databases ---- */
+
+struct base_status bak__hold_check(const struct txn_hold *hold)
+{
+    if (!hold || txn_hold_lives(hold))
+        return BASE_STATUS_OK;
+    return base_status_make(BASE_ABORTED,
+                            "the cell's masters were out of reach for seconds, so the "
+                            "old state may be gone. Run this again: what was stored "
+                            "stays");
+}
+
+/* The inverse of bak_database. Empty: it is none of a user's. */
 static struct base_bytes name_of(struct base_arena *arena, const char *database)
 {
     const char *slash = strchr(database, '/');
@@ -334,7 +351,7 @@ struct base_status bak__parts_find(struct ch_env *env, const struct bak_cell *ce
         txn_databases(cell->txn, ch_in(env, PAGE_S * CH_S), arena, &databases, &database_count));
     for (size_t i = 0; i < database_count; i++) {
         struct base_bytes name = name_of(arena, databases[i]);
-        if (name.len && is_wanted(options->database, options->table, name))
+        if (bak_database(arena, name) && is_wanted(options->database, options->table, name))
             add_part(arena, parts, count, name, NULL);
     }
     request.parent = ch_data_str("projects/-/instances/-");
@@ -342,7 +359,7 @@ struct base_status bak__parts_find(struct ch_env *env, const struct bak_cell *ce
     BASE_TRY(call_admin(env, cell, ADMIN_METHOD(LIST_TABLES), &request, arena, &reply));
     for (size_t i = 0; i < reply->n_tables; i++) {
         struct base_bytes name = ch_bytes_of(reply->tables[i]->name);
-        if (!base_bytes_starts_with(name, BASE_BYTES_LIT(OWN_INSTANCE)) &&
+        if (!base_bytes_starts_with(name, BASE_BYTES_LIT(TAB_OWN_INSTANCE "/")) &&
             is_wanted(options->table, options->database, name))
             add_part(arena, parts, count, name, reply->tables[i]);
     }
@@ -386,11 +403,11 @@ struct base_status bak__part_make(struct ch_env *env, const struct bak_cell *cel
     if (!part->table)
         return BASE_STATUS_OK;
     const char *name = base_bytes_cstr(&arena, ch_bytes_of(part->name)),
-               *tables = strstr(name, "/tables/");
+               *id = strrchr(name, '/') + 1;
     bt_table schema = *part->table;
     schema.name = (ProtobufCBinaryData){ 0 };
-    request.parent = ch_data_of(base_bytes(name, tables ? (size_t)(tables - name) : 0));
-    request.table_id = ch_data_str(tables ? tables + strlen("/tables/") : "");
+    request.parent = ch_data_of(base_bytes(name, (size_t)(id - name) - strlen("/tables/")));
+    request.table_id = ch_data_str(id);
     request.table = &schema;
     struct base_status status =
         call_admin(env, cell, ADMIN_METHOD(CREATE_TABLE), &request, &arena, &reply);

@@ -13,6 +13,8 @@ typedef bool bak__row_fn(void *self, struct base_bytes key, struct base_bytes va
 struct base_status bak__part_read(struct ch_env *env, const struct bak_cell *cell,
                                   const bak_part *part, uint64_t timestamp, struct base_bytes start,
                                   bak__row_fn *fn, void *self) CH_WAITS BASE_MUST_CHECK;
+/* Rows of a database count only if the hold is alive after they were read. NULL passes. */
+struct base_status bak__hold_check(const struct txn_hold *hold) BASE_MUST_CHECK;
 /* The last key of all. Empty: there is none. */
 struct base_status bak__part_last(struct ch_env *env, const struct bak_cell *cell,
                                   const bak_part *part, uint64_t timestamp,
@@ -26,7 +28,8 @@ struct base_status bak__parts_find(struct ch_env *env, const struct bak_cell *ce
 /* Whether a part can be restored: there is no such table, or the database has no rows. */
 struct base_status bak__part_is_free(struct ch_env *env, const struct bak_cell *cell,
                                      const bak_part *part, bool *free) CH_WAITS BASE_MUST_CHECK;
-/* Makes the table, unless it is there. A database needs no making. */
+/* Makes the table, unless it is there. A database needs no making. The name has passed
+ * bak_part_check. */
 struct base_status bak__part_make(struct ch_env *env, const struct bak_cell *cell,
                                   const bak_part *part) CH_WAITS BASE_MUST_CHECK;
 struct bak__row {

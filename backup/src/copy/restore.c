@@ -1,5 +1,6 @@
 /* restore.c: reads a backup's chunks, to write them into a cell, or only to see that they are
- * whole. Workers take one chunk after the other, and any order is good. */
+ * whole. Workers take one chunk after the other, and any order is good. A clone takes its
+ * chunks from the cell's own past instead. */
 #include "part.h"
 #include "rows.h"
 #include "work.h"
@@ -90,6 +91,9 @@ struct base_status bak_verify(struct bak_store *store, const char *name,
     struct reading r = { .work = { .env = store->env, .options = options }, .store = store };
     bak_manifest *manifest;
     struct base_status status = bak_manifest_read(store, name, &arena, &manifest);
+    for (size_t i = 0; !base_failed(status) && i < manifest->n_parts; i++)
+        status = bak_part_check(ch_bytes_of(manifest->parts[i]->name),
+                                manifest->parts[i]->table != NULL);
     if (!base_failed(status)) {
         r.parts = manifest->parts;
         r.count = manifest->n_parts;
@@ -102,7 +106,7 @@ struct base_status bak_verify(struct bak_store *store, const char *name,
 /* ---- restoring ---- */
 
 /* Leaves the parts that are wanted, under their new name. */
-static struct base_status choose(struct reading *r, struct base_arena *arena)
+static struct base_status choose(struct reading *r)
 {
     const struct bak_restore *restore = r->restore;
     const char *one =
@@ -115,14 +119,12 @@ static struct base_status choose(struct reading *r, struct base_arena *arena)
             continue;
         if (restore->as)
             part->name = ch_data_str(restore->as);
-        if (!part->table && !bak_database(arena, ch_bytes_of(part->name)))
-            return base_status_make(BASE_INVALID_ARGUMENT,
-                                    "\"%.*s\" is not a database: projects/P/databases/D",
-                                    BASE_FMT(ch_bytes_of(part->name)));
+        BASE_TRY(bak_part_check(ch_bytes_of(part->name), part->table != NULL));
         r->parts[kept++] = part;
     }
     r->count = kept;
-    return kept ? BASE_STATUS_OK : base_status_make(BASE_NOT_FOUND, "%s is not in it", one);
+    return kept ? BASE_STATUS_OK
+                : base_status_make(BASE_NOT_FOUND, "%s is not in it", one ? one : "any data");
 }
 
 /* Nothing is written before all parts are known to be free. */
@@ -157,7 +159,7 @@ struct base_status bak_restore(struct bak_store *store, const struct bak_cell *c
     if (!base_failed(status)) {
         r.parts = manifest->parts;
         r.count = manifest->n_parts;
-        status = choose(&r, &arena);
+        status = choose(&r);
         if (!base_failed(status))
             status = prepare(&r);
         if (!base_failed(status))
@@ -166,4 +168,72 @@ struct base_status bak_restore(struct bak_store *store, const struct bak_cell *c
     }
     base_arena_free(&arena);
     return status;
+}
+
+/* ---- cloning ---- */
+
+struct cloning {
+    struct reading reading; /* its one part is the new database */
+    struct txn_hold *hold;
+    struct base_buf chunk;
+    size_t rows;
+};
+
+static CH_WAITS void write_cloned(struct cloning *c)
+{
+    struct reading *r = &c->reading;
+    struct base_arena arena = { 0 };
+    struct base_status status = bak__hold_check(c->hold);
+    if (!base_failed(status) && c->rows)
+        status = write_rows(r, r->parts[0], base_buf_bytes(&c->chunk), c->rows, &arena);
+    if (base_failed(status))
+        bak__work_fail(&r->work, status);
+    else if (c->rows)
+        bak__work_did(&r->work, c->rows, c->chunk.len);
+    base_arena_free(&arena);
+    base_buf_clear(&c->chunk);
+    c->rows = 0;
+}
+
+static bool take_cloned(void *self, struct base_bytes key, struct base_bytes value)
+{
+    CH_FIBER_ENTRY();
+    struct cloning *c = self;
+    bak__row_put(&c->chunk, key, value);
+    c->rows++;
+    if (c->chunk.len >= BAK__CHUNK_BYTES)
+        write_cloned(c);
+    return !base_failed(c->reading.work.status);
+}
+
+struct base_status bak_clone(struct ch_env *env, const struct bak_cell *cell,
+                             const struct bak_restore *restore)
+{
+    const struct bak_options *options = &restore->options;
+    bak_part from = STRATA__BACKUP__V1__PART__INIT, to = from, *parts = &to;
+    struct cloning c = { .reading = { .work = { .env = env, .options = options },
+                                      .cell = cell,
+                                      .restore = restore,
+                                      .parts = &parts,
+                                      .count = 1 } };
+    struct bak__work *work = &c.reading.work;
+    BASE_ASSERT(options->at);
+    from.name = ch_data_str(options->database);
+    to.name = ch_data_str(restore->as);
+    BASE_TRY(bak_part_check(ch_bytes_of(from.name), false));
+    BASE_TRY(bak_part_check(ch_bytes_of(to.name), false));
+    if (strcmp(options->database, restore->as) == 0)
+        return base_status_make(BASE_INVALID_ARGUMENT, "a clone needs another name than %s",
+                                restore->as);
+    BASE_TRY(prepare(&c.reading));
+    BASE_TRY(txn_hold_new(cell->txn, CH_NEVER, &c.hold));
+    bak__work_fail(
+        work, bak__part_read(env, cell, &from, options->at, BASE_BYTES_EMPTY, take_cloned, &c));
+    if (!base_failed(work->status))
+        write_cloned(&c);
+    if (!work->done.rows)
+        bak__work_fail(work, base_status_make(BASE_NOT_FOUND, "it was empty at that time"));
+    txn_hold_free(c.hold);
+    base_buf_free(&c.chunk);
+    return base_status_wrap(work->status, "clone %s", options->database);
 }

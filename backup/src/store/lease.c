@@ -98,7 +98,9 @@ struct base_status bak__lease_others(struct bak_store *store, const char *kind, 
         *others = false;
         status = store->kind->list(store, LEASES, &arena, &names, &count);
         for (size_t i = 0; i < count && !base_failed(status) && !*others; i++) {
-            if (strncmp(names[i], kind, strlen(kind)) != 0)
+            size_t len = strlen(kind);
+            if (strncmp(names[i], kind, len) != 0 || names[i][len] != '-' ||
+                !bak__is_hex(names[i] + len + 1, BAK__ID_DIGITS))
                 continue;
             found++;
             status = watch(store, base_arena_printf(&arena, LEASES "/%s", names[i]), others);

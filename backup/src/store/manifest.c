@@ -47,6 +47,7 @@ static CH_WAITS struct base_status read_manifest(struct bak_store *store, const 
                                                  uint8_t digest[BAK__DIGEST])
 {
     struct base_buf bytes = { 0 };
+    BASE_TRY(bak__name_check(name));
     struct base_status status = store->kind->get(store, object_of(arena, name), &bytes);
     if (status.code == BASE_NOT_FOUND) {
         base_status_free(&status);
@@ -112,7 +113,7 @@ static CH_WAITS struct base_status find_needed(struct bak_store *store, struct b
 
 /* Removes what lies in one folder of chunks and is not needed. */
 static CH_WAITS struct base_status clean_folder(struct bak_store *store, const char *folder,
-                                                const struct base_buf *needed,
+                                                size_t digits, const struct base_buf *needed,
                                                 const struct bak__lease *lease)
 {
     struct base_arena arena = { 0 };
@@ -121,6 +122,8 @@ static CH_WAITS struct base_status clean_folder(struct bak_store *store, const c
     struct base_status status = store->kind->list(store, folder, &arena, &names, &count);
     for (size_t i = 0; i < count && !base_failed(status); i++) {
         uint8_t digest[BAK__DIGEST];
+        if (!bak__is_hex(names[i], digits))
+            continue;
         if (bak__digest_parse(names[i], digest) && needed->len &&
             bsearch(digest, needed->data, needed->len / BAK__DIGEST, BAK__DIGEST, by_digest))
             continue;
@@ -140,16 +143,17 @@ static CH_WAITS struct base_status clean(struct bak_store *store, const struct b
     for (unsigned i = 0; i < 256 && !base_failed(status); i++) {
         char folder[16];
         snprintf(folder, sizeof(folder), "chunks/%02x", i);
-        status = clean_folder(store, folder, &needed, lease);
+        status = clean_folder(store, folder, 2 * BAK__DIGEST, &needed, lease);
     }
     if (!base_failed(status)) /* what killed backups left in a folder */
-        status = clean_folder(store, "unfinished", &(struct base_buf){ 0 }, lease);
+        status = clean_folder(store, "unfinished", BAK__ID_DIGITS, &(struct base_buf){ 0 }, lease);
     base_buf_free(&needed);
     return status;
 }
 
 struct base_status bak_delete(struct bak_store *store, const char *name, bool *kept)
 {
+    BASE_TRY(bak__name_check(name));
     struct base_arena arena = { 0 };
     struct bak__lease lease;
     const char *object = object_of(&arena, name);

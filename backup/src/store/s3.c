@@ -330,37 +330,46 @@ static const struct bak__store_kind s3_kind = {
     put, get, has, remove_object, list, settle, close_s3
 };
 
-struct base_status bak__s3_open(struct ch_env *env, const char *url, struct bak_store **store)
+bak_s3_access *bak_s3_from_environment(struct base_arena *arena)
 {
-    const char *region = setting("AWS_REGION", "AWS_DEFAULT_REGION", "us-east-1"),
-               *endpoint = setting("AWS_ENDPOINT_URL_S3", "AWS_ENDPOINT_URL", NULL),
-               *id = setting("AWS_ACCESS_KEY_ID", NULL, NULL),
-               *secret = setting("AWS_SECRET_ACCESS_KEY", NULL, NULL),
-               *token = setting("AWS_SESSION_TOKEN", NULL, NULL), *bucket = url + strlen("s3://"),
-               *slash = strchr(bucket, '/');
+    bak_s3_access *access = CH_MESSAGE(arena, bak_s3_access, strata__backup__v1__s3_access);
+    access->region = ch_data_str(setting("AWS_REGION", "AWS_DEFAULT_REGION", "us-east-1"));
+    access->endpoint = ch_data_str(setting("AWS_ENDPOINT_URL_S3", "AWS_ENDPOINT_URL", ""));
+    access->key_id = ch_data_str(setting("AWS_ACCESS_KEY_ID", NULL, ""));
+    access->secret = ch_data_str(setting("AWS_SECRET_ACCESS_KEY", NULL, ""));
+    access->session_token = ch_data_str(setting("AWS_SESSION_TOKEN", NULL, ""));
+    return access;
+}
+
+struct base_status bak__s3_open(struct ch_env *env, const char *url, const bak_s3_access *access,
+                                struct bak_store **store)
+{
+    struct base_bytes region = ch_bytes_of(access->region),
+                      endpoint = ch_bytes_of(access->endpoint),
+                      token = ch_bytes_of(access->session_token);
+    const char *bucket = url + strlen("s3://"), *slash = strchr(bucket, '/');
     int length = slash ? (int)(slash - bucket) : (int)strlen(bucket);
-    if (!id || !secret)
+    /* Different services escape differently. And libcurl would follow ".." out of the bucket. */
+    if (!length || url[strspn(url, BAK__PLAIN ":/")] || strstr(url, "/."))
+        return base_status_make(BASE_INVALID_ARGUMENT,
+                                "a target is s3://BUCKET/PREFIX, of letters, digits and . - _ / "
+                                "but no dot behind a slash");
+    if (!access->key_id.len || !access->secret.len)
         return base_status_make(BASE_UNAUTHENTICATED,
                                 "set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY");
-    /* What would have to be escaped is escaped differently by different services. */
-    if (!length || url[strspn(url, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789"
-                                   ":/.-_")])
-        return base_status_make(BASE_INVALID_ARGUMENT,
-                                "a target is s3://BUCKET/PREFIX, of letters, digits and . - _ /");
     struct s3 *s3 = calloc(1, sizeof(*s3));
     BASE_ASSERT(s3);
     curl_global_init(CURL_GLOBAL_DEFAULT);
     s3->store = (struct bak_store){ .kind = &s3_kind, .env = env, .where = strdup(url) };
-    s3->token = token ? strdup(token) : NULL;
-    BASE_ASSERT((endpoint
-                     ? asprintf(&s3->base, "%.*s/%.*s",
-                                (int)(strlen(endpoint) - (endpoint[strlen(endpoint) - 1] == '/')),
-                                endpoint, length, bucket)
-                     : asprintf(&s3->base, "https://s3.%s.amazonaws.com/%.*s", region, length,
-                                bucket)) > 0);
+    s3->token = token.len ? strndup((const char *)token.data, token.len) : NULL;
+    endpoint.len -= endpoint.len && endpoint.data[endpoint.len - 1] == '/';
+    BASE_ASSERT((endpoint.len ? asprintf(&s3->base, "%.*s/%.*s", BASE_FMT(endpoint), length, bucket)
+                              : asprintf(&s3->base, "https://s3.%.*s.amazonaws.com/%.*s",
+                                         BASE_FMT(region), length, bucket)) > 0);
     BASE_ASSERT(asprintf(&s3->prefix, "%s%s", slash ? slash + 1 : "", slash ? "/" : "") >= 0);
-    BASE_ASSERT(asprintf(&s3->scope, "aws:amz:%s:s3", region) > 0);
-    BASE_ASSERT(asprintf(&s3->userpwd, "%s:%s", id, secret) > 0);
+    BASE_ASSERT(asprintf(&s3->scope, "aws:amz:%.*s:s3", BASE_FMT(region)) > 0);
+    BASE_ASSERT(asprintf(&s3->userpwd, "%.*s:%.*s", BASE_FMT(ch_bytes_of(access->key_id)),
+                         BASE_FMT(ch_bytes_of(access->secret))) > 0);
     *store = &s3->store;
     return BASE_STATUS_OK;
 }

@@ -12,6 +12,7 @@
 
 enum {
     BAK__DIGEST = 32,
+    BAK__ID_DIGITS = 16, /* in the name of a lease or an unfinished file */
     BAK__NAME_MAX = 128,
     BAK__OBJECT_MAX = 1 << 30,
 };
@@ -41,8 +42,16 @@ struct bak_store {
 };
 struct base_status bak__folder_open(struct ch_env *env, const char *path,
                                     struct bak_store **store) CH_WAITS BASE_MUST_CHECK;
-struct base_status bak__s3_open(struct ch_env *env, const char *url,
+struct base_status bak__s3_open(struct ch_env *env, const char *url, const bak_s3_access *access,
                                 struct bak_store **store) BASE_MUST_CHECK;
+
+/* ---- names (names.c) ---- */
+#define BAK__PLAIN "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789.-_"
+/* INVALID_ARGUMENT: no backup can have this name. */
+struct base_status bak__name_check(const char *name) BASE_MUST_CHECK;
+/* Only objects with such names are ever cleaned away. A folder of the target may have been replaced
+ * by a link to other files. */
+bool bak__is_hex(const char *text, size_t digits);
 
 /* ---- chunks (chunk.c) ---- */
 /* Stores content unless it is there. *stored: the bytes that were written; 0: it was there. */

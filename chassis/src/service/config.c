@@ -54,8 +54,10 @@ static const struct unit sizes[] = { { "", 1 },
                                      { "MiB", 1LL << 20 },
                                      { "GiB", 1LL << 30 },
                                      { "TiB", 1LL << 40 } };
-static const struct unit durations[] = { { "ns", 1 },   { "us", CH_US },    { "ms", CH_MS },
-                                         { "s", CH_S }, { "m", 60 * CH_S }, { "h", 3600 * CH_S } };
+static const struct unit durations[] = { { "ns", 1 },          { "us", CH_US },
+                                         { "ms", CH_MS },      { "s", CH_S },
+                                         { "m", 60 * CH_S },   { "h", 3600 * CH_S },
+                                         { "d", 86400 * CH_S } };
 
 bool ch__size_parse(const char *text, int64_t *bytes)
 {

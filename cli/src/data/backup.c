@@ -1,21 +1,26 @@
 /* backup.c: strata backup: copies a running cell's data to a folder or an object store, and
- * back. */
+ * back; gets a database back as it was at an earlier time. */
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
 #include <unistd.h>
 
 #include "backup/backup.h"
-#include "chassis/config.h"
-#include "cli.h"
+#include "backups.h"
 #include "transfer/restored.h"
 
-#define USAGE                                                                                  \
-    "backup create|list|verify|restore|delete FOLDER|s3://BUCKET/PREFIX [BACKUP] "             \
-    "[--database projects/P/databases/D|--table projects/P/instances/I/tables/T] [--as NAME] " \
-    "[--resume] [--rate 50MiB] [--json]"
+#define USAGE                                                                                      \
+    "backup create TARGET [--database D [--at TIME]|--table T] [--rate 50MiB] [--json]\n"          \
+    "       strata backup restore TARGET [BACKUP] [--database D|--table T] [--as NAME] "           \
+    "[--resume]\n"                                                                                 \
+    "       strata backup list TARGET | verify TARGET [BACKUP] | delete TARGET BACKUP\n"           \
+    "       strata backup schedule [TARGET|off] [--at 02:00] [--every 1d] [--keep 7d]\n"           \
+    "       strata backup history [on|off] --database D\n"                                         \
+    "       strata backup clone --database D --at TIME --as NAME [--resume]\n"                     \
+    "TARGET: a folder or s3://BUCKET/PREFIX. TIME: 2026-12-24T18:30:00Z, or an age such as 90m.\n" \
+    "D: projects/P/databases/D. T: projects/P/instances/I/tables/T."
 
-enum { TELL_MS = 500, NOTE_S = 60 };
+enum { TELL_MS = 500, CALL_S = 60 };
 
 struct backing {
     struct cli *cli;
@@ -24,10 +29,11 @@ struct backing {
     struct ch_naming *naming;
     struct bak_cell cell;
     const char *target, *name; /* name: of the backup */
+    const char *at, *turn;     /* as they were typed; turn: "on" or "off" */
     struct bak_restore options;
     struct bak_progress progress;
     ch_time begun, told;
-    bool json;
+    bool json, yes;
 };
 
 /* ---- progress ---- */
@@ -74,27 +80,18 @@ static int done(struct backing *b, const char *what)
 static CH_WAITS void connect_cell(struct backing *b)
 {
     struct cli_cell *cell = &b->cli->cell;
-    const char *txserver = base_arena_printf(b->arena, "/%s/txserver", cell->cell),
-               *tabletserver = base_arena_printf(b->arena, "/%s/tabletserver", cell->cell);
-    struct ch_client_options options = { 0 };
 
     b->naming = ch_naming_new(b->cli->env, cli_master_addresses(b->cli));
     if (*cell->zones)
         ch_naming_set_zones(b->naming, cell->cell, cell->zones);
-    options.resolver = ch_naming_resolver(b->naming);
-    b->cell.txn = txn_client_new(b->cli->env, &(struct txn_client_options){ b->naming, txserver });
-    b->cell.tablet =
-        tab_client_new(b->cli->env, &(struct tab_client_options){ b->naming, tabletserver });
-    b->cell.admin = ch_client_new(b->cli->env, tabletserver, &options);
+    bak_cell_open(&b->cell, b->cli->env, b->naming, cell->cell);
 }
 
 static CH_WAITS void leave_cell(struct backing *b)
 {
     if (!b->naming)
         return;
-    txn_client_free(b->cell.txn);
-    tab_client_free(b->cell.tablet);
-    ch_client_free(b->cell.admin);
+    bak_cell_close(&b->cell);
     ch_naming_free(b->naming);
 }
 
@@ -108,12 +105,19 @@ static CH_WAITS struct base_status verify(struct backing *b)
     return bak_verify(b->store, b->name, &b->options.options);
 }
 
+/* `database` has passed bak_part_check. */
+static struct qry_scope scope_of(struct base_arena *arena, const char *database)
+{
+    const char *name = bak_database(arena, base_bytes_str(database)), *slash = strchr(name, '/');
+
+    return (struct qry_scope){ .project = base_bytes(name, (size_t)(slash - name)),
+                               .database = base_bytes_str(slash + 1) };
+}
+
 static struct base_status change_row(void *self, const char *database, struct base_bytes key,
                                      struct base_bytes *value, struct base_arena *arena)
 {
-    const char *name = bak_database(arena, base_bytes_str(database)), *slash = strchr(name, '/');
-    struct qry_scope scope = { .project = base_bytes(name, (size_t)(slash - name)),
-                               .database = base_bytes_str(slash + 1) };
+    struct qry_scope scope = scope_of(arena, database);
 
     return qry_restored_row(&scope, key, value, arena);
 }
@@ -129,7 +133,7 @@ static CH_WAITS struct base_status restore(struct backing *b)
         b->options.change = change_row;
     BASE_TRY(bak_restore(b->store, &b->cell, b->name, &b->options));
     BASE_TRY(bak_manifest_read(b->store, b->name, b->arena, &manifest));
-    deadline = ch_in(b->cli->env, NOTE_S * CH_S);
+    deadline = ch_in(b->cli->env, CALL_S * CH_S);
     for (size_t i = 0; i < manifest->n_parts; i++) {
         const char *name = cli_str(b->cli, manifest->parts[i]->name);
 
@@ -157,22 +161,24 @@ static CH_WAITS struct base_status delete (struct backing *b)
 
 static CH_WAITS struct base_status list(struct backing *b)
 {
-    static const char *const heads[] = { "BACKUP", "PART", "ROWS", "MIB" };
+    static const char *const heads[] = { "BACKUP", "PART", "ROWS", "MIB", "AS OF" };
     struct cli_table table;
     char **names;
     size_t count;
 
     BASE_TRY(bak_list(b->store, b->arena, &names, &count));
-    cli_table_init(&table, b->arena, 4, heads);
+    cli_table_init(&table, b->arena, 5, heads);
     for (size_t i = 0; i < count; i++) {
         bak_manifest *manifest;
 
         BASE_TRY(bak_manifest_read(b->store, names[i], b->arena, &manifest));
         for (size_t k = 0; k < manifest->n_parts; k++) {
             const bak_part *part = manifest->parts[k];
-            const char *cells[] = { names[i], cli_str(b->cli, part->name),
+            const char *cells[] = { names[i],
+                                    base_bytes_show(b->arena, ch_bytes_of(part->name), 300),
                                     base_arena_printf(b->arena, "%" PRIu64, part->rows),
-                                    base_arena_printf(b->arena, "%.1f", mib(part->bytes)) };
+                                    base_arena_printf(b->arena, "%.1f", mib(part->bytes)),
+                                    part->table ? "" : cli_time_text(b->cli, manifest->timestamp) };
 
             cli_table_row(&table, cells);
         }
@@ -181,17 +187,83 @@ static CH_WAITS struct base_status list(struct backing *b)
     return BASE_STATUS_OK;
 }
 
+/* ---- the past ---- */
+
+static CH_WAITS struct base_status ask_history(struct backing *b, struct txn_history *history)
+{
+    return txn_history(b->cell.txn,
+                       bak_database(b->arena, base_bytes_str(b->options.options.database)),
+                       ch_in(b->cli->env, CALL_S * CH_S), history);
+}
+
+/* The txservers refuse such times as well, but in words for programs. */
+static CH_WAITS struct base_status take_time(struct backing *b)
+{
+    struct bak_options *options = &b->options.options;
+    struct txn_history history;
+
+    BASE_TRY(cli_time_parse(b->cli, b->at, &options->at));
+    if (b->options.resume && !strchr(b->at, ':'))
+        return base_status_make(
+            BASE_INVALID_ARGUMENT,
+            "--resume needs the exact time that the first try printed, not an age");
+    if (options->at > (uint64_t)ch_wall_us(b->cli->env))
+        return base_status_make(BASE_INVALID_ARGUMENT, "%s is in the future", b->at);
+    BASE_TRY(ask_history(b, &history));
+    if (options->at < history.earliest)
+        return base_status_make(
+            BASE_OUT_OF_RANGE, "%s is too old: %s can be read back to %s. Restore a backup instead",
+            cli_time_text(b->cli, options->at), options->database,
+            cli_time_text(b->cli, history.earliest));
+    fprintf(stderr, "reading %s as of %s\n", options->database, cli_time_text(b->cli, options->at));
+    return BASE_STATUS_OK;
+}
+
+static CH_WAITS struct base_status history(struct backing *b)
+{
+    const char *database = b->options.options.database;
+    bool on = b->turn && strcmp(b->turn, "on") == 0;
+    struct txn_history kept;
+
+    if (b->turn && !on && !cli_agreed(b->yes, "%s loses its past, but for the last hour", database))
+        return base_status_make(BASE_CANCELLED, "the history stays as it is");
+    if (b->turn)
+        BASE_TRY(txn_retention_set(b->cell.txn, bak_database(b->arena, base_bytes_str(database)),
+                                   on ? TXN_RETENTION_WEEK_S : 0,
+                                   ch_in(b->cli->env, CALL_S * CH_S)));
+    BASE_TRY(ask_history(b, &kept));
+    printf("%s keeps old versions for %s, and can be read back to %s\n", database,
+           cli_period_text(b->cli, (int64_t)kept.retention_s),
+           cli_time_text(b->cli, kept.earliest));
+    return BASE_STATUS_OK;
+}
+
+static CH_WAITS struct base_status clone_database(struct backing *b)
+{
+    b->name = b->options.as;
+    b->options.change = change_row;
+    BASE_TRY(bak_clone(b->cli->env, &b->cell, &b->options));
+    return qry_restored_note(b->cli->env, b->cell.txn,
+                             bak_database(b->arena, base_bytes_str(b->name)),
+                             ch_in(b->cli->env, CALL_S * CH_S));
+}
+
+/* The words and flags of a command line. */
+enum { TARGET = 1, BACKUP = 2, TURN = 4, DATABASE = 8, TABLE = 16, AS = 32, AT = 64 };
+
 static const struct verb {
     const char *name, *done;
     struct base_status (*run)(struct backing *b) CH_WAITS_SLOT;
-    bool cell;          /* it needs one */
-    bool backup, named; /* it is about a backup: the newest one, unless it must be named */
+    bool cell;           /* it needs one */
+    int needs, may_have; /* a BACKUP that it may have is the newest one, unless one is named */
 } verbs[] = {
-    { "create", "made", create, true, false, false },
-    { "list", NULL, list, false, false, false },
-    { "verify", "whole:", verify, false, true, false },
-    { "restore", "restored", restore, true, true, false },
-    { "delete", NULL, delete, false, true, true },
+    { "create", "made", create, true, TARGET, DATABASE | TABLE | AT },
+    { "list", NULL, list, false, TARGET, 0 },
+    { "verify", "whole:", verify, false, TARGET, BACKUP },
+    { "restore", "restored", restore, true, TARGET, BACKUP | DATABASE | TABLE | AS },
+    { "delete", NULL, delete, false, TARGET | BACKUP, 0 },
+    { "history", NULL, history, true, DATABASE, TURN },
+    { "clone", "made", clone_database, true, DATABASE | AT | AS, 0 },
 };
 
 /* ---- the command ---- */
@@ -208,24 +280,52 @@ static CH_WAITS struct base_status newest(struct backing *b)
     return BASE_STATUS_OK;
 }
 
-static struct base_status take_rate(struct backing *b, const char *text)
+/* Takes the words behind the verb. False: these words and flags do not go with it. */
+static bool take_words(struct backing *b, const struct verb *verb, int argc, char **argv)
 {
-    static const struct ch_config_key key =
-        CH_CONFIG(bak_options, rate, "rate", CH_CONFIG_SIZE, "0", "bytes a second");
-    struct ch_config_table table = { &key, 1 };
-    void *config = &b->options.options;
-    char *argv[] = { "strata", base_arena_printf(b->arena, "--rate=%s", text ? text : "0"), NULL };
+    const struct bak_options *options = &b->options.options;
 
-    return ch_config_parse(&table, 1, &config, 2, argv, b->arena);
+    if (argc > 2 && (verb->may_have & TURN) && (!strcmp(argv[2], "on") || !strcmp(argv[2], "off")))
+        b->turn = argv[2];
+    else if (argc > 2)
+        b->target = argv[2];
+    b->name = argc > 3 ? argv[3] : NULL;
+    int part = (options->database ? DATABASE : 0) | (options->table ? TABLE : 0),
+        has = part | (b->target ? TARGET : 0) | (b->name ? BACKUP : 0) | (b->options.as ? AS : 0) |
+              (b->at ? AT : 0);
+    if (part == (DATABASE | TABLE) || (b->options.as && !part) || (b->at && part != DATABASE))
+        return false;
+    return (has & ~verb->may_have) == verb->needs;
+}
+
+/* A database must have a name by which clients can reach it. */
+static struct base_status check_part(struct backing *b, const char *name)
+{
+    bool table = b->options.options.table;
+    struct qry_scope scope;
+
+    if (!name)
+        return BASE_STATUS_OK;
+    BASE_TRY(bak_part_check(base_bytes_str(name), table));
+    if (table)
+        return BASE_STATUS_OK;
+    scope = scope_of(b->arena, name);
+    return qry_check_scope(&scope);
 }
 
 static CH_WAITS struct base_status run(struct backing *b, const struct verb *verb)
 {
-    BASE_TRY(bak_store_open(b->cli->env, b->target, &b->store));
-    if (verb->backup && !b->name)
+    BASE_TRY(check_part(b, b->options.options.database));
+    BASE_TRY(check_part(b, b->options.options.table));
+    BASE_TRY(check_part(b, b->options.as));
+    if (b->target)
+        BASE_TRY(bak_store_open(b->cli->env, b->target, NULL, &b->store));
+    if ((verb->may_have & BACKUP) && !b->name)
         BASE_TRY(newest(b));
     if (verb->cell)
         connect_cell(b);
+    if (b->at)
+        BASE_TRY(take_time(b));
     return verb->run(b);
 }
 
@@ -234,9 +334,14 @@ int cli_backup(struct cli *cli, int argc, char **argv)
     struct backing b = { .cli = cli, .arena = &cli->arena, .begun = ch_now(cli->env) };
     struct bak_options *options = &b.options.options;
     const struct verb *verb = NULL;
-    const char *rate = cli_take_flag(&argc, argv, "--rate");
+    const char *rate;
     struct base_status status;
 
+    if (argc > 1 && strcmp(argv[1], "schedule") == 0)
+        return cli_backup_schedule(cli, argc - 1, argv + 1);
+    rate = cli_take_flag(&argc, argv, "--rate");
+    b.at = cli_take_flag(&argc, argv, "--at");
+    b.yes = cli_take_switch(&argc, argv, "--yes");
     options->database = cli_take_flag(&argc, argv, "--database");
     options->table = cli_take_flag(&argc, argv, "--table");
     options->tell = tell;
@@ -244,20 +349,16 @@ int cli_backup(struct cli *cli, int argc, char **argv)
     b.options.as = cli_take_flag(&argc, argv, "--as");
     b.options.resume = cli_take_switch(&argc, argv, "--resume");
     b.json = cli_take_switch(&argc, argv, "--json");
-    if (!cli_args_end(argc, argv, 2, 3, USAGE))
+    if (!cli_args_end(argc, argv, 1, 3, USAGE))
         return CLI_USAGE;
     for (size_t i = 0; i < sizeof(verbs) / sizeof(verbs[0]); i++)
         if (strcmp(verbs[i].name, argv[1]) == 0)
             verb = &verbs[i];
-    b.target = argv[2];
-    b.name = argc > 3 ? argv[3] : NULL;
-    if (!verb || (verb->named && !b.name) || (!verb->backup && b.name) ||
-        (options->database && options->table) ||
-        (b.options.as && !options->database && !options->table))
+    if (!verb || !take_words(&b, verb, argc, argv))
         return cli_usage(USAGE);
     if (verb->cell && !cli_cell_need(cli))
         return CLI_USAGE;
-    status = take_rate(&b, rate);
+    status = cli_amount_parse(cli, "rate", CH_CONFIG_SIZE, rate, &options->rate);
     if (!base_failed(status))
         status = run(&b, verb);
     leave_cell(&b);

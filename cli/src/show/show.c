@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "cli.h"
+#include "data/backups.h"
 #include "data/datastore.h"
 #include "upgrade/upgrade.h"
 
@@ -146,6 +147,7 @@ int cli_status(struct cli *cli, int argc, char **argv)
     printf("\n");
     tasks_print(cli, tasks, false);
     cli_troubles_print(cli, machines, tasks);
+    cli_backups_warn(cli);
     return healthy + later + away == tasks->n_tasks ? CLI_OK : CLI_FAILED;
 }
 
@@ -221,6 +223,13 @@ static CH_WAITS struct base_status names_get(struct cli *cli, const char *prefix
     return cli_names_call(cli, STRATA__CHASSIS__V1__NAMES__LIST, &request, CLI_CALL_MS, reply);
 }
 
+static const char *value_text(struct cli *cli, const CLI_NAMES_PB(Node) * node)
+{
+    if (strstr(cli_str(cli, node->path), "/settings/secrets/"))
+        return "(secret)";
+    return base_bytes_show(&cli->arena, ch_bytes_of(node->value), 60);
+}
+
 int cli_names(struct cli *cli, int argc, char **argv)
 {
     static const char *const heads[] = { "NAME", "VALUE", "VERSION", "" };
@@ -237,8 +246,7 @@ int cli_names(struct cli *cli, int argc, char **argv)
     for (size_t i = 0; i < reply->n_nodes; i++) {
         const CLI_NAMES_PB(Node) *node = reply->nodes[i];
         const char *note = node->unhealthy ? "not ready" : node->session ? "ephemeral" : "";
-        const char *cells[] = { cli_str(cli, node->path),
-                                base_bytes_show(&cli->arena, ch_bytes_of(node->value), 60),
+        const char *cells[] = { cli_str(cli, node->path), value_text(cli, node),
                                 base_arena_printf(&cli->arena, "%" PRIu64, node->version),
                                 node->lock_session ? base_arena_printf(&cli->arena, "%s%slocked",
                                                                        note, *note ? ", " : "")
@@ -270,7 +278,7 @@ int cli_locks(struct cli *cli, int argc, char **argv)
                                 node->lock_session
                                     ? base_arena_printf(&cli->arena, "%" PRIu64, node->lock_session)
                                     : "free",
-                                base_bytes_show(&cli->arena, ch_bytes_of(node->value), 60) };
+                                value_text(cli, node) };
 
         if (node->lock_epoch > 0)
             cli_table_row(&table, cells);

@@ -1,4 +1,4 @@
-/* settings.c: see settings.h. Settings are stored in one commit, so an operation on them is done
+/* settings.c: see settings.h. A setting is stored in one commit, so an operation on it is done
  * when it is answered. No operation is stored. Its name says what was changed, and how it stands is
  * made from the settings as they are now. */
 #include "settings.h"
@@ -15,6 +15,8 @@
 
 #define ADMIN(Type) Google__Firestore__Admin__V1__##Type
 #define MODE(name) GOOGLE__FIRESTORE__ADMIN__V1__DATABASE__CONCURRENCY_MODE__##name
+#define RECOVERY(name) \
+    GOOGLE__FIRESTORE__ADMIN__V1__DATABASE__POINT_IN_TIME_RECOVERY_ENABLEMENT__POINT_IN_TIME_RECOVERY_##name
 #define DELTA(name) \
     GOOGLE__FIRESTORE__ADMIN__V1__FIELD_OPERATION_METADATA__TTL_CONFIG_DELTA__CHANGE_TYPE__##name
 #define BAD(...) base_status_make(BASE_INVALID_ARGUMENT, __VA_ARGS__)
@@ -154,23 +156,40 @@ static CH_WAITS struct base_status change_settings(struct qry_request *request, 
     }
 }
 
-/* Whether a mask asks for a field, in either spelling. Without a mask, what is set is meant. Any
- * other path is refused by name. */
-static struct base_status check_mask(const field_mask *mask, const char *name, const char *json,
-                                     bool is_set, const char *of)
+/* A field that an update can change, in both spellings. */
+struct changeable {
+    const char *name, *json;
+    bool meant;
+};
+
+/* Marks the fields that a mask asks for. Without a mask, the caller's marks stay: the fields that
+ * are set. Any other path is refused by name. */
+static struct base_status read_mask(const field_mask *mask, struct changeable *fields, size_t count,
+                                    const char *of, struct base_arena *arena)
 {
-    if (!mask || mask->n_paths == 0)
-        return is_set ? BASE_STATUS_OK : BAD("The update changes nothing: %s is not set.", name);
-    for (size_t i = 0; i < mask->n_paths; i++) {
+    size_t paths = mask ? mask->n_paths : 0;
+    const char *names = "";
+    bool any = paths > 0;
+    for (size_t k = 0; k < count; k++) {
+        names = base_arena_printf(arena, "%s%s%s", names, k ? " or " : "", fields[k].name);
+        any = any || fields[k].meant;
+        fields[k].meant = fields[k].meant && !paths;
+    }
+    for (size_t i = 0; i < paths; i++) {
         struct base_bytes path = ch_bytes_of(mask->paths[i]), field, rest;
+        size_t k = 0;
         if (!cut(path, LIT("."), false, &field, &rest))
             field = path;
-        if (!base_bytes_eq_str(field, name) && !base_bytes_eq_str(field, json))
+        while (k < count && !base_bytes_eq_str(field, fields[k].name) &&
+               !base_bytes_eq_str(field, fields[k].json))
+            k++;
+        if (k == count)
             return base_status_make(BASE_UNIMPLEMENTED,
                                     "\"%.*s\" of a %s cannot be changed here, only %s.",
-                                    BASE_FMT(path), of, name);
+                                    BASE_FMT(path), of, names);
+        fields[k].meant = true;
     }
-    return BASE_STATUS_OK;
+    return any ? BASE_STATUS_OK : BAD("The update changes nothing: %s is not set.", names);
 }
 
 /* ---- operations ---- */
@@ -190,31 +209,42 @@ static operation *done(struct qry_request *request, const char *id,
 
 /* ---- databases ---- */
 
-static ADMIN(Database) * database_message(struct qry_request *request, const qry_settings *settings)
+static Google__Protobuf__Duration *seconds(struct base_arena *arena, int64_t count)
 {
-    ADMIN(Database) *out =
-        CH_MESSAGE(request->arena, ADMIN(Database), google__firestore__admin__v1__database);
-    out->name = ch_data_str(database_name(request));
-    out->type = GOOGLE__FIRESTORE__ADMIN__V1__DATABASE__DATABASE_TYPE__DATASTORE_MODE;
-    out->concurrency_mode = settings->pessimistic ? MODE(PESSIMISTIC) : MODE(OPTIMISTIC);
+    Google__Protobuf__Duration *out =
+        CH_MESSAGE(arena, Google__Protobuf__Duration, google__protobuf__duration);
+    out->seconds = count;
     return out;
-}
-
-static operation *database_operation(struct qry_request *request, const qry_settings *settings)
-{
-    ADMIN(UpdateDatabaseMetadata) *metadata =
-        CH_MESSAGE(request->arena, ADMIN(UpdateDatabaseMetadata),
-                   google__firestore__admin__v1__update_database_metadata);
-    return done(request, base_bytes_cstr(request->arena, of_database), &metadata->base,
-                &database_message(request, settings)->base);
 }
 
 struct base_status qry_database_get(struct qry_request *request, void *message, void **reply)
 {
+    ADMIN(Database) *out =
+        CH_MESSAGE(request->arena, ADMIN(Database), google__firestore__admin__v1__database);
     const qry_settings *settings;
+    struct txn_history history;
     (void)message; /* its name is the request's scope */
     BASE_TRY(read_settings(request, &settings));
-    *reply = database_message(request, settings);
+    BASE_TRY(txn_history(request->server->txn, request->database, request->deadline, &history));
+    out->name = ch_data_str(database_name(request));
+    out->type = GOOGLE__FIRESTORE__ADMIN__V1__DATABASE__DATABASE_TYPE__DATASTORE_MODE;
+    out->concurrency_mode = settings->pessimistic ? MODE(PESSIMISTIC) : MODE(OPTIMISTIC);
+    out->point_in_time_recovery_enablement =
+        history.extended ? RECOVERY(ENABLED) : RECOVERY(DISABLED);
+    out->version_retention_period = seconds(request->arena, (int64_t)history.retention_s);
+    out->earliest_version_time = qry_time_of(request->arena, history.earliest);
+    *reply = out;
+    return BASE_STATUS_OK;
+}
+
+static CH_WAITS struct base_status database_operation(struct qry_request *request, void **reply)
+{
+    ADMIN(UpdateDatabaseMetadata) *metadata =
+        CH_MESSAGE(request->arena, ADMIN(UpdateDatabaseMetadata),
+                   google__firestore__admin__v1__update_database_metadata);
+    void *database;
+    BASE_TRY(qry_database_get(request, NULL, &database));
+    *reply = done(request, base_bytes_cstr(request->arena, of_database), &metadata->base, database);
     return BASE_STATUS_OK;
 }
 
@@ -225,11 +255,11 @@ static CH_WAITS struct base_status add_database(struct qry_request *request, con
                                                 databases *out)
 {
     struct qry_request about = *request;
-    const qry_settings *settings;
+    void *database;
     about.database = name;
     about.scope.database = base_bytes_str(name + request->scope.project.len + 1);
-    BASE_TRY(read_settings(&about, &settings));
-    out->databases[out->n_databases++] = database_message(&about, settings);
+    BASE_TRY(qry_database_get(&about, NULL, &database));
+    out->databases[out->n_databases++] = database;
     return BASE_STATUS_OK;
 }
 
@@ -276,17 +306,30 @@ struct base_status qry_database_update(struct qry_request *request, void *messag
     int mode =
         in->database ? (int)in->database->concurrency_mode : MODE(CONCURRENCY_MODE_UNSPECIFIED);
     bool pessimistic = mode == MODE(PESSIMISTIC);
-    BASE_TRY(check_mask(in->update_mask, "concurrency_mode", "concurrencyMode",
-                        mode != MODE(CONCURRENCY_MODE_UNSPECIFIED), "database"));
-    if (mode == MODE(OPTIMISTIC_WITH_ENTITY_GROUPS))
+    int recovery = in->database ? (int)in->database->point_in_time_recovery_enablement : 0;
+    struct changeable fields[] = {
+        { "concurrency_mode", "concurrencyMode", mode != 0 },
+        { "point_in_time_recovery_enablement", "pointInTimeRecoveryEnablement", recovery != 0 },
+    };
+    BASE_TRY(read_mask(in->update_mask, fields, 2, "database", request->arena));
+    bool sets_mode = fields[0].meant, sets_recovery = fields[1].meant;
+    if (sets_mode && mode == MODE(OPTIMISTIC_WITH_ENTITY_GROUPS))
         return base_status_make(BASE_UNIMPLEMENTED,
                                 "The concurrency mode OPTIMISTIC_WITH_ENTITY_GROUPS is not served: "
                                 "use OPTIMISTIC or PESSIMISTIC.");
-    if (!pessimistic && mode != MODE(OPTIMISTIC))
+    if (sets_mode && !pessimistic && mode != MODE(OPTIMISTIC))
         return BAD("The concurrency mode %d is none of OPTIMISTIC and PESSIMISTIC.", mode);
-    BASE_TRY(change_settings(request, set_mode, &pessimistic, &settings));
-    *reply = database_operation(request, settings);
-    return BASE_STATUS_OK;
+    if (sets_recovery && recovery != RECOVERY(ENABLED) && recovery != RECOVERY(DISABLED))
+        return BAD("The point-in-time recovery %d is none of POINT_IN_TIME_RECOVERY_ENABLED and "
+                   "POINT_IN_TIME_RECOVERY_DISABLED.",
+                   recovery);
+    if (sets_recovery)
+        BASE_TRY(txn_retention_set(request->server->txn, request->database,
+                                   recovery == RECOVERY(ENABLED) ? TXN_RETENTION_WEEK_S : 0,
+                                   request->deadline));
+    if (sets_mode)
+        BASE_TRY(change_settings(request, set_mode, &pessimistic, &settings));
+    return database_operation(request, reply);
 }
 
 /* ---- fields ---- */
@@ -303,14 +346,6 @@ static const time_to_live *find(const qry_settings *settings, const struct field
         if (is_of(settings->times_to_live[i], field))
             return settings->times_to_live[i];
     return NULL;
-}
-
-static Google__Protobuf__Duration *seconds(struct base_arena *arena, int64_t count)
-{
-    Google__Protobuf__Duration *out =
-        CH_MESSAGE(arena, Google__Protobuf__Duration, google__protobuf__duration);
-    out->seconds = count;
-    return out;
 }
 
 static ADMIN(Field) * field_message(struct qry_request *request, const struct field_of *field,
@@ -429,7 +464,8 @@ struct base_status qry_field_update(struct qry_request *request, void *message, 
     if (!in->field)
         return BAD("The update names no field.");
     BASE_TRY(parse_field(in->field->name, request->arena, &wanted.field));
-    BASE_TRY(check_mask(in->update_mask, "ttl_config", "ttlConfig", config, "field"));
+    struct changeable ttl = { "ttl_config", "ttlConfig", config };
+    BASE_TRY(read_mask(in->update_mask, &ttl, 1, "field", request->arena));
     if (config && config->expiration_offset) {
         const Google__Protobuf__Duration *offset = config->expiration_offset;
         if (offset->seconds < 0 || offset->seconds > INT32_MAX || offset->nanos != 0)
@@ -523,17 +559,15 @@ struct base_status qry_settings_operation(struct qry_request *request, ProtobufC
     struct base_bytes id = id_of(name), kind, property;
     struct field_of field;
     const qry_settings *settings;
-    bool database = base_bytes_eq(id, of_database);
-    if (!database) {
-        id = base_bytes(id.data + of_field.len, id.len - of_field.len);
-        if (!cut(id, LIT("-"), false, &kind, &property) ||
-            !take_hex(kind, request->arena, &field.kind) ||
-            !take_hex(property, request->arena, &field.property))
-            return base_status_make(BASE_NOT_FOUND, "There is no operation %.*s.",
-                                    BASE_FMT(ch_bytes_of(name)));
-    }
+    if (base_bytes_eq(id, of_database))
+        return database_operation(request, reply);
+    id = base_bytes(id.data + of_field.len, id.len - of_field.len);
+    if (!cut(id, LIT("-"), false, &kind, &property) ||
+        !take_hex(kind, request->arena, &field.kind) ||
+        !take_hex(property, request->arena, &field.property))
+        return base_status_make(BASE_NOT_FOUND, "There is no operation %.*s.",
+                                BASE_FMT(ch_bytes_of(name)));
     BASE_TRY(read_settings(request, &settings));
-    *reply = database ? database_operation(request, settings)
-                      : field_operation(request, &field, settings);
+    *reply = field_operation(request, &field, settings);
     return BASE_STATUS_OK;
 }

@@ -22,6 +22,10 @@ void tab_client_free(struct tab_client *client) CH_WAITS;
 /* The application profile of writes that are taken even while the disks are nearly full, from what
  * the disks keep in reserve. It is for what was promised to somebody before. */
 #define TAB_PROFILE_RESERVE "reserve"
+
+/* The instance in which the transaction layer keeps its rows. Clients of the front door cannot
+ * reach it. */
+#define TAB_OWN_INSTANCE "projects/strata/instances/strata"
 /* The server refuses the call for now, and does not know when it will take it: the disks are full.
  * Nothing was done. No function here repeats such a call. */
 static inline bool tab_is_refused(const struct base_status *status)

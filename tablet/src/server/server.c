@@ -15,6 +15,7 @@
 #include "chassis/log.h"
 #include "internal.h"
 #include "strata/tablet/v1/tablet.strata.h"
+#include "tablet/tablet.h"
 #include "upkeep.h"
 
 enum { LOCK_TIMEOUT_S = 600, SCHEMAS_MAX = 10000 };

@@ -108,9 +108,6 @@ void tab_register_forwarded(struct tab_server *server); /* admin: to the master 
 ch_unary_fn tab_on_mutate_row, tab_on_check_and_mutate, tab_on_read_modify_write;
 ch_stream_fn tab_on_mutate_rows, tab_on_read_rows, tab_on_sample_row_keys;
 
-/* Where the transaction layer keeps its rows. Clients of the front door cannot reach it. */
-#define TAB_OWN_INSTANCE "projects/strata/instances/strata"
-
 extern const struct ch_service_def tab_tabletserver_def;
 
 #endif

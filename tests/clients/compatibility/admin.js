@@ -154,6 +154,19 @@ row('FirestoreAdmin.GetDatabase GetDatabaseRequest.name FirestoreAdmin.UpdateDat
   await refused('UNIMPLEMENTED', '', 'UpdateDatabase', { database: { name: DATABASE, concurrency_mode: 'OPTIMISTIC_WITH_ENTITY_GROUPS' }, update_mask: { paths: ['concurrency_mode'] } });
   await setMode('OPTIMISTIC');
 }, 'is `PESSIMISTIC` by default for most databases');
+row('Database.point_in_time_recovery_enablement Database.version_retention_period Database.earliest_version_time', 'Disabled, unless set otherwise: old versions stay for an hour. Enabled, they stay for seven days, beginning an hour before it was enabled. A read before the earliest time is refused.', async () => {
+  const update = to => ({ database: { name: DATABASE, point_in_time_recovery_enablement: to }, update_mask: { paths: ['point_in_time_recovery_enablement'] } });
+  const at = seconds => ({ keys: [key('K', 'a')], read_options: { read_time: { seconds } } });
+  for (const [to, period] of [[null, '3600'], ['POINT_IN_TIME_RECOVERY_ENABLED', '604800'], ['POINT_IN_TIME_RECOVERY_DISABLED', '3600']]) {
+    if (to) assert((await call('UpdateDatabase', update(to))).done);
+    const database = await call('GetDatabase', { name: DATABASE }), earliest = Number(database.earliest_version_time.seconds);
+    assert.deepStrictEqual([database.point_in_time_recovery_enablement, database.version_retention_period.seconds], [to || 'POINT_IN_TIME_RECOVERY_DISABLED', period]);
+    assert(Math.abs(Date.now() / 1000 - 3600 - earliest) < 300, `${earliest}`);
+    await call('Lookup', at(earliest + 300));
+    await refused('INVALID_ARGUMENT', 'too old to be kept', 'Lookup', at(earliest - 1));
+  }
+  await refused('INVALID_ARGUMENT', 'is none of', 'UpdateDatabase', update(0));
+});
 row('FirestoreAdmin.ListDatabases ListDatabasesRequest.parent ListDatabasesRequest.show_deleted ListDatabasesResponse.databases', 'The default database, and those that were written to. None is ever deleted.', async () => {
   const { databases } = await call('ListDatabases', { parent: `projects/${PROJECT}`, show_deleted: true });
   assert(databases.some(database => database.name === DATABASE));

@@ -137,14 +137,14 @@ row('LookupRequest.read_options RunQueryRequest.read_options RunAggregationQuery
   }
   await refused('INVALID_ARGUMENT', 'ReadConsistency must be specified.', 'Lookup', { keys: [key('K', 'a')], read_options: { read_consistency: 0 } });
 }, 'may answer `EVENTUAL` reads from an older state');
-row('ReadOptions.read_time', 'A time of the last hour, in whole microseconds: reads what was there.', async () => {
+row('ReadOptions.read_time', 'A time of the last hour, or of the last seven days with point-in-time recovery, in whole microseconds: reads what was there.', async () => {
   const old = (await put(key('Past', 'a'), { v: int(1) })).mutation_results[0].update_time;
   await put(key('Past', 'a'), { v: int(2) });
   assert.strictEqual((await get(key('Past', 'a'), { read_options: { read_time: old } })).v.integer_value, '1');
   await refused('INVALID_ARGUMENT', 'cannot be in the future', 'Lookup', { keys: [key('K', 'a')], read_options: { read_time: { seconds: 4e9 } } });
   await refused('INVALID_ARGUMENT', 'too old to be kept', 'Lookup', { keys: [key('K', 'a')], read_options: { read_time: { seconds: 5 } } });
   await refused('INVALID_ARGUMENT', 'whole microseconds', 'Lookup', { keys: [key('K', 'a')], read_options: { read_time: { seconds: 5, nanos: 1 } } });
-}, 'reaches seven days back, in whole minutes, for databases with point-in-time recovery');
+}, 'takes only whole minutes beyond the last hour');
 row('ReadOptions.transaction TransactionOptions.read_only', 'Every read of a transaction sees the same state. A read-only one neither waits for others nor conflicts with them.', async () => {
   await put(key('Snap', 'a'), { v: int(1) });
   const transaction = await begin({ read_only: {} });

@@ -475,3 +475,17 @@ struct base_status txn_unlock(struct txn_client *client, const char *database,
     txn__locks_drop(client->store->locks, locker->id);
     return dawdle(client);
 }
+
+/* The double never prunes. tests/clients/compatibility.js tries retentions on a real cell. */
+struct base_status txn_history(struct txn_client *client, const char *database, ch_time deadline,
+                               struct txn_history *history)
+{
+    *history = (struct txn_history){ .retention_s = 3600 };
+    return BASE_STATUS_OK;
+}
+
+struct base_status txn_retention_set(struct txn_client *client, const char *database,
+                                     uint32_t retention_s, ch_time deadline)
+{
+    return base_status_make(BASE_UNIMPLEMENTED, "the double has no retention");
+}

@@ -380,7 +380,7 @@ static void hold(void *arg)
     size_t count;
     uint64_t then, now;
     OK(put("hot", "old", &then));
-    OK(txn_hold_new(client, then, soon(), &hold));
+    OK(txn_hold_new(client, soon(), &hold));
     OK(put("hot", "new", &now));
     let_pass(300);
     cr_assert(txn_hold_lives(hold));

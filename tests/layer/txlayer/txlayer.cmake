@@ -6,7 +6,7 @@ if(TARGET txlayer_core AND TARGET chassis)
     PRIVATE ${CMAKE_SOURCE_DIR}/txlayer/src)
   target_link_libraries(txlayer_doubles PUBLIC txlayer_core txlayer_client chassis names_double proto_bigtable_v2
     proto_bigtable_admin_v2)
-  strata_test(test_txlayer SOURCES ${CMAKE_CURRENT_LIST_DIR}/test_txlayer.c ${CMAKE_CURRENT_LIST_DIR}/test_together.c
+  strata_test(test_txlayer SOURCES ${CMAKE_CURRENT_LIST_DIR}/test_txlayer.c ${CMAKE_CURRENT_LIST_DIR}/test_together.c ${CMAKE_CURRENT_LIST_DIR}/test_history.c
     ${CMAKE_CURRENT_LIST_DIR}/test_locks.c ${CMAKE_CURRENT_LIST_DIR}/test_queue.c ${CMAKE_CURRENT_LIST_DIR}/test_space.c ${CMAKE_CURRENT_LIST_DIR}/test_zones.c ${CMAKE_CURRENT_LIST_DIR}/calls.c DEPS txlayer_doubles LABEL layer)
   strata_test(test_txlayer_protocol SOURCES ${CMAKE_CURRENT_LIST_DIR}/test_protocol.c ${CMAKE_CURRENT_LIST_DIR}/calls.c DEPS txlayer_doubles LABEL layer
     PRIVATE_OF txlayer)

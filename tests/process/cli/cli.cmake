@@ -1,7 +1,7 @@
 if(TARGET strata AND TARGET clustermaster)
   add_executable(zone_ask ${CMAKE_CURRENT_LIST_DIR}/zone_ask.c)
   target_link_libraries(zone_ask PRIVATE chassis proto_health)
-  foreach(test usage data keys zones zone_remove full machines)
+  foreach(test usage backups data keys zones zone_remove full machines)
     add_test(NAME process_cli_${test} COMMAND ${STRATA_TEST_PREFIX} ${CMAKE_CURRENT_LIST_DIR}/${test}.sh $<TARGET_FILE:strata>
                                               $<TARGET_FILE:zone_ask>)
     set_tests_properties(process_cli_${test} PROPERTIES LABELS process TIMEOUT 300)

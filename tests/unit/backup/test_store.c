@@ -42,7 +42,7 @@ static CH_WAITS struct base_status make(struct ch_env *env, struct maker *maker)
     bak_manifest manifest = STRATA__BACKUP__V1__MANIFEST__INIT;
     bak_part part = STRATA__BACKUP__V1__PART__INIT, *parts = &part;
     bool others;
-    BASE_TRY(bak_store_open(env, TARGET, &store));
+    BASE_TRY(bak_store_open(env, TARGET, NULL, &store));
     struct base_status status = bak__lease_take(&lease, store, "backup");
     if (!base_failed(status))
         status = bak__lease_others(store, "delete", true, &others);
@@ -87,7 +87,7 @@ static int deleter_main(struct ch_env *env, void *arg)
     char **names;
     size_t count = 0;
     bool kept;
-    if (base_status_drop(bak_store_open(env, TARGET, &store)) != BASE_OK)
+    if (base_status_drop(bak_store_open(env, TARGET, NULL, &store)) != BASE_OK)
         return 0;
     if (base_status_drop(bak_list(store, &arena, &names, &count)) == BASE_OK && count > 1)
         base_status_drop(bak_delete(store, names[0], &kept));
@@ -139,7 +139,7 @@ static int checker_main(struct ch_env *env, void *arg)
     CH_FIBER_ENTRY();
     size_t *found = arg;
     struct bak_store *store;
-    OK(bak_store_open(env, TARGET, &store));
+    OK(bak_store_open(env, TARGET, NULL, &store));
     *found = check_all(store);
     bak_store_close(store);
     return 0;
@@ -161,7 +161,7 @@ static int last_main(struct ch_env *env, void *arg)
     size_t count;
     bool kept = true;
     OK(make(env, &maker));
-    OK(bak_store_open(env, TARGET, &store));
+    OK(bak_store_open(env, TARGET, NULL, &store));
     OK(bak_list(store, &arena, &names, &count));
     for (size_t i = 0; i + 1 < count; i++)
         OK(bak_delete(store, names[i], &kept));
@@ -235,7 +235,7 @@ static void run_deleter(void *arg)
     CH_FIBER_ENTRY();
     struct bak_store *store;
     bool kept;
-    OK(bak_store_open(ch_fiber_env(), TARGET, &store));
+    OK(bak_store_open(ch_fiber_env(), TARGET, NULL, &store));
     OK(bak_delete(store, arg, &kept));
     bak_store_close(store);
 }
@@ -255,7 +255,7 @@ static void run_together(void *arg)
     ch_gather_add(&gather, run_deleter, (void *)"a");
     ch_gather_add(&gather, run_maker, &third);
     ch_gather_wait(&gather);
-    OK(bak_store_open(env, TARGET, &store));
+    OK(bak_store_open(env, TARGET, NULL, &store));
     cr_assert_eq(check_all(store), 2);
     bak_store_close(store);
 }
@@ -283,7 +283,7 @@ static void damage(void *arg)
     char name[BAK__NAME_MAX];
     size_t stored;
     content(7, &text);
-    OK(bak_store_open(env, TARGET, &store));
+    OK(bak_store_open(env, TARGET, NULL, &store));
     OK(bak__chunk_put(store, base_buf_bytes(&text), digest, &stored));
     cr_assert(stored > 0 && stored < text.len);
     OK(bak__chunk_put(store, base_buf_bytes(&text), digest, &stored));

@@ -93,17 +93,35 @@ static inline void txn_scan_advance(struct txn_scan *scan, const struct txn_page
     *(scan->descending ? &scan->end : &scan->start) = page->next;
 }
 
+/* ---- the past ----
+ * A database keeps its old versions for an hour, unless it has a longer retention of its own. A
+ * read of an older time fails with INVALID_ARGUMENT. */
+struct txn_history {
+    uint64_t earliest; /* the oldest timestamp that can be read now */
+    uint64_t retention_s;
+    bool extended; /* by txn_retention_set */
+};
+struct base_status txn_history(struct txn_client *client, const char *database, ch_time deadline,
+                               struct txn_history *history) CH_WAITS BASE_MUST_CHECK;
+/* Sets the database's own retention; 0: none. After each change the history begins an hour ago, and
+ * grows from there. Setting the same again changes nothing. The retention is a row of the database,
+ * so scans see it: its key is a NUL and "retention". ABORTED: somebody else has just changed it. */
+enum { TXN_RETENTION_WEEK_S = 7 * 86400 };
+struct base_status txn_retention_set(struct txn_client *client, const char *database,
+                                     uint32_t retention_s,
+                                     ch_time deadline) CH_WAITS BASE_MUST_CHECK;
+
 /* ---- reading everything, as a backup does ---- */
 /* The names of all databases that have rows, or had some lately; in `arena`. */
 struct base_status txn_databases(struct txn_client *client, ch_time deadline,
                                  struct base_arena *arena, const char ***names,
                                  size_t *count) CH_WAITS BASE_MUST_CHECK;
-/* Reads may be an hour old at most, unless a hold keeps older versions: those that reads at
- * `timestamp` or later need. It must be of the last minutes. The hold ends with this process, or
- * when the process has not reached the cell's masters for seconds. So what was read counts only if
- * the hold still lives afterwards. It is for reads in this client's zone, and needs naming. */
+/* A hold keeps readable all that is readable when it begins, in every database. It ends with this
+ * process, or when the process has not reached the cell's masters for seconds. So what was read
+ * counts only if the hold still lives afterwards. It is for reads in this client's zone, and needs
+ * naming. */
 struct txn_hold;
-struct base_status txn_hold_new(struct txn_client *client, uint64_t timestamp, ch_time deadline,
+struct base_status txn_hold_new(struct txn_client *client, ch_time deadline,
                                 struct txn_hold **hold) CH_WAITS BASE_MUST_CHECK;
 bool txn_hold_lives(const struct txn_hold *hold);
 void txn_hold_free(struct txn_hold *hold) CH_WAITS;

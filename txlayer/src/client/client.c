@@ -362,6 +362,23 @@ static CH_WAITS void *call_leader(struct attempt *attempt, const struct ch_metho
     return reply;
 }
 
+struct base_status txn_history(struct txn_client *client, const char *database, ch_time deadline,
+                               struct txn_history *history)
+{
+    struct attempt attempt;
+    struct base_arena arena = { 0 };
+    Strata__Txlayer__V1__ReadTimestampRequest request =
+        STRATA__TXLAYER__V1__READ_TIMESTAMP_REQUEST__INIT;
+    request.database = ch_data_str(database);
+    attempt_init(&attempt, client, database, TXN__WAY_READ, deadline);
+    const Strata__Txlayer__V1__ReadTimestampReply *reply =
+        call_leader(&attempt, METHOD(READ_TIMESTAMP), &request, &arena);
+    if (!base_failed(attempt.status))
+        *history = (struct txn_history){ reply->earliest, reply->retention_s, reply->extended };
+    base_arena_free(&arena);
+    return result_of(&attempt, "ask for the history");
+}
+
 static void put_page(const Strata__Txlayer__V1__ScanReply *reply, struct base_arena *arena,
                      struct txn_page *page)
 {

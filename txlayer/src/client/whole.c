@@ -1,10 +1,11 @@
-/* whole.c: what a reader of everything needs besides scans: the names of all databases, and a hold
- * on old versions. The hold is a lock below "/ZONE/locks/txlayer/held/", whose value is the
- * timestamp; txservers look for such locks before they prune (holds.c). */
+/* whole.c: what a reader of everything needs besides scans: the names of all databases, their
+ * retention, and a hold on old versions. The hold is a lock below "/ZONE/locks/txlayer/held/",
+ * whose value is a timestamp; txservers look for such locks before they prune (holds.c). */
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "base/codec.h"
 #include "client_int.h"
 #include "message.h"
 #include "strata/txlayer/v1/txlayer.strata.h"
@@ -83,6 +84,32 @@ struct base_status txn_databases(struct txn_client *client, ch_time deadline,
     return BASE_STATUS_OK;
 }
 
+/* ---- retention ---- */
+
+struct base_status txn_retention_set(struct txn_client *client, const char *database,
+                                     uint32_t retention_s, ch_time deadline)
+{
+    struct base_arena arena = { 0 };
+    uint64_t id[2] = { ch_random(client->env), ch_random(client->env) }, at;
+    uint8_t value[4];
+    struct txn_write write = { .key = { .key = TXN__RETENTION_KEY },
+                               .is_delete = !retention_s,
+                               .value = base_bytes(value, retention_s ? sizeof(value) : 0) };
+    struct txn_commit commit = { .read_keys = &write.key,
+                                 .read_key_count = 1,
+                                 .writes = &write,
+                                 .write_count = 1,
+                                 .idempotency_id = base_bytes(id, sizeof(id)) };
+    struct txn_value old;
+    base_put_le32(value, retention_s);
+    struct base_status status =
+        txn_get(client, database, 0, &write.key, 1, deadline, &arena, &old, &commit.read_timestamp);
+    if (!base_failed(status) && !base_bytes_eq(old.value, write.value))
+        status = txn_commit(client, database, &commit, deadline, &at);
+    base_arena_free(&arena);
+    return status;
+}
+
 /* ---- holds ---- */
 
 struct txn_hold {
@@ -92,9 +119,38 @@ struct txn_hold {
     char path[TXN__HOLD_PATH_MAX];
 };
 
-struct base_status txn_hold_new(struct txn_client *client, uint64_t timestamp, ch_time deadline,
-                                struct txn_hold **out)
+/* The present of the shard whose clock is ahead of all others. A hold on an earlier time would
+ * promise versions that this shard may have pruned. */
+static CH_WAITS struct base_status latest_present(struct txn_client *client, ch_time deadline,
+                                                  uint64_t *latest)
 {
+    Strata__Txlayer__V1__ListDatabasesRequest request =
+        STRATA__TXLAYER__V1__LIST_DATABASES_REQUEST__INIT;
+    struct base_status status = BASE_STATUS_OK;
+    for (*latest = 0; !base_failed(status); request.shard++) {
+        Strata__Txlayer__V1__ListDatabasesReply *page;
+        struct base_arena arena = { 0 };
+        uint64_t now = 0;
+        status = ask_leader(client, &request, deadline, &arena, &page);
+        if (!base_failed(status) && page->n_databases)
+            status = txn_read_timestamp(
+                client, base_bytes_cstr(&arena, ch_bytes_of(page->databases[0])), deadline, &now);
+        *latest = now > *latest ? now : *latest;
+        base_arena_free(&arena);
+    }
+    if (status.code == BASE_OUT_OF_RANGE) /* there are no more shards */
+        base_status_free(&status);
+    if (!*latest) /* no shard has a row */
+        *latest = (uint64_t)ch_wall_us(client->env);
+    return base_status_wrap(status, "hold old versions");
+}
+
+struct base_status txn_hold_new(struct txn_client *client, ch_time deadline, struct txn_hold **out)
+{
+    ch_time in_time = ch_in(client->env, TXN__HOLD_BEGIN_S * CH_S);
+    uint64_t timestamp;
+    deadline = in_time < deadline ? in_time : deadline;
+    BASE_TRY(latest_present(client, deadline, &timestamp));
     const char *zone;
     struct txn_hold *hold = calloc(1, sizeof(*hold));
     char value[24];

@@ -228,28 +228,15 @@ struct base_status txn__copy_list(struct txn__lead *lead, struct base_bytes afte
                                   Strata__Txlayer__V1__ListDatabasesReply *reply)
 {
     struct txn__shard *shard = lead->shard;
-    struct txn__data_range range = { .to = BASE_BYTES_LIT("\xff"),
-                                     .timestamp = TXN__TIMESTAMP_MAX,
-                                     .rows_max = 1,
-                                     .found_max = 1,
-                                     .bytes_max = 1,
-                                     .until = deadline };
-    struct txn__table_row *rows;
-    size_t count = 1;
-    bool complete;
+    struct base_bytes name = after;
     reply->databases = BASE_NEW_ARRAY(arena, ProtobufCBinaryData, DATABASES_MAX);
-    /* Names have no bytes up to 0x20. So do the marks in the table, which come first. */
-    range.from = after.len ? txn__full_end_in(arena, after, BASE_BYTES_EMPTY) : BASE_BYTES_LIT("!");
     BASE_TRY(wait_written(lead, deadline));
-    while (count && reply->n_databases < DATABASES_MAX) {
-        BASE_TRY(txn__data_scan(shard->tables, &range, deadline, arena, &rows, &count, &complete));
-        const uint8_t *nul = count ? memchr(rows[0].key.data, 0, rows[0].key.len) : NULL;
-        if (!nul)
+    while (reply->n_databases < DATABASES_MAX) {
+        BASE_TRY(txn__data_next_database(shard->tables, name, deadline, arena, &name));
+        if (!name.len)
             break;
-        struct base_bytes name = base_bytes(rows[0].key.data, (size_t)(nul - rows[0].key.data));
         if (txn__shard_of(name, (uint32_t)shard->config->shards) == shard->index)
             reply->databases[reply->n_databases++] = ch_data_of(name);
-        range.from = txn__full_end_in(arena, name, BASE_BYTES_EMPTY);
     }
     return BASE_STATUS_OK;
 }

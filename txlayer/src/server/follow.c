@@ -119,7 +119,6 @@ struct base_status txn__follow_at(struct txn__lead *lead, uint64_t timestamp, ch
     uint64_t index, now;
     if (following->decided < lead->shard->closed)
         following->decided = lead->shard->closed;
-    BASE_TRY(txn__read_is_kept(lead, timestamp, following->decided));
     if (timestamp <= following->decided)
         return BASE_STATUS_OK;
     /* For the past, one question is enough for many reads. */

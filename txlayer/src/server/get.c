@@ -213,6 +213,9 @@ static CH_WAITS void settle_all(struct txn__lead *lead, struct txn__get *gets, s
             get->timestamp = strong;
         } else if (!base_failed(get->status) && get->op->timestamp) {
             get->status = txn__read_at(lead, get->timestamp, deadline);
+            if (!base_failed(get->status))
+                get->status = txn__history_check(lead, ch_bytes_of(get->op->database),
+                                                 get->timestamp, deadline);
         }
     }
 }

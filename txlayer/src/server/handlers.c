@@ -46,6 +46,16 @@ static bool has(const struct txn__zone *zone, uint64_t timestamp)
     return zone->complete && (!timestamp || timestamp >= zone->since);
 }
 
+/* No zone has the versions from before this timestamp: those that had them were given up. */
+static uint64_t zones_since(const struct txn__shard *shard)
+{
+    uint64_t since = UINT64_MAX;
+    for (size_t i = 0; i < shard->zones.count; i++)
+        if (shard->zones.at[i].complete && shard->zones.at[i].since < since)
+            since = shard->zones.at[i].since;
+    return since == UINT64_MAX ? 0 : since;
+}
+
 /* Whether this member can read at the timestamp. */
 static bool reads(struct txn__shard *shard, uint64_t timestamp)
 {
@@ -103,6 +113,10 @@ static struct txn__lead *reader_for(struct txn__server *server, ProtobufCBinaryD
         return NULL;
     }
     struct txn__shard *shard = shard_of(server, database);
+    if (timestamp && timestamp < zones_since(shard)) {
+        *outcome = outcome_of(arena, txn__history_refusal(timestamp, zones_since(shard)));
+        return NULL;
+    }
     if (!reads(shard, timestamp)) {
         *outcome = not_leader(arena, shard, reader_of(shard, timestamp));
         (*outcome)->older = reads(shard, 0);
@@ -156,8 +170,16 @@ static CH_WAITS struct base_status read_timestamp(void *self, struct ch_call *ca
         MESSAGE(arena, ReadTimestampReply, read_timestamp_reply);
     struct txn__lead *lead = reader_for(server, request->database, 0, arena, &answer->outcome);
     if (lead) {
-        struct base_status status =
-            txn__read_now(lead, deadline_of(server, call), &answer->timestamp);
+        ch_time deadline = deadline_of(server, call);
+        uint64_t since = zones_since(lead->shard);
+        struct txn_history history = { 0 };
+        struct base_status status = txn__read_now(lead, deadline, &answer->timestamp);
+        if (!base_failed(status))
+            status = txn__history_at(lead, ch_bytes_of(request->database), answer->timestamp,
+                                     deadline, &history);
+        answer->earliest = history.earliest > since ? history.earliest : since;
+        answer->retention_s = history.retention_s;
+        answer->extended = history.extended;
         answer->outcome = outcome_of(arena, named(status, request->database));
         txn__lead_unref(lead);
     }

@@ -1,15 +1,15 @@
 /* holds.c: finds out which old versions must stay for longer than the retention, because somebody
  * reads them all (txn_hold_new).
  *
- * The sweep never prunes by an answer older than FRESH_S. A hold is for a timestamp of the last
- * minutes, and the sweep stays behind by the retention and a minute. So it has seen the hold before
- * it could do harm. When the masters cannot be asked, nothing is pruned. */
+ * A hold's timestamp is TXN__HOLD_BEGIN_S old at most when it appears, and no answer is used for
+ * longer than FRESH_S. The sweep stays a minute behind. So it has seen the hold before it could do
+ * harm. When the masters cannot be asked, nothing is pruned. */
 #include <stdlib.h>
 
 #include "lead.h"
 #include "message.h"
 
-enum { FRESH_S = 10, ASK_MS = 2000 };
+enum { FRESH_S = 1, ASK_MS = 2000 };
 
 struct base_status txn__holds_oldest(struct txn__shard *shard, uint64_t *oldest)
 {

@@ -230,11 +230,18 @@ struct base_status txn__apply_start(struct txn__lead *lead) BASE_MUST_CHECK;
 struct base_status txn__read_now(struct txn__lead *lead, ch_time deadline,
                                  uint64_t *timestamp) CH_WAITS BASE_MUST_CHECK;
 /* For a read at a given `timestamp`. After OK, the state at it is final. */
-/* INVALID_ARGUMENT: the versions of that time may be gone. `newest`: a timestamp of about now. */
-struct base_status txn__read_is_kept(struct txn__lead *lead, uint64_t timestamp,
-                                     uint64_t newest) CH_WAITS BASE_MUST_CHECK;
 struct base_status txn__read_at(struct txn__lead *lead, uint64_t timestamp,
                                 ch_time deadline) CH_WAITS BASE_MUST_CHECK;
+/* ---- history.c ---- */
+/* How far back the database could be read at the timestamp `at`, whose state must be final. */
+struct base_status txn__history_at(struct txn__lead *lead, struct base_bytes database, uint64_t at,
+                                   ch_time deadline,
+                                   struct txn_history *history) CH_WAITS BASE_MUST_CHECK;
+/* Follows txn__read_at. INVALID_ARGUMENT: the database's versions of that time may be gone. */
+struct base_status txn__history_check(struct txn__lead *lead, struct base_bytes database,
+                                      uint64_t timestamp,
+                                      ch_time deadline) CH_WAITS BASE_MUST_CHECK;
+struct base_status txn__history_refusal(uint64_t timestamp, uint64_t earliest) BASE_MUST_CHECK;
 /* ---- scan.c ---- */
 struct base_status txn__read_scan(struct txn__lead *lead,
                                   const Strata__Txlayer__V1__ScanRequest *request, ch_time deadline,

@@ -52,19 +52,6 @@ struct base_status txn__read_now(struct txn__lead *lead, ch_time deadline, uint6
     return txn__lead_confirm(lead, deadline);
 }
 
-struct base_status txn__read_is_kept(struct txn__lead *lead, uint64_t timestamp, uint64_t newest)
-{
-    uint64_t retention = (uint64_t)lead->shard->config->retention / 1000, held;
-    if (timestamp + retention >= newest)
-        return BASE_STATUS_OK;
-    BASE_TRY(txn__holds_oldest(lead->shard, &held));
-    if (timestamp >= held)
-        return BASE_STATUS_OK;
-    return base_status_make(
-        BASE_INVALID_ARGUMENT, "read timestamp %llu is too old: the oldest kept is %llu",
-        (unsigned long long)timestamp, (unsigned long long)(newest - retention));
-}
-
 struct base_status txn__read_at(struct txn__lead *lead, uint64_t timestamp, ch_time deadline)
 {
     uint64_t now = txn__lead_now(lead);
@@ -74,7 +61,6 @@ struct base_status txn__read_at(struct txn__lead *lead, uint64_t timestamp, ch_t
         return base_status_make(BASE_INVALID_ARGUMENT,
                                 "read timestamp %llu is in the future: it is %llu now",
                                 (unsigned long long)timestamp, (unsigned long long)now);
-    BASE_TRY(txn__read_is_kept(lead, timestamp, lead->oracle.last));
     while (!txn__oracle_promise(&lead->oracle, timestamp)) {
         if (timestamp > lead->limit_wanted)
             lead->limit_wanted = timestamp;

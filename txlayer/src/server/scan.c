@@ -271,6 +271,8 @@ struct base_status txn__read_scan(struct txn__lead *lead,
                                 TXN_KEY_MAX);
     struct base_status status = scan.timestamp ? txn__read_at(lead, scan.timestamp, deadline)
                                                : txn__read_now(lead, deadline, &scan.timestamp);
+    if (!base_failed(status) && request->timestamp)
+        status = txn__history_check(lead, database, scan.timestamp, deadline);
     take_time(&scan);
     if (!base_failed(status) && !nothing_left(&scan))
         status = scan_parts(&scan);

@@ -37,7 +37,7 @@ struct txn__config {
     ch_time retention;                    /* of old versions */
     uint64_t cache_bytes, conflict_bytes; /* of one shard */
     uint64_t log_bytes;                   /* that make a snapshot due */
-    ch_time sweep_every;
+    ch_time sweep_every, sweep_behind;
     bool sweep_off;
     bool witness; /* its members only vote and keep the log */
 };
@@ -118,8 +118,8 @@ struct txn__shard {
 /* Opens the member's log, with these options but for the ones that are the shard's own. */
 struct base_status txn__shard_open(struct txn__shard *shard, const struct con_log_options *options,
                                    const char *data_dir) CH_WAITS BASE_MUST_CHECK;
-/* The oldest timestamp at which old versions must stay readable, whatever the retention is.
- * UINT64_MAX: there is none. */
+/* The timestamp of the oldest hold: what could be read then must stay readable. UINT64_MAX: there
+ * is none. */
 struct base_status txn__holds_oldest(struct txn__shard *shard,
                                      uint64_t *oldest) CH_WAITS BASE_MUST_CHECK;
 /* The shard's lead must have ended. */

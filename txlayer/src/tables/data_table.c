@@ -201,6 +201,27 @@ struct base_status txn__data_scan(struct txn__tables *tables, const struct txn__
     return base_status_wrap(status, "scan rows");
 }
 
+struct base_status txn__data_next_database(struct txn__tables *tables, struct base_bytes after,
+                                           ch_time deadline, struct base_arena *arena,
+                                           struct base_bytes *name)
+{
+    struct txn__data_range range = { .to = BASE_BYTES_LIT("\xff"),
+                                     .timestamp = TXN__TIMESTAMP_MAX,
+                                     .rows_max = 1,
+                                     .found_max = 1,
+                                     .bytes_max = 1,
+                                     .until = deadline };
+    struct txn__table_row *rows;
+    size_t count;
+    bool complete;
+    /* Names have no bytes up to 0x20. Marks begin with one, so they come first. */
+    range.from = after.len ? txn__full_end_in(arena, after, BASE_BYTES_EMPTY) : BASE_BYTES_LIT("!");
+    BASE_TRY(txn__data_scan(tables, &range, deadline, arena, &rows, &count, &complete));
+    const uint8_t *nul = count ? memchr(rows[0].key.data, 0, rows[0].key.len) : NULL;
+    *name = nul ? base_bytes(rows[0].key.data, (size_t)(nul - rows[0].key.data)) : BASE_BYTES_EMPTY;
+    return BASE_STATUS_OK;
+}
+
 struct garbage_finder {
     int64_t end; /* cell timestamps of the horizon are below it */
     struct base_arena *arena;
@@ -268,15 +289,16 @@ static Google__Bigtable__V2__RowFilter *garbage_filter(struct base_arena *arena,
 }
 
 struct base_status txn__data_garbage(struct txn__tables *tables, struct base_bytes from,
-                                     uint64_t horizon, size_t rows_max, ch_time deadline,
-                                     struct base_arena *arena, struct txn__garbage **garbage,
-                                     size_t *count, struct base_bytes *next, bool *complete)
+                                     struct base_bytes to, uint64_t horizon, size_t rows_max,
+                                     ch_time deadline, struct base_arena *arena,
+                                     struct txn__garbage **garbage, size_t *count,
+                                     struct base_bytes *next, bool *complete)
 {
     struct garbage_finder finder = { .arena = arena, .end = cell_time_after(horizon) };
     struct base_bytes row, qualifier;
     Google__Bigtable__V2__ReadRowsRequest *request = txn__read_request(arena, tables->data_name);
     txn__key_split(from, &row, &qualifier);
-    txn__read_range(arena, request, row, BASE_BYTES_EMPTY, false);
+    txn__read_range(arena, request, row, to, false);
     request->filter = garbage_filter(arena, horizon);
     request->rows_limit = (int64_t)rows_max;
     struct base_status status =

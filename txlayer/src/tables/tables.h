@@ -70,7 +70,12 @@ struct base_status txn__data_scan(struct txn__tables *tables, const struct txn__
                                   ch_time deadline, struct base_arena *arena,
                                   struct txn__table_row **rows, size_t *count,
                                   bool *complete) CH_WAITS BASE_MUST_CHECK;
-/* Finds what to prune in the next rows_max table rows from `from` on: keys that have, at or below
+/* The first database behind `after` that has rows, be they deletes; in `arena`. An empty name
+ * stands for the beginning, and for the end. */
+struct base_status txn__data_next_database(struct txn__tables *tables, struct base_bytes after,
+                                           ch_time deadline, struct base_arena *arena,
+                                           struct base_bytes *name) CH_WAITS BASE_MUST_CHECK;
+/* Finds what to prune in the first rows_max table rows of [from, to): keys that have, at or below
  * `horizon`, more than one version or a delete as the newest. Reads at most two versions a key.
  * *next: where to go on; *complete: nothing is left. */
 struct txn__garbage {
@@ -78,9 +83,10 @@ struct txn__garbage {
     uint64_t below;        /* versions < below may go */
 };
 struct base_status txn__data_garbage(struct txn__tables *tables, struct base_bytes from,
-                                     uint64_t horizon, size_t rows_max, ch_time deadline,
-                                     struct base_arena *arena, struct txn__garbage **garbage,
-                                     size_t *count, struct base_bytes *next,
+                                     struct base_bytes to, uint64_t horizon, size_t rows_max,
+                                     ch_time deadline, struct base_arena *arena,
+                                     struct txn__garbage **garbage, size_t *count,
+                                     struct base_bytes *next,
                                      bool *complete) CH_WAITS BASE_MUST_CHECK;
 /* Small notes of this layer, kept in the same table before all databases. Empty: there is none. */
 struct base_status txn__mark_put(struct txn__tables *tables, const char *name,

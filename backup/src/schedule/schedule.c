@@ -1,0 +1,54 @@
+/* schedule.c: see backup/schedule.h. */
+#include "backup/schedule.h"
+
+enum { RETRY_S = 60, DOUBLINGS_MAX = 7 };
+
+struct base_status bak_plan_decode(struct base_bytes schedule, struct base_bytes record,
+                                   struct base_arena *arena, struct bak_plan *plan)
+{
+    *plan = (struct bak_plan){ 0 };
+    if (!schedule.len)
+        return BASE_STATUS_OK;
+    if (base_status_drop(ch_proto_decode(&strata__backup__v1__schedule__descriptor, schedule, arena,
+                                         (ProtobufCMessage **)&plan->schedule)) != BASE_OK ||
+        plan->schedule->every_s <= 0 || plan->schedule->keep_s <= 0)
+        return base_status_make(
+            BASE_DATA_LOSS, "the schedule of backups is damaged: turn it off, and set it again");
+    if (base_status_drop(ch_proto_decode(&strata__backup__v1__record__descriptor, record, arena,
+                                         (ProtobufCMessage **)&plan->record)) != BASE_OK ||
+        plan->record->id != plan->schedule->id) {
+        plan->record = CH_MESSAGE(arena, bak_record, strata__backup__v1__record);
+        plan->record->id = plan->schedule->id;
+    }
+    return BASE_STATUS_OK;
+}
+
+int64_t bak_due(const struct bak_plan *plan, int64_t now_s)
+{
+    const bak_record *record = plan->record;
+    int64_t every_s = plan->schedule->every_s, tried_s = record->tried_s;
+    /* A try that lies far ahead was timed by a wrong clock. */
+    if (!tried_s || tried_s > now_s + every_s)
+        return now_s;
+    int64_t regular_s = tried_s - (tried_s - plan->schedule->offset_s) % every_s + every_s;
+    if (!record->failures)
+        return regular_s;
+    uint32_t doublings = record->failures - 1;
+    int64_t retry_s =
+        tried_s + (RETRY_S << (doublings < DOUBLINGS_MAX ? doublings : DOUBLINGS_MAX));
+    return retry_s < regular_s ? retry_s : regular_s;
+}
+
+size_t bak_expired(const bak_schedule *schedule, const int64_t *begun_s, size_t count)
+{
+    size_t least = (size_t)(schedule->keep_s / schedule->every_s) + 1, expired = 0;
+    while (count - expired > least && begun_s[count - 1] - begun_s[expired] > schedule->keep_s)
+        expired++;
+    return expired;
+}
+
+bool bak_is_overdue(const struct bak_plan *plan, int64_t now_s)
+{
+    int64_t since_s = plan->record->good_s ? plan->record->good_s : plan->schedule->set_s;
+    return now_s - since_s > plan->schedule->every_s + (plan->schedule->every_s + 1) / 2;
+}

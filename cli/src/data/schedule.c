@@ -1,0 +1,301 @@
+/* schedule.c: strata backup schedule sets, shows and turns off the backups that a cell makes by
+ * itself (backup/schedule.h). */
+#include <inttypes.h>
+#include <string.h>
+
+#include "backup/backup.h"
+#include "backup/schedule.h"
+#include "backups.h"
+#include "clustermgr/job.h"
+
+#define USAGE                                                                                 \
+    "backup schedule [/FOLDER|s3://BUCKET/PREFIX|off] [--at 02:00] [--every 1d] [--keep 7d] " \
+    "[--rate 50MiB] [--machine NAME|any]"
+#define BAD(...) base_status_make(BASE_INVALID_ARGUMENT, __VA_ARGS__)
+
+enum { HOUR_S = 3600, DAY_S = 24 * HOUR_S };
+
+/* Not a file of jobs/, because a cell without a schedule does not run it. */
+static const char job_file[] = "name: " BAK_SCHEDULER "\n"
+                               "owner: strata\n"
+                               "command: " BAK_SCHEDULER "\n"
+                               "tasks: 1\n"
+                               "resources: { cpu: 100m, memory: 512MiB }\n"
+                               "after: [txserver, tabletserver]\n";
+
+/* NULL: it stays as it is. */
+struct wanted {
+    const char *target, *at, *every, *keep, *rate, *machine;
+};
+
+static int64_t now_s(const struct cli *cli)
+{
+    return ch_wall_us(cli->env) / 1000000;
+}
+
+static const char *schedule_name(struct cli *cli)
+{
+    return base_arena_printf(&cli->arena, BAK_SCHEDULE_NAME, cli->cell.cell);
+}
+
+static const char *record_name(struct cli *cli)
+{
+    return base_arena_printf(&cli->arena, BAK_RECORD_NAME, cli->cell.cell);
+}
+
+static CH_WAITS struct base_status value_of(struct cli *cli, const char *path,
+                                            struct base_bytes *value)
+{
+    CLI_NAMES_PB(ListRequest) request = STRATA__CHASSIS__V1__LIST_REQUEST__INIT;
+    CLI_NAMES_PB(ListReply) *reply = NULL;
+
+    request.prefix = ch_data_str(path);
+    BASE_TRY(cli_names_call(cli, STRATA__CHASSIS__V1__NAMES__LIST, &request, CLI_CALL_MS, &reply));
+    *value = reply->n_nodes ? ch_bytes_of(reply->nodes[0]->value) : BASE_BYTES_EMPTY;
+    return BASE_STATUS_OK;
+}
+
+static CH_WAITS struct base_status load_plan(struct cli *cli, struct bak_plan *plan)
+{
+    struct base_bytes schedule = BASE_BYTES_EMPTY, record = BASE_BYTES_EMPTY;
+
+    BASE_TRY(value_of(cli, schedule_name(cli), &schedule));
+    if (schedule.len)
+        BASE_TRY(value_of(cli, record_name(cli), &record));
+    return bak_plan_decode(schedule, record, &cli->arena, plan);
+}
+
+/* ---- showing ---- */
+
+static const char *when(struct cli *cli, int64_t seconds)
+{
+    return cli_time_text(cli, (uint64_t)seconds * 1000000);
+}
+
+static void warn(struct cli *cli, const struct bak_plan *plan)
+{
+    const bak_record *record = plan->record;
+    const char *why = record->running    ? "one has begun and not ended"
+                      : record->failures ? "the tries fail"
+                                         : "none was tried; see strata why " BAK_SCHEDULER "/0";
+
+    if (bak_is_overdue(plan, now_s(cli)))
+        printf("backups: no good one since %s: %s\n",
+               when(cli, record->good_s ? record->good_s : plan->schedule->set_s), why);
+    if (record->failures)
+        printf("backups: the last try failed (%" PRIu32 " in a row): %s\n", record->failures,
+               cli_str(cli, record->failure));
+}
+
+void cli_backups_warn(struct cli *cli)
+{
+    struct bak_plan plan = { 0 };
+    struct base_status status = load_plan(cli, &plan);
+
+    if (base_failed(status))
+        printf("backups: %s\n", base_status_text(&status));
+    else if (plan.schedule)
+        warn(cli, &plan);
+    base_status_free(&status);
+}
+
+static CH_WAITS struct base_status show(struct cli *cli)
+{
+    struct bak_plan plan = { 0 };
+
+    BASE_TRY(load_plan(cli, &plan));
+    if (!plan.schedule) {
+        printf("no backups are scheduled\n");
+        return BASE_STATUS_OK;
+    }
+    const bak_schedule *schedule = plan.schedule;
+    const bak_record *record = plan.record;
+    printf("target     %s\n", cli_str(cli, schedule->target));
+    printf("machine    %s\n", schedule->machine.len ? cli_str(cli, schedule->machine)
+                              : schedule->s3        ? "any"
+                                             : "any, so all must have the same folder mounted");
+    printf("every      %s, from %02d:%02d UTC\n", cli_period_text(cli, schedule->every_s),
+           (int)(schedule->offset_s / HOUR_S), (int)(schedule->offset_s / 60 % 60));
+    printf("keep       %s\n", cli_period_text(cli, schedule->keep_s));
+    if (schedule->rate)
+        printf("rate       %g MiB/s\n", (double)schedule->rate / (1 << 20));
+    printf("last good  %s\n",
+           record->good.len ? cli_str(cli, record->good) : "none since the schedule was set");
+    if (record->running)
+        printf("running    since %s\n", when(cli, record->tried_s));
+    else
+        printf("next       %s\n", when(cli, bak_due(&plan, now_s(cli))));
+    warn(cli, &plan);
+    return BASE_STATUS_OK;
+}
+
+/* ---- setting ---- */
+
+static CH_WAITS struct base_status take_target(struct cli *cli, const char *target,
+                                               bak_schedule *schedule)
+{
+    struct bak_store *store;
+
+    schedule->target = ch_data_str(target);
+    schedule->s3 = NULL;
+    if (*target == '/')
+        return BASE_STATUS_OK;
+    if (strncmp(target, "s3://", 5) != 0 || !target[5 + strspn(target + 5, "/")])
+        return BAD(
+            "\"%s\" is neither s3://BUCKET/PREFIX nor an absolute path on the cell's machines",
+            target);
+    schedule->s3 = bak_s3_from_environment(&cli->arena);
+    if (schedule->s3->session_token.len)
+        return BAD(
+            "AWS_SESSION_TOKEN is set, and such a key expires. A schedule needs one that lasts");
+    BASE_TRY(bak_store_open(cli->env, target, schedule->s3, &store)); /* checks without a request */
+    bak_store_close(store);
+    return BASE_STATUS_OK;
+}
+
+static struct base_status take_period(struct cli *cli, const char *name, const char *text,
+                                      int64_t *seconds)
+{
+    ch_time period = *seconds * CH_S;
+
+    BASE_TRY(cli_amount_parse(cli, name, CH_CONFIG_DURATION, text, &period));
+    *seconds = period / CH_S;
+    return *seconds > 0 ? BASE_STATUS_OK : BAD("--%s must be a second at least", name);
+}
+
+static struct base_status take_time_of_day(const char *text, int64_t *offset_s)
+{
+    unsigned hour, minute;
+    char more;
+
+    if (sscanf(text, "%2u:%2u%c", &hour, &minute, &more) != 2 || hour > 23 || minute > 59)
+        return BAD("--at %s: must be a time of day in UTC, such as 02:00", text);
+    *offset_s = hour * HOUR_S + minute * 60;
+    return BASE_STATUS_OK;
+}
+
+static CH_WAITS struct base_status take_wanted(struct cli *cli, const struct wanted *wanted,
+                                               bak_schedule *schedule)
+{
+    const char *agent;
+
+    if (wanted->target)
+        BASE_TRY(take_target(cli, wanted->target, schedule));
+    if (wanted->at)
+        BASE_TRY(take_time_of_day(wanted->at, &schedule->offset_s));
+    if (wanted->machine)
+        schedule->machine = ch_data_str(strcmp(wanted->machine, "any") == 0 ? "" : wanted->machine);
+    if (schedule->machine.len) /* the cell must have it */
+        BASE_TRY(cli_agent_address(cli, ch_bytes_of(schedule->machine), &agent));
+    BASE_TRY(take_period(cli, "every", wanted->every, &schedule->every_s));
+    BASE_TRY(take_period(cli, "keep", wanted->keep, &schedule->keep_s));
+    return cli_amount_parse(cli, "rate", CH_CONFIG_SIZE, wanted->rate, &schedule->rate);
+}
+
+static CH_WAITS struct base_status save(struct cli *cli, const bak_schedule *schedule)
+{
+    CLI_NAMES_PB(SetRequest) request = STRATA__CHASSIS__V1__SET_REQUEST__INIT;
+    struct base_buf value = { 0 };
+    struct base_status status;
+    void *reply;
+
+    ch_proto_encode(&schedule->base, &value);
+    request.path = ch_data_str(schedule_name(cli));
+    request.value = ch_data_of(base_buf_bytes(&value));
+    request.expected_version = CH_NAME_ANY;
+    status = cli_names_call(cli, STRATA__CHASSIS__V1__NAMES__SET, &request, CLI_CALL_MS, &reply);
+    base_buf_free(&value);
+    return status;
+}
+
+static CH_WAITS struct base_status start_job(struct cli *cli, const bak_schedule *schedule)
+{
+    CLI_PB(SubmitJobRequest) request = STRATA__CLUSTERMGR__V1__SUBMIT_JOB_REQUEST__INIT;
+    CLI_PB(Constraint) *constraint = CLI_NEW(&cli->arena, Constraint, constraint);
+    void *reply;
+
+    BASE_TRY(clu_job_parse(base_bytes_str(job_file), BAK_SCHEDULER, &cli->arena, &request.spec));
+    constraint->attribute = ch_data_str("machine");
+    constraint->value = schedule->machine;
+    request.spec->constraints = &constraint;
+    request.spec->n_constraints = schedule->machine.len > 0;
+    return cli_cell_call(cli, STRATA__CLUSTERMGR__V1__CELL__SUBMIT_JOB, &request, CLI_CALL_MS,
+                         &reply);
+}
+
+static struct base_status unless_missing(struct base_status status)
+{
+    if (status.code == BASE_NOT_FOUND)
+        base_status_free(&status);
+    return status;
+}
+
+static CH_WAITS struct base_status stop_job(struct cli *cli)
+{
+    CLI_PB(KillJobRequest) request = STRATA__CLUSTERMGR__V1__KILL_JOB_REQUEST__INIT;
+    void *reply;
+
+    request.name = ch_data_str(BAK_SCHEDULER);
+    return unless_missing(
+        cli_cell_call(cli, STRATA__CLUSTERMGR__V1__CELL__KILL_JOB, &request, CLI_CALL_MS, &reply));
+}
+
+/* The job begins anew, so that a backup under the old schedule ends, and the task is placed again. */
+static CH_WAITS struct base_status set(struct cli *cli, const struct wanted *wanted)
+{
+    CLI_PB(ListMachinesRequest) request = STRATA__CLUSTERMGR__V1__LIST_MACHINES_REQUEST__INIT;
+    CLI_PB(ListMachinesReply) *cell = NULL;
+    bak_schedule usual = STRATA__BACKUP__V1__SCHEDULE__INIT, *schedule;
+    struct bak_plan plan = { 0 };
+
+    usual.every_s = DAY_S;
+    usual.offset_s = 2 * HOUR_S;
+    usual.keep_s = 7 * DAY_S;
+    BASE_TRY(load_plan(cli, &plan));
+    if (!plan.schedule && !wanted->target)
+        return BAD("no backups are scheduled: name a folder or s3://BUCKET/PREFIX");
+    schedule = plan.schedule ? plan.schedule : &usual;
+    BASE_TRY(take_wanted(cli, wanted, schedule));
+    BASE_TRY(cli_cell_call(cli, STRATA__CLUSTERMGR__V1__CELL__LIST_MACHINES, &request, CLI_CALL_MS,
+                           &cell));
+    schedule->owner = cell->cell_id;
+    schedule->set_s = now_s(cli);
+    schedule->id = ch_random(cli->env);
+    BASE_TRY(stop_job(cli));
+    BASE_TRY(save(cli, schedule));
+    return start_job(cli, schedule);
+}
+
+/* The backups stay, and no longer expire. */
+static CH_WAITS struct base_status turn_off(struct cli *cli)
+{
+    CLI_NAMES_PB(DeleteRequest) request = STRATA__CHASSIS__V1__DELETE_REQUEST__INIT;
+    void *reply;
+
+    BASE_TRY(stop_job(cli));
+    request.path = ch_data_str(schedule_name(cli));
+    request.expected_version = CH_NAME_ANY;
+    return unless_missing(
+        cli_names_call(cli, STRATA__CHASSIS__V1__NAMES__DELETE, &request, CLI_CALL_MS, &reply));
+}
+
+int cli_backup_schedule(struct cli *cli, int argc, char **argv)
+{
+    struct base_status status = BASE_STATUS_OK;
+    struct wanted wanted;
+    bool changes = argc > 1, off = argc == 2 && strcmp(argv[1], "off") == 0;
+
+    wanted.at = cli_take_flag(&argc, argv, "--at");
+    wanted.every = cli_take_flag(&argc, argv, "--every");
+    wanted.keep = cli_take_flag(&argc, argv, "--keep");
+    wanted.rate = cli_take_flag(&argc, argv, "--rate");
+    wanted.machine = cli_take_flag(&argc, argv, "--machine");
+    if (!cli_args_end(argc, argv, 0, 1, USAGE) || !cli_cell_need(cli))
+        return CLI_USAGE;
+    wanted.target = argc > 1 ? argv[1] : NULL;
+    if (changes)
+        status = off ? turn_off(cli) : set(cli, &wanted);
+    if (!base_failed(status))
+        status = show(cli);
+    return base_failed(status) ? cli_fail(cli, status) : CLI_OK;
+}

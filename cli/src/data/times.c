@@ -1,0 +1,61 @@
+/* times.c: moments and periods, as people type and read them. See backups.h. */
+#include <inttypes.h>
+#include <time.h>
+
+#include "backups.h"
+#include "google/protobuf/timestamp.pb-c.h"
+
+struct base_status cli_amount_parse(struct cli *cli, const char *name, enum ch_config_type type,
+                                    const char *text, void *value)
+{
+    struct ch_config_key key = { .name = name, .type = type };
+    struct ch_config_table table = { &key, 1 };
+
+    if (!text)
+        return BASE_STATUS_OK;
+    char *argv[] = { "strata", base_arena_printf(&cli->arena, "--%s=%s", name, text), NULL };
+    return ch_config_parse(&table, 1, &value, 2, argv, &cli->arena);
+}
+
+struct base_status cli_time_parse(struct cli *cli, const char *text, uint64_t *us)
+{
+    struct base_bytes json = base_bytes_str(base_arena_printf(&cli->arena, "\"%s\"", text));
+    Google__Protobuf__Timestamp *time;
+    int64_t at = 0;
+    ch_time age;
+
+    if (base_status_drop(cli_amount_parse(cli, "at", CH_CONFIG_DURATION, text, &age)) == BASE_OK)
+        at = ch_wall_us(cli->env) - age / CH_US;
+    else if (base_status_drop(ch_proto_from_json(&google__protobuf__timestamp__descriptor, json,
+                                                 &cli->arena, (ProtobufCMessage **)&time)) ==
+             BASE_OK)
+        at = time->seconds * 1000000 + time->nanos / 1000;
+    if (at <= 0)
+        return base_status_make(
+            BASE_INVALID_ARGUMENT,
+            "\"%s\" is not a time, such as 2026-12-24T18:30:00Z, nor an age, such as 90m", text);
+    *us = (uint64_t)at;
+    return BASE_STATUS_OK;
+}
+
+const char *cli_time_text(struct cli *cli, uint64_t us)
+{
+    time_t seconds = (time_t)(us / 1000000);
+    char text[40];
+    struct tm utc;
+
+    strftime(text, sizeof(text), "%Y-%m-%dT%H:%M:%S", gmtime_r(&seconds, &utc));
+    if (us % 1000000)
+        return base_arena_printf(&cli->arena, "%s.%06" PRIu64 "Z", text, us % 1000000);
+    return base_arena_printf(&cli->arena, "%sZ", text);
+}
+
+const char *cli_period_text(struct cli *cli, int64_t seconds)
+{
+    static const int units[] = { 86400, 3600, 60, 1 };
+    size_t i = 0;
+
+    while (seconds % units[i])
+        i++;
+    return base_arena_printf(&cli->arena, "%" PRId64 "%c", seconds / units[i], "dhms"[i]);
+}

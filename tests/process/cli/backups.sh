@@ -1,0 +1,116 @@
+#!/usr/bin/env bash
+# A secured cell makes backups by itself, and gives a database back as it was. Every backup is restored and compared. Each command comes by
+# TLS, with an administrator's certificate.   backups.sh STRATA
+set -uo pipefail
+strata=$(readlink -f "$1") dir=$(mktemp -d "${TMPDIR:-/tmp}/strata-backups-XXXXXX")
+export STRATA_DIR=$dir/cell STRATA_JOBS_DIR=$dir/jobs DATASTORE_PROJECT_ID=p
+. "$(dirname "$0")/expect.sh"
+vault=$dir/vault main='projects/p/databases/(default)'
+# comes PATTERN COMMAND…: sooner or later the command prints this.
+comes() {
+  local wanted=$1 end=$((SECONDS + 60)) text
+  shift
+  until text=$("$strata" "$@" 2>&1); grep -qE -e "$wanted" <<<"$text"; do
+    [ $SECONDS -lt $end ] || { fail "strata $*: never \"$wanted\" in: $text"; exit 1; }
+    sleep 0.2
+  done
+}
+refuses() { # TEXT COMMAND…
+  local wanted=$1 text
+  shift
+  text=$("$strata" "$@" 2>&1) && fail "strata $*: not refused"
+  grep -qF -e "$wanted" <<<"$text" || fail "strata $*: no \"$wanted\" in: $text"
+}
+tasks() { "$strata" gql 'SELECT * FROM Task ORDER BY n' "$@" 2>&1 | grep Task/; }
+same() { [ -n "$1" ] && [ "$1" = "$2" ] || fail "$3: \"$1\", not \"$2\""; }
+backups() { "$strata" backup list "$vault" | awk -v main="$main" '$2 == main { print $1, $5 }'; } # name and time
+
+# The usual retention is an hour; here, seconds.
+cp -r "$(dirname "$strata")/jobs" "$dir/jobs"
+echo 'args: [--retention=3s, --sweep-every=1s, --sweep-behind=2s]' >>"$dir/jobs/txserver.yaml"
+"$strata" cell init --advertise "127.77.$((RANDOM % 250)).$((1 + RANDOM % 250))" --name prod --datastore-port 0 --bigtable-port 0 >/dev/null || { echo "no cell"; exit 1; }
+
+# The commands about data.
+printf 'indexes:\n- kind: Task\n  properties:\n  - name: n\n  - name: text\n' >"$dir/index.yaml"
+shows added index load "$dir/index.yaml"
+shows 'for 7d' backup history on --database "$main"
+for n in 1 2 3; do shows '' put Task/$n "{\"n\": $n, \"text\": \"first\"}"; done
+shows first get Task/2
+shows 'exported 3' export "$dir/tasks.jsonl" --kinds Task
+shows 'imported 3' import "$dir/tasks.jsonl" --database brief
+before=$(tasks) moment=$(date -u +%FT%T.%6NZ)
+shows '' delete Task/1 Task/2 # the mistake
+shows made backup create "$vault"
+by_hand=$(backups)
+
+# A schedule, while somebody writes.
+refuses 'absolute path' backup schedule vault
+refuses 'time of day' backup schedule "$vault" --at 25:00
+refuses 'no machine m9' backup schedule "$vault" --machine m9
+shows 'keep 7d' backup schedule "$vault" --every 1s --machine m1
+for ((n = 4; n < 300 && $(backups | wc -l) < 4; n++)); do
+  shows '' put Task/$n "{\"n\": $n}"
+  sleep 0.2
+done
+comes 'last good +2' backup schedule
+
+# The scheduler is gone: strata status notices by itself.
+shows '' job kill backupscheduler --yes
+comes 'backups: no good one since' status
+count=0
+while read -r name time; do
+  count=$((count + 1))
+  shows restored backup restore "$vault" "$name" --database "$main" --as projects/p/databases/restored$count
+  shows made backup clone --database "$main" --at "$time" --as projects/p/databases/cloned$count
+  same "$(tasks --database restored$count)" "$(tasks --database cloned$count)" "backup $name"
+done < <(backups)
+[ $count -ge 4 ] || fail "only $count backups"
+
+# Old ones expire, but not the one that a person made.
+old=$(backups | tail -n 1 | cut -d' ' -f1)
+shows "target $vault" backup schedule --every 1d --keep 1s
+comes "backup $old has expired" logs backupscheduler/0
+same "$(backups | head -n 1)" "$by_hand" "the backup made by hand"
+shows restored backup restore "$vault" --database "$main" --as projects/p/databases/newest
+same "$(tasks --database newest)" "$(tasks)" "the last good backup"
+"$strata" status | grep '^backups:' && fail "a warning without a reason"
+
+# The path means another disk, as it does when the task moves. Then the right one is back.
+mkdir "$dir/other"
+ln -s vault "$dir/mount"
+shows '' backup schedule "$dir/mount" --every 1s --keep 1h
+comes 'last good +2' backup schedule
+ln -sfn other "$dir/mount"
+comes 'backups: the last try failed.*on m1: .*lacks the last good backup' status
+ln -sfn vault "$dir/mount"
+for ((i = 0; i < 300; i++)); do
+  grep -q 'try failed' <<<"$("$strata" backup schedule)" || break
+  sleep 0.2
+done
+[ $i -lt 300 ] || fail "backups do not come back: $("$strata" backup schedule)"
+shows 'no backups are scheduled' backup schedule off
+"$strata" job list | grep backupscheduler && fail "the job stays"
+
+# The mistake is undone, long after the usual retention.
+comes 'is too old' backup clone --database projects/p/databases/brief --at "$moment" --as projects/p/databases/no
+shows made backup clone --database "$main" --at "$moment" --as projects/p/databases/undone
+same "$(tasks --database undone)" "$before" "the clone"
+shows made backup create "$dir/past" --database "$main" --at "$moment"
+shows restored backup restore "$dir/past" --database "$main" --as 'projects/q/databases/(default)'
+same "$(tasks --project q)" "$before" "the backup of the past"
+refuses 'is there already' backup clone --database "$main" --at 1s --as projects/p/databases/undone
+refuses 'is too old' backup create "$dir/past" --database "$main" --at 1d
+refuses 'in the future' backup create "$dir/past" --database "$main" --at 2200-01-01T00:00:00+01:00
+refuses usage backup restore "$dir/past" --database "$main" --at 1s
+refuses 'loses its past' backup history off --database "$main" </dev/null
+shows 'for 3s' backup history off --database "$main" --yes
+refuses 'is too old' backup create "$dir/past" --database "$main" --at "$moment"
+
+# Path tricks. And no key of the cell is in a backup.
+refuses 'not the name of a backup' backup delete "$vault" ../../cell/cell.json
+refuses 'is not a database' backup restore "$vault" --database "$main" --as projects/p/databases/../../q
+refuses 'belongs to the cell itself' backup create "$vault" --table projects/strata/instances/strata/tables/txdata
+node -e 'for (const file of process.argv.slice(1)) process.stdout.write(zlib.inflateSync(fs.readFileSync(file)))' "$vault"/chunks/*/* >"$dir/plain"
+grep -qa first "$dir/plain" || fail "the chunks could not be searched"
+grep -qa 'PRIVATE KEY' "$dir/plain" && fail "a backup has a key"
+exit $failed
