@@ -104,6 +104,7 @@ struct tab_tablet {
     bool paused;
     struct ch_cond changed;
     struct ch_mutex commit; /* for one change of the METADATA row at a time */
+    uint64_t merge_deletes; /* that it had when its last merge began */
     bool flushing, compacting, want_flush, want_major, splitting, is_root;
     uint8_t version[TAB_META_VERSION_BYTES];
     uint64_t root_version; /* of the root tablet: naming's version */

@@ -12,6 +12,8 @@
 
 enum {
     TIDY_S = 10,
+    FULL_FLUSH_S = 5,
+    RECLAIM_S = 60, /* the blockstore keeps the files that a merge has replaced for so long */
     IDLE_MS = 1000,
     FAILED_MS = 1000,
     FLUSH_TIMEOUT_S = 120,
@@ -145,6 +147,15 @@ static void root_flusher(void *arg)
     flush_level(arg, TAB_LEVEL_ROOT);
 }
 
+/* The deletes that a merge would apply. */
+static uint64_t deletes_of(const struct tab_tablet *tablet)
+{
+    uint64_t count = tablet->view->ranges->count;
+    for (size_t i = 0; i < tablet->view->file_count; i++)
+        count += tablet->view->files[i]->deletions;
+    return count;
+}
+
 /* The tablet with the most files, if it has more than `least`. Returns a reference. */
 static struct tab_tablet *next_to_merge(struct tab_server *server, size_t least)
 {
@@ -168,6 +179,7 @@ static CH_WAITS void merge_above(struct tab_server *server, size_t least)
             idle(server);
             continue;
         }
+        tablet->merge_deletes = deletes_of(tablet);
         struct base_status status = tab_tablet_compact(tablet);
         done(server, tablet, MERGE, &tablet->merge_after, status);
     }
@@ -201,6 +213,42 @@ static void tidy(struct tab_server *server)
         uint32_t percent = tab_tablet_garbage(tablet);
         uint64_t bytes = tab_tablet_file_bytes(tablet) * percent / 100;
         if (tablet->state == TAB_SERVING && percent >= TAB_GARBAGE_PERCENT && bytes > most) {
+            best = tablet;
+            most = bytes;
+        }
+    }
+    if (best) {
+        best->want_major = true;
+        ch_cond_broadcast(&server->store.work);
+    }
+}
+
+/* Full disks take only deletes, and these are too small to fill a memtable. But a merge frees room
+ * only for those that are in files. When all are there, a merge that failed without them need not
+ * wait any longer. */
+static void flush_deletes(struct tab_server *server)
+{
+    for (size_t i = 0; i < server->tablet_count; i++) {
+        struct tab_tablet *tablet = server->tablets[i];
+        if (level_of(tablet) == TAB_LEVEL_USERS && tab_tablet_may_flush(tablet))
+            tablet->want_flush = true;
+        else if (tablet->merge_after && deletes_of(tablet) > tablet->merge_deletes)
+            tablet->merge_after = ch_now(server->env);
+    }
+    ch_cond_broadcast(&server->store.work);
+}
+
+/* Garbage is estimated by counting entries, but a few deletes may hide most of the bytes. So on full
+ * disks any delete is worth a compaction. The largest tablet comes first. */
+static void reclaim(struct tab_server *server)
+{
+    struct tab_tablet *best = NULL;
+    uint64_t most = 0;
+    for (size_t i = 0; i < server->tablet_count; i++) {
+        struct tab_tablet *tablet = server->tablets[i];
+        uint64_t bytes = tab_tablet_file_bytes(tablet);
+        if (tablet->state == TAB_SERVING && !tablet->compacting && !tablet->want_major &&
+            bytes > most && deletes_of(tablet) > 0) {
             best = tablet;
             most = bytes;
         }
@@ -298,8 +346,13 @@ static void keeper(void *arg)
         trim_log(server);
         if (second % TIDY_S == 0)
             tidy(server);
-        /* Others may fill the disks while nobody writes here. */
-        if (second % TIDY_S == 0 && server->store.rooms[TAB_LEVEL_USERS].memory > 0)
+        bool full = server->store.space.full;
+        if (second % FULL_FLUSH_S == 0 && full)
+            flush_deletes(server);
+        if (second % RECLAIM_S == 0 && full)
+            reclaim(server);
+        /* Others may fill the disks, or free them, while nobody writes here. */
+        if (second % TIDY_S == 0 && (full || server->store.rooms[TAB_LEVEL_USERS].memory > 0))
             tab_space_look(&server->store.space);
         if (ch_sleep_until(server->env, ch_in(server->env, IDLE_MS * CH_MS)) != CH_TIMEOUT)
             break;

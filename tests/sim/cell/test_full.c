@@ -6,6 +6,7 @@
 #include "test.h"
 
 enum { RESERVE = 16 << 20, ROOM = 8 << 20, VALUE_BYTES = 100000, MANY = 400, RUN_S = 3000 };
+enum { SETTLED_S = 20, SMALL = 2000 };
 
 /* Each program of the simulated machines has a disk of its own. */
 static void limit_disks(void)
@@ -32,6 +33,19 @@ static CH_WAITS enum ds_outcome write_one(struct ds_api *api, int64_t number, bo
     enum ds_outcome outcome = ds_commit(api, &arena, BASE_BYTES_EMPTY, &mutation, 1, NULL);
     base_arena_free(&arena);
     return outcome;
+}
+
+/* Many small entities that stay. Counted by entries, the deletes are then a small part. */
+static CH_WAITS void write_small(struct ds_api *api)
+{
+    struct base_arena arena = { 0 };
+    ds_mutation **mutations = BASE_NEW_ARRAY(&arena, ds_mutation *, SMALL);
+    for (int i = 0; i < SMALL; i++)
+        mutations[i] =
+            ds_upsert(&arena, ds_entity_new(&arena, "Small", base_arena_printf(&arena, "s%d", i)));
+    MUST(ds_commit(api, &arena, BASE_BYTES_EMPTY, mutations, SMALL, NULL) == DS_DONE, "%s",
+         api->said);
+    base_arena_free(&arena);
 }
 
 static void expect_refusal(const struct ds_api *api, const char *who)
@@ -66,6 +80,23 @@ static CH_WAITS bool write_row(struct ds_api *api)
     return done;
 }
 
+/* The first refusal passes by itself, when logs are trimmed and the trash is emptied. This writes
+ * until only deletes can make room. Returns how many entities there may be. */
+static CH_WAITS int64_t fill_for_good(struct ds_api *api, int64_t count)
+{
+    for (ch_time taken = ch_now(cell_env()); ch_now(cell_env()) - taken < SETTLED_S * CH_S;) {
+        MUST(count < MANY, "the disks do not stay full");
+        if (write_one(api, count, false) == DS_DONE) {
+            count++;
+            taken = ch_now(cell_env());
+            cell_rest(100 * CH_MS, 200 * CH_MS);
+        } else {
+            cell_rest(5 * CH_S, 6 * CH_S);
+        }
+    }
+    return count + 1;
+}
+
 static void run(void *arg)
 {
     CH_FIBER_ENTRY();
@@ -74,6 +105,7 @@ static void run(void *arg)
     enum ds_outcome outcome = DS_DONE;
     cell_up();
     ds_open(&api, cell_env(), 0);
+    write_small(&api);
     limit_disks();
     while (count < MANY && outcome == DS_DONE) {
         outcome = write_one(&api, count++, false);
@@ -90,11 +122,12 @@ static void run(void *arg)
         cell_rest(100 * CH_MS, 200 * CH_MS);
     expect_refusal(&api, "the client of bigtable");
 
+    count = fill_for_good(&api, count);
     for (int64_t i = 0; i < count; i++)
         MUST(write_one(&api, i, true) == DS_DONE, "delete %" PRId64 ": %s", i, api.said);
     begun = ch_now(cell_env());
     while (write_one(&api, 0, false) != DS_DONE) {
-        MUST(ch_now(cell_env()) - begun < 600 * CH_S, "no room after 600 s: %s", api.said);
+        MUST(ch_now(cell_env()) - begun < 400 * CH_S, "no room after 400 s: %s", api.said);
         cell_rest(CH_S, 2 * CH_S);
     }
     fprintf(stderr, "%" PRId64 " entities; room %.0f s after they were deleted\n", count,
@@ -105,9 +138,16 @@ static void run(void *arg)
 
 Test(sim_cell, full_disks_are_told_of_and_freed_by_deletes, .timeout = 600)
 {
+    /* Memtables and logs have their real sizes: small ones would be flushed by chance. */
     static const char *const limits[] = { "--space-reserve-bytes=16MiB",
-                                          "--space-reserve-percent=50", "--retention=30s",
-                                          "--sweep-every=3s", NULL };
+                                          "--space-reserve-percent=50",
+                                          "--retention=30s",
+                                          "--sweep-every=3s",
+                                          "--memtable-bytes=16MiB",
+                                          "--memory-bytes-max=256MiB",
+                                          "--log-segment-bytes=64MiB",
+                                          "--tablet-split-bytes=256MiB",
+                                          NULL };
     static const struct cell_options honest = { .limits = limits };
     cell_begin(ch_sim_seed(1), &honest);
     ch_sim_do(cell.sim, run, NULL, RUN_S * CH_S);
