@@ -28,6 +28,7 @@ eventually client check "$net.2"
 for shard in $(cut -d' ' -f1 shards); do # south can lead once it has copied everything
   eventually says "^$shard +south" "$strata" shards move "$shard" south/txserver/0
 done
+says made "$strata" --context north backup create "$dir/vault" # while the other zone leads
 
 step "one zone's machine and administrator call each method of another zone"
 node "$here/inner.js" zones "$strata" h2 h1/credentials config/strata/contexts/north/admin

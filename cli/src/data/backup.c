@@ -84,6 +84,9 @@ static CH_WAITS void connect_cell(struct backing *b)
     b->naming = ch_naming_new(b->cli->env, cli_master_addresses(b->cli));
     if (*cell->zones)
         ch_naming_set_zones(b->naming, cell->cell, cell->zones);
+    else if (cli_is_fleet(b->cli))
+        ch_naming_set_zones(b->naming, cell->cell,
+                            base_arena_printf(b->arena, "%s/zones", cli_credentials_dir(b->cli)));
     bak_cell_open(&b->cell, b->cli->env, b->naming, cell->cell);
 }
 
