@@ -17,7 +17,7 @@ enum { HOUR_S = 3600, DAY_S = 24 * HOUR_S };
 
 /* Not a file of jobs/, because a cell without a schedule does not run it. */
 static const char job_file[] = "name: " BAK_SCHEDULER "\n"
-                               "owner: strata\n"
+                               "owner: backups\n"
                                "command: " BAK_SCHEDULER "\n"
                                "tasks: 1\n"
                                "resources: { cpu: 100m, memory: 512MiB }\n"

@@ -55,7 +55,7 @@ done
 comes 'last good +2' backup schedule
 
 # The scheduler is gone: strata status notices by itself.
-shows '' job kill backupscheduler --yes
+shows '' job kill backupscheduler
 comes 'backups: no good one since' status
 count=0
 while read -r name time; do
