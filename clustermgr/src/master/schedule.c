@@ -120,7 +120,7 @@ static void pass_init(struct pass *pass, const struct clu_view *view, struct bas
     }
     pass->missing = BASE_NEW_ARRAY(arena, uint32_t, view->job_count + 1);
     for (size_t i = 0; i < view->task_count; i++)
-        pass->missing[view->tasks[i].job] += !view->tasks[i].available;
+        pass->missing[view->tasks[i].job] += !view->tasks[i].available && !view->tasks[i].for_later;
     for (size_t i = 0; i < view->task_count; i++)
         if (view->tasks[i].machine != CLU_NONE)
             resources_add(&pass->slots[view->tasks[i].machine].used,

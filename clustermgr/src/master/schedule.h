@@ -50,6 +50,7 @@ struct clu_view_task {
     uint64_t generation;  /* of the specification it runs */
     bool available;       /* runs and is healthy */
     const char *reason;   /* of the last decision; a CLU_WAIT is decided only when it changes */
+    bool for_later;       /* waits without harm (cell.proto), so the others do not wait for it */
 };
 struct clu_view {
     const struct clu_view_machine *machines;

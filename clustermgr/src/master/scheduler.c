@@ -60,6 +60,7 @@ static void task_view(struct clu_master *master, const struct clu_task *task, in
         .generation = task->generation,
         .available = task->healthy && task->state == CLU_TASK(RUNNING),
         .reason = task->reason,
+        .for_later = clu__task_for_later(master->state, task),
     };
 }
 

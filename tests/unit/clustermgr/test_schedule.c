@@ -392,6 +392,21 @@ Test(schedule, new_specifications_one_task_at_a_time)
     cell_free(cell);
 }
 
+Test(schedule, an_update_does_not_wait_for_a_task_that_waits_for_more_machines)
+{
+    struct cell *cell = cell_new();
+
+    machine_add(cell, "a", 1000);
+    job_add(cell, 10, 2)->distinct_machines = true;
+    schedule(cell);
+    apply(cell);
+    cell->tasks[0].available = cell->tasks[1].for_later = true;
+    cell->jobs[0].generation = 2;
+    schedule(cell);
+    cr_assert_eq(kinds(cell, CLU_ADVANCE), 1);
+    cell_free(cell);
+}
+
 /* ---- random cells ---- */
 
 static uint32_t next_random(uint64_t *state)
