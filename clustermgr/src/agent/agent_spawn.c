@@ -188,7 +188,6 @@ struct base_status clu__agent_spawn(struct clu_agent_task *task, struct clu_agen
         clu__agent_rivals_kill(task);
     if (!base_failed(status))
         status = ch_process_start(agent->env, &spec, &run->process);
-    status = base_status_wrap(status, "start %s", spec.argv[0]);
     base_arena_free(&arena);
     return status;
 }

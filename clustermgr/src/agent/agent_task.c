@@ -79,6 +79,7 @@ static CH_WAITS struct base_status run_begin(struct life *life, bool adopt)
     if (!run)
         abort();
     run->task = task;
+    life->began = ch_now(life->env); /* a start that fails must lengthen the backoff too */
     if (adopt) {
         status = ch_process_adopt(agent->env, task->pid, task->start_time, &run->process);
         if (!base_failed(status) && !clu__agent_run_is(task)) {
@@ -114,7 +115,6 @@ static CH_WAITS struct base_status run_begin(struct life *life, bool adopt)
     task->run = run;
     task->pid = ch_process_pid(run->process);
     task->start_time = ch_process_start_time(run->process);
-    life->began = ch_now(life->env);
     clu__agent_limits_apply(task);
     ch_count(adopt ? agent->metrics.adoptions : agent->metrics.starts, 1);
     ch_info(life->env, "task " NAME_FMT ": %s, pid %" PRId64, NAME_ARGS(task),

@@ -1,5 +1,5 @@
-/* hog_service.c: a bad neighbour. While its folder has a file "cpu" it spins on all its threads, and
- * when it finds a file "memory" it takes 1 GiB. */
+/* hog_service.c: a bad neighbour. While its folder has a file "cpu" it spins on all its threads.
+ * When it finds a file "memory" it takes 1 GiB. */
 #include <pthread.h>
 #include <sys/mman.h>
 #include <unistd.h>

@@ -67,10 +67,14 @@ else
   [ "$(grep -c 'tasks run without limits' "$machine/agent.log")" = 1 ] || fail "the agent does not say so once"
 fi
 
+soon '^blockserver/1 .* running ([0-9]{2,}s|[0-9]+m) ' status # after so long a run, its backoff begins anew
 other=$(pid_of blockserver/0)
 shows "its disk: $dir/b" why blockserver/1
 mv "$dir/b" "$dir/gone" && rm -r "$dir/gone"
 soon "^blockserver/1 .*its disk is missing.*$dir/b" status
+soon '\(([6-9]|[0-9]{2,}) restarts' why blockserver/1
+mapfile -t tries < <(grep 'its disk is missing' "$machine/agent.log" | cut -d'"' -f4 | date -f - +%s%3N)
+((tries[-1] - tries[-2] >= 700)) || fail "the agent does not back off: ${tries[*]}"
 mkdir "$dir/b"
 soon '^blockserver/1 .* running' ps
 compgen -G "$dir/b/strata-*/blockserver/1/server-id" >/dev/null || fail "the new disk is not used"
