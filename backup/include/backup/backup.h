@@ -97,7 +97,7 @@ struct base_status bak_restore(struct bak_store *store, const struct bak_cell *c
                                const struct bak_restore *restore) CH_WAITS BASE_MUST_CHECK;
 
 /* Writes `options.database`, as it was at `options.at`, into the same cell under the name `as`.
- * This is bak_create and bak_restore without a target between them. To resume, give the same time. */
+ * This is bak_create and bak_restore in one step. To resume, give the same time. */
 struct base_status bak_clone(struct ch_env *env, const struct bak_cell *cell,
                              const struct bak_restore *restore) CH_WAITS BASE_MUST_CHECK;
 

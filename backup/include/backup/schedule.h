@@ -1,4 +1,4 @@
-/* backup/schedule.h: when a cell makes a backup by itself, which old ones it deletes, and when people
+/* backup/schedule.h: when a scheduled backup is due, which old ones expire, and when people
  * must be warned. All functions are pure. Times are seconds of the wall clock, since 1970.
  *
  * The schedule and its record are two of the cell's names. The job backupscheduler acts on them.
@@ -25,7 +25,7 @@ struct bak_plan {
 struct base_status bak_plan_decode(struct base_bytes schedule, struct base_bytes record,
                                    struct base_arena *arena, struct bak_plan *plan) BASE_MUST_CHECK;
 
-/* When the next try is due; it may have passed. A new schedule is due at once. Missed times are made
+/* The time of the next try, perhaps past. A new schedule is due at once. Missed times are made
  * up for by one backup. A failure is repeated after a minute, then two, four, and so on. */
 int64_t bak_due(const struct bak_plan *plan, int64_t now_s);
 

@@ -178,7 +178,7 @@ static CH_WAITS struct base_status try_once(struct scheduler *s)
 
 /* ---- life ---- */
 
-/* Does what is due. A failure here is one of the cell's names; that of a backup is in the record. */
+/* Does what is due. Fails only when the names do. A backup's failure goes into the record. */
 static CH_WAITS struct base_status turn(struct scheduler *s, int64_t *rest_s)
 {
     BASE_TRY(load_plan(s));

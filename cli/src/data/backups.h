@@ -11,7 +11,7 @@ CLI_COMMAND(cli_backup_schedule);
 void cli_backups_warn(struct cli *cli) CH_WAITS;
 
 /* ---- times.c; all are microseconds since 1970 ---- */
-/* Takes "2026-12-24T18:30:00Z", the same with an offset such as "+01:00", or an age such as "90m". */
+/* Takes "2026-12-24T18:30:00Z", the same with "+01:00" for "Z", or an age such as "90m". */
 struct base_status cli_time_parse(struct cli *cli, const char *text, uint64_t *us) BASE_MUST_CHECK;
 /* The first of these forms. */
 const char *cli_time_text(struct cli *cli, uint64_t us);

@@ -240,7 +240,7 @@ static CH_WAITS struct base_status stop_job(struct cli *cli)
         cli_cell_call(cli, STRATA__CLUSTERMGR__V1__CELL__KILL_JOB, &request, CLI_CALL_MS, &reply));
 }
 
-/* The job begins anew, so that a backup under the old schedule ends, and the task is placed again. */
+/* The job begins anew. That ends a backup of the old schedule, and places the task again. */
 static CH_WAITS struct base_status set(struct cli *cli, const struct wanted *wanted)
 {
     CLI_PB(ListMachinesRequest) request = STRATA__CLUSTERMGR__V1__LIST_MACHINES_REQUEST__INIT;

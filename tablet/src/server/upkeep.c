@@ -238,7 +238,7 @@ static void flush_deletes(struct tab_server *server)
     ch_cond_broadcast(&server->store.work);
 }
 
-/* Garbage is estimated by counting entries, but a few deletes may hide most of the bytes. So on full
+/* Garbage is estimated by counting entries, but a few deletes may hide most bytes. So on full
  * disks any delete is worth a compaction. The largest tablet comes first. */
 static void reclaim(struct tab_server *server)
 {

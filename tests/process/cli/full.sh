@@ -42,7 +42,8 @@ give_up() {
   grep -rh --include='*.log' '"level":"warn"' "$STRATA_DIR" | sort | tail -n 20
   exit 1
 }
-# The first refusal passes by itself, when logs are trimmed. So this goes on until only deletes can make room.
+# The first refusal passes by itself, when logs are trimmed. So this goes on until refusals last for seconds. Then often only deletes
+# can make room; tests/sim/cell/test_full.c makes sure of that case.
 count=0 said= refusals=0
 while [ $count -lt 800 ] && [ $refusals -lt 8 ]; do
   [ $refusals = 0 ] || sleep 0.5
