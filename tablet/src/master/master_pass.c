@@ -572,8 +572,10 @@ static CH_WAITS bool one_pass(struct tab_master *master)
     }
     tell(master, pass.failed, &status);
     base_status_free(&status);
-    for (size_t i = 0; reports && i < pass.live_count; i++)
+    for (size_t i = 0; reports && i < pass.live_count; i++) {
+        good &= !pass.live[i].retiring; /* it is about to give up more tablets */
         base_arena_free(&reports[i].arena);
+    }
     base_arena_free(&pass.arena);
     return good && pass.wrong == 0;
 }

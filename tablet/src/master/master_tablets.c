@@ -184,11 +184,22 @@ static CH_WAITS struct base_status on_list(void *self, struct ch_call *call, con
     return status;
 }
 
+static struct base_status on_wake(void *self, struct ch_call *call, const void *request,
+                                  void **reply)
+{
+    tab_master_poke(self);
+    *reply = CH_MESSAGE(ch_call_arena(call), Strata__Tablet__V1__WakeReply,
+                        strata__tablet__v1__wake_reply);
+    return BASE_STATUS_OK;
+}
+
 void tab_register_master(struct tab_master *master)
 {
     const struct ch_service *service = &strata__tablet__v1__tabletmaster__service;
     const struct ch_method *methods = service->methods;
     ch_server_add_service(master->rpc, service);
+    ch_server_handle(master->rpc, &methods[STRATA__TABLET__V1__TABLETMASTER__WAKE], on_wake,
+                     master);
     ch_server_handle(master->rpc, &methods[STRATA__TABLET__V1__TABLETMASTER__SPLIT_TABLET],
                      on_split, master);
     ch_server_handle(master->rpc, &methods[STRATA__TABLET__V1__TABLETMASTER__MOVE_TABLET], on_move,

@@ -10,7 +10,7 @@
 #include "server.h"
 #include "strata/tablet/v1/tablet.strata.h"
 
-enum { RETRY_MS = 50 };
+enum { RETRY_MS = 50, WAKE_MS = 200 };
 
 static bool master_address(struct tab_server *server, char *out, size_t size)
 {
@@ -23,6 +23,22 @@ static bool master_address(struct tab_server *server, char *out, size_t size)
         return true;
     }
     return false;
+}
+
+void tab_server_wake_master(struct tab_server *server)
+{
+    Strata__Tablet__V1__WakeRequest request = STRATA__TABLET__V1__WAKE_REQUEST__INIT;
+    struct ch_call_options options = { .deadline = ch_in(server->env, WAKE_MS * CH_MS),
+                                       .no_retry = true };
+    struct base_arena arena = { 0 };
+    char address[TAB_ADDRESS_BYTES];
+    void *reply;
+    if (master_address(server, address, sizeof(address)))
+        base_status_drop(ch_client_call(tab_metadata_peer(server->store.metadata, address),
+                                        &strata__tablet__v1__tabletmaster__service
+                                             .methods[STRATA__TABLET__V1__TABLETMASTER__WAKE],
+                                        &request, &options, &arena, &reply));
+    base_arena_free(&arena);
 }
 
 static CH_WAITS struct base_status on_forwarded(void *self, struct ch_call *call,

@@ -170,6 +170,7 @@ void tab_server_retire(void *self)
     struct tab_server *server = self;
     struct retire retire = { server, ch_now(server->env), ch_in(server->env, RETIRE_S * CH_S) };
     server->retiring = true;
+    tab_server_wake_master(server);
     tab_metadata_end_by(server->store.metadata, retire.deadline);
     while (server->loading && ch_now(server->env) < retire.deadline && rest(server->env))
         ;
