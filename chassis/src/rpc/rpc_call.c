@@ -306,7 +306,8 @@ static CH_WAITS struct base_status run_admitted(struct ch_call *call, void **rep
     if (call->endpoint->internal)
         return run_handler(call, reply);
     struct ch_context *context = ch_context_current();
-    if (server->stopping)
+    /* Clients of the front door do not go elsewhere before their connection ends. */
+    if (server->stopping && !call->front)
         return go_elsewhere(call);
     if (context->deadline <= ch_now(server->env)) /* it waited in gRPC for its turn */
         return base_status_make(BASE_DEADLINE_EXCEEDED, "the deadline passed before it began");
