@@ -49,14 +49,15 @@ const allRun = version => assert.deepStrictEqual([...new Set(processes().map(one
 const installed = () => fs.readdirSync(`${STRATA_DIR}/machines/m2/agent/versions`).filter(name => /\d/.test(name));
 
 const datastore = new Datastore({ projectId: 'upgrade' }), table = new Bigtable({ projectId: 'upgrade', metricsEnabled: false }).instance('things').table('events');
+const written = [];
 let running = true, longest = 0, repeated = 0;
 // Writes 1, 2, 3, … and returns the last. A front door that restarts refuses calls for a moment.
 async function writer(write) {
-  let count = 0;
+  const own = written.push(0) - 1;
   for (let last = Date.now(); running; await sleep(20)) {
     try {
-      await write(count + 1);
-      count++;
+      await write(written[own] + 1);
+      written[own]++;
       longest = Math.max(longest, Date.now() - last);
       last = Date.now();
     } catch (error) {
@@ -64,12 +65,14 @@ async function writer(write) {
       repeated++;
     }
   }
-  return count;
+  return written[own];
 }
 const underLoad = (what, work) => check(what, async () => {
   longest = repeated = 0;
   await work();
-  assert(longest > 0 && longest < 15000, `a write took ${longest} ms`);
+  const before = [...written];
+  await until('both writers go on', () => written.every((count, i) => count > before[i]));
+  assert(longest < 15000, `a write took ${longest} ms`);
   return `longest wait for a write ${longest} ms, ${repeated} repeated`;
 });
 

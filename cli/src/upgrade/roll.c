@@ -2,7 +2,7 @@
  * new survey, so a command that is given again goes on where the last one ended. */
 #include "upgrade.h"
 
-enum { POLL_MIN_MS = 40, POLL_MAX_MS = 400 };
+enum { POLL_MIN_MS = 40, POLL_MAX_MS = 400, ILL_PATIENCE_S = 10 };
 
 struct replaced {
     const char *name;
@@ -76,6 +76,13 @@ static bool goal_reached(const struct roll *roll, enum goal goal)
                              : strcmp(unit->version, roll->version) == 0;
 }
 
+static bool last_is_well(const struct roll *roll)
+{
+    const struct cli_unit *unit = cli_survey_find(&roll->upgrade->survey, roll->replaced->name);
+
+    return unit && !unit->ill;
+}
+
 /* The way back must not depend on the health that the new version has ruined. But while a machine
  * is away, one more restart would leave groups without a majority. */
 static bool goes_on_ill(const struct roll *roll)
@@ -92,7 +99,7 @@ static bool goes_on_ill(const struct roll *roll)
 
 static struct base_status patience_end(const struct roll *roll, enum goal goal)
 {
-    const struct cli_upgrade *upgrade = roll->upgrade;
+    struct cli_upgrade *upgrade = roll->upgrade;
     const char *ill = upgrade->survey.ill;
 
     if (!goal_reached(roll, goal))
@@ -101,6 +108,7 @@ static struct base_status patience_end(const struct roll *roll, enum goal goal)
     if (!goes_on_ill(roll))
         return base_status_make(BASE_FAILED_PRECONDITION, "after %d s, %s", upgrade->patience_s,
                                 ill);
+    upgrade->stays_ill = true;
     printf("going on, although %s\n", ill);
     return BASE_STATUS_OK;
 }
@@ -112,7 +120,7 @@ static CH_WAITS struct base_status well_wait(const struct roll *roll, enum goal 
     struct cli_survey *survey = &upgrade->survey;
     struct ch_env *env = upgrade->cli->env;
     ch_time deadline = ch_in(env, upgrade->patience_s * CH_S), enough = CH_NEVER;
-    ch_time tell = ch_in(env, 5 * CH_S);
+    ch_time tell = ch_in(env, 5 * CH_S), soon = ch_in(env, ILL_PATIENCE_S * CH_S);
 
     for (int poll_ms = POLL_MIN_MS;; poll_ms += poll_ms < POLL_MAX_MS ? POLL_MIN_MS : 0) {
         if (ch_sleep_until(env, ch_in(env, poll_ms * CH_MS)) != CH_TIMEOUT)
@@ -126,9 +134,12 @@ static CH_WAITS struct base_status well_wait(const struct roll *roll, enum goal 
             enough = CH_NEVER;
         else if (enough == CH_NEVER)
             enough = ch_in(env, watch_s * CH_S);
+        upgrade->stays_ill &= enough == CH_NEVER;
         if (ch_now(env) >= enough)
             return BASE_STATUS_OK;
-        if (enough == CH_NEVER && ch_now(env) >= deadline)
+        bool hurry = upgrade->stays_ill && ch_now(env) >= soon && goal != CELL_WELL &&
+                     last_is_well(roll) && goal_reached(roll, goal);
+        if (enough == CH_NEVER && (hurry || ch_now(env) >= deadline))
             return patience_end(roll, goal);
         if (survey->ill && ch_now(env) >= tell) {
             printf("  waiting: %s\n", survey->ill);

@@ -29,6 +29,7 @@ struct cli_upgrade {
     int patience_s;           /* how long the cell may take to be well again */
     int watch_s;              /* how long it must stay well after each unit */
     bool force;               /* go on when the patience is over */
+    bool stays_ill;           /* it was over once, so later steps wait less */
     const char *last;         /* the unit that was replaced last, or NULL */
 };
 /* Waits until the cell is well. FAILED_PRECONDITION says what is not. */

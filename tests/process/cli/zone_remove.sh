@@ -8,6 +8,14 @@ name=/zone-c/txserver/0
 
 "$strata" up --zones 3 --machines 1 --datastore-port 0 --bigtable-port 0 || { echo "no zones"; exit 1; }
 "$ask" "$STRATA_DIR/zones" zone-a $name 10000 || fail "zone-a does not reach zone-c"
+
+# An upgrade looks at the members in all zones, wherever the leaders are, before it looks at its package.
+upgrade_says() { grep -E "$1" <<<"$("$strata" upgrade /dev/null "${@:2}" 2>&1)" || fail "upgrade ${*:2} does not say: $1"; }
+upgrade_says 'has no programs' --zone zone-b
+"$strata" zone cut zone-b && "$strata" put City/Bern '{}' || fail "no write without zone-b"
+upgrade_says '/zone-b/txserver/0 has not caught up' --patience 1
+"$strata" zone mend zone-b
+
 "$strata" zone remove zone-b || fail "zone-b cannot be removed"
 "$ask" "$STRATA_DIR/zones" zone-a $name 10000 || fail "zone-a does not reach zone-c without zone-b"
 shows 'zone zone-c: cut' zone cut zone-c
