@@ -4,7 +4,6 @@ strata_part(proto PUBLIC_DEPS base PkgConfig::PROTOBUF_C DEPS PkgConfig::JANSSON
 strata_part(trust PUBLIC_DEPS base DEPS chassis_proto PkgConfig::CRYPTO PkgConfig::JANSSON)
 strata_part(fiber PUBLIC_DEPS base DEPS Threads::Threads boost_context)
 strata_part(env PUBLIC_DEPS chassis_fiber chassis_proto DEPS proto_rpc ZLIB::ZLIB)
-set_source_files_properties(src/env/version.c PROPERTIES COMPILE_DEFINITIONS STRATA_LEVEL="${STRATA_LEVEL}")
 strata_part(obs PUBLIC_DEPS chassis_env DEPS PkgConfig::JANSSON m)
 strata_part(real PUBLIC_DEPS chassis_obs chassis_trust DEPS PkgConfig::GRPC PkgConfig::ABSL_LOCKS Threads::Threads)
 strata_part(sim PUBLIC_DEPS chassis_obs)

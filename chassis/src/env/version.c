@@ -13,10 +13,10 @@ static uint32_t max(uint32_t a, uint32_t b)
     return a > b ? a : b;
 }
 
-/* A program has its own (cmake/version.c.in); a test has none. */
+/* A program has its own (cmake/version.c.in); so does a test of a higher level. */
 __attribute__((weak)) const char *ch_stamp(void)
 {
-    return CH_STAMP_MARK STRATA_LEVEL " unknown";
+    return CH_STAMP_MARK "1 unknown";
 }
 
 const char *ch_version(void)

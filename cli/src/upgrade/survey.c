@@ -300,7 +300,7 @@ static CH_WAITS const char *group_ill(struct cli *cli, struct cli_group *group)
     return base_arena_printf(&cli->arena, "group %s has no leader", group->name);
 }
 
-/* A shard's leader may be in another zone. Zones on one computer are found from their common folder. */
+/* A shard's leader may be in another zone. Zones on one computer share a folder. */
 static CH_WAITS size_t shards_ask(struct cli *cli, struct cli_group **shards)
 {
     char *own = cli->dir;

@@ -5,7 +5,7 @@
 #include "cli.h"
 
 /* Before the init starts its children. Tries a version, if the agent has asked for that. Returns
- * only if this program is of the machine's version; else the process becomes that version's init. */
+ * only if this program is of the machine's version; else it executes that version's init. */
 struct base_status cli_init_version_take(struct cli *cli, const char *machine,
                                          bool service) CH_WAITS BASE_MUST_CHECK;
 /* Whether the init is to stop its children, but not the tasks, and call cli_init_again. */

@@ -126,7 +126,7 @@ const char *con_log_leader(const struct con_log *log);
 /* Waits until this member leads (CH_OK, *term) or the deadline. CH_CLOSED: the log has failed. */
 enum ch_outcome con_log_wait_lead(struct con_log *log, ch_time deadline,
                                   uint64_t *term) CH_WAITS BASE_MUST_CHECK;
-/* Why this log has failed for good: a write failed, or a state or command could not be read. NULL: it
+/* Why this log has failed for good: it could not write, restore or apply something. NULL: it
  * has not failed. A failed log neither leads nor follows. Close it and open it again. Borrowed
  * until then. */
 const char *con_log_failure(const struct con_log *log);
