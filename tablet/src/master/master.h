@@ -35,6 +35,7 @@ struct tab_master {
     struct ch_lock *lock;
     bool leading, stopping, dirty; /* dirty: a pass is wanted */
     struct ch_gate gate;
+    struct ch_gate *passing; /* of the running pass, or NULL */
     struct ch_cond wake, passed;
     uint64_t passes;       /* successful ones */
     ch_time failing_since; /* 0: the last one succeeded */
@@ -48,6 +49,8 @@ struct tab_master {
 
 /* Asks for a pass soon. */
 void tab_master_poke(struct tab_master *master);
+/* Also ends the running pass. It may wait for METADATA, which only the next one assigns. */
+void tab_master_begin_anew(struct tab_master *master);
 /* UNAVAILABLE: this master does not lead. */
 struct base_status tab_master_check(const struct tab_master *master) BASE_MUST_CHECK;
 /* The locks of all tabletservers, in `arena`. */

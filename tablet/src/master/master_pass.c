@@ -580,13 +580,45 @@ static CH_WAITS bool one_pass(struct tab_master *master)
     return good && pass.wrong == 0;
 }
 
+struct attempt {
+    struct tab_master *master;
+    bool clean;
+};
+
+static void attempt_fiber(void *arg)
+{
+    CH_FIBER_ENTRY();
+    struct attempt *attempt = arg;
+    attempt->clean = one_pass(attempt->master);
+}
+
+/* On a fiber of its own, so that tab_master_begin_anew can cut it short. */
+static CH_WAITS bool attempt_pass(struct tab_master *master)
+{
+    struct attempt attempt = { master };
+    struct ch_gather gather;
+    ch_gather_init(&gather, "pass");
+    master->passing = &gather.gate;
+    ch_gather_add(&gather, attempt_fiber, &attempt);
+    ch_gather_wait(&gather);
+    master->passing = NULL;
+    return attempt.clean;
+}
+
+void tab_master_begin_anew(struct tab_master *master)
+{
+    if (master->passing)
+        ch_gate_cancel(master->passing);
+    tab_master_poke(master);
+}
+
 void tab_master_pass_fiber(void *arg)
 {
     CH_FIBER_ENTRY();
     struct tab_master *master = arg;
     while (!master->stopping && !ch_cancelled()) {
         master->dirty = false;
-        bool clean = one_pass(master);
+        bool clean = attempt_pass(master);
         ch_time until = ch_in(master->env, clean ? IDLE_S * CH_S : AGAIN_MS * CH_MS);
         while (!master->dirty && ch_cond_wait(&master->wake, until) == CH_OK)
             ;

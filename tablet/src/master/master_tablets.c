@@ -187,7 +187,7 @@ static CH_WAITS struct base_status on_list(void *self, struct ch_call *call, con
 static struct base_status on_wake(void *self, struct ch_call *call, const void *request,
                                   void **reply)
 {
-    tab_master_poke(self);
+    tab_master_begin_anew(self);
     *reply = CH_MESSAGE(ch_call_arena(call), Strata__Tablet__V1__WakeReply,
                         strata__tablet__v1__wake_reply);
     return BASE_STATUS_OK;

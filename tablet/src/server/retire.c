@@ -180,6 +180,8 @@ void tab_server_retire(void *self)
         if (level < USERS)
             wait_for_peers(&retire, level);
         give_up_level(&retire, level);
+        if (level < USERS)
+            tab_server_wake_master(server);
         if (has_level(server, level))
             break; /* the tablets left need the levels above */
     }

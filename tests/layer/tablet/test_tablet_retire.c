@@ -181,11 +181,11 @@ static void write_in_a_hurry(void *arg)
     struct cell *cell = ((struct task *)arg)->cell;
     struct ch_naming *naming = cell_naming(cell);
     struct tab_client *client = cell_client(cell, naming);
-    for (int i = 0; i < CALLS; i++) {
+    for (int i = 0; i < ROWS; i++) {
         char key[16];
         snprintf(key, sizeof(key), "row%03d", i * 7 % ROWS);
-        OK(cell_set(client, key, "q", 2000, BASE_BYTES_LIT("v"), cell_in(cell, CH_S)));
-        (void)ch_sleep_until(ch_sim_tester_env(cell->sim), cell_in(cell, 5 * CH_MS));
+        OK(cell_set(client, key, "q", 2000, BASE_BYTES_LIT("v"), cell_in(cell, 2 * CH_S)));
+        (void)ch_sleep_until(ch_sim_tester_env(cell->sim), cell_in(cell, 10 * CH_MS));
     }
     tab_client_free(client);
     ch_naming_free(naming);
@@ -193,16 +193,22 @@ static void write_in_a_hurry(void *arg)
 
 /* The master gives the tablets away while their server stops, not after it has gone. Otherwise
  * each step of an upgrade would hold up clients for seconds. */
-Test(tablet_retire, no_write_waits_a_second)
+Test(tablet_retire, no_write_waits_for_seconds)
 {
-    for (size_t server = 0; server < 3; server++) {
-        struct cell *cell = cell_new(30 + server, 3, 1, NULL);
-        struct task task = { cell, ROWS };
-        ch_sim_do(cell->sim, write_rows, &task, cell_in(cell, 300 * CH_S));
+    struct cell *cell = cell_new(30, 3, 1, NULL);
+    struct task task = { cell, ROWS };
+    ch_sim_do(cell->sim, write_rows, &task, cell_in(cell, 300 * CH_S));
+    for (size_t round = 0; round < seeds_count(120); round++) {
+        size_t server = ch_sim_random(cell->sim) % 3;
+        /* On a slow network the server gives up METADATA in the middle of a pass. */
+        ch_sim_net_delay(cell->sim, 100 * CH_US, (ch_time)(1 + round % 8) * CH_MS);
         ch_sim_stop_begin(cell->servers[server].node);
         ch_sim_do(cell->sim, write_in_a_hurry, &task, cell_in(cell, 300 * CH_S));
-        cell_free(cell);
+        ch_sim_stop(cell->servers[server].node);
+        cell_start(&cell->servers[server]);
+        ch_sim_do(cell->sim, write_in_a_hurry, &task, cell_in(cell, 300 * CH_S));
     }
+    cell_free(cell);
 }
 
 static void scan_through_the_first(void *arg)
