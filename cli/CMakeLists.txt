@@ -10,3 +10,4 @@ file(GLOB_RECURSE templates CONFIGURE_DEPENDS RELATIVE ${CMAKE_CURRENT_SOURCE_DI
 foreach(template IN LISTS templates)
   configure_file(${template} ${CMAKE_RUNTIME_OUTPUT_DIRECTORY}/${template} COPYONLY)
 endforeach()
+configure_file(${CMAKE_SOURCE_DIR}/packages/programs.txt ${CMAKE_RUNTIME_OUTPUT_DIRECTORY}/programs.txt COPYONLY)

@@ -34,7 +34,7 @@ struct clu_package {
     Strata__Clustermgr__V1__Program *programs[CLU_PROGRAMS_MAX];
     size_t count;
 };
-/* Adds a machine's own programs, and those that the job files in FOLDER/jobs name. */
+/* Adds the programs that FOLDER/programs.txt names, one a line. */
 struct base_status clu_package_read(struct clu_package *package) CH_WAITS BASE_MUST_CHECK;
 /* Adds one program, unless it has been added. FAILED_PRECONDITION: it has no stamp, or that of
  * another version than the others. */

@@ -7,7 +7,7 @@
 #include "clustermgr/versions.h"
 #include "pb.h"
 
-enum { PIECE_BYTES = 1 << 20, JOB_FILE_MAX = 1 << 20 };
+enum { PIECE_BYTES = 1 << 20, LIST_BYTES_MAX = 8 << 10 };
 
 static bool made_of(struct base_bytes text, const char *signs)
 {
@@ -101,37 +101,18 @@ struct base_status clu_package_add(struct clu_package *package, struct base_byte
     return status;
 }
 
-/* Looks only for the line with the command, because the file may have keys of a later version. */
-static CH_WAITS struct base_status job_program_add(struct clu_package *package, const char *path)
-{
-    static const char key[] = "\ncommand: ";
-    struct base_buf text = { 0 };
-    struct base_status status = ch_file_read_all(package->env, path, JOB_FILE_MAX, &text);
-
-    base_buf_put_u8(&text, 0);
-    const char *at = base_failed(status) ? NULL : strstr((char *)text.data, key);
-    if (at && *(at += strlen(key)) != '/')
-        status = clu_package_add(package, base_bytes(at, strcspn(at, " \n")));
-    base_buf_free(&text);
-    if (status.code == BASE_NOT_FOUND) /* a build may leave layers out */
-        base_status_free(&status);
-    return status;
-}
-
 struct base_status clu_package_read(struct clu_package *package)
 {
-    const char *jobs = path_of(package, BASE_BYTES_LIT("jobs"));
-    char **names;
-    size_t count;
+    struct base_buf list = { 0 };
 
     BASE_TRY(clu_package_add(package, BASE_BYTES_LIT("strata")));
-    BASE_TRY(clu_package_add(package, BASE_BYTES_LIT("clusteragent")));
-    BASE_TRY(clu_package_add(package, BASE_BYTES_LIT("clustermaster")));
-    BASE_TRY(ch_dir_list(package->env, jobs, package->arena, &names, &count));
-    for (size_t i = 0; i < count; i++)
-        BASE_TRY(
-            job_program_add(package, base_arena_printf(package->arena, "%s/%s", jobs, names[i])));
-    return BASE_STATUS_OK;
+    struct base_status status = ch_file_read_all(
+        package->env, path_of(package, BASE_BYTES_LIT("programs.txt")), LIST_BYTES_MAX, &list);
+    base_buf_put_u8(&list, 0);
+    for (char *rest = (char *)list.data; !base_failed(status) && rest && *rest;)
+        status = clu_package_add(package, base_bytes_str(strsep(&rest, "\n")));
+    base_buf_free(&list);
+    return status;
 }
 
 static CH_WAITS struct base_status program_send(const struct clu_package *package,

@@ -37,6 +37,7 @@ soon "init m1 $old - gave up version 9.0.2: it was not found healthy in time" "$
 
 new=$(other 9.1.0 --level 90)
 shows "strata upgrade back returns to $old" upgrade "$new" --watch 0
+[ -x "$STRATA_DIR/machines/m1/agent/versions/9.1.0/backupscheduler" ] || fail "a program that no job runs yet was left out"
 "$strata" down --kill && "$strata" up --machines 2 || fail "the reboot"
 for process in init clusteragent clustermaster; do soon "$process m1 9.1.0" "$strata" upgrade status; done
 
