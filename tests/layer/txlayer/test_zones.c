@@ -184,6 +184,114 @@ Test(zones, one_that_comes_late_copies)
     run_zones(comes_late, 3, 3, 3, extra);
 }
 
+/* ---- a zone that the log has passed by ---- */
+
+enum { AWAY = 2, AWAY_ROWS = 1500 };
+static enum { CRASHED, PAUSED, TWICE } absence;
+
+/* Writes every step-th row of a database. `value` NULL deletes them. */
+static CH_WAITS void rows_write(const char *database, int count, int step, const char *value)
+{
+    for (int i = 0; i < count; i += step) {
+        char key[16], padded[3000];
+        uint64_t id[2] = { 6, ++next_id }, t;
+        snprintf(key, sizeof(key), "k%04d", i);
+        strncpy(padded, value ? value : "", sizeof(padded) - 1);
+        struct txn_write write = { .key = key_of(key),
+                                   .is_delete = !value,
+                                   .value = base_bytes(padded, value ? sizeof(padded) - 1 : 0) };
+        struct txn_commit commit = { .writes = &write,
+                                     .write_count = 1,
+                                     .idempotency_id = base_bytes(id, 16) };
+        OK(txn_commit(here, database, &commit, soon(), &t));
+    }
+}
+
+static CH_WAITS void log_pass_by(void)
+{
+    for (int i = 0; i < 4; i++) {
+        rows_write("filler", 200, 1, "filler");
+        rest(2 * CH_S);
+    }
+}
+
+static void away_too_long(void *arg)
+{
+    CH_FIBER_ENTRY();
+    struct ch_sim_node *node = world->servers[AWAY].node;
+    struct base_arena arena = { 0 };
+    struct txn_page page;
+    move_to(0);
+    rows_write("db", AWAY_ROWS, 1, "old");
+    rows_write("emptied", AWAY_ROWS, 1, "old"); /* more than one read of the copy brings */
+    rest(30 * CH_S);
+    if (absence == TWICE) { /* it is lost again in the middle of its copy */
+        ch_sim_crash(node);
+        rows_write("a", 1, 1, "copied first");
+        log_pass_by();
+        world_start(world, AWAY);
+        rest(5 * CH_S);
+        for (size_t rows = tablet_double_rows(world->zones[AWAY].tablet, "txdata"), i = 0;
+             rows == tablet_double_rows(world->zones[AWAY].tablet, "txdata") && i < 2000; i++)
+            rest(10 * CH_MS);
+        rest(250 * CH_MS);
+    }
+    absence == PAUSED ? ch_sim_pause(node, true) : ch_sim_crash(node);
+    rest(10 * CH_S);
+    rows_write("db", AWAY_ROWS, 2, "new");
+    rows_write("db", AWAY_ROWS, 3, NULL);
+    rows_write("emptied", AWAY_ROWS, 1, NULL);
+    log_pass_by();
+    rest(100 * CH_S);
+    log_pass_by(); /* by now the other zones have pruned all traces of the deleted rows */
+    absence == PAUSED ? ch_sim_pause(node, false) : world_start(world, AWAY);
+    rest(60 * CH_S);
+
+    move_to(AWAY);
+    for (int i = 0; i < AWAY_ROWS; i++) {
+        char key[16];
+        snprintf(key, sizeof(key), "k%04d", i);
+        const char *value = read_here(key, 0);
+        cr_assert_str_eq(value,
+                         i % 3 == 0   ? "-"
+                         : i % 2 == 0 ? "new"
+                                      : "old",
+                         "%s is %s", key, value);
+    }
+    OK(txn_scan(here, "emptied", 0, &(struct txn_scan){ 0 }, soon(), &arena, &page));
+    cr_assert_eq(page.count, 0);
+    cr_assert_leq(TIME(read_here("k0001", page.read_at)), 2, "another zone has answered");
+    base_arena_free(&arena);
+    leave();
+}
+
+static void run_away(int how)
+{
+    static const char *const extra[] = {
+        "--shards=1",      "--log-bytes=64KiB", "--behind-bytes=512KiB",
+        "--retention=10s", "--sweep-every=1s",  NULL
+    };
+    absence = how;
+    run_zones(away_too_long, 6, 3, 3, extra);
+}
+
+Test(zones, one_that_was_away_too_long_loses_the_rows_deleted_meanwhile)
+{
+    /* The log no longer has those deletes, and no other zone has a trace of them. */
+    run_away(CRASHED);
+}
+
+Test(zones, one_that_slept_too_long_forgets_what_it_had_in_memory)
+{
+    run_away(PAUSED);
+}
+
+Test(zones, a_copy_begins_anew_when_the_log_passes_by_again)
+{
+    /* The pages that it has copied are out of date. */
+    run_away(TWICE);
+}
+
 static void witnessed(void *arg)
 {
     CH_FIBER_ENTRY();

@@ -47,12 +47,10 @@ static void run_world(void *arg)
 static void run_seed(uint64_t seed, size_t zones, unsigned kinds)
 {
     /* Small limits reach what takes hours otherwise. */
-    const char *const extra[] = { "--shards",
-                                  "2",
-                                  "--log-bytes",
-                                  seed % 3 ? "6KiB" : "32MiB",
-                                  "--cache-bytes",
-                                  seed % 4 ? "3KiB" : "64MiB",
+    const char *const extra[] = { "--shards=2",
+                                  seed % 3 ? "--log-bytes=6KiB" : "--log-bytes=32MiB",
+                                  seed % 5 < 2 ? "--behind-bytes=4KiB" : "--behind-bytes=256MiB",
+                                  seed % 4 ? "--cache-bytes=3KiB" : "--cache-bytes=64MiB",
                                   zones > 1 && seed % 2 ? WORLD_WITNESS : NULL,
                                   NULL };
     struct run run = { .kinds = kinds };

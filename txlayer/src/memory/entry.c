@@ -15,6 +15,8 @@ struct txn__zone *txn__zone_find(struct txn__zones *zones, const char *name)
     return NULL;
 }
 
+enum { ZONE_COMPLETE = 1, ZONE_MISSED = 2 };
+
 static void put_zones(const struct txn__zones *zones, struct base_buf *out)
 {
     base_buf_put_u8(out, (uint8_t)zones->count);
@@ -23,8 +25,11 @@ static void put_zones(const struct txn__zones *zones, struct base_buf *out)
         base_buf_put_lenbytes(out, base_bytes_str(zone->name));
         base_buf_put_lenbytes(out, base_bytes_str(zone->server));
         base_buf_put_varint(out, zone->written);
-        base_buf_put_u8(out, zone->complete);
+        base_buf_put_u8(out,
+                        (zone->complete ? ZONE_COMPLETE : 0) | (zone->missed ? ZONE_MISSED : 0));
         base_buf_put_varint(out, zone->since);
+        if (zone->missed)
+            base_buf_put_varint(out, zone->missed);
     }
 }
 
@@ -46,13 +51,14 @@ static bool take_zones(struct base_bytes *in, struct txn__zones *zones)
         return false;
     for (zones->count = 0; zones->count < byte.data[0]; zones->count++) {
         struct txn__zone *zone = &zones->at[zones->count];
-        struct base_bytes complete;
+        struct base_bytes flags;
         if (!take_text(in, zone->name, sizeof(zone->name)) ||
             !take_text(in, zone->server, sizeof(zone->server)) ||
-            !base_take_varint(in, &zone->written) || !base_take_bytes(in, 1, &complete) ||
-            !base_take_varint(in, &zone->since))
+            !base_take_varint(in, &zone->written) || !base_take_bytes(in, 1, &flags) ||
+            !base_take_varint(in, &zone->since) ||
+            (flags.data[0] & ZONE_MISSED && !base_take_varint(in, &zone->missed)))
             return false;
-        zone->complete = complete.data[0];
+        zone->complete = flags.data[0] & ZONE_COMPLETE;
     }
     return true;
 }

@@ -26,6 +26,8 @@ struct txn__zone {
     /* It has all rows, also those from before it came. Else it neither leads nor reads. */
     bool complete;
     uint64_t since; /* it has the versions at and after this timestamp */
+    /* Entries up to this index may have passed it by, because it was too far behind. 0: never. */
+    uint64_t missed;
 };
 struct txn__zones {
     size_t count;

@@ -3,8 +3,10 @@
  * Each page is a strong read of its own. Everything newer comes through the log. A row is written
  * with the timestamp of its commit, so it does not matter which of the two writes it first.
  *
- * How far the copy has come is kept in the zone's data table, so that another delegate can go on.
- * */
+ * A zone that was away still has rows whose deletes it has missed. So the delegate also reads each
+ * page's range in its own table, and deletes what the page lacks (Z5).
+ *
+ * The zone's data table keeps how far the copy has come, so that another delegate can go on. */
 #include "base/codec.h"
 #include "chassis/log.h"
 #include "chassis/trouble.h"
@@ -26,14 +28,42 @@ struct copy {
     struct base_buf database, start; /* where to go on; start empty: behind this database */
     bool inside;                     /* within the database */
     bool over;                       /* all is copied; the leader is to know */
+    uint64_t missed;                 /* the zone's, when this copy began */
     uint64_t rows;
 };
 
+/* Waits until the zone's data table has all that this member has taken from the log by now. */
+static CH_WAITS struct base_status wait_written(struct txn__lead *lead, ch_time deadline)
+{
+    uint64_t index = lead->shard->whole;
+    while (txn__shard_written(lead->shard) < index) {
+        if (lead->closed)
+            return txn__lead_gone(lead);
+        if (ch_now(lead->env) >= deadline ||
+            ch_sleep_until(lead->env, ch_in(lead->env, 10 * CH_MS)) == CH_CANCELLED)
+            return base_status_make(BASE_UNAVAILABLE, "the data table of zone %s is behind",
+                                    lead->shard->zone);
+    }
+    return BASE_STATUS_OK;
+}
+
+/* The shard's first database behind *name in the zone's data table. Empty: there is none. */
+static CH_WAITS struct base_status next_own(struct txn__shard *shard, ch_time deadline,
+                                            struct base_arena *arena, struct base_bytes *name)
+{
+    do
+        BASE_TRY(txn__data_next_database(shard->tables, *name, deadline, arena, name));
+    while (name->len && txn__shard_of(*name, (uint32_t)shard->config->shards) != shard->index);
+    return BASE_STATUS_OK;
+}
+
 /* ---- the mark ---- */
 
+/* Each copy has a mark of its own, because the pages of an earlier one are out of date. */
 static const char *mark_name(const struct copy *copy, struct base_arena *arena)
 {
-    return base_arena_printf(arena, "copy of shard %u", copy->lead->shard->index);
+    return base_arena_printf(arena, "copy of shard %u after %llu", copy->lead->shard->index,
+                             (unsigned long long)copy->missed);
 }
 
 static CH_WAITS struct base_status save_mark(struct copy *copy, bool over)
@@ -106,27 +136,93 @@ static CH_WAITS struct base_status next_database(struct copy *copy, struct base_
     request.shard = copy->lead->shard->index;
     request.after = ch_data_of(base_buf_bytes(&copy->database));
     BASE_TRY(call_leader(copy, METHOD(LIST_DATABASES), &request, arena, (void **)&reply));
-    if (!reply->n_databases) {
+    struct base_bytes name =
+        base_buf_bytes(&copy->database); /* the leader may have no trace of it */
+    BASE_TRY(next_own(copy->lead->shard, ch_in(copy->lead->env, PAGE_MS * CH_MS), arena, &name));
+    if (reply->n_databases &&
+        (!name.len || base_bytes_cmp(ch_bytes_of(reply->databases[0]), name) < 0))
+        name = ch_bytes_of(reply->databases[0]);
+    if (!name.len) {
         copy->over = true;
         ch_info(copy->lead->env, "%s: copied %llu rows into this zone", copy->lead->shard->name,
                 (unsigned long long)copy->rows);
         return save_mark(copy, true);
     }
     base_buf_clear(&copy->database);
-    base_buf_put_bytes(&copy->database, ch_bytes_of(reply->databases[0]));
+    base_buf_put_bytes(&copy->database, name);
     base_buf_clear(&copy->start);
     copy->inside = true;
     return BASE_STATUS_OK;
 }
 
-static CH_WAITS struct base_status copy_page(struct copy *copy, struct base_arena *arena)
+static CH_WAITS struct base_status put(struct txn__lead *lead, const struct txn__cell_write *cells,
+                                       size_t count)
+{
+    for (size_t i = 0; i < count; i += TXN__MUTATIONS_MAX) {
+        size_t left = count - i;
+        ch_time deadline = ch_in(lead->env, TXN__TABLE_CALL_MS * CH_MS);
+        BASE_TRY(txn__lead_confirm(lead, deadline)); /* A3 */
+        BASE_TRY(txn__data_put(lead->shard->tables, &cells[i],
+                               left < TXN__MUTATIONS_MAX ? left : TXN__MUTATIONS_MAX, false,
+                               deadline));
+    }
+    return BASE_STATUS_OK;
+}
+
+/* Deletes the rows that this zone has in the page's range and the page lacks. Where the zone has
+ * more there than one read brings, it cuts the page short. */
+static CH_WAITS struct base_status delete_others(struct copy *copy,
+                                                 Strata__Txlayer__V1__ScanReply *page,
+                                                 struct base_arena *arena)
 {
     struct txn__lead *lead = copy->lead;
+    struct base_bytes database = base_buf_bytes(&copy->database);
+    struct txn__data_range range = {
+        .from = txn__full_key_in(arena, database, base_buf_bytes(&copy->start)),
+        .to = page->more ? txn__full_key_in(arena, database, ch_bytes_of(page->next))
+                         : txn__full_end_in(arena, database, BASE_BYTES_EMPTY),
+        .timestamp = page->read_at,
+        .rows_max = TXN__PAGE_LOOKS,
+        .found_max = TXN__PAGE_LOOKS,
+        .bytes_max = 4 * TXN__PAGE_BYTES,
+        .until = ch_in(lead->env, PAGE_MS / TXN__PAGE_TIME_DIVISOR * CH_MS),
+    };
+    struct txn__table_row *rows;
+    struct base_bytes key = BASE_BYTES_EMPTY;
+    size_t count, passed = 0, gone = 0;
+    bool complete;
+    BASE_TRY(txn__data_scan(lead->shard->tables, &range, ch_in(lead->env, PAGE_MS * CH_MS), arena,
+                            &rows, &count, &complete));
+    struct txn__cell_write *cells = BASE_NEW_ARRAY(arena, struct txn__cell_write, count);
+    struct txn__logged_write *deletes = BASE_NEW_ARRAY(arena, struct txn__logged_write, count);
+    for (size_t i = 0; i < count; i++) {
+        key = base_bytes(rows[i].key.data + database.len + 1, rows[i].key.len - database.len - 1);
+        while (passed < page->n_rows &&
+               base_bytes_cmp(ch_bytes_of(page->rows[passed]->key), key) <= 0)
+            passed++;
+        if (!rows[i].seen.found ||
+            (passed && base_bytes_eq(ch_bytes_of(page->rows[passed - 1]->key), key)))
+            continue;
+        deletes[i] = (struct txn__logged_write){ .is_delete = true, .key = key };
+        cells[gone++] = (struct txn__cell_write){ database, page->read_at, &deletes[i] };
+    }
+    if (!complete) {
+        page->n_rows = passed;
+        page->more = true;
+        page->next = ch_data_of(txn__place(arena, key, false, true));
+    }
+    return put(lead, cells, gone);
+}
+
+static CH_WAITS struct base_status copy_page(struct copy *copy, struct base_arena *arena)
+{
     Strata__Txlayer__V1__ScanRequest request = STRATA__TXLAYER__V1__SCAN_REQUEST__INIT;
     Strata__Txlayer__V1__ScanReply *reply;
     request.database = ch_data_of(base_buf_bytes(&copy->database));
     request.start = ch_data_of(base_buf_bytes(&copy->start));
     BASE_TRY(call_leader(copy, METHOD(SCAN), &request, arena, (void **)&reply));
+    if (copy->missed)
+        BASE_TRY(delete_others(copy, reply, arena));
     struct txn__cell_write *cells = BASE_NEW_ARRAY(arena, struct txn__cell_write, reply->n_rows);
     struct txn__logged_write *writes =
         BASE_NEW_ARRAY(arena, struct txn__logged_write, reply->n_rows);
@@ -136,14 +232,7 @@ static CH_WAITS struct base_status copy_page(struct copy *copy, struct base_aren
         cells[i] = (struct txn__cell_write){ base_buf_bytes(&copy->database),
                                              reply->rows[i]->timestamp, &writes[i] };
     }
-    for (size_t i = 0; i < reply->n_rows; i += TXN__MUTATIONS_MAX) {
-        size_t left = reply->n_rows - i;
-        ch_time deadline = ch_in(lead->env, TXN__TABLE_CALL_MS * CH_MS);
-        BASE_TRY(txn__lead_confirm(lead, deadline));
-        BASE_TRY(txn__data_put(lead->shard->tables, &cells[i],
-                               left < TXN__MUTATIONS_MAX ? left : TXN__MUTATIONS_MAX, false,
-                               deadline));
-    }
+    BASE_TRY(put(copy->lead, cells, reply->n_rows));
     copy->rows += reply->n_rows;
     copy->inside = reply->more;
     base_buf_clear(&copy->start);
@@ -162,9 +251,21 @@ static CH_WAITS struct base_status step(struct copy *copy)
     else if (!copy->over)
         status = next_database(copy, &arena);
     if (!base_failed(status) && copy->over)
-        status = txn__follow_copied(lead, ch_in(lead->env, TXN__CONFIRM_MS * CH_MS));
+        status = txn__follow_copied(lead, copy->missed, ch_in(lead->env, TXN__CONFIRM_MS * CH_MS));
     base_arena_free(&arena);
     return status;
+}
+
+/* A row of a missed entry that came to the table behind its page would stay for ever. So the copy
+ * waits for earlier delegates to lose their right to write (A3), and for this one's own rows. */
+static CH_WAITS struct base_status begin(struct copy *copy)
+{
+    struct ch_env *env = copy->lead->env;
+    if (copy->missed) {
+        (void)!ch_sleep_until(env, ch_in(env, (TXN__FRESH_MS + TXN__TABLE_CALL_MS) * CH_MS));
+        BASE_TRY(wait_written(copy->lead, ch_in(env, PAGE_MS * CH_MS)));
+    }
+    return load_mark(copy);
 }
 
 static void run_copier(void *arg)
@@ -178,15 +279,16 @@ static void run_copier(void *arg)
     while (!lead->closed && ch_sleep_until(lead->env, ch_in(lead->env, rest)) != CH_CANCELLED) {
         const struct txn__zone *zone = txn__shard_zone(lead->shard);
         rest = LOOK_MS * CH_MS;
-        if (!zone || zone->complete) {
+        if (!zone || zone->complete || zone->missed != copy.missed) {
             loaded = copy.over = false;
+            copy.missed = zone ? zone->missed : 0;
             continue;
         }
         ch_time begun = ch_now(lead->env);
-        struct base_status status = loaded ? step(&copy) : load_mark(&copy);
+        struct base_status status = loaded ? step(&copy) : begin(&copy);
+        if (!copy.over) /* the copy takes half of the time at most */
+            rest = loaded ? ch_now(lead->env) - begun : 0;
         loaded = loaded || !base_failed(status);
-        rest =
-            copy.over ? LOOK_MS * CH_MS : ch_now(lead->env) - begun; /* half of the time at most */
         if (!base_failed(status)) {
             pause_ms = TXN__RETRY_MS_MIN;
             ch_trouble_over(lead->env, lead->copying);
@@ -208,35 +310,19 @@ struct base_status txn__copy_start(struct txn__lead *lead)
 
 /* ---- the leader's part ---- */
 
-/* What is not in the table yet and was committed before the zone came would be in no list. So the
- * leader first writes what it has. */
-static CH_WAITS struct base_status wait_written(struct txn__lead *lead, ch_time deadline)
-{
-    uint64_t index = lead->shard->whole;
-    while (txn__shard_written(lead->shard) < index) {
-        if (lead->closed)
-            return txn__lead_gone(lead);
-        if (ch_now(lead->env) >= deadline ||
-            ch_sleep_until(lead->env, ch_in(lead->env, 10 * CH_MS)) == CH_CANCELLED)
-            return base_status_make(BASE_UNAVAILABLE, "the leader's data table is behind");
-    }
-    return BASE_STATUS_OK;
-}
-
 struct base_status txn__copy_list(struct txn__lead *lead, struct base_bytes after, ch_time deadline,
                                   struct base_arena *arena,
                                   Strata__Txlayer__V1__ListDatabasesReply *reply)
 {
-    struct txn__shard *shard = lead->shard;
     struct base_bytes name = after;
     reply->databases = BASE_NEW_ARRAY(arena, ProtobufCBinaryData, DATABASES_MAX);
+    /* Else a database that is only in memory would be in no list. */
     BASE_TRY(wait_written(lead, deadline));
     while (reply->n_databases < DATABASES_MAX) {
-        BASE_TRY(txn__data_next_database(shard->tables, name, deadline, arena, &name));
+        BASE_TRY(next_own(lead->shard, deadline, arena, &name));
         if (!name.len)
             break;
-        if (txn__shard_of(name, (uint32_t)shard->config->shards) == shard->index)
-            reply->databases[reply->n_databases++] = ch_data_of(name);
+        reply->databases[reply->n_databases++] = ch_data_of(name);
     }
     return BASE_STATUS_OK;
 }

@@ -9,7 +9,6 @@
 #include "strata/txlayer/v1/txlayer.strata.h"
 
 enum {
-    FRESH_MS = 5000,
     ASK_MS = 500,   /* then there may be another leader */
     PAST_MS = 1000, /* a read at an older timestamp is one of the past */
 };
@@ -22,7 +21,8 @@ static uint64_t behind(const struct txn__shard *shard)
     return bytes;
 }
 
-static CH_WAITS struct base_status ask(struct txn__lead *lead, uint64_t at, bool copied,
+/* `copied`: NULL, or the entry up to which the zone has copied what it had missed. */
+static CH_WAITS struct base_status ask(struct txn__lead *lead, uint64_t at, const uint64_t *copied,
                                        ch_time deadline, uint64_t *timestamp, uint64_t *index)
 {
     struct txn__shard *shard = lead->shard;
@@ -38,7 +38,8 @@ static CH_WAITS struct base_status ask(struct txn__lead *lead, uint64_t at, bool
     request.member = ch_data_str(shard->self);
     request.written = txn__shard_written(shard);
     request.behind = behind(shard);
-    request.copied = copied;
+    request.copied = copied != NULL;
+    request.missed = copied ? *copied : 0;
     base_arena_init(&arena);
     struct base_status status = ch_client_call(
         txn__peer(shard->peers, leader),
@@ -75,7 +76,7 @@ static CH_WAITS struct base_status ask_for_all(struct txn__lead *lead, ch_time d
     ch_time until = since + ASK_MS * CH_MS;
     following->asking = true;
     struct base_status status =
-        ask(lead, 0, false, until < deadline ? until : deadline, &timestamp, &index);
+        ask(lead, 0, NULL, until < deadline ? until : deadline, &timestamp, &index);
     following->asking = false;
     if (!base_failed(status)) {
         following->answered = number;
@@ -126,22 +127,23 @@ struct base_status txn__follow_at(struct txn__lead *lead, uint64_t timestamp, ch
         BASE_TRY(txn__follow_now(lead, deadline, &now));
     if (timestamp <= following->decided)
         return BASE_STATUS_OK;
-    BASE_TRY(ask(lead, timestamp, false, deadline, &timestamp, &index));
+    BASE_TRY(ask(lead, timestamp, NULL, deadline, &timestamp, &index));
     return wait_taken(lead, index, deadline);
 }
 
 struct base_status txn__follow_confirm(struct txn__lead *lead, ch_time deadline)
 {
     uint64_t timestamp;
-    if (lead->following.answered && ch_now(lead->env) - lead->following.since < FRESH_MS * CH_MS)
+    if (lead->following.answered &&
+        ch_now(lead->env) - lead->following.since < TXN__FRESH_MS * CH_MS)
         return BASE_STATUS_OK;
     return txn__follow_now(lead, deadline, &timestamp);
 }
 
-struct base_status txn__follow_copied(struct txn__lead *lead, ch_time deadline)
+struct base_status txn__follow_copied(struct txn__lead *lead, uint64_t missed, ch_time deadline)
 {
     uint64_t timestamp, index;
-    return ask(lead, 0, true, deadline, &timestamp, &index);
+    return ask(lead, 0, &missed, deadline, &timestamp, &index);
 }
 
 /* ---- connections ---- */

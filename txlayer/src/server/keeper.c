@@ -134,6 +134,7 @@ static CH_WAITS void serve_term(struct txn__shard *shard)
             (unsigned long long)lead->term, base_status_text(&lead->why));
     ch_gate_stop(&lead->gate);
     shard->lead = NULL;
+    shard->zones = shard->logged;
     ch_cond_broadcast(&shard->turn);
     txn__lead_unref(lead);
 }
@@ -157,7 +158,7 @@ static void keep_shard(void *arg)
     CH_FIBER_ENTRY();
     struct txn__shard *shard = arg;
     while (!ch_cancelled()) {
-        if (!shard->term && !txn__shard_serves(shard))
+        if (txn__shard_outdated(shard) || (!shard->term && !txn__shard_serves(shard)))
             (void)!ch_cond_wait(&shard->turn, CH_NEVER);
         else if (shard->term && !TAILQ_EMPTY(&shard->arrivals)) /* decided before */
             (void)!ch_cond_wait(&shard->taken, CH_NEVER);

@@ -34,6 +34,7 @@ enum {
     TXN__GAP_ROWS_MIN = 4,        /* deleted rows side by side that are worth a gap of their own */
     TXN__LOOK_ROWS = 256,         /* rows between two checks of how long the fiber has run */
     TXN__CONFIRM_MS = 1000,       /* to find out whether this member still leads */
+    TXN__FRESH_MS = 5000, /* a delegate may write for so long after it has asked the leader */
     TXN__RETRY_MS_MIN = 2,
     TXN__RETRY_MS_MAX = 500,
     TXN__PAGE_BYTES = 1 << 20, /* of a scan's page */
@@ -186,11 +187,11 @@ struct base_status txn__follow_at(struct txn__lead *lead, uint64_t timestamp,
 /* After OK, this member was up to date lately. */
 struct base_status txn__follow_confirm(struct txn__lead *lead,
                                        ch_time deadline) CH_WAITS BASE_MUST_CHECK;
-/* Tells the leader that the zone has copied everything. */
-struct base_status txn__follow_copied(struct txn__lead *lead,
+/* Tells the leader that the zone has copied everything, also what it has `missed`. */
+struct base_status txn__follow_copied(struct txn__lead *lead, uint64_t missed,
                                       ch_time deadline) CH_WAITS BASE_MUST_CHECK;
 
-/* ---- copy.c: how a new zone gets what was committed before it came ---- */
+/* ---- copy.c: how a zone gets what the log cannot bring it ---- */
 struct base_status txn__copy_start(struct txn__lead *lead) BASE_MUST_CHECK;
 struct base_status txn__copy_list(
     struct txn__lead *lead, struct base_bytes after, ch_time deadline, struct base_arena *arena,

@@ -31,6 +31,9 @@ static const struct ch_config_key keys[] = {
         txn__config, log_bytes, "log-bytes", CH_CONFIG_SIZE, "32MiB",
         "bytes of a shard's log after which a member saves its state and drops what is in the "
         "data table"),
+    CH_CONFIG(
+        txn__config, behind_bytes, "behind-bytes", CH_CONFIG_SIZE, "256MiB",
+        "bytes of a shard's log that are kept for a zone that is away; beyond them it has to copy"),
     CH_CONFIG(txn__config, sweep_every, "sweep-every", CH_CONFIG_DURATION, "600s",
               "pause between two sweeps that remove versions older than the retention"),
     CH_CONFIG(txn__config, sweep_behind, "sweep-behind", CH_CONFIG_DURATION, "60s",

@@ -64,6 +64,11 @@ uint64_t txn__shard_written(const struct txn__shard *shard)
     return shard->unwritten ? shard->unwritten->first - 1 : shard->whole;
 }
 
+bool txn__shard_outdated(const struct txn__shard *shard)
+{
+    return !TAILQ_EMPTY(&shard->arrivals) && TAILQ_FIRST(&shard->arrivals)->is_image;
+}
+
 void txn__shard_batch_written(struct txn__shard *shard)
 {
     struct txn__batch *batch = shard->unwritten;
@@ -105,8 +110,17 @@ static struct base_status take_ids(struct txn__shard *shard, struct txn__batch *
 
 /* What the leader says of the zones. The member that serves a zone knows better what is written
  * there. */
-static void take_zones(struct txn__shard *shard, const struct txn__zones *zones)
+static void take_zones(struct txn__shard *shard, struct txn__zones *zones)
 {
+    /* An image knows the zones better than the entries that follow it at first. */
+    for (size_t i = 0; i < zones->count; i++) {
+        const struct txn__zone *known = txn__zone_find(&shard->logged, zones->at[i].name);
+        if (known && known->missed > zones->at[i].missed)
+            zones->at[i] = *known;
+    }
+    shard->logged = *zones;
+    if (shard->lead && !shard->lead->delegate)
+        return;
     shard->zones = *zones;
     const struct txn__zone *zone = txn__shard_zone(shard);
     if (shard->lead && !txn__shard_serves(shard))
@@ -149,8 +163,7 @@ static CH_WAITS struct base_status take_entry(struct txn__shard *shard,
     }
     shard->whole = arrival->index;
     shard->closed = max(shard->closed, entry.closed);
-    if (!shard->lead || shard->lead->delegate)
-        take_zones(shard, &zones);
+    take_zones(shard, &zones);
     if (shard->lead)
         txn__log_taken(shard->lead, arrival->index);
     return BASE_STATUS_OK;
@@ -170,7 +183,8 @@ static void forget_all(struct txn__shard *shard)
 static struct base_status take_image(struct txn__shard *shard, const struct txn__arrival *arrival)
 {
     struct txn__image image;
-    BASE_TRY(txn__image_decode(base_bytes(arrival->bytes, arrival->len), &image, &shard->zones));
+    BASE_TRY(txn__image_decode(base_bytes(arrival->bytes, arrival->len), &image, &shard->logged));
+    shard->zones = shard->logged;
     forget_all(shard);
     txn__ids_free(shard->ids);
     shard->ids = txn__ids_new(TXN__IDS_MAX);
@@ -178,6 +192,7 @@ static struct base_status take_image(struct txn__shard *shard, const struct txn_
     shard->limit = max(shard->limit, image.limit);
     shard->whole = image.index;
     shard->written_timestamp = shard->forgotten_timestamp = image.timestamp;
+    ch_cond_broadcast(&shard->turn);
     return BASE_STATUS_OK;
 }
 
@@ -192,6 +207,9 @@ static void run_taker(void *arg)
             (void)!ch_cond_wait(&shard->arrived, CH_NEVER);
             continue;
         }
+        if (shard->lead && arrival->is_image) /* the rows in its memory are out of date */
+            txn__lead_close(shard->lead,
+                            base_status_make(BASE_UNAVAILABLE, "this member was too far behind"));
         if (shard->lead && (shard->lead->closed || !shard->lead->ready)) { /* it uses the batches */
             (void)!ch_cond_wait(&shard->turn, CH_NEVER);
             continue;
@@ -236,9 +254,10 @@ static uint64_t covered(void *self)
 {
     const struct txn__shard *shard = self;
     uint64_t index = txn__shard_written(shard);
-    for (size_t i = 0; i < shard->zones.count; i++)
-        if (strcmp(shard->zones.at[i].name, shard->zone) != 0 && shard->zones.at[i].written < index)
-            index = shard->zones.at[i].written;
+    for (size_t i = 0; i < shard->logged.count; i++)
+        if (strcmp(shard->logged.at[i].name, shard->zone) != 0 &&
+            shard->logged.at[i].written < index)
+            index = shard->logged.at[i].written;
     return index;
 }
 
@@ -248,7 +267,7 @@ static void save(void *self, struct base_buf *out)
     txn__image_encode(&(struct txn__image){ .index = covered(self),
                                             .timestamp = shard->written_timestamp,
                                             .limit = shard->limit,
-                                            .zones = &shard->zones },
+                                            .zones = &shard->logged },
                       out);
     txn__ids_save(shard->ids, out);
 }

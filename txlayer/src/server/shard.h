@@ -37,6 +37,7 @@ struct txn__config {
     ch_time retention;                    /* of old versions */
     uint64_t cache_bytes, conflict_bytes; /* of one shard */
     uint64_t log_bytes;                   /* that make a snapshot due */
+    uint64_t behind_bytes;                /* that a zone may lack before it has to copy */
     ch_time sweep_every, sweep_behind;
     bool sweep_off;
     bool witness; /* its members only vote and keep the log */
@@ -96,7 +97,8 @@ struct txn__shard {
     struct txn__ids *ids;
     struct txn__ages ages;
     uint64_t limit, closed;         /* the greatest of all entries */
-    struct txn__zones zones;        /* a leader's own are newer than what the log says */
+    struct txn__zones logged;       /* as of the newest entry */
+    struct txn__zones zones;        /* the same, with a leader's changes that are not decided yet */
     uint64_t bytes;                 /* of all batches taken so far */
     uint64_t whole;                 /* all entries up to here are complete batches, and taken */
     struct txn__batch_list batches; /* the newest ones, in order */
@@ -131,6 +133,8 @@ uint64_t txn__shard_written(const struct txn__shard *shard);
 struct txn__zone *txn__shard_zone(struct txn__shard *shard);
 /* Whether this member writes and reads its zone's data table for the shard. */
 bool txn__shard_serves(struct txn__shard *shard);
+/* Whether an image waits to take the place of this member's state. No lead may begin meanwhile. */
+bool txn__shard_outdated(const struct txn__shard *shard);
 /* The first unwritten batch is in the data table now. */
 void txn__shard_batch_written(struct txn__shard *shard);
 

@@ -11,8 +11,6 @@
 enum {
     TEND_MS = 1000,
     SILENT_MS = 3000, /* a member that was silent for longer does not serve a zone */
-    /* A zone that lacks so much must copy, so that the logs need not keep it. */
-    BEHIND_BYTES_MAX = 256 << 20,
 };
 
 void txn__zone_of(const char *target, char name[TXN__ZONE_NAME_MAX])
@@ -106,11 +104,11 @@ static void tend(struct txn__lead *lead)
         struct txn__zone *zone = &shard->zones.at[i];
         choose_server(lead, &view, zone);
         if (strcmp(zone->name, shard->zone) == 0 ||
-            shard->bytes - lead->bytes_of[i] < BEHIND_BYTES_MAX)
+            shard->bytes - lead->bytes_of[i] < shard->config->behind_bytes)
             continue;
         ch_warn(lead->env, "%s: zone %s is too far behind and has to copy", shard->name,
                 zone->name);
-        zone->written = shard->whole;
+        zone->written = zone->missed = shard->whole;
         zone->complete = false;
         lead->bytes_of[i] = shard->bytes;
         txn__log_touch(lead);
@@ -155,7 +153,7 @@ static void take_report(struct txn__lead *lead, const Strata__Txlayer__V1__Follo
         if (zone->written < request->written)
             zone->written = request->written;
         lead->bytes_of[i] = lead->shard->bytes - request->behind;
-        if (request->copied && !zone->complete) {
+        if (request->copied && request->missed == zone->missed && !zone->complete) {
             zone->complete = true;
             zone->since = now;
             ch_info(lead->env, "%s: zone %s is complete", lead->shard->name, zone->name);
