@@ -1,5 +1,5 @@
 /* cli.h: what the subcommands of `strata` share. Private to cli. A subcommand is a function on the
- * main fiber of a real env; it returns the exit value. Its cell is in the folder cli->dir (main.c). */
+ * main fiber of a real env; it returns the exit value. Its cell is in the folder cli->dir. */
 #ifndef CLI_CLI_H
 #define CLI_CLI_H
 
@@ -116,6 +116,11 @@ struct base_status cli_names_call(struct cli *cli, int method, const void *reque
 struct base_status cli_master_call(struct cli *cli, const struct ch_method *method,
                                    const void *request, int64_t timeout_ms,
                                    void *reply) CH_WAITS BASE_MUST_CHECK;
+/* The node at a path and all below it. _get: *value is empty when there is none. */
+struct base_status cli_names_list(struct cli *cli, const char *path,
+                                  CLI_NAMES_PB(ListReply) * *reply) CH_WAITS BASE_MUST_CHECK;
+struct base_status cli_name_get(struct cli *cli, const char *path,
+                                struct base_bytes *value) CH_WAITS BASE_MUST_CHECK;
 /* Write and delete a node of the names, whatever its version. */
 struct base_status cli_name_set(struct cli *cli, const char *path,
                                 struct base_bytes value) CH_WAITS BASE_MUST_CHECK;
@@ -126,6 +131,11 @@ struct base_status cli_machines_list(struct cli *cli, int64_t timeout_ms,
 const CLI_PB(Machine) * cli_machine_of(const CLI_PB(ListMachinesReply) * reply, const char *name);
 /* Sleeps between two looks. False: the deadline has passed, or the command was interrupted. */
 bool cli_poll(struct cli *cli, int64_t ms, ch_time deadline) CH_WAITS;
+/* One try at the process with this address. */
+struct base_status cli_call(struct cli *cli, const char *address, const struct ch_method *method,
+                            const void *request, int64_t timeout_ms,
+                            void *reply) CH_WAITS BASE_MUST_CHECK;
+/* Repeats a call that did not arrive, because an init restarts its agent at once. */
 struct base_status cli_agent_call(struct cli *cli, const char *address, int method,
                                   const void *request, int64_t timeout_ms,
                                   void *reply) CH_WAITS BASE_MUST_CHECK;

@@ -45,16 +45,12 @@ static void member_ask(void *arg)
     const struct asked *asked = arg;
     struct cli *cli = asked->cli;
     struct cli_member *member = asked->member;
-    struct ch_call_options options = { .deadline = ch_in(cli->env, ASK_MS * CH_MS),
-                                       .no_retry = true };
     CON_PB(GetGroupRequest) request = STRATA__CONSENSUS__V1__GET_GROUP_REQUEST__INIT;
-    struct ch_client *client = ch_client_new(cli->env, member->address, NULL);
     struct base_status status;
 
     request.group = ch_data_str(asked->group);
-    status = ch_client_call(client, method_of(STRATA__CONSENSUS__V1__CONSENSUS__GET_GROUP),
-                            &request, &options, &cli->arena, (void **)&member->reply);
-    ch_client_free(client);
+    status = cli_call(cli, member->address, method_of(STRATA__CONSENSUS__V1__CONSENSUS__GET_GROUP),
+                      &request, ASK_MS, &member->reply);
     if (base_failed(status)) {
         member->reply = NULL;
         member->trouble = status.code == BASE_NOT_FOUND ? "not in a group yet" : "does not answer";

@@ -159,13 +159,18 @@ static char *whole_path(const char *path)
     return whole;
 }
 
+static bool is(const struct invocation *call, const char *command)
+{
+    return strcmp(call->command->name, command) == 0;
+}
+
 /* The cell's folder, as help() says. NULL: there is no such context. */
 static const char *dir_choose(struct cli *cli, const struct invocation *call)
 {
     const char *usual = getenv("STRATA_DIR"), *context = cli_context_dir(cli, call->context);
-    cli_fn *fn = call->command->fn;
-    bool runs_here = fn == cli_up || fn == cli_down || fn == cli_cell || fn == cli_machine_init ||
-                     (fn == cli_machine && call->argc > 1 && strcmp(call->argv[1], "join") == 0);
+    bool runs_here = is(call, "up") || is(call, "down") || is(call, "cell") ||
+                     is(call, "machine-init") ||
+                     (is(call, "machine") && call->argc > 1 && strcmp(call->argv[1], "join") == 0);
     struct stat installed;
 
     if (call->dir || call->context)

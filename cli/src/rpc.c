@@ -35,6 +35,24 @@ struct base_status cli_names_call(struct cli *cli, int method, const void *reque
                            timeout_ms, reply);
 }
 
+struct base_status cli_names_list(struct cli *cli, const char *path,
+                                  CLI_NAMES_PB(ListReply) * *reply)
+{
+    CLI_NAMES_PB(ListRequest) request = STRATA__CHASSIS__V1__LIST_REQUEST__INIT;
+
+    request.prefix = ch_data_str(path);
+    return cli_names_call(cli, STRATA__CHASSIS__V1__NAMES__LIST, &request, CLI_CALL_MS, reply);
+}
+
+struct base_status cli_name_get(struct cli *cli, const char *path, struct base_bytes *value)
+{
+    CLI_NAMES_PB(ListReply) *reply = NULL;
+
+    BASE_TRY(cli_names_list(cli, path, &reply));
+    *value = reply->n_nodes ? ch_bytes_of(reply->nodes[0]->value) : BASE_BYTES_EMPTY;
+    return BASE_STATUS_OK;
+}
+
 struct base_status cli_name_set(struct cli *cli, const char *path, struct base_bytes value)
 {
     CLI_NAMES_PB(SetRequest) request = STRATA__CHASSIS__V1__SET_REQUEST__INIT;
@@ -79,32 +97,41 @@ bool cli_poll(struct cli *cli, int64_t ms, ch_time deadline)
            ch_sleep_until(cli->env, ch_in(cli->env, ms * CH_MS)) == CH_TIMEOUT;
 }
 
-struct base_status cli_agent_call(struct cli *cli, const char *address, int method,
-                                  const void *request, int64_t timeout_ms, void *reply)
+static CH_WAITS struct base_status call(struct cli *cli, const char *address,
+                                        const struct ch_method *method, const void *request,
+                                        int64_t timeout_ms, bool once, void *reply)
 {
-    struct ch_call_options options = { .deadline = ch_in(cli->env, timeout_ms * CH_MS) };
+    struct ch_call_options options = { .deadline = ch_in(cli->env, timeout_ms * CH_MS),
+                                       .no_retry = once };
     struct ch_client *client = ch_client_new(cli->env, address, NULL);
     struct base_status status =
-        ch_client_call(client, &strata__clustermgr__v1__agent__service.methods[method], request,
-                       &options, &cli->arena, reply);
+        ch_client_call(client, method, request, &options, &cli->arena, reply);
 
     ch_client_free(client);
     return status;
 }
 
+struct base_status cli_call(struct cli *cli, const char *address, const struct ch_method *method,
+                            const void *request, int64_t timeout_ms, void *reply)
+{
+    return call(cli, address, method, request, timeout_ms, true, reply);
+}
+
+struct base_status cli_agent_call(struct cli *cli, const char *address, int method,
+                                  const void *request, int64_t timeout_ms, void *reply)
+{
+    return call(cli, address, &strata__clustermgr__v1__agent__service.methods[method], request,
+                timeout_ms, false, reply);
+}
+
 bool cli_serving(struct cli *cli, const char *address)
 {
-    struct ch_call_options options = { .deadline = ch_in(cli->env, CH_S), .no_retry = true };
-    struct ch_client *client = ch_client_new(cli->env, address, NULL);
-    Grpc__Health__V1__HealthCheckRequest request;
+    Grpc__Health__V1__HealthCheckRequest request = GRPC__HEALTH__V1__HEALTH_CHECK_REQUEST__INIT;
     Grpc__Health__V1__HealthCheckResponse *response = NULL;
-    struct base_status status;
+    struct base_status status = cli_call(
+        cli, address, &grpc__health__v1__health__service.methods[GRPC__HEALTH__V1__HEALTH__CHECK],
+        &request, 1000, &response);
 
-    grpc__health__v1__health_check_request__init(&request);
-    status = ch_client_call(
-        client, &grpc__health__v1__health__service.methods[GRPC__HEALTH__V1__HEALTH__CHECK],
-        &request, &options, &cli->arena, (void **)&response);
-    ch_client_free(client);
     return base_status_drop(status) == BASE_OK &&
            response->status == GRPC__HEALTH__V1__HEALTH_CHECK_RESPONSE__SERVING_STATUS__SERVING;
 }

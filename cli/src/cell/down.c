@@ -24,26 +24,15 @@ static void drain_fiber(void *arg)
 {
     CH_FIBER_ENTRY();
     struct drain *drain = arg;
-    struct ch_call_options options = { .deadline = ch_in(drain->cli->env, DRAIN_MS * CH_MS) };
-    struct ch_client *client = ch_client_new(drain->cli->env, drain->agent, NULL);
-    struct base_arena arena;
-    CLI_PB(DrainRequest) request;
+    CLI_PB(DrainRequest) request = STRATA__CLUSTERMGR__V1__DRAIN_REQUEST__INIT;
     CLI_PB(DrainReply) *reply = NULL;
-    struct base_status status;
 
-    base_arena_init(&arena);
-    strata__clustermgr__v1__drain_request__init(&request);
     request.start_order = drain->order;
-    status = ch_client_call(
-        client,
-        &strata__clustermgr__v1__agent__service.methods[STRATA__CLUSTERMGR__V1__AGENT__DRAIN],
-        &request, &options, &arena, (void **)&reply);
-    drain->failed = base_failed(status);
+    drain->failed = base_status_drop(cli_agent_call(drain->cli, drain->agent,
+                                                    STRATA__CLUSTERMGR__V1__AGENT__DRAIN, &request,
+                                                    DRAIN_MS, &reply)) != BASE_OK;
     if (!drain->failed)
         drain->order_max = reply->start_order_max;
-    base_status_free(&status);
-    ch_client_free(client);
-    base_arena_free(&arena);
 }
 
 /* Has all agents stop their tasks of this start order and above. Returns the highest order of any

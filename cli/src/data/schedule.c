@@ -43,25 +43,13 @@ static const char *record_name(struct cli *cli)
     return base_arena_printf(&cli->arena, BAK_RECORD_NAME, cli->cell.cell);
 }
 
-static CH_WAITS struct base_status value_of(struct cli *cli, const char *path,
-                                            struct base_bytes *value)
-{
-    CLI_NAMES_PB(ListRequest) request = STRATA__CHASSIS__V1__LIST_REQUEST__INIT;
-    CLI_NAMES_PB(ListReply) *reply = NULL;
-
-    request.prefix = ch_data_str(path);
-    BASE_TRY(cli_names_call(cli, STRATA__CHASSIS__V1__NAMES__LIST, &request, CLI_CALL_MS, &reply));
-    *value = reply->n_nodes ? ch_bytes_of(reply->nodes[0]->value) : BASE_BYTES_EMPTY;
-    return BASE_STATUS_OK;
-}
-
 static CH_WAITS struct base_status load_plan(struct cli *cli, struct bak_plan *plan)
 {
     struct base_bytes schedule = BASE_BYTES_EMPTY, record = BASE_BYTES_EMPTY;
 
-    BASE_TRY(value_of(cli, schedule_name(cli), &schedule));
+    BASE_TRY(cli_name_get(cli, schedule_name(cli), &schedule));
     if (schedule.len)
-        BASE_TRY(value_of(cli, record_name(cli), &record));
+        BASE_TRY(cli_name_get(cli, record_name(cli), &record));
     return bak_plan_decode(schedule, record, &cli->arena, plan);
 }
 
@@ -194,16 +182,10 @@ static CH_WAITS struct base_status take_wanted(struct cli *cli, const struct wan
 
 static CH_WAITS struct base_status save(struct cli *cli, const bak_schedule *schedule)
 {
-    CLI_NAMES_PB(SetRequest) request = STRATA__CHASSIS__V1__SET_REQUEST__INIT;
     struct base_buf value = { 0 };
-    struct base_status status;
-    void *reply;
 
     ch_proto_encode(&schedule->base, &value);
-    request.path = ch_data_str(schedule_name(cli));
-    request.value = ch_data_of(base_buf_bytes(&value));
-    request.expected_version = CH_NAME_ANY;
-    status = cli_names_call(cli, STRATA__CHASSIS__V1__NAMES__SET, &request, CLI_CALL_MS, &reply);
+    struct base_status status = cli_name_set(cli, schedule_name(cli), base_buf_bytes(&value));
     base_buf_free(&value);
     return status;
 }
@@ -243,7 +225,6 @@ static CH_WAITS struct base_status stop_job(struct cli *cli)
 /* The job begins anew. That ends a backup of the old schedule, and places the task again. */
 static CH_WAITS struct base_status set(struct cli *cli, const struct wanted *wanted)
 {
-    CLI_PB(ListMachinesRequest) request = STRATA__CLUSTERMGR__V1__LIST_MACHINES_REQUEST__INIT;
     CLI_PB(ListMachinesReply) *cell = NULL;
     bak_schedule usual = STRATA__BACKUP__V1__SCHEDULE__INIT, *schedule;
     struct bak_plan plan = { 0 };
@@ -256,8 +237,7 @@ static CH_WAITS struct base_status set(struct cli *cli, const struct wanted *wan
         return BAD("no backups are scheduled: name a folder or s3://BUCKET/PREFIX");
     schedule = plan.schedule ? plan.schedule : &usual;
     BASE_TRY(take_wanted(cli, wanted, schedule));
-    BASE_TRY(cli_cell_call(cli, STRATA__CLUSTERMGR__V1__CELL__LIST_MACHINES, &request, CLI_CALL_MS,
-                           &cell));
+    BASE_TRY(cli_machines_list(cli, CLI_CALL_MS, &cell));
     schedule->owner = cell->cell_id;
     schedule->set_s = now_s(cli);
     schedule->id = ch_random(cli->env);
@@ -269,14 +249,8 @@ static CH_WAITS struct base_status set(struct cli *cli, const struct wanted *wan
 /* The backups stay, and no longer expire. */
 static CH_WAITS struct base_status turn_off(struct cli *cli)
 {
-    CLI_NAMES_PB(DeleteRequest) request = STRATA__CHASSIS__V1__DELETE_REQUEST__INIT;
-    void *reply;
-
     BASE_TRY(stop_job(cli));
-    request.path = ch_data_str(schedule_name(cli));
-    request.expected_version = CH_NAME_ANY;
-    return unless_missing(
-        cli_names_call(cli, STRATA__CHASSIS__V1__NAMES__DELETE, &request, CLI_CALL_MS, &reply));
+    return unless_missing(cli_name_delete(cli, schedule_name(cli)));
 }
 
 int cli_backup_schedule(struct cli *cli, int argc, char **argv)

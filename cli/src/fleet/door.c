@@ -29,31 +29,12 @@ static CH_WAITS struct base_status name_set(struct cli *cli, const char *path, c
     return cli_names_call(cli, STRATA__CHASSIS__V1__NAMES__SET, &request, CLI_CALL_MS, &reply);
 }
 
-static CH_WAITS struct base_status name_delete(struct cli *cli, const char *path)
-{
-    CLI_NAMES_PB(DeleteRequest) request = STRATA__CHASSIS__V1__DELETE_REQUEST__INIT;
-    void *reply;
-
-    request.path = ch_data_str(path);
-    request.expected_version = CH_NAME_ANY;
-    return cli_names_call(cli, STRATA__CHASSIS__V1__NAMES__DELETE, &request, CLI_CALL_MS, &reply);
-}
-
-static CH_WAITS struct base_status names_list(struct cli *cli, const char *prefix,
-                                              CLI_NAMES_PB(ListReply) * *reply)
-{
-    CLI_NAMES_PB(ListRequest) request = STRATA__CHASSIS__V1__LIST_REQUEST__INIT;
-
-    request.prefix = ch_data_str(prefix);
-    return cli_names_call(cli, STRATA__CHASSIS__V1__NAMES__LIST, &request, CLI_CALL_MS, reply);
-}
-
 /* *value is "" when there is no such name. */
 static CH_WAITS struct base_status name_get(struct cli *cli, const char *path, const char **value)
 {
     CLI_NAMES_PB(ListReply) *reply = NULL;
 
-    BASE_TRY(names_list(cli, path, &reply));
+    BASE_TRY(cli_names_list(cli, path, &reply));
     *value = reply->n_nodes ? cli_str(cli, reply->nodes[0]->value) : "";
     return BASE_STATUS_OK;
 }
@@ -181,14 +162,14 @@ static CH_WAITS struct base_status monitor_change(struct cli *cli, const char *n
     if (!create && !*hash)
         return base_status_make(BASE_NOT_FOUND,
                                 "there is no monitor %s; strata monitor list shows all", name);
-    return create ? monitor_create(cli, path) : name_delete(cli, path);
+    return create ? monitor_create(cli, path) : cli_name_delete(cli, path);
 }
 
 static CH_WAITS struct base_status monitor_list(struct cli *cli)
 {
     CLI_NAMES_PB(ListReply) *reply = NULL;
 
-    BASE_TRY(names_list(cli, PATH(cli, CLU_DOORS_MONITORS), &reply));
+    BASE_TRY(cli_names_list(cli, PATH(cli, CLU_DOORS_MONITORS), &reply));
     for (size_t i = 0; i < reply->n_nodes; i++)
         printf("%s\n", strrchr(cli_str(cli, reply->nodes[i]->path), '/') + 1);
     return BASE_STATUS_OK;

@@ -8,8 +8,6 @@
 #include "chassis/token.h"
 #include "cli.h"
 
-enum { DAY_S = 86400, EXPIRES_DAYS_MAX = 36500 };
-
 static const char *key_path(struct cli *cli, const char *id)
 {
     return base_arena_printf(&cli->arena, "/%s/keys/%s", cli->cell.cell, id);
@@ -20,14 +18,9 @@ static const char *key_path(struct cli *cli, const char *id)
 /* "90d", "12h". False, with a message on stderr: it is no such time. */
 static bool expires_parse(const char *text, int64_t now, int64_t *expires)
 {
-    char *end;
-    long count = strtol(text, &end, 10);
-    int64_t unit = strcmp(end, "d") == 0 ? DAY_S : strcmp(end, "h") == 0 ? 3600 : 0;
-
-    if (unit > 0 && count > 0 && count <= EXPIRES_DAYS_MAX) {
-        *expires = now + count * unit;
+    *expires = now + cli_seconds_parse(text);
+    if (*expires > now)
         return true;
-    }
     fprintf(stderr, "strata: --expires %s: must be a number of days or hours, such as 90d\n", text);
     return false;
 }
@@ -50,15 +43,10 @@ static CH_WAITS struct base_status file_write(struct cli *cli, const char *path,
 
 static CH_WAITS struct base_status store(struct cli *cli, const struct ch_key *key)
 {
-    CLI_NAMES_PB(SetRequest) request = STRATA__CHASSIS__V1__SET_REQUEST__INIT;
     struct base_buf text = { 0 };
-    void *reply;
-    struct base_status status;
 
     ch_key_encode(key, &text);
-    request.path = ch_data_str(key_path(cli, key->id));
-    request.value = ch_data_of(base_buf_bytes(&text));
-    status = cli_names_call(cli, STRATA__CHASSIS__V1__NAMES__SET, &request, CLI_CALL_MS, &reply);
+    struct base_status status = cli_name_set(cli, key_path(cli, key->id), base_buf_bytes(&text));
     base_buf_free(&text);
     return status;
 }
@@ -142,18 +130,20 @@ static const char *day_text(struct cli *cli, int64_t seconds)
     return base_arena_strdup(&cli->arena, text);
 }
 
+static CH_WAITS struct base_status keys_list(struct cli *cli, CLI_NAMES_PB(ListReply) * *reply)
+{
+    return cli_names_list(cli, base_arena_printf(&cli->arena, "/%s/keys", cli->cell.cell), reply);
+}
+
 static CH_WAITS int list(struct cli *cli)
 {
     static const char *const heads[] = {
         "KEY", "ACCOUNT", "PROJECT", "ROLE", "CREATED", "EXPIRES"
     };
-    CLI_NAMES_PB(ListRequest) request = STRATA__CHASSIS__V1__LIST_REQUEST__INIT;
     CLI_NAMES_PB(ListReply) *reply = NULL;
     struct cli_table table;
-    struct base_status status;
+    struct base_status status = keys_list(cli, &reply);
 
-    request.prefix = ch_data_str(base_arena_printf(&cli->arena, "/%s/keys", cli->cell.cell));
-    status = cli_names_call(cli, STRATA__CHASSIS__V1__NAMES__LIST, &request, CLI_CALL_MS, &reply);
     if (base_failed(status))
         return cli_fail(cli, status);
     cli_table_init(&table, &cli->arena, 6, heads);
@@ -174,13 +164,8 @@ static CH_WAITS int list(struct cli *cli)
 
 static CH_WAITS int remove_key(struct cli *cli, const char *id)
 {
-    CLI_NAMES_PB(DeleteRequest) request = STRATA__CHASSIS__V1__DELETE_REQUEST__INIT;
-    void *reply;
-    struct base_status status;
+    struct base_status status = cli_name_delete(cli, key_path(cli, id));
 
-    request.path = ch_data_str(key_path(cli, id));
-    request.expected_version = CH_NAME_ANY;
-    status = cli_names_call(cli, STRATA__CHASSIS__V1__NAMES__DELETE, &request, CLI_CALL_MS, &reply);
     if (status.code == BASE_NOT_FOUND) {
         base_status_free(&status);
         fprintf(stderr, "strata: there is no key %s; strata key list shows all\n", id);

@@ -68,11 +68,8 @@ int cli_page(struct cli *cli, int argc, char **argv)
     request.path = ch_data_str(strsep(&query, "?"));
     request.query = ch_data_str(argc > 3 ? escaped(cli, argv[3]) : query ? query : "");
     int method = argc > 3 ? STRATA__CHASSIS__V1__PAGES__POST : STRATA__CHASSIS__V1__PAGES__GET;
-    struct ch_call_options options = { .deadline = ch_in(cli->env, CLI_CALL_MS * CH_MS) };
-    struct ch_client *client = ch_client_new(cli->env, address, NULL);
-    status = ch_client_call(client, &strata__chassis__v1__pages__service.methods[method], &request,
-                            &options, &cli->arena, (void **)&reply);
-    ch_client_free(client);
+    status = cli_call(cli, address, &strata__chassis__v1__pages__service.methods[method], &request,
+                      CLI_CALL_MS, &reply);
     if (base_failed(status))
         return cli_fail(cli, status);
     fputs(cli_str(cli, reply->body), reply->code == 200 ? stdout : stderr);

@@ -19,17 +19,12 @@ static CH_WAITS const BLK_PB(GetStatusReply) *
 
     for (size_t i = 0; i < tasks->n_tasks; i++) {
         const CLI_PB(Task) *task = tasks->tasks[i];
-        struct ch_call_options options = { .deadline = ch_in(cli->env, ASK_MS * CH_MS),
-                                           .no_retry = true };
         void *reply = NULL;
 
         if (!base_bytes_eq_str(ch_bytes_of(task->job), "blockmaster") || task->endpoint.len == 0)
             continue;
-        struct ch_client *client = ch_client_new(cli->env, cli_str(cli, task->endpoint), NULL);
-        struct base_status status =
-            ch_client_call(client, BLK_STATUS, &request, &options, &cli->arena, &reply);
-        ch_client_free(client);
-        if (base_status_drop(status) == BASE_OK)
+        if (base_status_drop(cli_call(cli, cli_str(cli, task->endpoint), BLK_STATUS, &request,
+                                      ASK_MS, &reply)) == BASE_OK)
             return reply;
     }
     return NULL;

@@ -213,16 +213,6 @@ int cli_env(struct cli *cli, int argc, char **argv)
     return CLI_OK;
 }
 
-static CH_WAITS struct base_status names_get(struct cli *cli, const char *prefix,
-                                             CLI_NAMES_PB(ListReply) * *reply)
-{
-    CLI_NAMES_PB(ListRequest) request;
-
-    strata__chassis__v1__list_request__init(&request);
-    request.prefix = ch_data_str(prefix);
-    return cli_names_call(cli, STRATA__CHASSIS__V1__NAMES__LIST, &request, CLI_CALL_MS, reply);
-}
-
 static const char *value_text(struct cli *cli, const CLI_NAMES_PB(Node) * node)
 {
     if (strstr(cli_str(cli, node->path), "/settings/secrets/"))
@@ -239,7 +229,7 @@ int cli_names(struct cli *cli, int argc, char **argv)
 
     if (!cli_args_end(argc, argv, 0, 1, "names [PREFIX]") || !cli_cell_need(cli))
         return CLI_USAGE;
-    status = names_get(cli, argc > 1 ? argv[1] : "/", &reply);
+    status = cli_names_list(cli, argc > 1 ? argv[1] : "/", &reply);
     if (base_failed(status))
         return cli_fail(cli, status);
     cli_table_init(&table, &cli->arena, 4, heads);
@@ -267,7 +257,7 @@ int cli_locks(struct cli *cli, int argc, char **argv)
 
     if (!cli_args_end(argc, argv, 0, 0, "locks") || !cli_cell_need(cli))
         return CLI_USAGE;
-    status = names_get(cli, "/", &reply);
+    status = cli_names_list(cli, "/", &reply);
     if (base_failed(status))
         return cli_fail(cli, status);
     cli_table_init(&table, &cli->arena, 4, heads);

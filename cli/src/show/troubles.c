@@ -12,7 +12,6 @@ enum { ASK_MS = 1000, SIDE_BY_SIDE = 64 };
 struct process {
     struct cli *cli;
     const char *name, *address;
-    struct base_arena arena;
     Strata__Chassis__V1__ListTroublesReply *reply; /* NULL: it did not answer */
 };
 
@@ -20,19 +19,14 @@ static void ask(void *arg)
 {
     CH_FIBER_ENTRY();
     struct process *process = arg;
-    struct ch_env *env = process->cli->env;
-    struct ch_call_options options = { .deadline = ch_in(env, ASK_MS * CH_MS), .no_retry = true };
-    struct ch_client *client = ch_client_new(env, process->address, NULL);
-    Strata__Chassis__V1__ListTroublesRequest request;
+    const struct ch_method *method =
+        &strata__chassis__v1__process__service.methods[STRATA__CHASSIS__V1__PROCESS__LIST_TROUBLES];
+    Strata__Chassis__V1__ListTroublesRequest request =
+        STRATA__CHASSIS__V1__LIST_TROUBLES_REQUEST__INIT;
 
-    strata__chassis__v1__list_troubles_request__init(&request);
-    if (base_status_drop(ch_client_call(client,
-                                        &strata__chassis__v1__process__service
-                                             .methods[STRATA__CHASSIS__V1__PROCESS__LIST_TROUBLES],
-                                        &request, &options, &process->arena,
-                                        (void **)&process->reply)) != BASE_OK)
+    if (base_status_drop(cli_call(process->cli, process->address, method, &request, ASK_MS,
+                                  &process->reply)) != BASE_OK)
         process->reply = NULL;
-    ch_client_free(client);
 }
 
 static void print(const struct process *process)
@@ -88,9 +82,7 @@ void cli_troubles_print(struct cli *cli, const CLI_PB(ListMachinesReply) * machi
             ch_gather_add(&gather, ask, &all[i]);
         }
         ch_gather_wait(&gather);
-        for (size_t i = from; i < to; i++) {
+        for (size_t i = from; i < to; i++)
             print(&all[i]);
-            base_arena_free(&all[i].arena);
-        }
     }
 }

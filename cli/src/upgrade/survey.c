@@ -11,27 +11,13 @@ enum { ASK_MS = 1000, CHANGE_MS = 60000, CATCH_UP_MS = 50, CATCH_UP_TRIES = 10, 
 
 /* ---- asking ---- */
 
-static CH_WAITS struct base_status call(struct cli *cli, const char *address,
-                                        const struct ch_method *method, const void *request,
-                                        int64_t timeout_ms, void **reply)
-{
-    struct ch_call_options options = { .deadline = ch_in(cli->env, timeout_ms * CH_MS),
-                                       .no_retry = true };
-    struct ch_client *client = ch_client_new(cli->env, address, NULL);
-    struct base_status status =
-        ch_client_call(client, method, request, &options, &cli->arena, reply);
-
-    ch_client_free(client);
-    return status;
-}
-
 struct base_status cli_unit_call(struct cli *cli, const struct cli_unit *unit,
                                  const struct ch_method *method, const void *request)
 {
     void *reply;
 
     return base_status_wrap(
-        call(cli, cli_str(cli, unit->machine->agent), method, request, CHANGE_MS, &reply), "%s",
+        cli_call(cli, cli_str(cli, unit->machine->agent), method, request, CHANGE_MS, &reply), "%s",
         unit->name);
 }
 
@@ -51,11 +37,11 @@ static void question_ask(void *arg)
     const struct ch_method *method =
         &strata__chassis__v1__process__service.methods[STRATA__CHASSIS__V1__PROCESS__GET_VERSION];
     struct base_status status =
-        call(question->cli, question->address, method, &get, ASK_MS, &question->says);
+        cli_call(question->cli, question->address, method, &get, ASK_MS, &question->says);
 
     if (!base_failed(status) && question->agent)
-        status = call(question->cli, question->address, CLI_VERSIONS(LIST_VERSIONS), &list, ASK_MS,
-                      &question->has);
+        status = cli_call(question->cli, question->address, CLI_VERSIONS(LIST_VERSIONS), &list,
+                          ASK_MS, &question->has);
     if (base_status_drop(status) != BASE_OK)
         question->says = question->has = NULL;
 }
@@ -214,7 +200,6 @@ static void task_add(struct cli_survey *survey, const CLI_PB(Task) * task, const
 
 struct base_status cli_survey_take(struct cli *caller, struct cli_survey *survey)
 {
-    CLI_PB(ListMachinesRequest) request = STRATA__CLUSTERMGR__V1__LIST_MACHINES_REQUEST__INIT;
     CLI_PB(ListMachinesReply) * machines;
     struct cli *cli = &survey->cli;
 
@@ -224,8 +209,7 @@ struct base_status cli_survey_take(struct cli *caller, struct cli_survey *survey
     struct base_status status = cli_tasks_list(cli, "", &survey->tasks);
     caller->master = cli->master; /* the first call makes it */
     BASE_TRY(status);
-    BASE_TRY(cli_cell_call(cli, STRATA__CLUSTERMGR__V1__CELL__LIST_MACHINES, &request, CLI_CALL_MS,
-                           &machines));
+    BASE_TRY(cli_machines_list(cli, CLI_CALL_MS, &machines));
     survey->ill = NULL;
     survey->units =
         BASE_NEW_ARRAY(&cli->arena, struct cli_unit, machines->n_machines + survey->tasks->n_tasks);
