@@ -74,6 +74,12 @@ for i in 1 2 3 4 5; do [ $i = "$leader" ] || boot $i; done
 eventually whole
 writes_go_on
 
+step "the cell makes backups by itself"
+install -d -o nobody nightly
+"$strata" backup schedule "$dir/nightly" --machine any
+eventually says 'last good +2' "$strata" backup schedule
+"$strata" backup schedule off
+
 step "back to the old version"
 says 'version 9.2.0.*upgrade finish keeps it' "$strata" upgrade status
 says 'version 9.1.0, feature level [0-9]+$' "$strata" upgrade back

@@ -42,6 +42,7 @@ load_stop
 eventually client check "$net.1"
 
 step "a key that one zone deletes is refused in the other; a zone is given up"
+says '^north/.* shop ' "$strata" --context south key list
 "$strata" --context north key delete "$(node -p 'require("./web.json").private_key_id')"
 eventually refused UNAUTHENTICATED client digest "$net.2"
 for zone in north south; do "$strata" --context $zone zone remove tower --yes; done

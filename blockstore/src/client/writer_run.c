@@ -11,7 +11,8 @@
  *     '----------------------7----------------------'
  *
  * 1. The block before it ends. 2 and 4 wait until a quorum of the spare's servers is ready.
- * 2. It is full (--block-bytes), or it has lost a replica and the spare is better. From now on it gets no new bytes.
+ * 2. It is full (--block-bytes), or it has lost a replica and the spare is better. From now on it
+ *    gets no new bytes.
  * 3. All bytes sent to it are acknowledged.
  * 4. It has lost its quorum, or no quorum answers for the writer's patience, or draining takes
  *    longer than that. The next block gets the unacknowledged bytes again.

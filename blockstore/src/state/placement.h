@@ -18,8 +18,8 @@ struct blk__candidate {
 
 /* Puts up to `wanted` servers into `chosen` and returns how many. It uses avoided servers only to
  * reach `least`, and returns fewer than `least` when the cell has too few. Each is on another
- * machine. It prefers different zones, then emptier and less loaded servers. `random` breaks ties so
- * that load spreads. */
+ * machine. It prefers different zones, then emptier and less loaded servers. `random` breaks ties
+ * so that load spreads. */
 size_t blk__placement_choose(const struct blk__candidate *candidates, size_t count, size_t wanted,
                              size_t least, uint64_t random, uint64_t *chosen);
 

@@ -50,7 +50,8 @@ struct base_status ch_leader_recv(struct ch_leader_stream *stream, struct base_a
 void ch_leader_close(struct ch_leader_stream *stream) CH_WAITS;
 
 /* Takes the members that the leader has named. Adds new ones. Drops those that it named before and
- * no longer does, because their address may be a stranger's by now. Only for a target of addresses. */
+ * no longer does, because their address may be a stranger's by now. Only for a target of
+ * addresses. */
 void ch_leader_learn(struct ch_leader *leader, const ProtobufCBinaryData *addresses, size_t count);
 /* How many members are known. */
 size_t ch_leader_members(const struct ch_leader *leader);

@@ -6,8 +6,8 @@
  *     zone-b 127.0.1.1:7340,127.0.1.2:7340 via 127.0.0.1:7391
  *
  * That is the name of its cell, the addresses of its clustermasters, and perhaps the HTTP CONNECT
- * proxy through which its processes are reached. In place of the addresses, "-" says that they are not known yet. Empty lines and lines that begin with # do not
- * count. */
+ * proxy through which its processes are reached. In place of the addresses, "-" says that they are
+ * not known yet. Empty lines and lines that begin with # do not count. */
 #ifndef CHASSIS_ZONES_H
 #define CHASSIS_ZONES_H
 

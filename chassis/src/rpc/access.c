@@ -1,5 +1,6 @@
 /* access.c: who may call which method (docs/adr/0011). The table below is all there is to it. A
- * method that is not in it is for the cell's administrators alone, so a new one is closed until somebody opens it.
+ * method that is not in it is for the cell's administrators alone, so a new one is closed until
+ * somebody opens it.
  *
  * It counts in cells that have certificates. Without them all processes are on one host and belong
  * to one user, who may do everything. */

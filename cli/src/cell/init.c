@@ -1,7 +1,8 @@
 /* init.c: a machine: one init process that keeps its clusteragent alive, and its clustermaster
- * if it has one. It reads the cell's file again each time it starts a child. In a fleet the roster says whether it has one, and may change that at any time. `up` starts the init
- * of a simulated machine; `down` and `machine stop` end it. That of an installed machine is a
- * service (packages/README.md).
+ * if it has one. It reads the cell's file again each time it starts a child. In a fleet the roster
+ * says whether it has one, and may change that at any time. `up` starts the init of a simulated
+ * machine; `down` and `machine stop` end it. That of an installed machine is a service
+ * (packages/README.md).
  *
  * The init's children die with it: a machine without its init is off. The agent's tasks have Unix
  * sessions of their own and live on, so the command that switches the machine off kills them by

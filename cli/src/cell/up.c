@@ -402,11 +402,11 @@ static bool knows_zones(const CLI_PB(JobSpec) * spec)
 }
 
 /* In a cell for developing, queryserver makes the composite indexes that queries lack, unless they
- * are to be enforced. All queryservers share a folder for exports, since all run on this
- * computer. */
+ * are to be enforced. In a fleet they always are, or a reader's query could start a build. The
+ * queryservers of one computer share a folder for exports. */
 static void queryserver_plan(struct up *up, CLI_PB(JobSpec) * spec)
 {
-    if (!up->enforce_indexes)
+    if (!up->enforce_indexes && !cli_is_fleet(up->cli))
         add_arg(up->cli, spec, CREATE_INDEXES);
     if (up->allow_reset)
         add_arg(up->cli, spec, ALLOW_RESET);

@@ -1,5 +1,5 @@
-/* authority.c: certificates that are signed on this computer: the first ones of a new cell, and with
- * `strata authority` those of daemons that run without a cell, as in bench/failover. */
+/* authority.c: certificates that are signed on this computer: the first ones of a new cell, and
+ * with `strata authority` those of daemons that run without a cell, as in bench/failover. */
 #include <string.h>
 #include <unistd.h>
 

@@ -38,7 +38,8 @@ struct base_status cli_fleet_found(struct cli *cli) CH_WAITS BASE_MUST_CHECK;
 struct base_status cli_fleet_start(struct cli *cli) CH_WAITS BASE_MUST_CHECK;
 
 /* ---- admin.c ---- */
-/* On a clustermaster's machine: makes DIR/admin. From then on this command is that administrator. */
+/* On a clustermaster's machine: makes DIR/admin. From then on this command is that
+ * administrator. */
 struct base_status cli_admin_enroll(struct cli *cli, const char *name) CH_WAITS BASE_MUST_CHECK;
 /* Waits until the cell knows a new administrator. */
 struct base_status cli_admin_wait(struct cli *cli) CH_WAITS BASE_MUST_CHECK;

@@ -1,5 +1,6 @@
-/* join.c: `strata cell init` begins a fleet on this computer. `strata machine token` invites another
- * computer, and `strata machine join` is the answer there. Administrators join in the same way. */
+/* join.c: `strata cell init` begins a fleet on this computer. `strata machine token` invites
+ * another computer, and `strata machine join` is the answer there. Administrators join in the same
+ * way. */
 #include <openssl/pem.h>
 #include <openssl/ssl.h>
 #include <stdlib.h>
@@ -102,12 +103,13 @@ int cli_cell(struct cli *cli, int argc, char **argv)
 }
 
 /* No txserver may start before the machine's file of zones names the first one. Otherwise it would
- * found shards of its own. */
+ * found shards of its own. And the machine's doors open to the new administrator only when its
+ * roster has that name. */
 struct base_status cli_fleet_found(struct cli *cli)
 {
     const char *first = cli->cell.first_zone;
     ch_time deadline = ch_in(cli->env, UP_MS * CH_MS);
-    struct base_bytes zones;
+    struct base_bytes zones, roster;
 
     if (!cli_is_admin(cli))
         BASE_TRY(cli_admin_enroll(cli, "admin"));
@@ -117,7 +119,10 @@ struct base_status cli_fleet_found(struct cli *cli)
     do {
         base_status_drop(clu_credentials_read(cli->env, cli_path(cli, "credentials"), "zones",
                                               &cli->arena, &zones));
-        if (base_bytes_starts_with(zones,
+        base_status_drop(clu_credentials_read(cli->env, cli_path(cli, "credentials"), "roster",
+                                              &cli->arena, &roster));
+        if (strstr(base_bytes_cstr(&cli->arena, roster), "/admin/") &&
+            base_bytes_starts_with(zones,
                                    base_bytes_str(base_arena_printf(&cli->arena, "%s ", first))))
             return BASE_STATUS_OK;
     } while (cli_poll(cli, POLL_MS, deadline));

@@ -148,15 +148,17 @@ static CH_WAITS int list(struct cli *cli)
         return cli_fail(cli, status);
     cli_table_init(&table, &cli->arena, 6, heads);
     for (size_t i = 0; i < reply->n_nodes; i++) {
+        /* That of another zone is ZONE/ID. */
+        const char *id = cli_str(cli, reply->nodes[i]->path) + strlen(key_path(cli, ""));
         struct ch_key key;
 
         if (base_status_drop(
                 ch_key_decode(ch_bytes_of(reply->nodes[i]->value), &cli->arena, &key)) != BASE_OK)
             continue;
-        cli_table_row(&table, (const char *[]){
-                                  base_arena_strdup(&cli->arena, key.id), key.account, key.project,
-                                  ch_role_name(key.role), day_text(cli, key.created),
-                                  key.expires ? day_text(cli, key.expires) : "never" });
+        cli_table_row(
+            &table, (const char *[]){ id, key.account, base_arena_strdup(&cli->arena, key.project),
+                                      ch_role_name(key.role), day_text(cli, key.created),
+                                      key.expires ? day_text(cli, key.expires) : "never" });
     }
     cli_table_print(&table, stdout);
     return CLI_OK;
@@ -171,6 +173,9 @@ static CH_WAITS int remove_key(struct cli *cli, const char *id)
         fprintf(stderr, "strata: there is no key %s; strata key list shows all\n", id);
         return CLI_FAILED;
     }
+    if (!base_failed(status) && strchr(id, '/'))
+        printf("This was a copy. It comes back unless the key is deleted in zone %.*s too.\n",
+               (int)strcspn(id, "/"), id);
     return base_failed(status) ? cli_fail(cli, status) : CLI_OK;
 }
 

@@ -4,7 +4,8 @@
  * its group by itself, first as a learner; this command starts it and waits until it votes. A
  * removed member never comes back under its old name, so its folder is put aside.
  *
- * In a fleet the leading clustermaster chooses the machines, and this command only says how many. */
+ * In a fleet the leading clustermaster chooses the machines, and this command only says how
+ * many. */
 #include <inttypes.h>
 #include <string.h>
 

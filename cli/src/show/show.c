@@ -204,6 +204,10 @@ int cli_env(struct cli *cli, int argc, char **argv)
                                             "GOOGLE_CLOUD_PROJECT" };
     if (!cli_args_end(argc, argv, 0, 0, "env") || !cli_cell_need(cli))
         return CLI_USAGE;
+    if (cli_is_fleet(cli))
+        return cli_fail(cli, base_status_make(
+                                 BASE_FAILED_PRECONDITION,
+                                 "clients of this cell need TLS and a key: see strata key create"));
     for (size_t i = 0; i < CLI_FRONTS; i++)
         printf("export %s=%s\n", cli->cell.fronts[i].variable,
                cli_front_address(cli, &cli->cell.fronts[i]));

@@ -1,7 +1,7 @@
 /* trust.c: zones that are fleets. Each has its own authority and its own administrators.
  *
- * `strata zones connect` needs a context for each of them. It gives every zone the authority and the
- * roster of every other one. From then on their clustermasters keep these up to date. */
+ * `strata zones connect` needs a context for each of them. It gives every zone the authority and
+ * the roster of every other one. From then on their clustermasters keep these up to date. */
 #include <string.h>
 
 #include "chassis/naming.h"

@@ -1,6 +1,6 @@
 /* mirror.c: the leader copies two things from the names of each zone that this cell trusts:
  *
- *     /ZONE/trust/ZONE/KIND/NAME  ->  /CELL/trust/ZONE/KIND/NAME   its roster, with its clustermasters
+ *     /ZONE/trust/ZONE/KIND/NAME  ->  /CELL/trust/ZONE/KIND/NAME   its roster and clustermasters
  *     /ZONE/keys/ID               ->  /CELL/keys/ZONE/ID           the keys of its clients
  *
  * So a key counts in every zone, also while the zone that made it is lost. A machine that its zone
@@ -42,7 +42,8 @@ static struct base_bytes holder_checked(const char *zone, struct base_bytes valu
                : BASE_BYTES_EMPTY;
 }
 
-/* Makes the nodes that begin with `to` the same as the entries. Their paths are the rest, sorted. */
+/* Makes the nodes that begin with `to` the same as the entries. Their paths are the rest,
+ * sorted. */
 static CH_WAITS struct base_status nodes_replace(struct clu_master *master, const char *to,
                                                  const struct ch_name_entry *entries, size_t count,
                                                  struct base_arena *arena)

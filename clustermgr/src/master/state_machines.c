@@ -6,7 +6,8 @@
  *    keep data on machines (blockmaster) can follow without asking.
  * 2. A pinned task leaves its machine only while every other task of its job is healthy. So a group
  * never has two members at once that have lost what they kept.
- * 3. A forgotten machine is in no pin, has no task, and is not on the roster. So it cannot report again. */
+ * 3. A forgotten machine is in no pin, has no task, and is not on the roster. So it cannot report
+ *    again. */
 #include "state.h"
 
 #include <inttypes.h>

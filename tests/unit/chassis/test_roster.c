@@ -1,4 +1,5 @@
-/* A holder counts only with the very key that the roster has, and a malformed line lets nobody in. */
+/* A holder counts only with the very key that the roster has, and a malformed line lets nobody
+ * in. */
 #include "chassis/roster.h"
 #include "test.h"
 

@@ -1,7 +1,7 @@
 /* The clustermasters of a fleet follow its machines, and no step costs the group its majority.
  *
- * A machine is a letter. Without a seat: o open, c cordoned or silent. With one: V votes, S votes and
- * is silent, L does not vote yet, D votes and is drained. */
+ * A machine is a letter. Without a seat: o open, c cordoned or silent. With one: V votes, S votes
+ * and is silent, L does not vote yet, D votes and is drained. */
 #include <string.h>
 
 #include "roster/seats.h"
