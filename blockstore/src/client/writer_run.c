@@ -115,8 +115,10 @@ struct base_status blk__writer_extend(struct blk_writer *w, bool want, bool seal
     if (!base_failed(status))
         mark_reported(w, request);
     if (!base_failed(status) && want) {
+        const BLK_PB(ExtendReply) *extended = reply;
         w->allocated++;
-        *block = blk__wblock_new(w, ((const BLK_PB(ExtendReply) *)reply)->block);
+        w->replicas = extended->replicas;
+        *block = blk__wblock_new(w, extended->block);
     }
     base_arena_free(&arena);
     return status;

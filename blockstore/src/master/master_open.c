@@ -198,6 +198,7 @@ struct base_status blk__serve_extend(void *self, struct ch_call *call, const voi
     if (request->want_block && !out->block)
         return base_status_make(BASE_FAILED_PRECONDITION, "file %" PRIu64 " changed meanwhile",
                                 request->file);
+    out->replicas = out->block ? file->replicas : 0;
     *reply = out;
     return BASE_STATUS_OK;
 }

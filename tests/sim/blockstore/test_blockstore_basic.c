@@ -456,3 +456,28 @@ Test(blockstore_basic, what_a_killed_server_left_is_durable, .init = setup_alone
         ch_sim_do(sim, seal_kept, 0, ch_sim_now(sim) + 60 * CH_S);
     }
 }
+
+static void stay_open_while_the_cell_grows(void *arg)
+{
+    CH_FIBER_ENTRY();
+    struct blk_client *client = blk_cluster_client(&cluster);
+    struct blk_writer *writer;
+    uint64_t length, offset;
+    OK(blk_open_append(client, "/a/log", &(struct blk_append_options){ .create = true }, soon(),
+                       &writer, &length));
+    for (size_t i = 1; i < 3; i++) {
+        OK(append(writer, "x", 1, &offset));
+        blk_cluster_node_start(&cluster.servers[i]);
+        (void)!ch_sleep_until(ch_fiber_env(), ch_in(ch_fiber_env(), 20 * CH_S));
+    }
+    check_copies("/a/log", 3);
+    blk_writer_close(writer);
+    blk_client_free(client);
+}
+
+Test(blockstore_basic, an_open_file_gets_three_copies_when_machines_join_one_by_one,
+     .init = setup_alone, .fini = teardown)
+{
+    /* The log of a quiet tablet stays open for months, and never fills its block. */
+    ch_sim_do(sim, stay_open_while_the_cell_grows, 0, ch_sim_now(sim) + 90 * CH_S);
+}
