@@ -16,7 +16,7 @@ struct roll {
     struct replaced *replaced; /* by this roll, the latest first */
 };
 
-/* What a wait is for, beside a cell that is well. */
+/* A wait ends when the cell is well and this holds too. */
 enum goal { CELL_WELL, UNIT_STARTED, UNIT_RUNS };
 
 /* ---- decisions ---- */
