@@ -156,7 +156,7 @@ struct base_status blk__replica_load(struct blk__store *store, struct blk__repli
         return status;
     STAILQ_FOREACH(extent, &r->extents, link)
     {
-        if (!extent->unloaded)
+        if (!extent->unloaded || extent->offset >= r->length) /* a seal has cut that one off */
             continue;
         good = load(file, extent, &status);
         if (!good)

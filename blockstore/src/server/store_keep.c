@@ -6,6 +6,8 @@
  *    later records (a STATE record for a block that still grows).
  * 3. A sealed block's file gets its final name only when data and footer are synced. Then it never
  *    changes.
+ * 4. Bytes beyond a seal leave the file only when a restart no longer checks them. A power cut may
+ *    undo the final name, and the replica would then look damaged.
  * Happy path: wait a little so that writes grow large -> write extents, unsynced -> when half the
  * journal is used: sync files, put STATE records, finish sealed blocks, sync the folder, release
  * segments. Failure: with a full disk the store accepts nothing until the keeper can write again.
@@ -37,6 +39,98 @@ static BASE_MUST_CHECK struct base_status judge(struct blk__store *store, struct
         blk__store_fail(store, base_status_copy(&status));
     return status;
 }
+
+/* ---- STATE records ---- */
+
+/* STATE records on their way to the journal. They share writes and syncs, because a server may have
+ * thousands of growing blocks or tombs. */
+struct states {
+    struct blk__store *store;
+    struct blk__replica *synced[STATES_AT_ONCE]; /* references; their records are still to be put */
+    size_t synced_count, under_way;
+    struct ch_cond changed;
+};
+struct state {
+    struct blk__entry entry;
+    struct states *states;
+    struct base_buf payload;
+};
+
+static void state_done(struct blk__entry *entry, bool ok)
+{
+    struct state *state = (struct state *)entry;
+    struct states *states = state->states;
+    states->store->failed = states->store->failed || !ok;
+    states->under_way--;
+    ch_cond_broadcast(&states->changed);
+    base_buf_free(&state->payload);
+    free(state);
+}
+
+static void put_state(struct states *states, const struct blk__replica *r)
+{
+    struct state *state = calloc(1, sizeof *state);
+    BASE_ASSERT(state);
+    state->states = states;
+    blk__state_put(r, &state->payload);
+    struct base_bytes payload = base_buf_bytes(&state->payload);
+    state->entry.done = state_done;
+    state->entry.record =
+        (struct blk__record){ .type = BLK_RECORD_STATE,
+                              .block = r->block,
+                              .epoch = r->epoch,
+                              .extra = r->generation,
+                              .payload = payload,
+                              .payload_crc = base_crc32c(0, payload.data, payload.len) };
+    states->under_way++;
+    blk__journal_put(states->store->journal, &state->entry, true);
+}
+
+/* Puts the records of the synced replicas and waits for them. Each record has the present state,
+ * because a replica may have been fenced or removed since its sync. */
+static CH_WAITS BASE_MUST_CHECK struct base_status states_put(struct states *states)
+{
+    for (size_t i = 0; i < states->synced_count; i++) {
+        if (states->synced[i]->phase != BLK_DROPPED)
+            put_state(states, states->synced[i]);
+        blk__replica_unref(states->synced[i]);
+    }
+    states->synced_count = 0;
+    while (states->under_way > 0)
+        ch_cond_wait_always(&states->changed);
+    return blk__store_check(states->store);
+}
+
+/* Syncs an unfinished replica, so that its STATE can be put. */
+static CH_WAITS BASE_MUST_CHECK struct base_status settle(struct states *states,
+                                                          struct blk__replica *r)
+{
+    struct blk__store *store = states->store;
+    struct base_status status = BASE_STATUS_OK;
+    if (r->unsynced) {
+        struct ch_file *file;
+        status = blk__replica_file(store, r, true, &file);
+        if (status.code == BASE_NOT_FOUND && (r->phase >= BLK_TOMB)) {
+            base_status_free(&status); /* a tomb still needs its record, below */
+        } else if (!base_failed(status)) {
+            status = ch_file_sync(file);
+            r->unsynced = base_failed(status);
+            blk__replica_file_release(store, r);
+        }
+        status = judge(store, status);
+    }
+    if (!base_failed(status) && store->names_unsynced) {
+        store->names_unsynced = false;
+        status = judge(store, ch_dir_sync(store->env, store->blocks_dir));
+    }
+    if (base_failed(status))
+        return status;
+    r->refs++;
+    states->synced[states->synced_count++] = r;
+    return states->synced_count == STATES_AT_ONCE ? states_put(states) : status;
+}
+
+/* ---- block files ---- */
 
 static void throw_extents(struct blk__replica *r, uint64_t from)
 {
@@ -133,6 +227,12 @@ static CH_WAITS BASE_MUST_CHECK struct base_status finish(struct blk__store *sto
         status = cut(store, r, file);
     if (base_failed(status) || r->bad || r->written != r->length)
         return status;
+    if (r->cuts) { /* invariant 4 */
+        struct states states = { .store = store };
+        ch_cond_init(&states.changed);
+        BASE_TRY(settle(&states, r));
+        BASE_TRY(states_put(&states));
+    }
     struct base_buf footer = { 0 };
     struct blk__trailer trailer = { r->block, r->epoch, r->start, r->length, r->generation, 0 };
     blk__footer_put(&trailer, &r->sums, &footer);
@@ -199,94 +299,6 @@ static CH_WAITS BASE_MUST_CHECK struct base_status write_out(struct blk__store *
 }
 
 /* ---- checkpoint ---- */
-
-/* STATE records on their way to the journal. They share writes and syncs, because a server may have
- * thousands of growing blocks or tombs. */
-struct states {
-    struct blk__store *store;
-    struct blk__replica *synced[STATES_AT_ONCE]; /* references; their records are still to be put */
-    size_t synced_count, under_way;
-    struct ch_cond changed;
-};
-struct state {
-    struct blk__entry entry;
-    struct states *states;
-    struct base_buf payload;
-};
-
-static void state_done(struct blk__entry *entry, bool ok)
-{
-    struct state *state = (struct state *)entry;
-    struct states *states = state->states;
-    states->store->failed = states->store->failed || !ok;
-    states->under_way--;
-    ch_cond_broadcast(&states->changed);
-    base_buf_free(&state->payload);
-    free(state);
-}
-
-static void put_state(struct states *states, const struct blk__replica *r)
-{
-    struct state *state = calloc(1, sizeof *state);
-    BASE_ASSERT(state);
-    state->states = states;
-    blk__state_put(r, &state->payload);
-    struct base_bytes payload = base_buf_bytes(&state->payload);
-    state->entry.done = state_done;
-    state->entry.record =
-        (struct blk__record){ .type = BLK_RECORD_STATE,
-                              .block = r->block,
-                              .epoch = r->epoch,
-                              .extra = r->generation,
-                              .payload = payload,
-                              .payload_crc = base_crc32c(0, payload.data, payload.len) };
-    states->under_way++;
-    blk__journal_put(states->store->journal, &state->entry, true);
-}
-
-/* Puts the records of the synced replicas and waits for them. Each record has the present state,
- * because a replica may have been fenced or removed since its sync. */
-static CH_WAITS BASE_MUST_CHECK struct base_status states_put(struct states *states)
-{
-    for (size_t i = 0; i < states->synced_count; i++) {
-        if (states->synced[i]->phase != BLK_DROPPED)
-            put_state(states, states->synced[i]);
-        blk__replica_unref(states->synced[i]);
-    }
-    states->synced_count = 0;
-    while (states->under_way > 0)
-        ch_cond_wait_always(&states->changed);
-    return blk__store_check(states->store);
-}
-
-/* Syncs a replica that still grows, so that its STATE can be put. */
-static CH_WAITS BASE_MUST_CHECK struct base_status settle(struct states *states,
-                                                          struct blk__replica *r)
-{
-    struct blk__store *store = states->store;
-    struct base_status status = BASE_STATUS_OK;
-    if (r->unsynced) {
-        struct ch_file *file;
-        status = blk__replica_file(store, r, true, &file);
-        if (status.code == BASE_NOT_FOUND && (r->phase >= BLK_TOMB)) {
-            base_status_free(&status); /* a tomb still needs its record, below */
-        } else if (!base_failed(status)) {
-            status = ch_file_sync(file);
-            r->unsynced = base_failed(status);
-            blk__replica_file_release(store, r);
-        }
-        status = judge(store, status);
-    }
-    if (!base_failed(status) && store->names_unsynced) {
-        store->names_unsynced = false;
-        status = judge(store, ch_dir_sync(store->env, store->blocks_dir));
-    }
-    if (base_failed(status))
-        return status;
-    r->refs++;
-    states->synced[states->synced_count++] = r;
-    return states->synced_count == STATES_AT_ONCE ? states_put(states) : status;
-}
 
 struct base_status blk__store_checkpoint(struct blk__store *store)
 {

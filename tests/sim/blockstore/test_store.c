@@ -22,6 +22,7 @@ struct life {
     size_t under_way;
     uint32_t segments;
     struct ch_cond changed;
+    void (*then)(struct blk__store *store, struct life *life) CH_WAITS_SLOT; /* after the appends */
 };
 
 static void on_durable(void *arg, uint64_t end)
@@ -71,11 +72,13 @@ static int live(struct ch_env *env, void *arg)
         ch_sim_disk_fail_sync(node, true);
     for (uint64_t i = 0; i < life->appends; i++) {
         append(store, life, BLOCK, life->found + i * life->bytes);
-        while (life->under_way >= 4)
+        while (life->under_way >= (i ? 4 : 1)) /* only then do large ones go straight to the file */
             ch_cond_wait_always(&life->changed);
     }
     while (life->under_way > 0)
         ch_cond_wait_always(&life->changed);
+    if (life->then)
+        life->then(store, life);
     while (!ch_cancelled())
         (void)!ch_sleep_until(env, ch_in(env, CH_S));
     blk__store_close(store);
@@ -137,6 +140,61 @@ Test(store, what_a_failed_sync_left_is_written_again, .init = setup, .fini = tea
         cr_assert(after.found >= told.found, "seed %zu: it told of %zu bytes, and has %zu",
                   (size_t)seed, (size_t)told.found, (size_t)after.found);
     }
+}
+
+static CH_WAITS void seal_at_once(struct blk__store *store, struct life *life)
+{
+    cr_assert(!base_failed(blk__store_seal(store, BLOCK, 2 * life->bytes)));
+}
+
+static CH_WAITS void seal_when_written(struct blk__store *store, struct life *life)
+{
+    (void)!ch_sleep_until(store->env, ch_in(store->env, CH_S));
+    seal_at_once(store, life);
+}
+
+static CH_WAITS void seal_after_a_checkpoint(struct blk__store *store, struct life *life)
+{
+    (void)!ch_sleep_until(store->env, ch_in(store->env, CH_S));
+    cr_assert(!base_failed(blk__store_checkpoint(store)));
+    seal_at_once(store, life);
+}
+
+static CH_WAITS void read_sealed(struct blk__store *store, struct life *life)
+{
+    struct blk__replica_info info;
+    uint8_t last;
+    (void)!ch_sleep_until(store->env, ch_in(store->env, CH_S));
+    if (base_status_drop(blk__store_read(store, BLOCK, life->found - 1, 1, &last)) == BASE_OK &&
+        last == 2 && blk__store_info(store, BLOCK, &info) && !info.bad)
+        life->durable = info.length;
+}
+
+/* A seal cuts off appends that were not acknowledged, and the footer takes their place. A power cut
+ * may undo the file's new name. Then the journal must no longer vouch for those bytes. */
+Test(store, a_replica_that_a_seal_cut_short_survives_a_power_cut, .init = setup, .fini = teardown)
+{
+    enum { LARGE = 300000, SEEDS = 30 };
+    size_t damaged[3] = { 0 };
+    for (uint64_t seed = 1; seed <= SEEDS; seed++) {
+        struct life lives[] = {
+            { 3, LARGE,
+              .then = seed % 3 == 0   ? seal_at_once
+                      : seed % 3 == 1 ? seal_when_written
+                                      : seal_after_a_checkpoint },
+            { .then = read_sealed },
+        };
+        teardown();
+        begin(seed);
+        for (size_t i = 0; i < 2; i++) {
+            ch_sim_start(node, live, &lives[i]);
+            ch_sim_run(sim, 0, 0, ch_sim_now(sim) + 3 * CH_S);
+            ch_sim_crash(node);
+        }
+        damaged[seed % 3] += lives[1].durable != 2 * LARGE;
+    }
+    cr_assert_eq(damaged[0] + damaged[1] + damaged[2], 0, "damaged: %zu, %zu and %zu", damaged[0],
+                 damaged[1], damaged[2]);
 }
 
 /* A checkpoint notes each block that grows. When the notes are more than a segment of the journal
