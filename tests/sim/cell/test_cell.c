@@ -177,7 +177,7 @@ static void some_kinds_in_zones(uint64_t seed)
 Test(sim_cell, zones_and_a_swarm_of_faults, .timeout = 30000)
 {
     /* Three cells that are the zones of one system. Clients call all of them. */
-    swarm(first_seed(4000), seeds(12), some_kinds_in_zones);
+    swarm(first_seed(4000), seeds(24), some_kinds_in_zones);
 }
 
 Test(sim_cell, a_seed_is_one_run, .timeout = 300)
