@@ -3,7 +3,8 @@
 
 #include <stdlib.h>
 
-enum { FRESH_MS = 1000, ANSWER_MS = 1000, FLUSH_BYTES_MIN = 1 << 20 };
+enum { FRESH_MS = 1000, STALE_MS = 3000, ANSWER_MS = 1000, FLUSH_BYTES_MIN = 1 << 20 };
+#define TIGHT_BYTES ((uint64_t)4 << 30)
 
 void tab_space_init(struct tab_space *space, struct ch_env *env, struct blk_client *blk,
                     struct ch_gate *gate)
@@ -45,10 +46,17 @@ void tab_space_look(struct tab_space *space)
     space->asking = base_status_drop(ch_gate_spawn(space->gate, "space", ask, space)) == BASE_OK;
 }
 
+/* Whether the disks may have filled up, or got room, since the last answer. */
+static bool is_in_doubt(const struct tab_space *space)
+{
+    return is_old(space) && (space->full || space->bytes_free < TIGHT_BYTES ||
+                             ch_now(space->env) - space->asked >= STALE_MS * CH_MS);
+}
+
 struct base_status tab_space_check(struct tab_space *space)
 {
     tab_space_look(space);
-    while (space->full && space->asking && is_old(space))
+    while (space->asking && is_in_doubt(space))
         if (ch_cond_wait(&space->told, CH_NEVER) != CH_OK)
             break;
     return space->full ? base_status_make(BASE_RESOURCE_EXHAUSTED, "%s", space->full)

@@ -3,7 +3,7 @@
  *
  * The blockstore knows how full the disks are (blk_space). It is asked when somebody writes, at
  * most once a second. No refusal rests on an older answer, so data is taken as soon as there is
- * room. */
+ * room. A write also waits for the new answer when room is tight, or when it ends a pause. */
 #ifndef TAB_SPACE_H
 #define TAB_SPACE_H
 

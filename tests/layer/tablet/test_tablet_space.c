@@ -75,9 +75,8 @@ static void fill_up(void *arg)
     OK(cell_set(client, "a", "q", 1000, value, deadline));
     set_full("no space: m1 and m2 are full");
     (void)!ch_sleep_until(ch_sim_tester_env(cell->sim), cell_in(cell, 2 * CH_S));
-    OK(mutate("a", true, "")); /* a delete; the server asks how full the disks are */
-    (void)!ch_sleep_until(ch_sim_tester_env(cell->sim), cell_in(cell, 100 * CH_MS));
 
+    /* The very first one, too: a writer that got through would take the disks for free again. */
     ch_time begun = cell_in(cell, 0);
     expect_refusal(cell_set(client, "b", "q", 1000, value, deadline), "MutateRow");
     expect_refusal(mutate("b", false, ""), "MutateRows");
@@ -87,7 +86,7 @@ static void fill_up(void *arg)
     cr_assert(cell_in(cell, 0) - begun < CH_S, "four refusals took %.1f s",
               (double)(cell_in(cell, 0) - begun) / 1e9);
     OK(mutate("c", false, TAB_PROFILE_RESERVE));
-    OK(mutate("d", true, ""));
+    OK(mutate("a", true, ""));
 
     set_full(NULL);
     (void)!ch_sleep_until(ch_sim_tester_env(cell->sim), cell_in(cell, 2 * CH_S));

@@ -7,13 +7,17 @@ export STRATA_DIR=$dir/disk/cell STRATA_JOBS_DIR=$dir/jobs DATASTORE_PROJECT_ID=
 . "$(dirname "$0")/expect.sh"
 unmount() { umount "$dir/disk" 2>/dev/null || umount -l "$dir/disk"; }
 mkdir "$dir/disk" "$dir/jobs"
-mount -t tmpfs -o size=300m tmpfs "$dir/disk" 2>/dev/null || { echo "skipped: this user cannot mount a disk"; exit 0; }
+mount -t tmpfs -o size=800m tmpfs "$dir/disk" 2>/dev/null || { echo "skipped: this user cannot mount a disk"; exit 0; }
 trap '"$strata" down --kill >/dev/null 2>&1; unmount; rm -rf "$dir"' EXIT
 
 # What is deleted leaves the disk after an hour; here, after seconds. The logs of the shards must be small for such a disk.
 cp "$(dirname "$strata")"/jobs/*.yaml "$dir/jobs"
 echo 'args: [--retention=1s, --sweep-every=1s, --sweep-behind=1s, --log-bytes=2MiB]' >>"$dir/jobs/txserver.yaml"
 echo 'args: [--trash-keep=1s]' >>"$dir/jobs/blockmaster.yaml"
+# The reserve must hold what is written until everybody knows of the full disk (blockstore/README.md). It is a share of
+# the disk, so the disk is larger than the test needs, and another file takes the rest.
+fallocate -l 425M "$dir/disk/other"
+echo 'args: [--heartbeat=200ms]' >>"$dir/jobs/blockserver.yaml"
 "$strata" up --machines 1 --datastore-port 0 --bigtable-port 0 || { echo "no cell"; exit 1; }
 
 eval "$("$strata" env)"
@@ -57,9 +61,9 @@ grep -q 'disks over ' <<<"$status" && grep -q 'writing new data has made no prog
 for ((i = 0; i < count; i += 50)); do
   timeout 60 "$strata" delete $(seq -f 'Filling/n%.0f' $i $((i + 49))) >/dev/null || give_up "delete from $i"
 done
-begun=$SECONDS
+begun=$SECONDS # a tabletserver compacts one tablet a minute for room
 until said=$(timeout 60 "$strata" put Filling/again '{"text": "room"}' 2>&1); do
-  [ $((SECONDS - begun)) -lt 150 ] || give_up "no room $((SECONDS - begun)) s after the deletes: $said"
+  [ $((SECONDS - begun)) -lt 220 ] || give_up "no room $((SECONDS - begun)) s after the deletes: $said"
   sleep 0.5
 done
 shows room get Filling/again
