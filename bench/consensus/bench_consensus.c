@@ -4,6 +4,7 @@
  *
  *   bench_consensus [--dir DIR] [--seconds S] [--only OUTSTANDING] [--no-etcd]
  *   bench_consensus --idle-groups N [--seconds S]     CPU of three processes with N idle groups
+ *   bench_consensus --journal [--seconds S]           1 to 64 groups that share syncs, or do not
  *
  * Prints, a line each: 128-byte commits a second, p50/p99/p99.9 of a commit, durable writes and
  * CPU of all three processes a commit. */
@@ -144,7 +145,7 @@ static int start(struct bench_options *options)
     struct bench_shared *shared = shared_map(options);
     if (!options->idle_groups)
         floor_run(options);
-    code = members_run(options, shared);
+    code = options->journal ? ch_env_run(bench_journal, options) : members_run(options, shared);
     if (code == 0 && !options->idle_groups && !options->no_etcd) {
         etcd = bench_etcd(options);
         if (etcd > 0 && shared->commits_64 > 0)
@@ -163,6 +164,10 @@ int main(int argc, char **argv)
         const char *value = i + 1 < argc ? argv[i + 1] : "";
         if (strcmp(argv[i], "--no-etcd") == 0) {
             options.no_etcd = 1;
+            continue;
+        }
+        if (strcmp(argv[i], "--journal") == 0) {
+            options.journal = options.no_etcd = 1;
             continue;
         }
         if (strcmp(argv[i], "--member") == 0) {

@@ -5,6 +5,7 @@
 #include <stdint.h>
 #include <sys/types.h>
 
+#include "chassis/env.h"
 #include "chassis/metrics.h"
 
 enum { BENCH_MEMBERS = 3, BENCH_COMMAND_BYTES = 128 };
@@ -25,11 +26,13 @@ struct bench_options {
     int idle_groups;
     int member; /* a member process: its number; -1: the one that starts them */
     int only;   /* this number outstanding; 0: 1, 8, 64, 256 */
-    int no_etcd;
+    int no_etcd, journal;
 };
 
 /* bench_member.c: the whole of a member process. */
 int bench_member(const struct bench_options *options, struct bench_shared *shared);
+/* bench_journal.c: the main function of --journal. */
+int bench_journal(struct ch_env *env, void *options);
 /* bench_etcd.c: writes a second at 64 outstanding; 0: etcd is not installed. */
 double bench_etcd(const struct bench_options *options);
 

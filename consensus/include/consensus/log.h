@@ -16,6 +16,7 @@
 #include "base/bytes.h"
 #include "chassis/env.h"
 #include "consensus/entry.h"
+#include "consensus/journal.h"
 #include "consensus/store.h"
 
 struct con_log;
@@ -43,7 +44,8 @@ struct con_machine {
 };
 
 struct con_log_options {
-    const char *dir; /* a folder for this log alone; locked against a second process */
+    const char *dir;             /* a folder for this log alone; locked against a second process */
+    struct con_journal *journal; /* of the folder above `dir`; outlives the log. May be NULL */
     /* A snapshot is due when the log has grown by more than this, and by more than the last
      * snapshot's size. The limit differs by up to a quarter from member to member, so that
      * members on one disk do not all write at once. 0: 8 MiB. */

@@ -1,7 +1,7 @@
 /* consensus/store.h: where a member keeps its log, its vote and its snapshot.
  *
  * There are two kinds of stores: the local disk (con_store_local_open), and whatever a caller
- * brings, such as rows of a table.
+ * brings, such as rows of a table. Local stores can share their syncs (journal.h).
  *
  * At most one fiber at a time is inside write or snapshot_receive, and at most one inside
  * snapshot_save. These two may run beside each other, and reads beside both. Every function may
@@ -92,13 +92,17 @@ struct con_store {
 
 /* Opens the store in `dir`. The folder is made when it is missing, and locked against a second
  * process. docs/consensus.md describes the format. DATA_LOSS, here or at load: the store is
- * damaged. FAILED_PRECONDITION: another process uses the folder, or it has the format from
- * before groups. */
+ * damaged. FAILED_PRECONDITION: another process uses the folder, it has the format from
+ * before groups, or it needs its journal. */
 struct base_status con_store_local_open(struct ch_env *env, const char *dir,
                                         struct con_store *store) CH_WAITS BASE_MUST_CHECK;
 /* Moves a damaged store to DIR/damaged-N, for a person to look at. After that, `dir` can be
  * opened as a new, empty store with a new id. Close the damaged store first. */
 struct base_status con_store_local_set_aside(struct ch_env *env,
                                              const char *dir) CH_WAITS BASE_MUST_CHECK;
+/* Removes a closed store for good, if there is one. After a crash it is whole or gone. Stores that
+ * were set aside in its folder stay. */
+struct base_status con_store_local_remove(struct ch_env *env,
+                                          const char *dir) CH_WAITS BASE_MUST_CHECK;
 
 #endif

@@ -133,6 +133,8 @@ static CH_WAITS struct base_status store_load(struct con__group *group,
 
     if (options->store)
         group->store = *options->store;
+    else if (options->journal)
+        status = con_store_shared_open(options->journal, options->dir, &group->store);
     else
         status = con_store_local_open(group->env, options->dir, &group->store);
     if (base_failed(status))

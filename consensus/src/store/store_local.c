@@ -1,10 +1,12 @@
-/* store_local.c: the store on a local disk: opening, closing, setting aside.
+/* store_local.c: the store on a local disk: opening, closing, setting aside, removing.
  *
  * Invariants
  * 1. Only one process has the folder (LOCK).
  * 2. A member's id exists only beside the log that began with it. ID is made after the first
  *    segment, and set_aside moves ID first. So no crash leaves an empty log with an old id.
  *    Such a member could vote twice, because it has forgotten its earlier votes.
+ * 3. A store is removed in one step, by renaming ID to REMOVED. The other files follow, at the
+ *    latest when the folder is opened again.
  *
  * Happy path: open (folder, lock, id), load, then writes. Reads, snapshots and the keeper run
  * beside them. Then close. Shutdown: close lets the keeper finish. No other call may be
@@ -17,6 +19,9 @@
 
 #include "base/codec.h"
 #include "chassis/log.h"
+
+#define ASIDE_PREFIX "damaged-"
+#define REMOVED_NAME "REMOVED"
 
 enum { ID_BYTES = 20 };
 static const char id_magic[8] = "STRATID1";
@@ -58,6 +63,7 @@ static CH_WAITS void store_close(void *self)
     store->closing = true;
     ch_gate_close(&store->gate);
     ch_gate_join_always(&store->gate);
+    con__journal_leave(store);
     con__snapshot_abandon(store, &store->receiving);
     if (store->active)
         ch_file_close(store->active);
@@ -103,9 +109,36 @@ static CH_WAITS struct base_status folder_take(struct ch_env *env, const char *d
     return status;
 }
 
+static bool is_of_store(const char *name)
+{
+    return strcmp(name, "LOCK") != 0 && strncmp(name, ASIDE_PREFIX, strlen(ASIDE_PREFIX)) != 0;
+}
+
+/* Invariant 3. */
+static CH_WAITS struct base_status removal_finish(struct ch_env *env, const char *dir)
+{
+    struct base_arena arena = { 0 };
+    char **names = NULL;
+    size_t count = 0;
+    struct base_status status = ch_dir_sync(env, dir);
+
+    if (!base_failed(status))
+        status = ch_dir_list(env, dir, &arena, &names, &count);
+    for (int last = 0; last < 2; last++) {
+        for (size_t i = 0; i < count && !base_failed(status); i++)
+            if (is_of_store(names[i]) && (strcmp(names[i], REMOVED_NAME) == 0) == last)
+                status = ch_file_remove(env, base_arena_printf(&arena, "%s/%s", dir, names[i]));
+        if (!base_failed(status))
+            status = ch_dir_sync(env, dir);
+    }
+    base_arena_free(&arena);
+    return status;
+}
+
 /* What the names in the folder tell. */
 struct folder {
-    bool id, snapshots, old_format;
+    bool id, snapshots, old_format, removed;
+    uint64_t mark;
     size_t segments;
     uint64_t segment; /* the last one's number */
 };
@@ -124,6 +157,10 @@ static CH_WAITS struct base_status folder_look(struct con__store_local *store,
     for (size_t i = 0; !base_failed(status) && i < count; i++) {
         if (strcmp(names[i], CON_ID_NAME) == 0)
             folder->id = true;
+        else if (strcmp(names[i], REMOVED_NAME) == 0)
+            folder->removed = true;
+        else if (con__store_name_parse(names[i], CON_MARK_PREFIX, &number))
+            folder->mark = number;
         else if (con__store_name_parse(names[i], CON_SNAPSHOT_PREFIX, &number))
             folder->snapshots = true;
         else if (con__store_name_parse(names[i], "journal-", &number))
@@ -135,7 +172,7 @@ static CH_WAITS struct base_status folder_look(struct con__store_local *store,
     return status;
 }
 
-static CH_WAITS struct base_status id_read(struct con__store_local *store)
+struct base_status con__store_id_read(struct con__store_local *store)
 {
     struct base_buf file = { 0 };
     char *path = NULL;
@@ -206,7 +243,7 @@ static CH_WAITS struct base_status unfinished_check(struct con__store_local *sto
     return status;
 }
 
-static CH_WAITS struct base_status member_take(struct con__store_local *store)
+static CH_WAITS struct base_status member_take(struct con__store_local *store, uint64_t journal)
 {
     struct folder folder = { 0 };
     struct base_status status = folder_look(store, &folder);
@@ -217,8 +254,17 @@ static CH_WAITS struct base_status member_take(struct con__store_local *store)
         return base_status_make(BASE_FAILED_PRECONDITION,
                                 "it holds a log in the format of an earlier version (journal-*), "
                                 "which this one does not read");
+    if (folder.removed) {
+        BASE_TRY(removal_finish(store->env, store->dir));
+        return log_create(store);
+    }
+    if (folder.mark && folder.mark != journal)
+        return base_status_make(journal ? BASE_DATA_LOSS : BASE_FAILED_PRECONDITION,
+                                "its newest writes are in a journal that is %s",
+                                journal ? "damaged or missing" : "not open");
+    store->mark = folder.mark;
     if (folder.id)
-        return id_read(store);
+        return con__store_id_read(store);
     if (folder.segments > 0 || folder.snapshots)
         status = unfinished_check(store, &folder);
     if (!base_failed(status))
@@ -226,8 +272,8 @@ static CH_WAITS struct base_status member_take(struct con__store_local *store)
     return status;
 }
 
-struct base_status con_store_local_open(struct ch_env *env, const char *dir,
-                                        struct con_store *opened)
+struct base_status con__store_open(struct ch_env *env, const char *dir, uint64_t journal,
+                                   struct con_store *opened)
 {
     struct con__store_local *store = calloc(1, sizeof(*store));
     struct base_status status;
@@ -237,9 +283,10 @@ struct base_status con_store_local_open(struct ch_env *env, const char *dir,
     ch_gate_init(&store->gate, env, "log store");
     ch_cond_init(&store->made);
     ch_mutex_init(&store->install);
+    ch_mutex_init(&store->image_lock);
     status = folder_take(env, dir, &store->lock);
     if (!base_failed(status))
-        status = member_take(store);
+        status = member_take(store, journal);
     if (base_failed(status)) {
         store_close(store);
         return base_status_wrap(status, "log store %s", dir);
@@ -259,9 +306,13 @@ struct base_status con_store_local_open(struct ch_env *env, const char *dir,
     return BASE_STATUS_OK;
 }
 
-/* ---- setting aside ---- */
+struct base_status con_store_local_open(struct ch_env *env, const char *dir,
+                                        struct con_store *opened)
+{
+    return con__store_open(env, dir, 0, opened);
+}
 
-#define ASIDE_PREFIX "damaged-"
+/* ---- setting aside ---- */
 
 /* ID is moved first and durably (invariant 2). */
 static CH_WAITS struct base_status names_move(struct ch_env *env, const char *dir,
@@ -271,9 +322,7 @@ static CH_WAITS struct base_status names_move(struct ch_env *env, const char *di
     struct base_status status = BASE_STATUS_OK;
 
     for (size_t i = 0; i < count && !base_failed(status); i++) {
-        if (strcmp(names[i], "LOCK") == 0 ||
-            strncmp(names[i], ASIDE_PREFIX, strlen(ASIDE_PREFIX)) == 0 ||
-            (strcmp(names[i], CON_ID_NAME) == 0) != ids)
+        if (!is_of_store(names[i]) || (strcmp(names[i], CON_ID_NAME) == 0) != ids)
             continue;
         status = ch_file_rename(env, base_arena_printf(arena, "%s/%s", dir, names[i]),
                                 base_arena_printf(arena, "%s/%s", aside, names[i]));
@@ -320,4 +369,29 @@ struct base_status con_store_local_set_aside(struct ch_env *env, const char *dir
         ch_file_close(lock);
     base_arena_free(&arena);
     return base_status_wrap(status, "log store %s: set aside", dir);
+}
+
+/* ---- removing ---- */
+
+struct base_status con_store_local_remove(struct ch_env *env, const char *dir)
+{
+    struct base_arena arena = { 0 };
+    struct ch_file *lock = NULL;
+    struct base_status status = folder_take(env, dir, &lock);
+
+    if (!base_failed(status))
+        status = ch_file_rename(env, base_arena_printf(&arena, "%s/" CON_ID_NAME, dir),
+                                base_arena_printf(&arena, "%s/" REMOVED_NAME, dir));
+    if (status.code == BASE_NOT_FOUND)
+        base_status_free(&status);
+    if (!base_failed(status))
+        status = removal_finish(env, dir);
+    if (!base_failed(status))
+        status = ch_file_remove(env, base_arena_printf(&arena, "%s/LOCK", dir));
+    if (!base_failed(status))
+        base_status_drop(ch_file_remove(env, dir)); /* fails when a damaged store lies there */
+    if (lock)
+        ch_file_close(lock);
+    base_arena_free(&arena);
+    return base_status_wrap(status, "log store %s: remove", dir);
 }

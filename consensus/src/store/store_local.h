@@ -3,17 +3,21 @@
  * - store_local_load.c reads a folder at start.
  * - store_local_log.c writes and reads entries.
  * - store_local_segments.c makes and removes segments.
- * - store_local_snapshot.c saves, receives and reads snapshots. */
+ * - store_local_snapshot.c saves, receives and reads snapshots.
+ * - journal.c shares syncs with other stores. */
 #ifndef CON_STORE_LOCAL_H
 #define CON_STORE_LOCAL_H
 
-#include "consensus/store.h"
+#include <bsd/sys/queue.h>
+
+#include "consensus/journal.h"
 #include "segment.h"
 #include "segment_index.h"
 
 enum { CON_SPARES_MAX = 64 };
 
 #define CON_ID_NAME "ID"
+#define CON_MARK_PREFIX "shared-"
 #define CON_SEGMENT_PREFIX "segment-"
 #define CON_SNAPSHOT_PREFIX "snapshot-"
 
@@ -47,9 +51,17 @@ struct con__store_local {
     uint64_t size, used;                  /* of the newest */
     uint64_t spare_sizes[CON_SPARES_MAX]; /* of the spares after it: all zeros */
     size_t spare_count;
-    uint64_t drop;                  /* entries up to here may be dropped, once `anchored` */
-    uint64_t bytes;                 /* log_bytes */
-    struct base_buf records, image; /* of the write under way */
+    uint64_t drop;           /* entries up to here may be dropped, once `anchored` */
+    uint64_t bytes;          /* log_bytes */
+    struct base_buf records; /* of the write under way */
+    struct base_buf image;   /* sectors that the newest segment still lacks */
+    uint64_t image_at;       /* their offset there */
+    struct ch_mutex image_lock;
+
+    /* ---- journal.c ---- */
+    struct con_journal *journal; /* NULL: none */
+    uint64_t mark; /* id of the journal that may hold batches of this store; 0: none */
+    LIST_ENTRY(con__store_local) link;
 
     /* ---- the newest snapshot ---- */
     struct con__snapshot_meta snapshot;
@@ -70,8 +82,24 @@ struct con__store_local {
 char *con__store_path(const struct con__store_local *store, const char *prefix, uint64_t number,
                       const char *suffix);
 bool con__store_name_parse(const char *name, const char *prefix, uint64_t *number) BASE_MUST_CHECK;
+/* `journal`: id of the journal that has been replayed; 0: none. */
+struct base_status con__store_open(struct ch_env *env, const char *dir, uint64_t journal,
+                                   struct con_store *opened) CH_WAITS BASE_MUST_CHECK;
+/* Sets `member`. Needs only `env` and `dir`. */
+struct base_status con__store_id_read(struct con__store_local *store) CH_WAITS BASE_MUST_CHECK;
+
+/* ---- journal.c; all of these also take a store without a journal ---- */
+/* Makes the batch at the end of `image` durable. False: the store must write the image itself. */
+bool con__journal_write(struct con__store_local *store, const struct con_batch *batch) CH_WAITS;
+/* Notes the first failure of a write. con__journal_check returns it from then on. */
+void con__journal_fail(struct con_journal *journal, const struct base_status *why);
+struct base_status con__journal_check(const struct con_journal *journal) BASE_MUST_CHECK;
+void con__journal_leave(struct con__store_local *store) CH_WAITS;
 
 /* ---- store_local_log.c ---- */
+/* Both make `image` durable in its segment. The first takes `image_lock`, the second needs it. */
+struct base_status con__store_flush(struct con__store_local *store) CH_WAITS BASE_MUST_CHECK;
+struct base_status con__image_write(struct con__store_local *store) CH_WAITS BASE_MUST_CHECK;
 struct base_status con__store_write(void *self,
                                     const struct con_store_write *write) CH_WAITS BASE_MUST_CHECK;
 struct base_status con__store_read(void *self, uint64_t first, size_t bytes_max,

@@ -10,7 +10,7 @@
  *
  * Happy path of a write: its records are cut into batches, nearly always one. The segments for
  * them are made sure of. Each batch is one write and one fdatasync, at the end of the newest
- * segment. */
+ * segment. With a journal, a batch may become durable there, and reach its segment later. */
 #include "store_local.h"
 
 #include <inttypes.h>
@@ -125,37 +125,74 @@ static CH_WAITS struct base_status write_reserve(struct con__store_local *store,
     return status;
 }
 
+struct base_status con__image_write(struct con__store_local *store)
+{
+    struct base_bytes part = base_buf_bytes(&store->image);
+    struct base_status status = con__journal_check(store->journal);
+
+    if (!base_failed(status) && part.len > 0)
+        status = ch_file_write(store->active, store->image_at, &part, 1, true);
+    if (!base_failed(status))
+        base_buf_clear(&store->image);
+    con__journal_fail(store->journal, &status);
+    return status;
+}
+
+struct base_status con__store_flush(struct con__store_local *store)
+{
+    ch_mutex_lock_always(&store->image_lock);
+    struct base_status status = con__image_write(store);
+
+    ch_mutex_unlock(&store->image_lock);
+    return status;
+}
+
+static CH_WAITS struct base_status segment_append(struct con__store_local *store,
+                                                  const struct con_batch *batch)
+{
+    store->image_at = store->used - store->image.len;
+    con__batch_put(batch, &store->image);
+    return con__journal_write(store, batch) ? BASE_STATUS_OK : con__image_write(store);
+}
+
+/* Completes the newest segment, and begins the first spare with the batch. */
+static CH_WAITS struct base_status segment_begin(struct con__store_local *store,
+                                                 const struct con_batch *batch)
+{
+    BASE_TRY(con__image_write(store));
+    struct con_segment_head head =
+        con__segment_head(store, store->newest + 1, store->spare_sizes[0]);
+    char *path = con__store_path(store, CON_SEGMENT_PREFIX, head.number, "");
+    struct base_buf sectors = { 0 };
+    struct ch_file *next = NULL;
+
+    con__segment_head_put(&head, base_buf_extend(&sectors, CON_SECTOR));
+    con__batch_put(batch, &sectors);
+    struct base_bytes part = base_buf_bytes(&sectors);
+    struct base_status status = ch_file_open(store->env, path, CH_FILE_READ | CH_FILE_WRITE, &next);
+
+    if (!base_failed(status))
+        status = ch_file_write(next, 0, &part, 1, true);
+    if (!base_failed(status))
+        con__segment_advance(store, next);
+    else if (next)
+        ch_file_close(next);
+    base_buf_free(&sectors);
+    free(path);
+    return status;
+}
+
 static CH_WAITS struct base_status batch_write(struct con__store_local *store,
                                                const struct con_batch *batch)
 {
-    uint8_t head_sector[CON_SECTOR];
     size_t size = con__batch_bytes(batch->records.len);
-    struct base_bytes parts[2] = { { head_sector, 0 }, BASE_BYTES_EMPTY };
-    struct ch_file *next = NULL;
-    struct base_status status = BASE_STATUS_OK;
     const char *why = NULL;
 
-    base_buf_clear(&store->image);
-    con__batch_put(batch, &store->image);
-    parts[1] = base_buf_bytes(&store->image);
-    if (store->used + size <= store->size) {
-        status = ch_file_write(store->active, store->used, parts + 1, 1, true);
-    } else {
-        struct con_segment_head head =
-            con__segment_head(store, store->newest + 1, store->spare_sizes[0]);
-        char *path = con__store_path(store, CON_SEGMENT_PREFIX, head.number, "");
+    ch_mutex_lock_always(&store->image_lock);
+    struct base_status status = store->used + size <= store->size ? segment_append(store, batch)
+                                                                  : segment_begin(store, batch);
 
-        con__segment_head_put(&head, head_sector);
-        parts[0].len = CON_SECTOR;
-        status = ch_file_open(store->env, path, CH_FILE_READ | CH_FILE_WRITE, &next);
-        if (!base_failed(status))
-            status = ch_file_write(next, 0, parts, 2, true);
-        free(path);
-        if (!base_failed(status))
-            con__segment_advance(store, next);
-        else if (next)
-            ch_file_close(next);
-    }
+    ch_mutex_unlock(&store->image_lock);
     if (base_failed(status))
         return status;
     if (!con__index_batch(&store->index, batch, store->newest, store->used, size, &why))
@@ -235,7 +272,8 @@ struct base_status con__store_write(void *self, const struct con_store_write *bo
     store->writing = false;
     free(cutter.batches);
     buffer_shrink(&store->records);
-    buffer_shrink(&store->image);
+    if (store->image.len == 0)
+        buffer_shrink(&store->image);
     return base_status_wrap(status, "log store %s", store->dir);
 }
 
@@ -295,6 +333,9 @@ static CH_WAITS struct base_status segment_read(struct con__store_local *store, 
 {
     struct ch_file *file = NULL;
     size_t got = 0;
+
+    if (number == store->newest && store->image.len > 0 && offset + len > store->image_at)
+        BASE_TRY(con__store_flush(store));
     struct base_status status = ch_file_open(store->env, path, CH_FILE_READ, &file);
 
     if (status.code == BASE_NOT_FOUND && number >= store->oldest) {

@@ -234,6 +234,7 @@ static CH_WAITS struct base_status member_open(struct member *member, struct con
     struct con_machine machine = { apply, snapshot, restore, lead, member, .level = level };
     struct con_log_options options = {
         .dir = "data/log",
+        .journal = member->neighbours.journal,
         .snapshot_bytes_min = world->snapshot_bytes,
         .node = member->as_alone ? NULL : node,
         .group = "group",
@@ -280,6 +281,7 @@ static void end_fiber(void *arg)
     ending->member->log = NULL;
     if (log)
         con_log_close(log);
+    neighbours_stop(&ending->member->neighbours);
     if (ending->node)
         con_node_free(ending->node);
 }
@@ -291,13 +293,14 @@ static int member_main(struct ch_env *env, void *arg)
     struct ch_server_options options = { .address = member->target };
     struct ending ending = { .member = member };
     struct ch_gate gate, clients;
-    struct base_status status;
 
     ch_log_set(env, member->name, CH_LOG_INFO); /* STRATA_LOG=debug shows them */
     member->env = env;
-    status = ch_server_new(env, &options, &ending.server);
+    struct base_status status = ch_server_new(env, &options, &ending.server);
     if (!base_failed(status))
         status = con_node_new(env, ending.server, NULL, &ending.node);
+    if (!base_failed(status) && member->world->shared)
+        status = neighbours_start(&member->neighbours, env, 10 * CH_MS);
     if (!base_failed(status))
         status = member_open(member, ending.node);
     if (!base_failed(status))

@@ -13,6 +13,7 @@
 #include "con_store_memory.h"
 #include "consensus/log.h"
 #include "consensus/node.h"
+#include "neighbours.h"
 
 enum { MEMBERS_MAX = 6, COMMANDS_MAX = 40000, CLIENTS = 3 };
 
@@ -40,6 +41,7 @@ struct member {
     /* ---- of the present life ---- */
     struct ch_env *env;
     struct con_log *log; /* NULL: not open */
+    struct neighbours neighbours;
     struct list list;
     uint64_t led, life;
     struct base_status opened;
@@ -56,6 +58,7 @@ struct world {
     int count;
     uint64_t snapshot_bytes;
     size_t command_len;
+    bool shared;   /* each member shares a journal with other stores */
     bool quiet;    /* clients do nothing */
     ch_time pause; /* between a client's operations, at most */
     ch_time election, heartbeat;

@@ -176,6 +176,7 @@ static void run_seed(uint64_t seed, int count, bool memory, uint64_t totals[4])
 {
     struct world *world = world_new(seed, count, memory);
 
+    world->shared = !memory && seed % 4 == 0;
     world_start(world);
     world_until(world, world_led, 5 * CH_S);
     for (int i = 0; i < 60; i++) {

@@ -1,13 +1,14 @@
 /* Stores of a group's member (consensus/store.h), on a simulated disk and in memory: whatever
  * crash, full disk or failed sync comes, a load finds what was acknowledged, and of what was not a
  * beginning; what is damaged is refused and left alone; an id is never with another log than its
- * own. */
+ * own. In every third world the local store shares a journal with others. */
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 
 #include "chassis/sim.h"
 #include "con_store_memory.h"
+#include "neighbours.h"
 #include "store/segment.h"
 #include "store_model.h"
 #include "seeds.h"
@@ -35,6 +36,7 @@ static struct world {
 static struct life {
     struct ch_env *env;
     struct con_store store;
+    struct neighbours neighbours;
     struct base_status opened; /* or loaded */
     bool loaded, stop, idle;
 } life;
@@ -303,8 +305,17 @@ static void reader(void *arg)
 
 /* ---- a life ---- */
 
+static bool is_shared(void)
+{
+    return !world.memory && world.seed % 3 == 0;
+}
+
 static CH_WAITS struct base_status store_open(struct ch_env *env)
 {
+    if (is_shared()) {
+        BASE_TRY(neighbours_start(&life.neighbours, env, 0));
+        return con_store_shared_open(life.neighbours.journal, DIR, &life.store);
+    }
     if (!world.memory)
         return con_store_local_open(env, DIR, &life.store);
     con_memory_open(world.memory, env, &life.store);
@@ -332,9 +343,8 @@ static void found_check(const struct store_found *found)
         world.terms = world.model.term;
 }
 
-static int node_main(struct ch_env *env, void *arg)
+static CH_WAITS int store_run(struct ch_env *env)
 {
-    CH_FIBER_ENTRY();
     static struct store_found found;
     struct con_store_visitor visitor = store_found_visitor(&found);
     struct ch_gate gate;
@@ -362,6 +372,15 @@ static int node_main(struct ch_env *env, void *arg)
     ch_gate_stop(&gate);
     life.store.close(life.store.self);
     return 0;
+}
+
+static int node_main(struct ch_env *env, void *arg)
+{
+    CH_FIBER_ENTRY();
+    int value = store_run(env);
+
+    neighbours_stop(&life.neighbours);
+    return value;
 }
 
 static void life_begin(void)
@@ -468,7 +487,9 @@ static void many_lives(uint64_t seed, bool in_memory, bool big)
 {
     world_begin(seed, in_memory, -1);
     world.big = big;
-    for (world.step = 0; world.step < 25 && world.model.last < MODEL_ENTRIES - 200; world.step++) {
+    for (world.step = 0;
+         world.step < (is_shared() ? 40 : 25) && world.model.last < MODEL_ENTRIES - 200;
+         world.step++) {
         life_run((ch_time)(ch_sim_random(world.sim) % 60) * CH_MS);
         if (!in_memory && ch_sim_random(world.sim) % 5 == 0)
             disk_trouble();
@@ -482,6 +503,8 @@ static void many_lives(uint64_t seed, bool in_memory, bool big)
     cr_assert(world.writes > 300 && world.saves > 5 && world.receives > 2 && world.reads > 100,
               WHERE_FMT ": %zu writes, %zu saves, %zu receives, %zu reads", WHERE, world.writes,
               world.saves, world.receives, world.reads);
+    cr_assert(!is_shared() ||
+              ch_sim_probe_count(world.sim, "strata_consensus_journal_syncs_total"));
     world_end();
 }
 
@@ -516,7 +539,7 @@ Test(sim_store, a_full_disk_is_no_damage)
      * store goes on when there is room again. */
     for (uint64_t seed = 1; seed <= seeds_count(12); seed++) {
         world_begin(seed, false, -1);
-        ch_sim_disk_limit(world.node, 120000 + seed * 6000);
+        ch_sim_disk_limit(world.node, (is_shared() ? 400000 : 120000) + seed * 6000);
         life_run(3 * CH_S);
         cr_assert(world.full > 0, WHERE_FMT ": the disk was never full", WHERE);
         if (seed % 2)

@@ -79,7 +79,7 @@ static const char *reader_of(struct txn__shard *shard, uint64_t timestamp)
 
 static struct txn__shard *shard_of(struct txn__server *server, struct base_bytes database)
 {
-    return &server->shards[txn__shard_of(database, (uint32_t)server->config->shards)];
+    return txn__shard_at(server, txn__shard_of(database, (uint32_t)server->config->shards));
 }
 
 /* The lead of a database's shard, with a reference. NULL: *outcome is the answer. */
@@ -387,12 +387,12 @@ static CH_WAITS struct base_status unlock(void *self, struct ch_call *call, cons
 static struct txn__lead *lead_at(struct txn__server *server, uint32_t index,
                                  struct base_arena *arena, Strata__Txlayer__V1__Outcome **outcome)
 {
-    if (index >= (uint32_t)server->config->shards) {
+    if (index >= server->shard_count) {
         *outcome =
             outcome_of(arena, base_status_make(BASE_OUT_OF_RANGE, "there is no shard %u", index));
         return NULL;
     }
-    struct txn__shard *shard = &server->shards[index];
+    struct txn__shard *shard = txn__shard_at(server, index);
     if (!leads(shard->lead)) {
         *outcome = not_leader(arena, shard, txn__shard_leader(shard));
         return NULL;

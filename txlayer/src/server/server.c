@@ -45,6 +45,11 @@ static const struct ch_config_key keys[] = {
               "only vote and keep the logs: for a zone that has no data, hence no tablet layer"),
 };
 
+struct txn__shard *txn__shard_at(const struct txn__server *server, uint32_t index)
+{
+    return index < server->shard_count ? &server->shards[index] : NULL;
+}
+
 static CH_WAITS struct base_status open_shards(struct txn__server *server,
                                                const struct ch_service_start *how)
 {
@@ -53,6 +58,7 @@ static CH_WAITS struct base_status open_shards(struct txn__server *server,
         con_tasks_find(how->env, how->naming, how->common->cell, how->common->task,
                        how->common->zones, how->common->data_dir, &tasks);
     struct con_log_options options = { .node = server->node,
+                                       .journal = server->journal,
                                        .self = tasks.self,
                                        .peers = tasks.peers,
                                        .peer_count = tasks.peer_count,
@@ -64,6 +70,7 @@ static CH_WAITS struct base_status open_shards(struct txn__server *server,
     server->founder = tasks.found;
     for (uint32_t i = 0; i < (uint32_t)server->config->shards && !base_failed(status); i++) {
         server->shards[i] = (struct txn__shard){ .env = server->env,
+                                                 .server = server,
                                                  .config = server->config,
                                                  .tables = &server->tables,
                                                  .metrics = &server->metrics,
@@ -84,6 +91,7 @@ static CH_WAITS void stop(void *self)
     ch_gate_stop(&server->gate);
     for (int64_t i = 0; i < server->config->shards; i++)
         txn__shard_close(&server->shards[i]);
+    con_journal_close(server->journal);
     txn__peers_free(server->peers);
     con_node_free(server->node);
     tab_client_free(server->tables.client);
@@ -109,6 +117,7 @@ static CH_WAITS struct base_status start(const struct ch_service_start *how, voi
     server->rpc = how->server;
     server->data_dir = base_arena_strdup(&server->arena, how->common->data_dir);
     server->shards = BASE_NEW_ARRAY(&server->arena, struct txn__shard, (size_t)config->shards);
+    server->shard_count = (uint32_t)config->shards;
     txn__metrics_init(how->env, &server->metrics);
     ch_gate_init(&server->gate, how->env, "txn keepers");
     struct tab_client_options tablet = {
@@ -133,7 +142,9 @@ static CH_WAITS struct base_status start(const struct ch_service_start *how, voi
     }
     server->peers = txn__peers_new(how->env, how->naming);
     server->holds.naming = how->naming;
-    status = open_shards(server, how);
+    status = con_journal_open(how->env, server->data_dir, 0, &server->journal);
+    if (!base_failed(status))
+        status = open_shards(server, how);
     if (base_failed(status)) {
         stop(server);
         return status;

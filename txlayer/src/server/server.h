@@ -12,12 +12,14 @@ struct txn__server {
     const struct txn__config *config;
     struct ch_server *rpc;
     struct con_node *node;
+    struct con_journal *journal;
     struct base_arena arena; /* names */
     struct txn__tables tables;
     struct txn__metrics metrics;
     struct txn__peers *peers;
     struct txn__holds holds;
     struct txn__shard *shards;
+    uint32_t shard_count;
     struct ch_gate gate; /* keepers */
     char *data_dir;
     bool founder; /* of the groups, when they did not exist */
@@ -25,6 +27,9 @@ struct txn__server {
 
 /* The daemon: ch_service_run(&txn__service, …). */
 extern const struct ch_service_def txn__service;
+
+/* NULL: this server knows no such shard. */
+struct txn__shard *txn__shard_at(const struct txn__server *server, uint32_t index);
 
 /* ---- keeper.c ---- */
 struct base_status txn__keepers_start(struct txn__server *server) BASE_MUST_CHECK;

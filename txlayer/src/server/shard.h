@@ -82,6 +82,7 @@ struct txn__arrival;
 struct txn__lead;
 struct txn__shard {
     struct ch_env *env;
+    struct txn__server *server;
     const struct txn__config *config;
     struct txn__tables *tables;
     struct txn__metrics *metrics;
