@@ -444,6 +444,8 @@ static CH_WAITS void store_free(struct blk__store *store)
     blk__replica_drop(store, r);
     if (store->lock)
         ch_file_close(store->lock);
+    base_buf_free(&store->index.bytes);
+    free(store->index.path);
     free(store->gone);
     free(store->blocks_dir);
     free(store->dir);
@@ -494,7 +496,8 @@ struct base_status blk__store_open(struct ch_env *env, const struct blk__store_o
     store->options = *options;
     store->dir = strdup(options->dir);
     store->options.dir = store->dir;
-    if (asprintf(&store->blocks_dir, "%s/blocks", store->dir) < 0)
+    if (asprintf(&store->blocks_dir, "%s/blocks", store->dir) < 0 ||
+        asprintf(&store->index.path, "%s/index", store->dir) < 0)
         abort();
     TAILQ_INIT(&store->unwritten);
     TAILQ_INIT(&store->reports);
@@ -531,6 +534,8 @@ struct base_status blk__store_open(struct ch_env *env, const struct blk__store_o
     status = ch_gate_spawn(&store->gate, "keeper", blk__keeper_main, store);
     if (!base_failed(status))
         base_status_drop(ch_gate_spawn(&store->gate, "disk watch", blk__watch_main, store));
+    if (!base_failed(status))
+        base_status_drop(ch_gate_spawn(&store->gate, "index", blk__index_main, store));
     if (base_failed(status)) {
         blk__journal_close(store->journal);
         store_free(store);

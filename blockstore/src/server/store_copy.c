@@ -94,6 +94,8 @@ static CH_WAITS BASE_MUST_CHECK struct base_status put_in_place(struct blk__copy
         status = base_status_make(BASE_FAILED_PRECONDITION,
                                   "block %" PRIu64 " has a later generation here", block);
     if (!base_failed(status))
+        status = blk__index_make_way(store, block);
+    if (!base_failed(status))
         status = ch_file_rename(store->env, copy->path, to);
     if (!base_failed(status))
         status = ch_dir_sync(store->env, store->blocks_dir);

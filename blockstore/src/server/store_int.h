@@ -95,6 +95,13 @@ struct blk__removal { /* in progress: its record is needed until the file is gon
     LIST_ENTRY(blk__removal) link;
 };
 
+struct blk__index { /* changes only under the store's `names` */
+    char *path;
+    struct base_buf bytes; /* as in the file; empty: there is none */
+    bool unknown;          /* there may be a file, and it may list any block */
+    size_t lacking;        /* finished blocks that it does not list, at most */
+};
+
 struct blk__store {
     struct ch_env *env;
     struct blk__store_options options;
@@ -102,6 +109,7 @@ struct blk__store {
     struct ch_file *lock;
     struct blk__replica *table;
     struct blk__journal *journal;
+    struct blk__index index;
     bool failed;         /* the disk is not used any more */
     bool stuck;          /* the disk makes no progress, and may yet recover */
     bool full;           /* the keeper met ENOSPC: nothing is accepted until it can write again */
@@ -177,6 +185,16 @@ void blk__replica_settle(struct blk__replica *replica) CH_WAITS;
 /* After a restart: reads the bytes of large appends from the file. */
 struct base_status blk__replica_load(struct blk__store *store,
                                      struct blk__replica *replica) CH_WAITS BASE_MUST_CHECK;
+
+/* store_index.c */
+void blk__index_load(struct blk__store *store) CH_WAITS;
+bool blk__index_find(const struct blk__index *index, uint64_t block, struct blk__trailer *trailer);
+/* Must succeed before a file gets the block's final name. The caller holds `names`. */
+struct base_status blk__index_make_way(struct blk__store *store,
+                                       uint64_t block) CH_WAITS BASE_MUST_CHECK;
+void blk__index_write(struct blk__store *store) CH_WAITS;
+void blk__index_main(void *store); /* the fiber that writes it when it lacks many blocks */
+
 /* store_watch.c */
 void blk__watch_main(void *store);
 

@@ -247,7 +247,9 @@ static CH_WAITS BASE_MUST_CHECK struct base_status finish(struct blk__store *sto
     if (r->phase == BLK_SEALED) {
         char *from = blk__replica_path(store, r->block, false),
              *to = blk__replica_path(store, r->block, true);
-        status = judge(store, ch_file_rename(store->env, from, to));
+        status = judge(store, blk__index_make_way(store, r->block));
+        if (!base_failed(status))
+            status = judge(store, ch_file_rename(store->env, from, to));
         store->names_unsynced = true;
         if (!base_failed(status)) {
             blk__replica_advance(r, BLK_FINISHED);

@@ -38,6 +38,10 @@ struct base_status blk__replica_sums(struct blk__store *store, struct blk__repli
     struct blk__sums sums = { 0 };
     struct base_status status = ch_file_read(file, r->length, bytes, len + BLK_TRAILER, &got);
     blk__replica_file_release(store, r);
+    if (status.code == BASE_INTERNAL) { /* EIO: the medium */
+        base_status_free(&status);
+        got = 0;
+    }
     if (!base_failed(status) && !r->sums_loaded) {
         if (got == len + BLK_TRAILER && blk__trailer_take(bytes + len, &trailer) &&
             trailer.length == r->length &&

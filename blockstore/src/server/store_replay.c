@@ -215,6 +215,14 @@ static void replay_damage(void *self, uint64_t block, const char *what)
 
 /* ---- the folder ---- */
 
+static void take_trailer(struct blk__replica *r, const struct blk__trailer *trailer)
+{
+    r->epoch = trailer->epoch;
+    r->start = trailer->start;
+    r->generation = trailer->generation;
+    r->length = r->accepted = trailer->length;
+}
+
 static CH_WAITS BASE_MUST_CHECK struct base_status read_finished(struct blk__store *store,
                                                                  uint64_t block)
 {
@@ -225,6 +233,11 @@ static CH_WAITS BASE_MUST_CHECK struct base_status read_finished(struct blk__sto
     uint64_t size = 0;
     size_t got = 0;
     r->phase = BLK_FINISHED;
+    if (blk__index_find(&store->index, block, &trailer)) {
+        take_trailer(r, &trailer);
+        return BASE_STATUS_OK;
+    }
+    store->index.lacking++;
     BASE_TRY(blk__replica_file(store, r, false, &file));
     struct base_status status = ch_file_size(file, &size);
     if (!base_failed(status) && size >= BLK_TRAILER)
@@ -232,14 +245,10 @@ static CH_WAITS BASE_MUST_CHECK struct base_status read_finished(struct blk__sto
     blk__replica_file_release(store, r);
     if (base_failed(status))
         return status;
-    if (got == sizeof bytes && blk__trailer_take(bytes, &trailer) && trailer.block == block) {
-        r->epoch = trailer.epoch;
-        r->start = trailer.start;
-        r->generation = trailer.generation;
-        r->length = r->accepted = trailer.length;
-    } else {
+    if (got == sizeof bytes && blk__trailer_take(bytes, &trailer) && trailer.block == block)
+        take_trailer(r, &trailer);
+    else
         blk__replica_bad(store, r, size, "its trailer");
-    }
     return status;
 }
 
@@ -344,6 +353,7 @@ struct base_status blk__store_replay(struct blk__store *store)
                                                 base_arena_printf(&arena, "%s/journal", store->dir),
                                             .segment_bytes = store->options.segment_bytes,
                                             .segments = store->options.segments };
+    blk__index_load(store);
     struct base_status status = read_folder(store, &arena, &names, &count);
     if (!base_failed(status))
         status = blk__journal_open(store->env, &options, &states, &visitor, &store->journal);

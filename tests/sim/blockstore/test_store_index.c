@@ -1,0 +1,104 @@
+/* A server starts from its index, and the index never lies, whenever the power is cut. */
+#include "chassis/sim.h"
+#include "chassis/version.h"
+#include "server/store_int.h"
+#include "test.h"
+
+enum { BLOCKS = 300, REPLACED = 7, REMOVED = 8 };
+
+static struct ch_sim *sim;
+static struct ch_sim_node *node;
+static size_t trailers_read;
+static bool opened;
+static enum task { LOOK, FILL, CHANGE } task;
+
+/* The only byte of a replica is its generation. */
+static CH_WAITS void put(struct blk__store *store, uint64_t block, uint8_t generation)
+{
+    struct blk__copy *copy;
+    if (base_status_drop(blk__copy_begin(store, block, 1, 0, 1, generation, &copy)) != BASE_OK)
+        return;
+    base_status_drop(blk__copy_put(copy, base_bytes(&generation, 1)));
+    base_status_drop(blk__copy_end(copy));
+}
+
+static CH_WAITS void check(struct blk__store *store, uint64_t block)
+{
+    struct blk__replica_info info;
+    uint8_t byte;
+    if (!blk__store_info(store, block, &info))
+        BASE_ASSERT(block == REMOVED);
+    else
+        BASE_ASSERT(!base_failed(blk__store_read(store, block, 0, 1, &byte)) &&
+                    byte == info.generation);
+}
+
+static int store_main(struct ch_env *env, void *level)
+{
+    CH_FIBER_ENTRY();
+    struct blk__store_options options = { "/data", 128 << 10, 3, 1 << 20 };
+    struct blk__store *store;
+    ch_cell_level_learn(env, base_bytes_str(level));
+    cr_assert(!base_failed(blk__store_open(env, &options, &store)));
+    trailers_read = store->index.lacking;
+    for (uint64_t block = 1; block <= BLOCKS; block++) {
+        if (task == FILL)
+            put(store, block, 1);
+        check(store, block);
+    }
+    opened = true;
+    if (task == CHANGE) {
+        base_status_drop(blk__store_remove(store, REMOVED, 1));
+        put(store, REMOVED, 2);
+        blk__index_write(store);
+        put(store, REPLACED, 2);
+    }
+    ch_sleep_until(env, CH_NEVER);
+    blk__store_close(store);
+    return 0;
+}
+
+static bool is_open(void *arg)
+{
+    return opened;
+}
+
+/* Returns how many trailers the start has read. */
+static size_t live(enum task what, char *level, ch_time ns)
+{
+    task = what;
+    opened = false;
+    ch_sim_start(node, store_main, level);
+    cr_assert(ch_sim_run(sim, is_open, 0, ch_sim_now(sim) + 60 * CH_S));
+    ch_sim_run(sim, 0, 0, ch_sim_now(sim) + ns);
+    ch_sim_crash(node);
+    return trailers_read;
+}
+
+static void begin(uint64_t seed, char *level)
+{
+    sim = ch_sim_new(seed);
+    node = ch_sim_node(sim, "server", "10.0.0.1");
+    live(FILL, level, 11 * CH_S);
+}
+
+Test(store_index, waits_for_level_2_and_is_written_again_when_damaged)
+{
+    begin(1, "1");
+    cr_assert_eq(live(LOOK, "2", 11 * CH_S), BLOCKS);
+    cr_assert_eq(live(LOOK, "2", 0), 0);
+    ch_sim_disk_flip(node, "/data/index", 40, 2);
+    cr_assert_eq(live(LOOK, "2", 11 * CH_S), BLOCKS);
+    cr_assert_eq(live(LOOK, "2", 0), 0);
+    ch_sim_free(sim);
+}
+
+Test(store_index, never_describes_a_replica_that_was_replaced)
+{
+    for (int step = 1; step <= 30; step++) {
+        begin((uint64_t)step, "2");
+        live(CHANGE, "1", step * 130 * CH_US); /* a process may hear of the level late */
+        live(LOOK, "2", 0);
+        ch_sim_free(sim);
+    }
+}
