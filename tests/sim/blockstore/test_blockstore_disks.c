@@ -162,3 +162,23 @@ Test(blockstore_disks, an_open_file_outlives_two_disks_that_fail_in_turn, .fini 
     step(seal);
     cr_assert(last.code == BASE_OK && last.length == 5);
 }
+
+Test(blockstore_disks, a_disk_that_fails_for_good_is_left_out, .fini = teardown)
+{
+    start("aabc");
+    struct blk_cluster_node *bad = &cluster.servers[0], *other = &cluster.servers[1];
+    ch_sim_crash(other->node); /* so that the first block lies on the disk that will fail */
+    pass(3);
+    ch_sim_crash(writer_start(NULL));
+    blk_cluster_node_start(other);
+    ch_sim_disk_fail_sync(bad->node, true);
+    for (int i = 0; i < 10; i++) {
+        ch_sim_crash(writer_start(NULL));
+        pass(1);
+        cr_assert(!ch_sim_running(bad->node) && ch_sim_running(other->node));
+        blk_cluster_node_start(bad); /* as its agent would */
+    }
+    step(seal);
+    cr_assert(last.code == BASE_OK && last.length == 55);
+    cr_assert_eq(copies_after_repair(), 3, "the other disk of machine a has every block");
+}
