@@ -1,5 +1,5 @@
 # blockstore: append-only files in replicated blocks. See README.md.
-strata_part(client PUBLIC_DEPS chassis proto_strata_blockstore)
+strata_part(client PUBLIC_DEPS chassis proto_strata_blockstore DEPS PkgConfig::ISAL)
 strata_part(journal PUBLIC_DEPS chassis proto_strata_blockstore)
 strata_part(server PUBLIC_DEPS blockstore_journal blockstore_client)
 strata_part(state PUBLIC_DEPS chassis proto_strata_blockstore)

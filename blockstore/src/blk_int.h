@@ -20,6 +20,7 @@ enum {
     BLK_CHUNK_BYTES = 64 * 1024,     /* each has its checksum */
     BLK_MESSAGE_BYTES = 1024 * 1024, /* data in one append or read message */
     BLK_REPLICAS_MAX = 8,            /* of one block */
+    BLK_PARTS_MAX = 9,               /* of a coded block */
     BLK_TAIL_MAX = 16,               /* unsealed blocks of one file */
     BLK_REPLICAS_WANTED = 3,
     BLK_QUORUM = 2,
@@ -29,5 +30,11 @@ enum {
      * txservers may lie on the same disk. */
     BLK_RESERVE_PARTS = 4,
 };
+
+/* The length of each part of a coded block. */
+static inline uint64_t blk__part_bytes(uint64_t length, uint32_t data_parts)
+{
+    return length / data_parts + (length % data_parts != 0);
+}
 
 #endif

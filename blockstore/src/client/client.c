@@ -1,7 +1,6 @@
 /* client.c: the client library's calls on names. Writing is in writer*.c, reading in reader.c. */
 #include "client_int.h"
 
-#include <stdio.h>
 #include <stdlib.h>
 
 struct blk_client *blk_client_new(struct ch_env *env, const struct blk_client_options *options)
@@ -13,17 +12,12 @@ struct blk_client *blk_client_new(struct ch_env *env, const struct blk_client_op
     const char *target = options->masters
                              ? options->masters
                              : base_arena_printf(&arena, "/%s/blockmaster", options->cell);
-    const char *colon = options->near ? strrchr(options->near, ':') : NULL;
-    if (colon)
-        snprintf(client->host, sizeof(client->host), "%.*s:", (int)(colon - options->near),
-                 options->near);
     client->env = env;
     client->master = ch_leader_new(env, target, options->naming);
     client->peers = blk__peers_new(env);
+    blk__fetcher_init(&client->fetcher, env, client->peers, options->near);
     client->switches = ch_counter(env, "strata_blockstore_block_switches_total", "",
                                   "times a writer left a block because of a replica");
-    client->read_failovers = ch_counter(env, "strata_blockstore_read_failovers_total", "",
-                                        "reads that went to another replica");
     client->append_ns = ch_histogram(env, "strata_blockstore_append_ns", "",
                                      "time of an append, as its caller sees it");
     client->stalled = ch_gauge(env, "strata_blockstore_writers_stalled", "",
@@ -36,6 +30,7 @@ void blk_client_free(struct blk_client *client)
 {
     ch_leader_free(client->master);
     blk__peers_free(client->peers);
+    blk__fetcher_free(&client->fetcher);
     free(client);
 }
 

@@ -7,14 +7,14 @@
 #include "chassis/leader.h"
 #include "chassis/log.h"
 #include "chassis/metrics.h"
-#include "peers.h"
+#include "fetch.h"
 
 struct blk_client {
     struct ch_env *env;
     struct ch_leader *master;
     struct blk__peers *peers;
-    char host[64]; /* "10.0.0.2:"; "": not known */
-    struct ch_counter *switches, *read_failovers;
+    struct blk__fetcher fetcher;
+    struct ch_counter *switches;
     struct ch_histogram *append_ns;
     struct ch_gauge *stalled;
 };

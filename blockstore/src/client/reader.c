@@ -7,7 +7,7 @@
  * 2. A reader returns only bytes of sealed blocks or below a durable length (durable.c), because
  *    these never go away.
  * 3. The server checks bytes against their checksum, and the reader checks them again. It goes to
- *    another replica when one is damaged, short, slow or unreachable. */
+ *    another replica when one is damaged, short, slow or unreachable (fetch.c). */
 #include <inttypes.h>
 #include <stdlib.h>
 
@@ -17,21 +17,16 @@
 enum {
     POLL_MS = 2,      /* before asking again for an end that is not certain */
     ATTEMPT_MS = 400, /* patience with one replica while there is another */
-    SILENT_MS = 50,   /* at first, with a server that the master does not hear either */
-    SHUN_S = 60,      /* before this host's replica comes first again */
+    SILENT_MS = 50,   /* at first, with a server that is known to be late or down */
+    REFRESH_S = 10,   /* between layouts that a read could do without */
+    REFRESH_MS = 50,  /* patience with the master then */
     PARALLEL = 4,     /* pieces of one read fetched at once */
 };
 
 struct rblock {
     uint64_t id, start, length; /* length: final when sealed, else the known durable length */
     bool sealed, started;       /* started: `start` is known */
-    uint32_t quorum;
-    size_t count;
-    struct {
-        uint64_t server;
-        struct base_bytes address;
-        bool silent;
-    } replicas[BLK_REPLICAS_MAX];
+    const BLK_PB(Block) * told; /* by the master */
 };
 struct layout {
     struct base_arena arena;
@@ -47,8 +42,8 @@ struct blk_reader {
     char *path;
     uint64_t file;
     struct layout *layout; /* the known blocks; replaced as a whole */
-    uint32_t prefer;       /* the replica that answered last */
-    ch_time near_from;
+    uint32_t spread;       /* chooses among equal servers */
+    ch_time refresh_from;
     struct ch_mutex looking;
 };
 
@@ -62,7 +57,18 @@ static void layout_unref(struct layout *layout)
 
 /* ---- the layout ---- */
 
-static void take_block(struct layout *layout, struct rblock *block, const BLK_PB(Block) * in,
+static void note_servers(struct blk_client *client, const BLK_PB(Block) * block)
+{
+    struct blk__healths *healths = &client->fetcher.healths;
+    for (size_t i = 0; i < block->n_replicas; i++) {
+        const BLK_PB(Replica) *replica = block->replicas[i];
+        blk__health_locate(healths, replica->server, ch_bytes_of(replica->address));
+        if (replica->silent)
+            blk__health_note(healths, replica->server, BLK_LATE, ch_now(client->env));
+    }
+}
+
+static void take_block(struct blk_client *client, struct rblock *block, const BLK_PB(Block) * in,
                        bool first_unsealed)
 {
     *block = (struct rblock){ .id = in->id,
@@ -70,13 +76,10 @@ static void take_block(struct layout *layout, struct rblock *block, const BLK_PB
                               .length = in->sealed ? in->length : 0,
                               .sealed = in->sealed,
                               .started = in->sealed || first_unsealed,
-                              .quorum = in->quorum };
-    for (size_t i = 0; i < in->n_replicas && i < BLK_REPLICAS_MAX; i++) {
-        block->replicas[block->count].server = in->replicas[i]->server;
-        block->replicas[block->count].silent = in->replicas[i]->silent;
-        block->replicas[block->count++].address =
-            base_bytes_dup(&layout->arena, ch_bytes_of(in->replicas[i]->address));
-    }
+                              .told = in };
+    note_servers(client, in);
+    for (size_t i = 0; i < in->n_parts; i++)
+        note_servers(client, in->parts[i]);
 }
 
 static CH_WAITS BASE_MUST_CHECK struct base_status fetch_layout(struct blk_reader *reader,
@@ -87,22 +90,24 @@ static CH_WAITS BASE_MUST_CHECK struct base_status fetch_layout(struct blk_reade
     BASE_ASSERT(layout);
     layout->refs = 1;
     BLK_PB(GetLayoutRequest) request;
-    void *reply;
+    void *reply = NULL;
     strata__blockstore__v1__get_layout_request__init(&request);
     request.path = ch_data_str(reader->path);
     request.file = reader->file;
     struct base_status status = blk__call_master(reader->client, BLK_MASTER(GET_LAYOUT), &request,
                                                  deadline, &layout->arena, &reply);
+    const BLK_PB(GetLayoutReply) *in = reply;
+    for (size_t i = 0; !base_failed(status) && i < in->n_blocks; i++)
+        status = blk__block_check(in->blocks[i]);
     if (base_failed(status)) {
         layout_unref(layout);
         return status;
     }
-    const BLK_PB(GetLayoutReply) *in = reply;
     bool unsealed_seen = false;
     layout->blocks = BASE_NEW_ARRAY(&layout->arena, struct rblock, in->n_blocks);
     layout->sealed = in->sealed;
     for (size_t i = 0; i < in->n_blocks; i++) {
-        take_block(layout, &layout->blocks[layout->count++], in->blocks[i], !unsealed_seen);
+        take_block(reader->client, &layout->blocks[layout->count++], in->blocks[i], !unsealed_seen);
         unsealed_seen = unsealed_seen || !in->blocks[i]->sealed;
         if (in->blocks[i]->sealed)
             layout->length = in->blocks[i]->start + in->blocks[i]->length;
@@ -168,7 +173,7 @@ static bool judge_tail(struct layout *layout, size_t first, struct ask *asks, ui
         struct rblock *block = &layout->blocks[i];
         uint64_t lengths[BLK_REPLICAS_MAX], committed = 0;
         size_t answered = 0;
-        for (size_t k = 0; k < block->count; k++, at++) {
+        for (size_t k = 0; k < block->told->n_replicas; k++, at++) {
             if (!asks[at].answered)
                 continue;
             lengths[answered++] = asks[at].length;
@@ -178,8 +183,8 @@ static bool judge_tail(struct layout *layout, size_t first, struct ask *asks, ui
                 block->start = asks[at].start;
             }
         }
-        struct blk__durable durable =
-            blk__durable_length(lengths, answered, block->count, block->quorum, committed);
+        struct blk__durable durable = blk__durable_length(
+            lengths, answered, block->told->n_replicas, block->told->quorum, committed);
         block->length = durable.low;
         if (durable.high == UINT64_MAX || (durable.high > 0 && !block->started)) {
             certain = false;
@@ -211,16 +216,18 @@ static CH_WAITS BASE_MUST_CHECK struct base_status ask_tail(struct blk_reader *r
     size_t n = 0;
     ch_gather_init(&gather, "ask lengths");
     for (size_t i = first; i < layout->count; i++) {
-        for (size_t k = 0; k < layout->blocks[i].count; k++) {
+        for (size_t k = 0; k < layout->blocks[i].told->n_replicas; k++) {
             if (n == BLK_TAIL_MAX * BLK_REPLICAS_MAX)
                 return base_status_make(BASE_INTERNAL, "%s has too many unsealed blocks",
                                         reader->path);
-            bool soon = hurried && layout->blocks[i].replicas[k].silent;
+            const BLK_PB(Replica) *replica = layout->blocks[i].told->replicas[k];
+            bool soon = hurried && blk__health_of(&reader->client->fetcher.healths, replica->server,
+                                                  ch_now(reader->env)) != BLK_WELL;
             ch_time patience = ch_in(reader->env, (soon ? SILENT_MS : ATTEMPT_MS) * CH_MS);
             asks[n] = (struct ask){ .reader = reader,
                                     .block = &layout->blocks[i],
-                                    .address = layout->blocks[i].replicas[k].address,
-                                    .server = layout->blocks[i].replicas[k].server,
+                                    .address = ch_bytes_of(replica->address),
+                                    .server = replica->server,
                                     .deadline = patience < deadline ? patience : deadline };
             ch_gather_add(&gather, ask_main, &asks[n++]);
         }
@@ -324,17 +331,14 @@ static CH_WAITS BASE_MUST_CHECK struct base_status look(struct blk_reader *reade
 
 struct piece {
     struct blk_reader *reader;
-    const struct rblock *block;
+    struct blk__fetch fetch;
     uint64_t offset; /* in the block */
     size_t len;
     uint8_t *out;
-    ch_time deadline;
     struct base_status status;
-    bool unchecked;
 };
 
-static CH_WAITS void report_bad(struct blk_reader *reader, uint64_t block, uint64_t server,
-                                const char *reason)
+static CH_WAITS void report_bad(struct blk_reader *reader, uint64_t block, uint64_t server)
 {
     struct base_arena arena;
     base_arena_init(&arena);
@@ -343,79 +347,38 @@ static CH_WAITS void report_bad(struct blk_reader *reader, uint64_t block, uint6
     strata__blockstore__v1__report_bad_request__init(&request);
     request.block = block;
     request.server = server;
-    request.reason = ch_data_str(reason);
+    request.reason = ch_data_str("its bytes do not match their checksum");
     base_status_drop(blk__call_master(reader->client, BLK_MASTER(REPORT_BAD), &request,
                                       ch_in(reader->env, ATTEMPT_MS * CH_MS), &arena,
                                       &reply)); /* a hint */
     base_arena_free(&arena);
 }
 
-/* The order in which to ask a block's servers: the one that answered last, the others, the silent
- * ones. */
-static size_t ask_order(const struct rblock *block, uint32_t prefer, size_t order[BLK_REPLICAS_MAX])
+/* Fetches the layout of a sealed file again, now and then. Else a reader would go on computing a
+ * part that repair has long made anew. */
+static CH_WAITS void refresh(struct blk_reader *reader)
 {
-    size_t count = 0;
-    for (int silent = 0; silent < 2; silent++)
-        for (size_t i = 0; i < block->count; i++) {
-            size_t k = (prefer + i) % block->count;
-            if (block->replicas[k].address.len && block->replicas[k].silent == silent)
-                order[count++] = k;
-        }
-    return count;
-}
-
-/* The replica on this host, unless a read has failed lately. Else the one that answered last. */
-static uint32_t first_replica(const struct blk_reader *reader, const struct rblock *block)
-{
-    struct base_bytes host = base_bytes_str(reader->client->host);
-    if (host.len && ch_now(reader->env) >= reader->near_from)
-        for (uint32_t k = 0; k < block->count; k++)
-            if (base_bytes_starts_with(block->replicas[k].address, host))
-                return k;
-    return reader->prefer;
+    bool certain;
+    if (!reader->layout->sealed || ch_now(reader->env) < reader->refresh_from)
+        return;
+    reader->refresh_from = ch_in(reader->env, REFRESH_S * CH_S);
+    base_status_drop(look_once(reader, true, ch_in(reader->env, REFRESH_MS * CH_MS), &certain));
 }
 
 static void piece_main(void *arg)
 {
     CH_FIBER_ENTRY();
     struct piece *p = arg;
-    struct blk_reader *reader = p->reader;
-    size_t order[BLK_REPLICAS_MAX], n = ask_order(p->block, first_replica(reader, p->block), order);
-    struct base_arena arena;
-    base_arena_init(&arena);
-    struct base_status status =
-        ch_cancelled() ? base_status_make(BASE_CANCELLED, "read of block %" PRIu64, p->block->id)
-        : p->block->count
-            ? base_status_make(BASE_UNAVAILABLE, "no server of block %" PRIu64 " has an address",
-                               p->block->id)
-            : base_status_make(BASE_DATA_LOSS, "block %" PRIu64 " has no replica", p->block->id);
-    for (size_t i = 0; i < n && base_failed(status) && !ch_cancelled(); i++) {
-        size_t k = order[i];
-        struct base_bytes data, address = p->block->replicas[k].address;
-        ch_time attempt = ch_in(reader->env, ATTEMPT_MS * CH_MS);
-        base_status_free(&status);
-        status = blk__peer_read(blk__peer(reader->client->peers, address), p->block->id, p->offset,
-                                p->len, p->unchecked,
-                                i + 1 < n && attempt < p->deadline ? attempt : p->deadline, &arena,
-                                &data);
-        if (!base_failed(status)) {
-            memcpy(p->out, data.data, p->len);
-            reader->prefer = (uint32_t)k;
-            break;
-        }
-        ch_count(reader->client->read_failovers, 1);
-        reader->near_from = ch_in(reader->env, SHUN_S * CH_S);
-        if (status.code == BASE_DATA_LOSS)
-            report_bad(reader, p->block->id, p->block->replicas[k].server,
-                       base_status_text(&status));
-    }
-    base_arena_free(&arena);
-    p->status = status;
+    p->status = blk__fetch_block(&p->fetch, p->offset, p->len, p->out);
+    if (p->fetch.bad_block)
+        report_bad(p->reader, p->fetch.bad_block, p->fetch.bad_server);
+    if (p->fetch.detour && !base_failed(p->status))
+        refresh(p->reader);
 }
 
 /* Cuts [offset, offset+len), which lies below the layout's length, into pieces. */
 static size_t cut_pieces(struct blk_reader *reader, const struct layout *layout, uint64_t offset,
-                         uint8_t *data, size_t len, ch_time deadline, struct piece *pieces,
+                         uint8_t *data, size_t len, struct blk__fetch how, struct piece *pieces,
                          size_t max, size_t *covered)
 {
     size_t n = 0;
@@ -431,9 +394,10 @@ static size_t cut_pieces(struct blk_reader *reader, const struct layout *layout,
             if (layout->blocks[k].started && layout->blocks[k].length &&
                 layout->blocks[k].start > offset && layout->blocks[k].start - offset < left)
                 left = layout->blocks[k].start - offset;
+        how.block = b->told;
         while (left > 0 && n < max) {
             size_t take = left < BLK_MESSAGE_BYTES ? left : BLK_MESSAGE_BYTES;
-            pieces[n++] = (struct piece){ reader, b, in, take, data, deadline, BASE_STATUS_OK };
+            pieces[n++] = (struct piece){ reader, how, in, take, data, BASE_STATUS_OK };
             in += take;
             data += take;
             left -= take;
@@ -447,19 +411,20 @@ static size_t cut_pieces(struct blk_reader *reader, const struct layout *layout,
 /* Reads a few pieces of one block. */
 static CH_WAITS BASE_MUST_CHECK struct base_status read_some(struct blk_reader *reader,
                                                              uint64_t offset, uint8_t *data,
-                                                             size_t len, bool unchecked,
-                                                             ch_time deadline, size_t *got)
+                                                             size_t len, struct blk__fetch how,
+                                                             size_t *got)
 {
     struct piece pieces[PARALLEL];
     struct layout *layout = reader->layout;
     layout->refs++;
-    size_t n = cut_pieces(reader, layout, offset, data, len, deadline, pieces, PARALLEL, got);
+    how.fetcher = &reader->client->fetcher;
+    how.spread = reader->spread;
+    size_t n = cut_pieces(reader, layout, offset, data, len, how, pieces, PARALLEL, got);
     struct base_status status = BASE_STATUS_OK;
     if (n == 0)
         status = base_status_make(BASE_UNAVAILABLE, "no known block contains the offset %" PRIu64,
                                   offset);
     if (n == 1) {
-        pieces[0].unchecked = unchecked;
         piece_main(&pieces[0]);
     } else if (n > 1) {
         struct ch_gather gather;
@@ -493,12 +458,13 @@ struct base_status blk_read(struct blk_reader *reader, uint64_t offset, void *da
     int tries = 0;
     while (!base_failed(status) && offset + *got < end) {
         size_t part = 0;
-        status = read_some(reader, offset + *got, out + *got, end - offset - *got, false, deadline,
-                           &part);
+        struct blk__fetch how = { .deadline = deadline, .old_layout = tries == 0 };
+        status = read_some(reader, offset + *got, out + *got, end - offset - *got, how, &part);
         if (!base_failed(status)) {
             *got += part;
+            tries = 0;
         } else if (++tries <= 3 && ch_now(reader->env) < deadline && !ch_cancelled()) {
-            /* The blocks may have changed: sealed, repaired or moved. */
+            /* The blocks may have changed: sealed, repaired, moved or coded. */
             bool certain;
             struct base_status why = status;
             status = look_once(reader, true, deadline, &certain);
@@ -520,8 +486,9 @@ struct base_status blk_read_record(struct blk_reader *reader, uint64_t offset, v
                                    ch_time deadline)
 {
     size_t got;
+    struct blk__fetch how = { .deadline = deadline, .unchecked = true, .old_layout = true };
     if (reader->layout->sealed &&
-        base_status_drop(read_some(reader, offset, data, len, true, deadline, &got)) == BASE_OK &&
+        base_status_drop(read_some(reader, offset, data, len, how, &got)) == BASE_OK &&
         got == len && is_whole(base_bytes(data, len)))
         return BASE_STATUS_OK;
     BASE_TRY(blk_read(reader, offset, data, len, deadline, &got));
@@ -549,7 +516,7 @@ struct base_status blk_open_read(struct blk_client *client, const char *path, ch
     reader->env = client->env;
     reader->path = strdup(path);
     ch_mutex_init(&reader->looking);
-    reader->prefer = (uint32_t)ch_random_below(client->env, BLK_REPLICAS_MAX);
+    reader->spread = (uint32_t)ch_random(client->env);
     struct base_status status = fetch_layout(reader, deadline, &reader->layout);
     if (base_failed(status))
         blk_reader_close(reader);

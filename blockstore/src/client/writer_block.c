@@ -86,6 +86,12 @@ void blk__wreplica_fail(struct blk__wreplica *r)
     ch_cond_broadcast(&r->block->writer->changed);
 }
 
+void blk__wreplica_note(const struct blk__wreplica *r, enum blk__condition condition)
+{
+    struct blk_writer *w = r->block->writer;
+    blk__health_note(&w->client->fetcher.healths, r->server, condition, ch_now(w->env));
+}
+
 size_t blk__wblock_ready(const struct blk__wblock *block)
 {
     size_t ready = 0;
@@ -101,6 +107,8 @@ static void stream_failed(struct blk__wreplica *r, struct base_status status)
         ch_info(w->env, "%s: block %llu at %.*s: %s", w->path, (unsigned long long)r->block->id,
                 BASE_FMT(r->address), base_status_text(&status));
         snprintf(r->said, sizeof r->said, "%s", base_status_text(&status));
+        if (status.code == BASE_UNAVAILABLE)
+            blk__wreplica_note(r, BLK_DOWN);
         if (status.code == BASE_FAILED_PRECONDITION) {
             blk__writer_break(
                 w, base_status_wrap(status, "%s: a later writer owns the file", w->path));
@@ -229,6 +237,7 @@ static BASE_MUST_CHECK struct base_status take_answer(struct blk__wreplica *r,
         if (reply->process.len)
             r->process = base_bytes_cstr(&block->arena, ch_bytes_of(reply->process));
         r->ready = true;
+        blk__wreplica_note(r, BLK_WELL);
         ch_cond_broadcast(&block->writer->changed);
         if (reply->length == 0)
             return BASE_STATUS_OK;

@@ -92,8 +92,8 @@ struct blk_writer {
     struct {
         uint64_t server;
         ch_time until;
-        bool failed; /* worse than slow */
-    } suspects[BLK_SUSPECTS_MAX];
+        bool failed;              /* worse than slow */
+    } suspects[BLK_SUSPECTS_MAX]; /* servers that do not keep this writer's pace */
     bool fetching, closing, spare_stale;
     bool fetch_unknown;  /* the master may have given a block without this writer knowing */
     ch_time fetch_after; /* do not ask the master before */
@@ -113,6 +113,8 @@ void blk__wblock_free(struct blk__wblock *block) CH_WAITS; /* stops its fibers *
 void blk__wblock_begin(struct blk__wblock *block,
                        uint64_t start); /* it is the current one from now on */
 void blk__wreplica_fail(struct blk__wreplica *replica);
+/* Tells the other writers and readers of this process how the replica's server is. */
+void blk__wreplica_note(const struct blk__wreplica *replica, enum blk__condition condition);
 size_t blk__wblock_live(const struct blk__wblock *block);
 size_t blk__wblock_ready(
     const struct blk__wblock *block); /* live, and their servers have answered */

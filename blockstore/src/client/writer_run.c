@@ -108,7 +108,9 @@ struct base_status blk__writer_extend(struct blk_writer *w, bool want, bool seal
     request->ends = BASE_NEW_ARRAY(&arena, BLK_PB(BlockEnd) *, BLK_TAIL_MAX);
     request->n_ends = reportable(w, request->ends, &arena);
     request->avoid = BASE_NEW_ARRAY(&arena, uint64_t, BLK_SUSPECTS_MAX);
-    request->n_avoid = suspects_of(w, request->avoid);
+    request->n_avoid =
+        blk__health_add_down(&w->client->fetcher.healths, ch_now(w->env), request->avoid,
+                             suspects_of(w, request->avoid), BLK_SUSPECTS_MAX);
     struct base_status status = BASE_STATUS_OK;
     void *reply = 0;
     if (want || seal_file || request->n_ends)
@@ -201,6 +203,8 @@ static void judge_replica(struct blk_writer *w, struct blk__wblock *block, struc
     snprintf(r->said, sizeof r->said, "it fell %llu bytes behind", (unsigned long long)lag);
     ch_info(w->env, "%s: gave up the replica of block %llu at %.*s: %s", w->path,
             (unsigned long long)block->id, BASE_FMT(r->address), r->said);
+    if (now - r->moved_at > BLK_SLOW_MS * CH_MS)
+        blk__wreplica_note(r, BLK_DOWN);
     blk__wreplica_fail(r);
 }
 

@@ -158,6 +158,7 @@ struct base_status blk__blockserver_open(struct ch_env *env,
         return status;
     }
     self->peers = blk__peers_new(env);
+    blk__fetcher_init(&self->fetcher, env, self->peers, NULL);
     self->master = ch_leader_new(env, self->options.masters, options->naming);
     ch_gate_init(&self->gate, env, "blockserver");
     ch_server_add_service(server, &strata__blockstore__v1__block_server__service);
@@ -184,6 +185,7 @@ void blk__blockserver_close(struct blk__blockserver *self)
     ch_gate_stop(&self->gate);
     ch_leader_free(self->master);
     blk__peers_free(self->peers);
+    blk__fetcher_free(&self->fetcher);
     blk__store_close(self->store);
     base_arena_free(&self->arena);
     free(self);

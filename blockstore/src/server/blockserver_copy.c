@@ -1,5 +1,5 @@
 /* blockserver_copy.c: pulls bytes from other servers. Fill brings a fenced replica up to the length
- * that a recovery chose. Copy makes a new replica of a sealed block, at a limited rate, so that
+ * that a recovery chose. Copy makes a new replica of a sealed block or of a part, at a limited rate, so that
  * clients do not wait for it. */
 #include <inttypes.h>
 #include <stdlib.h>
@@ -108,6 +108,32 @@ static CH_WAITS void pace(struct blk__blockserver *self, size_t bytes)
         (void)ch_sleep_until(self->env, at); /* cancelled: the next wait says so */
 }
 
+/* Gets a piece of a coded block, or of one of its parts. */
+static CH_WAITS BASE_MUST_CHECK struct base_status coded_piece(
+    struct blk__blockserver *self, const BLK_PB(CopyRequest) * request, uint64_t at, size_t len,
+    ch_time deadline, struct base_arena *arena, struct base_bytes *data)
+{
+    const BLK_PB(Block) *coded = request->coded;
+    struct blk__fetch fetch = { &self->fetcher, coded, deadline, (uint32_t)request->block };
+    uint8_t *out = base_arena_alloc(arena, len);
+    *data = base_bytes(out, len);
+    BASE_TRY(blk__block_check(coded));
+    if (request->block == coded->id && request->length == coded->length)
+        return blk__fetch_block(&fetch, at, len, out);
+    for (uint32_t i = 0; i < coded->n_parts; i++) {
+        if (request->block != coded->parts[i]->id ||
+            request->length != blk__part_bytes(coded->length, coded->data_parts))
+            continue;
+        BASE_TRY(blk__fetch_part(&fetch, i, at, len, out));
+        if (fetch.detour || (i >= coded->data_parts && coded->n_replicas))
+            pace(self, (coded->data_parts - 1) * len); /* to compute it, this server read more */
+        return BASE_STATUS_OK;
+    }
+    return base_status_make(BASE_INVALID_ARGUMENT,
+                            "block %" PRIu64 " has no part %" PRIu64 " of %" PRIu64 " bytes",
+                            coded->id, request->block, request->length);
+}
+
 static CH_WAITS BASE_MUST_CHECK struct base_status copy_pieces(struct blk__blockserver *self,
                                                                struct ch_call *call,
                                                                const BLK_PB(CopyRequest) * request,
@@ -124,8 +150,11 @@ static CH_WAITS BASE_MUST_CHECK struct base_status copy_pieces(struct blk__block
             request->length - at < BLK_MESSAGE_BYTES ? request->length - at : BLK_MESSAGE_BYTES;
         base_arena_reset(&piece);
         pace(self, len);
-        status = blk__peers_read(self->peers, sources, request->n_sources, request->block, at, len,
-                                 piece_deadline(self, call), &piece, &data);
+        if (request->coded)
+            status = coded_piece(self, request, at, len, piece_deadline(self, call), &piece, &data);
+        else
+            status = blk__peers_read(self->peers, sources, request->n_sources, request->block, at,
+                                     len, piece_deadline(self, call), &piece, &data);
         if (!base_failed(status))
             status = blk__copy_put(copy, data);
         at += len;

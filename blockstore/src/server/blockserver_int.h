@@ -8,7 +8,7 @@
 #include "blockserver.h"
 #include "chassis/leader.h"
 #include "chassis/log.h"
-#include "client/peers.h"
+#include "client/fetch.h"
 
 /* An open append stream. */
 struct blk__appender {
@@ -24,6 +24,7 @@ struct blk__blockserver {
     struct blk__store *store;
     struct ch_server *server; /* borrowed */
     struct blk__peers *peers;
+    struct blk__fetcher fetcher;
     struct ch_leader *master;
     struct ch_gate gate;
     uint64_t id;
