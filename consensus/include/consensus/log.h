@@ -41,6 +41,12 @@ struct con_machine {
      * cell's level. A member whose program is below a command's level applies neither it nor any
      * later one, because its state would differ from the others'. NULL: all have level 1. */
     uint32_t (*level)(void *self, struct base_bytes command);
+    /* For a state too large to save in one go. With it, `snapshot` only begins. The log then calls
+     * this with the same `out` until it returns false, and applies commands in between. The result
+     * must be the state at the beginning, so `apply` may append what it is about to change.
+     * `out` NULL, or a `restore`, gives the snapshot up: return false from then on. Must not wait.
+     * May be NULL. */
+    bool (*snapshot_more)(void *self, struct base_buf *out);
 };
 
 struct con_log_options {

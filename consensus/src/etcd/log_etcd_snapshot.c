@@ -126,6 +126,9 @@ void con__etcd_snapshot_maybe(struct con_etcd_log *log)
         .log = log, .index = log->applied, .term = log->term, .bytes = log->bytes
     };
     log->machine.snapshot(log->machine.self, &task->state);
+    while (log->machine.snapshot_more &&
+           log->machine.snapshot_more(log->machine.self, &task->state))
+        continue;
     log->snapshotting = true;
     if (base_status_drop(ch_gate_spawn(&log->gate, "etcd snapshot", snapshot_fiber, task)) !=
         BASE_OK) { /* closing, or no fiber left: the next batch asks again */

@@ -2,8 +2,8 @@
  * what slow followers need, and takes the leader's snapshots.
  *
  * Invariants
- * 1. A snapshot is the state between two outputs. It is taken without a wait, and saved on a
- *    fiber of its own while commits go on.
+ * 1. A snapshot is the state between two outputs. It is begun without a wait, and completed and
+ *    saved on a fiber of its own while commits go on.
  * 2. Entries are dropped only when the snapshot that covers them is durable. Some of them are
  *    kept, for followers that are a little behind.
  * 3. Memory that a fetch brought lives until the algorithm has used it. So the fetch takes the
@@ -100,16 +100,32 @@ void con__snapshot_maybe(struct con__group *group)
     task->term = con_raft_term_at(group->raft, task->index);
     task->config = *con_raft_config_at(group->raft, task->index);
     task->drop = group->witness ? index : index > kept ? index - kept : 0;
-    if (!group->witness)
-        group->machine.snapshot(group->machine.self, &task->state);
-    group->snapshotting = true;
     status = ch_gate_spawn(&group->gate, "log snapshot", snapshot_fiber, task);
     if (base_failed(status)) { /* closing, or no fiber left: the next entry asks again */
         base_status_free(&status);
-        group->snapshotting = false;
-        base_buf_free(&task->state);
         free(task);
+        return;
     }
+    group->snapshotting = true;
+    if (!group->witness)
+        group->machine.snapshot(group->machine.self, &task->state);
+}
+
+/* Takes the rest of a state that comes in steps. False: the log closes. */
+static CH_WAITS bool snapshot_complete(struct snapshot_task *task)
+{
+    const struct con_machine *machine = &task->group->machine;
+
+    if (task->group->witness || !machine->snapshot_more)
+        return true;
+    while (machine->snapshot_more(machine->self, &task->state)) {
+        ch_yield_background();
+        if (ch_cancelled()) {
+            machine->snapshot_more(machine->self, NULL);
+            return false;
+        }
+    }
+    return true;
 }
 
 static void snapshot_saved(struct con__group *group, const struct snapshot_task *task)
@@ -132,10 +148,11 @@ static void snapshot_fiber(void *arg)
     struct snapshot_task *task = arg;
     struct con__group *group = task->group;
     struct base_status status;
+    bool complete = snapshot_complete(task);
 
     ch_mutex_lock_always(&group->snapshot_lock);
     /* The leader's snapshot may have come meanwhile, and be newer. */
-    if (task->index > group->snapshot_index && !base_failed(group->failure)) {
+    if (complete && task->index > group->snapshot_index && !base_failed(group->failure)) {
         status =
             group->store.snapshot_save(group->store.self, task->index, task->term, &task->config,
                                        base_buf_bytes(&task->state), task->drop);
