@@ -26,6 +26,8 @@ enum {
     BLK_QUORUM = 2,
     BLK_PATH_MAX = 1024,
     BLK_LIST_MAX = 1000,
+    BLK_REPORT_MAX = 2000, /* replicas in one heartbeat */
+    BLK_REPORT_SLOW = 64,  /* the same in a full report, until the master has time for it */
     /* The last of so many parts of a disk's reserve takes no blocks at all: logs of masters and of
      * txservers may lie on the same disk. */
     BLK_RESERVE_PARTS = 4,

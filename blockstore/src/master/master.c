@@ -8,11 +8,12 @@
  * 3. Only ids are kept across a wait. The state is looked up again, because it may have changed.
  * Its parts: master_lead.c (which member of the group answers), master_open.c (opening, extending),
  * master_recover.c (fencing and sealing), master_servers.c (heartbeats, status), master_repair.c
- * (replacing replicas, garbage). */
+ * (copying and moving replicas), master_tick.c (dead servers, trash). */
 #include "master.h"
 
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/param.h>
 
 #include "chassis/sample.h"
 #include "master_int.h"
@@ -27,6 +28,7 @@ static void machine_apply(void *self, uint64_t index, struct base_bytes command,
 {
     struct blk__master *master = self;
     blk__state_apply(&master->state, command, reply);
+    blk__master_changed(master);
 }
 
 static uint32_t machine_level(void *self, struct base_bytes command)
@@ -37,6 +39,14 @@ static uint32_t machine_level(void *self, struct base_bytes command)
 static void machine_snapshot(void *self, struct base_buf *out)
 {
     blk__state_save(&((struct blk__master *)self)->state, out);
+}
+
+static bool machine_snapshot_more(void *self, struct base_buf *out)
+{
+    struct blk__master *master = self;
+    if (!out)
+        blk__state_save_end(&master->state);
+    return blk__state_save_more(&master->state);
 }
 
 static struct base_status machine_restore(void *self, struct base_bytes snapshot)
@@ -297,27 +307,27 @@ static void register_handlers(struct blk__master *master, struct ch_server *serv
 static void repair_gauges(struct ch_env *env, void *self)
 {
     const struct blk__master *master = self;
-    bool leads = master->term > 0, lacks = master->replicas_wanted > master->replicas_held;
+    struct blk__totals totals = blk__upkeep_totals(&master->upkeep);
+    bool leads = master->term > 0;
     ch_gauge(env, "strata_blockmaster_blocks", "", "blocks of all files")->value =
-        leads ? HASH_COUNT(master->state.blocks) : 0;
+        leads ? (int64_t)master->state.blocks.count : 0;
     ch_gauge(env, "strata_blockmaster_bytes_at_risk", "",
              "bytes of sealed blocks with fewer good replicas than wanted")
-        ->value = leads ? (int64_t)master->bytes_at_risk : 0;
+        ->value = (int64_t)totals.bytes_at_risk;
     ch_gauge(env, "strata_blockmaster_repair_backlog", "", "replicas that are missing")->value =
-        leads && lacks ? (int64_t)(master->replicas_wanted - master->replicas_held) : 0;
+        (int64_t)(totals.replicas_wanted - totals.replicas_held);
     ch_gauge(env, "strata_blockmaster_repairs", "", "replicas being copied")->value =
-        (int64_t)master->copies_running;
+        (int64_t)master->upkeep.running[BLK_JOB_COPY];
     ch_gauge(env, "strata_blockmaster_repairs_limit", "", "further copies wait")->value =
-        leads ? master->options.copies_max : 0;
+        (int64_t)MIN(master->options.copies_max, BLK_COPIES_IN * master->upkeep.sites.count);
 }
 
 static void master_free(struct blk__master *master)
 {
     ch_gauges_forget(master->env, master);
-    blk__master_forget_absences(master, UINT64_MAX);
+    blk__upkeep_end(&master->upkeep);
     blk__reports_free(&master->reports);
     blk__state_free(&master->state);
-    free(master->endings);
     free(master->dir);
     free(master);
 }
@@ -332,11 +342,16 @@ struct base_status blk__master_open(struct ch_env *env, const struct blk__master
     master->dir = strdup(options->dir);
     master->server = server;
     blk__state_init(&master->state);
-    ch_cond_init(&master->sweep_soon);
+    ch_cond_init(&master->tick_soon);
+    ch_cond_init(&master->work);
     master->commands =
         ch_counter(env, "strata_blockmaster_commands_total", "", "changes proposed to the log");
     master->copies =
         ch_counter(env, "strata_blockmaster_copies_total", "", "replicas made by repair");
+    master->moves =
+        ch_counter(env, "strata_blockmaster_moves_total", "", "replicas made by balancing");
+    master->surveys =
+        ch_counter(env, "strata_blockmaster_surveys_total", "", "looks at a block's replicas");
     ch_gauges_on_read(env, repair_gauges, master);
     master->leads = ch_gauge(env, "strata_blockmaster_leads", "", "1: this member leads");
     master->reports.dead_after = options->dead_after;
@@ -351,8 +366,13 @@ struct base_status blk__master_open(struct ch_env *env, const struct blk__master
                                            .election = ELECTION_MS * CH_MS,
                                            .heartbeat = HEARTBEAT_MS * CH_MS,
                                            .awake = true };
-    struct con_machine machine = { machine_apply,    machine_snapshot, machine_restore,
-                                   blk__master_lead, master,           .level = machine_level };
+    struct con_machine machine = { machine_apply,
+                                   machine_snapshot,
+                                   machine_restore,
+                                   blk__master_lead,
+                                   master,
+                                   .level = machine_level,
+                                   .snapshot_more = machine_snapshot_more };
     struct base_status status = con_log_open(env, &log_options, &machine, &master->log);
     if (base_failed(status)) {
         master_free(master);
@@ -367,6 +387,8 @@ struct base_status blk__master_open(struct ch_env *env, const struct blk__master
     }
     register_handlers(master, server);
     status = ch_gate_spawn(&master->gate, "repair", blk__repair_main, master);
+    if (!base_failed(status))
+        status = ch_gate_spawn(&master->gate, "tick", blk__tick_main, master);
     if (!base_failed(status))
         status = ch_gate_spawn(&master->gate, "log", blk__log_main, master);
     if (!base_failed(status) && options->found && options->founder_dir)
@@ -394,8 +416,8 @@ void blk__master_retire(struct blk__master *master)
 void blk__master_close(struct blk__master *master)
 {
     ch_gate_stop(&master->gate);
-    ch_name_watch_free(master->machines);
     blk__peers_free(master->peers);
     con_log_close(master->log);
+    ch_name_watch_free(master->machines); /* after the log, because a new leader reads it */
     master_free(master);
 }

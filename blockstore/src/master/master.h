@@ -10,11 +10,12 @@ struct blk__master;
 struct blk__master_options {
     const char *dir; /* of the log */
     uint64_t block_bytes;
-    ch_time dead_after;   /* a blockserver not heard of for so long is dead */
-    ch_time trash_keep;   /* a deleted file's blocks are kept so long */
-    ch_time repair_every; /* between sweeps */
-    uint32_t copies_max;  /* running at once */
-    bool one_machine;     /* one replica of each block until there is a second machine */
+    ch_time dead_after;           /* a blockserver not heard of for so long is dead */
+    ch_time trash_keep;           /* a deleted file's blocks are kept so long */
+    ch_time repair_every;         /* between looks for dead servers and old trash */
+    uint32_t copies_max;          /* running at once */
+    uint64_t balance_bytes_per_s; /* moved to or from one server; 0: none */
+    bool one_machine;             /* one replica of each block until there is a second machine */
     uint64_t snapshot_bytes_min;
     /* The group; node NULL: this master alone, for good. As in consensus/log.h. */
     struct con_node *node; /* outlives the master */

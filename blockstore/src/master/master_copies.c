@@ -46,7 +46,7 @@ void blk__master_copies_follow(struct blk__master *master)
     command->set_copies->quorum = wanted / 2 + 1;
     struct base_status status = blk__master_propose(
         master, command, ch_in(master->env, CHANGE_MS * CH_MS), &arena, &result);
-    if (base_failed(status)) /* the next sweep tries again */
+    if (base_failed(status)) /* the next tick tries again */
         ch_warn(master->env, "%u replicas of each block: %s", wanted, base_status_text(&status));
     else
         ch_event(master->env, CH_LOG_INFO, "%u replica%s of each block from now on", wanted,

@@ -8,24 +8,7 @@
 #include "consensus/log.h"
 #include "master.h"
 #include "client/peers.h"
-#include "state/placement.h"
-#include "state/repair.h"
-#include "state/reports.h"
-#include "state/state.h"
-
-struct blk__copying { /* repair is copying: the target must not be told to remove the new replica */
-    uint64_t block, server;
-    UT_hash_handle hh;
-};
-struct blk__ending { /* a growing block whose writer should leave it, and a server that has it */
-    uint64_t block, server;
-};
-struct blk__absence { /* a listed replica that its server does not report */
-    uint64_t block, server;
-    uint64_t beats; /* of the server, when first seen */
-    uint64_t sweep; /* last seen in */
-    UT_hash_handle hh;
-};
+#include "upkeep/upkeep.h"
 
 struct blk__master {
     struct ch_env *env;
@@ -40,21 +23,16 @@ struct blk__master {
     struct ch_gauge *leads;
     struct blk__peers *peers;
     struct ch_gate gate;
-    struct ch_cond sweep_soon; /* also when it begins to lead, or ceases to */
-    bool soon;                 /* the next sweep is due early */
-    struct blk__copying *copying;
-    size_t copies_running;
-    uint64_t copies_done;
-    uint64_t generation; /* of the latest copy (master_lead.c) */
-    struct blk__absence *absences;
-    uint64_t sweeps;             /* begun */
-    struct blk__ending *endings; /* as of the last sweep */
-    size_t ending_count, ending_cap;
-    uint64_t open_from; /* the least id of an unsealed block, as of some moment: it only grows */
-    /* Of the last sweep. */
-    uint64_t replicas_wanted, replicas_held, bytes_at_risk, by_replicas[BLK_REPLICAS_MAX + 1];
-    ch_time at_risk_since;
-    struct ch_counter *commands, *copies;
+    struct ch_cond tick_soon;  /* also when it begins to lead, or ceases to */
+    bool soon;                 /* the next tick is due early */
+    struct blk__upkeep upkeep; /* all zero while another member leads */
+    struct ch_cond work;       /* upkeep has some */
+    uint64_t generation;       /* of the latest copy (master_lead.c) */
+    uint64_t open_from;    /* the least id of an unsealed block, as of some moment: it only grows */
+    ch_time at_risk_since; /* 0: no block is */
+    uint64_t room_bytes;   /* the last answer of GetSpace, if the disks had room */
+    ch_time room_until;
+    struct ch_counter *commands, *copies, *moves, *surveys;
 };
 
 /* Puts a command through the log. A failed Result comes back as its status. The caller fills in all
@@ -69,12 +47,6 @@ struct base_status blk__master_barrier(struct blk__master *master,
 ch_time blk__master_deadline(struct blk__master *master, struct ch_call *call);
 BLK_PB(Block) * blk__master_block(struct blk__master *master, struct base_arena *arena,
                                   const struct blk__file *file, size_t i);
-/* Candidates for a new replica of `block` (NULL: of a new block). */
-struct blk__candidate *blk__master_candidates(struct blk__master *master,
-                                              const struct blk__block *block, const uint64_t *avoid,
-                                              size_t avoid_count, struct base_arena *arena,
-                                              size_t *count);
-void blk__master_sweep_soon(struct blk__master *master);
 
 /* master_lead.c */
 void blk__master_lead(void *self, uint64_t term);
@@ -104,27 +76,18 @@ struct base_status blk__serve_space(void *self, struct ch_call *call, const void
 const char *blk__master_full(const struct blk__master *master, struct base_arena *arena);
 /* Tells people of disks that are nearly full, full or failed. Does nothing when others lead. */
 void blk__master_tell_disks(struct blk__master *master);
-/* What a machine is for, as the clustermaster says it in the cell's names: /CELL/machines/m2 is
- * "draining", "maintenance" or "cordoned". */
-enum blk__machine_mode {
-    BLK_MACHINE_OPEN,
-    BLK_MACHINE_CLOSED,  /* gets no new replicas */
-    BLK_MACHINE_LEAVING, /* nor that, and those it has are needed elsewhere */
-    BLK_MACHINE_AWAY,    /* in maintenance: it will be back with its replicas */
-};
 enum blk__machine_mode blk__master_mode(const struct blk__master *master,
                                         const struct blk__server *server);
-/* The order for a reported replica, by the state: none, seal or remove. */
-enum blk__order { BLK_ORDER_NONE, BLK_ORDER_SEAL, BLK_ORDER_REMOVE };
-enum blk__order blk__master_judge(const struct blk__master *master, uint64_t server,
-                                  const struct blk__report *report, uint64_t *length);
 /* master_copies.c: fits the number of replicas to the cell's machines */
 void blk__master_copies_follow(struct blk__master *master) CH_WAITS;
 /* master_repair.c */
-void blk__repair_main(void *self);                      /* the fiber that sweeps */
-void blk__master_find_open(struct blk__master *master); /* sets open_from */
-/* Forgets the absences that were last seen in a sweep before `sweep`. */
-void blk__master_forget_absences(struct blk__master *master, uint64_t sweep);
-bool blk__master_is_copying(const struct blk__master *master, uint64_t block, uint64_t server);
+ch_fiber_fn blk__repair_main;
+/* Call it after anything that upkeep has seen. */
+void blk__master_changed(struct blk__master *master);
+/* master_tick.c */
+ch_fiber_fn blk__tick_main;
+void blk__master_tick_soon(struct blk__master *master);
+/* Tells upkeep how all servers are, and sets open_from. */
+void blk__master_look(struct blk__master *master);
 
 #endif

@@ -22,6 +22,8 @@ void blk__master_lead(void *self, uint64_t term)
     struct blk__master *master = self;
     master->term = term;
     master->leads->value = term > 0;
+    master->at_risk_since = master->room_until = 0;
+    blk__upkeep_end(&master->upkeep);
     if (term > 0) {
         ch_event(master->env, CH_LOG_INFO,
                  "this member leads the blockstore from now, term %" PRIu64, term);
@@ -29,10 +31,16 @@ void blk__master_lead(void *self, uint64_t term)
         master->reports.servers = NULL;
         master->reports.since = ch_now(master->env);
         master->generation = term << 32;
-        blk__master_forget_absences(master, UINT64_MAX);
-        blk__master_find_open(master);
+        struct blk__upkeep_options options = { .jobs_max = master->options.copies_max,
+                                               .balance_bytes_per_s =
+                                                   master->options.balance_bytes_per_s,
+                                               .block_bytes = master->options.block_bytes,
+                                               .tick = master->options.repair_every };
+        blk__upkeep_begin(&master->upkeep, &master->state, &master->reports, &options,
+                          ch_random(master->env));
+        blk__master_look(master);
     }
-    blk__master_sweep_soon(master);
+    blk__master_tick_soon(master);
 }
 
 struct base_status blk__master_barrier(struct blk__master *master, ch_time deadline)
@@ -76,7 +84,7 @@ void blk__founded_main(void *arg)
     struct blk__master *master = arg;
     while (!ch_cancelled()) {
         if (master->term == 0) {
-            if (ch_cond_wait(&master->sweep_soon, CH_NEVER) != CH_OK)
+            if (ch_cond_wait(&master->tick_soon, CH_NEVER) != CH_OK)
                 return;
             continue;
         }

@@ -92,48 +92,6 @@ struct base_status blk__serve_seal(void *self, struct ch_call *call, const void 
 
 /* ---- the writer's calls ---- */
 
-/* 0: not in the list; else the greater the nearer to its front. */
-static uint32_t rank_in(const uint64_t *ids, size_t count, uint64_t id)
-{
-    for (size_t i = 0; i < count; i++)
-        if (ids[i] == id)
-            return (uint32_t)(count - i);
-    return 0;
-}
-
-struct blk__candidate *blk__master_candidates(struct blk__master *master,
-                                              const struct blk__block *block, const uint64_t *avoid,
-                                              size_t avoid_count, struct base_arena *arena,
-                                              size_t *count)
-{
-    struct blk__candidate *out =
-        BASE_NEW_ARRAY(arena, struct blk__candidate, HASH_COUNT(master->state.servers));
-    ch_time now = ch_now(master->env);
-    *count = 0;
-    for (struct blk__server *s = master->state.servers; s; s = s->hh.next) {
-        const struct blk__heard *heard = blk__reports_find(&master->reports, s->id);
-        struct blk__candidate *c = &out[(*count)++];
-        *c = (struct blk__candidate){ .server = s->id, .machine = s->machine, .zone = s->zone };
-        bool full = heard && blk__heard_is_full(heard);
-        /* Repair does not fill a reserve. A new block may lie there when no other disk is left: it
-         * is for what frees space, because other writes are refused by then (GetSpace). */
-        c->usable = heard && blk__reports_health(&master->reports, s->id, now) == BLK_LIVE &&
-                    heard->bytes_free >
-                        (block ? heard->bytes_reserve + 2 * block->length
-                               : heard->bytes_reserve / BLK_RESERVE_PARTS + 2 * BLK_MESSAGE_BYTES);
-        /* A new leader has not heard from every server yet. Writers do not wait for that: they find
-         * out by themselves which servers do not answer. */
-        if (!block && blk__reports_health(&master->reports, s->id, now) == BLK_UNHEARD)
-            c->usable = true;
-        c->usable = c->usable && blk__master_mode(master, s) == BLK_MACHINE_OPEN;
-        c->bytes_free = heard ? heard->bytes_free : 0;
-        c->bytes_total = heard ? heard->bytes_total : 0;
-        c->load = heard ? heard->streams : 0;
-        c->avoid = rank_in(avoid, avoid_count, s->id) + full;
-    }
-    return out;
-}
-
 static void copy_ends(BLK_PB(ExtendFile) * out, const BLK_PB(ExtendRequest) * request,
                       struct base_arena *arena)
 {
@@ -174,13 +132,15 @@ struct base_status blk__serve_extend(void *self, struct ch_call *call, const voi
     extend->seal_file = request->seal_file;
     copy_ends(extend, request, arena);
     if (request->want_block) {
-        size_t count;
         const char *full = NULL;
-        struct blk__candidate *candidates =
-            blk__master_candidates(master, 0, request->avoid, request->n_avoid, arena, &count);
+        struct blk__wish wish = { .wanted = file->replicas,
+                                  .least = file->quorum,
+                                  .avoid = request->avoid,
+                                  .avoid_count = request->n_avoid,
+                                  .random = ch_random(master->env) };
         extend->servers = BASE_NEW_ARRAY(arena, uint64_t, file->replicas);
-        extend->n_servers = blk__placement_choose(candidates, count, file->replicas, file->quorum,
-                                                  ch_random(master->env), extend->servers);
+        extend->n_servers =
+            blk__placement_choose(&master->upkeep.placement, &wish, extend->servers);
         if (extend->n_servers < file->quorum)
             full = blk__master_full(master, arena);
         if (full)

@@ -319,8 +319,6 @@ struct base_status blk__master_recover(struct blk__master *master, uint64_t file
                 status = fill(r, &r->tails[i], &blocks[i]);
         if (!base_failed(status))
             status = seal_tail(r, blocks, seal_file, length);
-        if (!base_failed(status))
-            blk__master_sweep_soon(master);
     }
     base_arena_free(&r->arena);
     free(r);

@@ -1,16 +1,14 @@
 /* master_servers.c: takes the heartbeats of blockservers, answers with orders, and tells the status
  * of the whole store.
  *
- * Invariant: a server is told to remove a replica only when the state does not list that very
- * replica (block, server, generation) and repair is not copying the block to this server. The state
- * is read after a barrier that began after the server's report came. A heartbeat that leads to no
+ * Invariant: orders (upkeep/orders.c) follow from the state after a barrier that began after the
+ * server's report came. A heartbeat that leads to no
  * order needs no barrier while the master holds its group's lease. */
 #include <inttypes.h>
 #include <stdlib.h>
 
+#include "chassis/version.h"
 #include "master_int.h"
-
-enum { ORDERS_MAX = 1000 };
 
 enum blk__machine_mode blk__master_mode(const struct blk__master *master,
                                         const struct blk__server *server)
@@ -29,67 +27,19 @@ enum blk__machine_mode blk__master_mode(const struct blk__master *master,
     return BLK_MACHINE_OPEN;
 }
 
-/* ---- orders ---- */
-
-enum blk__order blk__master_judge(const struct blk__master *master, uint64_t server,
-                                  const struct blk__report *report, uint64_t *length)
-{
-    const struct blk__block *block = blk__state_block(&master->state, report->block);
-    if (!block) /* an id beyond next_block would be of another history: not touched */
-        return report->block < master->state.next_block ? BLK_ORDER_REMOVE : BLK_ORDER_NONE;
-    int at = blk__replica_of(block, server);
-    if (at < 0 || block->replicas[at].generation != report->generation)
-        return blk__master_is_copying(master, report->block, server) ? BLK_ORDER_NONE
-                                                                     : BLK_ORDER_REMOVE;
-    *length = block->length;
-    return block->sealed && !report->sealed && !report->bad && report->short_of != block->length
-               ? BLK_ORDER_SEAL
-               : BLK_ORDER_NONE;
-}
-
-static void give_order(struct blk__master *master, const struct blk__heard *heard, uint64_t block,
-                       BLK_PB(HeartbeatReply) * out, struct base_arena *arena)
-{
-    const struct blk__report *report = blk__reports_block(heard, block);
-    uint64_t length = 0;
-    enum blk__order order =
-        report ? blk__master_judge(master, heard->server, report, &length) : BLK_ORDER_NONE;
-    if (order == BLK_ORDER_REMOVE) {
-        BLK_PB(ReplicaRemove) *remove = BLK_NEW(arena, ReplicaRemove, replica_remove);
-        remove->block = block;
-        remove->generation = report->generation;
-        out->remove[out->n_remove++] = remove;
-    } else if (order == BLK_ORDER_SEAL) {
-        BLK_PB(ReplicaSeal) *seal = BLK_NEW(arena, ReplicaSeal, replica_seal);
-        seal->block = block;
-        seal->length = length;
-        out->seal[out->n_seal++] = seal;
-    }
-}
-
-static void give_orders(struct blk__master *master, struct blk__heard *heard,
-                        const BLK_PB(HeartbeatRequest) * request, BLK_PB(HeartbeatReply) * out,
-                        struct base_arena *arena)
-{
-    size_t recheck = heard->recheck_count < ORDERS_MAX ? heard->recheck_count : ORDERS_MAX;
-    out->remove = BASE_NEW_ARRAY(arena, BLK_PB(ReplicaRemove) *, recheck + request->n_replicas);
-    out->seal = BASE_NEW_ARRAY(arena, BLK_PB(ReplicaSeal) *, recheck + request->n_replicas);
-    for (size_t i = 0; i < request->n_replicas; i++)
-        give_order(master, heard, request->replicas[i]->block, out, arena);
-    for (size_t i = 0; i < recheck; i++)
-        give_order(master, heard, heard->recheck[i], out, arena);
-    heard->recheck_count -= recheck;
-    for (size_t i = 0; i < heard->recheck_count; i++)
-        heard->recheck[i] = heard->recheck[i + recheck];
-}
-
 /* ---- heartbeats ---- */
+
+static bool keeps_racks(const struct blk__master *master)
+{
+    return ch_cell_level(master->env) >= 2;
+}
 
 static bool known(const struct blk__master *master, const BLK_PB(HeartbeatRequest) * request)
 {
     const struct blk__server *s = blk__state_server(&master->state, request->server);
     return s && base_bytes_eq_str(ch_bytes_of(request->address), s->address) &&
            base_bytes_eq_str(ch_bytes_of(request->machine), s->machine) &&
+           (!keeps_racks(master) || base_bytes_eq_str(ch_bytes_of(request->rack), s->rack)) &&
            base_bytes_eq_str(ch_bytes_of(request->zone), s->zone);
 }
 
@@ -108,6 +58,8 @@ static CH_WAITS BASE_MUST_CHECK struct base_status introduce(struct blk__master 
     set->address = request->address;
     set->machine = request->machine;
     set->zone = request->zone;
+    if (keeps_racks(master))
+        set->rack = request->rack;
     ch_info(master->env, "blockserver %016" PRIx64 " is at %.*s (machine %.*s, zone %.*s)",
             request->server, BASE_FMT(ch_bytes_of(request->address)),
             BASE_FMT(ch_bytes_of(request->machine)), BASE_FMT(ch_bytes_of(request->zone)));
@@ -118,7 +70,7 @@ static CH_WAITS BASE_MUST_CHECK struct base_status introduce(struct blk__master 
 static bool only_lives(const struct blk__master *master, const BLK_PB(HeartbeatRequest) * request)
 {
     const struct blk__heard *heard = blk__reports_find(&master->reports, request->server);
-    return heard && heard->full && heard->recheck_count == 0 && !request->full &&
+    return heard && heard->full && heard->due.count == 0 && !request->full &&
            request->n_replicas == 0;
 }
 
@@ -130,7 +82,7 @@ struct base_status blk__serve_heartbeat(void *self, struct ch_call *call, const 
     struct base_arena *arena = ch_call_arena(call);
     ch_time deadline = blk__master_deadline(master, call);
     if (request->server == 0 || request->address.len == 0 || request->address.len > 256 ||
-        request->machine.len > 256 || request->zone.len > 256)
+        request->machine.len > 256 || request->rack.len > 256 || request->zone.len > 256)
         return base_status_make(BASE_INVALID_ARGUMENT,
                                 "a heartbeat without a server id or with a bad address");
     struct base_status status = BASE_STATUS_OK;
@@ -142,18 +94,14 @@ struct base_status blk__serve_heartbeat(void *self, struct ch_call *call, const 
     if (base_failed(status))
         return status;
     BLK_PB(HeartbeatReply) *out = BLK_NEW(arena, HeartbeatReply, heartbeat_reply);
-    struct blk__heard *heard =
-        blk__reports_heartbeat(&master->reports, ch_now(master->env), request);
-    out->want_full = !heard->full && !request->full;
+    const struct blk__server *server = blk__state_server(&master->state, request->server);
+    blk__upkeep_heartbeat(&master->upkeep, request, blk__master_mode(master, server),
+                          ch_now(master->env), arena, out);
     out->next_block = master->state.next_block;
     out->open_from = master->open_from;
-    out->end = BASE_NEW_ARRAY(arena, uint64_t, master->ending_count);
-    for (size_t i = 0; i < master->ending_count; i++)
-        if (master->endings[i].server == request->server)
-            out->end[out->n_end++] = master->endings[i].block;
-    give_orders(master, heard, request, out, arena);
-    if (request->n_replicas || request->disk_failed)
-        blk__master_sweep_soon(master);
+    blk__master_changed(master);
+    if (request->full || request->disk_failed)
+        blk__master_tick_soon(master);
     *reply = out;
     return BASE_STATUS_OK;
 }
@@ -168,21 +116,11 @@ struct base_status blk__serve_report_bad(void *self, struct ch_call *call, const
             request->block, request->server, BASE_FMT(ch_bytes_of(request->reason)));
     /* The server has noticed the damage in the same read and reports it itself. A reader's hint
      * alone removes nothing. */
-    blk__master_sweep_soon(master);
     *reply = BLK_NEW(ch_call_arena(call), ReportBadReply, report_bad_reply);
     return BASE_STATUS_OK;
 }
 
 /* ---- status ---- */
-
-/* The blocks that list the server. */
-static uint64_t blocks_of(const struct blk__master *master, uint64_t server)
-{
-    uint64_t count = 0;
-    for (const struct blk__block *block = master->state.blocks; block; block = block->hh.next)
-        count += blk__replica_of(block, server) >= 0;
-    return count;
-}
 
 static BLK_PB(ServerStatus) *
     server_status(struct blk__master *master, struct base_arena *arena, const struct blk__server *s)
@@ -196,13 +134,15 @@ static BLK_PB(ServerStatus) *
     out->zone = ch_data_str(base_arena_strdup(arena, s->zone));
     out->live = blk__reports_health(&master->reports, s->id, now) == BLK_LIVE;
     out->heard_ms_ago = -1;
-    out->leaving = blk__master_mode(master, s) == BLK_MACHINE_LEAVING;
-    out->blocks_left = out->leaving ? blocks_of(master, s->id) : 0;
+    /* Placement must know of the drain before anybody hears that no block is left. */
+    out->leaving = blk__upkeep_server(&master->upkeep, s, blk__master_mode(master, s), now)->mode ==
+                   BLK_MACHINE_LEAVING;
+    out->replicas = s->block_count;
+    out->blocks_left = out->leaving ? s->block_count : 0;
     if (heard) {
         out->disk_failed = heard->disk_failed;
         out->bytes_total = heard->bytes_total;
         out->bytes_free = heard->bytes_free;
-        out->replicas = HASH_COUNT(heard->reports);
         out->heard_ms_ago = (now - heard->at) / CH_MS;
     }
     return out;
@@ -218,31 +158,33 @@ struct base_status blk__serve_status(void *self, struct ch_call *call, const voi
     out->servers = BASE_NEW_ARRAY(arena, BLK_PB(ServerStatus) *, HASH_COUNT(master->state.servers));
     for (const struct blk__server *s = master->state.servers; s; s = s->hh.next)
         out->servers[out->n_servers++] = server_status(master, arena, s);
-    out->files = HASH_COUNT(master->state.files);
+    blk__master_changed(master);
+    struct blk__totals totals = blk__upkeep_totals(&master->upkeep);
+    out->files = master->state.files.count;
     out->trash_files = master->state.unnamed_files;
-    for (const struct blk__file *file = master->state.files; file; file = file->hh.next) {
-        out->blocks += file->block_count;
-        out->blocks_unsealed += file->block_count - file->sealed_count;
-        out->bytes += file->length;
-        for (size_t i = file->sealed_count; i < file->block_count; i++) {
-            out->blocks_growing_short += file->blocks[i]->replica_count < file->replicas;
-            out->blocks_growing_alone += file->blocks[i]->replica_count == 1;
-        }
+    out->blocks = master->state.blocks.count;
+    out->blocks_unsealed = master->state.growing.count;
+    out->bytes = totals.bytes;
+    const struct blk__block *block;
+    for (uint64_t id = 0; (block = blk__ids_from(&master->state.growing, &id)); id++) {
+        out->blocks_growing_short += block->replica_count < block->file->replicas;
+        out->blocks_growing_alone += block->replica_count == 1;
     }
     out->blocks_by_replicas =
-        base_arena_memdup(arena, master->by_replicas, sizeof master->by_replicas);
+        base_arena_memdup(arena, totals.by_replicas, sizeof totals.by_replicas);
     out->n_blocks_by_replicas = BLK_REPLICAS_MAX + 1;
     size_t least = 0;
-    while (least < BLK_REPLICAS_MAX && master->by_replicas[least] == 0)
+    while (least < BLK_REPLICAS_MAX && totals.by_replicas[least] == 0)
         least++;
     out->failures_survived = least > 0 && least < BLK_REPLICAS_MAX ? (uint32_t)least - 1 : 0;
-    out->replicas_wanted = master->replicas_wanted;
-    out->replicas_held = master->replicas_held;
-    out->bytes_at_risk = master->bytes_at_risk;
+    out->replicas_wanted = totals.replicas_wanted;
+    out->replicas_held = totals.replicas_held;
+    out->bytes_at_risk = totals.bytes_at_risk;
     out->at_risk_ms =
-        master->bytes_at_risk ? (ch_now(master->env) - master->at_risk_since) / CH_MS : 0;
-    out->copies_running = master->copies_running;
-    out->copies_done = master->copies_done;
+        totals.bytes_at_risk ? (ch_now(master->env) - master->at_risk_since) / CH_MS : 0;
+    out->copies_running =
+        master->upkeep.running[BLK_JOB_COPY] + master->upkeep.running[BLK_JOB_MOVE];
+    out->copies_done = master->copies->value + master->moves->value;
     *reply = out;
     return BASE_STATUS_OK;
 }

@@ -9,7 +9,7 @@
 #include "chassis/trouble.h"
 #include "master_int.h"
 
-enum { WARN_PERCENT = 80, URGENT_PERCENT = 90 };
+enum { WARN_PERCENT = 80, URGENT_PERCENT = 90, ROOM_US_A_SERVER = 100, LIST_BYTES = 300 };
 static const char WARN[] = "disks over 80 % full", URGENT[] = "disks over 90 % full",
                   FAILED[] = "disks that failed", WRITING[] = "writing new data";
 
@@ -43,6 +43,16 @@ static bool is_first_with_room(const struct blk__master *master, const struct bl
     return false;
 }
 
+/* Appends to a list for people. A long one ends with "...". */
+static const char *and_also(struct base_arena *arena, const char *list, const char *item)
+{
+    size_t len = strlen(list);
+    if (len > LIST_BYTES && list[len - 1] == '.')
+        return list;
+    return base_arena_printf(arena, "%s%s%s", list, len ? ", " : "",
+                             len > LIST_BYTES ? "..." : item);
+}
+
 const char *blk__master_full(const struct blk__master *master, struct base_arena *arena)
 {
     if (con_log_is_full(master->log))
@@ -51,10 +61,10 @@ const char *blk__master_full(const struct blk__master *master, struct base_arena
     uint32_t room = 0, percent = 100;
     for (const struct blk__server *s = master->state.servers; s; s = s->hh.next) {
         const struct blk__heard *heard = heard_live(master, s);
-        room += room < master->state.quorum && is_first_with_room(master, s);
+        room += room < master->state.quorum && has_room(master, s) && is_first_with_room(master, s);
         if (!heard || !blk__heard_is_full(heard))
             continue;
-        names = base_arena_printf(arena, "%s%s%s", names, *names ? ", " : "", s->machine);
+        names = and_also(arena, names, s->machine);
         percent = percent_full(heard) < percent ? percent_full(heard) : percent;
     }
     if (room >= master->state.quorum || !*names)
@@ -89,13 +99,21 @@ struct base_status blk__serve_space(void *self, struct ch_call *call, const void
     struct base_arena *arena = ch_call_arena(call);
     BASE_TRY(blk__master_barrier(master, blk__master_deadline(master, call)));
     BLK_PB(GetSpaceReply) *out = BLK_NEW(arena, GetSpaceReply, get_space_reply);
+    *reply = out;
+    /* Every machine asks, and an answer looks at every server. So a large cell reuses it. */
+    if (ch_now(master->env) < master->room_until) {
+        out->bytes_free = master->room_bytes;
+        return BASE_STATUS_OK;
+    }
     const char *full = blk__master_full(master, arena);
     if (full) {
         blk__master_tell_disks(master); /* people are told no later than clients */
         out->full = ch_data_str(full);
+    } else {
+        master->room_until =
+            ch_in(master->env, HASH_COUNT(master->state.servers) * CH_US * ROOM_US_A_SERVER);
     }
-    out->bytes_free = bytes_free(master, arena);
-    *reply = out;
+    out->bytes_free = master->room_bytes = bytes_free(master, arena);
     return BASE_STATUS_OK;
 }
 
@@ -130,10 +148,10 @@ void blk__master_tell_disks(struct blk__master *master)
         uint32_t percent = heard_live(master, s) ? percent_full(heard) : 0;
         const char **list = percent >= URGENT_PERCENT ? &urgent : &warn;
         if (percent >= WARN_PERCENT)
-            *list = base_arena_printf(&arena, "%s%s%s (%u %%)", *list, **list ? ", " : "",
-                                      s->machine, percent);
+            *list = and_also(&arena, *list,
+                             base_arena_printf(&arena, "%s (%u %%)", s->machine, percent));
         if (heard && heard->disk_failed && !is_replaced(master, s))
-            failed = base_arena_printf(&arena, "%s%s%s", failed, *failed ? ", " : "", s->machine);
+            failed = and_also(&arena, failed, s->machine);
     }
     tell(master, WARN, warn);
     tell(master, URGENT, urgent);

@@ -12,7 +12,7 @@ struct config {
     uint64_t block_bytes;
     ch_time dead_after, trash_keep, repair_every;
     int64_t copies_max;
-    uint64_t snapshot_bytes;
+    uint64_t balance_bytes, snapshot_bytes;
     char *members;
     bool found, one_machine;
 };
@@ -30,9 +30,11 @@ static const struct ch_config_key keys[] = {
     CH_CONFIG(config, trash_keep, "trash-keep", CH_CONFIG_DURATION, "60s",
               "how long the blocks of a deleted file are kept"),
     CH_CONFIG(config, repair_every, "repair-every", CH_CONFIG_DURATION, "1s",
-              "time between sweeps for blocks that need repair"),
-    { "copies-max", CH_CONFIG_INT, offsetof(struct config, copies_max), "4",
-      "replicas that repair makes at once", 1, 1000 },
+              "time between looks for dead and uneven servers"),
+    { "copies-max", CH_CONFIG_INT, offsetof(struct config, copies_max), "2000",
+      "replicas that repair makes at once in the cell; a server takes two", 1, 4000 },
+    CH_CONFIG(config, balance_bytes, "balance-bytes-per-second", CH_CONFIG_SIZE, "32MiB",
+              "limit on what balancing moves to or from one server; 0: no balancing"),
     CH_CONFIG(config, snapshot_bytes, "snapshot-bytes", CH_CONFIG_SIZE, "8MiB",
               "log bytes after which the state is saved whole"),
     CH_CONFIG(config, members, "members", CH_CONFIG_STRING, "",
@@ -74,6 +76,7 @@ static CH_WAITS BASE_MUST_CHECK struct base_status start(const struct ch_service
                                            .trash_keep = config->trash_keep,
                                            .repair_every = config->repair_every,
                                            .copies_max = (uint32_t)config->copies_max,
+                                           .balance_bytes_per_s = config->balance_bytes,
                                            .one_machine = config->one_machine,
                                            .snapshot_bytes_min = config->snapshot_bytes };
     struct base_status status = ch_dir_make_durable(s->env, s->common->data_dir);

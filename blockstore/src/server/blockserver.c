@@ -131,6 +131,7 @@ static void copy_options(struct blk__blockserver *self,
     self->options.masters = base_arena_strdup(&self->arena, options->masters);
     self->options.machine =
         base_arena_strdup(&self->arena, options->machine ? options->machine : "");
+    self->options.rack = base_arena_strdup(&self->arena, options->rack ? options->rack : "");
     self->options.zone = base_arena_strdup(&self->arena, options->zone ? options->zone : "");
     if (self->options.copy_bytes_per_s == 0)
         self->options.copy_bytes_per_s = 64 << 20;

@@ -12,7 +12,7 @@ struct blk__blockserver_options {
     struct ch_naming *naming; /* borrowed; NULL: `masters` are addresses */
     const char *masters;      /* target of the master */
     const char *machine;      /* "": the host of the address */
-    const char *zone;
+    const char *rack, *zone;
     ch_time heartbeat;
     uint64_t copy_bytes_per_s;  /* limit on what this server copies for repair */
     uint64_t scrub_bytes_per_s; /* 0: no scrubbing */

@@ -14,7 +14,7 @@
 #include "blockserver_int.h"
 #include "chassis/service.h"
 
-enum { REPORT_MAX = 2000, CALL_MS_MIN = 1000, ORDERS_AT_ONCE = 64 };
+enum { CALL_MS_MIN = 1000, ORDERS_AT_ONCE = 64 };
 
 static BLK_PB(ReplicaReport) *
     report_of(struct base_arena *arena, const struct blk__replica_info *info)
@@ -30,7 +30,7 @@ static BLK_PB(ReplicaReport) *
 }
 
 CH_WAITS static BLK_PB(HeartbeatRequest) *
-    build(struct blk__blockserver *self, struct base_arena *arena, bool full)
+    build(struct blk__blockserver *self, struct base_arena *arena, bool full, bool slow)
 {
     BLK_PB(HeartbeatRequest) *request = BLK_NEW(arena, HeartbeatRequest, heartbeat_request);
     struct blk__store_space space;
@@ -42,6 +42,7 @@ CH_WAITS static BLK_PB(HeartbeatRequest) *
     if (!self->options.machine[0])
         request->machine =
             ch_data_of(base_bytes(address, colon ? (size_t)(colon - address) : strlen(address)));
+    request->rack = ch_data_str(self->options.rack);
     request->zone = ch_data_str(self->options.zone);
     request->bytes_total = space.total;
     request->bytes_free = space.available;
@@ -53,7 +54,8 @@ CH_WAITS static BLK_PB(HeartbeatRequest) *
     uint64_t *gone;
     size_t count, gone_count;
     bool more;
-    blk__store_report(self->store, REPORT_MAX, arena, &infos, &count, &gone, &gone_count, &more);
+    blk__store_report(self->store, slow ? BLK_REPORT_SLOW : BLK_REPORT_MAX, arena, &infos, &count,
+                      &gone, &gone_count, &more);
     request->replicas = BASE_NEW_ARRAY(arena, BLK_PB(ReplicaReport) *, count);
     for (size_t i = 0; i < count; i++)
         request->replicas[request->n_replicas++] = report_of(arena, &infos[i]);
@@ -154,15 +156,16 @@ static void end_appends(struct blk__blockserver *self, const BLK_PB(HeartbeatRep
 /* Sends one report, in as many calls as it takes. */
 static CH_WAITS BASE_MUST_CHECK struct base_status beat(struct blk__blockserver *self)
 {
-    bool full = self->report_all, more = true;
+    bool full = self->report_all, slow = full, more = true;
     struct base_status status = BASE_STATUS_OK;
     self->report_all = false;
     if (full)
         blk__store_report_all(self->store);
-    while (more && !base_failed(status)) {
+    for (uint32_t part = 1; more && !base_failed(status); part++) {
         struct base_arena arena;
         base_arena_init(&arena);
-        BLK_PB(HeartbeatRequest) *request = build(self, &arena, full);
+        BLK_PB(HeartbeatRequest) *request = build(self, &arena, full, slow);
+        request->part = full ? part : 0;
         ch_time patience = 2 * self->options.heartbeat > CALL_MS_MIN * CH_MS
                                ? 2 * self->options.heartbeat
                                : CALL_MS_MIN * CH_MS;
@@ -176,6 +179,9 @@ static CH_WAITS BASE_MUST_CHECK struct base_status beat(struct blk__blockserver 
             self->report_all = self->report_all || answer->want_full;
             end_appends(self, answer);
             obey(self, answer);
+            slow = answer->slow_down;
+            if (slow) /* if it is cancelled, the next call says so */
+                (void)!ch_sleep_until(self->env, ch_in(self->env, self->options.heartbeat));
         }
         base_arena_free(&arena);
     }

@@ -8,7 +8,7 @@
 #include "chassis/usage.h"
 
 struct config {
-    char *masters;
+    char *masters, *rack;
     ch_time heartbeat;
     uint64_t journal_segment_bytes, unwritten_bytes, direct_bytes, space_reserve, copy_bytes,
         scrub_bytes;
@@ -18,6 +18,8 @@ struct config {
 static const struct ch_config_key keys[] = {
     CH_CONFIG(config, masters, "masters", CH_CONFIG_STRING, "",
               "host:port of the blockmaster; empty: found through --names"),
+    CH_CONFIG(config, rack, "rack", CH_CONFIG_STRING, "",
+              "the rack of this machine; empty: $STRATA_RACK, which its agent sets"),
     CH_CONFIG(config, heartbeat, "heartbeat", CH_CONFIG_DURATION, "500ms",
               "time between heartbeats to the master"),
     CH_CONFIG(config, journal_segment_bytes, "journal-segment-bytes", CH_CONFIG_SIZE, "16MiB",
@@ -68,6 +70,7 @@ static CH_WAITS BASE_MUST_CHECK struct base_status start(const struct ch_service
         .naming = s->naming,
         .masters = config->masters[0] ? config->masters : target,
         .machine = s->common->machine,
+        .rack = config->rack[0] ? config->rack : getenv("STRATA_RACK"),
         .zone = s->common->zone,
         .heartbeat = config->heartbeat,
         .copy_bytes_per_s = config->copy_bytes,

@@ -1,43 +1,23 @@
-/* placement.c: chooses the servers of new replicas.
+/* placement.c: chooses the servers of new replicas. A choice walks along one ring and takes the
+ * first servers that are apart. It mostly ends after a few steps, however large the cell is.
  *
  * Invariants:
- * 1. It chooses no server twice, none that is unusable and none that is `taken`.
- * 2. Two replicas never share a machine. They share a zone only when no usable server in an unused
- *    zone is left. (Avoided servers count only when `least` needs them.)
- * 3. The same input gives the same choice.
- * 4. An empty server gets at most twice its share of new replicas, because each one goes to the
- *    better of two servers that are drawn by lot. The best of all would get a replica of every
- *    block, and a new machine would have to take the writes of the whole cell.
- * It is greedy, one replica at a time: the set is small, and each step's rule fits in a
- * sentence. */
+ * 1. Two replicas never share a machine. They share a zone or a rack only when no server in an
+ *    unused one can take the replica. (Avoided servers count only when `least` needs them.)
+ * 2. The same input gives the same choice.
+ * 3. An empty server gets at most twice its share of new blocks, because each one goes to the
+ *    better of two sets that are drawn by lot. The best of all would get a replica of every block,
+ *    and a new machine would have to take the writes of the whole cell. */
 #include "placement.h"
 
-#include <string.h>
+#include <stdlib.h>
+#include <sys/param.h>
 
-#include "base/status.h"
+#include "base/codec.h"
 
-struct used {
-    const char *machine, *zone;
-};
-enum { USED_MAX = 64 };
+enum { SET_MAX = 2 * BLK_PLACED_MAX, ZONE_WEIGHT = SET_MAX + 1, NEIGHBOURS = 4 };
 
-static size_t count_machine(const struct used *used, size_t n, const char *machine)
-{
-    size_t same = 0;
-    for (size_t i = 0; i < n; i++)
-        same += strcmp(used[i].machine, machine) == 0;
-    return same;
-}
-
-static size_t count_zone(const struct used *used, size_t n, const char *zone)
-{
-    size_t same = 0;
-    for (size_t i = 0; i < n; i++)
-        same += strcmp(used[i].zone, zone) == 0;
-    return same;
-}
-
-static uint64_t mix(uint64_t x)
+uint64_t blk__mix(uint64_t x)
 {
     x ^= x >> 33;
     x *= 0xff51afd7ed558ccdULL;
@@ -46,57 +26,232 @@ static uint64_t mix(uint64_t x)
     return x ^ x >> 33;
 }
 
-/* Lower is better: how full the disk is, a little for each open stream, and a seeded jitter.
- * Without the jitter a slightly emptier server would get everything. */
-static uint64_t cost_of(const struct blk__candidate *c, uint64_t random)
+/* ---- the rings ---- */
+
+void blk__candidate_locate(struct blk__candidate *c, const char *machine, const char *rack,
+                           const char *zone)
 {
-    uint64_t full = c->bytes_total >= c->bytes_free && c->bytes_total
-                        ? 1000 - c->bytes_free * 1000 / c->bytes_total
-                        : 500;
-    return full / 50 * 100 + (uint64_t)c->load * 20 + mix(random ^ c->server) % 200;
+    c->machine = base_hash(machine, strlen(machine), 0);
+    c->zone = base_hash(zone, strlen(zone), 0);
+    c->rack = *rack ? base_hash(rack, strlen(rack), c->zone) : c->machine;
 }
 
-/* The draw for one replica: of the candidates of the best rank, the two with the lowest lots. */
-struct draw {
-    uint64_t rank, lots[2];
-    const struct blk__candidate *drawn[2];
+void blk__placement_add(struct blk__placement *p, struct blk__candidate *candidate)
+{
+    p->all = realloc(p->all, (p->count + 1) * sizeof *p->all);
+    BASE_ASSERT(p->all);
+    p->all[p->count++] = candidate;
+}
+
+static void note(uint64_t *seen, size_t *count, uint64_t value)
+{
+    if (*count == BLK_PLACED_MAX)
+        return;
+    for (size_t i = 0; i < *count; i++)
+        if (seen[i] == value)
+            return;
+    seen[(*count)++] = value;
+}
+
+void blk__placement_count(struct blk__placement *p)
+{
+    uint64_t zones[BLK_PLACED_MAX], racks[BLK_PLACED_MAX];
+    p->zones = p->racks = 0;
+    for (size_t i = 0; i < p->count; i++) {
+        if (p->all[i]->usable) {
+            note(zones, &p->zones, p->all[i]->zone);
+            note(racks, &p->racks, p->all[i]->rack);
+        }
+    }
+}
+
+void blk__placement_free(struct blk__placement *p)
+{
+    free(p->all);
+    free(p->rings);
+}
+
+static int ring_order(const void *a, const void *b, void *salt)
+{
+    uint64_t x = blk__mix((*(struct blk__candidate *const *)a)->server ^ *(uint64_t *)salt),
+             y = blk__mix((*(struct blk__candidate *const *)b)->server ^ *(uint64_t *)salt);
+    return (x > y) - (x < y);
+}
+
+static void arrange(struct blk__placement *p)
+{
+    if (p->arranged == p->count)
+        return;
+    p->arranged = p->count;
+    p->rings = realloc(p->rings, BLK_RINGS * p->count * sizeof *p->rings);
+    BASE_ASSERT(p->rings);
+    for (size_t r = 0; r < BLK_RINGS; r++) {
+        struct blk__candidate **ring = p->rings + r * p->count;
+        uint64_t salt = blk__mix(r + 1);
+        memcpy(ring, p->all, p->count * sizeof *ring);
+        qsort_r(ring, p->count, sizeof *ring, ring_order, &salt);
+        for (uint32_t i = 0; i < p->count; i++)
+            ring[i]->places[r] = i;
+    }
+}
+
+/* ---- one walk ---- */
+
+struct walk {
+    size_t ring, from;
+    bool back;
+};
+struct set { /* the kept servers, then the chosen ones */
+    const struct blk__candidate *members[SET_MAX];
+    size_t count;
 };
 
-static void draw_enter(struct draw *draw, const struct blk__candidate *c, uint64_t rank,
-                       uint64_t lot)
+static const struct blk__candidate *walk_at(const struct blk__placement *p, struct walk walk,
+                                            size_t steps)
 {
-    if (!draw->drawn[0] || rank < draw->rank)
-        *draw = (struct draw){ rank, { lot, UINT64_MAX }, { c, c } };
-    else if (rank == draw->rank && lot < draw->lots[0])
-        *draw = (struct draw){ rank, { lot, draw->lots[0] }, { c, draw->drawn[0] } };
-    else if (rank == draw->rank && lot < draw->lots[1])
-        *draw = (struct draw){ rank, { draw->lots[0], lot }, { draw->drawn[0], c } };
+    size_t place = walk.from + steps * (walk.back ? p->count - 1 : 1);
+    return p->rings[walk.ring * p->count + place % p->count];
 }
 
-size_t blk__placement_choose(const struct blk__candidate *candidates, size_t count, size_t wanted,
-                             size_t least, uint64_t random, uint64_t *chosen)
+uint32_t blk__crowding(const struct blk__candidate *c, const struct blk__candidate *const *others,
+                       size_t count)
 {
-    struct used used[USED_MAX];
-    size_t n = 0, got = 0;
-    for (size_t i = 0; i < count && n < USED_MAX / 2; i++)
-        if (candidates[i].taken)
-            used[n++] = (struct used){ candidates[i].machine, candidates[i].zone };
-    BASE_ASSERT(wanted <= USED_MAX / 2);
-    while (got < wanted) {
-        struct draw draw = { 0 };
-        for (const struct blk__candidate *c = candidates; c < candidates + count; c++) {
-            if (c->taken || !c->usable || (c->avoid && got >= least) ||
-                count_machine(used, n, c->machine) > 0)
-                continue;
-            draw_enter(&draw, c, (uint64_t)c->avoid * USED_MAX + count_zone(used, n, c->zone),
-                       mix(mix(mix(random) + got + 1) ^ c->server));
+    uint32_t crowding = 0;
+    for (size_t i = 0; i < count; i++)
+        if (others[i] != c)
+            crowding +=
+                (others[i]->zone == c->zone ? ZONE_WEIGHT : 0u) + (others[i]->rack == c->rack);
+    return crowding;
+}
+
+static bool can_take(const struct blk__candidate *c, const struct blk__wish *wish,
+                     const struct set *set)
+{
+    for (size_t i = 0; i < set->count; i++)
+        if (set->members[i]->machine == c->machine)
+            return false;
+    return wish->bytes ? c->room > wish->bytes : c->usable;
+}
+
+static uint64_t avoidance(const struct blk__candidate *c, const struct blk__wish *wish)
+{
+    size_t i = 0;
+    while (i < wish->avoid_count && wish->avoid[i] != c->server)
+        i++;
+    return wish->avoid_count - i + (wish->bytes ? c->troubled : c->full);
+}
+
+/* The first server that keeps the set evenly spread, or else the best of the whole ring. */
+static const struct blk__candidate *next_member(const struct blk__placement *p,
+                                                const struct blk__wish *wish, struct walk walk,
+                                                const struct set *set)
+{
+    const struct blk__candidate *best = NULL;
+    uint64_t best_rank = UINT64_MAX;
+    uint64_t even = set->count / MAX(p->zones, 1) * ZONE_WEIGHT + set->count / MAX(p->racks, 1);
+    for (size_t i = 0; i < p->count && best_rank > even; i++) {
+        const struct blk__candidate *c = walk_at(p, walk, i);
+        uint64_t avoid = avoidance(c, wish);
+        if (!can_take(c, wish, set) || (avoid && set->count >= wish->kept_count + wish->least))
+            continue;
+        uint64_t rank = avoid << 32 | blk__crowding(c, set->members, set->count);
+        if (rank < best_rank) {
+            best = c;
+            best_rank = rank;
         }
-        if (!draw.drawn[0])
-            break;
-        const struct blk__candidate *best =
-            draw.drawn[cost_of(draw.drawn[1], random) < cost_of(draw.drawn[0], random)];
-        chosen[got++] = best->server;
-        used[n++] = (struct used){ best->machine, best->zone };
     }
-    return got;
+    return best;
+}
+
+/* ---- two walks ---- */
+
+/* Finds the ring in which the kept servers stand closest. The walks cross them from both ends. */
+static void walks_across(const struct blk__placement *p, const struct blk__wish *wish,
+                         struct walk walks[2])
+{
+    int64_t count = (int64_t)p->count, narrowest = INT64_MAX;
+    for (size_t r = 0; r < BLK_RINGS; r++) {
+        size_t ring = (r + wish->random) % BLK_RINGS;
+        int64_t origin = wish->kept[0]->places[ring], low = 0, high = 0;
+        for (size_t i = 1; i < wish->kept_count; i++) {
+            int64_t offset = wish->kept[i]->places[ring] - origin;
+            offset += 2 * offset > count ? -count : 2 * offset < -count ? count : 0;
+            low = MIN(low, offset);
+            high = MAX(high, offset);
+        }
+        if (high - low < narrowest) {
+            narrowest = high - low;
+            walks[0] = (struct walk){ ring, (size_t)(count + origin + low), false };
+            walks[1] = (struct walk){ ring, (size_t)(origin + high), true };
+        }
+    }
+}
+
+static void draw(struct blk__placement *p, const struct blk__wish *wish, struct set sets[2])
+{
+    struct walk walks[2];
+    BASE_ASSERT(wish->wanted <= BLK_PLACED_MAX && wish->kept_count <= BLK_PLACED_MAX);
+    arrange(p);
+    for (size_t i = 0; i < 2; i++) {
+        uint64_t lot = blk__mix(blk__mix(wish->random) + i + 1);
+        walks[i] = (struct walk){ lot % BLK_RINGS, lot >> 32, false };
+    }
+    if (wish->kept_count > 0)
+        walks_across(p, wish, walks);
+    for (size_t i = 0; i < 2; i++) {
+        struct set *set = &sets[i];
+        memcpy(set->members, wish->kept, sizeof wish->kept);
+        set->count = wish->kept_count;
+        while (set->count < wish->kept_count + wish->wanted &&
+               (set->members[set->count] = next_member(p, wish, walks[i], set)))
+            set->count++;
+    }
+}
+
+/* Lower is better: how full the disks are, a little for each open stream, and a seeded jitter.
+ * Without the jitter a slightly emptier server would get everything. A copy goes where it waits
+ * least. */
+static uint64_t cost_of(const struct set *set, const struct blk__wish *wish)
+{
+    uint64_t cost = 0;
+    for (size_t i = wish->kept_count; i < set->count; i++) {
+        const struct blk__candidate *c = set->members[i];
+        uint64_t full = c->bytes_total >= c->bytes_free && c->bytes_total
+                            ? 1000 - c->bytes_free * 1000 / c->bytes_total
+                            : 500;
+        cost += full / 50 * 100 + (uint64_t)c->load * 20 + blk__mix(wish->random ^ c->server) % 200;
+        cost += wish->bytes ? c->backlog << 20 : 0;
+    }
+    return cost;
+}
+
+size_t blk__placement_choose(struct blk__placement *p, const struct blk__wish *wish,
+                             uint64_t *chosen)
+{
+    struct set sets[2];
+    draw(p, wish, sets);
+    const struct set *best = &sets[cost_of(&sets[1], wish) < cost_of(&sets[0], wish)];
+    for (size_t i = wish->kept_count; i < best->count; i++)
+        *chosen++ = best->members[i]->server;
+    return best->count - wish->kept_count;
+}
+
+void blk__placement_options(struct blk__placement *p, const struct blk__wish *wish,
+                            const struct blk__candidate *options[2])
+{
+    struct set sets[2];
+    BASE_ASSERT(wish->wanted == 1);
+    draw(p, wish, sets);
+    for (size_t i = 0; i < 2; i++)
+        options[i] = sets[i].members[wish->kept_count];
+}
+
+const struct blk__candidate *blk__placement_neighbour(struct blk__placement *p,
+                                                      const struct blk__candidate *of,
+                                                      uint64_t random)
+{
+    arrange(p);
+    size_t ring = random % BLK_RINGS;
+    struct walk walk = { ring, of->places[ring], random >> 63 };
+    return walk_at(p, walk, 1 + random / BLK_RINGS % NEIGHBOURS);
 }

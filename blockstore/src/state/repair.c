@@ -32,20 +32,26 @@ struct blk__repair_step blk__repair_decide(const struct blk__repair_view *views,
         step.kind = BLK_REPAIR_ADD; /* a whole one may be pieced together from the broken ones */
     if (step.good + step.leaving == 0)
         return step;
+    step.spare = step.good + step.leaving - 1;
     if (step.good + waiting < wanted) {
         step.kind = BLK_REPAIR_ADD;
         return step;
     }
     if (step.good < wanted)
         return step;
-    /* Enough good ones: useless replicas go first, then surplus ones, the latest first. */
+    /* Enough good ones: useless replicas go first, then surplus ones. */
     for (size_t i = 0; i < count && step.kind == BLK_REPAIR_NONE; i++)
         if (views[i].standing == BLK_GONE || views[i].standing == BLK_BROKEN ||
             views[i].standing == BLK_LEAVING)
             remove_step(&step, views[i].server);
-    for (size_t i = count; i-- > 0 && step.kind == BLK_REPAIR_NONE && step.good > wanted;)
-        if (views[i].standing == BLK_GOOD)
+    if (step.kind != BLK_REPAIR_NONE || step.good == wanted)
+        return step;
+    for (size_t i = 0, highest = 0; i < count; i++) {
+        if (views[i].standing == BLK_GOOD && views[i].surplus_rank >= highest) {
+            highest = views[i].surplus_rank;
             remove_step(&step, views[i].server);
+        }
+    }
     return step;
 }
 

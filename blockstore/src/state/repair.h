@@ -10,13 +10,15 @@
 struct blk__repair_view {
     uint64_t server;
     enum blk__standing standing;
+    uint32_t surplus_rank; /* of too many good replicas, the one with the highest goes */
 };
 enum blk__repair_kind { BLK_REPAIR_NONE, BLK_REPAIR_ADD, BLK_REPAIR_REMOVE };
 struct blk__repair_step {
     enum blk__repair_kind kind;
     uint64_t remove; /* which */
     size_t good, leaving;
-    bool lost; /* no good replica and none that may turn out to be */
+    size_t spare; /* how many more losses the block is known to survive */
+    bool lost;    /* no good replica and none that may turn out to be */
 };
 /* Adds before it removes: a replica leaves the list only when `wanted` good ones stay. */
 struct blk__repair_step blk__repair_decide(const struct blk__repair_view *views, size_t count,

@@ -3,12 +3,21 @@
 #include "state.h"
 
 #include <stdlib.h>
+#include <sys/param.h>
 
 static int name_cmp(const struct blk__name *a, const struct blk__name *b)
 {
     return base_bytes_cmp(base_bytes(a->path, a->len), base_bytes(b->path, b->len));
 }
 RB_GENERATE_INTERNAL(blk__names, blk__name, by_path, name_cmp, __attribute__((unused)) static)
+
+static int trash_cmp(const struct blk__file *a, const struct blk__file *b)
+{
+    if (a->deleted_us != b->deleted_us)
+        return a->deleted_us < b->deleted_us ? -1 : 1;
+    return (a->id > b->id) - (a->id < b->id);
+}
+RB_GENERATE_INTERNAL(blk__trash, blk__file, in_trash, trash_cmp, __attribute__((unused)) static)
 
 void blk__state_init(struct blk__state *state)
 {
@@ -20,17 +29,21 @@ void blk__state_init(struct blk__state *state)
 
 void blk__state_drop_name(struct blk__state *state, struct blk__name *name)
 {
+    blk__state_touch(state, name->file);
     RB_REMOVE(blk__names, &state->names, name);
     TAILQ_REMOVE(&name->file->names, name, of_file);
-    if (--name->file->name_count == 0)
-        state->unnamed_files++;
+    name->file->name_count--;
     free(name);
 }
 
 static void block_free(struct blk__state *state, struct blk__block *block)
 {
-    /* NOLINTNEXTLINE(clang-analyzer-core.NullDereference): it is in the table */
-    HASH_DEL(state->blocks, block);
+    while (block->replica_count > 0)
+        blk__state_unlist(state, block, block->replica_count - 1);
+    state->bytes -= block->length;
+    blk__ids_take(&state->blocks, block->id);
+    blk__ids_take(&state->growing, block->id);
+    free(block->replicas);
     free(block);
 }
 
@@ -47,35 +60,78 @@ void blk__state_drop_block(struct blk__state *state, struct blk__block *block)
     block_free(state, block);
 }
 
-void blk__state_drop_file(struct blk__state *state, struct blk__file *file)
+static void file_free(void *value)
 {
-    while (!TAILQ_EMPTY(&file->names))
-        blk__state_drop_name(state, TAILQ_FIRST(&file->names));
-    state->unnamed_files--;
-    for (size_t i = 0; i < file->block_count; i++)
-        block_free(state, file->blocks[i]);
+    struct blk__file *file = value;
+    for (struct blk__name *name = TAILQ_FIRST(&file->names), *next; name; name = next) {
+        next = TAILQ_NEXT(name, of_file);
+        free(name);
+    }
+    for (size_t i = 0; i < file->block_count; i++) {
+        free(file->blocks[i]->replicas);
+        free(file->blocks[i]);
+    }
     free(file->blocks);
-    HASH_DEL(state->files, file);
     free(file);
 }
 
-static void server_free(struct blk__state *state, struct blk__server *server)
+static void server_free_texts(struct blk__server *server)
 {
-    HASH_DEL(state->servers, server);
     free(server->address);
     free(server->machine);
+    free(server->rack);
     free(server->zone);
-    free(server);
 }
 
 void blk__state_free(struct blk__state *state)
 {
-    struct blk__file *file, *next_file;
-    struct blk__server *server, *next_server;
-    HASH_ITER(hh, state->files, file, next_file)
-    blk__state_drop_file(state, file);
-    HASH_ITER(hh, state->servers, server, next_server)
-    server_free(state, server);
+    struct blk__server *server, *next;
+    blk__state_save_end(state);
+    blk__ids_clear(&state->files, file_free);
+    blk__ids_clear(&state->blocks, NULL);
+    blk__ids_clear(&state->growing, NULL);
+    HASH_ITER(hh, state->servers, server, next)
+    {
+        HASH_DEL(state->servers, server);
+        server_free_texts(server);
+        free(server->blocks);
+        free(server);
+    }
+}
+
+/* ---- the trash ---- */
+
+void blk__state_trash(struct blk__state *state, struct blk__file *file)
+{
+    RB_INSERT(blk__trash, &state->trash, file);
+    state->unnamed_files++;
+}
+
+bool blk__state_trash_due(struct blk__state *state, size_t blocks, int64_t *before_us)
+{
+    size_t work = 0;
+    for (struct blk__file *file = RB_MIN(blk__trash, &state->trash);
+         file && file->deleted_us <= *before_us; file = RB_NEXT(blk__trash, 0, file)) {
+        work += 1 + file->block_count;
+        if (work >= blocks)
+            *before_us = file->deleted_us;
+    }
+    return work > 0;
+}
+
+uint32_t blk__state_purge(struct blk__state *state, int64_t before_us)
+{
+    struct blk__file *file;
+    uint32_t count = 0;
+    for (; (file = RB_MIN(blk__trash, &state->trash)) && file->deleted_us <= before_us; count++) {
+        blk__state_touch(state, file);
+        RB_REMOVE(blk__trash, &state->trash, file);
+        state->unnamed_files--;
+        while (file->block_count > 0)
+            block_free(state, file->blocks[--file->block_count]);
+        file_free(blk__ids_take(&state->files, file->id));
+    }
+    return count;
 }
 
 /* ---- looking ---- */
@@ -100,22 +156,19 @@ struct blk__file *blk__state_path(const struct blk__state *state, struct base_by
 
 struct blk__file *blk__state_file(const struct blk__state *state, uint64_t id)
 {
-    struct blk__file *file;
-    HASH_FIND(hh, state->files, &id, sizeof id, file);
-    return file;
+    return blk__ids_get(&state->files, id);
 }
 
 struct blk__block *blk__state_block(const struct blk__state *state, uint64_t id)
 {
-    struct blk__block *block;
-    HASH_FIND(hh, state->blocks, &id, sizeof id, block);
-    return block;
+    return blk__ids_get(&state->blocks, id);
 }
 
 struct blk__server *blk__state_server(const struct blk__state *state, uint64_t id)
 {
     struct blk__server *server;
-    HASH_FIND(hh, state->servers, &id, sizeof id, server);
+    HASH_FIND_BYHASHVALUE(hh, state->servers, &id, sizeof id, (unsigned)id,
+                          server); /* ids are random */
     return server;
 }
 
@@ -190,8 +243,7 @@ struct blk__file *blk__state_add_file(struct blk__state *state, uint64_t id)
     BASE_ASSERT(file);
     file->id = id;
     TAILQ_INIT(&file->names);
-    HASH_ADD(hh, state->files, id, sizeof file->id, file);
-    state->unnamed_files++;
+    blk__ids_put(&state->files, id, file);
     return file;
 }
 
@@ -202,7 +254,8 @@ struct blk__block *blk__state_add_block(struct blk__state *state, struct blk__fi
     BASE_ASSERT(block);
     block->id = id;
     block->file = file;
-    HASH_ADD(hh, state->blocks, id, sizeof block->id, block);
+    blk__ids_put(&state->blocks, id, block);
+    blk__ids_put(&state->growing, id, block);
     if (file->block_count == file->block_cap) {
         file->block_cap = file->block_cap ? 2 * file->block_cap : 4;
         file->blocks = realloc(file->blocks, file->block_cap * sizeof *file->blocks);
@@ -216,6 +269,7 @@ void blk__state_add_name(struct blk__state *state, struct blk__file *file, struc
 {
     struct blk__name *name = malloc(sizeof *name + path.len + 1);
     BASE_ASSERT(name);
+    blk__state_touch(state, file);
     name->file = file;
     name->len = path.len;
     if (path.len)
@@ -223,8 +277,7 @@ void blk__state_add_name(struct blk__state *state, struct blk__file *file, struc
     name->path[path.len] = 0;
     BASE_ASSERT(!RB_INSERT(blk__names, &state->names, name));
     TAILQ_INSERT_TAIL(&file->names, name, of_file);
-    if (file->name_count++ == 0)
-        state->unnamed_files--;
+    file->name_count++;
 }
 
 static char *text_of(struct base_bytes bytes)
@@ -238,16 +291,80 @@ static char *text_of(struct base_bytes bytes)
 }
 
 void blk__state_set_server(struct blk__state *state, uint64_t id, struct base_bytes address,
-                           struct base_bytes machine, struct base_bytes zone)
+                           struct base_bytes machine, struct base_bytes rack,
+                           struct base_bytes zone)
 {
     struct blk__server *server = blk__state_server(state, id);
-    if (server)
-        server_free(state, server);
-    server = calloc(1, sizeof *server);
-    BASE_ASSERT(server);
-    server->id = id;
+    if (!server) {
+        server = calloc(1, sizeof *server);
+        BASE_ASSERT(server);
+        server->id = id;
+        server->number = HASH_COUNT(state->servers);
+        HASH_ADD_BYHASHVALUE(hh, state->servers, id, sizeof id, (unsigned)id, server);
+    }
+    server_free_texts(server);
     server->address = text_of(address);
     server->machine = text_of(machine);
+    server->rack = text_of(rack);
     server->zone = text_of(zone);
-    HASH_ADD(hh, state->servers, id, sizeof server->id, server);
+}
+
+/* ---- replicas ---- */
+
+void blk__state_changed(struct blk__state *state, struct blk__block *block)
+{
+    if (state->watcher.changed)
+        state->watcher.changed(state->watcher.self, block);
+}
+
+void blk__state_list(struct blk__state *state, struct blk__block *block, uint64_t id,
+                     uint64_t generation)
+{
+    struct blk__server *server = blk__state_server(state, id);
+    if (!server) { /* no master proposes that, but such a command is valid */
+        struct base_bytes none = BASE_BYTES_EMPTY;
+        blk__state_set_server(state, id, none, none, none, none);
+        server = blk__state_server(state, id);
+    }
+    if (server->block_count == server->block_cap) {
+        server->block_cap += server->block_cap / 2 + 16;
+        server->blocks = realloc(server->blocks, server->block_cap * sizeof *server->blocks);
+    }
+    size_t room = MAX(block->replica_count + 1, BLK_REPLICAS_WANTED);
+    if (!block->replicas || room > BLK_REPLICAS_WANTED)
+        block->replicas = realloc(block->replicas, room * sizeof *block->replicas);
+    BASE_ASSERT(server->blocks && block->replicas);
+    block->replicas[block->replica_count++] = (struct blk__block_replica){
+        .server = id, .generation = generation, .slot = (uint32_t)server->block_count
+    };
+    server->blocks[server->block_count++] = block;
+    server->bytes += blk__replica_bytes(block);
+}
+
+void blk__state_unlist(struct blk__state *state, struct blk__block *block, size_t index)
+{
+    struct blk__block_replica *replica = &block->replicas[index];
+    struct blk__server *server = blk__state_server(state, replica->server);
+    if (state->watcher.unlisted)
+        state->watcher.unlisted(state->watcher.self, block, replica);
+    struct blk__block *last = server->blocks[--server->block_count];
+    server->blocks[replica->slot] = last;
+    last->replicas[blk__replica_of(last, server->id)].slot = replica->slot;
+    server->bytes -= blk__replica_bytes(block);
+    memmove(replica, replica + 1, (--block->replica_count - index) * sizeof *replica);
+}
+
+void blk__state_seal(struct blk__state *state, struct blk__block *block, uint64_t length)
+{
+    struct blk__file *file = block->file;
+    BASE_ASSERT(file->blocks[file->sealed_count] == block);
+    block->sealed = true;
+    block->start = file->length;
+    block->length = length;
+    file->length += length;
+    file->sealed_count++;
+    state->bytes += length;
+    blk__ids_take(&state->growing, block->id);
+    for (size_t i = 0; i < block->replica_count; i++)
+        blk__state_server(state, block->replicas[i].server)->bytes += blk__replica_bytes(block);
 }

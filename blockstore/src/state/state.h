@@ -1,6 +1,8 @@
 /* state.h: the blockmaster's state as a deterministic machine: names -> files -> blocks ->
  * replicas. Pure: only apply changes it, without a clock or random numbers. Pointers into it are
- * valid until the next apply. */
+ * valid until the next apply. Those to servers are valid until the next load.
+ *
+ * `confirmed` and `tally` are the leader's notes. Commands and snapshots ignore them. */
 #ifndef BLK_STATE_H
 #define BLK_STATE_H
 
@@ -9,23 +11,38 @@
 #include <uthash.h>
 
 #include "blk_int.h"
+#include "ids.h"
 #include "strata/blockstore/v1/state.pb-c.h"
 
 struct blk__server {
     uint64_t id;
-    char *address, *machine, *zone;
+    uint32_t number; /* 0, 1, 2, ... */
+    char *address, *machine, *rack, *zone;
+    struct blk__block **blocks; /* that list it. The last one takes the place of one that leaves */
+    size_t block_count, block_cap;
+    uint64_t bytes; /* of its replicas of sealed blocks */
     UT_hash_handle hh;
 };
 struct blk__block_replica {
     uint64_t server, generation;
+    uint32_t slot;      /* in its server's `blocks` */
+    uint32_t confirmed; /* the round in which its server reported it whole (reports.h) */
+};
+struct blk__tally { /* of a block's last survey (upkeep/survey.c) */
+    uint32_t round;
+    uint8_t wanted, held;
+    uint8_t expected; /* held, or about to be confirmed */
+    uint8_t failures; /* of copies, in a row */
+    uint8_t moved;    /* 1 + the index of a replica that a move has made surplus */
 };
 struct blk__block {
-    uint64_t id, epoch, length;
-    bool sealed;
-    uint32_t replica_count;
-    struct blk__block_replica replicas[BLK_REPLICAS_MAX];
+    uint64_t id, epoch;
+    uint64_t start, length; /* in its file; 0 until it is sealed */
     struct blk__file *file;
-    UT_hash_handle hh;
+    struct blk__block_replica *replicas;
+    uint32_t replica_count;
+    bool sealed;
+    struct blk__tally tally;
 };
 struct blk__name {
     struct blk__file *file;
@@ -46,25 +63,49 @@ struct blk__file {
     size_t block_count, block_cap, sealed_count;
     TAILQ_HEAD(, blk__name) names;
     size_t name_count;
-    UT_hash_handle hh;
+    RB_ENTRY(blk__file) in_trash; /* while it has no name */
 };
 RB_HEAD(blk__names, blk__name);
+RB_HEAD(blk__trash, blk__file);
+
+/* Hears of changes while a command is applied. All zero: nobody listens. */
+struct blk__watcher {
+    /* The block is new, was sealed, or has other replicas. */
+    void (*changed)(void *self, struct blk__block *block);
+    /* The replica is about to leave the list. Then the block is freed, or `changed` follows. */
+    void (*unlisted)(void *self, struct blk__block *block,
+                     const struct blk__block_replica *replica);
+    void *self;
+};
 
 struct blk__state {
     uint64_t next_file, next_block;
     uint32_t replicas, quorum; /* of files that do not say otherwise */
     struct blk__names names;
-    struct blk__file *files;
-    struct blk__block *blocks;
+    struct blk__ids files, blocks;
+    struct blk__ids growing; /* the unsealed blocks */
     struct blk__server *servers;
+    struct blk__trash trash; /* by the time of deletion */
     size_t unnamed_files;
+    uint64_t bytes; /* of all sealed blocks */
+    struct blk__watcher watcher;
+    struct {
+        struct base_buf *out;  /* NULL: no snapshot is under way */
+        uint64_t next, end;    /* it still lacks the files with these ids, */
+        struct blk__ids early; /* except for this set */
+    } saving;
 };
 
 void blk__state_init(struct blk__state *state);
 void blk__state_free(struct blk__state *state);
 /* Applies an encoded Command and appends an encoded Result. */
 void blk__state_apply(struct blk__state *state, struct base_bytes command, struct base_buf *reply);
-void blk__state_save(const struct blk__state *state, struct base_buf *out);
+/* Begins a snapshot of the state as it is now. `out` is lent until blk__state_save_more returns
+ * false. Commands may be applied meanwhile. */
+void blk__state_save(struct blk__state *state, struct base_buf *out);
+bool blk__state_save_more(struct blk__state *state);
+/* Gives up a snapshot that is under way. A load does so too. */
+void blk__state_save_end(struct blk__state *state);
 /* Replaces the state. DATA_LOSS when the bytes make no sense. */
 struct base_status blk__state_load(struct blk__state *state,
                                    struct base_bytes bytes) BASE_MUST_CHECK;
@@ -79,13 +120,32 @@ struct blk__name *blk__state_name_from(const struct blk__state *state, struct ba
                                        bool inclusive);
 struct blk__name *blk__state_name_next(struct blk__name *name);
 int blk__replica_of(const struct blk__block *block, uint64_t server); /* its index; -1: none */
+/* The space that one replica of a sealed block takes. */
+static inline uint64_t blk__replica_bytes(const struct blk__block *block)
+{
+    return block->length;
+}
+/* Whether a file was deleted at *before_us or earlier. Lowers that time until such files have about
+ * `blocks` blocks, so that one purge does not hold the master up. */
+bool blk__state_trash_due(struct blk__state *state, size_t blocks, int64_t *before_us);
 
 /* INVALID_ARGUMENT names what is wrong with a path. */
 struct base_status blk__path_check(struct base_bytes path) BASE_MUST_CHECK;
 
 /* ---- for state_*.c ---- */
+/* Call it before any change of a file, its names or its blocks. A snapshot may need it as it is. */
+void blk__state_touch(struct blk__state *state, const struct blk__file *file);
+/* Call it after a change of a block. */
+void blk__state_changed(struct blk__state *state, struct blk__block *block);
+void blk__state_list(struct blk__state *state, struct blk__block *block, uint64_t server,
+                     uint64_t generation);
+void blk__state_unlist(struct blk__state *state, struct blk__block *block, size_t index);
+/* `block` is the first unsealed one of its file. */
+void blk__state_seal(struct blk__state *state, struct blk__block *block, uint64_t length);
+/* For a file without a name, once its deleted_us is set. */
+void blk__state_trash(struct blk__state *state, struct blk__file *file);
+uint32_t blk__state_purge(struct blk__state *state, int64_t before_us); /* how many files went */
 void blk__state_drop_name(struct blk__state *state, struct blk__name *name);
-void blk__state_drop_file(struct blk__state *state, struct blk__file *file);
 void blk__state_drop_block(struct blk__state *state,
                            struct blk__block *block); /* an unsealed one */
 struct blk__name *blk__state_find_name(const struct blk__state *state, struct base_bytes path);
@@ -94,5 +154,6 @@ struct blk__block *blk__state_add_block(struct blk__state *state, struct blk__fi
                                         uint64_t id);
 void blk__state_add_name(struct blk__state *state, struct blk__file *file, struct base_bytes path);
 void blk__state_set_server(struct blk__state *state, uint64_t id, struct base_bytes address,
-                           struct base_bytes machine, struct base_bytes zone);
+                           struct base_bytes machine, struct base_bytes rack,
+                           struct base_bytes zone);
 #endif

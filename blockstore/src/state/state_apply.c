@@ -55,6 +55,7 @@ static BASE_MUST_CHECK struct base_status apply_take(struct blk__state *state, i
         file->created_us = now_us;
         blk__state_add_name(state, file, path);
     }
+    blk__state_touch(state, file);
     if (take->fence > file->fence)
         file->fence = take->fence;
     if (!file->sealed) {
@@ -137,8 +138,7 @@ static BASE_MUST_CHECK struct base_status check_ends(const struct blk__state *st
     return BASE_STATUS_OK;
 }
 
-static void end_blocks(struct blk__state *state, struct blk__file *file, BLK_PB(EndedBlock) * *ends,
-                       size_t count)
+static void end_blocks(struct blk__state *state, BLK_PB(EndedBlock) * *ends, size_t count)
 {
     for (size_t i = 0; i < count; i++) {
         struct blk__block *block = blk__state_block(state, ends[i]->block);
@@ -148,11 +148,8 @@ static void end_blocks(struct blk__state *state, struct blk__file *file, BLK_PB(
             blk__state_drop_block(state, block);
             continue;
         }
-        BASE_ASSERT(file->blocks[file->sealed_count] == block);
-        block->sealed = true;
-        block->length = ends[i]->length;
-        file->length += block->length;
-        file->sealed_count++;
+        blk__state_seal(state, block, ends[i]->length);
+        blk__state_changed(state, block);
     }
 }
 
@@ -186,8 +183,8 @@ static uint64_t new_block(struct blk__state *state, struct blk__file *file,
     struct blk__block *block = blk__state_add_block(state, file, state->next_block++);
     block->epoch = file->epoch;
     for (size_t i = 0; i < extend->n_servers; i++)
-        block->replicas[block->replica_count++] =
-            (struct blk__block_replica){ extend->servers[i], 0 };
+        blk__state_list(state, block, extend->servers[i], 0);
+    blk__state_changed(state, block);
     file->allocated++;
     return block->id;
 }
@@ -216,7 +213,8 @@ static BASE_MUST_CHECK struct base_status apply_extend(struct blk__state *state,
         if (base_failed(status))
             return status;
     }
-    end_blocks(state, file, extend->ends, extend->n_ends);
+    blk__state_touch(state, file);
+    end_blocks(state, extend->ends, extend->n_ends);
     if (extend->want_block)
         result->block = new_block(state, file, extend);
     if (extend->seal_file)
@@ -241,7 +239,8 @@ static BASE_MUST_CHECK struct base_status apply_seal_tail(struct blk__state *sta
     if (file->sealed_count + covered != file->block_count)
         return base_status_make(BASE_FAILED_PRECONDITION, "file %llu has more unsealed blocks",
                                 (unsigned long long)file->id);
-    end_blocks(state, file, seal->ends, seal->n_ends);
+    blk__state_touch(state, file);
+    end_blocks(state, seal->ends, seal->n_ends);
     if (seal->seal_file)
         file->sealed = true;
     result->file = file->id;
@@ -256,8 +255,10 @@ static void unname(struct blk__state *state, struct blk__name *name, int64_t now
 {
     struct blk__file *file = name->file;
     blk__state_drop_name(state, name);
-    if (file->name_count == 0)
+    if (file->name_count == 0) {
         file->deleted_us = now_us;
+        blk__state_trash(state, file);
+    }
 }
 
 static BASE_MUST_CHECK struct base_status apply_rename(struct blk__state *state, int64_t now_us,
@@ -306,21 +307,6 @@ static BASE_MUST_CHECK struct base_status apply_delete(struct blk__state *state,
     return BASE_STATUS_OK;
 }
 
-static BASE_MUST_CHECK struct base_status apply_purge(struct blk__state *state,
-                                                      const BLK_PB(PurgeFiles) * purge,
-                                                      result_t *result)
-{
-    struct blk__file *file, *next;
-    HASH_ITER(hh, state->files, file, next)
-    {
-        if (file->name_count == 0 && file->deleted_us <= purge->before_us) {
-            blk__state_drop_file(state, file);
-            result->count++;
-        }
-    }
-    return BASE_STATUS_OK;
-}
-
 /* ---- replicas ---- */
 
 static BASE_MUST_CHECK struct base_status apply_replicas(struct blk__state *state,
@@ -336,19 +322,18 @@ static BASE_MUST_CHECK struct base_status apply_replicas(struct blk__state *stat
     if (change->add_server && at < 0 && block->replica_count == BLK_REPLICAS_MAX)
         return base_status_make(BASE_RESOURCE_EXHAUSTED, "block %llu has %d replicas", id,
                                 BLK_REPLICAS_MAX);
-    if (change->add_server) {
-        at = at < 0 ? (int)block->replica_count++ : at;
-        block->replicas[at] =
-            (struct blk__block_replica){ change->add_server, change->add_generation };
-    }
+    blk__state_touch(state, block->file);
+    if (at >= 0)
+        blk__state_unlist(state, block, (size_t)at);
+    if (change->add_server)
+        blk__state_list(state, block, change->add_server, change->add_generation);
     at = change->remove_server ? blk__replica_of(block, change->remove_server) : -1;
-    if (at >= 0 && block->replica_count == 1)
+    bool last = at >= 0 && block->replica_count == 1;
+    if (at >= 0 && !last)
+        blk__state_unlist(state, block, (size_t)at);
+    blk__state_changed(state, block);
+    if (last)
         return base_status_make(BASE_FAILED_PRECONDITION, "block %llu would have no replica", id);
-    if (at >= 0) {
-        block->replica_count--;
-        memmove(&block->replicas[at], &block->replicas[at + 1],
-                (block->replica_count - (size_t)at) * sizeof block->replicas[0]);
-    }
     return BASE_STATUS_OK;
 }
 
@@ -365,9 +350,11 @@ static BASE_MUST_CHECK struct base_status apply_set_copies(struct blk__state *st
                                 state->replicas);
     state->replicas = set->replicas;
     state->quorum = set->quorum;
-    for (struct blk__file *file = state->files; file; file = file->hh.next) {
+    struct blk__file *file;
+    for (uint64_t id = 0; (file = blk__ids_from(&state->files, &id)); id++) {
         if (file->own_copies)
             continue;
+        blk__state_touch(state, file);
         file->replicas = set->replicas;
         file->quorum = set->quorum;
     }
@@ -393,14 +380,15 @@ static BASE_MUST_CHECK struct base_status apply_command(struct blk__state *state
     case STRATA__BLOCKSTORE__V1__COMMAND__CHANGE_DELETE:
         return apply_delete(state, c->now_us, c->delete_);
     case STRATA__BLOCKSTORE__V1__COMMAND__CHANGE_PURGE:
-        return apply_purge(state, c->purge, result);
+        result->count = blk__state_purge(state, c->purge->before_us);
+        return BASE_STATUS_OK;
     case STRATA__BLOCKSTORE__V1__COMMAND__CHANGE_CHANGE_REPLICAS:
         return apply_replicas(state, c->change_replicas);
     case STRATA__BLOCKSTORE__V1__COMMAND__CHANGE_SET_COPIES:
         return apply_set_copies(state, c->set_copies);
     case STRATA__BLOCKSTORE__V1__COMMAND__CHANGE_SET_SERVER:
         blk__state_set_server(state, c->set_server->server, ch_bytes_of(c->set_server->address),
-                              ch_bytes_of(c->set_server->machine),
+                              ch_bytes_of(c->set_server->machine), ch_bytes_of(c->set_server->rack),
                               ch_bytes_of(c->set_server->zone));
         return BASE_STATUS_OK;
     default:

@@ -1,7 +1,15 @@
 /* state_save.c: saves the blockmaster's state as a snapshot (message State) and loads it. Saving a
- * loaded state gives the same state. */
-#include "state.h"
+ * loaded state gives the same state.
+ *
+ * Protobuf allows a message's fields in any order. So both directions handle one file at a time.
+ * A snapshot goes through the files by id while commands are applied. A file that is about to
+ * change is saved out of turn. So the snapshot has each file once, as it was at the beginning. */
+#include "base/codec.h"
 #include "chassis/version.h"
+#include "state.h"
+
+enum { WIRE_BITS = 3, WIRE_VARINT = 0, WIRE_BYTES = 2, STEP_BYTES = 16 * 1024 };
+enum { FILES_TAG = 4 << WIRE_BITS | WIRE_BYTES }; /* State.files */
 
 static BLK_PB(BlockState) * save_block(const struct blk__block *block, struct base_arena *arena)
 {
@@ -43,7 +51,50 @@ static BLK_PB(FileState) * save_file(const struct blk__file *file, struct base_a
     return out;
 }
 
-void blk__state_save(const struct blk__state *state, struct base_buf *buf)
+static void put_file(struct base_buf *out, const struct blk__file *file)
+{
+    struct base_arena arena = { 0 };
+    struct base_buf bytes = { 0 };
+    ch_proto_encode(&save_file(file, &arena)->base, &bytes);
+    base_buf_put_varint(out, FILES_TAG);
+    base_buf_put_lenbytes(out, base_buf_bytes(&bytes));
+    base_buf_free(&bytes);
+    base_arena_free(&arena);
+}
+
+void blk__state_touch(struct blk__state *state, const struct blk__file *file)
+{
+    if (!state->saving.out || file->id < state->saving.next || file->id >= state->saving.end ||
+        blk__ids_get(&state->saving.early, file->id))
+        return;
+    put_file(state->saving.out, file);
+    blk__ids_add(&state->saving.early, file->id);
+}
+
+void blk__state_save_end(struct blk__state *state)
+{
+    state->saving.out = NULL;
+    blk__ids_clear(&state->saving.early, NULL);
+}
+
+bool blk__state_save_more(struct blk__state *state)
+{
+    struct base_buf *out = state->saving.out;
+    if (!out)
+        return false;
+    for (size_t until = out->len + STEP_BYTES; out->len < until; state->saving.next++) {
+        const struct blk__file *file = blk__ids_from(&state->files, &state->saving.next);
+        if (!file || file->id >= state->saving.end) {
+            blk__state_save_end(state);
+            return false;
+        }
+        if (!blk__ids_take(&state->saving.early, file->id))
+            put_file(out, file);
+    }
+    return true;
+}
+
+void blk__state_save(struct blk__state *state, struct base_buf *buf)
 {
     struct base_arena arena;
     base_arena_init(&arena);
@@ -53,21 +104,22 @@ void blk__state_save(const struct blk__state *state, struct base_buf *buf)
     out->replicas = state->replicas;
     out->quorum = state->quorum;
     const struct blk__server *server;
-    const struct blk__file *file;
     out->servers = BASE_NEW_ARRAY(&arena, BLK_PB(ServerState) *, HASH_COUNT(state->servers));
     for (server = state->servers; server; server = server->hh.next) {
         BLK_PB(ServerState) *s = BLK_NEW(&arena, ServerState, server_state);
         s->server = server->id;
         s->address = ch_data_str(server->address);
         s->machine = ch_data_str(server->machine);
+        s->rack = ch_data_str(server->rack);
         s->zone = ch_data_str(server->zone);
         out->servers[out->n_servers++] = s;
     }
-    out->files = BASE_NEW_ARRAY(&arena, BLK_PB(FileState) *, HASH_COUNT(state->files));
-    for (file = state->files; file; file = file->hh.next)
-        out->files[out->n_files++] = save_file(file, &arena);
     ch_proto_encode(&out->base, buf);
     base_arena_free(&arena);
+    BASE_ASSERT(!state->saving.out);
+    state->saving.out = buf;
+    state->saving.next = 0;
+    state->saving.end = state->next_file;
 }
 
 static bool load_block(struct blk__state *state, struct blk__file *file,
@@ -78,14 +130,12 @@ static bool load_block(struct blk__state *state, struct blk__file *file,
         return false;
     struct blk__block *block = blk__state_add_block(state, file, in->block);
     block->epoch = in->epoch;
-    block->length = in->length;
-    block->sealed = in->sealed;
-    for (size_t i = 0; i < in->n_replicas; i++)
-        block->replicas[block->replica_count++] =
-            (struct blk__block_replica){ in->replicas[i]->server, in->replicas[i]->generation };
-    if (block->sealed) {
-        file->sealed_count++;
-        file->length += block->length;
+    if (in->sealed)
+        blk__state_seal(state, block, in->length);
+    for (size_t i = 0; i < in->n_replicas; i++) {
+        if (blk__replica_of(block, in->replicas[i]->server) >= 0)
+            return false;
+        blk__state_list(state, block, in->replicas[i]->server, in->replicas[i]->generation);
     }
     return true;
 }
@@ -104,6 +154,8 @@ static bool load_file(struct blk__state *state, const BLK_PB(FileState) * in)
     file->allocated = in->allocated;
     file->created_us = in->created_us;
     file->deleted_us = in->deleted_us;
+    if (in->n_names == 0)
+        blk__state_trash(state, file);
     for (size_t i = 0; i < in->n_names; i++) {
         if (blk__state_find_name(state, ch_bytes_of(in->names[i])))
             return false;
@@ -115,32 +167,53 @@ static bool load_file(struct blk__state *state, const BLK_PB(FileState) * in)
     return true;
 }
 
+/* `field` is one field of a State, and so a State itself. */
+static BASE_MUST_CHECK struct base_status load_field(struct blk__state *state,
+                                                     struct base_bytes field,
+                                                     struct base_arena *arena)
+{
+    ProtobufCMessage *message;
+    BASE_TRY(ch_proto_decode(&strata__blockstore__v1__state__descriptor, field, arena, &message));
+    BASE_TRY(ch_level_readable(ch_message_level(message)));
+    const BLK_PB(State) *in = (const BLK_PB(State) *)message;
+    state->next_file = in->next_file ? in->next_file : state->next_file;
+    state->next_block = in->next_block ? in->next_block : state->next_block;
+    state->replicas = in->replicas ? in->replicas : state->replicas;
+    state->quorum = in->quorum ? in->quorum : state->quorum;
+    if (in->n_servers > 0) {
+        const BLK_PB(ServerState) *s = in->servers[0];
+        blk__state_set_server(state, s->server, ch_bytes_of(s->address), ch_bytes_of(s->machine),
+                              ch_bytes_of(s->rack), ch_bytes_of(s->zone));
+    }
+    if (in->n_files > 0 && !load_file(state, in->files[0]))
+        return base_status_make(BASE_DATA_LOSS, "the snapshot contradicts itself");
+    return BASE_STATUS_OK;
+}
+
+static bool skip_field(struct base_bytes *in)
+{
+    uint64_t tag, number;
+    struct base_bytes bytes;
+    if (!base_take_varint(in, &tag))
+        return false;
+    uint64_t wire = tag % (1 << WIRE_BITS);
+    return wire == WIRE_VARINT ? base_take_varint(in, &number)
+                               : wire == WIRE_BYTES && base_take_lenbytes(in, &bytes);
+}
+
 struct base_status blk__state_load(struct blk__state *state, struct base_bytes bytes)
 {
-    struct base_arena arena;
-    base_arena_init(&arena);
-    ProtobufCMessage *message;
+    struct base_arena arena = { 0 };
+    struct base_status status = BASE_STATUS_OK;
+    BASE_ASSERT(!state->watcher.self); /* a leader takes no snapshot from another member */
     blk__state_free(state);
     blk__state_init(state);
-    struct base_status status =
-        ch_proto_decode(&strata__blockstore__v1__state__descriptor, bytes, &arena, &message);
-    if (!base_failed(status))
-        status = ch_level_readable(ch_message_level(message));
-    if (!base_failed(status)) {
-        const BLK_PB(State) *in = (const BLK_PB(State) *)message;
-        state->next_file = in->next_file;
-        state->next_block = in->next_block;
-        state->replicas = in->replicas ? in->replicas : BLK_REPLICAS_WANTED;
-        state->quorum = in->quorum ? in->quorum : BLK_QUORUM;
-        for (size_t i = 0; i < in->n_servers; i++)
-            blk__state_set_server(
-                state, in->servers[i]->server, ch_bytes_of(in->servers[i]->address),
-                ch_bytes_of(in->servers[i]->machine), ch_bytes_of(in->servers[i]->zone));
-        bool good = true;
-        for (size_t i = 0; i < in->n_files && good; i++)
-            good = load_file(state, in->files[i]);
-        if (!good)
-            status = base_status_make(BASE_DATA_LOSS, "the snapshot contradicts itself");
+    while (bytes.len > 0 && !base_failed(status)) {
+        struct base_bytes from = bytes;
+        status = skip_field(&bytes)
+                     ? load_field(state, base_bytes(from.data, from.len - bytes.len), &arena)
+                     : base_status_make(BASE_DATA_LOSS, "the snapshot has a broken field");
+        base_arena_reset(&arena);
     }
     base_arena_free(&arena);
     return status;

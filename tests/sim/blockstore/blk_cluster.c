@@ -62,6 +62,7 @@ static void master_start(struct blk_cluster *cluster, size_t i, const char *bloc
     arg(m, "dead-after", "2s");
     arg(m, "trash-keep", "1s");
     arg(m, "repair-every", "300ms");
+    arg(m, "balance-bytes-per-second", "256KiB");
     arg(m, "snapshot-bytes", "64KiB");
     if (cluster->master_count > 1)
         arg(m, "members", cluster->targets);

@@ -10,6 +10,7 @@
 #include <time.h>
 
 #include "faults_world.h"
+#include "seeds.h"
 #include "test.h"
 
 static void world(uint64_t seed)
@@ -41,4 +42,33 @@ Test(blockstore_faults, no_acknowledged_byte_is_lost)
     fprintf(stderr, "%llu seeds from %llu, %llu appends acknowledged\n", (unsigned long long)done,
             (unsigned long long)from, (unsigned long long)appends);
     cr_assert(done > 0 && appends > 100);
+}
+
+/* A master adds its counters to the world's probes when it ends. */
+static uint64_t moves_so_far(void)
+{
+    for (size_t i = 0; i < w.cluster.master_count; i++)
+        ch_sim_crash(w.cluster.masters[i].node);
+    return ch_sim_probe_count(w.sim, "strata_blockmaster_moves_total");
+}
+
+/* Three servers take all data. The other two come with the faults, and blocks move to them. */
+Test(blockstore_faults, nor_while_blocks_move)
+{
+    const char *one = getenv("STRATA_SEED"), *many = getenv("STRATA_SEEDS");
+    uint64_t first = one ? strtoull(one, 0, 10) : 1, moves = 0;
+    uint64_t count = one ? 1 : many ? strtoull(many, 0, 10) : seeds_count(4);
+    for (uint64_t seed = first; seed < first + count; seed++) {
+        world_begin(seed);
+        restart_dead();
+        ch_sim_kill(w.cluster.servers[3].node);
+        ch_sim_kill(w.cluster.servers[4].node);
+        run_for(5 * CH_S);
+        restart_dead();
+        world_faults();
+        moves += moves_so_far();
+        world_end();
+    }
+    fprintf(stderr, "%llu replicas moved during faults\n", (unsigned long long)moves);
+    cr_assert(one || moves >= count);
 }

@@ -1,110 +1,124 @@
-/* Replicas of one block must lie on different machines, then zones, as far as there are such, and
- * never on a server that cannot take one: a choice that forgets this loses data to one power cord.
- */
+/* Replicas of one block must lie on different machines, zones and racks, as far as there are such,
+ * and never on a server that cannot take one: a choice that forgets this loses data to one power
+ * cord. The sets of servers that share a block must be few. */
+#include "state/ids.h"
 #include "state/placement.h"
 #include "test.h"
 
-static struct blk__candidate candidate(uint64_t server, const char *machine, const char *zone)
+enum { SERVERS_MAX = 300 };
+static struct blk__candidate c[SERVERS_MAX]; /* by id */
+static struct blk__placement placement;
+static uint64_t chosen[BLK_PLACED_MAX];
+
+static void teardown(void)
 {
-    return (struct blk__candidate){ .server = server,
-                                    .machine = machine,
-                                    .zone = zone,
-                                    .bytes_free = 50,
-                                    .bytes_total = 100,
-                                    .usable = true };
+    blk__placement_free(&placement);
 }
 
-static const char *machine_of(const struct blk__candidate *c, size_t n, uint64_t server)
+static void cell(uint64_t servers, uint64_t machines, uint64_t racks, uint64_t zones)
 {
-    for (size_t i = 0; i < n; i++)
-        if (c[i].server == server)
-            return c[i].machine;
-    return "";
+    for (uint64_t i = 0; i < servers; i++) {
+        c[i] = (struct blk__candidate){ .server = i,
+                                        .machine = i % machines,
+                                        .rack = i % racks,
+                                        .zone = i % zones,
+                                        .bytes_free = 50,
+                                        .bytes_total = 100,
+                                        .usable = true,
+                                        .room = 10 };
+        blk__placement_add(&placement, &c[i]);
+    }
+    blk__placement_count(&placement);
 }
 
-Test(placement, different_machines_whatever_the_chance)
+static size_t choose(struct blk__wish wish)
 {
-    struct blk__candidate c[6];
-    const char *machines[3] = { "a", "b", "c" };
-    for (uint64_t i = 0; i < 6; i++)
-        c[i] = candidate(i + 1, machines[i / 2], "z");
-    for (uint64_t random = 0; random < 500; random++) {
-        uint64_t chosen[3];
-        cr_assert_eq(blk__placement_choose(c, 6, 3, 2, random, chosen), 3);
-        for (int i = 0; i < 3; i++)
-            for (int k = 0; k < i; k++)
-                cr_assert(strcmp(machine_of(c, 6, chosen[i]), machine_of(c, 6, chosen[k])) != 0,
-                          "chance %d", (int)random);
+    static uint64_t random;
+    wish.random = blk__mix(++random);
+    return blk__placement_choose(&placement, &wish, chosen);
+}
+#define CHOOSE(...) choose((struct blk__wish){ __VA_ARGS__ })
+
+/* The most of the chosen servers that share one of so many machines, racks or zones. */
+static size_t most_in_one(size_t count, uint64_t domains)
+{
+    size_t in[SERVERS_MAX] = { 0 }, most = 0;
+    for (size_t i = 0; i < count; i++)
+        most += ++in[chosen[i] % domains] > most;
+    return most;
+}
+
+Test(placement, never_one_machine_twice, .fini = teardown)
+{
+    cell(6, 3, 1, 1);
+    for (int i = 0; i < 500; i++)
+        cr_assert(CHOOSE(.wanted = 4, .least = 4) == 3 && most_in_one(3, 3) == 1);
+}
+
+Test(placement, evenly_over_zones_and_racks, .fini = teardown)
+{
+    cell(120, 60, 12, 3);
+    for (int i = 0; i < 500; i++) {
+        cr_assert(CHOOSE(.wanted = 3) == 3 && most_in_one(3, 3) == 1);
+        cr_assert(CHOOSE(.wanted = 9) == 9 && most_in_one(9, 3) == 3 && most_in_one(9, 12) == 1);
+        cr_assert_eq(CHOOSE(.wanted = 1, .bytes = 1, .kept = { &c[0], &c[1] }, .kept_count = 2), 1);
+        cr_assert_eq(c[chosen[0]].zone, 2);
     }
 }
 
-Test(placement, zones_after_machines_and_never_one_machine_twice)
+Test(placement, only_usable_servers_and_avoided_ones_last, .fini = teardown)
 {
-    struct blk__candidate c[4] = { candidate(1, "a", "x"), candidate(2, "b", "x"),
-                                   candidate(3, "c", "y"), candidate(4, "c", "z") };
-    uint64_t chosen[3];
-    for (uint64_t random = 0; random < 200; random++) {
-        cr_assert_eq(blk__placement_choose(c, 4, 2, 2, random, chosen), 2);
-        bool both_x = chosen[0] <= 2 && chosen[1] <= 2;
-        cr_assert(!both_x, "two in zone x while others are free");
-    }
-    cr_assert_eq(blk__placement_choose(c + 2, 2, 2, 2, 7, chosen), 1,
-                 "two disks of one machine are no quorum");
-}
-
-Test(placement, only_usable_servers_and_avoided_ones_last)
-{
-    struct blk__candidate c[4] = { candidate(1, "a", "z"), candidate(2, "b", "z"),
-                                   candidate(3, "c", "z"), candidate(4, "d", "z") };
-    uint64_t chosen[3];
+    uint64_t avoid[] = { 2, 1 };
+    cell(3, 3, 3, 1);
     c[0].usable = false;
-    c[1].taken = true;
-    for (uint64_t random = 0; random < 100; random++) {
-        cr_assert_eq(blk__placement_choose(c, 4, 3, 2, random, chosen), 2);
-        cr_assert(chosen[0] >= 3 && chosen[1] >= 3 && chosen[0] != chosen[1]);
+    for (int i = 0; i < 100; i++) {
+        cr_assert(CHOOSE(.wanted = 3, .least = 3) == 2 && chosen[0] + chosen[1] == 3);
+        cr_assert_eq(CHOOSE(.wanted = 3, .least = 1, .avoid = avoid, .avoid_count = 1), 1);
+        cr_assert_eq(chosen[0], 1);
+        cr_assert_eq(CHOOSE(.wanted = 3, .least = 2, .avoid = avoid, .avoid_count = 1), 2);
+        cr_assert_eq(CHOOSE(.wanted = 3, .least = 1, .avoid = avoid, .avoid_count = 2), 1);
+        cr_assert_eq(chosen[0], 1, "of two avoided ones the less bad");
+        cr_assert_eq(CHOOSE(.wanted = 1, .least = 1, .bytes = 10), 0, "none has room");
     }
-    c[2].avoid = 1;
-    cr_assert_eq(blk__placement_choose(c, 4, 3, 1, 1, chosen), 1,
-                 "an avoided one is not used when `least` is there");
-    cr_assert_eq(chosen[0], 4);
-    cr_assert_eq(blk__placement_choose(c, 4, 3, 2, 1, chosen), 2, "it is when it is not");
-    c[3].avoid = 2;
-    cr_assert_eq(blk__placement_choose(c, 4, 3, 1, 1, chosen), 1);
-    cr_assert_eq(chosen[0], 3, "of two avoided ones the less bad");
-    cr_assert_eq(blk__placement_choose(c, 1, 3, 2, 1, chosen), 0);
 }
 
-Test(placement, spreads_and_prefers_the_empty)
+Test(placement, spreads_and_prefers_the_empty, .fini = teardown)
 {
-    struct blk__candidate c[4] = { candidate(1, "a", "z"), candidate(2, "b", "z"),
-                                   candidate(3, "c", "z"), candidate(4, "d", "z") };
-    int count[5] = { 0 };
+    int count[4] = { 0 };
+    cell(4, 4, 4, 1);
     c[3].bytes_free = 2;
-    for (uint64_t random = 0; random < 1000; random++) {
-        uint64_t chosen[1];
-        cr_assert_eq(blk__placement_choose(c, 4, 1, 1, random, chosen), 1);
+    for (int i = 0; i < 1000; i++) {
+        CHOOSE(.wanted = 1);
         count[chosen[0]]++;
     }
-    for (int i = 1; i <= 3; i++)
-        cr_assert(count[i] > 200, "server %d got %d of 1000", i, count[i]);
-    cr_assert(count[4] < count[1] / 4, "the full one got %d", count[4]);
+    for (int i = 0; i < 3; i++)
+        cr_assert(count[i] > 3 * count[3], "%d, and the full one got %d", count[i], count[3]);
 }
 
-Test(placement, a_new_machine_is_not_flooded)
+Test(placement, a_new_machine_is_not_flooded, .fini = teardown)
 {
     enum { MACHINES = 30, BLOCKS = 3000, SHARE = 3 * BLOCKS / MACHINES };
-    struct blk__candidate c[MACHINES];
-    char names[MACHINES][2] = { 0 };
     int got = 0;
-    for (uint64_t i = 0; i < MACHINES; i++) {
-        names[i][0] = (char)('A' + i);
-        c[i] = candidate(i + 1, names[i], "z");
-    }
+    cell(MACHINES, MACHINES, MACHINES, 1);
     c[0].bytes_free = 100;
-    for (uint64_t random = 0; random < BLOCKS; random++) {
-        uint64_t chosen[3];
-        cr_assert_eq(blk__placement_choose(c, MACHINES, 3, 2, random, chosen), 3);
-        got += chosen[0] == 1 || chosen[1] == 1 || chosen[2] == 1;
-    }
+    for (int i = 0; i < BLOCKS; i++)
+        got += CHOOSE(.wanted = 3) == 3 && (!chosen[0] || !chosen[1] || !chosen[2]);
     cr_assert(got > SHARE * 3 / 2 && got < SHARE * 9 / 4, "it has %d of %d blocks", got, BLOCKS);
+}
+
+Test(placement, copysets_are_few_and_repair_keeps_to_them, .fini = teardown)
+{
+    struct blk__ids sets = { 0 };
+    cell(SERVERS_MAX, SERVERS_MAX, SERVERS_MAX, 1);
+    for (int i = 0; i < 50000; i++) {
+        CHOOSE(.wanted = 3);
+        if (i % 2) /* the first replica is made anew */
+            CHOOSE(.wanted = 1, .bytes = 1, .kept = { &c[chosen[1]], &c[chosen[2]] },
+                   .kept_count = 2);
+        blk__ids_add(&sets, blk__mix(chosen[0]) + blk__mix(chosen[1]) + blk__mix(chosen[2]));
+    }
+    cr_assert(sets.count <= BLK_RINGS * SERVERS_MAX, "%zu", sets.count);
+    cr_assert(sets.count > BLK_RINGS * SERVERS_MAX / 2, "with %zu, repair has few sources",
+              sets.count);
+    blk__ids_clear(&sets, NULL);
 }

@@ -9,7 +9,7 @@
 
 static struct blk__repair_step decide(const char *standings, size_t wanted)
 {
-    struct blk__repair_view views[8];
+    struct blk__repair_view views[8] = { 0 };
     size_t n = strlen(standings);
     for (size_t i = 0; i < n; i++) {
         views[i].server = i + 1;
@@ -86,18 +86,6 @@ Test(repair, never_below_wanted_and_it_ends)
     }
 }
 
-static BLK_PB(ReplicaReport) *
-    report(struct base_arena *arena, uint64_t block, uint64_t length, bool sealed)
-{
-    BLK_PB(ReplicaReport) *r = BLK_NEW(arena, ReplicaReport, replica_report);
-    r->block = block;
-    r->length = length;
-    r->sealed = sealed;
-    return r;
-}
-
-/* A replica counts as good only on the word of a server that lives; silence of a new master is no
- * proof of death. */
 Test(repair, copies_by_the_machines_there_are)
 {
     /* One copy is for a cell that was begun with one machine, while there is no other; servers that
@@ -113,52 +101,55 @@ Test(repair, copies_by_the_machines_there_are)
     cr_assert_eq(blk__copies_wanted(1, true, false, 2, 2), 3u);
 }
 
-Test(reports, standing)
+/* The silence of servers under a new master is no proof of their death. */
+Test(reports, health)
 {
     struct blk__reports reports = { .dead_after = 10, .since = 100 };
-    struct base_arena arena;
-    bool absent;
-    base_arena_init(&arena);
+    BLK_PB(HeartbeatRequest) beat = { .server = 7 };
     cr_assert_eq(blk__reports_health(&reports, 7, 105), BLK_UNHEARD);
-    cr_assert_eq(blk__reports_standing(&reports, 7, 1, 50, 0, 105, &absent), BLK_WAIT);
-    cr_assert_eq(blk__reports_standing(&reports, 7, 1, 50, 0, 110, &absent), BLK_GONE);
-    BLK_PB(HeartbeatRequest) *beat = BLK_NEW(&arena, HeartbeatRequest, heartbeat_request);
-    BLK_PB(ReplicaReport) *
-        replicas[2] = { report(&arena, 1, 50, true), report(&arena, 2, 20, false) };
-    beat->server = 7;
-    beat->replicas = replicas;
-    beat->n_replicas = 2;
-    blk__reports_heartbeat(&reports, 111, beat);
-    cr_assert_eq(blk__reports_standing(&reports, 7, 1, 50, 0, 112, &absent), BLK_WAIT,
-                 "not everything was told yet");
-    beat->full = true;
-    blk__reports_heartbeat(&reports, 112, beat);
-    cr_assert_eq(blk__reports_standing(&reports, 7, 1, 50, 0, 113, &absent), BLK_GOOD);
-    cr_assert_eq(blk__reports_standing(&reports, 7, 1, 50, 3, 113, &absent), BLK_WAIT,
-                 "another generation");
-    cr_assert_eq(blk__reports_standing(&reports, 7, 1, 51, 0, 113, &absent), BLK_BROKEN,
-                 "sealed at another length");
-    cr_assert_eq(blk__reports_standing(&reports, 7, 2, 50, 0, 113, &absent), BLK_WAIT,
-                 "it will be told to seal");
-    cr_assert(blk__reports_standing(&reports, 7, 3, 50, 0, 113, &absent) == BLK_WAIT && absent);
-    cr_assert_eq(blk__reports_standing(&reports, 7, 1, 50, 0, 122, &absent), BLK_GONE);
-    replicas[1]->short_of = 50;
-    replicas[0]->bad = true;
-    beat->full = false;
-    blk__reports_heartbeat(&reports, 123, beat);
-    cr_assert_eq(blk__reports_standing(&reports, 7, 2, 50, 0, 124, &absent), BLK_BROKEN, "short");
-    cr_assert_eq(blk__reports_standing(&reports, 7, 1, 50, 0, 124, &absent), BLK_BROKEN, "bad");
-    beat->full = true;
-    beat->n_replicas = 1;
-    blk__reports_heartbeat(&reports, 125, beat);
-    cr_assert(!blk__reports_block(blk__reports_find(&reports, 7), 2),
-              "what a full report does not name is not there");
-    beat->disk_failed = true;
-    blk__reports_heartbeat(&reports, 126, beat);
+    cr_assert_eq(blk__reports_health(&reports, 7, 110), BLK_DEAD);
+    blk__reports_begin(&reports, 112, &beat);
+    cr_assert_eq(blk__reports_health(&reports, 7, 121), BLK_LIVE);
+    cr_assert_eq(blk__reports_health(&reports, 7, 122), BLK_DEAD);
+    beat.disk_failed = true;
+    blk__reports_begin(&reports, 126, &beat);
     cr_assert_eq(blk__reports_health(&reports, 7, 126), BLK_DEAD,
                  "it speaks, but its disk is gone");
     cr_assert(!blk__reports_silent(&reports, 7, 126));
     cr_assert(blk__reports_silent(&reports, 7, 126 + 2 * CH_S));
     blk__reports_free(&reports);
-    base_arena_free(&arena);
+}
+
+/* Of a replica of 50 bytes, after a heartbeat with this report. Length 0: without one. */
+static enum blk__standing after(struct blk__reports *reports, bool full,
+                                BLK_PB(ReplicaReport) report)
+{
+    static struct blk__block_replica replica = { .server = 7 };
+    struct blk__block block = {
+        .length = 50, .sealed = true, .replicas = &replica, .replica_count = 1
+    };
+    BLK_PB(HeartbeatRequest) beat = { .server = 7, .full = full };
+    struct blk__heard *heard = blk__reports_begin(reports, 0, &beat);
+    if (report.length)
+        blk__heard_replica(heard, &report, &block);
+    blk__heard_end(heard, &beat);
+    return blk__heard_standing(heard, &block, &replica);
+}
+#define AFTER(full, ...) after(&reports, full, (BLK_PB(ReplicaReport)){ __VA_ARGS__ })
+
+Test(reports, standing)
+{
+    struct blk__reports reports = { 0 };
+    cr_assert_eq(AFTER(false, .length = 50, .sealed = true), BLK_WAIT, "not all was told yet");
+    cr_assert_eq(AFTER(true, .length = 50, .sealed = true), BLK_GOOD);
+    cr_assert_eq(AFTER(false, .length = 0), BLK_GOOD);
+    cr_assert_eq(AFTER(true, .length = 0), BLK_WAIT, "a full report lacks it");
+    cr_assert_eq(AFTER(false, .length = 0), BLK_WAIT);
+    cr_assert_eq(AFTER(false, .length = 0), BLK_BROKEN);
+    cr_assert_eq(AFTER(false, .length = 50, .sealed = true, .generation = 3), BLK_WAIT);
+    cr_assert_eq(AFTER(false, .length = 51, .sealed = true), BLK_BROKEN);
+    cr_assert_eq(AFTER(false, .length = 20), BLK_WAIT, "it will be told to seal");
+    cr_assert_eq(AFTER(false, .length = 20, .short_of = 50), BLK_BROKEN);
+    cr_assert_eq(AFTER(false, .length = 50, .sealed = true, .bad = true), BLK_BROKEN);
+    blk__reports_free(&reports);
 }

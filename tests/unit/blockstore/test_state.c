@@ -1,6 +1,6 @@
 /* Blockmaster's state machine, command by command: what it refuses matters as much as what it does,
  * since fencing rests on it. After each command the state goes through a snapshot and back: both
- * must say the same. */
+ * must say the same. A snapshot that was begun before the command must not show it. */
 #include <stdarg.h>
 #include <stdlib.h>
 
@@ -22,15 +22,47 @@ static void teardown(void)
     base_arena_free(&arena);
 }
 
+static void save(struct blk__state *from, struct base_buf *out)
+{
+    blk__state_save(from, out);
+    while (blk__state_save_more(from))
+        continue;
+}
+
+static struct base_buf before, begun;
+
+static void snapshot_begin(void)
+{
+    save(&state, &before);
+    blk__state_save(&state, &begun);
+}
+
+static void snapshot_must_show_its_beginning(void)
+{
+    struct blk__state copy;
+    while (blk__state_save_more(&state))
+        continue;
+    blk__state_init(&copy);
+    cr_assert_eq(base_status_drop(blk__state_load(&copy, base_buf_bytes(&begun))), BASE_OK);
+    base_buf_clear(&begun);
+    save(&copy, &begun); /* in the order of ids */
+    cr_assert(base_bytes_eq(base_buf_bytes(&before), base_buf_bytes(&begun)));
+    blk__state_free(&copy);
+    base_buf_free(&before);
+    base_buf_free(&begun);
+}
+
+static bool by_hand; /* the test takes its own snapshots */
+
 static void through_snapshot(void)
 {
     struct base_buf one = { 0 }, two = { 0 };
-    blk__state_save(&state, &one);
+    save(&state, &one);
     struct blk__state copy;
     blk__state_init(&copy);
     struct base_status status = blk__state_load(&copy, base_buf_bytes(&one));
     cr_assert(!base_failed(status), "%s", base_status_text(&status));
-    blk__state_save(&copy, &two);
+    save(&copy, &two);
     cr_assert(one.len == two.len && memcmp(one.data, two.data, one.len) == 0);
     blk__state_free(&state);
     state = copy;
@@ -44,13 +76,18 @@ static BLK_PB(Result) * apply(BLK_PB(Command) * command, int64_t now_us)
     ProtobufCMessage *result;
     command->now_us = now_us;
     ch_proto_encode(&command->base, &bytes);
+    if (!by_hand)
+        snapshot_begin();
     blk__state_apply(&state, base_buf_bytes(&bytes), &reply);
     struct base_status status = ch_proto_decode(&strata__blockstore__v1__result__descriptor,
                                                 base_buf_bytes(&reply), &arena, &result);
     cr_assert(!base_failed(status));
     base_buf_free(&bytes);
     base_buf_free(&reply);
-    through_snapshot();
+    if (!by_hand) {
+        snapshot_must_show_its_beginning();
+        through_snapshot();
+    }
     return (BLK_PB(Result) *)result;
 }
 
@@ -324,6 +361,31 @@ Test(state, copies_follow_the_cell_and_only_grow, .init = setup, .fini = teardow
     cr_assert_eq(set_copies(3, 2)->code, BASE_OK);
     cr_assert_eq(take("/late", true, true, 0)->code, BASE_OK);
     cr_assert_eq(blk__state_path(&state, base_bytes_str("/late"))->replicas, 3u);
+}
+
+Test(state, commands_go_on_between_the_steps_of_a_snapshot, .init = setup, .fini = teardown)
+{
+    enum { FILES = 1000 };
+    int steps = 0;
+    by_hand = true;
+    for (uint64_t i = 1; i <= FILES; i++) {
+        take(base_arena_printf(&arena, "/%0200d", (int)i), true, false, 0);
+        extend(i, 1, 0, true, false, 0, 0);
+    }
+    snapshot_begin();
+    for (uint64_t i = 1; blk__state_save_more(&state); steps++) {
+        for (int k = 0; k < 20; k++, i = i * 37 % 997) { /* behind the snapshot, and ahead of it */
+            extend(i, 1, 1, true, false, (struct end[]){ { i, 5 } }, 1);
+            replicas(i, 4, 9, 1);
+            DELETE(base_arena_printf(&arena, "/%0200d", (int)i + 1), steps);
+            take(base_arena_printf(&arena, "/new%d", (int)i), true, false, 0);
+        }
+        purge(steps - 3);
+    }
+    cr_assert(steps > 5);
+    snapshot_must_show_its_beginning();
+    int64_t until = steps;
+    cr_assert(blk__state_trash_due(&state, 1, &until) && until == steps - 3, "the oldest first");
 }
 
 Test(state, paths, .init = setup, .fini = teardown)

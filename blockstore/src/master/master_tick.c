@@ -1,0 +1,79 @@
+/* master_tick.c: the leader's work that time brings about: it finds servers dead, and empties the
+ * trash. A tick looks at each server, and at no block. */
+#include <inttypes.h>
+
+#include "master_int.h"
+
+enum { PURGE_BLOCKS = 1000, PURGES_A_TICK = 100 };
+
+void blk__master_tick_soon(struct blk__master *master)
+{
+    master->soon = true;
+    ch_cond_broadcast(&master->tick_soon);
+}
+
+void blk__master_look(struct blk__master *master)
+{
+    ch_time now = ch_now(master->env);
+    for (const struct blk__server *s = master->state.servers; s; s = s->hh.next)
+        blk__upkeep_server(&master->upkeep, s, blk__master_mode(master, s), now);
+    blk__upkeep_tick(&master->upkeep, now);
+    if (!blk__ids_from(&master->state.growing, &master->open_from))
+        master->open_from = master->state.next_block;
+    blk__master_changed(master);
+}
+
+/* Frees some of the files whose time is over. False: there are none, or the next tick must try. */
+static CH_WAITS bool purge(struct blk__master *master)
+{
+    int64_t before = ch_wall_us(master->env) - master->options.trash_keep / CH_US;
+    if (!blk__state_trash_due(&master->state, PURGE_BLOCKS, &before))
+        return false;
+    struct base_arena arena = { 0 };
+    BLK_PB(Command) *command = BLK_NEW(&arena, Command, command);
+    BLK_PB(Result) * result;
+    command->change_case = STRATA__BLOCKSTORE__V1__COMMAND__CHANGE_PURGE;
+    command->purge = BLK_NEW(&arena, PurgeFiles, purge_files);
+    command->purge->before_us = before;
+    struct base_status status = blk__master_propose(master, command, CH_NEVER, &arena, &result);
+    base_arena_free(&arena);
+    return base_status_drop(status) == BASE_OK;
+}
+
+static CH_WAITS void tick(struct blk__master *master)
+{
+    blk__master_copies_follow(master);
+    if (master->term == 0)
+        return;
+    blk__master_look(master);
+    uint64_t lost = master->upkeep.totals.by_replicas[0];
+    if (lost)
+        ch_warn(master->env, "%" PRIu64 " blocks have no good replica on a live server", lost);
+    for (size_t i = 0; i < PURGES_A_TICK; i++)
+        if (!purge(master))
+            break;
+}
+
+void blk__tick_main(void *arg)
+{
+    CH_FIBER_ENTRY();
+    struct blk__master *master = arg;
+    while (!ch_cancelled()) {
+        ch_time next = ch_in(master->env, master->options.repair_every);
+        blk__master_tell_disks(master);
+        if (master->term == 0) {
+            if (ch_cond_wait(&master->tick_soon, CH_NEVER) != CH_OK)
+                return;
+            continue;
+        }
+        while (ch_now(master->env) < next) {
+            if (master->soon && next > ch_in(master->env, master->options.repair_every / 10))
+                next = ch_in(master->env, master->options.repair_every / 10);
+            master->soon = false;
+            if (ch_cond_wait(&master->tick_soon, next) == CH_CANCELLED)
+                return;
+        }
+        if (master->term > 0)
+            tick(master);
+    }
+}
