@@ -4,6 +4,7 @@ const { setTimeout: sleep } = require('timers/promises');
 const axe = require('axe-core');
 const { assert, check, finish } = require('../check');
 const { open, visit, close, strata } = require('./browser');
+const links = require('./links');
 const load = require('./load');
 const checkServer = require('./server');
 
@@ -31,6 +32,7 @@ async function query(text) {
 
 // What must hold for every page. The second theme changes only colours.
 async function audit() {
+  await links.check(page);
   const violations = rules => page.evaluate(async runOnly => (await axe.run({ runOnly, resultTypes: ['violations'] })).violations
     .map(({ id, nodes: [node] }) => `${id}: ${node.html} ${node.failureSummary}`).join().replaceAll('\n', ' '), rules);
   for (const [colorScheme, width, rules] of [['dark', 360, ['color-contrast']], ['light', 1360, ['wcag2a', 'wcag2aa', 'wcag21a', 'wcag21aa']]]) {
@@ -237,6 +239,7 @@ async function main() {
   await page.evaluate(axe.source);
   await data();
   await figures();
+  await at('/health', 'every figure on every page is a link, and each kind of link leads to its parts', () => links.walk(page));
   stop();
   await actions();
   await ways();

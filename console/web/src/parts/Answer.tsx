@@ -4,6 +4,7 @@ import { CircleAlert } from 'lucide-react';
 import { Component, type ReactNode } from 'react';
 import type { Asked } from '@/api/client';
 import { sentence } from '@/format';
+import { Plain } from './Figure';
 
 export function Answer<Reply>({
   to,
@@ -28,7 +29,7 @@ export function Problem({ children }: { children: ReactNode }) {
   return (
     <div className="notice" data-tone="bad" role="alert">
       <CircleAlert size={18} />
-      <span>{children}</span>
+      <Plain is="quote">{children}</Plain>
     </div>
   );
 }
@@ -37,7 +38,7 @@ export const Empty = ({ children }: { children: ReactNode }) => <p className="em
 
 export const Caveat = ({ text }: { text?: string }) =>
   text && (
-    <small className="toned" data-tone="warn">
+    <small className="toned" data-tone="warn" data-plain="quote">
       {sentence(text)}
     </small>
   );

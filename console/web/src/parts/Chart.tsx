@@ -4,7 +4,7 @@ import { useElementSize } from '@mantine/hooks';
 import { useEffect, useRef, useState } from 'react';
 import uPlot from 'uplot';
 import { Link } from 'wouter';
-import { clock } from '@/format';
+import { Clock } from './Figure';
 import { colourOf, Dot } from './marks';
 
 export type Line = { name: string; href: string; values: (number | null)[] };
@@ -91,7 +91,11 @@ export function Chart(props: Props) {
             <Dot colour={colourOf(i)} /> {name} <b>{format(values.at(at ?? -1) ?? null)}</b>
           </Link>
         ))}
-        {at !== null && <span>at {clock(times[at])}</span>}
+        {at !== null && (
+          <span>
+            at <Clock at={times[at]} />
+          </span>
+        )}
       </div>
     </div>
   );

@@ -4,9 +4,11 @@ import { CircleAlert, Info, TriangleAlert } from 'lucide-react';
 import { Link, useLocation } from 'wouter';
 import { type Asked, useAsk } from '@/api/client';
 import { type Finding, type Forecast, GetStatus, type Status } from '@/api/console';
+import { DISK, MEMORY } from '@/api/figures';
 import { bytes, period, sentence } from '@/format';
-import { machinePath, projectPath } from '@/paths';
+import { machinePath, metricPath, projectPath } from '@/paths';
 import { Empty } from './Answer';
+import { Figure, Plain } from './Figure';
 import { Command, Meter, type Tone } from './marks';
 
 export const SEVERITIES = {
@@ -41,16 +43,19 @@ export function Findings({ findings = [] }: { findings?: Finding[] }) {
 
 export function FindingText({ text, cause, command, page, consequences }: Finding) {
   const [path] = useLocation();
+  const elsewhere = page && `/${page}` !== path;
+  const said = (words: string) =>
+    elsewhere ? <Figure parts={`/${page}`}>{words}</Figure> : <Plain is="quote">{words}</Plain>;
   return (
     <Group flex={1} justify="space-between" align="start" gap="xs">
       <Stack gap={2} flex="1 1 26rem">
-        <b>{sentence(text)}</b>
-        {cause && <p>{sentence(cause)}</p>}
-        {consequences && <small className="quiet">As a result: {consequences.join('; ')}</small>}
+        <b>{said(sentence(text))}</b>
+        {cause && <div>{said(sentence(cause))}</div>}
+        {consequences && <small className="quiet">{said(`As a result: ${consequences.join('; ')}`)}</small>}
       </Stack>
       <Group gap="xs">
         {command && <Command>{command}</Command>}
-        {page && `/${page}` !== path && <Link href={`/${page}`}>Open {page} →</Link>}
+        {elsewhere && <Link href={`/${page}`}>Open {page} →</Link>}
       </Group>
     </Group>
   );
@@ -63,7 +68,7 @@ export function Forecasts({ forecasts = [] }: { forecasts?: Forecast[] }) {
   const [path] = useLocation();
   if (!forecasts.length) return <Empty>There is no forecast.</Empty>;
   return forecasts.map((forecast, i) => {
-    const { what, subject, machine, usedBytes, limitBytes } = forecast;
+    const { what, subject, machine = '', usedBytes, limitBytes } = forecast;
     const href = what === 'quota' ? projectPath(subject) : machinePath(machine);
     // Only a machine's own page names the folders of its disks.
     const name = what === 'disk' && machine && href !== path ? machine : subject;
@@ -72,6 +77,7 @@ export function Forecasts({ forecasts = [] }: { forecasts?: Forecast[] }) {
         key={i}
         label={`${sentence(what)} of ${name}`}
         href={href === path ? undefined : href}
+        parts={what === 'quota' ? href : metricPath({ metric: what === 'disk' ? DISK : MEMORY, where: { machine } })}
         part={usedBytes}
         whole={limitBytes}
         text={`${bytes(usedBytes)} of ${bytes(limitBytes)} · ${outlookOf(forecast)}`}

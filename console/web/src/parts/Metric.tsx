@@ -6,6 +6,7 @@ import { methodName, sum } from '@/format';
 import { metricPath } from '@/paths';
 import { Answer, Caveat, Empty, Silent } from './Answer';
 import { Chart, type Line } from './Chart';
+import { Figure } from './Figure';
 import { COLOURS } from './marks';
 import { Panel } from './Page';
 
@@ -51,7 +52,9 @@ export function Metric({ title, column = 'values', height = 170, tools, ...selec
             )}
             {series.length > COLOURS.length && (
               <small className="quiet">
-                The largest {COLOURS.length} of {series.length}.
+                <Figure parts={metricPath(selection, column)}>
+                  The largest {COLOURS.length} of {series.length}.
+                </Figure>
               </small>
             )}
             <Caveat text={gap} />

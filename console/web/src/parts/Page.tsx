@@ -5,6 +5,7 @@ import type { CSSProperties, ReactNode } from 'react';
 import { Link, useLocation } from 'wouter';
 import { useSeconds } from '@/api/figures';
 import { period } from '@/format';
+import { Plain } from './Figure';
 import { Findings, useStatus } from './Findings';
 
 type Frame = { title: string; about?: ReactNode; tools?: ReactNode; children?: ReactNode };
@@ -18,7 +19,9 @@ export function Page({ title, about, tools, tabs, children }: Frame & { tabs?: R
     <Stack maw={1500} mx="auto">
       <Group justify="space-between" gap="xs">
         <div style={{ overflowWrap: 'anywhere' }}>
-          <Title size="h3">{title}</Title>
+          <Title size="h3" data-plain="id">
+            {title}
+          </Title>
           <p className="quiet">{about}</p>
         </div>
         <Group gap="xs">{tools}</Group>
@@ -38,13 +41,20 @@ export function Page({ title, about, tools, tabs, children }: Frame & { tabs?: R
   );
 }
 
-export function Panel({ title, about, tools, children }: Frame) {
+/** `figure` follows the title. */
+export function Panel({ title, figure, about, tools, children }: Frame & { figure?: ReactNode }) {
   return (
-    <Stack component="section" className="panel" gap="sm" aria-label={title}>
+    <Stack
+      component="section"
+      className="panel"
+      gap="sm"
+      aria-label={title}
+      id={title.toLowerCase().replaceAll(' ', '-')}
+    >
       <Group justify="space-between" gap="xs" align="start">
         <div style={{ overflowWrap: 'anywhere' }}>
           <Title order={2} fz={15} fw={600}>
-            {title}
+            <Plain is="id">{title}</Plain> {figure}
           </Title>
           {about && <small className="quiet">{about}</small>}
         </div>

@@ -1,26 +1,28 @@
 // A table. It can be sorted by its numbers, and shows a long list piece by piece.
 import { Button, Group, Table } from '@mantine/core';
 import { type ReactNode, useState } from 'react';
-import { Link } from 'wouter';
 import type { Amount } from '@/format';
 import { Empty } from './Answer';
+import { Figure, type Reason } from './Figure';
 
 export type Column<Row> = {
   head: string;
   show: (row: Row) => ReactNode;
   wraps?: boolean;
+  plain?: Reason;
   value?: (row: Row) => Amount;
 };
 
-/** A column of numbers. `href` leads to what one is made of. */
+/** A column of numbers. `parts` leads to what one is made of, or says why nothing does. */
 export function numbers<Row>(
   head: string,
   value: (row: Row) => Amount,
   format: (value: number | null) => string,
-  href?: (row: Row) => string,
+  parts: ((row: Row) => string) | Reason,
 ): Column<Row> {
   const text = (row: Row) => format(value(row) === null ? null : +(value(row) ?? 0));
-  return { head, value, show: href ? row => <Link href={href(row)}>{text(row)}</Link> : text };
+  if (typeof parts === 'string') return { head, value, show: text, plain: parts };
+  return { head, value, show: row => <Figure parts={parts(row)}>{text(row)}</Figure> };
 }
 
 type Props<Row> = {
@@ -45,7 +47,7 @@ export function Rows<Row>({ rows = [], columns, empty, sort, first = 30, keyOf }
   return (
     <div className="scrolls" tabIndex={0}>
       <Table className="rows" highlightOnHover highlightOnHoverColor="var(--ground)" borderColor="var(--line)">
-        <Table.Thead>
+        <Table.Thead data-plain="id">
           <Table.Tr>
             {columns.map((column, i) => (
               <Table.Th
@@ -69,7 +71,7 @@ export function Rows<Row>({ rows = [], columns, empty, sort, first = 30, keyOf }
           {sorted.slice(0, shown).map((row, at) => (
             <Table.Tr key={keyOf?.(row) ?? at}>
               {columns.map((column, i) => (
-                <Table.Td key={i} className={classOf(column)}>
+                <Table.Td key={i} data-plain={column.plain} className={classOf(column)}>
                   {column.show(row)}
                 </Table.Td>
               ))}
@@ -86,7 +88,7 @@ export function More({ left, show }: { left: number; show: (more: number) => voi
   const more = Math.min(left, 100);
   return (
     more > 0 && (
-      <Button variant="default" size="xs" mt="xs" onClick={() => show(more)}>
+      <Button variant="default" size="xs" mt="xs" data-plain="scale" onClick={() => show(more)}>
         Show {more} more
       </Button>
     )
@@ -106,7 +108,9 @@ export function Pager<Step>({
   if (!trail.length && !next) return null;
   return (
     <Group gap="xs">
-      <span className="quiet">Page {trail.length + 1}</span>
+      <span className="quiet" data-plain="scale">
+        Page {trail.length + 1}
+      </span>
       <Button variant="default" size="xs" disabled={!trail.length} onClick={() => onChange(trail.slice(0, -1))}>
         Previous
       </Button>

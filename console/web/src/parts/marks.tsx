@@ -5,6 +5,7 @@ import { Fragment, type ReactNode } from 'react';
 import { Link } from 'wouter';
 import { type Amount } from '@/format';
 import { machinePath, processPath } from '@/paths';
+import { Figure, Plain } from './Figure';
 
 export type Tone = 'good' | 'warn' | 'bad' | 'accent' | 'quiet';
 
@@ -32,33 +33,39 @@ export function Stat({
   label: string;
   value: string;
   note?: string;
-  href?: string;
+  href: string;
   tone?: Tone;
 }) {
-  const content = (
-    <>
+  return (
+    <Figure parts={href} className="panel stat">
       {label} <strong data-tone={tone}>{value}</strong> <small>{note}</small>
-    </>
-  );
-  return href ? (
-    <Link href={href} className="panel stat">
-      {content}
-    </Link>
-  ) : (
-    <div className="panel stat">{content}</div>
+    </Figure>
   );
 }
 
-type MeterProps = { label: string; part: Amount; whole: Amount; text: ReactNode; href?: string; tone?: Tone };
+type MeterProps = {
+  label: string;
+  part: Amount;
+  whole: Amount;
+  text: string;
+  parts: string;
+  href?: string;
+  tone?: Tone;
+};
 
-/** A bar. Without a tone it warns as it gets full. When `whole` is null, the work has no known end. */
-export function Meter({ label, part, whole, text, href, tone }: MeterProps) {
+/**
+ * A bar. The label leads to `href`, and the text to `parts`.
+ * Without a tone it warns as it gets full. When `whole` is null, the work has no known end.
+ */
+export function Meter({ label, part, whole, text, parts, href, tone }: MeterProps) {
   const share = Math.min(1, Number(part) / Number(whole) || 0);
   return (
     <div data-tone={tone ?? (share >= 0.95 ? 'bad' : share >= 0.85 ? 'warn' : 'accent')}>
       <Group justify="space-between" gap="0 1rem" mb={4} style={{ overflowWrap: 'anywhere' }}>
-        {href ? <Link href={href}>{label}</Link> : label}
-        <small className="quiet">{text}</small>
+        {href ? <Link href={href}>{label}</Link> : <Plain is="id">{label}</Plain>}
+        <small className="quiet">
+          <Figure parts={parts}>{text}</Figure>
+        </small>
       </Group>
       <Progress
         value={whole === null ? 100 : Math.round(share * 100)}
@@ -92,7 +99,7 @@ export function Facts({ of }: { of: Record<string, ReactNode> }) {
 export function Command({ children }: { children: string }) {
   return (
     <span className="command">
-      <code>{children}</code>
+      <code data-plain="id">{children}</code>
       <CopyButton value={children}>
         {({ copied, copy }) => (
           <ActionIcon variant="subtle" color="gray" onClick={copy} aria-label={copied ? 'Copied' : `Copy ${children}`}>

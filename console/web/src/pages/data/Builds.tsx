@@ -55,12 +55,13 @@ function Progress({ projectId, databaseId = '', index, entities = '0', stalledMs
       <Meter
         label={`${index.kind} (${propertiesText(index)}) in ${databaseName({ projectId, databaseId })}`}
         href={withQuery('/data/indexes', { database: `${projectId}/${databaseId}` })}
+        parts={withQuery('/data', { database: `${projectId}/${databaseId}`, kind: index.kind })}
         part={entities}
         whole={known || trouble ? all : null}
         tone={trouble ? 'bad' : 'accent'}
         text={index.failure ? 'failed' : `${count(entities)}${known ? ` of about ${count(all)}` : ''} entities`}
       />
-      <small className="toned" data-tone="bad">
+      <small className="toned" data-tone="bad" data-plain="quote">
         {trouble}
       </small>
     </div>

@@ -37,7 +37,7 @@ function Kinds(database: Database) {
         <Answer to={list} height={28}>
           {() =>
             kind ? (
-              <Group gap="xs" mah={150} p={3} className="scrolls">
+              <Group gap="xs" mah={150} p={3} className="scrolls" data-plain="data">
                 {kinds.map(name => (
                   <Chip
                     key={name}

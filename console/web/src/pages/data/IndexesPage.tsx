@@ -45,10 +45,10 @@ function Indexes(database: Database) {
       </Action>
     );
   const columns: Column<Index>[] = [
-    { head: 'Id', show: index => index.id },
-    { head: 'Kind', show: index => index.kind },
-    { head: 'Properties', show: propertiesText, wraps: true },
-    { head: 'State', show: index => <State {...index} />, wraps: true },
+    { head: 'Id', show: index => index.id, plain: 'id' },
+    { head: 'Kind', show: index => index.kind, plain: 'data' },
+    { head: 'Properties', show: propertiesText, wraps: true, plain: 'data' },
+    { head: 'State', show: index => <State {...index} />, wraps: true, plain: 'quote' },
     { head: 'Action', show: remove },
   ];
   return (

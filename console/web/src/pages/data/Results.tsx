@@ -26,8 +26,8 @@ const AGGREGATES = /^\s*(aggregate\s|select\s+(count|count_up_to|sum|avg)\s*\()/
 const cut = (text: string) => (text.length > 60 ? `${text.slice(0, 60)}…` : text);
 
 const PROPERTY_COLUMNS: Column<[string, Value]>[] = [
-  { head: 'Property', show: ([name]) => name },
-  { head: 'Value', show: ([, value]) => valueText(value), wraps: true },
+  { head: 'Property', show: ([name]) => name, plain: 'data' },
+  { head: 'Value', show: ([, value]) => valueText(value), wraps: true, plain: 'data' },
   {
     head: 'Type',
     show: ([, value]) => (
@@ -88,6 +88,7 @@ function Entities({ partition, text }: Props) {
   const columns: Column<Found>[] = [
     {
       head: 'Key',
+      plain: 'data',
       show: found => (
         <button className="plain" style={{ color: 'var(--accent)' }} onClick={() => setOpen(found)}>
           {cut(keyText(found.entity.key))}
@@ -96,6 +97,7 @@ function Entities({ partition, text }: Props) {
     },
     ...names.slice(0, PROPERTIES_MAX).map(name => ({
       head: cut(name),
+      plain: 'data' as const,
       show: ({ entity: { properties = {} } }: Found) =>
         Object.hasOwn(properties, name) && cut(valueText(properties[name])),
     })),

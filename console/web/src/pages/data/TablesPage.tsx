@@ -4,6 +4,7 @@ import { useAsk } from '@/api/client';
 import { ListTables, type Table, type Tablet } from '@/api/console';
 import { bytes, count, plural } from '@/format';
 import { Answer, Empty } from '@/parts/Answer';
+import { Figure, Plain } from '@/parts/Figure';
 import { MachineLink, ProcessLink, Tag } from '@/parts/marks';
 import { Page, Panel } from '@/parts/Page';
 import { type Column, numbers, Pager, Rows } from '@/parts/Rows';
@@ -21,15 +22,16 @@ const COLUMNS: Column<Tablet>[] = [
       </>
     ),
     wraps: true,
+    plain: 'data',
   },
   {
     head: 'Server',
     show: ({ process }) => (process ? <ProcessLink name={process} /> : <Tag tone="bad">not served</Tag>),
   },
   { head: 'Machine', show: tablet => <MachineLink name={tablet.machine} /> },
-  numbers('In memory', served('memoryBytes'), bytes),
-  numbers('In files', served('fileBytes'), bytes),
-  numbers('Files', served('files'), count),
+  numbers('In memory', served('memoryBytes'), bytes, 'leaf'),
+  numbers('In files', served('fileBytes'), bytes, 'leaf'),
+  numbers('Files', served('files'), count, 'leaf'),
   numbers('Reads', served('reads'), count, () => '/performance/heat'),
   numbers('Writes', served('writes'), count, () => '/performance/heat'),
 ];
@@ -54,10 +56,20 @@ function Tablets({ name, families = [], tablets = [], tabletCount = 0 }: Table) 
   return (
     <Panel
       title={`${project} / ${instance} / ${table}`}
-      about={`${plural(tabletCount, 'tablet')}${listed} · families: ${families.join(', ') || 'none'}`}
+      about={
+        <>
+          <Figure parts={`#${name}`}>
+            {plural(tabletCount, 'tablet')}
+            {listed}
+          </Figure>{' '}
+          · families: <Plain is="data">{families.join(', ') || 'none'}</Plain>
+        </>
+      }
       tools={project === 'strata' && instance === 'strata' && <Tag tone="quiet">the cell's own</Tag>}
     >
-      <Rows rows={tablets} columns={COLUMNS} first={8} empty="The table is being made." />
+      <div id={name}>
+        <Rows rows={tablets} columns={COLUMNS} first={8} empty="The table is being made." />
+      </div>
     </Panel>
   );
 }

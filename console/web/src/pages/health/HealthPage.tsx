@@ -7,6 +7,7 @@ import { type Durability, type Event, ListEvents } from '@/api/console';
 import { CALLS, LATENCY } from '@/api/figures';
 import { clock, count, sentence } from '@/format';
 import { Answer, Empty } from '@/parts/Answer';
+import { Figure } from '@/parts/Figure';
 import { Findings, FindingText, Forecasts, SEVERITIES, useStatus, verdictOf } from '@/parts/Findings';
 import { ProcessLink, Stat, Tag } from '@/parts/marks';
 import { Metric } from '@/parts/Metric';
@@ -22,9 +23,9 @@ function EventText({ severity = 'NOTE', text }: Event) {
 }
 
 const EVENT_COLUMNS: Column<Event>[] = [
-  { head: 'Time', show: event => clock(event.time) },
+  { head: 'Time', show: event => clock(event.time), plain: 'time' },
   { head: 'Process', show: event => <ProcessLink name={event.process} /> },
-  { head: 'Event', show: event => <EventText {...event} />, wraps: true },
+  { head: 'Event', show: event => <EventText {...event} />, wraps: true, plain: 'quote' },
 ];
 
 export function HealthPage() {
@@ -86,7 +87,7 @@ function Verdict() {
         </Title>
         {status.error
           ? 'This page keeps trying. In a terminal, strata status may know more.'
-          : sentence(status.data?.summary)}
+          : status.data && <Figure parts="/machines">{sentence(status.data.summary)}</Figure>}
       </div>
     </section>
   );

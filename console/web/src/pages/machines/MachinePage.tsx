@@ -5,6 +5,7 @@ import { CPU, DISK, MEMORY } from '@/api/figures';
 import { type Amount, bytes, cores } from '@/format';
 import { Action } from '@/parts/Action';
 import { Answer, Problem } from '@/parts/Answer';
+import { Plain } from '@/parts/Figure';
 import { Forecasts, useStatus } from '@/parts/Findings';
 import { Meter } from '@/parts/marks';
 import { Metric } from '@/parts/Metric';
@@ -26,7 +27,10 @@ export function MachinePage({ name }: { name: string }) {
       about={
         machine && (
           <>
-            <MachineState machine={machine} /> {machine.address} · {machine.zone}
+            <MachineState machine={machine} />{' '}
+            <Plain is="id">
+              {machine.address} · {machine.zone}
+            </Plain>
           </>
         )
       }
@@ -67,6 +71,7 @@ function Details({ name, used, capacity }: Machine) {
             <Meter
               key={label}
               label={label}
+              parts="#tasks"
               part={used?.[field]}
               whole={capacity?.[field]}
               text={`${format(used?.[field])} of ${format(capacity?.[field])}`}

@@ -63,13 +63,15 @@ function gauge(
   function show(machine: Machine) {
     const [part, whole] = [used(machine), limit(machine)];
     if (part === null || !whole) return count(null);
+    const parts = metricPath({ metric, where: { machine: machine.name } });
     return (
       <Meter
         label={format(part)}
         text={`${percent(part / whole)} of ${format(whole)}`}
         part={part}
         whole={whole}
-        href={metricPath({ metric, where: { machine: machine.name } })}
+        href={parts}
+        parts={parts}
       />
     );
   }
@@ -85,6 +87,7 @@ function Machines() {
   const columns: Column<Machine>[] = [
     {
       head: 'Machine',
+      plain: 'id',
       show: machine => (
         <>
           <MachineLink name={machine.name} /> <small className="quiet">{machine.zone}</small>

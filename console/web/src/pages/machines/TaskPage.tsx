@@ -6,10 +6,12 @@ import { CPU, MEMORY } from '@/api/figures';
 import { clock, count, sentence } from '@/format';
 import { Action } from '@/parts/Action';
 import { Answer } from '@/parts/Answer';
+import { Clock, Figure, Plain } from '@/parts/Figure';
 import { Command, Facts, MachineLink, Tag } from '@/parts/marks';
 import { Metric } from '@/parts/Metric';
 import { Columns, Page, Panel, TimeRange } from '@/parts/Page';
 import { type Column, Rows } from '@/parts/Rows';
+import { machinePath } from '@/paths';
 import { nameOf, TaskState } from './Tasks';
 
 export function TaskPage(id: TaskName) {
@@ -42,22 +44,28 @@ export function TaskPage(id: TaskName) {
                 <Facts
                   of={{
                     Machine: <MachineLink name={task.machine} />,
-                    Since: task.sinceUs && clock(+task.sinceUs / 1e6),
-                    Process: task.pid,
-                    Address: task.endpoint,
-                    'Front door': task.front,
-                    Restarts: count(task.restarts),
-                    'Last end': task.lastExit,
+                    Since: task.sinceUs && <Clock at={+task.sinceUs / 1e6} />,
+                    Process: task.pid && <Plain is="id">{task.pid}</Plain>,
+                    Address: task.endpoint && <Plain is="id">{task.endpoint}</Plain>,
+                    'Front door': task.front && <Plain is="id">{task.front}</Plain>,
+                    Restarts: <Figure parts="#log">{count(task.restarts)}</Figure>,
+                    'Last end': task.lastExit && <Plain is="quote">{task.lastExit}</Plain>,
                   }}
                 />
               </Panel>
               <Panel title={task.machine ? 'Why it is there' : 'Why it waits'}>
-                <p>
+                <p data-plain="quote">
                   {sentence(task.reason)}. {sentence(scale)}
                 </p>
                 <Rows
                   rows={machines}
-                  columns={[{ head: 'Machines now', show: line => line, wraps: true }]}
+                  columns={[
+                    {
+                      head: 'Machines now',
+                      show: line => <Figure parts={machinePath(line.split(/[ :]/)[0])}>{line}</Figure>,
+                      wraps: true,
+                    },
+                  ]}
                   first={5}
                   empty="There are no machines."
                 />
@@ -96,13 +104,13 @@ function linesOf(base64 = '') {
 }
 
 const LOG_COLUMNS: Column<Line>[] = [
-  { head: 'Time', show: ({ time }) => time && clock(Date.parse(time) / 1000) },
+  { head: 'Time', show: ({ time }) => time && clock(Date.parse(time) / 1000), plain: 'time' },
   {
     head: 'Level',
     show: ({ level }) =>
       level && <Tag tone={level === 'error' ? 'bad' : level.startsWith('warn') ? 'warn' : 'quiet'}>{level}</Tag>,
   },
-  { head: 'Message', show: line => <code>{line.message}</code>, wraps: true },
+  { head: 'Message', show: line => <code>{line.message}</code>, wraps: true, plain: 'quote' },
 ];
 
 function Log(id: TaskName) {

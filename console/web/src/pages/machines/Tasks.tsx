@@ -5,6 +5,7 @@ import type { TaskName } from '@/api/console';
 import { CPU, MEMORY } from '@/api/figures';
 import { bytes, cores, count } from '@/format';
 import { Answer } from '@/parts/Answer';
+import { Figure } from '@/parts/Figure';
 import { MachineLink, ProcessLink, Tag, type Tone } from '@/parts/marks';
 import { Panel } from '@/parts/Page';
 import { type Column, numbers, Rows } from '@/parts/Rows';
@@ -38,7 +39,16 @@ const COLUMNS: Column<Task>[] = [
   { head: 'Task', show: task => <ProcessLink name={nameOf(task)} /> },
   { head: 'State', show: task => <TaskState task={task} /> },
   { head: 'Machine', show: task => <MachineLink name={task.machine} /> },
-  { head: 'Why there', show: task => <span className="quiet">{task.reason}</span>, wraps: true },
+  {
+    head: 'Why there',
+    show: task =>
+      task.reason && (
+        <Figure parts={processPath(nameOf(task))} className="quiet">
+          {task.reason}
+        </Figure>
+      ),
+    wraps: true,
+  },
   numbers('CPU', task => +(task.cpuMillisUsed ?? 0) / 1000, cores, own(CPU)),
   numbers('Memory', task => task.memoryBytesUsed ?? null, bytes, own(MEMORY)),
   numbers(

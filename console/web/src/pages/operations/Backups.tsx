@@ -5,8 +5,10 @@ import { lastOf } from '@/api/figures';
 import { bytes, clock, period } from '@/format';
 import { Action } from '@/parts/Action';
 import { Answer, Empty, Problem } from '@/parts/Answer';
+import { Clock, Plain } from '@/parts/Figure';
 import { Command, Facts, Meter, Tag } from '@/parts/marks';
 import { Panel } from '@/parts/Page';
+import { metricPath } from '@/paths';
 
 export function Backups() {
   const backups = useAsk(GetBackups, {}, 2);
@@ -52,15 +54,19 @@ function Details({
         of={{
           'Last good one': (
             <Tag tone={overdue ? 'bad' : good ? 'good' : 'quiet'}>
-              {goodTime ? clock(goodTime) : 'none yet'}
+              {goodTime ? <Clock at={goodTime} /> : 'none yet'}
               {overdue && ', overdue'}
             </Tag>
           ),
-          Name: good && <code>{good}</code>,
-          Size: goodBytes && `${bytes(goodBytes)} before compression`,
-          Target: <code>{target}</code>,
-          Schedule: `every ${period(everySeconds)}, kept for ${period(keepSeconds)}`,
-          Next: runningSince ? `running since ${clock(runningSince)}` : clock(nextTime),
+          Name: good && <code data-plain="id">{good}</code>,
+          Size: goodBytes && <Plain is="leaf">{bytes(goodBytes)} before compression</Plain>,
+          Target: <code data-plain="setting">{target}</code>,
+          Schedule: (
+            <Plain is="setting">
+              every {period(everySeconds)}, kept for {period(keepSeconds)}
+            </Plain>
+          ),
+          Next: <Plain is="time">{runningSince ? `running since ${clock(runningSince)}` : clock(nextTime)}</Plain>,
         }}
       />
       {runningSince && <Progress expected={goodBytes} />}
@@ -68,10 +74,11 @@ function Details({
   );
 }
 
+const PROGRESS = { metric: 'strata_backup_progress_bytes', by: ['step'] };
+
 /** A backup does not know its size in advance. That of the last one stands in for it. */
 function Progress({ expected = 0 }) {
-  const steps = useAsk(GetFigures, { metric: 'strata_backup_progress_bytes', by: ['step'], seconds: 5, points: 1 }, 2)
-    .data?.series;
+  const steps = useAsk(GetFigures, { ...PROGRESS, seconds: 5, points: 1 }, 2).data?.series;
   const [copied, checked] = ['copied', 'checked'].map(
     step => lastOf(steps?.find(series => series.labels?.step === step)) ?? 0,
   );
@@ -79,6 +86,7 @@ function Progress({ expected = 0 }) {
     return (
       <Meter
         label="Reading it back"
+        parts={metricPath(PROGRESS)}
         tone="accent"
         part={checked}
         whole={copied}
@@ -88,6 +96,7 @@ function Progress({ expected = 0 }) {
   return (
     <Meter
       label="Copying"
+      parts={metricPath(PROGRESS)}
       tone="accent"
       part={copied}
       whole={expected > copied ? expected : null}

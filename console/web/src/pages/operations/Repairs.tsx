@@ -5,6 +5,7 @@ import { useAsk } from '@/api/client';
 import { DISK } from '@/api/figures';
 import { bytes, count, period } from '@/format';
 import { Answer } from '@/parts/Answer';
+import { Plain } from '@/parts/Figure';
 import { Facts, MachineLink, Meter, Tag } from '@/parts/marks';
 import { Panel } from '@/parts/Page';
 import { type Column, numbers, Rows } from '@/parts/Rows';
@@ -14,13 +15,19 @@ const isWell = ({ live, diskFailed, leaving }: Blockserver) => Boolean(live && !
 
 function State({ live, diskFailed, leaving, blocksLeft }: Blockserver) {
   if (!live || diskFailed) return <Tag tone="bad">{live ? 'failed' : 'not heard'}</Tag>;
-  return leaving ? <Tag tone="warn">leaving, {count(blocksLeft)} blocks to go</Tag> : <Tag tone="good">in use</Tag>;
+  return leaving ? (
+    <Tag tone="warn">
+      <Plain is="leaf">leaving, {count(blocksLeft)} blocks to go</Plain>
+    </Tag>
+  ) : (
+    <Tag tone="good">in use</Tag>
+  );
 }
 
 const COLUMNS: Column<Blockserver>[] = [
   { head: 'Disk of', show: server => <MachineLink name={server.machine} /> },
   { head: 'State', show: server => <State {...server} /> },
-  numbers('Replicas', server => server.replicas, count),
+  numbers('Replicas', server => server.replicas, count, 'leaf'),
   numbers(
     'Free',
     server => server.bytesFree,
@@ -52,6 +59,7 @@ function Details({
       {replicasWanted && (
         <Meter
           label="Replicas of full blocks"
+          parts="#disks"
           tone={bytesAtRisk ? 'warn' : 'good'}
           part={replicasHeld}
           whole={replicasWanted}
@@ -70,15 +78,19 @@ function Details({
               {count(copiesRunning)} running, {count(copiesDone)} done
             </Link>
           ),
-          'Growing blocks': blocksGrowingShort && `${blocksGrowingShort} with fewer replicas than wanted`,
+          'Growing blocks': blocksGrowingShort && (
+            <Plain is="leaf">{blocksGrowingShort} with fewer replicas than wanted</Plain>
+          ),
         }}
       />
-      <Rows
-        rows={servers?.toSorted((a, b) => +isWell(a) - +isWell(b) || a.machine.localeCompare(b.machine))}
-        columns={COLUMNS}
-        first={6}
-        empty="No blockserver has reported."
-      />
+      <div id="disks">
+        <Rows
+          rows={servers?.toSorted((a, b) => +isWell(a) - +isWell(b) || a.machine.localeCompare(b.machine))}
+          columns={COLUMNS}
+          first={6}
+          empty="No blockserver has reported."
+        />
+      </div>
     </>
   );
 }

@@ -19,7 +19,7 @@ function Details({ from, to, level, processes = [] }: Versions) {
   const versions = distinct([...(to ? [to] : []), ...processes.map(process => process.version)]);
   return (
     <>
-      <p>
+      <p data-plain="id">
         {to ? `The upgrade from ${from} to ${to} is not finished.` : 'No upgrade is under way.'} The cell has feature
         level {level}.
       </p>
@@ -30,6 +30,7 @@ function Details({ from, to, level, processes = [] }: Versions) {
             <Meter
               label={version ?? 'No answer'}
               tone={!version ? 'bad' : version === from ? 'quiet' : 'good'}
+              parts="/machines"
               part={some.length}
               whole={processes.length}
               text={`${some.length} of ${processes.length} processes`}

@@ -6,6 +6,7 @@ import { GetHeat, type HeatBand, type HotKey } from '@/api/console';
 import { useSeconds } from '@/api/figures';
 import { clock, distinct, percent, rate } from '@/format';
 import { Answer, Empty } from '@/parts/Answer';
+import { Plain } from '@/parts/Figure';
 import { Panel } from '@/parts/Page';
 import { type Column, numbers, Rows } from '@/parts/Rows';
 import { PerformancePage } from './PerformancePage';
@@ -25,12 +26,13 @@ function heatColour(share: number) {
 const stripes = (shares: number[]) =>
   `linear-gradient(to right, ${shares.map((share, i) => `${heatColour(share)} 0 ${(100 * (i + 1)) / shares.length}%`)})`;
 
+const overTime = () => '#keys-over-time';
 const COLUMNS: Column<HotKey>[] = [
-  { head: 'Key', show: hot => <code>{hot.key}</code>, wraps: true },
-  { head: 'Database or table', show: hot => hot.space },
-  numbers('Share of its load', hot => hot.share, percent),
-  numbers('Reads', hot => hot.reads, rate),
-  numbers('Writes', hot => hot.writes, rate),
+  { head: 'Key', show: hot => <code>{hot.key}</code>, wraps: true, plain: 'data' },
+  { head: 'Database or table', show: hot => hot.space, plain: 'id' },
+  numbers('Share of its load', hot => hot.share, percent, overTime),
+  numbers('Reads', hot => hot.reads, rate, overTime),
+  numbers('Writes', hot => hot.writes, rate, overTime),
 ];
 
 export function HeatPage() {
@@ -85,7 +87,7 @@ function HeatMap({ times, bands, kind }: { times: number[]; bands: HeatBand[]; k
     );
   return (
     <div onPointerLeave={() => setAt(-1)}>
-      <div className="lane heat">
+      <div className="lane heat" data-plain="scale">
         <span className="legend">
           0 <span style={{ width: 120, background: stripes(Array.from({ length: 21 }, (_, i) => i / 20)) }} />{' '}
           {rate(most)}
@@ -99,16 +101,18 @@ function HeatMap({ times, bands, kind }: { times: number[]; bands: HeatBand[]; k
       </div>
       {distinct(bands.map(band => band.space)).map(space => (
         <div key={space}>
-          <Title order={3} fz="sm" mt="xs">
+          <Title order={3} fz="sm" mt="xs" data-plain="id">
             {space}
           </Title>
           {bands
             .filter(band => band.space === space)
             .map((band, i) => (
               <div key={i} className="lane heat" title={keysOf(band)}>
-                {band.first === band.last ? <b>{keysOf(band)}</b> : <span className="quiet">{keysOf(band)}</span>}
+                <Plain is="data">
+                  {band.first === band.last ? <b>{keysOf(band)}</b> : <span className="quiet">{keysOf(band)}</span>}
+                </Plain>
                 <span onPointerMove={point} style={{ background: stripes(rates(band).map(value => value / most)) }} />
-                <span>{rate(rates(band).at(at))}</span>
+                <Plain is="leaf">{rate(rates(band).at(at))}</Plain>
               </div>
             ))}
         </div>

@@ -69,6 +69,7 @@ export function MetricPage({ metric }: { metric: string }) {
           <Button
             key={label}
             variant="default"
+            data-plain="id"
             title="Remove this filter"
             rightSection={<X size={14} />}
             onClick={() => set({ [label]: '' })}

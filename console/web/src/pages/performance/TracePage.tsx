@@ -1,8 +1,9 @@
 // One request on its way through the layers.
 import { useAsk } from '@/api/client';
 import { GetTrace, type Span, type Trace } from '@/api/console';
-import { bytes, clock, count, distinct, duration, percent, plural, sum } from '@/format';
+import { bytes, count, distinct, duration, percent, plural, sum } from '@/format';
 import { Answer, Silent } from '@/parts/Answer';
+import { Clock, Plain } from '@/parts/Figure';
 import { colourOf, Command, Dot, Facts, MachineLink, Meter, ProcessLink, Stat, Tag } from '@/parts/marks';
 import { Columns, Page, Panel } from '@/parts/Page';
 
@@ -14,7 +15,13 @@ export function TracePage({ id }: { id: string }) {
   return (
     <Page
       title={root ? `Trace of ${root.name}` : 'Trace'}
-      about={root && [clock(root.time), root.project].filter(Boolean).join(' · project ')}
+      about={
+        root && (
+          <>
+            <Clock at={root.time} /> {root.project && <Plain is="id">· project {root.project}</Plain>}
+          </>
+        )
+      }
       tools={root && <Command>{`strata trace ${id}`}</Command>}
     >
       <Answer to={trace} height={300}>
@@ -33,17 +40,24 @@ function Details({ spans, path = [], cpuNs, silent }: Trace) {
       <Columns least={9.5}>
         <Stat
           label="Took"
+          href="#where-the-time-went"
           value={duration(root.durationNs)}
           note={root.error ?? 'and succeeded'}
           tone={root.error ? 'bad' : undefined}
         />
-        <Stat label="CPU" value={duration(cpuNs)} note="in all processes" />
+        <Stat label="CPU" href="#waterfall" value={duration(cpuNs)} note="in all processes" />
         <Stat
           label="Processes"
+          href="#waterfall"
           value={count(distinct(spans.map(span => span.process)).length)}
           note={`with ${plural(spans.length, 'span')}`}
         />
-        <Stat label="Request" value={bytes(root.bytesIn)} note={`and ${bytes(root.bytesOut)} of reply`} />
+        <Stat
+          label="Request"
+          href="#waterfall"
+          value={bytes(root.bytesIn)}
+          note={`and ${bytes(root.bytesOut)} of reply`}
+        />
       </Columns>
       <Waterfall spans={spans} />
       <Panel title="Where the time went" about="Along the longest path">
@@ -52,6 +66,7 @@ function Details({ spans, path = [], cpuNs, silent }: Trace) {
             <Meter
               key={what}
               label={what}
+              parts="#waterfall"
               part={ns}
               whole={whole}
               tone="accent"
@@ -85,7 +100,7 @@ function Waterfall({ spans }: { spans: Span[] }) {
       <div>
         <div className="lane">
           <span />
-          <span className="ruler">
+          <span className="ruler" data-plain="scale">
             {[0, 0.5, 1].map(part => (
               <span key={part}>{duration(end * part)}</span>
             ))}
@@ -119,16 +134,18 @@ function Lane({ span, end, colour }: { span: Span; end: number; colour: string }
         </span>
         <span>{duration(span.durationNs)}</span>
       </summary>
-      <Facts
-        of={{
-          Process: <ProcessLink name={span.process} />,
-          Machine: <MachineLink name={span.machine} />,
-          'Own CPU': duration(span.cpuNs),
-          'Waited for': span.waits?.map(wait => `${wait.what} ${duration(wait.ns)}`).join(', '),
-          'On the longest path': duration(span.pathNs),
-          Bytes: `${bytes(span.bytesIn)} in, ${bytes(span.bytesOut)} out`,
-        }}
-      />
+      <div data-plain="leaf">
+        <Facts
+          of={{
+            Process: <ProcessLink name={span.process} />,
+            Machine: <MachineLink name={span.machine} />,
+            'Own CPU': duration(span.cpuNs),
+            'Waited for': span.waits?.map(wait => `${wait.what} ${duration(wait.ns)}`).join(', '),
+            'On the longest path': duration(span.pathNs),
+            Bytes: `${bytes(span.bytesIn)} in, ${bytes(span.bytesOut)} out`,
+          }}
+        />
+      </div>
     </details>
   );
 }

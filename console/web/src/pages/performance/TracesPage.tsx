@@ -6,6 +6,7 @@ import { ListTraces, type Span, type TraceFilter } from '@/api/console';
 import { useSeconds } from '@/api/figures';
 import { clock, duration, sentence } from '@/format';
 import { Answer } from '@/parts/Answer';
+import { Figure } from '@/parts/Figure';
 import { ProcessLink, Tag } from '@/parts/marks';
 import { Panel } from '@/parts/Page';
 import { type Column, numbers, Rows } from '@/parts/Rows';
@@ -18,11 +19,11 @@ const COLUMNS: Column<Span>[] = [
   numbers('Took', span => span.durationNs, duration, pathOf),
   {
     head: 'Mostly',
-    show: ({ mostly }) =>
-      mostly && (
-        <>
-          {mostly.what} <small className="quiet">{duration(mostly.ns)}</small>
-        </>
+    show: span =>
+      span.mostly && (
+        <Figure parts={pathOf(span)}>
+          {span.mostly.what} <small className="quiet">{duration(span.mostly.ns)}</small>
+        </Figure>
       ),
   },
   { head: 'Outcome', show: ({ error }) => <Tag tone={error ? 'bad' : 'good'}>{error ?? 'OK'}</Tag> },
@@ -32,6 +33,7 @@ const COLUMNS: Column<Span>[] = [
     'Time',
     span => span.time,
     time => clock(time!),
+    'time',
   ),
 ];
 

@@ -5,7 +5,9 @@ import { type Account, costOf, money } from './bill';
 
 const HEIGHT = 130;
 
-export function Days({ days, accounts, currency }: { days: string[]; accounts: Account[]; currency?: string }) {
+type Props = { days: string[]; accounts: Account[]; currency?: string; parts: string };
+
+export function Days({ days, accounts, currency, parts }: Props) {
   const stacks = accounts.toSorted((a, b) => costOf(b.rows) - costOf(a.rows));
   const others = stacks.splice(COLOURS.length - 1).flatMap(account => account.rows);
   if (others.length) stacks.push({ name: 'all others', rows: others });
@@ -14,7 +16,7 @@ export function Days({ days, accounts, currency }: { days: string[]; accounts: A
   const most = Math.max(...days.map(day => costOn(day, stacks)));
   return (
     <>
-      <div aria-hidden>
+      <div data-plain="scale" aria-hidden>
         <Flex fz={11} c="dimmed" style={{ borderBottom: '1px dashed var(--line)' }}>
           {money(most, currency)}
         </Flex>
@@ -45,9 +47,9 @@ export function Days({ days, accounts, currency }: { days: string[]; accounts: A
       </div>
       <div className="legend">
         {stacks.map(({ name, rows }, i) => (
-          <span key={i}>
+          <a key={i} href={parts}>
             <Dot colour={colourOf(i)} /> {name || '(default)'} <b>{money(costOf(rows), currency)}</b>
-          </span>
+          </a>
         ))}
       </div>
     </>

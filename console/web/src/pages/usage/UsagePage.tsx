@@ -5,6 +5,7 @@ import { useAsk } from '@/api/client';
 import { GetUsage, type Price, type Quota, type Usage } from '@/api/console';
 import { bytes, count } from '@/format';
 import { Answer, Caveat, Empty } from '@/parts/Answer';
+import { Figure } from '@/parts/Figure';
 import { Command, Meter } from '@/parts/marks';
 import { Columns, Page, Panel } from '@/parts/Page';
 import { type Column, numbers, Rows } from '@/parts/Rows';
@@ -12,10 +13,11 @@ import { projectPath, useParameters, withQuery } from '@/paths';
 import { type Account, accountsOf, amountOf, amountText, costOf, measureName, money, months } from './bill';
 import { Days } from './Days';
 
+const DEFAULT = '(default)';
 const NOTHING = 'No usage was recorded in this time.';
 
 export function UsagePage({ project }: { project?: string }) {
-  const [{ month, day }, set] = useParameters();
+  const [{ month, day, database }, set] = useParameters();
   const all = months();
   const { value, days } = all.find(one => one.value === month) ?? all[0];
   const usage = useAsk(GetUsage, { from: day ?? days[0], to: day ?? days.at(-1)!, project }, 10);
@@ -36,7 +38,7 @@ export function UsagePage({ project }: { project?: string }) {
     </>
   );
   return (
-    <Page title={project ? `Usage of ${project}` : 'Usage'} tools={tools}>
+    <Page title={project ? `Usage of ${project}${database ? ` / ${database}` : ''}` : 'Usage'} tools={tools}>
       <Caveat text={usage.data?.incomplete} />
       <Answer to={usage} height={300}>
         {usage => <Bill {...usage} project={project} days={days} />}
@@ -48,51 +50,71 @@ export function UsagePage({ project }: { project?: string }) {
 function Bill({
   currency,
   prices = [],
-  rows = [],
+  rows: all = [],
   quotas,
   project,
   days,
 }: Usage & { project?: string; days: string[] }) {
-  const [{ month, day }] = useParameters();
+  const [{ month, day, database }] = useParameters();
+  const rows = all.filter(row => !database || (row.database || DEFAULT) === database);
   const billed = rows.filter(row => row.project);
   const part = project ? 'database' : 'project';
+  const parts = `#by-${part}`;
   const cost = (amount: number | null) => money(amount, currency);
-  const columnsOf = (head: string, unnamed: string, href: (account: Account) => string): Column<Account>[] => [
+  const columnsOf = (
+    head: string,
+    unnamed: string,
+    href: (account: Account) => string,
+    finer = href,
+  ): Column<Account>[] => [
     { head, show: account => <Link href={href(account)}>{account.name || unnamed}</Link> },
-    numbers('Cost', ({ rows }) => costOf(rows), cost, href),
+    numbers('Cost', ({ rows }) => costOf(rows), cost, finer),
     ...prices.map(price =>
       numbers<Account>(
         measureName(price.measure),
         ({ rows }) => amountOf(rows, price),
         amount => amountText(price, amount),
-        href,
+        finer,
       ),
     ),
   ];
   const partColumns = project
-    ? columnsOf('Database', '(default)', ({ name }) => withQuery('/data', { database: `${project}/${name}` }))
+    ? columnsOf(
+        'Database',
+        DEFAULT,
+        ({ name }) => withQuery('/data', { database: `${project}/${name}` }),
+        ({ name }) =>
+          database ? '#by-day' : withQuery(projectPath(project), { month, day, database: name || DEFAULT }),
+      )
     : columnsOf('Project', '(the system)', ({ name }) =>
         name ? withQuery(projectPath(name), { month, day }) : '/machines',
       );
   const priceColumns: Column<Price>[] = [
     { head: 'Measure', show: price => measureName(price.measure) },
-    { head: 'Used', show: price => amountText(price, amountOf(billed, price)) },
+    { head: 'Used', show: price => <Figure parts={parts}>{amountText(price, amountOf(billed, price))}</Figure> },
     {
       head: 'Price',
+      plain: 'setting',
       show: price => (
         <span className="quiet">{price.price ? `${price.price} for ${amountText(price, price.per)}` : 'free'}</span>
       ),
     },
-    numbers('Cost', price => (amountOf(billed, price) * (price.price ?? 0)) / price.per, cost),
+    numbers(
+      'Cost',
+      price => (amountOf(billed, price) * (price.price ?? 0)) / price.per,
+      cost,
+      () => parts,
+    ),
   ];
   return (
     <>
       <Panel
-        title={`Cost: ${cost(costOf(billed))}`}
+        title="Cost"
+        figure={<Figure parts={parts}>{cost(costOf(billed))}</Figure>}
         about="Days are in UTC."
         tools={<Command>{`strata usage --to ${days[0].slice(0, 7)} --csv`}</Command>}
       >
-        <Days days={days} accounts={accountsOf(billed, part)} currency={currency} />
+        <Days parts={parts} days={days} accounts={accountsOf(billed, part)} currency={currency} />
       </Panel>
       <Panel title={`By ${part}`}>
         <Rows rows={accountsOf(rows, part)} columns={partColumns} sort="Cost" empty={NOTHING} />
@@ -112,7 +134,7 @@ function Bill({
       <Panel title="By day">
         <Rows
           rows={accountsOf(billed, 'period').sort((a, b) => b.name.localeCompare(a.name))}
-          columns={columnsOf('Day', '', ({ name }) => withQuery(location.pathname, { month, day: name }))}
+          columns={columnsOf('Day', '', ({ name }) => withQuery(location.pathname, { month, day: name, database }))}
           first={31}
           empty={NOTHING}
         />
@@ -127,6 +149,7 @@ function QuotaMeter({ project, name, used, limit }: Quota) {
     <Meter
       label={`${measureName(name)} of ${project}`}
       href={projectPath(project)}
+      parts={projectPath(project)}
       part={used}
       whole={limit}
       text={`${format(used)} of ${format(limit)}`}
