@@ -56,7 +56,7 @@ function Bill({
   days,
 }: Usage & { project?: string; days: string[] }) {
   const [{ month, day, database }] = useParameters();
-  const rows = all.filter(row => !database || (row.database || DEFAULT) === database);
+  const rows = all.filter(row => !database || row.database === database);
   const billed = rows.filter(row => row.project);
   const part = project ? 'database' : 'project';
   const parts = `#by-${part}`;
@@ -82,9 +82,8 @@ function Bill({
     ? columnsOf(
         'Database',
         DEFAULT,
-        ({ name }) => withQuery('/data', { database: `${project}/${name}` }),
-        ({ name }) =>
-          database ? '#by-day' : withQuery(projectPath(project), { month, day, database: name || DEFAULT }),
+        ({ name }) => withQuery('/data', { database: `${project}/${name === DEFAULT ? '' : name}` }),
+        ({ name }) => (database ? '#by-day' : withQuery(projectPath(project), { month, day, database: name })),
       )
     : columnsOf('Project', '(the system)', ({ name }) =>
         name ? withQuery(projectPath(name), { month, day }) : '/machines',
