@@ -119,6 +119,18 @@ static struct base_bytes prefix_end(struct base_arena *arena, struct base_bytes 
     return end;
 }
 
+/* Of all rows in the stream's range, if it has an ancestor: in its prefix, or in bounds on
+ * paths. */
+static struct base_bytes group_of(const struct qry_walk *walk, struct qry_stream *stream)
+{
+    const struct qry_plan *plan = walk->plan;
+    const struct qry_index *index = plan->scans[stream - walk->streams].index;
+    if (!plan->within_ancestor && !(index && index->ancestor))
+        return BASE_BYTES_EMPTY;
+    return qry_row_of_path(&stream->arena, plan->query->name_space, plan->conjunction->ancestor)
+        .group;
+}
+
 /* The rest of the stream's range, from the target on. */
 static struct txn_scan range_left(const struct qry_walk *walk, struct qry_stream *stream)
 {
@@ -127,7 +139,8 @@ static struct txn_scan range_left(const struct qry_walk *walk, struct qry_stream
     struct base_bytes target = base_buf_bytes(&walk->at.suffix);
     struct txn_scan scan = { .descending = plan->reverse,
                              .keys_only = plan->query->order_count == 0,
-                             .limit = stream->page };
+                             .limit = stream->page,
+                             .group = group_of(walk, stream) };
     scan.start = join(arena, stream->prefix, plan->lower, false);
     scan.end = plan->unbounded ? prefix_end(arena, stream->prefix)
                                : join(arena, stream->prefix, plan->upper, false);

@@ -268,6 +268,7 @@ static void bound_paths(struct planning *p)
 {
     const struct qry_range *range = p->plan->key_range;
     if (p->c->ancestor.len > 0) {
+        p->plan->within_ancestor = true;
         raise_lower(p->plan, p->c->ancestor);
         reduce_upper(p->plan, end_of(p->arena, p->c->ancestor));
     }

@@ -45,6 +45,7 @@ struct qry_plan {
     bool checked;                   /* rows in the range may still fail an inequality */
     struct base_bytes lower, upper; /* of the suffix: lower <= suffix < upper */
     bool unbounded;                 /* no upper */
+    bool within_ancestor;           /* so are all paths between the two */
 };
 
 /* The plan of one conjunction. Uses the composite indexes that are ready in a snapshot at

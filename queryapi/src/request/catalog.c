@@ -11,12 +11,14 @@ struct qry_catalog_entry {
     UT_hash_handle hh;
 };
 
-static const char version_row[] = "MV", settings_row[] = "MW", rows_end[] = "MY", group[] = "M";
+/* These rows have no group, so each shard of the database has them: every commit reads the
+ * version. */
+static const char version_row[] = "MV", settings_row[] = "MW", rows_end[] = "MY";
 static const uint8_t index_rows[] = { 'M', 'X' };
 
 struct txn_key qry_version_key(void)
 {
-    return (struct txn_key){ base_bytes_str(group), base_bytes_str(version_row) };
+    return (struct txn_key){ .key = base_bytes_str(version_row) };
 }
 
 uint64_t qry_version_of(const struct txn_value *value)
@@ -29,7 +31,7 @@ struct txn_key qry_index_key(uint64_t id, struct base_arena *arena)
     uint8_t *key = base_arena_alloc(arena, 10);
     memcpy(key, index_rows, 2);
     base_put_be64(key + 2, id);
-    return (struct txn_key){ base_bytes_str(group), base_bytes(key, 10) };
+    return (struct txn_key){ .key = base_bytes(key, 10) };
 }
 
 void qry_definitions_drop(struct qry_definitions *definitions)
@@ -231,7 +233,7 @@ struct base_status qry_settings_store(struct qry_request *request,
                                       const struct qry_definitions *definitions,
                                       const qry_settings *settings)
 {
-    struct txn_write writes[2] = { { .key = { base_bytes_str(group), base_bytes_str(settings_row) },
+    struct txn_write writes[2] = { { .key = { .key = base_bytes_str(settings_row) },
                                      .value = encode(request->arena, &settings->base) } };
     return store(request, definitions, writes, 1);
 }

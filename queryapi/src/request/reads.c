@@ -153,10 +153,10 @@ static CH_WAITS struct base_status record_seen(struct qry_request *request, stru
                                                const struct txn_scan *scan,
                                                const struct txn_page *page)
 {
-    struct txn_range seen = { scan->start, scan->end };
+    struct txn_range seen = { scan->start, scan->end, scan->group };
     if (page->more)
         *(scan->descending ? &seen.start : &seen.end) = page->next;
-    struct base_status status = qry_transaction_read_range(&read->hold, seen.start, seen.end);
+    struct base_status status = qry_transaction_read_range(&read->hold, &seen);
     if (!base_failed(status) && read->locks)
         status = qry_lock_range(request, &read->hold, &seen, page->read_at);
     read->aborted = read->aborted || status.code == BASE_ABORTED;

@@ -359,19 +359,21 @@ struct base_status qry_transaction_read_key(struct qry_hold *hold, const struct 
     return status;
 }
 
-struct base_status qry_transaction_read_range(struct qry_hold *hold, struct base_bytes start,
-                                              struct base_bytes end)
+struct base_status qry_transaction_read_range(struct qry_hold *hold, const struct txn_range *range)
 {
-    if (hold->read_only || base_bytes_cmp(start, end) >= 0)
+    if (hold->read_only || base_bytes_cmp(range->start, range->end) >= 0)
         return BASE_STATUS_OK;
     struct qry_reads *reads = &hold->state->reads;
-    struct base_status status = may_record(hold, start.len + end.len);
+    struct base_status status =
+        may_record(hold, range->start.len + range->end.len + range->group.len);
     if (base_failed(status))
         return status;
     reads->ranges = grow(&reads->arena, reads->ranges, reads->range_count, &reads->range_cap,
                          sizeof(*reads->ranges));
-    reads->ranges[reads->range_count++] = (struct txn_range){ base_bytes_dup(&reads->arena, start),
-                                                              base_bytes_dup(&reads->arena, end) };
+    reads->ranges[reads->range_count++] =
+        (struct txn_range){ base_bytes_dup(&reads->arena, range->start),
+                            base_bytes_dup(&reads->arena, range->end),
+                            base_bytes_dup(&reads->arena, range->group) };
     return status;
 }
 

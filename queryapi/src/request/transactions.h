@@ -109,8 +109,8 @@ void qry_transaction_fixed(struct qry_hold *hold, uint64_t timestamp);
  * all transactions in use have read too much together. For read-only ones they do nothing. */
 struct base_status qry_transaction_read_key(struct qry_hold *hold,
                                             const struct txn_key *key) BASE_MUST_CHECK;
-struct base_status qry_transaction_read_range(struct qry_hold *hold, struct base_bytes start,
-                                              struct base_bytes end) BASE_MUST_CHECK;
+struct base_status qry_transaction_read_range(struct qry_hold *hold,
+                                              const struct txn_range *range) BASE_MUST_CHECK;
 /* Borrowed while held; NULL for read-only ones. */
 const struct qry_reads *qry_transaction_reads(const struct qry_hold *hold);
 

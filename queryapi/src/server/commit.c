@@ -228,6 +228,7 @@ static CH_WAITS struct base_status send(struct committing *c)
                                  .writes = c->writes,
                                  .write_count = c->write_count,
                                  .idempotency_id = base_bytes(c->seed, sizeof(c->seed)),
+                                 .id_was_used = c->hold && c->hold->may_have_committed,
                                  .repeated = &repeated };
     if (reads && reads->key_count > 0) {
         struct txn_key *keys = BASE_NEW_ARRAY(request->arena, struct txn_key,

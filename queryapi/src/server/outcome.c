@@ -6,12 +6,13 @@
  * way. */
 #include "outcome.h"
 
-static const char group[] = "M", row[] = "MT"; /* beside the index definitions: rows.h */
+/* Beside the index definitions (rows.h). It has no group, so all shards learn the id. */
+static const char row[] = "MT";
 
 struct base_status qry_outcome_is_settled(struct qry_request *request, uint64_t timestamp,
                                           bool *settled)
 {
-    struct txn_key key = { base_bytes_str(group), base_bytes_str(row) };
+    struct txn_key key = { .key = base_bytes_str(row) };
     struct txn_value value;
     uint64_t read_at;
     struct base_status status = txn_get(request->server->txn, request->database, timestamp, &key, 1,
@@ -23,7 +24,7 @@ struct base_status qry_outcome_is_settled(struct qry_request *request, uint64_t 
 struct base_status qry_outcome_settle(struct qry_request *request, const uint8_t id[16],
                                       uint64_t *at)
 {
-    struct txn_write write = { .key = { base_bytes_str(group), base_bytes_str(row) },
+    struct txn_write write = { .key = { .key = base_bytes_str(row) },
                                .value = BASE_BYTES_LIT("1") };
     bool settled = true, repeated;
     struct txn_commit commit = { .writes = &write,

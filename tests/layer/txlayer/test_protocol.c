@@ -95,7 +95,7 @@ static bool holds(struct txn__lead *lead, const char *key)
     struct base_buf full = { 0 };
     struct txn__seen seen;
     txn__full_key(BASE_BYTES_LIT("db"), base_bytes_str(key), &full);
-    bool there = txn__rows_get(lead->rows, base_buf_bytes(&full), UINT64_MAX, &seen);
+    bool there = txn__rows_get(lead->rows, base_buf_bytes(&full), UINT64_MAX, 0, &seen);
     base_buf_free(&full);
     return there;
 }
@@ -137,13 +137,18 @@ static void full_queue(void *arg)
 {
     CH_FIBER_ENTRY();
     struct bench bench;
-    struct txn__op ops[3] = { { .bytes = TXN__QUEUE_BYTES_MAX - 10 },
-                              { .bytes = 11 },
-                              { .bytes = 0 } };
+    const txn__commit_op request = STRATA__TXLAYER__V1__COMMIT_OP__INIT;
+    struct txn__op ops[4] = {
+        { .bytes = TXN__QUEUE_BYTES_MAX - 10 }, { .bytes = 11 }, { .bytes = 0 }, { .bytes = 1000 }
+    };
     bench_start(&bench);
     struct txn__lead *lead = txn__lead_new(&bench.shard); /* without a committer */
-    for (int i = 0; i < 3; i++)
-        txn__commit_submit(lead, &ops[i]);
+    for (int i = 0; i < 4; i++) {
+        ops[i].request = &request;
+        ops[i].txn.database = base_bytes_str(i < 3 ? "db" : "another");
+        txn__commit_submit(lead, &ops[i], soon());
+    }
+    cr_assert_eq(ops[3].state, TXN__OP_QUEUED);
     cr_assert(ops[0].state == TXN__OP_QUEUED && ops[2].state == TXN__OP_QUEUED);
     cr_assert(ops[1].state == TXN__OP_DONE && ops[1].status.code == BASE_RESOURCE_EXHAUSTED);
     cr_assert_gt(ops[1].status.retry_ms, 0);
@@ -152,12 +157,13 @@ static void full_queue(void *arg)
     cr_assert_eq(ops[0].status.code, BASE_DEADLINE_EXCEEDED);
     cr_assert(strstr(base_status_text(&ops[0].status), "nothing was done"));
     base_status_free(&ops[0].status);
-    txn__commit_submit(lead, &ops[1]);
+    txn__commit_submit(lead, &ops[1], soon());
     cr_assert_eq(ops[1].state, TXN__OP_QUEUED);
     txn__lead_close(lead, base_status_make(BASE_CANCELLED, "the test is over"));
     txn__lead_unref(lead);
     base_status_free(&ops[1].status);
     base_status_free(&ops[2].status);
+    base_status_free(&ops[3].status);
     bench_stop(&bench);
     end();
 }

@@ -10,5 +10,7 @@ if(TARGET txlayer_core AND TARGET chassis)
     ${CMAKE_CURRENT_LIST_DIR}/test_locks.c ${CMAKE_CURRENT_LIST_DIR}/test_queue.c ${CMAKE_CURRENT_LIST_DIR}/test_space.c ${CMAKE_CURRENT_LIST_DIR}/test_zones.c ${CMAKE_CURRENT_LIST_DIR}/calls.c DEPS txlayer_doubles LABEL layer)
   strata_test(test_txlayer_protocol SOURCES ${CMAKE_CURRENT_LIST_DIR}/test_protocol.c ${CMAKE_CURRENT_LIST_DIR}/calls.c DEPS txlayer_doubles LABEL layer
     PRIVATE_OF txlayer)
+  strata_test(test_txlayer_spread SOURCES ${CMAKE_CURRENT_LIST_DIR}/test_spread.c ${CMAKE_CURRENT_LIST_DIR}/test_attempts.c ${CMAKE_CURRENT_LIST_DIR}/test_balance.c
+    ${CMAKE_CURRENT_LIST_DIR}/groups.c ${CMAKE_CURRENT_LIST_DIR}/calls.c DEPS txlayer_doubles LABEL layer PRIVATE_OF txlayer)
   target_include_directories(test_txlayer_protocol PRIVATE ${CMAKE_SOURCE_DIR}/tablet/include)
 endif()

@@ -5,10 +5,16 @@
 #include <stdlib.h>
 
 #include "chassis/log.h"
+#include "chassis/version.h"
 #include "server/server.h"
 #include "strata/consensus/v1/consensus.strata.h"
 
 #define ZONES_FILE "/zones"
+
+const char *ch_stamp(void)
+{
+    return CH_STAMP_MARK "2 test";
+}
 
 static int names_main(struct ch_env *env, void *arg)
 {
@@ -143,6 +149,21 @@ struct ch_naming *world_naming(struct world *world, size_t zone)
         ch_naming_set_zones(naming, world->zones[zone].name, ZONES_FILE);
     }
     return naming;
+}
+
+void world_raise_level(struct world *world)
+{
+    struct ch_env *env = ch_sim_tester_env(world->sim);
+    for (size_t z = 0; z < world->zone_count; z++) {
+        struct ch_naming *naming = world_naming(world, z);
+        char name[64], level[12];
+        snprintf(name, sizeof(name), CH_LEVEL_NAME, world->zones[z].name);
+        snprintf(level, sizeof(level), "%u", ch_program_level());
+        BASE_ASSERT(!base_failed(ch_name_set(naming, name, base_bytes_str(level), CH_NAME_ANY,
+                                             false, ch_in(env, 10 * CH_S), NULL)));
+        ch_naming_free(naming);
+    }
+    (void)!ch_sleep_until(env, ch_in(env, CH_S)); /* the servers hear of it */
 }
 
 struct txn_client *world_client(struct world *world, struct ch_naming *naming, size_t zone)

@@ -46,6 +46,8 @@ struct world {
  * come later. */
 struct world *world_new(uint64_t seed, size_t zones, size_t servers, const char *const *extra);
 void world_free(struct world *world);
+/* A world begins at feature level 1. This raises it to the programs' in all zones. */
+void world_raise_level(struct world *world) CH_WAITS;
 void world_start(struct world *world, size_t server);
 /* A client on the tester's node. Not from a fiber: the struct needs none; to be freed by
  * txn_client_free in one. */

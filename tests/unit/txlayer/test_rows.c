@@ -135,7 +135,7 @@ static void check_get(struct txn__rows *rows, const struct model *model, struct 
 {
     struct base_bytes key = key_at(roll(dice, KEYS));
     struct txn__seen want = look(model, model->count, key, ts), seen;
-    bool hit = txn__rows_get(rows, key, ts, &seen);
+    bool hit = txn__rows_get(rows, key, ts, 0, &seen);
     if (!hit)
         seen = look(model, model->applied, key, ts); /* the table's answer */
     cr_assert(seen.found == want.found && seen.timestamp == want.timestamp,
@@ -220,8 +220,8 @@ Test(rows, memory_is_bounded)
         }
     }
     struct txn__seen seen;
-    cr_assert(txn__rows_get(rows, base_bytes("\1\0", 2), 2000, &seen));
-    cr_assert(!txn__rows_get(rows, base_bytes("\x20\0", 2), 2000, &seen));
+    cr_assert(txn__rows_get(rows, base_bytes("\1\0", 2), 2000, 0, &seen));
+    cr_assert(!txn__rows_get(rows, base_bytes("\x20\0", 2), 2000, 0, &seen));
     cr_assert(txn__rows_unapplied(rows) > 0);
     txn__rows_free(rows);
 }

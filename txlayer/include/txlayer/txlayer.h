@@ -36,8 +36,9 @@ struct base_status txn_read_timestamp(struct txn_client *client, const char *dat
                                       ch_time deadline,
                                       uint64_t *timestamp) CH_WAITS BASE_MUST_CHECK;
 
-/* A row key with its entity group. The log records the group, but today the database alone decides
- * the shard. */
+/* A row key with its entity group, which decides the shard. A key must always have the same group,
+ * but it may be written with none. A row without a group is *common*: all shards of the database
+ * take part in writing it, and any of them can read it. */
 struct txn_key {
     struct base_bytes group, key;
 };
@@ -74,7 +75,8 @@ struct txn_scan {
     struct base_bytes start, end;
     bool descending;
     bool keys_only;
-    size_t limit; /* 0: as much as fits a page */
+    size_t limit;            /* 0: as much as fits a page */
+    struct base_bytes group; /* of all rows in the range, so that one shard is enough; or empty */
 };
 struct txn_page {
     struct txn_row *rows; /* in the scan's order; in its arena, like `next` */
@@ -135,6 +137,7 @@ struct txn_write {
 };
 struct txn_range {
     struct base_bytes start, end;
+    struct base_bytes group; /* as in struct txn_scan */
 };
 struct txn_commit {
     uint64_t read_timestamp;         /* timestamp of the read set; 0 when nothing was read */
@@ -145,7 +148,8 @@ struct txn_commit {
     const struct txn_write *writes; /* each key once */
     size_t write_count;
     struct base_bytes idempotency_id; /* 16 bytes, random, the same in every retry of this commit */
-    bool *repeated; /* NULL, or set to whether the id was known, perhaps from another call */
+    bool id_was_used; /* perhaps, by a commit of other groups: so all shards must look for it */
+    bool *repeated;   /* NULL, or set to whether the id was known, perhaps from another call */
     const struct txn_locker *locker; /* NULL, or one that is done with this commit */
 };
 /* *timestamp is the commit's. ABORTED: something read has changed, or was read more than
@@ -187,5 +191,22 @@ struct base_status txn_lock(struct txn_client *client, const char *database,
 struct base_status txn_unlock(struct txn_client *client, const char *database,
                               const struct txn_locker *locker,
                               ch_time deadline) CH_WAITS BASE_MUST_CHECK;
+
+/* ---- shards ----
+ * A database begins on one shard. Its leader spreads the groups over more when it is busy, and
+ * takes them back afterwards. None of the calls above notice, but for their speed. */
+struct txn_placed {
+    struct base_bytes start; /* the groups from here to the next start */
+    uint32_t shard;
+    const char *leader;
+    uint64_t commits; /* a second, lately, in all the database's ranges of that shard */
+};
+struct base_status txn_placement(struct txn_client *client, const char *database, ch_time deadline,
+                                 struct base_arena *arena, struct txn_placed **ranges,
+                                 size_t *count) CH_WAITS BASE_MUST_CHECK;
+/* Gives a shard the groups with start <= group < end. An empty end means no end. */
+struct base_status txn_move(struct txn_client *client, const char *database,
+                            struct base_bytes start, struct base_bytes end, uint32_t shard,
+                            ch_time deadline) CH_WAITS BASE_MUST_CHECK;
 
 #endif

@@ -1,5 +1,5 @@
-/* client_int.h: internals of the client library: routes to leaders, and combining operations that
- * wait together. */
+/* client_int.h: internals of the client library: routes to leaders, operations that share
+ * messages, tries, and commits in shares. */
 #ifndef TXLAYER_CLIENT_INT_H
 #define TXLAYER_CLIENT_INT_H
 
@@ -8,8 +8,7 @@
 
 #include "chassis/rpc_client.h"
 #include "message.h"
-#include "strata/txlayer/v1/txlayer.pb-c.h"
-#include "txlayer/txlayer.h"
+#include "shards.h"
 
 enum {
     TXN__WINDOW =
@@ -22,11 +21,12 @@ enum {
     /* The first two tries; each next one may take twice as long. When a leader falls silent, it
      * takes one to two seconds until there is another one: calls that went to the first should
      * notice it by then. */
-    TXN__ATTEMPT_MS = 1000,
-    TXN__ATTEMPT_MS_MAX = 8000,
-    TXN__ATTEMPT_MIB_MS = 400, /* added for each MiB that a try carries */
+    TXN__TRY_MS = 1000,
+    TXN__TRY_MS_MAX = 8000,
+    TXN__TRY_MIB_MS = 400, /* added for each MiB that a try carries */
     TXN__CLIENT_RETRY_MS_MIN = 4,
     TXN__CLIENT_RETRY_MS_MAX = 400,
+    TXN__MOVED_PAUSE_MS = 20,
 };
 
 /* One operation for a leader. It lives in the memory of the fiber that waits for it. */
@@ -35,7 +35,8 @@ struct txn__call {
     enum { TXN__CALL_WAITING = 1, TXN__CALL_ALONE, TXN__CALL_TAKEN, TXN__CALL_DONE } state;
     struct ch_cond changed;
     ch_time deadline;
-    size_t bytes, keys;               /* of the operation; keys: of a get */
+    bool apart;         /* it may wait long, so it shares no message and keeps none back */
+    size_t bytes, keys; /* of the operation; keys: of a get */
     const struct ch_context *context; /* of the caller */
     struct base_buf *spans;           /* of the caller */
     struct ch_account *account;
@@ -47,7 +48,10 @@ struct txn__call {
 };
 TAILQ_HEAD(txn__call_list, txn__call);
 
-/* Operations of one kind on one database. */
+/* Decisions have messages of their own, because commits may wait for them. */
+enum txn__kind { TXN__GETS, TXN__COMMITS, TXN__DECISIONS, TXN__KINDS };
+
+/* Operations of one kind for one database and shard. */
 struct txn__combiner {
     struct txn__route *route;
     const struct ch_method *method;
@@ -74,16 +78,22 @@ enum txn__way {
     TXN__WAY_READ_OLD = 'o', /* has versions that this zone lacks, because it came later */
 };
 
+struct txn__goal {
+    const char *database;
+    uint32_t shard; /* TXN__ANY_SHARD: the database's first */
+    enum txn__way way;
+};
+
 /* The route to who answers a database's reads, or to its leader. Calls and messages in flight hold
  * references to it. */
 struct txn__route {
     UT_hash_handle hh;
     struct txn__leader *leader;
     struct ch_gate *gate; /* of messages that calls share */
-    struct txn__combiner gets, commits;
+    struct txn__combiner combiners[TXN__KINDS];
     const char *zone; /* of this client */
     size_t refs;
-    char key[]; /* its way, and the database */
+    char key[]; /* its way, shard and database */
 };
 
 /* ---- leaders.c ---- */
@@ -92,13 +102,12 @@ struct txn__leaders *txn__leaders_new(struct ch_env *env, const struct txn_clien
 void txn__leaders_free(struct txn__leaders *leaders) CH_WAITS;
 /* Returns the remembered route to a database, or asks a txserver for it. The caller gets a
  * reference. */
-struct base_status txn__route_find(struct txn__leaders *leaders, const char *database,
-                                   enum txn__way way, ch_time deadline,
+struct base_status txn__route_find(struct txn__leaders *leaders, struct txn__goal goal,
+                                   ch_time deadline,
                                    struct txn__route **route) CH_WAITS BASE_MUST_CHECK;
 void txn__route_drop(struct txn__route *route); /* gives back a reference */
 /* Remembers a server that another one has named. Empty: none. */
-void txn__route_set(struct txn__leaders *leaders, const char *database, enum txn__way way,
-                    struct base_bytes target);
+void txn__route_set(struct txn__leaders *leaders, struct txn__goal goal, struct base_bytes target);
 /* The route's server is not the right one, or does not answer. `hint`, unless empty, may be the
  * right one. Without it all routes of the database are found anew. */
 void txn__route_wrong(struct txn__leaders *leaders, const struct txn__route *wrong,
@@ -110,9 +119,72 @@ struct ch_client *txn__server_at(struct txn__leaders *leaders, struct base_bytes
 /* The names that the client was given, and the zone of its target. */
 struct ch_naming *txn__naming_of(const struct txn__leaders *leaders, const char **zone);
 
+/* ---- client.c ---- */
 struct txn_client {
     struct ch_env *env;
     struct txn__leaders *leaders;
+    struct txn__known_map *maps;
+    uint64_t fence;         /* the greatest that a shard has told */
+    struct ch_gate telling; /* decisions on their way */
 };
+/* NULL: as far as the client knows, the database is not spread. Borrowed until the next wait. */
+const txn__map *txn__maps_find(const struct txn_client *client, const char *database);
+/* NULL forgets the map. */
+void txn__maps_learn(struct txn_client *client, const char *database, const txn__map *map);
+/* The place of a group's owner in a map, and the target there. Without a map: 0, and NULL. */
+size_t txn__place_of(const txn__map *map, struct base_bytes group);
+txn__target *txn__target_at(struct base_arena *arena, const txn__map *map, size_t place);
+
+/* ---- tries.c ---- */
+struct txn__tries {
+    struct txn_client *client;
+    struct txn__goal goal;
+    ch_time deadline; /* of the whole */
+    ch_time until;    /* of this try */
+    size_t bytes;     /* carried by a try */
+    int64_t pause_ms, patience_ms;
+    int redirects, timeouts;
+    bool unknown;              /* a try may have taken effect */
+    bool once;                 /* no try follows such a one */
+    bool moved;                /* the caller must choose the shards again */
+    struct txn__route *route;  /* during a try */
+    struct base_status status; /* of the last try */
+};
+void txn__tries_init(struct txn__tries *tries, struct txn_client *client, const char *database,
+                     const txn__target *to, enum txn__way way, ch_time deadline);
+/* Both return the reply, or the operation's result. NULL: tries->status has failed. */
+void *txn__tries_call(struct txn__tries *tries, const struct ch_method *method, const void *request,
+                      struct base_arena *arena) CH_WAITS;
+void *txn__tries_combine(struct txn__tries *tries, enum txn__kind kind,
+                         struct txn__call call) CH_WAITS;
+void txn__tries_pause(struct txn__tries *tries) CH_WAITS;
+/* If so, the status is freed. */
+bool txn__tries_moved(struct txn__tries *tries);
+/* The status, for the user of txlayer.h. */
+struct base_status txn__tries_result(const struct txn__tries *tries,
+                                     const char *what) BASE_MUST_CHECK;
+
+/* ---- attempts.c ---- */
+struct txn__committing {
+    struct txn__tries whole; /* has the outcome */
+    uint64_t timestamp;
+    bool repeated;
+    struct base_arena arena;
+    struct txn__share *shares;
+    size_t count;
+};
+/* The part of a commit that goes to one shard. */
+struct txn__share {
+    struct txn__committing *of;
+    size_t place; /* in the map */
+    txn__commit_op op;
+    struct base_buf packed; /* the operation's bytes */
+    struct txn__tries tries;
+    const txn__commit_result *result; /* NULL: tries.status has failed */
+};
+/* `shares` must have room. */
+struct txn__share *txn__share_add(struct txn__committing *c, txn__target *to);
+/* Commits all shares or none. Then it frees them and the arena. */
+void txn__commit_shares(struct txn__committing *c) CH_WAITS;
 
 #endif

@@ -202,8 +202,19 @@ static CH_WAITS void wait_turn(struct txn__combiner *combiner, struct txn__call 
     }
 }
 
+static CH_WAITS struct base_status send_alone(struct txn__combiner *combiner,
+                                              struct txn__call *call)
+{
+    ProtobufCMessage **results = NULL;
+    BASE_TRY(send_calls(combiner, &call, 1, call->deadline, call->arena, &results));
+    call->result = results[0];
+    return BASE_STATUS_OK;
+}
+
 struct base_status txn__combine(struct txn__combiner *combiner, struct txn__call *call)
 {
+    if (call->apart)
+        return send_alone(combiner, call);
     if (combiner->waiting >= TXN__WAITING_MAX)
         return base_status_retry_in(base_status_make(BASE_RESOURCE_EXHAUSTED,
                                                      "%d operations wait for the leader",
@@ -221,9 +232,7 @@ struct base_status txn__combine(struct txn__combiner *combiner, struct txn__call
         wait_turn(combiner, call);
     }
     if (call->state == TXN__CALL_ALONE) {
-        ProtobufCMessage **results = NULL;
-        call->status = send_calls(combiner, &call, 1, call->deadline, call->arena, &results);
-        call->result = base_failed(call->status) ? NULL : results[0];
+        call->status = send_alone(combiner, call);
         combiner->under_way--;
         start_next(combiner);
     }

@@ -1,11 +1,10 @@
-/* leaders.c: remembers which server leads which database and which one answers its reads, and keeps
- * the connections. An outdated memory costs one trip. In the leader's zone both are the same
- * server. */
+/* leaders.c: remembers which server leads which shard of a database and which one answers its
+ * reads, and keeps the connections. An outdated memory costs one trip. In the leader's zone both
+ * are the same server. */
 #include <stdlib.h>
 #include <string.h>
 
 #include "client_int.h"
-#include "strata/txlayer/v1/txlayer.strata.h"
 
 TAILQ_HEAD(leader_list, txn__leader);
 
@@ -100,7 +99,6 @@ struct ch_naming *txn__naming_of(const struct txn__leaders *leaders, const char 
 static struct txn__route *remember(struct txn__leaders *leaders, const char *key,
                                    struct txn__leader *leader)
 {
-    const struct ch_method *methods = strata__txlayer__v1__tx_layer__service.methods;
     struct txn__route *route, *old;
     HASH_FIND_STR(leaders->routes, key, old);
     if (old && old->leader == leader)
@@ -112,8 +110,9 @@ static struct txn__route *remember(struct txn__leaders *leaders, const char *key
     route->gate = &leaders->gate;
     route->zone = leaders->zone;
     route->refs = 1;
-    txn__combiner_init(&route->gets, route, &methods[STRATA__TXLAYER__V1__TX_LAYER__GET]);
-    txn__combiner_init(&route->commits, route, &methods[STRATA__TXLAYER__V1__TX_LAYER__COMMIT]);
+    for (int kind = 0; kind < TXN__KINDS; kind++)
+        txn__combiner_init(&route->combiners[kind], route,
+                           kind == TXN__GETS ? TXN__METHOD(GET) : TXN__METHOD(COMMIT));
     if (old)
         forget(leaders, old);
     else if (HASH_COUNT(leaders->routes) >= TXN__DATABASES_MAX)
@@ -122,27 +121,26 @@ static struct txn__route *remember(struct txn__leaders *leaders, const char *key
     return route;
 }
 
-static const char *key_of(struct base_arena *arena, const char *database, enum txn__way way)
+static const char *key_of(struct base_arena *arena, struct txn__goal goal)
 {
-    return base_arena_printf(arena, "%c%s", (char)way, database);
+    return base_arena_printf(arena, "%c%d %s", (char)goal.way, (int)goal.shard, goal.database);
 }
 
-void txn__route_set(struct txn__leaders *leaders, const char *database, enum txn__way way,
-                    struct base_bytes target)
+void txn__route_set(struct txn__leaders *leaders, struct txn__goal goal, struct base_bytes target)
 {
     struct base_arena arena;
     base_arena_init(&arena);
     if (target.len)
-        remember(leaders, key_of(&arena, database, way), leader_at(leaders, target));
+        remember(leaders, key_of(&arena, goal), leader_at(leaders, target));
     base_arena_free(&arena);
 }
 
-struct base_status txn__route_find(struct txn__leaders *leaders, const char *database,
-                                   enum txn__way way, ch_time deadline, struct txn__route **route)
+struct base_status txn__route_find(struct txn__leaders *leaders, struct txn__goal goal,
+                                   ch_time deadline, struct txn__route **route)
 {
     struct base_arena arena;
     base_arena_init(&arena);
-    const char *key = key_of(&arena, database, way);
+    const char *key = key_of(&arena, goal);
     HASH_FIND_STR(leaders->routes, key, *route);
     if (*route) {
         (*route)->refs++;
@@ -151,16 +149,15 @@ struct base_status txn__route_find(struct txn__leaders *leaders, const char *dat
     }
     Strata__Txlayer__V1__LocateRequest request;
     strata__txlayer__v1__locate_request__init(&request);
-    request.database = ch_data_str(database);
+    request.database = ch_data_str(goal.database);
+    request.to = goal.shard == TXN__ANY_SHARD ? NULL : txn__target_new(&arena, goal.shard, 0);
     struct ch_call_options options = { .deadline = deadline };
     Strata__Txlayer__V1__LocateReply *reply;
-    struct base_status status = ch_client_call(
-        leaders->any,
-        &strata__txlayer__v1__tx_layer__service.methods[STRATA__TXLAYER__V1__TX_LAYER__LOCATE],
-        &request, &options, &arena, (void **)&reply);
+    struct base_status status = ch_client_call(leaders->any, TXN__METHOD(LOCATE), &request,
+                                               &options, &arena, (void **)&reply);
     if (!base_failed(status)) {
-        struct base_bytes address =
-            ch_bytes_of(way != TXN__WAY_WRITE && reply->reader.len ? reply->reader : reply->leader);
+        struct base_bytes address = ch_bytes_of(
+            goal.way != TXN__WAY_WRITE && reply->reader.len ? reply->reader : reply->leader);
         *route = remember(leaders, key, leader_at(leaders, address));
         (*route)->refs++;
     }
@@ -184,7 +181,7 @@ void txn__route_wrong(struct txn__leaders *leaders, const struct txn__route *wro
     base_arena_init(&arena);
     for (const char *way = (const char[]){ TXN__WAY_WRITE, TXN__WAY_READ, TXN__WAY_READ_OLD, 0 };
          *way; way++) {
-        const char *key = key_of(&arena, wrong->key + 1, (enum txn__way) * way);
+        const char *key = base_arena_printf(&arena, "%c%s", *way, wrong->key + 1);
         HASH_FIND_STR(leaders->routes, key, route);
         if (route)
             forget(leaders, route);

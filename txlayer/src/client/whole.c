@@ -8,7 +8,6 @@
 #include "base/codec.h"
 #include "client_int.h"
 #include "message.h"
-#include "strata/txlayer/v1/txlayer.strata.h"
 
 enum { PAUSE_MS = 100, PAGE_MS = 10000 };
 
@@ -20,8 +19,7 @@ static CH_WAITS struct base_status ask_leader(struct txn_client *client,
                                               ch_time deadline, struct base_arena *arena,
                                               Strata__Txlayer__V1__ListDatabasesReply **reply)
 {
-    const struct ch_method *method = &strata__txlayer__v1__tx_layer__service
-                                          .methods[STRATA__TXLAYER__V1__TX_LAYER__LIST_DATABASES];
+    const struct ch_method *method = TXN__METHOD(LIST_DATABASES);
     struct base_bytes leader = BASE_BYTES_EMPTY;
     for (;;) {
         ch_time until = ch_in(client->env, PAGE_MS * CH_MS);
@@ -31,10 +29,8 @@ static CH_WAITS struct base_status ask_leader(struct txn_client *client,
         const Strata__Txlayer__V1__Outcome *outcome =
             base_failed(status) ? NULL : (*reply)->outcome;
         leader = outcome ? ch_bytes_of(outcome->leader) : BASE_BYTES_EMPTY;
-        if (outcome && outcome->code != BASE_OK)
-            status = base_status_make(
-                outcome->not_leader ? BASE_UNAVAILABLE : (enum base_code)outcome->code,
-                "shard %u: %.*s", request->shard, BASE_FMT(ch_bytes_of(outcome->text)));
+        if (outcome)
+            status = base_status_wrap(txn__outcome_status(outcome), "shard %u", request->shard);
         if (status.code != BASE_UNAVAILABLE && status.code != BASE_DEADLINE_EXCEEDED)
             return status;
         if (!leader.len &&

@@ -3,6 +3,7 @@
 
 #include <stdlib.h>
 
+#include "merge.h"
 #include "written.h"
 
 enum { RANGES_SHARE = 4 }; /* ranges may have 1/4 of the bytes */
@@ -62,8 +63,28 @@ uint64_t txn__conflict_key(const struct txn__conflict *conflict, struct base_byt
 uint64_t txn__conflict_range(const struct txn__conflict *conflict, struct base_bytes start,
                              struct base_bytes end)
 {
-    uint64_t exact = txn__written_range(&conflict->keys, start, end);
-    return exact ? exact : txn__written_range(&conflict->ranges, start, end);
+    uint64_t exact = txn__written_range(&conflict->keys, start, end),
+             coarse = txn__written_range(&conflict->ranges, start, end);
+    return exact > coarse ? exact : coarse;
+}
+
+struct base_bytes txn__conflict_unchanged(const struct txn__conflict *conflict,
+                                          struct base_bytes start, struct base_bytes end,
+                                          bool descending, uint64_t timestamp,
+                                          struct base_arena *arena)
+{
+    const struct txn__written *sets[] = { &conflict->keys, &conflict->ranges };
+    for (size_t i = 0; i < 2; i++) {
+        const struct txn__span *span =
+            txn__written_after(sets[i], start, end, descending, timestamp);
+        if (span && descending)
+            start = txn__place(arena, txn__span_last(span), true, false);
+        else if (span)
+            end = base_bytes_dup(arena, txn__span_first(span));
+        if (timestamp < conflict->floor || base_bytes_cmp(start, end) >= 0)
+            return descending ? end : start;
+    }
+    return descending ? start : end;
 }
 
 uint64_t txn__conflict_floor(const struct txn__conflict *conflict)

@@ -3,11 +3,11 @@
  *
  * The index has two sets (written.h). The first holds keys, each with the timestamp of its last
  * commit. When the keys exceed their bytes, those written longest ago move to the second set. There
- * neighbours are joined into ranges, each with the latest timestamp of its keys. No range is newer
- * than any key of the first set. So memory is bounded and nothing is forgotten before its time. The
- * price is that some old transactions are aborted without need.
+ * neighbours are joined into ranges, each with the latest timestamp of its keys. So memory is
+ * bounded and nothing is forgotten before its time. The price is that some old transactions are
+ * aborted without need.
  *
- * `seed` is random. Pure: no clock, no waits. Timestamps given to add must not decrease. */
+ * `seed` is random. Pure: no clock, no waits. The timestamps of one key must not decrease. */
 #ifndef TXLAYER_CONFLICT_H
 #define TXLAYER_CONFLICT_H
 
@@ -21,11 +21,17 @@ void txn__conflict_free(struct txn__conflict *conflict);
 /* Notes that `key` was written at `timestamp`. Copies the key. */
 void txn__conflict_add(struct txn__conflict *conflict, struct base_bytes key, uint64_t timestamp);
 /* When a key, or any key in [start, end) (empty end: no end), was last written; 0: not remembered.
- * The answer can be too great, but never newer than the oldest of the single keys. If it is above a
+ * The answer can be too great. If it is above a
  * read's timestamp, the read has a conflict. A read below the floor cannot be checked. */
 uint64_t txn__conflict_key(const struct txn__conflict *conflict, struct base_bytes key);
 uint64_t txn__conflict_range(const struct txn__conflict *conflict, struct base_bytes start,
                              struct base_bytes end);
+/* How far a scan of [start, end) comes before a key that may have been written after a timestamp.
+ * The place is one of the two arguments, or in `arena`. */
+struct base_bytes txn__conflict_unchanged(const struct txn__conflict *conflict,
+                                          struct base_bytes start, struct base_bytes end,
+                                          bool descending, uint64_t timestamp,
+                                          struct base_arena *arena);
 /* The index remembers every write newer than the floor. */
 uint64_t txn__conflict_floor(const struct txn__conflict *conflict);
 /* Forgets what was last written at or before `timestamp`. The floor rises to the newest write

@@ -68,7 +68,8 @@ static bool take_zones(struct base_bytes *in, struct txn__zones *zones)
 void txn__entry_encode(const struct txn__entry *entry, struct base_buf *out)
 {
     base_buf_put_u8(out, TXN__ENTRY_VERSION);
-    base_buf_put_u8(out, entry->more ? TXN__ENTRY_MORE : 0);
+    base_buf_put_u8(out,
+                    (entry->more ? TXN__ENTRY_MORE : 0) | (entry->steps ? TXN__ENTRY_STEPS : 0));
     base_buf_put_le64(out, entry->term);
     base_buf_put_le64(out, entry->limit);
     base_buf_put_le64(out, entry->closed);
@@ -84,21 +85,24 @@ static struct base_status malformed(const char *what, struct base_bytes bytes)
     return base_status_make(BASE_DATA_LOSS, "%s of %zu bytes does not decode", what, bytes.len);
 }
 
-bool txn__entry_known(struct base_bytes bytes)
+uint32_t txn__entry_level(struct base_bytes bytes)
 {
-    return bytes.len >= 2 && bytes.data[0] == TXN__ENTRY_VERSION &&
-           !(bytes.data[1] & ~TXN__ENTRY_MORE);
+    if (bytes.len < 2 || bytes.data[0] != TXN__ENTRY_VERSION ||
+        bytes.data[1] & ~(TXN__ENTRY_MORE | TXN__ENTRY_STEPS))
+        return 0;
+    return bytes.data[1] & TXN__ENTRY_STEPS ? 2 : 1;
 }
 
 struct base_status txn__entry_decode(struct base_bytes bytes, struct txn__entry *entry,
                                      struct txn__zones *zones)
 {
     struct base_bytes in = bytes, head;
-    if (!txn__entry_known(bytes) || !base_take_bytes(&in, 2, &head) ||
+    if (!txn__entry_level(bytes) || !base_take_bytes(&in, 2, &head) ||
         !base_take_le64(&in, &entry->term) || !base_take_le64(&in, &entry->limit) ||
         !base_take_le64(&in, &entry->closed) || !take_zones(&in, zones))
         return malformed("log entry", bytes);
     entry->more = head.data[1] & TXN__ENTRY_MORE;
+    entry->steps = head.data[1] & TXN__ENTRY_STEPS;
     entry->zones = zones;
     entry->body = in;
     return BASE_STATUS_OK;
@@ -145,6 +149,7 @@ static bool take_write(struct base_bytes *in, struct txn__logged_write *write)
 
 static bool take_logged(struct base_bytes *in, struct base_arena *arena, struct txn__logged *txn)
 {
+    size_t before = in->len;
     uint64_t writes;
     if (!base_take_le64(in, &txn->timestamp) || !base_take_lenbytes(in, &txn->id) ||
         !base_take_lenbytes(in, &txn->database) || !base_take_varint(in, &writes) ||
@@ -155,6 +160,7 @@ static bool take_logged(struct base_bytes *in, struct base_arena *arena, struct 
     for (size_t i = 0; i < txn->write_count; i++)
         if (!take_write(in, &txn->writes[i]))
             return false;
+    txn->bytes = before - in->len;
     return true;
 }
 
@@ -186,6 +192,22 @@ struct base_status txn__body_decode(struct base_bytes body, struct base_arena *a
     return BASE_STATUS_OK;
 }
 
+void txn__body_add_steps(struct base_buf *body, struct base_bytes steps)
+{
+    base_buf_put_bytes(body, steps);
+    base_buf_put_le32(body, (uint32_t)steps.len);
+}
+
+bool txn__body_take_steps(struct base_buf *body, struct base_bytes *steps)
+{
+    size_t len = body->len < 4 ? 0 : base_get_le32(body->data + body->len - 4);
+    if (len + 4 > body->len)
+        return false;
+    body->len -= len + 4;
+    *steps = base_bytes(body->data + body->len, len);
+    return true;
+}
+
 bool txn__body_skip(struct base_bytes *body, uint64_t *timestamp, struct base_bytes *id)
 {
     struct base_bytes database;
@@ -203,20 +225,25 @@ bool txn__body_skip(struct base_bytes *body, uint64_t *timestamp, struct base_by
 
 void txn__image_encode(const struct txn__image *image, struct base_buf *out)
 {
-    base_buf_put_u8(out, TXN__ENTRY_VERSION);
+    base_buf_put_u8(out, image->agreed.len ? TXN__IMAGE_VERSION_AGREED : TXN__ENTRY_VERSION);
     base_buf_put_le64(out, image->index);
     base_buf_put_le64(out, image->timestamp);
     base_buf_put_le64(out, image->limit);
     put_zones(image->zones, out);
+    if (image->agreed.len)
+        base_buf_put_lenbytes(out, image->agreed);
 }
 
 struct base_status txn__image_decode(struct base_bytes bytes, struct txn__image *image,
                                      struct txn__zones *zones)
 {
     struct base_bytes in = bytes, head;
-    if (!base_take_bytes(&in, 1, &head) || head.data[0] != TXN__ENTRY_VERSION ||
+    bool agreed = in.len && in.data[0] == TXN__IMAGE_VERSION_AGREED;
+    image->agreed = BASE_BYTES_EMPTY;
+    if (!base_take_bytes(&in, 1, &head) || (head.data[0] != TXN__ENTRY_VERSION && !agreed) ||
         !base_take_le64(&in, &image->index) || !base_take_le64(&in, &image->timestamp) ||
-        !base_take_le64(&in, &image->limit) || !take_zones(&in, zones) || in.len % TXN__ID_RECORD)
+        !base_take_le64(&in, &image->limit) || !take_zones(&in, zones) ||
+        (agreed && !base_take_lenbytes(&in, &image->agreed)) || in.len % TXN__ID_RECORD)
         return malformed("a shard's snapshot", bytes);
     image->zones = zones;
     image->ids = in;

@@ -10,7 +10,9 @@
 
 enum {
     TXN__ENTRY_VERSION = 2,
+    TXN__IMAGE_VERSION_AGREED = 3,
     TXN__ENTRY_MORE = 1,
+    TXN__ENTRY_STEPS = 2,
     TXN__ZONES_MAX = 5,
     TXN__ZONE_NAME_MAX = 32,     /* with a NUL */
     TXN__TARGET_MAX = 96,        /* the same */
@@ -40,14 +42,15 @@ struct txn__entry {
     bool more;
     uint64_t term;  /* of the leader that made it */
     uint64_t limit; /* timestamps up to here may have been promised to reads */
-    /* No later commit has a timestamp up to here. */
+    /* No later commit has a timestamp up to here, but for those of spread databases. */
     uint64_t closed;
     const struct txn__zones *zones; /* decoding fills what it points to */
     struct base_bytes body;         /* transactions; an empty one only tells the things above */
+    bool steps;                     /* the batch ends with steps */
 };
 void txn__entry_encode(const struct txn__entry *entry, struct base_buf *out);
-/* Whether this program knows the entry's version and all of its flags. */
-bool txn__entry_known(struct base_bytes bytes);
+/* The feature level of an entry. 0: this program does not know its version, or a flag. */
+uint32_t txn__entry_level(struct base_bytes bytes);
 /* `body` borrows from `bytes`. DATA_LOSS says what is wrong. */
 struct base_status txn__entry_decode(struct base_bytes bytes, struct txn__entry *entry,
                                      struct txn__zones *zones) BASE_MUST_CHECK;
@@ -62,6 +65,7 @@ struct txn__logged {
     uint64_t timestamp;
     struct txn__logged_write *writes;
     size_t write_count;
+    size_t bytes; /* of its encoding; set by decoding */
 };
 /* Append one transaction to a batch's body: all of it, or its head and then each write. */
 void txn__logged_encode(const struct txn__logged *txn, struct base_buf *body);
@@ -76,6 +80,11 @@ bool txn__logged_decode(struct base_bytes bytes, struct base_arena *arena,
 struct base_status txn__body_decode(struct base_bytes body, struct base_arena *arena,
                                     struct txn__logged **txns, size_t *count) BASE_MUST_CHECK;
 
+/* Appends the steps of attempts (spread/agreed.h) to a batch's body, and takes them off again. They
+ * stay in the body's memory. */
+void txn__body_add_steps(struct base_buf *body, struct base_bytes steps);
+bool txn__body_take_steps(struct base_buf *body, struct base_bytes *steps) BASE_MUST_CHECK;
+
 /* Passes over the first transaction of a body. False: it does not decode. */
 bool txn__body_skip(struct base_bytes *body, uint64_t *timestamp,
                     struct base_bytes *id) BASE_MUST_CHECK;
@@ -86,7 +95,8 @@ struct txn__image {
     uint64_t timestamp; /* of the last commit up to index */
     uint64_t limit;     /* the greatest one up to index, or a greater one */
     const struct txn__zones *zones;
-    struct base_bytes ids; /* of past commits: le64 timestamp and id, oldest first */
+    struct base_bytes agreed; /* spread/agreed.h; empty: the log never had a step */
+    struct base_bytes ids;    /* of past commits: le64 timestamp and id, oldest first */
 };
 enum { TXN__ID_RECORD = 8 + TXN__ID_BYTES };
 /* Appends the head; the caller appends the ids. */

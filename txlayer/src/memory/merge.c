@@ -1,6 +1,8 @@
 /* merge.c: see merge.h. */
 #include "merge.h"
 
+#include <stdlib.h>
+
 enum { ROW_OVERHEAD = 32, PAGE_ROWS_FIRST = 32 };
 
 bool txn__page_full(const struct txn__page *page)
@@ -67,8 +69,8 @@ void txn__merge(struct txn__rows *memory, struct txn__part *part, struct txn__pa
     struct txn__seen seen;
     size_t dead = 0, i = 0;
     int sign = part->descending ? -1 : 1;
-    bool have = txn__rows_next(memory, part->descending, part->from, part->to, part->timestamp,
-                               &key, &seen);
+    bool have = memory && txn__rows_next(memory, part->descending, part->from, part->to,
+                                         part->timestamp, &key, &seen);
     part->reached = part->to;
     part->looks = 0;
     for (; (have || i < part->count) && !txn__page_full(page); part->looks++) {
@@ -96,4 +98,35 @@ void txn__merge(struct txn__rows *memory, struct txn__part *part, struct txn__pa
     }
     if (!txn__page_full(page))
         add_run(part, live, part->reached, dead);
+}
+
+/* In the scan's order; of one key, the newest first. */
+static int order_rows(const void *a, const void *b, void *descending)
+{
+    const struct txn__table_row *x = a, *y = b;
+    int order =
+        *(bool *)descending ? base_bytes_cmp(y->key, x->key) : base_bytes_cmp(x->key, y->key);
+    return order
+               ? order
+               : (x->seen.timestamp < y->seen.timestamp) - (x->seen.timestamp > y->seen.timestamp);
+}
+
+void txn__merge_recent(struct txn__part *part, const struct txn__table_row *recent, size_t count)
+{
+    if (!count)
+        return;
+    struct txn__table_row *rows =
+        BASE_NEW_ARRAY(part->arena, struct txn__table_row, part->count + count);
+    size_t all = 0;
+    for (size_t i = 0; i < part->count; i++)
+        rows[all++] = part->table[i];
+    for (size_t i = 0; i < count; i++)
+        if ((base_bytes_cmp(recent[i].key, part->to) >= 0) == part->descending)
+            rows[all++] = recent[i];
+    qsort_r(rows, all, sizeof(*rows), order_rows, &part->descending);
+    part->table = rows;
+    part->count = 0;
+    for (size_t i = 0; i < all; i++)
+        if (!part->count || !base_bytes_eq(rows[part->count - 1].key, rows[i].key))
+            rows[part->count++] = rows[i];
 }

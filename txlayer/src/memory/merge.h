@@ -52,7 +52,10 @@ struct txn__part {
 struct base_bytes txn__place(struct base_arena *arena, struct base_bytes key, bool descending,
                              bool past);
 
-/* Adds the part's live rows to the page, in order, until it is full. */
+/* Adds the part's live rows to the page, in order, until it is full. `memory` may be NULL. */
 void txn__merge(struct txn__rows *memory, struct txn__part *part, struct txn__page *page);
+/* Puts rows that shards have told of among the part's table rows. Of each key the newest version
+ * stays. Rows beyond the part are left out. */
+void txn__merge_recent(struct txn__part *part, const struct txn__table_row *recent, size_t count);
 
 #endif

@@ -38,9 +38,14 @@ uint64_t txn__oracle_commit(struct txn__oracle *oracle, uint64_t now)
     return oracle->last;
 }
 
+void txn__oracle_learn(struct txn__oracle *oracle, uint64_t timestamp)
+{
+    oracle->last = max(oracle->last, timestamp);
+}
+
 uint64_t txn__oracle_entry_limit(const struct txn__oracle *oracle, uint64_t now)
 {
-    return max(oracle->limit, max(oracle->last, now) + TXN__LIMIT_AHEAD_US);
+    return max(oracle->limit, max(oracle->last + TXN__LIMIT_SPARE_US, now + TXN__LIMIT_AHEAD_US));
 }
 
 void txn__oracle_decided(struct txn__oracle *oracle, uint64_t limit)

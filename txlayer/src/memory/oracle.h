@@ -21,6 +21,9 @@
 
 enum {
     TXN__LIMIT_AHEAD_US = 3000000, /* how far an entry's limit is ahead of now */
+    /* And of the last timestamp. It is small, or each new leader of each shard of a spread database
+     * would take all of them further ahead of the clock. */
+    TXN__LIMIT_SPARE_US = 200000,
     TXN__SLEW_DIVISOR =
         100, /* the part of the passed time by which the clock may bend towards the wall clock */
     TXN__FUTURE_MAX_US = 10000000, /* a read timestamp further ahead than this is refused */
@@ -39,6 +42,8 @@ void txn__oracle_init(struct txn__oracle *oracle, uint64_t limit, int64_t wall_u
 uint64_t txn__oracle_now(struct txn__oracle *oracle, int64_t wall_us, int64_t mono_ns);
 /* The timestamp of a new commit. `now` is from txn__oracle_now. */
 uint64_t txn__oracle_commit(struct txn__oracle *oracle, uint64_t now);
+/* Another shard has given this timestamp. Later commits here get greater ones. */
+void txn__oracle_learn(struct txn__oracle *oracle, uint64_t timestamp);
 /* The limit for an entry made now. It is not below any timestamp given so far. */
 uint64_t txn__oracle_entry_limit(const struct txn__oracle *oracle, uint64_t now);
 void txn__oracle_decided(struct txn__oracle *oracle, uint64_t limit);

@@ -17,8 +17,9 @@ struct txn__version {
     struct txn__version *older;
     struct row *row;
     uint64_t timestamp, group; /* group: the group of applies that wrote it to the table */
+    uint64_t known_at;         /* its timestamp, or that of the read that filled it in */
+    uint32_t len;
     bool applied, is_delete;
-    size_t len;
     uint8_t value[];
 };
 
@@ -142,8 +143,9 @@ static struct txn__version *version_new(struct txn__rows *rows, struct row *row,
     *version = (struct txn__version){ .older = row->newest,
                                       .row = row,
                                       .timestamp = timestamp,
+                                      .known_at = timestamp,
                                       .is_delete = is_delete,
-                                      .len = value.len };
+                                      .len = (uint32_t)value.len };
     if (value.len)
         memcpy(version->value, value.data, value.len);
     row->newest = version;
@@ -212,20 +214,24 @@ void txn__rows_applied(struct txn__rows *rows, struct txn__version *version)
     }
 }
 
+/* False: it is not applied, or pinned. */
+static bool evict_row(struct txn__rows *rows, struct row *row)
+{
+    if (row->unapplied || row->newest->group > evictable_group(rows))
+        return false;
+    if (row->newest->timestamp > rows->evicted)
+        rows->evicted = row->newest->timestamp;
+    row_free(rows, row);
+    return true;
+}
+
 static void evict(struct txn__rows *rows)
 {
-    uint64_t group = evictable_group(rows);
     size_t looks = 0;
     struct row *row = TAILQ_LAST(&rows->uses, use_list), *before;
     for (; row && rows->bytes > rows->bytes_max && looks < EVICT_LOOKS_MAX; row = before) {
         before = TAILQ_PREV(row, use_list, use);
-        if (row->newest->group > group) {
-            looks++;
-            continue;
-        }
-        if (row->newest->timestamp > rows->evicted)
-            rows->evicted = row->newest->timestamp;
-        row_free(rows, row);
+        looks += !evict_row(rows, row);
     }
 }
 
@@ -235,24 +241,28 @@ void txn__rows_applied_all(struct txn__rows *rows)
     evict(rows);
 }
 
-static bool seen_at(const struct row *row, uint64_t timestamp, struct txn__seen *seen)
+static const struct txn__version *seen_at(const struct row *row, uint64_t timestamp,
+                                          struct txn__seen *seen)
 {
     const struct txn__version *version = row->newest;
     while (version && version->timestamp > timestamp)
         version = version->older;
     if (!version)
-        return false;
+        return NULL;
     *seen = (struct txn__seen){ .found = !version->is_delete,
                                 .timestamp = version->timestamp,
                                 .value = base_bytes(version->value, version->len) };
-    return true;
+    return version;
 }
 
 bool txn__rows_get(struct txn__rows *rows, struct base_bytes key, uint64_t timestamp,
-                   struct txn__seen *seen)
+                   uint64_t since, struct txn__seen *seen)
 {
     struct row *row = find(rows, key, NULL, NULL);
-    if (!row || !seen_at(row, timestamp, seen))
+    if (!row || (row->newest->known_at < since && evict_row(rows, row)))
+        return false;
+    const struct txn__version *version = seen_at(row, timestamp, seen);
+    if (!version || version->known_at < since)
         return false;
     if (row->on_list) {
         TAILQ_REMOVE(&rows->uses, row, use);
@@ -270,6 +280,7 @@ void txn__rows_fill(struct txn__rows *rows, struct base_bytes key, uint64_t time
     struct txn__version *version =
         version_new(rows, row, seen->timestamp, !seen->found, seen->value);
     version->applied = true;
+    version->known_at = timestamp;
     TAILQ_INSERT_HEAD(&rows->uses, row, use);
     row->on_list = true;
     evict(rows);
@@ -291,24 +302,51 @@ void txn__rows_unpin(struct txn__rows *rows, struct txn__pin *pin)
     evict(rows);
 }
 
+static struct row *within(struct row *row, bool descending, struct base_bytes to)
+{
+    return row && (base_bytes_cmp(key_of(row), to) >= 0) == descending ? row : NULL;
+}
+
+static struct row *first_row(struct txn__rows *rows, bool descending, struct base_bytes from,
+                             struct base_bytes to)
+{
+    struct row *at, *before = NULL;
+    find(rows, from, &at, descending ? &before : NULL);
+    return within(descending ? before : at, descending, to);
+}
+
+static struct row *next_row(struct txn__rows *rows, struct row *at, bool descending,
+                            struct base_bytes to)
+{
+    at = descending ? RB_PREV(row_tree, &rows->tree, at) : RB_NEXT(row_tree, &rows->tree, at);
+    return within(at, descending, to);
+}
+
 bool txn__rows_next(struct txn__rows *rows, bool descending, struct base_bytes from,
                     struct base_bytes to, uint64_t timestamp, struct base_bytes *key,
                     struct txn__seen *seen)
 {
-    struct row *at, *before;
-    find(rows, from, &at, descending ? &before : NULL);
-    if (descending)
-        at = before;
-    while (at) {
-        if (descending ? base_bytes_cmp(key_of(at), to) < 0 : base_bytes_cmp(key_of(at), to) >= 0)
-            return false;
-        if (seen_at(at, timestamp, seen)) {
-            *key = key_of(at);
-            return true;
-        }
-        at = descending ? RB_PREV(row_tree, &rows->tree, at) : RB_NEXT(row_tree, &rows->tree, at);
+    struct row *at = first_row(rows, descending, from, to);
+    while (at && !seen_at(at, timestamp, seen))
+        at = next_row(rows, at, descending, to);
+    if (at)
+        *key = key_of(at);
+    return at != NULL;
+}
+
+void txn__rows_walk(struct txn__rows *rows, const struct txn__rows_walk *walk)
+{
+    struct row *at = first_row(rows, walk->descending, walk->from, walk->to), *next;
+    for (; at; at = next) {
+        struct txn__seen seen;
+        const struct txn__version *version = seen_at(at, walk->timestamp, &seen);
+        bool known = version && (!version->applied || version->known_at >= walk->since);
+        if (!walk->visit(walk->self, key_of(at), known ? &seen : NULL, !known || version->applied))
+            return;
+        next = next_row(rows, at, walk->descending, walk->to);
+        if (at->newest->known_at < walk->since)
+            evict_row(rows, at);
     }
-    return false;
 }
 
 size_t txn__rows_bytes(const struct txn__rows *rows)

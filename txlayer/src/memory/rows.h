@@ -10,6 +10,9 @@
  *      reads the table first and merges then.
  *   4. Every version newer than `evicted` is here. So if a key is not here, what the table has for
  *      it at T >= evicted is its newest version, and may be filled in.
+ * In a spread database other shards wrote a key before this one gained it. So 1 and 4 hold only
+ * for versions that were written or filled in `since` then. The others are *stale*.
+ *
  * Pure: no waits. Values handed out are borrowed until the next call that changes the map. */
 #ifndef TXLAYER_ROWS_H
 #define TXLAYER_ROWS_H
@@ -39,7 +42,7 @@ void txn__rows_applied(struct txn__rows *rows, struct txn__version *version);
 void txn__rows_applied_all(struct txn__rows *rows);
 /* False: memory does not know the key at this timestamp; ask the table. */
 bool txn__rows_get(struct txn__rows *rows, struct base_bytes key, uint64_t timestamp,
-                   struct txn__seen *seen);
+                   uint64_t since, struct txn__seen *seen);
 /* Keeps what the table has for a key at `timestamp`, if that is certain to be the newest
  * version. */
 void txn__rows_fill(struct txn__rows *rows, struct base_bytes key, uint64_t timestamp,
@@ -58,6 +61,17 @@ void txn__rows_unpin(struct txn__rows *rows, struct txn__pin *pin);
 bool txn__rows_next(struct txn__rows *rows, bool descending, struct base_bytes from,
                     struct base_bytes to, uint64_t timestamp, struct base_bytes *key,
                     struct txn__seen *seen);
+
+/* Calls `visit` for each key between `from` and `to`, as above, until it returns false. Stale rows
+ * are evicted on the way. `seen` is NULL where memory does not know the row at `timestamp`. */
+struct txn__rows_walk {
+    bool descending;
+    struct base_bytes from, to;
+    uint64_t timestamp, since;
+    bool (*visit)(void *self, struct base_bytes key, const struct txn__seen *seen, bool applied);
+    void *self;
+};
+void txn__rows_walk(struct txn__rows *rows, const struct txn__rows_walk *walk);
 
 size_t txn__rows_bytes(const struct txn__rows *rows);
 size_t txn__rows_unapplied(const struct txn__rows *rows); /* bytes */

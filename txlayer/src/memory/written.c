@@ -2,7 +2,7 @@
  * 1. An in-order walk gives ascending, disjoint spans.
  * 2. A node's priority is not below its children's.
  * 3. `max` of a node is the greatest timestamp in its subtree.
- * 4. The age list holds every node, by ascending timestamp. */
+ * 4. The age list holds every node, in the order of their last writes. */
 #include "written.h"
 
 #include <stdlib.h>
@@ -167,12 +167,11 @@ static struct txn__span *add(struct txn__written *written, struct base_bytes fir
 
 void txn__written_put(struct txn__written *written, struct base_bytes key, uint64_t timestamp)
 {
-    struct txn__span *newest = TAILQ_LAST(&written->ages, txn__span_list),
-                     *span = find(written, key);
-    BASE_ASSERT(!newest || timestamp >= newest->timestamp);
+    struct txn__span *span = find(written, key);
     if (span) {
         TAILQ_REMOVE(&written->ages, span, age);
-        raise_to(written, span, timestamp);
+        if (span->timestamp < timestamp)
+            raise_to(written, span, timestamp);
     } else {
         span = add(written, key, BASE_BYTES_EMPTY, timestamp);
     }
@@ -316,4 +315,28 @@ uint64_t txn__written_range(const struct txn__written *written, struct base_byte
     uint64_t over = txn__written_key(written, start),
              within = max_within(written->root, start, end);
     return over > within ? over : within;
+}
+
+static const struct txn__span *first_after(const struct txn__span *node, struct base_bytes start,
+                                           struct base_bytes end, bool descending,
+                                           uint64_t timestamp)
+{
+    if (!node || node->max <= timestamp)
+        return NULL;
+    if (base_bytes_cmp(txn__span_last(node), start) < 0)
+        return first_after(node->right, start, end, descending, timestamp);
+    if (base_bytes_cmp(txn__span_first(node), end) >= 0)
+        return first_after(node->left, start, end, descending, timestamp);
+    const struct txn__span *near =
+        first_after(descending ? node->right : node->left, start, end, descending, timestamp);
+    if (near || node->timestamp > timestamp)
+        return near ? near : node;
+    return first_after(descending ? node->left : node->right, start, end, descending, timestamp);
+}
+
+const struct txn__span *txn__written_after(const struct txn__written *written,
+                                           struct base_bytes start, struct base_bytes end,
+                                           bool descending, uint64_t timestamp)
+{
+    return first_after(written->root, start, end, descending, timestamp);
 }

@@ -20,7 +20,7 @@ TAILQ_HEAD(txn__span_list, txn__span);
 
 struct txn__written {
     struct txn__span *root;
-    struct txn__span_list ages; /* by ascending timestamp */
+    struct txn__span_list ages; /* in the order of their last writes */
     size_t count, bytes;
     uint64_t seed; /* random, so that no choice of keys makes the tree deep */
 };
@@ -28,14 +28,19 @@ struct txn__written {
 void txn__written_init(struct txn__written *written, uint64_t seed);
 void txn__written_destroy(struct txn__written *written);
 
-/* Records a write of a key. No timestamp in the set may be greater. The span that contains the key
- * gets the timestamp; else a span is added. */
+/* Records a write of a key. The span that contains the key gets the timestamp, unless its own is
+ * greater; else a span is added. */
 void txn__written_put(struct txn__written *written, struct base_bytes key, uint64_t timestamp);
 void txn__written_drop(struct txn__written *written, struct txn__span *span);
 /* The last write of a key, or in [start, end) (empty end: no end). 0: none. */
 uint64_t txn__written_key(const struct txn__written *written, struct base_bytes key);
 uint64_t txn__written_range(const struct txn__written *written, struct base_bytes start,
                             struct base_bytes end);
+/* The first span (descending: the last) that reaches into [start, end) and was written after a
+ * timestamp. NULL: there is none. */
+const struct txn__span *txn__written_after(const struct txn__written *written,
+                                           struct base_bytes start, struct base_bytes end,
+                                           bool descending, uint64_t timestamp);
 /* Joins two neighbours, and all keys between them, into one range: of a few spans after `hand`, the
  * two with the most similar keys. Moves `hand` on. */
 void txn__written_coarsen(struct txn__written *written, struct base_buf *hand);

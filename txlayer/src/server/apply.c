@@ -1,11 +1,11 @@
 /* apply.c: writes decided commits to the data table in the background: README.md, invariants A1 to
- * A3. One fiber a term, the applier, takes decided batches in order, as many rows a call as fit. It
+ * A5. One fiber a term, the applier, takes decided batches in order, as many rows a call as fit. It
  * repeats a call until it succeeds, which is safe: the cells and timestamps are the same. */
 #include <stdlib.h>
 
 #include "chassis/trouble.h"
 #include "chassis/usage.h"
-#include "lead.h"
+#include "lanes.h"
 
 enum {
     /* Commits wait in memory for so long, or until they have so many bytes. So a call carries many
@@ -55,7 +55,7 @@ static bool note_full(struct txn__lead *lead, const struct base_status *status)
     /* Clients will read it, so it begins after the names of the calls that brought it. */
     const char *text = base_status_text(status), *own = strstr(text, "no space");
     lead->full = base_status_make(BASE_RESOURCE_EXHAUSTED, "%s", own ? own : text);
-    ch_cond_signal(&lead->commit_cond);
+    ch_cond_broadcast(&lead->commit_cond);
     return true;
 }
 
@@ -85,14 +85,32 @@ static CH_WAITS void try_space(struct txn__lead *lead)
     base_status_drop(txn__read_now(lead, deadline, &now));
 }
 
-/* A3: this member must lead right before each call. False: the term is over. */
+static uint64_t logged_written(struct txn__shard *shard)
+{
+    const struct txn__zone *zone = txn__zone_find(&shard->logged, shard->zone);
+    return zone ? zone->written : 0;
+}
+
+bool txn__apply_is_stale(struct txn__lead *lead)
+{
+    const struct txn__batch *first = lead->shard->unwritten;
+    return first && first->last <= lead->taken && first->last <= logged_written(lead->shard);
+}
+
+/* A3: this member must lead right before each call. False: the term is over, or the rows are
+ * stale. */
 static CH_WAITS bool put_until_done(struct txn__lead *lead, const struct chunk *chunk)
 {
     int64_t pause_ms = TXN__RETRY_MS_MIN;
     while (!lead->closed && !ch_cancelled()) {
         ch_time deadline = ch_in(lead->env, TXN__TABLE_CALL_MS * CH_MS);
         struct base_status status = txn__lead_confirm(lead, deadline);
-        if (!base_failed(status))
+        if (txn__apply_is_stale(lead)) {
+            base_status_free(&status);
+            ch_trouble_over(lead->env, lead->applying);
+            return false;
+        }
+        if (!base_failed(status) && chunk->count)
             status = put(lead, chunk, deadline);
         if (!base_failed(status)) {
             ch_trouble_over(lead->env, lead->applying);
@@ -114,6 +132,8 @@ static void batch_applied(struct txn__lead *lead)
     struct txn__batch *batch = lead->shard->unwritten;
     for (size_t i = lead->place.version; i < batch->write_count; i++)
         txn__rows_applied(lead->rows, batch->versions[i]);
+    for (size_t i = 0; i < batch->txn_count && !lead->delegate; i++)
+        txn__lane_of(lead, batch->txns[i].database)->unapplied_bytes -= batch->txns[i].bytes;
     lead->place = (struct txn__place){ 0 };
     txn__shard_batch_written(lead->shard);
 }
@@ -141,7 +161,16 @@ static CH_WAITS void apply_chunk(struct txn__lead *lead, struct chunk *chunk)
     lead->place = at;
     txn__rows_applied_all(lead->rows);
     lead->untold = true;
-    ch_cond_signal(&lead->commit_cond);
+    ch_cond_broadcast(&lead->commit_cond);
+}
+
+static void skip_stale(struct txn__lead *lead)
+{
+    while (txn__apply_is_stale(lead))
+        batch_applied(lead);
+    txn__rows_applied_all(lead->rows);
+    ch_cond_broadcast(&lead->changed);
+    ch_cond_broadcast(&lead->commit_cond);
 }
 
 static bool has_work(const struct txn__lead *lead)
@@ -158,15 +187,17 @@ static CH_WAITS void tell(struct txn__lead *lead)
         txn__log_touch(lead);
         return;
     }
-    lead->untold = false;
-    /* When it fails, the next one tells. */
-    base_status_drop(txn__follow_now(lead, ch_in(lead->env, TXN__CONFIRM_MS * CH_MS), &timestamp));
+    ch_time deadline = ch_in(lead->env, TXN__CONFIRM_MS * CH_MS);
+    base_status_drop(txn__follow_now(lead, &lead->following, deadline, &timestamp));
+    /* The next one tells if this one failed. But other shards may wait for the log to say it. */
+    lead->untold = lead->has_spread && logged_written(lead->shard) < lead->shard->batched;
 }
 
 static CH_WAITS void gather(struct txn__lead *lead)
 {
     ch_time until = ch_in(lead->env, GATHER_MS * CH_MS);
-    while (!lead->closed && txn__rows_unapplied(lead->rows) < GATHER_BYTES)
+    while (!lead->closed && txn__rows_unapplied(lead->rows) < GATHER_BYTES &&
+           txn__shard_written(lead->shard) >= lead->awaited)
         if (ch_cond_wait(&lead->apply_cond, until) != CH_OK)
             return;
 }
@@ -179,6 +210,8 @@ static void run_applier(void *arg)
     struct chunk chunk = { .writes = calloc(TXN__MUTATIONS_MAX, sizeof(struct txn__cell_write)) };
     BASE_ASSERT(chunk.writes);
     while (!lead->closed && !ch_cancelled()) {
+        if (txn__apply_is_stale(lead))
+            skip_stale(lead);
         if (has_work(lead)) {
             gather(lead);
             apply_chunk(lead, &chunk);
@@ -202,4 +235,21 @@ static void run_applier(void *arg)
 struct base_status txn__apply_start(struct txn__lead *lead)
 {
     return ch_gate_spawn(&lead->gate, "txn applier", run_applier, lead);
+}
+
+struct base_status txn__apply_await(struct txn__lead *lead, bool logged, ch_time deadline)
+{
+    struct txn__shard *shard = lead->shard;
+    uint64_t index = lead->awaited = shard->batched;
+    int64_t pause_ms = TXN__RETRY_MS_MIN;
+    ch_cond_signal(&lead->apply_cond);
+    while (!lead->closed && (logged ? logged_written(shard) : txn__shard_written(shard)) < index) {
+        if (ch_now(lead->env) >= deadline || ch_cancelled())
+            return base_status_make(BASE_UNAVAILABLE, "the data table of zone %s is behind",
+                                    shard->zone);
+        if (logged && txn__shard_written(shard) >= index)
+            tell(lead);
+        txn__backoff(lead->env, &pause_ms);
+    }
+    return lead->closed ? txn__lead_gone(lead) : BASE_STATUS_OK;
 }

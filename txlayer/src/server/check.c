@@ -1,7 +1,9 @@
 /* check.c: checks a commit's request before it is queued. A commit may have hundreds of thousands
  * of rows, so loops over them let other fibers run. */
 #include "base/codec.h"
+#include "chassis/version.h"
 #include "lead.h"
+#include "memory/database.h"
 
 typedef Strata__Txlayer__V1__CommitOp request_t;
 
@@ -111,6 +113,8 @@ struct base_status txn__commit_check(struct txn__op *op, struct base_arena *aren
     if (!base_bytes_eq(op->txn.database, ch_bytes_of(request->database)))
         return base_status_make(BASE_INVALID_ARGUMENT, "the transaction is of database %.*s",
                                 BASE_FMT(op->txn.database));
+    if (request->map)
+        BASE_TRY(txn__map_check(request->map));
     struct base_status status = check_ranges(request, arena, &op->bytes);
     if (!base_failed(status) && op->bytes > TXN_COMMIT_MAX)
         status =
@@ -124,5 +128,27 @@ struct base_status txn__commit_check(struct txn__op *op, struct base_arena *aren
         (op->keys_read_count || request->n_read_ranges))
         status = base_status_make(BASE_INVALID_ARGUMENT,
                                   "keys or ranges were read, but the read timestamp is missing");
+    return status;
+}
+
+struct base_status txn__attempt_check(const struct txn__lead *lead, const txn__attempt *attempt)
+{
+    bool good = attempt && attempt->id.len == TXN__ID_BYTES &&
+                attempt->n_shards <= TXN__SHARDS_MAX && attempt->number <= INT64_MAX,
+         named = false;
+    for (size_t i = 0; good && i < attempt->n_shards; i++) {
+        good = attempt->shards[i] < TXN__SHARDS_MAX;
+        named = named || attempt->shards[i] == lead->shard->index;
+    }
+    if (!good || !named)
+        return base_status_make(
+            BASE_INVALID_ARGUMENT,
+            "an attempt needs an id of %d bytes, a number, and its shards, this one among them",
+            TXN__ID_BYTES);
+    if (lead->shard->agreed.index) /* the level is there, even if this process has not heard it */
+        return BASE_STATUS_OK;
+    struct base_status status = ch_level_needed(lead->env, 2, "a database over several shards");
+    if (base_failed(status))
+        status.code = BASE_UNIMPLEMENTED;
     return status;
 }

@@ -1,10 +1,10 @@
 /* commit.c: makes batches of commit requests: finds repeated ids and conflicts, gives timestamps.
  *
- * Commits queue. One fiber a term, the committer, makes batches of them and gives these to the log
- * (log.c). Whenever fewer than TXN__FLIGHT_MAX batches are in flight and the data table
- * keeps up, all queued commits (within a batch's limits) become one batch. So when the tables below
- * are slow, the queue grows and callers wait. They are refused only when the queue is full. Commits
- * are judged in the queue's order, each against all before it, decided or in flight (README.md,
+ * Commits queue by database (lanes.c). One fiber a term, the committer, makes batches of them and
+ * gives these to the log (log.c). Whenever fewer than TXN__FLIGHT_MAX batches are in flight and the
+ * data table keeps up, all queued commits (within a batch's limits) become one batch. So when the
+ * tables below are slow, the queue grows and callers wait. They are refused only when the queue is
+ * full. Commits are judged in turn, each against all before it, decided or in flight (README.md,
  * invariants C1 to C3 and T1):
  *   C1. A commit conflicts when a key or range it read was last written above its read timestamp.
  *       Writes in flight count too. If they fail, this leader's term ends, and everything after
@@ -12,11 +12,15 @@
  *   T1. Its timestamp is above all given before. Its writes enter the conflict index at once.
  *   C3. A known id, decided or in flight, gets its first outcome and is not checked again.
  *
+ * A share of a commit over several shards is judged in the same way, but only prepared. It enters a
+ * later batch as a commit, once it is decided (spread/claims.c).
+ *
  * When the disks are nearly full, the data table still takes what is decided (apply.c). So commits
  * are refused before they are decided, but for those that only delete. */
-#include "lead.h"
+#include "lanes.h"
 #include "chassis/usage.h"
 
+#include "chassis/sim.h"
 #include "chassis/trace.h"
 
 typedef Strata__Txlayer__V1__CommitOp request_t;
@@ -24,9 +28,9 @@ typedef Strata__Txlayer__V1__CommitOp request_t;
 /* ---- conflicts ---- */
 
 /* Refuses a read that is older than the conflict index reaches back (C2), or newer than all. */
-static CH_WAITS struct base_status too_old(struct txn__lead *lead, const request_t *request)
+static CH_WAITS struct base_status too_old(struct txn__lead *lead, const struct txn__op *op)
 {
-    uint64_t read = request->read_timestamp, floor = txn__conflict_floor(lead->conflict);
+    uint64_t read = op->request->read_timestamp, floor = txn__conflict_floor(lead->conflict);
     if (read > lead->oracle.last) {
         /* A newer leader may have issued it. */
         BASE_TRY(txn__lead_confirm(lead, ch_in(lead->env, TXN__CONFIRM_MS * CH_MS)));
@@ -34,6 +38,7 @@ static CH_WAITS struct base_status too_old(struct txn__lead *lead, const request
                                 "read timestamp %llu was never issued by this database",
                                 (unsigned long long)read);
     }
+    floor = op->settled > floor ? op->settled : floor;
     if (read >= floor)
         return BASE_STATUS_OK;
     return base_status_make(BASE_ABORTED,
@@ -88,62 +93,105 @@ static CH_WAITS struct base_status check_conflicts(struct txn__lead *lead, const
 
 /* ---- batches ---- */
 
-static void fly(struct txn__flight *flight, struct txn__op *op, uint64_t timestamp)
+static void fly(struct txn__flight *flight, struct txn__op *op)
 {
     op->state = TXN__OP_FLYING;
     op->flight = flight;
-    op->timestamp = timestamp;
     TAILQ_INSERT_TAIL(&flight->ops, op, link);
-}
-
-static bool holds(const struct txn__flight *flight, uint64_t timestamp)
-{
-    return flight->txn_count && timestamp >= flight->ts_min && timestamp <= flight->ts_max;
 }
 
 /* A known id gets the outcome of its first commit, which may still be on its way. */
 static bool repeated(struct txn__lead *lead, struct txn__op *op)
 {
-    uint64_t timestamp;
-    struct txn__flight *flight = NULL;
-    if (txn__ids_find(lead->flying, op->txn.id, &timestamp)) {
-        flight = TAILQ_FIRST(&lead->flights);
-        while (flight && !holds(flight, timestamp))
+    struct txn__flight *flight = TAILQ_FIRST(&lead->flights);
+    uint64_t number, timestamp;
+    if (txn__ids_find(lead->flying, op->txn.id, &number)) {
+        while (flight->number != number)
             flight = TAILQ_NEXT(flight, link);
-    }
-    if (!flight && !txn__ids_find(lead->shard->ids, op->txn.id, &timestamp))
+        fly(flight, op);
+    } else if (txn__ids_find(lead->shard->ids, op->txn.id, &timestamp)) {
+        txn__op_finish(op, timestamp, BASE_STATUS_OK);
+    } else {
         return false;
+    }
     ch_count(lead->shard->metrics->repeats, 1);
     op->repeated = true;
-    if (flight)
-        fly(flight, op, timestamp);
-    else
-        txn__op_finish(op, timestamp, BASE_STATUS_OK);
     return true;
 }
 
-/* Adds the commit to the batch. It happens if the log takes the batch. */
-static CH_WAITS void enter(struct txn__lead *lead, struct txn__flight *flight, struct txn__op *op,
-                           uint64_t now)
+static void lower(uint64_t *least, uint64_t timestamp)
+{
+    *least = timestamp < *least ? timestamp : *least;
+}
+
+/* Adds a commit to the batch. It happens if the log takes the batch. */
+static CH_WAITS void enter(struct txn__lead *lead, struct txn__flight *flight,
+                           const request_t *request, const struct txn__logged *txn,
+                           uint64_t timestamp)
 {
     struct base_buf full = { 0 };
     size_t from = flight->body.len;
-    op->timestamp = txn__oracle_commit(&lead->oracle, now);
-    flight->ts_max = op->timestamp;
-    if (!flight->txn_count++)
-        flight->ts_min = op->timestamp;
-    base_buf_put_bytes(&flight->body, ch_bytes_of(op->request->transaction));
-    txn__logged_stamp(flight->body.data + from, op->timestamp);
-    txn__ids_add(lead->flying, op->txn.id, op->timestamp);
-    for (size_t i = 0; i < op->txn.write_count; i++) {
+    flight->txn_count++;
+    base_buf_put_bytes(&flight->body, ch_bytes_of(request->transaction));
+    txn__logged_stamp(flight->body.data + from, timestamp);
+    txn__ids_add(lead->flying, txn->id, flight->number);
+    for (size_t i = 0; i < txn->write_count; i++) {
         base_buf_clear(&full);
-        txn__full_key(op->txn.database, op->txn.writes[i].key, &full);
-        txn__conflict_add(lead->conflict, base_buf_bytes(&full), op->timestamp);
+        txn__full_key(txn->database, txn->writes[i].key, &full);
+        txn__conflict_add(lead->conflict, base_buf_bytes(&full), timestamp);
         if (i % TXN__LOOK_ROWS == TXN__LOOK_ROWS - 1)
             ch_yield_if_long();
     }
     base_buf_free(&full);
-    fly(flight, op, op->timestamp);
+}
+
+/* The lane keeps the claim from here on, whether the caller waits or not. */
+static void prepare(struct txn__lead *lead, struct txn__flight *flight, struct txn__op *op)
+{
+    Strata__Txlayer__V1__Prepared prepared = STRATA__TXLAYER__V1__PREPARED__INIT;
+    txn__step step = STRATA__TXLAYER__V1__STEP__INIT;
+    prepared.op = (request_t *)op->request;
+    prepared.timestamp = op->claim->timestamp = op->timestamp;
+    step.step_case = TXN__STEP(PREPARED);
+    step.prepared = &prepared;
+    txn__step_put(&step, &flight->steps);
+    op->standing = TXN__STANDING(PREPARED);
+    op->claim->state = TXN__CLAIM_FLYING;
+    op->claim = NULL;
+    ch_count(lead->shard->metrics->prepares, 1);
+    ch_sim_probe(lead->env, "txlayer share prepared");
+}
+
+static CH_WAITS void enter_decided(struct txn__lead *lead, struct txn__flight *flight,
+                                   struct txn__claim *claim)
+{
+    txn__decided decided = STRATA__TXLAYER__V1__DECIDED__INIT;
+    txn__step step = STRATA__TXLAYER__V1__STEP__INIT;
+    TAILQ_REMOVE(&lead->decided, claim, decided_link);
+    decided.attempt = claim->op->attempt->id;
+    decided.database = claim->op->database;
+    decided.timestamp = claim->decision;
+    step.step_case = TXN__STEP(DECIDED);
+    step.decided = &decided;
+    txn__step_put(&step, &flight->steps);
+    flight->decides = true;
+    txn__oracle_learn(&lead->oracle, claim->decision);
+    if (claim->decision)
+        enter(lead, flight, claim->op, &claim->txn, claim->decision);
+}
+
+static CH_WAITS void accept(struct txn__lead *lead, struct txn__flight *flight, struct txn__op *op)
+{
+    if (!op->stamped) {
+        op->timestamp = txn__oracle_commit(&lead->oracle, txn__lead_now(lead));
+        lower(&flight->least_own, op->timestamp);
+        lower(&flight->least, op->timestamp);
+    }
+    if (op->claim)
+        prepare(lead, flight, op);
+    else
+        enter(lead, flight, op->request, &op->txn, op->timestamp);
+    fly(flight, op);
 }
 
 static bool adds(const struct txn__logged *txn)
@@ -164,11 +212,17 @@ static bool has_no_space(const struct txn__lead *lead, const struct txn__op *op)
 static CH_WAITS void judge(struct txn__lead *lead, struct txn__flight *flight, struct txn__op *op,
                            struct base_arena *arena)
 {
-    uint64_t now = txn__lead_now(lead);
     struct base_status status = BASE_STATUS_OK;
     op->state = TXN__OP_JUDGED;
     if (repeated(lead, op))
         return;
+    if (op->claim && op->request->attempt->number <= lead->fence) {
+        op->standing = TXN__STANDING(REFUSED);
+        txn__op_finish(op, 0, status);
+        return;
+    }
+    if (op->stamped) /* reads no longer find it in the queue */
+        lower(&flight->least, op->timestamp);
     if (has_no_space(lead, op)) {
         txn__op_finish(op, 0, base_status_copy(&lead->full));
         return;
@@ -176,14 +230,20 @@ static CH_WAITS void judge(struct txn__lead *lead, struct txn__flight *flight, s
     if (op->keys_read_count || op->request->n_read_ranges) {
         status = check_conflicts(lead, op, arena);
         if (!base_failed(status)) /* last, because the floor may have risen meanwhile */
-            status = too_old(lead, op->request);
+            status = too_old(lead, op);
     }
     if (!base_failed(status)) {
-        enter(lead, flight, op, now);
+        accept(lead, flight, op);
         return;
     }
     ch_count(lead->shard->metrics->aborts, status.code == BASE_ABORTED);
     txn__op_finish(op, 0, status);
+}
+
+static bool has_room(const struct txn__flight *flight)
+{
+    return flight->txn_count < TXN__BATCH_TXNS_MAX &&
+           flight->body.len + flight->steps.len < TXN__BATCH_BYTES_MAX;
 }
 
 /* Makes one batch of the queued commits. Each counts as under way as soon as it has a timestamp, so
@@ -194,31 +254,34 @@ static CH_WAITS void make_batch(struct txn__lead *lead)
     struct base_arena arena;
     struct txn__op *op;
     base_arena_init(&arena);
-    while ((op = TAILQ_FIRST(&lead->queue)) && flight->txn_count < TXN__BATCH_TXNS_MAX &&
-           flight->body.len < TXN__BATCH_BYTES_MAX) {
-        TAILQ_REMOVE(&lead->queue, op, link);
-        lead->queue_bytes -= op->bytes;
+    flight->steps = lead->steps;
+    lead->steps = (struct base_buf){ 0 };
+    while (has_room(flight) && !TAILQ_EMPTY(&lead->decided))
+        enter_decided(lead, flight, TAILQ_FIRST(&lead->decided));
+    while (has_room(flight) && (op = txn__lanes_next(lead, false))) {
+        txn__lane_remove(op);
         judge(lead, flight, op, &arena);
         base_arena_reset(&arena);
     }
     base_arena_free(&arena);
     if (lead->closed)
         return txn__ops_gone(lead, &flight->ops);
-    if (flight->txn_count || lead->touch) {
+    if (flight->txn_count || flight->steps.len || lead->touch) {
         if (flight->txn_count)
             ch_observe(lead->shard->metrics->batch_txns, flight->txn_count);
         txn__log_launch(lead, flight);
         return;
     }
     txn__flight_end(lead, flight);
-    ch_cond_broadcast(&lead->changed); /* reads may have waited for it */
+    ch_cond_broadcast(&lead->changed);     /* reads may have waited for it */
+    ch_cond_broadcast(&lead->commit_cond); /* and stampers */
 }
 
 static bool may_make(const struct txn__lead *lead)
 {
-    return lead->touch || (!TAILQ_EMPTY(&lead->queue) && lead->flight_count < TXN__FLIGHT_MAX &&
-                           (txn__rows_unapplied(lead->rows) < TXN__UNAPPLIED_BYTES_MAX ||
-                            base_failed(lead->full)));
+    bool room = lead->flight_count < TXN__FLIGHT_MAX;
+    return lead->touch || txn__lanes_next(lead, !room) ||
+           (room && (lead->steps.len || !TAILQ_EMPTY(&lead->decided)));
 }
 
 static void run_committer(void *arg)
@@ -241,37 +304,34 @@ struct base_status txn__commit_start(struct txn__lead *lead)
 
 void txn__commit_refuse(struct txn__lead *lead)
 {
-    struct txn__op *op;
-    while ((op = TAILQ_FIRST(&lead->queue))) {
-        TAILQ_REMOVE(&lead->queue, op, link);
-        lead->queue_bytes -= op->bytes;
-        txn__op_finish(op, 0,
-                       base_status_make(BASE_RESOURCE_EXHAUSTED,
-                                        "no space: the disk of the log of shard %u is full; delete "
-                                        "other files there",
-                                        lead->shard->index));
-    }
+    txn__lanes_fail(
+        lead, base_status_make(
+                  BASE_RESOURCE_EXHAUSTED,
+                  "no space: the disk of the log of shard %u is full; delete other files there",
+                  lead->shard->index));
 }
 
 /* ---- callers ---- */
 
-void txn__commit_submit(struct txn__lead *lead, struct txn__op *op)
+static CH_WAITS struct base_status submit(struct txn__lead *lead, struct txn__op *op,
+                                          ch_time deadline)
+{
+    if (op->request->attempt || op->request->map)
+        BASE_TRY(txn__attempt_check(lead, op->request->attempt));
+    BASE_TRY(txn__claims_admit(lead, op, deadline));
+    if (lead->closed)
+        return txn__lead_gone(lead);
+    if (op->standing == TXN__STANDING(BUSY))
+        return BASE_STATUS_OK;
+    return txn__lane_push(txn__lane_of(lead, op->txn.database), op);
+}
+
+void txn__commit_submit(struct txn__lead *lead, struct txn__op *op, ch_time deadline)
 {
     ch_done_init(&op->done);
-    if (lead->closed) {
-        txn__op_finish(op, 0, txn__lead_gone(lead));
-    } else if (lead->queue_bytes + op->bytes > TXN__QUEUE_BYTES_MAX && lead->queue_bytes) {
-        struct base_status status =
-            base_status_make(BASE_RESOURCE_EXHAUSTED,
-                             "%zu bytes of commits wait for the log and the data table of shard %u",
-                             lead->queue_bytes, lead->shard->index);
-        txn__op_finish(op, 0, base_status_retry_in(status, TXN__QUEUE_RETRY_MS));
-    } else {
-        op->state = TXN__OP_QUEUED;
-        lead->queue_bytes += op->bytes;
-        TAILQ_INSERT_TAIL(&lead->queue, op, link);
-        ch_cond_signal(&lead->commit_cond);
-    }
+    struct base_status status = submit(lead, op, deadline);
+    if (op->state != TXN__OP_QUEUED)
+        txn__op_finish(op, 0, status);
 }
 
 void txn__commit_wait(struct txn__lead *lead, struct txn__op *op, ch_time deadline)
@@ -283,8 +343,8 @@ void txn__commit_wait(struct txn__lead *lead, struct txn__op *op, ch_time deadli
         return;
     bool queued = op->state == TXN__OP_QUEUED;
     if (queued) {
-        TAILQ_REMOVE(&lead->queue, op, link);
-        lead->queue_bytes -= op->bytes;
+        txn__lane_remove(op);
+        ch_cond_broadcast(&lead->commit_cond); /* the next one may be smaller */
     } else {
         TAILQ_REMOVE(&op->flight->ops, op, link);
     }

@@ -1,7 +1,8 @@
 /* copy.c: how a zone gets what was committed before it came, or while it was away for too long:
- * README.md, zones. Its delegate reads all databases of the shard from the leader, page by page.
- * Each page is a strong read of its own. Everything newer comes through the log. A row is written
- * with the timestamp of its commit, so it does not matter which of the two writes it first.
+ * README.md, zones. Its delegate reads all databases of the shard from another zone, page by page.
+ * It reads the whole of a spread one, because rows do not say whose they are. Each page is a strong
+ * read of its own. Everything newer comes through the log. A row is written with the timestamp of
+ * its commit, so it does not matter which of the two writes it first.
  *
  * A zone that was away still has rows whose deletes it has missed. So the delegate also reads each
  * page's range in its own table, and deletes what the page lacks (Z5).
@@ -10,18 +11,13 @@
 #include "base/codec.h"
 #include "chassis/log.h"
 #include "chassis/trouble.h"
-#include "lead.h"
-#include "memory/database.h"
-#include "strata/txlayer/v1/txlayer.strata.h"
+#include "lanes.h"
 
 enum {
     PAGE_MS = 10000,
     LOOK_MS = 1000,    /* between two looks at whether the zone is complete */
     DATABASES_MAX = 64 /* of one answer */
 };
-
-#define METHOD(name) \
-    (&strata__txlayer__v1__tx_layer__service.methods[STRATA__TXLAYER__V1__TX_LAYER__##name])
 
 struct copy {
     struct txn__lead *lead;
@@ -32,28 +28,22 @@ struct copy {
     uint64_t rows;
 };
 
-/* Waits until the zone's data table has all that this member has taken from the log by now. */
-static CH_WAITS struct base_status wait_written(struct txn__lead *lead, ch_time deadline)
-{
-    uint64_t index = lead->shard->whole;
-    while (txn__shard_written(lead->shard) < index) {
-        if (lead->closed)
-            return txn__lead_gone(lead);
-        if (ch_now(lead->env) >= deadline ||
-            ch_sleep_until(lead->env, ch_in(lead->env, 10 * CH_MS)) == CH_CANCELLED)
-            return base_status_make(BASE_UNAVAILABLE, "the data table of zone %s is behind",
-                                    lead->shard->zone);
-    }
-    return BASE_STATUS_OK;
-}
-
-/* The shard's first database behind *name in the zone's data table. Empty: there is none. */
-static CH_WAITS struct base_status next_own(struct txn__shard *shard, ch_time deadline,
+/* The shard's first database behind *name. Empty: there is none. `owned`: it need not be the
+ * database's first shard. A spread database may have all its rows in other shards' memory. */
+static CH_WAITS struct base_status next_own(struct txn__shard *shard, bool owned, ch_time deadline,
                                             struct base_arena *arena, struct base_bytes *name)
 {
+    struct base_bytes after = *name;
     do
         BASE_TRY(txn__data_next_database(shard->tables, *name, deadline, arena, name));
-    while (name->len && txn__shard_of(*name, (uint32_t)shard->config->shards) != shard->index);
+    while (name->len && !txn__shard_is_first(shard, *name));
+    for (const struct txn__mapped *at = shard->agreed.mapped; at; at = at->hh.next) {
+        struct base_bytes spread = ch_bytes_of(at->database->name);
+        if ((owned ? txn__map_has(at->database->map, shard->index)
+                   : txn__shard_is_first(shard, spread)) &&
+            base_bytes_cmp(after, spread) < 0 && (!name->len || base_bytes_cmp(spread, *name) < 0))
+            *name = base_bytes_dup(arena, spread);
+    }
     return BASE_STATUS_OK;
 }
 
@@ -107,38 +97,26 @@ static CH_WAITS struct base_status load_mark(struct copy *copy)
 
 /* ---- pages ---- */
 
-static CH_WAITS struct base_status call_leader(struct copy *copy, const struct ch_method *method,
-                                               const void *request, struct base_arena *arena,
-                                               void **reply)
-{
-    struct txn__shard *shard = copy->lead->shard;
-    struct ch_call_options options = { .deadline = ch_in(shard->env, PAGE_MS * CH_MS) };
-    const char *leader = con_log_leader(shard->log);
-    if (!*leader)
-        return base_status_make(BASE_UNAVAILABLE, "the shard has no leader now");
-    BASE_TRY(
-        ch_client_call(txn__peer(shard->peers, leader), method, request, &options, arena, reply));
-    const Strata__Txlayer__V1__Outcome *outcome =
-        *(Strata__Txlayer__V1__Outcome **)((uint8_t *)*reply + method->reply->fields[0].offset);
-    return outcome->code == BASE_OK
-               ? BASE_STATUS_OK
-               : base_status_make(outcome->not_leader ? BASE_UNAVAILABLE
-                                                      : (enum base_code)outcome->code,
-                                  "%.*s", BASE_FMT(ch_bytes_of(outcome->text)));
-}
-
 /* Goes to the next database, or ends the copy. */
 static CH_WAITS struct base_status next_database(struct copy *copy, struct base_arena *arena)
 {
     Strata__Txlayer__V1__ListDatabasesRequest request =
         STRATA__TXLAYER__V1__LIST_DATABASES_REQUEST__INIT;
+    struct txn__shard *shard = copy->lead->shard;
+    struct ch_call_options options = { .deadline = ch_in(shard->env, PAGE_MS * CH_MS) };
+    const char *leader = con_log_leader(shard->log);
     Strata__Txlayer__V1__ListDatabasesReply *reply;
-    request.shard = copy->lead->shard->index;
+    if (!*leader)
+        return base_status_make(BASE_UNAVAILABLE, "the shard has no leader now");
+    request.shard = shard->index;
+    request.owned = true;
     request.after = ch_data_of(base_buf_bytes(&copy->database));
-    BASE_TRY(call_leader(copy, METHOD(LIST_DATABASES), &request, arena, (void **)&reply));
+    BASE_TRY(ch_client_call(txn__peer(shard->peers, leader), TXN__METHOD(LIST_DATABASES), &request,
+                            &options, arena, (void **)&reply));
+    BASE_TRY(txn__outcome_status(reply->outcome));
     struct base_bytes name =
         base_buf_bytes(&copy->database); /* the leader may have no trace of it */
-    BASE_TRY(next_own(copy->lead->shard, ch_in(copy->lead->env, PAGE_MS * CH_MS), arena, &name));
+    BASE_TRY(next_own(shard, true, ch_in(copy->lead->env, PAGE_MS * CH_MS), arena, &name));
     if (reply->n_databases &&
         (!name.len || base_bytes_cmp(ch_bytes_of(reply->databases[0]), name) < 0))
         name = ch_bytes_of(reply->databases[0]);
@@ -171,15 +149,14 @@ static CH_WAITS struct base_status put(struct txn__lead *lead, const struct txn_
 
 /* Deletes the rows that this zone has in the page's range and the page lacks. Where the zone has
  * more there than one read brings, it cuts the page short. */
-static CH_WAITS struct base_status delete_others(struct copy *copy,
-                                                 Strata__Txlayer__V1__ScanReply *page,
+static CH_WAITS struct base_status delete_others(struct copy *copy, struct txn_page *page,
                                                  struct base_arena *arena)
 {
     struct txn__lead *lead = copy->lead;
     struct base_bytes database = base_buf_bytes(&copy->database);
     struct txn__data_range range = {
         .from = txn__full_key_in(arena, database, base_buf_bytes(&copy->start)),
-        .to = page->more ? txn__full_key_in(arena, database, ch_bytes_of(page->next))
+        .to = page->more ? txn__full_key_in(arena, database, page->next)
                          : txn__full_end_in(arena, database, BASE_BYTES_EMPTY),
         .timestamp = page->read_at,
         .rows_max = TXN__PAGE_LOOKS,
@@ -197,46 +174,43 @@ static CH_WAITS struct base_status delete_others(struct copy *copy,
     struct txn__logged_write *deletes = BASE_NEW_ARRAY(arena, struct txn__logged_write, count);
     for (size_t i = 0; i < count; i++) {
         key = base_bytes(rows[i].key.data + database.len + 1, rows[i].key.len - database.len - 1);
-        while (passed < page->n_rows &&
-               base_bytes_cmp(ch_bytes_of(page->rows[passed]->key), key) <= 0)
+        while (passed < page->count && base_bytes_cmp(page->rows[passed].key, key) <= 0)
             passed++;
-        if (!rows[i].seen.found ||
-            (passed && base_bytes_eq(ch_bytes_of(page->rows[passed - 1]->key), key)))
+        if (!rows[i].seen.found || (passed && base_bytes_eq(page->rows[passed - 1].key, key)))
             continue;
         deletes[i] = (struct txn__logged_write){ .is_delete = true, .key = key };
         cells[gone++] = (struct txn__cell_write){ database, page->read_at, &deletes[i] };
     }
     if (!complete) {
-        page->n_rows = passed;
+        page->count = passed;
         page->more = true;
-        page->next = ch_data_of(txn__place(arena, key, false, true));
+        page->next = txn__place(arena, key, false, true);
     }
     return put(lead, cells, gone);
 }
 
 static CH_WAITS struct base_status copy_page(struct copy *copy, struct base_arena *arena)
 {
-    Strata__Txlayer__V1__ScanRequest request = STRATA__TXLAYER__V1__SCAN_REQUEST__INIT;
-    Strata__Txlayer__V1__ScanReply *reply;
-    request.database = ch_data_of(base_buf_bytes(&copy->database));
-    request.start = ch_data_of(base_buf_bytes(&copy->start));
-    BASE_TRY(call_leader(copy, METHOD(SCAN), &request, arena, (void **)&reply));
+    struct txn_scan scan = { .start = base_buf_bytes(&copy->start) };
+    struct txn_page page;
+    BASE_TRY(txn_scan(copy->lead->shard->client,
+                      base_bytes_cstr(arena, base_buf_bytes(&copy->database)), 0, &scan,
+                      ch_in(copy->lead->env, PAGE_MS * CH_MS), arena, &page));
     if (copy->missed)
-        BASE_TRY(delete_others(copy, reply, arena));
-    struct txn__cell_write *cells = BASE_NEW_ARRAY(arena, struct txn__cell_write, reply->n_rows);
-    struct txn__logged_write *writes =
-        BASE_NEW_ARRAY(arena, struct txn__logged_write, reply->n_rows);
-    for (size_t i = 0; i < reply->n_rows; i++) {
-        writes[i] = (struct txn__logged_write){ .key = ch_bytes_of(reply->rows[i]->key),
-                                                .value = ch_bytes_of(reply->rows[i]->value) };
+        BASE_TRY(delete_others(copy, &page, arena));
+    struct txn__cell_write *cells = BASE_NEW_ARRAY(arena, struct txn__cell_write, page.count);
+    struct txn__logged_write *writes = BASE_NEW_ARRAY(arena, struct txn__logged_write, page.count);
+    for (size_t i = 0; i < page.count; i++) {
+        writes[i] =
+            (struct txn__logged_write){ .key = page.rows[i].key, .value = page.rows[i].value };
         cells[i] = (struct txn__cell_write){ base_buf_bytes(&copy->database),
-                                             reply->rows[i]->timestamp, &writes[i] };
+                                             page.rows[i].timestamp, &writes[i] };
     }
-    BASE_TRY(put(copy->lead, cells, reply->n_rows));
-    copy->rows += reply->n_rows;
-    copy->inside = reply->more;
+    BASE_TRY(put(copy->lead, cells, page.count));
+    copy->rows += page.count;
+    copy->inside = page.more;
     base_buf_clear(&copy->start);
-    base_buf_put_bytes(&copy->start, ch_bytes_of(reply->next));
+    base_buf_put_bytes(&copy->start, page.next);
     return save_mark(copy, false);
 }
 
@@ -263,7 +237,7 @@ static CH_WAITS struct base_status begin(struct copy *copy)
     struct ch_env *env = copy->lead->env;
     if (copy->missed) {
         (void)!ch_sleep_until(env, ch_in(env, (TXN__FRESH_MS + TXN__TABLE_CALL_MS) * CH_MS));
-        BASE_TRY(wait_written(copy->lead, ch_in(env, PAGE_MS * CH_MS)));
+        BASE_TRY(txn__apply_await(copy->lead, false, ch_in(env, PAGE_MS * CH_MS)));
     }
     return load_mark(copy);
 }
@@ -310,16 +284,16 @@ struct base_status txn__copy_start(struct txn__lead *lead)
 
 /* ---- the leader's part ---- */
 
-struct base_status txn__copy_list(struct txn__lead *lead, struct base_bytes after, ch_time deadline,
-                                  struct base_arena *arena,
+struct base_status txn__copy_list(struct txn__lead *lead, struct base_bytes after, bool owned,
+                                  ch_time deadline, struct base_arena *arena,
                                   Strata__Txlayer__V1__ListDatabasesReply *reply)
 {
     struct base_bytes name = after;
     reply->databases = BASE_NEW_ARRAY(arena, ProtobufCBinaryData, DATABASES_MAX);
     /* Else a database that is only in memory would be in no list. */
-    BASE_TRY(wait_written(lead, deadline));
+    BASE_TRY(txn__apply_await(lead, false, deadline));
     while (reply->n_databases < DATABASES_MAX) {
-        BASE_TRY(next_own(lead->shard, deadline, arena, &name));
+        BASE_TRY(next_own(lead->shard, owned, deadline, arena, &name));
         if (!name.len)
             break;
         reply->databases[reply->n_databases++] = ch_data_of(name);

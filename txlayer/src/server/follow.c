@@ -6,8 +6,7 @@
 #include <stdlib.h>
 
 #include "chassis/trace.h"
-#include "lead.h"
-#include "strata/txlayer/v1/txlayer.strata.h"
+#include "lanes.h"
 
 enum {
     ASK_MS = 500,   /* then there may be another leader */
@@ -23,8 +22,9 @@ static uint64_t behind(const struct txn__shard *shard)
 }
 
 /* `copied`: NULL, or the entry up to which the zone has copied what it had missed. */
-static CH_WAITS struct base_status ask(struct txn__lead *lead, uint64_t at, const uint64_t *copied,
-                                       ch_time deadline, uint64_t *timestamp, uint64_t *index)
+static CH_WAITS struct base_status ask(struct txn__lead *lead, struct base_bytes database,
+                                       uint64_t at, const uint64_t *copied, ch_time deadline,
+                                       uint64_t *timestamp, uint64_t *index)
 {
     struct txn__shard *shard = lead->shard;
     const char *leader = con_log_leader(shard->log);
@@ -35,6 +35,7 @@ static CH_WAITS struct base_status ask(struct txn__lead *lead, uint64_t at, cons
     Strata__Txlayer__V1__FollowRequest request = STRATA__TXLAYER__V1__FOLLOW_REQUEST__INIT;
     struct ch_call_options options = { .deadline = deadline, .no_retry = true };
     request.shard = shard->index;
+    request.database = ch_data_of(database);
     request.timestamp = at;
     request.member = ch_data_str(shard->self);
     request.written = txn__shard_written(shard);
@@ -42,14 +43,10 @@ static CH_WAITS struct base_status ask(struct txn__lead *lead, uint64_t at, cons
     request.copied = copied != NULL;
     request.missed = copied ? *copied : 0;
     base_arena_init(&arena);
-    struct base_status status = ch_client_call(
-        txn__peer(shard->peers, leader),
-        &strata__txlayer__v1__tx_layer__service.methods[STRATA__TXLAYER__V1__TX_LAYER__FOLLOW],
-        &request, &options, &arena, (void **)&reply);
-    if (!base_failed(status) && reply->outcome->code != BASE_OK)
-        status = base_status_make(reply->outcome->not_leader ? BASE_UNAVAILABLE
-                                                             : (enum base_code)reply->outcome->code,
-                                  "%.*s", BASE_FMT(ch_bytes_of(reply->outcome->text)));
+    struct base_status status = ch_client_call(txn__peer(shard->peers, leader), TXN__METHOD(FOLLOW),
+                                               &request, &options, &arena, (void **)&reply);
+    if (!base_failed(status))
+        status = txn__outcome_status(reply->outcome);
     if (!base_failed(status)) {
         *timestamp = reply->timestamp;
         *index = reply->index;
@@ -70,15 +67,15 @@ static CH_WAITS struct base_status wait_taken(struct txn__lead *lead, uint64_t i
     return lead->closed ? txn__lead_gone(lead) : BASE_STATUS_OK;
 }
 
-static CH_WAITS struct base_status ask_for_all(struct txn__lead *lead, ch_time deadline)
+static CH_WAITS struct base_status ask_for_all(struct txn__lead *lead,
+                                               struct txn__following *following, ch_time deadline)
 {
-    struct txn__following *following = &lead->following;
     uint64_t number = ++following->begun, timestamp, index;
     ch_time since = ch_now(lead->env);
     ch_time until = since + ASK_MS * CH_MS;
     following->asking = true;
-    struct base_status status =
-        ask(lead, 0, NULL, until < deadline ? until : deadline, &timestamp, &index);
+    struct base_status status = ask(lead, following->database, 0, NULL,
+                                    until < deadline ? until : deadline, &timestamp, &index);
     following->asking = false;
     if (!base_failed(status)) {
         following->answered = number;
@@ -94,15 +91,15 @@ static CH_WAITS struct base_status ask_for_all(struct txn__lead *lead, ch_time d
     return status;
 }
 
-struct base_status txn__follow_now(struct txn__lead *lead, ch_time deadline, uint64_t *timestamp)
+struct base_status txn__follow_now(struct txn__lead *lead, struct txn__following *following,
+                                   ch_time deadline, uint64_t *timestamp)
 {
-    struct txn__following *following = &lead->following;
     uint64_t wanted = following->begun + 1; /* a question that is under way may be too old */
     while (following->answered < wanted) {
         if (lead->closed)
             return txn__lead_gone(lead);
         if (!following->asking) {
-            BASE_TRY(ask_for_all(lead, deadline));
+            BASE_TRY(ask_for_all(lead, following, deadline));
             continue;
         }
         enum ch_outcome outcome =
@@ -117,21 +114,24 @@ struct base_status txn__follow_now(struct txn__lead *lead, ch_time deadline, uin
     return BASE_STATUS_OK;
 }
 
-struct base_status txn__follow_at(struct txn__lead *lead, uint64_t timestamp, ch_time deadline)
+struct base_status txn__follow_at(struct txn__lead *lead, struct txn__following *following,
+                                  uint64_t timestamp, ch_time deadline)
 {
-    struct txn__following *following = &lead->following;
     uint64_t index, now;
-    if (following->decided < lead->shard->closed)
+    if (!following->database.len && following->decided < lead->shard->closed)
         following->decided = lead->shard->closed;
     if (timestamp <= following->decided)
         return BASE_STATUS_OK;
     /* For the past, one question is enough for many reads. */
     if (timestamp + PAST_MS * 1000 < txn__lead_now(lead))
-        BASE_TRY(txn__follow_now(lead, deadline, &now));
+        BASE_TRY(txn__follow_now(lead, following, deadline, &now));
     if (timestamp <= following->decided)
         return BASE_STATUS_OK;
-    BASE_TRY(ask(lead, timestamp, NULL, deadline, &timestamp, &index));
-    return wait_taken(lead, index, deadline);
+    BASE_TRY(ask(lead, following->database, timestamp, NULL, deadline, &timestamp, &index));
+    BASE_TRY(wait_taken(lead, index, deadline));
+    if (following->decided < timestamp)
+        following->decided = timestamp;
+    return BASE_STATUS_OK;
 }
 
 struct base_status txn__follow_confirm(struct txn__lead *lead, ch_time deadline)
@@ -139,14 +139,14 @@ struct base_status txn__follow_confirm(struct txn__lead *lead, ch_time deadline)
     uint64_t timestamp;
     if (lead->following.answered &&
         ch_now(lead->env) - lead->following.since < TXN__FRESH_MS * CH_MS)
-        return BASE_STATUS_OK;
-    return txn__follow_now(lead, deadline, &timestamp);
+        return wait_taken(lead, lead->following.index, deadline);
+    return txn__follow_now(lead, &lead->following, deadline, &timestamp);
 }
 
 struct base_status txn__follow_copied(struct txn__lead *lead, uint64_t missed, ch_time deadline)
 {
     uint64_t timestamp, index;
-    return ask(lead, 0, &missed, deadline, &timestamp, &index);
+    return ask(lead, BASE_BYTES_EMPTY, 0, &missed, deadline, &timestamp, &index);
 }
 
 /* ---- connections ---- */

@@ -174,7 +174,7 @@ static void get_from_memory(struct txn__lead *lead, struct txn__get *get, struct
         get->result->values[i] = &values[i];
         base_buf_clear(&key);
         txn__full_key(database, ch_bytes_of(get->op->keys[i]->key), &key);
-        if (txn__rows_get(lead->rows, base_buf_bytes(&key), get->timestamp, &seen)) {
+        if (txn__rows_get(lead->rows, base_buf_bytes(&key), get->timestamp, get->since, &seen)) {
             values[i].unread = !take(get, seen.found ? seen.value.len : 0, left);
             if (!values[i].unread)
                 put_value(&values[i], &seen, arena);
@@ -200,23 +200,36 @@ static struct base_status check_get(const Strata__Txlayer__V1__GetOp *op)
     return BASE_STATUS_OK;
 }
 
+/* `strong`: NULL, or an earlier strong get of the message. */
+static CH_WAITS struct base_status settle(struct txn__lead *lead, struct txn__get *get,
+                                          const struct txn__get *strong, ch_time deadline)
+{
+    const Strata__Txlayer__V1__GetOp *op = get->op;
+    struct txn__reading reading = { .database = ch_bytes_of(op->database),
+                                    .to = op->to,
+                                    .alone = op->n_keys > 0,
+                                    .timestamp = op->timestamp,
+                                    .keys = op->keys,
+                                    .key_count = op->n_keys };
+    BASE_TRY(check_get(op));
+    if (!op->timestamp && strong &&
+        base_bytes_eq(ch_bytes_of(strong->op->database), reading.database))
+        reading.timestamp = strong->timestamp;
+    BASE_TRY(txn__read_begin(lead, &reading, deadline));
+    get->timestamp = reading.timestamp;
+    get->since = reading.since;
+    return op->timestamp ? txn__history_check(lead, reading.database, op->timestamp, deadline)
+                         : BASE_STATUS_OK;
+}
+
 static CH_WAITS void settle_all(struct txn__lead *lead, struct txn__get *gets, size_t count,
                                 ch_time deadline)
 {
-    uint64_t strong = 0;
-    for (size_t i = 0; i < count; i++) {
-        struct txn__get *get = &gets[i];
-        get->status = check_get(get->op);
-        get->timestamp = get->op->timestamp ? get->op->timestamp : strong;
-        if (!base_failed(get->status) && !get->timestamp) {
-            get->status = txn__read_now(lead, deadline, &strong);
-            get->timestamp = strong;
-        } else if (!base_failed(get->status) && get->op->timestamp) {
-            get->status = txn__read_at(lead, get->timestamp, deadline);
-            if (!base_failed(get->status))
-                get->status = txn__history_check(lead, ch_bytes_of(get->op->database),
-                                                 get->timestamp, deadline);
-        }
+    const struct txn__get *strong = NULL;
+    for (struct txn__get *get = gets; get < gets + count; get++) {
+        get->status = settle(lead, get, strong, deadline);
+        if (!base_failed(get->status) && !get->op->timestamp)
+            strong = get;
     }
 }
 

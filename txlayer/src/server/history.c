@@ -5,7 +5,7 @@
  * never falls as the timestamp grows. Reads ask about the present and the sweep about the past, so
  * the sweep removes only what reads are refused. */
 #include "base/codec.h"
-#include "lead.h"
+#include "lanes.h"
 #include "message.h"
 
 enum { US_A_SECOND = 1000000 };
@@ -35,12 +35,22 @@ static struct txn_history history_of(const struct txn__seen *row, uint64_t usual
 struct base_status txn__history_at(struct txn__lead *lead, struct base_bytes database, uint64_t at,
                                    ch_time deadline, struct txn_history *history)
 {
+    Strata__Txlayer__V1__Key wanted = STRATA__TXLAYER__V1__KEY__INIT, *keys = &wanted;
+    struct txn__reading reading = { .any_map = true,
+                                    .alone = true,
+                                    .timestamp = at,
+                                    .keys = &keys,
+                                    .key_count = 1,
+                                    .lane = txn__lane_if_spread(lead, database) };
+    wanted.key = ch_data_of(TXN__RETENTION_KEY);
+    if (reading.lane)
+        BASE_TRY(txn__settle(&reading, deadline));
     struct base_arena arena = { 0 };
     struct base_bytes key = txn__full_key_in(&arena, database, TXN__RETENTION_KEY);
     struct base_status status = lead->closed ? txn__lead_gone(lead) : BASE_STATUS_OK;
     struct txn__seen row = { 0 };
     size_t got;
-    if (!base_failed(status) && !txn__rows_get(lead->rows, key, at, &row)) /* R3 */
+    if (!base_failed(status) && !txn__rows_get(lead->rows, key, at, reading.since, &row)) /* R3 */
         status = txn__data_get(lead->shard->tables, at, &key, 1, TXN_VALUE_MAX, deadline, &arena,
                                &row, &got);
     *history = history_of(&row, usual_us(lead), at);
@@ -53,9 +63,10 @@ struct base_status txn__history_check(struct txn__lead *lead, struct base_bytes 
 {
     uint64_t now = lead->delegate ? lead->following.decided : lead->oracle.last, held;
     struct txn_history history;
+    now = lead->shard->closed > now ? lead->shard->closed : now;
     if (timestamp >= before(now, usual_us(lead)))
         return BASE_STATUS_OK;
-    BASE_TRY(txn__read_now(lead, deadline, &now));
+    BASE_TRY(txn__read_timestamp(lead, database, deadline, &now));
     BASE_TRY(txn__history_at(lead, database, now, deadline, &history));
     if (timestamp < history.earliest) {
         BASE_TRY(txn__holds_oldest(lead->shard, &held));

@@ -6,6 +6,7 @@
  * prefers the shards s with s mod n = i. A leader that another member is preferred to hands the
  * shard over after a while. */
 #include "chassis/event.h"
+#include "lanes.h"
 #include "server.h"
 #include "chassis/log.h"
 #include "chassis/trouble.h"
@@ -32,11 +33,12 @@ static bool is_complete(struct txn__shard *shard, const char *name)
     return zone ? zone->complete : !shard->zones.count;
 }
 
-/* The zone that should have the leader: that of most commits since the last look. */
+/* The zone that should have the leader: that of a spread database's first shard, or else
+ * that of most commits since the last look. */
 static const char *preferred_zone(struct txn__lead *lead)
 {
     struct txn__shard *shard = lead->shard;
-    const char *zone = shard->zone;
+    const char *zone = shard->zone, *spread = txn__balancer_zone(lead);
     uint64_t all = 0;
     for (size_t i = 0; i < shard->zones.count; i++)
         all += lead->commits_of[i];
@@ -45,7 +47,7 @@ static const char *preferred_zone(struct txn__lead *lead)
             zone = shard->zones.at[i].name;
         lead->commits_of[i] = 0;
     }
-    return zone;
+    return spread ? spread : zone;
 }
 
 /* The member that should lead the shard: one of `zone`; NULL: of any zone that can. 0: this one, or
@@ -119,6 +121,10 @@ static CH_WAITS void serve_term(struct txn__shard *shard)
     ch_cond_broadcast(&shard->turn);
     if (!base_failed(status) && !lead->delegate)
         status = txn__commit_start(lead);
+    if (!base_failed(status) && !lead->delegate)
+        status = txn__resolver_start(lead);
+    if (!base_failed(status) && !lead->delegate)
+        status = txn__balancer_start(lead);
     if (!base_failed(status))
         status = lead->delegate ? txn__copy_start(lead) : txn__zones_start(lead);
     if (!base_failed(status))

@@ -1,10 +1,11 @@
 /* lead.c: see lead.h. */
-#include "lead.h"
+#include "lanes.h"
 
 #include <stdio.h>
 #include <stdlib.h>
 
 #include "chassis/log.h"
+#include "chassis/trace.h"
 #include "chassis/trouble.h"
 
 void txn__metrics_init(struct ch_env *env, struct txn__metrics *metrics)
@@ -29,6 +30,14 @@ void txn__metrics_init(struct ch_env *env, struct txn__metrics *metrics)
                                  "rows whose old versions were removed");
     metrics->gap_skips = ch_counter(env, "strata_txlayer_gap_skips_total", "",
                                     "times a scan jumped over deleted rows");
+    metrics->prepares = ch_counter(env, "strata_txlayer_prepares_total", "",
+                                   "shares of commits over several shards");
+    metrics->resolved = ch_counter(env, "strata_txlayer_resolved_total", "",
+                                   "such commits that a shard finished for their client");
+    metrics->stamps = ch_counter(env, "strata_txlayer_stamp_requests_total", "",
+                                 "requests for timestamps to a database's first shard");
+    metrics->maps = ch_counter(env, "strata_txlayer_map_changes_total", "",
+                               "changes that leaders made to maps of entity groups");
     metrics->log_ns =
         ch_histogram(env, "strata_txlayer_log_ns", "", "from making an entry to its decision");
     metrics->batch_txns = ch_histogram(env, "strata_txlayer_batch_transactions", "",
@@ -52,6 +61,7 @@ struct txn__lead *txn__lead_new(struct txn__shard *shard)
     snprintf(lead->logging, sizeof(lead->logging), "log of shard %u", shard->index);
     snprintf(lead->applying, sizeof(lead->applying), "applying of shard %u", shard->index);
     snprintf(lead->copying, sizeof(lead->copying), "copying of shard %u", shard->index);
+    snprintf(lead->resolving, sizeof(lead->resolving), "deciding in shard %u", shard->index);
     ch_cond_init(&lead->changed);
     ch_cond_init(&lead->over);
     ch_cond_init(&lead->apply_cond);
@@ -60,10 +70,12 @@ struct txn__lead *txn__lead_new(struct txn__shard *shard)
     ch_sem_init(&lead->passing, 1);
     ch_gate_init(&lead->gate, lead->env, "txn lead");
     TAILQ_INIT(&lead->flights);
-    TAILQ_INIT(&lead->queue);
+    TAILQ_INIT(&lead->turns);
+    TAILQ_INIT(&lead->decided);
     lead->flying = txn__ids_new(TXN__IDS_MAX);
     lead->locks = txn__locks_new(TXN__LOCK_BYTES_MAX);
     txn__oracle_init(&lead->oracle, shard->limit, ch_wall_us(lead->env), ch_now(lead->env));
+    txn__claims_load(lead);
     return lead;
 }
 
@@ -71,6 +83,8 @@ static CH_WAITS void take_transaction(struct txn__lead *lead, const struct txn__
                                       bool unwritten, struct txn__version **versions)
 {
     struct base_buf key = { 0 };
+    if (unwritten && !lead->delegate)
+        txn__lane_count(lead, txn);
     for (size_t w = 0; w < txn->write_count; w++) {
         const struct txn__logged_write *write = &txn->writes[w];
         base_buf_clear(&key);
@@ -122,6 +136,9 @@ void txn__lead_unref(struct txn__lead *lead)
     BASE_ASSERT(lead->closed && lead->gate.inside == 0);
     while ((flight = TAILQ_FIRST(&lead->flights)))
         txn__flight_end(lead, flight);
+    while (lead->lanes)
+        txn__lane_free(lead->lanes);
+    base_buf_free(&lead->steps);
     txn__locks_free(lead->locks);
     txn__ids_free(lead->flying);
     txn__conflict_free(lead->conflict);
@@ -158,12 +175,8 @@ void txn__lead_close(struct txn__lead *lead, struct base_status why)
     lead->why = why;
     ch_trouble_over(lead->env, lead->logging);
     ch_trouble_over(lead->env, lead->applying);
-    struct txn__op *op;
     struct txn__flight *flight;
-    while ((op = TAILQ_FIRST(&lead->queue))) {
-        TAILQ_REMOVE(&lead->queue, op, link);
-        txn__op_finish(op, 0, txn__lead_gone(lead));
-    }
+    txn__lanes_fail(lead, txn__lead_gone(lead));
     TAILQ_FOREACH(flight, &lead->flights, link)
     txn__ops_gone(lead, &flight->ops);
     ch_cond_broadcast(&lead->changed);
@@ -190,6 +203,14 @@ struct base_status txn__lead_confirm(struct txn__lead *lead, ch_time deadline)
                                 lead->shard->index);
     }
     return status;
+}
+
+struct base_status txn__lead_wait(struct txn__lead *lead, ch_time deadline, const char *what)
+{
+    enum ch_outcome outcome =
+        lead->closed ? CH_OK
+                     : CH_TRACE_WAIT("commits under way", ch_cond_wait(&lead->changed, deadline));
+    return lead->closed ? txn__lead_gone(lead) : ch_outcome_status(outcome, what);
 }
 
 uint64_t txn__lead_now(struct txn__lead *lead)

@@ -9,7 +9,8 @@
  * ends it with the term. Handlers hold a reference while they use the lead, and check `closed`
  * after every wait. The last reference frees it. Files: commit.c (conflicts, batches), log.c
  * (batches on their way through the log), apply.c (data table), read.c, get.c, scan.c, lock.c,
- * sweep.c (old versions); zones.c, follow.c, copy.c. README.md has the protocol's invariants. */
+ * sweep.c (old versions); zones.c, follow.c, copy.c. lanes.h has each database's part. README.md
+ * has the protocol's invariants. */
 #ifndef TXLAYER_LEAD_H
 #define TXLAYER_LEAD_H
 
@@ -19,7 +20,6 @@
 #include "memory/locks.h"
 #include "memory/oracle.h"
 #include "shard.h"
-#include "strata/txlayer/v1/txlayer.pb-c.h"
 
 enum {
     TXN__FLIGHT_MAX = 4, /* batches on their way through the log */
@@ -47,7 +47,9 @@ enum {
     TXN__SWEEP_ROWS = 2000, /* table rows a step */
 };
 
+struct txn__claim;
 struct txn__flight;
+struct txn__lane;
 /* A commit in progress. It lives in the memory of the fiber that waits for it. */
 struct txn__op {
     TAILQ_ENTRY(txn__op) link;
@@ -57,13 +59,18 @@ struct txn__op {
         TXN__OP_FLYING,
         TXN__OP_DONE
     } state;
+    struct txn__lane *lane;     /* when queued */
     struct txn__flight *flight; /* when flying */
+    struct txn__claim *claim;   /* owned, until the attempt is prepared */
     const Strata__Txlayer__V1__CommitOp *request;
     struct txn__logged txn; /* of the request, decoded */
     struct base_bytes *keys_read;
     size_t keys_read_count;
     size_t bytes;
+    uint64_t settled; /* of its map: the conflicts from before are with former owners */
     uint64_t timestamp;
+    bool stamped; /* the timestamp is from the database's first shard */
+    Strata__Txlayer__V1__CommitResult__Standing standing;
     uint64_t index;   /* of the entry that decided it; 0: none did */
     ch_time launched; /* that entry */
     bool repeated;    /* its id was known: it has the first outcome */
@@ -76,9 +83,13 @@ TAILQ_HEAD(txn__op_list, txn__op);
  * this member's memory. */
 struct txn__flight {
     TAILQ_ENTRY(txn__flight) link;
-    struct base_buf body;
-    uint64_t last;                  /* its last entry in the log; 0: the log lacks some */
-    uint64_t limit, ts_min, ts_max; /* of its commits, when it has any */
+    uint64_t number;
+    struct base_buf body, steps;
+    bool decides;   /* attempts */
+    uint64_t last;  /* its last entry in the log; 0: the log lacks some */
+    uint64_t limit; /* 0: it is in the making */
+    uint64_t least; /* of the timestamps of its commits and prepares; UINT64_MAX: there is none */
+    uint64_t least_own; /* the same of those that this shard has given */
     size_t txn_count;
     struct txn__op_list ops;
     ch_time launched;
@@ -87,6 +98,7 @@ TAILQ_HEAD(txn__flight_list, txn__flight);
 
 /* What a delegate knows from the leader (follow.c). Questions are numbered. */
 struct txn__following {
+    struct base_bytes database; /* empty: all that are not spread */
     uint64_t begun, answered;
     bool asking;
     ch_time since;             /* when the last answered question began */
@@ -126,21 +138,31 @@ struct txn__lead {
 
     struct txn__flight_list flights; /* in the order of the log; the last may be in the making */
     size_t flight_count;
-    struct txn__ids *flying; /* the ids of their commits. With the term they are forgotten */
-    struct txn__op_list queue;
-    size_t queue_bytes;
-    bool touch; /* the log shall have an entry, be it an empty one */
+    uint64_t flights_begun;
+    ch_time entry_time;               /* that the last one took */
+    struct txn__ids *flying;          /* the ids of their commits, each with its flight's number */
+    struct txn__lane *lanes;          /* by database */
+    TAILQ_HEAD(, txn__lane) turns;    /* those with queued commits */
+    size_t queue_bytes;               /* of all */
+    bool has_spread;                  /* some of them are */
+    TAILQ_HEAD(, txn__claim) decided; /* for the next batch, like the steps */
+    struct base_buf steps;
+    uint64_t fence;          /* as in shard->agreed, but perhaps still on its way */
+    bool measured;           /* a period of the balancer has ended, with … */
+    uint64_t server_commits; /* … so many a second in all shards of this server */
+    bool touch;              /* the log shall have an entry, be it an empty one */
     /* By the place of a zone among the shard's: the commits that came from there; and how many
      * bytes of batches it had written when it last told, by shard->bytes. */
     uint64_t commits_of[TXN__ZONES_MAX], bytes_of[TXN__ZONES_MAX];
-    struct ch_cond commit_cond; /* the committer has work */
+    struct ch_cond commit_cond; /* the committer has work, or a stamper */
 
     struct txn__place place;   /* in shard->unwritten: what is before it is in the data table */
     struct ch_cond apply_cond; /* there are decided batches */
     /* Failed: the disks of the data table are nearly full. Commits that add data get it. */
     struct base_status full;
-    bool untold;                                 /* no entry says yet how far the data table is */
-    char logging[32], applying[32], copying[32]; /* names for ch_trouble */
+    bool untold;      /* no entry says yet how far the data table is */
+    uint64_t awaited; /* somebody waits for the data table to have this entry */
+    char logging[32], applying[32], copying[32], resolving[32]; /* names for ch_trouble */
 };
 
 /* ---- lead.c ---- */
@@ -156,6 +178,9 @@ void txn__lead_close(struct txn__lead *lead, struct base_status why);
 /* After OK this member has led the shard at some moment since the call began. */
 struct base_status txn__lead_confirm(struct txn__lead *lead,
                                      ch_time deadline) CH_WAITS BASE_MUST_CHECK;
+/* Waits for lead->changed. It fails when the term is over. */
+struct base_status txn__lead_wait(struct txn__lead *lead, ch_time deadline,
+                                  const char *what) CH_WAITS BASE_MUST_CHECK;
 uint64_t txn__lead_now(struct txn__lead *lead);
 /* The term is over: tells these commits that their outcome is unknown. */
 void txn__ops_gone(struct txn__lead *lead, struct txn__op_list *ops);
@@ -181,11 +206,11 @@ bool txn__has_joined(struct txn__shard *shard);
 
 /* ---- follow.c: the delegate's part ---- */
 /* The timestamp of a strong read. After OK, this member has all that is at or below it. */
-struct base_status txn__follow_now(struct txn__lead *lead, ch_time deadline,
-                                   uint64_t *timestamp) CH_WAITS BASE_MUST_CHECK;
+struct base_status txn__follow_now(struct txn__lead *lead, struct txn__following *following,
+                                   ch_time deadline, uint64_t *timestamp) CH_WAITS BASE_MUST_CHECK;
 /* The same for a given timestamp. */
-struct base_status txn__follow_at(struct txn__lead *lead, uint64_t timestamp,
-                                  ch_time deadline) CH_WAITS BASE_MUST_CHECK;
+struct base_status txn__follow_at(struct txn__lead *lead, struct txn__following *following,
+                                  uint64_t timestamp, ch_time deadline) CH_WAITS BASE_MUST_CHECK;
 /* After OK, this member was up to date lately. */
 struct base_status txn__follow_confirm(struct txn__lead *lead,
                                        ch_time deadline) CH_WAITS BASE_MUST_CHECK;
@@ -195,9 +220,10 @@ struct base_status txn__follow_copied(struct txn__lead *lead, uint64_t missed,
 
 /* ---- copy.c: how a zone gets what the log cannot bring it ---- */
 struct base_status txn__copy_start(struct txn__lead *lead) BASE_MUST_CHECK;
-struct base_status txn__copy_list(
-    struct txn__lead *lead, struct base_bytes after, ch_time deadline, struct base_arena *arena,
-    Strata__Txlayer__V1__ListDatabasesReply *reply) CH_WAITS BASE_MUST_CHECK;
+struct base_status txn__copy_list(struct txn__lead *lead, struct base_bytes after, bool owned,
+                                  ch_time deadline, struct base_arena *arena,
+                                  Strata__Txlayer__V1__ListDatabasesReply *reply) CH_WAITS
+    BASE_MUST_CHECK;
 
 /* ---- log.c ---- */
 /* A new flight at the end of the list. */
@@ -210,26 +236,60 @@ void txn__log_launch(struct txn__lead *lead, struct txn__flight *flight) CH_WAIT
 void txn__log_taken(struct txn__lead *lead, uint64_t index);
 /* Sends an entry whose limit covers lead->limit_wanted and now, unless one is on its way. */
 void txn__log_touch(struct txn__lead *lead);
+/* The next batch shall have this step. */
+void txn__log_step(struct txn__lead *lead, const txn__step *step);
 void txn__op_finish(struct txn__op *op, uint64_t timestamp, struct base_status status);
 
 /* ---- check.c ---- */
 /* Checks op->request and decodes it into `op`. */
 struct base_status txn__commit_check(struct txn__op *op,
                                      struct base_arena *arena) CH_WAITS BASE_MUST_CHECK;
+struct base_status txn__attempt_check(const struct txn__lead *lead,
+                                      const txn__attempt *attempt) BASE_MUST_CHECK;
 
 /* ---- commit.c ---- */
 struct base_status txn__commit_start(struct txn__lead *lead) BASE_MUST_CHECK;
-/* Queues a commit, or answers it at once. Call txn__commit_wait next. */
-void txn__commit_submit(struct txn__lead *lead, struct txn__op *op);
+/* Queues a commit, or answers it. Only a patient one waits here. Call txn__commit_wait next. */
+void txn__commit_submit(struct txn__lead *lead, struct txn__op *op, ch_time deadline) CH_WAITS;
 void txn__commit_wait(struct txn__lead *lead, struct txn__op *op, ch_time deadline) CH_WAITS;
 /* Nothing can be written to the log: refuses all that queue. */
 void txn__commit_refuse(struct txn__lead *lead);
 
 /* ---- apply.c ---- */
 struct base_status txn__apply_start(struct txn__lead *lead) BASE_MUST_CHECK;
+/* Waits until the zone's data table has all that this member has taken by now. `logged`: and until
+ * the log says so. */
+struct base_status txn__apply_await(struct txn__lead *lead, bool logged,
+                                    ch_time deadline) CH_WAITS BASE_MUST_CHECK;
+/* Whether memory takes rows for unapplied that an earlier lead has applied (A5). It soon ends. */
+bool txn__apply_is_stale(struct txn__lead *lead);
 
 /* ---- read.c ---- */
-/* The timestamp of a strong read. */
+struct txn__reading {
+    struct base_bytes database;
+    const txn__target *to;
+    bool any_map;       /* the request was not sent by a map */
+    bool alone;         /* no other owner will be asked for its rows */
+    uint64_t timestamp; /* 0: it becomes that of a strong read */
+    Strata__Txlayer__V1__Key *const *keys;
+    size_t key_count;
+    const Strata__Txlayer__V1__ScanRequest *range; /* or NULL */
+    /* Results: */
+    struct txn__lane *lane; /* NULL: the database is not spread */
+    uint64_t since;         /* for txn__rows_get */
+};
+/* After OK, this shard's rows among those keys and in that range are final at the timestamp. */
+struct base_status txn__read_begin(struct txn__lead *lead, struct txn__reading *reading,
+                                   ch_time deadline) CH_WAITS BASE_MUST_CHECK;
+/* Only the timestamp of a strong read. */
+struct base_status txn__read_timestamp(struct txn__lead *lead, struct base_bytes database,
+                                       ch_time deadline,
+                                       uint64_t *timestamp) CH_WAITS BASE_MUST_CHECK;
+/* After OK no leader of this shard gives a commit such a timestamp, or asks for one. */
+struct base_status txn__read_promise(struct txn__lead *lead, uint64_t timestamp,
+                                     ch_time deadline) CH_WAITS BASE_MUST_CHECK;
+bool txn__read_is_future(struct txn__lead *lead, uint64_t timestamp);
+/* The next two are for all databases that are not spread. The timestamp of a strong read: */
 struct base_status txn__read_now(struct txn__lead *lead, ch_time deadline,
                                  uint64_t *timestamp) CH_WAITS BASE_MUST_CHECK;
 /* For a read at a given `timestamp`. After OK, the state at it is final. */
@@ -240,7 +300,7 @@ struct base_status txn__read_at(struct txn__lead *lead, uint64_t timestamp,
 struct base_status txn__history_at(struct txn__lead *lead, struct base_bytes database, uint64_t at,
                                    ch_time deadline,
                                    struct txn_history *history) CH_WAITS BASE_MUST_CHECK;
-/* Follows txn__read_at. INVALID_ARGUMENT: the database's versions of that time may be gone. */
+/* Follows txn__read_begin. INVALID_ARGUMENT: the database's versions of that time may be gone. */
 struct base_status txn__history_check(struct txn__lead *lead, struct base_bytes database,
                                       uint64_t timestamp,
                                       ch_time deadline) CH_WAITS BASE_MUST_CHECK;
@@ -256,7 +316,7 @@ struct txn__get {
     const Strata__Txlayer__V1__GetOp *op;
     Strata__Txlayer__V1__GetResult *result;
     struct base_status status;
-    uint64_t timestamp;
+    uint64_t timestamp, since;
     size_t read, bytes; /* values so far */
 };
 void txn__read_get(struct txn__lead *lead, struct txn__get *gets, size_t count, ch_time deadline,

@@ -103,7 +103,7 @@ struct base_status txn__lock(struct txn__lead *lead, const request_t *request, c
                                       "at %llu",
                                       (unsigned long long)written,
                                       (unsigned long long)request->timestamp);
-    BASE_TRY(txn__read_now(lead, deadline, timestamp));
+    BASE_TRY(txn__read_timestamp(lead, ch_bytes_of(request->database), deadline, timestamp));
     *timestamp = written > *timestamp ? written : *timestamp;
     return BASE_STATUS_OK;
 }

@@ -5,12 +5,14 @@
 #include <stdlib.h>
 
 #include "chassis/trouble.h"
-#include "lead.h"
+#include "lanes.h"
 
 void txn__op_finish(struct txn__op *op, uint64_t timestamp, struct base_status status)
 {
     op->state = TXN__OP_DONE;
     op->flight = NULL;
+    txn__claim_free(op->claim);
+    op->claim = NULL;
     op->timestamp = timestamp;
     op->status = status;
     ch_done_set(&op->done);
@@ -20,6 +22,8 @@ struct txn__flight *txn__flight_begin(struct txn__lead *lead)
 {
     struct txn__flight *flight = calloc(1, sizeof(*flight));
     BASE_ASSERT(flight);
+    flight->number = ++lead->flights_begun;
+    flight->least = flight->least_own = UINT64_MAX;
     TAILQ_INIT(&flight->ops);
     TAILQ_INSERT_TAIL(&lead->flights, flight, link);
     lead->flight_count++;
@@ -32,6 +36,7 @@ void txn__flight_end(struct txn__lead *lead, struct txn__flight *flight)
     TAILQ_REMOVE(&lead->flights, flight, link);
     lead->flight_count--;
     base_buf_free(&flight->body);
+    base_buf_free(&flight->steps);
     free(flight);
 }
 
@@ -73,6 +78,10 @@ static const struct txn__zones *zones_now(struct txn__shard *shard)
 
 void txn__log_launch(struct txn__lead *lead, struct txn__flight *flight)
 {
+    bool steps = flight->steps.len > 0;
+    if (steps)
+        txn__body_add_steps(&flight->body, base_buf_bytes(&flight->steps));
+    base_buf_free(&flight->steps);
     struct base_bytes body = base_buf_bytes(&flight->body);
     uint64_t last = 0;
     flight->limit = txn__oracle_entry_limit(&lead->oracle, txn__lead_now(lead));
@@ -85,6 +94,7 @@ void txn__log_launch(struct txn__lead *lead, struct txn__flight *flight)
             base_bytes(body.data, body.len < TXN__PIECE_MAX ? body.len : TXN__PIECE_MAX);
         body = base_bytes(body.data + piece.len, body.len - piece.len);
         last = submit(lead, &(struct txn__entry){ .more = body.len > 0,
+                                                  .steps = steps,
                                                   .term = lead->term,
                                                   .limit = flight->limit,
                                                   .closed = lead->oracle.last,
@@ -106,18 +116,22 @@ void txn__log_taken(struct txn__lead *lead, uint64_t index)
     if (lead->closed || !flight || flight->last != index)
         return;
     txn__oracle_decided(&lead->oracle, flight->limit);
-    ch_observe(lead->shard->metrics->log_ns, (uint64_t)(ch_now(lead->env) - flight->launched));
+    lead->entry_time = ch_now(lead->env) - flight->launched;
+    ch_observe(lead->shard->metrics->log_ns, (uint64_t)lead->entry_time);
     ch_count(lead->shard->metrics->commits, flight->txn_count);
     while ((op = TAILQ_FIRST(&flight->ops))) {
         TAILQ_REMOVE(&flight->ops, op, link);
         op->index = index;
         op->launched = flight->launched;
+        if (op->repeated)
+            BASE_ASSERT(txn__ids_find(lead->shard->ids, op->txn.id, &op->timestamp));
         txn__op_finish(op, op->timestamp, BASE_STATUS_OK);
     }
-    if (flight->txn_count)
-        txn__ids_trim(lead->flying, flight->ts_max);
+    if (flight->decides && lead->shard->zones.count > 1) /* reads of delegates may wait for it */
+        con_log_spread(lead->shard->log);
+    txn__ids_trim(lead->flying, flight->number);
     txn__flight_end(lead, flight);
-    ch_cond_signal(&lead->commit_cond);
+    ch_cond_broadcast(&lead->commit_cond);
     ch_cond_broadcast(&lead->changed);
 }
 
@@ -126,5 +140,11 @@ void txn__log_touch(struct txn__lead *lead)
     if (lead->flight_count)
         return;
     lead->touch = true;
-    ch_cond_signal(&lead->commit_cond);
+    ch_cond_broadcast(&lead->commit_cond);
+}
+
+void txn__log_step(struct txn__lead *lead, const txn__step *step)
+{
+    txn__step_put(step, &lead->steps);
+    ch_cond_broadcast(&lead->commit_cond);
 }

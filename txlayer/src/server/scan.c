@@ -4,23 +4,28 @@
  * of the same keys (merge.h). Before each part the scan jumps over known gaps. After it, ranges
  * without a live row are remembered as gaps for the next scan (gaps.h). A second part costs another
  * trip. So the first part asks for a few more rows than the page lacks, and for as many deleted
- * ones as the last scans met. The next parts ask for more and more. */
+ * ones as the last scans met. The next parts ask for more and more.
+ *
+ * In a spread database, all owners are first asked for what the table may lack (spread/recent.c),
+ * and skips take the place of gaps. */
 #include "chassis/sim.h"
 #include "chassis/trace.h"
-#include "lead.h"
+#include "lanes.h"
 
 enum {
     SPARE_ROWS = 64,
     SPARE_SHIFT = 6,
     SPARE_MAX = 8192,
     FEW = 8,
-    DEAD_UNIT = 16, /* of lead->dead_share */
+    SKIP_ROWS_MIN = 16, /* deleted rows at the start of a page that are worth a skip */
+    DEAD_UNIT = 16,     /* of lead->dead_share */
     DEAD_SHARE_MAX = 8 * DEAD_UNIT,
     DEAD_MEMORY = 8 /* scans */
 };
 
 struct scan {
     struct txn__lead *lead;
+    struct txn__lane *lane; /* NULL: the database is not spread */
     const Strata__Txlayer__V1__ScanRequest *request;
     ch_time deadline, until; /* at `until` the page ends with what it has */
     uint64_t timestamp;
@@ -29,6 +34,7 @@ struct scan {
     size_t spare, looked; /* table rows */
     size_t found_spare;   /* live table rows to ask for, beyond what the page lacks */
     bool after_gap;       /* `low`, or `high` when descending, is a gap's edge */
+    size_t dead_first;    /* deleted rows before the page's first one */
 };
 
 static bool nothing_left(const struct scan *scan)
@@ -42,11 +48,70 @@ static struct base_bytes *edge(struct scan *scan)
     return scan->request->descending ? &scan->high : &scan->low;
 }
 
+/* Asks the owners about the range up to a place. */
+static CH_WAITS struct base_status ask_owners(struct scan *scan, struct base_bytes to,
+                                              uint64_t unchanged_since, struct base_arena *arena,
+                                              struct txn__recent *recent)
+{
+    Strata__Txlayer__V1__ScanRequest part = *scan->request;
+    struct base_bytes low = part.descending ? to : scan->low,
+                      high = part.descending ? scan->high : to;
+    size_t prefix = scan->page.prefix;
+    bool older = unchanged_since < scan->timestamp;
+    part.start = ch_data_of(base_bytes(low.data + prefix, low.len - prefix));
+    part.end = ch_data_of(base_bytes(high.data + prefix, high.len - prefix));
+    part.limit = (uint32_t)(scan->page.row_max - scan->page.count);
+    part.timestamp = older ? scan->timestamp : unchanged_since;
+    return txn__recent_ask(
+        scan->lane, &part, unchanged_since ? TXN__WANT(UNCHANGED) : TXN__WANT(ROWS),
+        older ? unchanged_since : scan->timestamp, scan->deadline, arena, recent);
+}
+
+/* The owners know of all writes since their map was made. */
+static bool may_skip(const struct scan *scan)
+{
+    return scan->lane && scan->timestamp >= txn__lane_map(scan->lane)->version;
+}
+
+static CH_WAITS struct base_status use_skip(struct scan *scan)
+{
+    bool down = scan->request->descending;
+    const struct txn__skip *skip =
+        may_skip(scan) ? txn__skips_find(&scan->lane->skips, down, *edge(scan)) : NULL;
+    struct base_bytes to = down ? scan->low : scan->high;
+    struct txn__recent recent;
+    if (!skip)
+        return BASE_STATUS_OK;
+    if (txn__comes_before(base_buf_bytes(&skip->to), to, down))
+        to = base_bytes_dup(scan->page.arena, base_buf_bytes(&skip->to));
+    BASE_TRY(ask_owners(scan, to, skip->timestamp, scan->page.arena, &recent));
+    scan->after_gap = true;
+    *edge(scan) = recent.reached;
+    ch_count(scan->lead->shard->metrics->gap_skips, 1);
+    ch_sim_probe(scan->lead->env, "txlayer skip used");
+    return BASE_STATUS_OK;
+}
+
+static void add_skip(struct scan *scan, struct base_bytes from)
+{
+    const struct txn__page *page = &scan->page;
+    bool down = scan->request->descending;
+    if (!may_skip(scan) || (!scan->after_gap && scan->dead_first < SKIP_ROWS_MIN))
+        return;
+    struct base_bytes to =
+        !page->count
+            ? *edge(scan)
+            : txn__place(page->arena,
+                         txn__full_key_in(page->arena, scan->lane->database, page->rows[0].key),
+                         down, false);
+    txn__skips_add(&scan->lane->skips, down, from, to, scan->timestamp);
+}
+
 static bool skip_gap(struct scan *scan)
 {
     struct base_bytes to;
-    if (!txn__gaps_skip(scan->lead->gaps, scan->request->descending, *edge(scan), scan->timestamp,
-                        txn__lead_now(scan->lead), &to))
+    if (scan->lane || !txn__gaps_skip(scan->lead->gaps, scan->request->descending, *edge(scan),
+                                      scan->timestamp, txn__lead_now(scan->lead), &to))
         return false;
     *edge(scan) = base_bytes_dup(scan->page.arena, to);
     scan->after_gap = true;
@@ -62,7 +127,7 @@ static void claim_gaps(struct scan *scan, const struct txn__part *part)
 {
     struct txn__lead *lead = scan->lead;
     uint64_t floor = txn__conflict_floor(lead->conflict);
-    if (scan->timestamp < floor)
+    if (scan->lane || scan->timestamp < floor)
         return;
     for (size_t i = 0; i < part->run_count; i++) {
         const struct txn__run *run = &part->runs[i];
@@ -119,9 +184,12 @@ static CH_WAITS struct base_status scan_part(struct scan *scan, struct base_aren
 {
     bool down = scan->request->descending, complete;
     size_t lacking = scan->page.row_max - scan->page.count, count;
+    struct txn__recent recent = { .reached = down ? scan->low : scan->high };
+    if (scan->lane) /* first, or a row that is applied in between would be in neither place */
+        BASE_TRY(ask_owners(scan, recent.reached, 0, scratch, &recent));
     struct txn__data_range range = {
-        .from = scan->low,
-        .to = scan->high,
+        .from = down ? recent.reached : scan->low,
+        .to = down ? scan->high : recent.reached,
         .descending = down,
         .timestamp = scan->timestamp,
         .rows_max =
@@ -139,7 +207,7 @@ static CH_WAITS struct base_status scan_part(struct scan *scan, struct base_aren
         return txn__lead_gone(scan->lead);
     struct txn__part part = { .descending = down,
                               .from = *edge(scan),
-                              .to = down ? scan->low : scan->high,
+                              .to = recent.reached,
                               .timestamp = scan->timestamp,
                               .table = rows,
                               .count = count,
@@ -147,7 +215,10 @@ static CH_WAITS struct base_status scan_part(struct scan *scan, struct base_aren
                               .arena = scratch };
     if (!complete)
         part.to = txn__place(scratch, rows[count - 1].key, down, true);
-    txn__merge(scan->lead->rows, &part, &scan->page);
+    txn__merge_recent(&part, recent.rows, recent.count);
+    for (size_t i = 0; !scan->page.count && i < part.count && !part.table[i].seen.found; i++)
+        scan->dead_first++;
+    txn__merge(scan->lane ? NULL : scan->lead->rows, &part, &scan->page);
     claim_gaps(scan, &part);
     *edge(scan) = base_bytes_dup(scan->page.arena, part.reached);
     scan->looked += part.looks;
@@ -193,6 +264,8 @@ static CH_WAITS struct base_status pass_over(struct scan *scan, struct base_aren
     /* The wait must not use up the page's time, or the page could end without progress. */
     take_time(scan);
     skip_gap(scan);
+    if (!base_failed(status) && !nothing_left(scan))
+        status = use_skip(scan);
     while (!base_failed(status) && !is_over(scan)) {
         status = scan_part(scan, scratch);
         base_arena_reset(scratch);
@@ -206,6 +279,8 @@ static CH_WAITS struct base_status scan_parts(struct scan *scan)
     struct base_status status = BASE_STATUS_OK;
     struct base_arena scratch;
     struct txn__pin pin;
+    struct base_bytes from = *edge(scan);
+    BASE_TRY(use_skip(scan));
     base_arena_init(&scratch);
     txn__rows_pin(scan->lead->rows, &pin);
     do {
@@ -218,6 +293,8 @@ static CH_WAITS struct base_status scan_parts(struct scan *scan)
     txn__rows_unpin(scan->lead->rows, &pin);
     base_arena_free(&scratch);
     learn_dead_share(scan);
+    if (!base_failed(status))
+        add_skip(scan, from);
     return status;
 }
 
@@ -259,7 +336,6 @@ struct base_status txn__read_scan(struct txn__lead *lead,
         .lead = lead,
         .request = request,
         .deadline = deadline,
-        .timestamp = request->timestamp,
         .low = txn__full_key_in(arena, database, ch_bytes_of(request->start)),
         .high = txn__full_end_in(arena, database, ch_bytes_of(request->end)),
         .page = { .arena = arena,
@@ -271,8 +347,13 @@ struct base_status txn__read_scan(struct txn__lead *lead,
     if (request->start.len > TXN_KEY_MAX + 1 || request->end.len > TXN_KEY_MAX + 1)
         return base_status_make(BASE_INVALID_ARGUMENT, "an end of the range has more than %d bytes",
                                 TXN_KEY_MAX);
-    struct base_status status = scan.timestamp ? txn__read_at(lead, scan.timestamp, deadline)
-                                               : txn__read_now(lead, deadline, &scan.timestamp);
+    struct txn__reading reading = { .database = database,
+                                    .to = request->to,
+                                    .alone = request->own,
+                                    .timestamp = request->timestamp };
+    struct base_status status = txn__read_begin(lead, &reading, deadline);
+    scan.lane = reading.lane;
+    scan.timestamp = reading.timestamp;
     if (!base_failed(status) && request->timestamp)
         status = txn__history_check(lead, database, scan.timestamp, deadline);
     take_time(&scan);

@@ -41,6 +41,12 @@ static const struct ch_config_key keys[] = {
               "how long versions outlive the retention, for reads and holds that have just begun; "
               "less is safe only in tests"),
     CH_CONFIG(txn__config, sweep_off, "sweep-off", CH_CONFIG_BOOL, "false", "keep all versions"),
+    { "spread-commits", CH_CONFIG_INT, offsetof(struct txn__config, spread_commits), "10000",
+      "commits a second of one database in one shard, beyond which entity groups go to a txserver "
+      "with less to do; 0: groups stay where they are",
+      0, INT32_MAX, true },
+    { "spread-every", CH_CONFIG_DURATION, offsetof(struct txn__config, spread_every), "10s",
+      "the period over which those commits are counted", 100 * CH_MS, 600 * CH_S, true },
     CH_CONFIG(txn__config, witness, "witness", CH_CONFIG_BOOL, "false",
               "only vote and keep the logs: for a zone that has no data, hence no tablet layer"),
 };
@@ -75,6 +81,7 @@ static CH_WAITS struct base_status open_shards(struct txn__server *server,
                                                  .tables = &server->tables,
                                                  .metrics = &server->metrics,
                                                  .peers = server->peers,
+                                                 .client = server->client,
                                                  .holds = &server->holds,
                                                  .index = i };
         snprintf(server->shards[i].self, sizeof(server->shards[i].self), "%s", tasks.self);
@@ -92,6 +99,7 @@ static CH_WAITS void stop(void *self)
     for (int64_t i = 0; i < server->config->shards; i++)
         txn__shard_close(&server->shards[i]);
     con_journal_close(server->journal);
+    txn_client_free(server->client);
     txn__peers_free(server->peers);
     con_node_free(server->node);
     tab_client_free(server->tables.client);
@@ -141,6 +149,10 @@ static CH_WAITS struct base_status start(const struct ch_service_start *how, voi
         return status;
     }
     server->peers = txn__peers_new(how->env, how->naming);
+    server->client = txn_client_new(
+        how->env,
+        &(struct txn_client_options){
+            how->naming, base_arena_printf(&server->arena, "/%s/txserver", how->common->cell) });
     server->holds.naming = how->naming;
     status = con_journal_open(how->env, server->data_dir, 0, &server->journal);
     if (!base_failed(status))

@@ -17,6 +17,7 @@ struct txn__server {
     struct txn__tables tables;
     struct txn__metrics metrics;
     struct txn__peers *peers;
+    struct txn_client *client;
     struct txn__holds holds;
     struct txn__shard *shards;
     uint32_t shard_count;

@@ -13,7 +13,8 @@
 #include "chassis/trouble.h"
 #include "chassis/version.h"
 #include "chassis/usage.h"
-#include "lead.h"
+#include "lanes.h"
+#include "memory/database.h"
 
 enum { LOOK_S = 5, LOOKS_WITHOUT_LEADER = 2 };
 
@@ -53,6 +54,26 @@ static void forget_first(struct txn__shard *shard)
 struct txn__zone *txn__shard_zone(struct txn__shard *shard)
 {
     return txn__zone_find(&shard->zones, shard->zone);
+}
+
+struct txn__zone *txn__shard_zone_named(struct txn__shard *shard, struct base_bytes name)
+{
+    for (size_t i = 0; i < shard->zones.count; i++)
+        if (base_bytes_eq_str(name, shard->zones.at[i].name))
+            return &shard->zones.at[i];
+    return NULL;
+}
+
+bool txn__shard_is_first(const struct txn__shard *shard, struct base_bytes database)
+{
+    return txn__shard_of(database, (uint32_t)shard->config->shards) == shard->index;
+}
+
+txn__map *txn__shard_first_map(const struct txn__shard *shard, struct base_bytes database,
+                               struct base_arena *arena)
+{
+    return txn__map_first(arena, txn__shard_of(database, (uint32_t)shard->config->shards),
+                          shard->zone);
 }
 
 bool txn__shard_serves(struct txn__shard *shard)
@@ -101,11 +122,13 @@ static struct base_status take_ids(struct txn__shard *shard, struct txn__batch *
     struct base_bytes in = base_buf_bytes(&batch->body);
     while (in.len) {
         struct base_bytes id;
-        if (!txn__body_skip(&in, &batch->timestamp, &id))
+        uint64_t timestamp;
+        if (!txn__body_skip(&in, &timestamp, &id))
             return base_status_make(BASE_DATA_LOSS, "a batch does not decode at byte %zu",
                                     batch->body.len - in.len);
         if (id.len == TXN__ID_BYTES)
-            txn__ids_add(shard->ids, id, batch->timestamp);
+            txn__ids_add(shard->ids, id, timestamp);
+        batch->timestamp = shard->newest = max(shard->newest, timestamp);
     }
     return BASE_STATUS_OK;
 }
@@ -123,14 +146,54 @@ static void take_zones(struct txn__shard *shard, struct txn__zones *zones)
     shard->logged = *zones;
     if (shard->lead && !shard->lead->delegate)
         return;
-    shard->zones = *zones;
     const struct txn__zone *zone = txn__shard_zone(shard);
+    uint64_t missed = zone ? zone->missed : 0;
+    shard->zones = *zones;
+    zone = txn__shard_zone(shard);
+    if (shard->lead && zone && zone->missed != missed) /* its reads would lack what A5 skips */
+        txn__lead_close(shard->lead, base_status_make(BASE_UNAVAILABLE, "the zone has to copy"));
     if (shard->lead && !txn__shard_serves(shard))
         txn__lead_close(shard->lead,
                         base_status_make(BASE_UNAVAILABLE, "another member serves the zone"));
     while (!shard->lead && zone && shard->unwritten && shard->unwritten->last <= zone->written)
         txn__shard_batch_written(shard);
     ch_cond_broadcast(&shard->turn);
+}
+
+static CH_WAITS struct base_status take_commits(struct txn__shard *shard, struct txn__batch *batch)
+{
+    if (!batch->body.len) {
+        batch_free(batch);
+        return BASE_STATUS_OK;
+    }
+    TAILQ_INSERT_TAIL(&shard->batches, batch, link);
+    shard->unwritten = shard->unwritten ? shard->unwritten : batch;
+    shard->bytes += batch->body.len;
+    shard->batched = batch->last;
+    BASE_TRY(take_ids(shard, batch));
+    return shard->lead ? txn__lead_take(shard->lead, batch) : BASE_STATUS_OK;
+}
+
+/* The steps come last, because a decision lets reads go on that need its rows. The batch keeps only
+ * its commits. */
+static CH_WAITS struct base_status take_with_steps(struct txn__shard *shard,
+                                                   struct txn__batch *batch)
+{
+    struct base_buf all = batch->body;
+    struct base_bytes steps;
+    uint64_t index = batch->last;
+    if (!txn__body_take_steps(&all, &steps)) {
+        batch_free(batch);
+        return base_status_make(BASE_DATA_LOSS, "a batch lacks its steps");
+    }
+    batch->body = (struct base_buf){ 0 };
+    base_buf_put_bytes(&batch->body, base_buf_bytes(&all));
+    struct base_status status = take_commits(shard, batch);
+    if (!base_failed(status))
+        status = txn__agreed_take(&shard->agreed, index, steps,
+                                  shard->lead ? txn__claims_step : NULL, shard->lead);
+    base_buf_free(&all);
+    return status;
 }
 
 static CH_WAITS struct base_status take_entry(struct txn__shard *shard,
@@ -156,12 +219,7 @@ static CH_WAITS struct base_status take_entry(struct txn__shard *shard,
     shard->part = NULL;
     if (batch) {
         batch->last = arrival->index;
-        TAILQ_INSERT_TAIL(&shard->batches, batch, link);
-        shard->unwritten = shard->unwritten ? shard->unwritten : batch;
-        shard->bytes += batch->body.len;
-        BASE_TRY(take_ids(shard, batch));
-        if (shard->lead)
-            BASE_TRY(txn__lead_take(shard->lead, batch));
+        BASE_TRY(entry.steps ? take_with_steps(shard, batch) : take_commits(shard, batch));
     }
     shard->whole = arrival->index;
     shard->closed = max(shard->closed, entry.closed);
@@ -192,10 +250,10 @@ static struct base_status take_image(struct txn__shard *shard, const struct txn_
     shard->ids = txn__ids_new(TXN__IDS_MAX);
     txn__ids_load(shard->ids, image.ids);
     shard->limit = max(shard->limit, image.limit);
-    shard->whole = image.index;
-    shard->written_timestamp = shard->forgotten_timestamp = image.timestamp;
+    shard->whole = shard->batched = image.index;
+    shard->newest = shard->written_timestamp = shard->forgotten_timestamp = image.timestamp;
     ch_cond_broadcast(&shard->turn);
-    return BASE_STATUS_OK;
+    return txn__agreed_load(&shard->agreed, image.agreed);
 }
 
 static void run_taker(void *arg)
@@ -249,7 +307,8 @@ static void on_entry(void *self, uint64_t index, struct base_bytes command, stru
 
 static uint32_t level(void *self, struct base_bytes command)
 {
-    return txn__entry_known(command) ? 1 : CH_LEVEL_UNKNOWN;
+    uint32_t known = txn__entry_level(command);
+    return known ? known : CH_LEVEL_UNKNOWN;
 }
 
 /* Every zone must still find in the log what its data table lacks. */
@@ -267,12 +326,16 @@ static uint64_t covered(void *self)
 static void save(void *self, struct base_buf *out)
 {
     const struct txn__shard *shard = self;
+    struct base_buf agreed = { 0 };
+    txn__agreed_save(&shard->agreed, &agreed);
     txn__image_encode(&(struct txn__image){ .index = covered(self),
                                             .timestamp = shard->written_timestamp,
                                             .limit = shard->limit,
-                                            .zones = &shard->logged },
+                                            .zones = &shard->logged,
+                                            .agreed = base_buf_bytes(&agreed) },
                       out);
     txn__ids_save(shard->ids, out);
+    base_buf_free(&agreed);
 }
 
 static struct base_status restore(void *self, struct base_bytes snapshot)
@@ -381,4 +444,5 @@ void txn__shard_close(struct txn__shard *shard)
     }
     forget_all(shard);
     txn__ids_free(shard->ids);
+    txn__agreed_free(&shard->agreed);
 }

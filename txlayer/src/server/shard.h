@@ -19,6 +19,7 @@
 #include "memory/ages.h"
 #include "memory/ids.h"
 #include "memory/rows.h"
+#include "spread/agreed.h"
 #include "tables/tables.h"
 #include "txlayer/txlayer.h"
 
@@ -39,6 +40,8 @@ struct txn__config {
     uint64_t log_bytes;                   /* that make a snapshot due */
     uint64_t behind_bytes;                /* that a zone may lack before it has to copy */
     ch_time sweep_every, sweep_behind;
+    int64_t spread_commits; /* a second, beyond which a database is spread; 0: none is */
+    ch_time spread_every;
     bool sweep_off;
     bool witness; /* its members only vote and keep the log */
 };
@@ -58,7 +61,7 @@ struct txn__holds {
 
 struct txn__metrics {
     struct ch_counter *commits, *aborts, *entries, *log_bytes, *applied_rows, *memory_hits,
-        *table_reads, *repeats, *pruned, *gap_skips;
+        *table_reads, *repeats, *pruned, *gap_skips, *prepares, *resolved, *stamps, *maps;
     struct ch_histogram *log_ns, *batch_txns;
     struct ch_gauge *leading;
 };
@@ -69,7 +72,7 @@ struct txn__batch {
     TAILQ_ENTRY(txn__batch) link;
     struct base_buf body;
     uint64_t term, first, last; /* of its entries in the log */
-    uint64_t timestamp;         /* of its newest commit */
+    uint64_t timestamp;         /* the greatest of all commits up to its last */
     /* While a lead has it in memory: */
     struct base_arena arena;
     struct txn__logged *txns;
@@ -87,6 +90,7 @@ struct txn__shard {
     struct txn__tables *tables;
     struct txn__metrics *metrics;
     struct txn__peers *peers;
+    struct txn_client *client; /* of the other shards */
     struct txn__holds *holds;
     char zone[TXN__ZONE_NAME_MAX], self[TXN__TARGET_MAX]; /* this member's */
     uint32_t index;
@@ -97,11 +101,13 @@ struct txn__shard {
     /* ---- what the log has said; the same on all members ---- */
     struct txn__ids *ids;
     struct txn__ages ages;
-    uint64_t limit, closed;         /* the greatest of all entries */
-    struct txn__zones logged;       /* as of the newest entry */
-    struct txn__zones zones;        /* the same, with a leader's changes that are not decided yet */
-    uint64_t bytes;                 /* of all batches taken so far */
-    uint64_t whole;                 /* all entries up to here are complete batches, and taken */
+    struct txn__agreed agreed;
+    uint64_t limit, closed;   /* the greatest of all entries */
+    struct txn__zones logged; /* as of the newest entry */
+    struct txn__zones zones;  /* the same, with a leader's changes that are not decided yet */
+    uint64_t bytes;           /* of all batches taken so far */
+    uint64_t whole;           /* all entries up to here are complete batches, and taken */
+    uint64_t batched, newest; /* the last entry with commits; their greatest timestamp so far */
     struct txn__batch_list batches; /* the newest ones, in order */
     struct txn__batch *unwritten;   /* the first of them that the data table may lack; NULL: none */
     size_t kept_bytes;              /* of those before it */
@@ -133,6 +139,11 @@ void txn__shard_close(struct txn__shard *shard) CH_WAITS;
 uint64_t txn__shard_written(const struct txn__shard *shard);
 /* This member's zone, as the log last told. NULL: it does not know the zone yet. */
 struct txn__zone *txn__shard_zone(struct txn__shard *shard);
+struct txn__zone *txn__shard_zone_named(struct txn__shard *shard, struct base_bytes name);
+/* Whether it is the database's first shard; and the map of the database before it is spread. */
+bool txn__shard_is_first(const struct txn__shard *shard, struct base_bytes database);
+txn__map *txn__shard_first_map(const struct txn__shard *shard, struct base_bytes database,
+                               struct base_arena *arena);
 /* Whether this member writes and reads its zone's data table for the shard. */
 bool txn__shard_serves(struct txn__shard *shard);
 /* Whether an image waits to take the place of this member's state. No lead may begin meanwhile. */

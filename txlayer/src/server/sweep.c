@@ -9,8 +9,7 @@
  * grow, so it never passes what a later leader still serves. */
 #include "chassis/context.h"
 #include "chassis/log.h"
-#include "lead.h"
-#include "memory/database.h"
+#include "lanes.h"
 
 /* A pass goes step by step, as background work: the layer below serves other requests first. When
  * there was much to remove, the fiber rests for as long as the step took, else REST_CLEAN times as
@@ -22,6 +21,7 @@ struct sweep {
     struct txn__lead *lead;
     struct base_buf database; /* empty: between two passes */
     struct base_buf cursor;   /* full key to go on from; empty: the database is done */
+    uint64_t written; /* of a spread database: all owners have written up to here; 0: not asked */
     bool much;
 };
 
@@ -34,9 +34,30 @@ static CH_WAITS struct base_status next_database(struct sweep *sweep, struct bas
                                      ch_in(shard->env, TXN__TABLE_CALL_MS * CH_MS), arena, &name));
     base_buf_clear(&sweep->database);
     base_buf_put_bytes(&sweep->database, name);
-    if (name.len && txn__shard_of(name, (uint32_t)shard->config->shards) == shard->index)
+    if (name.len && txn__shard_is_first(shard, name))
         txn__full_key(name, BASE_BYTES_EMPTY, &sweep->cursor);
     sweep->much = false;
+    sweep->written = 0;
+    return BASE_STATUS_OK;
+}
+
+/* Lowers *at to what all owners of a spread database have written (G7). If one cannot say, the
+ * database waits for the next pass, so that it does not hold up the others. */
+static CH_WAITS struct base_status ask_owners(struct sweep *sweep, struct txn__lane *lane,
+                                              uint64_t *at)
+{
+    if (!sweep->written) {
+        uint64_t since = 0;
+        struct base_status status =
+            txn__recent_await(lane, *at, TXN__WANT(LOGGED),
+                              ch_in(lane->lead->env, TXN__TABLE_CALL_MS * CH_MS), &since);
+        if (base_failed(status)) {
+            base_buf_clear(&sweep->cursor);
+            return base_status_wrap(status, "the old versions of %s stay for now", lane->name);
+        }
+        sweep->written = *at;
+    }
+    *at = sweep->written;
     return BASE_STATUS_OK;
 }
 
@@ -51,6 +72,9 @@ static CH_WAITS struct base_status prune_some(struct sweep *sweep, uint64_t at,
     size_t count;
     uint64_t held;
     bool complete;
+    struct txn__lane *lane = txn__lane_if_spread(lead, database);
+    if (lane)
+        BASE_TRY(ask_owners(sweep, lane, &at));
     BASE_TRY(txn__holds_oldest(lead->shard, &held)); /* G5 */
     ch_time deadline = ch_in(lead->env, TXN__TABLE_CALL_MS * CH_MS);
     BASE_TRY(txn__history_at(lead, database, at < held ? at : held, deadline, &history));
@@ -96,6 +120,8 @@ static CH_WAITS ch_time step(struct sweep *sweep)
     base_arena_free(&arena);
     if (base_failed(status) && !lead->closed)
         ch_warn(lead->env, "shard %u: %s", lead->shard->index, base_status_text(&status));
+    if (status.code == TXN__LACKING) /* the zone has only just copied this database */
+        base_buf_clear(&sweep->cursor);
     if (base_status_drop(status) != BASE_OK)
         return FAILED_S * CH_S;
     if (!sweep->database.len)

@@ -2,7 +2,7 @@
  *
  * It keeps a line for each zone that has members in the group, and chooses the member that serves
  * it. Each entry of the log carries these lines, so all members agree on them. */
-#include "lead.h"
+#include "lanes.h"
 
 #include <stdio.h>
 
@@ -104,7 +104,8 @@ static void tend(struct txn__lead *lead)
         struct txn__zone *zone = &shard->zones.at[i];
         choose_server(lead, &view, zone);
         if (strcmp(zone->name, shard->zone) == 0 ||
-            shard->bytes - lead->bytes_of[i] < shard->config->behind_bytes)
+            shard->bytes - lead->bytes_of[i] < shard->config->behind_bytes ||
+            txn__claims_need_zone(lead, zone->name))
             continue;
         ch_warn(lead->env, "%s: zone %s is too far behind and has to copy", shard->name,
                 zone->name);
@@ -142,20 +143,23 @@ void txn__zones_count(struct txn__lead *lead, struct base_bytes zone, size_t com
 }
 
 /* Notes how far the zone is. Only the member that serves it knows. */
-static void take_report(struct txn__lead *lead, const Strata__Txlayer__V1__FollowRequest *request,
-                        uint64_t now)
+static void take_report(struct txn__lead *lead, const Strata__Txlayer__V1__FollowRequest *request)
 {
     struct txn__zones *zones = &lead->shard->zones;
     for (size_t i = 0; i < zones->count; i++) {
         struct txn__zone *zone = &zones->at[i];
         if (!base_bytes_eq_str(ch_bytes_of(request->member), zone->server))
             continue;
+        const struct txn__zone *logged = txn__zone_find(&lead->shard->logged, zone->name);
+        if (lead->has_spread && logged && logged->written < lead->shard->batched &&
+            lead->shard->batched <= request->written)
+            txn__log_touch(lead); /* other shards go by what the log says */
         if (zone->written < request->written)
             zone->written = request->written;
         lead->bytes_of[i] = lead->shard->bytes - request->behind;
         if (request->copied && request->missed == zone->missed && !zone->complete) {
             zone->complete = true;
-            zone->since = now;
+            zone->since = lead->oracle.last; /* no page was read later */
             ch_info(lead->env, "%s: zone %s is complete", lead->shard->name, zone->name);
             txn__log_touch(lead);
         }
@@ -167,9 +171,13 @@ struct base_status txn__zones_follow(struct txn__lead *lead,
                                      ch_time deadline, Strata__Txlayer__V1__FollowReply *reply)
 {
     reply->timestamp = request->timestamp;
-    BASE_TRY(request->timestamp ? txn__read_at(lead, request->timestamp, deadline)
-                                : txn__read_now(lead, deadline, &reply->timestamp));
-    take_report(lead, request, reply->timestamp);
+    if (request->database.len)
+        BASE_TRY(txn__settle_log(txn__lane_spread(lead, ch_bytes_of(request->database)), deadline,
+                                 &reply->timestamp));
+    else
+        BASE_TRY(request->timestamp ? txn__read_at(lead, request->timestamp, deadline)
+                                    : txn__read_now(lead, deadline, &reply->timestamp));
+    take_report(lead, request);
     reply->index = lead->taken;
     con_log_spread(lead->shard->log);
     return BASE_STATUS_OK;

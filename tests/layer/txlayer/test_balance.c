@@ -1,0 +1,134 @@
+/* test_balance.c: leaders spread a database by its load, and keep databases out of each other's
+ * way. */
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "groups.h"
+
+static const char *const eager[] = { "--spread-commits=50", "--spread-every=2s", NULL };
+
+/* About 150 commits a second, each to one of these groups. */
+static CH_WAITS void load(const char *groups, ch_time length)
+{
+    for (ch_time until = ch_in(env(), length); ch_now(env()) < until; rest(4 * CH_MS))
+        set((char[]){ groups[ch_random_below(env(), strlen(groups))], '=', '1', 0 });
+}
+
+/* For each group from a to z, the last digit of its leader's name. */
+static CH_WAITS const char *leaders(void)
+{
+    static char text[27];
+    struct base_arena arena = { 0 };
+    struct txn_placed *ranges;
+    size_t count, at = 0;
+    OK(txn_placement(client, "db", soon(), &arena, &ranges, &count));
+    for (char group = 'a'; group <= 'z'; group++) {
+        while (at + 1 < count && base_bytes_cmp(ranges[at + 1].start, base_bytes(&group, 1)) <= 0)
+            at++;
+        text[group - 'a'] = ranges[at].leader[strlen(ranges[at].leader) - 1];
+    }
+    base_arena_free(&arena);
+    return text;
+}
+
+static size_t times(const char *text, char digit)
+{
+    size_t count = 0;
+    for (; *text; text++)
+        count += *text == digit;
+    return count;
+}
+
+static void even(void *arg)
+{
+    CH_FIBER_ENTRY();
+    const char *all = "abcdefghijklmnopqrstuvwxyz";
+    world_raise_level(world);
+    rest(20 * CH_S);
+    char first = leaders()[0];
+    load(all, 40 * CH_S);
+    for (char server = '0'; server <= '2'; server++)
+        cr_assert_geq(times(leaders(), server), 5, "%s", leaders());
+    uint64_t moves = probes("a busy shard gives groups away");
+    load(all, 20 * CH_S);
+    cr_assert_leq(probes("a busy shard gives groups away"), moves + 1);
+    rest(30 * CH_S);
+    cr_assert_eq(times(leaders(), first), 26);
+    end();
+}
+
+Test(balance, a_busy_database_spreads_and_a_quiet_one_merges)
+{
+    /* In between, under an even load, the groups come to rest. */
+    run(even, 3, eager);
+}
+
+static void hot(void *arg)
+{
+    CH_FIBER_ENTRY();
+    world_raise_level(world);
+    rest(20 * CH_S);
+    load("mmmmmmmmmmaflnz", 30 * CH_S);
+    const char *text = leaders();
+    cr_assert_eq(times(text, text['m' - 'a']), 1, "%s", text);
+    cr_assert_eq(probes("a hot entity group gets a leader of its own"), 1);
+    end();
+}
+
+Test(balance, a_hot_group_gets_a_leader_of_its_own)
+{
+    /* It then stays there, although that leader is busy. */
+    run(hot, 3, eager);
+}
+
+static void alone(void *arg)
+{
+    CH_FIBER_ENTRY();
+    world_raise_level(world);
+    load("abcdefghijklmnopqrstuvwxyz", 15 * CH_S);
+    cr_assert_eq(probes("txlayer share prepared"), 0);
+    end();
+}
+
+Test(balance, nothing_spreads_on_one_txserver)
+{
+    /* More shards would only cost it more. */
+    run(alone, 1, eager);
+}
+
+static void run_hog(void *value)
+{
+    CH_FIBER_ENTRY();
+    uint64_t id[2] = { 99, ++next_id }, at;
+    struct txn_write write = { .key = { .key = base_bytes(id, sizeof(id)) },
+                               .value = base_bytes(value, TXN_VALUE_MAX) };
+    struct txn_commit commit = { .writes = &write,
+                                 .write_count = 1,
+                                 .idempotency_id = write.key.key };
+    base_status_drop(txn_commit(client, "hog", &commit, ch_in(env(), 4 * CH_S), &at));
+}
+
+static void fate(void *arg)
+{
+    CH_FIBER_ENTRY();
+    char *value = calloc(1, TXN_VALUE_MAX);
+    struct ch_gather hogs;
+    set("a=0");
+    tablet_double_cut(world->tablet, world->servers[0].node, true);
+    ch_gather_init(&hogs, "hogs");
+    for (int i = 0; i < 44; i++)
+        ch_gather_add(&hogs, run_hog, value);
+    rest(2 * CH_S);
+    for (int i = 0; i < 20; i++)
+        set("a=1");
+    cr_assert_geq(hogs.gate.inside, 5);
+    ch_gather_wait(&hogs);
+    free(value);
+    end();
+}
+
+Test(balance, a_database_goes_on_while_another_of_its_shard_has_to_wait)
+{
+    /* The other one has written more than the data table has taken. */
+    run(fate, 1, (const char *const[]){ "--shards=1", NULL });
+}

@@ -1,0 +1,235 @@
+/* commits.c: commits and locks of txlayer.h. In a spread database a commit is cut into a share for
+ * each shard that it needs (SPREAD.md, S1 and M2). One share is an ordinary commit. Several are
+ * committed by attempts.c. Locks are all at the first shard. */
+#include "base/codec.h"
+#include "chassis/usage.h"
+#include "client_int.h"
+#include "memory/entry.h"
+
+enum {
+    ROW_FRAME = 12, /* framing of a written row, at most; KEY_FRAME: of a key that was read */
+    KEY_FRAME = 3,
+    ROWS_A_LOOK = 256, /* rows between two looks at the clock */
+    PACK_AHEAD_MAX = 1 << 20,
+};
+
+/* About the bytes of a commit on the wire. */
+static size_t commit_bytes(const struct txn_commit *commit)
+{
+    size_t bytes = 0;
+    for (size_t i = 0; i < commit->write_count; i++)
+        bytes += commit->writes[i].key.group.len + commit->writes[i].key.key.len +
+                 commit->writes[i].value.len + ROW_FRAME;
+    for (size_t i = 0; i < commit->read_key_count; i++)
+        bytes += commit->read_keys[i].key.len + KEY_FRAME;
+    for (size_t i = 0; i < commit->read_range_count; i++)
+        bytes += commit->read_ranges[i].start.len + commit->read_ranges[i].end.len + ROW_FRAME;
+    return bytes;
+}
+
+static Strata__Txlayer__V1__Range *range_of(const struct txn_range *range, struct base_arena *arena)
+{
+    Strata__Txlayer__V1__Range *out = TXN__MESSAGE(arena, Range, range);
+    out->start = ch_data_of(range->start);
+    out->end = ch_data_of(range->end);
+    return out;
+}
+
+/* ---- who takes part ---- */
+
+enum { EVERY_PLACE = UINT16_MAX };
+
+/* The owner of each part of a commit, by its place in the map. */
+struct cut {
+    const struct txn_commit *commit;
+    uint16_t *writes, *keys, *ranges;
+    bool *needed; /* by place */
+    bool all;
+    bool late; /* groups have moved since it read: each shard checks all reads */
+};
+
+static uint16_t need(struct cut *cut, const txn__map *map, struct base_bytes group,
+                     bool all_without)
+{
+    if (!group.len) {
+        cut->all = cut->all || all_without;
+        return EVERY_PLACE;
+    }
+    size_t place = txn__place_of(map, group);
+    cut->needed[place] = true;
+    return (uint16_t)place;
+}
+
+static struct cut cut_by(const txn__map *map, const struct txn_commit *commit,
+                         struct base_arena *arena)
+{
+    struct cut cut = { .commit = commit, .all = !map || commit->id_was_used };
+    if (!map)
+        return cut;
+    cut.needed = BASE_NEW_ARRAY(arena, bool, map->n_owners);
+    cut.writes = BASE_NEW_ARRAY(arena, uint16_t, commit->write_count);
+    cut.keys = BASE_NEW_ARRAY(arena, uint16_t, commit->read_key_count);
+    cut.ranges = BASE_NEW_ARRAY(arena, uint16_t, commit->read_range_count);
+    for (size_t i = 0; i < commit->write_count; i++)
+        cut.writes[i] = need(&cut, map, commit->writes[i].key.group, true);
+    for (size_t i = 0; i < commit->read_key_count; i++)
+        cut.keys[i] = need(&cut, map, commit->read_keys[i].group, false);
+    for (size_t i = 0; i < commit->read_range_count; i++)
+        cut.ranges[i] = need(&cut, map, commit->read_ranges[i].group, true);
+    for (size_t i = 0; i < map->n_owners; i++) {
+        uint64_t since = map->owners[i]->since;
+        cut.late =
+            cut.late || (cut.needed[i] && since > commit->read_timestamp && since > map->settled);
+    }
+    cut.all = cut.all || cut.late;
+    return cut;
+}
+
+static bool goes_to(const uint16_t *places, size_t i, size_t place)
+{
+    return !places || places[i] == place || places[i] == EVERY_PLACE;
+}
+
+static CH_WAITS void pack_writes(const struct cut *cut, struct txn__share *share)
+{
+    const struct txn_commit *commit = cut->commit;
+    struct txn__logged txn = { .id = commit->idempotency_id,
+                               .database = ch_bytes_of(share->op.database) };
+    for (size_t i = 0; i < commit->write_count; i++)
+        txn.write_count += goes_to(cut->writes, i, share->place);
+    txn__logged_begin(&txn, &share->packed);
+    for (size_t i = 0; i < commit->write_count; i++) {
+        const struct txn_write *write = &commit->writes[i];
+        struct txn__logged_write logged = { .is_delete = write->is_delete,
+                                            .group = write->key.group,
+                                            .key = write->key.key,
+                                            .value = write->value };
+        if (goes_to(cut->writes, i, share->place))
+            txn__logged_write(&logged, &share->packed);
+        if (i % ROWS_A_LOOK == ROWS_A_LOOK - 1)
+            ch_yield_if_long();
+    }
+}
+
+static CH_WAITS void pack(const struct cut *cut, struct txn__share *share, struct base_arena *arena)
+{
+    const struct txn_commit *commit = cut->commit;
+    txn__commit_op *op = &share->op;
+    pack_writes(cut, share);
+    size_t writes = share->packed.len;
+    for (size_t i = 0; i < commit->read_key_count; i++) {
+        if (cut->late || goes_to(cut->keys, i, share->place))
+            base_buf_put_lenbytes(&share->packed, commit->read_keys[i].key);
+        if (i % ROWS_A_LOOK == ROWS_A_LOOK - 1)
+            ch_yield_if_long();
+    }
+    op->transaction = ch_data_of(base_bytes(share->packed.data, writes));
+    op->keys_read = ch_data_of(base_bytes(share->packed.data + writes, share->packed.len - writes));
+    op->read_timestamp = commit->read_timestamp;
+    op->read_ranges = BASE_NEW_ARRAY(arena, Strata__Txlayer__V1__Range *, commit->read_range_count);
+    for (size_t i = 0; i < commit->read_range_count; i++)
+        if (cut->late || goes_to(cut->ranges, i, share->place))
+            op->read_ranges[op->n_read_ranges++] = range_of(&commit->read_ranges[i], arena);
+    if (commit->locker && !op->to)
+        op->locker = ch_data_of(base_bytes(commit->locker->id, sizeof(commit->locker->id)));
+}
+
+/* ---- commits ---- */
+
+/* By the map that the client knows now. Returns whether there was one. */
+static CH_WAITS bool commit_by_map(struct txn__committing *c, const struct txn_commit *commit)
+{
+    const char *database = c->whole.goal.database;
+    const txn__map *map = commit->write_count ? txn__maps_find(c->whole.client, database) : NULL;
+    size_t owners = map ? map->n_owners : 1;
+    struct cut cut = cut_by(map, commit, &c->arena);
+    size_t needed = 0;
+    for (size_t place = 0; place < owners; place++)
+        needed += cut.all || cut.needed[place];
+    c->shares = BASE_NEW_ARRAY(&c->arena, struct txn__share, needed);
+    for (size_t place = 0; place < owners; place++)
+        if (cut.all || cut.needed[place])
+            txn__share_add(c, txn__target_at(&c->arena, map, place))->place = place;
+    for (size_t i = 0; i < c->count; i++) { /* the map may go while this waits */
+        size_t bytes = c->whole.bytes / c->count;
+        base_buf_reserve(&c->shares[i].packed, bytes < PACK_AHEAD_MAX ? bytes : PACK_AHEAD_MAX);
+        pack(&cut, &c->shares[i], &c->arena);
+    }
+    bool spread = c->shares[0].op.to != NULL;
+    txn__commit_shares(c);
+    return spread;
+}
+
+struct base_status txn_commit(struct txn_client *client, const char *database,
+                              const struct txn_commit *commit, ch_time deadline,
+                              uint64_t *timestamp)
+{
+    struct txn__committing c = { 0 };
+    bool spread;
+    *timestamp = 0;
+    txn__tries_init(&c.whole, client, database, NULL, TXN__WAY_WRITE, deadline);
+    c.whole.bytes = commit_bytes(commit);
+    if (c.whole.bytes > TXN_COMMIT_MAX) {
+        c.whole.status =
+            base_status_make(BASE_INVALID_ARGUMENT, "the commit has %zu bytes: the limit is %d",
+                             c.whole.bytes, TXN_COMMIT_MAX);
+        return txn__tries_result(&c.whole, "commit");
+    }
+    do
+        spread = commit_by_map(&c, commit);
+    while (txn__tries_moved(&c.whole));
+    if (spread && commit->locker) /* without an answer the locks end by themselves */
+        base_status_drop(
+            txn_unlock(client, database, commit->locker, ch_in(client->env, TXN__TRY_MS * CH_MS)));
+    *timestamp = c.timestamp;
+    if (commit->repeated)
+        *commit->repeated = c.repeated;
+    if (!base_failed(c.whole.status))
+        ch_usage_wrote(commit->write_count, c.whole.bytes);
+    return txn__tries_result(&c.whole, "commit");
+}
+
+/* ---- locks ---- */
+
+struct base_status txn_lock(struct txn_client *client, const char *database,
+                            const struct txn_lock *lock, ch_time deadline, uint64_t *timestamp)
+{
+    struct txn__tries tries;
+    struct base_arena arena = { 0 };
+    struct base_buf keys = { 0 };
+    Strata__Txlayer__V1__LockRequest request = STRATA__TXLAYER__V1__LOCK_REQUEST__INIT;
+    request.database = ch_data_str(database);
+    request.locker = ch_data_of(base_bytes(lock->locker->id, sizeof(lock->locker->id)));
+    request.since = lock->locker->since;
+    request.write = lock->write;
+    for (size_t i = 0; i < lock->key_count; i++)
+        base_buf_put_lenbytes(&keys, lock->keys[i].key);
+    request.keys = ch_data_of(base_buf_bytes(&keys));
+    request.ranges = BASE_NEW_ARRAY(&arena, Strata__Txlayer__V1__Range *, lock->range_count);
+    for (size_t i = 0; i < lock->range_count; i++)
+        request.ranges[i] = range_of(&lock->ranges[i], &arena);
+    request.n_ranges = lock->range_count;
+    request.timestamp = lock->write ? 0 : *timestamp;
+    txn__tries_init(&tries, client, database, NULL, TXN__WAY_WRITE, deadline);
+    const Strata__Txlayer__V1__LockReply *reply =
+        txn__tries_call(&tries, TXN__METHOD(LOCK), &request, &arena);
+    if (!base_failed(tries.status) && !lock->write)
+        *timestamp = reply->timestamp;
+    base_buf_free(&keys);
+    base_arena_free(&arena);
+    return txn__tries_result(&tries, "lock");
+}
+
+struct base_status txn_unlock(struct txn_client *client, const char *database,
+                              const struct txn_locker *locker, ch_time deadline)
+{
+    struct txn__tries tries;
+    struct base_arena arena = { 0 };
+    Strata__Txlayer__V1__UnlockRequest request = STRATA__TXLAYER__V1__UNLOCK_REQUEST__INIT;
+    request.database = ch_data_str(database);
+    request.locker = ch_data_of(base_bytes(locker->id, sizeof(locker->id)));
+    txn__tries_init(&tries, client, database, NULL, TXN__WAY_WRITE, deadline);
+    txn__tries_call(&tries, TXN__METHOD(UNLOCK), &request, &arena);
+    base_arena_free(&arena);
+    return txn__tries_result(&tries, "unlock");
+}

@@ -1,0 +1,294 @@
+/* reads.c: gets and scans of txlayer.h. In a spread database each key goes to its owner. */
+#include "base/codec.h"
+#include "client_int.h"
+
+/* ---- gets ---- */
+
+/* The keys of a get that go to one shard. */
+struct share {
+    struct txn__tries tries;
+    Strata__Txlayer__V1__GetOp op;
+    struct txn__call call;
+    struct txn_value **values; /* the caller's */
+};
+
+/* How many of the keys fit one message. */
+static size_t fitting(const struct txn_key *keys, size_t count)
+{
+    size_t n = 0, bytes = 0;
+    while (n < count && n < TXN__MESSAGE_KEYS_MAX && bytes < TXN__MESSAGE_KEY_BYTES_MAX) {
+        bytes += keys[n].group.len + keys[n].key.len;
+        n++;
+    }
+    return n;
+}
+
+static void add_key(struct share *share, const struct txn_key *key, struct txn_value *value)
+{
+    Strata__Txlayer__V1__Key *out = TXN__MESSAGE(share->call.arena, Key, key);
+    out->key = ch_data_of(key->key);
+    share->call.bytes += key->key.len + 8;
+    share->values[share->op.n_keys] = value;
+    share->op.keys[share->op.n_keys++] = out;
+}
+
+/* Common rows go with another key, or to any owner. Only a timestamp is cheapest at the first. */
+static size_t place_for_common(struct txn_client *client, const txn__map *map,
+                               const struct txn_key *keys, size_t count)
+{
+    if (!map || !count)
+        return 0;
+    for (size_t i = 0; i < count; i++)
+        if (keys[i].group.len)
+            return txn__place_of(map, keys[i].group);
+    return txn__map_place(map, map->ranges[ch_random_below(client->env, map->n_ranges)]->shard);
+}
+
+/* Returns the number of shares: at least one. */
+static size_t share_out(const struct txn__tries *whole, const struct txn_key *keys,
+                        struct txn_value *values, size_t count, struct base_arena *arena,
+                        struct share **out)
+{
+    const txn__map *map = txn__maps_find(whole->client, whole->goal.database);
+    size_t owners = map ? map->n_owners : 1, used = 0,
+           common = place_for_common(whole->client, map, keys, count);
+    size_t *counts = BASE_NEW_ARRAY(arena, size_t, owners + count), *places = counts + owners;
+    struct share *shares = *out =
+        BASE_NEW_ARRAY(arena, struct share, owners <= count ? owners : count + 1);
+    for (size_t i = 0; i < count; i++) {
+        places[i] = keys[i].group.len ? txn__place_of(map, keys[i].group) : common;
+        counts[places[i]]++;
+    }
+    for (size_t place = 0; place < owners; place++) {
+        if (!counts[place] && place != common)
+            continue;
+        struct share *share = &shares[used++];
+        strata__txlayer__v1__get_op__init(&share->op);
+        share->op.database = ch_data_str(whole->goal.database);
+        share->op.to = txn__target_at(arena, map, place);
+        share->op.keys = BASE_NEW_ARRAY(arena, Strata__Txlayer__V1__Key *, counts[place]);
+        share->values = BASE_NEW_ARRAY(arena, struct txn_value *, counts[place]);
+        share->call =
+            (struct txn__call){ .op = &share->op.base, .keys = counts[place], .arena = arena };
+        txn__tries_init(&share->tries, whole->client, whole->goal.database, share->op.to,
+                        TXN__WAY_READ, whole->deadline);
+        for (size_t i = 0; i < count; i++)
+            if (places[i] == place)
+                add_key(share, &keys[i], &values[i]);
+    }
+    return used;
+}
+
+static void run_share(void *arg)
+{
+    CH_FIBER_ENTRY();
+    struct share *share = arg;
+    const Strata__Txlayer__V1__GetResult *result =
+        txn__tries_combine(&share->tries, TXN__GETS, share->call);
+    if (!result)
+        return;
+    if (result->n_values != share->op.n_keys) {
+        share->tries.status = base_status_make(BASE_INTERNAL, "%zu keys, %zu values",
+                                               share->op.n_keys, result->n_values);
+        return;
+    }
+    for (size_t i = 0; i < result->n_values; i++)
+        *share->values[i] = (struct txn_value){ .found = result->values[i]->found,
+                                                .value = ch_bytes_of(result->values[i]->value),
+                                                .timestamp = result->values[i]->timestamp,
+                                                .unread = result->values[i]->unread };
+    share->op.timestamp = result->read_at;
+}
+
+/* The first failure becomes that of the whole. */
+static CH_WAITS void run_shares(struct txn__tries *whole, struct share *shares, size_t count,
+                                uint64_t timestamp, size_t bytes_max)
+{
+    for (size_t i = 0; i < count; i++) {
+        shares[i].op.timestamp = timestamp;
+        shares[i].op.bytes_max = bytes_max;
+    }
+    txn__side_by_side(run_share, shares, count, sizeof(*shares));
+    for (size_t i = 0; i < count; i++) {
+        whole->moved = whole->moved || shares[i].tries.moved;
+        if (base_failed(whole->status))
+            base_status_free(&shares[i].tries.status);
+        else
+            whole->status = shares[i].tries.status;
+    }
+}
+
+struct base_status txn_get_some(struct txn_client *client, const char *database, uint64_t timestamp,
+                                const struct txn_key *keys, size_t count, size_t bytes_max,
+                                ch_time deadline, struct base_arena *arena,
+                                struct txn_value *values, uint64_t *read_at)
+{
+    struct txn__tries whole;
+    struct share *shares;
+    size_t asked = fitting(keys, count);
+    do {
+        txn__tries_init(&whole, client, database, NULL, TXN__WAY_READ, deadline);
+        size_t used = share_out(&whole, keys, values, asked, arena, &shares),
+               each = bytes_max / used + (bytes_max % used > 0);
+        size_t first = timestamp ? used : 1; /* the first share chooses a strong read's timestamp */
+        run_shares(&whole, shares, first, timestamp, each);
+        if (first < used && !base_failed(whole.status))
+            run_shares(&whole, shares + first, used - first, shares[0].op.timestamp, each);
+    } while (txn__tries_moved(&whole));
+    for (size_t i = asked; i < count; i++)
+        values[i] = (struct txn_value){ .unread = true };
+    if (read_at && !base_failed(whole.status))
+        *read_at = shares[0].op.timestamp;
+    return txn__tries_result(&whole, "get");
+}
+
+/* The keys that txn_get has not read yet. */
+struct rest {
+    struct txn_key *keys;
+    struct txn_value *values;
+    size_t *places; /* in the caller's arrays */
+    size_t count;
+};
+
+static struct rest rest_new(struct base_arena *arena, const struct txn_key *keys, size_t count)
+{
+    struct rest rest = { BASE_NEW_ARRAY(arena, struct txn_key, count),
+                         BASE_NEW_ARRAY(arena, struct txn_value, count),
+                         BASE_NEW_ARRAY(arena, size_t, count), count };
+    for (size_t i = 0; i < count; i++) {
+        rest.keys[i] = keys[i];
+        rest.places[i] = i;
+    }
+    return rest;
+}
+
+/* Hands out the values that were read and keeps the other keys. Returns the bytes handed out. */
+static size_t rest_shrink(struct rest *rest, struct txn_value *values)
+{
+    size_t kept = 0, bytes = 0;
+    for (size_t i = 0; i < rest->count; i++) {
+        if (!rest->values[i].unread) {
+            values[rest->places[i]] = rest->values[i];
+            bytes += rest->values[i].value.len;
+            continue;
+        }
+        rest->keys[kept] = rest->keys[i];
+        rest->places[kept++] = rest->places[i];
+    }
+    rest->count = kept;
+    return bytes;
+}
+
+struct base_status txn_get(struct txn_client *client, const char *database, uint64_t timestamp,
+                           const struct txn_key *keys, size_t count, ch_time deadline,
+                           struct base_arena *arena, struct txn_value *values, uint64_t *read_at)
+{
+    uint64_t at = 0;
+    struct base_status status = txn_get_some(client, database, timestamp, keys, count,
+                                             TXN__GET_PAGE_BYTES, deadline, arena, values, &at);
+    size_t unread = 0, bytes = 0;
+    for (size_t i = 0; i < count && !base_failed(status); i++) {
+        unread += values[i].unread;
+        bytes += values[i].value.len;
+    }
+    struct rest rest = unread ? rest_new(arena, keys, count) : (struct rest){ 0 };
+    if (unread) {
+        memcpy(rest.values, values, count * sizeof(*values));
+        rest_shrink(&rest, values);
+    }
+    while (rest.count > 0 && bytes <= TXN_GET_MAX && !base_failed(status)) {
+        status = txn_get_some(client, database, at, rest.keys, rest.count, TXN__GET_PAGE_BYTES,
+                              deadline, arena, rest.values, NULL);
+        if (!base_failed(status))
+            bytes += rest_shrink(&rest, values);
+    }
+    if (!base_failed(status) && bytes > TXN_GET_MAX)
+        status = base_status_make(BASE_RESOURCE_EXHAUSTED,
+                                  "get in database %s: the values of %zu keys have more than %d "
+                                  "bytes: ask for fewer",
+                                  database, count, TXN_GET_MAX);
+    if (read_at)
+        *read_at = at;
+    return status;
+}
+
+/* Reads no keys, so that it shares messages with other reads. */
+struct base_status txn_read_timestamp(struct txn_client *client, const char *database,
+                                      ch_time deadline, uint64_t *timestamp)
+{
+    struct base_arena arena;
+    base_arena_init(&arena);
+    *timestamp = 0;
+    struct base_status status =
+        txn_get(client, database, 0, NULL, 0, deadline, &arena, NULL, timestamp);
+    base_arena_free(&arena);
+    return status;
+}
+
+struct base_status txn_history(struct txn_client *client, const char *database, ch_time deadline,
+                               struct txn_history *history)
+{
+    struct txn__tries tries;
+    struct base_arena arena = { 0 };
+    Strata__Txlayer__V1__ReadTimestampRequest request =
+        STRATA__TXLAYER__V1__READ_TIMESTAMP_REQUEST__INIT;
+    request.database = ch_data_str(database);
+    txn__tries_init(&tries, client, database, NULL, TXN__WAY_READ, deadline);
+    const Strata__Txlayer__V1__ReadTimestampReply *reply =
+        txn__tries_call(&tries, TXN__METHOD(READ_TIMESTAMP), &request, &arena);
+    if (!base_failed(tries.status))
+        *history = (struct txn_history){ reply->earliest, reply->retention_s, reply->extended };
+    base_arena_free(&arena);
+    return txn__tries_result(&tries, "ask for the history");
+}
+
+/* ---- scans ---- */
+
+static void put_page(const Strata__Txlayer__V1__ScanReply *reply, struct base_arena *arena,
+                     struct txn_page *page)
+{
+    *page = (struct txn_page){ .rows = BASE_NEW_ARRAY(arena, struct txn_row, reply->n_rows),
+                               .count = reply->n_rows,
+                               .more = reply->more,
+                               .next = ch_bytes_of(reply->next),
+                               .read_at = reply->read_at };
+    for (size_t i = 0; i < page->count; i++)
+        page->rows[i] =
+            (struct txn_row){ ch_bytes_of(reply->rows[i]->key), ch_bytes_of(reply->rows[i]->value),
+                              reply->rows[i]->timestamp };
+}
+
+/* Any owner can scan. All pages of a scan go to the same one, which remembers the deleted rows. */
+static size_t scanner_of(const txn__map *map, const struct txn_scan *scan)
+{
+    struct base_bytes far = scan->descending ? scan->start : scan->end;
+    if (!map || scan->group.len)
+        return txn__place_of(map, scan->group);
+    return base_hash(far.data, far.len, 0) % map->n_owners;
+}
+
+struct base_status txn_scan(struct txn_client *client, const char *database, uint64_t timestamp,
+                            const struct txn_scan *scan, ch_time deadline, struct base_arena *arena,
+                            struct txn_page *page)
+{
+    struct txn__tries tries;
+    Strata__Txlayer__V1__ScanReply *reply;
+    Strata__Txlayer__V1__ScanRequest *request = TXN__MESSAGE(arena, ScanRequest, scan_request);
+    request->database = ch_data_str(database);
+    request->timestamp = timestamp;
+    request->start = ch_data_of(scan->start);
+    request->end = ch_data_of(scan->end);
+    request->descending = scan->descending;
+    request->keys_only = scan->keys_only;
+    request->limit = scan->limit < UINT32_MAX ? (uint32_t)scan->limit : UINT32_MAX;
+    request->own = scan->group.len > 0;
+    do {
+        const txn__map *map = txn__maps_find(client, database);
+        request->to = txn__target_at(arena, map, scanner_of(map, scan));
+        txn__tries_init(&tries, client, database, request->to, TXN__WAY_READ, deadline);
+        reply = txn__tries_call(&tries, TXN__METHOD(SCAN), request, arena);
+    } while (txn__tries_moved(&tries));
+    if (reply)
+        put_page(reply, arena, page);
+    return txn__tries_result(&tries, "scan");
+}

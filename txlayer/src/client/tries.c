@@ -1,0 +1,234 @@
+/* tries.c: one operation for one shard. It finds the shard's leader, or for reads the server that
+ * answers them in this zone, and sends it one RPC. If that is the wrong server, or the failure may
+ * pass, it tries again until its deadline. Repeating is safe: reads change nothing, and commits
+ * carry their id. */
+#include "chassis/trace.h"
+#include "client_int.h"
+
+void txn__tries_init(struct txn__tries *tries, struct txn_client *client, const char *database,
+                     const txn__target *to, enum txn__way way, ch_time deadline)
+{
+    *tries = (struct txn__tries){ .client = client,
+                                  .goal = { database, to ? to->shard : TXN__ANY_SHARD, way },
+                                  .patience_ms = TXN__TRY_MS,
+                                  .deadline = ch_context_deadline(deadline),
+                                  .pause_ms = TXN__CLIENT_RETRY_MS_MIN };
+}
+
+static bool may_pass(enum base_code code)
+{
+    return code == BASE_UNAVAILABLE || code == BASE_RESOURCE_EXHAUSTED ||
+           code == BASE_DEADLINE_EXCEEDED || code == BASE_CANCELLED;
+}
+
+/* Refused for now, by a server that does not know when it will take it: the disks are full. */
+static bool is_refused(const struct base_status *status)
+{
+    return status->code == BASE_RESOURCE_EXHAUSTED && !status->retry_ms;
+}
+
+void txn__tries_pause(struct txn__tries *tries)
+{
+    struct ch_env *env = tries->client->env;
+    int64_t asked_ms = tries->status.retry_ms, ms = tries->pause_ms + asked_ms / 2;
+    ch_time wake = ch_in(env, (ch_time)ch_random_below(env, (uint64_t)(ms * CH_MS)) + CH_MS +
+                                  asked_ms / 2 * CH_MS);
+    tries->pause_ms = tries->pause_ms * 2 < TXN__CLIENT_RETRY_MS_MAX ? tries->pause_ms * 2
+                                                                     : TXN__CLIENT_RETRY_MS_MAX;
+    (void)!CH_TRACE_WAIT("the next attempt",
+                         ch_sleep_until(env, wake < tries->deadline ? wake : tries->deadline));
+}
+
+/* Finds the leader for the next try. False: the call is over, and tries->status is its result. */
+static CH_WAITS bool try_begin(struct txn__tries *tries)
+{
+    struct ch_env *env = tries->client->env;
+    for (;;) {
+        ch_time now = ch_now(env);
+        if (ch_cancelled() || now >= tries->deadline) {
+            if (!base_failed(tries->status))
+                tries->status = ch_outcome_status(ch_cancelled() ? CH_CANCELLED : CH_TIMEOUT,
+                                                  "reach the shard's leader");
+            else if (tries->status.code != BASE_UNAVAILABLE &&
+                     (tries->unknown || tries->status.code != BASE_RESOURCE_EXHAUSTED))
+                tries->status.code = ch_cancelled() ? BASE_CANCELLED : BASE_DEADLINE_EXCEEDED;
+            return false;
+        }
+        ch_time until = now + tries->patience_ms * CH_MS +
+                        (ch_time)(tries->bytes >> 20) * TXN__TRY_MIB_MS * CH_MS;
+        tries->until = until < tries->deadline ? until : tries->deadline;
+        struct base_status status =
+            txn__route_find(tries->client->leaders, tries->goal, tries->until, &tries->route);
+        if (!base_failed(status))
+            return true;
+        bool again = may_pass(status.code);
+        base_status_free(&tries->status);
+        tries->status = status;
+        if (!again)
+            return false;
+        txn__tries_pause(tries);
+    }
+}
+
+static CH_WAITS void redirect(struct txn__tries *tries, const txn__outcome *outcome)
+{
+    struct txn__leaders *leaders = tries->client->leaders;
+    if (outcome->older && tries->goal.way == TXN__WAY_READ) {
+        tries->goal.way = TXN__WAY_READ_OLD;
+        txn__route_set(leaders, tries->goal, ch_bytes_of(outcome->leader));
+    } else {
+        txn__route_wrong(leaders, tries->route, ch_bytes_of(outcome->leader));
+    }
+    /* Follow a hint at once, but pause when two servers point at each other. */
+    if (!outcome->leader.len || tries->redirects++ % 2)
+        txn__tries_pause(tries);
+}
+
+/* A server that cannot tell a newer map may itself be behind. */
+static CH_WAITS void learn_map(struct txn__tries *tries, const txn__map *map)
+{
+    tries->moved = true;
+    txn__maps_learn(tries->client, tries->goal.database, map);
+    if (map)
+        return;
+    txn__route_wrong(tries->client->leaders, tries->route, BASE_BYTES_EMPTY);
+    tries->pause_ms = TXN__MOVED_PAUSE_MS;
+    txn__tries_pause(tries);
+}
+
+/* Judges a try and takes `trip`. True: try again. False: tries->status is the result. */
+static CH_WAITS bool judge(struct txn__tries *tries, struct base_status trip,
+                           const txn__outcome *outcome)
+{
+    base_status_free(&tries->status);
+    if (!base_failed(trip) && !outcome)
+        trip = base_status_make(BASE_INTERNAL, "the txserver's reply has no outcome");
+    if (base_failed(trip))
+        tries->status = base_status_wrap(trip, "leader %s", tries->route->leader->address);
+    else
+        tries->status = txn__outcome_status(outcome);
+    if (outcome && outcome->not_leader) {
+        redirect(tries, outcome);
+        return true;
+    }
+    if (outcome && outcome->moved)
+        learn_map(tries, outcome->map);
+    enum base_code code = tries->status.code;
+    tries->unknown =
+        tries->unknown || (code != BASE_RESOURCE_EXHAUSTED && (!outcome || may_pass(code)));
+    /* A caller that is cancelled or out of time proves nothing against the leader. */
+    bool suspect =
+        code == BASE_DEADLINE_EXCEEDED
+            ? tries->until < tries->deadline
+            : code == BASE_UNAVAILABLE || code == BASE_CANCELLED || code == BASE_OUT_OF_RANGE;
+    if (suspect && !ch_cancelled())
+        txn__route_wrong(tries->client->leaders, tries->route, BASE_BYTES_EMPTY);
+    if (tries->once && !outcome)
+        tries->unknown = true;
+    if (!may_pass(code) || is_refused(&tries->status) || (tries->once && tries->unknown))
+        return false;
+    if (code == BASE_DEADLINE_EXCEEDED && tries->timeouts++ > 0 &&
+        2 * tries->patience_ms <= TXN__TRY_MS_MAX)
+        tries->patience_ms *= 2;
+    txn__tries_pause(tries);
+    return true;
+}
+
+/* Ends a try. True: another one must follow. `reply` begins with its outcome. */
+static CH_WAITS bool try_again(struct txn__tries *tries, struct base_status trip,
+                               const ProtobufCMessage *reply)
+{
+    const txn__outcome *outcome =
+        base_failed(trip) ? NULL
+                          : *(txn__outcome *const *)((const uint8_t *)reply +
+                                                     reply->descriptor->fields[0].offset);
+    bool again = judge(tries, trip, outcome);
+    txn__route_drop(tries->route);
+    return again;
+}
+
+void *txn__tries_call(struct txn__tries *tries, const struct ch_method *method, const void *request,
+                      struct base_arena *arena)
+{
+    void *reply = NULL;
+    for (bool again = true; again && try_begin(tries);) {
+        struct ch_call_options options = { .deadline = tries->until, .no_retry = true };
+        struct base_status trip =
+            ch_client_call(tries->route->leader->client, method, request, &options, arena, &reply);
+        again = try_again(tries, trip, reply);
+    }
+    return base_failed(tries->status) ? NULL : reply;
+}
+
+void *txn__tries_combine(struct txn__tries *tries, enum txn__kind kind, struct txn__call call)
+{
+    for (bool again = true; again && try_begin(tries);) {
+        call.deadline = tries->until;
+        struct base_status trip = txn__combine(&tries->route->combiners[kind], &call);
+        again = try_again(tries, trip, call.result);
+    }
+    return base_failed(tries->status) ? NULL : call.result;
+}
+
+bool txn__tries_moved(struct txn__tries *tries)
+{
+    if (tries->moved)
+        base_status_free(&tries->status);
+    return tries->moved;
+}
+
+struct base_status txn__tries_result(const struct txn__tries *tries, const char *what)
+{
+    if (is_refused(&tries->status)) /* its text is for clients */
+        return tries->status;
+    return base_status_inner(
+        base_status_wrap(tries->status, "%s in database %s", what, tries->goal.database));
+}
+
+struct base_status txn__outcome_status(const txn__outcome *outcome)
+{
+    if (outcome->code == BASE_OK)
+        return BASE_STATUS_OK;
+    enum base_code code = outcome->not_leader ? BASE_UNAVAILABLE : (enum base_code)outcome->code;
+    return base_status_retry_in(
+        base_status_make(code, "%.*s", BASE_FMT(ch_bytes_of(outcome->text))), outcome->retry_ms);
+}
+
+static void run_question(void *arg)
+{
+    CH_FIBER_ENTRY();
+    struct txn__question *question = arg;
+    const struct txn__asking *asking = question->asking;
+    struct txn__tries tries;
+    txn__tries_init(&tries, asking->client, asking->database,
+                    txn__target_new(asking->arena, question->shard, 0),
+                    asking->readers ? TXN__WAY_READ : TXN__WAY_WRITE, asking->deadline);
+    question->reply = txn__tries_call(&tries, asking->method, question->request, asking->arena);
+    question->status = base_status_wrap(tries.status, "ask shard %u", question->shard);
+}
+
+struct base_status txn__ask(const struct txn__asking *asking, struct txn__question *questions,
+                            size_t count)
+{
+    struct base_status first = BASE_STATUS_OK;
+    for (size_t i = 0; i < count; i++)
+        questions[i].asking = asking;
+    txn__side_by_side(run_question, questions, count, sizeof(*questions));
+    for (size_t i = 0; i < count; i++) {
+        if (!base_failed(first))
+            first = base_status_copy(&questions[i].status);
+        base_status_free(&questions[i].status);
+    }
+    return first;
+}
+
+void txn__side_by_side(ch_fiber_fn *fn, void *items, size_t count, size_t size)
+{
+    struct ch_gather gather;
+    if (count == 1)
+        return fn(items);
+    ch_gather_init(&gather, "txn shards");
+    for (size_t i = 0; i < count; i++)
+        ch_gather_add(&gather, fn, (uint8_t *)items + i * size);
+    ch_gather_wait(&gather);
+}

@@ -1,0 +1,171 @@
+/* lanes.c: see lanes.h. Databases take turns, commit by commit. When a shard's queues are full, or
+ * its data table is behind, a database that has little part in that still goes on. */
+#include "lanes.h"
+
+#include <stdlib.h>
+
+enum {
+    LITTLE_BYTES = 1 << 20,
+    BEYOND_MAX =
+        3, /* times a shard's limit: then all databases wait. One commit may bring it to two */
+};
+
+static struct txn__lane *find(const struct txn__lead *lead, struct base_bytes database)
+{
+    struct txn__lane *lane;
+    HASH_FIND(hh, lead->lanes, database.data, database.len, lane);
+    return lane;
+}
+
+struct txn__lane *txn__lane_of(struct txn__lead *lead, struct base_bytes database)
+{
+    struct txn__lane *lane = find(lead, database);
+    if (lane)
+        return lane;
+    lane = calloc(1, sizeof(*lane) + database.len + 1);
+    BASE_ASSERT(lane);
+    memcpy(lane->name, database.data, database.len);
+    lane->lead = lead;
+    lane->database = lane->following.database = base_bytes(lane->name, database.len);
+    lane->first = txn__shard_is_first(lead->shard, database);
+    TAILQ_INIT(&lane->queue);
+    TAILQ_INIT(&lane->claims);
+    ch_mutex_init(&lane->catching_up);
+    HASH_ADD_KEYPTR(hh, lead->lanes, lane->name, database.len, lane);
+    return lane;
+}
+
+struct txn__lane *txn__lane_if_spread(struct txn__lead *lead, struct base_bytes database)
+{
+    struct txn__lane *lane = lead->has_spread ? find(lead, database) : NULL;
+    return lane && lane->first_map ? lane : NULL;
+}
+
+struct txn__lane *txn__lane_spread(struct txn__lead *lead, struct base_bytes database)
+{
+    struct txn__lane *lane = txn__lane_of(lead, database);
+    if (!lane->first_map) {
+        lane->first_map = txn__shard_first_map(lead->shard, database, &lane->arena);
+        lane->mapped_at = ch_now(lead->env);
+        lead->has_spread = true;
+    }
+    return lane;
+}
+
+void txn__lane_free(struct txn__lane *lane)
+{
+    BASE_ASSERT(TAILQ_EMPTY(&lane->queue));
+    while (!TAILQ_EMPTY(&lane->claims))
+        txn__claim_free(TAILQ_FIRST(&lane->claims));
+    HASH_DEL(lane->lead->lanes, lane);
+    txn__sample_free(&lane->load.groups);
+    txn__sample_free(&lane->last_load.groups);
+    txn__skips_free(&lane->skips);
+    base_arena_free(&lane->arena);
+    free(lane);
+}
+
+const txn__map *txn__lane_map(const struct txn__lane *lane)
+{
+    const struct txn__mapped *mapped =
+        txn__agreed_mapped(&lane->lead->shard->agreed, lane->database);
+    return mapped ? mapped->database->map : lane->first_map;
+}
+
+struct base_status txn__moved(const struct txn__lead *lead)
+{
+    return base_status_make(TXN__MOVED, "shard %u has another map of the entity groups",
+                            lead->shard->index);
+}
+
+struct base_status txn__lane_check(const struct txn__lane *lane, uint64_t version)
+{
+    const txn__map *map = txn__lane_map(lane);
+    return map->version == version && txn__map_has(map, lane->lead->shard->index)
+               ? BASE_STATUS_OK
+               : txn__moved(lane->lead);
+}
+
+void txn__lane_count(struct txn__lead *lead, const struct txn__logged *txn)
+{
+    struct txn__lane *lane = txn__lane_of(lead, txn->database);
+    lane->unapplied_bytes += txn->bytes;
+    if (!lead->ready || !txn->write_count || !txn->writes[0].group.len)
+        return;
+    lane->load.commits++;
+    if (2 * lane->last_load.commits > (uint64_t)lead->shard->config->spread_commits)
+        txn__sample_add(&lane->load.groups, txn->writes[0].group);
+}
+
+/* ---- queues ---- */
+
+static bool is_little(size_t own, size_t all, size_t limit)
+{
+    return own <= LITTLE_BYTES && all < BEYOND_MAX * limit;
+}
+
+struct base_status txn__lane_push(struct txn__lane *lane, struct txn__op *op)
+{
+    struct txn__lead *lead = lane->lead;
+    if (lead->queue_bytes && lead->queue_bytes + op->bytes > TXN__QUEUE_BYTES_MAX &&
+        !is_little(lane->queue_bytes + op->bytes, lead->queue_bytes, TXN__QUEUE_BYTES_MAX))
+        return base_status_retry_in(
+            base_status_make(BASE_RESOURCE_EXHAUSTED,
+                             "%zu bytes of commits wait for the log and the data table of shard %u",
+                             lead->queue_bytes, lead->shard->index),
+            TXN__QUEUE_RETRY_MS);
+    if (TAILQ_EMPTY(&lane->queue))
+        TAILQ_INSERT_TAIL(&lead->turns, lane, turn);
+    TAILQ_INSERT_TAIL(&lane->queue, op, link);
+    op->state = TXN__OP_QUEUED;
+    op->lane = lane;
+    lane->queue_bytes += op->bytes;
+    lead->queue_bytes += op->bytes;
+    ch_cond_broadcast(&lead->commit_cond);
+    return BASE_STATUS_OK;
+}
+
+void txn__lane_remove(struct txn__op *op)
+{
+    struct txn__lane *lane = op->lane;
+    struct txn__lead *lead = lane->lead;
+    TAILQ_REMOVE(&lane->queue, op, link);
+    TAILQ_REMOVE(&lead->turns, lane, turn);
+    if (!TAILQ_EMPTY(&lane->queue))
+        TAILQ_INSERT_TAIL(&lead->turns, lane, turn);
+    lane->queue_bytes -= op->bytes;
+    lead->queue_bytes -= op->bytes;
+    op->lane = NULL;
+    if (op->timestamp) /* reads may wait for it */
+        ch_cond_broadcast(&lead->changed);
+}
+
+/* With full disks the commit is judged, so that it is refused. */
+bool txn__lane_has_room(const struct txn__op *op)
+{
+    const struct txn__lead *lead = op->lane->lead;
+    size_t unapplied = txn__rows_unapplied(lead->rows);
+    return unapplied < TXN__UNAPPLIED_BYTES_MAX || base_failed(lead->full) ||
+           is_little(op->lane->unapplied_bytes + op->bytes, unapplied, TXN__UNAPPLIED_BYTES_MAX);
+}
+
+/* A commit with a timestamp waits for nothing, because reads wait for it. */
+struct txn__op *txn__lanes_next(const struct txn__lead *lead, bool only_stamped)
+{
+    for (struct txn__lane *lane = TAILQ_FIRST(&lead->turns); lane; lane = TAILQ_NEXT(lane, turn)) {
+        struct txn__op *op = TAILQ_FIRST(&lane->queue);
+        if (lane->first ? !only_stamped && txn__lane_has_room(op) : op->stamped)
+            return op;
+    }
+    return NULL;
+}
+
+void txn__lanes_fail(struct txn__lead *lead, struct base_status why)
+{
+    while (!TAILQ_EMPTY(&lead->turns)) {
+        struct txn__op *op = TAILQ_FIRST(&TAILQ_FIRST(&lead->turns)->queue);
+        txn__lane_remove(op);
+        txn__op_finish(op, 0, base_status_copy(&why));
+    }
+    base_status_free(&why);
+}

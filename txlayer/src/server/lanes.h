@@ -1,0 +1,165 @@
+/* lanes.h: what a lead has for each database: its *lane*. Every database has a queue and limits of
+ * its own, so that a busy one does not hold up the others. The rest is for databases that are
+ * spread over several shards: SPREAD.md, and the files in spread/. Private to the layer. */
+#ifndef TXLAYER_LANES_H
+#define TXLAYER_LANES_H
+
+#include "client/shards.h"
+#include "lead.h"
+#include "spread/balance.h"
+#include "spread/footprint.h"
+#include "spread/skips.h"
+
+/* The keys of a commit that waits for an attempt, or of an attempt until its decision is in the
+ * log. Later commits that clash with it wait. */
+struct txn__claim {
+    TAILQ_ENTRY(txn__claim) link;
+    struct txn__lane *lane;
+    struct base_arena arena;
+    const txn__commit_op *op; /* a copy */
+    struct txn__logged txn;
+    struct txn__footprint print;
+    enum {
+        TXN__CLAIM_WAITING = 1,
+        TXN__CLAIM_FLYING,
+        TXN__CLAIM_PREPARED,
+        TXN__CLAIM_DECIDED,
+    } state;
+    uint64_t timestamp; /* from FLYING on: the attempt's is this one, or greater */
+    uint64_t decision;  /* when DECIDED: the attempt's timestamp; 0: it has not happened */
+    TAILQ_ENTRY(txn__claim) decided_link;
+    ch_time overdue; /* when PREPARED */
+};
+
+/* The commits of a period. */
+struct txn__load {
+    uint64_t commits;
+    struct txn__sample groups;
+    bool mixed; /* the map has changed in it */
+};
+
+struct txn__lane {
+    UT_hash_handle hh;
+    struct txn__lead *lead;
+    struct base_bytes database;  /* `name` */
+    bool first;                  /* this is the database's first shard */
+    TAILQ_ENTRY(txn__lane) turn; /* while the queue is not empty */
+    struct txn__op_list queue;
+    size_t queue_bytes, unapplied_bytes;
+    struct txn__load load, last_load; /* the last one's commits are those of a second */
+
+    /* Not NULL: the database is spread, or about to be. Then the lane lives as long as its lead.
+     * Any other may be gone after a wait. */
+    txn__map *first_map;
+    struct base_arena arena;
+    ch_time mapped_at;
+    TAILQ_HEAD(, txn__claim) claims; /* in the order in which they came */
+    size_t claim_count, claim_bytes;
+    struct txn__following following; /* a delegate's questions, or a leader's for timestamps */
+    bool stamping, stamp_wanted;     /* its stamper runs; a read waits for it */
+    struct ch_mutex catching_up;
+    uint64_t caught_up;  /* the zone's data table has the rows of all owners up to here … */
+    uint64_t zone_since; /* … with their versions from here on */
+    struct txn__skips skips;
+    char name[];
+};
+
+/* ---- lanes.c ---- */
+struct txn__lane *txn__lane_of(struct txn__lead *lead, struct base_bytes database);
+/* NULL: the database is not spread. */
+struct txn__lane *txn__lane_if_spread(struct txn__lead *lead, struct base_bytes database);
+/* From now on it counts as spread. */
+struct txn__lane *txn__lane_spread(struct txn__lead *lead, struct base_bytes database);
+void txn__lane_free(struct txn__lane *lane);
+/* Of a spread database. Borrowed until the next wait. */
+const txn__map *txn__lane_map(const struct txn__lane *lane);
+/* TXN__MOVED, unless this shard is an owner, and its map has that version. */
+struct base_status txn__lane_check(const struct txn__lane *lane, uint64_t version) BASE_MUST_CHECK;
+struct base_status txn__moved(const struct txn__lead *lead) BASE_MUST_CHECK;
+/* Counts a decided transaction that the data table lacks. */
+void txn__lane_count(struct txn__lead *lead, const struct txn__logged *txn);
+
+/* RESOURCE_EXHAUSTED: too much waits. */
+struct base_status txn__lane_push(struct txn__lane *lane, struct txn__op *op) BASE_MUST_CHECK;
+/* Takes a commit off its queue. Its lane's next turn comes after all others. */
+void txn__lane_remove(struct txn__op *op);
+/* Whether the data table keeps up well enough for a queued commit. */
+bool txn__lane_has_room(const struct txn__op *op);
+/* The commit to judge next. NULL: none can be. */
+struct txn__op *txn__lanes_next(const struct txn__lead *lead, bool only_stamped);
+/* Ends all queued commits with this status, and takes it. */
+void txn__lanes_fail(struct txn__lead *lead, struct base_status why);
+
+/* ---- spread/claims.c ---- */
+/* For a new lead: makes the lanes and claims of what the shard has agreed. */
+void txn__claims_load(struct txn__lead *lead);
+/* A step of the log was taken. */
+void txn__claims_step(void *lead, const txn__step *step);
+/* Decides whether a commit may be queued, and waits for that if the commit is patient. After OK it
+ * may, unless op->standing is BUSY. */
+struct base_status txn__claims_admit(struct txn__lead *lead, struct txn__op *op,
+                                     ch_time deadline) CH_WAITS BASE_MUST_CHECK;
+void txn__claim_free(struct txn__claim *claim);
+void txn__claims_decide(struct txn__lead *lead, struct base_bytes database,
+                        const txn__decided *decided);
+struct base_status txn__claims_inquire(struct txn__lead *lead, const txn__attempt *attempt,
+                                       ch_time deadline,
+                                       txn__commit_result *result) CH_WAITS BASE_MUST_CHECK;
+/* Whether it is the zone of a spread database, or about to be. */
+bool txn__claims_need_zone(const struct txn__lead *lead, const char *zone);
+
+/* ---- spread/stamps.c ---- */
+/* At the first shard: *timestamp is one for strong reads, and the next `commits` are given away. */
+struct base_status txn__stamps_give(struct txn__lead *lead, uint64_t at_least, uint32_t commits,
+                                    ch_time deadline, uint64_t *timestamp) CH_WAITS BASE_MUST_CHECK;
+/* Makes sure that the lane's commits get timestamps. */
+struct base_status txn__stamps_start(struct txn__lane *lane) BASE_MUST_CHECK;
+/* The timestamp of a strong read, for any leader. */
+struct base_status txn__stamps_now(struct txn__lane *lane, ch_time deadline,
+                                   uint64_t *timestamp) CH_WAITS BASE_MUST_CHECK;
+
+/* ---- spread/settle.c ---- */
+/* txn__read_begin, once reading->lane is known. */
+struct base_status txn__settle(struct txn__reading *reading,
+                               ch_time deadline) CH_WAITS BASE_MUST_CHECK;
+/* For a delegate's question. After OK this leader has taken all of the lane's commits and prepares
+ * up to *timestamp. 0: it chooses that of a strong read. */
+struct base_status txn__settle_log(struct txn__lane *lane, ch_time deadline,
+                                   uint64_t *timestamp) CH_WAITS BASE_MUST_CHECK;
+
+/* ---- spread/recent.c ---- */
+/* The code of a status that says: this zone lacks rows or versions; another one may have them. */
+#define TXN__LACKING BASE_OUT_OF_RANGE
+struct base_status txn__lacking(const struct txn__shard *shard,
+                                struct base_bytes zone) BASE_MUST_CHECK;
+struct base_status txn__recent_answer(
+    struct txn__lead *lead, const Strata__Txlayer__V1__RecentRequest *request, ch_time deadline,
+    struct base_arena *arena, Strata__Txlayer__V1__RecentReply *reply) CH_WAITS BASE_MUST_CHECK;
+/* The answers of all owners together. */
+struct txn__recent {
+    struct txn__table_row *rows;
+    size_t count;
+    struct base_bytes reached; /* by all */
+    uint64_t since;
+};
+/* Asks all owners of map `scan->to->map`; with `scan->own`, only this one. */
+struct base_status txn__recent_ask(struct txn__lane *lane,
+                                   const Strata__Txlayer__V1__ScanRequest *scan,
+                                   Strata__Txlayer__V1__RecentRequest__Want want, uint64_t after,
+                                   ch_time deadline, struct base_arena *arena,
+                                   struct txn__recent *recent) CH_WAITS BASE_MUST_CHECK;
+/* Waits until the zone's data table has the rows of all owners up to a timestamp. `want`: WRITTEN
+ * or LOGGED. */
+struct base_status txn__recent_await(struct txn__lane *lane, uint64_t timestamp,
+                                     Strata__Txlayer__V1__RecentRequest__Want want,
+                                     ch_time deadline, uint64_t *since) CH_WAITS BASE_MUST_CHECK;
+
+/* ---- spread/resolver.c, spread/balancer.c ---- */
+struct base_status txn__resolver_start(struct txn__lead *lead) BASE_MUST_CHECK;
+struct base_status txn__balancer_start(struct txn__lead *lead) BASE_MUST_CHECK;
+void txn__balancer_survey(struct txn__lead *lead, struct base_bytes database,
+                          struct base_arena *arena, txn__survey *survey);
+/* The zone to which this shard's leader must follow a spread database, or NULL. */
+const char *txn__balancer_zone(struct txn__lead *lead);
+
+#endif

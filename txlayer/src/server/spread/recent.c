@@ -1,0 +1,163 @@
+/* recent.c: the RPC Recent, from both sides: SPREAD.md, S5. The owners of a spread database share
+ * one data table in each zone, and each has only its own newest rows in memory. */
+#include "server/lanes.h"
+
+typedef Strata__Txlayer__V1__RecentRequest request_t;
+typedef Strata__Txlayer__V1__RecentReply reply_t;
+typedef Strata__Txlayer__V1__RecentReply__Row row_t;
+typedef Strata__Txlayer__V1__ScanRequest scan_t;
+
+struct base_status txn__lacking(const struct txn__shard *shard, struct base_bytes zone)
+{
+    return base_status_make(TXN__LACKING, "zone %.*s lacks rows of that time in shard %u",
+                            BASE_FMT(zone), shard->index);
+}
+
+/* ---- answers ---- */
+
+struct gathering {
+    const scan_t *scan;
+    struct base_arena *arena;
+    reply_t *reply;
+    struct base_buf rows; /* pointers */
+    size_t looks, live, bytes;
+};
+
+/* Live rows that are applied count too: the table has them, so the page is full by then. */
+static bool on_row(void *self, struct base_bytes key, const struct txn__seen *seen, bool applied)
+{
+    struct gathering *g = self;
+    if (g->looks++ == TXN__PAGE_LOOKS || g->live > g->scan->limit || g->bytes >= TXN__PAGE_BYTES) {
+        g->reply->reached = ch_data_of(
+            txn__place(g->arena, base_bytes_dup(g->arena, key), g->scan->descending, false));
+        return false;
+    }
+    g->live += seen && seen->found;
+    if (applied)
+        return true;
+    row_t *row = TXN__MESSAGE(g->arena, RecentReply__Row, recent_reply__row);
+    row->key = ch_data_of(base_bytes_dup(g->arena, key));
+    if (!g->scan->keys_only)
+        row->value = ch_data_of(base_bytes_dup(g->arena, seen->value));
+    row->timestamp = seen->timestamp;
+    row->deleted = !seen->found;
+    base_buf_put(&g->rows, &row, sizeof(row));
+    g->bytes += key.len + row->value.len;
+    return true;
+}
+
+static void put_rows(struct txn__lane *lane, struct gathering *g, struct base_bytes low,
+                     struct base_bytes high)
+{
+    bool down = g->scan->descending;
+    struct txn__rows_walk walk = { .descending = down,
+                                   .from = down ? high : low,
+                                   .to = down ? low : high,
+                                   .timestamp = g->scan->timestamp,
+                                   .since = txn__map_moved(txn__lane_map(lane)),
+                                   .visit = on_row,
+                                   .self = g };
+    g->reply->reached = ch_data_of(walk.to);
+    txn__rows_walk(lane->lead->rows, &walk);
+    g->reply->n_rows = g->rows.len / sizeof(row_t *);
+    g->reply->rows = g->rows.len ? base_arena_memdup(g->arena, g->rows.data, g->rows.len) : NULL;
+    base_buf_free(&g->rows);
+}
+
+struct base_status txn__recent_answer(struct txn__lead *lead, const request_t *request,
+                                      ch_time deadline, struct base_arena *arena, reply_t *reply)
+{
+    const scan_t *scan = request->scan;
+    struct txn__reading reading = { .database = ch_bytes_of(scan->database),
+                                    .to = scan->to,
+                                    .timestamp = scan->timestamp,
+                                    .range = scan };
+    BASE_TRY(txn__read_begin(lead, &reading, deadline));
+    const struct txn__zone *zone = txn__shard_zone(lead->shard);
+    bool waits = request->want == TXN__WANT(WRITTEN) || request->want == TXN__WANT(LOGGED);
+    if (!zone || !zone->complete)
+        return txn__lacking(lead->shard, ch_bytes_of(request->zone));
+    reply->since = txn__map_zone_since(txn__lane_map(reading.lane), ch_bytes_of(request->zone));
+    reply->since = zone->since > reply->since ? zone->since : reply->since;
+    if (waits)
+        return txn__apply_await(lead, request->want == TXN__WANT(LOGGED), deadline);
+    if (scan->timestamp < reply->since)
+        return txn__lacking(lead->shard, ch_bytes_of(request->zone));
+    struct base_bytes low = txn__full_key_in(arena, reading.database, ch_bytes_of(scan->start)),
+                      high = txn__full_end_in(arena, reading.database, ch_bytes_of(scan->end));
+    if (request->want == TXN__WANT(UNCHANGED))
+        reply->reached = ch_data_of(txn__conflict_unchanged(
+            lead->conflict, low, high, scan->descending, request->after, arena));
+    else
+        put_rows(reading.lane, &(struct gathering){ scan, arena, reply }, low, high);
+    return BASE_STATUS_OK;
+}
+
+/* ---- questions ---- */
+
+static void join(const struct txn__question *questions, size_t count, bool descending,
+                 struct base_arena *arena, struct txn__recent *recent)
+{
+    size_t rows = 0;
+    for (size_t i = 0; i < count; i++)
+        rows += ((const reply_t *)questions[i].reply)->n_rows;
+    *recent = (struct txn__recent){ .rows = BASE_NEW_ARRAY(arena, struct txn__table_row, rows) };
+    for (size_t i = 0; i < count; i++) {
+        const reply_t *reply = questions[i].reply;
+        if (!i || txn__comes_before(ch_bytes_of(reply->reached), recent->reached, descending))
+            recent->reached = ch_bytes_of(reply->reached);
+        recent->since = reply->since > recent->since ? reply->since : recent->since;
+        for (size_t r = 0; r < reply->n_rows; r++) {
+            const row_t *row = reply->rows[r];
+            recent->rows[recent->count++] = (struct txn__table_row){
+                ch_bytes_of(row->key), { !row->deleted, row->timestamp, ch_bytes_of(row->value) }
+            };
+        }
+    }
+}
+
+struct base_status txn__recent_ask(struct txn__lane *lane, const scan_t *scan,
+                                   Strata__Txlayer__V1__RecentRequest__Want want, uint64_t after,
+                                   ch_time deadline, struct base_arena *arena,
+                                   struct txn__recent *recent)
+{
+    struct txn__shard *shard = lane->lead->shard;
+    BASE_TRY(txn__lane_check(lane, txn__target_map(scan->to)));
+    const txn__map *map = txn__lane_map(lane);
+    size_t own = txn__map_place(map, shard->index), count = scan->own ? 1 : map->n_owners;
+    struct txn__asking asking = { shard->client, lane->name, TXN__METHOD(RECENT),
+                                  true,          deadline,   arena };
+    struct txn__question *questions = BASE_NEW_ARRAY(arena, struct txn__question, count);
+    for (size_t i = 0; i < count; i++) { /* the first is for this shard */
+        request_t *request = TXN__MESSAGE(arena, RecentRequest, recent_request);
+        questions[i] =
+            (struct txn__question){ map->owners[(own + i) % map->n_owners]->shard, request };
+        request->scan = base_arena_memdup(arena, scan, sizeof(*scan));
+        request->scan->to = txn__target_new(arena, questions[i].shard, map->version);
+        request->zone = ch_data_str(shard->zone);
+        request->want = want;
+        request->after = after;
+    }
+    BASE_TRY(txn__ask(&asking, questions + 1, count - 1));
+    questions[0].reply = TXN__MESSAGE(arena, RecentReply, recent_reply);
+    BASE_TRY(
+        txn__recent_answer(lane->lead, questions[0].request, deadline, arena, questions[0].reply));
+    join(questions, count, scan->descending, arena, recent);
+    return BASE_STATUS_OK;
+}
+
+struct base_status txn__recent_await(struct txn__lane *lane, uint64_t timestamp,
+                                     Strata__Txlayer__V1__RecentRequest__Want want,
+                                     ch_time deadline, uint64_t *since)
+{
+    struct base_arena arena = { 0 };
+    struct txn__recent recent = { .since = *since };
+    scan_t all = STRATA__TXLAYER__V1__SCAN_REQUEST__INIT;
+    all.database = ch_data_of(lane->database);
+    all.timestamp = timestamp;
+    all.to = txn__target_new(&arena, lane->lead->shard->index, txn__lane_map(lane)->version);
+    struct base_status status = txn__recent_ask(lane, &all, want, 0, deadline, &arena, &recent);
+    *since = recent.since;
+    base_arena_free(&arena);
+    return status;
+}
