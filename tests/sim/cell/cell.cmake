@@ -3,7 +3,7 @@ if(TARGET clustermgr_core AND TARGET blockstore_core AND TARGET tablet_core AND 
   set(here ${CMAKE_CURRENT_LIST_DIR})
   strata_test(sim_cell SOURCES ${here}/test_cell.c ${here}/test_outage.c ${here}/test_full.c ${here}/test_machines.c ${here}/cell_world.c ${here}/cell_jobs.c ${here}/cell_process.c ${here}/cell_api.c
     ${here}/cell_entities.c ${here}/cell_clients.c ${here}/cell_watch.c ${CMAKE_SOURCE_DIR}/tests/support/swarm.c ${here}/cell_faults.c ${here}/cell_bank.c ${here}/cell_items.c ${here}/cell_lists.c
-    ${here}/cell_registers.c ${here}/cell_rows.c ${here}/cell_tasks.c ${here}/cell_indexes.c ${here}/cell_wide.c
+    ${here}/cell_registers.c ${here}/cell_rows.c ${here}/cell_tasks.c ${here}/cell_indexes.c ${here}/cell_wide.c ${here}/cell_shards.c
     DEPS clustermgr_core queryapi_core txlayer_core txlayer_client tablet_core tablet_client blockstore_core blockstore_client consensus chassis
          history_checker base
     PRIVATE_OF chassis LABEL sim TIMEOUT 1200)

@@ -74,6 +74,7 @@ struct cell_options {
     /* Each machine is a zone: a cell of its own, with one task of each job. The transaction layer's
      * groups span all three. */
     bool zones;
+    bool spread; /* entity groups move between the shards: at random, and by their load */
     const char *const *limits; /* "--key=value", instead of what the seed chooses; NULL: none */
 };
 
@@ -239,6 +240,7 @@ struct cell_load {
 extern const struct cell_load bank_load, items_load, lists_load, registers_load, rows_load,
     tasks_load, indexes_load, wide_load;
 enum { LOADS = 8, LOADS_ALL = (1 << LOADS) - 1, LOADS_RARE = 1 << 7 };
+enum { LOAD_LISTS = 1 << 2, LOAD_ROWS = 1 << 4 };
 
 /* Of the world's loads. */
 void cell_loads_begin(struct ds_api *api) CH_WAITS;
@@ -248,6 +250,10 @@ void cell_clients_start(void);
 void cell_clients_stop(void) CH_WAITS;
 /* Every client gets through with every load, by then. */
 void cell_wait_served(ch_time bound) CH_WAITS;
+
+/* ---- cell_shards.c ---- */
+/* Moves entity groups between the shards, until the clients stop. */
+void cell_shards_move(void);
 
 /* ---- cell_watch.c ---- */
 /* Aborts when a fiber runs on without ever waiting. */

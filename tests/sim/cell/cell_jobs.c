@@ -97,6 +97,10 @@ static Strata__Clustermgr__V1__JobSpec *job_load(size_t i)
         for (size_t k = 0; k < spec->n_args; k++)
             fprintf(stderr, "%s %.*s\n", changes[i].job, BASE_FMT(ch_bytes_of(spec->args[k])));
     spec->args[spec->n_args++] = ch_data_str(cell_log_flag());
+    if (cell.options.spread && strcmp(changes[i].job, "txserver") == 0) {
+        spec->args[spec->n_args++] = ch_data_str(choose("--spread-commits=0|6|60", cell_below(3)));
+        spec->args[spec->n_args++] = ch_data_str("--spread-every=2s");
+    }
     if (cell.options.zones && changes[i].knows_zones)
         spec->args[spec->n_args++] = ch_data_str("--zones=/zones");
     if (cell.options.zones && spec->group)

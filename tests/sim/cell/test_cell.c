@@ -31,6 +31,8 @@ static void run(void *arg)
     ds_open(&api, cell_env(), 0);
     cell_loads_begin(&api);
     cell_clients_start();
+    if (cell.options.spread)
+        cell_shards_move();
     cell_wait_served(SERVED_S * CH_S);
     cell_faults(plan->kinds, plan->length, plan->pause_max);
     healed = ch_now(cell_env());
@@ -179,6 +181,26 @@ Test(sim_cell, zones_and_a_swarm_of_faults, .timeout = 30000)
 {
     /* Three cells that are the zones of one system. Clients call all of them. */
     swarm(first_seed(4000), seeds(24), some_kinds_in_zones);
+}
+
+/* Always the lists, which the checker judges, and kills. */
+static void some_kinds_spread(uint64_t seed)
+{
+    uint64_t bits = mix(seed);
+    unsigned kinds = FAULT_KILL | ((unsigned)(bits >> 20) & (unsigned)(bits >> 40) & FAULTS_ALL);
+
+    run_seed(
+        seed,
+        (struct plan){ kinds, 12 * CH_S, 4 * CH_S,
+                       LOAD_LISTS | (loads_of(seed) & loads_of(~seed) & ~(unsigned)LOAD_ROWS) },
+        (struct cell_options){ .zones = seed % 4 == 0, .spread = true });
+}
+
+Test(sim_cell, shards_split_and_merge_in_a_swarm_of_faults, .timeout = 30000)
+{
+    /* Most transactions need several shards. Every fourth world has three zones. */
+    swarm(first_seed(6000), seeds(20), some_kinds_spread);
+    cr_assert(seeds(20) == 1 || swarm_reached("txlayer share prepared"));
 }
 
 Test(sim_cell, a_seed_is_one_run, .timeout = 300)

@@ -2,4 +2,6 @@
 if(TARGET txlayer_doubles AND TARGET history_checker)
   strata_test(test_txlayer_sim SOURCES ${CMAKE_CURRENT_LIST_DIR}/test_txlayer_sim.c ${CMAKE_CURRENT_LIST_DIR}/workload.c
     ${CMAKE_CURRENT_LIST_DIR}/nemesis.c DEPS txlayer_doubles history_checker LABEL sim TIMEOUT 300)
+  strata_test(sim_txlayer_spread SOURCES ${CMAKE_CURRENT_LIST_DIR}/test_spread.c ${CMAKE_CURRENT_LIST_DIR}/test_bank.c ${CMAKE_CURRENT_LIST_DIR}/workload.c
+    ${CMAKE_CURRENT_LIST_DIR}/nemesis.c ${CMAKE_SOURCE_DIR}/tests/support/swarm.c DEPS txlayer_doubles history_checker LABEL sim TIMEOUT 600)
 endif()

@@ -54,6 +54,17 @@ static const char *key_name(size_t k)
     return names[k];
 }
 
+/* The last list is a common row. */
+static struct base_bytes group_of(size_t k)
+{
+    return k + 1 < WORK_KEYS ? base_bytes_str(key_name(k)) : BASE_BYTES_EMPTY;
+}
+
+static struct base_bytes group_of_range(size_t from, size_t to)
+{
+    return from + 1 == to ? group_of(from) : BASE_BYTES_EMPTY;
+}
+
 static bool moves(const struct work_open *txn)
 {
     return txn->database == 1;
@@ -62,6 +73,14 @@ static bool moves(const struct work_open *txn)
 static ch_time op_deadline(struct workload *work)
 {
     return ch_in(work->env, 3 * CH_S + (ch_time)ch_random_below(work->env, 5 * CH_S));
+}
+
+/* Where groups move, some clients give up in the middle of a commit, as if they had died. */
+static ch_time commit_deadline(struct workload *work)
+{
+    return work->shards && !ch_random_below(work->env, 40)
+               ? ch_in(work->env, (ch_time)ch_random_below(work->env, 3 * CH_MS))
+               : op_deadline(work);
 }
 
 static void decode_list(struct base_bytes value, struct list *list)
@@ -126,6 +145,7 @@ static CH_WAITS struct base_status read_some(struct workload *work, struct work_
     if (scan || moves(txn)) {
         struct txn_scan range = { .start = base_bytes_str(key_name(from)),
                                   .end = base_bytes_str(key_name(to)),
+                                  .group = group_of_range(from, to),
                                   .descending = ch_random_below(work->env, 2),
                                   .limit = 1 + ch_random_below(work->env, WORK_KEYS) };
         struct txn_page page = { .more = true };
@@ -148,7 +168,7 @@ static CH_WAITS struct base_status read_some(struct workload *work, struct work_
     struct txn_key keys[WORK_KEYS];
     struct txn_value values[WORK_KEYS];
     for (size_t k = from; k < to; k++)
-        keys[k - from] = (struct txn_key){ base_bytes_str("g"), base_bytes_str(key_name(k)) };
+        keys[k - from] = (struct txn_key){ group_of(k), base_bytes_str(key_name(k)) };
     status = txn_get(client, database, timestamp, keys, to - from, op_deadline(work), &txn->arena,
                      values, read_at);
     for (size_t k = from; k < to && !base_failed(status); k++)
@@ -241,11 +261,12 @@ static CH_WAITS struct base_status run_ops(struct workload *work, struct work_op
             note_read(txn, k, &lists[k]);
             if (!scan)
                 txn->read_keys[txn->commit.read_key_count++] =
-                    (struct txn_key){ base_bytes_str("g"), base_bytes_str(key_name(k)) };
+                    (struct txn_key){ group_of(k), base_bytes_str(key_name(k)) };
         }
         if (scan)
             txn->ranges[txn->commit.read_range_count++] =
-                (struct txn_range){ base_bytes_str(key_name(from)), base_bytes_str(key_name(to)) };
+                (struct txn_range){ base_bytes_str(key_name(from)), base_bytes_str(key_name(to)),
+                                    group_of_range(from, to) };
         if (ch_random_below(work->env, 3))
             append(work, txn, from, &lists[from]);
         if (ch_random_below(work->env, 3) == 0)
@@ -267,9 +288,9 @@ static void put_list(struct workload *work, struct work_open *txn, size_t k,
                                                (int)('a' + ch_random_below(work->env, PLACES))));
     if (moves(txn) && list->row.len && !base_bytes_eq(list->row, row))
         txn->writes[txn->commit.write_count++] =
-            (struct txn_write){ .key = { base_bytes_str("g"), list->row }, .is_delete = true };
+            (struct txn_write){ .key = { group_of(k), list->row }, .is_delete = true };
     txn->writes[txn->commit.write_count++] = (struct txn_write){
-        .key = { base_bytes_str("g"), row },
+        .key = { group_of(k), row },
         .value = base_bytes(base_arena_memdup(&txn->arena, list->elements, list->count * 8),
                             list->count * 8),
     };
@@ -295,7 +316,7 @@ static CH_WAITS void run_read_write(struct workload *work, int *process)
     txn->commit.writes = txn->writes;
     txn->commit.idempotency_id = base_bytes(base_arena_memdup(&txn->arena, id, 16), 16);
     status = txn_commit(work->clients[txn->client], databases[txn->database], &txn->commit,
-                        op_deadline(work), &timestamp);
+                        commit_deadline(work), &timestamp);
     if (!base_failed(status) || status.code == BASE_ABORTED ||
         status.code == BASE_INVALID_ARGUMENT) {
         BASE_ASSERT(status.code != BASE_INVALID_ARGUMENT);
@@ -349,6 +370,33 @@ void work_start(struct workload *work, struct world *world, size_t clients, ch_t
     ch_gate_init(&work->gate, work->env, "workload");
     for (size_t i = 0; i < clients; i++)
         BASE_ASSERT(!base_failed(ch_gate_spawn(&work->gate, "workload", run_client, work)));
+}
+
+static void run_mover(void *arg)
+{
+    CH_FIBER_ENTRY();
+    struct workload *work = arg;
+    struct ch_env *env = work->env;
+    uint64_t pause = (uint64_t)(work->think << ch_random_below(env, 6));
+    while (ch_now(env) < work->until) {
+        size_t from = ch_random_below(env, WORK_KEYS),
+               to = from + 1 + ch_random_below(env, WORK_KEYS - from);
+        struct txn_client *client = work->clients[ch_random_below(env, 2)];
+        const char *database = databases[ch_random_below(env, WORK_DATABASES)];
+        uint32_t shard = (uint32_t)ch_random_below(env, work->shards);
+        work->moves +=
+            base_status_drop(txn_move(client, database, base_bytes_str(from ? key_name(from) : ""),
+                                      base_bytes_str(to < WORK_KEYS ? key_name(to) : ""), shard,
+                                      commit_deadline(work))) == BASE_OK;
+        (void)!ch_sleep_until(env, ch_in(env, (ch_time)ch_random_below(env, pause)));
+    }
+}
+
+void work_move(struct workload *work, uint32_t shards)
+{
+    work->shards = shards;
+    for (int i = 0; i < 2; i++)
+        BASE_ASSERT(!base_failed(ch_gate_spawn(&work->gate, "mover", run_mover, work)));
 }
 
 void work_join(struct workload *work)

@@ -23,12 +23,15 @@ struct workload {
     int64_t next_element;
     uint64_t next_id;
     struct ch_gate gate;
-    size_t ok, failed, unknown, reads, past_reads, resolved;
+    size_t ok, failed, unknown, reads, past_reads, resolved, moves;
+    uint32_t shards; /* 0: no groups move */
 };
 
 /* All of it runs in a fiber of the tester. */
 void work_start(struct workload *work, struct world *world, size_t clients, ch_time length,
                 ch_time think) CH_WAITS;
+/* From now on the lists move among so many shards. */
+void work_move(struct workload *work, uint32_t shards);
 void work_join(struct workload *work) CH_WAITS;
 /* Asks again for every open commit, reads everything a last time, and judges: empty when all is
  * well, else the report. */
