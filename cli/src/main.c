@@ -7,6 +7,7 @@
 
 #include "chassis/log.h"
 #include "chassis/version.h"
+#include "data/datastore.h"
 #include "data/tables.h"
 #include "fleet/fleet.h"
 #include "usage/usage.h"
@@ -135,6 +136,9 @@ static const struct command commands[] = {
       "copy the running cell's data to a folder or an object store, now or every night, and back; "
       "get a database back as it was at an earlier time",
       cli_backup, NULL, false },
+    { "groups", "[move FROM TO SHARD] [--project P] [--database D]",
+      "show which shards have the entity groups of a database; give some to another shard",
+      cli_entity_groups },
     { "table", "list|tablets|split|merge|move|locality …",
       "show the tables of the Bigtable API and their tablets; split, merge or move a tablet; give "
       "a family files of its own",

@@ -1,6 +1,6 @@
 # Google's own clients against a real cell. They need node_modules (./dev test installs them).
 if(TARGET strata)
-  foreach(script datastore_cities datastore_size datastore_export bigtable_basic bigtable_admin bigtable_cells bigtable_copies bad_input burst usage survival one_machine compatibility backup zones traces)
+  foreach(script datastore_cities datastore_size datastore_export bigtable_basic bigtable_admin bigtable_cells bigtable_copies bad_input burst usage survival one_machine compatibility backup zones shards traces)
     set(cell --machines 3)
     if(script MATCHES "^(one_machine|compatibility|backup)$")
       set(cell --machines 1)

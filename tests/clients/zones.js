@@ -6,20 +6,15 @@ const { execFile } = require('child_process');
 const { promisify } = require('util');
 const fs = require('fs');
 const { assert, check, finish } = require('./check');
+const { appender, bad, judge, retryable } = require('./lists');
 
 const rounds = Number(process.env.ROUNDS || 1), gapMax = Number(process.env.GAP_MS_MAX || 10000);
 const dir = process.env.STRATA_DIR, names = ['zone-a', 'zone-b', 'zone-c'];
-const WRITERS = 2, APPENDERS = 3, LISTS = 6, LIST_MAX = 60;
+const WRITERS = 2, APPENDERS = 3;
 // Beside this program, whose clients go on meanwhile.
 const strata = async (...args) => (await promisify(execFile)(process.env.STRATA, args)).stdout;
 const sleep = ms => new Promise(resolve => setTimeout(resolve, ms));
-const begin = process.hrtime.bigint(), now = () => Number(process.hrtime.bigint() - begin);
-const bad = new Set(); // failures that no lost zone explains
-const retryable = [1, 4, 8, 10, 14];
-
-const history = fs.createWriteStream(`${dir}/history.jsonl`);
-let running = true, element = 0, processes = 0, appended = 0;
-const keysSeen = new Set();
+let running = true;
 
 async function zone(name) {
   const [, apiEndpoint] = /DATASTORE_EMULATOR_HOST=(\S+)/.exec(await strata('env', '--zone', name));
@@ -37,43 +32,6 @@ async function writer(zone, index) {
       if (!retryable.includes(error.code)) bad.add(`save in ${zone.name}: ${error.code} ${error.message}`);
     }
     await sleep(10);
-  }
-}
-
-// Transactions that read two lists and append to one. A list is full after LIST_MAX elements; the next one takes its place.
-async function appender(zone) {
-  const { datastore } = zone, full = new Map();
-  while (running) {
-    const id = processes++, value = ++element, key = list => datastore.key(['List', list]);
-    const [first, second] = [0, 1].map(() => Math.floor(Math.random() * LISTS)).map(list => `l${list}-${full.get(list) || 0}`);
-    const lists = first === second ? [first] : [first, second], planned = lists.map(list => ['r', list, null]);
-    history.write(`${JSON.stringify({ process: id, type: 'invoke', t_ns: now(), txn: [...planned, ['append', first, value]] })}\n`);
-    const transaction = datastore.transaction(), reads = [];
-    let type = 'fail';
-    try {
-      await transaction.run();
-      for (const list of lists) {
-        const [entity] = await transaction.get(key(list));
-        reads.push(['r', list, entity ? entity.ids : []]);
-      }
-      transaction.save({ key: key(first), data: { ids: [...reads[0][2], value] }, excludeFromIndexes: ['ids[]'] });
-      type = 'info';
-      await transaction.commit();
-      type = 'ok';
-      appended++;
-    } catch (error) {
-      if (!retryable.includes(error.code) && !/transaction/i.test(error.message)) bad.add(`append in ${zone.name}: ${error.code} ${error.message}`);
-      if (error.code === 10) type = 'fail';
-      await sleep(20);
-    }
-    keysSeen.add(first);
-    const txn = [...(type === 'ok' ? reads : []), ['append', first, value]];
-    history.write(`${JSON.stringify({ process: id, type, t_ns: now(), txn })}\n`);
-    for (const [, list, ids] of reads) {
-      const [, number, turn] = /l(\d+)-(\d+)/.exec(list);
-      if (ids.length >= LIST_MAX) full.set(Number(number), Math.max(full.get(Number(number)) || 0, Number(turn) + 1));
-    }
-    await sleep(20);
   }
 }
 
@@ -134,7 +92,7 @@ async function round([lose, restore], zones) {
 async function main() {
   const zones = await Promise.all(names.map(zone));
   const workers = zones.flatMap(zone => [
-    ...Array.from({ length: WRITERS }, (_, i) => writer(zone, i)), ...Array.from({ length: APPENDERS }, () => appender(zone))]);
+    ...Array.from({ length: WRITERS }, (_, i) => writer(zone, i)), ...Array.from({ length: APPENDERS }, () => appender(zone.datastore, () => running, 20))]);
   for (const [way, actions] of Object.entries(ways)) {
     if (process.env.WAYS && !process.env.WAYS.split(',').includes(way)) continue;
     await check(`the leading zone is ${way}`, async () => {
@@ -153,16 +111,7 @@ async function main() {
   running = false;
   await Promise.all(workers);
   await check('no write failed in a way it must not', () => assert.deepStrictEqual([...bad], []));
-  await check('the history is strictly serializable, and all that was acknowledged is there', async () => {
-    const id = processes++, lists = [...keysSeen], { datastore } = zones[2];
-    history.write(`${JSON.stringify({ process: id, type: 'invoke', t_ns: now(), txn: lists.map(list => ['r', list, null]) })}\n`);
-    const [entities] = await datastore.get(lists.map(list => datastore.key(['List', list])));
-    const ids = new Map(entities.map(entity => [entity[datastore.KEY].name, entity.ids]));
-    const txn = lists.map(list => ['r', list, ids.get(list) || []]);
-    await new Promise(resolve => history.end(`${JSON.stringify({ process: id, type: 'ok', t_ns: now(), txn })}\n`, resolve));
-    const checker = process.env.STRATA.replace(/strata$/, 'check_history');
-    return (await promisify(execFile)(checker, [`${dir}/history.jsonl`, '--final-reads'])).stdout.trim();
-  });
+  await check('the history is strictly serializable, and all that was acknowledged is there', () => judge(zones[2].datastore));
   await check("one bill has all zones' usage, and a quota is set in each", async () => {
     for (const { name, datastore } of zones) {
       const billed = new Datastore({ projectId: 'billed', apiEndpoint: datastore.options.apiEndpoint });

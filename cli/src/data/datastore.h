@@ -26,6 +26,8 @@ struct base_status cli_index_load(struct cli *cli, struct ch_client *client, con
 struct base_status cli_gql_line(struct cli *cli, struct ch_client *client, const char *project,
                                 const char *gql, const char **line) CH_WAITS BASE_MUST_CHECK;
 
+CLI_COMMAND(cli_entity_groups);
+
 #define CLI_DATASTORE(NAME) \
     &google__datastore__v1__datastore__service.methods[GOOGLE__DATASTORE__V1__DATASTORE__##NAME]
 #define CLI_INDEXES(NAME) \

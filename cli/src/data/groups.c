@@ -1,0 +1,122 @@
+/* groups.c: `strata groups`: which shards decide the commits of a database's entity groups. */
+#include <inttypes.h>
+#include <stdlib.h>
+
+#include "console/cell.h"
+#include "datastore.h"
+#include "entity.h"
+#include "entity/rows.h"
+#include "txlayer/txlayer.h"
+
+static const char USAGE[] =
+    "groups [move FROM TO SHARD] [--project P] [--database D] [--namespace N]\n"
+    "FROM and TO are keys without a parent, such as City/5, or - for no bound. TO's group stays.";
+enum { PATIENCE_S = 20 };
+
+struct order {
+    struct cli *cli;
+    struct txn_client *txn;
+    const char *database, *name_space;
+    ch_time deadline;
+};
+
+static struct base_status bound_parse(const struct order *order, const char *text,
+                                      struct base_bytes *group)
+{
+    struct base_buf out = { 0 };
+    cli_key *key;
+
+    *group = BASE_BYTES_EMPTY;
+    if (strcmp(text, "-") == 0)
+        return BASE_STATUS_OK;
+    BASE_TRY(cli_key_parse(&order->cli->arena, text, order->name_space, &key));
+    if (key->n_path != 1 || !key->path[0]->id_type_case)
+        return base_status_make(BASE_INVALID_ARGUMENT,
+                                "%s names no entity group: give one kind and its id or name", text);
+    qry_put_group(&out, key);
+    *group = base_bytes_dup(&order->cli->arena, base_buf_bytes(&out));
+    base_buf_free(&out);
+    return BASE_STATUS_OK;
+}
+
+/* The range behind a hot group begins with that group and one more byte. */
+static const char *bound_text(struct base_arena *arena, struct base_bytes group)
+{
+    const char *text = group.len ? base_bytes_show(arena, group, 200) : "-";
+    struct base_buf name_space = { 0 };
+    size_t root = base_take_ordered(&group, &name_space) ? qry_path_root_len(group) : 0;
+    cli_key *key;
+
+    if (root && qry_take_path(base_bytes(group.data, root), NULL, arena, &key))
+        text = base_arena_printf(arena, "%s%s%s%.*s", root < group.len ? "after " : "",
+                                 cli_key_show(arena, key), name_space.len ? " in namespace " : "",
+                                 BASE_FMT(base_buf_bytes(&name_space)));
+    base_buf_free(&name_space);
+    return text;
+}
+
+static CH_WAITS struct base_status move(const struct order *order, char **words)
+{
+    struct base_bytes start, end;
+    const char *digits = words[2] + (strncmp(words[2], "shard-", 6) == 0 ? 6 : 0);
+
+    if (!*digits || strlen(digits) > 4 || digits[strspn(digits, "0123456789")])
+        return base_status_make(BASE_INVALID_ARGUMENT, "there is no shard %s; see `strata shards`",
+                                words[2]);
+    BASE_TRY(bound_parse(order, words[0], &start));
+    BASE_TRY(bound_parse(order, words[1], &end));
+    if (end.len && base_bytes_cmp(start, end) >= 0)
+        return base_status_make(BASE_INVALID_ARGUMENT, "%s does not come before %s", words[0],
+                                words[1]);
+    return txn_move(order->txn, order->database, start, end, (uint32_t)atoi(digits),
+                    order->deadline);
+}
+
+static CH_WAITS struct base_status show(const struct order *order)
+{
+    struct base_arena *arena = &order->cli->arena;
+    struct txn_placed *ranges;
+    struct cli_table table;
+    size_t count;
+
+    BASE_TRY(txn_placement(order->txn, order->database, order->deadline, arena, &ranges, &count));
+    cli_table_init(&table, arena, 4,
+                   (const char *[]){ "SHARD", "LEADER", "ITS COMMITS/S", "GROUPS FROM" });
+    for (size_t i = 0; i < count; i++)
+        cli_table_row(&table, (const char *[]){
+                                  base_arena_printf(arena, "shard-%u", ranges[i].shard),
+                                  *order->cli->cell.zones ? ranges[i].leader + 1
+                                                          : strchr(ranges[i].leader + 1, '/') + 1,
+                                  base_arena_printf(arena, "%" PRIu64, ranges[i].commits),
+                                  bound_text(arena, ranges[i].start) });
+    cli_table_print(&table, stdout);
+    return BASE_STATUS_OK;
+}
+
+int cli_entity_groups(struct cli *cli, int argc, char **argv)
+{
+    const char *project = cli_project(cli_take_flag(&argc, argv, "--project")),
+               *database = cli_take_flag(&argc, argv, "--database"),
+               *name_space = cli_take_flag(&argc, argv, "--namespace");
+    bool moves = argc == 5 && strcmp(argv[1], "move") == 0;
+
+    if (argc != 1 && !moves)
+        return cli_usage(USAGE);
+    if (!cli_cell_need(cli))
+        return CLI_USAGE;
+    struct txn_client_options options = {
+        cli_observed(cli)->naming, base_arena_printf(&cli->arena, "/%s/txserver", cli->cell.cell)
+    };
+    struct order order = { .cli = cli,
+                           .txn = txn_client_new(cli->env, &options),
+                           .database = base_arena_printf(
+                               &cli->arena, "%s/%s", project,
+                               database && strcmp(database, "(default)") != 0 ? database : ""),
+                           .name_space = name_space ? name_space : "",
+                           .deadline = ch_in(cli->env, PATIENCE_S * CH_S) };
+    struct base_status status = moves ? move(&order, argv + 2) : BASE_STATUS_OK;
+    if (!base_failed(status))
+        status = show(&order);
+    txn_client_free(order.txn);
+    return base_failed(status) ? cli_fail(cli, status) : CLI_OK;
+}
