@@ -3,12 +3,15 @@
  * operations a second, p50/p99/p99.9 in microseconds, errors.
  *
  *   bench_stack HOST:PORT [--outstanding 64] [--seconds 10] [--entities 20000] [--value-bytes 100]
- *               [--phase insert|upsert|lookup] [--together 1] [--token JWT]
+ *               [--phase insert|upsert|lookup|transfer|query] [--together 1] [--token JWT]
+ *               [--from 0] [--to 0]
  *
  * It speaks TLS when STRATA_CREDENTIALS names a folder with the cell's authority, cell.pem.
  *
  * Upserts are durable non-transactional commits of one entity, or of several together, with three
- * properties (two indexed) each; lookups read one of those entities, chosen evenly. */
+ * properties (two indexed) each; lookups read one of those entities, chosen evenly. The entities
+ * are numbered from --from on. A transfer is a transaction that reads and writes one of them, and
+ * one of as many from --to on. A query asks an index for ten keys. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -21,7 +24,7 @@
 
 struct bench {
     const char *target, *project, *phase;
-    long outstanding, seconds, entities, value_bytes, together;
+    long outstanding, seconds, entities, value_bytes, together, from, to;
     struct ch_env *env;
     struct ch_client *client;
     struct ch_histogram *latency;
@@ -139,6 +142,50 @@ static CH_WAITS struct base_status lookup(struct bench *bench, struct base_arena
     return status;
 }
 
+static CH_WAITS struct base_status transfer(struct bench *bench, struct base_arena *arena,
+                                            uint64_t number)
+{
+    Google__Datastore__V1__TransactionOptions begin =
+        GOOGLE__DATASTORE__V1__TRANSACTION_OPTIONS__INIT;
+    Google__Datastore__V1__ReadOptions options = GOOGLE__DATASTORE__V1__READ_OPTIONS__INIT;
+    Google__Datastore__V1__LookupRequest read = GOOGLE__DATASTORE__V1__LOOKUP_REQUEST__INIT;
+    Google__Datastore__V1__CommitRequest commit = GOOGLE__DATASTORE__V1__COMMIT_REQUEST__INIT;
+    uint64_t other =
+        (uint64_t)bench->to + (number - (uint64_t)bench->from + 1) % (uint64_t)bench->entities;
+    Google__Datastore__V1__Mutation *writes[] = { make_upsert(bench, arena, number),
+                                                  make_upsert(bench, arena, other) };
+    void *reply;
+    options.consistency_type_case =
+        GOOGLE__DATASTORE__V1__READ_OPTIONS__CONSISTENCY_TYPE_NEW_TRANSACTION;
+    options.new_transaction = &begin;
+    read.project_id = commit.project_id = ch_data_str(bench->project);
+    read.read_options = &options;
+    read.keys = (Key *[]){ writes[0]->upsert->key, writes[1]->upsert->key };
+    read.n_keys = commit.n_mutations = 2;
+    BASE_TRY(call(bench, GOOGLE__DATASTORE__V1__DATASTORE__LOOKUP, &read, arena, &reply));
+    commit.mode = GOOGLE__DATASTORE__V1__COMMIT_REQUEST__MODE__TRANSACTIONAL;
+    commit.transaction_selector_case =
+        GOOGLE__DATASTORE__V1__COMMIT_REQUEST__TRANSACTION_SELECTOR_TRANSACTION;
+    commit.transaction = ((Google__Datastore__V1__LookupResponse *)reply)->transaction;
+    commit.mutations = writes;
+    return call(bench, GOOGLE__DATASTORE__V1__DATASTORE__COMMIT, &commit, arena, &reply);
+}
+
+static CH_WAITS struct base_status query(struct bench *bench, struct base_arena *arena,
+                                         uint64_t number)
+{
+    Google__Datastore__V1__RunQueryRequest request = GOOGLE__DATASTORE__V1__RUN_QUERY_REQUEST__INIT;
+    Google__Datastore__V1__GqlQuery gql = GOOGLE__DATASTORE__V1__GQL_QUERY__INIT;
+    void *reply;
+    gql.query_string = ch_data_str(base_arena_printf(
+        arena, "SELECT __key__ FROM Bench WHERE `group` = 'g%d' LIMIT 10", (int)(number % 100)));
+    gql.allow_literals = true;
+    request.project_id = ch_data_str(bench->project);
+    request.query_type_case = GOOGLE__DATASTORE__V1__RUN_QUERY_REQUEST__QUERY_TYPE_GQL_QUERY;
+    request.gql_query = &gql;
+    return call(bench, GOOGLE__DATASTORE__V1__DATASTORE__RUN_QUERY, &request, arena, &reply);
+}
+
 typedef struct base_status operation(struct bench *bench, struct base_arena *arena,
                                      uint64_t number);
 
@@ -160,7 +207,7 @@ static void work(void *arg)
         ch_time begin = ch_now(bench->env);
         if (worker->chosen ? begin >= bench->end : number >= numbers)
             break;
-        struct base_status status = worker->run(bench, &arena, number);
+        struct base_status status = worker->run(bench, &arena, (uint64_t)bench->from + number);
         if (base_failed(status)) {
             if (!bench->failed++)
                 snprintf(bench->first_error, sizeof(bench->first_error), "%s",
@@ -216,6 +263,10 @@ static int bench_main(struct ch_env *env, void *arg)
         phase(bench, "upsert, over old", upsert, true);
     if (all || strcmp(bench->phase, "lookup") == 0)
         phase(bench, "lookup", lookup, true);
+    if (!all && strcmp(bench->phase, "transfer") == 0)
+        phase(bench, "transfer", transfer, true);
+    if (!all && strcmp(bench->phase, "query") == 0)
+        phase(bench, "query", query, true);
     free(bench->filler);
     ch_client_free(bench->client);
     return 0;
@@ -241,6 +292,10 @@ int main(int argc, char **argv)
             bench.value_bytes = atol(value), i++;
         else if (strcmp(argv[i], "--together") == 0)
             bench.together = atol(value), i++;
+        else if (strcmp(argv[i], "--from") == 0)
+            bench.from = atol(value), i++;
+        else if (strcmp(argv[i], "--to") == 0)
+            bench.to = atol(value), i++;
         else if (strcmp(argv[i], "--phase") == 0)
             bench.phase = value, i++;
         else if (strcmp(argv[i], "--token") == 0)
@@ -250,10 +305,9 @@ int main(int argc, char **argv)
     }
     if (!bench.target || bench.outstanding < 1 || bench.together < 1 ||
         bench.entities < bench.together) {
-        fprintf(
-            stderr,
-            "usage: bench_stack HOST:PORT [--outstanding N] [--seconds N] [--entities "
-            "N] [--value-bytes N] [--together N] [--phase insert|upsert|lookup] [--token JWT]\n");
+        fprintf(stderr, "usage: bench_stack HOST:PORT [--outstanding N] [--seconds N] [--entities "
+                        "N] [--value-bytes N] [--together N] [--phase "
+                        "insert|upsert|lookup|transfer|query] [--from N] [--to N] [--token JWT]\n");
         return 2;
     }
     return ch_env_run(bench_main, &bench);

@@ -1,0 +1,19 @@
+# common.sh: what `latency` and `growth` share: a cell with 30,000 entities, whose thirds can be given to three shards.
+build=$(readlink -f "${1:-build/release}") seconds=${2:-3}
+export STRATA_DIR=$(mktemp -d "${TMPDIR:-/tmp}/strata-shards-XXXXXX")
+strata=$build/bin/strata
+trap '$strata down --kill >/dev/null 2>&1 || true; rm -rf "$STRATA_DIR"' EXIT
+$strata up --datastore-port 0 --bigtable-port 0 --console-port 0 "${@:3}" >/dev/null
+eval "$($strata env)"
+$strata setting set spread-commits 0
+load() { "$build/bin/bench_stack" "$DATASTORE_EMULATOR_HOST" --seconds "$seconds" "$@"; }
+load --phase insert --entities 30000 --together 100 --outstanding 4 >/dev/null
+sleep 12 # the txservers share out the shards
+read -r first leader _ < <($strata groups --project bench | tail -n 1)
+
+# Of three txservers, each leads the shards with one remainder.
+spread() {
+  $strata groups move Bench/e00010000 - $(((${first#shard-} + 1) % 3)) --project bench >/dev/null
+  $strata groups move Bench/e00020000 - $(((${first#shard-} + 2) % 3)) --project bench
+  load --phase lookup --entities 30000 >/dev/null # the new owners fill their caches
+}
