@@ -1,5 +1,6 @@
-/* bench_journal.c: many groups of one member each in one process, with a shared journal and without.
- * Each group has one command outstanding. All syncs of files count, those of checkpoints too. */
+/* bench_journal.c: many groups of one member each in one process, with a shared journal and
+ * without. Each group has one command outstanding. All syncs of files count, those of checkpoints
+ * too. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <unistd.h>

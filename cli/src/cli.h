@@ -193,7 +193,12 @@ const char *cli_masters_missing(struct cli *cli) CH_WAITS;
 /* Gives the clustermaster of a machine that leaves to another one, if there is one without. */
 struct base_status cli_master_replace(struct cli *cli, const char *name) CH_WAITS BASE_MUST_CHECK;
 
-/* ---- shards (shards.c) ---- */
+/* ---- jobs (job.c) ---- */
+struct base_status cli_job_get(struct cli *cli, const char *name,
+                               CLI_PB(JobSpec) * *spec) CH_WAITS BASE_MUST_CHECK;
+struct base_status cli_job_update(struct cli *cli, CLI_PB(JobSpec) * spec) CH_WAITS BASE_MUST_CHECK;
+
+/* ---- shards (shards.c, plan.c) ---- */
 struct cli_group;
 /* Asks all txservers, those of other zones too, for every shard. The array lives in cli->arena. */
 size_t cli_shards_ask(struct cli *cli, struct cli_group **shards) CH_WAITS;
@@ -202,6 +207,15 @@ const char *cli_shards_led(struct cli *cli, const struct cli_group *shards, size
                            const char *zone);
 /* Takes the zone's txservers out of all shards' groups. */
 struct base_status cli_shards_leave(struct cli *cli, const char *zone) CH_WAITS BASE_MUST_CHECK;
+/* Refuses a change of the number of txservers that `strata shards servers` must make. */
+struct base_status cli_shards_scale_check(struct cli *cli, uint32_t now,
+                                          uint32_t next) CH_WAITS BASE_MUST_CHECK;
+/* Refuses a drain that would leave a txserver without a machine. */
+struct base_status cli_shards_drain_check(struct cli *cli,
+                                          const char *name) CH_WAITS BASE_MUST_CHECK;
+/* Refuses to give a machine up while a shard lacks its majority. The clustermaster only counts
+ * healthy txservers, which says too little when each keeps some of the shards. */
+struct base_status cli_shards_forget_check(struct cli *cli) CH_WAITS BASE_MUST_CHECK;
 
 /* ---- zones (zones.c): a folder may hold the cells of several zones ---- */
 /* Whether it does. */

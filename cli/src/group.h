@@ -8,7 +8,7 @@
 
 #define CON_PB(Type) Strata__Consensus__V1__##Type
 
-enum { CLI_MEMBERS_MAX = 64 };
+enum { CLI_MEMBERS_MAX = 640 }; /* the txservers of five zones */
 
 struct cli_member {
     const char *target;  /* its name in the group */

@@ -54,8 +54,9 @@ static const struct command commands[] = {
     { "masters", "[add|remove|move-lead|count …]",
       "show the clustermasters and blockmasters and who leads them; add or remove some",
       cli_masters, NULL, false },
-    { "shards", "[move SHARD TASK]",
-      "show the transaction layer's shards and who leads them; hand one to another txserver",
+    { "shards", "[move SHARD TASK|add N|servers N]",
+      "show the transaction layer's shards and who leads them; hand one to another txserver; add "
+      "shards; spread them over N txservers",
       cli_shards, NULL, false, true },
     { "zones", "[connect CONTEXT…]",
       "show the zones, and how many shards each one leads; make cells on several computers the "

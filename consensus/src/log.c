@@ -135,6 +135,18 @@ void con_log_look(struct con_log *log, struct con_log_view *view)
     log->ops->look(log, view);
 }
 
+void con_log_introduce(struct con_log *log, const char *leader)
+{
+    if (log->ops->introduce)
+        log->ops->introduce(log, leader);
+}
+
+void con_log_found(struct con_log *log)
+{
+    if (log->ops->found)
+        log->ops->found(log);
+}
+
 static struct base_status no_members(void)
 {
     return base_status_make(BASE_UNIMPLEMENTED, "the members of this log cannot be changed here");

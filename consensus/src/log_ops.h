@@ -26,7 +26,9 @@ struct con_log_ops {
                                  uint64_t *term) CH_WAITS_SLOT;
     void (*close)(struct con_log *log) CH_WAITS_SLOT;
     void (*look)(struct con_log *log, struct con_log_view *view);
-    const char *(*failure)(const struct con_log *log); /* NULL: it never fails for good */
+    const char *(*failure)(const struct con_log *log);          /* NULL: it never fails for good */
+    void (*introduce)(struct con_log *log, const char *leader); /* may be NULL */
+    void (*found)(struct con_log *log);                         /* may be NULL */
     /* All three NULL: UNIMPLEMENTED, because this kind of log does not decide who its members
      * are. */
     struct base_status (*add)(struct con_log *log, const struct con_member *member,

@@ -78,7 +78,7 @@ async function sweep(servers, folder, code, open = /^$/) {
 
 const anyOf = (...patterns) => new RegExp(`(${patterns.join('|')})$`);
 const JOIN = 'Roster/Join';
-const FOR_MACHINES = anyOf(JOIN, 'Roster/Refresh', 'History/Sum', ' (Names|BlockMaster|BlockServer|Compactor|Tabletserver|Tabletmaster|TxLayer|Indexes|Ledger|Meter|Datastore|Bigtable)/.*',
+const FOR_MACHINES = anyOf(JOIN, 'Roster/Refresh', 'History/Sum', ' (Names|BlockMaster|BlockServer|Compactor|Tabletserver|Tabletmaster|TxLayer|Placement|Indexes|Ledger|Meter|Datastore|Bigtable)/.*',
   'Cell/(Report|WatchAssignments|ListMachines|ListTasks|Why)', 'Process/(ListTroubles|GetVersion)', 'Versions/ListVersions', 'Consensus/GetGroup',
   '(blockmaster|txserver) Consensus/(Deliver|Join)');
 
@@ -146,7 +146,7 @@ async function machines(servers, leader) {
 }
 
 async function zones(servers, leader) {
-  const shared = [JOIN, 'Names/(List|Watch)', 'TxLayer/.*', 'txserver Consensus/(Deliver|Join|GetGroup)'];
+  const shared = [JOIN, 'Names/(List|Watch)', 'TxLayer/.*', 'Placement/.*', 'txserver Consensus/(Deliver|Join|GetGroup)'];
   await check("another zone's machine", () => sweep(servers, guests[0], 'PERMISSION_DENIED', anyOf(...shared)));
   await check('its administrator', () => sweep(servers, guests[1], 'PERMISSION_DENIED', anyOf(...shared, 'txserver Consensus/.*')));
   await check('they see only the names that they need', async () => {

@@ -35,6 +35,7 @@ struct rule {
 static const struct rule rules[] = {
     /* Data. Zones share the transaction layer. */
     { "/strata.txlayer.v1.TxLayer/", MACHINES, true },
+    { "/strata.txlayer.v1.Placement/", MACHINES, true },
     { "/google.", MACHINES },
     { "/strata.blockstore.v1.", MACHINES },
     { "/strata.tablet.v1.", MACHINES },

@@ -31,7 +31,7 @@ static CH_WAITS struct base_status submit(struct cli *cli, CLI_PB(JobSpec) * spe
                          &reply);
 }
 
-static CH_WAITS struct base_status update(struct cli *cli, CLI_PB(JobSpec) * spec)
+struct base_status cli_job_update(struct cli *cli, CLI_PB(JobSpec) * spec)
 {
     CLI_PB(UpdateJobRequest) request;
     CLI_PB(UpdateJobReply) *reply = NULL;
@@ -62,8 +62,7 @@ static CH_WAITS struct base_status jobs_get(struct cli *cli, CLI_PB(ListJobsRepl
                          reply);
 }
 
-static CH_WAITS struct base_status spec_get(struct cli *cli, const char *name,
-                                            CLI_PB(JobSpec) * *spec)
+struct base_status cli_job_get(struct cli *cli, const char *name, CLI_PB(JobSpec) * *spec)
 {
     CLI_PB(ListJobsReply) *reply = NULL;
 
@@ -83,13 +82,15 @@ static CH_WAITS struct base_status change(struct cli *cli, const char *name, CLI
     CLI_PB(JobSpec) *now = NULL;
     struct clu_harm harm;
 
-    BASE_TRY(spec_get(cli, name, &now));
+    BASE_TRY(cli_job_get(cli, name, &now));
+    if (next && strcmp(name, "txserver") == 0)
+        BASE_TRY(cli_shards_scale_check(cli, now->tasks, next->tasks));
     harm = clu_job_harm(now, next, &cli->arena);
     if (harm.refused)
         return base_status_make(BASE_FAILED_PRECONDITION, "refused: %s", harm.text);
     if (harm.text && !cli_agreed(yes, "%s", harm.text))
         return base_status_make(BASE_CANCELLED, "job %s stays as it is", name);
-    return next ? update(cli, next) : kill_job(cli, name);
+    return next ? cli_job_update(cli, next) : kill_job(cli, name);
 }
 
 static CH_WAITS struct base_status scale(struct cli *cli, const char *name, const char *count,
@@ -103,7 +104,7 @@ static CH_WAITS struct base_status scale(struct cli *cli, const char *name, cons
         return base_status_make(BASE_INVALID_ARGUMENT,
                                 "\"%s\" is not a number of tasks from 0 to %d", count,
                                 CLU_TASKS_MAX);
-    BASE_TRY(spec_get(cli, name, &spec));
+    BASE_TRY(cli_job_get(cli, name, &spec));
     if (spec->every)
         return base_status_make(BASE_FAILED_PRECONDITION,
                                 "refused: %s runs on every machine, so it grows when one joins; "

@@ -226,6 +226,7 @@ static CH_WAITS BASE_MUST_CHECK struct base_status drain(struct cli *cli, const 
     ch_time told = 0;
 
     BASE_TRY(own_data_check(cli, name));
+    BASE_TRY(cli_shards_drain_check(cli, name));
     BASE_TRY(mode_set(cli, name, CLI_MACHINE(DRAINING), 0));
     BASE_TRY(cli_master_replace(cli, name));
     for (size_t left = 1; left > 0;) {
@@ -282,6 +283,8 @@ static CH_WAITS BASE_MUST_CHECK struct base_status forget(struct cli *cli, const
 
     if (!cli_is_fleet(cli))
         BASE_TRY(down_wait(cli, name));
+    if (!lose_data)
+        BASE_TRY(cli_shards_forget_check(cli));
     request.name = ch_data_str(name);
     request.lose_data = lose_data;
     BASE_TRY(cli_cell_call(cli, STRATA__CLUSTERMGR__V1__CELL__FORGET_MACHINE, &request, CLI_CALL_MS,

@@ -6,8 +6,8 @@
 
 enum { NAMES_MS = 15000 }; /* time for the clustermasters to elect another leader */
 
-static CH_WAITS struct base_status name_read(struct cli *cli, const char *path, char **value,
-                                             uint64_t *revision)
+struct base_status cli_name_read(struct cli *cli, const char *path, char **value,
+                                 uint64_t *revision)
 {
     CLI_NAMES_PB(ListRequest) request = STRATA__CHASSIS__V1__LIST_REQUEST__INIT;
     CLI_NAMES_PB(ListReply) * reply;
@@ -20,8 +20,8 @@ static CH_WAITS struct base_status name_read(struct cli *cli, const char *path, 
     return BASE_STATUS_OK;
 }
 
-static CH_WAITS struct base_status name_write(struct cli *cli, const char *path, const char *value,
-                                              uint64_t *revision)
+struct base_status cli_name_write(struct cli *cli, const char *path, const char *value,
+                                  uint64_t *revision)
 {
     CLI_NAMES_PB(SetRequest) request = STRATA__CHASSIS__V1__SET_REQUEST__INIT;
     CLI_NAMES_PB(SetReply) * reply;
@@ -38,11 +38,11 @@ struct base_status cli_record_read(struct cli *cli, struct cli_record *record)
 {
     char *value;
 
-    BASE_TRY(name_read(cli, base_arena_printf(&cli->arena, CH_LEVEL_NAME, cli->cell.cell), &value,
-                       &record->revision));
+    BASE_TRY(cli_name_read(cli, base_arena_printf(&cli->arena, CH_LEVEL_NAME, cli->cell.cell),
+                           &value, &record->revision));
     record->level = *value ? (uint32_t)atoi(value) : 1;
-    BASE_TRY(name_read(cli, base_arena_printf(&cli->arena, CH_VERSION_NAME, cli->cell.cell), &value,
-                       &record->revision));
+    BASE_TRY(cli_name_read(cli, base_arena_printf(&cli->arena, CH_VERSION_NAME, cli->cell.cell),
+                           &value, &record->revision));
     record->settled = strsep(&value, " ");
     record->next = value ? value : "";
     return BASE_STATUS_OK;
@@ -64,8 +64,8 @@ struct base_status cli_record_write(struct cli *cli, struct cli_record *record)
                                           *record->next ? " " : "", record->next);
 
     BASE_TRY(cli_record_check(cli, record));
-    return name_write(cli, base_arena_printf(&cli->arena, CH_VERSION_NAME, cli->cell.cell), value,
-                      &record->revision);
+    return cli_name_write(cli, base_arena_printf(&cli->arena, CH_VERSION_NAME, cli->cell.cell),
+                          value, &record->revision);
 }
 
 struct base_status cli_level_write(struct cli *cli, uint32_t level)
@@ -74,8 +74,8 @@ struct base_status cli_level_write(struct cli *cli, uint32_t level)
     uint64_t revision;
     char *value;
 
-    BASE_TRY(name_read(cli, path, &value, &revision));
+    BASE_TRY(cli_name_read(cli, path, &value, &revision));
     if ((uint32_t)atoi(value) >= level)
         return BASE_STATUS_OK;
-    return name_write(cli, path, base_arena_printf(&cli->arena, "%u", level), &revision);
+    return cli_name_write(cli, path, base_arena_printf(&cli->arena, "%u", level), &revision);
 }

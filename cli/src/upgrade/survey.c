@@ -3,7 +3,6 @@
 #include "survey.h"
 
 #include <inttypes.h>
-#include <libgen.h>
 
 #include "group.h"
 
@@ -285,18 +284,6 @@ static CH_WAITS const char *group_ill(struct cli *cli, struct cli_group *group)
     return base_arena_printf(&cli->arena, "group %s has no leader", group->name);
 }
 
-/* A shard's leader may be in another zone. Zones on one computer share a folder. */
-static CH_WAITS size_t shards_ask(struct cli *cli, struct cli_group **shards)
-{
-    char *own = cli->dir;
-
-    if (*cli->cell.zones && !cli_is_fleet(cli))
-        cli->dir = dirname(base_arena_strdup(&cli->arena, cli->cell.zones));
-    size_t count = cli_shards_ask(cli, shards);
-    cli->dir = own;
-    return count;
-}
-
 void cli_survey_replicas(struct cli_survey *survey)
 {
     struct cli *cli = &survey->cli;
@@ -316,7 +303,7 @@ void cli_survey_replicas(struct cli_survey *survey)
     }
     if (!survey->ill && blocks.count > 0)
         survey->ill = cli_replicas_missing(cli, survey->tasks);
-    for (size_t i = 0, count = survey->ill ? 0 : shards_ask(cli, &shards);
+    for (size_t i = 0, count = survey->ill ? 0 : cli_shards_ask(cli, &shards);
          i < count && !survey->ill; i++)
         survey->ill = group_ill(cli, &shards[i]);
 }
@@ -327,7 +314,7 @@ const char *cli_survey_foreigner(struct cli_survey *survey)
     const char *own = base_arena_printf(&cli->arena, "/%s/", cli->cell.cell);
     struct cli_group *shards;
 
-    for (size_t i = 0, count = shards_ask(cli, &shards); i < count; i++)
+    for (size_t i = 0, count = cli_shards_ask(cli, &shards); i < count; i++)
         for (size_t k = 0; k < shards[i].told->n_members; k++) {
             const char *target = cli_str(cli, shards[i].told->members[k]->member->target);
 

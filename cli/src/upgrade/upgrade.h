@@ -20,6 +20,11 @@ struct base_status cli_record_write(struct cli *cli,
 struct base_status cli_record_check(struct cli *cli,
                                     const struct cli_record *record) CH_WAITS BASE_MUST_CHECK;
 struct base_status cli_level_write(struct cli *cli, uint32_t level) CH_WAITS BASE_MUST_CHECK;
+/* Any name; "" and 0 when it is missing. The write fails if the name has changed since the read. */
+struct base_status cli_name_read(struct cli *cli, const char *path, char **value,
+                                 uint64_t *revision) CH_WAITS BASE_MUST_CHECK;
+struct base_status cli_name_write(struct cli *cli, const char *path, const char *value,
+                                  uint64_t *revision) CH_WAITS BASE_MUST_CHECK;
 
 /* ---- roll.c: replacing one unit after the other ---- */
 struct cli_upgrade {

@@ -1,12 +1,14 @@
 /* shards.c: strata shards shows the transaction layer's shards. Each is a replicated group
  * (group.h) called shard-N, whose members are txservers, perhaps of several zones. */
 #include <inttypes.h>
+#include <libgen.h>
 #include <stdlib.h>
 #include <string.h>
 
-#include "group.h"
+#include "shards.h"
+#include "txlayer/plan.h"
 
-enum { SHARDS_MAX = 64 };
+enum { ASK_MS = 1000, OLD_SHARDS_MAX = 64 };
 
 struct finding {
     struct cli *cli;
@@ -20,25 +22,85 @@ static CH_WAITS void txservers_add(struct cli *cell, void *arg)
     base_status_drop(cli_group_add_job(cell, "txserver", &finding->cli->arena, &finding->all));
 }
 
-size_t cli_shards_ask(struct cli *cli, struct cli_group **shards)
+static void txserver_ask(void *arg)
+{
+    CH_FIBER_ENTRY();
+    struct cli_txserver *server = arg;
+    Strata__Txlayer__V1__ListShardsRequest request = STRATA__TXLAYER__V1__LIST_SHARDS_REQUEST__INIT;
+    const struct ch_method *method = &strata__txlayer__v1__placement__service
+                                          .methods[STRATA__TXLAYER__V1__PLACEMENT__LIST_SHARDS];
+    enum base_code code = base_status_drop(
+        cli_call(server->cli, server->task.address, method, &request, ASK_MS, &server->told));
+
+    server->silent = code == BASE_UNAVAILABLE || code == BASE_DEADLINE_EXCEEDED;
+    if (code != BASE_OK)
+        server->told = NULL;
+}
+
+size_t cli_txservers_ask(struct cli *cli, struct cli_txserver **servers)
 {
     struct finding finding = { .cli = cli };
-    size_t count = 0;
+    struct ch_gather gather;
+    char *own = cli->dir;
 
+    /* Zones on one computer share a folder. */
+    if (!cli_has_zones(cli) && !cli_is_fleet(cli) && *cli->cell.zones)
+        cli->dir = dirname(base_arena_strdup(&cli->arena, cli->cell.zones));
     cli_each_cell(cli, txservers_add, &finding);
+    cli->dir = own;
     if (cli_is_fleet(cli))
         cli_group_add_zones(cli, "txserver", &finding.all);
-    *shards = BASE_NEW_ARRAY(&cli->arena, struct cli_group, SHARDS_MAX);
-    for (; count < SHARDS_MAX; count++) {
-        struct cli_group *shard = &(*shards)[count];
-
-        *shard = finding.all;
-        shard->name = base_arena_printf(&cli->arena, "shard-%zu", count);
-        cli_group_ask(cli, shard);
-        if (!shard->told)
-            break; /* nobody knows it: there are no more */
+    *servers = BASE_NEW_ARRAY(&cli->arena, struct cli_txserver, finding.all.count);
+    ch_gather_init(&gather, "ask txservers");
+    for (size_t i = 0; i < finding.all.count; i++) {
+        (*servers)[i] = (struct cli_txserver){ cli, finding.all.members[i], .silent = true };
+        if (*finding.all.members[i].address)
+            ch_gather_add(&gather, txserver_ask, &(*servers)[i]);
     }
-    return count;
+    ch_gather_wait(&gather);
+    return finding.all.count;
+}
+
+/* Adds the server to the shard's group, if it may be a member. */
+static void candidate_add(struct cli_group *shard, size_t index, const struct cli_txserver *server)
+{
+    bool keeps = !server->told;
+
+    for (size_t i = 0; !keeps && i < server->told->n_kept; i++)
+        keeps = server->told->kept[i]->shard == index;
+    if (!keeps)
+        return;
+    shard->members[shard->count++] = server->task;
+    if (server->silent) /* it would cost a timeout for each shard */
+        shard->members[shard->count - 1].address = "";
+}
+
+size_t cli_shards_ask(struct cli *cli, struct cli_group **shards)
+{
+    static const CON_PB(GetGroupReply) nothing = STRATA__CONSENSUS__V1__GET_GROUP_REPLY__INIT;
+    struct cli_txserver *servers;
+    size_t server_count = cli_txservers_ask(cli, &servers), known = 0;
+
+    for (size_t i = 0; i < server_count; i++)
+        if (servers[i].told && servers[i].told->shards > known &&
+            servers[i].told->shards <= TXN_PLAN_SHARDS_MAX)
+            known = servers[i].told->shards;
+    size_t most = known ? known : OLD_SHARDS_MAX;
+
+    *shards = BASE_NEW_ARRAY(&cli->arena, struct cli_group, most);
+    for (size_t index = 0; index < most; index++) {
+        struct cli_group *shard = &(*shards)[index];
+
+        shard->name = base_arena_printf(&cli->arena, "shard-%zu", index);
+        for (size_t i = 0; i < server_count; i++)
+            candidate_add(shard, index, &servers[i]);
+        cli_group_ask(cli, shard);
+        if (!shard->told && !known)
+            return index; /* 0.2.0 tells no number, but each of its servers has all shards */
+        if (!shard->told)
+            shard->told = &nothing;
+    }
+    return most;
 }
 
 const char *cli_shards_led(struct cli *cli, const struct cli_group *shards, size_t count,
@@ -64,6 +126,9 @@ struct base_status cli_shards_leave(struct cli *cli, const char *zone)
     if (count == 0)
         return base_status_make(BASE_UNAVAILABLE, "no txserver of the other zones answers");
     for (size_t i = 0; i < count; i++)
+        if (shards[i].told->n_members == 0)
+            return base_status_make(BASE_UNAVAILABLE, "no member of %s answers", shards[i].name);
+    for (size_t i = 0; i < count; i++)
         for (size_t k = 0; k < shards[i].told->n_members; k++) {
             const char *target = cli_str(cli, shards[i].told->members[k]->member->target);
 
@@ -78,7 +143,8 @@ static const char *task_name(struct cli *cli, const char *target)
 {
     const char *slash = strchr(target + 1, '/');
 
-    return cli_has_zones(cli) || cli_is_fleet(cli) || !slash ? target + 1 : slash + 1;
+    return cli_has_zones(cli) || cli_is_fleet(cli) || *cli->cell.zones || !slash ? target + 1
+                                                                                 : slash + 1;
 }
 
 static const char *others_text(struct cli *cli, const struct cli_group *shard,
@@ -166,15 +232,35 @@ static CH_WAITS struct base_status move(struct cli *cli, const char *name, const
     return base_status_make(BASE_NOT_FOUND, "there is no shard %s; strata shards lists them", name);
 }
 
+static CH_WAITS int plan(struct cli *cli, bool adds, const char *text)
+{
+    char *end;
+    unsigned long number = strtoul(text, &end, 10);
+
+    if (*end || number == 0 || number > UINT16_MAX) {
+        fprintf(stderr, "strata: \"%s\" is not a number of %s\n", text,
+                adds ? "shards" : "txservers");
+        return CLI_USAGE;
+    }
+    if (cli_has_zones(cli) && (!cli_zone_choose(cli, NULL) || !cli_cell_need(cli)))
+        return CLI_USAGE;
+    struct base_status status =
+        adds ? cli_shards_add(cli, (unsigned)number) : cli_shards_spread(cli, (unsigned)number);
+
+    return base_failed(status) ? cli_fail(cli, status) : show(cli);
+}
+
 int cli_shards(struct cli *cli, int argc, char **argv)
 {
-    static const char usage[] = "shards [move SHARD TASK]";
+    static const char usage[] = "shards [move SHARD TASK|add N|servers N]";
     struct base_status status;
 
     if (!cli_args_end(argc, argv, 0, 3, usage) || (!cli_has_zones(cli) && !cli_cell_need(cli)))
         return CLI_USAGE;
     if (argc == 1)
         return show(cli);
+    if (argc == 3 && (strcmp(argv[1], "add") == 0 || strcmp(argv[1], "servers") == 0))
+        return plan(cli, *argv[1] == 'a', argv[2]);
     if (argc != 4 || strcmp(argv[1], "move") != 0)
         return cli_usage(usage);
     status = move(cli, argv[2], argv[3]);

@@ -19,8 +19,8 @@ struct con_journal;
  * is set aside. The journal holds at most `bytes_max` of writes; 0: 16 MiB. */
 struct base_status con_journal_open(struct ch_env *env, const char *dir, uint64_t bytes_max,
                                     struct con_journal **journal) CH_WAITS BASE_MUST_CHECK;
-/* As con_store_local_open. `dir` is DIR/NAME. Stores may be opened, closed, set aside and removed at
- * any time. */
+/* As con_store_local_open. `dir` is DIR/NAME. Stores may be opened, closed, set aside and removed
+ * at any time. */
 struct base_status con_store_shared_open(struct con_journal *journal, const char *dir,
                                          struct con_store *store) CH_WAITS BASE_MUST_CHECK;
 /* Close its stores first. Does nothing for NULL. */

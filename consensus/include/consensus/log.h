@@ -159,6 +159,7 @@ struct con_log_member {
     int64_t heard_ms; /* since the leader last heard it; -1: never, or this is not the leader */
 };
 struct con_log_view {
+    uint64_t id; /* of this member */
     uint64_t term, commit, applied, last;
     bool joint;   /* a change is under way */
     bool removed; /* this member has been removed for good: close the log */
@@ -166,6 +167,10 @@ struct con_log_view {
     size_t count;
 };
 void con_log_look(struct con_log *log, struct con_log_view *view);
+/* Tells a member that hears no leader where one is, because its peers may not know. */
+void con_log_introduce(struct con_log *log, const char *leader);
+/* As con_log_options.found, for an owner that decides it by the member's id. */
+void con_log_found(struct con_log *log);
 /* The next three calls work on the leader. Each waits until the change is committed. After the
  * deadline the change may still happen.
  * - con_log_add: the member first learns the log. It becomes a voter (or witness) when it has

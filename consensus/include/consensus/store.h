@@ -100,6 +100,8 @@ struct base_status con_store_local_open(struct ch_env *env, const char *dir,
  * opened as a new, empty store with a new id. Close the damaged store first. */
 struct base_status con_store_local_set_aside(struct ch_env *env,
                                              const char *dir) CH_WAITS BASE_MUST_CHECK;
+/* False: the folder surely holds no store, nor a part of one. */
+bool con_store_local_exists(struct ch_env *env, const char *dir) CH_WAITS;
 /* Removes a closed store for good, if there is one. After a crash it is whole or gone. Stores that
  * were set aside in its folder stay. */
 struct base_status con_store_local_remove(struct ch_env *env,

@@ -131,6 +131,7 @@ struct con__group {
     uint64_t term, leader;
     /* The leader's target, as a member that refused us named it. */
     char leader_hint[CON_ADDRESS_MAX];
+    char introduced[CON_ADDRESS_MAX]; /* as the owner named it; asked next */
 
     /* ---- who waits ---- */
     TAILQ_HEAD(, con__reader) readers;
@@ -255,6 +256,8 @@ struct base_status con__group_not_leader(const struct con__group *group) BASE_MU
 
 /* ---- group_join.c ---- */
 ch_fiber_fn con__join_fiber;
+void con__group_introduce(struct con_log *log, const char *leader);
+void con__group_found(struct con_log *log);
 /* This member was removed: the committed configuration at `index` no longer names it. */
 void con__group_removed(struct con__group *group, uint64_t index);
 

@@ -88,7 +88,8 @@ static CH_WAITS void found(struct con__group *group)
     struct con_raft_status status = con_raft_status(group->raft);
     struct base_status begun;
 
-    if (!group->found || status.last > 0 || status.config->count > 0 || !may_found(group))
+    group->found = false;
+    if (status.last > 0 || status.config->count > 0 || !may_found(group))
         return;
     status = con_raft_status(group->raft);
     if (status.last > 0 || status.config->count > 0) /* it was let in while it asked */
@@ -105,7 +106,25 @@ static CH_WAITS void found(struct con__group *group)
     con__group_poke(group);
 }
 
+void con__group_found(struct con_log *log)
+{
+    struct con__group *group = con__group_of(log);
+
+    group->found = true;
+    ch_cond_broadcast(&group->changed);
+}
+
 /* ---- being let in ---- */
+
+void con__group_introduce(struct con_log *log, const char *leader)
+{
+    struct con__group *group = con__group_of(log);
+
+    if (con_raft_status(group->raft).leader)
+        return;
+    snprintf(group->introduced, sizeof(group->introduced), "%s", leader);
+    ch_cond_broadcast(&group->changed);
+}
 
 static bool settled(const struct con__group *group)
 {
@@ -222,7 +241,7 @@ static CH_WAITS void own_target_change(struct con__group *group)
  * election timeout. */
 static ch_time doubts_at(const struct con__group *group, struct asking *asking)
 {
-    if (group->removed || con_raft_status(group->raft).leader || member_since(group) == 0)
+    if (group->removed || con_raft_status(group->raft).leader)
         asking->alone_since = 0;
     else if (asking->alone_since == 0)
         asking->alone_since = ch_now(group->env);
@@ -252,8 +271,11 @@ void con__join_fiber(void *arg)
     ch_time pause = CON_JOIN_MS * CH_MS;
     struct asking asking = { .peer = 0 };
 
-    found(group);
     while (!ch_cancelled() && !group->closing && !base_failed(group->failure)) {
+        if (group->found) {
+            found(group);
+            continue;
+        }
         char target[CON_ADDRESS_MAX] = "";
         const char *next;
         ch_time doubts = doubts_at(group, &asking), now = ch_now(group->env);
@@ -264,9 +286,10 @@ void con__join_fiber(void *arg)
                                                                        : SETTLED_LOOK_MS * CH_MS);
             continue;
         }
-        next = next_target(group, &asking);
+        next = *group->introduced ? group->introduced : next_target(group, &asking);
         if (next)
             snprintf(target, sizeof(target), "%s", next);
+        *group->introduced = '\0';
         if (group->lead_term)
             own_target_change(group);
         else if (*target && join_ask(group, target))

@@ -42,7 +42,8 @@ void con__group_look(struct con_log *log, struct con_log_view *view)
     struct con__group *group = con__group_of(log);
     struct con_raft_status status = con_raft_status(group->raft);
 
-    *view = (struct con_log_view){ .term = status.term,
+    *view = (struct con_log_view){ .id = status.id,
+                                   .term = status.term,
                                    .commit = status.commit,
                                    .applied = group->applied,
                                    .last = status.last,
@@ -96,7 +97,11 @@ static enum step wish_step(const struct con_config *now, const struct wish *wish
     if (wish->kind == WISH_GONE)
         return con_config_remove(next, wish->member.id) ? STEP_CHANGE : STEP_DONE;
     if (!known && wish->since > 0 && wish->since < now->index)
-        return STEP_REMOVED; /* removed on purpose: `now` is committed */
+        return STEP_REMOVED;                       /* removed on purpose: `now` is committed */
+    if (!known && now->count == CON_MEMBERS_MAX) { /* its former self must make room first */
+        same_target_remove(next, &wish->member);
+        return next->count < now->count ? STEP_CHANGE : STEP_FULL;
+    }
     member = known ? *known : wish->member;
     if (!known)
         member.voter = member.voter_old = false;
@@ -260,6 +265,9 @@ struct base_status con__group_remove(struct con_log *log, uint64_t member, ch_ti
     if (!con_config_member(con__group_config(group), member))
         return base_status_make(BASE_NOT_FOUND, "group %s has no member %016" PRIx64, group->name,
                                 member);
+    /* A learner never gets the entry that removes it. If it stayed quiet, it would not find out. */
+    con_raft_beat(group->raft);
+    con__group_pump(group);
     return wish_grant(group, &wish, deadline);
 }
 

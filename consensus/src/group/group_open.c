@@ -30,6 +30,8 @@ const struct con_log_ops con__group_ops = {
     .leader = con__group_leader,
     .close = con__group_close,
     .look = con__group_look,
+    .introduce = con__group_introduce,
+    .found = con__group_found,
     .add = con__group_add,
     .remove = con__group_remove,
     .transfer = con__group_transfer,
@@ -384,6 +386,7 @@ static CH_WAITS void group_stop(struct con__group *group)
     ch_gate_stop(&group->gate);
     BASE_ASSERT(TAILQ_EMPTY(&group->waiters));
     con__readers_fail(group);
+    group->metrics.removed->value = group->metrics.role->value = 0; /* they outlive the member */
     group->store.close(group->store.self);
     group_free(group);
 }

@@ -15,7 +15,7 @@
 #include "message.h"
 
 enum {
-    CON_PEERS_MAX = 256,           /* targets that a node is connected to; it reaches no more */
+    CON_PEERS_MAX = 1024,          /* targets that a node is connected to; it reaches no more */
     CON_PEER_BYTES_MAX = 8 << 20,  /* of entries and snapshots that wait for one peer */
     CON_PEER_MESSAGES_MAX = 8192,  /* the same in messages; twice as many without data */
     CON_PEER_BEATS_MAX = 65536,    /* rows, of each kind */

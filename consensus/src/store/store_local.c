@@ -373,6 +373,20 @@ struct base_status con_store_local_set_aside(struct ch_env *env, const char *dir
 
 /* ---- removing ---- */
 
+bool con_store_local_exists(struct ch_env *env, const char *dir)
+{
+    struct base_arena arena = { 0 };
+    char **names = NULL;
+    size_t count = 0;
+    enum base_code code = base_status_drop(ch_dir_list(env, dir, &arena, &names, &count));
+    bool exists = code != BASE_OK && code != BASE_NOT_FOUND;
+
+    for (size_t i = 0; code == BASE_OK && i < count; i++)
+        exists |= is_of_store(names[i]);
+    base_arena_free(&arena);
+    return exists;
+}
+
 struct base_status con_store_local_remove(struct ch_env *env, const char *dir)
 {
     struct base_arena arena = { 0 };

@@ -82,6 +82,13 @@ static void server_init(struct world *world, size_t i)
     names_double_publish(zone->names, server->target, server->address, true);
 }
 
+void world_add(struct world *world)
+{
+    BASE_ASSERT(world->server_count < WORLD_SERVERS_MAX);
+    server_init(world, world->server_count);
+    world_start(world, world->server_count++);
+}
+
 static void zone_init(struct world *world, size_t z)
 {
     static const char *const names[] = { "zone-a", "zone-b", "zone-c" };
@@ -108,11 +115,8 @@ struct world *world_new(uint64_t seed, size_t zones, size_t servers, const char 
     for (size_t z = 0; z < zones; z++)
         zone_init(world, z);
     world->tablet = world->zones[0].tablet;
-    world->server_count = servers;
-    for (size_t i = 0; i < servers; i++) {
-        server_init(world, i);
-        world_start(world, i);
-    }
+    while (world->server_count < servers)
+        world_add(world);
     return world;
 }
 

@@ -9,7 +9,7 @@
 #include "tablet_double.h"
 #include "txlayer/txlayer.h"
 
-enum { WORLD_SERVERS_MAX = 9, WORLD_ZONES_MAX = 3 };
+enum { WORLD_SERVERS_MAX = 100, WORLD_ZONES_MAX = 3 };
 
 struct world_server {
     struct world *world;
@@ -49,6 +49,7 @@ void world_free(struct world *world);
 /* A world begins at feature level 1. This raises it to the programs' in all zones. */
 void world_raise_level(struct world *world) CH_WAITS;
 void world_start(struct world *world, size_t server);
+void world_add(struct world *world); /* starts one more server */
 /* A client on the tester's node. Not from a fiber: the struct needs none; to be freed by
  * txn_client_free in one. */
 struct ch_naming *world_naming(struct world *world, size_t zone) CH_WAITS;

@@ -10,3 +10,10 @@ shows() {
   text=$("$strata" "$@" 2>&1) || fail "strata $*: exit value $?: $text"
   grep -qF -e "$wanted" <<<"$(tr -s ' ' <<<"$text")" || fail "strata $*: no \"$wanted\" in: $text"
 }
+# refuses 'TEXT' COMMAND…
+refuses() {
+  local wanted=$1 text
+  shift
+  text=$("$strata" "$@" 2>&1 </dev/null) && fail "strata $*: succeeded: $text"
+  grep -qF -e "$wanted" <<<"$text" || fail "strata $*: no \"$wanted\" in: $text"
+}

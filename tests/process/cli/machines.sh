@@ -6,13 +6,6 @@ strata=$(readlink -f "$1") dir=$(mktemp -d "${TMPDIR:-/tmp}/strata-machines-XXXX
 export STRATA_DIR=$dir/cell DATASTORE_PROJECT_ID=p
 . "$(dirname "$0")/expect.sh"
 step() { echo "$(date +%T) $*"; }
-# refuses 'TEXT' COMMAND…
-refuses() {
-  local wanted=$1 text
-  shift
-  text=$("$strata" "$@" 2>&1 </dev/null) && fail "strata $*: succeeded: $text"
-  grep -qF -e "$wanted" <<<"$text" || fail "strata $*: no \"$wanted\" in: $text"
-}
 # Writes entities one after the other. Those that were acknowledged are in $dir/acked.
 load() {
   for ((i = 0; ; i++)); do
@@ -47,6 +40,9 @@ step "a fourth, and load"
 load 1 & loads=$!
 load 2 & loads="$loads $!"
 trap 'kill $loads 2>/dev/null; finish' EXIT
+
+refuses 'strata shards servers' job scale txserver 4
+shows 'shard-4' shards add 1
 
 step "drain m2"
 shows 'm2 is empty' machine drain m2

@@ -1,4 +1,5 @@
-/* neighbours.c: see neighbours.h. Each neighbour makes a store, votes for a while, and removes it. */
+/* neighbours.c: see neighbours.h. Each neighbour makes a store, votes for a while, and removes
+ * it. */
 #include "neighbours.h"
 
 #include "chassis/version.h"

@@ -142,8 +142,8 @@ static bool is_over(void *steps)
     return !world.busy || --*(int64_t *)steps == 0;
 }
 
-/* Starts the process. Runs until group 0 has made `first` writes and each other one `others`, or for
- * so many steps (0: any number). */
+/* Starts the process. Runs until group 0 has made `first` writes and each other one `others`, or
+ * for so many steps (0: any number). */
 static void live(uint64_t first, uint64_t others, int64_t steps)
 {
     for (int i = 0; i < GROUPS; i++)

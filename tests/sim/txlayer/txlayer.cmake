@@ -4,4 +4,6 @@ if(TARGET txlayer_doubles AND TARGET history_checker)
     ${CMAKE_CURRENT_LIST_DIR}/nemesis.c DEPS txlayer_doubles history_checker LABEL sim TIMEOUT 300)
   strata_test(sim_txlayer_spread SOURCES ${CMAKE_CURRENT_LIST_DIR}/test_spread.c ${CMAKE_CURRENT_LIST_DIR}/test_bank.c ${CMAKE_CURRENT_LIST_DIR}/workload.c
     ${CMAKE_CURRENT_LIST_DIR}/nemesis.c ${CMAKE_SOURCE_DIR}/tests/support/swarm.c DEPS txlayer_doubles history_checker LABEL sim TIMEOUT 600)
+  strata_test(test_txlayer_placement_sim SOURCES ${CMAKE_CURRENT_LIST_DIR}/test_placement_sim.c ${CMAKE_CURRENT_LIST_DIR}/workload.c ${CMAKE_CURRENT_LIST_DIR}/nemesis.c
+    ${CMAKE_SOURCE_DIR}/tests/layer/txlayer/placed.c DEPS txlayer_doubles history_checker LABEL sim TIMEOUT 300 PRIVATE_OF txlayer)
 endif()

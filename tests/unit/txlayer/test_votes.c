@@ -71,3 +71,20 @@ Test(votes, a_zone_that_has_half_is_named)
     group = group_of("AAB"); /* nothing can be done with two */
     cr_assert_eq(txn__votes_heavy(group.seats, group.count), SIZE_MAX);
 }
+
+Test(votes, a_successor_votes_before_a_member_goes)
+{
+    /* Otherwise two voters would be left for a moment, and the loss of either would stop them. */
+    struct group group = group_of("AaaaBC");
+    for (size_t i = 0; i < group.count; i++)
+        group.seats[i].ready = i != 3;
+    group.seats[0].leaves = true;
+    cr_assert_eq(txn__votes_next(group.seats, group.count), 1);
+    group.seats[1].votes = true;
+    cr_assert_eq(txn__votes_next(group.seats, group.count), SIZE_MAX);
+    cr_assert_eq(txn__votes_going(group.seats, group.count, false), SIZE_MAX);
+    group.seats[3].ready = true;
+    cr_assert_eq(txn__votes_going(group.seats, group.count, false), 0);
+    group.seats[0].leads = true;
+    cr_assert_eq(txn__votes_going(group.seats, group.count, false), SIZE_MAX);
+}

@@ -4,8 +4,11 @@
 #include <stdint.h>
 #include <string.h>
 
+#include "txlayer/plan.h"
+
 struct tally {
     size_t members, votes;
+    size_t leaving, staying_votes, staying_ready;
 };
 
 static struct tally tally(const struct txn__seat *seats, size_t count, const char *zone)
@@ -15,6 +18,9 @@ static struct tally tally(const struct txn__seat *seats, size_t count, const cha
         if (strcmp(seats[i].zone, zone) == 0) {
             of.members++;
             of.votes += seats[i].votes;
+            of.leaving += seats[i].leaves;
+            of.staying_votes += !seats[i].leaves && seats[i].votes;
+            of.staying_ready += !seats[i].leaves && seats[i].ready;
         }
     return of;
 }
@@ -57,8 +63,8 @@ size_t txn__votes_next(const struct txn__seat *seats, size_t count)
     while (zones(seats, count) > 2 && !is_level(seats, count, limit))
         limit--;
     for (size_t i = 0; i < count; i++) {
-        size_t votes = tally(seats, count, seats[i].zone).votes;
-        if (seats[i].votes || votes >= limit || votes >= fewest)
+        size_t votes = tally(seats, count, seats[i].zone).staying_votes;
+        if (seats[i].votes || seats[i].leaves || votes >= limit || votes >= fewest)
             continue;
         next = i; /* zones take turns, so that none is far ahead meanwhile */
         fewest = votes;
@@ -75,4 +81,27 @@ size_t txn__votes_heavy(const struct txn__seat *seats, size_t count)
         if (2 * tally(seats, count, seats[i].zone).votes >= all)
             return i;
     return SIZE_MAX;
+}
+
+/* How much the group would miss the member. */
+static int worth(const struct txn__seat *seat)
+{
+    return 2 * seat->ready + seat->votes;
+}
+
+size_t txn__votes_going(const struct txn__seat *seats, size_t count, bool full)
+{
+    size_t going = SIZE_MAX, ready = 0;
+    for (size_t i = 0; i < count; i++)
+        ready += seats[i].ready;
+    for (size_t i = 0; i < count; i++) {
+        struct tally zone = tally(seats, count, seats[i].zone);
+        bool replaced = zone.staying_ready + zone.leaving > TXN_PLAN_MEMBERS;
+        bool in_the_way =
+            full && zone.members >= TXN_PLAN_MEMBERS && (ready == count || !seats[i].ready);
+        if (seats[i].leaves && !seats[i].leads && (replaced || in_the_way) &&
+            (going == SIZE_MAX || worth(&seats[i]) < worth(&seats[going])))
+            going = i;
+    }
+    return going;
 }

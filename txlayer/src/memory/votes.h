@@ -14,10 +14,16 @@
 struct txn__seat {
     const char *zone;
     bool votes;
+    bool leaves; /* its zone's plan has no place for it. Its successor gets a vote before it goes */
+    bool ready;  /* it answers, and has caught up */
+    bool leads;
 };
 /* The member that should get a vote next, by its place in `seats`. SIZE_MAX: none. */
 size_t txn__votes_next(const struct txn__seat *seats, size_t count);
 /* A member of a zone whose loss would stop two others or more. SIZE_MAX: there is no such zone. */
 size_t txn__votes_heavy(const struct txn__seat *seats, size_t count);
+/* The member that should be removed now, because a successor is ready. In a `full` group one goes
+ * first, to make room. The leader never goes: it hands over before. SIZE_MAX: none. */
+size_t txn__votes_going(const struct txn__seat *seats, size_t count, bool full);
 
 #endif

@@ -3,8 +3,8 @@
  *
  * The members share the shards. A leader stays in its zone, unless most commits come from another
  * one. Of the n members there that are heard, the one at place i in the order of their names
- * prefers the shards s with s mod n = i. A leader that another member is preferred to hands the
- * shard over after a while. */
+ * prefers the shards s with s mod n = i. In a zone with a plan, the places decide instead. A leader
+ * that another member is preferred to hands the shard over after a while. */
 #include "chassis/event.h"
 #include "lanes.h"
 #include "server.h"
@@ -22,6 +22,8 @@ enum {
 
 const char *txn__shard_leader(const struct txn__shard *shard)
 {
+    if (!shard->log)
+        return txn__plans_member(&shard->server->plans, shard->index);
     /* This member may lead and not be ready. Then no name is the better answer. */
     return shard->term ? "" : con_log_leader(shard->log);
 }
@@ -50,6 +52,11 @@ static const char *preferred_zone(struct txn__lead *lead)
     return spread ? spread : zone;
 }
 
+static int place_of(const struct txn__shard *shard, const struct con_log_member *member)
+{
+    return txn__plans_place(&shard->server->plans, shard->index, member->member.address);
+}
+
 /* The member that should lead the shard: one of `zone`; NULL: of any zone that can. 0: this one, or
  * there is none. */
 static uint64_t preferred(struct txn__shard *shard, const char *zone)
@@ -72,9 +79,13 @@ static uint64_t preferred(struct txn__shard *shard, const char *zone)
         there[at] = member;
         count++;
     }
-    if (!count || there[shard->index % count]->leads)
+    if (!count)
         return 0;
-    return there[shard->index % count]->member.id;
+    const struct con_log_member *best = there[shard->index % count];
+    for (size_t i = 0; i < count; i++)
+        if (place_of(shard, there[i]) < place_of(shard, best))
+            best = there[i];
+    return best->leads ? 0 : best->member.id;
 }
 
 static CH_WAITS void lead_until_over(struct txn__shard *shard, struct txn__lead *lead)
@@ -145,6 +156,8 @@ static CH_WAITS void serve_term(struct txn__shard *shard)
     shard->zones = shard->logged;
     ch_cond_broadcast(&shard->turn);
     txn__lead_unref(lead);
+    if (base_failed(status)) /* without a fiber to spare, the next try would fail at once too */
+        (void)!ch_sleep_until(shard->env, ch_in(shard->env, DECLINE_MS * CH_MS));
 }
 
 /* A zone that has not copied everything cannot lead. Its members vote and keep the log all the
@@ -165,6 +178,7 @@ static void keep_shard(void *arg)
 {
     CH_FIBER_ENTRY();
     struct txn__shard *shard = arg;
+    (void)!ch_done_wait(&shard->server->may_serve, CH_NEVER);
     while (!ch_cancelled()) {
         if (txn__shard_outdated(shard) || (!shard->term && !txn__shard_serves(shard)))
             (void)!ch_cond_wait(&shard->turn, CH_NEVER);
@@ -177,10 +191,7 @@ static void keep_shard(void *arg)
     }
 }
 
-struct base_status txn__keepers_start(struct txn__server *server)
+struct base_status txn__keeper_start(struct txn__shard *shard)
 {
-    struct base_status status = BASE_STATUS_OK;
-    for (uint32_t i = 0; i < (uint32_t)server->config->shards && !base_failed(status); i++)
-        status = ch_gate_spawn(&server->gate, "txn keeper", keep_shard, &server->shards[i]);
-    return status;
+    return ch_gate_spawn(&shard->keeper, "txn keeper", keep_shard, shard);
 }

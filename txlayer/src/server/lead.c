@@ -51,6 +51,7 @@ struct txn__lead *txn__lead_new(struct txn__shard *shard)
     BASE_ASSERT(lead);
     lead->env = shard->env;
     lead->shard = shard;
+    shard->users++;
     lead->conflict = txn__conflict_new(shard->config->conflict_bytes, shard->forgotten_timestamp,
                                        ch_random(lead->env));
     lead->rows = txn__rows_new(shard->config->cache_bytes, shard->written_timestamp);
@@ -146,6 +147,7 @@ void txn__lead_unref(struct txn__lead *lead)
     txn__gaps_free(lead->gaps);
     base_status_free(&lead->why);
     base_status_free(&lead->full);
+    lead->shard->users--;
     free(lead);
 }
 

@@ -8,7 +8,6 @@
 
 #include "chassis/log.h"
 #include "chassis/usage.h"
-#include "consensus/tasks.h"
 #include "memory/database.h"
 
 enum { HANDOVER_MS = 1000, JOIN_LOOK_MS = 50 };
@@ -20,7 +19,8 @@ static const struct ch_config_key keys[] = {
     CH_CONFIG(txn__config, instance, "instance", CH_CONFIG_STRING, TAB_OWN_INSTANCE,
               "the Bigtable instance that holds the table txdata"),
     { "shards", CH_CONFIG_INT, offsetof(struct txn__config, shards), "4",
-      "number of shards: equal on all txservers, and never to be changed", 1, TXN__SHARDS_MAX },
+      "shards on which databases begin: equal on all txservers, and never to be changed", 1,
+      TXN__SHARDS_MAX },
     CH_CONFIG(txn__config, retention, "retention", CH_CONFIG_DURATION, "3600s",
               "how far in the past reads may be, unless a database has a longer retention"),
     CH_CONFIG(txn__config, cache_bytes, "cache-bytes", CH_CONFIG_SIZE, "64MiB",
@@ -51,53 +51,22 @@ static const struct ch_config_key keys[] = {
               "only vote and keep the logs: for a zone that has no data, hence no tablet layer"),
 };
 
-struct txn__shard *txn__shard_at(const struct txn__server *server, uint32_t index)
-{
-    return index < server->shard_count ? &server->shards[index] : NULL;
-}
-
 static CH_WAITS struct base_status open_shards(struct txn__server *server,
                                                const struct ch_service_start *how)
 {
-    struct con_tasks tasks;
-    struct base_status status =
-        con_tasks_find(how->env, how->naming, how->common->cell, how->common->task,
-                       how->common->zones, how->common->data_dir, &tasks);
-    struct con_log_options options = { .node = server->node,
-                                       .journal = server->journal,
-                                       .self = tasks.self,
-                                       .peers = tasks.peers,
-                                       .peer_count = tasks.peer_count,
-                                       .found = tasks.found,
-                                       .witness = server->config->witness,
-                                       /* The leader shares out the votes (voters.c). */
-                                       .learner = how->common->zones[0] && !tasks.found &&
-                                                  !server->config->witness };
-    server->founder = tasks.found;
-    for (uint32_t i = 0; i < (uint32_t)server->config->shards && !base_failed(status); i++) {
-        server->shards[i] = (struct txn__shard){ .env = server->env,
-                                                 .server = server,
-                                                 .config = server->config,
-                                                 .tables = &server->tables,
-                                                 .metrics = &server->metrics,
-                                                 .peers = server->peers,
-                                                 .client = server->client,
-                                                 .holds = &server->holds,
-                                                 .index = i };
-        snprintf(server->shards[i].self, sizeof(server->shards[i].self), "%s", tasks.self);
-        txn__zone_of(tasks.self, server->shards[i].zone);
-        status = txn__shard_open(&server->shards[i], &options, how->common->data_dir);
-    }
-    con_tasks_free(&tasks);
-    return status;
+    BASE_TRY(con_tasks_find(how->env, how->naming, how->common->cell, how->common->task,
+                            how->common->zones, how->common->data_dir, &server->tasks));
+    BASE_TRY(txn__plans_open(&server->plans, how, server->peers));
+    return txn__placer_start(server);
 }
 
 static CH_WAITS void stop(void *self)
 {
     struct txn__server *server = self;
     ch_gate_stop(&server->gate);
-    for (int64_t i = 0; i < server->config->shards; i++)
-        txn__shard_close(&server->shards[i]);
+    txn__shards_close(server);
+    txn__plans_close(&server->plans);
+    con_tasks_free(&server->tasks);
     con_journal_close(server->journal);
     txn_client_free(server->client);
     txn__peers_free(server->peers);
@@ -124,10 +93,9 @@ static CH_WAITS struct base_status start(const struct ch_service_start *how, voi
     server->config = config;
     server->rpc = how->server;
     server->data_dir = base_arena_strdup(&server->arena, how->common->data_dir);
-    server->shards = BASE_NEW_ARRAY(&server->arena, struct txn__shard, (size_t)config->shards);
-    server->shard_count = (uint32_t)config->shards;
+    ch_done_init(&server->may_serve);
     txn__metrics_init(how->env, &server->metrics);
-    ch_gate_init(&server->gate, how->env, "txn keepers");
+    ch_gate_init(&server->gate, how->env, "txn server");
     struct tab_client_options tablet = {
         .naming = how->naming,
         .outside = config->tablet[0] && config->tablet[0] != '/',
@@ -168,28 +136,19 @@ static CH_WAITS struct base_status start(const struct ch_service_start *how, voi
 
 /* ---- serving ---- */
 
-static bool has_joined_all(const struct txn__server *server)
-{
-    for (int64_t i = 0; i < server->config->shards; i++)
-        if (!txn__has_joined(&server->shards[i]))
-            return false;
-    return true;
-}
-
-/* The server is healthy once it has joined all groups: then each commit is on its disk, too. */
+/* The server is healthy once it has joined all its groups: then their commits are on its disk,
+ * too. */
 static void run_joining(void *arg)
 {
     CH_FIBER_ENTRY();
     struct txn__server *server = arg;
-    while (!has_joined_all(server))
+    while (!txn__has_joined_all(server))
         if (ch_sleep_until(server->env, ch_in(server->env, JOIN_LOOK_MS * CH_MS)) == CH_CANCELLED)
             return;
-    if (server->founder) {
-        struct base_status status = con_tasks_founded(server->env, server->data_dir);
-        if (base_failed(status))
-            ch_warn(server->env, "note that the groups exist: %s", base_status_text(&status));
-        base_status_free(&status);
-    }
+    struct base_status status = con_tasks_founded(server->env, server->data_dir);
+    if (base_failed(status))
+        ch_warn(server->env, "note that the groups exist: %s", base_status_text(&status));
+    base_status_free(&status);
     ch_server_set_serving(server->rpc, true);
 }
 
@@ -216,7 +175,7 @@ static CH_WAITS struct base_status serve(void *self)
     struct txn__server *server = self;
     if (!server->config->witness) {
         BASE_TRY(ensure_tables(server));
-        BASE_TRY(txn__keepers_start(server));
+        ch_done_set(&server->may_serve);
     }
     return ch_gate_spawn(&server->gate, "txn joining", run_joining, server);
 }
@@ -226,9 +185,13 @@ static CH_WAITS void retire(void *self)
     struct txn__server *server = self;
     ch_time until = ch_in(server->env, HANDOVER_MS * CH_MS);
     /* This may fail: the member is alone, or all stop at once. */
-    for (int64_t i = 0; i < server->config->shards; i++)
-        if (server->shards[i].term)
-            base_status_drop(con_log_transfer(server->shards[i].log, 0, until));
+    for (uint32_t i = 0; i < server->shard_count; i++) {
+        struct txn__shard *shard = server->shards[i];
+        shard->users++;
+        if (shard->log && shard->term)
+            base_status_drop(con_log_transfer(shard->log, 0, until));
+        shard->users--;
+    }
 }
 
 const struct ch_service_def txn__service = {

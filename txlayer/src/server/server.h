@@ -5,7 +5,9 @@
 
 #include "chassis/service.h"
 #include "consensus/node.h"
+#include "consensus/tasks.h"
 #include "lead.h"
+#include "plans.h"
 
 struct txn__server {
     struct ch_env *env;
@@ -19,23 +21,31 @@ struct txn__server {
     struct txn__peers *peers;
     struct txn_client *client;
     struct txn__holds holds;
-    struct txn__shard *shards;
+    struct con_tasks tasks;
+    struct txn__plans plans;
+    struct txn__shard *shards[TXN_PLAN_SHARDS_MAX]; /* also those of which it is no member */
     uint32_t shard_count;
-    struct ch_gate gate; /* keepers */
+    struct ch_gate gate;
     char *data_dir;
-    bool founder; /* of the groups, when they did not exist */
+    struct ch_done may_serve; /* the data table exists */
 };
 
 /* The daemon: ch_service_run(&txn__service, …). */
 extern const struct ch_service_def txn__service;
 
+/* ---- placer.c ---- */
+/* Opens this server's members, and follows the plans from then on, in the server's gate. */
+struct base_status txn__placer_start(struct txn__server *server) CH_WAITS BASE_MUST_CHECK;
+void txn__shards_close(struct txn__server *server) CH_WAITS;
+/* Whether it is a member of each shard that the plan gives it. */
+bool txn__has_joined_all(const struct txn__server *server);
 /* NULL: this server knows no such shard. */
 struct txn__shard *txn__shard_at(const struct txn__server *server, uint32_t index);
 
 /* ---- keeper.c ---- */
-struct base_status txn__keepers_start(struct txn__server *server) BASE_MUST_CHECK;
+struct base_status txn__keeper_start(struct txn__shard *shard) BASE_MUST_CHECK;
 /* The target of the member that leads a shard, as far as known, unless it is this one. "": none.
- * Borrowed until the next wait. */
+ * A server that is no member names one, which knows more. Borrowed until the next wait. */
 const char *txn__shard_leader(const struct txn__shard *shard);
 
 /* ---- handlers.c ---- */

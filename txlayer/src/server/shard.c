@@ -434,10 +434,14 @@ void txn__shard_close(struct txn__shard *shard)
     BASE_ASSERT(!shard->lead);
     if (!shard->ids) /* it was never opened */
         return;
+    txn__shard_gauges(shard->env, shard); /* they keep their last values */
     ch_gauges_forget(shard->env, shard);
     ch_gate_stop(&shard->gate);
-    if (shard->log)
-        con_log_close(shard->log);
+    ch_trouble_over(shard->env, shard->name);
+    struct con_log *log = shard->log;
+    shard->log = NULL; /* requests may come while it closes */
+    if (log)
+        con_log_close(log);
     while ((arrival = TAILQ_FIRST(&shard->arrivals))) {
         TAILQ_REMOVE(&shard->arrivals, arrival, link);
         free(arrival);

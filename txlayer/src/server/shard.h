@@ -94,9 +94,12 @@ struct txn__shard {
     struct txn__holds *holds;
     char zone[TXN__ZONE_NAME_MAX], self[TXN__TARGET_MAX]; /* this member's */
     uint32_t index;
-    char name[16]; /* of its group */
-    struct con_log *log;
-    struct ch_gate gate;
+    char name[16];       /* of its group */
+    struct con_log *log; /* NULL: this server is no member, and knows nothing of what follows */
+    struct ch_gate gate, keeper;
+    size_t users;      /* leads and calls that may use the log after a wait */
+    bool obsolete;     /* the placer removes this member when it has no users */
+    ch_time rejoin_at; /* of a member that its group has removed; else 0 */
 
     /* ---- what the log has said; the same on all members ---- */
     struct txn__ids *ids;

@@ -1,13 +1,14 @@
 /* voters.c: shares out a group's votes to its zones (votes.h says how). In a system of several
- * zones members join as learners, and the leader makes voters of them. */
+ * zones members join as learners, and the leader makes voters of them. It also removes the
+ * members that their zone's plan has moved to other servers. */
 #include <stdio.h>
 
 #include "chassis/log.h"
 #include "chassis/trouble.h"
-#include "lead.h"
 #include "memory/votes.h"
+#include "server.h"
 
-enum { LOOK_MS = 1000, SILENT_MS = 3000, GRANT_MS = 5000 };
+enum { LOOK_MS = 1000, SILENT_MS = 3000, GRANT_MS = 5000, LOOKS_FOR_A_MOVE = 60 };
 
 /* A group's members as votes.h wants them. */
 struct seats {
@@ -40,7 +41,14 @@ static void look(struct txn__shard *shard, struct seats *seats, bool heard)
         if (is_past_self(&seats->view, member) || (heard && silent && !member->member.voter))
             continue;
         txn__zone_of(member->member.address, seats->zones[at]);
-        seats->at[at] = (struct txn__seat){ seats->zones[at], member->member.voter };
+        seats->at[at] = (struct txn__seat){
+            .zone = seats->zones[at],
+            .votes = member->member.voter,
+            .leaves = txn__plans_place(&shard->server->plans, shard->index,
+                                       member->member.address) == TXN__NO_PLACE,
+            .ready = !silent,
+            .leads = member->leads,
+        };
         seats->members[at] = member;
         seats->count++;
     }
@@ -56,10 +64,11 @@ bool txn__has_joined(struct txn__shard *shard)
     return false;
 }
 
-static CH_WAITS void give_votes(struct txn__lead *lead, const char *what)
+/* False: a member still waits for its vote. */
+static CH_WAITS bool give_votes(struct txn__lead *lead)
 {
     struct seats seats;
-    size_t next, heavy;
+    size_t next;
     while (look(lead->shard, &seats, true), next = txn__votes_next(seats.at, seats.count),
            next != SIZE_MAX && !lead->closed) {
         struct con_member member = seats.members[next]->member;
@@ -70,28 +79,75 @@ static CH_WAITS void give_votes(struct txn__lead *lead, const char *what)
             ch_info(lead->env, "%s: %s gets no vote yet: %s", lead->shard->name, member.address,
                     base_status_text(&status));
         if (base_status_drop(status) != BASE_OK)
-            return;
+            return false;
     }
-    heavy = txn__votes_heavy(seats.at, seats.count);
-    if (heavy == SIZE_MAX)
-        ch_trouble_over(lead->env, what);
-    else
+    return true;
+}
+
+/* The member that should go now; SIZE_MAX: none. Under load no member has all entries, so one that
+ * has those up to `decided` is ready. */
+static size_t next_to_go(struct txn__shard *shard, struct seats *seats, uint64_t decided)
+{
+    look(shard, seats, false);
+    for (size_t i = 0; i < seats->count; i++)
+        seats->at[i].ready &= seats->members[i]->match >= decided;
+    return txn__votes_going(seats->at, seats->count, seats->view.count == CON_MEMBERS_MAX);
+}
+
+static CH_WAITS void let_go(struct txn__lead *lead, uint64_t decided)
+{
+    struct txn__shard *shard = lead->shard;
+    struct seats seats;
+    size_t next = next_to_go(shard, &seats, decided);
+    if (next == SIZE_MAX)
+        return;
+    /* It may have just come, by a plan that this server does not know yet. */
+    txn__plans_ask(&shard->server->plans, seats.at[next].zone);
+    if (!give_votes(lead) || (next = next_to_go(shard, &seats, decided)) == SIZE_MAX)
+        return;
+    const struct con_member *member = &seats.members[next]->member;
+    struct base_status status =
+        con_log_remove(shard->log, member->id, ch_in(lead->env, GRANT_MS * CH_MS));
+    ch_info(lead->env, "%s: remove %s: %s", shard->name, member->address,
+            base_failed(status) ? base_status_text(&status) : "done");
+    base_status_free(&status);
+}
+
+/* `moving`: for how many looks a member has been waiting to leave. */
+static void report(struct txn__lead *lead, const struct seats *seats, const char *what, int *moving)
+{
+    size_t heavy = txn__votes_heavy(seats->at, seats->count), leaves = 0;
+    while (leaves < seats->count && !seats->at[leaves].leaves)
+        leaves++;
+    *moving = leaves < seats->count ? *moving + 1 : 0;
+    if (*moving > LOOKS_FOR_A_MOVE)
+        ch_trouble(lead->env, what,
+                   "%s cannot leave before its zone's other members run and have caught up",
+                   seats->members[leaves]->member.address);
+    else if (heavy != SIZE_MAX && !*moving && txn__votes_next(seats->at, seats->count) == SIZE_MAX)
         ch_trouble(lead->env, what,
                    "zone %s has half of the votes or more, so all zones stop when it is lost: the "
                    "others need more txservers",
-                   seats.at[heavy].zone);
+                   seats->at[heavy].zone);
+    else
+        ch_trouble_over(lead->env, what);
 }
 
 static void run_votes(void *arg)
 {
     CH_FIBER_ENTRY();
     struct txn__lead *lead = arg;
+    struct seats seats = { 0 }; /* at the last look */
     char what[32];
+    int moving = 0;
     snprintf(what, sizeof(what), "%s, votes", lead->shard->name);
-    do
-        give_votes(lead, what);
-    while (ch_sleep_until(lead->env, ch_in(lead->env, LOOK_MS * CH_MS)) != CH_CANCELLED &&
-           !lead->closed);
+    do {
+        if (give_votes(lead) && seats.count)
+            let_go(lead, seats.view.commit);
+        look(lead->shard, &seats, true);
+        report(lead, &seats, what, &moving);
+    } while (ch_sleep_until(lead->env, ch_in(lead->env, LOOK_MS * CH_MS)) != CH_CANCELLED &&
+             !lead->closed);
     ch_trouble_over(lead->env, what);
 }
 
