@@ -6,6 +6,7 @@
 #include <unistd.h>
 
 #include "bench_consensus.h"
+#include "chassis/log.h"
 #include "chassis/version.h"
 #include "consensus/log.h"
 
@@ -90,6 +91,7 @@ static CH_WAITS void measure(struct ch_env *env, const struct bench_options *opt
 int bench_journal(struct ch_env *env, void *options)
 {
     CH_FIBER_ENTRY();
+    ch_log_set(env, "bench", CH_LOG_WARN);
     ch_cell_level_learn(env, base_bytes_str("2"));
     for (int groups = 1; groups <= GROUPS_MAX; groups *= 4) {
         measure(env, options, groups, false);

@@ -146,10 +146,13 @@ static CH_WAITS bool append(struct con_journal *journal, const struct writer *wr
 /* Writes for all that wait. `store` is one of them. */
 static CH_WAITS void turn_take(struct con_journal *journal, struct con__store_local *store)
 {
-    if (journal->alone != store->member)
-        ch_yield(); /* one message may have woken the writers of many groups */
-    struct writer *writers = journal->waiting;
+    struct writer *writers = journal->alone == store->member ? journal->waiting : NULL;
 
+    /* One message may have woken many groups. This ends, because each has one write at most. */
+    while (writers != journal->waiting) {
+        writers = journal->waiting;
+        ch_yield();
+    }
     journal->waiting = NULL;
     journal->alone = writers->next ? 0 : store->member;
     bool durable = journal->alone ? base_status_drop(con__image_write(store)) == BASE_OK

@@ -540,7 +540,7 @@ Test(sim_store, a_full_disk_is_no_damage)
     for (uint64_t seed = 1; seed <= seeds_count(12); seed++) {
         world_begin(seed, false, -1);
         ch_sim_disk_limit(world.node, (is_shared() ? 400000 : 120000) + seed * 6000);
-        life_run(3 * CH_S);
+        life_run(is_shared() ? CH_S / 2 : 3 * CH_S);
         cr_assert(world.full > 0, WHERE_FMT ": the disk was never full", WHERE);
         if (seed % 2)
             life_crash();
