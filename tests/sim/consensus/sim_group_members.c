@@ -407,3 +407,18 @@ Test(sim_group_members, one_becomes_three)
     world_end(world);
     world_free(world);
 }
+
+Test(sim_group_members, a_quiet_learner_finds_out_that_it_was_removed)
+{
+    /* It gets no entry that says so, and its leader's process is still there. */
+    struct world *world = world_new(ch_sim_seed(23), 3, false);
+
+    world->members[2].learner = world->quiet = true;
+    world_start(world);
+    cr_assert(world_until(world, world_whole, 10 * CH_S));
+    world_run(world, 10 * CH_S);
+    ok(world_wish(world, WISH_REMOVE, member_id(world, &world->members[2])));
+    world_run(world, 10 * CH_S);
+    cr_assert(removed(&world->members[2]));
+    world_free(world);
+}
