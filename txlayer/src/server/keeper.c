@@ -152,6 +152,8 @@ static CH_WAITS void serve_term(struct txn__shard *shard)
     ch_info(lead->env, "%s, term %llu: stepped down: %s", shard->name,
             (unsigned long long)lead->term, base_status_text(&lead->why));
     ch_gate_stop(&lead->gate);
+    while (shard->taking) /* it waits for nothing, and takes no more for a closed lead */
+        ch_yield();
     shard->lead = NULL;
     shard->zones = shard->logged;
     ch_cond_broadcast(&shard->turn);

@@ -275,8 +275,10 @@ static void run_taker(void *arg)
             (void)!ch_cond_wait(&shard->turn, CH_NEVER);
             continue;
         }
+        shard->taking = true;
         struct base_status status =
             arrival->is_image ? take_image(shard, arrival) : take_entry(shard, arrival);
+        shard->taking = false;
         if (base_failed(status)) {
             ch_service_fail(shard->env, base_status_wrap(status, "%s, entry %llu", shard->name,
                                                          (unsigned long long)arrival->index));

@@ -121,6 +121,7 @@ struct txn__shard {
     TAILQ_HEAD(, txn__arrival) arrivals;
     struct txn__batch *part; /* pieces of a batch whose last has not come */
     struct ch_cond arrived, taken;
+    bool taking; /* the taker is inside an entry, and uses the lead */
 
     uint64_t term; /* in which this member leads its group; 0: it does not */
     struct txn__lead *lead;
