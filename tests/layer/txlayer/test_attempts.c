@@ -202,3 +202,32 @@ Test(attempts, those_in_each_others_way_all_get_through)
      * them. */
     run(crowd, 3, fixed);
 }
+
+static void run_reader(void *keys)
+{
+    CH_FIBER_ENTRY();
+    shown(keys, 0);
+}
+
+static void bystander(void *arg)
+{
+    CH_FIBER_ENTRY();
+    struct ch_gather readers;
+    spread_abc();
+    prepare(1, attempt_new(20000));
+    ch_gather_init(&readers, "readers");
+    for (int i = 0; i < 20; i++, rest(70 * CH_MS))
+        ch_gather_add(&readers, run_reader, "b");
+    ch_time begun = ch_now(env());
+    for (int i = 0; i < 10; i++)
+        SHOWS("b3", 0, "b3=");
+    cr_assert_lt(ch_now(env()) - begun, 200 * CH_MS);
+    ch_gather_wait(&readers);
+    end();
+}
+
+Test(attempts, gets_that_wait_for_one_hold_up_no_others)
+{
+    /* They would fill the messages that all gets of a client share. */
+    run(bystander, 3, fixed);
+}

@@ -5,13 +5,13 @@
 
 #include "groups.h"
 
-static const char *const eager[] = { "--spread-commits=50", "--spread-every=2s", NULL };
+static const char *const eager[] = { "--spread-commits=50", "--spread-every=4s", NULL };
 
-/* About 150 commits a second, each to one of these groups. */
+/* About 150 commits a second, to each of these groups in turn. */
 static CH_WAITS void load(const char *groups, ch_time length)
 {
     for (ch_time until = ch_in(env(), length); ch_now(env()) < until; rest(4 * CH_MS))
-        set((char[]){ groups[ch_random_below(env(), strlen(groups))], '=', '1', 0 });
+        set((char[]){ groups[next_id * 7 % strlen(groups)], '=', '1', 0 });
 }
 
 /* For each group from a to z, the last digit of its leader's name. */
@@ -46,13 +46,13 @@ static void even(void *arg)
     world_raise_level(world);
     rest(20 * CH_S);
     char first = leaders()[0];
-    load(all, 40 * CH_S);
+    load(all, 60 * CH_S);
     for (char server = '0'; server <= '2'; server++)
         cr_assert_geq(times(leaders(), server), 5, "%s", leaders());
     uint64_t moves = probes("a busy shard gives groups away");
-    load(all, 20 * CH_S);
+    load(all, 40 * CH_S);
     cr_assert_leq(probes("a busy shard gives groups away"), moves + 1);
-    rest(30 * CH_S);
+    rest(50 * CH_S);
     cr_assert_eq(times(leaders(), first), 26);
     end();
 }

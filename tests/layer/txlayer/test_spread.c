@@ -417,3 +417,36 @@ Test(spread, a_move_needs_its_shard_and_its_feature_level)
     /* A refused one leaves the database as it was. */
     run(refused, 3, fixed);
 }
+
+static void run_steady_writer(void *stop)
+{
+    CH_FIBER_ENTRY();
+    for (; !*(bool *)stop; rest(50 * CH_MS))
+        set("a=1");
+}
+
+static void lagging(void *arg)
+{
+    CH_FIBER_ENTRY();
+    struct ch_gather writer;
+    bool stop = false;
+    spread_abc();
+    set("b=1");
+    slow_table(0, 4500 * CH_MS);
+    ch_gather_init(&writer, "writer");
+    ch_gather_add(&writer, run_steady_writer, &stop);
+    move("b", "c", 3);
+    rest(15 * CH_S);
+    ch_time begun = ch_now(env());
+    SHOWS("b", 0, "b=1");
+    cr_assert_lt(ch_now(env()) - begun, CH_S);
+    stop = true;
+    ch_gather_wait(&writer);
+    end();
+}
+
+Test(spread, a_new_owner_waits_only_for_rows_from_before_the_move)
+{
+    /* M3. The table of a busy owner is always behind. */
+    run(lagging, 3, fixed);
+}

@@ -47,8 +47,8 @@ static void run_inquiry(void *arg)
     share->tries.unknown = true;
     share->result =
         txn__tries_call(&share->tries, TXN__METHOD(INQUIRE), &request, &share->of->arena);
-    if (share->tries.status.code == BASE_RESOURCE_EXHAUSTED) /* that would say: nothing was done */
-        share->tries.status.code = BASE_UNAVAILABLE;
+    if (!share->result && share->tries.status.code != BASE_DEADLINE_EXCEEDED)
+        share->tries.status.code = BASE_UNAVAILABLE; /* the outcome is unknown, whatever failed */
 }
 
 /* The attempt in a share's way may be in the same message. So a share waits in one of its own. */
@@ -70,9 +70,8 @@ static void run_share(void *arg)
         share->result = txn__tries_combine(&share->tries, TXN__COMMITS, call);
         share->op.patient = stands(share, TXN__STANDING(BUSY));
     } while (share->op.patient && !call.apart);
-    if (!share->op.attempt)
-        whole->unknown = share->tries.unknown;
-    else if (share->tries.unknown)
+    whole->unknown = whole->unknown || share->tries.unknown;
+    if (share->op.attempt && share->tries.unknown)
         run_inquiry(share);
 }
 
@@ -181,6 +180,8 @@ static bool conclude(struct txn__committing *c)
         c->whole.patience_ms *= 2;
     c->whole.moved = top->tries.moved;
     c->whole.status = base_status_copy(&top->tries.status);
+    if (top->op.attempt && c->whole.unknown && c->whole.status.code == BASE_RESOURCE_EXHAUSTED)
+        c->whole.status.code = BASE_UNAVAILABLE; /* an earlier try may have happened */
     return rank_of(top) != AGAIN;
 }
 

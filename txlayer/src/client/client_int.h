@@ -177,6 +177,7 @@ struct txn__committing {
 struct txn__share {
     struct txn__committing *of;
     size_t place; /* in the map */
+    bool former;  /* its shard has no groups, and is not the first */
     txn__commit_op op;
     struct base_buf packed; /* the operation's bytes */
     struct txn__tries tries;

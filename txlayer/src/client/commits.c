@@ -90,13 +90,19 @@ static bool goes_to(const uint16_t *places, size_t i, size_t place)
     return !places || places[i] == place || places[i] == EVERY_PLACE;
 }
 
+/* A former owner gets no common rows, because nobody waits for it to apply them (M4). */
+static bool writes_to(const struct cut *cut, size_t i, const struct txn__share *share)
+{
+    return !share->former && goes_to(cut->writes, i, share->place);
+}
+
 static CH_WAITS void pack_writes(const struct cut *cut, struct txn__share *share)
 {
     const struct txn_commit *commit = cut->commit;
     struct txn__logged txn = { .id = commit->idempotency_id,
                                .database = ch_bytes_of(share->op.database) };
     for (size_t i = 0; i < commit->write_count; i++)
-        txn.write_count += goes_to(cut->writes, i, share->place);
+        txn.write_count += writes_to(cut, i, share);
     txn__logged_begin(&txn, &share->packed);
     for (size_t i = 0; i < commit->write_count; i++) {
         const struct txn_write *write = &commit->writes[i];
@@ -104,7 +110,7 @@ static CH_WAITS void pack_writes(const struct cut *cut, struct txn__share *share
                                             .group = write->key.group,
                                             .key = write->key.key,
                                             .value = write->value };
-        if (goes_to(cut->writes, i, share->place))
+        if (writes_to(cut, i, share))
             txn__logged_write(&logged, &share->packed);
         if (i % ROWS_A_LOOK == ROWS_A_LOOK - 1)
             ch_yield_if_long();
@@ -147,9 +153,14 @@ static CH_WAITS bool commit_by_map(struct txn__committing *c, const struct txn_c
     for (size_t place = 0; place < owners; place++)
         needed += cut.all || cut.needed[place];
     c->shares = BASE_NEW_ARRAY(&c->arena, struct txn__share, needed);
-    for (size_t place = 0; place < owners; place++)
-        if (cut.all || cut.needed[place])
-            txn__share_add(c, txn__target_at(&c->arena, map, place))->place = place;
+    for (size_t place = 0; place < owners; place++) {
+        if (!cut.all && !cut.needed[place])
+            continue;
+        struct txn__share *share = txn__share_add(c, txn__target_at(&c->arena, map, place));
+        share->place = place;
+        share->former =
+            place && !cut.needed[place] && !txn__map_has_groups(map, share->op.to->shard);
+    }
     for (size_t i = 0; i < c->count; i++) { /* the map may go while this waits */
         size_t bytes = c->whole.bytes / c->count;
         base_buf_reserve(&c->shares[i].packed, bytes < PACK_AHEAD_MAX ? bytes : PACK_AHEAD_MAX);

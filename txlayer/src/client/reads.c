@@ -66,6 +66,7 @@ static size_t share_out(const struct txn__tries *whole, const struct txn_key *ke
         strata__txlayer__v1__get_op__init(&share->op);
         share->op.database = ch_data_str(whole->goal.database);
         share->op.to = txn__target_at(arena, map, place);
+        share->op.hasty = map != NULL;
         share->op.keys = BASE_NEW_ARRAY(arena, Strata__Txlayer__V1__Key *, counts[place]);
         share->values = BASE_NEW_ARRAY(arena, struct txn_value *, counts[place]);
         share->call =
@@ -85,6 +86,11 @@ static void run_share(void *arg)
     struct share *share = arg;
     const Strata__Txlayer__V1__GetResult *result =
         txn__tries_combine(&share->tries, TXN__GETS, share->call);
+    if (share->tries.status.code == BASE_ABORTED) {
+        share->op.hasty = false;
+        share->call.apart = true;
+        result = txn__tries_combine(&share->tries, TXN__GETS, share->call);
+    }
     if (!result)
         return;
     if (result->n_values != share->op.n_keys) {
@@ -258,13 +264,13 @@ static void put_page(const Strata__Txlayer__V1__ScanReply *reply, struct base_ar
                               reply->rows[i]->timestamp };
 }
 
-/* Any owner can scan. All pages of a scan go to the same one, which remembers the deleted rows. */
+/* Any owner with groups can scan. All pages go to the same one, which remembers deleted rows. */
 static size_t scanner_of(const txn__map *map, const struct txn_scan *scan)
 {
     struct base_bytes far = scan->descending ? scan->start : scan->end;
     if (!map || scan->group.len)
         return txn__place_of(map, scan->group);
-    return base_hash(far.data, far.len, 0) % map->n_owners;
+    return txn__map_place(map, map->ranges[base_hash(far.data, far.len, 0) % map->n_ranges]->shard);
 }
 
 struct base_status txn_scan(struct txn_client *client, const char *database, uint64_t timestamp,

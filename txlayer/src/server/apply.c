@@ -237,11 +237,23 @@ struct base_status txn__apply_start(struct txn__lead *lead)
     return ch_gate_spawn(&lead->gate, "txn applier", run_applier, lead);
 }
 
-struct base_status txn__apply_await(struct txn__lead *lead, bool logged, ch_time deadline)
+/* No entry behind this one has a commit up to the timestamp. */
+static uint64_t last_entry_with(const struct txn__shard *shard, uint64_t timestamp)
+{
+    const struct txn__batch *batch = TAILQ_LAST(&shard->batches, txn__batch_list);
+    uint64_t index = shard->batched;
+    for (; batch && batch->least > timestamp; batch = TAILQ_PREV(batch, txn__batch_list, link))
+        index = batch->first - 1;
+    return batch ? batch->last : index;
+}
+
+struct base_status txn__apply_await(struct txn__lead *lead, uint64_t timestamp, bool logged,
+                                    ch_time deadline)
 {
     struct txn__shard *shard = lead->shard;
-    uint64_t index = lead->awaited = shard->batched;
+    uint64_t index = last_entry_with(shard, timestamp);
     int64_t pause_ms = TXN__RETRY_MS_MIN;
+    lead->awaited = index > lead->awaited ? index : lead->awaited;
     ch_cond_signal(&lead->apply_cond);
     while (!lead->closed && (logged ? logged_written(shard) : txn__shard_written(shard)) < index) {
         if (ch_now(lead->env) >= deadline || ch_cancelled())

@@ -237,7 +237,7 @@ static CH_WAITS struct base_status begin(struct copy *copy)
     struct ch_env *env = copy->lead->env;
     if (copy->missed) {
         (void)!ch_sleep_until(env, ch_in(env, (TXN__FRESH_MS + TXN__TABLE_CALL_MS) * CH_MS));
-        BASE_TRY(txn__apply_await(copy->lead, false, ch_in(env, PAGE_MS * CH_MS)));
+        BASE_TRY(txn__apply_await(copy->lead, UINT64_MAX, false, ch_in(env, PAGE_MS * CH_MS)));
     }
     return load_mark(copy);
 }
@@ -291,7 +291,7 @@ struct base_status txn__copy_list(struct txn__lead *lead, struct base_bytes afte
     struct base_bytes name = after;
     reply->databases = BASE_NEW_ARRAY(arena, ProtobufCBinaryData, DATABASES_MAX);
     /* Else a database that is only in memory would be in no list. */
-    BASE_TRY(txn__apply_await(lead, false, deadline));
+    BASE_TRY(txn__apply_await(lead, UINT64_MAX, false, deadline));
     while (reply->n_databases < DATABASES_MAX) {
         BASE_TRY(next_own(lead->shard, owned, deadline, arena, &name));
         if (!name.len)

@@ -207,6 +207,7 @@ static CH_WAITS struct base_status settle(struct txn__lead *lead, struct txn__ge
     const Strata__Txlayer__V1__GetOp *op = get->op;
     struct txn__reading reading = { .database = ch_bytes_of(op->database),
                                     .to = op->to,
+                                    .hasty = op->hasty,
                                     .alone = op->n_keys > 0,
                                     .timestamp = op->timestamp,
                                     .keys = op->keys,

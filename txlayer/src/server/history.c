@@ -62,8 +62,11 @@ struct base_status txn__history_check(struct txn__lead *lead, struct base_bytes 
                                       uint64_t timestamp, ch_time deadline)
 {
     uint64_t now = lead->delegate ? lead->following.decided : lead->oracle.last, held;
+    const struct txn__lane *lane = txn__lane_if_spread(lead, database);
     struct txn_history history;
     now = lead->shard->closed > now ? lead->shard->closed : now;
+    if (lane && lane->following.decided > now) /* the sweep has asked about that time */
+        now = lane->following.decided;
     if (timestamp >= before(now, usual_us(lead)))
         return BASE_STATUS_OK;
     BASE_TRY(txn__read_timestamp(lead, database, deadline, &now));

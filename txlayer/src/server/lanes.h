@@ -28,6 +28,7 @@ struct txn__claim {
     uint64_t timestamp; /* from FLYING on: the attempt's is this one, or greater */
     uint64_t decision;  /* when DECIDED: the attempt's timestamp; 0: it has not happened */
     TAILQ_ENTRY(txn__claim) decided_link;
+    ch_time made;
     ch_time overdue; /* when PREPARED */
 };
 

@@ -257,9 +257,9 @@ void txn__commit_refuse(struct txn__lead *lead);
 
 /* ---- apply.c ---- */
 struct base_status txn__apply_start(struct txn__lead *lead) BASE_MUST_CHECK;
-/* Waits until the zone's data table has all that this member has taken by now. `logged`: and until
- * the log says so. */
-struct base_status txn__apply_await(struct txn__lead *lead, bool logged,
+/* Waits until the zone's data table has the commits up to a timestamp that this member has taken.
+ * `logged`: and until the log says so. */
+struct base_status txn__apply_await(struct txn__lead *lead, uint64_t timestamp, bool logged,
                                     ch_time deadline) CH_WAITS BASE_MUST_CHECK;
 /* Whether memory takes rows for unapplied that an earlier lead has applied (A5). It soon ends. */
 bool txn__apply_is_stale(struct txn__lead *lead);
@@ -269,6 +269,7 @@ struct txn__reading {
     struct base_bytes database;
     const txn__target *to;
     bool any_map;       /* the request was not sent by a map */
+    bool hasty;         /* ABORTED, rather than wait long for an attempt */
     bool alone;         /* no other owner will be asked for its rows */
     uint64_t timestamp; /* 0: it becomes that of a strong read */
     Strata__Txlayer__V1__Key *const *keys;

@@ -112,6 +112,7 @@ static struct txn__batch *part_begin(const struct txn__arrival *arrival, uint64_
     BASE_ASSERT(batch);
     base_arena_init(&batch->arena);
     batch->term = term;
+    batch->least = UINT64_MAX;
     batch->first = arrival->index;
     return batch;
 }
@@ -129,6 +130,7 @@ static struct base_status take_ids(struct txn__shard *shard, struct txn__batch *
         if (id.len == TXN__ID_BYTES)
             txn__ids_add(shard->ids, id, timestamp);
         batch->timestamp = shard->newest = max(shard->newest, timestamp);
+        batch->least = timestamp < batch->least ? timestamp : batch->least;
     }
     return BASE_STATUS_OK;
 }

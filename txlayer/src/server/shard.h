@@ -73,6 +73,7 @@ struct txn__batch {
     struct base_buf body;
     uint64_t term, first, last; /* of its entries in the log */
     uint64_t timestamp;         /* the greatest of all commits up to its last */
+    uint64_t least;             /* of the timestamps of its own commits */
     /* While a lead has it in memory: */
     struct base_arena arena;
     struct txn__logged *txns;

@@ -7,7 +7,7 @@
 
 enum {
     GROUPS_MIN = 16, /* of a sample that says anything */
-    WORTH_SHARE = 8, /* a move takes at least this part of a shard's commits, and leaves as much */
+    WORTH_SHARE = 6, /* a move takes at least this part of a shard's commits, and leaves as much */
     MERGE_SHARE = 4,
 };
 

@@ -28,6 +28,7 @@ static struct txn__claim *claim_new(struct txn__lane *lane, const txn__commit_op
     struct txn__claim *claim = calloc(1, sizeof(*claim));
     BASE_ASSERT(claim);
     claim->lane = lane;
+    claim->made = ch_now(lane->lead->env);
     claim->state = TXN__CLAIM_WAITING;
     claim->op = (txn__commit_op *)ch_proto_copy(&op->base, &claim->arena);
     BASE_ASSERT(
@@ -161,6 +162,14 @@ struct base_status txn__claims_admit(struct txn__lead *lead, struct txn__op *op,
                                           : txn__lane_if_spread(lead, op->txn.database);
     if (!lane)
         return request->to ? txn__moved(lead) : BASE_STATUS_OK;
+    if (!request->to) { /* its client may be too old to understand BUSY */
+        BASE_TRY(txn__lane_check(lane, 0));
+        return !lane->claim_count
+                   ? BASE_STATUS_OK
+                   : base_status_retry_in(
+                         base_status_make(BASE_RESOURCE_EXHAUSTED, "its entity groups are moving"),
+                         YOUNGER_MS);
+    }
     if (request->attempt && claim_of(lane, request->attempt->id))
         return base_status_make(BASE_UNAVAILABLE, "this attempt was sent twice");
     if (request->attempt || lane->claim_count) {

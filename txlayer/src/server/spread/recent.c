@@ -80,7 +80,8 @@ struct base_status txn__recent_answer(struct txn__lead *lead, const request_t *r
     reply->since = txn__map_zone_since(txn__lane_map(reading.lane), ch_bytes_of(request->zone));
     reply->since = zone->since > reply->since ? zone->since : reply->since;
     if (waits)
-        return txn__apply_await(lead, request->want == TXN__WANT(LOGGED), deadline);
+        return txn__apply_await(lead, scan->timestamp, request->want == TXN__WANT(LOGGED),
+                                deadline);
     if (scan->timestamp < reply->since)
         return txn__lacking(lead->shard, ch_bytes_of(request->zone));
     struct base_bytes low = txn__full_key_in(arena, reading.database, ch_bytes_of(scan->start)),

@@ -9,7 +9,7 @@ enum {
     LOOK_MS = 200,
     IDLE_MS = 1000,
     ASK_MS = 1500,
-    AT_ONCE_MAX = 64,
+    AT_ONCE_MAX = 128,
     FORGET_EVERY_MS = 2000,
 };
 
@@ -32,21 +32,27 @@ static void run_overdue(void *arg)
     ch_sim_probe(lead->env, "txlayer attempt overdue");
 }
 
+/* The one that has been overdue for longest, or NULL. */
+static struct txn__claim *most_overdue(const struct txn__lead *lead, ch_time now)
+{
+    struct txn__claim *most = NULL;
+    for (struct txn__lane *lane = lead->lanes; lane; lane = lane->hh.next)
+        for (struct txn__claim *at = TAILQ_FIRST(&lane->claims); at; at = TAILQ_NEXT(at, link))
+            if (at->state == TXN__CLAIM_PREPARED && at->overdue < (most ? most->overdue : now))
+                most = at;
+    return most;
+}
+
 /* Each one's next turn comes after the others'. */
 static size_t find_overdue(struct txn__lead *lead, struct base_arena *arena, struct overdue *found)
 {
+    ch_time now = ch_now(lead->env);
     size_t count = 0;
-    for (struct txn__lane *lane = lead->lanes; lane; lane = lane->hh.next)
-        for (struct txn__claim *at = TAILQ_FIRST(&lane->claims); at && count < AT_ONCE_MAX;
-             at = TAILQ_NEXT(at, link)) {
-            if (at->state != TXN__CLAIM_PREPARED || at->overdue > ch_now(lead->env))
-                continue;
-            at->overdue =
-                ch_in(lead->env, (ch_time)(1 + lane->claim_count / AT_ONCE_MAX) * ASK_MS * CH_MS);
-            found[count++] =
-                (struct overdue){ lane,
-                                  (txn__attempt *)ch_proto_copy(&at->op->attempt->base, arena) };
-        }
+    for (struct txn__claim *at; count < AT_ONCE_MAX && (at = most_overdue(lead, now)); count++) {
+        at->overdue = now;
+        found[count].lane = at->lane;
+        found[count].attempt = (txn__attempt *)ch_proto_copy(&at->op->attempt->base, arena);
+    }
     return count;
 }
 

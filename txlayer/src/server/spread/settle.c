@@ -3,6 +3,8 @@
  * by other shards. So it waits, but only for those that write what it reads. */
 #include "server/lanes.h"
 
+enum { CLAIM_USUAL_MS = 200 }; /* two rounds of a log between distant zones */
+
 /* The last write of what is read, decided or in flight. Without a reading: of everything. */
 static uint64_t written_at(const struct txn__lane *lane, const struct txn__reading *reading)
 {
@@ -48,6 +50,8 @@ static CH_WAITS struct base_status settle_log(struct txn__lane *lane,
     uint64_t now;
     if (txn__read_is_future(lead, at)) /* the first shard's clock may be far ahead of this one's */
         BASE_TRY(txn__stamps_now(lane, deadline, &now));
+    if (!txn__read_is_future(lead, at)) /* so that the entry for the promise tells the delegates */
+        txn__oracle_learn(&lead->oracle, at);
     BASE_TRY(txn__read_promise(lead, at, deadline));
     while ((op = TAILQ_FIRST(&lane->queue)) && op->timestamp && op->timestamp <= at)
         BASE_TRY(txn__lead_wait(lead, deadline, "wait for the timestamps of earlier commits"));
@@ -74,13 +78,32 @@ static bool writes_into(const struct txn__footprint *print, const struct txn__re
     return print->op->map != NULL;
 }
 
-static bool is_claimed(const struct txn__reading *reading, uint64_t at)
+/* The oldest claim that the read must wait for, or NULL. */
+static const struct txn__claim *claim_on(const struct txn__reading *reading, uint64_t at)
 {
     for (const struct txn__claim *claim = TAILQ_FIRST(&reading->lane->claims); claim;
          claim = TAILQ_NEXT(claim, link))
         if (claim->timestamp && claim->timestamp <= at && writes_into(&claim->print, reading))
-            return true;
-    return false;
+            return claim;
+    return NULL;
+}
+
+/* A snapshot may know of decisions whose rows are still to come. */
+static CH_WAITS struct base_status settle_claims(const struct txn__reading *reading, uint64_t at,
+                                                 ch_time deadline)
+{
+    struct txn__lead *lead = reading->lane->lead;
+    const struct txn__claim *claim;
+    while ((claim = claim_on(reading, at)) || lead->taken < lead->shard->agreed.index ||
+           txn__apply_is_stale(lead)) {
+        ch_time until = claim && reading->hasty ? claim->made + CLAIM_USUAL_MS * CH_MS : deadline;
+        struct base_status status = txn__lead_wait(lead, until < deadline ? until : deadline,
+                                                   "wait for a commit over several shards");
+        if (status.code == BASE_DEADLINE_EXCEEDED && until < deadline)
+            status.code = BASE_ABORTED;
+        BASE_TRY(status);
+    }
+    return BASE_STATUS_OK;
 }
 
 /* Waits until the data table has what former owners wrote up to `since`. One read asks for all. */
@@ -112,10 +135,7 @@ struct base_status txn__settle(struct txn__reading *reading, ch_time deadline)
     uint64_t at = reading->timestamp > version ? reading->timestamp : version;
     BASE_TRY(lead->delegate ? txn__follow_at(lead, &lane->following, at, deadline)
                             : settle_log(lane, reading, at, deadline));
-    /* A snapshot may know of decisions whose rows are still to come. */
-    while (is_claimed(reading, at) || lead->taken < lead->shard->agreed.index ||
-           txn__apply_is_stale(lead))
-        BASE_TRY(txn__lead_wait(lead, deadline, "wait for a commit over several shards"));
+    BASE_TRY(settle_claims(reading, at, deadline));
     const txn__map *map = txn__lane_map(lane);
     BASE_TRY(txn__lane_check(lane, reading->any_map ? map->version : version));
     reading->since = map->owners[txn__map_place(map, lead->shard->index)]->since;
