@@ -219,7 +219,7 @@ static uint64_t cost_of(const struct set *set, const struct blk__wish *wish)
         uint64_t full = c->bytes_total >= c->bytes_free && c->bytes_total
                             ? 1000 - c->bytes_free * 1000 / c->bytes_total
                             : 500;
-        cost += full / 50 * 100 + (uint64_t)c->load * 20 + blk__mix(wish->random ^ c->server) % 200;
+        cost += full * 2 + (uint64_t)c->load * 20 + blk__mix(wish->random ^ c->server) % 200;
         cost += wish->bytes ? c->backlog << 20 : 0;
     }
     return cost;

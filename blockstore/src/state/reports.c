@@ -22,7 +22,7 @@ void blk__reports_free(struct blk__reports *reports)
 struct blk__heard *blk__reports_find(const struct blk__reports *reports, uint64_t server)
 {
     struct blk__heard *heard;
-    HASH_FIND(hh, reports->servers, &server, sizeof server, heard);
+    HASH_FIND_BYHASHVALUE(hh, reports->servers, &server, sizeof server, (unsigned)server, heard);
     return heard;
 }
 
@@ -154,7 +154,8 @@ struct blk__heard *blk__reports_begin(struct blk__reports *reports, ch_time now,
         heard = calloc(1, sizeof *heard);
         BASE_ASSERT(heard);
         heard->server = in->server;
-        HASH_ADD(hh, reports->servers, server, sizeof heard->server, heard);
+        HASH_ADD_BYHASHVALUE(hh, reports->servers, server, sizeof heard->server,
+                             (unsigned)heard->server, heard);
         blk__reports_forget(reports, heard);
     }
     heard->at = now;

@@ -3,10 +3,12 @@
  * Invariants:
  * 1. A block has at most one job, and that follows from a survey of the same moment. So two
  *    removals never count on each other's replica.
- * 2. No lane runs more copies than its limit. A ticket that meets a busy lane waits there, and
- *    holds up no other server's work.
- * 3. A lane with waiting tickets runs a copy, or has a ticket in the queue. The end of either wakes
- *    the next one. */
+ * 2. No lane runs more copies than its limit. A ticket whose target is busy waits there, and holds
+ *    up no other server's work.
+ * 3. A target with waiting tickets has a job, or a ticket in the queue. The end of either wakes the
+ *    next one.
+ * 4. A job whose source is busy waits there, and keeps its place at the target. Otherwise whole
+ *    backlogs would go back and forth between the two. */
 #include "upkeep_int.h"
 
 enum { TROUBLED_TICKS = 3 };
@@ -53,9 +55,14 @@ const struct blk__job *blk__job_begin(struct blk__upkeep *upkeep, const struct b
     upkeep->running[job->kind]++;
     if (job->kind != BLK_JOB_UNLIST) {
         struct blk__site *to = blk__upkeep_site(upkeep, job->server);
-        blk__upkeep_site(upkeep, job->sources[0])->out.running++;
+        struct blk__lane *out = &blk__upkeep_site(upkeep, job->sources[0])->out;
         to->in.running++;
         note_backlog(to);
+        if (is_busy(out)) {
+            blk__ids_put(&out->waiting, job->ticket, job);
+            return NULL;
+        }
+        out->running++;
     }
     return job;
 }
@@ -64,10 +71,13 @@ static void copy_done(struct blk__upkeep *upkeep, const struct blk__job *job, bo
 {
     struct blk__site *from = blk__upkeep_site(upkeep, job->sources[0]),
                      *to = blk__upkeep_site(upkeep, job->server);
-    from->out.running--;
+    uint64_t next = 0;
+    if (blk__ids_from(&from->out.waiting, &next))
+        blk__ids_put(&upkeep->released, next, blk__ids_take(&from->out.waiting, next));
+    else
+        from->out.running--;
     to->in.running--;
     note_backlog(to);
-    blk__lane_wake(upkeep, &from->out);
     blk__lane_wake(upkeep, &to->in);
     if (!ok) { /* placement would choose the same server again */
         to->troubled_until = now + TROUBLED_TICKS * upkeep->options.tick;
@@ -102,11 +112,11 @@ void blk__upkeep_done(struct blk__upkeep *upkeep, uint64_t id, bool ok, ch_time 
 
 static uint32_t source_cost(const struct blk__site *site)
 {
-    return site->out.running + (site->silent ? BLK_COPIES_OUT + 1u : 0);
+    return site->silent ? UINT32_MAX : site->out.running + (uint32_t)site->out.waiting.count;
 }
 
-/* Returns the first source. Broken replicas are sources only when no good one is left. */
-static struct blk__site *choose_sources(const struct blk__survey *s, struct blk__job *job)
+/* Broken replicas are sources only when no good one is left. */
+static void choose_sources(const struct blk__survey *s, struct blk__job *job)
 {
     struct blk__site *best = NULL;
     for (size_t i = 0; i < s->block->replica_count; i++) {
@@ -122,7 +132,6 @@ static struct blk__site *choose_sources(const struct blk__survey *s, struct blk_
         job->sources[at] = s->views[i].server;
     }
     BASE_ASSERT(best);
-    return best;
 }
 
 /* The target may hold a broken replica, or share its machine with a dead disk. NULL: none fits. */
@@ -133,7 +142,7 @@ static struct blk__site *choose_target(struct blk__upkeep *upkeep, const struct 
                               .least = 1,
                               .bytes = blk__replica_bytes(s->block),
                               .avoid = avoid,
-                              .random = blk__upkeep_random(upkeep) };
+                              .random = blk__mix(s->block->id) }; /* the same after a wait */
     for (size_t i = 0; i < s->block->replica_count; i++) {
         enum blk__standing standing = s->views[i].standing;
         if (standing == BLK_GOOD || standing == BLK_WAIT)
@@ -153,17 +162,19 @@ static struct blk__site *choose_target(struct blk__upkeep *upkeep, const struct 
 static const struct blk__job *plan_copy(struct blk__upkeep *upkeep, const struct blk__survey *s)
 {
     struct blk__job job = { .kind = BLK_JOB_COPY, .block = s->block->id };
-    struct blk__site *from = choose_sources(s, &job), *to = choose_target(upkeep, s);
+    struct blk__site *to = choose_target(upkeep, s);
     if (!to) {
         blk__ids_add(&upkeep->homeless.blocks, job.block);
         upkeep->homeless_bytes_max = MAX(upkeep->homeless_bytes_max, blk__replica_bytes(s->block));
         return NULL;
     }
-    if (is_busy(&to->in) || is_busy(&from->out)) {
-        lane_wait(is_busy(&to->in) ? &to->in : &from->out, s->ticket);
+    if (is_busy(&to->in)) {
+        lane_wait(&to->in, s->ticket);
         return NULL;
     }
+    choose_sources(s, &job);
     job.server = to->server->id;
+    job.ticket = s->ticket;
     return blk__job_begin(upkeep, &job);
 }
 

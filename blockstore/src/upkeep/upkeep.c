@@ -55,6 +55,7 @@ void blk__upkeep_end(struct blk__upkeep *upkeep)
     blk__ids_clear(&upkeep->queue, NULL);
     blk__ids_clear(&upkeep->failed.blocks, NULL);
     blk__ids_clear(&upkeep->homeless.blocks, NULL);
+    blk__ids_clear(&upkeep->released, NULL);
     blk__ids_clear(&upkeep->jobs, free);
     blk__placement_free(&upkeep->placement);
     *upkeep = (struct blk__upkeep){ 0 };
@@ -151,7 +152,6 @@ struct blk__site *blk__upkeep_server(struct blk__upkeep *upkeep, const struct bl
     if (moved || dead != was_dead || mode != was.mode || site->valid_from != was.valid_from) {
         survey_later(upkeep, site);
         blk__lane_wake(upkeep, &site->in);
-        blk__lane_wake(upkeep, &site->out);
     }
     if (moved || (old->troubled && !c->troubled) ||
         (c->room > old->room && old->room <= upkeep->homeless_bytes_max))
@@ -211,7 +211,7 @@ static bool can_plan(const struct blk__upkeep *upkeep)
 bool blk__upkeep_has_work(const struct blk__upkeep *upkeep)
 {
     return upkeep->unsurveyed.count > 0 || upkeep->failed.due || upkeep->homeless.due ||
-           can_plan(upkeep);
+           upkeep->released.count > 0 || can_plan(upkeep);
 }
 
 const struct blk__job *blk__upkeep_step(struct blk__upkeep *upkeep, ch_time now)
@@ -221,6 +221,9 @@ const struct blk__job *blk__upkeep_step(struct blk__upkeep *upkeep, ch_time now)
         survey_site(upkeep, site);
     survey_shelf(upkeep, &upkeep->failed);
     survey_shelf(upkeep, &upkeep->homeless);
+    uint64_t ticket = 0;
+    if (blk__ids_from(&upkeep->released, &ticket))
+        return blk__ids_take(&upkeep->released, ticket);
     if (!can_plan(upkeep))
         return NULL;
     return upkeep->queue.count > 0 ? blk__plan_next(upkeep) : blk__balance_next(upkeep, now);

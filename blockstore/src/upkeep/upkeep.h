@@ -30,7 +30,7 @@ enum blk__machine_mode {
 struct blk__lane {
     struct blk__site *site;
     uint32_t running, limit;
-    struct blk__ids waiting; /* a set of tickets */
+    struct blk__ids waiting; /* to it: a set of tickets. From it: ticket -> job */
 };
 /* A server, as of its last blk__upkeep_server. */
 struct blk__site {
@@ -60,6 +60,7 @@ struct blk__job {
     uint64_t block, server;
     uint64_t sources[BLK_REPLICAS_MAX]; /* the best first */
     size_t source_count;
+    uint64_t ticket;
 };
 
 /* Of sealed blocks. */
@@ -99,7 +100,8 @@ struct blk__upkeep {
     struct blk__shelf homeless;  /* until a server gains room */
     uint64_t homeless_bytes_max; /* of one of them */
     bool room_gained;
-    struct blk__ids jobs; /* block -> its only job */
+    struct blk__ids jobs;     /* block -> its only job */
+    struct blk__ids released; /* ticket -> a job that has waited for its source */
     size_t running[BLK_JOB_UNLIST + 1];
     double fill; /* the part of all servers' space that replicas take */
 };

@@ -30,8 +30,9 @@ void blk__upkeep_uncount(struct blk__upkeep *upkeep, struct blk__block *block);
 bool blk__must_end(const struct blk__block *block, const struct blk__site *site);
 /* plan.c */
 const struct blk__job *blk__plan_next(struct blk__upkeep *upkeep);
+/* NULL: the job waits for its first source. */
 const struct blk__job *blk__job_begin(struct blk__upkeep *upkeep, const struct blk__job *job);
-/* Queues the lane's most urgent ticket again, unless that would still have to wait. */
+/* Queues a target's most urgent ticket again, unless that would still have to wait. */
 void blk__lane_wake(struct blk__upkeep *upkeep, struct blk__lane *lane);
 /* balance.c */
 void blk__balance_tick(struct blk__upkeep *upkeep, ch_time now);

@@ -3,6 +3,8 @@ if(TARGET blockstore_core)
   set(here ${CMAKE_CURRENT_LIST_DIR})
   strata_test(sim_blockstore_basic SOURCES ${here}/test_blockstore_basic.c ${here}/blk_cluster.c
     DEPS blockstore_core blockstore_client chassis PRIVATE_OF blockstore LABEL sim)
+  strata_test(sim_blockstore_racks SOURCES ${here}/test_blockstore_racks.c ${here}/blk_cluster.c
+    DEPS blockstore_core blockstore_client chassis PRIVATE_OF blockstore LABEL sim)
   strata_test(sim_blockstore_limits SOURCES ${here}/test_blockstore_limits.c ${here}/blk_cluster.c
     DEPS blockstore_core blockstore_client chassis PRIVATE_OF blockstore LABEL sim)
   strata_test(sim_blockstore_disks SOURCES ${here}/test_blockstore_disks.c ${here}/blk_cluster.c

@@ -20,6 +20,8 @@ static struct world {
         bool down, report_all, refuses;
         enum blk__machine_mode mode;
     } disks[SERVERS + 1];
+    const struct blk__job *jobs[BLOCKS];
+    size_t job_count;
     ch_time now;
     uint64_t random, copies;
     uint32_t jobs_max;
@@ -61,6 +63,7 @@ static void lead(void)
     struct blk__upkeep_options options = { w.jobs_max, LENGTH / 2, LENGTH, CH_S };
     blk__upkeep_end(&w.upkeep);
     blk__reports_free(&w.reports);
+    w.job_count = 0;
     w.reports.since = w.now;
     blk__upkeep_begin(&w.upkeep, &w.state, &w.reports, &options, below(UINT64_MAX));
     look();
@@ -132,7 +135,8 @@ static void run(int ticks)
         uint32_t in[SERVERS + 1] = { 0 }, out[SERVERS + 1] = { 0 };
         w.now += CH_S;
         BASE_ASSERT(w.upkeep.jobs.count <= w.jobs_max);
-        while ((job = blk__ids_from(&w.upkeep.jobs, &(uint64_t){ 0 }))) {
+        while (w.job_count > 0) {
+            job = w.jobs[--w.job_count];
             BASE_ASSERT(job->kind == BLK_JOB_UNLIST || (++in[job->server] <= BLK_COPIES_IN &&
                                                         ++out[job->sources[0]] <= BLK_COPIES_OUT));
             finish(job);
@@ -144,7 +148,8 @@ static void run(int ticks)
         }
         look();
         while (blk__upkeep_has_work(&w.upkeep))
-            blk__upkeep_step(&w.upkeep, w.now);
+            if ((job = blk__upkeep_step(&w.upkeep, w.now)))
+                w.jobs[w.job_count++] = job;
     }
 }
 
@@ -243,6 +248,17 @@ Test(upkeep, many_copies_at_once_and_past_a_server_that_refuses, .fini = end)
     run(20);
     cr_assert_eq(blocks_of(1), 0);
     must_settle(3);
+}
+
+Test(upkeep, a_busy_source_causes_no_further_surveys, .fini = end)
+{
+    begin(3, 1, 100);
+    w.upkeep.options.balance_bytes_per_s = 0;
+    w.disks[1].down = w.disks[2].down = true;
+    w.upkeep.surveys = 0;
+    run(200);
+    cr_assert_eq(w.upkeep.totals.replicas_held, 3 * BLOCKS);
+    cr_assert(w.upkeep.surveys < 12 * w.copies, "%d for %d", (int)w.upkeep.surveys, (int)w.copies);
 }
 
 Test(upkeep, blocks_without_a_place_rest_until_there_is_one, .fini = end)
