@@ -52,6 +52,12 @@ struct ch_sim_node *ch_sim_node_of(struct ch_env *env); /* NULL for a real env *
  * world. */
 void ch_sim_clock_jump(struct ch_sim_node *node, int64_t delta_us);
 void ch_sim_pause(struct ch_sim_node *node, bool paused); /* as SIGSTOP / SIGCONT */
+/* For benchmarks: the world's clock goes on by the CPU time of this node's fibers, which `meter`
+ * adds up. Such a world is not deterministic. `meter` is lent; NULL ends that. */
+struct ch_sim_meter {
+    ch_time cpu, longest; /* longest: between two waits */
+};
+void ch_sim_meter(struct ch_sim_node *node, struct ch_sim_meter *meter);
 
 /* Runs the world until `until(arg)` is true (checked after each step; NULL: never), the virtual
  * time `deadline` is reached, or nothing is left to happen. Returns whether `until` came true. Not

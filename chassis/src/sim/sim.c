@@ -493,7 +493,10 @@ static void run_one(struct ch_sim *sim)
     /* Time stands still while a fiber runs, so ch_yield_if_long would never yield. In one slice of
      * four it always does. */
     sim->loop.slice_start = sim->now - (ch__rng_below(&sim->schedule, 4) == 0 ? CH_MS : 0);
-    ch_fiber_enter(&sim->loop, fiber);
+    if (node->meter)
+        ch__sim_run_metered(node, fiber);
+    else
+        ch_fiber_enter(&sim->loop, fiber);
 }
 
 static bool begin_round(struct ch_sim *sim, ch_time limit)

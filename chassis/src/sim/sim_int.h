@@ -155,6 +155,7 @@ struct ch_sim_node {
     struct ch_fiber **held; /* ready, but the node is paused */
     size_t held_len, held_cap;
     int64_t wall_offset_us;
+    struct ch_sim_meter *meter; /* NULL: its fibers take no time */
     int exit_value;
     struct ch__disk disk;
 };
@@ -238,5 +239,8 @@ void ch__net_inc_gone(
 void ch__net_changed(struct ch_sim *sim); /* a cut, a pause or their end */
 void ch__net_init(struct ch_sim *sim);
 void ch__net_free(struct ch_sim *sim);
+
+/* sim_meter.c */
+void ch__sim_run_metered(struct ch_sim_node *node, struct ch_fiber *fiber);
 
 #endif
