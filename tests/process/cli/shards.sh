@@ -29,7 +29,8 @@ refuses 'strata shards servers 4' machine drain "$machine"
 "$strata" shards servers 4 || fail "servers 4"
 shows "$machine is empty" machine drain "$machine"
 shows 'shard-9' shards servers 4 # waits for the moved txserver
-"$strata" status | head -3
+for ((tries = 0; tries < 60; tries++)); do "$strata" status >/dev/null && break; sleep 1; done
+shows 'is healthy' status
 
 kill $loader
 wait $loader 2>/dev/null
