@@ -7,7 +7,7 @@
  * 1. A get that returns OK has read at least one value, so a client that asks again comes to an
  *    end.
  * 2. A get without `bytes_max` (from an older client) is answered whole, or RESOURCE_EXHAUSTED. */
-#include "lead.h"
+#include "server/lead.h"
 
 #include <stdlib.h>
 

@@ -5,7 +5,7 @@
  * at T answers the others, because what is not applied yet is in memory. A strong read takes the
  * greatest such T without waiting. It is good if this member still leads after T was chosen.
  * Spread databases have rules of their own (spread/settle.c). */
-#include "lanes.h"
+#include "server/lanes.h"
 
 /* The first batch on its way with timestamps of this shard. NULL: none has. */
 static const struct txn__flight *first_commits(const struct txn__lead *lead)

@@ -6,7 +6,7 @@
 #include "chassis/log.h"
 #include "chassis/trouble.h"
 #include "memory/votes.h"
-#include "server.h"
+#include "server/server.h"
 
 enum { LOOK_MS = 1000, SILENT_MS = 3000, GRANT_MS = 5000, LOOKS_FOR_A_MOVE = 60 };
 

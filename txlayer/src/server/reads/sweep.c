@@ -9,7 +9,7 @@
  * grow, so it never passes what a later leader still serves. */
 #include "chassis/context.h"
 #include "chassis/log.h"
-#include "lanes.h"
+#include "server/lanes.h"
 
 /* A pass goes step by step, as background work: the layer below serves other requests first. When
  * there was much to remove, the fiber rests for as long as the step took, else REST_CLEAN times as

@@ -10,7 +10,7 @@
  * and skips take the place of gaps. */
 #include "chassis/sim.h"
 #include "chassis/trace.h"
-#include "lanes.h"
+#include "server/lanes.h"
 
 enum {
     SPARE_ROWS = 64,

@@ -2,7 +2,7 @@
  *
  * It keeps a line for each zone that has members in the group, and chooses the member that serves
  * it. Each entry of the log carries these lines, so all members agree on them. */
-#include "lanes.h"
+#include "server/lanes.h"
 
 #include <stdio.h>
 

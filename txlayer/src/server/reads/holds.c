@@ -6,7 +6,7 @@
  * harm. When the masters cannot be asked, nothing is pruned. */
 #include <stdlib.h>
 
-#include "lead.h"
+#include "server/lead.h"
 #include "message.h"
 
 enum { FRESH_S = 1, ASK_MS = 2000 };

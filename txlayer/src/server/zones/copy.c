@@ -11,7 +11,7 @@
 #include "base/codec.h"
 #include "chassis/log.h"
 #include "chassis/trouble.h"
-#include "lanes.h"
+#include "server/lanes.h"
 
 enum {
     PAGE_MS = 10000,

@@ -6,7 +6,7 @@
 #include <stdlib.h>
 
 #include "chassis/trace.h"
-#include "lanes.h"
+#include "server/lanes.h"
 
 enum {
     ASK_MS = 500,   /* then there may be another leader */

@@ -5,7 +5,7 @@
  * never falls as the timestamp grows. Reads ask about the present and the sweep about the past, so
  * the sweep removes only what reads are refused. */
 #include "base/codec.h"
-#include "lanes.h"
+#include "server/lanes.h"
 #include "message.h"
 
 enum { US_A_SECOND = 1000000 };
