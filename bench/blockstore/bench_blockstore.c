@@ -8,6 +8,7 @@
  *                                                                    peer, in turn, and their ratio
  *   bench_blockstore --mode matrix ...                               1 to 64 files, 4 KiB to 4 MiB
  *   bench_blockstore --mode restart ...                              all servers killed under load
+ *   bench_blockstore --mode read ...                                 reads, and their CPU
  *
  * Starts blockmaster and three blockservers (found beside itself) below DIR, and removes what it
  * made. Prints, a line each: operations a second, MB a second, p50/p99/p99.9 of an append in
@@ -138,6 +139,7 @@ static CH_WAITS void read_run(struct ch_env *env, struct blk_client *client, con
     struct ch_histogram *h = ch_histogram_new();
     uint8_t *data = malloc(bytes);
     ch_time begin = ch_now(env), end = begin + bench.seconds * CH_S, last = begin;
+    double cpu = cell_cpu_s();
     for (; last < end; n++) {
         size_t got;
         status = blk_read(reader, ch_random_below(env, length / bytes) * bytes, data, bytes,
@@ -149,6 +151,7 @@ static CH_WAITS void read_run(struct ch_env *env, struct blk_client *client, con
         last = t;
     }
     print_line("read", bytes, 1, n, (double)(last - begin) / 1e9, h);
+    printf("%84s cpu %.3f ms each\n", "", (cell_cpu_s() - cpu) * 1e3 / (double)n);
     ch_histogram_free(h);
     free(data);
     blk_reader_close(reader);
@@ -224,11 +227,13 @@ static int bench_main(struct ch_env *env, void *arg)
         large_run(env, writers);
     else if (strcmp(o.mode, "restart") == 0)
         restart_run(env, client, writers);
+    else if (strcmp(o.mode, "read") == 0)
+        append_run(env, writers, 4096, 64);
     else
         all_run(env, writers);
     for (int i = 0; i < bench.files; i++)
         blk_writer_close(writers[i]);
-    if (strcmp(o.mode, "all") == 0) {
+    if (strcmp(o.mode, "all") == 0 || strcmp(o.mode, "read") == 0) {
         read_run(env, client, "/bench/0", 4096);
         read_run(env, client, "/bench/0", 1 << 20);
     }

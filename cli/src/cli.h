@@ -151,6 +151,8 @@ struct base_status cli_agent_call(struct cli *cli, const char *address, int meth
 bool cli_serving(struct cli *cli, const char *address) CH_WAITS;
 /* Why no blockserver can be spared now. NULL: one can, or the cell is too small ever to. */
 const char *cli_replicas_missing(struct cli *cli, const CLI_PB(ListTasksReply) * tasks) CH_WAITS;
+/* How many blocks may be unreadable without the machine, at most. -1: nobody says. */
+int64_t cli_blocks_at_stake(struct cli *cli, const char *machine) CH_WAITS;
 /* How many blocks still need the disks of a machine that is being drained. -1: nobody says. */
 int64_t cli_blocks_left(struct cli *cli, const struct cli_machine *machine) CH_WAITS;
 /* Prints the cell's version, machines and tasks (show.c). */

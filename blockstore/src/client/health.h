@@ -32,7 +32,7 @@ enum blk__condition blk__health_of(const struct blk__healths *healths, uint64_t 
                                    ch_time now);
 /* The last news of the server was bad, however long ago. */
 bool blk__health_in_doubt(const struct blk__healths *healths, uint64_t server);
-/* Adds the servers that are down to the `count` in `servers`, up to `max`. Returns the new count. */
+/* Adds the servers that are down to the `count` in `servers`, up to `max`. Returns how many. */
 size_t blk__health_add_down(const struct blk__healths *healths, ch_time now, uint64_t *servers,
                             size_t count, size_t max);
 

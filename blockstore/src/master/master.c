@@ -101,9 +101,9 @@ static void put_replica(struct blk__master *master, BLK_PB(Block) * out, struct 
 
 /* Live servers first. */
 BLK_PB(Block) * blk__master_block(struct blk__master *master, struct base_arena *arena,
-                                  const struct blk__file *file, size_t i)
+                                  const struct blk__block *block)
 {
-    const struct blk__block *block = file->blocks[i];
+    const struct blk__file *file = block->file;
     BLK_PB(Block) *out = BLK_NEW(arena, Block, block);
     out->id = block->id;
     out->epoch = block->epoch;
@@ -117,6 +117,12 @@ BLK_PB(Block) * blk__master_block(struct blk__master *master, struct base_arena 
             if ((blk__reports_health(&master->reports, block->replicas[k].server,
                                      ch_now(master->env)) == BLK_DEAD) == dead)
                 put_replica(master, out, arena, block->replicas[k].server);
+    if (!block->stripe || block->stripe->whole != block)
+        return out;
+    out->data_parts = block->stripe->data;
+    out->parts = BASE_NEW_ARRAY(arena, BLK_PB(Block) *, block->stripe->count);
+    for (size_t i = 0; i < block->stripe->count; i++)
+        out->parts[out->n_parts++] = blk__master_block(master, arena, &block->stripe->parts[i]);
     return out;
 }
 
@@ -140,7 +146,7 @@ static CH_WAITS BASE_MUST_CHECK struct base_status serve_layout(void *self, stru
     out->blocks = BASE_NEW_ARRAY(arena, BLK_PB(Block) *, file->block_count);
     uint64_t start = 0;
     for (size_t i = 0; i < file->block_count; i++) {
-        BLK_PB(Block) *block = blk__master_block(master, arena, file, i);
+        BLK_PB(Block) *block = blk__master_block(master, arena, file->blocks[i]);
         if (i <= file->sealed_count)
             block->start = start;
         start += block->length;
@@ -151,6 +157,20 @@ static CH_WAITS BASE_MUST_CHECK struct base_status serve_layout(void *self, stru
 }
 
 /* ---- names ---- */
+
+/* Of a coded block: as many as its parts are worth. */
+static uint32_t live_replicas(const struct blk__master *master, const struct blk__block *block)
+{
+    uint32_t live = 0, parts = 0;
+    for (uint32_t i = 0; i < block->replica_count; i++)
+        live += blk__reports_health(&master->reports, block->replicas[i].server,
+                                    ch_now(master->env)) == BLK_LIVE;
+    if (!block->stripe || block->stripe->whole != block)
+        return live;
+    for (uint32_t i = 0; i < block->stripe->count; i++)
+        parts += live_replicas(master, &block->stripe->parts[i]) > 0;
+    return (uint32_t)MAX(live, blk__parts_worth(block->stripe, parts));
+}
 
 static BLK_PB(FileStat) * stat_of(struct blk__master *master, struct base_arena *arena,
                                   const struct blk__file *file, struct base_bytes path)
@@ -163,15 +183,14 @@ static BLK_PB(FileStat) * stat_of(struct blk__master *master, struct base_arena 
     stat->fence = file->fence;
     stat->sealed = file->sealed;
     stat->blocks = (uint32_t)file->block_count;
-    stat->replicas_wanted = file->replicas;
+    stat->replicas_wanted = file->block_count ? BLK_REPLICAS_MAX : file->replicas;
     stat->replicas_least = file->block_count ? BLK_REPLICAS_MAX : 0;
     stat->created_us = file->created_us;
     stat->links = (uint32_t)file->name_count;
     for (size_t i = 0; i < file->block_count; i++) {
-        uint32_t live = 0;
-        for (uint32_t k = 0; k < file->blocks[i]->replica_count; k++)
-            live += blk__reports_health(&master->reports, file->blocks[i]->replicas[k].server,
-                                        ch_now(master->env)) == BLK_LIVE;
+        uint32_t live = live_replicas(master, file->blocks[i]);
+        stat->replicas_wanted =
+            (uint32_t)MIN(stat->replicas_wanted, blk__replicas_wanted(file->blocks[i]));
         if (live < stat->replicas_least)
             stat->replicas_least = live;
     }

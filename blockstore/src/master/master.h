@@ -16,6 +16,8 @@ struct blk__master_options {
     uint32_t copies_max;          /* running at once */
     uint64_t balance_bytes_per_s; /* moved to or from one server; 0: none */
     bool one_machine;             /* one replica of each block until there is a second machine */
+    const ch_time *cold_after;    /* sealed files of this age are coded. A live setting; borrowed */
+    uint64_t coded_bytes_min;     /* but not their shorter blocks */
     uint64_t snapshot_bytes_min;
     /* The group; node NULL: this master alone, for good. As in consensus/log.h. */
     struct con_node *node; /* outlives the master */

@@ -46,7 +46,7 @@ struct base_status blk__master_barrier(struct blk__master *master,
                                        ch_time deadline) CH_WAITS BASE_MUST_CHECK;
 ch_time blk__master_deadline(struct blk__master *master, struct ch_call *call);
 BLK_PB(Block) * blk__master_block(struct blk__master *master, struct base_arena *arena,
-                                  const struct blk__file *file, size_t i);
+                                  const struct blk__block *block);
 
 /* master_lead.c */
 void blk__master_lead(void *self, uint64_t term);

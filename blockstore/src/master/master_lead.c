@@ -35,6 +35,7 @@ void blk__master_lead(void *self, uint64_t term)
                                                .balance_bytes_per_s =
                                                    master->options.balance_bytes_per_s,
                                                .block_bytes = master->options.block_bytes,
+                                               .coded_bytes_min = master->options.coded_bytes_min,
                                                .tick = master->options.repair_every };
         blk__upkeep_begin(&master->upkeep, &master->state, &master->reports, &options,
                           ch_random(master->env));

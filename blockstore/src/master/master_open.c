@@ -154,7 +154,7 @@ struct base_status blk__serve_extend(void *self, struct ch_call *call, const voi
     file = blk__state_file(&master->state, request->file);
     for (size_t i = 0; file && request->want_block && i < file->block_count; i++)
         if (file->blocks[i]->id == result->block)
-            out->block = blk__master_block(master, arena, file, i);
+            out->block = blk__master_block(master, arena, file->blocks[i]);
     if (request->want_block && !out->block)
         return base_status_make(BASE_FAILED_PRECONDITION, "file %" PRIu64 " changed meanwhile",
                                 request->file);

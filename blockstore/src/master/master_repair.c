@@ -23,6 +23,11 @@ static struct base_bytes address_of(struct run *run, uint64_t server)
                           base_bytes_str(blk__state_server(&run->master->state, server)->address));
 }
 
+static uint64_t subject_of(const struct blk__job *job)
+{
+    return job->part ? job->part : job->block;
+}
+
 static CH_WAITS BASE_MUST_CHECK struct base_status copy(struct run *run)
 {
     struct blk__master *master = run->master;
@@ -30,7 +35,7 @@ static CH_WAITS BASE_MUST_CHECK struct base_status copy(struct run *run)
     BASE_TRY(blk__master_barrier(master, ch_in(master->env, BARRIER_MS * CH_MS)));
     if (master->term != run->term)
         return con_log_not_leader(master->log);
-    const struct blk__block *block = blk__state_block(&master->state, run->job.block);
+    const struct blk__block *block = blk__state_block(&master->state, subject_of(&run->job));
     if (!block)
         return base_status_make(BASE_NOT_FOUND, "its file was deleted");
     BLK_PB(CopyRequest) *request = BLK_NEW(&run->arena, CopyRequest, copy_request);
@@ -42,18 +47,20 @@ static CH_WAITS BASE_MUST_CHECK struct base_status copy(struct run *run)
     request->sources = BASE_NEW_ARRAY(&run->arena, ProtobufCBinaryData, run->job.source_count);
     for (size_t i = 0; i < run->job.source_count; i++)
         request->sources[request->n_sources++] = ch_data_of(address_of(run, run->job.sources[i]));
+    if (block->stripe)
+        request->coded = blk__master_block(master, &run->arena, block->stripe->whole);
     struct ch_call_options options = { .deadline = ch_in(master->env, COPY_MS * CH_MS) };
     void *reply;
     return ch_client_call(blk__peer(master->peers, address_of(run, run->job.server)),
                           BLK_SERVER(COPY), request, &options, &run->arena, &reply);
 }
 
-static CH_WAITS BASE_MUST_CHECK struct base_status carry_out(struct run *run)
+static CH_WAITS BASE_MUST_CHECK struct base_status change_replicas(struct run *run)
 {
     BLK_PB(ChangeReplicas) change;
     BLK_PB(Result) * result;
     strata__blockstore__v1__change_replicas__init(&change);
-    change.block = run->job.block;
+    change.block = subject_of(&run->job);
     if (run->job.kind == BLK_JOB_UNLIST) {
         change.remove_server = run->job.server;
     } else {
@@ -69,10 +76,24 @@ static CH_WAITS BASE_MUST_CHECK struct base_status carry_out(struct run *run)
     return blk__master_propose(run->master, command, CH_NEVER, &run->arena, &result);
 }
 
+static CH_WAITS BASE_MUST_CHECK struct base_status set_parts(struct run *run)
+{
+    BLK_PB(Command) *command = BLK_NEW(&run->arena, Command, command);
+    BLK_PB(Result) * result;
+    command->change_case = STRATA__BLOCKSTORE__V1__COMMAND__CHANGE_SET_PARTS;
+    command->set_parts = BLK_NEW(&run->arena, SetParts, set_parts);
+    command->set_parts->block = run->job.block;
+    command->set_parts->parts = run->job.parts;
+    command->set_parts->data_parts = run->job.data_parts;
+    if (run->master->term != run->term)
+        return con_log_not_leader(run->master->log);
+    return blk__master_propose(run->master, command, CH_NEVER, &run->arena, &result);
+}
+
 static void run_end(struct run *run, bool ok)
 {
     struct blk__master *master = run->master;
-    if (ok && run->job.kind != BLK_JOB_UNLIST)
+    if (ok && blk__job_copies(&run->job))
         ch_count(run->job.kind == BLK_JOB_MOVE ? master->moves : master->copies, 1);
     if (master->term == run->term)
         blk__upkeep_done(&master->upkeep, run->job.block, ok, ch_now(master->env));
@@ -86,11 +107,12 @@ static void run_main(void *arg)
     CH_FIBER_ENTRY();
     struct run *run = arg;
     struct ch_env *env = run->master->env;
-    struct base_status status = carry_out(run);
+    struct base_status status =
+        run->job.kind == BLK_JOB_SET_PARTS ? set_parts(run) : change_replicas(run);
     if (base_failed(status) && !ch_cancelled()) {
         ch_warn(env, "%s block %" PRIu64 " on server %016" PRIx64 ": %s",
-                run->job.kind == BLK_JOB_UNLIST ? "give up" : "copy", run->job.block,
-                run->job.server, base_status_text(&status));
+                blk__job_copies(&run->job) ? "copy" : "change", run->job.block, run->job.server,
+                base_status_text(&status));
         /* Without a pause, a server that refuses at once would be asked without end. */
         (void)!ch_sleep_until(env, ch_in(env, run->master->options.repair_every / 10));
     }

@@ -165,6 +165,10 @@ struct base_status blk__serve_status(void *self, struct ch_call *call, const voi
     out->blocks = master->state.blocks.count;
     out->blocks_unsealed = master->state.growing.count;
     out->bytes = totals.bytes;
+    out->counting = master->upkeep.unsurveyed.count > 0;
+    out->blocks_coded = master->state.stripes;
+    for (const struct blk__server *s = master->state.servers; s; s = s->hh.next)
+        out->bytes_stored += s->bytes;
     const struct blk__block *block;
     for (uint64_t id = 0; (block = blk__ids_from(&master->state.growing, &id)); id++) {
         out->blocks_growing_short += block->replica_count < block->file->replicas;

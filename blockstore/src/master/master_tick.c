@@ -2,6 +2,7 @@
  * trash. A tick looks at each server, and at no block. */
 #include <inttypes.h>
 
+#include "chassis/version.h"
 #include "master_int.h"
 
 enum { PURGE_BLOCKS = 1000, PURGES_A_TICK = 100 };
@@ -18,6 +19,8 @@ void blk__master_look(struct blk__master *master)
     for (const struct blk__server *s = master->state.servers; s; s = s->hh.next)
         blk__upkeep_server(&master->upkeep, s, blk__master_mode(master, s), now);
     blk__upkeep_tick(&master->upkeep, now);
+    if (ch_cell_level(master->env) >= 2)
+        blk__upkeep_cool(&master->upkeep, ch_wall_us(master->env), *master->options.cold_after);
     if (!blk__ids_from(&master->state.growing, &master->open_from))
         master->open_from = master->state.next_block;
     blk__master_changed(master);

@@ -9,8 +9,8 @@
 #include "services.h"
 
 struct config {
-    uint64_t block_bytes;
-    ch_time dead_after, trash_keep, repair_every;
+    uint64_t block_bytes, coded_bytes_min;
+    ch_time dead_after, trash_keep, repair_every, cold_after;
     int64_t copies_max;
     uint64_t balance_bytes, snapshot_bytes;
     char *members;
@@ -35,6 +35,11 @@ static const struct ch_config_key keys[] = {
       "replicas that repair makes at once in the cell; a server takes two", 1, 4000 },
     CH_CONFIG(config, balance_bytes, "balance-bytes-per-second", CH_CONFIG_SIZE, "32MiB",
               "limit on what balancing moves to or from one server; 0: no balancing"),
+    CH_CONFIG_LIVE(
+        config, cold_after, "cold-after", CH_CONFIG_DURATION, "24h",
+        "age at which a sealed file is Reed-Solomon coded, from five machines on; 0s: never"),
+    CH_CONFIG(config, coded_bytes_min, "coded-bytes-min", CH_CONFIG_SIZE, "1MiB",
+              "a shorter block keeps its replicas"),
     CH_CONFIG(config, snapshot_bytes, "snapshot-bytes", CH_CONFIG_SIZE, "8MiB",
               "log bytes after which the state is saved whole"),
     CH_CONFIG(config, members, "members", CH_CONFIG_STRING, "",
@@ -77,6 +82,8 @@ static CH_WAITS BASE_MUST_CHECK struct base_status start(const struct ch_service
                                            .repair_every = config->repair_every,
                                            .copies_max = (uint32_t)config->copies_max,
                                            .balance_bytes_per_s = config->balance_bytes,
+                                           .cold_after = &config->cold_after,
+                                           .coded_bytes_min = config->coded_bytes_min,
                                            .one_machine = config->one_machine,
                                            .snapshot_bytes_min = config->snapshot_bytes };
     struct base_status status = ch_dir_make_durable(s->env, s->common->data_dir);

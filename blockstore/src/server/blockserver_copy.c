@@ -1,6 +1,6 @@
 /* blockserver_copy.c: pulls bytes from other servers. Fill brings a fenced replica up to the length
- * that a recovery chose. Copy makes a new replica of a sealed block or of a part, at a limited rate, so that
- * clients do not wait for it. */
+ * that a recovery chose. Copy makes a new replica of a sealed block or of a part. Its rate is
+ * limited, so that clients do not wait for it. */
 #include <inttypes.h>
 #include <stdlib.h>
 

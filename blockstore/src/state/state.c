@@ -38,6 +38,7 @@ void blk__state_drop_name(struct blk__state *state, struct blk__name *name)
 
 static void block_free(struct blk__state *state, struct blk__block *block)
 {
+    blk__state_drop_stripe(state, block);
     while (block->replica_count > 0)
         blk__state_unlist(state, block, block->replica_count - 1);
     state->bytes -= block->length;
@@ -68,6 +69,7 @@ static void file_free(void *value)
         free(name);
     }
     for (size_t i = 0; i < file->block_count; i++) {
+        blk__stripe_free(file->blocks[i]->stripe);
         free(file->blocks[i]->replicas);
         free(file->blocks[i]);
     }
@@ -89,6 +91,7 @@ void blk__state_free(struct blk__state *state)
     blk__state_save_end(state);
     blk__ids_clear(&state->files, file_free);
     blk__ids_clear(&state->blocks, NULL);
+    blk__ids_clear(&state->parts, NULL);
     blk__ids_clear(&state->growing, NULL);
     HASH_ITER(hh, state->servers, server, next)
     {
@@ -161,7 +164,8 @@ struct blk__file *blk__state_file(const struct blk__state *state, uint64_t id)
 
 struct blk__block *blk__state_block(const struct blk__state *state, uint64_t id)
 {
-    return blk__ids_get(&state->blocks, id);
+    struct blk__block *block = blk__ids_get(&state->blocks, id);
+    return block ? block : blk__ids_get(&state->parts, id);
 }
 
 struct blk__server *blk__state_server(const struct blk__state *state, uint64_t id)

@@ -31,18 +31,25 @@ struct blk__block_replica {
 struct blk__tally { /* of a block's last survey (upkeep/survey.c) */
     uint32_t round;
     uint8_t wanted, held;
-    uint8_t expected; /* held, or about to be confirmed */
-    uint8_t failures; /* of copies, in a row */
-    uint8_t moved;    /* 1 + the index of a replica that a move has made surplus */
-};
+    uint8_t expected;      /* held, or about to be confirmed */
+    uint8_t failures;      /* of copies, in a row */
+    uint8_t moved;         /* 1 + the index of a replica that a move has made surplus */
+} __attribute__((packed)); /* it saves 16 bytes a block */
 struct blk__block {
     uint64_t id, epoch;
     uint64_t start, length; /* in its file; 0 until it is sealed */
     struct blk__file *file;
     struct blk__block_replica *replicas;
+    struct blk__stripe *stripe; /* of a coded block, and of each of its parts */
     uint32_t replica_count;
     bool sealed;
     struct blk__tally tally;
+};
+/* The parts of a coded block. Each is a sealed block that wants one replica. */
+struct blk__stripe {
+    struct blk__block *whole;
+    uint32_t data, count; /* any `data` parts are enough */
+    struct blk__block parts[];
 };
 struct blk__name {
     struct blk__file *file;
@@ -84,6 +91,8 @@ struct blk__state {
     struct blk__names names;
     struct blk__ids files, blocks;
     struct blk__ids growing; /* the unsealed blocks */
+    struct blk__ids parts;   /* not in `blocks`; blk__state_block finds both */
+    size_t stripes;
     struct blk__server *servers;
     struct blk__trash trash; /* by the time of deletion */
     size_t unnamed_files;
@@ -125,6 +134,22 @@ static inline uint64_t blk__replica_bytes(const struct blk__block *block)
 {
     return block->length;
 }
+/* The block of a part. Any other block is its own. */
+static inline struct blk__block *blk__whole(struct blk__block *block)
+{
+    return block->stripe ? block->stripe->whole : block;
+}
+/* The number of replicas that survive as many losses as so many parts do. */
+static inline size_t blk__parts_worth(const struct blk__stripe *stripe, size_t parts)
+{
+    return parts < stripe->data ? 0 : parts - stripe->data + 1;
+}
+static inline size_t blk__replicas_wanted(const struct blk__block *block)
+{
+    return block->stripe && block->replica_count == 0
+               ? blk__parts_worth(block->stripe, block->stripe->count)
+               : block->file->replicas;
+}
 /* Whether a file was deleted at *before_us or earlier. Lowers that time until such files have about
  * `blocks` blocks, so that one purge does not hold the master up. */
 bool blk__state_trash_due(struct blk__state *state, size_t blocks, int64_t *before_us);
@@ -156,4 +181,15 @@ void blk__state_add_name(struct blk__state *state, struct blk__file *file, struc
 void blk__state_set_server(struct blk__state *state, uint64_t id, struct base_bytes address,
                            struct base_bytes machine, struct base_bytes rack,
                            struct base_bytes zone);
+
+/* state_stripe.c */
+struct base_status blk__state_set_parts(struct blk__state *state,
+                                        const BLK_PB(SetParts) * set) BASE_MUST_CHECK;
+/* False: the block cannot have such parts. */
+bool blk__state_add_stripe(struct blk__state *state, struct blk__block *block, uint32_t data,
+                           size_t count, uint64_t first_id);
+void blk__state_drop_stripe(struct blk__state *state, struct blk__block *block); /* if it has one */
+void blk__stripe_free(struct blk__stripe *stripe);       /* only its memory */
+bool blk__has_all_parts(const struct blk__block *block); /* each with a listed replica */
+
 #endif

@@ -6,7 +6,7 @@
  *    with length 0 leaves the file. The bytes below a file's sealed length never change.
  * 3. A command is checked whole before it changes anything. A repeated Extend gets the same answer
  *    and no second block.
- * 4. A sealed block always has a replica. Ids are never used again.
+ * 4. A sealed block always has a replica, or all its parts. Ids are never used again.
  * 5. The quorum of an unsealed block, min(its file's quorum, its replicas), never changes. Once
  *    there is a block, the cell's number of replicas only grows: from 1 of 1 or 2 of 2 to at most 2
  *    of 3 (docs/adr/0008). */
@@ -328,7 +328,7 @@ static BASE_MUST_CHECK struct base_status apply_replicas(struct blk__state *stat
     if (change->add_server)
         blk__state_list(state, block, change->add_server, change->add_generation);
     at = change->remove_server ? blk__replica_of(block, change->remove_server) : -1;
-    bool last = at >= 0 && block->replica_count == 1;
+    bool last = at >= 0 && block->replica_count == 1 && !blk__has_all_parts(block);
     if (at >= 0 && !last)
         blk__state_unlist(state, block, (size_t)at);
     blk__state_changed(state, block);
@@ -391,6 +391,8 @@ static BASE_MUST_CHECK struct base_status apply_command(struct blk__state *state
                               ch_bytes_of(c->set_server->machine), ch_bytes_of(c->set_server->rack),
                               ch_bytes_of(c->set_server->zone));
         return BASE_STATUS_OK;
+    case STRATA__BLOCKSTORE__V1__COMMAND__CHANGE_SET_PARTS:
+        return blk__state_set_parts(state, c->set_parts);
     default:
         return base_status_make(BASE_UNIMPLEMENTED, "a command of an unknown kind");
     }

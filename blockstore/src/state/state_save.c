@@ -25,6 +25,12 @@ static BLK_PB(BlockState) * save_block(const struct blk__block *block, struct ba
         out->replicas[i]->server = block->replicas[i].server;
         out->replicas[i]->generation = block->replicas[i].generation;
     }
+    if (!block->stripe || block->stripe->whole != block)
+        return out;
+    out->data_parts = block->stripe->data;
+    out->parts = BASE_NEW_ARRAY(arena, BLK_PB(BlockState) *, block->stripe->count);
+    for (size_t i = 0; i < block->stripe->count; i++)
+        out->parts[out->n_parts++] = save_block(&block->stripe->parts[i], arena);
     return out;
 }
 
@@ -122,22 +128,34 @@ void blk__state_save(struct blk__state *state, struct base_buf *buf)
     state->saving.end = state->next_file;
 }
 
+static bool load_replicas(struct blk__state *state, struct blk__block *block,
+                          const BLK_PB(BlockState) * in)
+{
+    for (size_t i = 0; i < in->n_replicas; i++) {
+        if (i == BLK_REPLICAS_MAX || blk__replica_of(block, in->replicas[i]->server) >= 0)
+            return false;
+        blk__state_list(state, block, in->replicas[i]->server, in->replicas[i]->generation);
+    }
+    return true;
+}
+
 static bool load_block(struct blk__state *state, struct blk__file *file,
                        const BLK_PB(BlockState) * in)
 {
-    if (in->n_replicas > BLK_REPLICAS_MAX || blk__state_block(state, in->block) ||
+    if (blk__state_block(state, in->block) ||
         (in->sealed && file->sealed_count != file->block_count))
         return false;
     struct blk__block *block = blk__state_add_block(state, file, in->block);
     block->epoch = in->epoch;
     if (in->sealed)
         blk__state_seal(state, block, in->length);
-    for (size_t i = 0; i < in->n_replicas; i++) {
-        if (blk__replica_of(block, in->replicas[i]->server) >= 0)
+    if (in->n_parts > 0 &&
+        !blk__state_add_stripe(state, block, in->data_parts, in->n_parts, in->parts[0]->block))
+        return false;
+    for (size_t i = 0; i < in->n_parts; i++)
+        if (!load_replicas(state, &block->stripe->parts[i], in->parts[i]))
             return false;
-        blk__state_list(state, block, in->replicas[i]->server, in->replicas[i]->generation);
-    }
-    return true;
+    return load_replicas(state, block, in);
 }
 
 static bool load_file(struct blk__state *state, const BLK_PB(FileState) * in)

@@ -83,8 +83,10 @@ static bool may_leave(struct blk__upkeep *upkeep, struct blk__block *block,
     struct blk__survey s;
     size_t count = block->replica_count;
     if (!block->sealed || block->file->name_count == 0 || count == BLK_REPLICAS_MAX ||
-        blk__ids_get(&upkeep->jobs, block->id))
+        blk__ids_get(&upkeep->jobs, blk__whole(block)->id))
         return false;
+    if (block->stripe)
+        return blk__part_may_leave(upkeep, block, wish);
     blk__survey_take(upkeep, block, &s);
     if (s.ticket || s.step.good != count)
         return false;
@@ -130,7 +132,10 @@ static const struct blk__job *try_move(struct blk__upkeep *upkeep, struct blk__s
             continue;
         charge(upkeep, from, wish.bytes, now);
         charge(upkeep, to, wish.bytes, now);
-        struct blk__job job = { BLK_JOB_MOVE, block->id, to->server->id, { server->id }, 1 };
+        struct blk__job job = {
+            BLK_JOB_MOVE, blk__whole(block)->id, to->server->id, { server->id }, 1
+        };
+        job.part = block->stripe ? block->id : 0;
         return blk__job_begin(upkeep, &job);
     }
     return NULL;

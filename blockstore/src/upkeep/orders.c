@@ -16,7 +16,7 @@ bool blk__must_end(const struct blk__block *block, const struct blk__site *site)
 }
 
 static enum order judge(const struct blk__upkeep *upkeep, const struct blk__site *site, uint64_t id,
-                        const struct blk__block *block, const struct blk__report *report)
+                        struct blk__block *block, const struct blk__report *report)
 {
     int at = block ? blk__replica_of(block, site->server->id) : -1;
     if (at >= 0 && !block->sealed && blk__must_end(block, site))
@@ -26,7 +26,8 @@ static enum order judge(const struct blk__upkeep *upkeep, const struct blk__site
     if (report->missing_at)
         return site->heard->beats < report->missing_at ? ORDER_LATER : ORDER_NONE;
     if (at < 0 || block->replicas[at].generation != report->generation) {
-        const struct blk__job *job = blk__ids_get(&upkeep->jobs, id);
+        const struct blk__job *job =
+            blk__ids_get(&upkeep->jobs, block ? blk__whole(block)->id : id);
         return job && job->server == site->server->id ? ORDER_LATER : ORDER_REMOVE;
     }
     return block->sealed && !report->sealed && !report->bad && report->short_of != block->length

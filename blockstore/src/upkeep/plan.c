@@ -53,7 +53,7 @@ const struct blk__job *blk__job_begin(struct blk__upkeep *upkeep, const struct b
     *job = *planned;
     blk__ids_put(&upkeep->jobs, job->block, job);
     upkeep->running[job->kind]++;
-    if (job->kind != BLK_JOB_UNLIST) {
+    if (blk__job_copies(job)) {
         struct blk__site *to = blk__upkeep_site(upkeep, job->server);
         struct blk__lane *out = &blk__upkeep_site(upkeep, job->sources[0])->out;
         to->in.running++;
@@ -93,7 +93,7 @@ void blk__upkeep_done(struct blk__upkeep *upkeep, uint64_t id, bool ok, ch_time 
     struct blk__job *job = blk__ids_take(&upkeep->jobs, id);
     struct blk__block *block = blk__state_block(upkeep->state, id);
     upkeep->running[job->kind]--;
-    if (job->kind != BLK_JOB_UNLIST)
+    if (blk__job_copies(job))
         copy_done(upkeep, job, ok || !block, now);
     if (block && ok) {
         block->tally.failures = 0;
@@ -134,8 +134,8 @@ static void choose_sources(const struct blk__survey *s, struct blk__job *job)
     BASE_ASSERT(best);
 }
 
-/* The target may hold a broken replica, or share its machine with a dead disk. NULL: none fits. */
-static struct blk__site *choose_target(struct blk__upkeep *upkeep, const struct blk__survey *s)
+/* The target may hold a broken replica, or share its machine with a dead disk. */
+struct blk__site *blk__plan_target(struct blk__upkeep *upkeep, const struct blk__survey *s)
 {
     uint64_t avoid[BLK_REPLICAS_MAX], chosen;
     struct blk__wish wish = { .wanted = 1,
@@ -159,23 +159,29 @@ static struct blk__site *choose_target(struct blk__upkeep *upkeep, const struct 
     return to;
 }
 
-static const struct blk__job *plan_copy(struct blk__upkeep *upkeep, const struct blk__survey *s)
+const struct blk__job *blk__plan_begin(struct blk__upkeep *upkeep, struct blk__job *job,
+                                       struct blk__site *to, uint64_t ticket)
 {
-    struct blk__job job = { .kind = BLK_JOB_COPY, .block = s->block->id };
-    struct blk__site *to = choose_target(upkeep, s);
     if (!to) {
-        blk__ids_add(&upkeep->homeless.blocks, job.block);
-        upkeep->homeless_bytes_max = MAX(upkeep->homeless_bytes_max, blk__replica_bytes(s->block));
+        uint64_t bytes = blk__state_block(upkeep->state, job->block)->length;
+        blk__ids_add(&upkeep->homeless.blocks, job->block);
+        upkeep->homeless_bytes_max = MAX(upkeep->homeless_bytes_max, bytes);
         return NULL;
     }
     if (is_busy(&to->in)) {
-        lane_wait(&to->in, s->ticket);
+        lane_wait(&to->in, ticket);
         return NULL;
     }
+    job->ticket = ticket;
+    job->server = to->server->id;
+    return blk__job_begin(upkeep, job);
+}
+
+static const struct blk__job *plan_copy(struct blk__upkeep *upkeep, const struct blk__survey *s)
+{
+    struct blk__job job = { .kind = BLK_JOB_COPY, .block = s->block->id };
     choose_sources(s, &job);
-    job.server = to->server->id;
-    job.ticket = s->ticket;
-    return blk__job_begin(upkeep, &job);
+    return blk__plan_begin(upkeep, &job, blk__plan_target(upkeep, s), s->ticket);
 }
 
 static const struct blk__job *plan(struct blk__upkeep *upkeep, uint64_t ticket)
@@ -185,6 +191,8 @@ static const struct blk__job *plan(struct blk__upkeep *upkeep, uint64_t ticket)
     struct blk__survey survey;
     if (!block || blk__ids_get(&upkeep->jobs, id)) /* a survey follows each job */
         return NULL;
+    if (block->stripe)
+        return blk__stripe_plan(upkeep, block, ticket);
     blk__survey_take(upkeep, block, &survey);
     if (survey.ticket != ticket) /* the change that made it obsolete brings another */
         return NULL;

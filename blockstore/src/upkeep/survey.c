@@ -3,11 +3,6 @@
  * Invariant: the totals are the sum of this leadership's tallies. So the status costs nothing. */
 #include "upkeep_int.h"
 
-/* A block that lacks replicas has the number of further losses that it survives as its urgency.
- * These come after all such blocks. */
-enum { URGENCY_UNLIST = BLK_REPLICAS_MAX, URGENCY_HUDDLED, URGENCY_HOPELESS };
-enum { FAILURES_HOPELESS = 5 };
-
 /* ---- totals ---- */
 
 static void count(struct blk__totals *totals, const struct blk__block *block, int sign)
@@ -31,20 +26,27 @@ void blk__upkeep_uncount(struct blk__upkeep *upkeep, struct blk__block *block)
 
 /* A busy cell always has blocks that ended a moment ago. They are not at risk just because the next
  * heartbeat has yet to confirm their replicas. */
-static void recount(struct blk__upkeep *upkeep, const struct blk__survey *s)
+size_t blk__survey_expected(const struct blk__survey *s)
 {
-    struct blk__tally *tally = &s->block->tally;
+    size_t expected = s->step.good + s->step.leaving;
+    for (size_t i = 0; i < s->block->replica_count; i++)
+        expected += s->views[i].standing == BLK_WAIT && s->sites[i]->health == BLK_LIVE &&
+                    s->sites[i]->heard->full;
+    return expected;
+}
+
+void blk__upkeep_count(struct blk__upkeep *upkeep, struct blk__block *block, size_t wanted,
+                       size_t held, size_t expected)
+{
+    struct blk__tally *tally = &block->tally;
     if (tally->round == upkeep->round)
-        count(&upkeep->totals, s->block, -1);
+        count(&upkeep->totals, block, -1);
     else
         *tally = (struct blk__tally){ .round = upkeep->round };
-    tally->wanted = (uint8_t)s->block->file->replicas;
-    tally->expected = tally->held = (uint8_t)(s->step.good + s->step.leaving);
-    for (size_t i = 0; i < s->block->replica_count; i++)
-        if (s->views[i].standing == BLK_WAIT && s->sites[i]->health == BLK_LIVE &&
-            s->sites[i]->heard->full)
-            tally->expected++;
-    count(&upkeep->totals, s->block, 1);
+    tally->wanted = (uint8_t)wanted;
+    tally->held = (uint8_t)held;
+    tally->expected = (uint8_t)expected;
+    count(&upkeep->totals, block, 1);
 }
 
 struct blk__totals blk__upkeep_totals(const struct blk__upkeep *upkeep)
@@ -88,12 +90,12 @@ static bool is_superseded(const struct blk__survey *s, size_t i)
 }
 
 /* Of too many good replicas, one on a silent server goes first. Next is one that shares its zone or
- * rack, and then the one that a move was to replace. */
+ * rack, and then the one that a move was to replace. Of a part, that is always the older one. */
 static uint32_t surplus_rank(const struct blk__survey *s, size_t i, size_t good)
 {
     return (uint32_t)s->sites[i]->silent << 31 |
            blk__crowding(&s->sites[i]->candidate, s->good, good) << 1 |
-           (s->block->tally.moved == i + 1);
+           (s->block->stripe ? i == 0 : s->block->tally.moved == i + 1);
 }
 
 static bool is_huddled(const struct blk__placement *placement, const struct blk__survey *s)
@@ -113,15 +115,16 @@ static bool is_huddled(const struct blk__placement *placement, const struct blk_
 static uint64_t urgency_of(const struct blk__survey *s)
 {
     if (s->step.kind == BLK_REPAIR_REMOVE)
-        return URGENCY_UNLIST;
-    if (s->block->tally.failures >= FAILURES_HOPELESS) /* it must not hold up all others */
-        return URGENCY_HOPELESS;
-    return s->huddled ? URGENCY_HUDDLED : s->step.spare;
+        return BLK_URGENCY_UNLIST;
+    if (s->block->tally.failures >= BLK_FAILURES_HOPELESS) /* it must not hold up all others */
+        return BLK_URGENCY_HOPELESS;
+    return s->huddled ? BLK_URGENCY_HUDDLED : s->step.spare;
 }
 
-void blk__survey_take(struct blk__upkeep *upkeep, struct blk__block *block, struct blk__survey *s)
+void blk__survey_look(struct blk__upkeep *upkeep, struct blk__block *block, size_t wanted,
+                      struct blk__survey *s)
 {
-    size_t good = 0, wanted = block->file->replicas;
+    size_t good = 0;
     upkeep->surveys++;
     s->block = block;
     for (size_t i = 0; i < block->replica_count; i++) {
@@ -139,8 +142,15 @@ void blk__survey_take(struct blk__upkeep *upkeep, struct blk__block *block, stru
     for (size_t i = 0; good > wanted && i < block->replica_count; i++)
         s->views[i].surplus_rank = surplus_rank(s, i, good);
     s->step = blk__repair_decide(s->views, block->replica_count, wanted);
+}
+
+void blk__survey_take(struct blk__upkeep *upkeep, struct blk__block *block, struct blk__survey *s)
+{
+    blk__survey_look(upkeep, block, block->file->replicas, s);
+    blk__ids_take(&upkeep->cold.changing, block->id);
     s->huddled = is_huddled(&upkeep->placement, s);
-    recount(upkeep, s);
+    blk__upkeep_count(upkeep, block, block->file->replicas, s->step.good + s->step.leaving,
+                      blk__survey_expected(s));
     bool needs = s->huddled || s->step.kind != BLK_REPAIR_NONE;
     s->ticket = needs ? urgency_of(s) << BLK_TICKET_ID_BITS | block->id : 0;
 }
@@ -163,7 +173,10 @@ void blk__upkeep_survey(struct blk__upkeep *upkeep, struct blk__block *block)
         survey_growing(upkeep, block);
         return;
     }
-    blk__survey_take(upkeep, block, &survey);
+    if (block->stripe)
+        survey.ticket = blk__stripe_ticket(upkeep, block->stripe->whole);
+    else
+        blk__survey_take(upkeep, block, &survey);
     if (survey.ticket && !blk__ids_get(&upkeep->queue, survey.ticket))
         blk__ids_put(&upkeep->queue, survey.ticket, &upkeep->no_lane);
 }

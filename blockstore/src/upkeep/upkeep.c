@@ -5,6 +5,7 @@
 #include "upkeep_int.h"
 
 enum { SURVEYS_A_STEP = 64 };
+enum { LONG_DEAD = 90 }; /* times dead_after: 15 minutes by default */
 
 /* ---- the state ---- */
 
@@ -18,8 +19,9 @@ static void on_unlisted(void *self, struct blk__block *block,
 {
     struct blk__upkeep *upkeep = self;
     struct blk__heard *heard = blk__reports_find(upkeep->reports, replica->server);
-    blk__upkeep_uncount(upkeep, block);
-    blk__ids_take(&upkeep->homeless.blocks, block->id);
+    blk__upkeep_uncount(upkeep, blk__whole(block));
+    blk__ids_take(&upkeep->homeless.blocks, blk__whole(block)->id);
+    blk__ids_take(&upkeep->cold.changing, blk__whole(block)->id);
     if (heard)
         blk__heard_unlisted(heard, block, replica);
 }
@@ -56,6 +58,8 @@ void blk__upkeep_end(struct blk__upkeep *upkeep)
     blk__ids_clear(&upkeep->failed.blocks, NULL);
     blk__ids_clear(&upkeep->homeless.blocks, NULL);
     blk__ids_clear(&upkeep->released, NULL);
+    blk__ids_clear(&upkeep->cold.files, NULL);
+    blk__ids_clear(&upkeep->cold.changing, NULL);
     blk__ids_clear(&upkeep->jobs, free);
     blk__placement_free(&upkeep->placement);
     *upkeep = (struct blk__upkeep){ 0 };
@@ -144,12 +148,15 @@ struct blk__site *blk__upkeep_server(struct blk__upkeep *upkeep, const struct bl
     if (dead && !was_dead && site->heard)
         blk__reports_forget(upkeep->reports, site->heard);
     site->valid_from = site->heard && site->heard->full ? site->heard->valid_from : 0;
+    ch_time heard_at = site->heard ? site->heard->at : upkeep->reports->since;
+    site->long_dead = (now - heard_at) / LONG_DEAD > upkeep->reports->dead_after;
     describe(site, now);
 
     bool moved = c->machine != old->machine || c->rack != old->rack || c->zone != old->zone;
     if (moved || c->usable != old->usable)
         count_domains(upkeep);
-    if (moved || dead != was_dead || mode != was.mode || site->valid_from != was.valid_from) {
+    if (moved || dead != was_dead || site->long_dead != was.long_dead || mode != was.mode ||
+        site->valid_from != was.valid_from) {
         survey_later(upkeep, site);
         blk__lane_wake(upkeep, &site->in);
     }
@@ -205,7 +212,7 @@ static void survey_shelf(struct blk__upkeep *upkeep, struct blk__shelf *shelf)
 static bool can_plan(const struct blk__upkeep *upkeep)
 {
     return upkeep->jobs.count < upkeep->options.jobs_max &&
-           upkeep->queue.count + upkeep->uneven.count > 0;
+           (upkeep->queue.count + upkeep->uneven.count > 0 || blk__cold_is_due(upkeep));
 }
 
 bool blk__upkeep_has_work(const struct blk__upkeep *upkeep)
@@ -226,5 +233,7 @@ const struct blk__job *blk__upkeep_step(struct blk__upkeep *upkeep, ch_time now)
         return blk__ids_take(&upkeep->released, ticket);
     if (!can_plan(upkeep))
         return NULL;
-    return upkeep->queue.count > 0 ? blk__plan_next(upkeep) : blk__balance_next(upkeep, now);
+    if (upkeep->queue.count > 0)
+        return blk__plan_next(upkeep);
+    return upkeep->uneven.count > 0 ? blk__balance_next(upkeep, now) : blk__cold_next(upkeep);
 }

@@ -40,6 +40,7 @@ struct blk__site {
     enum blk__health health;
     enum blk__machine_mode mode;
     bool silent;
+    bool long_dead;      /* for longer than a reboot takes */
     uint32_t valid_from; /* of `heard`: it changes with each full report */
     size_t unsurveyed;   /* the first so many of its blocks wait for a survey */
     uint64_t next_order; /* where the next answer begins in heard->due */
@@ -51,9 +52,10 @@ struct blk__site {
 };
 
 enum blk__job_kind {
-    BLK_JOB_COPY,   /* copy the block to `server`, then list that replica */
-    BLK_JOB_MOVE,   /* the same. The first source's replica is surplus afterwards */
-    BLK_JOB_UNLIST, /* take the replica of `server` off the list */
+    BLK_JOB_COPY,      /* copy the block to `server`, then list that replica */
+    BLK_JOB_MOVE,      /* the same. The first source's replica is surplus afterwards */
+    BLK_JOB_UNLIST,    /* take the replica of `server` off the list */
+    BLK_JOB_SET_PARTS, /* propose that command */
 };
 struct blk__job {
     enum blk__job_kind kind;
@@ -61,7 +63,13 @@ struct blk__job {
     uint64_t sources[BLK_REPLICAS_MAX]; /* the best first */
     size_t source_count;
     uint64_t ticket;
+    uint64_t part;              /* not 0: the replica is one of this part of the block */
+    uint32_t parts, data_parts; /* for SetParts */
 };
+static inline bool blk__job_copies(const struct blk__job *job)
+{
+    return job->kind == BLK_JOB_COPY || job->kind == BLK_JOB_MOVE;
+}
 
 /* Of sealed blocks. */
 struct blk__totals {
@@ -75,11 +83,22 @@ struct blk__shelf {
     uint64_t next;
 };
 
+/* The search for blocks to code. */
+struct blk__cold {
+    uint64_t young_from;      /* files from this id on are not cold yet */
+    struct blk__ids files;    /* the set of older ones that may have such blocks */
+    bool due;                 /* a pass over that set is under way, */
+    uint64_t file, block;     /* and has come to this file and this index in it */
+    bool again;               /* that file stays for the next pass */
+    struct blk__ids changing; /* the set of blocks that have both replicas and parts */
+};
+
 struct blk__upkeep_options {
     uint32_t jobs_max;
     uint64_t balance_bytes_per_s; /* to or from one server; 0: no balancing */
     uint64_t block_bytes;
     ch_time tick;
+    uint64_t coded_bytes_min;
 };
 struct blk__upkeep {
     struct blk__state *state;
@@ -102,7 +121,8 @@ struct blk__upkeep {
     bool room_gained;
     struct blk__ids jobs;     /* block -> its only job */
     struct blk__ids released; /* ticket -> a job that has waited for its source */
-    size_t running[BLK_JOB_UNLIST + 1];
+    size_t running[BLK_JOB_SET_PARTS + 1];
+    struct blk__cold cold;
     double fill; /* the part of all servers' space that replicas take */
 };
 
@@ -121,6 +141,9 @@ void blk__upkeep_heartbeat(struct blk__upkeep *upkeep, const BLK_PB(HeartbeatReq
 struct blk__site *blk__upkeep_server(struct blk__upkeep *upkeep, const struct blk__server *server,
                                      enum blk__machine_mode mode, ch_time now);
 void blk__upkeep_tick(struct blk__upkeep *upkeep, ch_time now);
+/* After a tick, if the cell's level allows coded blocks. `now_us` is of the wall clock.
+ * `cold_after` 0: no further block is coded. */
+void blk__upkeep_cool(struct blk__upkeep *upkeep, int64_t now_us, ch_time cold_after);
 
 bool blk__upkeep_has_work(const struct blk__upkeep *upkeep);
 /* Does a bounded piece of that work. It may result in a job, which is lent until it is done. */

@@ -273,6 +273,27 @@ static CH_WAITS BASE_MUST_CHECK struct base_status down_wait(struct cli *cli, co
     return base_status_make(BASE_DEADLINE_EXCEEDED, "machine %s still reports to the cell", name);
 }
 
+/* The clustermaster only demands that most blockservers are healthy. That is not enough for a block
+ * that needs six of its nine parts. The count is too high until silent servers count as dead. */
+static CH_WAITS BASE_MUST_CHECK struct base_status blocks_check(struct cli *cli, const char *name)
+{
+    ch_time deadline = ch_in(cli->env, DOWN_MS * CH_MS);
+    int64_t blocks;
+
+    do
+        blocks = cli_blocks_at_stake(cli, name);
+    while (blocks != 0 && cli_poll(cli, POLL_MS, deadline));
+    if (blocks == 0)
+        return BASE_STATUS_OK;
+    return base_status_make(
+        BASE_FAILED_PRECONDITION,
+        "%s machine %s; start the machines that are off, or add --lose-data",
+        blocks < 0
+            ? "no blockmaster says whether blocks need"
+            : base_arena_printf(&cli->arena, "%" PRId64 " blocks may be lost without", blocks),
+        name);
+}
+
 static CH_WAITS BASE_MUST_CHECK struct base_status forget(struct cli *cli, const char *name,
                                                           bool lose_data)
 {
@@ -285,6 +306,8 @@ static CH_WAITS BASE_MUST_CHECK struct base_status forget(struct cli *cli, const
         BASE_TRY(down_wait(cli, name));
     if (!lose_data)
         BASE_TRY(cli_shards_forget_check(cli));
+    if (!lose_data)
+        BASE_TRY(blocks_check(cli, name));
     request.name = ch_data_str(name);
     request.lose_data = lose_data;
     BASE_TRY(cli_cell_call(cli, STRATA__CLUSTERMGR__V1__CELL__FORGET_MACHINE, &request, CLI_CALL_MS,

@@ -2,6 +2,8 @@
 #include "cli.h"
 #include "console/health.h"
 
+enum { SILENT_MS = 1500 };
+
 static CH_WAITS const console_blocks *status_get(struct cli *cli)
 {
     struct console_census census;
@@ -23,6 +25,28 @@ int64_t cli_blocks_left(struct cli *cli, const struct cli_machine *machine)
             left = (left < 0 ? 0 : left) + (int64_t)server->blocks_left;
     }
     return left;
+}
+
+int64_t cli_blocks_at_stake(struct cli *cli, const char *machine)
+{
+    const console_blocks *got = status_get(cli);
+    bool holds = false, counted = false;
+    size_t silent = 0; /* other servers that the blockmaster does not call dead yet */
+    int64_t blocks = 0;
+
+    if (!got || got->counting)
+        return -1;
+    for (size_t i = 0; i < got->n_servers; i++) {
+        const Strata__Blockstore__V1__ServerStatus *server = got->servers[i];
+        bool here = base_bytes_eq_str(ch_bytes_of(server->machine), machine);
+
+        holds |= here && server->replicas > 0;
+        counted |= here && server->live;
+        silent += !here && server->live && server->replicas > 0 && server->heard_ms_ago > SILENT_MS;
+    }
+    for (size_t i = 0; holds && i <= silent + counted && i < got->n_blocks_by_replicas; i++)
+        blocks += (int64_t)got->blocks_by_replicas[i];
+    return blocks;
 }
 
 const char *cli_replicas_missing(struct cli *cli, const CLI_PB(ListTasksReply) * tasks)

@@ -117,7 +117,8 @@ static void blocks_judge(struct verdict *v, const console_blocks *blocks)
     if (lost && blocks->at_risk_ms >= REPORTS_DUE_MS)
         SAY(v, "blocks_unreadable", CRITICAL, v->seen->cell,
             TEXT(v, "%" PRIu64 " blocks cannot be read", lost),
-            "no blockserver that runs has a good copy", "strata ps blockserver", "machines");
+            "the blockservers that run have neither a good copy nor enough parts",
+            "strata ps blockserver", "machines");
     else if (blocks->bytes_at_risk)
         SAY(v, "copies_missing", blocks->at_risk_ms >= REPORTS_DUE_MS ? WARNING : NOTE,
             v->seen->cell,
@@ -167,6 +168,11 @@ static CONSOLE_PB(Durability) * durability_of(struct verdict *v, const console_b
                  ? TEXT(v, "; %" PRIu64 " blocks still grow on fewer servers than wanted",
                         blocks->blocks_growing_short)
                  : ""));
+    if (blocks->blocks_coded)
+        out->text = ch_data_str(
+            TEXT(v, "%.*s; %" PRIu64 " cold blocks are coded, and data takes %.1f times its size",
+                 BASE_FMT(out->text), blocks->blocks_coded,
+                 (double)blocks->bytes_stored / (double)blocks->bytes));
     return out;
 }
 

@@ -6,7 +6,7 @@
 #include "blockstore/blockstore.h"
 #include "chassis/sim.h"
 
-enum { BLK_CLUSTER_SERVERS_MAX = 8, BLK_CLUSTER_MASTERS_MAX = 3, BLK_CLUSTER_ARGS = 16 };
+enum { BLK_CLUSTER_SERVERS_MAX = 10, BLK_CLUSTER_MASTERS_MAX = 3, BLK_CLUSTER_ARGS = 20 };
 
 struct blk_cluster_node {
     struct ch_sim_node *node;

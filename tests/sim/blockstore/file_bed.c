@@ -39,20 +39,36 @@ void bed_begin(uint64_t seed, size_t masters, size_t servers)
 {
     bed = (struct file_bed){ .sim = ch_sim_new(seed) };
     blk_cluster_start(&bed.cluster, bed.sim, masters, servers, "256KiB");
+}
+
+void bed_connect(void)
+{
     bed_pass(4 * CH_S);
     bed_do(begin_main, NULL);
+}
+
+static void close_main(void *reader)
+{
+    CH_FIBER_ENTRY();
+    blk_reader_close(reader);
+}
+
+char *bed_forget_last(void)
+{
+    bed_do(close_main, bed.files[--bed.file_count].reader);
+    return bed.files[bed.file_count].path;
 }
 
 static void end_main(void *arg)
 {
     CH_FIBER_ENTRY();
-    for (size_t i = 0; i < bed.file_count; i++)
-        blk_reader_close(bed.files[i].reader);
     blk_client_free(bed.client);
 }
 
 void bed_end(void)
 {
+    while (bed.file_count > 0)
+        bed_forget_last();
     bed_do(end_main, NULL);
     ch_sim_free(bed.sim);
     blk_cluster_free(&bed.cluster);

@@ -1,5 +1,5 @@
-/* file_bed.h: a simulated blockstore, one client, and sealed files of known bytes. The functions are
- * called outside fibers, and run the world until they are done. */
+/* file_bed.h: a simulated blockstore, one client, and sealed files of known bytes. The functions
+ * are called outside fibers, and run the world until they are done. */
 #ifndef FILE_BED_H
 #define FILE_BED_H
 
@@ -22,10 +22,12 @@ extern struct file_bed {
 } bed;
 
 void bed_begin(uint64_t seed, size_t masters, size_t servers);
+void bed_connect(void); /* lets the cluster start, and makes the client */
 void bed_end(void);
 void bed_pass(ch_time ns);
 void bed_do(ch_fiber_fn *fn, void *arg);
 struct bed_file *bed_write(size_t length);
+char *bed_forget_last(void); /* closes the last file, and returns its path */
 /* How long the read took; CH_NEVER: it failed. Wrong bytes end the test. */
 ch_time bed_read(struct bed_file *file, size_t offset, size_t len);
 uint64_t bed_counter(const char *name); /* of the client */

@@ -6,6 +6,7 @@ enum { FILES = 8, LEN = 1000 };
 static void setup(void)
 {
     bed_begin(ch_sim_seed(1), 1, 3);
+    bed_connect();
     for (size_t i = 0; i < FILES; i++)
         bed_write(LEN + i);
     bed_pass(2 * CH_S);

@@ -1,4 +1,4 @@
-/* Any 3 of 5 parts, and any 6 of 9, give every part. The code is a format, so it must not change. */
+/* Any 3 of 5 parts, and any 6 of 9, give every part. The code is a format and must not change. */
 #include "client/code.h"
 #include "test.h"
 
