@@ -28,6 +28,7 @@ struct source {
     uint32_t part; /* or DIRECT */
     uint32_t rank; /* the least is asked first */
     enum progress progress;
+    ch_time deadline;
     struct base_bytes data;
 };
 struct race {
@@ -118,6 +119,8 @@ static void note_failure(const struct source *source, enum base_code code)
         fetch->detour = true;
         if (!blk__health_has_left(&fetcher->healths, server, ch_bytes_of(source->replica->address)))
             blk__health_note(&fetcher->healths, server, BLK_DOWN, ch_now(fetcher->env));
+    } else if (code == BASE_DEADLINE_EXCEEDED && source->deadline < fetch->deadline) {
+        blk__health_note(&fetcher->healths, server, BLK_LATE, ch_now(fetcher->env));
     } else if (code == BASE_NOT_FOUND) {
         source->race->missed = fetch->detour = true;
     } else if (code == BASE_DATA_LOSS) {
@@ -136,7 +139,7 @@ static void ask_main(void *arg)
     struct base_status status =
         blk__peer_read(blk__peer(fetcher->peers, ch_bytes_of(source->replica->address)),
                        source->block, source->offset, race->len, race->fetch->unchecked,
-                       race->fetch->deadline, &race->arena, &source->data);
+                       source->deadline, &race->arena, &source->data);
     ch_time now = ch_now(fetcher->env);
     source->progress = base_failed(status) ? FAILED : ANSWERED;
     if (!base_failed(status)) {
@@ -166,16 +169,30 @@ static bool enough(const struct race *race, enum progress least)
            (parts && (uint32_t)__builtin_popcount(parts) >= race->fetch->block->data_parts);
 }
 
+/* The servers of a cell on one computer share its cores and its disk, so a hedge gains nothing.
+ * There the first call runs on the caller's fiber, which saves two turns of the loop. */
+static bool goes_alone(const struct race *race, const struct source *source)
+{
+    return source == race->sources && source->part == DIRECT &&
+           base_bytes_starts_with(ch_bytes_of(source->replica->address), BASE_BYTES_LIT("127.")) &&
+           !blk__health_in_doubt(&race->fetch->fetcher->healths, source->replica->server);
+}
+
 static CH_WAITS void ask_enough(struct race *race)
 {
     while (race->asked < race->count && !enough(race, ASKED)) {
         struct source *source = &race->sources[race->asked++];
         source->progress = ASKED;
         race->asked_at = ch_now(race->fetch->fetcher->env);
-        if (race->count == 1)
+        source->deadline = race->fetch->deadline;
+        if (race->count == 1) {
             ask_main(source);
-        else
+        } else if (goes_alone(race, source)) {
+            source->deadline = MIN(source->deadline, race->asked_at + PATIENCE_MS * CH_MS);
+            ask_main(source);
+        } else {
             ch_gather_add(&race->calls, ask_main, source);
+        }
     }
 }
 

@@ -1,8 +1,8 @@
 /* hedge.h: when a late read asks a second server. Pure. Source: The Tail at Scale (CACM 2013).
  *
  * A read is late at the 95th percentile of the last ones. Each read earns a little credit, and a
- * hedge spends it. At most 5 % of reads are hedged. That falls to 1 % when hedges do not win, as on
- * a computer whose servers all wait for the same cores. */
+ * hedge spends it. At most 5 % of reads are hedged. That falls to 1 % when hedges do not win, as in
+ * a cell whose servers are all overloaded. */
 #ifndef BLK_HEDGE_H
 #define BLK_HEDGE_H
 

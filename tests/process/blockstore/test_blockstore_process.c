@@ -351,6 +351,17 @@ static CH_WAITS void wait_copies(struct ch_env *env)
     }
 }
 
+static CH_WAITS void read_past_a_frozen_server(struct ch_env *env, const char *path,
+                                               uint64_t length)
+{
+    struct blk_client_options options = { .masters = cell.masters, .near = "127.0.0.4:0" };
+    struct blk_client *client = blk_client_new(env, &options);
+    kill(cell.pids[MASTERS], SIGSTOP); /* the one on that host */
+    check_file(env, client, path, length);
+    kill(cell.pids[MASTERS], SIGCONT);
+    blk_client_free(client);
+}
+
 static int lose_folder(struct ch_env *env, void *arg)
 {
     CH_FIBER_ENTRY();
@@ -381,6 +392,7 @@ static int lose_folder(struct ch_env *env, void *arg)
     (void)ch_sleep_until(env, ch_in(env, 3 * CH_S)); /* until the old server counts as dead */
     wait_copies(env);
     check_file(env, client, "/kept", at);
+    read_past_a_frozen_server(env, "/kept", at);
     blk_client_free(client);
     return 0;
 }
