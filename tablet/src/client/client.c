@@ -8,6 +8,7 @@
 
 #include <stdlib.h>
 
+#include "batch.h"
 #include "chassis/trace.h"
 #include "client_chunks.h"
 #include "chassis/rpc_client.h"
@@ -299,77 +300,37 @@ struct mutating {
     struct base_status first; /* failed for good */
 };
 
-static void take_results(struct mutating *mutating,
-                         const Google__Bigtable__V2__MutateRowsRequest *request, bool *answered,
-                         const Google__Bigtable__V2__MutateRowsResponse *response)
-{
-    for (size_t i = 0; i < response->n_entries; i++) {
-        const Google__Bigtable__V2__MutateRowsResponse__Entry *entry = response->entries[i];
-        if (entry->index < 0 || (size_t)entry->index >= mutating->left_count)
-            continue;
-        size_t index = mutating->left[entry->index];
-        int code = entry->status ? entry->status->code : 0;
-        bool may_repeat =
-            repeatable(request->entries[index]->mutations, request->entries[index]->n_mutations);
-        if (code != 0 && transient((enum base_code)code) && may_repeat)
-            continue;
-        answered[entry->index] = true;
-        if (code != 0 && !base_failed(mutating->first))
-            mutating->first = base_status_make((enum base_code)code, "entry %zu: %.*s", index,
-                                               BASE_FMT(ch_bytes_of(entry->status->message)));
-    }
-}
-
 static CH_WAITS struct base_status mutate_once(
     struct tab_client *client, const Google__Bigtable__V2__MutateRowsRequest *request,
     struct mutating *mutating, ch_time deadline)
 {
     struct base_arena arena = { 0 };
-    Google__Bigtable__V2__MutateRowsRequest part = *request;
-    part.n_entries = mutating->left_count;
-    part.entries = BASE_NEW_ARRAY(&arena, Google__Bigtable__V2__MutateRowsRequest__Entry *,
-                                  mutating->left_count);
-    for (size_t i = 0; i < mutating->left_count; i++)
-        part.entries[i] = request->entries[mutating->left[i]];
-    bool *answered = BASE_NEW_ARRAY(&arena, bool, mutating->left_count);
+    struct tab_batch_reply reply;
     char owner[TAB_ADDRESS_BYTES];
     struct ch_call_options options = {
         .deadline = deadline,
         .no_retry = true,
         .near = tab_owners_find(client->owners, ch_bytes_of(request->table_name),
-                                ch_bytes_of(part.entries[0]->row_key), owner),
+                                ch_bytes_of(request->entries[mutating->left[0]]->row_key), owner),
     };
-    struct ch_client_stream *stream = NULL;
-    struct base_status status =
-        ch_client_open(client->rpc, DATA_METHOD(MUTATE_ROWS), &options, &stream);
-    bool sent = stream != NULL;
-    if (!base_failed(status)) {
-        status = ch_stream_send(stream, &part);
-        if (!base_failed(status))
-            status = ch_stream_close_send(stream);
-        Google__Bigtable__V2__MutateRowsResponse *response = NULL;
-        while (!base_failed(status)) {
-            status = ch_stream_recv(stream, &arena, (void **)&response);
-            if (base_failed(status) || !response)
-                break;
-            take_results(mutating, request, answered, response);
-        }
-        ch_stream_free(stream);
-    }
+    struct base_status status = tab_batch_send(client->rpc, &options, request, mutating->left,
+                                               mutating->left_count, &arena, &reply);
     size_t left = 0;
     for (size_t i = 0; i < mutating->left_count; i++) {
-        const Google__Bigtable__V2__MutateRowsRequest__Entry *entry =
-            request->entries[mutating->left[i]];
-        if (answered[i])
+        size_t index = mutating->left[i];
+        const Google__Rpc__Status *result = reply.results[i];
+        if (result && result->code == BASE_OK)
             continue;
-        /* It was sent, there is no answer, and repeating it would change something: tell the
-         * caller. */
-        if (sent && base_failed(status) && !repeatable(entry->mutations, entry->n_mutations)) {
-            if (!base_failed(mutating->first))
-                mutating->first = base_status_copy(&status);
-            continue;
-        }
-        mutating->left[left++] = mutating->left[i];
+        bool harmless =
+            repeatable(request->entries[index]->mutations, request->entries[index]->n_mutations);
+        bool unknown = reply.sent && base_failed(status);
+        if (result ? harmless && transient((enum base_code)result->code) : harmless || !unknown)
+            mutating->left[left++] = index;
+        else if (!base_failed(mutating->first))
+            mutating->first =
+                result ? base_status_make((enum base_code)result->code, "entry %zu: %.*s", index,
+                                          BASE_FMT(ch_bytes_of(result->message)))
+                       : base_status_copy(&status);
     }
     mutating->left_count = left;
     base_arena_free(&arena);

@@ -7,8 +7,8 @@
  * next round. */
 #include <stdlib.h>
 
+#include "client/batch.h"
 #include "data.h"
-#include "google/bigtable/v2/bigtable.strata.h"
 
 enum { REPLY_ENTRIES = 5000, PEERS_A_ROUND = 64, ADVICE_PERIOD_S = 10 };
 
@@ -139,23 +139,12 @@ static CH_WAITS void wait_here(struct batch *batch)
 
 /* ---- elsewhere ---- */
 
-static void take_reply(struct peer_batch *peer,
-                       const Google__Bigtable__V2__MutateRowsResponse *response)
+static struct base_status status_of(const Google__Rpc__Status *result)
 {
-    if (response->rate_limit_info)
-        advise(peer->batch, response->rate_limit_info->factor);
-    for (size_t i = 0; i < response->n_entries; i++) {
-        const Google__Bigtable__V2__MutateRowsResponse__Entry *result = response->entries[i];
-        if (result->index < 0 || (size_t)result->index >= peer->count)
-            continue;
-        struct entry *entry = &peer->batch->entries[peer->indexes[result->index]];
-        int code = result->status ? result->status->code : 0;
-        if (entry->decided || code == BASE_OUT_OF_RANGE)
-            continue;
-        decide(entry, code == 0 ? BASE_STATUS_OK
-                                : base_status_make((enum base_code)code, "%.*s",
-                                                   BASE_FMT(ch_bytes_of(result->status->message))));
-    }
+    if (result->code == BASE_OK)
+        return BASE_STATUS_OK;
+    return base_status_make((enum base_code)result->code, "%.*s",
+                            BASE_FMT(ch_bytes_of(result->message)));
 }
 
 static void peer_fiber(void *arg)
@@ -164,42 +153,22 @@ static void peer_fiber(void *arg)
     struct peer_batch *peer = arg;
     struct batch *batch = peer->batch;
     struct base_arena arena = { 0 };
-    Google__Bigtable__V2__MutateRowsRequest request = *batch->request;
-    request.n_entries = peer->count;
-    request.entries =
-        BASE_NEW_ARRAY(&arena, Google__Bigtable__V2__MutateRowsRequest__Entry *, peer->count);
-    for (size_t i = 0; i < peer->count; i++)
-        request.entries[i] =
-            (Google__Bigtable__V2__MutateRowsRequest__Entry *)batch->entries[peer->indexes[i]]
-                .proto;
     struct ch_call_options options = tab_hop_options(batch->server, batch->deadline);
-    struct ch_client_stream *stream = NULL;
+    struct tab_batch_reply reply;
     struct base_status status =
-        ch_client_open(tab_metadata_peer(batch->server->store.metadata, peer->address),
-                       &google__bigtable__v2__bigtable__service
-                            .methods[GOOGLE__BIGTABLE__V2__BIGTABLE__MUTATE_ROWS],
-                       &options, &stream);
-    if (!base_failed(status)) {
-        status = ch_stream_send(stream, &request);
-        if (!base_failed(status))
-            status = ch_stream_close_send(stream);
-        Google__Bigtable__V2__MutateRowsResponse *response = NULL;
-        while (!base_failed(status)) {
-            status = ch_stream_recv(stream, &arena, (void **)&response);
-            if (base_failed(status) || !response)
-                break;
-            take_reply(peer, response);
-        }
-        ch_stream_free(stream);
-    }
+        tab_batch_send(tab_metadata_peer(batch->server->store.metadata, peer->address), &options,
+                       batch->request, peer->indexes, peer->count, &arena, &reply);
+    advise(batch, reply.advice);
     for (size_t i = 0; i < peer->count; i++) {
         struct entry *entry = &batch->entries[peer->indexes[i]];
-        if (!entry->decided)
+        if (reply.results[i] && reply.results[i]->code != BASE_OUT_OF_RANGE)
+            decide(entry, status_of(reply.results[i]));
+        else
             tab_metadata_forget(batch->server->store.metadata, batch->schema->table,
                                 ch_bytes_of(entry->proto->row_key));
         /* If the server may have acted, the client has to decide whether to repeat. If it surely
          * did not, the entry stays for the next round. */
-        if (!entry->decided && base_failed(status) && (options.outcome_unknown || stream) &&
+        if (!entry->decided && base_failed(status) && (options.outcome_unknown || reply.sent) &&
             status.code != BASE_OUT_OF_RANGE)
             decide(entry, base_status_copy(&status));
     }
