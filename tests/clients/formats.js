@@ -68,16 +68,45 @@ const count = intValue => call('', 'mutateRow', {
   mutations: [{ addToCell: { familyName: 'sum', columnQualifier: { rawValue: Buffer.from('n') }, timestamp: { rawTimestampMicros: 7 }, input: { intValue } } }],
 });
 
+// Level 2: a table with a change stream and locality groups, and its backup. Changes and backups expire, and an archive does not. So the
+// backup is also restored at once, and each of the two is compared only while it must still be there.
+const copies = `${instance}/tables/copies`, cluster = `${instance}/clusters/things-a`, DAY_S = 86400, nowS = () => Math.floor(Date.now() / 1000);
+const rowsOf = async id => (await table.instance.table(id).getRows())[0].map(row => [row.id, row.data]);
+const operate = async (method, request) => (await call('TableAdmin', method, request)).promise();
+const restore = tableId => operate('restoreTable', { parent: instance, tableId, backup: `${cluster}/backups/kept` });
+const addCopy = key => table.instance.table('copies').insert({ key, data: { shared: { q: key }, own: { q: key }, memory: { q: key } } });
+async function makeCopies() {
+  const columnFamilies = { shared: {}, own: {}, memory: {} }, changeStreamConfig = { retentionPeriod: { seconds: 7 * DAY_S } };
+  await call('TableAdmin', 'createTable', { parent: instance, tableId: 'copies', table: { columnFamilies, changeStreamConfig } });
+  for (const family of ['own', 'memory']) strata('table', 'locality', copies, family, family);
+  await addCopy('in files');
+  await operate('createBackup', { parent: cluster, backupId: 'kept', backup: { sourceTable: copies, expireTime: { seconds: nowS() + 89 * DAY_S } } });
+  await restore('restored');
+}
+async function compareCopies(then, written) {
+  const days = (nowS() - written) / DAY_S, changed = [];
+  await addCopy('later');
+  const request = { tableName: copies, partition: { rowRange: {} }, startTime: { seconds: (days < 6 ? written : nowS()) - 3600 }, endTime: { seconds: nowS() + 1 } };
+  for await (const { dataChange } of table.bigtable.api.BigtableClient.readChangeStream(request)) if (dataChange) changed.push(`${dataChange.rowKey}`);
+  assert.deepStrictEqual(changed, days < 6 ? ['in files', 'in the log', 'later'] : ['later']);
+  if (days > 88) return;
+  await restore('again');
+  assert.deepStrictEqual(await rowsOf('again'), then.restored);
+}
+
 // An archive has the answers of its release. So a question may be added here, but not changed.
 async function answers() {
   const cities = () => datastore.createQuery('City'), entities = async query => (await query.run())[0].map(found => [found[datastore.KEY].path, found]);
   const keys = async query => (await entities(query)).map(([key]) => key);
+  const missing = error => assert.strictEqual(error.code, 5);
   return JSON.parse(JSON.stringify({
     entities: await entities(cities()),
     byProperty: await keys(cities().filter(new PropertyFilter('tags', '=', 't3'))),
     byCompositeIndex: await keys(cities().filter(new PropertyFilter('country', '=', 'c1')).order('population', { descending: true })),
-    rows: (await table.getRows())[0].map(row => [row.id, row.data]),
-    counts: await table.instance.table('counts').getRows().then(([rows]) => rows[0].data, error => assert.strictEqual(error.code, 5)),
+    rows: await rowsOf('events'),
+    copies: await rowsOf('copies').catch(missing),
+    restored: await rowsOf('restored').catch(missing),
+    counts: await table.instance.table('counts').getRows().then(([rows]) => rows[0].data, missing),
     versionsKept: (await table.getMetadata({ view: 'full' }))[0].columnFamilies.cf.gcRule.maxNumVersions,
   }));
 }
@@ -106,11 +135,13 @@ async function write(folder) {
   await change(0);
   await makeCounts();
   await count(1);
+  await makeCopies();
   await promisify(execFile)(`${bin}/strata`, ['down']); // tabletservers flush, and the clients see their connections end
   bin = built;
   up();
   await change(1);
   await count(2);
+  await addCopy('in the log');
   fs.writeFileSync(`${folder}/answers.json`, JSON.stringify(await answers()));
   strata('down', '--kill');
   run('find', folder, '-type', 'f', '-size', '+64k', '-exec', 'fallocate', '--dig-holes', '{}', ';');
@@ -127,6 +158,7 @@ async function compare(folder, archive) {
   assert((await fetch(strata('console', '--where'))).ok, 'an old cell gets a console too');
   await change(2);
   if (then.counts) await count(3);
+  if (then.copies) await compareCopies(then, Math.floor(fs.statSync(`${folder}/answers.json`).mtimeMs / 1000));
   const later = await answers();
   assert.strictEqual(later.entities.length, then.entities.length + 29);
   assert.strictEqual(later.rows.length, then.rows.length + 29);
