@@ -27,7 +27,7 @@ struct tab_metadata *tab_metadata_new(struct ch_env *env, struct ch_naming *nami
 void tab_metadata_free(struct tab_metadata *metadata) CH_WAITS;
 /* From now on this is the client of a tabletserver, which writes under its lock (borrowed). */
 void tab_metadata_hold(struct tab_metadata *metadata, const struct ch_lock *lock);
-/* The server stops at `ends`. An outcome that is still unknown then stays unknown. */
+/* The server stops at `ends`. Every write ends then, and an unknown outcome stays unknown. */
 void tab_metadata_end_by(struct tab_metadata *metadata, ch_time ends);
 void tab_metadata_stop(struct tab_metadata *metadata) CH_WAITS; /* ends a tabletserver's writes */
 

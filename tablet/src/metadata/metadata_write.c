@@ -90,9 +90,19 @@ void tab_metadata_hold(struct tab_metadata *metadata, const struct ch_lock *lock
     metadata->lock = lock;
 }
 
+/* A write that began earlier has a later deadline, and may hold up the unloading of its tablet. */
+static void end_fiber(void *arg)
+{
+    CH_FIBER_ENTRY();
+    struct tab_metadata *metadata = arg;
+    ch_sleep_until(metadata->env, metadata->ends);
+    ch_gate_cancel(&metadata->writes);
+}
+
 void tab_metadata_end_by(struct tab_metadata *metadata, ch_time ends)
 {
     metadata->ends = ends;
+    base_status_drop(ch_gate_spawn(&metadata->writes, "end of writes", end_fiber, metadata));
 }
 
 void tab_metadata_stop(struct tab_metadata *metadata)
