@@ -80,12 +80,10 @@ static bool is_block(struct base_bytes block)
     return (crc >> 15 | crc << 17) + 0xa282ead8 == base_get_le32(block.data + block.len - 4);
 }
 
-static CH_WAITS bool read_one(cursor_t *cursor, uint64_t offset, void *data, size_t len)
+/* The bounds of blocks that are read ahead are not known yet. read_block checks each one. */
+static bool is_checked_later(struct base_bytes blocks)
 {
-    struct tab_sstable *file = cursor->file;
-    ch_count(file->shelf->bytes_read, len);
-    return goes_on(cursor,
-                   blk_read_record(file->reader, offset, data, len, is_block, patience(file)));
+    return true;
 }
 
 /* Waits for another cursor's read that covers this one. False: there is none, or it failed. */
@@ -108,13 +106,15 @@ static CH_WAITS bool join_fetch(struct tab_sstable *file, uint64_t offset, void 
 }
 
 static CH_WAITS bool fetch(cursor_t *cursor, uint64_t offset, void *data, size_t len,
-                           bool one_block)
+                           bool (*is_whole)(struct base_bytes))
 {
+    struct tab_sstable *file = cursor->file;
     struct tab_fetch mine = { .offset = offset, .len = len };
     ch_done_init(&mine.done);
     ch_done_init(&mine.released);
-    LIST_INSERT_HEAD(&cursor->file->fetches, &mine, link);
-    if (one_block ? read_one(cursor, offset, data, len) : read_range(cursor, offset, data, len))
+    LIST_INSERT_HEAD(&file->fetches, &mine, link);
+    ch_count(file->shelf->bytes_read, len);
+    if (goes_on(cursor, blk_read_record(file->reader, offset, data, len, is_whole, patience(file))))
         mine.data = data;
     LIST_REMOVE(&mine, link);
     ch_done_set(&mine.done);
@@ -133,12 +133,12 @@ static CH_WAITS bool read_block(cursor_t *cursor, uint64_t offset, void *data, s
     }
     if (!tab_ahead_get(ahead, offset, data, len) && !join_fetch(file, offset, data, len)) {
         if (!tab_ahead_plan(ahead, offset, len, file->table_length))
-            return fetch(cursor, offset, data, len, true);
-        if (!fetch(cursor, offset, ahead->data.data, ahead->data.len, false))
+            return fetch(cursor, offset, data, len, is_block);
+        if (!fetch(cursor, offset, ahead->data.data, ahead->data.len, is_checked_later))
             return false;
         tab_ahead_get(ahead, offset, data, len);
     }
-    return is_sound(cursor, is_block(base_bytes(data, len)), "a block's checksum is wrong");
+    return is_block(base_bytes(data, len)) || fetch(cursor, offset, data, len, is_block);
 }
 
 /* LevelDB does not say for which iterator it reads. After a failure it tries every further

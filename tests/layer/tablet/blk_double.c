@@ -331,6 +331,13 @@ struct base_status blk_read_record(struct blk_reader *reader, uint64_t offset, v
 {
     size_t got;
     BASE_TRY(blk_read(reader, offset, data, len, deadline, &got));
+    if (store.faults.damage_records && got == len) {
+        uint8_t *byte = (uint8_t *)data + ch_random_below(reader->client->env, len);
+        *byte ^= 1;
+        if (is_whole(base_bytes(data, len)))
+            return BASE_STATUS_OK;
+        *byte ^= 1;
+    }
     if (got == len && is_whole(base_bytes(data, len)))
         return BASE_STATUS_OK;
     return base_status_make(BASE_DATA_LOSS, "there is no whole record at %llu",
@@ -382,7 +389,8 @@ struct base_status blk_list(struct blk_client *client, const char *prefix, const
     if (base_failed(status))
         return status;
     *stats = BASE_NEW_ARRAY(arena, struct blk_stat, limit);
-    for (size_t i = lower_bound(prefix); i < store.count && *count < limit; i++) {
+    for (size_t i = lower_bound(strcmp(after, prefix) > 0 ? after : prefix);
+         i < store.count && *count < limit; i++) {
         if (strncmp(store.names[i].path, prefix, strlen(prefix)) != 0)
             break;
         if (strcmp(store.names[i].path, after) > 0)

@@ -16,7 +16,8 @@ struct blk_double_faults {
     uint32_t fail_link;  /* the link that fails, counted from now; 0: none */
     const char *slow;    /* appends to files below this prefix take so much longer; NULL: none */
     ch_time slow_by;
-    const char *full; /* what blk_space says; NULL: there is room */
+    const char *full;    /* what blk_space says; NULL: there is room */
+    bool damage_records; /* the first replica that blk_read_record asks has a wrong byte */
 };
 /* One at a time is current. */
 void blk_double_new(void);

@@ -19,7 +19,7 @@ void cell_store_free(struct cell *cell)
 
 void cell_store_trouble(struct cell *cell)
 {
-    struct blk_double_faults faults = { 100 * CH_US, 20 * CH_MS, 30, 20 };
+    struct blk_double_faults faults = { 100 * CH_US, 20 * CH_MS, 30, 20, .damage_records = true };
     static char log[64]; /* one server's, METADATA's perhaps: slower than any deadline */
     struct ch_env *env = ch_sim_tester_env(cell->sim);
     switch (ch_random_below(env, 4)) {

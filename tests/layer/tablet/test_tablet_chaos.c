@@ -374,6 +374,12 @@ static void chaos_task(void *arg)
     status =
         cell_read_all(chaos->client, true, cell_in(cell, 40 * CH_S), &arena, &again, &backwards);
     cr_assert(!base_failed(status), "backwards: %s", base_status_text(&status));
+    for (size_t i = 0; i < backwards / 2; i++) {
+        struct tab_row first = again[i];
+        again[i] = again[backwards - 1 - i];
+        again[backwards - 1 - i] = first;
+    }
+    check_rows(chaos, again, backwards);
     /* A write that was not acknowledged may still leave a slow log between two scans. */
     size_t later;
     status = cell_read_all(chaos->client, false, cell_in(cell, 40 * CH_S), &arena, &again, &later);

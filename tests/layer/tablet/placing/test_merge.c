@@ -127,3 +127,41 @@ Test(merge, a_late_write_brings_no_tablet_back)
 {
     story_run(late_write, 1, NULL, FLAGS("--balance=false"));
 }
+
+/* The compaction after a split holds the tablet's commit mutex while it waits for METADATA. */
+static CH_WAITS void stop_without_metadata(void)
+{
+    int keeper = server_of(tablets_of("")->tablets[0]), other = (keeper + 1) % SERVERS;
+    OK(move_to(0, other));
+    write_rows(0, 20);
+    OK(split_at(10));
+    write_rows(5, 15);
+    ch_sim_crash(cell->masters[0].node);
+    ch_sim_crash(cell->servers[keeper].node);
+    pass_time(20 * CH_S);
+    ch_sim_stop_begin(cell->servers[other].node);
+    pass_time(9 * CH_S);
+    cr_assert(!ch_sim_running(cell->servers[other].node));
+    cell_start(&cell->masters[0]);
+    check_rows();
+}
+
+Test(stop, takes_eight_seconds_at_most_though_a_compaction_waits_for_metadata)
+{
+    story_run(stop_without_metadata, 1, NULL, FLAGS("--balance=false"));
+}
+
+static CH_WAITS void damaged_replica(void)
+{
+    write_rows(0, 600);
+    OK(split_at(300));
+    blk_double_faults(&(struct blk_double_faults){ .damage_records = true });
+    check_rows();
+    OK(merge_at(0));
+    check_rows();
+}
+
+Test(merge, its_compactions_and_scans_read_past_a_damaged_replica)
+{
+    story_run(damaged_replica, 1, NULL, FLAGS("--balance=false"));
+}
