@@ -43,7 +43,7 @@ struct base_status tab_master_live(struct tab_master *master, ch_time deadline,
     *live = BASE_NEW_ARRAY(arena, struct tab_live, entry_count);
     for (size_t i = 0; i < entry_count; i++) {
         const char *slash = strrchr(entries[i].path, '/');
-        if (strlen(entries[i].path) <= strlen(prefix))
+        if ((size_t)(slash - entries[i].path) != strlen(prefix))
             continue;
         struct tab_live *one = &(*live)[(*count)++];
         one->alive = entries[i].locked && entries[i].value.len > 0;
@@ -56,31 +56,35 @@ struct base_status tab_master_live(struct tab_master *master, ch_time deadline,
     return BASE_STATUS_OK;
 }
 
+static int has_name(const void *name, const void *live)
+{
+    return base_bytes_cmp(*(const struct base_bytes *)name,
+                          base_bytes_str(((const struct tab_live *)live)->name));
+}
+
+static struct tab_live *lock_of(const struct tab_live *live, size_t count, struct base_bytes name)
+{
+    return count ? bsearch(&name, live, count, sizeof(*live), has_name) : NULL;
+}
+
 struct tab_live *tab_live_find(struct tab_live *live, size_t count, struct base_bytes server)
 {
-    for (size_t i = 0; i < count; i++)
-        if (live[i].alive && base_bytes_eq_str(server, live[i].server))
-            return &live[i];
-    return NULL;
+    uint64_t epoch;
+    struct tab_live *lock = lock_of(live, count, tab_server_name(server, &epoch));
+    return lock && lock->alive && lock->epoch == epoch ? lock : NULL;
 }
 
 enum tab_incarnation tab_incarnation_of(const struct tab_live *live, size_t count,
                                         struct base_bytes server)
 {
-    const uint8_t *at = server.len ? memrchr(server.data, '@', server.len) : NULL;
-    if (!at)
+    uint64_t epoch;
+    struct base_bytes name = tab_server_name(server, &epoch);
+    const struct tab_live *lock = lock_of(live, count, name);
+    if (name.len == 0)
         return TAB_DEAD; /* no server is named */
-    struct base_bytes name = base_bytes(server.data, (size_t)(at - server.data));
-    uint64_t epoch = 0;
-    for (const uint8_t *digit = at + 1; digit < server.data + server.len; digit++)
-        epoch = epoch * 10 + (uint64_t)(*digit - '0');
-    for (size_t i = 0; i < count; i++)
-        if (base_bytes_eq_str(name, live[i].name)) {
-            if (epoch > live[i].epoch)
-                return TAB_YOUNGER;
-            return epoch == live[i].epoch && live[i].alive ? TAB_ALIVE : TAB_DEAD;
-        }
-    return TAB_YOUNGER;
+    if (!lock || epoch > lock->epoch)
+        return TAB_YOUNGER;
+    return epoch == lock->epoch && lock->alive ? TAB_ALIVE : TAB_DEAD;
 }
 
 struct tab_live *tab_live_least(struct tab_live *live, size_t count)
@@ -100,6 +104,38 @@ struct base_status tab_master_call(struct tab_master *master, const char *addres
     return ch_client_call(tab_metadata_peer(master->metadata, address),
                           &strata__tablet__v1__tabletserver__service.methods[method], request,
                           &options, arena, reply);
+}
+
+struct each {
+    tab_each_fn *fn;
+    void *self;
+    size_t count, next;
+    struct base_status status;
+};
+
+static void each_fiber(void *arg)
+{
+    CH_FIBER_ENTRY();
+    struct each *each = arg;
+    while (each->next < each->count && !base_failed(each->status)) {
+        struct base_status status = each->fn(each->self, each->next++);
+        if (base_failed(each->status))
+            base_status_free(&status);
+        else
+            each->status = status;
+    }
+}
+
+struct base_status tab_master_each(const char *what, size_t count, size_t width, tab_each_fn *fn,
+                                   void *self)
+{
+    struct each each = { fn, self, count };
+    struct ch_gather gather;
+    ch_gather_init(&gather, what);
+    for (size_t i = 0; i < count && i < width; i++)
+        ch_gather_add(&gather, each_fiber, &each);
+    ch_gather_wait(&gather);
+    return each.status;
 }
 
 /* ---- life ---- */
@@ -217,7 +253,7 @@ static const struct ch_config_key keys[] = {
     CH_CONFIG_LIVE(tab_master_config, balance, "balance", CH_CONFIG_BOOL, "true",
                    "move, split and merge tablets by their load and size"),
     CH_CONFIG_LIVE(tab_master_config, balance_interval, "balance-interval", CH_CONFIG_DURATION,
-                   "2s", "between two such steps"),
+                   "2s", "between two rounds of such steps"),
     CH_CONFIG_LIVE(tab_master_config, balance_bytes, "balance-bytes", CH_CONFIG_SIZE, "1GiB",
                    "how much more one server may have than another before a tablet moves"),
     CH_CONFIG_LIVE(tab_master_config, merge_after, "merge-after", CH_CONFIG_DURATION, "600s",

@@ -82,7 +82,7 @@ void tab_master_poke(struct tab_master *master);
 void tab_master_begin_anew(struct tab_master *master);
 /* UNAVAILABLE: this master does not lead. */
 struct base_status tab_master_check(const struct tab_master *master) BASE_MUST_CHECK;
-/* The locks of all tabletservers, in `arena`. */
+/* The locks of all tabletservers, by name, in `arena`. */
 struct base_status tab_master_live(struct tab_master *master, ch_time deadline,
                                    struct base_arena *arena, struct tab_live **live,
                                    size_t *count) CH_WAITS BASE_MUST_CHECK;
@@ -98,6 +98,12 @@ struct tab_live *tab_live_least(struct tab_live *live, size_t count);
 struct base_status tab_master_call(struct tab_master *master, const char *address, int method,
                                    const void *request, ch_time deadline, struct base_arena *arena,
                                    void **reply) CH_WAITS BASE_MUST_CHECK;
+
+/* Calls fn for each index below `count`, `width` at a time. Returns the first failure, after which
+ * no call begins. */
+typedef struct base_status tab_each_fn(void *self, size_t index);
+struct base_status tab_master_each(const char *what, size_t count, size_t width, tab_each_fn *fn,
+                                   void *self) CH_WAITS BASE_MUST_CHECK;
 
 /* ---- passes: master_pass.c ---- */
 void tab_master_pass_fiber(void *master);
@@ -117,9 +123,8 @@ struct base_bytes tab_tables_name(const struct tab_tables *tables, uint64_t id);
 void tab_master_tables_changed(struct tab_master *master, bool maybe_later);
 
 /* ---- after a pass that found every tablet served; each begins its work if that is due ---- */
-void tab_master_balance(struct tab_master *master);
-void tab_master_sweep(struct tab_master *master, const struct tab_live *live,
-                      size_t count) CH_WAITS;
+void tab_master_balance(struct tab_master *master) CH_WAITS;
+void tab_master_sweep(struct tab_master *master, struct tab_live *live, size_t count) CH_WAITS;
 void tab_master_sweep_within(struct tab_master *master, ch_time ns);
 
 /* ---- master_tablets.c. ABORTED, OUT_OF_RANGE: a location was stale. ---- */
@@ -166,6 +171,7 @@ struct tab_dead { /* a dead incarnation that left a log */
     char server[TAB_SERVER_BYTES];  /* "name@epoch" */
     char sorter[TAB_ADDRESS_BYTES]; /* the live server that sorts its log; "": none now */
     bool sorted;                    /* its tablets may be assigned to others */
+    bool removed;
     struct ch_gate gate;
     struct base_arena arena; /* memory of what follows */
     char **segments;         /* all there are, once the log is ended */
@@ -173,10 +179,12 @@ struct tab_dead { /* a dead incarnation that left a log */
     Strata__Tablet__V1__SortedLog **redo; /* by tablet */
     size_t redo_count;
 };
-/* Looks for logs of dead incarnations and starts to recover each one, beside the passes. When a log
- * is sorted, a new pass is asked for. */
+/* Looks for logs of dead incarnations. */
 struct base_status tab_master_find_dead(struct tab_master *master, struct tab_live *live,
                                         size_t live_count) CH_WAITS BASE_MUST_CHECK;
+/* Starts to recover each of them, beside the passes. A sorted log asks for a new pass. */
+void tab_master_recover_dead(struct tab_master *master, const struct tab_live *live,
+                             size_t count) CH_WAITS;
 /* NULL: it left no log, or its log was removed. */
 struct tab_dead *tab_master_dead(const struct tab_master *master, struct base_bytes server);
 /* Where its sorted log holds records of a tablet (log_format.h); empty: it has none. */

@@ -1,5 +1,6 @@
-/* master_balance.c: takes the steps that placing/plan.h asks for, one at a time and beside the
- * passes. ListHotTablets shows the figures that they rest on. */
+/* master_balance.c: takes the steps that placing/plan.h asks for, in rounds and beside the passes.
+ * A round has one step, and one more for every 16 servers. No server takes part in two of them.
+ * ListHotTablets shows the figures that they rest on. */
 #include <stdlib.h>
 
 #include "chassis/log.h"
@@ -9,6 +10,7 @@
 #include "strata/tablet/v1/tablet.strata.h"
 
 enum { MEASURE_INTERVALS = 5, REST_INTERVALS = 30, HOT_PAGE = 1000 };
+enum { SERVERS_A_STEP = 16, STEPS_MAX = 32 };
 static const float HOT = 0.01f;
 
 struct task { /* a plan that outlives the atlas */
@@ -19,6 +21,12 @@ struct task { /* a plan that outlives the atlas */
     bool by_load;
     struct base_bytes table_name;
     struct tab_location tablet, other; /* other: the next tablet, or only the server to move to */
+};
+
+struct round {
+    struct tab_master *master;
+    struct task tasks[STEPS_MAX];
+    size_t count;
 };
 
 static struct tab_location location_of(const struct tab_host *host, const struct tab_seen *seen,
@@ -58,20 +66,12 @@ static struct ch_counter *counter_of(struct ch_env *env, enum tab_step step)
     return ch_counter(env, "strata_tabletmaster_merges_total", "", "Merges of cold tablets");
 }
 
-static void task_free(struct task *task)
+static CH_WAITS struct base_status do_task(void *tasks, size_t index)
 {
-    task->master->balancing = false;
-    base_arena_free(&task->arena);
-    free(task);
-}
-
-static void task_fiber(void *arg)
-{
-    CH_FIBER_ENTRY();
     static const char *const steps[] = {
         [TAB_MOVE] = "move", [TAB_SPLIT] = "split", [TAB_MERGE] = "merge"
     };
-    struct task *task = arg;
+    struct task *task = (struct task *)tasks + index;
     struct tab_master *master = task->master;
     ch_time interval = master->config->balance_interval;
     struct base_status status = take_step(task);
@@ -84,8 +84,25 @@ static void task_fiber(void *arg)
                    ch_in(master->env, REST_INTERVALS * interval));
     if (task->by_load)
         master->measured = ch_in(master->env, MEASURE_INTERVALS * interval);
-    ch_sleep_until(master->env, ch_in(master->env, interval));
-    task_free(task);
+    return BASE_STATUS_OK;
+}
+
+static void round_free(struct round *round)
+{
+    round->master->balancing = false;
+    for (size_t i = 0; i < round->count; i++)
+        base_arena_free(&round->tasks[i].arena);
+    free(round);
+}
+
+static void round_fiber(void *arg)
+{
+    CH_FIBER_ENTRY();
+    struct round *round = arg;
+    struct tab_master *master = round->master;
+    base_status_drop(tab_master_each("step", round->count, STEPS_MAX, do_task, round->tasks));
+    ch_sleep_until(master->env, ch_in(master->env, master->config->balance_interval));
+    round_free(round);
     tab_master_poke(master);
 }
 
@@ -109,26 +126,43 @@ static struct tab_plan plan_next(struct tab_master *master)
     return plan;
 }
 
-void tab_master_balance(struct tab_master *master)
+/* False: there is nothing more to do. */
+static bool add_task(struct round *round)
 {
-    if (!master->config->balance || master->balancing)
-        return;
+    struct tab_master *master = round->master;
     struct tab_plan plan = plan_next(master);
     if (plan.step == TAB_STAY)
-        return;
-    struct task *task = malloc(sizeof(*task));
-    BASE_ASSERT(task);
+        return false;
+    struct task *task = &round->tasks[round->count++];
     *task = (struct task){ master, .step = plan.step, .why = plan.why, .by_load = plan.by_load };
     task->table_name =
         base_bytes_dup(&task->arena, tab_tables_name(&master->tables, plan.tablet->report.table));
     task->tablet = location_of(plan.tablet->host, plan.tablet, &task->arena);
-    if (plan.step == TAB_MOVE)
-        task->other = location_of(plan.to, plan.tablet, &task->arena);
-    if (plan.step == TAB_MERGE)
-        task->other = location_of(plan.next->host, plan.next, &task->arena);
+    plan.tablet->host->engaged = true;
+    if (plan.step != TAB_SPLIT) {
+        struct tab_host *other = plan.next ? plan.next->host : plan.to;
+        task->other = location_of(other, plan.next ? plan.next : plan.tablet, &task->arena);
+        other->engaged = true;
+    }
+    return true;
+}
+
+void tab_master_balance(struct tab_master *master)
+{
+    if (!master->config->balance || master->balancing)
+        return;
+    struct round *round = calloc(1, sizeof(*round));
+    BASE_ASSERT(round);
+    round->master = master;
     master->balancing = true;
-    if (base_status_drop(ch_gate_spawn(&master->gate, "balance", task_fiber, task)) != BASE_OK)
-        task_free(task);
+    for (struct tab_host *host = master->atlas.hosts; host; host = host->next)
+        host->engaged = false;
+    while (round->count < STEPS_MAX && round->count <= master->atlas.host_count / SERVERS_A_STEP &&
+           add_task(round))
+        ch_yield_if_long();
+    if (round->count == 0 ||
+        base_status_drop(ch_gate_spawn(&master->gate, "balance", round_fiber, round)) != BASE_OK)
+        round_free(round);
 }
 
 /* ---- ListHotTablets ---- */
@@ -151,6 +185,25 @@ static hot_tablet *hot_new(struct tab_admin *admin, struct base_bytes cluster,
     hot->end_time = tab_admin_now(admin);
     hot->node_cpu_usage_percent = 100 * report->load;
     return hot;
+}
+
+/* Goes by the hosts, because the atlas has no order while reports come in. */
+static void find_hot(struct tab_admin *admin, struct base_bytes cluster, struct base_bytes prefix,
+                     Google__Bigtable__Admin__V2__ListHotTabletsResponse *list)
+{
+    const struct tab_master *master = admin->master;
+    size_t count = 0;
+    for (const struct tab_host *host = master->atlas.hosts; host; host = host->next)
+        count += host->count;
+    list->hot_tablets = BASE_NEW_ARRAY(admin->arena, hot_tablet *, count);
+    for (const struct tab_host *host = master->atlas.hosts; host; host = host->next) {
+        for (size_t i = 0; i < host->count; i++) {
+            const Strata__Tablet__V1__TabletReport *report = &host->tablets[i]->report;
+            struct base_bytes table = tab_tables_name(&master->tables, report->table);
+            if (report->serving && report->load >= HOT && base_bytes_starts_with(table, prefix))
+                list->hot_tablets[list->n_hot_tablets++] = hot_new(admin, cluster, table, report);
+        }
+    }
 }
 
 static int hottest_first(const void *a, const void *b)
@@ -183,7 +236,6 @@ static struct base_status cut_page(
 struct base_status tab_list_hot_tablets(struct tab_admin *admin, const void *message, void **reply)
 {
     const Google__Bigtable__Admin__V2__ListHotTabletsRequest *request = message;
-    const struct tab_atlas *atlas = &admin->master->atlas;
     struct base_bytes cluster = ch_bytes_of(request->parent);
     const uint8_t *end = cluster.len ? memmem(cluster.data, cluster.len, "/clusters/", 10) : NULL;
     if (!end || cluster.len > 2 * TAB_PARENT_MAX)
@@ -199,15 +251,7 @@ struct base_status tab_list_hot_tablets(struct tab_admin *admin, const void *mes
     if ((request->start_time && request->start_time->seconds > now_s) ||
         (request->end_time && request->end_time->seconds < now_s - 2 * TAB_PASS_S))
         return BASE_STATUS_OK; /* no history is kept */
-    list->hot_tablets = BASE_NEW_ARRAY(admin->arena, hot_tablet *, atlas->count);
-    for (size_t i = 0; i < atlas->count; i++) {
-        const Strata__Tablet__V1__TabletReport *report = &atlas->tablets[i]->report;
-        if (report->load < HOT)
-            continue;
-        struct base_bytes table = tab_tables_name(&admin->master->tables, report->table);
-        if (base_bytes_starts_with(table, prefix))
-            list->hot_tablets[list->n_hot_tablets++] = hot_new(admin, cluster, table, report);
-    }
+    find_hot(admin, cluster, prefix, list);
     qsort(list->hot_tablets, list->n_hot_tablets, sizeof(*list->hot_tablets), hottest_first);
     return cut_page(request, list, admin->arena);
 }

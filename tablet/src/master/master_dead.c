@@ -23,6 +23,7 @@ enum {
     STEP_TIMEOUT_S = 10,
     SORT_TIMEOUT_S = 600, /* ends earlier if the sorting server dies */
     SEALS_AT_ONCE = 8,
+    REMOVALS_AT_ONCE = 32,
     SWEEP_S = 300,         /* for the files that it was writing */
     MADE_MEANWHILE_MAX = 4 /* segments that the server can create while its log is being ended */
 };
@@ -83,48 +84,41 @@ static CH_WAITS struct base_status list_all(struct tab_master *master, const cha
 static CH_WAITS struct base_status fence_of(struct tab_dead *dead, uint64_t *fence)
 {
     struct tab_master *master = dead->master;
-    struct tab_live *live;
-    size_t count;
+    struct ch_name_entry lock;
     char path[256];
     int name_len = (int)(strrchr(dead->server, '@') - dead->server);
-    struct base_status status = tab_master_live(master, step(master), &dead->arena, &live, &count);
-    for (size_t i = 0; i < count && !base_failed(status); i++)
-        if (live[i].alive && (int)strlen(live[i].name) == name_len &&
-            strncmp(live[i].name, dead->server, (size_t)name_len) == 0) {
-            *fence = live[i].epoch;
-            return BASE_STATUS_OK;
-        }
     snprintf(path, sizeof(path), "/%s/locks/tabletserver/%.*s", master->cell, name_len,
              dead->server);
+    struct base_status status =
+        ch_name_get(master->naming, path, step(master), &dead->arena, &lock);
+    if (!base_failed(status) && lock.locked) {
+        *fence = lock.epoch;
+        return BASE_STATUS_OK;
+    }
+    if (status.code == BASE_NOT_FOUND)
+        base_status_free(&status);
     if (!base_failed(status))
         status = ch_lock_break(master->naming, path, false, step(master), fence);
     return base_failed(status) ? base_status_wrap(status, "break the server's lock") : status;
 }
 
-struct sealing { /* segments that several fibers seal; each takes the next one */
+struct sealing {
     struct tab_master *master;
     const struct blk_stat *segments;
-    size_t count, next;
+    size_t count;
     uint64_t fence;
-    struct base_status status; /* of the first that failed */
 };
 
-static void seal_fiber(void *arg)
+static CH_WAITS struct base_status seal(void *self, size_t index)
 {
-    CH_FIBER_ENTRY();
-    struct sealing *sealing = arg;
-    while (sealing->next < sealing->count && !base_failed(sealing->status)) {
-        const struct blk_stat *segment = &sealing->segments[sealing->next++];
-        uint64_t length;
-        if (segment->sealed)
-            continue;
-        struct base_status status = blk_seal(sealing->master->blk, segment->path, sealing->fence,
-                                             step(sealing->master), &length);
-        if (base_failed(status) && !base_failed(sealing->status))
-            sealing->status = base_status_wrap(status, "seal %s", segment->path);
-        else
-            base_status_free(&status);
-    }
+    struct sealing *sealing = self;
+    const struct blk_stat *segment = &sealing->segments[index];
+    uint64_t length;
+    if (segment->sealed)
+        return BASE_STATUS_OK;
+    return base_status_wrap(blk_seal(sealing->master->blk, segment->path, sealing->fence,
+                                     step(sealing->master), &length),
+                            "seal %s", segment->path);
 }
 
 /* Creates the segment that the server would create next, and seals it. *ours: it did not exist
@@ -164,12 +158,7 @@ static CH_WAITS struct base_status end_log(struct tab_dead *dead)
         return status;
     sealing.segments = segments;
     sealing.count = count;
-    struct ch_gather gather;
-    ch_gather_init(&gather, "seal");
-    for (size_t i = 0; i < count && i < SEALS_AT_ONCE; i++)
-        ch_gather_add(&gather, seal_fiber, &sealing);
-    ch_gather_wait(&gather);
-    status = sealing.status;
+    status = tab_master_each("seal", count, SEALS_AT_ONCE, seal, &sealing);
     char **all = BASE_NEW_ARRAY(&dead->arena, char *, count + MADE_MEANWHILE_MAX);
     for (size_t i = 0; i < count; i++)
         all[i] = segments[i].path;
@@ -338,22 +327,41 @@ struct base_status tab_master_find_dead(struct tab_master *master, struct tab_li
         tab_master_sweep_within(master, SWEEP_S * CH_S);
     }
     base_arena_free(&arena);
-    for (struct tab_dead *dead = master->dead; dead && !base_failed(status); dead = dead->next)
-        recover(dead, live, live_count);
     return status;
+}
+
+void tab_master_recover_dead(struct tab_master *master, const struct tab_live *live, size_t count)
+{
+    for (struct tab_dead *dead = master->dead; dead; dead = dead->next) {
+        recover(dead, live, count);
+        ch_yield_if_long();
+    }
+}
+
+static CH_WAITS struct base_status remove_log(void *first, size_t index)
+{
+    struct tab_dead *dead = first;
+    while (index--)
+        dead = dead->next;
+    dead->removed = dead->sorted;
+    for (size_t i = 0; i < dead->segment_count && dead->removed; i++) { /* oldest first */
+        enum base_code code =
+            base_status_drop(blk_delete(dead->master->blk, dead->segments[i], step(dead->master)));
+        dead->removed = code == BASE_OK || code == BASE_NOT_FOUND;
+    }
+    return BASE_STATUS_OK;
 }
 
 void tab_master_remove_logs(struct tab_master *master)
 {
+    size_t count = 0;
+    for (const struct tab_dead *dead = master->dead; dead; dead = dead->next)
+        count++;
+    base_status_drop(
+        tab_master_each("remove logs", count, REMOVALS_AT_ONCE, remove_log, master->dead));
     for (struct tab_dead **link = &master->dead; *link;) {
         struct tab_dead *dead = *link;
-        bool all = dead->sorted;
-        for (size_t i = 0; i < dead->segment_count && all; i++) { /* oldest first */
-            enum base_code code =
-                base_status_drop(blk_delete(master->blk, dead->segments[i], step(master)));
-            all = code == BASE_OK || code == BASE_NOT_FOUND;
-        }
-        if (!all) {
+        if (!dead->removed) {
             link = &dead->next;
             continue;
         }

@@ -11,6 +11,7 @@
  * A pass runs when something changed, after a failure, and every TAB_PASS_S seconds. */
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/param.h>
 
 #include "chassis/log.h"
 #include "chassis/trouble.h"
@@ -21,21 +22,27 @@ enum {
     STEP_TIMEOUT_S = 10,
     LOAD_TIMEOUT_S = 60,
     MOVE_MS = 1000,
-    SIDE_BY_SIDE = 48,
-    LOOK_UP_MS = 200, /* how often to check that METADATA is still served */
+    SIDE_BY_SIDE = 48, /* loads, or one for each server that gets a tablet */
+    SIDE_BY_SIDE_MAX = 512,
+    GAPS_AT_ONCE = 32,
+    GAP_ROWS = 64,     /* of one read */
+    BATCH_ROWS = 4096, /* about so many records are in memory at a time */
+    /* A pass calls every server. So the master of a large cell rests longer, for each of them: */
+    REST_US = 200,     /* always */
+    UNASKED_US = 1000, /* unless something has changed */
+    LOOK_UP_MS = 200,  /* how often to check that METADATA is still served */
     TROUBLE_S = 10
 };
 #define TROUBLE "tablets"
 
 struct pass {
     struct tab_master *master;
-    struct base_arena arena;
+    struct base_arena arena, batch; /* batch: of the records being worked on */
     struct tab_live *live;
     size_t live_count;
-    size_t wrong;                           /* things found wrong */
-    size_t failed;                          /* of these, not put right */
-    Strata__Tablet__V1__TabletMeta **upper; /* METADATA's tablets, the root's first */
-    size_t upper_count, upper_cap;
+    size_t wrong;          /* things found wrong */
+    size_t failed;         /* of these, not put right */
+    struct base_buf upper; /* an array: the servers of the levels that are done */
 };
 
 struct job { /* one tablet to put right, on a fiber */
@@ -52,7 +59,6 @@ struct jobs { /* shared by several fibers; each takes the next one */
     struct pass *pass;
     struct job *list;
     size_t count, next, done;
-    size_t upper_count; /* of pass->upper: the levels above these tablets */
     struct ch_gather gather;
     struct ch_cond all_done;
 };
@@ -96,24 +102,18 @@ static void watch_upper(void *arg)
     struct jobs *jobs = arg;
     struct pass *pass = jobs->pass;
     struct ch_env *env = pass->master->env;
+    const struct base_bytes *upper = (const void *)pass->upper.data;
     while (jobs->done < jobs->count &&
            ch_cond_wait(&jobs->all_done, ch_in(env, LOOK_UP_MS * CH_MS)) != CH_CANCELLED)
-        for (size_t i = 0; i < jobs->upper_count; i++)
-            if (tab_metadata_is_dead(pass->master->metadata, ch_bytes_of(pass->upper[i]->server)))
+        for (size_t i = 0; i < pass->upper.len / sizeof(*upper); i++)
+            if (tab_metadata_is_dead(pass->master->metadata, upper[i]))
                 ch_gate_cancel(&jobs->gather.gate);
 }
 
-static void add_upper(struct pass *pass, Strata__Tablet__V1__TabletMeta *meta)
+static void add_upper(struct pass *pass, const Strata__Tablet__V1__TabletMeta *meta)
 {
-    if (pass->upper_count == pass->upper_cap) {
-        pass->upper_cap = pass->upper_cap ? pass->upper_cap * 2 : 16;
-        Strata__Tablet__V1__TabletMeta **more =
-            BASE_NEW_ARRAY(&pass->arena, Strata__Tablet__V1__TabletMeta *, pass->upper_cap);
-        if (pass->upper_count)
-            memcpy(more, pass->upper, pass->upper_count * sizeof(*more));
-        pass->upper = more;
-    }
-    pass->upper[pass->upper_count++] = meta;
+    struct base_bytes server = base_bytes_dup(&pass->arena, ch_bytes_of(meta->server));
+    base_buf_put(&pass->upper, &server, sizeof(server));
 }
 
 /* ---- one tablet ---- */
@@ -124,10 +124,10 @@ static void add_redo(struct pass *pass, Strata__Tablet__V1__TabletMeta *meta,
     struct base_bytes redo = dead ? tab_dead_redo(dead, meta->id) : BASE_BYTES_EMPTY;
     if (redo.len == 0)
         return;
-    ProtobufCBinaryData *list = BASE_NEW_ARRAY(&pass->arena, ProtobufCBinaryData, meta->n_redo + 1);
+    ProtobufCBinaryData *list = BASE_NEW_ARRAY(&pass->batch, ProtobufCBinaryData, meta->n_redo + 1);
     if (meta->n_redo)
         memcpy(list, meta->redo, meta->n_redo * sizeof(*list));
-    list[meta->n_redo++] = ch_data_of(base_bytes_dup(&pass->arena, redo));
+    list[meta->n_redo++] = ch_data_of(base_bytes_dup(&pass->batch, redo));
     meta->redo = list;
 }
 
@@ -247,33 +247,40 @@ static CH_WAITS struct base_status bootstrap_metadata(struct pass *pass)
     return status;
 }
 
+static size_t loads_at_once(const struct pass *pass)
+{
+    size_t takers = 0;
+    for (const struct tab_live *live = pass->live; live < pass->live + pass->live_count; live++)
+        takers += live->reported && live->assigned > live->host->count;
+    return MIN(MAX(takers, SIDE_BY_SIDE), SIDE_BY_SIDE_MAX);
+}
+
 static CH_WAITS struct base_status pass_rows(struct pass *pass, struct tab_meta_row *rows,
                                              size_t count)
 {
-    struct job *jobs = BASE_NEW_ARRAY(&pass->arena, struct job, count);
-    size_t job_count = 0, upper_count = pass->upper_count;
+    struct job *jobs = BASE_NEW_ARRAY(&pass->batch, struct job, count);
+    Strata__Tablet__V1__TabletMeta **metas =
+        BASE_NEW_ARRAY(&pass->batch, Strata__Tablet__V1__TabletMeta *, count);
+    size_t job_count = 0;
     for (size_t i = 0; i < count; i++) {
-        Strata__Tablet__V1__TabletMeta *meta;
-        BASE_TRY(tab_meta_decode(rows[i].value, &pass->arena, &meta));
-        if (meta->table == TAB_TABLE_METADATA)
-            add_upper(pass, meta);
+        BASE_TRY(tab_meta_decode(rows[i].value, &pass->batch, &metas[i]));
         jobs[job_count].row = &rows[i];
         jobs[job_count].table_name =
-            base_bytes_cstr(&pass->arena, tab_tables_name(&pass->master->tables, meta->table));
-        if (judge(pass, meta, &jobs[job_count]))
+            base_bytes_cstr(&pass->batch, tab_tables_name(&pass->master->tables, metas[i]->table));
+        if (judge(pass, metas[i], &jobs[job_count]))
             job_count++;
         ch_yield_if_long();
     }
-    struct jobs all = {
-        .pass = pass, .list = jobs, .count = job_count, .upper_count = upper_count
-    };
+    struct jobs all = { .pass = pass, .list = jobs, .count = job_count };
     ch_cond_init(&all.all_done);
     ch_gather_init(&all.gather, "tablets");
-    for (size_t i = 0; i < job_count && i < SIDE_BY_SIDE; i++)
+    for (size_t i = 0, most = loads_at_once(pass); i < job_count && i < most; i++)
         ch_gather_add(&all.gather, job_fiber, &all);
     if (job_count)
         ch_gather_add(&all.gather, watch_upper, &all);
     ch_gather_wait(&all.gather);
+    for (size_t i = 0; i < count && metas[i]->table == TAB_TABLE_METADATA; i++)
+        add_upper(pass, metas[i]);
     return all.done == all.count
                ? BASE_STATUS_OK
                : base_status_make(BASE_UNAVAILABLE,
@@ -318,26 +325,52 @@ static CH_WAITS void complete_tables(struct pass *pass)
     }
 }
 
-/* Adds the rows of the tablets that end in the gap to the array `all`. */
-static CH_WAITS struct base_status read_gap(struct pass *pass, const struct tab_gap *gap,
-                                            struct base_buf *all)
+struct reading {
+    struct pass *pass;
+    struct tab_gap *gaps; /* still to be read */
+    struct tab_meta_row *rows;
+    size_t count;
+};
+
+/* Adds the first rows of the tablets that end in the gap. The rest goes back to the list. */
+static CH_WAITS struct base_status read_gap(struct reading *reading, struct tab_gap *gap)
 {
+    struct pass *pass = reading->pass;
     struct base_buf start = { 0 }, end = { 0 };
+    Strata__Tablet__V1__TabletMeta *last;
     struct tab_meta_row *rows;
     size_t count;
     tab_meta_seek_key(&start, gap->table, gap->start);
     tab_meta_key(&end, gap->table, gap->end);
     base_buf_put_u8(&end, 0);
     struct base_status status =
-        tab_metadata_scan(pass->master->metadata, base_buf_bytes(&start), base_buf_bytes(&end), 0,
-                          step(pass->master), &pass->arena, &rows, &count);
-    if (count)
-        base_buf_put_bytes(all, base_bytes(rows, count * sizeof(*rows)));
-    else /* perhaps the table is gone */
-        tab_master_tables_changed(pass->master, false);
+        tab_metadata_scan(pass->master->metadata, base_buf_bytes(&start), base_buf_bytes(&end),
+                          GAP_ROWS, step(pass->master), &pass->batch, &rows, &count);
     base_buf_free(&start);
     base_buf_free(&end);
-    return status;
+    for (size_t i = 0; i < count && i < GAP_ROWS; i++)
+        reading->rows[reading->count++] = rows[i];
+    if (count == 0) /* perhaps the table is gone */
+        tab_master_tables_changed(pass->master, false);
+    if (base_failed(status) || count < GAP_ROWS)
+        return status;
+    BASE_TRY(tab_meta_decode(rows[GAP_ROWS - 1].value, &pass->batch, &last));
+    gap->start = base_bytes_dup(&pass->arena, ch_bytes_of(last->end));
+    if (!base_bytes_eq(gap->start, gap->end)) {
+        gap->next = reading->gaps;
+        reading->gaps = gap;
+    }
+    return BASE_STATUS_OK;
+}
+
+static CH_WAITS struct base_status fill_batch(void *self, size_t reader)
+{
+    struct reading *reading = self;
+    for (struct tab_gap *gap; (gap = reading->gaps) && reading->count < BATCH_ROWS;) {
+        reading->gaps = gap->next;
+        BASE_TRY(read_gap(reading, gap));
+    }
+    return BASE_STATUS_OK;
 }
 
 static struct tab_gap *users_gaps(struct pass *pass)
@@ -351,17 +384,20 @@ static struct tab_gap *users_gaps(struct pass *pass)
 
 static CH_WAITS struct base_status pass_gaps(struct pass *pass)
 {
-    struct base_buf rows = { 0 };
-    struct base_status status = BASE_STATUS_OK;
-    for (const struct tab_gap *gap = users_gaps(pass); gap && !base_failed(status);
-         gap = gap->next) {
+    struct reading reading = { pass, users_gaps(pass) };
+    while (reading.gaps) {
+        size_t readers = 0;
+        for (struct tab_gap *gap = reading.gaps; gap && readers < GAPS_AT_ONCE; gap = gap->next)
+            readers++;
         pass->wrong++;
-        status = read_gap(pass, gap, &rows);
+        base_arena_reset(&pass->batch);
+        reading.count = 0;
+        reading.rows = base_arena_alloc(&pass->batch,
+                                        (BATCH_ROWS + readers * GAP_ROWS) * sizeof(*reading.rows));
+        BASE_TRY(tab_master_each("gaps", readers, readers, fill_batch, &reading));
+        BASE_TRY(pass_rows(pass, reading.rows, reading.count));
     }
-    if (!base_failed(status))
-        status = pass_rows(pass, (void *)rows.data, rows.len / sizeof(struct tab_meta_row));
-    base_buf_free(&rows);
-    return status;
+    return BASE_STATUS_OK;
 }
 
 static bool is_stray(const struct tab_master *master, const struct tab_seen *tablet)
@@ -468,6 +504,8 @@ static CH_WAITS bool one_pass(struct tab_master *master)
         tab_master_sweep(master, pass.live, pass.live_count);
     tell(master, pass.failed, &status);
     base_status_free(&status);
+    base_buf_free(&pass.upper);
+    base_arena_free(&pass.batch);
     base_arena_free(&pass.arena);
     return clean;
 }
@@ -511,7 +549,10 @@ void tab_master_pass_fiber(void *arg)
     while (!master->stopping && !ch_cancelled()) {
         master->dirty = false;
         bool clean = attempt_pass(master);
-        ch_time until = ch_in(master->env, clean ? TAB_PASS_S * CH_S : AGAIN_MS * CH_MS);
+        ch_time servers = (ch_time)master->atlas.host_count;
+        ch_time again = MAX(AGAIN_MS * CH_MS, servers * UNASKED_US * CH_US);
+        ch_time until = ch_in(master->env, clean ? TAB_PASS_S * CH_S : again);
+        ch_sleep_until(master->env, ch_in(master->env, servers * REST_US * CH_US));
         while (!master->dirty && ch_cond_wait(&master->wake, until) == CH_OK)
             ;
         if (!clean) /* limits the passes a second, whatever changes */

@@ -14,6 +14,8 @@
 
 typedef Strata__Tablet__V1__TableMeta table_meta;
 
+enum { TOLD_AT_ONCE = 64, MADE_AT_ONCE = 16 };
+
 /* ---- reading the tables ---- */
 
 static struct base_status decode_table(struct base_bytes value, struct base_arena *arena,
@@ -150,28 +152,41 @@ struct base_status tab_master_change_table(struct tab_master *master, struct bas
     }
 }
 
+struct telling {
+    struct tab_master *master;
+    table_meta *table;
+    struct base_arena *arena;
+    struct tab_live *live;
+    bool missed; /* a server did not confirm */
+};
+
+static CH_WAITS struct base_status tell(void *self, size_t index)
+{
+    struct telling *telling = self;
+    Strata__Tablet__V1__SetSchemaRequest request = STRATA__TABLET__V1__SET_SCHEMA_REQUEST__INIT;
+    void *reply;
+    request.table = telling->table;
+    if (telling->live[index].alive &&
+        base_status_drop(tab_master_call(telling->master, telling->live[index].address,
+                                         STRATA__TABLET__V1__TABLETSERVER__SET_SCHEMA, &request,
+                                         ch_in(telling->master->env, 2 * CH_S), telling->arena,
+                                         &reply)) != BASE_OK)
+        telling->missed = true;
+    return BASE_STATUS_OK;
+}
+
 struct base_status tab_master_tell_servers(struct tab_master *master, table_meta *table,
                                            ch_time deadline)
 {
     struct base_arena arena = { 0 };
     struct base_status status;
     for (;;) {
-        struct tab_live *live;
+        struct telling telling = { master, table, &arena };
         size_t count;
-        bool all = true;
-        status = tab_master_live(master, deadline, &arena, &live, &count);
-        for (size_t i = 0; i < count && !base_failed(status); i++) {
-            Strata__Tablet__V1__SetSchemaRequest request =
-                STRATA__TABLET__V1__SET_SCHEMA_REQUEST__INIT;
-            void *reply;
-            request.table = table;
-            if (live[i].alive &&
-                base_status_drop(tab_master_call(
-                    master, live[i].address, STRATA__TABLET__V1__TABLETSERVER__SET_SCHEMA, &request,
-                    ch_in(master->env, 2 * CH_S), &arena, &reply)) != BASE_OK)
-                all = false;
-        }
-        if (base_failed(status) || all)
+        status = tab_master_live(master, deadline, &arena, &telling.live, &count);
+        if (!base_failed(status))
+            status = tab_master_each("new schema", count, TOLD_AT_ONCE, tell, &telling);
+        if (base_failed(status) || !telling.missed)
             break;
         if (ch_in(master->env, 100 * CH_MS) >= deadline ||
             ch_sleep_until(master->env, ch_in(master->env, 100 * CH_MS)) != CH_TIMEOUT) {
@@ -221,27 +236,27 @@ struct make_job {
     struct tab_live *to;
     const char *name;
     ch_time deadline;
-    struct base_status status;
 };
 
-static void make_fiber(void *arg)
+static CH_WAITS struct base_status make_tablet(void *jobs, size_t index)
 {
-    CH_FIBER_ENTRY();
-    struct make_job *job = arg;
+    struct make_job *job = (struct make_job *)jobs + index;
     struct base_buf key = { 0 }, value = { 0 };
     job->meta.server = ch_data_str(job->to->server);
     job->meta.address = ch_data_str(job->to->address);
     tab_meta_key(&key, job->meta.table, ch_bytes_of(job->meta.end));
     ch_proto_encode(&job->meta.base, &value);
     struct tab_meta_row row = { .key = base_buf_bytes(&key), .value = base_buf_bytes(&value) };
-    job->status = tab_metadata_write(job->master->metadata, &row, true, job->deadline);
-    if (job->status.code == BASE_FAILED_PRECONDITION) /* an earlier attempt made it */
-        base_status_free(&job->status);
-    else if (!base_failed(job->status))
-        job->status =
+    struct base_status status =
+        tab_metadata_write(job->master->metadata, &row, true, job->deadline);
+    if (status.code == BASE_FAILED_PRECONDITION) /* an earlier attempt made it */
+        base_status_free(&status);
+    else if (!base_failed(status))
+        status =
             tab_master_load(job->master, &job->meta, job->name, job->to->address, job->deadline);
     base_buf_free(&key);
     base_buf_free(&value);
+    return status;
 }
 
 /* The rows of all tablets are there, so the table is complete, whichever servers have them. */
@@ -259,7 +274,6 @@ struct base_status tab_master_put_tablets(struct tab_master *master, const table
                                           Strata__Tablet__V1__TabletMeta *const *tablets,
                                           size_t count, ch_time deadline)
 {
-    enum { SIDE_BY_SIDE = 16 };
     struct base_arena arena = { 0 };
     struct tab_live *live;
     size_t live_count;
@@ -285,19 +299,8 @@ struct base_status tab_master_put_tablets(struct tab_master *master, const table
         job->meta.id = ch_random(master->env) | 1;
         job->meta.table = table->id;
     }
-    for (size_t at = 0; at < count && !base_failed(status); at += SIDE_BY_SIDE) {
-        struct ch_gather gather;
-        ch_gather_init(&gather, "make tablets");
-        for (size_t i = at; i < count && i < at + SIDE_BY_SIDE; i++)
-            ch_gather_add(&gather, make_fiber, &jobs[i]);
-        ch_gather_wait(&gather);
-        for (size_t i = at; i < count && i < at + SIDE_BY_SIDE; i++) {
-            if (base_failed(status))
-                base_status_free(&jobs[i].status);
-            else
-                status = jobs[i].status;
-        }
-    }
+    if (!base_failed(status))
+        status = tab_master_each("make tablets", count, MADE_AT_ONCE, make_tablet, jobs);
     base_arena_free(&arena);
     return status;
 }

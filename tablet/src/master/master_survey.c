@@ -4,49 +4,64 @@
 #include "master.h"
 #include "strata/tablet/v1/tablet.strata.h"
 
-enum { REPORT_TIMEOUT_MS = 500 };
+enum { REPORT_TIMEOUT_MS = 500, REPORTS_AT_ONCE = 128 };
 
 typedef Strata__Tablet__V1__TableMeta table_meta;
 
 /* ---- servers ---- */
 
-struct question {
+typedef Strata__Tablet__V1__ReportReply report_reply;
+
+struct survey {
     struct tab_master *master;
     struct tab_live *live;
     struct base_arena arena;
-    Strata__Tablet__V1__ReportReply *reply;
+    report_reply **doors; /* of each report only `passed`, which needs the whole atlas */
 };
 
-static void ask_fiber(void *arg)
+static void take_answer(struct survey *survey, size_t index, const report_reply *reply)
 {
-    CH_FIBER_ENTRY();
-    struct question *question = arg;
-    struct tab_live *live = question->live;
+    struct tab_master *master = survey->master;
+    struct tab_live *live = &survey->live[index];
+    report_reply door = STRATA__TABLET__V1__REPORT_REPLY__INIT;
+    tab_atlas_learn(&master->atlas, live->host, reply, ch_now(master->env));
+    ch_count(ch_counter(master->env, "strata_tabletmaster_report_bytes_total", "",
+                        "Of the tabletservers' reports"),
+             protobuf_c_message_get_packed_size(&reply->base));
+    live->reported = true;
+    live->retiring = reply->retiring;
+    live->settled_files = reply->settled_files;
+    live->assigned = live->host->count;
+    door.passed = reply->passed;
+    door.n_passed = reply->n_passed;
+    survey->doors[index] = (report_reply *)ch_proto_copy(&door.base, &survey->arena);
+}
+
+static CH_WAITS struct base_status ask(void *self, size_t index)
+{
+    struct survey *survey = self;
+    struct tab_master *master = survey->master;
+    struct tab_live *live = &survey->live[index];
     Strata__Tablet__V1__ReportRequest request = STRATA__TABLET__V1__REPORT_REQUEST__INIT;
-    if (!question->master->doubt)
-        question->master->doubt = ch_random(question->master->env);
-    request.doubt = question->master->doubt;
+    struct base_arena arena = { 0 };
+    report_reply *reply;
+    if (!live->alive)
+        return BASE_STATUS_OK;
+    if (!live->host)
+        live->host = tab_atlas_host(&master->atlas, live->server, live->address);
+    if (!master->doubt)
+        master->doubt = ch_random(master->env);
+    request.doubt = master->doubt;
     request.follows = true;
     request.since = live->host->number;
     struct base_status status =
-        tab_master_call(question->master, live->address, STRATA__TABLET__V1__TABLETSERVER__REPORT,
-                        &request, ch_in(question->master->env, REPORT_TIMEOUT_MS * CH_MS),
-                        &question->arena, (void **)&question->reply);
-    live->reported = base_status_drop(status) == BASE_OK &&
-                     base_bytes_eq_str(ch_bytes_of(question->reply->server), live->server);
-}
-
-static void take_answer(const struct question *question)
-{
-    struct tab_master *master = question->master;
-    struct tab_live *live = question->live;
-    tab_atlas_learn(&master->atlas, live->host, question->reply, ch_now(master->env));
-    ch_count(ch_counter(master->env, "strata_tabletmaster_report_bytes_total", "",
-                        "Of the tabletservers' reports"),
-             protobuf_c_message_get_packed_size(&question->reply->base));
-    live->retiring = question->reply->retiring;
-    live->settled_files = question->reply->settled_files;
-    live->assigned = live->host->count;
+        tab_master_call(master, live->address, STRATA__TABLET__V1__TABLETSERVER__REPORT, &request,
+                        ch_in(master->env, REPORT_TIMEOUT_MS * CH_MS), &arena, (void **)&reply);
+    if (base_status_drop(status) == BASE_OK &&
+        base_bytes_eq_str(ch_bytes_of(reply->server), live->server))
+        take_answer(survey, index, reply);
+    base_arena_free(&arena);
+    return BASE_STATUS_OK;
 }
 
 /* Only a change of the locks can bring a new dead log. */
@@ -57,12 +72,13 @@ static CH_WAITS struct base_status look_for_dead(struct tab_master *master, stru
     struct base_status status = BASE_STATUS_OK;
     for (size_t i = 0; i < count; i++)
         base_buf_printf(&locks, "%s %d ", live[i].server, live[i].alive);
-    if (master->dead || !base_bytes_eq(base_buf_bytes(&locks), base_buf_bytes(&master->locks)))
+    if (!base_bytes_eq(base_buf_bytes(&locks), base_buf_bytes(&master->locks)))
         status = tab_master_find_dead(master, live, count);
     if (base_failed(status))
         base_buf_clear(&locks);
     base_buf_free(&master->locks);
     master->locks = locks;
+    tab_master_recover_dead(master, live, count);
     return status;
 }
 
@@ -87,30 +103,23 @@ static size_t mark_hosts(struct tab_master *master, struct tab_live *live, size_
 struct base_status tab_master_survey(struct tab_master *master, struct tab_live *live, size_t count,
                                      size_t *waiting)
 {
-    struct question *questions = calloc(count + 1, sizeof(*questions));
-    struct ch_gather gather;
-    BASE_ASSERT(questions);
-    ch_gather_init(&gather, "reports");
-    for (size_t i = 0; i < count; i++) {
-        questions[i] = (struct question){ master, &live[i] };
-        if (!live[i].alive)
-            continue;
-        live[i].host = tab_atlas_host(&master->atlas, live[i].server, live[i].address);
-        ch_gather_add(&gather, ask_fiber, &questions[i]);
+    struct survey survey = { master, live };
+    survey.doors = BASE_NEW_ARRAY(&survey.arena, report_reply *, count);
+    for (struct tab_host *host = master->atlas.hosts; host; host = host->next) {
+        struct tab_live *known = tab_live_find(live, count, base_bytes_str(host->server));
+        if (known)
+            known->host = host;
     }
-    ch_gather_wait(&gather);
-    for (size_t i = 0; i < count; i++)
-        if (live[i].reported)
-            take_answer(&questions[i]);
+    base_status_drop(tab_master_each("reports", count, REPORTS_AT_ONCE, ask, &survey));
     struct base_status status = look_for_dead(master, live, count);
     *waiting = mark_hosts(master, live, count);
     tab_atlas_order(&master->atlas);
     for (size_t i = 0; i < count; i++) {
         if (live[i].reported)
-            tab_atlas_learn_doors(&master->atlas, live[i].host, questions[i].reply);
-        base_arena_free(&questions[i].arena);
+            tab_atlas_learn_doors(&master->atlas, live[i].host, survey.doors[i]);
+        ch_yield_if_long();
     }
-    free(questions);
+    base_arena_free(&survey.arena);
     return status;
 }
 

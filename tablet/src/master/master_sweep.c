@@ -20,16 +20,33 @@ static const ch_time STEP = 30 * CH_S, AGAIN = 30 * CH_S;
 
 struct sweep {
     struct tab_master *master;
-    struct base_arena arena;
-    const struct tab_live *live;
+    struct base_arena arena, page;
+    struct tab_live *live;
     size_t live_count;
     struct tab_tables tables;
-    struct base_buf named; /* an array of the paths' hashes; a collision only keeps a file */
+    struct base_buf named;   /* an array of the paths' hashes; a collision only keeps a file */
+    uint64_t table;          /* of the last record, */
+    struct base_buf covered; /* and its end */
+    struct base_buf from;    /* where the next page begins */
 };
 
 static ch_time step(const struct sweep *sweep)
 {
     return ch_in(sweep->master->env, STEP);
+}
+
+static void set(struct base_buf *buf, struct base_bytes bytes)
+{
+    base_buf_clear(buf);
+    base_buf_put_bytes(buf, bytes);
+}
+
+/* Frees the last page. The next one begins after `last`, which is also a C string then. */
+static void turn_page(struct sweep *sweep, struct base_bytes last)
+{
+    set(&sweep->from, last);
+    base_buf_put_u8(&sweep->from, 0);
+    base_arena_reset(&sweep->page);
 }
 
 /* ---- what is named ---- */
@@ -53,6 +70,8 @@ static bool is_named(const struct sweep *sweep, const char *path)
 
 static void name_files(struct sweep *sweep, const Strata__Tablet__V1__TabletMeta *meta)
 {
+    sweep->table = meta->table;
+    set(&sweep->covered, ch_bytes_of(meta->end));
     for (; meta; meta = meta->left) {
         for (size_t i = 0; i < meta->n_files; i++)
             name_file(sweep, ch_bytes_of(meta->files[i]->path));
@@ -67,40 +86,54 @@ static CH_WAITS struct base_status drop_orphan(struct sweep *sweep,
 {
     if (tab_incarnation_of(sweep->live, sweep->live_count, ch_bytes_of(meta->server)) != TAB_DEAD)
         BASE_TRY(tab_master_drop(
-            sweep->master, base_bytes_cstr(&sweep->arena, ch_bytes_of(meta->address)), meta->id));
+            sweep->master, base_bytes_cstr(&sweep->page, ch_bytes_of(meta->address)), meta->id));
     return tab_metadata_delete(sweep->master->metadata, row, step(sweep));
 }
 
-static CH_WAITS struct base_status read_records(struct sweep *sweep)
+static CH_WAITS struct base_status take_records(struct sweep *sweep,
+                                                const struct tab_meta_row *rows, size_t count)
 {
-    struct tab_master *master = sweep->master;
-    Strata__Tablet__V1__TabletMeta *last, *meta;
-    struct tab_meta_row *rows;
-    uint64_t version;
-    size_t count;
-    BASE_TRY(tab_metadata_root(master->metadata, step(sweep), &sweep->arena, &last, &version));
-    name_files(sweep, last);
-    /* A table is there before its tablets. So one that is missing afterwards was deleted. */
-    BASE_TRY(tab_metadata_scan(master->metadata, BASE_BYTES_EMPTY, BASE_BYTES_EMPTY, 0, step(sweep),
-                               &sweep->arena, &rows, &count));
-    BASE_TRY(tab_tables_read(master, step(sweep), &sweep->tables));
+    Strata__Tablet__V1__TabletMeta *meta;
+    bool tables_are_newer = false;
     for (size_t i = 0; i < count; i++) {
         uint64_t table = tab_meta_key_table(rows[i].key);
         if (table != TAB_TABLE_METADATA && table < TAB_TABLE_FIRST)
             continue;
-        BASE_TRY(tab_meta_decode(rows[i].value, &sweep->arena, &meta));
+        BASE_TRY(tab_meta_decode(rows[i].value, &sweep->page, &meta));
+        /* A table is there before its tablets. So one that is missing afterwards was deleted. */
+        if (!tables_are_newer && tab_tables_name(&sweep->tables, table).len == 0) {
+            BASE_TRY(tab_tables_read(sweep->master, step(sweep), &sweep->tables));
+            tables_are_newer = true;
+        }
         if (tab_tables_name(&sweep->tables, table).len == 0) {
             BASE_TRY(drop_orphan(sweep, meta, &rows[i]));
             continue;
         }
         struct base_bytes covered =
-            last->table == table ? ch_bytes_of(last->end) : BASE_BYTES_EMPTY;
+            sweep->table == table ? base_buf_bytes(&sweep->covered) : BASE_BYTES_EMPTY;
         if (base_bytes_cmp(ch_bytes_of((meta->left ? meta->left : meta)->start), covered) > 0)
             return base_status_make(BASE_ABORTED, "table %llu got a tablet while METADATA was read",
                                     (unsigned long long)table);
         name_files(sweep, meta);
-        last = meta;
         ch_yield_if_long();
+    }
+    return BASE_STATUS_OK;
+}
+
+static CH_WAITS struct base_status read_records(struct sweep *sweep)
+{
+    struct tab_metadata *metadata = sweep->master->metadata;
+    Strata__Tablet__V1__TabletMeta *root;
+    struct tab_meta_row *rows;
+    uint64_t version;
+    BASE_TRY(tab_metadata_root(metadata, step(sweep), &sweep->page, &root, &version));
+    name_files(sweep, root);
+    for (size_t count = PAGE; count == PAGE;) {
+        BASE_TRY(tab_metadata_scan(metadata, base_buf_bytes(&sweep->from), BASE_BYTES_EMPTY, PAGE,
+                                   step(sweep), &sweep->page, &rows, &count));
+        BASE_TRY(take_records(sweep, rows, count));
+        if (count)
+            turn_page(sweep, rows[count - 1].key);
     }
     if (sweep->named.len)
         qsort(sweep->named.data, sweep->named.len / 8, 8, by_hash);
@@ -120,10 +153,8 @@ static bool is_settled(const struct sweep *sweep, const char *name, bool redo)
     if (tab_incarnation_of(sweep->live, sweep->live_count, server) == TAB_DEAD)
         return !tab_master_dead(sweep->master, server) &&
                (!redo || number <= ch_lock_epoch(sweep->master->lock));
-    for (size_t i = 0; i < sweep->live_count && !redo; i++)
-        if (base_bytes_eq_str(server, sweep->live[i].server))
-            return number > 0 && number <= sweep->live[i].settled_files;
-    return false;
+    const struct tab_live *live = tab_live_find(sweep->live, sweep->live_count, server);
+    return live && !redo && number > 0 && number <= live->settled_files;
 }
 
 static CH_WAITS struct base_status delete_unnamed(struct sweep *sweep, bool redo)
@@ -133,8 +164,9 @@ static CH_WAITS struct base_status delete_unnamed(struct sweep *sweep, bool redo
     size_t removed = 0;
     for (size_t count = PAGE; count == PAGE;) {
         struct blk_stat *files;
-        BASE_TRY(
-            blk_list(master->blk, prefix, after, PAGE, step(sweep), &sweep->arena, &files, &count));
+        turn_page(sweep, base_bytes_str(after));
+        BASE_TRY(blk_list(master->blk, prefix, (const char *)sweep->from.data, PAGE, step(sweep),
+                          &sweep->page, &files, &count));
         for (size_t i = 0; i < count; i++) {
             after = files[i].path;
             if (is_settled(sweep, after + strlen(prefix), redo) && !is_named(sweep, after))
@@ -162,6 +194,9 @@ static void sweep_free(struct sweep *sweep)
 {
     sweep->master->sweeping = false;
     base_buf_free(&sweep->named);
+    base_buf_free(&sweep->covered);
+    base_buf_free(&sweep->from);
+    base_arena_free(&sweep->page);
     base_arena_free(&sweep->tables.arena);
     base_arena_free(&sweep->arena);
     free(sweep);
@@ -188,18 +223,18 @@ static void sweep_fiber(void *arg)
 }
 
 /* When every tablet has flushed what it replayed, no record names a redo file. */
-static CH_WAITS void remove_redo(struct tab_master *master, const struct tab_live *live,
-                                 size_t count)
+static CH_WAITS void remove_redo(struct tab_master *master, struct tab_live *live, size_t count)
 {
     struct sweep sweep = { master, .live = live, .live_count = count };
     for (size_t i = 0; i < master->atlas.count; i++)
         if (!master->atlas.tablets[i]->report.replayed)
             return;
     master->has_redo = base_status_drop(delete_unnamed(&sweep, true)) != BASE_OK;
-    base_arena_free(&sweep.arena);
+    base_buf_free(&sweep.from);
+    base_arena_free(&sweep.page);
 }
 
-void tab_master_sweep(struct tab_master *master, const struct tab_live *live, size_t count)
+void tab_master_sweep(struct tab_master *master, struct tab_live *live, size_t count)
 {
     if (master->has_redo && !master->dead)
         remove_redo(master, live, count);

@@ -33,9 +33,8 @@ struct tab_metadata *tab_metadata_new(struct ch_env *env, struct ch_naming *nami
     metadata->bytes_read =
         ch_counter(env, "strata_tablet_metadata_read_bytes_total", "", "Bytes read from METADATA");
     snprintf(metadata->root_path, sizeof(metadata->root_path), "/%s/tablet/root", cell);
-    char locks[128];
-    snprintf(locks, sizeof(locks), "/%s/locks/tabletserver", cell);
-    metadata->servers = ch_name_watch(naming, locks);
+    snprintf(metadata->locks_path, sizeof(metadata->locks_path), "/%s/locks/tabletserver", cell);
+    metadata->servers = ch_name_watch(naming, metadata->locks_path);
     return metadata;
 }
 
@@ -53,9 +52,17 @@ void tab_metadata_free(struct tab_metadata *metadata)
 
 struct ch_client *tab_metadata_peer(struct tab_metadata *metadata, const char *address)
 {
-    for (size_t i = 0; i < metadata->peer_count; i++)
-        if (strcmp(metadata->peers[i].address, address) == 0)
-            return metadata->peers[i].client;
+    size_t low = 0;
+    for (size_t high = metadata->peer_count; low < high;) {
+        size_t middle = (low + high) / 2;
+        int order = strcmp(metadata->peers[middle].address, address);
+        if (order == 0)
+            return metadata->peers[middle].client;
+        if (order < 0)
+            low = middle + 1;
+        else
+            high = middle;
+    }
     BASE_ASSERT(metadata->peer_count < PEERS_MAX);
     if (metadata->peer_count == metadata->peer_cap) {
         metadata->peer_cap = metadata->peer_cap ? metadata->peer_cap * 2 : 16;
@@ -63,7 +70,8 @@ struct ch_client *tab_metadata_peer(struct tab_metadata *metadata, const char *a
         BASE_ASSERT(metadata->peers != NULL);
     }
     struct ch_client_options options = { .no_retry = true };
-    struct peer *peer = &metadata->peers[metadata->peer_count++];
+    struct peer *peer = &metadata->peers[low];
+    memmove(peer + 1, peer, (metadata->peer_count++ - low) * sizeof(*peer));
     snprintf(peer->address, sizeof(peer->address), "%s", address);
     peer->client = ch_client_new(metadata->env, address, &options);
     return peer->client;
@@ -93,21 +101,34 @@ void tab_metadata_forget(struct tab_metadata *metadata, uint64_t table, struct b
     base_buf_free(&end);
 }
 
+struct base_bytes tab_server_name(struct base_bytes server, uint64_t *epoch)
+{
+    const uint8_t *at = server.len ? memrchr(server.data, '@', server.len) : NULL;
+    *epoch = 0;
+    if (!at)
+        return BASE_BYTES_EMPTY;
+    for (const uint8_t *digit = at + 1; digit < server.data + server.len; digit++)
+        *epoch = *epoch * 10 + (uint64_t)(*digit - '0');
+    return base_bytes(server.data, (size_t)(at - server.data));
+}
+
+static int has_path(const void *path, const void *entry)
+{
+    return strcmp(path, ((const struct ch_name_entry *)entry)->path);
+}
+
 bool tab_metadata_is_dead(struct tab_metadata *metadata, struct base_bytes server)
 {
-    size_t count, name = 0;
-    uint64_t epoch = 0;
-    const struct ch_name_entry *entries = ch_name_watch_entries(metadata->servers, &count);
-    while (name < server.len && server.data[name] != '@')
-        name++;
-    for (size_t i = name + 1; i < server.len; i++)
-        epoch = epoch * 10 + (uint64_t)(server.data[i] - '0');
-    for (size_t i = 0; i < count; i++) {
-        const char *slash = strrchr(entries[i].path, '/');
-        if (slash && base_bytes_eq_str(base_bytes(server.data, name), slash + 1))
-            return entries[i].epoch > epoch || (entries[i].epoch == epoch && !entries[i].locked);
-    }
-    return false;
+    char path[sizeof(metadata->locks_path) + TAB_SERVER_BYTES];
+    size_t count;
+    uint64_t epoch;
+    struct base_bytes name = tab_server_name(server, &epoch);
+    const struct ch_name_entry *lock = ch_name_watch_entries(metadata->servers, &count);
+    if (count == 0 || name.len == 0)
+        return false;
+    snprintf(path, sizeof(path), "%s/%.*s", metadata->locks_path, BASE_FMT(name));
+    lock = bsearch(path, lock, count, sizeof(*lock), has_path);
+    return lock && (lock->epoch > epoch || (lock->epoch == epoch && !lock->locked));
 }
 
 static bool is_dead(struct tab_metadata *metadata, const char *server)

@@ -45,6 +45,8 @@ struct base_status tab_metadata_locate(struct tab_metadata *metadata, uint64_t t
                                        struct base_bytes row, ch_time deadline,
                                        struct base_arena *arena,
                                        struct tab_location *location) CH_WAITS BASE_MUST_CHECK;
+/* The parts of an incarnation "name@epoch". Empty: it is none. */
+struct base_bytes tab_server_name(struct base_bytes server, uint64_t *epoch);
 /* Whether the incarnation "name@epoch" has certainly lost its lock. It may never answer again, so
  * do not wait for it. */
 bool tab_metadata_is_dead(struct tab_metadata *metadata, struct base_bytes server);

@@ -12,8 +12,8 @@ enum { TAB__METADATA_RETRY_MS = 30, TAB__METADATA_TIMEOUT_S = 1, TAB__METADATA_T
 struct tab_metadata {
     struct ch_env *env;
     struct ch_naming *naming;
-    char root_path[128];
-    struct peer *peers; /* defined in metadata.c */
+    char root_path[128], locks_path[128];
+    struct peer *peers; /* by address; defined in metadata.c */
     size_t peer_count, peer_cap;
     struct tab_places known;
     struct ch_name_watch *servers; /* the tabletservers' locks */

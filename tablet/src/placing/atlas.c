@@ -4,6 +4,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "base/codec.h"
+
 typedef Strata__Tablet__V1__TabletReport tablet_report;
 
 static const float MOST = 2.0f / 3;
@@ -16,6 +18,7 @@ struct tab_host *tab_atlas_host(struct tab_atlas *atlas, const char *server, con
             return *link;
     struct tab_host *host = *link = calloc(1, sizeof(*host));
     BASE_ASSERT(host);
+    atlas->host_count++;
     snprintf(host->server, sizeof(host->server), "%s", server);
     snprintf(host->address, sizeof(host->address), "%s", address);
     return host;
@@ -33,6 +36,7 @@ void tab_atlas_forget(struct tab_atlas *atlas, struct tab_host *host)
     while (*link != host)
         link = &(*link)->next;
     *link = host->next;
+    atlas->host_count--;
     for (size_t i = 0; i < host->count; i++)
         free(host->tablets[i]);
     free(host->tablets);
@@ -45,6 +49,7 @@ void tab_atlas_free(struct tab_atlas *atlas)
     while (atlas->hosts)
         tab_atlas_forget(atlas, atlas->hosts);
     free(atlas->tablets);
+    free(atlas->by_id);
 }
 
 /* ---- reports ---- */
@@ -152,6 +157,25 @@ static int by_start(const void *a, const void *b)
     return base_bytes_cmp(ch_bytes_of(x->start), ch_bytes_of(y->start));
 }
 
+/* The tablet's slot, or the empty one where it belongs. */
+static struct tab_seen **slot_of(const struct tab_atlas *atlas, uint64_t id)
+{
+    size_t slots = 2 * atlas->count + 1, at = base_hash(&id, sizeof(id), 0) % slots;
+    while (atlas->by_id[at] && atlas->by_id[at]->report.id != id)
+        at = (at + 1) % slots;
+    return &atlas->by_id[at];
+}
+
+static void index_tablets(struct tab_atlas *atlas)
+{
+    qsort(atlas->tablets, atlas->count, sizeof(*atlas->tablets), by_start);
+    free(atlas->by_id);
+    atlas->by_id = calloc(2 * atlas->count + 1, sizeof(*atlas->by_id));
+    BASE_ASSERT(atlas->by_id);
+    for (size_t i = 0; i < atlas->count; i++)
+        *slot_of(atlas, atlas->tablets[i]->report.id) = atlas->tablets[i];
+}
+
 void tab_atlas_order(struct tab_atlas *atlas)
 {
     for (struct tab_host *host = atlas->hosts; host && atlas->changed; host = host->next) {
@@ -163,7 +187,7 @@ void tab_atlas_order(struct tab_atlas *atlas)
                 atlas->tablets[atlas->count++] = host->tablets[i];
     }
     if (atlas->changed && atlas->count)
-        qsort(atlas->tablets, atlas->count, sizeof(*atlas->tablets), by_start);
+        index_tablets(atlas);
     atlas->changed = false;
     for (size_t i = 0; i < atlas->count; i++)
         atlas->tablets[i]->door = NULL;
@@ -172,12 +196,11 @@ void tab_atlas_order(struct tab_atlas *atlas)
 void tab_atlas_learn_doors(struct tab_atlas *atlas, struct tab_host *host,
                            const Strata__Tablet__V1__ReportReply *report)
 {
-    for (size_t i = 0; i < report->n_passed; i++) {
-        for (struct tab_host *other = atlas->hosts; other; other = other->next) {
-            struct tab_seen *seen = tab_host_find(other, report->passed[i]->tablet);
-            if (seen && other != host && report->passed[i]->requests > MOST * seen->report.requests)
-                seen->door = host;
-        }
+    for (size_t i = 0; i < report->n_passed && atlas->count; i++) {
+        struct tab_seen *seen = *slot_of(atlas, report->passed[i]->tablet);
+        if (seen && seen->host != host &&
+            report->passed[i]->requests > MOST * seen->report.requests)
+            seen->door = host;
     }
 }
 
@@ -234,7 +257,7 @@ void tab_atlas_rest(struct tab_atlas *atlas, uint64_t tablet, ch_time until)
 
 bool tab_atlas_rests(const struct tab_atlas *atlas, uint64_t tablet, ch_time now)
 {
-    for (size_t i = 0; i < TAB_RESTS_MAX; i++)
+    for (size_t i = 0; i < atlas->rest_count && i < TAB_RESTS_MAX; i++)
         if (atlas->rests[i].tablet == tablet && now < atlas->rests[i].until)
             return true;
     return false;

@@ -10,7 +10,7 @@
 #include "client/places.h"
 #include "strata/tablet/v1/tablet.pb-c.h"
 
-enum { TAB_WARM_PER_S = 5, TAB_RESTS_MAX = 64 };
+enum { TAB_WARM_PER_S = 5, TAB_RESTS_MAX = 1024 };
 
 struct tab_seen { /* a tablet on one server */
     Strata__Tablet__V1__TabletReport report;
@@ -30,13 +30,16 @@ struct tab_host { /* an incarnation of a server */
     uint64_t bytes;
     float busy, busy_before, starved; /* as in ReportReply */
     bool covers;                      /* its tablets are no gaps; the caller sets it */
+    bool engaged;                     /* in a step that is planned already; the caller sets it */
 };
 
 struct tab_atlas { /* all zeros: empty */
     struct tab_host *hosts;
+    size_t host_count;
     struct tab_seen **tablets; /* those that serve, by table and start */
     size_t count;
-    bool changed; /* `tablets` is empty until tab_atlas_order */
+    struct tab_seen **by_id; /* the same ones, in a hash table of 2 * count + 1 slots */
+    bool changed;            /* `tablets` is empty until tab_atlas_order */
     struct tab_rest {
         uint64_t tablet;
         ch_time until;

@@ -18,7 +18,7 @@ enum {
 struct view {
     const struct tab_atlas *atlas;
     const struct tab_plan_rules *rules;
-    const struct tab_host *lightest, *heaviest;
+    struct tab_host *lightest, *heaviest;
 };
 
 static float full_at_least(const struct tab_host *host)
@@ -44,7 +44,7 @@ static uint64_t weight(const struct view *view, const struct tab_host *host)
 static bool is_free(const struct view *view, const struct tab_seen *tablet)
 {
     bool root = tablet->report.table == TAB_TABLE_METADATA && tablet->report.start.len == 0;
-    return tablet->report.serving && !root &&
+    return tablet->report.serving && !root && !tablet->host->engaged &&
            !tab_atlas_rests(view->atlas, tablet->report.id, view->rules->now);
 }
 
@@ -58,12 +58,12 @@ static bool share_cores(const struct tab_host *a, const struct tab_host *b)
     return strncmp(a->address, b->address, len) == 0;
 }
 
-static const struct tab_host *helper_of(const struct view *view, const struct tab_host *busy)
+static struct tab_host *helper_of(const struct view *view, const struct tab_host *busy)
 {
-    const struct tab_host *best = NULL;
-    for (const struct tab_host *host = view->atlas->hosts; host; host = host->next)
-        if (full_at_most(host) <= (best ? full_at_most(best) : ROOM) && host->starved < STARVED &&
-            (busy->starved < STARVED || !share_cores(busy, host)))
+    struct tab_host *best = NULL;
+    for (struct tab_host *host = view->atlas->hosts; host; host = host->next)
+        if (!host->engaged && full_at_most(host) <= (best ? full_at_most(best) : ROOM) &&
+            host->starved < STARVED && (busy->starved < STARVED || !share_cores(busy, host)))
             best = host;
     return best;
 }
@@ -80,7 +80,7 @@ static float relief_of(const struct tab_seen *tablet)
 
 static struct tab_plan relieve(const struct view *view, const struct tab_host *busy)
 {
-    const struct tab_host *to = helper_of(view, busy);
+    struct tab_host *to = helper_of(view, busy);
     const struct tab_seen *fits = NULL, *hot = NULL;
     if (!to)
         return (struct tab_plan){ TAB_STAY };
@@ -109,7 +109,7 @@ static struct tab_plan to_door(const struct view *view)
     for (size_t i = 0; i < view->atlas->count; i++) {
         const struct tab_seen *tablet = view->atlas->tablets[i];
         const Strata__Tablet__V1__TabletReport *report = &tablet->report;
-        if (!tablet->door ||
+        if (!tablet->door || tablet->door->engaged ||
             report->requests < (plan.tablet ? plan.tablet->report.requests : DOOR_PER_S))
             continue;
         float more = report->load - report->requests * HOP_LOW;
@@ -159,7 +159,7 @@ static struct tab_plan merge(const struct view *view)
 
 static struct tab_plan even_out(const struct view *view)
 {
-    const struct tab_host *from = view->heaviest, *to = view->lightest;
+    struct tab_host *from = view->heaviest, *to = view->lightest;
     uint64_t more = weight(view, from) - weight(view, to), slack = view->rules->slack_bytes,
              best = 0;
     struct tab_plan plan = { TAB_STAY };
@@ -182,18 +182,20 @@ static struct tab_plan even_out(const struct view *view)
 
 struct tab_plan tab_plan_next(const struct tab_atlas *atlas, const struct tab_plan_rules *rules)
 {
-    struct view view = { atlas, rules, atlas->hosts, atlas->hosts };
+    struct view view = { atlas, rules };
     struct tab_plan plan = { TAB_STAY };
-    if (!atlas->hosts)
-        return plan;
-    for (const struct tab_host *host = atlas->hosts; host; host = host->next) {
-        if (weight(&view, host) < weight(&view, view.lightest))
+    for (struct tab_host *host = atlas->hosts; host; host = host->next) {
+        if (host->engaged)
+            continue;
+        if (!view.lightest || weight(&view, host) < weight(&view, view.lightest))
             view.lightest = host;
-        if (weight(&view, host) > weight(&view, view.heaviest))
+        if (!view.heaviest || weight(&view, host) > weight(&view, view.heaviest))
             view.heaviest = host;
         if (!plan.step && rules->measured && full_at_least(host) >= BUSY)
             plan = relieve(&view, host);
     }
+    if (!view.lightest)
+        return plan;
     if (!plan.step)
         plan = to_door(&view);
     if (!plan.step && rules->may_reshape && rules->cold_for)

@@ -28,11 +28,12 @@ struct tab_plan {
     enum tab_step { TAB_STAY, TAB_MOVE, TAB_SPLIT, TAB_MERGE } step;
     const char *why;
     const struct tab_seen *tablet;
-    const struct tab_host *to;   /* of a move */
+    struct tab_host *to;         /* of a move */
     const struct tab_seen *next; /* of a merge */
     bool by_load;                /* the next such step has to wait for new figures */
 };
-/* All hosts must be alive, and take tablets. The plan borrows from the atlas. */
+/* All hosts must be alive, and take tablets. Engaged ones are left out. The plan borrows from
+ * the atlas. */
 struct tab_plan tab_plan_next(const struct tab_atlas *atlas, const struct tab_plan_rules *rules);
 
 #endif
