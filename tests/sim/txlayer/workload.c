@@ -324,13 +324,13 @@ static CH_WAITS void run_read_write(struct workload *work, int *process)
         *(base_failed(status) ? &work->failed : &work->ok) += 1;
         txn_free(txn);
     } else {
-        BASE_ASSERT(status.code == BASE_UNAVAILABLE || status.code == BASE_DEADLINE_EXCEEDED);
         txn->next = work->open;
         work->open = txn;
         if (getenv("STRATA_TEST_LOG"))
             fprintf(stderr, "commit %llu of %s, read at %llu, unknown: %s\n",
                     (unsigned long long)id[1], databases[txn->database],
                     (unsigned long long)txn->commit.read_timestamp, base_status_text(&status));
+        BASE_ASSERT(status.code == BASE_UNAVAILABLE || status.code == BASE_DEADLINE_EXCEEDED);
         work->unknown++;
         *process = work->next_process++; /* the old one is for ever in this transaction */
     }

@@ -164,11 +164,8 @@ struct base_status txn__claims_admit(struct txn__lead *lead, struct txn__op *op,
         return request->to ? txn__moved(lead) : BASE_STATUS_OK;
     if (!request->to) { /* its client may be too old to understand BUSY */
         BASE_TRY(txn__lane_check(lane, 0));
-        return !lane->claim_count
-                   ? BASE_STATUS_OK
-                   : base_status_retry_in(
-                         base_status_make(BASE_RESOURCE_EXHAUSTED, "its entity groups are moving"),
-                         YOUNGER_MS);
+        return lane->claim_count ? base_status_make(BASE_UNAVAILABLE, "its groups are moving")
+                                 : BASE_STATUS_OK;
     }
     if (request->attempt && claim_of(lane, request->attempt->id))
         return base_status_make(BASE_UNAVAILABLE, "this attempt was sent twice");
