@@ -27,7 +27,13 @@
 #define CLU_EVERY(WHAT) STRATA__CLUSTERMGR__V1__EVERY__EVERY_##WHAT
 #define CLU_MACHINE(MODE) STRATA__CLUSTERMGR__V1__MACHINE_MODE__MACHINE_##MODE
 
-enum { CLU_SLOTS = 96, CLU_USAGE_MS = 10000 };
+enum { CLU_SLOTS = 96, CLU_USAGE_MS = 10000, CLU_REPORT_MS = 500 };
+
+/* The cell's slack (clu__slack), as an agent learns it. */
+static inline uint32_t clu_slack_of(const CLU_PB(ReportReply) * reply)
+{
+    return reply->heartbeat_ms > CLU_REPORT_MS ? reply->heartbeat_ms / CLU_REPORT_MS : 1;
+}
 
 /* The length of a slot of a job's history: a quarter of an hour, when its period is a day. */
 static inline uint32_t clu_slot_ms(const CLU_PB(Autoscale) * autoscale)
@@ -47,6 +53,11 @@ static inline uint32_t clu_usage_ms(const CLU_PB(JobSpec) * spec)
 static inline char *clu_str(struct base_arena *arena, ProtobufCBinaryData data)
 {
     return base_bytes_cstr(arena, ch_bytes_of(data));
+}
+
+static inline bool clu_str_same(const char *text, ProtobufCBinaryData data)
+{
+    return base_bytes_eq_str(ch_bytes_of(data), text);
 }
 
 /* Replaces the heap string *to by a copy of `from`. */

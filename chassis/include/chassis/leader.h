@@ -40,7 +40,7 @@ struct base_status ch_leader_call(struct ch_leader *leader, const struct ch_meth
                                   struct base_arena *arena, void **reply) CH_WAITS BASE_MUST_CHECK;
 
 /* Opens a stream of answers to one request, from the member thought to lead. Not retried: after its
- * end, opening it again asks the next member. The caller pauses between tries. */
+ * member failed, opening it again asks the next member. The caller pauses between tries. */
 struct base_status ch_leader_open(struct ch_leader *leader, const struct ch_method *method,
                                   const void *request, ch_time deadline,
                                   struct ch_leader_stream **stream) CH_WAITS BASE_MUST_CHECK;
@@ -62,6 +62,10 @@ struct ch_leader *ch_naming_masters(struct ch_naming *naming);
 /* The address of the member that is asked first; "" when none is known. Borrowed until a wait. */
 const char *ch_leader_address(const struct ch_leader *leader);
 /* The pause after a round in which no member led: full jitter, doubling to a fifth of a second. */
-ch_time ch_leader_backoff(struct ch_env *env, unsigned round);
+ch_time ch_leader_backoff(const struct ch_leader *leader, unsigned round);
+/* Makes pauses, and the patience with a silent member, so many times longer. Thousands of clients
+ * would otherwise keep a leader busy with asking whether it lives. When the leader is lost, they
+ * turn to the next one at random times, within 2 s for each step above 1. */
+void ch_leader_set_slack(struct ch_leader *leader, uint32_t slack);
 
 #endif

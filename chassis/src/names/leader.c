@@ -35,6 +35,7 @@ struct ch_leader *ch_leader_new(struct ch_env *env, const char *target, struct c
 
     BASE_ASSERT(leader);
     leader->env = env;
+    leader->slack = 1;
     leader->naming = naming;
     leader->target = strdup(target);
     BASE_ASSERT(leader->target);
@@ -90,19 +91,31 @@ static void leave(struct ch_leader *leader)
 
 /* ---- calls ---- */
 
-ch_time ch_leader_backoff(struct ch_env *env, unsigned round)
+void ch_leader_set_slack(struct ch_leader *leader, uint32_t slack)
+{
+    leader->slack = slack;
+}
+
+ch_time ch_leader_backoff(const struct ch_leader *leader, unsigned round)
 {
     uint64_t ms = (uint64_t)BACKOFF_MS << (round < 8 ? round : 8);
 
     if (ms > BACKOFF_MAX_MS)
         ms = BACKOFF_MAX_MS;
-    return CH_MS + (ch_time)ch_random_below(env, ms * CH_MS);
+    return CH_MS + (ch_time)ch_random_below(leader->env, ms * leader->slack * CH_MS);
 }
 
 /* Waits until there is a member to ask. */
 static CH_WAITS BASE_MUST_CHECK struct base_status members_wait(struct ch_leader *leader,
                                                                 ch_time deadline)
 {
+    while (leader->slack > 1 && !leader->closed && ch_now(leader->env) < leader->held_until) {
+        enum ch_outcome outcome = ch_cond_wait(
+            &leader->changed, deadline < leader->held_until ? deadline : leader->held_until);
+
+        if (outcome == CH_CANCELLED || (outcome == CH_TIMEOUT && ch_now(leader->env) >= deadline))
+            return ch_outcome_status(outcome, "waiting for its turn to look for the leader");
+    }
     while (!leader->closed && ch_leader_members(leader) == 0) {
         enum ch_outcome outcome;
 
@@ -202,7 +215,7 @@ static CH_WAITS struct base_status calls(struct ch_leader *leader, const struct 
             return status;
         count = ch_leader_members(leader);
         if (count == 0 || tries % count == 0)
-            pause = ch_leader_backoff(leader->env, tries / (unsigned)(count ? count : 1));
+            pause = ch_leader_backoff(leader, tries / (unsigned)(count ? count : 1));
         if (ch_in(leader->env, pause) >= options->deadline) {
             status.code = BASE_DEADLINE_EXCEEDED;
             return base_status_wrap(status, "no leader answered in time");
@@ -245,11 +258,13 @@ struct base_status ch_leader_call(struct ch_leader *leader, const struct ch_meth
 
 /* ---- streams ---- */
 
-/* The stream has ended. Unless it ended well, the next one is opened at another member. */
+/* The stream has ended. If its member is to blame, the next one is opened at another member. */
 static void stream_ended(struct ch_leader_stream *stream, const struct base_status *status)
 {
     struct ch_leader *leader = stream->leader;
     struct ch__member *member = &leader->members[stream->owing.member];
+    bool answered = status->code == BASE_NOT_FOUND ||
+                    (status->code == BASE_DEADLINE_EXCEEDED && stream->owing.stream);
 
     if (stream->ended)
         return;
@@ -257,7 +272,7 @@ static void stream_ended(struct ch_leader_stream *stream, const struct base_stat
     ch__leader_owe_no_more(&stream->owing);
     if (status->leader) {
         ch__leader_go_on(leader, stream->owing.member, status->leader);
-    } else if (base_failed(*status) && !ch_cancelled()) {
+    } else if (base_failed(*status) && !answered && !ch_cancelled()) {
         member->suspect = member->suspect || status->code == BASE_UNAVAILABLE;
         ch__leader_go_on(leader, stream->owing.member, NULL);
     }

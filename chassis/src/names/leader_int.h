@@ -48,6 +48,8 @@ struct ch_leader {
     ch_time watch_until;    /* when it looks by itself */
     bool watching, closed;
     size_t inside;
+    uint32_t slack;
+    ch_time held_until; /* with slack: no member is asked before */
 };
 
 /* ---- leader_members.c ---- */

@@ -16,8 +16,9 @@
 #include "leader_int.h"
 
 enum {
-    OWING_MAX_MS = 4000,  /* patience doubles to this while the member says it lives */
-    PING_MS = 700,        /* how long it has to say so */
+    OWING_MAX_MS = 4000, /* patience doubles to this while the member says it lives */
+    SPREAD_MS = 2000,    /* for each step of slack; also how long a search goes on without a hold */
+    PING_MS = 700,       /* how long it has to say so */
     PASSED_OVER_MS = 500, /* after it did not say so */
 };
 
@@ -162,6 +163,12 @@ void ch__leader_go_on(struct ch_leader *leader, size_t asked, const char *named)
 
     if (leader->at != asked || count == 0)
         return; /* another fiber went on already */
+    /* A new connection costs a member about a millisecond. Thousands at once would stall the next
+ * leader until it is deposed, too. */
+    if (leader->slack > 1 && ch_now(leader->env) > leader->held_until + SPREAD_MS * CH_MS)
+        leader->held_until =
+            ch_in(leader->env, (ch_time)ch_random_below(leader->env, (uint64_t)(SPREAD_MS * CH_MS) *
+                                                                         (leader->slack - 1)));
     /* Hints may be stale and point in a circle, so every second round ignores them. */
     believed = leader->refusals++ / count % 2 == 0;
     if (hint && believed && hint != &leader->members[asked] && !passed_over(leader, hint)) {
@@ -183,7 +190,8 @@ void ch__leader_go_on(struct ch_leader *leader, size_t asked, const char *named)
 
 bool ch__leader_ping(struct ch_leader *leader, struct ch__member *member, int64_t patience_ms)
 {
-    struct ch_call_options options = { .deadline = ch_in(leader->env, patience_ms * CH_MS),
+    struct ch_call_options options = { .deadline =
+                                           ch_in(leader->env, patience_ms * leader->slack * CH_MS),
                                        .no_retry = true };
     Grpc__Health__V1__HealthCheckRequest request = GRPC__HEALTH__V1__HEALTH_CHECK_REQUEST__INIT;
     struct base_arena arena = { 0 };
@@ -221,7 +229,7 @@ void ch__leader_owe(struct ch_leader *leader, struct ch__owing *owing, size_t me
 
         leader->watching = !base_failed(status);
         base_status_free(&status); /* the next call tries again */
-    } else if (owing->since + owing->patience < leader->watch_until) {
+    } else if (owing->since + owing->patience * leader->slack < leader->watch_until) {
         ch_cond_signal(&leader->watch);
     }
 }
@@ -238,7 +246,8 @@ static ch_time due(const struct ch_leader *leader, const struct ch__owing *owing
 {
     ch_time heard = leader->members[owing->member].heard;
 
-    return (owing->stream && heard > owing->since ? heard : owing->since) + owing->patience;
+    return (owing->stream && heard > owing->since ? heard : owing->since) +
+           owing->patience * leader->slack;
 }
 
 /* An answer that is overdue, or NULL and when to look again. */

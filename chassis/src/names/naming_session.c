@@ -97,7 +97,7 @@ static void keeper_fiber(void *arg)
         } else if (keep_once(naming)) {
             failures = 0;
         } else if (naming->session) {
-            ch_time pause = ch_in(naming->env, ch_leader_backoff(naming->env, ++failures));
+            ch_time pause = ch_in(naming->env, ch_leader_backoff(naming->masters, ++failures));
             outcome = ch_sleep_until(naming->env,
                                      pause < naming->session_until ? pause : naming->session_until);
         }

@@ -242,7 +242,7 @@ static void watch_fiber(void *arg)
             break;                     /* none are configured */
         if (failures % members == 0) { /* also after a good one: its member may be stopping */
             unsigned rounds = failures / (unsigned)members;
-            ch_time pause = ch_leader_backoff(naming->env, rounds);
+            ch_time pause = ch_leader_backoff(naming->masters, rounds);
             if (naming->far && rounds > FAR_ROUNDS)
                 pause *= FAR_PAUSES;
             (void)ch_sleep_until(naming->env, ch_in(naming->env, pause));

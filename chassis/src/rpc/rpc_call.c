@@ -3,7 +3,7 @@
  * Happy path (unary): accept -> a fiber of the server's gate -> context from metadata -> admission
  * -> message in, decoded into the call's arena -> handler -> reply encoded and sent with the status
  * in one trip -> memory back to the pool. Invariants:
- * 1. A call has one fiber. Both end together, so call->fiber is valid as long as the call is live.
+ * 1. A call has one fiber, except while it is parked (rpc_park.c).
  * 2. Every accepted call gets exactly one transport reply, whatever happens, and is counted once in
  *    the method's metrics.
  * 3. The message of a call that will be shed is never received.
@@ -116,6 +116,7 @@ static void call_gone(void *self)
 {
     struct ch_call *call = self;
     call->gone = true;
+    ch_call_wake(call);
     if (call->fiber)
         ch_fiber_cancel(call->fiber);
 }
@@ -409,6 +410,32 @@ static void forbid_retry_above(struct ch_call *call, enum base_code code)
         ch_call_add_trailer(call, "grpc-retry-pushback-ms", BASE_BYTES_LIT("-1"));
 }
 
+static CH_WAITS void call_end(struct ch_call *call, struct base_status status, void *reply)
+{
+    ch__front_reply(call);
+    send_reply(call, &status, reply);
+    base_status_free(&status);
+    call->fiber = NULL;
+    call->server->transport->free(call->tcall);
+    call_free(call);
+}
+
+void ch__call_handled(struct ch_call *call, struct base_status status, void *reply)
+{
+    call->at_stop = NULL;
+    if (call->resume) {
+        ch__park_begin(call);
+        return;
+    }
+    status = not_cancelled(call, status);
+    if (!call->resumed)
+        forbid_retry_above(call, status.code);
+    call->endpoint->in_flight->value--;
+    ch__endpoint_count(call->server, call->endpoint, call->front, status.code,
+                       ch_now(call->server->env) - call->start);
+    call_end(call, status, reply);
+}
+
 static void call_main(void *arg)
 {
     CH_FIBER_ENTRY();
@@ -418,26 +445,15 @@ static void call_main(void *arg)
     server->transport->on_cancel(call->tcall, call_gone, call);
     struct ch__endpoint *endpoint = ch__server_find(server, server->transport->path(call->tcall));
     call->endpoint = endpoint;
-    struct base_status status;
-    void *reply = NULL;
-    if (endpoint && (endpoint->unary || endpoint->stream)) {
-        ch_context_set(context_of(call, endpoint));
-        endpoint->in_flight->value++;
-        status = not_cancelled(call, run_admitted(call, &reply));
-        call->at_stop = NULL;
-        forbid_retry_above(call, status.code);
-        endpoint->in_flight->value--;
-        ch__endpoint_count(server, endpoint, call->front, status.code,
-                           ch_now(server->env) - call->start);
-    } else {
-        status = unknown_method(call);
+    if (!endpoint || !(endpoint->unary || endpoint->stream)) {
+        call_end(call, unknown_method(call), NULL);
+        return;
     }
-    ch__front_reply(call);
-    send_reply(call, &status, reply);
-    base_status_free(&status);
-    call->fiber = NULL;
-    server->transport->free(call->tcall);
-    call_free(call);
+    void *reply = NULL;
+    ch_context_set(context_of(call, endpoint));
+    endpoint->in_flight->value++;
+    struct base_status status = run_admitted(call, &reply);
+    ch__call_handled(call, status, reply);
 }
 
 /* ---- for handlers ---- */

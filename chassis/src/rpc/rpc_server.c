@@ -367,9 +367,11 @@ void ch_server_stop(struct ch_server *server, ch_time deadline)
     server->stopping = true;
     ch_server_set_serving(server, false);
     ch_cond_broadcast(&server->health_changed);
-    for (struct ch_call *call = server->calls; call; call = call->next)
+    for (struct ch_call *call = server->calls; call; call = call->next) {
+        ch_call_wake(call);
         if (call->at_stop)
             ch_cond_broadcast(call->at_stop);
+    }
     linger(server, deadline);
     stop_accepting(server);
     wait_for_calls(server, deadline);
@@ -379,6 +381,7 @@ void ch_server_stop(struct ch_server *server, ch_time deadline)
     for (struct ch_call *call = server->calls; call; call = call->next)
         server->transport->cancel(call->tcall);
     ch_gate_join_always(&server->gate);
+    ch__park_stop(server);
     close_listeners(server);
     ch__access_stop(server);
     ch_admission_end(&server->admission);

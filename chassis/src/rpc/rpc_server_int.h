@@ -4,7 +4,7 @@
 
 #include "admission.h"
 #include "chassis/metrics.h"
-#include "chassis/rpc_server.h"
+#include "chassis/rpc_park.h"
 #include "chassis/trace.h"
 #include "env/env_int.h"
 #include "real/credentials.h"
@@ -76,6 +76,8 @@ struct ch_server {
     struct ch_gate gate;
     struct ch_call *calls; /* live */
     size_t call_count;
+    struct ch_call *woken, *woken_last; /* parked calls that wait for a fiber */
+    struct ch_timer resumer;
     struct ch_wait_node *stopper; /* waits for call_count to be 0 */
     struct ch_call *pool;
     size_t pooled;
@@ -95,9 +97,9 @@ struct ch_call {
     struct ch_key *key;      /* its caller's; NULL: nobody is asked for one */
     struct ch__party *party; /* in whose share it runs; NULL: in none */
     bool stranger;           /* counted in server->strangers */
-    const struct ch__endpoint *endpoint;
+    struct ch__endpoint *endpoint;
     struct ch_call *next, *prev; /* live list; next links the pool */
-    struct ch_fiber *fiber;      /* its own, while it runs: they end together */
+    struct ch_fiber *fiber;      /* its own, while it runs */
     struct ch_cond *at_stop;     /* broadcast when the server begins to stop; NULL: none */
     struct base_arena arena;
     struct base_buf in, out;
@@ -105,11 +107,17 @@ struct ch_call {
     size_t header_count, trailer_count, held_bytes;
     ch_time start;
     uint64_t received_bytes, sent_bytes;
-    struct ch_timer patience;      /* limits the wait for a unary call's message */
+    struct ch_timer patience;      /* limits the wait for a unary call's message, and parking */
     bool late;                     /* it did not come in time */
     bool received, gone, replying; /* replying: the first byte is sent */
     bool holding;                  /* `out` is a message that is not sent yet */
     bool no_retry;                 /* the caller said so */
+    /* ---- rpc_park.c ---- */
+    ch_resume_fn *resume; /* NULL: not parked */
+    void *resume_self;
+    ch_time resume_at;
+    struct ch_call *next_woken;
+    bool woken, resumed;
 };
 
 /* ---- rpc_server.c ---- */
@@ -119,6 +127,12 @@ void ch__call_accept(void *door, struct ch_tcall *tcall);
 void ch__call_pool_free(struct ch_server *server);
 void ch__endpoint_count(struct ch_server *server, struct ch__endpoint *endpoint, bool front,
                         enum base_code code, ch_time took);
+/* The handler has returned: ends the call, unless the handler parked it. */
+void ch__call_handled(struct ch_call *call, struct base_status status, void *reply) CH_WAITS;
+/* ---- rpc_park.c ---- */
+void ch__park_begin(struct ch_call *call);
+/* Resumes, on this fiber, the calls that got none before the server's gate closed. */
+void ch__park_stop(struct ch_server *server) CH_WAITS;
 /* ---- access.c ---- */
 /* Reads this machine's certificate, and follows the roster until the stop. */
 struct base_status ch__access_start(struct ch_server *server) BASE_MUST_CHECK;

@@ -20,13 +20,7 @@
 #include "chassis/version.h"
 #include "chassis/usage.h"
 
-enum {
-    REPORT_TIMEOUT_MS = 2000,
-    RETRY_MS = 200,
-    STREAM_MS = 60000,
-    HEARTBEAT_MS = 500,
-    DRAIN_POLL_MS = 20
-};
+enum { REPORT_TIMEOUT_MS = 2000, RETRY_MS = 200, STREAM_MS = 60000, DRAIN_POLL_MS = 20 };
 
 #define KEY(field, name, type, fallback, doc) \
     CH_CONFIG(clu_agent_config, field, name, type, fallback, doc)
@@ -159,6 +153,11 @@ bool clu__agent_task_held(const struct clu_agent_task *task)
 
 /* ---- assignments ---- */
 
+static ch_time with_slack(const struct clu_agent *agent, int64_t ms)
+{
+    return ch_in(agent->env, ms * agent->slack * CH_MS);
+}
+
 static bool assignment_same(const CLU_PB(Assignment) * a, const CLU_PB(Assignment) * b)
 {
     return a->incarnation == b->incarnation && a->generation == b->generation &&
@@ -218,7 +217,7 @@ static CH_WAITS struct base_status assignments_stream(struct clu_agent *agent)
     status = ch_leader_open(agent->master,
                             &strata__clustermgr__v1__cell__service
                                  .methods[STRATA__CLUSTERMGR__V1__CELL__WATCH_ASSIGNMENTS],
-                            &request, ch_in(agent->env, STREAM_MS * CH_MS), &stream);
+                            &request, with_slack(agent, STREAM_MS), &stream);
     if (base_failed(status))
         return status;
     base_arena_init(&arena);
@@ -259,7 +258,7 @@ static void assignments_fiber(void *arg)
             status.code != BASE_DEADLINE_EXCEEDED && status.code != BASE_NOT_FOUND)
             ch_info(agent->env, "assignments: %s", base_status_text(&status));
         base_status_free(&status);
-        if (ch_sleep_until(agent->env, ch_in(agent->env, RETRY_MS * CH_MS)) != CH_TIMEOUT)
+        if (ch_sleep_until(agent->env, with_slack(agent, RETRY_MS)) != CH_TIMEOUT)
             return;
     }
 }
@@ -356,14 +355,16 @@ static void reports_fiber(void *arg)
         }
         base_arena_reset(&arena);
         agent->dirty = false;
-        heartbeat = ch_in(agent->env, HEARTBEAT_MS * CH_MS);
-        options.deadline = ch_in(agent->env, REPORT_TIMEOUT_MS * CH_MS);
+        heartbeat = with_slack(agent, CLU_REPORT_MS);
+        options.deadline = with_slack(agent, REPORT_TIMEOUT_MS);
         request = report_message(agent, &arena);
         status = ch_leader_call(
             agent->master,
             &strata__clustermgr__v1__cell__service.methods[STRATA__CLUSTERMGR__V1__CELL__REPORT],
             request, &options, &arena, (void **)&reply);
         if (!base_failed(status)) {
+            agent->slack = clu_slack_of(reply);
+            ch_leader_set_slack(agent->master, agent->slack);
             ended_runs_known(agent, request->n_ended_runs);
             clu__agent_version_accepted(agent);
         }
@@ -374,7 +375,7 @@ static void reports_fiber(void *arg)
         if (!failing)
             continue;
         agent->dirty = true;
-        if (ch_sleep_until(agent->env, ch_in(agent->env, RETRY_MS * CH_MS)) != CH_TIMEOUT)
+        if (ch_sleep_until(agent->env, with_slack(agent, RETRY_MS)) != CH_TIMEOUT)
             break;
     }
     base_arena_free(&arena);
@@ -471,8 +472,6 @@ static CH_WAITS void agent_stop(void *self)
     clu__agent_figures_close(agent->figures);
     while (!TAILQ_EMPTY(&agent->tasks))
         clu__agent_task_free(TAILQ_FIRST(&agent->tasks));
-    if (agent->master)
-        ch_leader_free(agent->master);
     base_arena_free(&agent->host.arena);
     if (agent->doors)
         ch_name_watch_free(agent->doors);
@@ -517,7 +516,8 @@ static CH_WAITS struct base_status agent_start(const struct ch_service_start *st
             "--names, --machine, --data-dir and --bin-dir must be given, the folders as absolute "
             "paths");
     }
-    agent->master = ch_leader_new(agent->env, start->common->names, NULL);
+    agent->master = ch_naming_masters(start->naming);
+    agent->slack = 1;
     clu__agent_versions_serve(agent, start);
     clu__agent_doors_open(agent, start->naming);
     clu__agent_figures_open(agent);

@@ -89,7 +89,8 @@ struct clu_agent {
     char *bin_dir;
     const char *endpoint; /* its own; "" before it serves. A copy, because the server stops first */
     struct ch_server *server;
-    struct ch_leader *master;
+    struct ch_leader *master; /* the naming's, so that a machine needs one connection */
+    uint32_t slack;           /* stretches its times in a large cell */
     struct clu_agent_host host;
     struct ch_gate gate; /* every fiber of the agent */
     TAILQ_HEAD(, clu_agent_task) tasks;

@@ -97,7 +97,7 @@ struct base_status clu_job_check(const CLU_PB(JobSpec) * spec)
                    spec->name.len ? (const char *)spec->name.data : "", CLU_JOB_NAME_MAX);
     if (!text_ok(ch_bytes_of(spec->command), TEXT_MAX))
         return BAD("job %.*s: command: missing or too long", BASE_FMT(ch_bytes_of(spec->name)));
-    if (spec->tasks > CLU_TASKS_MAX)
+    if (spec->tasks > CLU_TASKS_MAX && !spec->every)
         return BAD("job %.*s: tasks: %" PRIu32 ", at most %d", BASE_FMT(ch_bytes_of(spec->name)),
                    spec->tasks, CLU_TASKS_MAX);
     if (spec->group && spec->tasks > GROUP_MAX)

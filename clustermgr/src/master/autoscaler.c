@@ -71,6 +71,16 @@ static CH_WAITS void look(struct clu_master *master, struct clu_job *job, struct
         clu__propose(master, command, clu__propose_deadline(master, NULL), arena, &reply));
 }
 
+/* Most commands change no job, and are not worth a walk over all jobs. */
+static CH_WAITS void jobs_wait(struct clu_master *master, ch_time until)
+{
+    uint64_t seen = master->state->jobs_changed, term = master->term;
+
+    while (seen == master->state->jobs_changed && term == master->term &&
+           ch_cond_wait(&master->changed, until) == CH_OK)
+        continue;
+}
+
 void clu__autoscaler_fiber(void *arg)
 {
     CH_FIBER_ENTRY();
@@ -85,8 +95,8 @@ void clu__autoscaler_fiber(void *arg)
             next = job;
         if (next && next->look_at <= ch_now(master->env))
             look(master, next, &arena);
-        else if (ch_cond_wait(&master->changed, next ? next->look_at : CH_NEVER) == CH_CANCELLED)
-            return;
+        else
+            jobs_wait(master, next ? next->look_at : CH_NEVER);
         base_arena_free(&arena);
     }
 }

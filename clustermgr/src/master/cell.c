@@ -10,7 +10,6 @@
 #include "schedule.h"
 
 enum {
-    HEARTBEAT_MS = 500,
     REPORT_TASKS_MAX = 4096,
     REPORT_RUNS_MAX = 1024,
     START_ORDER_MAX = 16,
@@ -208,7 +207,7 @@ static CH_WAITS struct base_status why(void *self, struct ch_call *call, const v
         return base_status_make(BASE_NOT_FOUND, "there is no task %s/%" PRIu32,
                                 base_bytes_show(arena, ch_bytes_of(request->job), 64),
                                 request->index);
-    clu__view_make(master, arena, &view, task, &subject);
+    clu__view_make(master->state, arena, &view, task, &subject);
     clu_schedule_explain(&view, subject, arena, &lines, &count);
     reply->task = task_message(master, task, arena);
     if (task->job->spec->autoscale)
@@ -226,7 +225,6 @@ static CLU_PB(Machine) * machine_message(struct clu_master *master, struct clu_m
                                          struct base_arena *arena)
 {
     CLU_PB(Machine) *out = CLU_NEW(arena, Machine, machine);
-    struct clu_job *job;
 
     out->name = copy_str(arena, machine->name);
     out->address = copy_str(arena, machine->address);
@@ -243,21 +241,10 @@ static CLU_PB(Machine) * machine_message(struct clu_master *master, struct clu_m
     out->capacity->cpu_millis = machine->capacity.cpu_millis;
     out->capacity->memory_bytes = machine->capacity.memory_bytes;
     out->capacity->disk_bytes = machine->capacity.disk_bytes;
-    RB_FOREACH(job, clu_jobs, &master->state->jobs)
-    {
-        for (uint32_t i = 0; i < job->spec->tasks; i++) {
-            const CLU_PB(Resources) *resources = job->spec->resources;
-
-            if (job->tasks[i]->machine != machine)
-                continue;
-            out->tasks++;
-            if (!resources)
-                continue;
-            out->used->cpu_millis += resources->cpu_millis;
-            out->used->memory_bytes += resources->memory_bytes;
-            out->used->disk_bytes += resources->disk_bytes;
-        }
-    }
+    out->used->cpu_millis = machine->used.cpu_millis;
+    out->used->memory_bytes = machine->used.memory_bytes;
+    out->used->disk_bytes = machine->used.disk_bytes;
+    out->tasks = machine->task_count;
     return out;
 }
 
@@ -322,7 +309,7 @@ static CH_WAITS struct base_status release_task(void *self, struct ch_call *call
     BASE_TRY(clu__barrier(master, call));
     task = clu__task_find(master->state, clu_str(arena, request->job), request->index);
     if (task && task->machine && !task->job->spec->every) { /* it needs another machine */
-        clu__view_make(master, arena, &view, task, &subject);
+        clu__view_make(master->state, arena, &view, task, &subject);
         stays = clu_schedule_stays(&view, subject, arena);
         if (stays)
             return base_status_make(BASE_FAILED_PRECONDITION, "%s/%" PRIu32 " stays: %s",
@@ -345,21 +332,6 @@ static CH_WAITS struct base_status forget_machine(void *self, struct ch_call *ca
 
 /* ---- agents: reports ---- */
 
-static bool str_same(const char *have, ProtobufCBinaryData now)
-{
-    return base_bytes_eq_str(ch_bytes_of(now), have);
-}
-
-static bool machine_new(const struct clu_machine *machine, const CLU_PB(Machine) * now)
-{
-    return !machine || !machine->up || !str_same(machine->address, now->address) ||
-           !str_same(machine->zone, now->zone) || !str_same(machine->rack, now->rack) ||
-           !str_same(machine->agent, now->agent) || !str_same(machine->disks, now->disks) ||
-           machine->capacity.cpu_millis != now->capacity->cpu_millis ||
-           machine->capacity.memory_bytes != now->capacity->memory_bytes ||
-           machine->capacity.disk_bytes != now->capacity->disk_bytes;
-}
-
 /* Whether the report changes the replicated state. CPU and memory use are not part of that: they
  * are stored here. */
 static bool task_new(struct clu_master *master, const struct clu_machine *machine,
@@ -374,25 +346,18 @@ static bool task_new(struct clu_master *master, const struct clu_machine *machin
     task->memory_bytes_used = now->memory_bytes_used;
     return task->state != now->state || task->healthy != (bool)now->healthy ||
            task->restarts != now->restarts || task->pid != now->pid ||
-           !str_same(task->endpoint, now->endpoint) || !str_same(task->admin, now->admin) ||
-           !str_same(task->last_exit, now->last_exit);
+           !clu_str_same(task->endpoint, now->endpoint) || !clu_str_same(task->admin, now->admin) ||
+           !clu_str_same(task->last_exit, now->last_exit);
 }
 
 /* Keeps those ended runs that still have a session. */
 static void ended_runs_new(struct clu_master *master, const CLU_PB(ReportRequest) * request,
                            struct base_arena *arena, CLU_PB(ReportRequest) * news)
 {
-    struct clu_session *session;
-
     news->ended_runs = BASE_NEW_ARRAY(arena, ProtobufCBinaryData, request->n_ended_runs + 1);
-    for (size_t i = 0; i < request->n_ended_runs; i++) {
-        bool any = false;
-
-        RB_FOREACH(session, clu_sessions, &master->state->sessions)
-        any |= clu__session_of_run(session, ch_bytes_of(request->ended_runs[i]));
-        if (any)
+    for (size_t i = 0; i < request->n_ended_runs; i++)
+        if (clu__session_of_run(master->state, ch_bytes_of(request->ended_runs[i]), arena))
             news->ended_runs[news->n_ended_runs++] = request->ended_runs[i];
-    }
 }
 
 static struct base_status report_check(const CLU_PB(ReportRequest) * request)
@@ -458,7 +423,8 @@ static CH_WAITS struct base_status report(void *self, struct ch_call *call, cons
         if (task_new(master, machine, request->tasks[i], arena))
             news->tasks[news->n_tasks++] = request->tasks[i];
     ended_runs_new(master, request, arena, news);
-    if (news->n_tasks > 0 || news->n_ended_runs > 0 || machine_new(machine, request->machine))
+    if (news->n_tasks > 0 || news->n_ended_runs > 0 || !was_up ||
+        !clu__machine_same(machine, request->machine))
         status = clu__propose(
             master, command_new(arena, STRATA__CLUSTERMGR__V1__COMMAND__WHAT_REPORT, news),
             clu__propose_deadline(master, call), arena, &done);
@@ -467,7 +433,7 @@ static CH_WAITS struct base_status report(void *self, struct ch_call *call, cons
         clu__machine_heard(master, machine);
     if (!was_up && !base_failed(status))
         ch_event(master->env, CH_LOG_INFO, "machine %s is up", name);
-    reply->heartbeat_ms = HEARTBEAT_MS;
+    reply->heartbeat_ms = CLU_REPORT_MS * clu__slack(master);
     *out = reply;
     return status;
 }
@@ -489,100 +455,67 @@ static uint32_t start_order(const struct clu_master *master, const CLU_PB(JobSpe
     return order < START_ORDER_MAX ? order : START_ORDER_MAX;
 }
 
-static void assignments_fill(struct clu_master *master, const struct clu_machine *machine,
+static void assignments_fill(struct clu_master *master, struct clu_machine *machine,
                              struct base_arena *arena, CLU_PB(Assignments) * out)
 {
-    struct clu_job *job;
-    size_t count = 0;
+    struct clu_task *task;
 
-    RB_FOREACH(job, clu_jobs, &master->state->jobs)
-    for (uint32_t i = 0; i < job->spec->tasks; i++)
-        count += job->tasks[i]->machine == machine;
     out->full = true;
     out->cell = copy_str(arena, master->state->cell);
     out->cell_id = copy_str(arena, master->state->cell_id);
-    out->tasks = BASE_NEW_ARRAY(arena, CLU_PB(Assignment) *, count + 1);
-    RB_FOREACH(job, clu_jobs, &master->state->jobs)
+    out->tasks = BASE_NEW_ARRAY(arena, CLU_PB(Assignment) *, machine->task_count + 1);
+    RB_FOREACH(task, clu_tasks, &machine->tasks)
     {
-        CLU_PB(JobSpec) *spec = NULL;
+        CLU_PB(JobSpec) *spec = task->job->spec;
+        const struct clu_pin *pin = spec->pinned ? clu__task_pin(master->state, task) : NULL;
+        CLU_PB(Assignment) *record = out->tasks[out->n_tasks++] =
+            CLU_NEW(arena, Assignment, assignment);
 
-        for (uint32_t i = 0; i < job->spec->tasks; i++) {
-            const struct clu_task *task = job->tasks[i];
-            const struct clu_pin *pin;
-            CLU_PB(Assignment) * record;
-
-            if (task->machine != machine)
-                continue;
-            if (!spec)
-                spec = (void *)ch_proto_copy(&job->spec->base, arena);
-            record = out->tasks[out->n_tasks++] = CLU_NEW(arena, Assignment, assignment);
-            record->spec = spec;
-            record->index = i;
-            record->incarnation = task->incarnation;
-            record->generation = task->generation;
-            record->front = copy_str(arena, clu__front_of(master, task, arena));
-            record->start_order = start_order(master, spec, 0, arena);
-            pin = spec->pinned ? clu__pin_find(master->state, job->name, i) : NULL;
-            record->data = pin ? pin->data : 0;
-            record->disk = copy_str(arena, pin ? pin->disk : "");
-        }
+        record->spec = spec; /* ch_call_send encodes before it waits */
+        record->index = task->index;
+        record->incarnation = task->incarnation;
+        record->generation = task->generation;
+        record->front = copy_str(arena, clu__front_of(master, task, arena));
+        record->start_order = start_order(master, spec, 0, arena);
+        record->data = pin ? pin->data : 0;
+        record->disk = copy_str(arena, pin ? pin->disk : "");
     }
+}
+
+static CH_WAITS struct base_status assignments_tell(struct clu_watch *watch, void **reply)
+{
+    struct clu_master *master = watch->master;
+    struct clu_machine *machine = clu__machine_find(master->state, watch->name);
+    CLU_PB(Assignments) event = STRATA__CLUSTERMGR__V1__ASSIGNMENTS__INIT;
+    struct base_arena arena = { 0 };
+
+    if (!machine)
+        return base_status_make(BASE_NOT_FOUND, "no machine %s has reported", watch->name);
+    if (!watch->begun || watch->news)
+        assignments_fill(master, machine, &arena, &event);
+    event.masters = clu__masters(master, &arena, &event.n_masters);
+    watch->news = 0;
+    watch->until = ch_in(master->env, CLU_WATCH_HEARTBEAT_MS * CH_MS * clu__slack(master));
+    struct base_status status = ch_call_send(watch->call, &event);
+
+    base_arena_free(&arena);
+    return status;
 }
 
 static CH_WAITS struct base_status watch_assignments(void *self, struct ch_call *call)
 {
-    struct clu_master *master = self;
     CLU_PB(WatchAssignmentsRequest) *request = NULL;
-    struct base_arena arena;
-    const char *name;
-    uint64_t sent = 0, term;
-    bool any = false;
-    struct base_status status = ch_call_recv(call, NULL, (void **)&request);
 
-    if (base_failed(status))
-        return status;
+    BASE_TRY(ch_call_recv(call, NULL, (void **)&request));
     if (!request)
         return base_status_make(BASE_INVALID_ARGUMENT, "WatchAssignments takes one request");
     if (!ch_call_speaks_for(call, ch_bytes_of(request->machine)))
         return not_of_machine(call, request->machine);
-    ch_call_wake_at_stop(call, &master->changed);
-    name = clu_str(ch_call_arena(call), request->machine);
-    base_arena_init(&arena);
-    status = clu__barrier(master, call);
-    term = master->term;
-    while (!base_failed(status) && !clu__stopping(master) && master->term == term) {
-        const struct clu_machine *machine = clu__machine_find(master->state, name);
-        ch_time heartbeat = ch_in(master->env, CLU_WATCH_HEARTBEAT_MS * CH_MS);
-        uint64_t voters = master->voters;
-        CLU_PB(Assignments) event;
+    BASE_TRY(clu__barrier(self, call));
+    struct clu_watch watch = { CLU_TOPIC_ASSIGNMENTS,
+                               clu_str(ch_call_arena(call), request->machine), assignments_tell };
 
-        if (!machine) {
-            status = base_status_make(BASE_NOT_FOUND, "no machine %s has reported", name);
-            break;
-        }
-        base_arena_reset(&arena);
-        strata__clustermgr__v1__assignments__init(&event);
-        if (!any || machine->changed > sent)
-            assignments_fill(master, machine, &arena, &event);
-        event.masters = clu__masters(master, &arena, &event.n_masters);
-        sent = master->state->version;
-        any = true;
-        status = ch_call_send(call, &event);
-        while (!base_failed(status) && master->term == term && !clu__stopping(master) &&
-               ch_now(master->env) < heartbeat) {
-            machine = clu__machine_find(master->state, name); /* after each wait */
-            if (!machine || machine->changed > sent || voters != master->voters)
-                break;
-            if (ch_cond_wait(&master->changed, heartbeat) == CH_CANCELLED)
-                status = ch_outcome_status(CH_CANCELLED, "watch assignments");
-        }
-    }
-    base_arena_free(&arena);
-    if (!base_failed(status))
-        status = master->term == term
-                     ? base_status_make(BASE_UNAVAILABLE, "the clustermaster is stopping")
-                     : con_log_not_leader(master->log);
-    return status;
+    return clu__watch(self, call, watch, NULL);
 }
 
 void clu__cell_serve(struct clu_master *master, struct ch_server *server)

@@ -30,6 +30,7 @@ void clu__led(void *self, uint64_t term)
     if (term == 0) /* only the leader keeps these up to date */
         master->metrics.machines_up->value = master->metrics.machines_down->value =
             master->metrics.tasks_pending->value = 0;
+    clu__watches_wake_all(master);
     ch_cond_broadcast(&master->changed);
 }
 

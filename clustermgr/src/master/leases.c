@@ -34,6 +34,14 @@ bool clu__lease_extend(struct clu_master *master, uint64_t id)
     return true;
 }
 
+uint32_t clu__slack(const struct clu_master *master)
+{
+    size_t machines = master->state->machine_count;
+    size_t each = (size_t)master->config->reports_per_second * CLU_REPORT_MS / 1000;
+
+    return machines > each ? (uint32_t)((machines + each - 1) / each) : 1;
+}
+
 void clu__machine_heard(struct clu_master *master, struct clu_machine *machine)
 {
     machine->heard_at = ch_now(master->env);
@@ -141,6 +149,7 @@ static CH_WAITS void machine_end(struct clu_master *master, struct clu_machine *
  * have changed after the wait. */
 static CH_WAITS bool due_end(struct clu_master *master, ch_time *next)
 {
+    ch_time dead_after = master->config->machine_dead_after * clu__slack(master);
     ch_time now = ch_now(master->env);
     struct clu_session *session;
     struct clu_machine *machine;
@@ -158,7 +167,9 @@ static CH_WAITS bool due_end(struct clu_master *master, ch_time *next)
     }
     RB_FOREACH(machine, clu_machines, &master->state->machines)
     {
-        ch_time end = machine->heard_at + master->config->machine_dead_after;
+        if (machine->heard_at == 0) /* its first report is just being answered */
+            machine->heard_at = now;
+        ch_time end = machine->heard_at + dead_after;
         ch_time open = machine->mode == CLU_MACHINE(MAINTENANCE)
                            ? now + (machine->until_us - ch_wall_us(master->env)) * CH_US
                            : CH_NEVER;

@@ -3,7 +3,7 @@
  * leader's own fibers end leases (leases.c) and place tasks (scheduler.c). lead.c says who leads.
  *
  * Happy path: start opens the log -> a member becomes the leader -> its handlers propose commands
- * -> each applied command wakes every watcher.
+ * -> each applied command wakes the watches that it concerns (watch.h).
  * Failure: a member that no longer leads refuses calls, and clients go on at the next leader. When
  * a member's log fails for good, its process ends, and the next one reads what is on the disk.
  * Shutdown: hand leadership over, close the gates, cancel and join the fibers, close the log. */
@@ -26,6 +26,11 @@ static const struct ch_config_key keys[] = {
     { "moves-per-second", CH_CONFIG_INT, offsetof(struct clu_master_config, moves_per_second), "10",
       "tasks that may leave dead machines each second: a network cut looks like many deaths", 1,
       100000 },
+    { "reports-per-second", CH_CONFIG_INT, offsetof(struct clu_master_config, reports_per_second),
+      "2000",
+      "heartbeats of all agents together. More machines report less often; --machine-dead-after "
+      "and --moves-per-second grow by the same factor",
+      100, 100000 },
     KEY(snapshot_bytes, "snapshot-bytes", CH_CONFIG_SIZE, "8MiB",
         "size of the log at which a snapshot is made"),
     KEY(members, "members", CH_CONFIG_STRING, "",
@@ -81,6 +86,10 @@ static void metrics_init(struct clu_master *master)
         ch_counter(env, "strata_clustermaster_placements_total", "", "Tasks placed on a machine.");
     master->metrics.moves =
         ch_counter(env, "strata_clustermaster_moves_total", "", "Tasks that left a dead machine.");
+    master->metrics.wakes =
+        ch_counter(env, "strata_clustermaster_wakes_total", "", "Times that a watch had news.");
+    master->metrics.watches =
+        ch_gauge(env, "strata_clustermaster_watches", "", "Calls that wait for news.");
     master->metrics.sessions = ch_gauge(env, "strata_clustermaster_sessions", "", "Open sessions.");
     master->metrics.nodes =
         ch_gauge(env, "strata_clustermaster_names", "", "Nodes of the name space.");
@@ -235,6 +244,7 @@ static CH_WAITS struct base_status master_start(const struct ch_service_start *s
     master->state = clu__state_new();
     master->state->changed = state_changed;
     master->state->led = clu__led;
+    master->state->news = clu__watches_wake;
     master->state->owner = master;
     status = fronts_parse(master);
     if (!base_failed(status))

@@ -10,6 +10,7 @@
 #include "chassis/service.h"
 #include "consensus/node.h"
 #include "state.h"
+#include "watch.h"
 
 enum {
     CLU_LEASE_MS_MIN = 500,
@@ -27,6 +28,7 @@ struct clu_master_config {
     char *fronts;               /* "datastore=127.0.0.1:8081,bigtable=127.0.0.1:8086" */
     ch_time machine_dead_after; /* silent for so long, a machine loses its tasks */
     int64_t moves_per_second;   /* at most so many tasks leave dead machines */
+    int64_t reports_per_second;
     uint64_t snapshot_bytes;
     char *members; /* "127.0.0.1:7340,127.0.0.2:7340": of the group; "": this one alone, for good */
     bool found;
@@ -59,6 +61,8 @@ struct clu_master {
     uint64_t term;          /* not 0: this member leads and has applied all that was committed */
     struct ch_gate gate;    /* the leader's fibers */
     struct ch_cond changed; /* after each applied command, each change of `term`, and at the stop */
+    struct clu_watches watches;
+    uint64_t watch_ids;
     struct clu_front fronts[CLU_FRONTS_MAX];
     size_t front_count;
     struct ch_server *server;
@@ -66,9 +70,9 @@ struct clu_master {
     struct clu_roster roster;
     uint64_t voters; /* in a fleet, changes when the group's voters do */
     struct {
-        struct ch_counter *commands, *sessions_ended, *machines_lost, *placements, *moves;
+        struct ch_counter *commands, *sessions_ended, *machines_lost, *placements, *moves, *wakes;
         struct ch_gauge *sessions, *nodes, *machines_up, *machines_down, *tasks_pending, *version,
-            *leads;
+            *leads, *watches;
         struct ch_histogram *schedule_ns, *propose_ns;
     } metrics;
 };
@@ -124,6 +128,9 @@ void clu__retire(void *self) CH_WAITS;
 
 /* leases.c: ends silent sessions and machines. */
 ch_fiber_fn clu__leases_fiber;
+/* 1 in a small cell. In a large one agents report so many times less often, and may be silent so
+ * many times longer. Their heartbeats would otherwise take the leader's whole thread. */
+uint32_t clu__slack(const struct clu_master *master);
 /* Gives the session a whole lease from now. False when it has ended or is about to. */
 bool clu__lease_extend(struct clu_master *master, uint64_t session);
 void clu__machine_heard(struct clu_master *master, struct clu_machine *machine);
@@ -136,10 +143,13 @@ struct clu_scale clu__scale_of(struct clu_master *master, const struct clu_job *
 
 /* scheduler.c */
 ch_fiber_fn clu__scheduler_fiber;
-struct clu_view;
-/* Makes the scheduler's view of the state, in `arena`. *subject_index: the place of `subject` in
- * it. Both may be NULL. */
-void clu__view_make(struct clu_master *master, struct base_arena *arena, struct clu_view *view,
+/* Marks the jobs about which there is nothing to decide. */
+void clu__jobs_settle(struct clu_state *state);
+/* Makes the scheduler's view of the state, in `arena`. It has the jobs that are not settled, and
+ * that of `subject`. *subject_index: the place of `subject` in it. Both may be NULL. */
+void clu__view_make(struct clu_state *state, struct base_arena *arena, struct clu_view *view,
                     const struct clu_task *subject, size_t *subject_index);
+CLU_PB(Command) * clu__plan_command(const struct clu_state *state, const struct clu_view *view,
+                                    const struct clu_plan *plan, struct base_arena *arena);
 
 #endif

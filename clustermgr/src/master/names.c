@@ -1,7 +1,6 @@
 /* names.c: the service strata.chassis.v1.Names. Writes are checked here, then proposed. Reads
- * look at the state after a read barrier. Watches, and calls that wait for a lock, sleep on the
- * master's `changed`. After each wake they read the state again: they keep nothing over a wait but
- * a version number. */
+ * look at the state after a read barrier. Calls that wait for a lock sleep on the master's
+ * `changed`, and read the state again after each wake. */
 #include <inttypes.h>
 
 #include "master.h"
@@ -179,62 +178,41 @@ static void changes_collect(const struct clu_state *state, const char *prefix, u
     }
 }
 
+/* Without news the event is a heartbeat. */
+static CH_WAITS struct base_status names_tell(struct clu_watch *watch, void **reply)
+{
+    struct clu_master *master = watch->master;
+    CLU_NAMES_PB(WatchEvent) event = STRATA__CHASSIS__V1__WATCH_EVENT__INIT;
+    struct base_arena arena = { 0 };
+
+    event.version = master->state->version;
+    event.full = !watch->begun || (watch->news && watch->news <= master->state->changes_since);
+    if (event.full)
+        event.nodes = nodes_below(master, watch->name, &arena, &event.n_nodes);
+    else if (watch->news)
+        changes_collect(master->state, watch->name, watch->news - 1, &arena, &event);
+    event.masters = clu__masters(master, &arena, &event.n_masters);
+    watch->news = 0;
+    watch->until = ch_in(master->env, CLU_WATCH_HEARTBEAT_MS * CH_MS);
+    struct base_status status = ch_call_send(watch->call, &event);
+
+    base_arena_free(&arena);
+    return status;
+}
+
 static CH_WAITS struct base_status watch(void *self, struct ch_call *call)
 {
-    struct clu_master *master = self;
-    const struct clu_state *state = master->state;
-    struct base_arena *call_arena = ch_call_arena(call), arena;
     CLU_NAMES_PB(WatchRequest) *request = NULL;
-    const char *prefix;
-    uint64_t last = 0, voters = 0, term;
-    bool full = true;
-    ch_time heartbeat;
-    struct base_status status = ch_call_recv(call, NULL, (void **)&request);
 
-    if (base_failed(status))
-        return status;
+    BASE_TRY(ch_call_recv(call, NULL, (void **)&request));
     if (!request)
         return base_status_make(BASE_INVALID_ARGUMENT, "Watch takes one request");
-    status = read_check(master, call, request->prefix);
-    if (!base_failed(status))
-        status = clu__barrier(master, call);
-    prefix = clu_str(call_arena, request->prefix);
-    heartbeat = 0;
-    term = master->term;
-    ch_call_wake_at_stop(call, &master->changed);
-    base_arena_init(&arena);
-    while (!base_failed(status) && !clu__stopping(master) && master->term == term) {
-        CLU_NAMES_PB(WatchEvent) event;
+    BASE_TRY(read_check(self, call, request->prefix));
+    BASE_TRY(clu__barrier(self, call));
+    const char *prefix =
+        request->prefix.len > 1 ? clu_str(ch_call_arena(call), request->prefix) : "";
 
-        base_arena_reset(&arena);
-        strata__chassis__v1__watch_event__init(&event);
-        event.version = state->version;
-        event.full = full || last < state->changes_since;
-        if (event.full)
-            event.nodes = nodes_below(master, prefix, &arena, &event.n_nodes);
-        else if (state->version > last)
-            changes_collect(state, prefix, last, &arena, &event);
-        last = state->version;
-        if (event.full || event.n_nodes > 0 || event.n_deleted > 0 || voters != master->voters ||
-            ch_now(master->env) >= heartbeat) {
-            voters = master->voters;
-            event.masters = clu__masters(master, &arena, &event.n_masters);
-            status = ch_call_send(call, &event);
-            heartbeat = ch_in(master->env, CLU_WATCH_HEARTBEAT_MS * CH_MS);
-            full = false;
-        }
-        while (!base_failed(status) && state->version == last && voters == master->voters &&
-               !clu__stopping(master) && master->term == term && ch_now(master->env) < heartbeat) {
-            if (ch_cond_wait(&master->changed, heartbeat) == CH_CANCELLED)
-                status = ch_outcome_status(CH_CANCELLED, "watch");
-        }
-    }
-    base_arena_free(&arena);
-    if (!base_failed(status))
-        status = master->term == term
-                     ? base_status_make(BASE_UNAVAILABLE, "the clustermaster is stopping")
-                     : con_log_not_leader(master->log);
-    return status;
+    return clu__watch(self, call, (struct clu_watch){ CLU_TOPIC_PATH, prefix, names_tell }, NULL);
 }
 
 /* ---- writing ---- */

@@ -50,10 +50,11 @@ const struct clu_roster *clu__roster(struct clu_master *master)
     struct base_arena *arena = &roster->arena;
     struct base_buf lines = { 0 };
 
-    if (roster->text && roster->state_version == master->state->version)
+    if (roster->text && roster->state_version == master->state->roster_changed)
         return roster;
     base_arena_free(arena);
-    *roster = (struct clu_roster){ .state_version = master->state->version, .authorities = "" };
+    *roster =
+        (struct clu_roster){ .state_version = master->state->roster_changed, .authorities = "" };
 
     const char *prefix = base_arena_printf(arena, "/%s/trust/", master->cell);
 
@@ -306,28 +307,38 @@ static CH_WAITS struct base_status renew(struct clu_master *master,
     return BASE_STATUS_OK;
 }
 
-static CH_WAITS struct base_status refresh(void *self, struct ch_call *call, const void *message,
-                                           void **out)
+static CH_WAITS struct base_status refresh_tell(struct clu_watch *watch, void **out)
 {
-    struct clu_master *master = self;
-    const CLU_PB(RefreshRequest) *request = message;
-    struct base_arena *arena = ch_call_arena(call);
-    CLU_PB(Credentials) *reply = *out = CLU_NEW(arena, Credentials, credentials);
-    struct ch_identity caller = ch_call_identity(call);
-    ch_time until = ch_in(
-        master->env, (request->wait_ms < WAIT_MS_MAX ? request->wait_ms : WAIT_MS_MAX) * CH_MS);
+    struct clu_master *master = watch->master;
+    const CLU_PB(RefreshRequest) *request = watch->request;
+    struct base_arena *arena = ch_call_arena(watch->call);
 
-    BASE_TRY(roster_barrier(master, call));
-    ch_call_wake_at_stop(call, &master->changed);
-    while (clu__roster(master)->version == request->known_version && master->term > 0 &&
-           !clu__stopping(master) && ch_cond_wait(&master->changed, until) == CH_OK)
-        ;
+    watch->news = 0;
+    if (clu__roster(master)->version == request->known_version &&
+        ch_now(master->env) < watch->until)
+        return BASE_STATUS_OK;
+    CLU_PB(Credentials) *reply = *out = CLU_NEW(arena, Credentials, credentials);
+    struct ch_identity caller = ch_call_identity(watch->call);
+
     if (request->request.len > 0)
         BASE_TRY(renew(master, &caller, request->request, arena, &reply->certificate));
     reply->version = clu__roster(master)->version;
     return reply->version == request->known_version
                ? BASE_STATUS_OK
                : credentials_fill(master, &caller, arena, reply);
+}
+
+static CH_WAITS struct base_status refresh(void *self, struct ch_call *call, const void *message,
+                                           void **out)
+{
+    struct clu_master *master = self;
+    const CLU_PB(RefreshRequest) *request = message;
+    ch_time wait = (request->wait_ms < WAIT_MS_MAX ? request->wait_ms : WAIT_MS_MAX) * CH_MS;
+    struct clu_watch watch = { CLU_TOPIC_ROSTER, "", refresh_tell, request,
+                               ch_in(master->env, wait) };
+
+    BASE_TRY(roster_barrier(master, call));
+    return clu__watch(master, call, watch, out);
 }
 
 struct base_status clu__roster_start(struct clu_master *master)

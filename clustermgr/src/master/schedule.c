@@ -85,7 +85,8 @@ void clu_schedule(const struct clu_view *view, struct base_arena *arena, struct 
                                                        view->task_count + view->job_count + 1) };
     pass_init(&pass, view, arena);
     pass.plan = plan;
-    for (size_t i = 0; i < view->task_count; i++)
+    for (size_t i = 0;
+         i < view->task_count && (!view->decisions_max || plan->count < view->decisions_max); i++)
         task_consider(&pass, order[i]);
     generations_advance(&pass);
 }
@@ -110,13 +111,13 @@ static void pass_init(struct pass *pass, const struct clu_view *view, struct bas
     pass->zone_best = BASE_NEW_ARRAY(arena, int32_t, view->machine_count + 1);
     pass->zones = BASE_NEW_ARRAY(arena, int32_t, view->machine_count + 1);
     for (size_t i = 0; i < view->machine_count; i++) {
-        size_t first = 0;
+        size_t zone = 0;
 
-        while (strcmp(view->machines[first].zone, view->machines[i].zone) != 0)
-            first++;
-        pass->slots[i].zone = (int32_t)first;
-        if (first == i)
-            pass->zones[pass->zone_count++] = (int32_t)i;
+        pass->zones[pass->zone_count] = (int32_t)i;
+        while (strcmp(view->machines[pass->zones[zone]].zone, view->machines[i].zone) != 0)
+            zone++;
+        pass->zone_count += zone == pass->zone_count;
+        pass->slots[i] = (struct slot){ view->machines[i].reserved, pass->zones[zone] };
     }
     pass->missing = BASE_NEW_ARRAY(arena, uint32_t, view->job_count + 1);
     for (size_t i = 0; i < view->task_count; i++)
@@ -154,10 +155,11 @@ static size_t *order_make(const struct clu_view *view, struct base_arena *arena)
     return order;
 }
 
-/* Counts the tasks of `job` by machine and zone. */
-static void job_count(struct pass *pass, int32_t job)
+/* Counts the tasks of this task's job by machine and zone. */
+static void job_count(struct pass *pass, size_t task)
 {
     const struct clu_view *view = pass->view;
+    int32_t job = view->tasks[task].job;
 
     if (pass->counted_job == job)
         return;
@@ -165,10 +167,12 @@ static void job_count(struct pass *pass, int32_t job)
     pass->ranked = false;
     memset(pass->on_machine, 0, view->machine_count * sizeof(*pass->on_machine));
     memset(pass->in_zone, 0, view->machine_count * sizeof(*pass->in_zone));
-    for (size_t i = 0; i < view->task_count; i++) {
+    while (task > 0 && view->tasks[task - 1].job == job)
+        task--;
+    for (size_t i = task; i < view->task_count && view->tasks[i].job == job; i++) {
         int32_t machine = view->tasks[i].machine;
 
-        if (view->tasks[i].job != job || machine == CLU_NONE)
+        if (machine == CLU_NONE)
             continue;
         /* A task on a dead machine moves or comes back there, so it does not crowd its zone. */
         pass->on_machine[machine]++;
@@ -419,7 +423,7 @@ static void task_consider(struct pass *pass, size_t task)
 
     if (is_settled(pass, task))
         return;
-    job_count(pass, view->job);
+    job_count(pass, task);
     if (job->pinned && view->pin_name) {
         pinned_consider(pass, task);
         return;
@@ -482,7 +486,7 @@ const char *clu_schedule_stays(const struct clu_view *view, size_t task, struct 
     struct pass pass;
 
     pass_init(&pass, view, arena);
-    job_count(&pass, subject->job);
+    job_count(&pass, task);
     for (size_t i = 0; i < view->machine_count; i++) {
         enum obstacle obstacle = feasible(&pass, &view->jobs[subject->job], i);
 
@@ -504,7 +508,7 @@ void clu_schedule_explain(const struct clu_view *view, size_t task, struct base_
     struct pass pass;
 
     pass_init(&pass, view, arena);
-    job_count(&pass, subject->job);
+    job_count(&pass, task);
     *lines = BASE_NEW_ARRAY(arena, const char *, view->machine_count + 1);
     *count = view->machine_count;
     for (size_t i = 0; i < view->machine_count; i++) {

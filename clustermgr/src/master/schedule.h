@@ -31,6 +31,7 @@ struct clu_view_machine {
     struct clu_resources capacity;
     bool up;
     enum clu_mode mode;
+    struct clu_resources reserved; /* by the jobs that are not in the view */
 };
 struct clu_view_job {
     const char *name;
@@ -59,7 +60,8 @@ struct clu_view {
     size_t job_count;
     const struct clu_view_task *tasks; /* those of a job together, by index */
     size_t task_count;
-    size_t moves_max; /* tasks that may leave dead or drained machines in this pass */
+    size_t moves_max;     /* tasks that may leave dead or drained machines in this pass */
+    size_t decisions_max; /* after so many the pass places no more; 0: no limit */
 };
 
 enum clu_decision_kind {

@@ -1,14 +1,19 @@
 /* scheduler.c: the leader's fiber that places tasks: state -> view -> schedule.c -> plan -> one
  * command. The plan names each task's incarnation, so that a decision about a task that has changed
  * since does nothing. The fiber sleeps until jobs, tasks or machines change. A token bucket limits
- * how many tasks leave dead machines. */
+ * how many tasks leave dead machines.
+ *
+ * A job whose tasks all stay as they are is settled. It is left out of the view until a command
+ * unsettles it, and when all jobs are settled there is no pass. */
 #include <stdlib.h>
+#include <sys/param.h>
 
 #include "chassis/log.h"
 #include "master.h"
 #include "schedule.h"
 
 enum { PLAN_MAX = 4096 }; /* decisions of one command; the rest follow in the next pass */
+enum { REST = 3 }; /* a pass is followed by a rest so many times as long, in which changes gather */
 
 /* ---- the view ---- */
 
@@ -45,11 +50,11 @@ static void job_view(const struct clu_job *job, struct base_arena *arena, struct
                                     spec->resources->disk_bytes };
 }
 
-static void task_view(struct clu_master *master, const struct clu_task *task, int32_t job,
+static void task_view(struct clu_state *state, const struct clu_task *task, int32_t job,
                       struct clu_view_task *out)
 {
-    const struct clu_pin *pin = clu__task_pin(master->state, task);
-    struct clu_machine *pin_machine = pin ? clu__machine_find(master->state, pin->machine) : NULL;
+    const struct clu_pin *pin = clu__task_pin(state, task);
+    struct clu_machine *pin_machine = pin ? clu__machine_find(state, pin->machine) : NULL;
 
     *out = (struct clu_view_task){
         .job = job,
@@ -60,14 +65,44 @@ static void task_view(struct clu_master *master, const struct clu_task *task, in
         .generation = task->generation,
         .available = task->healthy && task->state == CLU_TASK(RUNNING),
         .reason = task->reason,
-        .for_later = clu__task_for_later(master->state, task),
+        .for_later = clu__task_for_later(state, task),
     };
 }
 
-void clu__view_make(struct clu_master *master, struct base_arena *arena, struct clu_view *view,
+static bool is_settled(const struct clu_state *state, const struct clu_job *job)
+{
+    for (uint32_t i = 0; i < job->spec->tasks; i++) {
+        const struct clu_task *task = job->tasks[i];
+        const struct clu_machine *machine = task->machine;
+
+        if (machine ? !machine->up || machine->mode == CLU_MACHINE(DRAINING) ||
+                          task->generation != job->generation
+                    : !clu__task_vacant(state, task))
+            return false;
+    }
+    return true;
+}
+
+void clu__jobs_settle(struct clu_state *state)
+{
+    struct clu_job *job;
+
+    state->settled = true;
+    RB_FOREACH(job, clu_jobs, &state->jobs)
+    {
+        job->settled = job->settled || is_settled(state, job);
+        state->settled &= job->settled;
+    }
+}
+
+static bool is_seen(const struct clu_job *job, const struct clu_task *subject)
+{
+    return !job->settled || (subject && subject->job == job);
+}
+
+void clu__view_make(struct clu_state *state, struct base_arena *arena, struct clu_view *view,
                     const struct clu_task *subject, size_t *subject_index)
 {
-    struct clu_state *state = master->state;
     struct clu_view_machine *machines =
         BASE_NEW_ARRAY(arena, struct clu_view_machine, state->machine_count + 1);
     struct clu_view_job *jobs = BASE_NEW_ARRAY(arena, struct clu_view_job, state->job_count + 1);
@@ -81,27 +116,28 @@ void clu__view_make(struct clu_master *master, struct base_arena *arena, struct 
     {
         machine->view_index = (int32_t)view->machine_count;
         machines[view->machine_count++] = (struct clu_view_machine){
-            machine->name,
-            machine->zone,
-            machine->rack,
-            { machine->capacity.cpu_millis, machine->capacity.memory_bytes,
-              machine->capacity.disk_bytes },
-            machine->up,
-            (enum clu_mode)machine->mode,
+            machine->name,     machine->zone, machine->rack,
+            machine->capacity, machine->up,   (enum clu_mode)machine->mode,
+            machine->used,
         };
     }
     RB_FOREACH(job, clu_jobs, &state->jobs)
-    count += job->spec->tasks;
+    count += is_seen(job, subject) ? job->spec->tasks : 0;
     view->tasks = tasks = BASE_NEW_ARRAY(arena, struct clu_view_task, count + 1);
     RB_FOREACH(job, clu_jobs, &state->jobs)
     {
+        if (!is_seen(job, subject))
+            continue;
         job_view(job, arena, &jobs[view->job_count]);
         for (uint32_t i = 0; i < job->spec->tasks; i++) {
             if (clu__task_vacant(state, job->tasks[i]))
                 continue;
             if (subject && job->tasks[i] == subject)
                 *subject_index = view->task_count;
-            task_view(master, job->tasks[i], (int32_t)view->job_count, &tasks[view->task_count++]);
+            machine = job->tasks[i]->machine;
+            if (machine)
+                clu__task_reserve(job->tasks[i], -1, &machines[machine->view_index].reserved);
+            task_view(state, job->tasks[i], (int32_t)view->job_count, &tasks[view->task_count++]);
         }
         view->job_count++;
     }
@@ -109,8 +145,8 @@ void clu__view_make(struct clu_master *master, struct base_arena *arena, struct 
 
 /* ---- the fiber ---- */
 
-static CLU_PB(Command) * plan_command(struct clu_master *master, const struct clu_view *view,
-                                      const struct clu_plan *plan, struct base_arena *arena)
+CLU_PB(Command) * clu__plan_command(const struct clu_state *state, const struct clu_view *view,
+                                    const struct clu_plan *plan, struct base_arena *arena)
 {
     CLU_PB(Command) *command = CLU_NEW(arena, Command, command);
     CLU_PB(Plan) *out = CLU_NEW(arena, Plan, plan);
@@ -126,7 +162,7 @@ static CLU_PB(Command) * plan_command(struct clu_master *master, const struct cl
         record->job = ch_data_str(view->jobs[task->job].name);
         record->index = task->index;
         record->incarnation =
-            clu__task_find(master->state, view->jobs[task->job].name, task->index)->incarnation;
+            clu__task_find(state, view->jobs[task->job].name, task->index)->incarnation;
         record->kind = decision->kind == CLU_PLACE ? STRATA__CLUSTERMGR__V1__DECISION__KIND__PLACE
                        : decision->kind == CLU_ADVANCE
                            ? STRATA__CLUSTERMGR__V1__DECISION__KIND__ADVANCE
@@ -168,16 +204,22 @@ static CH_WAITS struct base_status pass(struct clu_master *master, double *token
     ch_time begin = ch_now(master->env);
 
     base_arena_init(&arena);
-    clu__view_make(master, &arena, &view, NULL, NULL);
+    clu__jobs_settle(master->state);
+    clu__view_make(master->state, &arena, &view, NULL, NULL);
     view.moves_max = *tokens > 0 ? (size_t)*tokens : 0;
+    view.decisions_max = PLAN_MAX;
     clu_schedule(&view, &arena, &plan);
-    ch_observe(master->metrics.schedule_ns, (uint64_t)(ch_now(master->env) - begin));
+    ch_time took = ch_now(master->env) - begin;
+
+    ch_observe(master->metrics.schedule_ns, (uint64_t)took);
     *held = plan.moves_held;
     plan_count(master, &view, &plan, tokens);
     if (plan.count > 0)
-        status = clu__propose(master, plan_command(master, &view, &plan, &arena),
+        status = clu__propose(master, clu__plan_command(master->state, &view, &plan, &arena),
                               clu__propose_deadline(master, NULL), &arena, &reply);
     base_arena_free(&arena);
+    if (took > CH_MS)
+        (void)ch_sleep_until(master->env, ch_in(master->env, MIN(REST * took, CH_S)));
     return status;
 }
 
@@ -185,12 +227,13 @@ void clu__scheduler_fiber(void *arg)
 {
     CH_FIBER_ENTRY();
     struct clu_master *master = arg;
-    double rate = (double)master->config->moves_per_second, tokens = rate;
+    double tokens = (double)master->config->moves_per_second;
     ch_time refilled = ch_now(master->env);
     uint64_t seen = UINT64_MAX, term = 0;
     bool again = false;
 
     while (!ch_cancelled()) {
+        double rate = (double)master->config->moves_per_second * clu__slack(master);
         ch_time now = ch_now(master->env);
         struct base_status status;
 
@@ -199,7 +242,8 @@ void clu__scheduler_fiber(void *arg)
             seen = UINT64_MAX;
             again = false;
         }
-        if (term == 0 || (!again && master->state->cell_changed == seen)) {
+        if (term == 0 || master->state->settled ||
+            (!again && master->state->cell_changed == seen)) {
             if (ch_cond_wait(&master->changed, CH_NEVER) != CH_OK)
                 return;
             continue;

@@ -177,7 +177,7 @@ static CH_WAITS struct base_status step(struct clu_master *master, struct base_a
     *settled = false;
     if (master->voters != view.voters) { /* watches tell their clients */
         master->voters = view.voters;
-        ch_cond_broadcast(&master->changed);
+        clu__watches_wake_all(master);
     }
     if (view.count == 0)
         return founder_enroll(master, arena);

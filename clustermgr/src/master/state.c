@@ -4,7 +4,7 @@
  * 1. Every change draws a new `version`, which the log and the snapshots keep. Versions, lock
  * epochs, session ids and task incarnations are such numbers. So none of them is ever given twice
  * or goes back, whatever is deleted or restarted.
- * 2. The same commands give the same state and the same snapshot bytes. Nothing here reads a clock
+ * 2. The same commands give the same state. Nothing here reads a clock
  * or a random source.
  * 3. A command that fails changes nothing.
  * 4. A lock's holder and an ephemeral node's owner are sessions that exist.
@@ -105,7 +105,8 @@ static uint32_t state_level(void *self, struct base_bytes command)
 struct con_machine clu__state_machine(struct clu_state *state)
 {
     return (struct con_machine){ .apply = state_apply,
-                                 .snapshot = clu__state_save,
+                                 .snapshot = clu__state_save_begin,
+                                 .snapshot_more = clu__state_save_more,
                                  .restore = clu__state_restore,
                                  .lead = state_lead,
                                  .level = state_level,
@@ -120,7 +121,7 @@ struct clu_state *clu__state_new(void)
     RB_INIT(&state->sessions);
     RB_INIT(&state->machines);
     RB_INIT(&state->jobs);
-    TAILQ_INIT(&state->pins);
+    RB_INIT(&state->pins);
     clu__str_set(&state->cell, BASE_BYTES_EMPTY);
     clu__str_set(&state->cell_id, BASE_BYTES_EMPTY);
     return state;
@@ -150,6 +151,7 @@ void clu__state_clear(struct clu_state *state)
     struct clu_machine *machine, *machine_next;
     struct clu_pin *pin;
 
+    clu__state_save_more(state, NULL);
     while (RB_ROOT(&state->jobs))
         clu__job_remove(state, RB_ROOT(&state->jobs));
     while (RB_ROOT(&state->nodes))
@@ -164,12 +166,15 @@ void clu__state_clear(struct clu_state *state)
         RB_REMOVE(clu_machines, &state->machines, machine);
         machine_free(machine);
     }
-    while ((pin = TAILQ_FIRST(&state->pins)))
+    while ((pin = RB_ROOT(&state->pins)))
         clu__pin_drop(state, pin);
     for (size_t i = 0; i < CLU_CHANGES_MAX; i++) {
         free(state->changes[i].path);
         state->changes[i].path = NULL;
     }
+    RB_INIT(&state->runs);
+    state->settled = false;
+    state->every_limit = 0;
     state->change_head = state->change_count = 0;
     state->node_count = state->session_count = state->machine_count = state->job_count = 0;
     state->version = state->changes_since = state->cell_changed = 0;
@@ -214,6 +219,14 @@ void clu__path_changed(struct clu_state *state, const char *path)
     change = &state->changes[(state->change_head + state->change_count++) % CLU_CHANGES_MAX];
     change->version = state->version;
     clu__str_set(&change->path, base_bytes_str(path));
+    bool of_roster = strstr(path, "/trust/") || strstr(path, "/settings/first-zone");
+
+    if (of_roster)
+        state->roster_changed = state->version;
+    if (of_roster && state->news)
+        state->news(state->owner, CLU_TOPIC_ROSTER, "");
+    if (state->news)
+        state->news(state->owner, CLU_TOPIC_PATH, path);
 }
 
 /* ---- nodes ---- */
@@ -250,6 +263,7 @@ struct clu_node *clu__node_make(struct clu_state *state, const char *path)
 {
     struct clu_node *node = zeroed(sizeof(*node));
 
+    node->saved = state->saving.number;
     clu__str_set(&node->path, base_bytes_str(path));
     BASE_ASSERT(!RB_INSERT(clu_nodes, &state->nodes, node));
     state->node_count++;
@@ -258,6 +272,9 @@ struct clu_node *clu__node_make(struct clu_state *state, const char *path)
 
 void clu__node_remove(struct clu_state *state, struct clu_node *node)
 {
+    clu__node_hold(state, node, 0, 0);
+    if (state->saving.node == node)
+        state->saving.node = clu__node_next(node);
     RB_REMOVE(clu_nodes, &state->nodes, node);
     state->node_count--;
     free(node->path);
@@ -282,6 +299,10 @@ struct clu_session *clu__session_make(struct clu_state *state, uint64_t id, uint
     session->id = id;
     session->lease_ms = lease_ms;
     clu__str_set(&session->owner, owner);
+    const char *hash = strrchr(session->owner, '#');
+
+    session->run = hash ? hash + 1 : "";
+    RB_INSERT(clu_runs, &state->runs, session);
     BASE_ASSERT(!RB_INSERT(clu_sessions, &state->sessions, session));
     state->session_count++;
     return session;
@@ -309,6 +330,16 @@ void clu__machine_remove(struct clu_state *state, struct clu_machine *machine)
     RB_REMOVE(clu_machines, &state->machines, machine);
     state->machine_count--;
     machine_free(machine);
+}
+
+bool clu__machine_same(const struct clu_machine *machine, const CLU_PB(Machine) * now)
+{
+    return clu_str_same(machine->address, now->address) && clu_str_same(machine->zone, now->zone) &&
+           clu_str_same(machine->rack, now->rack) && clu_str_same(machine->agent, now->agent) &&
+           clu_str_same(machine->disks, now->disks) && now->capacity &&
+           machine->capacity.cpu_millis == now->capacity->cpu_millis &&
+           machine->capacity.memory_bytes == now->capacity->memory_bytes &&
+           machine->capacity.disk_bytes == now->capacity->disk_bytes;
 }
 
 void clu__machine_set(struct clu_machine *machine, const CLU_PB(Machine) * from)
@@ -350,21 +381,15 @@ struct clu_job *clu__job_make(struct clu_state *state, const CLU_PB(JobSpec) * s
     return job;
 }
 
-void clu__job_spec_set(struct clu_job *job, const CLU_PB(JobSpec) * spec)
-{
-    struct base_arena arena;
-
-    base_arena_init(&arena);
-    job->spec = (void *)ch_proto_copy(&spec->base, &arena);
-    base_arena_free(&job->arena);
-    job->arena = arena;
-}
-
 void clu__job_remove(struct clu_state *state, struct clu_job *job)
 {
     for (uint32_t i = 0; job->tasks && i < job->spec->tasks; i++)
         if (job->tasks[i])
-            clu__task_free(job->tasks[i]);
+            clu__task_free(state, job->tasks[i]);
+    if (state->saving.job == job) {
+        state->saving.job = RB_NEXT(clu_jobs, NULL, job);
+        state->saving.index = 0;
+    }
     RB_REMOVE(clu_jobs, &state->jobs, job);
     state->job_count--;
     base_arena_free(&job->arena);
@@ -373,10 +398,11 @@ void clu__job_remove(struct clu_state *state, struct clu_job *job)
     free(job);
 }
 
-struct clu_task *clu__task_new(struct clu_job *job, uint32_t index)
+struct clu_task *clu__task_new(struct clu_state *state, struct clu_job *job, uint32_t index)
 {
     struct clu_task *task = zeroed(sizeof(*task));
 
+    task->saved = state->saving.number;
     task->job = job;
     task->index = index;
     clu__str_set(&task->endpoint, BASE_BYTES_EMPTY);
@@ -386,23 +412,15 @@ struct clu_task *clu__task_new(struct clu_job *job, uint32_t index)
     return task;
 }
 
-void clu__task_free(struct clu_task *task)
+void clu__task_free(struct clu_state *state, struct clu_task *task)
 {
+    clu__task_keep(state, task);
+    clu__task_move(task, NULL);
     free(task->endpoint);
     free(task->admin);
     free(task->last_exit);
     free(task->reason);
     free(task);
-}
-
-struct clu_pin *clu__pin_find(const struct clu_state *state, const char *job, uint32_t index)
-{
-    struct clu_pin *pin;
-
-    TAILQ_FOREACH(pin, &state->pins, entry)
-    if (pin->index == index && strcmp(pin->job, job) == 0)
-        return pin;
-    return NULL;
 }
 
 const struct clu_pin *clu__task_pin(const struct clu_state *state, const struct clu_task *task)
@@ -411,32 +429,6 @@ const struct clu_pin *clu__task_pin(const struct clu_state *state, const struct 
 
     return job->spec->pinned || job->spec->every ? clu__pin_find(state, job->name, task->index)
                                                  : NULL;
-}
-
-struct clu_pin *clu__pin_set(struct clu_state *state, const char *job, uint32_t index,
-                             const char *machine, uint64_t data)
-{
-    struct clu_pin *pin = clu__pin_find(state, job, index);
-
-    if (!pin) {
-        pin = zeroed(sizeof(*pin));
-        pin->data = data;
-        pin->index = index;
-        clu__str_set(&pin->job, base_bytes_str(job));
-        clu__str_set(&pin->disk, BASE_BYTES_EMPTY);
-        TAILQ_INSERT_TAIL(&state->pins, pin, entry);
-    }
-    clu__str_set(&pin->machine, base_bytes_str(machine));
-    return pin;
-}
-
-void clu__pin_drop(struct clu_state *state, struct clu_pin *pin)
-{
-    TAILQ_REMOVE(&state->pins, pin, entry);
-    free(pin->job);
-    free(pin->disk);
-    free(pin->machine);
-    free(pin);
 }
 
 bool clu__task_for_later(const struct clu_state *state, const struct clu_task *task)
@@ -448,10 +440,14 @@ bool clu__task_for_later(const struct clu_state *state, const struct clu_task *t
         return !task->machine;
     if (task->machine || !task->job->spec->distinct_machines)
         return false;
+    if (task->job->everywhere_at == state->version)
+        return task->job->everywhere;
     for (uint32_t i = 0; i < task->job->spec->tasks; i++)
         placed +=
             task->job->tasks[i]->machine && task->job->tasks[i]->machine->mode == CLU_MACHINE(OPEN);
     RB_FOREACH(machine, clu_machines, (struct clu_machines *)&state->machines)
     open += machine->mode == CLU_MACHINE(OPEN);
-    return placed >= open;
+    task->job->everywhere_at = state->version;
+    task->job->everywhere = placed >= open;
+    return task->job->everywhere;
 }

@@ -13,6 +13,7 @@
 #include "clustermgr/job.h"
 #include "consensus/log.h"
 #include "pb.h"
+#include "schedule.h"
 
 enum {
     CLU_PATH_MAX = 256,
@@ -21,21 +22,28 @@ enum {
     CLU_SESSIONS_MAX = 50000,
     CLU_JOBS_MAX = 2000,
     CLU_MACHINES_MAX = 20000,
-    CLU_CHANGES_MAX = 8192, /* kept for watches; one further behind gets everything again */
+    CLU_EVERY_TASKS_MAX = 100000, /* of a job on every machine, from feature level 2 */
+    CLU_CHANGES_MAX = 8192,       /* kept for watches; one further behind gets everything again */
 };
+
+enum clu_topic { CLU_TOPIC_PATH, CLU_TOPIC_ASSIGNMENTS, CLU_TOPIC_ROSTER };
 
 struct clu_node {
     RB_ENTRY(clu_node) entry;
     char *path;
     struct base_buf value;
     uint64_t version, session, lock_epoch, lock_session;
+    LIST_ENTRY(clu_node) owned, locked; /* in its sessions */
+    uint32_t saved;                     /* see struct clu_saving */
     bool unhealthy, task;
 };
 struct clu_session {
-    RB_ENTRY(clu_session) entry;
+    RB_ENTRY(clu_session) entry, of_run;
+    LIST_HEAD(, clu_node) nodes, locks;
     uint64_t id;
     uint32_t lease_ms;
     char *owner;
+    const char *run; /* the owner is "…#run"; else "" */
     /* on the leader's clock, not part of the state (leases.c); 0: not granted yet */
     int64_t lease_until;
     bool ending; /* also the leader's: its end is being proposed, no keep-alive revives it */
@@ -44,19 +52,19 @@ struct clu_machine {
     RB_ENTRY(clu_machine) entry;
     char *name, *address, *zone, *rack, *agent;
     char *disks; /* as in Machine of cell.proto */
-    struct {
-        uint64_t cpu_millis, memory_bytes, disk_bytes;
-    } capacity;
+    struct clu_resources capacity, used;
+    RB_HEAD(clu_tasks, clu_task) tasks; /* by job and index */
+    uint32_t task_count;
     bool up;
     CLU_PB(MachineMode) mode;
     int64_t until_us;   /* the end of its maintenance, by the wall clock; else 0 */
-    uint64_t changed;   /* version at which its assignments last changed; not kept on disk */
     int32_t view_index; /* scratch of clu__view_make */
     int64_t heard_at;   /* on the leader's clock (leases.c); 0: not since it began to lead */
 };
 struct clu_task {
+    RB_ENTRY(clu_task) entry; /* in its machine */
     struct clu_job *job;
-    uint32_t index;
+    uint32_t index, saved;
     struct clu_machine *machine; /* NULL: none */
     uint64_t incarnation, generation;
     CLU_PB(TaskState) state;
@@ -77,9 +85,14 @@ struct clu_job {
     /* the leader's, not part of the state (autoscaler.c) */
     uint64_t loads[CLU_LOOKS];
     int64_t look_at;
+    /* These only save work, and are not part of the state. */
+    bool settled;           /* the scheduler has nothing to decide about it */
+    uint32_t pinned_below;  /* each smaller index has a pin */
+    uint64_t everywhere_at; /* the version for which `everywhere` holds */
+    bool everywhere;        /* it has as many tasks on open machines as there are such machines */
 };
 struct clu_pin { /* where a pinned task's data is, also after its job was killed */
-    TAILQ_ENTRY(clu_pin) entry;
+    RB_ENTRY(clu_pin) entry, place;
     char *job, *machine, *disk;
     uint32_t index;
     uint64_t data; /* numbers what it keeps; 0: pinned by an earlier version */
@@ -88,11 +101,26 @@ struct clu_change {
     uint64_t version;
     char *path;
 };
+/* A snapshot that is being taken. It lacks the nodes and tasks whose `saved` is not its number. */
+struct clu_saving {
+    struct base_buf *out; /* NULL: there is none */
+    uint32_t number;
+    struct clu_node *node; /* the next ones to look at */
+    struct clu_job *job;
+    uint32_t index;
+};
 
 RB_HEAD(clu_nodes, clu_node);
 RB_HEAD(clu_sessions, clu_session);
 RB_HEAD(clu_machines, clu_machine);
 RB_HEAD(clu_jobs, clu_job);
+RB_HEAD(clu_pins, clu_pin);
+RB_HEAD(clu_places, clu_pin);
+RB_HEAD(clu_runs, clu_session);
+RB_PROTOTYPE(clu_tasks, clu_task, entry, task_cmp)
+RB_PROTOTYPE(clu_pins, clu_pin, entry, pin_cmp)
+RB_PROTOTYPE(clu_places, clu_pin, place, place_cmp)
+RB_PROTOTYPE(clu_runs, clu_session, of_run, run_cmp)
 RB_PROTOTYPE(clu_nodes, clu_node, entry, clu__node_cmp)
 RB_PROTOTYPE(clu_sessions, clu_session, entry, clu__session_cmp)
 RB_PROTOTYPE(clu_machines, clu_machine, entry, clu__machine_cmp)
@@ -106,16 +134,25 @@ struct clu_state {
     struct clu_sessions sessions;
     struct clu_machines machines;
     struct clu_jobs jobs;
-    TAILQ_HEAD(, clu_pin) pins;
+    struct clu_pins pins;
+    struct clu_places places; /* the pins by machine */
+    struct clu_runs runs;     /* the sessions by run */
     size_t node_count, session_count, machine_count, job_count;
     struct clu_change changes[CLU_CHANGES_MAX]; /* ring of name changes, not kept on disk */
     size_t change_head, change_count;
-    uint64_t changes_since; /* the ring holds every change of a version greater than this */
-    uint64_t cell_changed;  /* version of the last change to jobs, tasks or machines */
+    uint64_t changes_since;  /* the ring holds every change of a version greater than this */
+    uint64_t cell_changed;   /* version of the last change to jobs, tasks or machines */
+    uint64_t jobs_changed;   /* the same for jobs' specifications */
+    uint64_t roster_changed; /* and for the names that the roster is made of */
+    bool settled;            /* all jobs are */
+    uint32_t every_limit;    /* state_every.c, invariant 4 */
+    struct clu_saving saving;
     /* Callbacks of the owner; they must not wait and may be NULL. changed: after each command and
      * each restore. led: when this member begins to lead (term > 0) or stops leading (0). */
     void (*changed)(void *self);
     void (*led)(void *self, uint64_t term);
+    /* In the middle of a command, for each thing that it changes. */
+    void (*news)(void *self, enum clu_topic topic, const char *name);
     void *owner;
 };
 
@@ -167,8 +204,8 @@ struct clu_session *clu__session_make(struct clu_state *state, uint64_t id, uint
 void clu__session_end(
     struct clu_state *state,
     struct clu_session *session); /* frees its locks, deletes its ephemeral nodes */
-bool clu__session_of_run(const struct clu_session *session,
-                         struct base_bytes run); /* its owner is "…#run" */
+/* Whether the machine is as its agent describes it. */
+bool clu__machine_same(const struct clu_machine *machine, const CLU_PB(Machine) * now);
 struct clu_machine *clu__machine_make(struct clu_state *state, struct base_bytes name);
 void clu__machine_set(struct clu_machine *machine, const CLU_PB(Machine) * from);
 struct clu_job *clu__job_make(struct clu_state *state, const CLU_PB(JobSpec) * spec,
@@ -179,8 +216,23 @@ void clu__machine_remove(struct clu_state *state, struct clu_machine *machine);
 struct clu_pin *clu__pin_set(struct clu_state *state, const char *job, uint32_t index,
                              const char *machine, uint64_t data);
 void clu__pin_drop(struct clu_state *state, struct clu_pin *pin);
-struct clu_task *clu__task_new(struct clu_job *job, uint32_t index);
-void clu__task_free(struct clu_task *task);
+struct clu_task *clu__task_new(struct clu_state *state, struct clu_job *job, uint32_t index);
+void clu__task_free(struct clu_state *state, struct clu_task *task);
+
+/* state_index.c */
+void clu__task_move(struct clu_task *task, struct clu_machine *machine);
+/* Adds what the task asks for (sign 1), or takes it away (-1). */
+void clu__task_reserve(const struct clu_task *task, int sign, struct clu_resources *used);
+/* Has the scheduler look at the job again. */
+void clu__job_unsettle(struct clu_state *state, struct clu_job *job);
+/* The machine's next pin; its first when `after` is NULL. */
+struct clu_pin *clu__pin_on(struct clu_state *state, const char *machine, struct clu_pin *after);
+/* The oldest one, or NULL. */
+struct clu_session *clu__session_of_run(struct clu_state *state, struct base_bytes run,
+                                        struct base_arena *arena);
+/* Sets the node's sessions, after clu__node_keep. */
+void clu__node_hold(struct clu_state *state, struct clu_node *node, uint64_t session,
+                    uint64_t lock_session);
 
 /* state_names.c, state_cell.c, state_machines.c: apply the command and return true, if it is one of
  * theirs. */
@@ -202,13 +254,21 @@ bool clu__machine_belongs(const struct clu_state *state, const CLU_PB(Machine) *
 void clu__task_take_off(struct clu_state *state, struct clu_task *task, int64_t wall_us);
 /* Adds or removes tasks at the job's end. */
 void clu__job_resize(struct clu_state *state, struct clu_job *job, uint32_t count, int64_t wall_us);
-/* state_every.c: gives the jobs on every machine the tasks that the machines now call for. */
-void clu__every_follow(struct clu_state *state, int64_t wall_us);
+/* state_every.c: gives the jobs on every machine the tasks that the machines now call for,
+ * after a change of this job. */
+void clu__every_follow_job(struct clu_state *state, struct clu_job *job, int64_t wall_us);
+/* The same, when at most this machine has changed. NULL: none has. */
+void clu__every_follow_machine(struct clu_state *state, struct clu_machine *machine,
+                               int64_t wall_us);
 /* Marks the tasks of a machine that is not heard of. */
-void clu__machine_silent(struct clu_state *state, const struct clu_machine *machine,
-                         int64_t wall_us);
-/* state_snapshot.c */
+void clu__machine_silent(struct clu_state *state, struct clu_machine *machine, int64_t wall_us);
+/* state_snapshot.c: in one go, or in steps as struct con_machine says. */
 void clu__state_save(void *self, struct base_buf *out);
+void clu__state_save_begin(void *self, struct base_buf *out);
+bool clu__state_save_more(void *self, struct base_buf *out);
+/* Must come before each change of a node or task, since a snapshot may still lack it. */
+void clu__node_keep(struct clu_state *state, struct clu_node *node);
+void clu__task_keep(struct clu_state *state, struct clu_task *task);
 struct base_status clu__state_restore(void *self, struct base_bytes snapshot) BASE_MUST_CHECK;
 void clu__state_clear(struct clu_state *state);
 

@@ -54,6 +54,7 @@ static void endpoint_publish(struct clu_state *state, const struct clu_task *tas
         return;
     if (!node)
         node = clu__node_make(state, path);
+    clu__node_keep(state, node);
     node->task = true;
     node->unhealthy = unhealthy;
     base_buf_clear(&node->value);
@@ -64,8 +65,8 @@ static void endpoint_publish(struct clu_state *state, const struct clu_task *tas
 
 static void assignments_changed(struct clu_state *state, struct clu_machine *machine)
 {
-    if (machine)
-        machine->changed = state->version;
+    if (machine && state->news)
+        state->news(state->owner, CLU_TOPIC_ASSIGNMENTS, machine->name);
 }
 
 /* ---- jobs ---- */
@@ -74,17 +75,19 @@ void clu__job_resize(struct clu_state *state, struct clu_job *job, uint32_t coun
 {
     uint32_t before = job->tasks ? job->spec->tasks : 0;
 
+    clu__job_unsettle(state, job);
+    state->jobs_changed = state->version;
     job->spec->tasks = count;
     for (uint32_t i = count; i < before; i++) {
         endpoint_withdraw(state, job->tasks[i]);
         assignments_changed(state, job->tasks[i]->machine);
-        clu__task_free(job->tasks[i]);
+        clu__task_free(state, job->tasks[i]);
     }
     job->tasks = realloc(job->tasks, (count + 1) * sizeof(*job->tasks));
     if (!job->tasks)
         abort();
     for (uint32_t i = before; i < count; i++) {
-        struct clu_task *task = job->tasks[i] = clu__task_new(job, i);
+        struct clu_task *task = job->tasks[i] = clu__task_new(state, job, i);
 
         task->incarnation = state->version;
         task->since_us = wall_us;
@@ -121,7 +124,7 @@ static void submit_job(struct clu_state *state, const CLU_PB(SubmitJobRequest) *
     result->number = state->cell_changed = clu__change(state);
     job = clu__job_make(state, request->spec, result->number);
     clu__job_resize(state, job, request->spec->tasks, wall_us);
-    clu__every_follow(state, wall_us);
+    clu__every_follow_job(state, job, wall_us);
 }
 
 /* Whether tasks must restart to follow the new specification. It has as many tasks as the old. */
@@ -155,7 +158,7 @@ static void update_job(struct clu_state *state, CLU_PB(UpdateJobRequest) * reque
     }
     clu__job_spec_set(job, request->spec);
     clu__job_resize(state, job, wanted, wall_us);
-    clu__every_follow(state, wall_us);
+    clu__every_follow_job(state, job, wall_us);
     result->number = job->generation;
 }
 
@@ -200,6 +203,7 @@ static void task_report(struct clu_state *state, const struct clu_machine *machi
     if (!task || task->machine != machine || task->incarnation != report->incarnation ||
         task->generation != report->generation)
         return;
+    clu__task_keep(state, task);
     if (task->state != report->state)
         task->since_us = wall_us;
     task->state = report->state;
@@ -229,19 +233,21 @@ static void report(struct clu_state *state, const CLU_PB(ReportRequest) * reques
         return;
     }
     state->cell_changed = clu__change(state);
+    bool same = machine && clu__machine_same(machine, request->machine);
+
     if (!machine)
         machine = clu__machine_make(state, base_bytes_str(name));
     clu__machine_set(machine, request->machine);
     machine->up = true;
     clu__machine_publish(state, machine); /* its address may be new */
-    clu__every_follow(state, wall_us);
+    clu__every_follow_machine(state, same ? NULL : machine, wall_us);
     for (size_t i = 0; i < request->n_tasks; i++)
         task_report(state, machine, request->tasks[i], wall_us, result->arena);
     for (size_t i = 0; i < request->n_ended_runs; i++) {
-        struct clu_session *session, *next;
+        struct clu_session *session;
 
-        RB_FOREACH_SAFE(session, clu_sessions, &state->sessions, next)
-        if (clu__session_of_run(session, ch_bytes_of(request->ended_runs[i])))
+        while ((session =
+                    clu__session_of_run(state, ch_bytes_of(request->ended_runs[i]), result->arena)))
             clu__session_end(state, session);
     }
 }
@@ -259,24 +265,19 @@ static void machine_down(struct clu_state *state, const CLU_PB(MachineDown) * re
     clu__machine_silent(state, machine, wall_us);
 }
 
-void clu__machine_silent(struct clu_state *state, const struct clu_machine *machine,
-                         int64_t wall_us)
+void clu__machine_silent(struct clu_state *state, struct clu_machine *machine, int64_t wall_us)
 {
     bool away = machine->mode == CLU_MACHINE(MAINTENANCE);
-    struct clu_job *job;
+    struct clu_task *task;
 
-    RB_FOREACH(job, clu_jobs, &state->jobs)
+    RB_FOREACH(task, clu_tasks, &machine->tasks)
     {
-        for (uint32_t i = 0; i < job->spec->tasks; i++) {
-            struct clu_task *task = job->tasks[i];
-
-            if (task->machine != machine)
-                continue;
-            task->state = away ? CLU_TASK(AWAY) : CLU_TASK(LOST);
-            task->healthy = false;
-            task->since_us = wall_us;
-            endpoint_publish(state, task);
-        }
+        clu__task_keep(state, task);
+        clu__job_unsettle(state, task->job);
+        task->state = away ? CLU_TASK(AWAY) : CLU_TASK(LOST);
+        task->healthy = false;
+        task->since_us = wall_us;
+        endpoint_publish(state, task);
     }
 }
 
@@ -286,7 +287,9 @@ void clu__task_take_off(struct clu_state *state, struct clu_task *task, int64_t 
 {
     endpoint_withdraw(state, task);
     assignments_changed(state, task->machine);
-    task->machine = NULL;
+    clu__task_keep(state, task);
+    clu__job_unsettle(state, task->job);
+    clu__task_move(task, NULL);
     task->incarnation = state->version;
     task->state = CLU_TASK(PENDING);
     task->healthy = false;
@@ -301,7 +304,7 @@ static void place(struct clu_state *state, struct clu_task *task, struct clu_mac
                   int64_t wall_us)
 {
     clu__task_take_off(state, task, wall_us);
-    task->machine = machine;
+    clu__task_move(task, machine);
     task->generation = task->job->generation;
     task->state = CLU_TASK(ASSIGNED);
     assignments_changed(state, machine);
@@ -318,6 +321,7 @@ static void decision_apply(struct clu_state *state, const CLU_PB(Decision) * dec
 
     if (!task || task->incarnation != decision->incarnation)
         return;
+    clu__task_keep(state, task);
     switch (decision->kind) {
     case STRATA__CLUSTERMGR__V1__DECISION__KIND__PLACE:
         pin = clu__task_pin(state, task);

@@ -6,10 +6,15 @@
  *
  * Invariants
  * 1. Each disk of an open machine that meets the job's constraints has a pin of the job, up to
- *    CLU_TASKS_MAX.
+ *    a limit.
  * 2. A task is on a machine only while its pin names such a machine and disk.
  * 3. Nothing here drops a pin. So a disk that was left out of its machine's settings by mistake
- *    comes back with its data. */
+ *    comes back with its data.
+ * 4. While the state's every_limit is that limit, 1 and 2 held after the last command. So following
+ *    one machine then gives the same state as following all, which version 0.2.0 does. */
+#include <stdio.h>
+
+#include "chassis/version.h"
 #include "schedule.h"
 #include "state.h"
 
@@ -69,53 +74,112 @@ bool clu__task_vacant(const struct clu_state *state, const struct clu_task *task
     return true;
 }
 
+/* The level is read from the names, so all members raise the limit at the same command. */
+static uint32_t limit_of(const struct clu_state *state)
+{
+    char path[CLU_PATH_MAX + 1];
+
+    snprintf(path, sizeof(path), CH_LEVEL_NAME, state->cell);
+    const struct clu_node *level = clu__node_find(state, path);
+
+    return !level || base_bytes_eq_str(base_buf_bytes(&level->value), "1") ? CLU_TASKS_MAX
+                                                                           : CLU_EVERY_TASKS_MAX;
+}
+
 /* Invariant 1. */
-static void pin_ensure(struct clu_state *state, const struct clu_job *job,
+static void pin_ensure(struct clu_state *state, struct clu_job *job,
                        const struct clu_machine *machine, struct base_bytes disk)
 {
-    struct clu_pin *pin;
-    uint32_t index = 0;
+    struct clu_pin *pin = NULL;
 
-    TAILQ_FOREACH(pin, &state->pins, entry)
-    if (strcmp(pin->machine, machine->name) == 0 && strcmp(pin->job, job->name) == 0 &&
-        base_bytes_eq_str(disk, pin->disk))
-        return;
-    while (clu__pin_find(state, job->name, index))
-        index++;
-    if (index >= CLU_TASKS_MAX)
+    while ((pin = clu__pin_on(state, machine->name, pin)))
+        if (strcmp(pin->job, job->name) == 0 && base_bytes_eq_str(disk, pin->disk))
+            return;
+    while (clu__pin_find(state, job->name, job->pinned_below))
+        job->pinned_below++;
+    if (job->pinned_below >= state->every_limit)
         return;
     state->cell_changed = clu__change(state);
-    pin = clu__pin_set(state, job->name, index, machine->name, state->version);
+    pin = clu__pin_set(state, job->name, job->pinned_below, machine->name, state->version);
     clu__str_set(&pin->disk, disk);
+}
+
+static void pins_ensure(struct clu_state *state, struct clu_job *job,
+                        const struct clu_machine *machine)
+{
+    for (const char *disks = disks_wanted(job, machine);
+         disks && machine->mode == CLU_MACHINE(OPEN);)
+        pin_ensure(state, job, machine, disk_next(&disks));
+}
+
+/* Gives each pin its task. */
+static void job_grow(struct clu_state *state, struct clu_job *job, int64_t wall_us)
+{
+    struct clu_pin key = { .job = job->name, .index = job->spec->tasks };
+
+    for (struct clu_pin *pin = RB_NFIND(clu_pins, &state->pins, &key);
+         pin && strcmp(pin->job, job->name) == 0; pin = RB_NEXT(clu_pins, NULL, pin))
+        clu__job_resize(state, job, pin->index + 1, wall_us);
+    clu__job_unsettle(state, job); /* a task may be vacant no more */
+}
+
+/* Invariant 2. */
+static void task_follow(struct clu_state *state, struct clu_task *task, int64_t wall_us)
+{
+    if (!task->machine || !clu__task_vacant(state, task))
+        return;
+    state->cell_changed = clu__change(state);
+    clu__task_take_off(state, task, wall_us);
 }
 
 static void job_follow(struct clu_state *state, struct clu_job *job, int64_t wall_us)
 {
     struct clu_machine *machine;
-    struct clu_pin *pin;
 
+    if (!job->spec->every)
+        return;
     RB_FOREACH(machine, clu_machines, &state->machines)
-    {
-        for (const char *disks = disks_wanted(job, machine);
-             disks && machine->mode == CLU_MACHINE(OPEN);)
-            pin_ensure(state, job, machine, disk_next(&disks));
-    }
-    TAILQ_FOREACH(pin, &state->pins, entry)
-    if (pin->index >= job->spec->tasks && strcmp(pin->job, job->name) == 0)
-        clu__job_resize(state, job, pin->index + 1, wall_us);
-    for (uint32_t i = 0; i < job->spec->tasks; i++) { /* invariant 2 */
-        if (!job->tasks[i]->machine || !clu__task_vacant(state, job->tasks[i]))
-            continue;
-        state->cell_changed = clu__change(state);
-        clu__task_take_off(state, job->tasks[i], wall_us);
-    }
+    pins_ensure(state, job, machine);
+    job_grow(state, job, wall_us);
+    for (uint32_t i = 0; i < job->spec->tasks; i++)
+        task_follow(state, job->tasks[i], wall_us);
 }
 
-void clu__every_follow(struct clu_state *state, int64_t wall_us)
+/* Invariant 4. False: that was not needed. */
+static bool all_follow(struct clu_state *state, int64_t wall_us)
 {
     struct clu_job *job;
 
+    if (state->every_limit == limit_of(state))
+        return false;
+    state->every_limit = limit_of(state);
     RB_FOREACH(job, clu_jobs, &state->jobs)
-    if (job->spec->every)
+    job_follow(state, job, wall_us);
+    return true;
+}
+
+void clu__every_follow_job(struct clu_state *state, struct clu_job *job, int64_t wall_us)
+{
+    if (!all_follow(state, wall_us))
         job_follow(state, job, wall_us);
+}
+
+void clu__every_follow_machine(struct clu_state *state, struct clu_machine *machine,
+                               int64_t wall_us)
+{
+    struct clu_task *task, *next;
+    struct clu_job *job;
+
+    if (all_follow(state, wall_us) || !machine)
+        return;
+    RB_FOREACH(job, clu_jobs, &state->jobs)
+    {
+        if (!job->spec->every)
+            continue;
+        pins_ensure(state, job, machine);
+        job_grow(state, job, wall_us);
+        RB_FOREACH_SAFE(task, clu_tasks, &machine->tasks, next)
+        if (task->job == job)
+            task_follow(state, task, wall_us);
+    }
 }

@@ -34,6 +34,7 @@ void clu__machine_publish(struct clu_state *state, const struct clu_machine *mac
             return;
         if (!node)
             node = clu__node_make(state, path);
+        clu__node_keep(state, node);
         node->task = true; /* so that nobody else writes it */
         node->version = state->version;
         base_buf_clear(&node->value);
@@ -45,11 +46,15 @@ void clu__machine_publish(struct clu_state *state, const struct clu_machine *mac
 static void mode_set(struct clu_state *state, struct clu_machine *machine, CLU_PB(MachineMode) mode,
                      int64_t until_us, int64_t wall_us)
 {
+    struct clu_task *task;
+
     if (machine->mode == mode && machine->until_us == until_us)
         return;
     state->cell_changed = clu__change(state);
     machine->mode = mode;
     machine->until_us = until_us;
+    RB_FOREACH(task, clu_tasks, &machine->tasks)
+    clu__job_unsettle(state, task->job);
     clu__machine_publish(state, machine);
     if (!machine->up)
         clu__machine_silent(state, machine, wall_us);
@@ -66,11 +71,10 @@ static bool is_counted(const struct clu_state *state, const struct clu_task *tas
 {
     if (!task->job->spec->every)
         return true;
-    for (uint32_t i = 0; task->machine && i < task->job->spec->tasks; i++) {
-        const struct clu_task *other = task->job->tasks[i];
-
-        if (other->machine == task->machine &&
-            (is_healthy(other) == is_healthy(task) ? i < task->index : is_healthy(task)))
+    for (struct clu_task *other = task->machine ? RB_MIN(clu_tasks, &task->machine->tasks) : NULL;
+         other; other = RB_NEXT(clu_tasks, NULL, other)) {
+        if (other->job == task->job &&
+            (is_healthy(other) == is_healthy(task) ? other->index < task->index : is_healthy(task)))
             return false;
     }
     return task->job->spec->pinned && !clu__task_vacant(state, task);
@@ -121,6 +125,7 @@ static void set_machine(struct clu_state *state, const CLU_PB(SetMachineRequest)
              drain_check(state, machine, result))
         mode_set(state, machine, request->mode,
                  maintenance ? wall_us + (int64_t)request->for_ms * 1000 : 0, wall_us);
+    clu__every_follow_machine(state, machine, wall_us);
 }
 
 static void maintenance_end(struct clu_state *state, const CLU_PB(MaintenanceEnd) * request,
@@ -131,6 +136,7 @@ static void maintenance_end(struct clu_state *state, const CLU_PB(MaintenanceEnd
     if (machine && machine->mode == CLU_MACHINE(MAINTENANCE) &&
         machine->until_us == request->until_us)
         mode_set(state, machine, CLU_MACHINE(OPEN), 0, wall_us);
+    clu__every_follow_machine(state, machine, wall_us);
 }
 
 static void release_task(struct clu_state *state, const CLU_PB(ReleaseTaskRequest) * request,
@@ -236,8 +242,8 @@ static void forget_machine(struct clu_state *state, const CLU_PB(ForgetMachineRe
     const char *path =
         clu__holder_path(state, CH_MACHINE, clu_str(result->arena, request->name), result->arena);
     struct clu_node *line = clu__node_find(state, path);
-    struct clu_pin *pin, *next;
-    struct clu_job *job;
+    struct clu_pin *pin;
+    struct clu_task *task;
 
     if (machine && machine->up && !line) {
         clu__fail(result, BASE_FAILED_PRECONDITION, "machine %s is up: switch it off first",
@@ -253,20 +259,16 @@ static void forget_machine(struct clu_state *state, const CLU_PB(ForgetMachineRe
     }
     if (!machine) /* it has never reported */
         return;
-    TAILQ_FOREACH_SAFE(pin, &state->pins, entry, next)
-    if (strcmp(pin->machine, machine->name) == 0)
+    while ((pin = clu__pin_on(state, machine->name, NULL)))
         clu__pin_drop(state, pin);
-    RB_FOREACH(job, clu_jobs, &state->jobs)
-    {
-        for (uint32_t i = 0; i < job->spec->tasks; i++) {
-            if (job->tasks[i]->machine != machine)
-                continue;
-            clu__change(state); /* each needs its own incarnation */
-            clu__task_take_off(state, job->tasks[i], wall_us);
-        }
+    while ((task = RB_MIN(clu_tasks, &machine->tasks))) {
+        clu__change(state); /* each needs its own incarnation */
+        clu__task_take_off(state, task, wall_us);
     }
     mode_set(state, machine, CLU_MACHINE(OPEN), 0, wall_us);
     state->cell_changed = clu__change(state);
+    if (state->news)
+        state->news(state->owner, CLU_TOPIC_ASSIGNMENTS, machine->name);
     clu__machine_remove(state, machine);
 }
 
@@ -276,11 +278,9 @@ bool clu__apply_machines(struct clu_state *state, const CLU_PB(Command) * comman
     switch (command->what_case) {
     case STRATA__CLUSTERMGR__V1__COMMAND__WHAT_SET_MACHINE:
         set_machine(state, command->set_machine, command->wall_us, result);
-        clu__every_follow(state, command->wall_us);
         return true;
     case STRATA__CLUSTERMGR__V1__COMMAND__WHAT_MAINTENANCE_END:
         maintenance_end(state, command->maintenance_end, command->wall_us, result);
-        clu__every_follow(state, command->wall_us);
         return true;
     case STRATA__CLUSTERMGR__V1__COMMAND__WHAT_RELEASE_TASK:
         release_task(state, command->release_task, command->wall_us, result);

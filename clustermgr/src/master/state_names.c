@@ -31,9 +31,9 @@ static void set(struct clu_state *state, const CLU_NAMES_PB(SetRequest) * reques
     } else {
         if (!node)
             node = clu__node_make(state, path);
+        clu__node_hold(state, node, request->session, node->lock_session);
         base_buf_clear(&node->value);
         base_buf_put_bytes(&node->value, ch_bytes_of(request->value));
-        node->session = request->session;
         result->number = node->version = clu__change(state);
         clu__path_changed(state, path);
     }
@@ -78,35 +78,24 @@ static void open_session(struct clu_state *state, const CLU_NAMES_PB(OpenSession
 
 void clu__session_end(struct clu_state *state, struct clu_session *session)
 {
-    struct clu_node *node, *next;
+    struct clu_node *node;
 
     clu__change(state);
-    RB_FOREACH_SAFE(node, clu_nodes, &state->nodes, next)
-    {
+    while ((node = LIST_FIRST(&session->nodes)) || (node = LIST_FIRST(&session->locks))) {
         bool ephemeral = node->session == session->id, locked = node->lock_session == session->id;
 
-        if (!ephemeral && !locked)
-            continue;
+        clu__node_hold(state, node, ephemeral ? 0 : node->session, locked ? 0 : node->lock_session);
         clu__path_changed(state, node->path);
         node->version = state->version;
-        if (locked)
-            node->lock_session = 0;
+        /* When another session holds its lock, it stays as an ordinary node. */
         if (ephemeral && node->lock_session == 0)
             clu__node_remove(state, node);
-        else if (ephemeral)
-            node->session = 0; /* another session holds its lock: it stays, as an ordinary node */
     }
+    RB_REMOVE(clu_runs, &state->runs, session);
     RB_REMOVE(clu_sessions, &state->sessions, session);
     state->session_count--;
     free(session->owner);
     free(session);
-}
-
-bool clu__session_of_run(const struct clu_session *session, struct base_bytes run)
-{
-    const char *hash = strrchr(session->owner, '#');
-
-    return run.len > 0 && hash && base_bytes_eq_str(run, hash + 1);
 }
 
 static void close_session(struct clu_state *state,
@@ -142,7 +131,7 @@ static void acquire(struct clu_state *state, const CLU_NAMES_PB(AcquireRequest) 
     } else {
         if (!node)
             node = clu__node_make(state, path);
-        node->lock_session = request->session;
+        clu__node_hold(state, node, node->session, request->session);
         node->lock_epoch = node->version = result->number = clu__change(state);
         base_buf_clear(&node->value);
         base_buf_put_bytes(&node->value, ch_bytes_of(request->value));
@@ -161,7 +150,7 @@ static void release(struct clu_state *state, const CLU_NAMES_PB(ReleaseRequest) 
     if (!node || node->lock_session == 0 || node->lock_session != request->session ||
         (request->epoch != 0 && request->epoch != node->lock_epoch))
         return;
-    node->lock_session = 0;
+    clu__node_hold(state, node, node->session, 0);
     node->version = clu__change(state);
     clu__path_changed(state, path);
 }
@@ -186,6 +175,7 @@ static void break_lock(struct clu_state *state, const CLU_NAMES_PB(BreakRequest)
     result->number = clu__change(state);
     if (!node)
         return;
+    clu__node_keep(state, node);
     node->lock_epoch = node->version = result->number;
     clu__path_changed(state, path);
     if (request->erase)

@@ -1,6 +1,9 @@
-/* state_snapshot.c: saves the state as one message (CellState of state.proto) and restores it. All
- * is in order of keys, so that equal states give equal bytes. Tests compare a replayed state with a
- * restored one by these. */
+/* state_snapshot.c: saves the state as one message (CellState of state.proto) and restores it.
+ *
+ * Saving 150,000 tasks in one go would stop the clustermaster. So only sessions, jobs, machines and
+ * pins are saved at the beginning. Nodes and tasks follow in steps, or just before a command
+ * changes them. Each is a CellState of its own, because messages in a row decode as one. With no
+ * command in between, equal states give equal bytes. */
 #include "state.h"
 
 #include <stdlib.h>
@@ -9,26 +12,29 @@
 
 /* ---- saving ---- */
 
-static void nodes_save(struct clu_state *state, struct base_arena *arena, CLU_PB(CellState) * out)
+enum { STEP_RECORDS = 256 };
+
+void clu__node_keep(struct clu_state *state, struct clu_node *node)
 {
-    struct clu_node *node;
+    if (!state->saving.out || node->saved == state->saving.number)
+        return;
+    CLU_PB(CellState) piece = STRATA__CLUSTERMGR__V1__CELL_STATE__INIT;
+    CLU_PB(NodeRecord) record = STRATA__CLUSTERMGR__V1__NODE_RECORD__INIT, *records = &record;
+    CLU_NAMES_PB(Node) out = STRATA__CHASSIS__V1__NODE__INIT;
 
-    out->nodes = BASE_NEW_ARRAY(arena, CLU_PB(NodeRecord) *, state->node_count + 1);
-    RB_FOREACH(node, clu_nodes, &state->nodes)
-    {
-        CLU_PB(NodeRecord) *record = out->nodes[out->n_nodes++] =
-            CLU_NEW(arena, NodeRecord, node_record);
-
-        record->node = CLU_NAMES_NEW(arena, Node, node);
-        record->node->path = ch_data_str(node->path);
-        record->node->value = ch_data_of(base_buf_bytes(&node->value));
-        record->node->version = node->version;
-        record->node->session = node->session;
-        record->node->lock_epoch = node->lock_epoch;
-        record->node->lock_session = node->lock_session;
-        record->node->unhealthy = node->unhealthy;
-        record->task = node->task;
-    }
+    node->saved = state->saving.number;
+    out.path = ch_data_str(node->path);
+    out.value = ch_data_of(base_buf_bytes(&node->value));
+    out.version = node->version;
+    out.session = node->session;
+    out.lock_epoch = node->lock_epoch;
+    out.lock_session = node->lock_session;
+    out.unhealthy = node->unhealthy;
+    record.node = &out;
+    record.task = node->task;
+    piece.nodes = &records;
+    piece.n_nodes = 1;
+    ch_proto_encode(&piece.base, state->saving.out);
 }
 
 static void sessions_save(struct clu_state *state, struct base_arena *arena,
@@ -48,10 +54,14 @@ static void sessions_save(struct clu_state *state, struct base_arena *arena,
     }
 }
 
-static CLU_PB(Task) * task_save(const struct clu_task *task, struct base_arena *arena)
+void clu__task_keep(struct clu_state *state, struct clu_task *task)
 {
-    CLU_PB(Task) *out = CLU_NEW(arena, Task, task);
+    if (!state->saving.out || task->saved == state->saving.number)
+        return;
+    CLU_PB(CellState) piece = STRATA__CLUSTERMGR__V1__CELL_STATE__INIT;
+    CLU_PB(Task) record = STRATA__CLUSTERMGR__V1__TASK__INIT, *out = &record;
 
+    task->saved = state->saving.number;
     out->job = ch_data_str(task->job->name);
     out->index = task->index;
     out->machine = ch_data_str(task->machine ? task->machine->name : "");
@@ -66,7 +76,9 @@ static CLU_PB(Task) * task_save(const struct clu_task *task, struct base_arena *
     out->pid = task->pid;
     out->reason = ch_data_str(task->reason);
     out->since_us = task->since_us;
-    return out;
+    piece.tasks = &out;
+    piece.n_tasks = 1;
+    ch_proto_encode(&piece.base, state->saving.out);
 }
 
 static void history_save(const struct clu_history *history, struct base_arena *arena,
@@ -87,12 +99,8 @@ static void history_save(const struct clu_history *history, struct base_arena *a
 static void jobs_save(struct clu_state *state, struct base_arena *arena, CLU_PB(CellState) * out)
 {
     struct clu_job *job;
-    size_t tasks = 0;
 
-    RB_FOREACH(job, clu_jobs, &state->jobs)
-    tasks += job->spec->tasks;
     out->jobs = BASE_NEW_ARRAY(arena, CLU_PB(Job) *, state->job_count + 1);
-    out->tasks = BASE_NEW_ARRAY(arena, CLU_PB(Task) *, tasks + 1);
     RB_FOREACH(job, clu_jobs, &state->jobs)
     {
         CLU_PB(Job) *record = out->jobs[out->n_jobs++] = CLU_NEW(arena, Job, job);
@@ -100,8 +108,6 @@ static void jobs_save(struct clu_state *state, struct base_arena *arena, CLU_PB(
         record->spec = job->spec;
         record->generation = job->generation;
         history_save(&job->history, arena, record);
-        for (uint32_t i = 0; i < job->spec->tasks; i++)
-            out->tasks[out->n_tasks++] = task_save(job->tasks[i], arena);
     }
 }
 
@@ -132,10 +138,10 @@ static void machines_save(struct clu_state *state, struct base_arena *arena,
         record->mode = machine->mode;
         record->until_us = machine->until_us;
     }
-    TAILQ_FOREACH(pin, &state->pins, entry)
+    RB_FOREACH(pin, clu_pins, &state->pins)
     pins++;
     out->pins = BASE_NEW_ARRAY(arena, CLU_PB(PinRecord) *, pins + 1);
-    TAILQ_FOREACH(pin, &state->pins, entry)
+    RB_FOREACH(pin, clu_pins, &state->pins)
     {
         CLU_PB(PinRecord) *record = out->pins[out->n_pins++] =
             CLU_NEW(arena, PinRecord, pin_record);
@@ -148,7 +154,7 @@ static void machines_save(struct clu_state *state, struct base_arena *arena,
     }
 }
 
-void clu__state_save(void *self, struct base_buf *out)
+void clu__state_save_begin(void *self, struct base_buf *out)
 {
     struct clu_state *state = self;
     struct base_arena arena;
@@ -159,12 +165,44 @@ void clu__state_save(void *self, struct base_buf *out)
     message->version = state->version;
     message->cell = ch_data_str(state->cell);
     message->cell_id = ch_data_str(state->cell_id);
-    nodes_save(state, &arena, message);
     sessions_save(state, &arena, message);
     jobs_save(state, &arena, message);
     machines_save(state, &arena, message);
     ch_proto_encode(&message->base, out);
     base_arena_free(&arena);
+    state->saving = (struct clu_saving){ .out = out,
+                                         .number = state->saving.number + 1,
+                                         .node = RB_MIN(clu_nodes, &state->nodes),
+                                         .job = RB_MIN(clu_jobs, &state->jobs) };
+}
+
+bool clu__state_save_more(void *self, struct base_buf *out)
+{
+    struct clu_state *state = self;
+    struct clu_saving *saving = &state->saving;
+
+    for (int i = 0; out && (saving->node || saving->job); i++) {
+        if (i == STEP_RECORDS)
+            return true;
+        if (saving->node) {
+            clu__node_keep(state, saving->node);
+            saving->node = clu__node_next(saving->node);
+        } else if (saving->index < saving->job->spec->tasks) {
+            clu__task_keep(state, saving->job->tasks[saving->index++]);
+        } else {
+            saving->job = RB_NEXT(clu_jobs, NULL, saving->job);
+            saving->index = 0;
+        }
+    }
+    *saving = (struct clu_saving){ .number = saving->number };
+    return false;
+}
+
+void clu__state_save(void *self, struct base_buf *out)
+{
+    clu__state_save_begin(self, out);
+    while (clu__state_save_more(self, out))
+        continue;
 }
 
 /* ---- restoring ---- */
@@ -178,9 +216,8 @@ static void nodes_restore(struct clu_state *state, const CLU_PB(CellState) * fro
 
         base_buf_put_bytes(&node->value, ch_bytes_of(record->value));
         node->version = record->version;
-        node->session = record->session;
         node->lock_epoch = record->lock_epoch;
-        node->lock_session = record->lock_session;
+        clu__node_hold(state, node, record->session, record->lock_session);
         node->unhealthy = record->unhealthy;
         node->task = from->nodes[i]->task;
     }
@@ -194,8 +231,8 @@ static bool task_restore(struct clu_state *state, const CLU_PB(Task) * from,
 
     if (!job || from->index >= job->spec->tasks || job->tasks[from->index])
         return false;
-    task = job->tasks[from->index] = clu__task_new(job, from->index);
-    task->machine = clu__machine_find(state, clu_str(arena, from->machine));
+    task = job->tasks[from->index] = clu__task_new(state, job, from->index);
+    clu__task_move(task, clu__machine_find(state, clu_str(arena, from->machine)));
     task->incarnation = from->incarnation;
     task->generation = from->generation;
     task->state = from->state;
@@ -223,7 +260,6 @@ static bool jobs_restore(struct clu_state *state, const CLU_PB(CellState) * from
         machine->up = from->machines[i]->up;
         machine->mode = from->machines[i]->mode;
         machine->until_us = from->machines[i]->until_us;
-        machine->changed = state->version;
     }
     for (size_t i = 0; i < from->n_jobs; i++) {
         const CLU_PB(Job) *record = from->jobs[i];
@@ -266,12 +302,13 @@ struct base_status clu__state_restore(void *self, struct base_bytes snapshot)
 
         clu__state_clear(state);
         state->version = state->changes_since = state->cell_changed = from->version;
+        state->jobs_changed = state->roster_changed = from->version;
         clu__str_set(&state->cell, ch_bytes_of(from->cell));
         clu__str_set(&state->cell_id, ch_bytes_of(from->cell_id));
-        nodes_restore(state, from, &arena);
         for (size_t i = 0; i < from->n_sessions; i++)
             clu__session_make(state, from->sessions[i]->id, from->sessions[i]->lease_ms,
                               ch_bytes_of(from->sessions[i]->owner));
+        nodes_restore(state, from, &arena);
         whole = jobs_restore(state, from, &arena);
     }
     base_arena_free(&arena);

@@ -16,3 +16,9 @@ if(TARGET clustermaster AND TARGET blockmaster AND "bench" IN_LIST STRATA_LAYERS
   add_test(NAME process_failover COMMAND ${STRATA_TEST_PREFIX} ${CMAKE_SOURCE_DIR}/bench/failover/run ${CMAKE_BINARY_DIR} 1)
   set_tests_properties(process_failover PROPERTIES LABELS process TIMEOUT 300 ENVIRONMENT FAILOVER_MS_MAX=15000)
 endif()
+# The story of a large cell, with few machines. They report as seldom as 2,000 would.
+if(TARGET clustermaster AND "bench" IN_LIST STRATA_LAYERS)
+  add_test(NAME process_clu_machines COMMAND ${STRATA_TEST_PREFIX} $<TARGET_FILE:bench_machines> 160
+    --reports-per-second 160 --machine-dead-after 1500ms --moves-per-second 1000 --snapshot-bytes 64KiB)
+  set_tests_properties(process_clu_machines PROPERTIES LABELS process TIMEOUT 300)
+endif()

@@ -1,5 +1,5 @@
 if(TARGET clustermgr_core)
-  foreach(name locks names group autoscale)
+  foreach(name locks names group autoscale watches)
     strata_test(sim_clu_${name} SOURCES ${CMAKE_CURRENT_LIST_DIR}/sim_${name}.c DEPS clustermgr_core chassis base PRIVATE_OF clustermgr LABEL sim)
   endforeach()
 endif()

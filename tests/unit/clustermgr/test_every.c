@@ -93,7 +93,7 @@ static void tasks_are(const char *expected)
             cr_assert(!task->machine);
             continue;
         }
-        task->machine = clu__machine_find(state, pin->machine);
+        clu__task_move(task, clu__machine_find(state, pin->machine));
         task->state = CLU_TASK(RUNNING);
         task->healthy = true;
         text = base_arena_printf(&arena, "%s%s%u:%s%s", text, *text ? " " : "", i, pin->machine,

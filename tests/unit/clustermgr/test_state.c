@@ -231,7 +231,7 @@ static struct base_buf image(const struct world *world)
 {
     struct base_buf bytes = { 0 };
 
-    world->machine.snapshot(world->machine.self, &bytes);
+    clu__state_save(world->state, &bytes);
     return bytes;
 }
 
