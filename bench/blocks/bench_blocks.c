@@ -30,6 +30,7 @@ static int master_main(struct ch_env *env, void *unused)
                                            .block_bytes = BLOCK_BYTES,
                                            .dead_after = 10 * CH_S,
                                            .trash_keep = CH_S,
+                                           .cold_after = &(ch_time){ 0 }, /* no coding */
                                            .repair_every = CH_S,
                                            .copies_max = 2000,
                                            .balance_bytes_per_s = BALANCE_BYTES_PER_S,
