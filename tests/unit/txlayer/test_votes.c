@@ -88,3 +88,15 @@ Test(votes, a_successor_votes_before_a_member_goes)
     group.seats[0].leads = true;
     cr_assert_eq(txn__votes_going(group.seats, group.count, false), SIZE_MAX);
 }
+
+Test(votes, a_learner_that_leaves_replaces_no_voter)
+{
+    /* The plan changed twice, and the last successor is not there yet. The learner will never get a
+     * vote, so the voter must stay although it lags. */
+    struct group group = group_of("AAAa");
+    for (size_t i = 0; i < group.count; i++)
+        group.seats[i].ready = i != 2;
+    group.seats[2].leaves = group.seats[3].leaves = true;
+    cr_assert_eq(txn__votes_going(group.seats, group.count, false), 3);
+    cr_assert_eq(txn__votes_going(group.seats, 3, false), SIZE_MAX);
+}

@@ -83,10 +83,11 @@ size_t txn__votes_heavy(const struct txn__seat *seats, size_t count)
     return SIZE_MAX;
 }
 
-/* How much the group would miss the member. */
+/* How much the group would miss the member. A learner that leaves gets no vote any more, so it
+ * cannot stand in for a voter. */
 static int worth(const struct txn__seat *seat)
 {
-    return 2 * seat->ready + seat->votes;
+    return 2 * seat->votes + seat->ready;
 }
 
 size_t txn__votes_going(const struct txn__seat *seats, size_t count, bool full)
