@@ -6,10 +6,11 @@
 #include "console/operations.h"
 #include "heat.h"
 #include "strata/consensus/v1/consensus.strata.h"
+#include "strata/txlayer/v1/placement.strata.h"
 
 typedef Strata__Consensus__V1__GetGroupReply group_reply;
 
-enum { GROUPS_MAX = 2 + 64 }; /* the masters, and the shards */
+enum { MASTER_GROUPS = 2, SHARDS_MAX = 1024, SHARDS_AT_ONCE = 16 };
 
 static const struct figure {
     const char *metric, *subject, *detail; /* the last two are labels, or NULL */
@@ -57,9 +58,10 @@ static bool is_alive(const struct inquiry *q, const struct console_census *alive
     return false;
 }
 
-/* False: no process knows the group. */
-static CH_WAITS bool group_ask(struct inquiry *q, const struct console_census *alive,
-                               const char *job, const char *name)
+/* The group has no voters if no process knows its members. */
+static CH_WAITS struct console__group group_ask(struct inquiry *q,
+                                                const struct console_census *alive,
+                                                const char *name)
 {
     const struct ch_method *methods = strata__consensus__v1__consensus__service.methods;
     Strata__Consensus__V1__GetGroupRequest request = STRATA__CONSENSUS__V1__GET_GROUP_REQUEST__INIT;
@@ -68,7 +70,7 @@ static CH_WAITS bool group_ask(struct inquiry *q, const struct console_census *a
 
     request.group = ch_data_str(name);
     group_reply **told = (void *)console_ask_all(
-        q->cell, alive, job, &methods[STRATA__CONSENSUS__V1__CONSENSUS__GET_GROUP], &request,
+        q->cell, alive, NULL, &methods[STRATA__CONSENSUS__V1__CONSENSUS__GET_GROUP], &request,
         q->arena);
     for (size_t i = 0; i < alive->count; i++) {
         if (!told[i] || told[i]->n_members == 0)
@@ -81,28 +83,104 @@ static CH_WAITS bool group_ask(struct inquiry *q, const struct console_census *a
             group.voters++;
             group.alive += is_alive(q, alive, newest->members[i]->member->target);
         }
-    if (newest)
-        q->seen.groups[q->seen.group_count++] = group;
-    return newest;
+    return group;
 }
 
-/* One group after the other, so only processes that have just answered are asked. */
-static CH_WAITS void groups_ask(struct inquiry *q)
+/* The job's processes that have just answered. Any other would cost a timeout for each group. */
+static struct console_census alive_of(struct inquiry *q, const char *job)
 {
     const struct console_census *all = &q->seen.census;
     struct console_census alive = { .processes = BASE_NEW_ARRAY(q->arena, struct console_process,
                                                                 all->count) };
-    ch_time end = ch_in(q->cell->env, CONSOLE_PROCESS_PATIENCE);
 
     for (size_t i = 0; i < all->count; i++)
-        if (q->seen.troubles[i])
+        if (q->seen.troubles[i] && same(all->processes[i].job, job))
             alive.processes[alive.count++] = all->processes[i];
-    q->seen.groups = BASE_NEW_ARRAY(q->arena, struct console__group, GROUPS_MAX);
-    group_ask(q, &alive, "clustermaster", "clustermaster");
-    group_ask(q, &alive, "blockmaster", "blockmaster");
-    for (int shard = 0; q->seen.group_count < GROUPS_MAX && ch_now(q->cell->env) < end; shard++)
-        if (!group_ask(q, &alive, "txserver", base_arena_printf(q->arena, "shard-%d", shard)))
-            break;
+    return alive;
+}
+
+struct shards {
+    struct inquiry *q;
+    struct console_census servers;
+    Strata__Txlayer__V1__ListShardsReply **lists; /* of each server; NULL: it may keep any shard */
+    struct console__group *groups;
+    uint32_t next, count; /* count 0: not known, because version 0.2.0 does not tell it */
+    ch_time end;
+};
+
+static bool may_keep(const Strata__Txlayer__V1__ListShardsReply *list, uint32_t shard)
+{
+    for (size_t i = 0; list && i < list->n_kept; i++)
+        if (list->kept[i]->shard == shard)
+            return true;
+    return !list;
+}
+
+static void shards_run(void *arg)
+{
+    CH_FIBER_ENTRY();
+    struct shards *shards = arg;
+    struct inquiry *q = shards->q;
+    struct console_census members = { .processes = BASE_NEW_ARRAY(q->arena, struct console_process,
+                                                                  shards->servers.count) };
+
+    while (shards->next < (shards->count ? shards->count : SHARDS_MAX) &&
+           ch_now(q->cell->env) < shards->end) {
+        uint32_t shard = shards->next++;
+
+        members.count = 0;
+        for (size_t i = 0; i < shards->servers.count; i++)
+            if (may_keep(shards->lists[i], shard))
+                members.processes[members.count++] = shards->servers.processes[i];
+        shards->groups[shard] =
+            group_ask(q, &members, base_arena_printf(q->arena, "shard-%u", shard));
+        if (!shards->count && !shards->groups[shard].voters)
+            return;
+    }
+}
+
+static CH_WAITS void shards_ask(struct inquiry *q)
+{
+    const struct ch_method *methods = strata__txlayer__v1__placement__service.methods;
+    Strata__Txlayer__V1__ListShardsRequest request = STRATA__TXLAYER__V1__LIST_SHARDS_REQUEST__INIT;
+    struct shards shards = { q, alive_of(q, "txserver"),
+                             .groups = q->seen.groups + q->seen.group_count };
+    struct ch_gather gather;
+    bool absent = false;
+
+    shards.lists = (void *)console_ask_all(q->cell, &shards.servers, NULL,
+                                           &methods[STRATA__TXLAYER__V1__PLACEMENT__LIST_SHARDS],
+                                           &request, q->arena);
+    for (size_t i = 0; i < shards.servers.count; i++)
+        if (shards.lists[i] && shards.lists[i]->shards <= SHARDS_MAX &&
+            shards.lists[i]->shards > shards.count)
+            shards.count = shards.lists[i]->shards;
+    shards.end = ch_in(q->cell->env, CONSOLE_PROCESS_PATIENCE);
+    ch_gather_init(&gather, "ask shards");
+    for (size_t i = 0; i < (shards.count ? SHARDS_AT_ONCE : 1); i++)
+        ch_gather_add(&gather, shards_run, &shards);
+    ch_gather_wait(&gather);
+    for (size_t i = 0; i < shards.servers.count; i++)
+        absent |= shards.lists[i] && shards.lists[i]->servers > shards.servers.count;
+    /* If all txservers of the plan answer, a shard without members is only being founded. */
+    for (size_t i = 0; i < shards.next; i++)
+        if (shards.groups[i].voters || absent)
+            q->seen.groups[q->seen.group_count++] = shards.groups[i];
+}
+
+static CH_WAITS void groups_ask(struct inquiry *q)
+{
+    static const char *const masters[MASTER_GROUPS] = { "clustermaster", "blockmaster" };
+
+    q->seen.groups = BASE_NEW_ARRAY(q->arena, struct console__group, MASTER_GROUPS + SHARDS_MAX);
+    for (size_t i = 0; i < MASTER_GROUPS; i++) {
+        struct console_census alive = alive_of(q, masters[i]);
+        struct console__group group = group_ask(q, &alive, masters[i]);
+
+        if (group.voters)
+            q->seen.groups[q->seen.group_count++] = group;
+    }
+    shards_ask(q);
 }
 
 /* ---- figures ---- */

@@ -103,7 +103,8 @@ static void group_judge(struct verdict *v, const struct console__group *group)
     if (!group->led)
         SAY(v, "no_leader", spare_of(group) < 0 ? CRITICAL : WARNING, group->name,
             TEXT(v, "group %s has no leader", group->name),
-            spare_of(group) < 0
+            !group->voters ? "none of its members answers"
+            : spare_of(group) < 0
                 ? TEXT(v, "only %d of its %d voters answer", group->alive, group->voters)
                 : "its members are electing one, or do not reach each other",
             strstr(group->name, "shard") ? "strata shards" : "strata masters", "machines",
