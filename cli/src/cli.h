@@ -215,9 +215,10 @@ struct base_status cli_shards_scale_check(struct cli *cli, uint32_t now,
 /* Refuses a drain that would leave a txserver without a machine. */
 struct base_status cli_shards_drain_check(struct cli *cli,
                                           const char *name) CH_WAITS BASE_MUST_CHECK;
-/* Refuses to give a machine up while a shard lacks its majority. The clustermaster only counts
- * healthy txservers, which says too little when each keeps some of the shards. */
-struct base_status cli_shards_forget_check(struct cli *cli) CH_WAITS BASE_MUST_CHECK;
+/* Fails unless each shard has a majority without the machine's disk. The clustermaster only counts
+ * healthy txservers, which says too little when shards are added or moved. */
+struct base_status cli_shards_loss_check(struct cli *cli,
+                                         const char *machine) CH_WAITS BASE_MUST_CHECK;
 
 /* ---- zones (zones.c): a folder may hold the cells of several zones ---- */
 /* Whether it does. */

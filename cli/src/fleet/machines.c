@@ -167,8 +167,12 @@ static CH_WAITS const char *release(struct cli *cli, const char *machine, const 
     request.machine = ch_data_str(machine);
     request.job = task->job;
     request.index = task->index;
-    status = cli_cell_call(cli, STRATA__CLUSTERMGR__V1__CELL__RELEASE_TASK, &request, CLI_CALL_MS,
-                           &reply);
+    status = base_bytes_eq_str(ch_bytes_of(task->job), "txserver")
+                 ? cli_shards_loss_check(cli, machine)
+                 : BASE_STATUS_OK;
+    if (!base_failed(status))
+        status = cli_cell_call(cli, STRATA__CLUSTERMGR__V1__CELL__RELEASE_TASK, &request,
+                               CLI_CALL_MS, &reply);
     if (base_failed(status))
         text = base_arena_strdup(&cli->arena, base_status_text(&status));
     base_status_free(&status);
@@ -305,7 +309,7 @@ static CH_WAITS BASE_MUST_CHECK struct base_status forget(struct cli *cli, const
     if (!cli_is_fleet(cli))
         BASE_TRY(down_wait(cli, name));
     if (!lose_data)
-        BASE_TRY(cli_shards_forget_check(cli));
+        BASE_TRY(cli_shards_loss_check(cli, name));
     if (!lose_data)
         BASE_TRY(blocks_check(cli, name));
     request.name = ch_data_str(name);

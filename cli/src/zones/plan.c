@@ -9,7 +9,7 @@
 #include "shards.h"
 #include "upgrade/upgrade.h"
 
-enum { POLL_MS = 500, TOLD_MS = 5000, MEMBERS_A_SERVER_MAX = 256 };
+enum { POLL_MS = 500, TOLD_MS = 5000, HEARD_MS = 2000, MEMBERS_A_SERVER_MAX = 256 };
 
 struct change {
     struct cli *cli;
@@ -250,7 +250,8 @@ struct base_status cli_shards_scale_check(struct cli *cli, uint32_t now, uint32_
     if (next == now)
         return BASE_STATUS_OK;
     BASE_TRY(plan_read(cli, &change));
-    if (!change.plan.servers && (next < now || next <= TXN_PLAN_MEMBERS))
+    /* Under a plan more tasks do no harm. A job that was killed and submitted again needs them. */
+    if (change.plan.servers ? next > now : (next < now || next <= TXN_PLAN_MEMBERS))
         return BASE_STATUS_OK;
     return base_status_make(BASE_FAILED_PRECONDITION,
                             "refused: txserver would have %u tasks instead of %u; strata shards "
@@ -258,14 +259,54 @@ struct base_status cli_shards_scale_check(struct cli *cli, uint32_t now, uint32_
                             next, now);
 }
 
-struct base_status cli_shards_forget_check(struct cli *cli)
+/* Whether the target answers with a log of the shard, and not from this zone's `machine`. */
+static bool keeps_elsewhere(struct cli *cli, const struct cli_group *shard, const char *target,
+                            const char *machine)
+{
+    for (const struct cli_member *at = shard->members; at < shard->members + shard->count; at++)
+        if (strcmp(at->target, target) == 0)
+            return at->reply && at->reply->last > 0 &&
+                   (task_of(cli, target) < 0 || strcmp(at->machine, machine) != 0);
+    return false;
+}
+
+static bool survives(struct cli *cli, const struct cli_group *shard, const char *machine)
+{
+    size_t voters = 0, left = 0;
+
+    for (size_t i = 0; i < shard->told->n_members; i++) {
+        const CON_PB(GetGroupReply__MemberState) *state = shard->told->members[i];
+
+        voters += state->member->voter;
+        left += state->member->voter && state->heard_ms >= 0 && state->heard_ms <= HEARD_MS &&
+                keeps_elsewhere(cli, shard, cli_str(cli, state->member->target), machine);
+    }
+    return cli_group_leader(shard) && !shard->told->joint && 2 * left > voters;
+}
+
+struct base_status cli_shards_loss_check(struct cli *cli, const char *machine)
 {
     struct change change;
+    struct cli_group *shards;
 
     BASE_TRY(plan_read(cli, &change));
-    return change.plan.servers ? base_status_wrap(led_check(cli, &change.shards),
-                                                  "the machine's txserver may still be needed")
-                               : BASE_STATUS_OK;
+    if (!change.plan.servers && !change.plan.shards)
+        return BASE_STATUS_OK;
+    struct base_arena kept = cli->arena; /* a drain asks again and again */
+
+    base_arena_init(&cli->arena);
+    size_t count = cli_shards_ask(cli, &shards), safe = 0;
+
+    while (safe < count && survives(cli, &shards[safe], machine))
+        safe++;
+    base_arena_free(&cli->arena);
+    cli->arena = kept;
+    if (count > 0 && safe == count)
+        return BASE_STATUS_OK;
+    return base_status_make(BASE_FAILED_PRECONDITION,
+                            "shard-%zu may lack a majority without machine %s; strata shards shows "
+                            "its members",
+                            safe, machine);
 }
 
 struct base_status cli_shards_drain_check(struct cli *cli, const char *name)

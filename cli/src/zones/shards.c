@@ -117,6 +117,23 @@ const char *cli_shards_led(struct cli *cli, const struct cli_group *shards, size
     return base_arena_printf(&cli->arena, "%zu", leads);
 }
 
+/* A removed member joins again when its zone's others stay for long (txlayer/README.md, P4). */
+static CH_WAITS struct base_status left_check(struct cli *cli, const char *prefix)
+{
+    struct cli_group *shards;
+
+    for (size_t i = 0, count = cli_shards_ask(cli, &shards); i < count; i++)
+        for (size_t k = 0; cli_group_leader(&shards[i]) && k < shards[i].told->n_members; k++) {
+            const char *target = cli_str(cli, shards[i].told->members[k]->member->target);
+
+            if (strncmp(target, prefix, strlen(prefix)) == 0)
+                return base_status_make(BASE_ABORTED,
+                                        "%s has joined %s meanwhile; give the command again",
+                                        target + 1, shards[i].name);
+        }
+    return BASE_STATUS_OK;
+}
+
 struct base_status cli_shards_leave(struct cli *cli, const char *zone)
 {
     const char *prefix = base_arena_printf(&cli->arena, "/%s/", zone);
@@ -135,7 +152,7 @@ struct base_status cli_shards_leave(struct cli *cli, const char *zone)
             if (strncmp(target, prefix, strlen(prefix)) == 0)
                 BASE_TRY(cli_group_remove(cli, &shards[i], target));
         }
-    return BASE_STATUS_OK;
+    return left_check(cli, prefix);
 }
 
 /* A task as people name it: "txserver/1", and "zone-b/txserver/1" where there are several zones. */
