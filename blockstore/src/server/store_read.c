@@ -44,7 +44,7 @@ struct base_status blk__replica_sums(struct blk__store *store, struct blk__repli
     }
     if (!base_failed(status) && !r->sums_loaded) {
         if (got == len + BLK_TRAILER && blk__trailer_take(bytes + len, &trailer) &&
-            trailer.length == r->length &&
+            trailer.block == r->block && trailer.length == r->length &&
             blk__footer_sums(&trailer, base_bytes(bytes, len), &sums)) {
             r->sums = sums;
             r->written = r->length;

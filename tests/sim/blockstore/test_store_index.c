@@ -10,7 +10,7 @@ static struct ch_sim *sim;
 static struct ch_sim_node *node;
 static size_t trailers_read;
 static bool opened;
-static enum task { LOOK, FILL, CHANGE } task;
+static enum task { LOOK, FILL, CHANGE, MIX_UP } task;
 
 /* The only byte of a replica is its generation. */
 static CH_WAITS void put(struct blk__store *store, uint64_t block, uint8_t generation)
@@ -33,6 +33,14 @@ static CH_WAITS void check(struct blk__store *store, uint64_t block)
                     byte == info.generation);
 }
 
+static CH_WAITS void mix_up(struct blk__store *store)
+{
+    uint8_t byte;
+    cr_assert(!base_failed(ch_file_rename(store->env, "/data/blocks/0000000000000001.blk",
+                                          "/data/blocks/0000000000000002.blk")));
+    cr_assert_eq(base_status_drop(blk__store_read(store, 2, 0, 1, &byte)), BASE_DATA_LOSS);
+}
+
 static int store_main(struct ch_env *env, void *level)
 {
     CH_FIBER_ENTRY();
@@ -41,7 +49,9 @@ static int store_main(struct ch_env *env, void *level)
     ch_cell_level_learn(env, base_bytes_str(level));
     cr_assert(!base_failed(blk__store_open(env, &options, &store)));
     trailers_read = store->index.lacking;
-    for (uint64_t block = 1; block <= BLOCKS; block++) {
+    if (task == MIX_UP)
+        mix_up(store);
+    for (uint64_t block = 1; block <= BLOCKS && task != MIX_UP; block++) {
         if (task == FILL)
             put(store, block, 1);
         check(store, block);
@@ -90,6 +100,13 @@ Test(store_index, waits_for_level_2_and_is_written_again_when_damaged)
     ch_sim_disk_flip(node, "/data/index", 40, 2);
     cr_assert_eq(live(LOOK, "2", 11 * CH_S), BLOCKS);
     cr_assert_eq(live(LOOK, "2", 0), 0);
+    ch_sim_free(sim);
+}
+
+Test(store_index, does_not_vouch_for_the_file_of_another_block)
+{
+    begin(1, "2");
+    cr_assert_eq(live(MIX_UP, "2", 0), 0);
     ch_sim_free(sim);
 }
 
