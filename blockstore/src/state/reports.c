@@ -119,6 +119,9 @@ enum blk__standing blk__heard_standing(struct blk__heard *heard, const struct bl
         drop(heard, block->id);
         return BLK_GOOD;
     }
+    /* A copy that was never listed has replaced the replica. It may be the last source. */
+    if (report->generation > replica->generation)
+        return BLK_BROKEN;
     if (report->generation == replica->generation &&
         (report->bad || report->sealed || report->short_of == block->length))
         return BLK_BROKEN;

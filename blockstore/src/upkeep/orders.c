@@ -1,8 +1,8 @@
 /* orders.c: takes in a heartbeat, and answers with orders. A block stays due on a server until the
  * server's reports show the order done, because a busy server ignores orders.
  *
- * Invariant: a server is told to remove a replica only when the state does not list that very
- * replica (block, server, generation) and no job is copying the block to this server. */
+ * Invariant: a server is told to remove a replica only when the state does not list the server for
+ * the block, or lists a later generation, and no job is copying the block to this server. */
 #include "upkeep_int.h"
 
 enum { ORDERS_MAX = 1000 };
@@ -25,7 +25,7 @@ static enum order judge(const struct blk__upkeep *upkeep, const struct blk__site
         return ORDER_NONE;
     if (report->missing_at)
         return site->heard->beats < report->missing_at ? ORDER_LATER : ORDER_NONE;
-    if (at < 0 || block->replicas[at].generation != report->generation) {
+    if (at < 0 || block->replicas[at].generation > report->generation) {
         const struct blk__job *job =
             blk__ids_get(&upkeep->jobs, block ? blk__whole(block)->id : id);
         return job && job->server == site->server->id ? ORDER_LATER : ORDER_REMOVE;

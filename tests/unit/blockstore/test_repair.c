@@ -146,7 +146,7 @@ Test(reports, standing)
     cr_assert_eq(AFTER(true, .length = 0), BLK_WAIT, "a full report lacks it");
     cr_assert_eq(AFTER(false, .length = 0), BLK_WAIT);
     cr_assert_eq(AFTER(false, .length = 0), BLK_BROKEN);
-    cr_assert_eq(AFTER(false, .length = 50, .sealed = true, .generation = 3), BLK_WAIT);
+    cr_assert_eq(AFTER(false, .length = 50, .sealed = true, .generation = 3), BLK_BROKEN);
     cr_assert_eq(AFTER(false, .length = 51, .sealed = true), BLK_BROKEN);
     cr_assert_eq(AFTER(false, .length = 20), BLK_WAIT, "it will be told to seal");
     cr_assert_eq(AFTER(false, .length = 20, .short_of = 50), BLK_BROKEN);

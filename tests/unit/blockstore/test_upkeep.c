@@ -310,6 +310,15 @@ Test(upkeep, a_deleted_file_leaves_the_disks, .fini = end)
     cr_assert_eq(blk__upkeep_totals(&w.upkeep).replicas_wanted, 0);
 }
 
+Test(upkeep, the_only_whole_copy_stays_though_its_leader_did_not_list_it, .fini = end)
+{
+    begin(SERVERS, 1, 100);
+    w.disks[3].replicas[1].bad = w.disks[4].replicas[1].bad = true;
+    put(2, 1, true, ++w.copies); /* pieced together, in place of the third damaged replica */
+    lead();
+    must_settle(2);
+}
+
 static bool wants_full_after(uint32_t part, bool more)
 {
     BLK_PB(HeartbeatRequest) in = { .server = 1, .full = true, .part = part, .more = more };
