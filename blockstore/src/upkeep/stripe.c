@@ -6,7 +6,8 @@
  *
  * Invariants:
  * 1. A replica of the whole block leaves the list only while each part is good on a machine of its
- *    own. The parts go only while the whole block has all its good replicas.
+ *    own, and no rack or zone has too many. The parts go only while the whole block has all its
+ *    good replicas.
  * 2. A block and its parts have one ticket and one job between them. So neither form is given up
  *    on the strength of the other while that is being given up too. */
 #include "upkeep_int.h"
@@ -20,6 +21,7 @@ struct stripe_survey {
     const struct blk__survey *huddled; /* or one too many in its rack or zone */
     const struct blk__survey *surplus; /* its step.remove can go */
     bool complete;                     /* each part is good */
+    bool silent;                       /* the server of a good part may have died */
     bool draining;                     /* a drain waits for this block */
     bool possible;                     /* a copy may succeed, if only from damaged replicas */
     size_t held, expected;             /* as in a tally */
@@ -89,6 +91,7 @@ static void look_at_parts(struct blk__upkeep *upkeep, struct blk__stripe *stripe
             if (blk__overfills(&upkeep->placement, part->good[0], placed, good,
                                stripe->count - stripe->data))
                 s->huddled = part;
+            s->silent |= blk__site_of(part->good[0])->silent;
             placed[good++] = part->good[0];
         } else if (count_of(part, BLK_WAIT) == 0 &&
                    (!s->lacking || held_of(part) < held_of(s->lacking))) {
@@ -110,9 +113,14 @@ static void look(struct blk__upkeep *upkeep, struct blk__block *block, struct st
     s->held = MAX(s->held, held_of(whole));
     s->expected = MAX(s->expected, blk__survey_expected(whole));
     s->possible |= held_of(whole) + count_of(whole, BLK_BROKEN) > 0;
+    bool spread = !s->huddled;
     if (!s->complete || (s->huddled && s->huddled->block->replica_count > 1))
         s->huddled = NULL;
-    if (s->complete && block->replica_count > 0) {
+    if (!s->complete || block->replica_count == 0)
+        return;
+    if (!spread) { /* the part moves, or else the block keeps its replicas */
+        s->lacking = s->huddled;
+    } else if (!s->surplus) {
         whole->step.remove = block->replicas[0].server;
         s->surplus = whole;
     }
@@ -189,6 +197,11 @@ static struct blk__site *source_of(const struct stripe_survey *s)
     return best;
 }
 
+bool blk__is_roomy(const struct blk__candidate *c)
+{
+    return c->bytes_free >= c->bytes_total / 100 * FREE_PERCENT_MIN;
+}
+
 /* Replicas take twice the space. So a block waits for a machine that may only be rebooting, and it
  * does not fill the disks, unless one more loss would end it. */
 static bool should_go_back(const struct stripe_survey *s, const struct blk__candidate *to)
@@ -198,7 +211,7 @@ static bool should_go_back(const struct stripe_survey *s, const struct blk__cand
     for (size_t i = 0; i < s->lacking->block->replica_count; i++)
         if (s->lacking->sites[i]->health == BLK_DEAD && !s->lacking->sites[i]->long_dead)
             return false;
-    return to->bytes_free >= to->bytes_total / 100 * FREE_PERCENT_MIN;
+    return blk__is_roomy(to);
 }
 
 const struct blk__job *blk__stripe_plan(struct blk__upkeep *upkeep, struct blk__block *block,
@@ -207,6 +220,10 @@ const struct blk__job *blk__stripe_plan(struct blk__upkeep *upkeep, struct blk__
     struct stripe_survey s;
     if (take(upkeep, block, &s) != ticket)
         return NULL;
+    if (s.surplus == &s.whole && s.silent) { /* the end of a silence causes no survey */
+        blk__ids_add(&upkeep->failed.blocks, block->id);
+        return NULL;
+    }
     if (s.surplus) {
         struct blk__job job = { BLK_JOB_UNLIST, block->id, s.surplus->step.remove,
                                 .part = s.surplus == &s.whole ? 0 : s.surplus->block->id };
@@ -233,7 +250,8 @@ bool blk__part_may_leave(struct blk__upkeep *upkeep, const struct blk__block *pa
                          struct blk__wish *wish)
 {
     struct stripe_survey s;
-    if (take(upkeep, part->stripe->whole, &s) || !s.complete || part->replica_count != 1)
+    if (take(upkeep, part->stripe->whole, &s) || !s.complete || part->replica_count != 1 ||
+        s.whole.block->replica_count > 0)
         return false;
     keep_others(&s, part, wish);
     return true;

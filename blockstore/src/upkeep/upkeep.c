@@ -83,6 +83,7 @@ static struct blk__site *site_make(struct blk__upkeep *upkeep, const struct blk_
     *site = (struct blk__site){ .candidate.server = server->id,
                                 .server = server,
                                 .health = BLK_UNHEARD,
+                                .worked_at = upkeep->reports->since,
                                 .in = { .site = site, .limit = BLK_COPIES_IN },
                                 .out = { .site = site, .limit = BLK_COPIES_OUT } };
     blk__ids_put(&upkeep->sites, server->number, site);
@@ -148,8 +149,9 @@ struct blk__site *blk__upkeep_server(struct blk__upkeep *upkeep, const struct bl
     if (dead && !was_dead && site->heard)
         blk__reports_forget(upkeep->reports, site->heard);
     site->valid_from = site->heard && site->heard->full ? site->heard->valid_from : 0;
-    ch_time heard_at = site->heard ? site->heard->at : upkeep->reports->since;
-    site->long_dead = (now - heard_at) / LONG_DEAD > upkeep->reports->dead_after;
+    if (site->heard && !site->heard->disk_failed)
+        site->worked_at = site->heard->at;
+    site->long_dead = (now - site->worked_at) / LONG_DEAD > upkeep->reports->dead_after;
     describe(site, now);
 
     bool moved = c->machine != old->machine || c->rack != old->rack || c->zone != old->zone;
@@ -160,7 +162,7 @@ struct blk__site *blk__upkeep_server(struct blk__upkeep *upkeep, const struct bl
         survey_later(upkeep, site);
         blk__lane_wake(upkeep, &site->in);
     }
-    if (moved || (old->troubled && !c->troubled) ||
+    if (moved || (old->troubled && !c->troubled) || (blk__is_roomy(c) && !blk__is_roomy(old)) ||
         (c->room > old->room && old->room <= upkeep->homeless_bytes_max))
         upkeep->room_gained = true;
     return site;

@@ -40,6 +40,7 @@ struct blk__site {
     enum blk__health health;
     enum blk__machine_mode mode;
     bool silent;
+    ch_time worked_at;   /* its last heartbeat with a working disk */
     bool long_dead;      /* for longer than a reboot takes */
     uint32_t valid_from; /* of `heard`: it changes with each full report */
     size_t unsurveyed;   /* the first so many of its blocks wait for a survey */

@@ -59,6 +59,8 @@ bool blk__part_may_leave(struct blk__upkeep *upkeep, const struct blk__block *pa
 /* Whether the candidate and the others would exceed `most` in one of several racks or zones. */
 bool blk__overfills(const struct blk__placement *placement, const struct blk__candidate *candidate,
                     const struct blk__candidate *const *others, size_t count, size_t most);
+/* Whether a coded block may go back to replicas on this disk without urgent need. */
+bool blk__is_roomy(const struct blk__candidate *candidate);
 /* cold.c */
 bool blk__cold_is_due(const struct blk__upkeep *upkeep);
 const struct blk__job *blk__cold_next(struct blk__upkeep *upkeep);
