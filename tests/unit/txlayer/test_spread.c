@@ -109,7 +109,7 @@ Test(conflict, the_unchanged_part_of_a_range_has_no_later_write)
 }
 
 /* Shard 0 has 100,000 commits, and shard 1 has none. */
-static txn__map *balanced(bool counting_up)
+static txn__map *balanced(bool counting_up, uint32_t voters)
 {
     struct txn__sample sample = { 0 };
     struct dice dice = { 4 };
@@ -119,6 +119,7 @@ static txn__map *balanced(bool counting_up)
         surveys[i] = TXN__MESSAGE(&arena, SurveyReply, survey_reply);
         surveys[i]->shard = i;
         surveys[i]->leader = ch_data_of(letter(i));
+        surveys[i]->voters = i ? voters : 3;
         surveys[i]->measured = true;
     }
     surveys[0]->commits = surveys[0]->all_commits = 100000;
@@ -135,7 +136,13 @@ static txn__map *balanced(bool counting_up)
 Test(balance, a_cut_halves_the_load_unless_keys_count_up)
 {
     /* Then all new commits would go to the new owner, and the next move would follow. */
-    txn__map *map = balanced(false);
+    txn__map *map = balanced(false, 3);
     cr_assert(map && txn__map_shard(map, letter(9)) == 0 && txn__map_shard(map, letter(16)) == 1);
-    cr_assert_null(balanced(true));
+    cr_assert_null(balanced(true, 3));
+}
+
+Test(balance, a_shard_of_one_member_gets_nothing)
+{
+    /* It has just been added, and its commits would be on one disk. */
+    cr_assert_null(balanced(false, 1));
 }

@@ -2,6 +2,7 @@
  * owners of the old map and of the new one (SPREAD.md, M1). */
 #include "client_int.h"
 #include "memory/entry.h"
+#include "spread/balance.h"
 
 static Strata__Txlayer__V1__SurveyRequest *survey_request(struct base_arena *arena,
                                                           const char *database, txn__target *to)
@@ -109,6 +110,9 @@ static CH_WAITS struct base_status move_once(struct txn_client *client, const ch
     if (!next)
         return BASE_STATUS_OK;
     BASE_TRY(txn__survey_all(client, database, next, NULL, 0, deadline, arena, &surveys, &count));
+    if (!txn__balance_as_safe(surveys[txn__map_place(next, shard)], first))
+        return base_status_make(BASE_ABORTED, "members are still joining shard %u; try again later",
+                                shard);
     return txn__map_change(client, database, first->map, next, deadline);
 }
 

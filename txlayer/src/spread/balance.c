@@ -9,6 +9,7 @@ enum {
     GROUPS_MIN = 16, /* of a sample that says anything */
     WORTH_SHARE = 6, /* a move takes at least this part of a shard's commits, and leaves as much */
     MERGE_SHARE = 4,
+    VOTERS_ENOUGH = 3,
 };
 
 typedef Strata__Txlayer__V1__SurveyReply__Zone zone_t;
@@ -23,13 +24,19 @@ static const zone_t *complete_zone(const txn__survey *survey, struct base_bytes 
 
 /* ---- by load ---- */
 
+bool txn__balance_as_safe(const txn__survey *shard, const txn__survey *as)
+{
+    return shard->n_zones >= as->n_zones &&
+           (shard->voters >= as->voters || shard->voters >= VOTERS_ENOUGH);
+}
+
 /* Groups must not leave a zone that has them. */
 static bool can_take(const txn__survey *to, const txn__survey *from)
 {
     for (size_t i = 0; i < from->n_zones; i++)
         if (from->zones[i]->complete && !complete_zone(to, ch_bytes_of(from->zones[i]->name)))
             return false;
-    return to->measured;
+    return to->measured && txn__balance_as_safe(to, from);
 }
 
 /* Of two shards of one txserver the earlier wins, so an owner does. */

@@ -12,6 +12,8 @@
  * less than a quarter of that become one. *why says which it was. */
 txn__map *txn__balance(struct base_arena *arena, const txn__map *map, txn__survey *const *surveys,
                        size_t count, uint64_t busy, const char **why);
+/* Whether one shard survives what another does. One that was just added has a single member. */
+bool txn__balance_as_safe(const txn__survey *shard, const txn__survey *as);
 /* Lets former owners go, if every zone's data table has their rows. The caller has waited until
  * their ids and conflicts are too old to matter. */
 txn__map *txn__balance_settle(struct base_arena *arena, const txn__map *map,

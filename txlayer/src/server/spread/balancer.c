@@ -38,6 +38,16 @@ static void end_period(struct txn__lead *lead, ch_time period)
     lead->measured = true;
 }
 
+static uint32_t voters_of(const struct txn__shard *shard)
+{
+    struct con_log_view view;
+    uint32_t count = 0;
+    con_log_look(shard->log, &view);
+    for (size_t i = 0; i < view.count; i++)
+        count += view.members[i].member.voter;
+    return count;
+}
+
 void txn__balancer_survey(struct txn__lead *lead, struct base_bytes database,
                           struct base_arena *arena, txn__survey *survey)
 {
@@ -47,6 +57,7 @@ void txn__balancer_survey(struct txn__lead *lead, struct base_bytes database,
     survey->map = mapped ? txn__map_copy(arena, mapped->database->map)
                          : txn__shard_first_map(shard, database, arena);
     survey->shard = shard->index;
+    survey->voters = voters_of(shard);
     survey->shard_count = shard->server->shard_count;
     survey->leader = ch_data_str(base_arena_strdup(arena, shard->self));
     survey->timestamp = lead->oracle.last;

@@ -98,7 +98,8 @@ static CH_WAITS struct base_status survey(void *self, struct ch_call *call, cons
     uint64_t now;
     struct base_status status = request->to ? txn__lead_confirm(lead, deadline)
                                             : txn__read_timestamp(lead, database, deadline, &now);
-    txn__balancer_survey(lead, database, arena, answer);
+    if (!base_failed(status))
+        txn__balancer_survey(lead, database, arena, answer);
     return end(lead, arena, &answer->outcome, status);
 }
 
