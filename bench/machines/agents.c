@@ -4,7 +4,6 @@
 
 #include "bench.h"
 #include "chassis/config.h"
-#include "chassis/version.h"
 #include "clustermgr/doors.h"
 
 enum { RETRY_MS = 200, TIMEOUT_MS = 2000, STREAM_MS = 60000, LOOK_MS = 20 };
@@ -68,7 +67,7 @@ static CLU_PB(ReportRequest) * report_make(const struct agent *agent, struct bas
 {
     CLU_PB(ReportRequest) *report = CLU_NEW(arena, ReportRequest, report_request);
 
-    report->level = ch_program_level();
+    report->level = LEVEL;
     report->machine = agent->self;
     report->n_tasks = agent->assigned ? agent->assigned->n_tasks : 0;
     report->tasks = BASE_NEW_ARRAY(arena, CLU_PB(Task) *, report->n_tasks + 1);
@@ -138,7 +137,7 @@ static void agent_fiber(void *machine)
 {
     CH_FIBER_ENTRY();
     struct base_arena arena = { 0 };
-    struct ch_naming *naming = ch_naming_new(ch_fiber_env(), world->masters);
+    struct ch_naming *naming = ((struct machine *)machine)->naming;
     struct agent agent = { machine, ch_naming_masters(naming), .slack = 1 };
     struct ch_name_watch *settings =
         ch_name_watch(naming, base_arena_printf(&arena, CH_SETTINGS_NAME, "local"));
@@ -154,7 +153,6 @@ static void agent_fiber(void *machine)
     ch_gate_stop(&gate);
     ch_name_watch_free(settings);
     ch_name_watch_free(doors);
-    ch_naming_free(naming);
     base_arena_free(&agent.arena);
     base_arena_free(&arena);
 }
@@ -163,12 +161,16 @@ int agents_main(struct ch_env *env, void *machine)
 {
     CH_FIBER_ENTRY();
     struct machine *first = machine;
+    struct ch_naming *naming = NULL; /* never freed: the process ends by a signal */
     struct ch_gather agents;
 
     ch_gather_init(&agents, "agents");
     for (int i = 0; first + i < world->machines + world->count; i += world->processes) {
         while (!first[i].on && !ch_cancelled())
             (void)ch_sleep_until(env, ch_in(env, LOOK_MS * CH_MS));
+        if (i / world->processes % world->sharing == 0)
+            naming = ch_naming_new(env, world->masters);
+        first[i].naming = naming;
         ch_gather_add(&agents, agent_fiber, first + i);
     }
     ch_gather_wait(&agents);

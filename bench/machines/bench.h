@@ -13,6 +13,7 @@ enum {
     MASTERS = 3,
     MACHINES_MAX = 20000,
     RACK = 40,
+    LEVEL = 2,               /* the feature level that lets a job have a task on each of them */
     AGENTS_A_PROCESS = 1250, /* each has seven fibers */
     STEPS = 8,               /* buckets for each doubling of a latency */
     BUCKETS = 64 * STEPS
@@ -21,12 +22,14 @@ enum {
 /* In shared memory. */
 extern struct world {
     int count, processes; /* of machines; of agents */
+    int sharing;          /* agents on one connection */
     char masters[100];
     struct machine {
-        atomic_bool on;     /* the story sets it, and the agent obeys */
-        atomic_bool heard;  /* it has reported */
-        atomic_bool known;  /* it has got its assignments, and has reported on them */
-        atomic_int running; /* tasks, as the leader has acknowledged */
+        struct ch_naming *naming; /* valid in its agent's process */
+        atomic_bool on;           /* the story sets it, and the agent obeys */
+        atomic_bool heard;        /* it has reported */
+        atomic_bool known;        /* it has got its assignments, and has reported on them */
+        atomic_int running;       /* tasks, as the leader has acknowledged */
     } machines[MACHINES_MAX];
     atomic_long latencies[BUCKETS], failures; /* of reports */
 } * world;

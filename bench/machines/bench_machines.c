@@ -2,8 +2,9 @@
  * The machines join and get 15 tasks each. Then one dies, then a rack, then the leader. Each step
  * lasts until all tasks run, and prints a row of the table in docs/scale.md.
  *
- *   bench_machines MACHINES [FLAGS OF THE CLUSTERMASTERS]
+ *   bench_machines MACHINES[/SHARING] [FLAGS OF THE CLUSTERMASTERS]
  *
+ * SHARING agents use one connection, for a computer that cannot carry one for each.
  * The tasks call nobody. A run that fails leaves the clustermasters' logs in TMPDIR. */
 #include <math.h>
 #include <signal.h>
@@ -231,7 +232,7 @@ static int story(struct ch_env *own, void *arg)
                ->n_masters < MASTERS)
         pause_ms(50);
     level->path = ch_data_str(base_arena_printf(&arena, CH_LEVEL_NAME, "local"));
-    level->value = ch_data_str(base_arena_printf(&arena, "%u", ch_program_level()));
+    level->value = ch_data_str(base_arena_printf(&arena, "%d", LEVEL));
     level->expected_version = CH_NAME_ANY;
     call(CLU_NAMES_METHOD(SET), level);
     ch_leader_set_slack(masters, 2);
@@ -260,10 +261,12 @@ int main(int argc, char **argv)
 
     world = mmap(NULL, sizeof(*world), PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
     BASE_ASSERT(world != MAP_FAILED);
-    world->count = argc > 1 ? atoi(argv[1]) : 0;
+    world->sharing = 1;
+    if (argc > 1)
+        sscanf(argv[1], "%d/%d", &world->count, &world->sharing);
     step.name = "usage";
-    must(world->count >= 3 * RACK && world->count <= MACHINES_MAX,
-         "bench_machines MACHINES [FLAGS], with 120 to 20000 machines");
+    must(world->sharing > 0 && world->count >= 3 * RACK && world->count <= MACHINES_MAX,
+         "bench_machines MACHINES[/SHARING] [FLAGS], with 120 to 20000 machines");
     getrlimit(RLIMIT_NOFILE, &files);
     files.rlim_cur = files.rlim_max;
     setrlimit(RLIMIT_NOFILE, &files);

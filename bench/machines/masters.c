@@ -39,6 +39,7 @@ void master_start(int member)
     BASE_ASSERT(pids[member] >= 0);
     if (pids[member] > 0)
         return;
+    setsid(); /* as in a cell; Linux shares the CPU out by sessions */
     prctl(PR_SET_PDEATHSIG, SIGKILL);
     execl("/bin/sh", "sh", "-c", line, NULL);
     _exit(127);

@@ -3,10 +3,11 @@
  * Invariants
  * 1. A parked call has no fiber. It is in the server's queue exactly while it is `woken`.
  * 2. A turn of the loop resumes at most RESUMES_MAX calls. So news for all watches at once needs
- *    few fibers, and other calls are served in between. */
+ *    few fibers. It also makes fewer completions than a turn takes, so no backlog holds up others.
+ */
 #include "rpc_server_int.h"
 
-enum { CALLS_MAX = 100000, RESUMES_MAX = 32, RETRY_MS = 10 };
+enum { CALLS_MAX = 100000, RESUMES_MAX = 4, RETRY_MS = 10 };
 
 struct base_status ch_call_park(struct ch_call *call, ch_time until, ch_resume_fn *resume,
                                 void *self)

@@ -2,6 +2,7 @@
  * machines; agents report to it and get their assignments. A report becomes a command only when it
  * has news, so a heartbeat costs no write. */
 #include <inttypes.h>
+#include <sys/param.h>
 
 #include "chassis/event.h"
 #include "clustermgr/job.h"
@@ -482,6 +483,19 @@ static void assignments_fill(struct clu_master *master, struct clu_machine *mach
     }
 }
 
+/* An agent answers news with a report. Thousands at once would hold up the other members' messages
+ * until the leader is deposed. So in a large cell agents take turns, and their news gathers. */
+static bool turn_awaited(struct clu_watch *watch)
+{
+    struct clu_master *master = watch->master;
+
+    watch->queued = watch->news && !watch->queued && clu__slack(master) > 1;
+    if (watch->queued)
+        watch->until = master->last_turn = MAX(master->last_turn, ch_now(master->env)) +
+                                           2 * CH_S / master->config->reports_per_second;
+    return watch->queued;
+}
+
 static CH_WAITS struct base_status assignments_tell(struct clu_watch *watch, void **reply)
 {
     struct clu_master *master = watch->master;
@@ -491,6 +505,8 @@ static CH_WAITS struct base_status assignments_tell(struct clu_watch *watch, voi
 
     if (!machine)
         return base_status_make(BASE_NOT_FOUND, "no machine %s has reported", watch->name);
+    if (turn_awaited(watch))
+        return BASE_STATUS_OK;
     if (!watch->begun || watch->news)
         assignments_fill(master, machine, &arena, &event);
     event.masters = clu__masters(master, &arena, &event.n_masters);

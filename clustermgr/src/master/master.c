@@ -31,6 +31,10 @@ static const struct ch_config_key keys[] = {
       "heartbeats of all agents together. More machines report less often; --machine-dead-after "
       "and --moves-per-second grow by the same factor",
       100, 100000 },
+    { "election-ms", CH_CONFIG_INT, offsetof(struct clu_master_config, election_ms), "700",
+      "a leader silent for this to twice this is replaced. Thousands of machines need more. All "
+      "members must have the same, since the leader's lease relies on it",
+      CLU_ELECTION_MS, 60000 },
     KEY(snapshot_bytes, "snapshot-bytes", CH_CONFIG_SIZE, "8MiB",
         "size of the log at which a snapshot is made"),
     KEY(members, "members", CH_CONFIG_STRING, "",
@@ -178,7 +182,7 @@ static CH_WAITS BASE_MUST_CHECK struct base_status log_open(struct clu_master *m
                                        .group = "clustermaster",
                                        .self = start->common->listen,
                                        .found = master->config->found,
-                                       .election = CLU_ELECTION_MS * CH_MS,
+                                       .election = master->config->election_ms * CH_MS,
                                        .heartbeat = CLU_HEARTBEAT_MS * CH_MS,
                                        .awake = true };
     struct base_arena arena;

@@ -20,7 +20,7 @@ enum {
     CLU_PROPOSE_MS = 10000,
     CLU_RETIRE_MS = 1000, /* for handing leadership over before a stop */
     CLU_FRONTS_MAX = 16,
-    CLU_ELECTION_MS = 700, /* silent for this to twice this, a leader is replaced */
+    CLU_ELECTION_MS = 700, /* the least --election-ms, and its default */
     CLU_HEARTBEAT_MS = 230,
 };
 
@@ -28,7 +28,7 @@ struct clu_master_config {
     char *fronts;               /* "datastore=127.0.0.1:8081,bigtable=127.0.0.1:8086" */
     ch_time machine_dead_after; /* silent for so long, a machine loses its tasks */
     int64_t moves_per_second;   /* at most so many tasks leave dead machines */
-    int64_t reports_per_second;
+    int64_t reports_per_second, election_ms;
     uint64_t snapshot_bytes;
     char *members; /* "127.0.0.1:7340,127.0.0.2:7340": of the group; "": this one alone, for good */
     bool found;
@@ -63,6 +63,7 @@ struct clu_master {
     struct ch_cond changed; /* after each applied command, each change of `term`, and at the stop */
     struct clu_watches watches;
     uint64_t watch_ids;
+    ch_time last_turn; /* of the agents that wait to be told of new assignments */
     struct clu_front fronts[CLU_FRONTS_MAX];
     size_t front_count;
     struct ch_server *server;

@@ -19,6 +19,7 @@ struct clu_watch {
     struct base_status (*tell)(struct clu_watch *watch, void **reply) CH_WAITS_SLOT;
     const void *request;
     ch_time until;
+    bool queued; /* for `tell`: its news waits for `until` */
     /* ---- set by watch.c ---- */
     struct clu_master *master;
     struct ch_call *call;
