@@ -277,11 +277,15 @@ static CH_WAITS void make_batch(struct txn__lead *lead)
     ch_cond_broadcast(&lead->commit_cond); /* and stampers */
 }
 
-static bool may_make(const struct txn__lead *lead)
+/* When to make the next batch. 0: now. */
+static ch_time batch_due(const struct txn__lead *lead)
 {
     bool room = lead->flight_count < TXN__FLIGHT_MAX;
-    return lead->touch || txn__lanes_next(lead, !room) ||
-           (room && (lead->steps.len || !TAILQ_EMPTY(&lead->decided)));
+    if (lead->touch || txn__lanes_next(lead, !room) || (room && lead->steps.len))
+        return 0;
+    if (!room || TAILQ_EMPTY(&lead->decided))
+        return CH_NEVER;
+    return lead->decided_due > ch_now(lead->env) ? lead->decided_due : 0;
 }
 
 static void run_committer(void *arg)
@@ -290,9 +294,10 @@ static void run_committer(void *arg)
     ch_work_for_writers();
     struct txn__lead *lead = arg;
     while (!lead->closed) {
-        if (may_make(lead))
+        ch_time due = batch_due(lead);
+        if (!due)
             make_batch(lead);
-        else if (ch_cond_wait(&lead->commit_cond, CH_NEVER) == CH_CANCELLED)
+        else if (ch_cond_wait(&lead->commit_cond, due) == CH_CANCELLED)
             return;
     }
 }

@@ -28,6 +28,7 @@ struct txn__claim {
     uint64_t timestamp; /* from FLYING on: the attempt's is this one, or greater */
     uint64_t decision;  /* when DECIDED: the attempt's timestamp; 0: it has not happened */
     TAILQ_ENTRY(txn__claim) decided_link;
+    bool awaited;
     ch_time made;
     ch_time overdue; /* when PREPARED */
 };
@@ -101,6 +102,8 @@ void txn__claims_step(void *lead, const txn__step *step);
 struct base_status txn__claims_admit(struct txn__lead *lead, struct txn__op *op,
                                      ch_time deadline) CH_WAITS BASE_MUST_CHECK;
 void txn__claim_free(struct txn__claim *claim);
+/* Somebody waits for the claim to end. */
+void txn__claim_hurry(struct txn__claim *claim);
 void txn__claims_decide(struct txn__lead *lead, struct base_bytes database,
                         const txn__decided *decided);
 struct base_status txn__claims_inquire(struct txn__lead *lead, const txn__attempt *attempt,

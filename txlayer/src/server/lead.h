@@ -147,6 +147,7 @@ struct txn__lead {
     bool has_spread;                  /* some of them are */
     TAILQ_HEAD(, txn__claim) decided; /* for the next batch, like the steps */
     struct base_buf steps;
+    ch_time decided_due;     /* then they get a batch of their own */
     uint64_t fence;          /* as in shard->agreed, but perhaps still on its way */
     bool measured;           /* a period of the balancer has ended, with … */
     uint64_t server_commits; /* … so many a second in all shards of this server */

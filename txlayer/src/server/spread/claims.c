@@ -16,6 +16,8 @@ enum {
      * it waits only about as long as a decision takes: so many entries of the log, and a little. */
     YOUNGER_ENTRIES = 2,
     YOUNGER_MS = 3,
+    /* A decision that nobody waits for goes with the next batch, if one comes this soon. */
+    DECISION_MS = 10,
 };
 
 static size_t bytes_of(const txn__commit_op *op)
@@ -112,14 +114,15 @@ static uint64_t since_of(const struct txn__claim *claim)
     return claim->op->attempt ? claim->op->attempt->since : 0;
 }
 
-/* How long the claim may wait for the first one in its way. 0: there is none. */
+/* Hurries the first claim in its way, and returns how long to wait for it. 0: there is none. */
 static ch_time patience_of(const struct txn__claim *claim)
 {
-    const struct txn__claim *other = TAILQ_FIRST(&claim->lane->claims);
+    struct txn__claim *other = TAILQ_FIRST(&claim->lane->claims);
     while (other != claim && !txn__footprints_clash(&other->print, &claim->print))
         other = TAILQ_NEXT(other, link);
     if (other == claim)
         return 0;
+    txn__claim_hurry(other);
     if (!since_of(claim) || since_of(claim) < since_of(other) || other->state == TXN__CLAIM_DECIDED)
         return PATIENCE_MS * CH_MS;
     return YOUNGER_ENTRIES * claim->lane->lead->entry_time + YOUNGER_MS * CH_MS;
@@ -189,6 +192,15 @@ struct base_status txn__claims_admit(struct txn__lead *lead, struct txn__op *op,
 
 /* ---- decisions ---- */
 
+void txn__claim_hurry(struct txn__claim *claim)
+{
+    claim->awaited = true;
+    if (claim->state != TXN__CLAIM_DECIDED)
+        return;
+    claim->lane->lead->decided_due = 0;
+    ch_cond_broadcast(&claim->lane->lead->commit_cond);
+}
+
 void txn__claims_decide(struct txn__lead *lead, struct base_bytes database,
                         const txn__decided *decided)
 {
@@ -200,6 +212,10 @@ void txn__claims_decide(struct txn__lead *lead, struct base_bytes database,
         return; /* it cannot be right; the resolver finds the decision */
     claim->state = TXN__CLAIM_DECIDED;
     claim->decision = decided->timestamp;
+    if (claim->awaited || lead->shard->zones.count > 1) /* a delegate's reads may wait for it */
+        lead->decided_due = 0;
+    else if (TAILQ_EMPTY(&lead->decided))
+        lead->decided_due = ch_in(lead->env, DECISION_MS * CH_MS);
     TAILQ_INSERT_TAIL(&lead->decided, claim, decided_link);
     ch_cond_broadcast(&lead->commit_cond);
 }

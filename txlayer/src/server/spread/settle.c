@@ -79,9 +79,9 @@ static bool writes_into(const struct txn__footprint *print, const struct txn__re
 }
 
 /* The oldest claim that the read must wait for, or NULL. */
-static const struct txn__claim *claim_on(const struct txn__reading *reading, uint64_t at)
+static struct txn__claim *claim_on(const struct txn__reading *reading, uint64_t at)
 {
-    for (const struct txn__claim *claim = TAILQ_FIRST(&reading->lane->claims); claim;
+    for (struct txn__claim *claim = TAILQ_FIRST(&reading->lane->claims); claim;
          claim = TAILQ_NEXT(claim, link))
         if (claim->timestamp && claim->timestamp <= at && writes_into(&claim->print, reading))
             return claim;
@@ -93,9 +93,11 @@ static CH_WAITS struct base_status settle_claims(const struct txn__reading *read
                                                  ch_time deadline)
 {
     struct txn__lead *lead = reading->lane->lead;
-    const struct txn__claim *claim;
+    struct txn__claim *claim;
     while ((claim = claim_on(reading, at)) || lead->taken < lead->shard->agreed.index ||
            txn__apply_is_stale(lead)) {
+        if (claim)
+            txn__claim_hurry(claim);
         ch_time until = claim && reading->hasty ? claim->made + CLAIM_USUAL_MS * CH_MS : deadline;
         struct base_status status = txn__lead_wait(lead, until < deadline ? until : deadline,
                                                    "wait for a commit over several shards");
