@@ -16,9 +16,9 @@
 #include "leader_int.h"
 
 enum {
-    OWING_MAX_MS = 4000, /* patience doubles to this while the member says it lives */
-    SPREAD_MS = 2000,    /* for each step of slack; also how long a search goes on without a hold */
-    PING_MS = 700,       /* how long it has to say so */
+    OWING_MAX_MS = 4000,  /* patience doubles to this while the member says it lives */
+    SPREAD_MS = 2000,     /* for each step of slack; also the least time between two holds */
+    PING_MS = 700,        /* how long it has to say so */
     PASSED_OVER_MS = 500, /* after it did not say so */
 };
 
@@ -164,8 +164,10 @@ void ch__leader_go_on(struct ch_leader *leader, size_t asked, const char *named)
     if (leader->at != asked || count == 0)
         return; /* another fiber went on already */
     /* A new connection costs a member about a millisecond. Thousands at once would stall the next
- * leader until it is deposed, too. */
-    if (leader->slack > 1 && ch_now(leader->env) > leader->held_until + SPREAD_MS * CH_MS)
+     * leader until it is deposed, too. The next hold comes only after two rounds without a leader,
+     * because one silent member can take longer than SPREAD_MS. */
+    if (leader->slack > 1 && leader->refusals % (2 * count) == 0 &&
+        ch_now(leader->env) > leader->held_until + SPREAD_MS * CH_MS)
         leader->held_until =
             ch_in(leader->env, (ch_time)ch_random_below(leader->env, (uint64_t)(SPREAD_MS * CH_MS) *
                                                                          (leader->slack - 1)));

@@ -169,6 +169,32 @@ Test(leader, a_member_that_hangs_is_left_in_a_second)
     run(hanging);
 }
 
+static void searching_with_slack(void *arg)
+{
+    CH_FIBER_ENTRY();
+    enum { HOLD_S = 18, SILENT_S = 5 };
+    struct ch_env *env = arg;
+
+    ch_sim_pause(nodes[0], true);
+    ch_sim_pause(nodes[1], true);
+    names.leader = 2;
+    for (int i = 0; i < 20; i++) {
+        struct ch_leader *leader = ch_leader_new(env, all, NULL);
+
+        ch_leader_set_slack(leader, 10);
+        ok(set(leader, env, (HOLD_S + 2 * SILENT_S + 1) * CH_S, true));
+        ch_leader_free(leader);
+    }
+    ch_sim_pause(nodes[0], false);
+    ch_sim_pause(nodes[1], false);
+}
+
+Test(leader, a_silent_member_does_not_make_a_client_wait_for_a_second_turn)
+{
+    /* An agent that waited twice would be taken for dead. */
+    run(searching_with_slack);
+}
+
 static CH_WAITS uint64_t session(struct ch_leader *leader, struct ch_env *env,
                                  struct base_arena *arena)
 {
