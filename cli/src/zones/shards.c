@@ -117,7 +117,7 @@ const char *cli_shards_led(struct cli *cli, const struct cli_group *shards, size
     return base_arena_printf(&cli->arena, "%zu", leads);
 }
 
-/* A removed member joins again when its zone's others stay for long (txlayer/README.md, P4). */
+/* A removed member joins again when its zone's others stay for long (txlayer/README.md, N4). */
 static CH_WAITS struct base_status left_check(struct cli *cli, const char *prefix)
 {
     struct cli_group *shards;

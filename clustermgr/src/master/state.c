@@ -4,8 +4,7 @@
  * 1. Every change draws a new `version`, which the log and the snapshots keep. Versions, lock
  * epochs, session ids and task incarnations are such numbers. So none of them is ever given twice
  * or goes back, whatever is deleted or restarted.
- * 2. The same commands give the same state. Nothing here reads a clock
- * or a random source.
+ * 2. The same commands give the same state. Nothing here reads a clock or a random source.
  * 3. A command that fails changes nothing.
  * 4. A lock's holder and an ephemeral node's owner are sessions that exist.
  * 5. A node marked `task` exists exactly while its task is on a machine and has told its endpoint.

@@ -1,4 +1,4 @@
-/* test_placement.c: a zone has more txservers than a shard has members. README.md, P1 to P4. */
+/* test_placement.c: a zone has more txservers than a shard has members. README.md, N1 to N4. */
 #include <stdlib.h>
 
 #include "calls.h"

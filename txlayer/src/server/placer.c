@@ -1,7 +1,7 @@
 /* placer.c: opens this server's members of the shards that the plan gives it, and removes those
  * that their groups have let go. A group's leader decides when a member goes (voters.c).
  *
- * README.md, invariants P1 to P4. */
+ * README.md, invariants N1 to N4. */
 #include <inttypes.h>
 
 #include "chassis/log.h"
@@ -117,7 +117,7 @@ static CH_WAITS struct base_status member_remove(struct txn__shard *shard)
     return con_store_local_remove(shard->env, dir);
 }
 
-/* Founds an added shard, if this member is the first to put its id into the names (P3). */
+/* Founds an added shard, if this member is the first to put its id into the names (N3). */
 static CH_WAITS struct base_status claim(struct txn__shard *shard, uint64_t member,
                                          struct base_arena *arena)
 {
@@ -149,7 +149,7 @@ static CH_WAITS void search(struct txn__server *server)
         if (!shard->log)
             continue;
         con_log_look(shard->log, &view);
-        if (view.removed) /* P4 */
+        if (view.removed) /* N4 */
             shard->obsolete |= seen[i].in_zone && shard->rejoin_at && begun >= shard->rejoin_at;
         else if (seen[i].leader && !view.last && !is_wanted(shard))
             shard->obsolete = true;
@@ -256,7 +256,7 @@ static CH_WAITS struct base_status list_shards(void *self, struct ch_call *call,
 
 /* ---- start and stop ---- */
 
-/* Opens the members that have a log here, wanted or not (P1). */
+/* Opens the members that have a log here, wanted or not (N1). */
 static CH_WAITS struct base_status open_kept(struct txn__server *server)
 {
     char **names;
