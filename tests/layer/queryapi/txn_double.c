@@ -3,6 +3,7 @@
  * and of every row of a range, and appends. */
 #include "txn_double.h"
 
+#include "base/codec.h"
 #include "memory/locks.h"
 
 #include <bsd/sys/tree.h>
@@ -19,6 +20,7 @@ struct version {
 struct double_row {
     RB_ENTRY(double_row) link;
     struct base_bytes key; /* full, owned */
+    uint64_t group;        /* a hash; 0: no commit has named it */
     struct version *versions;
     size_t count;
 };
@@ -128,6 +130,17 @@ static struct double_row *make(struct double_store *store, const char *database,
     return row;
 }
 
+static uint64_t hash_of(struct base_bytes group)
+{
+    return group.len ? base_hash(group.data, group.len, 0) : 1;
+}
+
+/* With another group, a spread database would ask the wrong shard. */
+static void check_group(const struct double_row *row, struct base_bytes group)
+{
+    BASE_ASSERT(!row || !row->group || row->group == hash_of(group));
+}
+
 static const struct version *version_at(const struct double_row *row, uint64_t timestamp)
 {
     for (size_t i = row ? row->count : 0; i > 0; i--)
@@ -192,6 +205,7 @@ struct base_status txn_get_some(struct txn_client *client, const char *database,
     for (size_t n = 0; n < count; n++) { /* from the last on: in no order, says the interface */
         size_t i = count - 1 - n;
         const struct version *version = version_at(find(store, database, keys[i].key), *at);
+        check_group(find(client->store, database, keys[i].key), keys[i].group);
         values[i] = (struct txn_value){ 0 };
         if (!version)
             continue;
@@ -256,6 +270,8 @@ struct base_status txn_scan(struct txn_client *client, const char *database, uin
     struct base_bytes last = BASE_BYTES_EMPTY;
     while (row && compare_rows(row, &to) < 0 && compare_rows(row, &from) >= 0) {
         const struct version *version = version_at(row, page->read_at);
+        if (scan->group.len)
+            check_group(row, scan->group);
         if (store->looks_max && looked++ == store->looks_max) {
             page->more = true;
             page->next = next_after(arena, scan, last);
@@ -344,9 +360,10 @@ static void check_limits(const struct txn_commit *commit)
     BASE_ASSERT(commit->read_timestamp != 0 ||
                 commit->read_key_count + commit->read_range_count == 0);
     for (size_t i = 0; i < commit->write_count; i++) {
-        BASE_ASSERT(commit->writes[i].key.group.len > 0);
         BASE_ASSERT(commit->writes[i].key.key.len > 0 &&
                     commit->writes[i].key.key.len <= TXN_KEY_MAX);
+        /* Only the definitions are common: each write of such a row needs all shards. */
+        BASE_ASSERT(commit->writes[i].key.group.len || commit->writes[i].key.key.data[0] == 'M');
         BASE_ASSERT(commit->writes[i].value.len <= TXN_VALUE_MAX);
     }
 }
@@ -358,6 +375,8 @@ static void write_all(struct double_store *store, const char *database,
         const struct txn_write *write = &commit->writes[i];
         struct double_row *row = make(store, database, write->key.key);
         BASE_ASSERT(changed_at(row) < timestamp); /* no key twice */
+        check_group(row, write->key.group);
+        row->group = hash_of(write->key.group);
         row->versions = realloc(row->versions, (row->count + 1) * sizeof(*row->versions));
         struct version *version = &row->versions[row->count++];
         *version = (struct version){ timestamp, !write->is_delete, malloc(write->value.len + 1),
