@@ -45,6 +45,8 @@ static bool is_ready(const struct blk__site *site, ch_time now)
 
 void blk__balance_consider(struct blk__upkeep *upkeep, struct blk__site *site, ch_time now)
 {
+    if (upkeep->options.balance_bytes_per_s == 0)
+        return;
     if (is_ready(site, now) && site->search_at <= now && tilt_of(upkeep, site) != 0)
         blk__ids_put(&upkeep->uneven, site->server->number, site);
 }
