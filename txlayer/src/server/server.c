@@ -41,7 +41,7 @@ static const struct ch_config_key keys[] = {
               "how long versions outlive the retention, for reads and holds that have just begun; "
               "less is safe only in tests"),
     CH_CONFIG(txn__config, sweep_off, "sweep-off", CH_CONFIG_BOOL, "false", "keep all versions"),
-    { "spread-commits", CH_CONFIG_INT, offsetof(struct txn__config, spread_commits), "10000",
+    { "spread-commits", CH_CONFIG_INT, offsetof(struct txn__config, spread_commits), "5000",
       "commits a second of one database in one shard, beyond which entity groups go to a txserver "
       "with less to do; 0: groups stay where they are",
       0, INT32_MAX, true },
