@@ -17,7 +17,7 @@
 
 enum { BLK_COPIES_IN = 2, BLK_COPIES_OUT = 4 }; /* at once, for each server */
 
-/* What a machine is for, as the clustermaster says it in the cell's names: /CELL/machines/m2 is
+/* The clustermaster writes a machine's mode to the cell's names: /CELL/machines/m2 is
  * "draining", "maintenance" or "cordoned". */
 enum blk__machine_mode {
     BLK_MACHINE_OPEN,

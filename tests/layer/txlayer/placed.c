@@ -35,7 +35,7 @@ const Strata__Consensus__V1__GetGroupReply *placed_group(struct world *world, si
     return base_status_drop(status) == BASE_OK ? reply : NULL;
 }
 
-/* What is wrong with the shard on this server. NULL: nothing. */
+/* Describes the shard's fault on this server. NULL: it has none. */
 static CH_WAITS const char *fault_of(struct world *world, size_t server, unsigned shard,
                                      const uint8_t *tasks, struct base_arena *arena)
 {

@@ -38,7 +38,7 @@ struct base_status txn_read_timestamp(struct txn_client *client, const char *dat
 
 /* A row key with its entity group, which decides the shard. A key must always have the same group,
  * but it may be written with none. A row without a group is *common*: all shards of the database
- * take part in writing it, and any of them can read it. */
+ * take part in writing it, and any that has groups can read it. */
 struct txn_key {
     struct base_bytes group, key;
 };
