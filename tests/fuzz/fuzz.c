@@ -6,6 +6,8 @@
 #include <string.h>
 #include <time.h>
 
+#include "seeds.h"
+
 enum { INPUT_MAX = 10 << 20, SLOW_MS = 2000 };
 
 static uint64_t rng = 1;
@@ -161,7 +163,7 @@ static int64_t cpu_ms(void)
 int fuzz_main(int argc, char **argv, bool (*round)(void))
 {
     uint64_t rounds = argc > 1 ? strtoull(argv[1], NULL, 10) : 20000;
-    uint64_t seed = argc > 2 ? strtoull(argv[2], NULL, 10) : 1;
+    uint64_t seed = argc > 2 ? strtoull(argv[2], NULL, 10) : seeds_first(1);
     uint64_t first = argc > 3 ? strtoull(argv[3], NULL, 10) : 0, accepted = 0;
     for (uint64_t i = first; i < first + rounds; i++) {
         int64_t before = cpu_ms();

@@ -1,12 +1,16 @@
-/* seeds.h: how many seeds a test runs. Under a sanitizer a seed costs three to ten times as much,
- * and what it looks for there (bad memory, undefined behaviour, races) shows in far fewer: one in
- * SEEDS_SANITIZED_SHARE is run; the plain build judges the rest. STRATA_SEEDS and STRATA_SEED,
- * where a test heeds them, mean what they say in every build. */
+/* seeds.h: which seeds a test runs. Each test has seeds of its own, and the environment can name
+ * others:
+ *
+ *   STRATA_SEED=n         only this one, to replay a failure
+ *   STRATA_SEEDS_FROM=n   new ones, from n on (tools/soak)
+ *   STRATA_SEEDS=n        so many of them */
 #ifndef SEEDS_H
 #define SEEDS_H
 
+#include <inttypes.h>
 #include <stdbool.h>
-#include <stdint.h>
+#include <stdio.h>
+#include <stdlib.h>
 
 #if defined(__SANITIZE_ADDRESS__) || defined(__SANITIZE_THREAD__)
 #define SEEDS_SANITIZED 1
@@ -19,14 +23,32 @@
 #define SEEDS_SANITIZED 0
 #endif
 
-enum { SEEDS_SANITIZED_SHARE = 8 };
-
-/* At least one. */
-static inline uint64_t seeds_count(uint64_t plain)
+/* How many of `plain` rounds this build runs, at least one. Under a sanitizer a round costs three
+ * to ten times as much, and bad memory or undefined behaviour shows in far fewer. */
+static inline uint64_t rounds_count(uint64_t plain)
 {
-    return SEEDS_SANITIZED && plain > 0
-               ? (plain + SEEDS_SANITIZED_SHARE - 1) / SEEDS_SANITIZED_SHARE
-               : plain;
+    return SEEDS_SANITIZED ? (plain + 7) / 8 : plain;
 }
+
+static inline uint64_t seeds_setting(const char *name, uint64_t otherwise)
+{
+    const char *text = getenv(name);
+    return text ? strtoull(text, NULL, 10) : otherwise;
+}
+
+static inline uint64_t seeds_first(uint64_t own)
+{
+    return seeds_setting("STRATA_SEED", seeds_setting("STRATA_SEEDS_FROM", own));
+}
+
+static inline uint64_t seeds_count(uint64_t own)
+{
+    return getenv("STRATA_SEED") ? 1 : seeds_setting("STRATA_SEEDS", rounds_count(own));
+}
+
+/* A loop over the seeds. It prints each one first, so that even a crash can be replayed. */
+#define FOR_SEEDS(seed, first, count)                                               \
+    for (uint64_t seed = seeds_first(first), seeds_end = seed + seeds_count(count); \
+         seed < seeds_end && fprintf(stderr, "STRATA_SEED=%" PRIu64 "\n", seed); seed++)
 
 #endif

@@ -1,13 +1,14 @@
 /* Random queries over random entities, against a model that knows nothing of indexes or encodings
  * (model.h): the results, their order, their pages by cursors, offsets, counts and sums must agree.
  * When an index is said to be missing, then loading the very stanza that was recommended must be
- * enough. STRATA_MODEL_ROUNDS: how many sets of entities, each with some queries. */
+ * enough. Each seed is a set of entities, with some queries. */
 #include <math.h>
 #include <stdio.h>
 #include <stdlib.h>
 
 #include "bed.h"
 #include "model.h"
+#include "seeds.h"
 
 enum {
     ROUNDS = 24,
@@ -326,12 +327,9 @@ static CH_WAITS void check_nothing_is_left(struct world *w)
 BED_TEST(random_queries_agree_with_the_model)
 {
     struct world *w = calloc(1, sizeof(*w));
-    const char *asked = getenv("STRATA_MODEL_ROUNDS");
-    int rounds = asked ? atoi(asked) : ROUNDS;
-    uint64_t seed = ch_sim_seed(1);
-    for (int round = 0; round < rounds; round++) {
-        *w = (struct world){ .t = t, .model = { .random = (seed + (uint64_t)round) * 77 } };
-        snprintf(w->project, sizeof(w->project), "p%d", round);
+    FOR_SEEDS (seed, 1, ROUNDS) {
+        *w = (struct world){ .t = t, .model = { .random = seed * 77 } };
+        snprintf(w->project, sizeof(w->project), "p%" PRIu64, seed);
         for (; w->model.count < MODEL_ENTITIES; w->model.count++) {
             model_make_entity(&w->model, &w->model.entities[w->model.count], w->model.count + 1);
             store(w, w->model.count);

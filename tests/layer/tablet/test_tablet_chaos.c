@@ -422,11 +422,6 @@ static void one_seed(uint64_t seed)
  * of everything at once. */
 Test(tablet_chaos, seeds)
 {
-    uint64_t first = ch_sim_seed(1000);
-    const char *many = getenv("STRATA_SEEDS");
-    uint64_t count = getenv("STRATA_SEED") ? 1
-                     : many                ? strtoull(many, NULL, 10)
-                                           : seeds_count(CHAOS_SEEDS);
-    for (uint64_t seed = first; seed < first + count; seed++)
+    FOR_SEEDS (seed, 1000, CHAOS_SEEDS)
         one_seed(seed);
 }

@@ -111,7 +111,7 @@ static bool all_gone(void *arg)
  * come at times that differ by up to 100 ms. */
 Test(tablet_retire, whole_tier)
 {
-    for (uint64_t seed = 1; seed <= seeds_count(12); seed++) {
+    FOR_SEEDS (seed, 1, 12) {
         struct cell *cell = cell_new(seed, 3, 1, NULL);
         struct task task = { cell, ROWS };
         ch_sim_do(cell->sim, write_rows, &task, cell_in(cell, 300 * CH_S));
@@ -199,7 +199,7 @@ Test(tablet_retire, no_write_waits_for_seconds)
     struct cell *cell = cell_new(30, 3, 1, NULL);
     struct task task = { cell, ROWS };
     ch_sim_do(cell->sim, write_rows, &task, cell_in(cell, 300 * CH_S));
-    for (size_t round = 0; round < seeds_count(120); round++) {
+    for (size_t round = 0; round < rounds_count(120); round++) {
         size_t server = ch_sim_random(cell->sim) % 3;
         /* On a slow network the server gives up METADATA in the middle of a pass. */
         ch_sim_net_delay(cell->sim, 100 * CH_US, (ch_time)(1 + round % 8) * CH_MS);
@@ -237,7 +237,7 @@ static void scan_through_the_first(void *arg)
  * over tablets of others as well fail, or show every row: none leaves out its own. */
 Test(tablet_retire, a_scan_is_whole_though_its_server_loses_its_lock)
 {
-    for (uint64_t seed = 1; seed <= seeds_count(5); seed++) {
+    FOR_SEEDS (seed, 1, 5) {
         struct cell *cell = cell_new(seed, 3, 1, NULL);
         struct task task = { cell, ROWS };
         ch_sim_do(cell->sim, write_rows, &task, cell_in(cell, 300 * CH_S));

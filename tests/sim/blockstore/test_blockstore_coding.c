@@ -425,10 +425,6 @@ static void world(uint64_t with_seed)
 
 Test(coding, no_fault_at_any_step_loses_a_byte)
 {
-    const char *one = getenv("STRATA_SEED"), *from = one ? one : getenv("STRATA_SEEDS_FROM");
-    const char *many = getenv("STRATA_SEEDS");
-    uint64_t first = from ? strtoull(from, NULL, 10) : 1;
-    uint64_t count = one ? 1 : many ? strtoull(many, NULL, 10) : seeds_count(15);
-    for (uint64_t i = 0; i < count; i++)
-        world(first + i);
+    FOR_SEEDS (each, 1, 15)
+        world(each);
 }

@@ -175,12 +175,6 @@ static void world(uint64_t seed)
 
 Test(blockstore_loads, writers_get_on_when_the_servers_are_well)
 {
-    const char *one = getenv("STRATA_SEED"), *first = getenv("STRATA_SEEDS_FROM"),
-               *count = getenv("STRATA_SEEDS");
-    uint64_t from = first ? strtoull(first, 0, 10) : 1,
-             n = count ? strtoull(count, 0, 10) : seeds_count(SEEDS);
-    if (one)
-        world(strtoull(one, 0, 10));
-    for (uint64_t seed = from; !one && seed < from + n; seed++)
+    FOR_SEEDS (seed, 1, SEEDS)
         world(seed);
 }

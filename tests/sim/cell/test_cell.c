@@ -95,20 +95,6 @@ Test(sim_cell, in_fair_weather, .timeout = 300)
 
 /* ---- faults ---- */
 
-static uint64_t seeds(uint64_t plain)
-{
-    const char *only = getenv("STRATA_SEED"), *count = getenv("STRATA_SEEDS");
-
-    return only ? 1 : count ? strtoull(count, NULL, 10) : seeds_count(plain);
-}
-
-static uint64_t first_seed(uint64_t plain)
-{
-    const char *only = getenv("STRATA_SEED"), *from = getenv("STRATA_SEEDS_FROM");
-
-    return only ? strtoull(only, NULL, 10) : from ? strtoull(from, NULL, 10) : plain;
-}
-
 /* One seed is run in this process, for a debugger. */
 static void swarm(uint64_t first, uint64_t count, void (*run_one)(uint64_t seed))
 {
@@ -140,7 +126,7 @@ static void one_kind(uint64_t seed)
 Test(sim_cell, one_kind_of_fault, .timeout = 3000)
 {
     /* Each kind of fault alone, so that a failing one says what the cell cannot bear. */
-    swarm(first_seed(1), seeds(FAULT_KINDS), one_kind);
+    swarm(seeds_first(1), seeds_count(FAULT_KINDS), one_kind);
 }
 
 /* A few kinds a seed, so that a rare combination is not drowned by the rest; for a moment, for
@@ -169,7 +155,7 @@ static void some_kinds(uint64_t seed)
 Test(sim_cell, a_swarm_of_faults, .timeout = 30000)
 {
     /* Many kinds at once, of each seed its own. */
-    swarm(first_seed(1000), seeds(20), some_kinds);
+    swarm(seeds_first(1000), seeds_count(20), some_kinds);
 }
 
 static void some_kinds_in_zones(uint64_t seed)
@@ -180,7 +166,7 @@ static void some_kinds_in_zones(uint64_t seed)
 Test(sim_cell, zones_and_a_swarm_of_faults, .timeout = 30000)
 {
     /* Three cells that are the zones of one system. Clients call all of them. */
-    swarm(first_seed(4000), seeds(24), some_kinds_in_zones);
+    swarm(seeds_first(4000), seeds_count(24), some_kinds_in_zones);
 }
 
 /* Always the lists, which the checker judges, and kills. */
@@ -199,15 +185,15 @@ static void some_kinds_spread(uint64_t seed)
 Test(sim_cell, shards_split_and_merge_in_a_swarm_of_faults, .timeout = 30000)
 {
     /* Most transactions need several shards. Every fourth world has three zones. */
-    swarm(first_seed(6000), seeds(20), some_kinds_spread);
-    cr_assert(seeds(20) == 1 || swarm_reached("txlayer share prepared"));
+    swarm(seeds_first(6000), seeds_count(20), some_kinds_spread);
+    cr_assert(seeds_count(20) == 1 || swarm_reached("txlayer share prepared"));
 }
 
 Test(sim_cell, a_seed_is_one_run, .timeout = 300)
 {
     /* A failure can be looked at again: two runs of a seed are the same event by event, and two
      * seeds are not. */
-    uint64_t seed = first_seed(2000);
+    uint64_t seed = seeds_first(2000);
     struct plan plan = { FAULTS_ALL, 15 * CH_S, 3 * CH_S, 0 };
     uint64_t once = run_seed(seed, plan, honest), starts = cell.counts.starts,
              again = run_seed(seed, plan, honest);

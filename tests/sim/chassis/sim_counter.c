@@ -366,8 +366,7 @@ static struct result play(uint64_t seed, bool lie)
 
 Test(sim_counter, a_written_number_is_never_lost)
 {
-    uint64_t base = ch_sim_seed(1), count = getenv("STRATA_SEED") ? 1 : seeds_count(8);
-    for (uint64_t seed = base; seed < base + count; seed++) {
+    FOR_SEEDS (seed, 1, 8) {
         struct result result = play(seed, false);
         cr_assert_eq(result.lost, 0u, "seed %llu: %zu lost", (unsigned long long)seed, result.lost);
         cr_assert(result.written > 100 && result.written < result.sent, "seed %llu: %zu of %zu",
@@ -378,7 +377,7 @@ Test(sim_counter, a_written_number_is_never_lost)
 
 Test(sim_counter, the_checker_finds_the_loss_when_replicas_answer_before_the_sync)
 {
-    uint64_t found = 0, count = seeds_count(6);
+    uint64_t found = 0, count = rounds_count(6);
     for (uint64_t seed = 1; seed <= count; seed++)
         found += play(seed, true).lost > 0;
     cr_assert_geq(found * 3, count * 2, "%llu", (unsigned long long)found);
@@ -386,6 +385,6 @@ Test(sim_counter, the_checker_finds_the_loss_when_replicas_answer_before_the_syn
 
 Test(sim_counter, a_seed_replays_exactly)
 {
-    for (uint64_t seed = 1; seed <= seeds_count(2); seed++)
+    FOR_SEEDS (seed, 1, 2)
         cr_assert_eq(play(seed, false).trace, play(seed, false).trace);
 }

@@ -391,9 +391,9 @@ Test(sim_group, nothing_is_lost_and_no_lock_is_held_twice)
 {
     /* Troubles of all kinds at masters, the leader's most often; then peace: everything written and
      * acknowledged is there, the watch shows it, the lock goes round. */
-    uint64_t first = ch_sim_seed(1), total = 0;
+    uint64_t total = 0;
 
-    for (uint64_t seed = first; seed < first + seeds_count(10); seed++) {
+    FOR_SEEDS (seed, 1, 10) {
         uint64_t acquisitions, acked;
 
         world_begin(seed);
@@ -482,7 +482,7 @@ Test(sim_group, a_master_that_lost_its_disk_comes_back_as_a_new_member)
 {
     /* Who cannot remember must not vote; but the cell gets its third master back, and then bears
      * the loss of another. */
-    for (uint64_t seed = 1; seed <= seeds_count(5); seed++) {
+    FOR_SEEDS (seed, 1, 5) {
         size_t lost;
         uint64_t acked;
 

@@ -171,9 +171,7 @@ Test(sim_locks, never_two_holders)
     /* Random troubles, many seeds: at most one client is sure of the lock at any event; epochs
      * grow; and after the troubles the lock goes round again, so it was not kept safe by nobody
      * having it. */
-    uint64_t first = ch_sim_seed(1);
-
-    for (uint64_t seed = first; seed < first + seeds_count(12); seed++) {
+    FOR_SEEDS (seed, 1, 12) {
         uint64_t before;
 
         world_run(seed, 25);
@@ -189,7 +187,7 @@ Test(sim_locks, a_dead_holder_s_lock_is_free_after_its_lease)
 {
     /* When a holder dies, the lock goes to another within the lease, its margin and a little:
      * that is what bounds a failover. */
-    for (uint64_t seed = 1; seed <= seeds_count(10); seed++) {
+    FOR_SEEDS (seed, 1, 10) {
         size_t holder = CLIENTS;
         uint64_t before;
 
@@ -212,7 +210,7 @@ Test(sim_locks, a_restarted_master_takes_no_lock_away)
 {
     /* A quick restart of the master is no reason to lose a lock: the holder keeps its session
      * over it. */
-    for (uint64_t seed = 1; seed <= seeds_count(5); seed++) {
+    FOR_SEEDS (seed, 1, 5) {
         struct ch_lock *lock;
         size_t holder = CLIENTS;
 

@@ -1,7 +1,7 @@
 /* raft_sim.c: runs seeds of the simulated world (raft_world.h).
  *
- *     raft_sim --seeds 1 500          each of them; probes at the end
- *     raft_sim --seed 17 [--trace]    one again, with its trace hash
+ *     raft_sim                        the seeds that seeds.h names; probes at the end
+ *     --trace                         each event, for one seed
  *     --all-probes                    fails when a rare path was never taken
  *     --broken NAME [--outcome-only]  a world broken on purpose
  * A failing seed prints the command line that repeats it and ends the program with 1. */
@@ -14,9 +14,10 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "seeds.h"
+
 struct sim {
-    uint64_t first, last;
-    bool all_probes, quiet;
+    bool all_probes;
     struct rw_options options;
 };
 static volatile uint64_t current; /* for the handler below */
@@ -25,9 +26,10 @@ static volatile uint64_t current; /* for the handler below */
 static void on_abort(int signal)
 {
     char text[120];
-    int len = snprintf(text, sizeof(text),
-                       "seed %" PRIu64 " aborted; again: raft_sim --seed %" PRIu64 " --trace\n",
-                       current, current);
+    int len =
+        snprintf(text, sizeof(text),
+                 "seed %" PRIu64 " aborted; again: STRATA_SEED=%" PRIu64 " raft_sim --trace\n",
+                 current, current);
     ssize_t written = write(2, text, (size_t)len);
 
     (void)written;
@@ -36,8 +38,7 @@ static void on_abort(int signal)
 
 static void usage(void)
 {
-    fprintf(stderr, "usage: raft_sim (--seeds FIRST LAST | --seed N [--trace]) [--all-probes] "
-                    "[--broken NAME [--outcome-only]]\n");
+    fprintf(stderr, "usage: raft_sim [--trace] [--all-probes] [--broken NAME [--outcome-only]]\n");
     exit(2);
 }
 
@@ -53,12 +54,7 @@ static enum rw_sabotage sabotage_of(const char *name)
 static void parse(struct sim *sim, int argc, char **argv)
 {
     for (int i = 1; i < argc; i++) {
-        if (strcmp(argv[i], "--seeds") == 0 && i + 2 < argc) {
-            sim->first = strtoull(argv[++i], NULL, 0);
-            sim->last = strtoull(argv[++i], NULL, 0);
-        } else if (strcmp(argv[i], "--seed") == 0 && i + 1 < argc) {
-            sim->first = sim->last = strtoull(argv[++i], NULL, 0);
-        } else if (strcmp(argv[i], "--trace") == 0) {
+        if (strcmp(argv[i], "--trace") == 0) {
             sim->options.trace = stdout;
         } else if (strcmp(argv[i], "--all-probes") == 0) {
             sim->all_probes = true;
@@ -70,8 +66,6 @@ static void parse(struct sim *sim, int argc, char **argv)
             usage();
         }
     }
-    if (sim->first == 0 || sim->last < sim->first)
-        usage();
 }
 
 static double seconds(void)
@@ -105,16 +99,20 @@ int main(int argc, char **argv)
 {
     struct sim sim = { 0 };
     struct rw_result sum = { 0 }, one;
+    uint64_t first = seeds_first(1), count = seeds_setting("STRATA_SEEDS", 400);
     double began = seconds();
 
     parse(&sim, argc, argv);
     signal(SIGABRT, on_abort);
-    for (uint64_t seed = sim.first; seed <= sim.last; seed++) {
+    if (getenv("STRATA_SEED"))
+        count = 1;
+    for (uint64_t seed = first; seed < first + count; seed++) {
         current = sim.options.seed = seed;
         rw_run(&sim.options, &one);
         if (one.failed) {
             fprintf(stderr,
-                    "seed %" PRIu64 " failed: %s\nagain: raft_sim --seed %" PRIu64 " --trace%s%s\n",
+                    "seed %" PRIu64 " failed: %s\nagain: STRATA_SEED=%" PRIu64
+                    " raft_sim --trace%s%s\n",
                     seed, one.text, seed, sim.options.sabotage ? " --broken " : "",
                     sim.options.sabotage ? rw_sabotage_names[sim.options.sabotage] : "");
             return 1;
@@ -127,5 +125,5 @@ int main(int argc, char **argv)
         for (int i = 0; i < RW_PROBE_COUNT; i++)
             sum.probes[i] += one.probes[i];
     }
-    return report(&sim, &sum, sim.last - sim.first + 1, seconds() - began);
+    return report(&sim, &sum, count, seconds() - began);
 }

@@ -194,21 +194,15 @@ static void run_seed(uint64_t seed, int count, bool memory, uint64_t totals[4])
     world_free(world);
 }
 
-static void run_seeds(uint64_t first, int seeds, int count, bool memory)
+static void run_seeds(uint64_t first, uint64_t seeds, int count, bool memory)
 {
-    const char *one = getenv("STRATA_SEED"), *more = getenv("STRATA_SEEDS");
     uint64_t totals[4] = { 0 };
 
-    seeds = more ? atoi(more) : (int)seeds_count((uint64_t)seeds);
-    if (one) {
-        first = strtoull(one, NULL, 10);
-        seeds = 1;
-    }
-    for (int i = 0; i < seeds; i++)
-        run_seed(first + (uint64_t)i, count, memory, totals);
-    printf("%d seeds from %" PRIu64 ": %" PRIu64 " acknowledged, %" PRIu64 " reads, %" PRIu64
-           " unknown, %" PRIu64 " refused\n",
-           seeds, first, totals[0], totals[1], totals[2], totals[3]);
+    FOR_SEEDS (seed, first, seeds)
+        run_seed(seed, count, memory, totals);
+    printf("%" PRIu64 " acknowledged, %" PRIu64 " reads, %" PRIu64 " unknown, %" PRIu64
+           " refused\n",
+           totals[0], totals[1], totals[2], totals[3]);
     cr_assert(totals[0] > 100 * (uint64_t)seeds && totals[1] > 50 * (uint64_t)seeds);
 }
 

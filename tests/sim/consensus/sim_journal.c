@@ -181,7 +181,7 @@ Test(sim_journal, a_power_cut_at_every_step)
     uint64_t shared = 0;
     int64_t step = 1;
 
-    for (bool through = false; !through; step += 8 / (int64_t)seeds_count(8)) {
+    for (bool through = false; !through; step += 8 / (int64_t)rounds_count(8)) {
         world_begin(1);
         world.bytes_max = 100 << 10;
         world.entry_bytes = 3500;

@@ -241,7 +241,7 @@ Test(sim_many_groups, a_dead_leader_is_noticed_by_quiet_followers)
 {
     /* Nobody proposes anything, yet within two election times and the time it takes to hear
      * nothing, all groups have another leader: an owner relies on lead() alone. */
-    for (uint64_t seed = ch_sim_seed(1), end = seed + seeds_count(5); seed < end; seed++) {
+    FOR_SEEDS (seed, 1, 5) {
         struct ch_sim *sim = world_begin(seed);
         ch_time begin = ch_sim_now(sim);
 

@@ -30,7 +30,7 @@ static uint64_t caught_at(enum rw_sabotage sabotage, bool outcome_only, char *te
         struct rw_result result = { .failed = false };
 
         close(2); /* what an abort says is expected */
-        for (options.seed = 1; options.seed <= seeds_count(SEEDS_MAX) && !result.failed;
+        for (options.seed = 1; options.seed <= rounds_count(SEEDS_MAX) && !result.failed;
              options.seed++)
             rw_run(&options, &result);
         found.seed = result.failed ? options.seed - 1 : 0;
@@ -65,7 +65,7 @@ Test(raft_checkers, a_sound_world_is_clean)
 {
     /* The other half of a good check: it says nothing when nothing is wrong. And the same seed is
      * the same run. */
-    for (uint64_t seed = 1; seed <= seeds_count(20); seed++) {
+    for (uint64_t seed = 1; seed <= rounds_count(20); seed++) {
         struct rw_options options = { .seed = seed };
         struct rw_result first, again;
 

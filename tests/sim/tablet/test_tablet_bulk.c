@@ -159,9 +159,6 @@ static void one_seed(uint64_t seed)
 
 Test(tablet_bulk, seeds)
 {
-    uint64_t first = ch_sim_seed(1);
-    const char *many = getenv("STRATA_SEEDS");
-    uint64_t count = getenv("STRATA_SEED") ? 1 : many ? strtoull(many, NULL, 10) : seeds_count(2);
-    for (uint64_t seed = first; seed < first + count; seed++)
+    FOR_SEEDS (seed, 1, 2)
         one_seed(seed);
 }

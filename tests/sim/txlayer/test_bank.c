@@ -160,8 +160,8 @@ Test(bank, no_money_is_made_and_none_is_lost, .timeout = 30000)
     static const char *const flags[] = { "--spread-commits=0", "--log-bytes=512KiB",
                                          "--cache-bytes=64KiB", NULL };
     const char *given = getenv("STRATA_TRANSFERS");
-    size_t wanted = given ? strtoull(given, NULL, 10) : seeds_count(10) * 1000, done = 0;
-    for (uint64_t seed = ch_sim_seed(1); done < wanted; seed++, done += bank.done) {
+    size_t wanted = given ? strtoull(given, NULL, 10) : rounds_count(10) * 1000, done = 0;
+    for (uint64_t seed = ch_sim_seed(seeds_first(1)); done < wanted; seed++, done += bank.done) {
         bank = (struct bank){ .world = world_new(seed, 1, 3, flags),
                               .wanted = wanted - done < A_WORLD ? wanted - done : A_WORLD };
         bank.env = ch_sim_tester_env(bank.world->sim);

@@ -52,16 +52,10 @@ static void run_world(void *arg)
 
 static void run_seeds(uint64_t first, uint64_t count, size_t zones)
 {
-    const char *times = getenv("STRATA_SEEDS");
-    first = ch_sim_seed(first);
-    count = getenv("STRATA_SEED") ? 1
-            : times               ? count * strtoull(times, NULL, 10)
-                                  : seeds_count(count);
-    for (uint64_t seed = first; seed < first + count; seed++) {
+    FOR_SEEDS (seed, first, count) {
         /* With a short log, new members begin with a snapshot. */
         const char *const flags[] = { "--shards=6", seed % 3 ? "--log-bytes=6KiB" : NULL, NULL };
         struct world *world = world_new(seed, zones, 3 * zones, flags);
-        fprintf(stderr, "STRATA_SEED=%llu\n", (unsigned long long)seed);
         ch_sim_do(world->sim, run_world, world, 2000 * CH_S);
         world_free(world);
     }

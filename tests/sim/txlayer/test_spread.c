@@ -66,13 +66,9 @@ static void run_seed(uint64_t seed)
 Test(spread_sim, commits_over_several_shards_are_strictly_serializable, .timeout = 30000)
 {
     /* In one zone and in three. Clients die in the middle of commits and of moves. */
-    const char *only = getenv("STRATA_SEED"), *count = getenv("STRATA_SEEDS"),
-               *from = getenv("STRATA_SEEDS_FROM");
-    if (only)
-        return run_seed(strtoull(only, NULL, 10));
-    cr_assert_eq(swarm_run(from ? strtoull(from, NULL, 10) : 1,
-                           count ? strtoull(count, NULL, 10) : seeds_count(40), run_seed),
-                 0u);
+    if (getenv("STRATA_SEED"))
+        return run_seed(seeds_first(1));
+    cr_assert_eq(swarm_run(seeds_first(1), seeds_count(40), run_seed), 0u);
     cr_assert(swarm_reached("txlayer share prepared") && swarm_reached("txlayer attempt overdue"));
     cr_assert(swarm_reached("txlayer attempt fenced") && swarm_reached("txlayer skip used"));
 }

@@ -75,16 +75,14 @@ static void run_seed(uint64_t seed, size_t zones, unsigned kinds)
 /* A random subset of faults a seed. */
 static void run_seeds(uint64_t first, size_t count, size_t zones, unsigned always)
 {
-    const char *only = getenv("STRATA_SEED"), *times = getenv("STRATA_SEEDS");
-    count = times ? count * strtoull(times, NULL, 10) : seeds_count(count);
-    for (uint64_t seed = first; seed < first + count; seed++) {
-        uint64_t s = only ? strtoull(only, NULL, 10) : seed;
-        uint64_t mix = s * 0x9e3779b97f4a7c15ULL;
-        run_seed(s, zones, always | ((unsigned)(mix >> 40) & (unsigned)(mix >> 50) & NEMESIS_ALL));
-        if (only)
-            return;
+    FOR_SEEDS (seed, first, count) {
+        uint64_t mix = seed * 0x9e3779b97f4a7c15ULL;
+        run_seed(seed, zones,
+                 always | ((unsigned)(mix >> 40) & (unsigned)(mix >> 50) & NEMESIS_ALL));
     }
-    cr_assert_gt(gaps_skipped, 100 * count, "scans hardly jumped over deleted rows");
+    if (!getenv("STRATA_SEED"))
+        cr_assert_gt(gaps_skipped, 100 * seeds_count(count),
+                     "scans hardly jumped over deleted rows");
 }
 
 Test(txlayer_sim, in_fair_weather)

@@ -212,7 +212,7 @@ Test(backup_store, a_backup_is_whole_or_not_there)
 {
     /* A process may be killed at any moment, with or without power loss, while it writes a backup
      * or deletes one. What is listed can be restored, and nothing is left behind for ever. */
-    for (size_t i = 0; i < seeds_count(40); i++)
+    for (size_t i = 0; i < rounds_count(40); i++)
         kills(ch_sim_seed(1000 + i));
 }
 
@@ -264,7 +264,7 @@ Test(backup_store, backups_and_deletions_leave_each_other_whole)
 {
     /* A backup relies on chunks that it found. A deletion must not take them away before the
      * manifest is there. */
-    for (size_t i = 0; i < seeds_count(40); i++) {
+    for (size_t i = 0; i < rounds_count(40); i++) {
         struct ch_sim *sim = ch_sim_new(ch_sim_seed(2000 + i));
         ch_sim_do(sim, run_together, ch_sim_tester_env(sim), 600 * CH_S);
         ch_sim_free(sim);

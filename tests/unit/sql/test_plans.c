@@ -119,7 +119,7 @@ static void fill_table(void)
 Test(sql_plans, random_queries_agree_with_a_full_scan_and_resume)
 {
     size_t count = seeds_count(5000), answered = 0, narrowed = 0, resumed = 0;
-    for (unsigned seed = 1; seed <= count; seed++) {
+    for (unsigned first = (unsigned)seeds_first(1), seed = first; seed < first + count; seed++) {
         struct base_buf text = { 0 };
         srandom(seed);
         bed_init(&bed);

@@ -312,10 +312,7 @@ static CH_WAITS void chaos_story(void)
 
 Test(chaos, seeds)
 {
-    const char *many = getenv("STRATA_SEEDS");
-    uint64_t first = ch_sim_seed(1), count = many ? strtoull(many, NULL, 10) : seeds_count(SEEDS);
-    for (uint64_t seed = first; seed < first + (getenv("STRATA_SEED") ? 1 : count); seed++) {
-        fprintf(stderr, "seed %llu\n", (unsigned long long)seed);
+    FOR_SEEDS (seed, 1, SEEDS) {
         story_run(
             chaos_story, seed,
             FLAGS("--memtable-bytes=16KiB", "--log-segment-bytes=32KiB", "--compactor-bytes=8KiB"),
@@ -323,5 +320,6 @@ Test(chaos, seeds)
     }
     fprintf(stderr, "%d changes, %d resumes, %d splits, %d merges, %d backups\n", seen.changes,
             seen.resumes, seen.splits, seen.merges, seen.backups);
-    cr_assert(seen.changes && seen.resumes && (count < SEEDS || (seen.splits && seen.merges)));
+    cr_assert(seen.changes && seen.resumes &&
+              (seeds_count(SEEDS) < SEEDS || (seen.splits && seen.merges)));
 }

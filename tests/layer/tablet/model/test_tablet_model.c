@@ -435,11 +435,6 @@ static void run(uint64_t number)
     ch_sim_do(world.cell->sim, play, NULL, cell_in(world.cell, 600 * CH_S));
 }
 
-static uint64_t setting(const char *name, uint64_t otherwise)
-{
-    return getenv(name) ? strtoull(getenv(name), NULL, 10) : otherwise;
-}
-
 Test(tablet_model, seeds)
 {
     static const char *const probes[] = { "crash of a server",
@@ -469,8 +464,8 @@ Test(tablet_model, seeds)
                                           "token repeated for lack of an answer",
                                           "write without an answer, applied",
                                           "write without an answer, not applied" };
-    uint64_t count = getenv("STRATA_SEED") ? 1 : setting("STRATA_SEEDS", seeds_count(SEEDS));
-    cr_assert_eq(swarm_run(setting("STRATA_SEED", setting("STRATA_SEEDS_FROM", 1)), count, run), 0);
+    uint64_t count = seeds_count(SEEDS);
+    cr_assert_eq(swarm_run(seeds_first(1), count, run), 0);
     for (size_t i = 0; count >= SEEDS && i < sizeof(probes) / sizeof(probes[0]); i++)
         cr_expect(swarm_reached(probes[i]), "no seed had this: %s", probes[i]);
 }
