@@ -20,7 +20,6 @@ enum {
 /* ---- one page ---- */
 
 struct page {
-    struct base_bytes next; /* row to go on from; empty: the kind is done */
     struct txn_row *rows;
     size_t count, prefix_len;
     struct base_bytes name_space;
@@ -42,9 +41,11 @@ static struct base_status add_entries(struct build *b, uint64_t id, struct page 
     if (base_failed(status) || !stored.found)
         return status;
     status = qry_stored_entity(&stored, arena, &entity);
-    if (!base_failed(status))
+    if (!base_failed(status)) {
+        page->key = entity->key;
         status = qry_entries_of_index(entity, b->definitions->indexes, b->definitions->count, id,
                                       arena, &entries);
+    }
     page->blamed = base_failed(status);
     if (base_failed(status))
         return status;
@@ -62,14 +63,9 @@ static struct base_status keys_of(struct build *b, struct page *page, struct txn
     for (size_t i = 0; i < page->count; i++) {
         struct base_bytes path = base_bytes(page->rows[i].key.data + page->prefix_len,
                                             page->rows[i].key.len - page->prefix_len);
-        qry_key *key;
-        qry_partition *partition =
-            CH_MESSAGE(arena, qry_partition, google__datastore__v1__partition_id);
-        partition->namespace_id = ch_data_of(page->name_space);
-        if (!qry_take_path(path, partition, arena, &key))
+        if (!qry_is_path(path))
             return base_status_make(BASE_DATA_LOSS, "a kind's row has no path");
-        keys[i] = qry_row_of(arena, key);
-        page->key = key;
+        keys[i] = qry_row_of_path(arena, page->name_space, path);
     }
     keys[page->count] = qry_version_key();
     return BASE_STATUS_OK;
@@ -82,13 +78,10 @@ static CH_WAITS struct base_status write_page(struct build *b, uint64_t id, stru
     struct txn_value *values = BASE_NEW_ARRAY(&b->page, struct txn_value, page->count + 1);
     struct txn_write *writes = NULL;
     size_t count = 0;
-    uint64_t at;
-    struct base_status status = keys_of(b, page, keys);
-    if (!base_failed(status))
-        status = txn_get(request->server->txn, request->database, page->read_at, keys,
-                         page->count + 1, request->deadline, &b->page, values, &page->read_at);
-    if (base_failed(status))
-        return status;
+    struct base_status status = BASE_STATUS_OK;
+    BASE_TRY(keys_of(b, page, keys));
+    BASE_TRY(txn_get(request->server->txn, request->database, page->read_at, keys, page->count + 1,
+                     request->deadline, &b->page, values, &page->read_at));
     page->stale = qry_version_of(&values[page->count]) != b->definitions->version;
     for (size_t i = 0; i < page->count && !page->stale && !base_failed(status); i++) {
         status = add_entries(b, id, page, &keys[i], &values[i], &writes, &count);
@@ -100,9 +93,8 @@ static CH_WAITS struct base_status write_page(struct build *b, uint64_t id, stru
                                  .read_keys = keys,
                                  .read_key_count = page->count + 1,
                                  .writes = writes,
-                                 .write_count = count,
-                                 .idempotency_id = qry_commit_id(request->server->env, &b->page) };
-    status = txn_commit(request->server->txn, request->database, &commit, request->deadline, &at);
+                                 .write_count = count };
+    status = qry_write(request->server, request->database, commit, request->deadline);
     for (size_t i = 0; i < count && !base_failed(status); i++) {
         ch_usage_add(CH_INDEX_ENTRIES, 1);
         ch_usage_add(CH_BYTES_GROWN, (int64_t)(writes[i].key.key.len + writes[i].value.len));
@@ -242,12 +234,9 @@ static struct base_status group_of(struct build *b, const struct qry_index *inde
                                    struct base_bytes key, struct base_bytes *group)
 {
     struct base_bytes name_space, path;
-    struct base_buf out = { 0 };
     if (!qry_entry_of_index(index, key, &b->page, &name_space, &path))
-        return base_status_make(BASE_DATA_LOSS, "an index row is damaged");
-    qry_put_group_of_path(&out, name_space, path);
-    *group = base_bytes_dup(&b->page, base_buf_bytes(&out));
-    base_buf_free(&out);
+        return QRY_DAMAGED;
+    *group = qry_row_of_path(&b->page, name_space, path).group;
     return BASE_STATUS_OK;
 }
 
@@ -257,17 +246,14 @@ static CH_WAITS struct base_status remove_rows(struct build *b, const struct qry
     struct qry_request *request = &b->request;
     struct txn_write *writes = BASE_NEW_ARRAY(&b->page, struct txn_write, count + 1);
     struct base_status status = BASE_STATUS_OK;
-    uint64_t at;
     for (size_t i = 0; i < count && !base_failed(status); i++) {
         writes[i] = (struct txn_write){ .key = { .key = rows[i].key }, .is_delete = true };
         status = group_of(b, index, rows[i].key, &writes[i].key.group);
     }
     if (base_failed(status) || count == 0)
         return status;
-    struct txn_commit commit = { .writes = writes,
-                                 .write_count = count,
-                                 .idempotency_id = qry_commit_id(request->server->env, &b->page) };
-    BASE_TRY(txn_commit(request->server->txn, request->database, &commit, request->deadline, &at));
+    struct txn_commit commit = { .writes = writes, .write_count = count };
+    BASE_TRY(qry_write(request->server, request->database, commit, request->deadline));
     ch_usage_add(CH_INDEX_ENTRIES, (int64_t)count);
     for (size_t i = 0; i < count; i++)
         ch_usage_add(CH_BYTES_GROWN, -(int64_t)(rows[i].key.len + rows[i].value.len));

@@ -30,14 +30,11 @@ static struct txn_key key_of(const char *database)
 struct base_status qry_builds_add(struct qry_request *request)
 {
     struct ch_env *env = request->server->env;
-    uint64_t at;
     BASE_TRY(qry_database_admit(request)); /* a query can make an index, too */
     struct txn_write write = { .key = key_of(request->database),
                                .value = qry_commit_id(env, request->arena) };
-    struct txn_commit commit = { .writes = &write,
-                                 .write_count = 1,
-                                 .idempotency_id = qry_commit_id(env, request->arena) };
-    return base_status_wrap(txn_commit(request->server->txn, home, &commit, request->deadline, &at),
+    struct txn_commit commit = { .writes = &write, .write_count = 1 };
+    return base_status_wrap(qry_write(request->server, home, commit, request->deadline),
                             "note the index build");
 }
 
@@ -58,7 +55,7 @@ static CH_WAITS struct base_status take_note_off(struct qry_request *request, ui
 {
     struct txn_key key = key_of(request->database);
     struct txn_write write = { .key = key, .is_delete = true };
-    uint64_t now, read_at, at;
+    uint64_t now, read_at;
     struct base_status status = noted_at(request, &now, &read_at);
     if (base_failed(status) || now == 0 || now != written)
         return status;
@@ -66,10 +63,8 @@ static CH_WAITS struct base_status take_note_off(struct qry_request *request, ui
                                  .read_keys = &key,
                                  .read_key_count = 1,
                                  .writes = &write,
-                                 .write_count = 1,
-                                 .idempotency_id =
-                                     qry_commit_id(request->server->env, request->arena) };
-    status = txn_commit(request->server->txn, home, &commit, request->deadline, &at);
+                                 .write_count = 1 };
+    status = qry_write(request->server, home, commit, request->deadline);
     if (status.code == BASE_ABORTED) /* it was written again just now */
         base_status_free(&status);
     return status;

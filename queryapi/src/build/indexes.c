@@ -55,9 +55,7 @@ static CH_WAITS struct base_status add_missing(struct qry_request *request,
         added++;
     }
     if (definitions->count + added > QRY_INDEXES_MAX)
-        status = base_status_make(BASE_INVALID_ARGUMENT,
-                                  "a database cannot have more than %d composite indexes",
-                                  QRY_INDEXES_MAX);
+        status = BAD("a database cannot have more than %d composite indexes", QRY_INDEXES_MAX);
     else if (added > 0)
         status = qry_definitions_store(request, definitions, stored, stored_count);
     qry_definitions_drop(definitions);

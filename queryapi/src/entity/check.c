@@ -7,8 +7,6 @@
 
 #include "rows.h"
 
-#define BAD(...) base_status_make(BASE_INVALID_ARGUMENT, __VA_ARGS__)
-
 static bool is_reserved(struct base_bytes name)
 {
     return name.len >= 4 && memcmp(name.data, "__", 2) == 0 &&
@@ -57,7 +55,7 @@ struct base_status qry_check_scope(const struct qry_scope *scope)
 struct base_status qry_check_partition(const struct qry_scope *scope, const qry_partition *in,
                                        struct base_arena *arena, qry_partition **out)
 {
-    qry_partition *full = CH_MESSAGE(arena, qry_partition, google__datastore__v1__partition_id);
+    qry_partition *full = DS_NEW(arena, PartitionId, partition_id);
     full->project_id = ch_data_of(scope->project);
     full->database_id = ch_data_of(scope->database);
     *out = full;
@@ -172,12 +170,10 @@ static struct base_status check_properties(struct checking *at, qry_entity *enti
 static struct base_status check_string(const struct checking *at, struct base_bytes name,
                                        size_t len)
 {
-    if (!at->excluded && len > QRY_INDEXED_MAX)
-        return BAD("The value of property \"%.*s\" is longer than %d bytes.", BASE_FMT(name),
-                   QRY_INDEXED_MAX);
-    if (len > QRY_UNINDEXED_MAX)
-        return BAD("The value of property \"%.*s\" is longer than %d bytes.", BASE_FMT(name),
-                   QRY_UNINDEXED_MAX);
+    size_t most = at->excluded ? QRY_UNINDEXED_MAX : QRY_INDEXED_MAX;
+    if (len > most)
+        return BAD("The value of property \"%.*s\" is longer than %zu bytes.", BASE_FMT(name),
+                   most);
     return BASE_STATUS_OK;
 }
 
@@ -215,7 +211,7 @@ static struct base_status check_value(struct checking *at, struct base_bytes nam
 
 static struct base_status check_array(struct checking *at, struct base_bytes name, qry_value *value)
 {
-    Google__Datastore__V1__ArrayValue *array = value->array_value;
+    qry_array *array = value->array_value;
     if (at->in_array)
         return BAD("list_value cannot contain a Value containing another list_value.");
     if (value->exclude_from_indexes)
@@ -224,9 +220,8 @@ static struct base_status check_array(struct checking *at, struct base_bytes nam
                    BASE_FMT(name));
     struct checking inside = *at;
     inside.in_array = true;
-    for (size_t i = 0; i < array->n_values; i++) {
+    for (size_t i = 0; i < array->n_values; i++)
         BASE_TRY(check_value(&inside, name, array->values[i]));
-    }
     return BASE_STATUS_OK;
 }
 
@@ -273,11 +268,8 @@ static struct base_status check_properties(struct checking *at, qry_entity *enti
     for (size_t i = 0; i < entity->n_properties; i++) {
         qry_property *property = entity->properties[i];
         struct base_bytes name = ch_bytes_of(property->key);
-        struct base_status status = check_name(name, "property.name", false);
-        if (!base_failed(status))
-            status = check_value(at, name, property->value);
-        if (base_failed(status))
-            return status;
+        BASE_TRY(check_name(name, "property.name", false));
+        BASE_TRY(check_value(at, name, property->value));
     }
     return BASE_STATUS_OK;
 }
@@ -289,24 +281,18 @@ struct base_status qry_check_value(const struct qry_scope *scope, struct base_by
     return check_value(&at, name, value);
 }
 
-struct base_status qry_check_entity_size(const qry_entity *entity)
-{
-    size_t size = ch_proto_size(&entity->base);
-    if (size > QRY_ENTITY_MAX)
-        return BAD("entity is too big (%zu bytes): maximum entity size is 1048576 bytes", size);
-    return BASE_STATUS_OK;
-}
-
 struct base_status qry_check_entity(const struct qry_scope *scope, qry_entity *entity,
                                     struct base_arena *arena)
 {
     struct checking at = { .scope = scope, .arena = arena };
     if (!entity->key)
         return BAD("The entity has no key.");
-    struct base_status status = qry_check_key(scope, entity->key, QRY_INCOMPLETE_OK, arena);
-    if (!base_failed(status))
-        status = check_properties(&at, entity);
-    return base_failed(status) ? status : qry_check_entity_size(entity);
+    BASE_TRY(qry_check_key(scope, entity->key, QRY_INCOMPLETE_OK, arena));
+    BASE_TRY(check_properties(&at, entity));
+    size_t size = ch_proto_size(&entity->base);
+    if (size > QRY_ENTITY_MAX)
+        return BAD("entity is too big (%zu bytes): maximum entity size is 1048576 bytes", size);
+    return BASE_STATUS_OK;
 }
 
 int64_t qry_time_us(const qry_time *time)

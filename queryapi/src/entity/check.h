@@ -30,8 +30,6 @@ bool qry_key_is_incomplete(const qry_key *key);
 /* Checks an entity to be written. Its key may be incomplete. */
 struct base_status qry_check_entity(const struct qry_scope *scope, qry_entity *entity,
                                     struct base_arena *arena) BASE_MUST_CHECK;
-/* Checks the size limit alone, for entities that masks and transforms have made. */
-struct base_status qry_check_entity_size(const qry_entity *entity) BASE_MUST_CHECK;
 /* Checks a single value of property `name`: a transform's operand, a filter's value. */
 struct base_status qry_check_value(const struct qry_scope *scope, struct base_bytes name,
                                    qry_value *value, struct base_arena *arena) BASE_MUST_CHECK;

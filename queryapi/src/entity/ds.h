@@ -1,5 +1,5 @@
-/* ds.h: short names for the messages of google.datastore.v1 that this layer uses, and the public
- * service's limits. */
+/* ds.h: short names for the messages of google.datastore.v1 that this layer uses, the public
+ * service's limits, and the small helpers of all parts. */
 #ifndef QUERYAPI_DS_H
 #define QUERYAPI_DS_H
 
@@ -11,6 +11,7 @@ typedef Google__Datastore__V1__PartitionId qry_partition;
 typedef Google__Datastore__V1__Key qry_key;
 typedef Google__Datastore__V1__Key__PathElement qry_path_element;
 typedef Google__Datastore__V1__Value qry_value;
+typedef Google__Datastore__V1__ArrayValue qry_array;
 typedef Google__Datastore__V1__Entity qry_entity;
 typedef Google__Datastore__V1__Entity__PropertiesEntry qry_property;
 typedef Google__Datastore__V1__EntityResult qry_result;
@@ -25,6 +26,13 @@ typedef Google__Datastore__V1__Query qry_query_proto;
 typedef Google__Datastore__V1__QueryResultBatch qry_batch;
 typedef Google__Protobuf__Timestamp qry_time;
 
+/* A new message of google.datastore.v1: DS_NEW(arena, EntityResult, entity_result). */
+#define DS_NEW(arena, Type, name) \
+    CH_MESSAGE(arena, Google__Datastore__V1__##Type, google__datastore__v1__##name)
+#define BAD(...) base_status_make(BASE_INVALID_ARGUMENT, __VA_ARGS__)
+#define QRY_DAMAGED base_status_make(BASE_DATA_LOSS, "an index row is damaged")
+
+#define MORE(name) GOOGLE__DATASTORE__V1__QUERY_RESULT_BATCH__MORE_RESULTS_TYPE__##name
 #define ELEMENT(id_or_name) GOOGLE__DATASTORE__V1__KEY__PATH_ELEMENT__ID_TYPE_##id_or_name
 #define VALUE(type) GOOGLE__DATASTORE__V1__VALUE__VALUE_TYPE_##type
 #define MUTATION(op) GOOGLE__DATASTORE__V1__MUTATION__OPERATION_##op
@@ -47,5 +55,58 @@ enum {
     QRY_INDEX_PROPERTIES_MAX = 100,
     QRY_INDEXES_MAX = 500, /* composite indexes a database */
 };
+
+static inline qry_value *qry_value_new(struct base_arena *arena, int type)
+{
+    qry_value *value = DS_NEW(arena, Value, value);
+    value->value_type_case = type;
+    return value;
+}
+
+/* Moves a buffer's bytes into an arena. The buffer is empty afterwards, and needs no freeing. */
+static inline struct base_bytes qry_keep(struct base_arena *arena, struct base_buf *buf)
+{
+    struct base_bytes kept = base_bytes_dup(arena, base_buf_bytes(buf));
+    base_buf_free(buf);
+    return kept;
+}
+
+static inline struct base_bytes qry_encode(struct base_arena *arena,
+                                           const ProtobufCMessage *message)
+{
+    struct base_buf bytes = { 0 };
+    ch_proto_encode(message, &bytes);
+    return qry_keep(arena, &bytes);
+}
+
+/* Returns the array with room for one more item. It doubles when `count` is a power of two, so
+ * only this function may allocate it. */
+static inline void *qry_grow(struct base_arena *arena, void *items, size_t count, size_t size)
+{
+    enum { FIRST = 16 };
+    if (count == 0)
+        return base_arena_alloc(arena, FIRST * size);
+    if (count < FIRST || (count & (count - 1)))
+        return items;
+    return memcpy(base_arena_alloc(arena, 2 * count * size), items, count * size);
+}
+
+/* These append to an entity or a key that began empty. The value and the element are to be filled
+ * in. */
+static inline qry_value *qry_property_add(struct base_arena *arena, qry_entity *entity,
+                                          struct base_bytes name, int type)
+{
+    qry_property *property = DS_NEW(arena, Entity__PropertiesEntry, entity__properties_entry);
+    property->key = ch_data_of(name);
+    entity->properties = qry_grow(arena, entity->properties, entity->n_properties, sizeof(void *));
+    entity->properties[entity->n_properties++] = property;
+    return property->value = qry_value_new(arena, type);
+}
+
+static inline qry_path_element *qry_element_add(struct base_arena *arena, qry_key *key)
+{
+    key->path = qry_grow(arena, key->path, key->n_path, sizeof(void *));
+    return key->path[key->n_path++] = DS_NEW(arena, Key__PathElement, key__path_element);
+}
 
 #endif

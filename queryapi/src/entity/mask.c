@@ -4,8 +4,6 @@
 #include <stdlib.h>
 #include <uthash.h>
 
-#define BAD(...) base_status_make(BASE_INVALID_ARGUMENT, __VA_ARGS__)
-
 struct base_status qry_path_parse(struct base_bytes text, struct base_arena *arena,
                                   struct qry_path *path)
 {
@@ -87,16 +85,15 @@ static qry_property *add(qry_entity *entity, struct base_bytes name, struct qry_
 {
     grow(growth, entity);
     qry_property *property =
-        CH_MESSAGE(growth->arena, qry_property, google__datastore__v1__entity__properties_entry);
+        DS_NEW(growth->arena, Entity__PropertiesEntry, entity__properties_entry);
     property->key = ch_data_of(name);
     return entity->properties[entity->n_properties++] = property;
 }
 
 static qry_value *entity_value(struct base_arena *arena)
 {
-    qry_value *value = CH_MESSAGE(arena, qry_value, google__datastore__v1__value);
-    value->value_type_case = VALUE(ENTITY_VALUE);
-    value->entity_value = CH_MESSAGE(arena, qry_entity, google__datastore__v1__entity);
+    qry_value *value = qry_value_new(arena, VALUE(ENTITY_VALUE));
+    value->entity_value = DS_NEW(arena, Entity, entity);
     return value;
 }
 
@@ -117,7 +114,8 @@ void qry_path_set(const struct qry_path *path, qry_entity *entity, qry_value *va
     }
 }
 
-void qry_path_remove(const struct qry_path *path, qry_entity *entity)
+/* Leaves the entities on the way. */
+static void path_remove(const struct qry_path *path, qry_entity *entity)
 {
     for (size_t i = 0; i + 1 < path->count; i++) {
         qry_property *property = find(entity, path->names[i]);
@@ -160,7 +158,7 @@ static struct base_status take_masked(ProtobufCBinaryData text, const qry_entity
     if (value)
         qry_path_set(&path, entity, value, growth);
     else if (remove && !is_key(&path))
-        qry_path_remove(&path, entity);
+        path_remove(&path, entity);
     return BASE_STATUS_OK;
 }
 
@@ -169,7 +167,7 @@ struct base_status qry_mask_select(const qry_mask *mask, const qry_entity *in,
 {
     struct qry_growth growth = { .arena = arena };
     struct base_status status = BASE_STATUS_OK;
-    *out = CH_MESSAGE(arena, qry_entity, google__datastore__v1__entity);
+    *out = DS_NEW(arena, Entity, entity);
     (*out)->key = in->key;
     for (size_t i = 0; i < mask->n_paths && !base_failed(status); i++)
         status = take_masked(mask->paths[i], in, *out, &growth, false);
@@ -182,8 +180,8 @@ struct base_status qry_mask_merge(const qry_mask *mask, const qry_entity *old,
 {
     struct qry_growth growth = { .arena = arena };
     struct base_status status = BASE_STATUS_OK;
-    qry_entity *entity = old ? (qry_entity *)ch_proto_copy(&old->base, arena)
-                             : CH_MESSAGE(arena, qry_entity, google__datastore__v1__entity);
+    qry_entity *entity =
+        old ? (qry_entity *)ch_proto_copy(&old->base, arena) : DS_NEW(arena, Entity, entity);
     entity->key = new->key;
     for (size_t i = 0; i < mask->n_paths && !base_failed(status); i++)
         status = take_masked(mask->paths[i], new, entity, &growth, true);

@@ -21,11 +21,9 @@ struct qry_growth {
     struct qry_room *rooms; /* hash by entity */
 };
 void qry_growth_end(struct qry_growth *growth);
-/* Both change `entity`, the caller's own copy, at the path. Setting makes the entities on the way;
- * removing leaves them. */
+/* Changes `entity`, the caller's own copy, at the path. Makes the entities on the way. */
 void qry_path_set(const struct qry_path *path, qry_entity *entity, qry_value *value,
                   struct qry_growth *growth);
-void qry_path_remove(const struct qry_path *path, qry_entity *entity);
 
 /* INVALID_ARGUMENT: a path is wrong, or there are more than QRY_MASK_PATHS_MAX. NULL is no mask.
  * The others expect that the mask was checked. */

@@ -1,6 +1,8 @@
 /* rows.c: see rows.h. */
 #include "rows.h"
 
+#include "check.h"
+
 enum { ID = 1, NAME = 2 };
 enum { TAG_NULL = 1, TAG_INTEGER, TAG_BOOLEAN, TAG_STRING, TAG_DOUBLE, TAG_POINT, TAG_KEY };
 
@@ -35,9 +37,7 @@ static bool take_string(struct base_bytes *in, struct base_arena *arena, Protobu
 {
     struct base_buf plain = { 0 };
     bool good = base_take_ordered(in, &plain);
-    if (good)
-        *out = ch_data_of(base_bytes_dup(arena, base_buf_bytes(&plain)));
-    base_buf_free(&plain);
+    *out = ch_data_of(qry_keep(arena, &plain));
     return good;
 }
 
@@ -54,21 +54,15 @@ static bool take_element(struct base_bytes *in, struct base_arena *arena, qry_pa
     return tag.data[0] == NAME && take_string(in, arena, &element->name);
 }
 
-bool qry_take_path(struct base_bytes in, const Google__Datastore__V1__PartitionId *partition,
-                   struct base_arena *arena, qry_key **key)
+bool qry_take_path(struct base_bytes in, const qry_partition *partition, struct base_arena *arena,
+                   qry_key **key)
 {
-    qry_key *taken = CH_MESSAGE(arena, qry_key, google__datastore__v1__key);
-    taken->partition_id = (Google__Datastore__V1__PartitionId *)partition;
-    taken->path = BASE_NEW_ARRAY(arena, qry_path_element *, QRY_PATH_ELEMENTS_MAX);
-    while (in.len > 0) {
-        if (taken->n_path == QRY_PATH_ELEMENTS_MAX)
+    qry_key *taken = DS_NEW(arena, Key, key);
+    taken->partition_id = (qry_partition *)partition;
+    while (in.len > 0)
+        if (taken->n_path == QRY_PATH_ELEMENTS_MAX ||
+            !take_element(&in, arena, qry_element_add(arena, taken)))
             return false;
-        qry_path_element *element =
-            CH_MESSAGE(arena, qry_path_element, google__datastore__v1__key__path_element);
-        if (!take_element(&in, arena, element))
-            return false;
-        taken->path[taken->n_path++] = element;
-    }
     *key = taken;
     return taken->n_path > 0;
 }
@@ -139,11 +133,6 @@ static void put_key_value(struct base_buf *out, const qry_key *key)
     qry_put_path_end(out);
 }
 
-static int64_t timestamp_us(const Google__Protobuf__Timestamp *at)
-{
-    return at->seconds * 1000000 + at->nanos / 1000;
-}
-
 void qry_put_value(struct base_buf *out, const qry_value *value)
 {
     switch (value->value_type_case) {
@@ -156,7 +145,7 @@ void qry_put_value(struct base_buf *out, const qry_value *value)
         break;
     case VALUE(TIMESTAMP_VALUE):
         base_buf_put_u8(out, TAG_INTEGER);
-        base_buf_put_ordered_i64(out, timestamp_us(value->timestamp_value));
+        base_buf_put_ordered_i64(out, qry_time_us(value->timestamp_value));
         break;
     case VALUE(BOOLEAN_VALUE):
         base_buf_put_u8(out, TAG_BOOLEAN);
@@ -186,14 +175,6 @@ void qry_put_value(struct base_buf *out, const qry_value *value)
     default:
         BASE_ASSERT(!"an indexable value");
     }
-}
-
-void qry_put_value_descending(struct base_buf *out, const qry_value *value)
-{
-    size_t from = out->len;
-    qry_put_value(out, value);
-    for (size_t i = from; i < out->len; i++)
-        out->data[i] = (uint8_t)~out->data[i];
 }
 
 void qry_put_flipped(struct base_buf *out, struct base_bytes plain)
@@ -337,8 +318,7 @@ static bool decode_text(struct base_bytes *in, struct base_arena *arena, qry_val
 
 static bool decode_key(struct base_bytes *in, struct base_arena *arena, qry_value *value)
 {
-    qry_partition *partition =
-        CH_MESSAGE(arena, qry_partition, google__datastore__v1__partition_id);
+    qry_partition *partition = DS_NEW(arena, PartitionId, partition_id);
     if (!take_string(in, arena, &partition->namespace_id) || in->len < 2)
         return false;
     struct base_bytes path = base_bytes(in->data, in->len - 2);
@@ -358,7 +338,7 @@ static bool decode_point(struct base_bytes *in, struct base_arena *arena, qry_va
 
 bool qry_value_decode(struct base_bytes plain, struct base_arena *arena, qry_value **value)
 {
-    qry_value *out = CH_MESSAGE(arena, qry_value, google__datastore__v1__value);
+    qry_value *out = DS_NEW(arena, Value, value);
     struct base_bytes in = plain, tag, byte;
     bool good = base_take_bytes(&in, 1, &tag);
     switch (good ? tag.data[0] : 0) {
@@ -427,4 +407,11 @@ void qry_put_composite_prefix(struct base_buf *out, uint64_t index_id, struct ba
     base_buf_put_u8(out, QRY_ROWS_COMPOSITE);
     base_buf_put_be64(out, index_id);
     base_buf_put_ordered(out, name_space);
+}
+
+struct base_bytes qry_prefix_end(struct base_arena *arena, struct base_bytes prefix)
+{
+    struct base_buf end = { 0 };
+    BASE_ASSERT(base_prefix_end(prefix, &end));
+    return qry_keep(arena, &end);
 }

@@ -48,8 +48,8 @@ enum qry_row_space {
 void qry_put_path(struct base_buf *out, const qry_key *key);
 /* The inverse: reads elements until `in` is empty. Makes a key in `arena`, with `partition`
  * (borrowed). False: not a path. */
-bool qry_take_path(struct base_bytes in, const Google__Datastore__V1__PartitionId *partition,
-                   struct base_arena *arena, qry_key **key) BASE_MUST_CHECK;
+bool qry_take_path(struct base_bytes in, const qry_partition *partition, struct base_arena *arena,
+                   qry_key **key) BASE_MUST_CHECK;
 /* Ends a path: 00 00. */
 void qry_put_path_end(struct base_buf *out);
 /* Bytes of the first element of an encoded path; 0: not a path. */
@@ -69,9 +69,7 @@ void qry_put_group_of_path(struct base_buf *out, struct base_bytes name_space,
  * Timestamps are in microseconds. Strings and blobs are ordered together, by bytes. A key value has
  * its partition's namespace and its path, ended. */
 void qry_put_value(struct base_buf *out, const qry_value *value);
-/* The same, complemented, so that it sorts the other way round. */
-void qry_put_value_descending(struct base_buf *out, const qry_value *value);
-/* Appends `plain` complemented. */
+/* Appends `plain` complemented, so that it sorts the other way round. */
 void qry_put_flipped(struct base_buf *out, struct base_bytes plain);
 /* Takes one encoded value off the front of `in` and appends its ascending form to `plain`. The
  * index says which direction it has. This finds where a row's components end. */
@@ -93,5 +91,7 @@ void qry_put_property_prefix(struct base_buf *out, struct base_bytes name_space,
                              struct base_bytes kind, struct base_bytes property);
 void qry_put_composite_prefix(struct base_buf *out, uint64_t index_id,
                               struct base_bytes name_space);
+/* The least key behind all that begin so, in `arena`. No row, value or path is all FF. */
+struct base_bytes qry_prefix_end(struct base_arena *arena, struct base_bytes prefix);
 
 #endif

@@ -33,9 +33,7 @@ struct base_bytes qry_stored_encode(uint64_t created, const qry_entity *entity,
     base_buf_put_varint(&out, created);
     base_buf_put_varint(&out, size);
     ch_proto_encode(&entity->base, &out);
-    struct base_bytes value = base_bytes_dup(arena, base_buf_bytes(&out));
-    base_buf_free(&out);
-    return value;
+    return qry_keep(arena, &out);
 }
 
 struct base_status qry_stored_entity(const struct qry_stored *stored, struct base_arena *arena,
@@ -52,7 +50,7 @@ struct base_status qry_stored_entity(const struct qry_stored *stored, struct bas
 
 static qry_result *new_result(const struct qry_stored *stored, struct base_arena *arena)
 {
-    qry_result *result = CH_MESSAGE(arena, qry_result, google__datastore__v1__entity_result);
+    qry_result *result = DS_NEW(arena, EntityResult, entity_result);
     result->version = (int64_t)stored->version;
     result->update_time = qry_time_of(arena, stored->version);
     result->create_time = qry_time_of(arena, stored->created);

@@ -18,24 +18,17 @@ static struct base_status check_operand(const struct qry_scope *scope, struct ba
                                         qry_value *value, struct base_arena *arena)
 {
     if (!is_number(value))
-        return base_status_make(BASE_INVALID_ARGUMENT,
-                                "The transform of property \"%.*s\" needs a number.",
-                                BASE_FMT(name));
+        return BAD("The transform of property \"%.*s\" needs a number.", BASE_FMT(name));
     return qry_check_value(scope, name, value, arena);
 }
 
 static struct base_status check_elements(const struct qry_scope *scope, struct base_bytes name,
-                                         Google__Datastore__V1__ArrayValue *array,
-                                         struct base_arena *arena)
+                                         qry_array *array, struct base_arena *arena)
 {
     for (size_t i = 0; i < array->n_values; i++) {
         if (array->values[i]->value_type_case == VALUE(ARRAY_VALUE))
-            return base_status_make(
-                BASE_INVALID_ARGUMENT,
-                "list_value cannot contain a Value containing another list_value.");
-        struct base_status status = qry_check_value(scope, name, array->values[i], arena);
-        if (base_failed(status))
-            return status;
+            return BAD("list_value cannot contain a Value containing another list_value.");
+        BASE_TRY(qry_check_value(scope, name, array->values[i], arena));
     }
     return BASE_STATUS_OK;
 }
@@ -45,17 +38,13 @@ static struct base_status check_one(const struct qry_scope *scope, qry_transform
 {
     struct base_bytes name = ch_bytes_of(transform->property);
     struct qry_path path;
-    struct base_status status = qry_path_parse(name, arena, &path);
-    if (base_failed(status))
-        return status;
+    BASE_TRY(qry_path_parse(name, arena, &path));
     switch (transform->transform_type_case) {
     case TRANSFORM(SET_TO_SERVER_VALUE):
         if (transform->set_to_server_value ==
             GOOGLE__DATASTORE__V1__PROPERTY_TRANSFORM__SERVER_VALUE__REQUEST_TIME)
-            return status;
-        return base_status_make(BASE_INVALID_ARGUMENT,
-                                "The transform of property \"%.*s\" names no server value.",
-                                BASE_FMT(name));
+            return BASE_STATUS_OK;
+        return BAD("The transform of property \"%.*s\" names no server value.", BASE_FMT(name));
     case TRANSFORM(INCREMENT):
         return check_operand(scope, name, transform->increment, arena);
     case TRANSFORM(MAXIMUM):
@@ -67,8 +56,7 @@ static struct base_status check_one(const struct qry_scope *scope, qry_transform
     case TRANSFORM(REMOVE_ALL_FROM_ARRAY):
         return check_elements(scope, name, transform->remove_all_from_array, arena);
     default:
-        return base_status_make(BASE_INVALID_ARGUMENT,
-                                "The transform of property \"%.*s\" has no type.", BASE_FMT(name));
+        return BAD("The transform of property \"%.*s\" has no type.", BASE_FMT(name));
     }
 }
 
@@ -76,12 +64,9 @@ struct base_status qry_transforms_check(const struct qry_scope *scope, qry_trans
                                         size_t count, struct base_arena *arena)
 {
     if (count > QRY_TRANSFORMS_MAX)
-        return base_status_make(BASE_INVALID_ARGUMENT,
-                                "A mutation has more than %d property transforms.",
-                                QRY_TRANSFORMS_MAX);
-    for (size_t i = 0; i < count; i++) {
+        return BAD("A mutation has more than %d property transforms.", QRY_TRANSFORMS_MAX);
+    for (size_t i = 0; i < count; i++)
         BASE_TRY(check_one(scope, transforms[i], arena));
-    }
     return BASE_STATUS_OK;
 }
 
@@ -96,16 +81,9 @@ static bool both_integers(const qry_value *a, const qry_value *b)
     return a->value_type_case == VALUE(INTEGER_VALUE) && b->value_type_case == VALUE(INTEGER_VALUE);
 }
 
-static qry_value *new_value(struct base_arena *arena, int type)
-{
-    qry_value *value = CH_MESSAGE(arena, qry_value, google__datastore__v1__value);
-    value->value_type_case = type;
-    return value;
-}
-
 static qry_value *increment(const qry_value *old, qry_value *by, struct base_arena *arena)
 {
-    qry_value *sum = new_value(arena, VALUE(DOUBLE_VALUE));
+    qry_value *sum = qry_value_new(arena, VALUE(DOUBLE_VALUE));
     if (!is_number(old))
         return by;
     if (!both_integers(old, by)) {
@@ -135,12 +113,11 @@ static qry_value *extreme(qry_value *old, qry_value *other, bool maximum)
 
 /* Appends values that are missing, or keeps those that are not named. A stored value that is no
  * array counts as an empty one. */
-static qry_value *change_array(const qry_value *old, Google__Datastore__V1__ArrayValue *by,
-                               bool append, struct base_arena *arena)
+static qry_value *change_array(const qry_value *old, qry_array *by, bool append,
+                               struct base_arena *arena)
 {
-    qry_value *value = new_value(arena, VALUE(ARRAY_VALUE));
-    Google__Datastore__V1__ArrayValue *array =
-        CH_MESSAGE(arena, Google__Datastore__V1__ArrayValue, google__datastore__v1__array_value);
+    qry_value *value = qry_value_new(arena, VALUE(ARRAY_VALUE));
+    qry_array *array = DS_NEW(arena, ArrayValue, array_value);
     size_t had = old && old->value_type_case == VALUE(ARRAY_VALUE) ? old->array_value->n_values : 0;
     struct qry_value_set set = { .arena = arena };
     array->values = BASE_NEW_ARRAY(arena, qry_value *, had + by->n_values + 1);
@@ -163,7 +140,7 @@ static qry_value *change_array(const qry_value *old, Google__Datastore__V1__Arra
 
 static qry_value *request_time(uint64_t now_us, struct base_arena *arena)
 {
-    qry_value *value = new_value(arena, VALUE(TIMESTAMP_VALUE));
+    qry_value *value = qry_value_new(arena, VALUE(TIMESTAMP_VALUE));
     value->timestamp_value = qry_time_of(arena, now_us - now_us % 1000);
     return value;
 }
@@ -173,9 +150,7 @@ static struct base_status apply(const qry_transform *transform, uint64_t now_us,
 {
     struct base_arena *arena = growth->arena;
     struct qry_path path;
-    struct base_status status = qry_path_parse(ch_bytes_of(transform->property), arena, &path);
-    if (base_failed(status))
-        return status;
+    BASE_TRY(qry_path_parse(ch_bytes_of(transform->property), arena, &path));
     qry_value *old = qry_path_get(&path, entity), *new = NULL;
     bool array = false;
     switch (transform->transform_type_case) {
@@ -200,8 +175,8 @@ static struct base_status apply(const qry_transform *transform, uint64_t now_us,
         array = true;
     }
     qry_path_set(&path, entity, new, growth);
-    *result = array ? new_value(arena, VALUE(NULL_VALUE)) : new;
-    return status;
+    *result = array ? qry_value_new(arena, VALUE(NULL_VALUE)) : new;
+    return BASE_STATUS_OK;
 }
 
 struct base_status qry_transforms_apply(qry_transform **transforms, size_t count, uint64_t now_us,

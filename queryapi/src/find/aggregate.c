@@ -49,11 +49,10 @@ static struct base_status take_property(const Google__Datastore__V1__PropertyRef
                                         const char *what, struct total *total)
 {
     if (!property || property->name.len == 0)
-        return base_status_make(BASE_INVALID_ARGUMENT, "%s needs a property", what);
+        return BAD("%s needs a property", what);
     total->property = ch_bytes_of(property->name);
     if (qry_is_key(total->property))
-        return base_status_make(BASE_INVALID_ARGUMENT,
-                                "Aggregations are not supported for the property: __key__");
+        return BAD("Aggregations are not supported for the property: __key__");
     return BASE_STATUS_OK;
 }
 
@@ -63,27 +62,25 @@ static struct base_status take_one(const aggregation *one, struct total *total)
     switch (one->operator_case) {
     case OPERATOR(COUNT):
         if (one->count->up_to && one->count->up_to->value <= 0)
-            return base_status_make(BASE_INVALID_ARGUMENT, "up_to must be greater than zero");
+            return BAD("up_to must be greater than zero");
         return BASE_STATUS_OK;
     case OPERATOR(SUM):
         return take_property(one->sum->property, "sum", total);
     case OPERATOR(AVG):
         return take_property(one->avg->property, "avg", total);
     default:
-        return base_status_make(BASE_INVALID_ARGUMENT, "An aggregation has no operator.");
+        return BAD("An aggregation has no operator.");
     }
 }
 
 static struct base_status take_all(struct aggregating *a, const aggregation_query *query)
 {
     if (query->n_aggregations == 0)
-        return base_status_make(BASE_INVALID_ARGUMENT,
-                                "An aggregation query needs at least one aggregation.");
+        return BAD("An aggregation query needs at least one aggregation.");
     if (query->n_aggregations > AGGREGATIONS_MAX)
-        return base_status_make(BASE_INVALID_ARGUMENT,
-                                "The maximum number of aggregations allowed in an aggregation "
-                                "query is %d. Received: %zu",
-                                AGGREGATIONS_MAX, query->n_aggregations);
+        return BAD("The maximum number of aggregations allowed in an aggregation "
+                   "query is %d. Received: %zu",
+                   AGGREGATIONS_MAX, query->n_aggregations);
     for (; a->count < query->n_aggregations; a->count++)
         BASE_TRY(take_one(query->aggregations[a->count], &a->totals[a->count]));
     return BASE_STATUS_OK;
@@ -138,10 +135,9 @@ static void add_value(struct total *total, struct base_bytes encoded, struct bas
 static struct base_status add_result(struct aggregating *a, struct base_bytes rank,
                                      struct base_arena *arena)
 {
-    struct base_bytes path,
-        *values = BASE_NEW_ARRAY(arena, struct base_bytes, a->query.order_count + 1);
-    if (!qry_rank_take(&a->query, rank, arena, values, &path))
-        return base_status_make(BASE_DATA_LOSS, "an index row is damaged");
+    struct base_bytes path, *values;
+    if (!qry_rank_take(&a->query, rank, arena, &values, &path))
+        return QRY_DAMAGED;
     for (size_t i = 0; i < a->count; i++) {
         struct total *total = &a->totals[i];
         if (total->property.len == 0)
@@ -227,7 +223,7 @@ static CH_WAITS struct base_status run(struct aggregating *a)
 /* A sum of integers is an integer if it fits; the average of nothing is null. */
 static qry_value *value_of(const struct aggregating *a, const struct total *total)
 {
-    qry_value *value = CH_MESSAGE(a->request->arena, qry_value, google__datastore__v1__value);
+    qry_value *value = DS_NEW(a->request->arena, Value, value);
     double sum = (double)total->whole + total->real;
     if (total->one->operator_case == OPERATOR(COUNT)) {
         int64_t most = total->one->count->up_to ? total->one->count->up_to->value : INT64_MAX;
@@ -251,9 +247,8 @@ static struct base_status add_one(const struct aggregating *a, const struct tota
                                   aggregation_result *result, size_t *unnamed)
 {
     struct base_arena *arena = a->request->arena;
-    aggregate_property *entry =
-        CH_MESSAGE(arena, aggregate_property,
-                   google__datastore__v1__aggregation_result__aggregate_properties_entry);
+    aggregate_property *entry = DS_NEW(arena, AggregationResult__AggregatePropertiesEntry,
+                                       aggregation_result__aggregate_properties_entry);
     entry->key = total->one->alias.len > 0
                      ? total->one->alias
                      : ch_data_str(base_arena_printf(arena, "property_%zu", ++*unnamed));
@@ -261,9 +256,8 @@ static struct base_status add_one(const struct aggregating *a, const struct tota
     for (size_t i = 0; i < result->n_aggregate_properties; i++)
         if (base_bytes_eq(ch_bytes_of(result->aggregate_properties[i]->key),
                           ch_bytes_of(entry->key)))
-            return base_status_make(BASE_INVALID_ARGUMENT,
-                                    "Aggregation alias \"%.*s\" is not unique.",
-                                    BASE_FMT(ch_bytes_of(entry->key)));
+            return BAD("Aggregation alias \"%.*s\" is not unique.",
+                       BASE_FMT(ch_bytes_of(entry->key)));
     result->aggregate_properties[result->n_aggregate_properties++] = entry;
     return BASE_STATUS_OK;
 }
@@ -271,18 +265,15 @@ static struct base_status add_one(const struct aggregating *a, const struct tota
 static struct base_status make_batch(const struct aggregating *a, aggregation_batch **out)
 {
     struct base_arena *arena = a->request->arena;
-    aggregation_batch *batch =
-        CH_MESSAGE(arena, aggregation_batch, google__datastore__v1__aggregation_result_batch);
-    aggregation_result *result =
-        CH_MESSAGE(arena, aggregation_result, google__datastore__v1__aggregation_result);
+    aggregation_batch *batch = DS_NEW(arena, AggregationResultBatch, aggregation_result_batch);
+    aggregation_result *result = DS_NEW(arena, AggregationResult, aggregation_result);
     size_t unnamed = 0;
     result->aggregate_properties = BASE_NEW_ARRAY(arena, aggregate_property *, AGGREGATIONS_MAX);
     for (size_t i = 0; i < a->count; i++)
         BASE_TRY(add_one(a, &a->totals[i], result, &unnamed));
     batch->aggregation_results = BASE_NEW(arena, aggregation_result *);
     batch->aggregation_results[batch->n_aggregation_results++] = result;
-    batch->more_results =
-        GOOGLE__DATASTORE__V1__QUERY_RESULT_BATCH__MORE_RESULTS_TYPE__NO_MORE_RESULTS;
+    batch->more_results = MORE(NO_MORE_RESULTS);
     batch->read_time = qry_time_of(arena, a->read.timestamp);
     *out = batch;
     return BASE_STATUS_OK;
@@ -292,8 +283,8 @@ struct base_status qry_run_aggregation_query(struct qry_request *request, void *
                                              void **reply)
 {
     qry_aggregate_request *in = message;
-    qry_aggregate_reply *out = CH_MESSAGE(request->arena, qry_aggregate_reply,
-                                          google__datastore__v1__run_aggregation_query_response);
+    qry_aggregate_reply *out =
+        DS_NEW(request->arena, RunAggregationQueryResponse, run_aggregation_query_response);
     struct aggregating *a = BASE_NEW(request->arena, struct aggregating);
     const aggregation_query *query;
     a->request = request;

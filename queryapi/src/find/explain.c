@@ -105,8 +105,7 @@ void qry_explain_plans(struct qry_explained *e, const struct qry_plan *plans, si
 static Google__Datastore__V1__ExecutionStats *stats_of(const struct qry_explained *e)
 {
     struct base_arena *arena = e->request->arena;
-    Google__Datastore__V1__ExecutionStats *out = CH_MESSAGE(
-        arena, Google__Datastore__V1__ExecutionStats, google__datastore__v1__execution_stats);
+    Google__Datastore__V1__ExecutionStats *out = DS_NEW(arena, ExecutionStats, execution_stats);
     fields *debug = new_fields(arena, 3), *bill = new_fields(arena, 4);
     ch_time took = ch_now(e->request->server->env) - e->began;
     size_t billed_rows = e->entities_read > 0 ? 0 : e->rows_read;
@@ -146,10 +145,8 @@ qry_explain_metrics *qry_explain_end(const struct qry_explained *e)
     charge(e);
     if (!e->wanted)
         return NULL;
-    qry_explain_metrics *out =
-        CH_MESSAGE(arena, qry_explain_metrics, google__datastore__v1__explain_metrics);
-    out->plan_summary =
-        CH_MESSAGE(arena, Google__Datastore__V1__PlanSummary, google__datastore__v1__plan_summary);
+    qry_explain_metrics *out = DS_NEW(arena, ExplainMetrics, explain_metrics);
+    out->plan_summary = DS_NEW(arena, PlanSummary, plan_summary);
     out->plan_summary->indexes_used = e->indexes;
     out->plan_summary->n_indexes_used = e->index_count;
     out->execution_stats = e->plan_only ? NULL : stats_of(e);

@@ -1,7 +1,6 @@
 /* gql_request.c: see gql_request.h. */
 #include "gql_request.h"
 
-#define BAD(...) base_status_make(BASE_INVALID_ARGUMENT, __VA_ARGS__)
 #define QUERY_TYPE(name) GOOGLE__DATASTORE__V1__RUN_QUERY_REQUEST__QUERY_TYPE_##name
 #define AGGREGATION_TYPE(name) \
     GOOGLE__DATASTORE__V1__RUN_AGGREGATION_QUERY_REQUEST__QUERY_TYPE_##name

@@ -11,9 +11,6 @@
 #include "entity/rows.h"
 #include "output.h"
 
-#define BAD(...) base_status_make(BASE_INVALID_ARGUMENT, __VA_ARGS__)
-#define MORE(name) GOOGLE__DATASTORE__V1__QUERY_RESULT_BATCH__MORE_RESULTS_TYPE__##name
-
 enum { DEFAULT_NAMESPACE_ID = 1, NAMES_MAX = 2 };
 
 static const struct about {
@@ -59,23 +56,20 @@ static CH_WAITS struct base_status seek(struct listing *l, struct base_bytes fro
                                         struct base_bytes prefix, struct base_bytes *key,
                                         bool *found)
 {
-    struct base_buf end = { 0 };
+    struct base_arena *arena = l->request->arena;
     struct txn_page page = { .more = true };
-    struct txn_scan scan = { .start = from, .keys_only = true, .limit = 1 };
-    struct base_status status = BASE_STATUS_OK;
-    BASE_ASSERT(base_prefix_end(prefix, &end)); /* it begins with a letter */
-    scan.end = base_buf_bytes(&end);
-    while (!base_failed(status) && page.more && page.count == 0 &&
-           base_bytes_cmp(scan.start, scan.end) < 0) {
-        status = qry_read_scan(l->request, l->read, &scan, l->request->arena, &page);
-        if (!base_failed(status) && page.more)
-            txn_scan_advance(&scan, &page);
+    struct txn_scan scan = {
+        .start = from, .end = qry_prefix_end(arena, prefix), .keys_only = true, .limit = 1
+    };
+    *found = false;
+    while (page.more && page.count == 0 && base_bytes_cmp(scan.start, scan.end) < 0) {
+        BASE_TRY(qry_read_scan(l->request, l->read, &scan, arena, &page));
+        txn_scan_advance(&scan, &page);
     }
-    *found = !base_failed(status) && page.count > 0;
+    *found = page.count > 0;
     if (*found)
         *key = page.rows[0].key;
-    base_buf_free(&end);
-    return status;
+    return BASE_STATUS_OK;
 }
 
 /* Takes the names off a row's key, and moves `from` behind all rows that have them, or behind the
@@ -100,28 +94,26 @@ static bool take_names(struct listing *l, struct base_bytes key)
 
 /* ---- answers ---- */
 
-static qry_path_element *element(struct base_arena *arena, const char *kind, struct base_bytes name)
+static void add_element(struct base_arena *arena, qry_key *key, const char *kind,
+                        struct base_bytes name)
 {
-    qry_path_element *out =
-        CH_MESSAGE(arena, qry_path_element, google__datastore__v1__key__path_element);
+    qry_path_element *out = qry_element_add(arena, key);
     out->kind = ch_data_str(kind);
     out->id_type_case = name.len > 0 ? ELEMENT(NAME) : ELEMENT(ID);
     if (name.len > 0)
         out->name = ch_data_of(name);
     else
         out->id = DEFAULT_NAMESPACE_ID;
-    return out;
 }
 
 static qry_key *key_of(const struct listing *l)
 {
     struct base_arena *arena = l->request->arena;
-    qry_key *key = CH_MESSAGE(arena, qry_key, google__datastore__v1__key);
+    qry_key *key = DS_NEW(arena, Key, key);
     key->partition_id = (qry_partition *)l->query->partition;
-    key->path = BASE_NEW_ARRAY(arena, qry_path_element *, NAMES_MAX);
     if (l->about->names == 2)
-        key->path[key->n_path++] = element(arena, "__kind__", l->names[0]);
-    key->path[key->n_path++] = element(arena, l->about->kind, l->names[l->about->names - 1]);
+        add_element(arena, key, "__kind__", l->names[0]);
+    add_element(arena, key, l->about->kind, l->names[l->about->names - 1]);
     return key;
 }
 
@@ -145,11 +137,9 @@ static const char *type_name(const qry_value *value)
     }
 }
 
-static void add_type(struct base_arena *arena, Google__Datastore__V1__ArrayValue *types,
-                     const char *name)
+static void add_type(struct base_arena *arena, qry_array *types, const char *name)
 {
-    qry_value *value = CH_MESSAGE(arena, qry_value, google__datastore__v1__value);
-    value->value_type_case = VALUE(STRING_VALUE);
+    qry_value *value = qry_value_new(arena, VALUE(STRING_VALUE));
     value->string_value = ch_data_str(name);
     types->values[types->n_values++] = value;
 }
@@ -161,8 +151,7 @@ static CH_WAITS struct base_status add_representation(struct listing *l, qry_ent
     enum { TYPES_MAX = 16 };
     struct base_arena *arena = l->request->arena;
     struct base_buf prefix = { 0 }, from = { 0 }, plain = { 0 };
-    Google__Datastore__V1__ArrayValue *types =
-        CH_MESSAGE(arena, Google__Datastore__V1__ArrayValue, google__datastore__v1__array_value);
+    qry_array *types = DS_NEW(arena, ArrayValue, array_value);
     struct base_status status = BASE_STATUS_OK;
     bool found = true;
     types->values = BASE_NEW_ARRAY(arena, qry_value *, TYPES_MAX);
@@ -178,7 +167,7 @@ static CH_WAITS struct base_status add_representation(struct listing *l, qry_ent
         base_buf_clear(&plain);
         if (!qry_take_value(&value, false, &plain) ||
             !qry_value_decode(base_buf_bytes(&plain), arena, &decoded)) {
-            status = base_status_make(BASE_DATA_LOSS, "an index row is damaged");
+            status = QRY_DAMAGED;
             break;
         }
         add_type(arena, types, type_name(decoded));
@@ -188,14 +177,8 @@ static CH_WAITS struct base_status add_representation(struct listing *l, qry_ent
     base_buf_free(&prefix);
     base_buf_free(&from);
     base_buf_free(&plain);
-    qry_property *property =
-        CH_MESSAGE(arena, qry_property, google__datastore__v1__entity__properties_entry);
-    property->key = ch_data_str("property_representation");
-    property->value = CH_MESSAGE(arena, qry_value, google__datastore__v1__value);
-    property->value->value_type_case = VALUE(ARRAY_VALUE);
-    property->value->array_value = types;
-    entity->properties = BASE_NEW(arena, qry_property *);
-    entity->properties[entity->n_properties++] = property;
+    qry_property_add(arena, entity, BASE_BYTES_LIT("property_representation"), VALUE(ARRAY_VALUE))
+        ->array_value = types;
     return status;
 }
 
@@ -203,8 +186,8 @@ static CH_WAITS struct base_status add_answer(struct listing *l, qry_key *key,
                                               struct base_bytes path)
 {
     struct base_arena *arena = l->request->arena;
-    qry_result *result = CH_MESSAGE(arena, qry_result, google__datastore__v1__entity_result);
-    result->entity = CH_MESSAGE(arena, qry_entity, google__datastore__v1__entity);
+    qry_result *result = DS_NEW(arena, EntityResult, entity_result);
+    result->entity = DS_NEW(arena, Entity, entity);
     result->entity->key = key;
     result->cursor = qry_cursor_after(l->request, l->query, path);
     l->batch->entity_results[l->batch->n_entity_results++] = result;
@@ -266,7 +249,7 @@ static CH_WAITS struct base_status list(struct listing *l)
         if (base_failed(status) || !found)
             break;
         if (!take_names(l, key)) {
-            status = base_status_make(BASE_DATA_LOSS, "an index row is damaged");
+            status = QRY_DAMAGED;
             break;
         }
         if (is_hidden(l))

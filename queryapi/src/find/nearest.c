@@ -8,7 +8,6 @@
 #include "output.h"
 #include "results.h"
 
-#define BAD(...) base_status_make(BASE_INVALID_ARGUMENT, __VA_ARGS__)
 #define MEASURE(name) GOOGLE__DATASTORE__V1__FIND_NEAREST__DISTANCE_MEASURE__##name
 
 enum { DIMENSIONS_MAX = 2048, LIMIT_MAX = 1000, PORTION = 300, SPARE_DIVISOR = 10 };
@@ -109,8 +108,7 @@ static struct base_status consider(struct search *s, const struct txn_value *val
     kept.entity = base_bytes_dup(arena, stored.entity);
     BASE_TRY(qry_result_decoded(&kept, s->mask, arena, &result));
     if (s->distance.count > 0) {
-        qry_value *shown = CH_MESSAGE(arena, qry_value, google__datastore__v1__value);
-        shown->value_type_case = VALUE(DOUBLE_VALUE);
+        qry_value *shown = qry_value_new(arena, VALUE(DOUBLE_VALUE));
         shown->double_value = distance;
         struct qry_growth growth = { .arena = arena };
         qry_path_set(&s->distance, result->entity, shown, &growth);
@@ -215,7 +213,6 @@ struct base_status qry_run_nearest(struct qry_request *request, struct qry_read 
     batch->entity_results = BASE_NEW_ARRAY(request->arena, qry_result *, s.count + 1);
     for (size_t i = 0; i < s.count; i++)
         batch->entity_results[batch->n_entity_results++] = s.best[i].result;
-    batch->more_results =
-        GOOGLE__DATASTORE__V1__QUERY_RESULT_BATCH__MORE_RESULTS_TYPE__NO_MORE_RESULTS;
+    batch->more_results = MORE(NO_MORE_RESULTS);
     return status;
 }

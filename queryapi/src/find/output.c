@@ -42,11 +42,11 @@ static bool is_full(const struct making *m, size_t bytes)
 static struct base_status project(struct making *m, struct base_bytes property,
                                   struct base_bytes encoded, qry_entity *entity)
 {
-    qry_property *entry = CH_MESSAGE(m->request->arena, qry_property,
-                                     google__datastore__v1__entity__properties_entry);
+    qry_property *entry =
+        DS_NEW(m->request->arena, Entity__PropertiesEntry, entity__properties_entry);
     entry->key = ch_data_of(property);
     if (!qry_value_decode(encoded, m->request->arena, &entry->value))
-        return base_status_make(BASE_DATA_LOSS, "an index row is damaged");
+        return QRY_DAMAGED;
     entry->value->meaning = PROJECTED;
     if (entry->value->value_type_case == VALUE(KEY_VALUE)) {
         qry_partition *partition = entry->value->key_value->partition_id;
@@ -61,12 +61,12 @@ static struct base_status add_from_rank(struct making *m, struct base_bytes rank
 {
     struct base_arena *arena = m->request->arena;
     const struct qry_query *q = m->query;
-    struct base_bytes path, *values = BASE_NEW_ARRAY(arena, struct base_bytes, q->order_count + 1);
-    qry_result *result = CH_MESSAGE(arena, qry_result, google__datastore__v1__entity_result);
-    result->entity = CH_MESSAGE(arena, qry_entity, google__datastore__v1__entity);
-    if (!qry_rank_take(q, rank, arena, values, &path) ||
+    struct base_bytes path, *values;
+    qry_result *result = DS_NEW(arena, EntityResult, entity_result);
+    result->entity = DS_NEW(arena, Entity, entity);
+    if (!qry_rank_take(q, rank, arena, &values, &path) ||
         !qry_take_path(path, q->partition, arena, &result->entity->key))
-        return base_status_make(BASE_DATA_LOSS, "an index row is damaged");
+        return QRY_DAMAGED;
     result->entity->properties = BASE_NEW_ARRAY(arena, qry_property *, q->projected_count + 1);
     for (size_t i = 0; i < q->projected_count; i++)
         for (size_t k = 0; k < q->order_count; k++)
@@ -103,11 +103,10 @@ struct base_status qry_output_read(struct qry_request *request, struct qry_read 
     size_t most = fetch_size(request->server);
     count = count < most ? count : most;
     struct txn_key *keys = BASE_NEW_ARRAY(arena, struct txn_key, count);
-    struct base_bytes path,
-        *parts = BASE_NEW_ARRAY(arena, struct base_bytes, query->order_count + 1);
+    struct base_bytes path;
     for (size_t i = 0; i < count; i++) {
-        if (!qry_rank_take(query, ranks[i], arena, parts, &path))
-            return base_status_make(BASE_DATA_LOSS, "an index row is damaged");
+        if (!qry_rank_take(query, ranks[i], arena, NULL, &path))
+            return QRY_DAMAGED;
         keys[i] = qry_row_of_path(arena, query->name_space, path);
     }
     BASE_TRY(qry_read_some(request, read, keys, count, 2 * QRY_BATCH_BYTES, values));

@@ -53,12 +53,11 @@ struct base_status qry_results_open(struct qry_results *r, struct qry_request *r
         if (!base_failed(status))
             status = plan(r, &missing);
     }
-    if (!base_failed(status) && query->start_cursor.len > 0)
-        status = qry_cursor_decode(query, query->start_cursor, &start);
-    if (!base_failed(status) && query->end_cursor.len > 0)
-        status = qry_cursor_decode(query, query->end_cursor, &end);
-    if (base_failed(status))
-        return status;
+    BASE_TRY(status);
+    if (query->start_cursor.len > 0)
+        BASE_TRY(qry_cursor_decode(query, query->start_cursor, &start));
+    if (query->end_cursor.len > 0)
+        BASE_TRY(qry_cursor_decode(query, query->end_cursor, &end));
     r->parts = calloc(query->conjunction_count, sizeof(*r->parts));
     BASE_ASSERT(r->parts);
     for (size_t i = 0; i < query->conjunction_count; i++) {
@@ -95,7 +94,7 @@ static CH_WAITS struct base_status advance(struct qry_part *part)
         return BASE_STATUS_OK;
     base_buf_clear(&part->rank);
     if (!qry_rank_of(part->walk.plan, suffix, &part->rank))
-        return base_status_make(BASE_DATA_LOSS, "an index row is damaged");
+        return QRY_DAMAGED;
     part->ready = true;
     return BASE_STATUS_OK;
 }
@@ -195,11 +194,8 @@ static CH_WAITS struct base_status read_and_match(struct qry_results *r, bool *f
     struct txn_value value;
     struct qry_stored stored;
     qry_entity *entity;
-    struct base_bytes *values =
-        BASE_NEW_ARRAY(&arena, struct base_bytes, r->query->order_count + 1);
-    struct base_status status = qry_rank_take(r->query, rank, &arena, values, &path)
-                                    ? BASE_STATUS_OK
-                                    : base_status_make(BASE_DATA_LOSS, "an index row is damaged");
+    struct base_status status =
+        qry_rank_take(r->query, rank, &arena, NULL, &path) ? BASE_STATUS_OK : QRY_DAMAGED;
     if (!base_failed(status)) {
         struct txn_key key = qry_row_of_path(r->request->arena, r->query->name_space, path);
         status = qry_read_some(r->request, r->read, &key, 1, 1, &value);

@@ -11,7 +11,6 @@
 #include "output.h"
 #include "results.h"
 
-#define MORE(name) GOOGLE__DATASTORE__V1__QUERY_RESULT_BATCH__MORE_RESULTS_TYPE__##name
 #define RESULT(name) GOOGLE__DATASTORE__V1__ENTITY_RESULT__RESULT_TYPE__##name
 
 enum {
@@ -155,8 +154,7 @@ static struct base_status check_mask(const struct running *r)
 {
     BASE_TRY(qry_mask_check(r->mask));
     if (r->mask && r->query.output != QRY_ENTITIES)
-        return base_status_make(BASE_INVALID_ARGUMENT,
-                                "A property mask is not allowed in a query with a projection.");
+        return BAD("A property mask is not allowed in a query with a projection.");
     return BASE_STATUS_OK;
 }
 
@@ -186,14 +184,13 @@ static CH_WAITS struct base_status run(struct running *r, const qry_query_proto 
 struct base_status qry_run_query(struct qry_request *request, void *message, void **reply)
 {
     qry_run_query_request *in = message;
-    qry_run_query_reply *out =
-        CH_MESSAGE(request->arena, qry_run_query_reply, google__datastore__v1__run_query_response);
+    qry_run_query_reply *out = DS_NEW(request->arena, RunQueryResponse, run_query_response);
     struct running *r = BASE_NEW(request->arena, struct running);
     struct qry_explained explained = qry_explain_begin(request, in->explain_options);
     const qry_query_proto *query;
     r->request = request;
     r->mask = in->property_mask;
-    r->batch = CH_MESSAGE(request->arena, qry_batch, google__datastore__v1__query_result_batch);
+    r->batch = DS_NEW(request->arena, QueryResultBatch, query_result_batch);
     BASE_TRY(qry_query_of(request, in, &query, &out->query));
     BASE_TRY(
         qry_query_make(&request->scope, in->partition_id, query, NULL, request->arena, &r->query));

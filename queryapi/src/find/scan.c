@@ -50,8 +50,7 @@ static void set_end(struct qry_walk *walk, const struct qry_edge *edge)
     base_buf_put_bytes(&suffix, base_buf_bytes(&edge->suffix));
     if (plan->reverse != edge->after)
         base_buf_put_u8(&suffix, 0);
-    struct base_bytes end = base_bytes_dup(walk->request->arena, base_buf_bytes(&suffix));
-    base_buf_free(&suffix);
+    struct base_bytes end = qry_keep(walk->request->arena, &suffix);
     if (plan->reverse && base_bytes_cmp(end, plan->lower) > 0)
         plan->lower = end;
     if (!plan->reverse && (plan->unbounded || base_bytes_cmp(end, plan->upper) < 0)) {
@@ -110,15 +109,6 @@ static struct base_bytes join(struct base_arena *arena, struct base_bytes prefix
     return base_bytes(out, prefix.len + suffix.len + and_zero);
 }
 
-static struct base_bytes prefix_end(struct base_arena *arena, struct base_bytes prefix)
-{
-    struct base_buf out = { 0 };
-    BASE_ASSERT(base_prefix_end(prefix, &out)); /* it begins with a letter */
-    struct base_bytes end = base_bytes_dup(arena, base_buf_bytes(&out));
-    base_buf_free(&out);
-    return end;
-}
-
 /* Of all rows in the stream's range, if it has an ancestor: in its prefix, or in bounds on
  * paths. */
 static struct base_bytes group_of(const struct qry_walk *walk, struct qry_stream *stream)
@@ -142,7 +132,7 @@ static struct txn_scan range_left(const struct qry_walk *walk, struct qry_stream
                              .limit = stream->page,
                              .group = group_of(walk, stream) };
     scan.start = join(arena, stream->prefix, plan->lower, false);
-    scan.end = plan->unbounded ? prefix_end(arena, stream->prefix)
+    scan.end = plan->unbounded ? qry_prefix_end(arena, stream->prefix)
                                : join(arena, stream->prefix, plan->upper, false);
     if (walk->at.kind == QRY_EDGE_AT) {
         struct base_bytes edge =
@@ -314,7 +304,7 @@ static struct base_status check_row(struct qry_walk *walk, bool *satisfies)
     if (!walk->plan->checked)
         return BASE_STATUS_OK;
     if (!qry_row_check(walk->plan, base_buf_bytes(&walk->at.suffix), satisfies, &walk->scratch))
-        return base_status_make(BASE_DATA_LOSS, "an index row is damaged");
+        return QRY_DAMAGED;
     if (!*satisfies) {
         struct qry_edge edge = walk->at;
         walk->at = walk->scratch;
@@ -372,9 +362,9 @@ static bool name_place(const struct qry_walk *walk, struct base_bytes suffix,
 {
     const struct qry_query *q = walk->plan->query;
     struct base_buf rank = { 0 };
-    struct base_bytes path, *values = BASE_NEW_ARRAY(arena, struct base_bytes, q->order_count + 1);
+    struct base_bytes path;
     bool good = qry_rank_of(walk->plan, suffix, &rank) &&
-                qry_rank_take(q, base_buf_bytes(&rank), arena, values, &path);
+                qry_rank_take(q, base_buf_bytes(&rank), arena, NULL, &path);
     if (good)
         place->rank = base_bytes_dup(arena, base_buf_bytes(&rank));
     base_buf_free(&rank);

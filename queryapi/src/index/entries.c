@@ -18,9 +18,9 @@ struct maker {
     const qry_entity *entity;
     struct base_bytes name_space, kind, path;
     struct qry_item *items;
-    size_t item_count, item_cap;
+    size_t item_count;
     struct qry_entry *entries;
-    size_t entry_count, entry_cap;
+    size_t entry_count;
     struct base_buf scratch;
     size_t counted; /* items and entries, before they are made */
     size_t composite_bytes;
@@ -29,8 +29,8 @@ struct maker {
 
 static struct base_status too_many(const struct maker *maker)
 {
-    return base_status_make(BASE_INVALID_ARGUMENT, "entity %s has more than %d index entries",
-                            qry_key_show(maker->arena, maker->entity->key), QRY_ENTRIES_MAX);
+    return BAD("entity %s has more than %d index entries",
+               qry_key_show(maker->arena, maker->entity->key), QRY_ENTRIES_MAX);
 }
 
 /* ---- collecting values ---- */
@@ -38,14 +38,7 @@ static struct base_status too_many(const struct maker *maker)
 static struct base_status add_item(struct maker *maker, struct base_bytes property,
                                    const qry_value *value)
 {
-    if (maker->item_count == maker->item_cap) {
-        size_t cap = maker->item_cap ? maker->item_cap * 2 : 16;
-        struct qry_item *items = BASE_NEW_ARRAY(maker->arena, struct qry_item, cap);
-        if (maker->item_count)
-            memcpy(items, maker->items, maker->item_count * sizeof(*items));
-        maker->items = items;
-        maker->item_cap = cap;
-    }
+    maker->items = qry_grow(maker->arena, maker->items, maker->item_count, sizeof(*maker->items));
     if (maker->item_count >= QRY_ENTRIES_MAX && !maker->stored)
         return too_many(maker);
     base_buf_clear(&maker->scratch);
@@ -74,7 +67,6 @@ static struct base_bytes join(struct base_arena *arena, struct base_bytes prefix
 static struct base_status collect_value(struct maker *maker, struct base_bytes name,
                                         const qry_value *value)
 {
-    static const qry_value null = GOOGLE__DATASTORE__V1__VALUE__INIT;
     if (value->exclude_from_indexes)
         return BASE_STATUS_OK;
     if (value->value_type_case == VALUE(ENTITY_VALUE))
@@ -82,14 +74,12 @@ static struct base_status collect_value(struct maker *maker, struct base_bytes n
     if (value->value_type_case != VALUE(ARRAY_VALUE))
         return add_item(maker, name, value);
     if (value->array_value->n_values == 0) { /* an empty array is found as null */
-        qry_value as = null;
-        as.value_type_case = VALUE(NULL_VALUE);
-        return add_item(maker, name, &as);
+        qry_value null = GOOGLE__DATASTORE__V1__VALUE__INIT;
+        null.value_type_case = VALUE(NULL_VALUE);
+        return add_item(maker, name, &null);
     }
     for (size_t i = 0; i < value->array_value->n_values; i++) {
-        struct base_status status = collect_value(maker, name, value->array_value->values[i]);
-        if (base_failed(status))
-            return status;
+        BASE_TRY(collect_value(maker, name, value->array_value->values[i]));
     }
     return BASE_STATUS_OK;
 }
@@ -166,17 +156,10 @@ static struct base_status add_entry(struct maker *maker, struct base_bytes value
     if (maker->scratch.len > TXN_KEY_MAX && maker->stored)
         return BASE_STATUS_OK;
     if (maker->scratch.len > TXN_KEY_MAX)
-        return base_status_make(BASE_INVALID_ARGUMENT,
-                                "entity %s: an index entry's key is longer than %d bytes",
-                                qry_key_show(maker->arena, maker->entity->key), TXN_KEY_MAX);
-    if (maker->entry_count == maker->entry_cap) {
-        size_t cap = maker->entry_cap ? maker->entry_cap * 2 : 16;
-        struct qry_entry *entries = BASE_NEW_ARRAY(maker->arena, struct qry_entry, cap);
-        if (maker->entry_count)
-            memcpy(entries, maker->entries, maker->entry_count * sizeof(*entries));
-        maker->entries = entries;
-        maker->entry_cap = cap;
-    }
+        return BAD("entity %s: an index entry's key is longer than %d bytes",
+                   qry_key_show(maker->arena, maker->entity->key), TXN_KEY_MAX);
+    maker->entries =
+        qry_grow(maker->arena, maker->entries, maker->entry_count, sizeof(*maker->entries));
     maker->entries[maker->entry_count++] =
         (struct qry_entry){ base_bytes_dup(maker->arena, base_buf_bytes(&maker->scratch)), value };
     return BASE_STATUS_OK;
@@ -201,10 +184,7 @@ static struct base_bytes neighbours_of(struct maker *maker, const struct qry_val
         several = several || groups[i].count > 1;
     for (size_t i = 0; several && i < count; i++)
         put_neighbours(&out, groups[i], at[i]);
-    struct base_bytes value =
-        several ? base_bytes_dup(maker->arena, base_buf_bytes(&out)) : BASE_BYTES_EMPTY;
-    base_buf_free(&out);
-    return value;
+    return several ? qry_keep(maker->arena, &out) : BASE_BYTES_EMPTY;
 }
 
 static struct base_status make_property_rows(struct maker *maker)
@@ -250,9 +230,8 @@ static struct base_status make_composite_row(struct maker *maker, const struct q
     struct base_bytes value = neighbours_of(maker, groups, at, index->property_count);
     maker->composite_bytes += out->len + value.len;
     if (maker->composite_bytes > QRY_COMPOSITE_BYTES_MAX && !maker->stored)
-        return base_status_make(
-            BASE_INVALID_ARGUMENT, "entity %s has more than %d bytes of composite index entries",
-            qry_key_show(maker->arena, maker->entity->key), QRY_COMPOSITE_BYTES_MAX);
+        return BAD("entity %s has more than %d bytes of composite index entries",
+                   qry_key_show(maker->arena, maker->entity->key), QRY_COMPOSITE_BYTES_MAX);
     return add_entry(maker, value);
 }
 
@@ -297,10 +276,8 @@ static struct base_status make_composite_rows(struct maker *maker, const struct 
         return too_many(maker);
     maker->counted += rows;
     for (;;) {
-        struct base_status status = make_combination(maker, index, groups, at);
         size_t digit = 0;
-        if (base_failed(status))
-            return status;
+        BASE_TRY(make_combination(maker, index, groups, at));
         while (digit < index->property_count && ++at[digit] == groups[digit].count)
             at[digit++] = 0;
         if (digit == index->property_count)
@@ -425,8 +402,7 @@ bool qry_entry_of_index(const struct qry_index *index, struct base_bytes key,
         qry_put_flipped(&scratch, base_bytes(rest.data, rest.len - END));
     else
         base_buf_put_bytes(&scratch, rest);
-    *path = base_bytes_dup(arena, base_buf_bytes(&scratch));
-    base_buf_free(&scratch);
+    *path = qry_keep(arena, &scratch);
     return good && qry_is_path(*path);
 }
 

@@ -35,20 +35,17 @@ struct base_status qry_index_of_proto(const qry_index_proto *in, struct base_are
                                    : QRY_INDEX_BUILDING;
     out->properties = BASE_NEW_ARRAY(arena, struct qry_index_property, in->n_properties);
     if (out->kind.len == 0 || out->kind.len > QRY_NAME_MAX)
-        return base_status_make(BASE_INVALID_ARGUMENT, "an index needs a kind of 1 to %d bytes",
-                                QRY_NAME_MAX);
+        return BAD("an index needs a kind of 1 to %d bytes", QRY_NAME_MAX);
     if (in->n_properties > QRY_INDEX_PROPERTIES_MAX)
-        return base_status_make(BASE_INVALID_ARGUMENT,
-                                "an index of kind %.*s has more than %d properties",
-                                BASE_FMT(out->kind), QRY_INDEX_PROPERTIES_MAX);
+        return BAD("an index of kind %.*s has more than %d properties", BASE_FMT(out->kind),
+                   QRY_INDEX_PROPERTIES_MAX);
     bool explicit_key = false;
     for (size_t i = 0; i < in->n_properties; i++) {
         struct base_bytes name = ch_bytes_of(in->properties[i]->name);
         if (name.len == 0 || name.len > QRY_NAME_MAX || explicit_key)
-            return base_status_make(BASE_INVALID_ARGUMENT, "an index of kind %.*s: %s",
-                                    BASE_FMT(out->kind),
-                                    explicit_key ? "__key__ must be the last property"
-                                                 : "a property name is empty or too long");
+            return BAD("an index of kind %.*s: %s", BASE_FMT(out->kind),
+                       explicit_key ? "__key__ must be the last property"
+                                    : "a property name is empty or too long");
         explicit_key = base_bytes_eq_str(name, "__key__");
         if (explicit_key)
             out->key_descending = in->properties[i]->descending;
@@ -57,8 +54,7 @@ struct base_status qry_index_of_proto(const qry_index_proto *in, struct base_are
                 (struct qry_index_property){ name, in->properties[i]->descending };
     }
     if (out->property_count == 0)
-        return base_status_make(BASE_INVALID_ARGUMENT, "an index of kind %.*s has no properties",
-                                BASE_FMT(out->kind));
+        return BAD("an index of kind %.*s has no properties", BASE_FMT(out->kind));
     if (!explicit_key)
         out->key_descending = implied_direction(out);
     return BASE_STATUS_OK;

@@ -97,24 +97,18 @@ static CH_WAITS struct base_status commit(struct qry_book *book)
     struct txn_write *writes =
         BASE_NEW_ARRAY(&book->arena, struct txn_write, HASH_COUNT(book->rows));
     struct txn_key guard = key_of("A");
-    struct txn_commit commit = { .read_timestamp = book->read_at,
-                                 .read_keys = &guard,
-                                 .read_key_count = 1,
-                                 .writes = writes,
-                                 .idempotency_id = qry_commit_id(book->server->env, &book->arena) };
-    struct base_buf value = { 0 };
-    uint64_t at;
-    for (struct qry_book_row *row = book->rows; row; row = row->hh.next) {
-        base_buf_clear(&value);
+    struct txn_commit commit = {
+        .read_timestamp = book->read_at, .read_keys = &guard, .read_key_count = 1, .writes = writes
+    };
+    for (struct qry_book_row *row = book->rows; row; row = row->hh.next)
         if (row->state == QRY_ROW_CHANGED)
-            ch_proto_encode(&row->entry->base, &value);
-        if (row->state != QRY_ROW_READ)
             writes[commit.write_count++] =
-                (struct txn_write){ key_of(row->key), row->state == QRY_ROW_DELETED,
-                                    base_bytes_dup(&book->arena, base_buf_bytes(&value)) };
-    }
-    base_buf_free(&value);
-    return txn_commit(book->server->txn, home, &commit, patience(book->server), &at);
+                (struct txn_write){ .key = key_of(row->key),
+                                    .value = qry_encode(&book->arena, &row->entry->base) };
+        else if (row->state == QRY_ROW_DELETED)
+            writes[commit.write_count++] =
+                (struct txn_write){ .key = key_of(row->key), .is_delete = true };
+    return qry_write(book->server, home, commit, patience(book->server));
 }
 
 struct base_status qry_book_run(struct qry_server *server, qry_book_fn *fn, void *arg)

@@ -33,20 +33,21 @@ static struct base_bytes take_path(struct base_bytes rank, bool descending,
     if (rank.len <= 2 || rank.data[rank.len - 1] != 0xff || rank.data[rank.len - 2] != 0xff)
         return BASE_BYTES_EMPTY;
     qry_put_flipped(&plain, base_bytes(rank.data, rank.len - 2));
-    struct base_bytes path = base_bytes_dup(arena, base_buf_bytes(&plain));
-    base_buf_free(&plain);
-    return path;
+    return qry_keep(arena, &plain);
 }
 
 bool qry_rank_take(const struct qry_query *query, struct base_bytes rank, struct base_arena *arena,
-                   struct base_bytes *values, struct base_bytes *path)
+                   struct base_bytes **values, struct base_bytes *path)
 {
     struct base_buf plain = { 0 };
     bool good = true;
+    if (values)
+        *values = BASE_NEW_ARRAY(arena, struct base_bytes, query->order_count);
     for (size_t i = 0; good && i < query->order_count; i++) {
         base_buf_clear(&plain);
         good = qry_take_value(&rank, query->orders[i].descending, &plain);
-        values[i] = base_bytes_dup(arena, base_buf_bytes(&plain));
+        if (values)
+            (*values)[i] = base_bytes_dup(arena, base_buf_bytes(&plain));
     }
     base_buf_free(&plain);
     *path = good ? take_path(rank, query->key_descending, arena) : BASE_BYTES_EMPTY;
@@ -86,20 +87,17 @@ struct base_status qry_cursor_decode(const struct qry_query *query, struct base_
     struct base_arena arena = { 0 };
     *cursor = (struct qry_cursor){ 0 };
     if (!is_cursor(bytes))
-        return base_status_make(BASE_INVALID_ARGUMENT,
-                                "Error parsing cursor: it is none of this service's");
+        return BAD("Error parsing cursor: it is none of this service's");
     if (qry_cursor_shape(bytes) != query->shape)
-        return base_status_make(BASE_INVALID_ARGUMENT, "cursor does not match query");
+        return BAD("cursor does not match query");
     cursor->side = (enum qry_side)bytes.data[10];
     cursor->rank = base_bytes(bytes.data + HEAD, bytes.len - HEAD);
-    struct base_bytes path,
-        *values = BASE_NEW_ARRAY(&arena, struct base_bytes, query->order_count + 1);
+    struct base_bytes path;
     bool good = cursor->side == QRY_AT_BEGIN
                     ? cursor->rank.len == 0
-                    : qry_rank_take(query, cursor->rank, &arena, values, &path);
+                    : qry_rank_take(query, cursor->rank, &arena, NULL, &path);
     base_arena_free(&arena);
-    return good ? BASE_STATUS_OK
-                : base_status_make(BASE_INVALID_ARGUMENT, "Error parsing cursor: it is damaged");
+    return good ? BASE_STATUS_OK : BAD("Error parsing cursor: it is damaged");
 }
 
 int qry_cursor_compare(const struct qry_cursor *a, const struct qry_cursor *b)

@@ -9,8 +9,6 @@
 #include "entity/rows.h"
 #include "query.h"
 
-#define BAD(...) base_status_make(BASE_INVALID_ARGUMENT, __VA_ARGS__)
-
 typedef Google__Datastore__V1__PropertyFilter property_filter;
 
 struct condition {
@@ -97,7 +95,7 @@ static struct base_status make_list(struct expansion *x, const property_filter *
     size_t most = in ? QRY_IN_MAX : QRY_NOT_IN_MAX;
     if (filter->value->value_type_case != VALUE(ARRAY_VALUE))
         return BAD("%s requires an array of values.", op);
-    const Google__Datastore__V1__ArrayValue *array = filter->value->array_value;
+    const qry_array *array = filter->value->array_value;
     if (array->n_values == 0)
         return BAD("%s requires a non-empty array of values.", op);
     if (array->n_values > most)

@@ -4,7 +4,6 @@
 
 #include <strings.h>
 
-#define BAD(...) base_status_make(BASE_INVALID_ARGUMENT, __VA_ARGS__)
 #define COMPOSITE(name) GOOGLE__DATASTORE__V1__COMPOSITE_FILTER__OPERATOR__##name
 #define DIRECTION(name) GOOGLE__DATASTORE__V1__PROPERTY_ORDER__DIRECTION__##name
 #define OPERATOR(name) GOOGLE__DATASTORE__V1__AGGREGATION_QUERY__AGGREGATION__OPERATOR_##name
@@ -60,7 +59,7 @@ static struct base_status take_property(struct qry__gql *g, property_reference *
 {
     struct base_bytes name = BASE_BYTES_EMPTY;
     BASE_TRY(qry__gql_name(g, &name));
-    *out = CH_MESSAGE(g->arena, property_reference, google__datastore__v1__property_reference);
+    *out = DS_NEW(g->arena, PropertyReference, property_reference);
     (*out)->name = ch_data_of(name);
     return BASE_STATUS_OK;
 }
@@ -121,8 +120,7 @@ static struct base_status take_operator(struct qry__gql *g, bool turned, int *op
 /* property IS NULL | property op value | value op property */
 static struct base_status take_comparison(struct qry__gql *g, qry_filter **out)
 {
-    property_filter *filter =
-        CH_MESSAGE(g->arena, property_filter, google__datastore__v1__property_filter);
+    property_filter *filter = DS_NEW(g->arena, PropertyFilter, property_filter);
     bool turned = qry__gql_at_value(g), is = false;
     int op = FILTER_OP(EQUAL);
     if (turned)
@@ -134,8 +132,7 @@ static struct base_status take_comparison(struct qry__gql *g, qry_filter **out)
     if (is && !qry__gql_is(g, "NULL"))
         return qry__gql_expected(g, "NULL");
     if (is) {
-        filter->value = CH_MESSAGE(g->arena, qry_value, google__datastore__v1__value);
-        filter->value->value_type_case = VALUE(NULL_VALUE);
+        filter->value = qry_value_new(g->arena, VALUE(NULL_VALUE));
         BASE_TRY(qry__gql_advance(g));
     } else {
         BASE_TRY(take_operator(g, turned, &op));
@@ -145,7 +142,7 @@ static struct base_status take_comparison(struct qry__gql *g, qry_filter **out)
             BASE_TRY(qry__gql_value(g, &filter->value));
     }
     filter->op = (Google__Datastore__V1__PropertyFilter__Operator)op;
-    *out = CH_MESSAGE(g->arena, qry_filter, google__datastore__v1__filter);
+    *out = DS_NEW(g->arena, Filter, filter);
     (*out)->filter_type_case = GOOGLE__DATASTORE__V1__FILTER__FILTER_TYPE_PROPERTY_FILTER;
     (*out)->property_filter = filter;
     return BASE_STATUS_OK;
@@ -171,8 +168,8 @@ static struct base_status take_term(struct qry__gql *g, qry_filter **out)
 /* An OR of ANDs, or, without `or`, an AND of terms. */
 static struct base_status take_condition(struct qry__gql *g, bool or, qry_filter **out)
 {
-    Google__Datastore__V1__CompositeFilter *all = CH_MESSAGE(
-        g->arena, Google__Datastore__V1__CompositeFilter, google__datastore__v1__composite_filter);
+    Google__Datastore__V1__CompositeFilter *all =
+        DS_NEW(g->arena, CompositeFilter, composite_filter);
     bool more = true;
     all->op = or ? COMPOSITE(OR) : COMPOSITE(AND);
     all->filters = BASE_NEW_ARRAY(g->arena, qry_filter *, LIST_MAX);
@@ -188,7 +185,7 @@ static struct base_status take_condition(struct qry__gql *g, bool or, qry_filter
         *out = all->filters[0];
         return BASE_STATUS_OK;
     }
-    *out = CH_MESSAGE(g->arena, qry_filter, google__datastore__v1__filter);
+    *out = DS_NEW(g->arena, Filter, filter);
     (*out)->filter_type_case = GOOGLE__DATASTORE__V1__FILTER__FILTER_TYPE_COMPOSITE_FILTER;
     (*out)->composite_filter = all;
     return BASE_STATUS_OK;
@@ -206,8 +203,7 @@ static struct base_status take_from(struct qry__gql *g, qry_query_proto *query)
         return BASE_STATUS_OK;
     BASE_TRY(qry__gql_name(g, &kind));
     query->kind = BASE_NEW(g->arena, Google__Datastore__V1__KindExpression *);
-    query->kind[query->n_kind++] = CH_MESSAGE(g->arena, Google__Datastore__V1__KindExpression,
-                                              google__datastore__v1__kind_expression);
+    query->kind[query->n_kind++] = DS_NEW(g->arena, KindExpression, kind_expression);
     query->kind[0]->name = ch_data_of(kind);
     return BASE_STATUS_OK;
 }
@@ -231,8 +227,8 @@ static struct base_status take_orders(struct qry__gql *g, qry_query_proto *query
         bool descending, ascending = false;
         if (query->n_order == LIST_MAX)
             return qry__gql_expected(g, "fewer sort orders");
-        Google__Datastore__V1__PropertyOrder *order = query->order[query->n_order++] = CH_MESSAGE(
-            g->arena, Google__Datastore__V1__PropertyOrder, google__datastore__v1__property_order);
+        Google__Datastore__V1__PropertyOrder *order = query->order[query->n_order++] =
+            DS_NEW(g->arena, PropertyOrder, property_order);
         BASE_TRY(take_property(g, &order->property));
         BASE_TRY(qry__gql_accept(g, "DESC", &descending));
         if (!descending)
@@ -314,8 +310,7 @@ static struct base_status take_projection(struct qry__gql *g, qry_query_proto *q
     BASE_TRY(take_properties(g, &properties, &count));
     query->projection = BASE_NEW_ARRAY(g->arena, Google__Datastore__V1__Projection *, count);
     for (size_t i = 0; i < count; i++) {
-        query->projection[i] = CH_MESSAGE(g->arena, Google__Datastore__V1__Projection,
-                                          google__datastore__v1__projection);
+        query->projection[i] = DS_NEW(g->arena, Projection, projection);
         query->projection[i]->property = properties[i];
     }
     query->n_projection = count;
@@ -369,8 +364,8 @@ static struct base_status take_count(struct qry__gql *g, bool up_to, aggregation
     ProtobufCBinaryData cursor;
     int32_t most = 0;
     out->operator_case = OPERATOR(COUNT);
-    out->count = CH_MESSAGE(g->arena, Google__Datastore__V1__AggregationQuery__Aggregation__Count,
-                            google__datastore__v1__aggregation_query__aggregation__count);
+    out->count = DS_NEW(g->arena, AggregationQuery__Aggregation__Count,
+                        aggregation_query__aggregation__count);
     if (!up_to)
         return qry__gql_expect(g, "*");
     BASE_TRY(qry__gql_position(g, &most, &cursor));
@@ -388,13 +383,13 @@ static struct base_status take_sum(struct qry__gql *g, bool average, aggregation
     BASE_TRY(take_property(g, &property));
     if (average) {
         out->operator_case = OPERATOR(AVG);
-        out->avg = CH_MESSAGE(g->arena, Google__Datastore__V1__AggregationQuery__Aggregation__Avg,
-                              google__datastore__v1__aggregation_query__aggregation__avg);
+        out->avg = DS_NEW(g->arena, AggregationQuery__Aggregation__Avg,
+                          aggregation_query__aggregation__avg);
         out->avg->property = property;
     } else {
         out->operator_case = OPERATOR(SUM);
-        out->sum = CH_MESSAGE(g->arena, Google__Datastore__V1__AggregationQuery__Aggregation__Sum,
-                              google__datastore__v1__aggregation_query__aggregation__sum);
+        out->sum = DS_NEW(g->arena, AggregationQuery__Aggregation__Sum,
+                          aggregation_query__aggregation__sum);
         out->sum->property = property;
     }
     return BASE_STATUS_OK;
@@ -406,8 +401,8 @@ static struct base_status take_aggregations(struct qry__gql *g, qry_aggregation 
     bool more = true, named;
     query->aggregations = BASE_NEW_ARRAY(g->arena, aggregation *, LIST_MAX);
     while (more) {
-        aggregation *one = CH_MESSAGE(g->arena, aggregation,
-                                      google__datastore__v1__aggregation_query__aggregation);
+        aggregation *one =
+            DS_NEW(g->arena, AggregationQuery__Aggregation, aggregation_query__aggregation);
         bool count = qry__gql_is(g, "COUNT"), up_to = qry__gql_is(g, "COUNT_UP_TO");
         bool average = qry__gql_is(g, "AVG");
         if (!at_aggregation(g) || query->n_aggregations == LIST_MAX)
@@ -431,8 +426,7 @@ static struct base_status take_aggregations(struct qry__gql *g, qry_aggregation 
 
 static qry_aggregation *new_aggregation(struct qry__gql *g, qry_query_proto *nested)
 {
-    qry_aggregation *out =
-        CH_MESSAGE(g->arena, qry_aggregation, google__datastore__v1__aggregation_query);
+    qry_aggregation *out = DS_NEW(g->arena, AggregationQuery, aggregation_query);
     out->query_type_case = GOOGLE__DATASTORE__V1__AGGREGATION_QUERY__QUERY_TYPE_NESTED_QUERY;
     out->nested_query = nested;
     return out;
@@ -468,7 +462,7 @@ struct base_status qry_gql_parse(const qry_gql *in, const qry_partition *partiti
                                  qry_aggregation **aggregation)
 {
     struct qry__gql g = { .in = in, .partition = partition, .arena = arena };
-    *query = CH_MESSAGE(arena, qry_query_proto, google__datastore__v1__query);
+    *query = DS_NEW(arena, Query, query);
     *aggregation = NULL;
     if (in->query_string.len > QRY_GQL_BYTES_MAX)
         return BAD("GQL: the query has more than %d bytes. Long values can be bound.",

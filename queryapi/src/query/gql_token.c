@@ -1,7 +1,7 @@
 /* gql_token.c: see gql_token.h. */
 #include "gql_token.h"
 
-#include <string.h>
+#include "entity/ds.h"
 
 static bool is_digit(uint8_t c)
 {
@@ -46,8 +46,7 @@ static struct base_status take_quoted(struct base_bytes query, size_t *at, struc
 {
     size_t end = end_of_quoted(query, *at), len = 0;
     if (end == query.len)
-        return base_status_make(BASE_INVALID_ARGUMENT,
-                                "GQL: the quote at character %zu has no end.", *at + 1);
+        return BAD("GQL: the quote at character %zu has no end.", *at + 1);
     uint8_t quote = query.data[*at], *out = base_arena_alloc(arena, end - *at);
     for (size_t i = *at + 1; i < end; i++) {
         uint8_t c = query.data[i];
@@ -132,7 +131,6 @@ struct base_status qry_token_next(struct base_bytes query, size_t *at, struct ba
     token->text = base_bytes(query.data + from, end - from);
     *at = end;
     if (end == from)
-        return base_status_make(BASE_INVALID_ARGUMENT, "GQL: unexpected character %zu.",
-                                token->at + 1);
+        return BAD("GQL: unexpected character %zu.", token->at + 1);
     return BASE_STATUS_OK;
 }

@@ -6,7 +6,6 @@
 
 #include "gql_int.h"
 
-#define BAD(...) base_status_make(BASE_INVALID_ARGUMENT, __VA_ARGS__)
 #define PARAMETER(name) GOOGLE__DATASTORE__V1__GQL_QUERY_PARAMETER__PARAMETER_TYPE_##name
 
 typedef Google__Datastore__V1__GqlQueryParameter parameter;
@@ -85,7 +84,7 @@ static struct base_status take_by_json(struct qry__gql *g, const char *field, co
     const char *text = base_bytes_cstr(g->arena, g->token.text);
     struct base_status status = BASE_STATUS_OK;
     if (strspn(text, allowed) != g->token.text.len)
-        status = base_status_make(BASE_INVALID_ARGUMENT, "unexpected character");
+        status = BAD("unexpected character");
     if (!base_failed(status))
         status = ch_proto_from_json(
             &google__datastore__v1__value__descriptor,
@@ -141,9 +140,8 @@ static struct base_status take_element(struct qry__gql *g, qry_path_element *ele
 
 static struct base_status take_key(struct qry__gql *g, qry_value *value)
 {
-    qry_key *key = CH_MESSAGE(g->arena, qry_key, google__datastore__v1__key);
-    qry_partition *partition =
-        CH_MESSAGE(g->arena, qry_partition, google__datastore__v1__partition_id);
+    qry_key *key = DS_NEW(g->arena, Key, key);
+    qry_partition *partition = DS_NEW(g->arena, PartitionId, partition_id);
     bool more = true;
     if (g->partition)
         *partition = *g->partition;
@@ -151,13 +149,10 @@ static struct base_status take_key(struct qry__gql *g, qry_value *value)
     BASE_TRY(take_part(g, "PROJECT", &partition->project_id));
     BASE_TRY(take_part(g, "NAMESPACE", &partition->namespace_id));
     key->partition_id = partition;
-    key->path = BASE_NEW_ARRAY(g->arena, qry_path_element *, QRY_PATH_ELEMENTS_MAX);
     while (more) {
         if (key->n_path == QRY_PATH_ELEMENTS_MAX)
             return qry__gql_expected(g, "the end of the key");
-        key->path[key->n_path] =
-            CH_MESSAGE(g->arena, qry_path_element, google__datastore__v1__key__path_element);
-        BASE_TRY(take_element(g, key->path[key->n_path++]));
+        BASE_TRY(take_element(g, qry_element_add(g->arena, key)));
         BASE_TRY(qry__gql_accept(g, ",", &more));
     }
     value->value_type_case = VALUE(KEY_VALUE);
@@ -167,18 +162,11 @@ static struct base_status take_key(struct qry__gql *g, qry_value *value)
 
 static struct base_status take_array(struct qry__gql *g, qry_value *value)
 {
-    Google__Datastore__V1__ArrayValue *array =
-        CH_MESSAGE(g->arena, Google__Datastore__V1__ArrayValue, google__datastore__v1__array_value);
-    size_t cap = 0;
+    qry_array *array = DS_NEW(g->arena, ArrayValue, array_value);
     bool more = true;
     BASE_TRY(qry__gql_expect(g, "("));
     while (more) {
-        if (array->n_values == cap) {
-            qry_value **values = BASE_NEW_ARRAY(g->arena, qry_value *, cap = cap ? 2 * cap : 8);
-            if (array->n_values)
-                memcpy(values, array->values, array->n_values * sizeof(*values));
-            array->values = values;
-        }
+        array->values = qry_grow(g->arena, array->values, array->n_values, sizeof(qry_value *));
         BASE_TRY(qry__gql_value(g, &array->values[array->n_values]));
         array->n_values++;
         BASE_TRY(qry__gql_accept(g, ",", &more));
@@ -251,7 +239,7 @@ static struct base_status take_value(struct qry__gql *g, qry_value **out)
     if (!qry__gql_at_value(g))
         return qry__gql_expected(g, "a value");
     BASE_TRY(check_literal(g));
-    qry_value *value = *out = CH_MESSAGE(g->arena, qry_value, google__datastore__v1__value);
+    qry_value *value = *out = DS_NEW(g->arena, Value, value);
     switch (g->token.type) {
     case QRY_TOKEN_STRING:
         value->value_type_case = VALUE(STRING_VALUE);

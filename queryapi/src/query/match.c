@@ -8,7 +8,7 @@ struct matching {
     const struct qry_query *q;
     struct qry_values all;
     struct base_bytes path;
-    const struct base_bytes *at; /* the position's values */
+    struct base_bytes *at; /* the position's values */
 };
 
 static bool holds(const struct matching *m, const struct qry_conjunction *c)
@@ -64,10 +64,9 @@ static bool is_earlier(const struct matching *m, const struct qry_conjunction *c
 bool qry_match_is_first(const struct qry_query *query, const qry_entity *entity,
                         struct base_bytes rank, struct base_arena *arena)
 {
-    struct base_bytes *at = BASE_NEW_ARRAY(arena, struct base_bytes, query->order_count + 1);
-    struct matching m = { .q = query, .at = at };
+    struct matching m = { .q = query };
     qry_values_of(entity, arena, &m.all);
-    BASE_ASSERT(qry_rank_take(query, rank, arena, at, &m.path));
+    BASE_ASSERT(qry_rank_take(query, rank, arena, &m.at, &m.path));
     for (size_t i = 0; i < query->conjunction_count; i++)
         if (is_earlier(&m, &query->conjunctions[i]))
             return false;

@@ -24,8 +24,7 @@ static void add_scan(struct planning *p, struct base_buf *prefix, const struct q
 {
     BASE_ASSERT(p->plan->scan_count < QRY_SCANS_MAX);
     p->plan->scans[p->plan->scan_count++] =
-        (struct qry_scan){ base_bytes_dup(p->arena, base_buf_bytes(prefix)), index, property };
-    base_buf_free(prefix);
+        (struct qry_scan){ qry_keep(p->arena, prefix), index, property };
 }
 
 static void scan_entities(struct planning *p)
@@ -117,10 +116,7 @@ static void scan_composite(struct planning *p, const struct qry_index *index,
     }
     for (size_t i = 0; i < index->property_count - p->order_count; i++) {
         struct base_bytes value = p->c->equals[equal_of[i]].value;
-        if (index->properties[i].descending)
-            qry_put_flipped(&prefix, value);
-        else
-            base_buf_put_bytes(&prefix, value);
+        qry_rank_put(&prefix, value, index->properties[i].descending);
         p->covered[equal_of[i]] = true;
     }
     add_scan(p, &prefix, copy_index(index, p->arena), BASE_BYTES_EMPTY);
@@ -254,15 +250,6 @@ static void reduce_upper(struct qry_plan *plan, struct base_bytes upper)
     plan->unbounded = false;
 }
 
-static struct base_bytes end_of(struct base_arena *arena, struct base_bytes prefix)
-{
-    struct base_buf out = { 0 };
-    BASE_ASSERT(base_prefix_end(prefix, &out)); /* no encoded value or path is all FF */
-    struct base_bytes end = base_bytes_dup(arena, base_buf_bytes(&out));
-    base_buf_free(&out);
-    return end;
-}
-
 /* Bounds on paths are used with built-in rows only, and these store paths ascending. */
 static void bound_paths(struct planning *p)
 {
@@ -270,7 +257,7 @@ static void bound_paths(struct planning *p)
     if (p->c->ancestor.len > 0) {
         p->plan->within_ancestor = true;
         raise_lower(p->plan, p->c->ancestor);
-        reduce_upper(p->plan, end_of(p->arena, p->c->ancestor));
+        reduce_upper(p->plan, qry_prefix_end(p->arena, p->c->ancestor));
     }
     if (range && range->lower.set)
         raise_lower(p->plan, range->lower.inclusive ? range->lower.value
@@ -284,27 +271,22 @@ static void bound_paths(struct planning *p)
 static void bound_values(struct planning *p, const struct qry_component *first)
 {
     const struct qry_bound *lower = &first->range->lower, *upper = &first->range->upper;
-    struct base_buf flipped = { 0 };
+    struct base_buf stored = { 0 };
     if (first->stored_descending) {
         lower = &first->range->upper;
         upper = &first->range->lower;
     }
     for (int end = 0; end < 2; end++) {
         const struct qry_bound *bound = end ? upper : lower;
-        struct base_bytes value = bound->value;
         if (!bound->set)
             continue;
-        if (first->stored_descending) {
-            base_buf_clear(&flipped);
-            qry_put_flipped(&flipped, value);
-            value = base_bytes_dup(p->arena, base_buf_bytes(&flipped));
-        }
+        qry_rank_put(&stored, bound->value, first->stored_descending);
+        struct base_bytes value = qry_keep(p->arena, &stored);
         if (!end)
-            raise_lower(p->plan, bound->inclusive ? value : end_of(p->arena, value));
+            raise_lower(p->plan, bound->inclusive ? value : qry_prefix_end(p->arena, value));
         else
-            reduce_upper(p->plan, bound->inclusive ? end_of(p->arena, value) : value);
+            reduce_upper(p->plan, bound->inclusive ? qry_prefix_end(p->arena, value) : value);
     }
-    base_buf_free(&flipped);
 }
 
 static void bound(struct planning *p)
@@ -346,27 +328,23 @@ static void sort_components(struct planning *p)
     p->plan->key_range = qry_range_of(p->c, BASE_BYTES_LIT("__key__"));
 }
 
-struct base_status qry_plan_make(const struct qry_query *query,
-                                 const struct qry_conjunction *conjunction,
-                                 const struct qry_index *indexes, size_t index_count,
-                                 uint64_t timestamp, struct base_arena *arena,
-                                 struct qry_plan *plan, struct qry_index *missing)
+/* ---- all conjunctions ---- */
+
+/* `all` has what is the same for each of them. */
+static struct base_status plan_all(const struct planning *all, struct qry_plan *plans,
+                                   struct qry_index *missing)
 {
-    struct planning p = { .q = query,
-                          .c = conjunction,
-                          .indexes = indexes,
-                          .index_count = index_count,
-                          .timestamp = timestamp,
-                          .arena = arena,
-                          .plan = plan };
-    *plan = (struct qry_plan){ .query = query, .conjunction = conjunction, .unbounded = true };
-    sort_components(&p);
-    BASE_TRY(choose_scans(&p, missing));
-    bound(&p);
+    for (size_t i = 0; i < all->q->conjunction_count; i++) {
+        struct planning p = *all;
+        p.c = &all->q->conjunctions[i];
+        p.plan = &plans[i];
+        plans[i] = (struct qry_plan){ .query = p.q, .conjunction = p.c, .unbounded = true };
+        sort_components(&p);
+        BASE_TRY(choose_scans(&p, missing));
+        bound(&p);
+    }
     return BASE_STATUS_OK;
 }
-
-/* ---- all conjunctions ---- */
 
 struct sequence { /* of free orders */
     struct qry_order *orders;
@@ -418,16 +396,6 @@ static bool is_tried(const struct sequence *sequence, size_t order_count, uint64
     return false;
 }
 
-static struct base_status plan_all(struct qry_query *q, const struct qry_index *indexes,
-                                   size_t index_count, uint64_t timestamp, struct base_arena *arena,
-                                   struct qry_plan *plans, struct qry_index *missing)
-{
-    for (size_t i = 0; i < q->conjunction_count; i++)
-        BASE_TRY(qry_plan_make(q, &q->conjunctions[i], indexes, index_count, timestamp, arena,
-                               &plans[i], missing));
-    return BASE_STATUS_OK;
-}
-
 /* Whether the orders are those that the query's start cursor was made with. */
 static bool suits_cursor(struct qry_query *q)
 {
@@ -439,10 +407,14 @@ struct base_status qry_plans_make(struct qry_query *q, const struct qry_index *i
                                   size_t index_count, uint64_t timestamp, struct base_arena *arena,
                                   struct qry_plan **plans, struct qry_index *missing)
 {
+    const struct planning all = { .q = q,
+                                  .indexes = indexes,
+                                  .index_count = index_count,
+                                  .timestamp = timestamp,
+                                  .arena = arena };
     struct sequence own = { q->orders, q->key_descending };
     *plans = BASE_NEW_ARRAY(arena, struct qry_plan, q->conjunction_count);
-    struct base_status status =
-        plan_all(q, indexes, index_count, timestamp, arena, *plans, missing);
+    struct base_status status = plan_all(&all, *plans, missing);
     bool free = q->free_from < q->order_count;
     if (!free || (!base_failed(status) && suits_cursor(q)))
         return status;
@@ -457,8 +429,7 @@ struct base_status qry_plans_make(struct qry_query *q, const struct qry_index *i
             continue;
         q->orders = sequence.orders;
         q->key_descending = sequence.key_descending;
-        struct base_status other =
-            plan_all(q, indexes, index_count, timestamp, arena, *plans, &unused);
+        struct base_status other = plan_all(&all, *plans, &unused);
         bool good = !base_failed(other) && suits_cursor(q);
         base_status_free(&other);
         if (good) {
@@ -469,7 +440,5 @@ struct base_status qry_plans_make(struct qry_query *q, const struct qry_index *i
         q->key_descending = own.key_descending;
     }
     qry_query_shape(q);
-    return base_failed(status)
-               ? status
-               : plan_all(q, indexes, index_count, timestamp, arena, *plans, missing);
+    return base_failed(status) ? status : plan_all(&all, *plans, missing);
 }

@@ -48,16 +48,10 @@ struct qry_plan {
     bool within_ancestor;           /* so are all paths between the two */
 };
 
-/* The plan of one conjunction. Uses the composite indexes that are ready in a snapshot at
- * `timestamp` (0: now). FAILED_PRECONDITION names the missing index, which is then in *missing. */
-struct base_status qry_plan_make(const struct qry_query *query,
-                                 const struct qry_conjunction *conjunction,
-                                 const struct qry_index *indexes, size_t index_count,
-                                 uint64_t timestamp, struct base_arena *arena,
-                                 struct qry_plan *plan, struct qry_index *missing) BASE_MUST_CHECK;
-
-/* The plans of all conjunctions. The query's free orders are put into the sequence of an index that
- * is there; with a start cursor, into the cursor's. */
+/* Makes a plan for each conjunction. Uses the composite indexes that are ready in a snapshot at
+ * `timestamp` (0: now). The query's free orders are put into the sequence of an index that is
+ * there; with a start cursor, into the cursor's. FAILED_PRECONDITION names the missing index, which
+ * is then in *missing. */
 struct base_status qry_plans_make(struct qry_query *query, const struct qry_index *indexes,
                                   size_t index_count, uint64_t timestamp, struct base_arena *arena,
                                   struct qry_plan **plans,

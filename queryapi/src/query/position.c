@@ -76,13 +76,13 @@ void qry_edge_of(const struct qry_plan *plan, const struct qry_cursor *place, st
 {
     const struct qry_query *q = plan->query;
     struct base_arena arena = { 0 };
-    struct base_bytes path, *values = BASE_NEW_ARRAY(&arena, struct base_bytes, q->order_count + 1);
+    struct base_bytes path, *values = NULL;
     base_buf_clear(&edge->suffix);
     edge->kind = QRY_EDGE_BEGIN;
     if (place->side == QRY_AFTER_GROUP && q->distinct_count == 0) {
         edge->kind = QRY_EDGE_END;
     } else if (place->side != QRY_AT_BEGIN) {
-        BASE_ASSERT(qry_rank_take(q, place->rank, &arena, values, &path));
+        BASE_ASSERT(qry_rank_take(q, place->rank, &arena, &values, &path));
         edge->kind = QRY_EDGE_AT;
     }
     for (size_t i = 0; i < q->order_count && edge->kind == QRY_EDGE_AT; i++) {

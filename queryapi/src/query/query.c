@@ -5,8 +5,6 @@
 
 #include "base/codec.h"
 
-#define BAD(...) base_status_make(BASE_INVALID_ARGUMENT, __VA_ARGS__)
-
 struct making {
     struct base_arena *arena;
     const qry_query_proto *in;

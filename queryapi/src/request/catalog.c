@@ -26,7 +26,7 @@ uint64_t qry_version_of(const struct txn_value *value)
     return value->found ? value->timestamp : 0;
 }
 
-struct txn_key qry_index_key(uint64_t id, struct base_arena *arena)
+static struct txn_key index_key(uint64_t id, struct base_arena *arena)
 {
     uint8_t *key = base_arena_alloc(arena, 10);
     memcpy(key, index_rows, 2);
@@ -45,7 +45,6 @@ void qry_definitions_drop(struct qry_definitions *definitions)
 static void forget(struct qry_catalog *catalog, struct qry_catalog_entry *entry)
 {
     HASH_DEL(catalog->all, entry);
-    catalog->count--;
     qry_definitions_drop(entry->definitions);
     free(entry->database);
     free(entry);
@@ -110,22 +109,17 @@ static CH_WAITS struct base_status load(struct qry_request *request,
 {
     struct txn_scan scan = { .start = base_bytes_str(version_row),
                              .end = base_bytes_str(rows_end) };
-    bool more = true;
+    struct txn_page page = { .more = true };
     definitions->indexes =
         BASE_NEW_ARRAY(&definitions->arena, struct qry_index, QRY_INDEXES_MAX + 1);
     definitions->settings =
         CH_MESSAGE(&definitions->arena, qry_settings, strata__queryapi__v1__settings);
-    while (more) {
-        struct txn_page page = { 0 };
-        struct base_status status =
-            txn_scan(request->server->txn, request->database, definitions->read_at, &scan,
-                     request->deadline, request->arena, &page);
-        for (size_t i = 0; !base_failed(status) && i < page.count; i++)
-            status = take_row(definitions, &page.rows[i]);
-        if (base_failed(status))
-            return status;
+    while (page.more) {
+        BASE_TRY(txn_scan(request->server->txn, request->database, definitions->read_at, &scan,
+                          request->deadline, request->arena, &page));
+        for (size_t i = 0; i < page.count; i++)
+            BASE_TRY(take_row(definitions, &page.rows[i]));
         definitions->read_at = page.read_at;
-        more = page.more;
         txn_scan_advance(&scan, &page);
     }
     return BASE_STATUS_OK;
@@ -146,14 +140,13 @@ static struct qry_definitions *keep(struct qry_catalog *catalog, const char *dat
         entry->definitions = loaded;
         return loaded;
     }
-    if (catalog->count >= QRY_CATALOG_MAX)
+    if (HASH_COUNT(catalog->all) >= QRY_CATALOG_MAX)
         forget(catalog, catalog->all); /* the oldest */
     entry = calloc(1, sizeof(*entry));
     BASE_ASSERT(entry);
     entry->database = strdup(database);
     entry->definitions = loaded;
     HASH_ADD_KEYPTR(hh, catalog->all, entry->database, strlen(entry->database), entry);
-    catalog->count++;
     return loaded;
 }
 
@@ -193,25 +186,13 @@ static CH_WAITS struct base_status store(struct qry_request *request,
                                          struct txn_write *writes, size_t count)
 {
     struct txn_key version = qry_version_key();
-    uint64_t at;
     writes[count] = (struct txn_write){ .key = version, .value = BASE_BYTES_LIT("1") };
     struct txn_commit commit = { .read_timestamp = definitions->read_at,
                                  .read_keys = &version,
                                  .read_key_count = 1,
                                  .writes = writes,
-                                 .write_count = count + 1,
-                                 .idempotency_id =
-                                     qry_commit_id(request->server->env, request->arena) };
-    return txn_commit(request->server->txn, request->database, &commit, request->deadline, &at);
-}
-
-static struct base_bytes encode(struct base_arena *arena, const ProtobufCMessage *message)
-{
-    struct base_buf bytes = { 0 };
-    ch_proto_encode(message, &bytes);
-    struct base_bytes out = base_bytes_dup(arena, base_buf_bytes(&bytes));
-    base_buf_free(&bytes);
-    return out;
+                                 .write_count = count + 1 };
+    return qry_write(request->server, request->database, commit, request->deadline);
 }
 
 struct base_status qry_definitions_store(struct qry_request *request,
@@ -222,8 +203,8 @@ struct base_status qry_definitions_store(struct qry_request *request,
     struct txn_write *writes = BASE_NEW_ARRAY(arena, struct txn_write, count + 1);
     for (size_t i = 0; i < count; i++)
         writes[i] = (struct txn_write){
-            .key = qry_index_key(indexes[i].id, arena),
-            .value = encode(arena, &qry_index_to_proto(&indexes[i], arena)->base),
+            .key = index_key(indexes[i].id, arena),
+            .value = qry_encode(arena, &qry_index_to_proto(&indexes[i], arena)->base),
             .is_delete = indexes[i].state == QRY_INDEX_GONE,
         };
     return store(request, definitions, writes, count);
@@ -234,6 +215,6 @@ struct base_status qry_settings_store(struct qry_request *request,
                                       const qry_settings *settings)
 {
     struct txn_write writes[2] = { { .key = { .key = base_bytes_str(settings_row) },
-                                     .value = encode(request->arena, &settings->base) } };
+                                     .value = qry_encode(request->arena, &settings->base) } };
     return store(request, definitions, writes, 1);
 }

@@ -14,7 +14,6 @@
 #include "txlayer/txlayer.h"
 
 struct qry_request;
-struct qry_hold;
 
 typedef Strata__Queryapi__V1__Settings qry_settings;
 
@@ -32,7 +31,6 @@ enum { QRY_CATALOG_MAX = 4096 }; /* databases cached */
 struct qry_catalog_entry;
 struct qry_catalog {
     struct qry_catalog_entry *all;
-    size_t count;
 };
 void qry_catalog_free(struct qry_catalog *catalog);
 /* Names up to `max` cached databases with an index that is being built or has failed. */
@@ -62,7 +60,5 @@ struct base_status qry_settings_store(struct qry_request *request,
 /* The version row's key, and the version its value means. */
 struct txn_key qry_version_key(void);
 uint64_t qry_version_of(const struct txn_value *value);
-/* An index row's key, in `arena`. */
-struct txn_key qry_index_key(uint64_t id, struct base_arena *arena);
 
 #endif

@@ -18,7 +18,6 @@ static CH_WAITS struct base_status record(struct qry_request *request)
     struct txn_scan scan = { .start = all.start, .end = all.end, .keys_only = true };
     struct txn_page page = { .more = true };
     int64_t count = 0;
-    uint64_t at;
     while (page.more) {
         BASE_TRY(txn_scan(server->txn, home, page.read_at, &scan, request->deadline, request->arena,
                           &page));
@@ -38,9 +37,8 @@ static CH_WAITS struct base_status record(struct qry_request *request)
                                  .read_ranges = &all,
                                  .read_range_count = 1,
                                  .writes = &write,
-                                 .write_count = 1,
-                                 .idempotency_id = qry_commit_id(server->env, request->arena) };
-    return txn_commit(server->txn, home, &commit, request->deadline, &at);
+                                 .write_count = 1 };
+    return qry_write(server, home, commit, request->deadline);
 }
 
 struct base_status qry_database_admit(struct qry_request *request)

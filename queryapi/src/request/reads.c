@@ -11,28 +11,27 @@ static struct base_status check_read_time(struct qry_request *request, const qry
 {
     int64_t at = qry_time_us(time);
     if (time->nanos < 0 || time->nanos > 999999999 || at <= 0)
-        return base_status_make(BASE_INVALID_ARGUMENT, "read_time is out of range");
+        return BAD("read_time is out of range");
     if (time->nanos % 1000 != 0)
-        return base_status_make(BASE_INVALID_ARGUMENT, "read_time must be in whole microseconds");
+        return BAD("read_time must be in whole microseconds");
     if (at > ch_wall_us(request->server->env))
-        return base_status_make(BASE_INVALID_ARGUMENT, "read_time cannot be in the future");
+        return BAD("read_time cannot be in the future");
     *timestamp = (uint64_t)at;
     return BASE_STATUS_OK;
 }
 
-struct base_status qry_begin(struct qry_request *request, const qry_transaction_options *options,
-                             struct base_bytes *token)
+/* Begins a transaction with options (NULL: read-write). The token is in the request's arena. */
+static CH_WAITS struct base_status begin(struct qry_request *request,
+                                         const qry_transaction_options *options,
+                                         struct base_bytes *token)
 {
     struct qry_server *server = request->server;
-    struct base_status status = BASE_STATUS_OK;
     bool read_only = options && options->mode_case == MODE(READ_ONLY);
     uint64_t timestamp = 0;
     if (read_only && options->read_only->read_time)
-        status = check_read_time(request, options->read_only->read_time, &timestamp);
+        BASE_TRY(check_read_time(request, options->read_only->read_time, &timestamp));
     else if (read_only)
-        status = txn_read_timestamp(server->txn, request->database, request->deadline, &timestamp);
-    if (base_failed(status))
-        return status;
+        BASE_TRY(txn_read_timestamp(server->txn, request->database, request->deadline, &timestamp));
     struct base_bytes previous = options && options->mode_case == MODE(READ_WRITE)
                                      ? ch_bytes_of(options->read_write->previous_transaction)
                                      : BASE_BYTES_EMPTY;
@@ -58,19 +57,18 @@ static CH_WAITS struct base_status open_transaction(struct qry_request *request,
 struct base_status qry_read_open(struct qry_request *request, const qry_read_options *options,
                                  struct qry_read *read)
 {
-    struct base_status status;
     *read = (struct qry_read){ 0 };
     switch (options ? options->consistency_type_case : OPTION(_NOT_SET)) {
     case OPTION(READ_CONSISTENCY): /* eventual reads are strong ones too */
         if (options->read_consistency ==
             GOOGLE__DATASTORE__V1__READ_OPTIONS__READ_CONSISTENCY__READ_CONSISTENCY_UNSPECIFIED)
-            return base_status_make(BASE_INVALID_ARGUMENT, "ReadConsistency must be specified.");
+            return BAD("ReadConsistency must be specified.");
         return BASE_STATUS_OK;
     case OPTION(TRANSACTION):
         return open_transaction(request, ch_bytes_of(options->transaction), read);
     case OPTION(NEW_TRANSACTION):
-        status = qry_begin(request, options->new_transaction, &read->begun);
-        return base_failed(status) ? status : open_transaction(request, read->begun, read);
+        BASE_TRY(begin(request, options->new_transaction, &read->begun));
+        return open_transaction(request, read->begun, read);
     case OPTION(READ_TIME):
         read->at_given_time = true;
         return check_read_time(request, options->read_time, &read->timestamp);
@@ -90,7 +88,7 @@ void qry_read_close(struct qry_request *request, struct qry_read *read)
     read->in_transaction = false;
 }
 
-/* *at: the timestamp to read at; *first: this read fixes the transaction's. */
+/* *first: this read fixes the transaction's. */
 static CH_WAITS struct base_status begin_read(struct qry_request *request, struct qry_read *read,
                                               bool *first)
 {
@@ -117,12 +115,9 @@ struct base_status qry_read_some(struct qry_request *request, struct qry_read *r
     struct base_status status = BASE_STATUS_OK;
     uint64_t read_at = 0;
     bool first;
-    for (size_t i = 0; read->in_transaction && i < count && !base_failed(status); i++)
-        status = qry_transaction_read_key(&read->hold, &keys[i]);
-    if (!base_failed(status))
-        status = begin_read(request, read, &first);
-    if (base_failed(status))
-        return status;
+    for (size_t i = 0; read->in_transaction && i < count; i++)
+        BASE_TRY(qry_transaction_read_key(&read->hold, &keys[i]));
+    BASE_TRY(begin_read(request, read, &first));
     if (read->locks)
         status = qry_lock_keys(request, &read->hold, keys, count, &read->timestamp);
     read->aborted = read->aborted || status.code == BASE_ABORTED;
@@ -184,15 +179,12 @@ struct base_status qry_begin_transaction(struct qry_request *request, void *mess
 {
     Google__Datastore__V1__BeginTransactionRequest *in = message;
     Google__Datastore__V1__BeginTransactionResponse *out =
-        CH_MESSAGE(request->arena, Google__Datastore__V1__BeginTransactionResponse,
-                   google__datastore__v1__begin_transaction_response);
+        DS_NEW(request->arena, BeginTransactionResponse, begin_transaction_response);
     struct base_bytes token;
-    struct base_status status = qry_begin(request, in->transaction_options, &token);
-    if (base_failed(status))
-        return status;
+    BASE_TRY(begin(request, in->transaction_options, &token));
     out->transaction = ch_data_of(token);
     *reply = out;
-    return status;
+    return BASE_STATUS_OK;
 }
 
 /* A transaction that is over already stays as it is. */
@@ -200,8 +192,7 @@ struct base_status qry_rollback(struct qry_request *request, void *message, void
 {
     Google__Datastore__V1__RollbackRequest *in = message;
     struct qry_hold hold;
-    *reply = CH_MESSAGE(request->arena, Google__Datastore__V1__RollbackResponse,
-                        google__datastore__v1__rollback_response);
+    *reply = DS_NEW(request->arena, RollbackResponse, rollback_response);
     struct base_status status = qry_transaction_hold(
         &request->server->transactions, request->database, ch_bytes_of(in->transaction), &hold);
     if (base_failed(status)) {

@@ -35,8 +35,4 @@ struct base_status qry_read_scan(struct qry_request *request, struct qry_read *r
 struct base_status qry_read_version(struct qry_request *request, struct qry_read *read,
                                     uint64_t *version) CH_WAITS BASE_MUST_CHECK;
 
-/* Begins a transaction with options (NULL: read-write). The token is in the request's arena. */
-struct base_status qry_begin(struct qry_request *request, const qry_transaction_options *options,
-                             struct base_bytes *token) CH_WAITS BASE_MUST_CHECK;
-
 #endif

@@ -6,26 +6,19 @@ struct base_status qry_request_open(struct qry_request *request, ProtobufCBinary
                                     ProtobufCBinaryData database)
 {
     request->scope = (struct qry_scope){ ch_bytes_of(project), ch_bytes_of(database) };
-    struct base_status status = qry_check_scope(&request->scope);
-    if (base_failed(status))
-        return status;
+    BASE_TRY(qry_check_scope(&request->scope));
     request->database =
         base_arena_printf(request->arena, "%.*s/%.*s", BASE_FMT(request->scope.project),
                           BASE_FMT(request->scope.database));
-    return status;
+    return BASE_STATUS_OK;
 }
 
-struct base_status qry_next_name_space(struct qry_request *request, uint64_t read_at, uint8_t rows,
-                                       struct base_buf *from, struct base_buf *name_space,
-                                       bool *found)
+struct base_status qry_first_row(struct qry_request *request, uint64_t read_at, uint8_t rows,
+                                 struct base_bytes start, struct base_bytes *key)
 {
     uint8_t bounds[2] = { rows, (uint8_t)(rows + 1) };
-    struct base_buf prefix = { 0 };
     struct txn_page page = { .more = true };
-    *found = false;
-    if (from->len == 0)
-        base_buf_put(from, bounds, 1);
-    struct txn_scan scan = { .start = base_buf_bytes(from),
+    struct txn_scan scan = { .start = start.len ? start : base_bytes(bounds, 1),
                              .end = base_bytes(bounds + 1, 1),
                              .keys_only = true,
                              .limit = 1 };
@@ -34,17 +27,25 @@ struct base_status qry_next_name_space(struct qry_request *request, uint64_t rea
                           request->deadline, request->arena, &page));
         txn_scan_advance(&scan, &page);
     }
-    if (page.count == 0)
+    *key = page.count > 0 ? page.rows[0].key : BASE_BYTES_EMPTY;
+    return BASE_STATUS_OK;
+}
+
+struct base_status qry_next_name_space(struct qry_request *request, uint64_t read_at, uint8_t rows,
+                                       struct base_buf *from, struct base_buf *name_space,
+                                       bool *found)
+{
+    struct base_bytes row;
+    BASE_TRY(qry_first_row(request, read_at, rows, base_buf_bytes(from), &row));
+    *found = row.len > 0;
+    if (!*found)
         return BASE_STATUS_OK;
-    struct base_bytes key = base_bytes(page.rows[0].key.data + 1, page.rows[0].key.len - 1);
+    struct base_bytes key = base_bytes(row.data + 1, row.len - 1);
     base_buf_clear(name_space);
     if (!base_take_ordered(&key, name_space))
         return base_status_make(BASE_DATA_LOSS, "a row has no namespace");
-    *found = true;
     base_buf_clear(from);
-    qry_put_space(&prefix, rows, base_buf_bytes(name_space));
-    BASE_ASSERT(base_prefix_end(base_buf_bytes(&prefix), from));
-    base_buf_free(&prefix);
+    BASE_ASSERT(base_prefix_end(base_bytes(row.data, row.len - key.len), from));
     return BASE_STATUS_OK;
 }
 
@@ -55,8 +56,7 @@ struct txn_key qry_row_of(struct base_arena *arena, const qry_key *key)
     struct txn_key row = { .key = base_bytes_dup(arena, base_buf_bytes(&out)) };
     base_buf_clear(&out);
     qry_put_group(&out, key);
-    row.group = base_bytes_dup(arena, base_buf_bytes(&out));
-    base_buf_free(&out);
+    row.group = qry_keep(arena, &out);
     return row;
 }
 
@@ -69,8 +69,7 @@ struct txn_key qry_row_of_path(struct base_arena *arena, struct base_bytes name_
     struct txn_key row = { .key = base_bytes_dup(arena, base_buf_bytes(&out)) };
     base_buf_clear(&out);
     qry_put_group_of_path(&out, name_space, path);
-    row.group = base_bytes_dup(arena, base_buf_bytes(&out));
-    base_buf_free(&out);
+    row.group = qry_keep(arena, &out);
     return row;
 }
 
@@ -99,4 +98,14 @@ struct base_bytes qry_commit_id(struct ch_env *env, struct base_arena *arena)
     base_put_le64(id, ch_random(env));
     base_put_le64(id + 8, ch_random(env));
     return base_bytes(id, 16);
+}
+
+struct base_status qry_write(struct qry_server *server, const char *database,
+                             struct txn_commit commit, ch_time deadline)
+{
+    uint64_t id[2], at;
+    id[0] = ch_random(server->env);
+    id[1] = ch_random(server->env);
+    commit.idempotency_id = base_bytes(id, sizeof(id));
+    return txn_commit(server->txn, database, &commit, deadline, &at);
 }

@@ -81,58 +81,35 @@ typedef Google__Datastore__V1__RunQueryResponse qry_run_query_reply;
 typedef Google__Datastore__V1__RunAggregationQueryRequest qry_aggregate_request;
 typedef Google__Datastore__V1__RunAggregationQueryResponse qry_aggregate_reply;
 
-struct base_status qry_lookup(struct qry_request *request, void *message, void **reply) CH_WAITS;
-struct base_status qry_run_query(struct qry_request *request, void *message, void **reply) CH_WAITS;
-struct base_status qry_run_aggregation_query(struct qry_request *request, void *message,
-                                             void **reply) CH_WAITS;
-struct base_status qry_begin_transaction(struct qry_request *request, void *message,
-                                         void **reply) CH_WAITS;
-struct base_status qry_commit(struct qry_request *request, void *message, void **reply) CH_WAITS;
-struct base_status qry_rollback(struct qry_request *request, void *message, void **reply) CH_WAITS;
-struct base_status qry_allocate_ids(struct qry_request *request, void *message,
-                                    void **reply) CH_WAITS;
-struct base_status qry_reserve_ids(struct qry_request *request, void *message,
-                                   void **reply) CH_WAITS;
-struct base_status qry_indexes_load(struct qry_request *request, void *message,
-                                    void **reply) CH_WAITS;
-struct base_status qry_indexes_list(struct qry_request *request, void *message,
-                                    void **reply) CH_WAITS;
-struct base_status qry_indexes_delete(struct qry_request *request, void *message,
-                                      void **reply) CH_WAITS;
+qry_method_fn qry_lookup CH_WAITS;
+qry_method_fn qry_run_query CH_WAITS;
+qry_method_fn qry_run_aggregation_query CH_WAITS;
+qry_method_fn qry_begin_transaction CH_WAITS;
+qry_method_fn qry_commit CH_WAITS;
+qry_method_fn qry_rollback CH_WAITS;
+qry_method_fn qry_allocate_ids CH_WAITS;
+qry_method_fn qry_reserve_ids CH_WAITS;
+qry_method_fn qry_indexes_load CH_WAITS;
+qry_method_fn qry_indexes_list CH_WAITS;
+qry_method_fn qry_indexes_delete CH_WAITS;
 
-struct base_status qry_admin_create_index(struct qry_request *request, void *message,
-                                          void **reply) CH_WAITS;
-struct base_status qry_admin_delete_index(struct qry_request *request, void *message,
-                                          void **reply) CH_WAITS;
-struct base_status qry_admin_get_index(struct qry_request *request, void *message,
-                                       void **reply) CH_WAITS;
-struct base_status qry_admin_list_indexes(struct qry_request *request, void *message,
-                                          void **reply) CH_WAITS;
-struct base_status qry_database_get(struct qry_request *request, void *message,
-                                    void **reply) CH_WAITS;
-struct base_status qry_databases_list(struct qry_request *request, void *message,
-                                      void **reply) CH_WAITS;
-struct base_status qry_database_update(struct qry_request *request, void *message,
-                                       void **reply) CH_WAITS;
-struct base_status qry_field_get(struct qry_request *request, void *message, void **reply) CH_WAITS;
-struct base_status qry_field_update(struct qry_request *request, void *message,
-                                    void **reply) CH_WAITS;
-struct base_status qry_fields_list(struct qry_request *request, void *message,
-                                   void **reply) CH_WAITS;
-struct base_status qry_operation_get(struct qry_request *request, void *message,
-                                     void **reply) CH_WAITS;
-struct base_status qry_operation_wait(struct qry_request *request, void *message,
-                                      void **reply) CH_WAITS;
-struct base_status qry_operation_list(struct qry_request *request, void *message,
-                                      void **reply) CH_WAITS;
-struct base_status qry_operation_cancel(struct qry_request *request, void *message,
-                                        void **reply) CH_WAITS;
-struct base_status qry_operation_delete(struct qry_request *request, void *message,
-                                        void **reply) CH_WAITS;
-struct base_status qry_admin_export_entities(struct qry_request *request, void *message,
-                                             void **reply) CH_WAITS;
-struct base_status qry_admin_import_entities(struct qry_request *request, void *message,
-                                             void **reply) CH_WAITS;
+qry_method_fn qry_admin_create_index CH_WAITS;
+qry_method_fn qry_admin_delete_index CH_WAITS;
+qry_method_fn qry_admin_get_index CH_WAITS;
+qry_method_fn qry_admin_list_indexes CH_WAITS;
+qry_method_fn qry_database_get CH_WAITS;
+qry_method_fn qry_databases_list CH_WAITS;
+qry_method_fn qry_database_update CH_WAITS;
+qry_method_fn qry_field_get CH_WAITS;
+qry_method_fn qry_field_update CH_WAITS;
+qry_method_fn qry_fields_list CH_WAITS;
+qry_method_fn qry_operation_get CH_WAITS;
+qry_method_fn qry_operation_wait CH_WAITS;
+qry_method_fn qry_operation_list CH_WAITS;
+qry_method_fn qry_operation_cancel CH_WAITS;
+qry_method_fn qry_operation_delete CH_WAITS;
+qry_method_fn qry_admin_export_entities CH_WAITS;
+qry_method_fn qry_admin_import_entities CH_WAITS;
 
 /* A method of any service: its place in the gRPC service, its function, its name in REST
  * URLs. */
@@ -170,11 +147,19 @@ struct txn_key qry_row_of(struct base_arena *arena, const qry_key *key);
 /* The same from an encoded path. */
 struct txn_key qry_row_of_path(struct base_arena *arena, struct base_bytes name_space,
                                struct base_bytes path);
+/* Finds the first row from `start` on among those of a space (rows.h), at `read_at` (0: now). *key
+ * is in the request's arena; empty: there is none. */
+struct base_status qry_first_row(struct qry_request *request, uint64_t read_at, uint8_t rows,
+                                 struct base_bytes start,
+                                 struct base_bytes *key) CH_WAITS BASE_MUST_CHECK;
 /* Finds the next namespace that has rows of this kind (rows.h), in the order of names, at `read_at`
  * (0: now). *from is empty at the beginning; it is moved behind the namespace. */
 struct base_status qry_next_name_space(struct qry_request *request, uint64_t read_at, uint8_t rows,
                                        struct base_buf *from, struct base_buf *name_space,
                                        bool *found) CH_WAITS BASE_MUST_CHECK;
+/* Commits rows under a fresh id. */
+struct base_status qry_write(struct qry_server *server, const char *database,
+                             struct txn_commit commit, ch_time deadline) CH_WAITS BASE_MUST_CHECK;
 /* A fresh random id, never 0, of 52 bits. */
 int64_t qry_new_id(struct ch_env *env);
 /* The same from random bits; 0: try others. */

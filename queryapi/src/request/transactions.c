@@ -135,7 +135,7 @@ struct base_status qry_transaction_begin(struct qry_transactions *all, const cha
 {
     bool repeats = previous.len > 0;
     if (repeats && !is_token(previous, database))
-        return base_status_make(BASE_INVALID_ARGUMENT, "Invalid previous transaction.");
+        return BAD("Invalid previous transaction.");
     struct qry_project_use *project =
         &all->projects[base_hash(database, strcspn(database, "/"), 0) % QRY_PROJECT_GROUPS];
     if (project->count >= all->project_max)
@@ -189,15 +189,14 @@ static struct base_status hold_elsewhere(struct qry_transactions *all, const uin
 {
     hold->may_have_committed = !hold->read_only;
     if (base_get_le64(token + 2) == all->instance)
-        return base_status_make(BASE_INVALID_ARGUMENT, QRY_OVER);
+        return BAD(QRY_OVER);
     if (hold->read_only) {
         hold->timestamp = base_get_le64(token + 18);
         return BASE_STATUS_OK;
     }
     int64_t age_us = ch_wall_us(all->env) - (int64_t)base_get_le64(token + 10);
     bool old = age_us > QRY_TRANSACTION_LIFE_S * 1000000LL;
-    return old ? base_status_make(BASE_INVALID_ARGUMENT, QRY_OVER)
-               : base_status_make(BASE_ABORTED, QRY_LOST);
+    return old ? BAD(QRY_OVER) : base_status_make(BASE_ABORTED, QRY_LOST);
 }
 
 struct base_status qry_transaction_hold(struct qry_transactions *all, const char *database,
@@ -205,7 +204,7 @@ struct base_status qry_transaction_hold(struct qry_transactions *all, const char
 {
     *hold = (struct qry_hold){ .all = all };
     if (!is_token(token, database))
-        return base_status_make(BASE_INVALID_ARGUMENT, "Invalid transaction.");
+        return BAD("Invalid transaction.");
     hold->read_only = token.data[1] == READ_ONLY;
     memcpy(hold->id, token.data + 26, sizeof(hold->id));
     hold->since = base_get_le64(token.data + 50);
@@ -216,7 +215,7 @@ struct base_status qry_transaction_hold(struct qry_transactions *all, const char
     ch_time now = ch_now(all->env);
     hold->may_have_committed = state->may_have_committed;
     if (expired(state, now))
-        return base_status_make(BASE_INVALID_ARGUMENT, QRY_OVER);
+        return BAD(QRY_OVER);
     if (state->phase == EVICTED)
         return base_status_make(BASE_ABORTED,
                                 "The transaction was idle while others needed the memory of its "
@@ -256,7 +255,7 @@ void qry_transactions_sweep(struct qry_transactions *all)
 static struct base_status not_over(const struct qry_hold *hold)
 {
     if (hold->state && hold->state->phase != OPEN)
-        return base_status_make(BASE_INVALID_ARGUMENT, QRY_OVER);
+        return BAD(QRY_OVER);
     return BASE_STATUS_OK;
 }
 
@@ -283,18 +282,6 @@ void qry_transaction_fixed(struct qry_hold *hold, uint64_t timestamp)
     hold->state->timestamp = hold->timestamp = timestamp;
     hold->state->fixing = false;
     ch_cond_broadcast(&hold->state->changed);
-}
-
-static void *grow(struct base_arena *arena, void *items, size_t count, size_t *cap, size_t size)
-{
-    if (count < *cap)
-        return items;
-    size_t more = *cap ? *cap * 2 : 8;
-    void *grown = base_arena_alloc(arena, more * size);
-    if (count)
-        memcpy(grown, items, count * size);
-    *cap = more;
-    return grown;
 }
 
 static bool loses_before(const struct qry_transaction *a, const struct qry_transaction *b)
@@ -327,10 +314,8 @@ static struct base_status may_record(struct qry_hold *hold, size_t bytes)
     bytes += QRY_READ_OVERHEAD;
     if (reads->key_count + reads->range_count >= QRY_TRANSACTION_READS_MAX ||
         reads->bytes + bytes > QRY_TRANSACTION_BYTES_MAX)
-        return base_status_make(
-            BASE_INVALID_ARGUMENT,
-            "The transaction has read more than %d rows and ranges or %d bytes of them.",
-            QRY_TRANSACTION_READS_MAX, QRY_TRANSACTION_BYTES_MAX);
+        return BAD("The transaction has read more than %d rows and ranges or %d bytes of them.",
+                   QRY_TRANSACTION_READS_MAX, QRY_TRANSACTION_BYTES_MAX);
     if (!make_room(hold->all, bytes))
         return base_status_retry_in(
             base_status_make(BASE_RESOURCE_EXHAUSTED,
@@ -349,14 +334,11 @@ struct base_status qry_transaction_read_key(struct qry_hold *hold, const struct 
     if (hold->read_only)
         return BASE_STATUS_OK;
     struct qry_reads *reads = &hold->state->reads;
-    struct base_status status = may_record(hold, key->key.len + key->group.len);
-    if (base_failed(status))
-        return status;
-    reads->keys =
-        grow(&reads->arena, reads->keys, reads->key_count, &reads->key_cap, sizeof(*reads->keys));
+    BASE_TRY(may_record(hold, key->key.len + key->group.len));
+    reads->keys = qry_grow(&reads->arena, reads->keys, reads->key_count, sizeof(*reads->keys));
     reads->keys[reads->key_count++] = (struct txn_key){ base_bytes_dup(&reads->arena, key->group),
                                                         base_bytes_dup(&reads->arena, key->key) };
-    return status;
+    return BASE_STATUS_OK;
 }
 
 struct base_status qry_transaction_read_range(struct qry_hold *hold, const struct txn_range *range)
@@ -364,17 +346,14 @@ struct base_status qry_transaction_read_range(struct qry_hold *hold, const struc
     if (hold->read_only || base_bytes_cmp(range->start, range->end) >= 0)
         return BASE_STATUS_OK;
     struct qry_reads *reads = &hold->state->reads;
-    struct base_status status =
-        may_record(hold, range->start.len + range->end.len + range->group.len);
-    if (base_failed(status))
-        return status;
-    reads->ranges = grow(&reads->arena, reads->ranges, reads->range_count, &reads->range_cap,
-                         sizeof(*reads->ranges));
+    BASE_TRY(may_record(hold, range->start.len + range->end.len + range->group.len));
+    reads->ranges =
+        qry_grow(&reads->arena, reads->ranges, reads->range_count, sizeof(*reads->ranges));
     reads->ranges[reads->range_count++] =
         (struct txn_range){ base_bytes_dup(&reads->arena, range->start),
                             base_bytes_dup(&reads->arena, range->end),
                             base_bytes_dup(&reads->arena, range->group) };
-    return status;
+    return BASE_STATUS_OK;
 }
 
 const struct qry_reads *qry_transaction_reads(const struct qry_hold *hold)
@@ -399,7 +378,7 @@ struct base_status qry_transaction_commit_begin(struct qry_hold *hold, uint64_t 
         return BASE_STATUS_OK;
     hold->may_have_committed = state->may_have_committed;
     if (state->phase == OVER)
-        return base_status_make(BASE_INVALID_ARGUMENT, QRY_OVER);
+        return BAD(QRY_OVER);
     state->committing = true;
     state->request_us = state->request_us ? state->request_us : now_us;
     hold->request_us = state->request_us;

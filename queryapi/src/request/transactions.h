@@ -45,9 +45,9 @@ enum {
 struct qry_reads { /* growing arrays in the transaction's arena */
     struct base_arena arena;
     struct txn_key *keys;
-    size_t key_count, key_cap;
+    size_t key_count;
     struct txn_range *ranges;
-    size_t range_count, range_cap;
+    size_t range_count;
     size_t bytes; /* with QRY_READ_OVERHEAD each */
 };
 

@@ -55,15 +55,13 @@ static struct base_status check_modes(const admin_index *in)
 {
     if (in->ancestor != GOOGLE__DATASTORE__ADMIN__V1__INDEX__ANCESTOR_MODE__NONE &&
         in->ancestor != GOOGLE__DATASTORE__ADMIN__V1__INDEX__ANCESTOR_MODE__ALL_ANCESTORS)
-        return base_status_make(BASE_INVALID_ARGUMENT,
-                                "An index needs an ancestor mode: NONE or ALL_ANCESTORS.");
+        return BAD("An index needs an ancestor mode: NONE or ALL_ANCESTORS.");
     for (size_t i = 0; i < in->n_properties; i++)
         if (in->properties[i]->direction != DIRECTION(ASCENDING) &&
             in->properties[i]->direction != DIRECTION(DESCENDING))
-            return base_status_make(BASE_INVALID_ARGUMENT,
-                                    "The index's property %.*s needs a direction: ASCENDING or "
-                                    "DESCENDING.",
-                                    BASE_FMT(ch_bytes_of(in->properties[i]->name)));
+            return BAD("The index's property %.*s needs a direction: ASCENDING or "
+                       "DESCENDING.",
+                       BASE_FMT(ch_bytes_of(in->properties[i]->name)));
     return BASE_STATUS_OK;
 }
 
@@ -73,7 +71,7 @@ static struct base_status index_of(struct qry_request *request, const admin_inde
     struct base_arena *arena = request->arena;
     qry_index_proto *plain = CH_MESSAGE(arena, qry_index_proto, strata__queryapi__v1__index);
     if (!in)
-        return base_status_make(BASE_INVALID_ARGUMENT, "An index is required.");
+        return BAD("An index is required.");
     BASE_TRY(check_modes(in));
     plain->kind = in->kind;
     plain->ancestor =
@@ -88,9 +86,8 @@ static struct base_status index_of(struct qry_request *request, const admin_inde
             in->properties[i]->direction == DIRECTION(DESCENDING);
     }
     if (in->n_properties == 1 && !plain->ancestor)
-        return base_status_make(BASE_INVALID_ARGUMENT,
-                                "An index of one property needs no creating: every indexed "
-                                "property has one.");
+        return BAD("An index of one property needs no creating: every indexed "
+                   "property has one.");
     return qry_index_of_proto(plain, arena, index);
 }
 
@@ -122,8 +119,7 @@ static qry_operation *operation_of(struct qry_request *request, bool creates, ui
     metadata->common->state = failed      ? PROGRESS(FAILED)
                               : out->done ? PROGRESS(SUCCESSFUL)
                                           : PROGRESS(PROCESSING);
-    out->metadata =
-        qry_any_of(arena, "google.datastore.admin.v1.IndexOperationMetadata", &metadata->base);
+    out->metadata = qry_any_of(arena, &metadata->base);
     if (failed) {
         out->result_case = RESULT(ERROR);
         out->error = CH_MESSAGE(arena, Google__Rpc__Status, google__rpc__status);
@@ -134,8 +130,7 @@ static qry_operation *operation_of(struct qry_request *request, bool creates, ui
     } else if (out->done) {
         struct qry_index gone = { .id = id, .state = QRY_INDEX_GONE };
         out->result_case = RESULT(RESPONSE);
-        out->response = qry_any_of(arena, "google.datastore.admin.v1.Index",
-                                   &index_message(request, creates ? index : &gone)->base);
+        out->response = qry_any_of(arena, &index_message(request, creates ? index : &gone)->base);
     }
     return out;
 }
@@ -171,9 +166,8 @@ static struct base_status parse_id(ProtobufCBinaryData text, const char *what,
 {
     const char *digits = base_bytes_cstr(arena, ch_bytes_of(text));
     *id = strtoull(digits, NULL, 10);
-    return *id && strspn(digits, "0123456789") == text.len
-               ? BASE_STATUS_OK
-               : base_status_make(BASE_INVALID_ARGUMENT, "\"%s\" is not %s.", digits, what);
+    return *id && strspn(digits, "0123456789") == text.len ? BASE_STATUS_OK
+                                                           : BAD("\"%s\" is not %s.", digits, what);
 }
 
 struct base_status qry_admin_create_index(struct qry_request *request, void *message, void **reply)
@@ -223,7 +217,7 @@ struct base_status qry_admin_list_indexes(struct qry_request *request, void *mes
     struct qry_definitions *definitions;
     uint64_t after = 0;
     if (in->page_size < 0)
-        return base_status_make(BASE_INVALID_ARGUMENT, "The page size must be non-negative.");
+        return BAD("The page size must be non-negative.");
     if (in->filter.len > 0)
         return base_status_make(BASE_UNIMPLEMENTED, "filters of ListIndexes are not served");
     if (in->page_token.len > 0)

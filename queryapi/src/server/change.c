@@ -9,27 +9,18 @@
 
 #define STRATEGY(name) GOOGLE__DATASTORE__V1__MUTATION__CONFLICT_RESOLUTION_STRATEGY__##name
 #define DETECTION(name) GOOGLE__DATASTORE__V1__MUTATION__CONFLICT_DETECTION_STRATEGY_##name
-#define BAD(...) base_status_make(BASE_INVALID_ARGUMENT, __VA_ARGS__)
-
-static qry_key *key_of(const qry_mutation *mutation)
-{
-    switch (mutation->operation_case) {
-    case MUTATION(INSERT):
-        return mutation->insert->key;
-    case MUTATION(UPDATE):
-        return mutation->update->key;
-    case MUTATION(UPSERT):
-        return mutation->upsert->key;
-    default:
-        return mutation->delete_;
-    }
-}
 
 static qry_entity *entity_of(const qry_mutation *mutation)
 {
     return mutation->operation_case == MUTATION(INSERT)   ? mutation->insert
            : mutation->operation_case == MUTATION(UPDATE) ? mutation->update
                                                           : mutation->upsert;
+}
+
+static qry_key *key_of(const qry_mutation *mutation)
+{
+    return mutation->operation_case == MUTATION(DELETE) ? mutation->delete_
+                                                        : entity_of(mutation)->key;
 }
 
 /* ---- laying out ---- */
@@ -54,22 +45,14 @@ static struct base_status check_options(const struct qry_scope *scope, qry_mutat
 static struct base_status check_mutation(const struct qry_scope *scope, qry_mutation *mutation,
                                          struct base_arena *arena)
 {
-    struct base_status status;
-    switch (mutation->operation_case) {
-    case MUTATION(INSERT):
-    case MUTATION(UPSERT):
-    case MUTATION(UPDATE):
-        status = qry_check_entity(scope, entity_of(mutation), arena);
-        if (!base_failed(status) && mutation->operation_case == MUTATION(UPDATE))
-            status = qry_check_key(scope, key_of(mutation), QRY_COMPLETE, arena);
-        break;
-    case MUTATION(DELETE):
-        status = qry_check_key(scope, mutation->delete_, QRY_COMPLETE, arena);
-        break;
-    default:
+    if (mutation->operation_case == MUTATION(_NOT_SET))
         return BAD("A mutation has no operation.");
-    }
-    return base_failed(status) ? status : check_options(scope, mutation, arena);
+    if (mutation->operation_case != MUTATION(DELETE))
+        BASE_TRY(qry_check_entity(scope, entity_of(mutation), arena));
+    if (mutation->operation_case == MUTATION(DELETE) ||
+        mutation->operation_case == MUTATION(UPDATE))
+        BASE_TRY(qry_check_key(scope, key_of(mutation), QRY_COMPLETE, arena));
+    return check_options(scope, mutation, arena);
 }
 
 static const char *op_name(int op)
@@ -98,7 +81,7 @@ struct slot {
     UT_hash_handle hh;
 };
 
-/* Random enough for an id (lookup.c: qry_new_id), and the same for the same commit. */
+/* Random enough for an id (request.c), and the same for the same commit. */
 static int64_t derived_id(const uint8_t seed[QRY_SEED_LEN], size_t mutation, size_t draw)
 {
     uint64_t hash = base_hash(seed, QRY_SEED_LEN, mutation);
@@ -209,20 +192,17 @@ static struct base_status make_entity(const struct qry_scope *scope, const qry_m
                                       struct base_arena *arena, qry_value ***transformed,
                                       qry_entity **out)
 {
-    struct base_status status = BASE_STATUS_OK;
     *out = entity_of(mutation);
     if (mutation->property_mask)
-        status = qry_mask_merge(mutation->property_mask, before, *out, arena, out);
-    if (!base_failed(status) && mutation->n_property_transforms > 0) {
+        BASE_TRY(qry_mask_merge(mutation->property_mask, before, *out, arena, out));
+    if (mutation->n_property_transforms > 0) {
         *out = (qry_entity *)ch_proto_copy(&(*out)->base, arena);
         *transformed = BASE_NEW_ARRAY(arena, qry_value *, mutation->n_property_transforms);
-        status =
-            qry_transforms_apply(mutation->property_transforms, mutation->n_property_transforms,
-                                 now_us, *out, arena, *transformed);
+        BASE_TRY(qry_transforms_apply(mutation->property_transforms,
+                                      mutation->n_property_transforms, now_us, *out, arena,
+                                      *transformed));
     }
-    if (!base_failed(status) && *out != entity_of(mutation))
-        status = qry_check_entity(scope, *out, arena);
-    return status;
+    return *out == entity_of(mutation) ? BASE_STATUS_OK : qry_check_entity(scope, *out, arena);
 }
 
 static struct base_status apply_one(const struct qry_scope *scope, struct qry_changes *changes,
@@ -243,14 +223,12 @@ static struct base_status apply_one(const struct qry_scope *scope, struct qry_ch
             qry_key_show(arena, change->key));
     if (changes->conflicts[i])
         return BASE_STATUS_OK; /* the server's value stays */
-    struct base_status status = check_existence(mutation, change, arena);
-    if (base_failed(status))
-        return status;
+    BASE_TRY(check_existence(mutation, change, arena));
     change->written = true;
     if (mutation->operation_case == MUTATION(DELETE)) {
         change->entity = NULL;
         change->created = 0;
-        return status;
+        return BASE_STATUS_OK;
     }
     return make_entity(scope, mutation, change->entity, now_us, arena, &changes->transformed[i],
                        &change->entity);

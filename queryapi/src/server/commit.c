@@ -287,7 +287,7 @@ static CH_WAITS struct base_status attempt(struct committing *c)
     if (base_failed(status) || c->write_count == 0 || c->happened_at)
         return status;
     if (c->hold && c->hold->ended) /* its commit wrote nothing, so this is another one */
-        return base_status_make(BASE_INVALID_ARGUMENT, QRY_OVER);
+        return BAD(QRY_OVER);
     return send(c);
 }
 
@@ -323,8 +323,7 @@ static CH_WAITS struct base_status attempt_all(struct committing *c)
 static qry_mutation_result *result_of(struct committing *c, size_t i)
 {
     struct base_arena *arena = c->request->arena;
-    qry_mutation_result *result =
-        CH_MESSAGE(arena, qry_mutation_result, google__datastore__v1__mutation_result);
+    qry_mutation_result *result = DS_NEW(arena, MutationResult, mutation_result);
     const struct qry_change *change = &c->changes.items[c->changes.of_mutation[i]];
     const qry_mutation *mutation = c->in->mutations[i];
     uint64_t version = change->changed     ? c->committed_at
@@ -348,8 +347,7 @@ static qry_mutation_result *result_of(struct committing *c, size_t i)
 static CH_WAITS qry_commit_reply *make_reply(struct committing *c)
 {
     struct base_arena *arena = c->request->arena;
-    qry_commit_reply *out =
-        CH_MESSAGE(arena, qry_commit_reply, google__datastore__v1__commit_response);
+    qry_commit_reply *out = DS_NEW(arena, CommitResponse, commit_response);
     out->mutation_results = BASE_NEW_ARRAY(arena, qry_mutation_result *, c->in->n_mutations + 1);
     for (size_t i = 0; i < c->in->n_mutations; i++) {
         out->mutation_results[out->n_mutation_results++] = result_of(c, i);
@@ -377,8 +375,7 @@ static CH_WAITS struct base_status commit_alone(struct committing *c)
 static CH_WAITS struct base_status commit_held(struct committing *c)
 {
     if (c->hold->read_only && c->in->n_mutations > 0)
-        return base_status_make(BASE_INVALID_ARGUMENT,
-                                "Cannot modify entities in a read-only transaction.");
+        return BAD("Cannot modify entities in a read-only transaction.");
     if (c->in->n_mutations == 0) { /* what it has read is one snapshot */
         c->committed_at = c->hold->timestamp;
         return BASE_STATUS_OK;
@@ -485,7 +482,7 @@ static CH_WAITS struct base_status recall(struct committing *c, struct base_stat
         *reply = make_reply(c);
     } else if (!is_unknown(status.code)) { /* what has happened was another commit */
         base_status_free(&status);
-        status = base_status_make(BASE_INVALID_ARGUMENT, QRY_OVER);
+        status = BAD(QRY_OVER);
     }
     return status;
 }
@@ -521,16 +518,13 @@ static struct base_status check_request(const qry_commit_request *in)
 {
     bool selected = in->transaction_selector_case != SELECTOR(_NOT_SET);
     if (in->mode == COMMIT_MODE(NON_TRANSACTIONAL) && selected)
-        return base_status_make(BASE_INVALID_ARGUMENT,
-                                "A non-transactional commit cannot name a transaction.");
+        return BAD("A non-transactional commit cannot name a transaction.");
     if (in->mode != COMMIT_MODE(NON_TRANSACTIONAL) && !selected)
-        return base_status_make(BASE_INVALID_ARGUMENT,
-                                "A transactional commit needs a transaction.");
+        return BAD("A transactional commit needs a transaction.");
     if (in->transaction_selector_case == SELECTOR(SINGLE_USE_TRANSACTION) && in->n_mutations > 0 &&
         in->single_use_transaction->mode_case ==
             GOOGLE__DATASTORE__V1__TRANSACTION_OPTIONS__MODE_READ_ONLY)
-        return base_status_make(BASE_INVALID_ARGUMENT,
-                                "Cannot modify entities in a read-only transaction.");
+        return BAD("Cannot modify entities in a read-only transaction.");
     return BASE_STATUS_OK;
 }
 
@@ -538,16 +532,13 @@ static CH_WAITS struct base_status prepare(struct committing *c)
 {
     struct base_arena *arena = c->request->arena;
     c->transactional = c->in->mode != COMMIT_MODE(NON_TRANSACTIONAL);
-    struct base_status status =
-        qry_changes_lay_out(&c->request->scope, c->in->mutations, c->in->n_mutations,
-                            c->transactional, c->seed, arena, &c->changes);
-    if (base_failed(status))
-        return status;
+    BASE_TRY(qry_changes_lay_out(&c->request->scope, c->in->mutations, c->in->n_mutations,
+                                 c->transactional, c->seed, arena, &c->changes));
     for (size_t i = 0; i < c->changes.count; i++)
         qry_heat_count(c->request, c->changes.items[i].key, c->changes.items[i].row, true);
     c->keys = BASE_NEW_ARRAY(arena, struct txn_key, c->changes.count + 1);
     c->values = BASE_NEW_ARRAY(arena, struct txn_value, c->changes.count + 1);
-    return status;
+    return BASE_STATUS_OK;
 }
 
 static CH_WAITS struct base_status commit_without(struct committing *c, void **reply)

@@ -20,14 +20,12 @@ static CH_WAITS struct base_status commit(struct importing *im)
 {
     struct qry_request request = im->t->request;
     request.arena = &im->t->page;
-    qry_commit_request *in =
-        CH_MESSAGE(request.arena, qry_commit_request, google__datastore__v1__commit_request);
+    qry_commit_request *in = DS_NEW(request.arena, CommitRequest, commit_request);
     void *reply;
     in->mode = GOOGLE__DATASTORE__V1__COMMIT_REQUEST__MODE__TRANSACTIONAL;
     in->transaction_selector_case =
         GOOGLE__DATASTORE__V1__COMMIT_REQUEST__TRANSACTION_SELECTOR_SINGLE_USE_TRANSACTION;
-    in->single_use_transaction = CH_MESSAGE(request.arena, qry_transaction_options,
-                                            google__datastore__v1__transaction_options);
+    in->single_use_transaction = DS_NEW(request.arena, TransactionOptions, transaction_options);
     in->mutations = im->mutations;
     in->n_mutations = im->count;
     BASE_TRY(ch_quota_write(0, im->count > 0));
@@ -54,13 +52,12 @@ static CH_WAITS struct base_status store(struct importing *im, const struct qry_
 static struct base_status add(struct importing *im, qry_entity *entity)
 {
     if (!entity->key || entity->key->n_path == 0 || qry_key_is_incomplete(entity->key))
-        return base_status_make(BASE_INVALID_ARGUMENT, "an entity has no complete key");
+        return BAD("an entity has no complete key");
     if (!qry_filter_has(im->t->metadata->entity_filter, entity->key) ||
         qry_is_statistic(entity->key))
         return BASE_STATUS_OK;
     qry_entity_move(entity, &im->t->request.scope);
-    qry_mutation *mutation = im->mutations[im->count++] =
-        CH_MESSAGE(&im->t->page, qry_mutation, google__datastore__v1__mutation);
+    qry_mutation *mutation = im->mutations[im->count++] = DS_NEW(&im->t->page, Mutation, mutation);
     mutation->operation_case = MUTATION(UPSERT);
     mutation->upsert = entity;
     return BASE_STATUS_OK;

@@ -14,19 +14,16 @@ static struct base_status check_keys(struct qry_request *request, qry_key **keys
                                      enum qry_completeness completeness, size_t limit)
 {
     if (count > limit)
-        return base_status_make(BASE_INVALID_ARGUMENT,
-                                "cannot take more than %zu keys in a single call", limit);
-    for (size_t i = 0; i < count; i++) {
+        return BAD("cannot take more than %zu keys in a single call", limit);
+    for (size_t i = 0; i < count; i++)
         BASE_TRY(qry_check_key(&request->scope, keys[i], completeness, request->arena));
-    }
     return BASE_STATUS_OK;
 }
 
 static qry_result *missing_result(struct qry_request *request, qry_key *key, uint64_t read_at)
 {
-    qry_result *result =
-        CH_MESSAGE(request->arena, qry_result, google__datastore__v1__entity_result);
-    result->entity = CH_MESSAGE(request->arena, qry_entity, google__datastore__v1__entity);
+    qry_result *result = DS_NEW(request->arena, EntityResult, entity_result);
+    result->entity = DS_NEW(request->arena, Entity, entity);
     result->entity->key = key;
     result->version = (int64_t)read_at;
     return result;
@@ -62,10 +59,8 @@ static CH_WAITS struct base_status sort_out(struct qry_request *request,
             out->deferred[out->n_deferred++] = in->keys[i];
             continue;
         }
-        status = qry_result_full(&stored, in->property_mask, request->arena,
-                                 &out->found[out->n_found++]);
-        if (base_failed(status))
-            return status;
+        BASE_TRY(qry_result_full(&stored, in->property_mask, request->arena,
+                                 &out->found[out->n_found++]));
     }
     return BASE_STATUS_OK;
 }
@@ -111,20 +106,14 @@ static CH_WAITS struct base_status look_up(struct qry_request *request, struct q
 struct base_status qry_lookup(struct qry_request *request, void *message, void **reply)
 {
     qry_lookup_request *in = message;
-    qry_lookup_reply *out =
-        CH_MESSAGE(request->arena, qry_lookup_reply, google__datastore__v1__lookup_response);
+    qry_lookup_reply *out = DS_NEW(request->arena, LookupResponse, lookup_response);
     struct qry_read read;
-    struct base_status status =
-        check_keys(request, in->keys, in->n_keys, QRY_COMPLETE, QRY_LOOKUP_KEYS_MAX);
-    if (!base_failed(status) && in->n_keys == 0)
-        status = base_status_make(BASE_INVALID_ARGUMENT, "a lookup needs at least one key");
-    if (!base_failed(status))
-        status = qry_mask_check(in->property_mask);
-    if (!base_failed(status))
-        status = qry_read_open(request, in->read_options, &read);
-    if (base_failed(status))
-        return status;
-    status = look_up(request, &read, in, out);
+    BASE_TRY(check_keys(request, in->keys, in->n_keys, QRY_COMPLETE, QRY_LOOKUP_KEYS_MAX));
+    if (in->n_keys == 0)
+        return BAD("a lookup needs at least one key");
+    BASE_TRY(qry_mask_check(in->property_mask));
+    BASE_TRY(qry_read_open(request, in->read_options, &read));
+    struct base_status status = look_up(request, &read, in, out);
     qry_read_close(request, &read);
     *reply = out;
     return status;
@@ -136,12 +125,8 @@ struct base_status qry_allocate_ids(struct qry_request *request, void *message, 
 {
     Google__Datastore__V1__AllocateIdsRequest *in = message;
     Google__Datastore__V1__AllocateIdsResponse *out =
-        CH_MESSAGE(request->arena, Google__Datastore__V1__AllocateIdsResponse,
-                   google__datastore__v1__allocate_ids_response);
-    struct base_status status =
-        check_keys(request, in->keys, in->n_keys, QRY_INCOMPLETE_ONLY, QRY_ALLOCATE_KEYS_MAX);
-    if (base_failed(status))
-        return status;
+        DS_NEW(request->arena, AllocateIdsResponse, allocate_ids_response);
+    BASE_TRY(check_keys(request, in->keys, in->n_keys, QRY_INCOMPLETE_ONLY, QRY_ALLOCATE_KEYS_MAX));
     for (size_t i = 0; i < in->n_keys; i++) {
         qry_path_element *last = in->keys[i]->path[in->keys[i]->n_path - 1];
         last->id_type_case = ELEMENT(ID);
@@ -150,13 +135,12 @@ struct base_status qry_allocate_ids(struct qry_request *request, void *message, 
     out->keys = in->keys;
     out->n_keys = in->n_keys;
     *reply = out;
-    return status;
+    return BASE_STATUS_OK;
 }
 
 struct base_status qry_reserve_ids(struct qry_request *request, void *message, void **reply)
 {
     Google__Datastore__V1__ReserveIdsRequest *in = message;
-    *reply = CH_MESSAGE(request->arena, Google__Datastore__V1__ReserveIdsResponse,
-                        google__datastore__v1__reserve_ids_response);
+    *reply = DS_NEW(request->arena, ReserveIdsResponse, reserve_ids_response);
     return check_keys(request, in->keys, in->n_keys, QRY_COMPLETE, QRY_ALLOCATE_KEYS_MAX);
 }

@@ -5,28 +5,19 @@
 
 enum { WAIT_MS = 100 /* between two looks */, PAGE_MAX = 1000 };
 
-Google__Protobuf__Any *qry_any_of(struct base_arena *arena, const char *type,
-                                  const ProtobufCMessage *message)
+Google__Protobuf__Any *qry_any_of(struct base_arena *arena, const ProtobufCMessage *message)
 {
-    struct base_buf bytes = { 0 };
     Google__Protobuf__Any *any = CH_MESSAGE(arena, Google__Protobuf__Any, google__protobuf__any);
-    ch_proto_encode(message, &bytes);
-    any->type_url = ch_data_str(base_arena_printf(arena, "type.googleapis.com/%s", type));
-    any->value = ch_data_of(base_bytes_dup(arena, base_buf_bytes(&bytes)));
-    base_buf_free(&bytes);
+    any->type_url =
+        ch_data_str(base_arena_printf(arena, "type.googleapis.com/%s", message->descriptor->name));
+    any->value = ch_data_of(qry_encode(arena, message));
     return any;
 }
 
 void qry_operation_add(struct base_arena *arena, struct qry_operation_list *list,
                        qry_operation *operation)
 {
-    if ((list->count & (list->count - 1)) == 0) { /* it grows to the next power of two */
-        qry_operation **more =
-            BASE_NEW_ARRAY(arena, qry_operation *, list->count ? list->count * 2 : 1);
-        if (list->count > 0)
-            memcpy(more, list->all, list->count * sizeof(*more));
-        list->all = more;
-    }
+    list->all = qry_grow(arena, list->all, list->count, sizeof(*list->all));
     list->all[list->count++] = operation;
 }
 

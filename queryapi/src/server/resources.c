@@ -5,7 +5,6 @@
 
 #include "google/protobuf/field_mask.pb-c.h"
 
-#define BAD(...) base_status_make(BASE_INVALID_ARGUMENT, __VA_ARGS__)
 #define DATABASE "projects/*/databases/*"
 #define KIND DATABASE "/collectionGroups/*"
 

@@ -25,10 +25,16 @@ static void put_error(struct ch_http_reply *reply, int code, const struct base_s
     ch_http_fail(reply, code, status);
 }
 
-/* Parses "/v1/projects/P:method". The path never has the database, which is in the body. */
-static const struct qry_method *find_method(const char *path, struct base_bytes *project)
+/* NULL: there is none. Sets *project for a path "/v1/projects/P:method". That never has the
+ * database, which is in the body. */
+static const struct qry_method *method_of(const struct ch_http_request *request,
+                                          struct base_bytes *project)
 {
     static const char prefix[] = "/v1/projects/";
+    const struct qry_resource *resource = qry_resource_find(request);
+    const char *path = request->path;
+    if (resource)
+        return qry_resource_method(resource);
     if (strncmp(path, prefix, sizeof(prefix) - 1) != 0)
         return NULL;
     const char *name = path + sizeof(prefix) - 1, *colon = strrchr(name, ':');
@@ -58,9 +64,8 @@ static struct base_status decode(const struct ch_http_request *request,
         protobuf_c_message_descriptor_get_field_by_name(descriptor, "project_id");
     ProtobufCBinaryData *named = (ProtobufCBinaryData *)((uint8_t *)decoded + field->offset);
     if (named->len > 0 && !base_bytes_eq(ch_bytes_of(*named), project))
-        return base_status_make(BASE_INVALID_ARGUMENT,
-                                "the URL's project is \"%.*s\", the body's is \"%.*s\"",
-                                BASE_FMT(project), BASE_FMT(ch_bytes_of(*named)));
+        return BAD("the URL's project is \"%.*s\", the body's is \"%.*s\"", BASE_FMT(project),
+                   BASE_FMT(ch_bytes_of(*named)));
     *named = ch_data_of(project);
     *message = decoded;
     return status;
@@ -110,8 +115,7 @@ static CH_WAITS struct base_status serve(struct qry_server *server, const struct
     struct base_bytes project = BASE_BYTES_EMPTY;
     void *message = NULL, *answer = NULL;
     const struct qry_resource *resource = qry_resource_find(request);
-    const struct qry_method *method =
-        resource ? qry_resource_method(resource) : find_method(request->path, &project);
+    const struct qry_method *method = method_of(request, &project);
     struct qry_from from = { request->arena, CH_NEVER, false };
     if (strcmp(request->path, "/reset") == 0 && strcmp(request->method, "POST") == 0)
         return reset(server, visit, reply);
@@ -127,17 +131,6 @@ static CH_WAITS struct base_status serve(struct qry_server *server, const struct
     ch_trace_http(qry_method_of(method)->path, status.code);
     BASE_TRY(status);
     return encode(request, method, answer, protobuf, reply);
-}
-
-static void count(struct qry_server *server, const struct ch_http_request *request,
-                  enum base_code code, ch_time begun)
-{
-    struct base_bytes project;
-    const struct qry_resource *resource = qry_resource_find(request);
-    const struct qry_method *method =
-        resource ? qry_resource_method(resource) : find_method(request->path, &project);
-    if (method)
-        ch_visit_count(server->rpc, qry_method_of(method), code, begun);
 }
 
 void qry_rest_handle(void *self, const struct ch_http_request *request, struct ch_http_reply *reply)
@@ -163,6 +156,9 @@ void qry_rest_handle(void *self, const struct ch_http_request *request, struct c
         put_error(reply, reply->code ? reply->code : ch_http_code(status.code), &status, protobuf);
     else
         reply->code = 200;
-    count(server, request, status.code, begun);
+    struct base_bytes project;
+    const struct qry_method *method = method_of(request, &project);
+    if (method)
+        ch_visit_count(server->rpc, qry_method_of(method), status.code, begun);
     base_status_free(&status);
 }

@@ -20,7 +20,6 @@
 #define RECOVERY(name) ENABLEMENT(POINT_IN_TIME_RECOVERY_##name)
 #define DELTA(name) \
     GOOGLE__FIRESTORE__ADMIN__V1__FIELD_OPERATION_METADATA__TTL_CONFIG_DELTA__CHANGE_TYPE__##name
-#define BAD(...) base_status_make(BASE_INVALID_ARGUMENT, __VA_ARGS__)
 #define LIT(text) BASE_BYTES_LIT(text)
 
 typedef Google__Longrunning__Operation operation;
@@ -202,9 +201,9 @@ static operation *done(struct qry_request *request, const char *id,
     out->name = ch_data_str(
         base_arena_printf(request->arena, "%s/operations/%s", database_name(request), id));
     out->done = true;
-    out->metadata = qry_any_of(request->arena, metadata->descriptor->name, metadata);
+    out->metadata = qry_any_of(request->arena, metadata);
     out->result_case = GOOGLE__LONGRUNNING__OPERATION__RESULT_RESPONSE;
-    out->response = qry_any_of(request->arena, response->descriptor->name, response);
+    out->response = qry_any_of(request->arena, response);
     return out;
 }
 
@@ -251,7 +250,7 @@ static CH_WAITS struct base_status database_operation(struct qry_request *reques
 
 typedef ADMIN(ListDatabasesResponse) databases;
 
-/* Adds one of the project's databases; `name`: the txlayer's. `out` has room for it. */
+/* Adds one of the project's databases; `name`: the txlayer's. */
 static CH_WAITS struct base_status add_database(struct qry_request *request, const char *name,
                                                 databases *out)
 {
@@ -260,6 +259,7 @@ static CH_WAITS struct base_status add_database(struct qry_request *request, con
     about.database = name;
     about.scope.database = base_bytes_str(name + request->scope.project.len + 1);
     BASE_TRY(qry_database_get(&about, NULL, &database));
+    out->databases = qry_grow(request->arena, out->databases, out->n_databases, sizeof(void *));
     out->databases[out->n_databases++] = database;
     return BASE_STATUS_OK;
 }
@@ -273,16 +273,12 @@ struct base_status qry_databases_list(struct qry_request *request, void *message
         CH_MESSAGE(arena, databases, google__firestore__admin__v1__list_databases_response);
     struct base_buf from = { 0 };
     (void)message; /* its parent is the request's scope */
-    out->databases = BASE_NEW(arena, ADMIN(Database) *);
     struct base_status status = add_database(request, project, out);
     do {
         const char **names;
         size_t count = 0;
         if (!base_failed(status))
             status = qry_databases(request->server, &from, arena, &names, &count);
-        ADMIN(Database) **all = BASE_NEW_ARRAY(arena, ADMIN(Database) *, out->n_databases + count);
-        memcpy(all, out->databases, out->n_databases * sizeof(*all));
-        out->databases = all;
         for (size_t i = 0; i < count && !base_failed(status); i++)
             if (strncmp(names[i], project, strlen(project)) == 0 && names[i][strlen(project)])
                 status = add_database(request, names[i], out);

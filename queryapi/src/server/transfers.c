@@ -9,7 +9,7 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
-#include "base/codec.h"
+#include "entity/rows.h"
 
 #define ADMIN(Type) Google__Datastore__Admin__V1__##Type
 #define STATE(name) GOOGLE__DATASTORE__ADMIN__V1__COMMON_METADATA__STATE__##name
@@ -26,20 +26,14 @@ static struct txn_key key_of(struct base_arena *arena, char space, struct base_b
     base_buf_put_u8(&key, (uint8_t)space);
     base_buf_put_ordered(&key, project);
     base_buf_put_str(&key, id);
-    struct base_bytes copy = base_bytes_dup(arena, base_buf_bytes(&key));
-    base_buf_free(&key);
-    return (struct txn_key){ base_bytes_str(group), copy };
+    return (struct txn_key){ base_bytes_str(group), qry_keep(arena, &key) };
 }
 
 static CH_WAITS struct base_status write_rows(struct qry_request *request,
                                               const struct txn_write *writes, size_t count)
 {
-    struct txn_commit commit = { .writes = writes,
-                                 .write_count = count,
-                                 .idempotency_id =
-                                     qry_commit_id(request->server->env, request->arena) };
-    uint64_t at;
-    return base_status_wrap(txn_commit(request->server->txn, home, &commit, request->deadline, &at),
+    struct txn_commit commit = { .writes = writes, .write_count = count };
+    return base_status_wrap(qry_write(request->server, home, commit, request->deadline),
                             "record the operation");
 }
 
@@ -57,10 +51,10 @@ static void fail(struct base_arena *arena, qry_operation *operation, int code, c
 static void set_metadata(struct base_arena *arena, qry_operation *operation,
                          const qry_transfer_metadata *metadata, bool is_import)
 {
-    operation->metadata = qry_any_of(arena,
-                                     is_import ? "google.datastore.admin.v1.ImportEntitiesMetadata"
-                                               : "google.datastore.admin.v1.ExportEntitiesMetadata",
-                                     &metadata->base);
+    operation->metadata = qry_any_of(arena, &metadata->base);
+    if (is_import)
+        operation->metadata->type_url =
+            ch_data_str("type.googleapis.com/google.datastore.admin.v1.ImportEntitiesMetadata");
 }
 
 static qry_operation *operation_of(struct qry_transfer *t, struct base_arena *arena)
@@ -80,10 +74,7 @@ static void succeed(struct qry_transfer *t, struct base_arena *arena, qry_operat
     operation->done = true;
     operation->result_case = RESULT(RESPONSE);
     response.output_url = ch_data_str(t->output_url ? t->output_url : "");
-    operation->response =
-        t->is_import
-            ? qry_any_of(arena, "google.protobuf.Empty", &nothing.base)
-            : qry_any_of(arena, "google.datastore.admin.v1.ExportEntitiesResponse", &response.base);
+    operation->response = qry_any_of(arena, t->is_import ? &nothing.base : &response.base);
 }
 
 /* A stored operation as it stands at `read_at`. */
@@ -119,15 +110,11 @@ static CH_WAITS struct base_status write_operation(struct qry_transfer *t,
                                                    const qry_operation *operation,
                                                    struct base_arena *arena)
 {
-    struct base_buf bytes = { 0 };
-    struct qry_request request = t->request;
-    ch_time now = ch_now(request.server->env);
-    ch_proto_encode(&operation->base, &bytes);
-    struct txn_write write = { .key = key_of(arena, OPERATION, request.scope.project, t->id),
-                               .value = base_buf_bytes(&bytes) };
-    request.arena = arena;
-    struct base_status status = write_rows(&request, &write, 1);
-    base_buf_free(&bytes);
+    struct qry_request *request = &t->request;
+    ch_time now = ch_now(request->server->env);
+    struct txn_write write = { .key = key_of(arena, OPERATION, request->scope.project, t->id),
+                               .value = qry_encode(arena, &operation->base) };
+    struct base_status status = write_rows(request, &write, 1);
     if (!base_failed(status)) {
         t->written_at = now;
         t->request.deadline = now + QRY_TRANSFER_STEP_S * CH_S;
@@ -211,13 +198,11 @@ struct base_status qry_transfer_new(struct qry_request *request, bool is_import,
                                 "Exports and imports are switched off: start queryserver with "
                                 "--export-dir, the folder that gs:// shall mean.");
     if (kinds > QRY_TRANSFER_FILTER_MAX || spaces > QRY_TRANSFER_FILTER_MAX / kinds)
-        return base_status_make(BASE_INVALID_ARGUMENT,
-                                "The entity filter has more than %d pairs of a namespace and a "
-                                "kind.",
-                                QRY_TRANSFER_FILTER_MAX);
+        return BAD("The entity filter has more than %d pairs of a namespace and a "
+                   "kind.",
+                   QRY_TRANSFER_FILTER_MAX);
     if (labels > QRY_TRANSFER_LABELS_MAX)
-        return base_status_make(BASE_INVALID_ARGUMENT, "There are more than %d labels.",
-                                QRY_TRANSFER_LABELS_MAX);
+        return BAD("There are more than %d labels.", QRY_TRANSFER_LABELS_MAX);
     struct qry_transfer *t = *out = calloc(1, sizeof(*t));
     BASE_ASSERT(t);
     struct base_arena *arena = &t->arena;
@@ -255,14 +240,11 @@ void qry_transfer_label(struct qry_transfer *t, ProtobufCBinaryData key, Protobu
 {
     typedef ADMIN(CommonMetadata__LabelsEntry) label;
     ADMIN(CommonMetadata) *common = t->metadata->common;
-    label **more = BASE_NEW_ARRAY(&t->arena, label *, common->n_labels + 1);
-    for (size_t i = 0; i < common->n_labels; i++)
-        more[i] = common->labels[i];
-    label *added = more[common->n_labels++] =
+    common->labels = qry_grow(&t->arena, common->labels, common->n_labels, sizeof(label *));
+    label *added = common->labels[common->n_labels++] =
         CH_MESSAGE(&t->arena, label, google__datastore__admin__v1__common_metadata__labels_entry);
     added->key = ch_data_of(base_bytes_dup(&t->arena, ch_bytes_of(key)));
     added->value = ch_data_of(base_bytes_dup(&t->arena, ch_bytes_of(value)));
-    common->labels = more;
 }
 
 void qry_transfer_free(struct qry_transfer *t)
@@ -276,11 +258,9 @@ void qry_transfer_free(struct qry_transfer *t)
 static struct txn_scan scan_of(struct qry_request *request, const char *after)
 {
     struct base_bytes all = key_of(request->arena, OPERATION, request->scope.project, "").key;
-    struct txn_scan scan = { .start = all, .limit = PAGE_ROWS };
-    struct base_buf end = { 0 };
-    BASE_ASSERT(base_prefix_end(all, &end));
-    scan.end = base_bytes_dup(request->arena, base_buf_bytes(&end));
-    base_buf_free(&end);
+    struct txn_scan scan = { .start = all,
+                             .end = qry_prefix_end(request->arena, all),
+                             .limit = PAGE_ROWS };
     if (*after) { /* an id has no NUL, so the next key is this one with its NUL */
         scan.start = key_of(request->arena, OPERATION, request->scope.project, after).key;
         scan.start = base_bytes(base_bytes_cstr(request->arena, scan.start), scan.start.len + 1);
@@ -425,8 +405,6 @@ bool qry_filter_has(const qry_entity_filter *filter, const qry_key *key)
 {
     if (!filter)
         return true;
-    struct base_bytes name_space =
-        key->partition_id ? ch_bytes_of(key->partition_id->namespace_id) : BASE_BYTES_EMPTY;
     return has(filter->kinds, filter->n_kinds, ch_bytes_of(key->path[key->n_path - 1]->kind)) &&
-           has(filter->namespace_ids, filter->n_namespace_ids, name_space);
+           has(filter->namespace_ids, filter->n_namespace_ids, qry_name_space_of(key));
 }

@@ -6,8 +6,6 @@
 #include "entity/rows.h"
 #include "key_proto.h"
 
-typedef Google__Datastore__V1__ArrayValue array_value;
-
 enum { /* EntityProto */
        KEY = QRY_TAG(13, BYTES),
        PROPERTY = QRY_TAG(14, BYTES),
@@ -186,7 +184,7 @@ static void put_property(struct base_buf *out, struct base_bytes name, const qry
 static void put_array(struct base_buf *out, struct base_bytes name, const qry_value *value)
 {
     static const qry_value nothing = GOOGLE__DATASTORE__V1__VALUE__INIT;
-    const array_value *array = value->array_value;
+    const qry_array *array = value->array_value;
     if (array->n_values == 0)
         put_property(out, name, &nothing, false, IS_EMPTY_ARRAY);
     for (size_t i = 0; i < array->n_values; i++)
@@ -263,34 +261,25 @@ static bool take_point(struct reading *r, struct base_bytes in, qry_value *value
     return in.len == 0 || fails(r, "a point is damaged");
 }
 
-static qry_value *add_property(struct reading *r, qry_entity *entity, struct base_bytes name)
-{
-    qry_property *property = entity->properties[entity->n_properties++] =
-        CH_MESSAGE(r->arena, qry_property, google__datastore__v1__entity__properties_entry);
-    property->key = ch_data_of(name);
-    return property->value = CH_MESSAGE(r->arena, qry_value, google__datastore__v1__value);
-}
-
 /* An old kind of value: a person who was signed in. */
 static bool take_user(struct reading *r, struct base_bytes in, qry_value *value)
 {
     struct qry_wire_field field, found[USER_FIELDS] = { 0 };
-    qry_entity *user = CH_MESSAGE(r->arena, qry_entity, google__datastore__v1__entity);
+    qry_entity *user = DS_NEW(r->arena, Entity, entity);
     while (qry_wire_take(&in, &field))
         for (size_t i = 0; i < USER_FIELDS; i++)
             if (field.tag == user_fields[i].tag)
                 found[i] = field;
     if (in.len > 0)
         return fails(r, "a user is damaged");
-    user->properties = BASE_NEW_ARRAY(r->arena, qry_property *, USER_FIELDS);
     for (size_t i = 0; i < USER_FIELDS; i++) {
         bool number = (user_fields[i].tag & 7) == QRY_WIRE_VARINT;
         if (found[i].tag == 0 || (number && found[i].value == 0))
             continue;
         if (!number && !qry_is_utf8(found[i].bytes))
             return fails(r, "a user has text that is not UTF-8");
-        qry_value *part = add_property(r, user, base_bytes_str(user_fields[i].name));
-        part->value_type_case = number ? VALUE(INTEGER_VALUE) : VALUE(STRING_VALUE);
+        qry_value *part = qry_property_add(r->arena, user, base_bytes_str(user_fields[i].name),
+                                           number ? VALUE(INTEGER_VALUE) : VALUE(STRING_VALUE));
         if (number)
             part->integer_value = (int64_t)found[i].value;
         else
@@ -377,18 +366,10 @@ static bool take_value(struct reading *r, const struct property *in, qry_value *
     return rest.len == 0 || fails(r, "a value is damaged");
 }
 
-/* Arrays grow to the next power of two. */
-static qry_value *add_element(struct reading *r, array_value *array)
+static qry_value *add_element(struct reading *r, qry_array *array)
 {
-    size_t count = array->n_values;
-    if ((count & (count - 1)) == 0) {
-        qry_value **more = BASE_NEW_ARRAY(r->arena, qry_value *, count ? count * 2 : 1);
-        if (count > 0)
-            memcpy(more, array->values, count * sizeof(*more));
-        array->values = more;
-    }
-    return array->values[array->n_values++] =
-               CH_MESSAGE(r->arena, qry_value, google__datastore__v1__value);
+    array->values = qry_grow(r->arena, array->values, array->n_values, sizeof(qry_value *));
+    return array->values[array->n_values++] = DS_NEW(r->arena, Value, value);
 }
 
 static bool take_property(struct reading *r, struct base_bytes in, struct property *out)
@@ -425,7 +406,7 @@ static bool place_property(struct reading *r, qry_entity *entity, struct slot **
     HASH_FIND(hh, *slots, in->name.data, in->name.len, slot);
     if (!slot) {
         slot = BASE_NEW(r->arena, struct slot);
-        slot->value = add_property(r, entity, in->name);
+        slot->value = qry_property_add(r->arena, entity, in->name, VALUE(_NOT_SET));
         HASH_ADD_KEYPTR(hh, *slots, in->name.data, in->name.len, slot);
     }
     qry_value *value = slot->value;
@@ -434,7 +415,7 @@ static bool place_property(struct reading *r, qry_entity *entity, struct slot **
     if (value->value_type_case != VALUE(ARRAY_VALUE)) {
         google__datastore__v1__value__init(value);
         value->value_type_case = VALUE(ARRAY_VALUE);
-        value->array_value = CH_MESSAGE(r->arena, array_value, google__datastore__v1__array_value);
+        value->array_value = DS_NEW(r->arena, ArrayValue, array_value);
     }
     return in->meaning == IS_EMPTY_ARRAY || take_value(r, in, add_element(r, value->array_value));
 }
@@ -442,7 +423,7 @@ static bool place_property(struct reading *r, qry_entity *entity, struct slot **
 /* If every element is marked as a vector's, it is the array that has the meaning. */
 static void find_vector(qry_value *value)
 {
-    array_value *array = value->value_type_case == VALUE(ARRAY_VALUE) ? value->array_value : NULL;
+    qry_array *array = value->value_type_case == VALUE(ARRAY_VALUE) ? value->array_value : NULL;
     if (!array || array->n_values == 0)
         return;
     for (size_t i = 0; i < array->n_values; i++)
@@ -472,21 +453,17 @@ static bool take_properties(struct reading *r, struct base_bytes in, qry_entity 
 
 static bool take_entity(struct reading *r, struct base_bytes in, qry_entity **entity)
 {
-    qry_entity *out = *entity = CH_MESSAGE(r->arena, qry_entity, google__datastore__v1__entity);
+    qry_entity *out = *entity = DS_NEW(r->arena, Entity, entity);
     struct base_bytes rest = in;
     struct qry_wire_field field;
-    size_t properties = 0;
     if (r->nesting > QRY_NESTING_MAX)
         return fails(r, "entities are nested too deep");
-    while (qry_wire_take(&rest, &field)) {
-        properties += field.tag == PROPERTY || field.tag == RAW_PROPERTY;
+    while (qry_wire_take(&rest, &field))
         if (field.tag == KEY &&
             !qry_key_proto_take(field.bytes, QRY_KEY_OF_ENTITY, r->arena, &out->key))
             return fails(r, "the key is damaged");
-    }
     if (rest.len > 0)
         return fails(r, "its fields are damaged");
-    out->properties = BASE_NEW_ARRAY(r->arena, qry_property *, properties + 1);
     r->nesting++;
     bool good = take_properties(r, in, out);
     r->nesting--;
@@ -499,7 +476,7 @@ struct base_status qry_entity_proto_take(struct base_bytes bytes, struct base_ar
     struct reading r = { .arena = arena };
     if (take_entity(&r, bytes, entity))
         return BASE_STATUS_OK;
-    return base_status_make(BASE_INVALID_ARGUMENT, "not an entity as exports have them: %s", r.why);
+    return BAD("not an entity as exports have them: %s", r.why);
 }
 
 /* ---- moving ---- */

@@ -26,13 +26,7 @@ static struct base_status add_file(struct walk *walk, const char *path)
     if (walk->count == FILES_MAX)
         return base_status_make(BASE_RESOURCE_EXHAUSTED, "%s and others: more than %d files", path,
                                 FILES_MAX);
-    if ((walk->count & (walk->count - 1)) == 0) {
-        const char **more =
-            BASE_NEW_ARRAY(walk->arena, const char *, walk->count ? walk->count * 2 : 1);
-        if (walk->count > 0)
-            memcpy(more, walk->files, walk->count * sizeof(*more));
-        walk->files = more;
-    }
+    walk->files = qry_grow(walk->arena, walk->files, walk->count, sizeof(*walk->files));
     walk->files[walk->count++] = path;
     return BASE_STATUS_OK;
 }

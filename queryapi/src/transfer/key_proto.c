@@ -88,13 +88,8 @@ static bool take_element(struct base_bytes in, const struct tags *tags, qry_path
 static bool add_element(struct base_bytes in, const struct tags *tags, struct base_arena *arena,
                         qry_key *key)
 {
-    if (!key->path)
-        key->path = BASE_NEW_ARRAY(arena, qry_path_element *, QRY_PATH_ELEMENTS_MAX);
-    if (key->n_path == QRY_PATH_ELEMENTS_MAX)
-        return false;
-    qry_path_element *element = key->path[key->n_path++] =
-        CH_MESSAGE(arena, qry_path_element, google__datastore__v1__key__path_element);
-    return take_element(in, tags, element);
+    return key->n_path < QRY_PATH_ELEMENTS_MAX &&
+           take_element(in, tags, qry_element_add(arena, key));
 }
 
 static bool take_path(struct base_bytes in, struct base_arena *arena, qry_key *key)
@@ -118,9 +113,8 @@ bool qry_key_proto_take(struct base_bytes in, enum qry_key_form form, struct bas
                         qry_key **key)
 {
     const struct tags *tags = &tags_of[form];
-    qry_key *out = CH_MESSAGE(arena, qry_key, google__datastore__v1__key);
-    qry_partition *partition =
-        CH_MESSAGE(arena, qry_partition, google__datastore__v1__partition_id);
+    qry_key *out = DS_NEW(arena, Key, key);
+    qry_partition *partition = DS_NEW(arena, PartitionId, partition_id);
     struct qry_wire_field field;
     bool good = true;
     while (good && qry_wire_take(&in, &field)) {

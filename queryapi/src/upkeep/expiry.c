@@ -44,25 +44,6 @@ static const time_to_live *policy_from(const struct expiry *x, struct base_bytes
     return found;
 }
 
-/* The first row at or after x->at among those of all kinds. Empty: there is none. */
-static CH_WAITS struct base_status first_row(struct expiry *x, struct base_bytes *key)
-{
-    static const uint8_t kinds_end[1] = { QRY_ROWS_KIND + 1 };
-    struct qry_request *request = &x->round->request;
-    struct txn_scan scan = { .start = base_buf_bytes(&x->at),
-                             .end = base_bytes(kinds_end, 1),
-                             .keys_only = true,
-                             .limit = 1 };
-    struct txn_page page = { .more = true };
-    while (page.more && page.count == 0) {
-        BASE_TRY(txn_scan(request->server->txn, request->database, 0, &scan, request->deadline,
-                          request->arena, &page));
-        txn_scan_advance(&scan, &page);
-    }
-    *key = page.count > 0 ? page.rows[0].key : BASE_BYTES_EMPTY;
-    return BASE_STATUS_OK;
-}
-
 /* Moves to the first kind at or after x->at that has entities and a time to live. */
 static CH_WAITS struct base_status find_kind(struct expiry *x)
 {
@@ -71,7 +52,7 @@ static CH_WAITS struct base_status find_kind(struct expiry *x)
     x->policy = NULL;
     while (!base_failed(status) && !x->policy) {
         struct base_bytes key, rest;
-        status = first_row(x, &key);
+        status = qry_first_row(&x->round->request, 0, QRY_ROWS_KIND, base_buf_bytes(&x->at), &key);
         if (base_failed(status) || key.len == 0)
             break;
         rest = base_bytes(key.data + 1, key.len - 1);
@@ -138,29 +119,6 @@ static struct base_status is_expired(const struct expiry *x, const struct qry_st
     return BASE_STATUS_OK;
 }
 
-/* Deletes an entity if it still has this version. */
-static qry_mutation *deletion(struct base_arena *arena, qry_key *key, uint64_t version)
-{
-    qry_mutation *mutation = CH_MESSAGE(arena, qry_mutation, google__datastore__v1__mutation);
-    mutation->operation_case = MUTATION(DELETE);
-    mutation->delete_ = key;
-    mutation->conflict_detection_strategy_case =
-        GOOGLE__DATASTORE__V1__MUTATION__CONFLICT_DETECTION_STRATEGY_BASE_VERSION;
-    mutation->base_version = (int64_t)version;
-    return mutation;
-}
-
-static CH_WAITS struct base_status delete_all(struct expiry *x, qry_mutation **mutations,
-                                              size_t count)
-{
-    size_t deleted = 0;
-    if (count == 0)
-        return BASE_STATUS_OK;
-    struct base_status status = qry_round_commit(x->round, mutations, count, &deleted);
-    ch_count(x->round->request.server->expired, deleted);
-    return status;
-}
-
 /* Reads some entities of the kind, and deletes those that have expired. Moves the paths that were
  * not read to the front; *count is their number. */
 static CH_WAITS struct base_status expire_some(struct expiry *x, struct base_bytes *paths,
@@ -171,7 +129,7 @@ static CH_WAITS struct base_status expire_some(struct expiry *x, struct base_byt
     struct txn_key *keys = BASE_NEW_ARRAY(arena, struct txn_key, *count + 1);
     struct txn_value *values = BASE_NEW_ARRAY(arena, struct txn_value, *count + 1);
     qry_mutation **mutations = BASE_NEW_ARRAY(arena, qry_mutation *, *count);
-    size_t unread = 0, expired = 0;
+    size_t unread = 0, expired = 0, deleted = 0;
     uint64_t at;
     keys[*count] = qry_version_key();
     for (size_t i = 0; i < *count; i++)
@@ -180,29 +138,30 @@ static CH_WAITS struct base_status expire_some(struct expiry *x, struct base_byt
                           request->deadline, arena, values, &at));
     x->stale = !values[*count].unread && qry_version_of(&values[*count]) != x->definitions->version;
     for (size_t i = 0; i < *count && !x->stale; i++) {
-        qry_partition *partition =
-            CH_MESSAGE(arena, qry_partition, google__datastore__v1__partition_id);
         struct qry_stored stored;
-        qry_key *key;
+        qry_mutation *deletion;
         bool is;
         if (values[i].unread) {
             paths[unread++] = paths[i];
             continue;
         }
-        partition->namespace_id = ch_data_of(base_buf_bytes(&x->name_space));
-        if (!qry_take_path(paths[i], partition, arena, &key))
-            return base_status_make(BASE_DATA_LOSS, "an index row has no path");
+        BASE_TRY(qry_deletion(base_buf_bytes(&x->name_space), paths[i], arena, &deletion));
         struct base_status status = qry_stored_decode(&values[i], &stored);
         if (!base_failed(status))
             status = is_expired(x, &stored, &is);
         if (base_failed(status))
-            return base_status_wrap(status, "entity %s", qry_key_show(arena, key));
+            return base_status_wrap(status, "entity %s", qry_key_show(arena, deletion->delete_));
+        deletion->conflict_detection_strategy_case =
+            GOOGLE__DATASTORE__V1__MUTATION__CONFLICT_DETECTION_STRATEGY_BASE_VERSION;
+        deletion->base_version = (int64_t)stored.version;
         if (is)
-            mutations[expired++] = deletion(arena, key, stored.version);
+            mutations[expired++] = deletion;
         ch_yield_if_long();
     }
     *count = unread;
-    return delete_all(x, mutations, expired);
+    struct base_status status = qry_round_commit(x->round, mutations, expired, &deleted);
+    ch_count(request->server->expired, deleted);
+    return status;
 }
 
 /* ---- the two ways to find them ---- */
@@ -229,7 +188,7 @@ static CH_WAITS struct base_status expire_page(struct expiry *x, struct base_buf
         struct base_bytes key = page.rows[i].key;
         paths[i] = base_bytes(key.data + prefix_len, key.len - prefix_len);
         if (has_value && !qry_take_value(&paths[i], false, &value))
-            status = base_status_make(BASE_DATA_LOSS, "an index row is damaged");
+            status = QRY_DAMAGED;
     }
     base_buf_free(&value);
     while (!base_failed(status) && count > 0 && !x->stale)

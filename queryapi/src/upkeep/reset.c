@@ -11,15 +11,9 @@ static struct base_status deletion(struct base_arena *arena, struct base_bytes r
 {
     struct base_bytes rest = base_bytes(row.data + 1, row.len - 1);
     struct base_buf name_space = { 0 };
-    qry_partition *partition =
-        CH_MESSAGE(arena, qry_partition, google__datastore__v1__partition_id);
     bool good = base_take_ordered(&rest, &name_space);
-    *mutation = CH_MESSAGE(arena, qry_mutation, google__datastore__v1__mutation);
-    (*mutation)->operation_case = MUTATION(DELETE);
-    partition->namespace_id = ch_data_of(base_bytes_dup(arena, base_buf_bytes(&name_space)));
-    good = good && qry_take_path(rest, partition, arena, &(*mutation)->delete_);
-    base_buf_free(&name_space);
-    return good ? BASE_STATUS_OK : base_status_make(BASE_DATA_LOSS, "an entity's row has no key");
+    return qry_deletion(qry_keep(arena, &name_space), good ? rest : BASE_BYTES_EMPTY, arena,
+                        mutation);
 }
 
 /* Deletes a page of entities. The page has their values too, which keeps it small: a commit reads
@@ -43,7 +37,7 @@ static CH_WAITS struct base_status delete_page(struct qry_round *round, struct b
     base_buf_clear(at);
     if (page.more)
         base_buf_put_bytes(at, page.next);
-    return page.count > 0 ? qry_round_commit(round, mutations, page.count, &done) : BASE_STATUS_OK;
+    return qry_round_commit(round, mutations, page.count, &done);
 }
 
 static CH_WAITS struct base_status empty(struct qry_server *server, const char *database)

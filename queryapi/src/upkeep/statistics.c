@@ -15,7 +15,6 @@
 enum {
     TALLIES_MAX = 20000, /* kinds, and kinds in namespaces; others count only in the totals */
     BATCH = 500,         /* a commit */
-    PROPERTIES = 9,
 };
 
 static const struct statistic {
@@ -170,14 +169,7 @@ static CH_WAITS struct base_status count_all(struct counting *c)
 
 static qry_value *put(struct base_arena *arena, qry_entity *entity, const char *name, int type)
 {
-    qry_property *property =
-        CH_MESSAGE(arena, qry_property, google__datastore__v1__entity__properties_entry);
-    property->key = ch_data_str(name);
-    property->value = CH_MESSAGE(arena, qry_value, google__datastore__v1__value);
-    property->value->value_type_case = type;
-    BASE_ASSERT(entity->n_properties < PROPERTIES);
-    entity->properties[entity->n_properties++] = property;
-    return property->value;
+    return qry_property_add(arena, entity, base_bytes_str(name), type);
 }
 
 static void put_number(struct base_arena *arena, qry_entity *entity, const char *name,
@@ -188,23 +180,20 @@ static void put_number(struct base_arena *arena, qry_entity *entity, const char 
 
 static qry_key *key_of(struct base_arena *arena, const struct tally *tally)
 {
-    qry_key *key = CH_MESSAGE(arena, qry_key, google__datastore__v1__key);
-    key->partition_id = CH_MESSAGE(arena, qry_partition, google__datastore__v1__partition_id);
+    qry_key *key = DS_NEW(arena, Key, key);
+    key->partition_id = DS_NEW(arena, PartitionId, partition_id);
     key->partition_id->namespace_id = ch_data_of(tally->name_space);
-    key->path = BASE_NEW(arena, qry_path_element *);
-    key->path[key->n_path++] =
-        CH_MESSAGE(arena, qry_path_element, google__datastore__v1__key__path_element);
-    key->path[0]->kind = ch_data_str(tally->of->kind);
-    key->path[0]->id_type_case = ELEMENT(NAME);
-    key->path[0]->name = ch_data_of(tally->name);
+    qry_path_element *element = qry_element_add(arena, key);
+    element->kind = ch_data_str(tally->of->kind);
+    element->id_type_case = ELEMENT(NAME);
+    element->name = ch_data_of(tally->name);
     return key;
 }
 
 static qry_entity *entity_of(struct base_arena *arena, const struct tally *tally, uint64_t now_us)
 {
-    qry_entity *entity = CH_MESSAGE(arena, qry_entity, google__datastore__v1__entity);
+    qry_entity *entity = DS_NEW(arena, Entity, entity);
     entity->key = key_of(arena, tally);
-    entity->properties = BASE_NEW_ARRAY(arena, qry_property *, PROPERTIES);
     put_number(arena, entity, "count", tally->entities.count);
     put_number(arena, entity, "bytes",
                tally->entities.bytes + tally->builtin.bytes + tally->composite.bytes);
@@ -238,7 +227,7 @@ static CH_WAITS struct base_status store_all(struct counting *c)
             continue;
         if (count == 0)
             mutations = BASE_NEW_ARRAY(arena, qry_mutation *, BATCH);
-        qry_mutation *mutation = CH_MESSAGE(arena, qry_mutation, google__datastore__v1__mutation);
+        qry_mutation *mutation = DS_NEW(arena, Mutation, mutation);
         mutation->operation_case = wanted ? MUTATION(UPSERT) : MUTATION(DELETE);
         if (wanted)
             mutation->upsert = entity_of(arena, tally, now_us);
@@ -252,7 +241,7 @@ static CH_WAITS struct base_status store_all(struct counting *c)
         if (!qry_round_rest(c->round))
             return base_status_make(BASE_CANCELLED, "the server stops");
     }
-    return count > 0 ? qry_round_commit(c->round, mutations, count, &done) : BASE_STATUS_OK;
+    return qry_round_commit(c->round, mutations, count, &done);
 }
 
 struct base_status qry_count_statistics(struct qry_round *round)

@@ -5,7 +5,7 @@
 #include <stdlib.h>
 #include <uthash.h>
 
-#include "base/codec.h"
+#include "entity/rows.h"
 
 enum {
     LOOK_S = 60,     /* at least so often */
@@ -50,16 +50,12 @@ static struct txn_key key_of(struct base_arena *arena, uint8_t letter, struct ba
 
 struct base_status qry_upkeep_expires(struct qry_request *request)
 {
-    struct ch_env *env = request->server->env;
-    uint64_t at;
     struct txn_write write = {
         .key = key_of(request->arena, works[EXPIRY].listed, base_bytes_str(request->database)),
         .value = BASE_BYTES_LIT("1"),
     };
-    struct txn_commit commit = { .writes = &write,
-                                 .write_count = 1,
-                                 .idempotency_id = qry_commit_id(env, request->arena) };
-    return base_status_wrap(txn_commit(request->server->txn, home, &commit, request->deadline, &at),
+    struct txn_commit commit = { .writes = &write, .write_count = 1 };
+    return base_status_wrap(qry_write(request->server, home, commit, request->deadline),
                             "note that entities expire");
 }
 
@@ -113,10 +109,8 @@ static CH_WAITS struct base_status list_changed(struct qry_server *server)
     struct base_arena arena = { 0 };
     struct qry_changed *all = server->changed, *changed, *next;
     struct txn_write *writes = BASE_NEW_ARRAY(&arena, struct txn_write, HASH_COUNT(all) + 1);
-    struct txn_commit commit = { .writes = writes,
-                                 .idempotency_id = qry_commit_id(server->env, &arena) };
+    struct txn_commit commit = { .writes = writes };
     struct base_status status = BASE_STATUS_OK;
-    uint64_t at;
     server->changed = NULL;
     HASH_ITER(hh, all, changed, next)
     {
@@ -126,7 +120,7 @@ static CH_WAITS struct base_status list_changed(struct qry_server *server)
                                 .value = BASE_BYTES_LIT("1") };
     }
     if (commit.write_count > 0)
-        status = txn_commit(server->txn, home, &commit, ch_in(server->env, PAGE_S * CH_S), &at);
+        status = qry_write(server, home, commit, ch_in(server->env, PAGE_S * CH_S));
     if (base_failed(status)) {
         HASH_ITER(hh, all, changed, next)
         {
@@ -156,14 +150,12 @@ static CH_WAITS struct base_status commit_at_once(struct qry_round *round, qry_m
                                                   size_t count, size_t *done)
 {
     struct base_arena *arena = round->request.arena;
-    qry_commit_request *commit =
-        CH_MESSAGE(arena, qry_commit_request, google__datastore__v1__commit_request);
+    qry_commit_request *commit = DS_NEW(arena, CommitRequest, commit_request);
     void *reply;
     commit->mode = GOOGLE__DATASTORE__V1__COMMIT_REQUEST__MODE__TRANSACTIONAL;
     commit->transaction_selector_case =
         GOOGLE__DATASTORE__V1__COMMIT_REQUEST__TRANSACTION_SELECTOR_SINGLE_USE_TRANSACTION;
-    commit->single_use_transaction =
-        CH_MESSAGE(arena, qry_transaction_options, google__datastore__v1__transaction_options);
+    commit->single_use_transaction = DS_NEW(arena, TransactionOptions, transaction_options);
     commit->mutations = mutations;
     commit->n_mutations = count;
     BASE_TRY(round->request.server->commit(&round->request, commit, &reply));
@@ -176,6 +168,8 @@ static CH_WAITS struct base_status commit_at_once(struct qry_round *round, qry_m
 struct base_status qry_round_commit(struct qry_round *round, qry_mutation **mutations, size_t count,
                                     size_t *done)
 {
+    if (count == 0)
+        return BASE_STATUS_OK;
     struct base_status status = commit_at_once(round, mutations, count, done);
     bool too_much = status.code == BASE_INVALID_ARGUMENT || status.code == BASE_RESOURCE_EXHAUSTED;
     if (!too_much || count < 2)
@@ -183,6 +177,18 @@ struct base_status qry_round_commit(struct qry_round *round, qry_mutation **muta
     base_status_free(&status);
     BASE_TRY(qry_round_commit(round, mutations, count / 2, done));
     return qry_round_commit(round, mutations + count / 2, count - count / 2, done);
+}
+
+struct base_status qry_deletion(struct base_bytes name_space, struct base_bytes path,
+                                struct base_arena *arena, qry_mutation **mutation)
+{
+    qry_partition *partition = DS_NEW(arena, PartitionId, partition_id);
+    partition->namespace_id = ch_data_of(name_space);
+    *mutation = DS_NEW(arena, Mutation, mutation);
+    (*mutation)->operation_case = MUTATION(DELETE);
+    return qry_take_path(path, partition, arena, &(*mutation)->delete_)
+               ? BASE_STATUS_OK
+               : base_status_make(BASE_DATA_LOSS, "a row has no path");
 }
 
 /* ---- one round ---- */
@@ -226,7 +232,6 @@ static CH_WAITS struct base_status end_round(struct qry_round *round, const stru
 {
     struct qry_request *request = &round->request;
     struct base_buf state = { 0 };
-    uint64_t at;
     base_buf_put_be64(&state, rows->read_at);
     base_buf_put_bytes(&state, base_buf_bytes(&round->state));
     struct txn_write writes[2] = {
@@ -237,13 +242,11 @@ static CH_WAITS struct base_status end_round(struct qry_round *round, const stru
                                  .read_keys = rows->keys,
                                  .read_key_count = round->over ? 1 : 0,
                                  .writes = writes,
-                                 .write_count = round->over ? 2 : 1,
-                                 .idempotency_id =
-                                     qry_commit_id(request->server->env, &round->page) };
+                                 .write_count = round->over ? 2 : 1 };
     if (round->over)
         writes[0].value = BASE_BYTES_EMPTY;
-    struct base_status status = txn_commit(request->server->txn, home, &commit,
-                                           ch_in(request->server->env, PAGE_S * CH_S), &at);
+    struct base_status status =
+        qry_write(request->server, home, commit, ch_in(request->server->env, PAGE_S * CH_S));
     if (round->over && status.code == BASE_ABORTED)
         base_status_free(&status);
     base_buf_free(&state);

@@ -49,6 +49,13 @@ static const struct {
     { 30, "{'keyValue':{'path':[{'kind':'A','name':'1'}]}}" },
     { 31, "{'keyValue':{'path':[{'kind':'AA','id':'1'}]}}" },
 };
+
+static void put_descending(struct base_buf *out, const qry_value *value)
+{
+    struct base_buf plain = { 0 };
+    qry_put_value(&plain, value);
+    qry_put_flipped(out, qry_keep(&arena, &plain));
+}
 enum { ORDERED = sizeof(ordered) / sizeof(ordered[0]) };
 
 /* What is compared as bytes must be ordered as the protocol orders values, both ways, whatever
@@ -58,7 +65,7 @@ Test(rows, values_are_ordered)
     struct base_buf up[ORDERED] = { 0 }, down[ORDERED] = { 0 };
     for (int i = 0; i < ORDERED; i++) {
         qry_put_value(&up[i], VALUE_OF(ordered[i].json));
-        qry_put_value_descending(&down[i], VALUE_OF(ordered[i].json));
+        put_descending(&down[i], VALUE_OF(ordered[i].json));
     }
     for (int i = 0; i < ORDERED; i++)
         for (int k = 0; k < ORDERED; k++) {
@@ -90,7 +97,7 @@ Test(rows, values_are_taken_apart)
             qry_value *back;
             qry_put_value(&wanted, VALUE_OF(ordered[i].json));
             if (descending)
-                qry_put_value_descending(&row, VALUE_OF(ordered[i].json));
+                put_descending(&row, VALUE_OF(ordered[i].json));
             else
                 qry_put_value(&row, VALUE_OF(ordered[i].json));
             size_t len = row.len;
