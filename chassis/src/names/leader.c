@@ -147,7 +147,8 @@ static CH_WAITS struct base_status attempt(struct ch_leader *leader, const struc
 
     *again = true;
     member->uses++;
-    if (member->suspect && !ch__leader_ping(leader, member, CH__LEADER_PING_SUSPECT_MS)) {
+    if (member->suspect &&
+        !ch__leader_ping(leader, member, CH__LEADER_PING_SUSPECT_MS, options->deadline)) {
         status = base_status_make(BASE_UNAVAILABLE, "%s to %s: it does not answer", method->name,
                                   member->address);
         ch__leader_go_on(leader, at, NULL);
@@ -167,6 +168,7 @@ static CH_WAITS struct base_status attempt(struct ch_leader *leader, const struc
         status.code = BASE_UNAVAILABLE; /* the watchdog gave the member up */
     if (!base_failed(status)) {
         leader->refusals = 0;
+        leader->lost_since = 0;
         member->suspect = false;
         member->heard = ch_now(leader->env);
     } else if (status.leader) {
@@ -283,6 +285,7 @@ struct base_status ch_leader_open(struct ch_leader *leader, const struct ch_meth
                                   struct ch_leader_stream **out)
 {
     struct ch_call_options options = { .deadline = deadline };
+    ch_time latest = deadline ? deadline : CH_NEVER;
     struct ch_leader_stream *stream = NULL;
     struct ch__member *member;
     struct base_status status;
@@ -290,7 +293,7 @@ struct base_status ch_leader_open(struct ch_leader *leader, const struct ch_meth
 
     *out = NULL;
     leader->inside++;
-    status = members_wait(leader, deadline ? deadline : CH_NEVER);
+    status = members_wait(leader, latest);
     if (base_failed(status)) {
         leave(leader);
         return status;
@@ -302,7 +305,7 @@ struct base_status ch_leader_open(struct ch_leader *leader, const struct ch_meth
     BASE_ASSERT(stream);
     stream->leader = leader;
     ch__leader_owe(leader, &stream->owing, at, CH__LEADER_OWING_MS);
-    if (member->suspect && !ch__leader_ping(leader, member, CH__LEADER_PING_SUSPECT_MS))
+    if (member->suspect && !ch__leader_ping(leader, member, CH__LEADER_PING_SUSPECT_MS, latest))
         status = base_status_make(BASE_UNAVAILABLE, "%s to %s: it does not answer", method->name,
                                   member->address);
     if (!base_failed(status))
@@ -333,6 +336,7 @@ struct base_status ch_leader_recv(struct ch_leader_stream *stream, struct base_a
 
         member->suspect = false;
         member->heard = stream->owing.since = ch_now(stream->leader->env);
+        stream->leader->lost_since = 0;
         stream->owing.stream = true;
         stream->owing.patience = CH__LEADER_SILENT_MS * CH_MS;
     }

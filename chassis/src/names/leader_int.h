@@ -38,8 +38,9 @@ struct ch_leader {
     char *target;
     const char *via; /* the HTTP CONNECT proxy to its members; borrowed; NULL: none */
     struct ch__member members[CH__LEADER_MEMBERS_MAX];
-    size_t at;       /* the member to ask first */
-    size_t refusals; /* since a call last succeeded */
+    size_t at;          /* the member to ask first */
+    size_t refusals;    /* since a call last succeeded */
+    ch_time lost_since; /* the first failed ping since a leader last answered; 0: none */
     struct ch__owing *owed;
     struct ch_gate gate;    /* the watchdog, and the fiber that follows the names */
     struct ch_gate reapers; /* fibers that free replaced clients */
@@ -64,9 +65,9 @@ struct ch_client *ch__leader_client(struct ch_leader *leader, struct ch__member 
 /* Chooses the member to ask next, after `asked` refused or failed. `named`: the leader that it
  * names. */
 void ch__leader_go_on(struct ch_leader *leader, size_t asked, const char *named);
-/* Whether the member says that it lives. */
-bool ch__leader_ping(struct ch_leader *leader, struct ch__member *member,
-                     int64_t patience_ms) CH_WAITS;
+/* Whether the member says that it lives. Only a ping that is more patient than usual ends at `latest`. */
+bool ch__leader_ping(struct ch_leader *leader, struct ch__member *member, int64_t patience_ms,
+                     ch_time latest) CH_WAITS;
 /* From now on the member owes an answer, and the watchdog checks on it. */
 void ch__leader_owe(struct ch_leader *leader, struct ch__owing *owing, size_t member,
                     int64_t patience_ms);

@@ -7,9 +7,12 @@
  * 2. A member that did not answer is asked whether it lives before it is used again. One that just
  *    failed to say so is passed over for a while, even when others name it, because their word is
  *    older than its silence. So is one that the names call unwell, while there is another.
- * 3. A member in use keeps its place in the table, even when the names no longer know it. */
+ * 3. A member in use keeps its place in the table, even when the names no longer know it.
+ * 4. When no leader has answered for longer than an election takes, pings are more patient. The
+ *    whole group may be slow, and giving members up then only adds new connections to its load. */
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/param.h>
 
 #include "chassis/naming.h"
 #include "grpc/health/v1/health.strata.h"
@@ -20,6 +23,8 @@ enum {
     SPREAD_MS = 2000,     /* for each step of slack; also the least time between two holds */
     PING_MS = 700,        /* how long it has to say so */
     PASSED_OVER_MS = 500, /* after it did not say so */
+    LOST_LONG_MS = 5000,  /* invariant 4 */
+    LOST_PATIENCE = 4,    /* times as much */
 };
 
 static ch_fiber_fn watchdog_fiber, reaper_fiber;
@@ -190,10 +195,18 @@ void ch__leader_go_on(struct ch_leader *leader, size_t asked, const char *named)
 
 /* ---- does a member live? ---- */
 
-bool ch__leader_ping(struct ch_leader *leader, struct ch__member *member, int64_t patience_ms)
+static ch_time ping_deadline(const struct ch_leader *leader, int64_t patience_ms, ch_time latest)
 {
-    struct ch_call_options options = { .deadline =
-                                           ch_in(leader->env, patience_ms * leader->slack * CH_MS),
+    ch_time now = ch_now(leader->env), patience = patience_ms * leader->slack * CH_MS;
+    if (!leader->lost_since || now - leader->lost_since < LOST_LONG_MS * CH_MS)
+        return now + patience;
+    return MAX(now + patience, MIN(now + LOST_PATIENCE * patience, latest));
+}
+
+bool ch__leader_ping(struct ch_leader *leader, struct ch__member *member, int64_t patience_ms,
+                     ch_time latest)
+{
+    struct ch_call_options options = { .deadline = ping_deadline(leader, patience_ms, latest),
                                        .no_retry = true };
     Grpc__Health__V1__HealthCheckRequest request = GRPC__HEALTH__V1__HEALTH_CHECK_REQUEST__INIT;
     struct base_arena arena = { 0 };
@@ -211,6 +224,8 @@ bool ch__leader_ping(struct ch_leader *leader, struct ch__member *member, int64_
         member->heard = ch_now(leader->env);
     else
         member->passed_until = ch_in(leader->env, PASSED_OVER_MS * CH_MS);
+    if (!lives && !leader->lost_since)
+        leader->lost_since = ch_now(leader->env);
     return lives;
 }
 
@@ -295,7 +310,7 @@ static void watchdog_fiber(void *arg)
         }
         at = owing->member;
         leader->members[at].uses++;
-        if (!ch__leader_ping(leader, &leader->members[at], PING_MS) && !ch_cancelled())
+        if (!ch__leader_ping(leader, &leader->members[at], PING_MS, CH_NEVER) && !ch_cancelled())
             member_break(leader, &leader->members[at]);
         more_patience(leader, at); /* also for calls that are just ending */
         ch__leader_member_release(&leader->members[at]);

@@ -305,3 +305,22 @@ Test(leader, a_member_that_the_names_call_unwell_is_passed_over)
     run(with_names);
     names_double_free(cell);
 }
+
+static void crawling(void *arg)
+{
+    CH_FIBER_ENTRY();
+    struct ch_env *env = arg;
+    struct ch_leader *leader = ch_leader_new(env, all, NULL);
+
+    ch_sim_net_delay(sim, 450 * CH_MS, 450 * CH_MS);
+    ok(set(leader, env, 20 * CH_S, true));
+    ok(set(leader, env, 2 * CH_S, true));
+    ch_leader_free(leader);
+}
+
+Test(leader, a_group_that_is_slow_as_a_whole_is_reached)
+{
+    /* On an overloaded machine every answer is late. Giving each member up in turn would never
+     * end, and each new connection would add to the load. */
+    run(crawling);
+}
