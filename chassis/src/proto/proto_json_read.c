@@ -96,12 +96,12 @@ static struct base_status read_map(struct reader *r, ProtobufCMessage *message,
                                        *value = &entry->descriptor->fields[1];
         if (json_is_null(json_value) && !null_is_value(value))
             return ch__json_fail(&here, "null in a map");
-        struct base_status status =
-            read_key(r, key, ch__slot_add(entry, key, r->arena), name, &here);
-        if (!base_failed(status))
-            status = read_value(r, value, ch__slot_add(entry, value, r->arena), json_value, &here);
-        if (base_failed(status))
-            return status;
+        if (r->depth > CH_PROTO_DEPTH_MAX)
+            return ch__json_fail(&here, "nested too deep");
+        r->depth++; /* an entry is a message on the wire */
+        BASE_TRY(read_key(r, key, ch__slot_add(entry, key, r->arena), name, &here));
+        BASE_TRY(read_value(r, value, ch__slot_add(entry, value, r->arena), json_value, &here));
+        r->depth--;
     }
     ch__map_dedup(message, field); /* "1" and "01" are one key */
     return BASE_STATUS_OK;

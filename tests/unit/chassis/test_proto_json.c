@@ -290,6 +290,12 @@ Test(proto_json, depth_is_limited)
     status = parse_nested("{\"child\":", "{}", "}", CH_PROTO_DEPTH_MAX + 1);
     cr_assert(strstr(base_status_text(&status), "nested too deep"));
     base_status_free(&status);
+    /* A map's entry is a message too. Otherwise JSON could make what no decoder takes. */
+    status = parse_nested("{\"byName\":{\"a\":", "{}", "}}", CH_PROTO_DEPTH_MAX / 2);
+    cr_assert(!base_failed(status), "%s", base_status_text(&status));
+    status = parse_nested("{\"byName\":{\"a\":", "{}", "}}", CH_PROTO_DEPTH_MAX / 2 + 1);
+    cr_assert(strstr(base_status_text(&status), "nested too deep"));
+    base_status_free(&status);
     status = parse_nested("[", "", "]", 1000000);
     cr_assert(strstr(base_status_text(&status), "nested too deep"));
     base_status_free(&status);
