@@ -1,5 +1,6 @@
 /* failure.c: a failed status as an HTTP reply (see chassis/http.h). */
 #include "chassis/http.h"
+#include "obs/log_int.h"
 
 int ch_http_code(enum base_code code)
 {
@@ -34,28 +35,13 @@ int ch_http_code(enum base_code code)
     }
 }
 
-static void put_json_string(struct base_buf *out, const char *text)
-{
-    base_buf_put_str(out, "\"");
-    for (; *text; text++) {
-        unsigned char c = (unsigned char)*text;
-        if (c == '"' || c == '\\')
-            base_buf_printf(out, "\\%c", c);
-        else if (c < 0x20)
-            base_buf_printf(out, "\\u%04x", c);
-        else
-            base_buf_put_u8(out, c);
-    }
-    base_buf_put_str(out, "\"");
-}
-
 void ch_http_fail(struct ch_http_reply *reply, int code, const struct base_status *status)
 {
     reply->code = code;
     reply->content_type = "application/json; charset=UTF-8";
-    base_buf_printf(&reply->body, "{\"error\":{\"code\":%d,\"message\":", code);
-    put_json_string(&reply->body, base_status_text(status));
-    base_buf_printf(&reply->body, ",\"status\":\"%s\"", base_code_name(status->code));
+    base_buf_printf(&reply->body, "{\"error\":{\"code\":%d,\"message\":\"", code);
+    ch__json_escape(&reply->body, base_status_text(status));
+    base_buf_printf(&reply->body, "\",\"status\":\"%s\"", base_code_name(status->code));
     if (status->retry_ms)
         base_buf_printf(&reply->body,
                         ",\"details\":[{\"@type\":\"type.googleapis.com/google.rpc.RetryInfo\","

@@ -19,8 +19,9 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "chassis/metrics.h"
 #include "env/env_int.h"
-#include "metrics_int.h"
+#include "proto/proto_wire.h"
 
 enum {
     QUEUE_BYTES = 1 << 20,
@@ -245,26 +246,13 @@ static bool site_admit(struct logger *logger, const char *file, int line, ch_tim
 /* Bytes in the well-formed UTF-8 sequence at the start of text; 0: there is none. */
 static size_t utf8_len(const unsigned char *text, size_t len)
 {
-    unsigned char c = text[0];
-    size_t n = c < 0x80                ? 1
-               : c >= 0xC2 && c < 0xE0 ? 2
-               : c >= 0xE0 && c < 0xF0 ? 3
-               : c >= 0xF0 && c < 0xF5 ? 4
-                                       : 0;
-    if (n == 0 || n > len)
-        return 0;
-    for (size_t i = 1; i < n; i++)
-        if ((text[i] & 0xC0) != 0x80)
-            return 0;
-    if ((c == 0xE0 && text[1] < 0xA0) || (c == 0xED && text[1] > 0x9F) ||
-        (c == 0xF0 && text[1] < 0x90) || (c == 0xF4 && text[1] > 0x8F))
-        return 0;
-    return n;
+    size_t n = *text < 0x80 ? 1 : *text < 0xE0 ? 2 : *text < 0xF0 ? 3 : 4;
+    return n <= len && ch__utf8_valid(base_bytes(text, n)) ? n : 0;
 }
 
-void ch__json_escape(struct base_buf *out, const char *text, size_t len)
+void ch__json_escape(struct base_buf *out, const char *text)
 {
-    const unsigned char *at = (const unsigned char *)text, *end = at + len;
+    const unsigned char *at = (const unsigned char *)text, *end = at + strlen(text);
     while (at < end) {
         size_t n = utf8_len(at, (size_t)(end - at));
         if (*at == '"' || *at == '\\')
@@ -303,11 +291,11 @@ static void put_line(struct base_buf *out, struct ch_env *env, const struct logg
 {
     put_time(out, ch_wall_us(env));
     base_buf_printf(out, ",\"level\":\"%s\",\"service\":\"", level_names[level]);
-    ch__json_escape(out, logger->service, strlen(logger->service));
+    ch__json_escape(out, logger->service);
     base_buf_printf(out, "\",\"at\":\"%s:%d\"", base_name(file), line);
     if (ch_loop_current() == env->loop && ch_in_fiber()) {
         base_buf_put_str(out, ",\"fiber\":\"");
-        ch__json_escape(out, ch_fiber_name(), strlen(ch_fiber_name()));
+        ch__json_escape(out, ch_fiber_name());
         base_buf_put_u8(out, '"');
         const struct ch_context *context = ch_context_current();
         if (context && context->trace.span)
@@ -318,7 +306,7 @@ static void put_line(struct base_buf *out, struct ch_env *env, const struct logg
     if (dropped)
         base_buf_printf(out, ",\"dropped\":%u", dropped);
     base_buf_put_str(out, ",\"message\":\"");
-    ch__json_escape(out, message, strlen(message));
+    ch__json_escape(out, message);
     base_buf_put_str(out, "\"}\n");
 }
 

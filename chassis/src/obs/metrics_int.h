@@ -23,8 +23,4 @@ struct ch__metric *ch__metrics_all(struct ch_env *env, size_t *count);
 /* The same in the order of their registration. So a metric keeps its place. */
 struct ch__metric *ch__metrics_read(struct ch_env *env, size_t *count);
 
-/* Appends `text` as the contents of a JSON string (no quotes): control characters, quotes,
- * backslashes and bytes that are not UTF-8 are escaped or replaced. */
-void ch__json_escape(struct base_buf *out, const char *text, size_t len);
-
 #endif

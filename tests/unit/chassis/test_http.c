@@ -420,3 +420,15 @@ Test(http, web_pages_are_kept_out)
     cr_expect_not(ch__http_is_web_page("db.example", "", true));
     cr_expect(ch__http_is_web_page("db.example", "https://evil.example", true));
 }
+
+/* An error may repeat bytes of the request, and clients refuse JSON that is not UTF-8. */
+Test(http, an_error_is_json_whatever_its_text)
+{
+    struct ch_http_reply reply = { 0 };
+    struct base_status status = base_status_make(BASE_NOT_FOUND, "\"\xff\"");
+    ch_http_fail(&reply, 404, &status);
+    base_buf_put_u8(&reply.body, 0);
+    cr_assert(strstr((char *)reply.body.data, "\"\\\"\xef\xbf\xbd\\\"\""), "%s", reply.body.data);
+    base_buf_free(&reply.body);
+    base_status_free(&status);
+}
