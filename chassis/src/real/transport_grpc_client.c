@@ -291,7 +291,7 @@ struct ch_tfinish ch__grpc_unary(struct ch_tchannel *channel, const char *path,
     ops[4] =
         (grpc_op){ .op = GRPC_OP_RECV_MESSAGE, .data.recv_message.recv_message = &call->message };
     ops[5] = status_op(call);
-    struct ch_tfinish finish;
+    struct ch_tfinish finish = { 0 };
     if (ch__op_start(call, &call->status, ops, 6)) {
         ch__op_wait(&call->status, false, "rpc reply");
         finish = finish_of(call);

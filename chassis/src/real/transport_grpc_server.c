@@ -27,6 +27,7 @@ enum {
     HANDSHAKE_MS = 10000,
     GOAWAY_MS = 1500, /* for clients, even busy ones, to notice that the server ends */
     FRAME_BYTES_MAX = 1 << 20,
+    DEADLINE_S_MAX = 365 * 86400, /* a later one is none, and might not fit into nanoseconds */
 };
 
 struct ch__armed {
@@ -76,7 +77,8 @@ static void call_begin(struct ch_tlistener *listener, struct ch_tcall *call)
     call->deadline = CH_NEVER;
     if (gpr_time_cmp(deadline, gpr_inf_future(deadline.clock_type)) != 0) {
         gpr_timespec left = gpr_time_sub(deadline, gpr_now(deadline.clock_type));
-        call->deadline = ch_now(listener->grpc->env) + left.tv_sec * CH_S + left.tv_nsec;
+        if (left.tv_sec < DEADLINE_S_MAX)
+            call->deadline = ch_now(listener->grpc->env) + left.tv_sec * CH_S + left.tv_nsec;
     }
     size_t len = GRPC_SLICE_LENGTH(call->request.method);
     if (len < sizeof(call->path)) {

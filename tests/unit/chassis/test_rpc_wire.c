@@ -105,6 +105,17 @@ RPC_TEST_REAL(compressed_messages)
     cr_assert_eq(t->calls, 1u);
 }
 
+/* Some clients say "no deadline" by the longest that they can write. This one is 292 years. */
+RPC_TEST_REAL(a_deadline_centuries_away_is_none)
+{
+    struct base_status status;
+    struct ch_call_options options = { .deadline = CH_NEVER - 1 };
+    echo_connect(t);
+    EchoReply *reply = echo_call(t, ECHO_METHOD(SAY), echo_request(t, "x"), &options, &status);
+    cr_assert(reply, "%s", base_status_text(&status));
+    cr_assert_eq(reply->deadline_ms, 0);
+}
+
 /* ---- unix sockets ---- */
 
 /* Processes of one host may talk over a unix socket: half the price of TCP. */
