@@ -288,7 +288,7 @@ static bool greet(struct ch_mux *mux, struct conn *conn)
     enum kind kind = kind_of(first.data, first.len);
     if (first.len == 0 || kind == NOT_YET)
         return true;
-    int server = ch__tls_pipe_open(conn->pipe);
+    int server = ch__tls_pipe_open(conn->pipe, kind == GRPC);
     if (server < 0)
         return false;
     give_to_server(mux, server, kind);

@@ -293,6 +293,40 @@ RPC_TEST_REAL(both_over_tls)
     clean();
 }
 
+static void endless_header(void *arg)
+{
+    /* The settings, and a HEADERS frame that begins a value of 256 MiB. */
+    static const char begin[] = "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"
+                                "\0\0\0\4\0\0\0\0\0"
+                                "\0\0\10\1\0\0\0\0\1"
+                                "\0\1a\x7f\xff\xff\xff\x7f";
+    static const char continuation[] = "\0\0\1\11\0\0\0\0\1x";
+    struct job *job = arg;
+    struct client client;
+    char answer[100];
+    cr_assert(client_open(&client, job->address, TLS1_3_VERSION));
+    setsockopt(client.fd, SOL_SOCKET, SO_RCVTIMEO, &(struct timeval){ 20 }, sizeof(struct timeval));
+    client_write(&client, begin, sizeof(begin) - 1, 7);
+    for (int i = 0; i < 100; i++)
+        SSL_write(client.ssl, continuation, sizeof(continuation) - 1);
+    int got;
+    while ((got = SSL_read(client.ssl, answer, sizeof(answer))) > 0)
+        continue;
+    job->ok = SSL_get_error(client.ssl, got) != SSL_ERROR_WANT_READ;
+    client_close(&client);
+}
+
+/* gRPC's time for an unfinished header grows with the square of its length, and anybody may send
+ * one. So the door hangs up. */
+RPC_TEST_REAL(endless_headers_are_cut)
+{
+    serve(t);
+    struct job job = { .address = ch_server_address(t->server) };
+    ch_offload(t->env, endless_header, &job);
+    cr_assert(job.ok);
+    clean();
+}
+
 /* ---- large ---- */
 
 static void *noise(void)
