@@ -14,6 +14,7 @@ struct ch_visit { /* the fields are private */
     struct ch_server *server;
     struct ch_key *key;
     struct ch__party *party;
+    const struct base_arena *arena;
     size_t bytes;
 };
 
@@ -22,10 +23,11 @@ struct ch_visit { /* the fields are private */
  * must be ended. */
 struct base_status ch_visit_begin(struct ch_server *server, const struct ch_http_request *request,
                                   struct ch_visit *visit) CH_WAITS BASE_MUST_CHECK;
-/* PERMISSION_DENIED says which right the caller lacks. */
-struct base_status ch_visit_allows(const struct ch_visit *visit, const struct ch_method *method,
+/* PERMISSION_DENIED says which right the caller lacks. From here on the decoded request counts as
+ * held, too. */
+struct base_status ch_visit_allows(struct ch_visit *visit, const struct ch_method *method,
                                    const ProtobufCMessage *request) BASE_MUST_CHECK;
-/* The same for a request that changes all projects. */
+/* Whether the caller may change all projects. */
 struct base_status ch_visit_allows_all(const struct ch_visit *visit) BASE_MUST_CHECK;
 void ch_visit_end(struct ch_visit *visit);
 

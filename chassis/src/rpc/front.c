@@ -27,6 +27,8 @@ enum {
     BYTES_SHARE = CH__HELD_BYTES_MAX / SHARE,
     ADDRESS_CALLS_MAX = 64,
     STRANGERS_MAX = 2048,
+    STRANGER_BYTES_MAX = 8 << 10, /* of a message */
+    OVERDRAFT = 4,                /* times the server's limit of held bytes */
     PARTY_NAME_MAX = 80
 };
 
@@ -193,6 +195,24 @@ struct base_status ch__front_enter(struct ch_call *call)
                          call->key, &call->party);
 }
 
+/* Admission looks at the held bytes when a call begins, and its message may come much later. */
+struct base_status ch__front_room(const struct ch_call *call, size_t len)
+{
+    const struct ch_admission *all = &call->server->admission;
+    size_t held = call->party ? call->party->admission.bytes : all->bytes;
+    if (call->stranger && len > STRANGER_BYTES_MAX)
+        return base_status_make(BASE_RESOURCE_EXHAUSTED,
+                                "the message has %zu bytes; the limit for this caller is %d", len,
+                                STRANGER_BYTES_MAX);
+    if (held - call->held_bytes <= OVERDRAFT * all->bytes_max)
+        return BASE_STATUS_OK;
+    return base_status_retry_in(
+        base_status_make(BASE_RESOURCE_EXHAUSTED,
+                         "running requests take %zu MiB of this server: send less at once",
+                         held >> 20),
+        CH__SHED_RETRY_MS);
+}
+
 void ch__front_reply(struct ch_call *call)
 {
     if (call->front && call->server->guard.check && !call->party && !call->stranger)
@@ -219,7 +239,8 @@ bool ch_call_is_front(const struct ch_call *call)
 struct base_status ch_visit_begin(struct ch_server *server, const struct ch_http_request *request,
                                   struct ch_visit *visit)
 {
-    *visit = (struct ch_visit){ .server = server, .bytes = request->body.len };
+    *visit =
+        (struct ch_visit){ .server = server, .arena = request->arena, .bytes = request->body.len };
     if (server->guard.check) {
         visit->key = BASE_NEW(request->arena, struct ch_key);
         BASE_TRY(project_enter(server, request->authorization, visit->key, &visit->party));
@@ -232,9 +253,11 @@ struct base_status ch_visit_begin(struct ch_server *server, const struct ch_http
     return status;
 }
 
-struct base_status ch_visit_allows(const struct ch_visit *visit, const struct ch_method *method,
+struct base_status ch_visit_allows(struct ch_visit *visit, const struct ch_method *method,
                                    const ProtobufCMessage *request)
 {
+    ch__party_hold(visit->server, visit->party, visit->bytes, visit->bytes + visit->arena->bytes);
+    visit->bytes += visit->arena->bytes;
     return ch__front_allows(visit->server, visit->key, method, request);
 }
 

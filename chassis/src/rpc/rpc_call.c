@@ -180,12 +180,19 @@ static CH_WAITS struct base_status recv_bytes(struct ch_call *call, struct base_
     call->received_bytes += bytes->len;
     if (call->endpoint->received)
         ch_count(call->endpoint->received, 1);
-    hold_bytes(call, bytes->len);
+    if (call->front || call->stranger)
+        status = ch__front_room(call, bytes->len);
+    *end = base_failed(status);
+    hold_bytes(call, *end ? 0 : bytes->len);
     return status;
 }
 
-static struct base_status request_check(const struct ch_call *call, const ProtobufCMessage *request)
+/* For a client's request, whose decoding took `bytes`. That can be fifty times its length. */
+static struct base_status request_check(struct ch_call *call, const ProtobufCMessage *request,
+                                        size_t bytes)
 {
+    if (bytes > call->held_bytes)
+        hold_bytes(call, bytes);
     return call->endpoint->internal
                ? BASE_STATUS_OK
                : ch__front_allows(call->server, call->key, call->endpoint->method, request);
@@ -196,11 +203,13 @@ struct base_status ch_call_recv(struct ch_call *call, struct base_arena *arena, 
     bool end;
     ProtobufCMessage *decoded = NULL;
     struct base_status status = recv_bytes(call, &call->in, &end);
+    arena = arena ? arena : &call->arena;
+    size_t before = arena->bytes;
     if (!end)
-        status = ch_proto_decode(call->endpoint->method->request, base_buf_bytes(&call->in),
-                                 arena ? arena : &call->arena, &decoded);
+        status = ch_proto_decode(call->endpoint->method->request, base_buf_bytes(&call->in), arena,
+                                 &decoded);
     if (call->front && decoded)
-        status = request_check(call, decoded);
+        status = request_check(call, decoded, arena->bytes - before);
     keep_small(&call->in); /* the message has a copy of its own */
     *message = decoded;
     return status;
@@ -212,13 +221,14 @@ struct base_status ch_call_recv_into(struct ch_call *call, struct base_buf *byte
     bool end;
     const ProtobufCMessageDescriptor *type = call->endpoint->method->request;
     struct base_status status = recv_bytes(call, bytes, &end);
+    size_t before = arena->bytes;
     *message = NULL;
     if (!end)
         status = ch__proto_check(type, base_buf_bytes(bytes));
     if (!end && !base_failed(status))
         *message = ch__proto_build(type, base_buf_bytes(bytes), arena);
     if (call->front && *message)
-        status = request_check(call, *message);
+        status = request_check(call, *message, arena->bytes - before);
     return status;
 }
 

@@ -146,6 +146,8 @@ struct base_status ch__front_enter(struct ch_call *call) CH_WAITS BASE_MUST_CHEC
 struct base_status ch__front_allows(const struct ch_server *server, const struct ch_key *key,
                                     const struct ch_method *method,
                                     const ProtobufCMessage *request) BASE_MUST_CHECK;
+/* Whether a message of `len` bytes may be decoded. Also for a stranger at the inner door. */
+struct base_status ch__front_room(const struct ch_call *call, size_t len) BASE_MUST_CHECK;
 /* ch_admission_hold, for the server and the party (or NULL). */
 void ch__party_hold(struct ch_server *server, struct ch__party *party, size_t before, size_t now);
 /* Every call passes these two, before and after its reply is sent. */

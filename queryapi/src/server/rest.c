@@ -108,7 +108,7 @@ static CH_WAITS struct base_status reset(struct qry_server *server, const struct
 }
 
 /* Sets reply->code only where the status has no word for it. */
-static CH_WAITS struct base_status serve(struct qry_server *server, const struct ch_visit *visit,
+static CH_WAITS struct base_status serve(struct qry_server *server, struct ch_visit *visit,
                                          const struct ch_http_request *request, bool protobuf,
                                          struct ch_http_reply *reply)
 {

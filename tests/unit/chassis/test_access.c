@@ -8,6 +8,9 @@
 
 #include "chassis/certificate.h"
 #include "chassis/usage.h"
+#include "chassis/visit.h"
+#include "grpc/health/v1/health.strata.h"
+#include "rpc/rpc_server_int.h"
 #include "rpc_echo.h"
 #include "test.h"
 
@@ -247,4 +250,100 @@ Test(access, clients_choose_neither_tenant_nor_priority)
 Test(access, front_doors_serve_nothing_of_our_own)
 {
     echo_run_real(front_door);
+}
+
+/* ---- the memory that a client can take ---- */
+
+static struct base_status let_in(void *self, const char *authorization, struct ch_key *key)
+{
+    *key = (struct ch_key){ .project = "*", .role = CH_KEY_ADMIN };
+    return BASE_STATUS_OK;
+}
+
+static CH_WAITS void guarded_serve(struct echo *t, const struct ch_method *method)
+{
+    const char *address = t->simulated ? "10.0.0.1:0" : "127.0.0.1:0";
+    must(ch_server_new(t->env, &(struct ch_server_options){ address, address }, &t->server));
+    ch_server_guard(t->server, &(struct ch_guard){ let_in });
+    if (method)
+        ch_server_handle_stream(t->server, method, t->extra, t);
+    must(ch_server_start(t->server));
+    t->client = ch_client_new(t->env, ch_server_front(t->server), NULL);
+}
+
+/* Each unknown field has two bytes on the wire, and over twenty times as many when decoded. */
+static void bloat(ProtobufCMessage *message, size_t fields, struct base_arena *arena)
+{
+    message->n_unknown_fields = (unsigned)fields;
+    message->unknown_fields = BASE_NEW_ARRAY(arena, ProtobufCMessageUnknownField, fields);
+    for (size_t i = 0; i < fields; i++)
+        message->unknown_fields[i] =
+            (ProtobufCMessageUnknownField){ .tag = 15, .len = 1, .data = (uint8_t *)"" };
+}
+
+/* Anybody may ask for health and reflection, so such a call must cost little. */
+RPC_TEST(a_caller_without_a_key_may_send_little)
+{
+    Grpc__Health__V1__HealthCheckRequest request = GRPC__HEALTH__V1__HEALTH_CHECK_REQUEST__INIT;
+    const struct ch_method *check =
+        &grpc__health__v1__health__service.methods[GRPC__HEALTH__V1__HEALTH__CHECK];
+    void *reply;
+    guarded_serve(t, NULL);
+    must(ch_client_call(t->client, check, &request, NULL, &t->arena, &reply));
+    bloat(&request.base, 10000, &t->arena);
+    cr_assert_eq(
+        base_status_drop(ch_client_call(t->client, check, &request, NULL, &t->arena, &reply)),
+        BASE_RESOURCE_EXHAUSTED);
+}
+
+/* Answers once when the call is let in, and again when it holds its request. */
+static CH_WAITS struct base_status keep_request(void *self, struct ch_call *call)
+{
+    EchoReply reply = STRATA__TEST__V1__ECHO_REPLY__INIT;
+    void *request;
+    BASE_TRY(ch_call_send(call, &reply));
+    BASE_TRY(ch_call_recv(call, NULL, &request));
+    BASE_TRY(ch_call_send(call, &reply));
+    return ch_call_recv(call, NULL, &request);
+}
+
+/* Admission cannot stop a client that opens its calls first, and sends their requests later. */
+RPC_TEST(requests_count_as_decoded_and_are_refused_far_beyond_the_limit)
+{
+    static struct ch_method method;
+    struct ch_client_stream *first, *second;
+    EchoRequest *request = echo_request(t, "x");
+    void *reply;
+    method = *ECHO_METHOD(CHAT);
+    method.path = "/google.bigtable.v2.Bigtable/MutateRows";
+    t->extra = keep_request;
+    guarded_serve(t, &method);
+    t->server->admission.bytes_max = 100000;
+    bloat(&request->base, 10000, &t->arena);
+    must(ch_client_open(t->client, &method, NULL, &first));
+    must(ch_client_open(t->client, &method, NULL, &second));
+    must(ch_stream_recv(first, &t->arena, &reply));
+    must(ch_stream_recv(second, &t->arena, &reply));
+    must(ch_stream_send(first, request));
+    must(ch_stream_recv(first, &t->arena, &reply));
+    must(ch_stream_send(second, request));
+    struct base_status status = ch_stream_recv(second, &t->arena, &reply);
+    cr_assert(status.code == BASE_RESOURCE_EXHAUSTED && status.retry_ms > 0);
+    base_status_free(&status);
+    ch_stream_free(first);
+    ch_stream_free(second);
+}
+
+RPC_TEST(a_visit_counts_its_request_as_decoded)
+{
+    struct ch_http_request http = { .authorization = "", .arena = &t->arena };
+    struct ch_visit visit;
+    guarded_serve(t, NULL);
+    must(ch_visit_begin(t->server, &http, &visit));
+    EchoRequest *request = echo_request(t, "x");
+    bloat(&request->base, 10000, &t->arena);
+    must(ch_visit_allows(&visit, ECHO_METHOD(SAY), &request->base));
+    cr_assert_gt(t->server->admission.bytes, 200000);
+    ch_visit_end(&visit);
+    cr_assert_eq(t->server->admission.bytes, 0);
 }
