@@ -89,22 +89,22 @@ static CH_WAITS BASE_MUST_CHECK struct base_status replay_all(
     struct blk__journal *j, const struct blk__replay_visitor *visitor, bool damaged)
 {
     j->replay = (struct blk__replay){ 0 };
-    uint8_t *bytes = malloc(j->segment_bytes);
-    BASE_ASSERT(bytes);
     struct base_status status = BASE_STATUS_OK;
     for (size_t i = 0; i < j->segment_count && !base_failed(status); i++) {
         struct blk__segment *s = &j->segments[i];
         if (s->seq == 0)
             continue;
-        size_t got = 0, size = s->size < j->segment_bytes ? s->size : j->segment_bytes;
-        status = ch_file_read(s->file, 0, bytes, size, &got);
+        size_t got = 0;
+        uint8_t *bytes = malloc(s->size); /* it may be from a start with a larger segment_bytes */
+        BASE_ASSERT(bytes);
+        status = ch_file_read(s->file, 0, bytes, s->size, &got);
         if (!base_failed(status))
             blk__replay_segment(&j->replay, &s->head, base_bytes(bytes, got),
                                 i + 1 < j->segment_count ? &j->segments[i + 1].head : 0, visitor);
+        free(bytes);
     }
     if (damaged)
         visitor->damage(visitor->self, 0, "the head of a journal segment");
-    free(bytes);
     return status;
 }
 

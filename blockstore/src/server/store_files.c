@@ -44,6 +44,8 @@ static CH_WAITS BASE_MUST_CHECK struct base_status open_file(struct blk__store *
         status = ch_file_open(store->env, path, flags, opened);
         free(path);
     } while (status.code == BASE_NOT_FOUND && (r->phase == BLK_FINISHED) != finished);
+    if (status.code == BASE_NOT_FOUND && r->phase == BLK_FINISHED)
+        blk__replica_bad(store, r, 0, "its file is missing");
     if (create && !finished)
         store->names_unsynced = true;
     return status;

@@ -149,32 +149,29 @@ struct base_status blk__store_read(struct blk__store *store, uint64_t block, uin
                                    size_t len, uint8_t *to)
 {
     struct blk__replica *r = blk__replica_find(store, block);
-    if (blk__store_failed(store))
-        return base_status_make(BASE_UNAVAILABLE, "the disk of %s has failed", store->dir);
+    BASE_TRY(blk__store_check(store));
     if (!r || r->phase == BLK_TOMB)
         return base_status_make(BASE_NOT_FOUND, "block %" PRIu64 " is not here", block);
     r->refs++;
     struct base_status status = blk__replica_sums(store, r);
-    if (!base_failed(status) && (offset > r->length || len > r->length - offset))
-        status = base_status_make(BASE_OUT_OF_RANGE,
-                                  "block %" PRIu64 ": [%" PRIu64 ", +%zu) goes beyond %" PRIu64,
-                                  block, offset, len, r->length);
-    if (!base_failed(status) && len > 0) {
-        bool again = true;
-        for (int tries = 0; again && tries < 3 && !base_failed(status); tries++) {
-            again = false;
-            uint64_t in_file = r->written > offset ? r->written - offset : 0;
-            size_t n = in_file < len ? in_file : len;
-            if (n < len)
-                copy_extents(r, offset + n, offset + len, to + n);
-            if (n > 0)
-                status = read_file(store, r, offset, n, to, &again);
+    /* A seal cuts a replica once, so this ends. It may have cut off the very bytes. */
+    for (bool again = true; again && !base_failed(status);) {
+        uint64_t in_file = r->written > offset ? r->written - offset : 0;
+        size_t n = in_file < len ? in_file : len;
+        again = false;
+        if (offset > r->length || len > r->length - offset) {
+            status = base_status_make(BASE_OUT_OF_RANGE,
+                                      "block %" PRIu64 ": [%" PRIu64 ", +%zu) goes beyond %" PRIu64,
+                                      block, offset, len, r->length);
+            break;
         }
-        if (!base_failed(status) && again)
-            status = base_status_make(BASE_UNAVAILABLE, "block %" PRIu64 " is being sealed", block);
-        if (!base_failed(status))
-            ch_count(store->read_bytes, len);
+        if (n < len)
+            copy_extents(r, offset + n, offset + len, to + n);
+        if (n > 0)
+            status = read_file(store, r, offset, n, to, &again);
     }
+    if (!base_failed(status))
+        ch_count(store->read_bytes, len);
     blk__replica_unref(r);
     return status;
 }

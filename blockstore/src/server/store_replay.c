@@ -59,6 +59,10 @@ bool blk__state_take(struct base_bytes in, struct blk__replica *r)
         !base_take_le64(&in, &sealed_length) || !blk__sums_take(&r->sums, written, &in))
         return false;
     r->phase = phase_of(flags);
+    /* The replica grew and was sealed during the checkpoint. Its last appends and its seal are
+     * still in the journal, and the second pass must take them. */
+    if (r->phase == BLK_SEALED && written < sealed_length)
+        r->phase = BLK_FENCED;
     r->bad = flags & STATE_BAD;
     r->doubtful = flags & STATE_DOUBTFUL;
     r->written = written;

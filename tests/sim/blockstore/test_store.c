@@ -21,6 +21,8 @@ struct life {
     uint64_t durable; /* the length that was told as durable */
     size_t under_way;
     uint32_t segments;
+    uint64_t segment_bytes; /* 0: 4 MiB */
+    bool over;              /* `then` has returned */
     struct ch_cond changed;
     void (*then)(struct blk__store *store, struct life *life) CH_WAITS_SLOT; /* after the appends */
 };
@@ -57,7 +59,8 @@ static int live(struct ch_env *env, void *arg)
     struct blk__store *store;
     struct blk__replica_info info = { 0 };
     struct blk__store_options options = { .dir = "/data",
-                                          .segment_bytes = 4 * MIB,
+                                          .segment_bytes =
+                                              life->segment_bytes ? life->segment_bytes : 4 * MIB,
                                           .segments = 8,
                                           .unwritten_bytes_max = 8 * MIB,
                                           .direct_bytes = 256 << 10 };
@@ -79,6 +82,7 @@ static int live(struct ch_env *env, void *arg)
         ch_cond_wait_always(&life->changed);
     if (life->then)
         life->then(store, life);
+    life->over = true;
     while (!ch_cancelled())
         (void)!ch_sleep_until(env, ch_in(env, CH_S));
     blk__store_close(store);
@@ -163,7 +167,7 @@ static CH_WAITS void seal_after_a_checkpoint(struct blk__store *store, struct li
 static CH_WAITS void read_sealed(struct blk__store *store, struct life *life)
 {
     struct blk__replica_info info;
-    uint8_t last;
+    uint8_t last = 0;
     (void)!ch_sleep_until(store->env, ch_in(store->env, CH_S));
     if (base_status_drop(blk__store_read(store, BLOCK, life->found - 1, 1, &last)) == BASE_OK &&
         last == 2 && blk__store_info(store, BLOCK, &info) && !info.bad)
@@ -195,6 +199,86 @@ Test(store, a_replica_that_a_seal_cut_short_survives_a_power_cut, .init = setup,
     }
     cr_assert_eq(damaged[0] + damaged[1] + damaged[2], 0, "damaged: %zu, %zu and %zu", damaged[0],
                  damaged[1], damaged[2]);
+}
+
+static bool is_over(void *arg)
+{
+    return ((const struct life *)arg)->over;
+}
+
+/* The power fails as soon as the life has done its work. */
+static struct life live_briefly(struct life life)
+{
+    ch_sim_start(node, live, &life);
+    cr_assert(ch_sim_run(sim, is_over, &life, ch_sim_now(sim) + 20 * CH_S));
+    ch_sim_crash(node);
+    return life;
+}
+
+static CH_WAITS void wait_durable(struct life *life)
+{
+    while (life->under_way > 0)
+        ch_cond_wait_always(&life->changed);
+}
+
+static CH_WAITS void begin_other_blocks(struct blk__store *store, struct life *life)
+{
+    for (uint64_t i = 1; i <= 20; i++)
+        append(store, life, BLOCK + i, 0);
+    wait_durable(life);
+}
+
+static CH_WAITS void end_during_a_checkpoint(struct blk__store *store, struct life *life)
+{
+    const struct blk__replica *r = blk__replica_find(store, BLOCK);
+    uint64_t checkpoints = store->checkpoints->value;
+    ch_sim_disk_delay(node, 10 * CH_MS, 10 * CH_MS);
+    store->noted_bytes = UINT32_MAX; /* the keeper begins one */
+    while (r->oldest_seq < blk__journal_seq(store->journal))
+        (void)!ch_sleep_until(store->env, ch_in(store->env, CH_MS));
+    append(store, life, BLOCK, life->bytes);
+    wait_durable(life);
+    seal_at_once(store, life);
+    while (store->checkpoints->value == checkpoints)
+        (void)!ch_sleep_until(store->env, ch_in(store->env, CH_MS));
+    cr_assert_eq(r->written, life->bytes, "the last append is in the journal alone");
+}
+
+/* A checkpoint notes a replica some time after it has written it out. The replica may have grown and
+ * been sealed in between. A restart must then take those bytes from the journal. */
+Test(store, a_replica_that_was_sealed_during_a_checkpoint_keeps_its_end, .init = setup,
+     .fini = teardown)
+{
+    enum { SMALL = 1000 };
+    live_briefly((struct life){ 1, SMALL, .then = begin_other_blocks });
+    live_briefly((struct life){ 0, SMALL, .then = end_during_a_checkpoint });
+    cr_assert_eq(live_briefly((struct life){ .then = read_sealed }).durable, 2 * SMALL);
+}
+
+/* The journal's old segments count in full, also when new ones are to be smaller. */
+Test(store, smaller_segments_lose_nothing, .init = setup, .fini = teardown)
+{
+    struct life first = live_briefly((struct life){ 30, 100000 });
+    cr_assert_eq(live_briefly((struct life){ .segment_bytes = 2 * MIB }).found, first.durable);
+}
+
+static CH_WAITS void lose_the_file(struct blk__store *store, struct life *life)
+{
+    struct blk__replica_info info;
+    struct blk__replica *r = blk__replica_find(store, BLOCK);
+    uint8_t byte;
+    seal_at_once(store, life);
+    (void)!ch_sleep_until(store->env, ch_in(store->env, CH_S));
+    blk__replica_file_close(store, r);
+    cr_assert(!base_failed(ch_file_remove(store->env, "/data/blocks/0000000000000007.blk")));
+    cr_assert_neq(base_status_drop(blk__store_read(store, BLOCK, 0, 1, &byte)), BASE_OK);
+    cr_assert(blk__store_info(store, BLOCK, &info) && info.bad);
+}
+
+/* Otherwise the master would go on counting a replica that nobody can read. */
+Test(store, a_replica_whose_file_is_gone_is_reported_bad, .init = setup, .fini = teardown)
+{
+    live_briefly((struct life){ 2, 1000, .then = lose_the_file });
 }
 
 /* A checkpoint notes each block that grows. When the notes are more than a segment of the journal
