@@ -11,6 +11,7 @@
 #include <stdlib.h>
 #include <sys/param.h>
 
+#include "base/codec.h"
 #include "code.h"
 
 enum {
@@ -129,6 +130,29 @@ static void note_failure(const struct source *source, enum base_code code)
     }
 }
 
+/* DATA_LOSS: the bytes were damaged on the server's disk, or in transit. */
+static CH_WAITS BASE_MUST_CHECK struct base_status source_read(struct source *source)
+{
+    struct race *race = source->race;
+    BLK_PB(ReadRequest) request = STRATA__BLOCKSTORE__V1__READ_REQUEST__INIT;
+    struct ch_call_options options = { .deadline = source->deadline };
+    void *reply;
+    request.block = source->block;
+    request.offset = source->offset;
+    request.length = (uint32_t)race->len;
+    request.unchecked = race->fetch->unchecked;
+    BASE_TRY(ch_client_call(
+        blk__peer(race->fetch->fetcher->peers, ch_bytes_of(source->replica->address)),
+        BLK_SERVER(READ), &request, &options, &race->arena, &reply));
+    const BLK_PB(ReadReply) *read = reply;
+    source->data = ch_bytes_of(read->data);
+    if (read->data.len != race->len || base_crc32c(0, read->data.data, race->len) != read->crc)
+        return base_status_make(
+            BASE_DATA_LOSS, "block %" PRIu64 " at %" PRIu64 ": the reply was damaged in transit",
+            source->block, source->offset);
+    return BASE_STATUS_OK;
+}
+
 static void ask_main(void *arg)
 {
     CH_FIBER_ENTRY();
@@ -136,10 +160,7 @@ static void ask_main(void *arg)
     struct race *race = source->race;
     struct blk__fetcher *fetcher = race->fetch->fetcher;
     ch_time begin = ch_now(fetcher->env);
-    struct base_status status =
-        blk__peer_read(blk__peer(fetcher->peers, ch_bytes_of(source->replica->address)),
-                       source->block, source->offset, race->len, race->fetch->unchecked,
-                       source->deadline, &race->arena, &source->data);
+    struct base_status status = source_read(source);
     ch_time now = ch_now(fetcher->env);
     source->progress = base_failed(status) ? FAILED : ANSWERED;
     if (!base_failed(status)) {

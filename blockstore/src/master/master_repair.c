@@ -13,7 +13,10 @@ enum { COPY_MS = 120000, BARRIER_MS = 5000, STEPS_A_TURN = 8 };
 struct run {
     struct blk__master *master;
     struct blk__job job;
-    uint64_t term, generation;
+    uint64_t term;
+    BLK_PB(CopyRequest) * request;
+    struct base_status answer; /* of the job's server */
+    struct ch_done answered;
     struct base_arena arena;
 };
 
@@ -28,6 +31,34 @@ static uint64_t subject_of(const struct blk__job *job)
     return job->part ? job->part : job->block;
 }
 
+static void call_main(void *arg)
+{
+    CH_FIBER_ENTRY();
+    struct run *run = arg;
+    struct ch_call_options options = { .deadline = ch_in(run->master->env, COPY_MS * CH_MS) };
+    void *reply;
+    run->answer = ch_client_call(blk__peer(run->master->peers, address_of(run, run->job.server)),
+                                 BLK_SERVER(COPY), run->request, &options, &run->arena, &reply);
+    ch_done_set(&run->answered);
+}
+
+/* A server whose disk hangs keeps its connections, and the block can have no other job meanwhile.
+ * So the call is cancelled as soon as that server counts as dead. */
+static CH_WAITS BASE_MUST_CHECK struct base_status call_while_alive(struct run *run)
+{
+    struct blk__master *master = run->master;
+    struct ch_gate gate;
+    ch_gate_init(&gate, master->env, "copy call");
+    ch_done_init(&run->answered);
+    BASE_TRY(ch_gate_spawn(&gate, "copy call", call_main, run));
+    while (ch_done_wait(&run->answered, ch_in(master->env, master->options.repair_every)) ==
+           CH_TIMEOUT)
+        if (blk__reports_health(&master->reports, run->job.server, ch_now(master->env)) == BLK_DEAD)
+            break;
+    ch_gate_stop(&gate);
+    return run->answer;
+}
+
 static CH_WAITS BASE_MUST_CHECK struct base_status copy(struct run *run)
 {
     struct blk__master *master = run->master;
@@ -38,21 +69,18 @@ static CH_WAITS BASE_MUST_CHECK struct base_status copy(struct run *run)
     const struct blk__block *block = blk__state_block(&master->state, subject_of(&run->job));
     if (!block)
         return base_status_make(BASE_NOT_FOUND, "its file was deleted");
-    BLK_PB(CopyRequest) *request = BLK_NEW(&run->arena, CopyRequest, copy_request);
+    BLK_PB(CopyRequest) *request = run->request = BLK_NEW(&run->arena, CopyRequest, copy_request);
     request->block = block->id;
     request->epoch = block->epoch;
     request->start = block->start;
     request->length = block->length;
-    request->generation = run->generation = ++master->generation;
+    request->generation = ++master->generation;
     request->sources = BASE_NEW_ARRAY(&run->arena, ProtobufCBinaryData, run->job.source_count);
     for (size_t i = 0; i < run->job.source_count; i++)
         request->sources[request->n_sources++] = ch_data_of(address_of(run, run->job.sources[i]));
     if (block->stripe)
         request->coded = blk__master_block(master, &run->arena, block->stripe->whole);
-    struct ch_call_options options = { .deadline = ch_in(master->env, COPY_MS * CH_MS) };
-    void *reply;
-    return ch_client_call(blk__peer(master->peers, address_of(run, run->job.server)),
-                          BLK_SERVER(COPY), request, &options, &run->arena, &reply);
+    return call_while_alive(run);
 }
 
 static CH_WAITS BASE_MUST_CHECK struct base_status change_replicas(struct run *run)
@@ -66,7 +94,7 @@ static CH_WAITS BASE_MUST_CHECK struct base_status change_replicas(struct run *r
     } else {
         BASE_TRY(copy(run));
         change.add_server = run->job.server;
-        change.add_generation = run->generation;
+        change.add_generation = run->request->generation;
     }
     if (run->master->term != run->term)
         return con_log_not_leader(run->master->log);

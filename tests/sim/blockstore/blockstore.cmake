@@ -9,7 +9,7 @@ if(TARGET blockstore_core)
     DEPS blockstore_core blockstore_client chassis PRIVATE_OF blockstore LABEL sim)
   strata_test(sim_blockstore_disks SOURCES ${here}/test_blockstore_disks.c ${here}/blk_cluster.c
     DEPS blockstore_core blockstore_client chassis PRIVATE_OF blockstore LABEL sim)
-  strata_test(sim_blockstore_reads SOURCES ${here}/test_blockstore_reads.c ${here}/file_bed.c ${here}/blk_cluster.c
+  strata_test(sim_blockstore_reads SOURCES ${here}/test_blockstore_reads.c ${here}/test_blockstore_frozen.c ${here}/file_bed.c ${here}/blk_cluster.c
     DEPS blockstore_core blockstore_client chassis PRIVATE_OF blockstore LABEL sim)
   strata_test(sim_blockstore_coding SOURCES ${here}/test_blockstore_coding.c ${here}/file_bed.c ${here}/blk_cluster.c
     DEPS blockstore_core blockstore_client chassis names_double PRIVATE_OF blockstore LABEL sim)
