@@ -167,14 +167,11 @@ static void provoke_snapshot(void *unused)
 {
     CH_FIBER_ENTRY();
     struct base_arena arena = { 0 };
-    BLK_PB(Command) *command = BLK_NEW(&arena, Command, command);
-    BLK_PB(Result) * result;
-    command->change_case = STRATA__BLOCKSTORE__V1__COMMAND__CHANGE_DELETE;
-    command->delete_ = BLK_NEW(&arena, DeleteFile, delete_file);
-    command->delete_->path =
-        ch_data_str(base_arena_printf(&arena, "/%0*d", SNAPSHOT_BYTES / 256, 0));
+    BLK_PB(DeleteFile) *delete = BLK_NEW(&arena, DeleteFile, delete_file);
+    delete->path = ch_data_str(base_arena_printf(&arena, "/%0*d", SNAPSHOT_BYTES / 256, 0));
     for (int i = 0; i < 256; i++)
-        base_status_drop(blk__master_propose(master, command, CH_NEVER, &arena, &result));
+        base_status_drop(
+            blk__master_propose(master, BLK_COMMAND(DELETE, delete_, delete), CH_NEVER, NULL));
     base_arena_free(&arena);
 }
 

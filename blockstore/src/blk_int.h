@@ -2,6 +2,8 @@
 #ifndef BLK_INT_H
 #define BLK_INT_H
 
+#include <stdlib.h>
+
 #include "chassis/proto.h"
 #include "strata/blockstore/v1/blockstore.pb-c.h"
 #include "strata/blockstore/v1/blockstore.strata.h"
@@ -37,6 +39,19 @@ enum {
 static inline uint64_t blk__part_bytes(uint64_t length, uint32_t data_parts)
 {
     return length / data_parts + (length % data_parts != 0);
+}
+
+static inline int blk__descending(const void *a, const void *b)
+{
+    uint64_t x = *(const uint64_t *)a, y = *(const uint64_t *)b;
+    return (x < y) - (x > y);
+}
+
+/* The greatest value that `n` of the `count` values reach, with n from 1 to count. Sorts them. */
+static inline uint64_t blk__reached_by(uint64_t *values, size_t count, size_t n)
+{
+    qsort(values, count, sizeof *values, blk__descending);
+    return values[n - 1];
 }
 
 #endif

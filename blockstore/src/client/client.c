@@ -42,6 +42,16 @@ struct base_status blk__call_master(struct blk_client *client, const struct ch_m
     return ch_leader_call(client->master, method, request, &options, arena, reply);
 }
 
+struct base_status blk__tell_master(struct blk_client *client, const struct ch_method *method,
+                                    const void *request, ch_time deadline)
+{
+    struct base_arena arena = { 0 };
+    void *reply;
+    struct base_status status = blk__call_master(client, method, request, deadline, &arena, &reply);
+    base_arena_free(&arena);
+    return status;
+}
+
 struct base_status blk_space(struct blk_client *client, ch_time deadline, struct base_arena *arena,
                              struct blk_space *space)
 {
@@ -142,46 +152,28 @@ struct base_status blk_seal(struct blk_client *client, const char *path, uint64_
 struct base_status blk_rename(struct blk_client *client, const char *from, const char *to,
                               bool replace, ch_time deadline)
 {
-    struct base_arena arena;
     BLK_PB(RenameRequest) request;
-    void *reply;
-    base_arena_init(&arena);
     strata__blockstore__v1__rename_request__init(&request);
     request.from = ch_data_str(from);
     request.to = ch_data_str(to);
     request.replace = replace;
-    struct base_status status =
-        blk__call_master(client, BLK_MASTER(RENAME), &request, deadline, &arena, &reply);
-    base_arena_free(&arena);
-    return status;
+    return blk__tell_master(client, BLK_MASTER(RENAME), &request, deadline);
 }
 
 struct base_status blk_link(struct blk_client *client, const char *existing, const char *name,
                             ch_time deadline)
 {
-    struct base_arena arena;
     BLK_PB(LinkRequest) request;
-    void *reply;
-    base_arena_init(&arena);
     strata__blockstore__v1__link_request__init(&request);
     request.existing = ch_data_str(existing);
     request.name = ch_data_str(name);
-    struct base_status status =
-        blk__call_master(client, BLK_MASTER(LINK), &request, deadline, &arena, &reply);
-    base_arena_free(&arena);
-    return status;
+    return blk__tell_master(client, BLK_MASTER(LINK), &request, deadline);
 }
 
 struct base_status blk_delete(struct blk_client *client, const char *path, ch_time deadline)
 {
-    struct base_arena arena;
     BLK_PB(DeleteRequest) request;
-    void *reply;
-    base_arena_init(&arena);
     strata__blockstore__v1__delete_request__init(&request);
     request.path = ch_data_str(path);
-    struct base_status status =
-        blk__call_master(client, BLK_MASTER(DELETE), &request, deadline, &arena, &reply);
-    base_arena_free(&arena);
-    return status;
+    return blk__tell_master(client, BLK_MASTER(DELETE), &request, deadline);
 }

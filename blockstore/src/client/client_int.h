@@ -23,5 +23,8 @@ struct blk_client {
 struct base_status blk__call_master(struct blk_client *client, const struct ch_method *method,
                                     const void *request, ch_time deadline, struct base_arena *arena,
                                     void **reply) CH_WAITS BASE_MUST_CHECK;
+/* The same, for a method whose reply is empty. */
+struct base_status blk__tell_master(struct blk_client *client, const struct ch_method *method,
+                                    const void *request, ch_time deadline) CH_WAITS BASE_MUST_CHECK;
 
 #endif

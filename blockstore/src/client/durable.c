@@ -8,24 +8,17 @@
  * 3. Bytes that the writer calls acknowledged were on a quorum. */
 #include "durable.h"
 
-#include <stdlib.h>
-
-static int descending(const void *a, const void *b)
-{
-    uint64_t x = *(const uint64_t *)a, y = *(const uint64_t *)b;
-    return (x < y) - (x > y);
-}
+#include "blk_int.h"
 
 struct blk__durable blk__durable_length(uint64_t *lengths, size_t answered, size_t replicas,
                                         size_t quorum, uint64_t committed)
 {
     size_t missing = replicas - answered;
-    qsort(lengths, answered, sizeof *lengths, descending);
     struct blk__durable d = { 0, UINT64_MAX };
     if (answered >= quorum)
-        d.low = lengths[quorum - 1];
+        d.low = blk__reached_by(lengths, answered, quorum);
     if (quorum > missing && answered >= quorum - missing)
-        d.high = lengths[quorum - missing - 1];
+        d.high = blk__reached_by(lengths, answered, quorum - missing);
     if (committed > d.low)
         d.low = committed;
     return d;

@@ -1,17 +1,12 @@
 /* hedge.c: see hedge.h. */
 #include "hedge.h"
 
-#include <stdlib.h>
 #include <string.h>
 #include <sys/param.h>
 
-enum { COST_LOST = 100, COST_WON = 20, SORT_EVERY = 32 }; /* in reads */
+#include "blk_int.h"
 
-static int ascending(const void *a, const void *b)
-{
-    ch_time x = *(const ch_time *)a, y = *(const ch_time *)b;
-    return (x > y) - (x < y);
-}
+enum { COST_LOST = 100, COST_WON = 20, SORT_EVERY = 32 }; /* in reads */
 
 ch_time blk__hedge_after(const struct blk__hedge *hedge)
 {
@@ -33,9 +28,9 @@ void blk__hedge_note(struct blk__hedge *hedge, ch_time took, bool won)
     hedge->took[hedge->reads++ % BLK_HEDGE_SAMPLES] = took;
     if (hedge->reads % SORT_EVERY != 0)
         return;
-    ch_time sorted[BLK_HEDGE_SAMPLES];
+    uint64_t sorted[BLK_HEDGE_SAMPLES];
     size_t count = MIN(hedge->reads, BLK_HEDGE_SAMPLES);
     memcpy(sorted, hedge->took, sizeof sorted);
-    qsort(sorted, count, sizeof sorted[0], ascending);
-    hedge->after = MAX(sorted[count * 95 / 100], BLK_HEDGE_MS_MIN * CH_MS);
+    ch_time p95 = (ch_time)blk__reached_by(sorted, count, count - count * 95 / 100);
+    hedge->after = MAX(p95, BLK_HEDGE_MS_MIN * CH_MS);
 }

@@ -194,8 +194,6 @@ static bool judge_tail(struct layout *layout, size_t first, struct ask *asks, ui
             continue;
         /* A block begins only when all bytes before it are acknowledged, so these are durable, as
          * are its own up to durable.low. */
-        if (block->start > low)
-            low = block->start;
         if (block->start + durable.low > low)
             low = block->start + durable.low;
         if (block->start + durable.high > high)
@@ -340,18 +338,13 @@ struct piece {
 
 static CH_WAITS void report_bad(struct blk_reader *reader, uint64_t block, uint64_t server)
 {
-    struct base_arena arena;
-    base_arena_init(&arena);
     BLK_PB(ReportBadRequest) request;
-    void *reply;
     strata__blockstore__v1__report_bad_request__init(&request);
     request.block = block;
     request.server = server;
     request.reason = ch_data_str("its bytes do not match their checksum");
-    base_status_drop(blk__call_master(reader->client, BLK_MASTER(REPORT_BAD), &request,
-                                      ch_in(reader->env, ATTEMPT_MS * CH_MS), &arena,
-                                      &reply)); /* a hint */
-    base_arena_free(&arena);
+    base_status_drop(blk__tell_master(reader->client, BLK_MASTER(REPORT_BAD), &request,
+                                      ch_in(reader->env, ATTEMPT_MS * CH_MS))); /* a hint */
 }
 
 /* Fetches the layout of a sealed file again, now and then. Else a reader would go on computing a

@@ -257,7 +257,7 @@ struct base_status blk_open_append(struct blk_client *client, const char *path,
 /* ---- closing ---- */
 
 /* Lets the slower replicas catch up for a moment, so that there is less to repair, and ends the
- * current block. */
+ * current block. Afterwards no fiber but the caller's works on the writer. */
 static CH_WAITS void settle(struct blk_writer *w, ch_time deadline)
 {
     ch_time until = ch_in(w->env, BLK_SLOW_MS * CH_MS);
@@ -282,11 +282,6 @@ static CH_WAITS void settle(struct blk_writer *w, ch_time deadline)
     if (!block->ended)
         blk__wblock_end(block, block->used ? w->acked : 0);
     w->current = w->spare = 0;
-}
-
-/* Afterwards no fiber but the caller's works on the writer, and no append is outstanding. */
-static CH_WAITS void stop_manager(struct blk_writer *w)
-{
     ch_gate_stop(&w->gate);
 }
 
@@ -301,7 +296,6 @@ struct base_status blk_writer_seal(struct blk_writer *w, ch_time deadline)
             return ch_outcome_status(outcome, "seal");
     }
     settle(w, deadline);
-    stop_manager(w);
     struct base_status status = base_status_copy(&w->broken);
     if (!base_failed(status) && w->fetch_unknown) { /* the master gives the same one again */
         struct blk__wblock *block;
@@ -324,7 +318,6 @@ void blk_writer_close(struct blk_writer *w)
     if (!base_failed(w->broken) && w->acked == w->appended && !ch_cancelled()) {
         ch_time deadline = ch_in(w->env, 2000 * CH_MS);
         settle(w, deadline);
-        stop_manager(w);
         if (!base_failed(w->broken)) { /* the next open has nothing to recover then */
             struct base_status status = blk__writer_extend(w, false, false, deadline, 0);
             if (base_failed(status))

@@ -55,7 +55,7 @@ void blk__wblock_free(struct blk__wblock *block)
 
 void blk__wblock_begin(struct blk__wblock *block, uint64_t start)
 {
-    block->current = block->used = true;
+    block->used = true;
     block->start = block->acked = block->sent_max = start;
     block->stop = start + block->writer->block_bytes;
     block->progress_at = ch_now(block->writer->env);
@@ -211,20 +211,13 @@ static void sender_main(void *arg)
 
 /* ---- receiving ---- */
 
-static int descending(const void *a, const void *b)
-{
-    uint64_t x = *(const uint64_t *)a, y = *(const uint64_t *)b;
-    return (x < y) - (x > y);
-}
-
 /* The length that a quorum has. */
 static uint64_t quorum_acked(const struct blk__wblock *block)
 {
     uint64_t acked[BLK_REPLICAS_MAX];
     for (size_t i = 0; i < block->count; i++)
         acked[i] = block->replicas[i].acked;
-    qsort(acked, block->count, sizeof acked[0], descending);
-    return acked[block->quorum - 1];
+    return blk__reached_by(acked, block->count, block->quorum);
 }
 
 static BASE_MUST_CHECK struct base_status take_answer(struct blk__wreplica *r,

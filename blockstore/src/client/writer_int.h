@@ -59,7 +59,7 @@ struct blk__wblock {
     uint64_t end;             /* when ended */
     size_t quorum, count;
     struct blk__wreplica replicas[BLK_REPLICAS_MAX];
-    bool current, ended, used, reported;
+    bool ended, used, reported;
     bool draining;
     ch_time made_at, drain_since, progress_at, linger_until;
     struct base_arena arena;

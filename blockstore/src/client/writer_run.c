@@ -53,10 +53,6 @@ static size_t reportable(struct blk_writer *w, BLK_PB(BlockEnd) * *ends, struct 
             ends[n] = BLK_NEW(arena, BlockEnd, block_end);
             ends[n]->block = block->id;
             ends[n]->length = block->used ? block->end - block->start : 0;
-            ends[n]->holders = BASE_NEW_ARRAY(arena, uint64_t, block->count);
-            for (size_t i = 0; i < block->count; i++)
-                if (block->used && block->replicas[i].acked >= block->end)
-                    ends[n]->holders[ends[n]->n_holders++] = block->replicas[i].server;
         }
         n++;
     }
@@ -234,7 +230,6 @@ static void judge_spare(struct blk_writer *w, ch_time now)
 void blk__wblock_end(struct blk__wblock *block, uint64_t end)
 {
     block->ended = true;
-    block->current = false;
     block->end = block->stop = end;
     block->linger_until = ch_in(block->writer->env, block->used ? BLK_LINGER_MS * CH_MS : 0);
 }

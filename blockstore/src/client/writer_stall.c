@@ -5,7 +5,6 @@
  * answers does not stall a block, because the next block would only give the same disks more to do.
  * writer_run.c decides what the writer does then. */
 #include <inttypes.h>
-#include <stdlib.h>
 
 #include "writer_int.h"
 
@@ -33,21 +32,14 @@ bool blk__wreplica_silent(const struct blk__wreplica *r, ch_time now)
     return now >= silent_at(r);
 }
 
-static int ascending(const void *a, const void *b)
-{
-    ch_time x = *(const ch_time *)a, y = *(const ch_time *)b;
-    return (x > y) - (x < y);
-}
-
 ch_time blk__wblock_still_at(const struct blk__wblock *block)
 {
-    ch_time at[BLK_REPLICAS_MAX];
+    uint64_t at[BLK_REPLICAS_MAX];
     if (block->sent_max == block->acked && blk__wblock_live(block) >= block->quorum)
         return CH_NEVER;
     for (size_t i = 0; i < block->count; i++)
-        at[i] = silent_at(&block->replicas[i]);
-    qsort(at, block->count, sizeof at[0], ascending);
-    return at[block->count - block->quorum];
+        at[i] = (uint64_t)silent_at(&block->replicas[i]);
+    return (ch_time)blk__reached_by(at, block->count, block->quorum);
 }
 
 /* ---- telling ---- */

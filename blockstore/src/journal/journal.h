@@ -25,7 +25,7 @@ struct blk__entry {
     struct blk__entry *next;
 };
 
-/* Replays all records, first to `state` and then to `visitor` (either may be NULL). Then begins a
+/* Replays all records, first to `state` and then to `visitor`. Then begins a
  * new segment. Segments are allocated as zeros before first use. */
 struct base_status blk__journal_open(struct ch_env *env, const struct blk__journal_options *options,
                                      const struct blk__replay_visitor *state,

@@ -108,14 +108,6 @@ static CH_WAITS BASE_MUST_CHECK struct base_status replay_all(
     return status;
 }
 
-static void ignore_record(void *self, const struct blk__record *record, uint64_t seq)
-{
-}
-
-static void ignore_damage(void *self, uint64_t block, const char *what)
-{
-}
-
 static CH_WAITS BASE_MUST_CHECK struct base_status find_segments(struct blk__journal *j,
                                                                  bool *damaged)
 {
@@ -203,7 +195,6 @@ struct base_status blk__journal_open(struct ch_env *env, const struct blk__journ
                                      const struct blk__replay_visitor *visitor,
                                      struct blk__journal **journal)
 {
-    static const struct blk__replay_visitor none = { ignore_record, ignore_damage, 0 };
     BASE_ASSERT(options->segments >= 3);
     struct blk__journal *j = calloc(1, sizeof *j);
     BASE_ASSERT(j);
@@ -226,10 +217,10 @@ struct base_status blk__journal_open(struct ch_env *env, const struct blk__journ
         status = find_segments(j, &damaged);
     if (!base_failed(status))
         status = rewrite_last(j);
-    if (!base_failed(status) && state)
+    if (!base_failed(status))
         status = replay_all(j, state, damaged);
     if (!base_failed(status))
-        status = replay_all(j, visitor ? visitor : &none, damaged);
+        status = replay_all(j, visitor, damaged);
     if (!base_failed(status))
         status = make_segments(j);
     if (base_failed(status)) {

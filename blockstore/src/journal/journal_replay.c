@@ -13,9 +13,8 @@
 
 /* Visits the good records of a batch. Returns how many lead up to the first bad one; all of them
  * when none is bad. */
-static uint64_t visit_batch(struct blk__replay *replay, const struct blk__batch *batch,
-                            uint64_t limit, bool durable, uint64_t seq,
-                            const struct blk__replay_visitor *visitor)
+static uint64_t visit_batch(const struct blk__batch *batch, uint64_t limit, bool durable,
+                            uint64_t seq, const struct blk__replay_visitor *visitor)
 {
     struct base_bytes in = batch->body;
     for (uint64_t i = 0; i < batch->records && i < limit; i++) {
@@ -27,7 +26,6 @@ static uint64_t visit_batch(struct blk__replay *replay, const struct blk__batch 
         }
         if (!durable)
             return i;
-        replay->damages++;
         if (check == BLK_RECORD_BAD_HEAD) {
             visitor->damage(visitor->self, 0, "the head of a journal record");
             return i;
@@ -56,7 +54,6 @@ void blk__replay_segment(struct blk__replay *replay, const struct blk__segment_h
     if (replay->next_batch == 0)
         replay->next_batch = head->first_batch;
     else if (head->first_batch != replay->next_batch) {
-        replay->damages++;
         visitor->damage(visitor->self, 0,
                         "a journal segment that does not follow the one before it");
         replay->next_batch = head->first_batch;
@@ -68,7 +65,7 @@ void blk__replay_segment(struct blk__replay *replay, const struct blk__segment_h
         bool here =
             blk__batch_at(segment, head->seq, at, &batch, &after) && batch.number == expected;
         if (here && batch_whole(&batch)) {
-            visit_batch(replay, &batch, UINT64_MAX, true, head->seq, visitor);
+            visit_batch(&batch, UINT64_MAX, true, head->seq, visitor);
             replay->next_batch = expected + 1;
             at = after;
             continue;
@@ -77,23 +74,21 @@ void blk__replay_segment(struct blk__replay *replay, const struct blk__segment_h
         if (!later_here && next &&
             next->torn_batch == expected) { /* a tail that an earlier start found torn */
             if (here)
-                visit_batch(replay, &batch, next->torn_records, false, head->seq, visitor);
+                visit_batch(&batch, next->torn_records, false, head->seq, visitor);
             replay->next_batch = expected + 1;
             return;
         }
         if (!later_here && !(next && next->first_batch > expected)) { /* the end, or a torn tail */
             if (here && !next) {
                 replay->torn_batch = expected;
-                replay->torn_records =
-                    visit_batch(replay, &batch, UINT64_MAX, false, head->seq, visitor);
+                replay->torn_records = visit_batch(&batch, UINT64_MAX, false, head->seq, visitor);
                 replay->next_batch = expected + 1;
             }
             return;
         }
         if (here) {
-            visit_batch(replay, &batch, UINT64_MAX, true, head->seq, visitor);
+            visit_batch(&batch, UINT64_MAX, true, head->seq, visitor);
         } else {
-            replay->damages++;
             visitor->damage(visitor->self, 0, "the head of a journal batch");
         }
         if (!later_here) {
@@ -103,7 +98,6 @@ void blk__replay_segment(struct blk__replay *replay, const struct blk__segment_h
         size_t ignored;
         BASE_ASSERT(blk__batch_at(segment, head->seq, found, &batch, &ignored));
         if (batch.number > expected + 1 && here) {
-            replay->damages++;
             visitor->damage(visitor->self, 0, "journal batches that are missing");
         }
         replay->next_batch = batch.number;

@@ -13,7 +13,6 @@ struct blk__replay_visitor {
 struct blk__replay {
     uint64_t next_batch;               /* after all that was found */
     uint64_t torn_batch, torn_records; /* the last batch, when it is torn; 0: it is whole */
-    uint64_t damages;
 };
 /* Replays one segment, from its first page on. `next`: the head of the segment after it, NULL for
  * the last. Call in order of seq with one zeroed `replay`. */

@@ -55,9 +55,9 @@ static struct base_status machine_restore(void *self, struct base_bytes snapshot
 }
 
 struct base_status blk__master_propose(struct blk__master *master, BLK_PB(Command) * command,
-                                       ch_time deadline, struct base_arena *arena,
-                                       BLK_PB(Result) * *result)
+                                       ch_time deadline, BLK_PB(Result) * result)
 {
+    struct base_arena arena = { 0 };
     struct base_buf bytes = { 0 }, reply = { 0 };
     command->now_us = ch_wall_us(master->env);
     ch_proto_encode(&command->base, &bytes);
@@ -67,13 +67,16 @@ struct base_status blk__master_propose(struct blk__master *master, BLK_PB(Comman
     ProtobufCMessage *message;
     if (!base_failed(status))
         status = ch_proto_decode(&strata__blockstore__v1__result__descriptor,
-                                 base_buf_bytes(&reply), arena, &message);
+                                 base_buf_bytes(&reply), &arena, &message);
     if (!base_failed(status)) {
-        *result = (BLK_PB(Result) *)message;
-        if ((*result)->code)
-            status = base_status_make((enum base_code)(*result)->code, "%.*s",
-                                      BASE_FMT(ch_bytes_of((*result)->text)));
+        const BLK_PB(Result) *got = (const BLK_PB(Result) *)message;
+        if (got->code)
+            status = base_status_make((enum base_code)got->code, "%.*s",
+                                      BASE_FMT(ch_bytes_of(got->text)));
+        else if (result)
+            *result = *got;
     }
+    base_arena_free(&arena);
     base_buf_free(&bytes);
     base_buf_free(&reply);
     return status;
@@ -93,8 +96,7 @@ static void put_replica(struct blk__master *master, BLK_PB(Block) * out, struct 
     BLK_PB(Replica) *replica = BLK_NEW(arena, Replica, replica);
     const struct blk__server *s = blk__state_server(&master->state, server);
     replica->server = server;
-    if (s)
-        replica->address = ch_data_str(base_arena_strdup(arena, s->address));
+    replica->address = ch_data_str(base_arena_strdup(arena, s->address));
     replica->silent = blk__reports_silent(&master->reports, server, ch_now(master->env));
     out->replicas[out->n_replicas++] = replica;
 }
@@ -202,11 +204,8 @@ static CH_WAITS BASE_MUST_CHECK struct base_status serve_stat(void *self, struct
 {
     struct blk__master *master = self;
     struct base_bytes path = ch_bytes_of(((const BLK_PB(StatRequest) *)message)->path);
-    struct base_status status = blk__path_check(path);
-    if (!base_failed(status))
-        status = blk__master_barrier(master, blk__master_deadline(master, call));
-    if (base_failed(status))
-        return status;
+    BASE_TRY(blk__path_check(path));
+    BASE_TRY(blk__master_barrier(master, blk__master_deadline(master, call)));
     const struct blk__file *file = blk__state_path(&master->state, path);
     if (!file)
         return base_status_make(BASE_NOT_FOUND, "no file \"%.*s\"", BASE_FMT(path));
@@ -248,21 +247,15 @@ static CH_WAITS BASE_MUST_CHECK struct base_status serve_rename(void *self, stru
 {
     struct blk__master *master = self;
     const BLK_PB(RenameRequest) *request = message;
-    struct base_arena *arena = ch_call_arena(call);
-    struct base_status status = blk__path_check(ch_bytes_of(request->from));
-    if (!base_failed(status))
-        status = blk__path_check(ch_bytes_of(request->to));
-    if (base_failed(status))
-        return status;
-    BLK_PB(Command) *command = BLK_NEW(arena, Command, command);
-    BLK_PB(Result) * result;
-    command->change_case = STRATA__BLOCKSTORE__V1__COMMAND__CHANGE_RENAME;
-    command->rename = BLK_NEW(arena, RenameFile, rename_file);
-    command->rename->from = request->from;
-    command->rename->to = request->to;
-    command->rename->replace = request->replace;
-    *reply = BLK_NEW(arena, RenameReply, rename_reply);
-    return blk__master_propose(master, command, blk__master_deadline(master, call), arena, &result);
+    BLK_PB(RenameFile) rename = STRATA__BLOCKSTORE__V1__RENAME_FILE__INIT;
+    BASE_TRY(blk__path_check(ch_bytes_of(request->from)));
+    BASE_TRY(blk__path_check(ch_bytes_of(request->to)));
+    rename.from = request->from;
+    rename.to = request->to;
+    rename.replace = request->replace;
+    *reply = BLK_NEW(ch_call_arena(call), RenameReply, rename_reply);
+    return blk__master_propose(master, BLK_COMMAND(RENAME, rename, &rename),
+                               blk__master_deadline(master, call), NULL);
 }
 
 static CH_WAITS BASE_MUST_CHECK struct base_status serve_link(void *self, struct ch_call *call,
@@ -270,20 +263,14 @@ static CH_WAITS BASE_MUST_CHECK struct base_status serve_link(void *self, struct
 {
     struct blk__master *master = self;
     const BLK_PB(LinkRequest) *request = message;
-    struct base_arena *arena = ch_call_arena(call);
-    struct base_status status = blk__path_check(ch_bytes_of(request->existing));
-    if (!base_failed(status))
-        status = blk__path_check(ch_bytes_of(request->name));
-    if (base_failed(status))
-        return status;
-    BLK_PB(Command) *command = BLK_NEW(arena, Command, command);
-    BLK_PB(Result) * result;
-    command->change_case = STRATA__BLOCKSTORE__V1__COMMAND__CHANGE_LINK;
-    command->link = BLK_NEW(arena, LinkFile, link_file);
-    command->link->existing = request->existing;
-    command->link->name = request->name;
-    *reply = BLK_NEW(arena, LinkReply, link_reply);
-    return blk__master_propose(master, command, blk__master_deadline(master, call), arena, &result);
+    BLK_PB(LinkFile) link = STRATA__BLOCKSTORE__V1__LINK_FILE__INIT;
+    BASE_TRY(blk__path_check(ch_bytes_of(request->existing)));
+    BASE_TRY(blk__path_check(ch_bytes_of(request->name)));
+    link.existing = request->existing;
+    link.name = request->name;
+    *reply = BLK_NEW(ch_call_arena(call), LinkReply, link_reply);
+    return blk__master_propose(master, BLK_COMMAND(LINK, link, &link),
+                               blk__master_deadline(master, call), NULL);
 }
 
 static CH_WAITS BASE_MUST_CHECK struct base_status serve_delete(void *self, struct ch_call *call,
@@ -291,15 +278,12 @@ static CH_WAITS BASE_MUST_CHECK struct base_status serve_delete(void *self, stru
 {
     struct blk__master *master = self;
     const BLK_PB(DeleteRequest) *request = message;
-    struct base_arena *arena = ch_call_arena(call);
+    BLK_PB(DeleteFile) delete = STRATA__BLOCKSTORE__V1__DELETE_FILE__INIT;
     BASE_TRY(blk__path_check(ch_bytes_of(request->path)));
-    BLK_PB(Command) *command = BLK_NEW(arena, Command, command);
-    BLK_PB(Result) * result;
-    command->change_case = STRATA__BLOCKSTORE__V1__COMMAND__CHANGE_DELETE;
-    command->delete_ = BLK_NEW(arena, DeleteFile, delete_file);
-    command->delete_->path = request->path;
-    *reply = BLK_NEW(arena, DeleteReply, delete_reply);
-    return blk__master_propose(master, command, blk__master_deadline(master, call), arena, &result);
+    delete.path = request->path;
+    *reply = BLK_NEW(ch_call_arena(call), DeleteReply, delete_reply);
+    return blk__master_propose(master, BLK_COMMAND(DELETE, delete_, &delete),
+                               blk__master_deadline(master, call), NULL);
 }
 
 /* ---- opening and closing ---- */
@@ -347,7 +331,6 @@ static void master_free(struct blk__master *master)
     blk__upkeep_end(&master->upkeep);
     blk__reports_free(&master->reports);
     blk__state_free(&master->state);
-    free(master->dir);
     free(master);
 }
 
@@ -358,7 +341,6 @@ struct base_status blk__master_open(struct ch_env *env, const struct blk__master
     BASE_ASSERT(master);
     master->env = env;
     master->options = *options;
-    master->dir = strdup(options->dir);
     master->server = server;
     blk__state_init(&master->state);
     ch_cond_init(&master->tick_soon);
@@ -374,7 +356,7 @@ struct base_status blk__master_open(struct ch_env *env, const struct blk__master
     ch_gauges_on_read(env, repair_gauges, master);
     master->leads = ch_gauge(env, "strata_blockmaster_leads", "", "1: this member leads");
     master->reports.dead_after = options->dead_after;
-    struct con_log_options log_options = { .dir = master->dir,
+    struct con_log_options log_options = { .dir = options->dir,
                                            .snapshot_bytes_min = options->snapshot_bytes_min,
                                            .node = options->node,
                                            .group = "blockmaster",

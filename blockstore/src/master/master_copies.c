@@ -34,23 +34,18 @@ void blk__master_copies_follow(struct blk__master *master)
              wanted =
                  blk__copies_wanted(now, master->options.one_machine, master->state.next_block > 1,
                                     machines(master, false), machines(master, true));
-    struct base_arena arena;
-    BLK_PB(Result) * result;
+    BLK_PB(SetCopies) set = STRATA__BLOCKSTORE__V1__SET_COPIES__INIT;
     if (wanted == now)
         return;
-    base_arena_init(&arena);
-    BLK_PB(Command) *command = BLK_NEW(&arena, Command, command);
-    command->change_case = STRATA__BLOCKSTORE__V1__COMMAND__CHANGE_SET_COPIES;
-    command->set_copies = BLK_NEW(&arena, SetCopies, set_copies);
-    command->set_copies->replicas = wanted;
-    command->set_copies->quorum = wanted / 2 + 1;
-    struct base_status status = blk__master_propose(
-        master, command, ch_in(master->env, CHANGE_MS * CH_MS), &arena, &result);
+    set.replicas = wanted;
+    set.quorum = wanted / 2 + 1;
+    struct base_status status =
+        blk__master_propose(master, BLK_COMMAND(SET_COPIES, set_copies, &set),
+                            ch_in(master->env, CHANGE_MS * CH_MS), NULL);
     if (base_failed(status)) /* the next tick tries again */
         ch_warn(master->env, "%u replicas of each block: %s", wanted, base_status_text(&status));
     else
         ch_event(master->env, CH_LOG_INFO, "%u replica%s of each block from now on", wanted,
                  wanted == 1 ? "" : "s");
     base_status_free(&status);
-    base_arena_free(&arena);
 }

@@ -13,7 +13,6 @@
 struct blk__master {
     struct ch_env *env;
     struct blk__master_options options;
-    char *dir;
     struct blk__state state;
     struct blk__reports reports;
     struct ch_server *server;       /* borrowed */
@@ -35,11 +34,18 @@ struct blk__master {
     struct ch_counter *commands, *copies, *moves, *surveys;
 };
 
-/* Puts a command through the log. A failed Result comes back as its status. The caller fills in all
- * of `command` but now_us. */
+/* A Command with one change, such as BLK_COMMAND(LINK, link, &link_file). */
+#define BLK_COMMAND(CASE, field, change)                                               \
+    (&(BLK_PB(Command)){                                                               \
+        .base = PROTOBUF_C_MESSAGE_INIT(&strata__blockstore__v1__command__descriptor), \
+        .change_case = STRATA__BLOCKSTORE__V1__COMMAND__CHANGE_##CASE,                 \
+        .field = (change) })
+
+/* Sets the command's now_us, and puts it through the log. A failed Result comes back as its status.
+ * `result` (may be NULL) gets the numbers of the Result. */
 struct base_status blk__master_propose(struct blk__master *master, BLK_PB(Command) * command,
-                                       ch_time deadline, struct base_arena *arena,
-                                       BLK_PB(Result) * *result) CH_WAITS BASE_MUST_CHECK;
+                                       ch_time deadline,
+                                       BLK_PB(Result) * result) CH_WAITS BASE_MUST_CHECK;
 /* Waits until this member may answer from its state. FAILED_PRECONDITION: "not the leader; it is at
  * X". */
 struct base_status blk__master_barrier(struct blk__master *master,

@@ -28,7 +28,6 @@ void blk__master_lead(void *self, uint64_t term)
         ch_event(master->env, CH_LOG_INFO,
                  "this member leads the blockstore from now, term %" PRIu64, term);
         blk__reports_free(&master->reports);
-        master->reports.servers = NULL;
         master->reports.since = ch_now(master->env);
         master->generation = term << 32;
         struct blk__upkeep_options options = { .jobs_max = master->options.copies_max,

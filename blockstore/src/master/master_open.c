@@ -5,18 +5,11 @@
 #include "master_int.h"
 
 static CH_WAITS BASE_MUST_CHECK struct base_status take(struct blk__master *master,
-                                                        struct base_bytes path,
-                                                        const BLK_PB(TakeFile) * in,
-                                                        ch_time deadline, struct base_arena *arena,
-                                                        BLK_PB(Result) * *result)
+                                                        BLK_PB(TakeFile) * in, ch_time deadline,
+                                                        BLK_PB(Result) * result)
 {
-    BASE_TRY(blk__path_check(path));
-    BLK_PB(Command) *command = BLK_NEW(arena, Command, command);
-    command->change_case = STRATA__BLOCKSTORE__V1__COMMAND__CHANGE_TAKE;
-    command->take = BLK_NEW(arena, TakeFile, take_file);
-    *command->take = *in;
-    command->take->path = ch_data_of(path);
-    return blk__master_propose(master, command, deadline, arena, result);
+    BASE_TRY(blk__path_check(ch_bytes_of(in->path)));
+    return blk__master_propose(master, BLK_COMMAND(TAKE, take, in), deadline, result);
 }
 
 static BASE_MUST_CHECK struct base_status check_counts(const BLK_PB(OpenAppendRequest) * request)
@@ -39,26 +32,23 @@ struct base_status blk__serve_open_append(void *self, struct ch_call *call, cons
     const BLK_PB(OpenAppendRequest) *request = message;
     struct base_arena *arena = ch_call_arena(call);
     ch_time deadline = blk__master_deadline(master, call);
-    BLK_PB(TakeFile) in;
-    BLK_PB(Result) * result;
-    strata__blockstore__v1__take_file__init(&in);
+    BLK_PB(TakeFile) in = STRATA__BLOCKSTORE__V1__TAKE_FILE__INIT;
+    BLK_PB(Result) result;
+    in.path = request->path;
     in.create = request->create;
     in.exclusive = request->create && request->exclusive;
     in.fence = request->fence;
     in.replicas = request->replicas;
     in.quorum = request->quorum;
-    struct base_status status = check_counts(request);
-    if (!base_failed(status))
-        status = take(master, ch_bytes_of(request->path), &in, deadline, arena, &result);
-    if (base_failed(status))
-        return status;
+    BASE_TRY(check_counts(request));
+    BASE_TRY(take(master, &in, deadline, &result));
     BLK_PB(OpenAppendReply) *out = BLK_NEW(arena, OpenAppendReply, open_append_reply);
-    out->file = result->file;
-    out->epoch = result->epoch;
+    out->file = result.file;
+    out->epoch = result.epoch;
     out->block_bytes = master->options.block_bytes;
-    status =
-        blk__master_recover(master, result->file, result->epoch, false, deadline, &out->length);
-    const struct blk__file *file = blk__state_file(&master->state, result->file);
+    struct base_status status =
+        blk__master_recover(master, result.file, result.epoch, false, deadline, &out->length);
+    const struct blk__file *file = blk__state_file(&master->state, result.file);
     if (file)
         out->replicas = file->replicas;
     *reply = out;
@@ -72,20 +62,18 @@ struct base_status blk__serve_seal(void *self, struct ch_call *call, const void 
     const BLK_PB(SealRequest) *request = message;
     struct base_arena *arena = ch_call_arena(call);
     ch_time deadline = blk__master_deadline(master, call);
-    BLK_PB(TakeFile) in;
-    BLK_PB(Result) * result;
-    strata__blockstore__v1__take_file__init(&in);
+    BLK_PB(TakeFile) in = STRATA__BLOCKSTORE__V1__TAKE_FILE__INIT;
+    BLK_PB(Result) result;
+    in.path = request->path;
     in.to_seal = true;
     in.fence = request->fence;
-    struct base_status status =
-        take(master, ch_bytes_of(request->path), &in, deadline, arena, &result);
-    if (base_failed(status))
-        return status;
+    BASE_TRY(take(master, &in, deadline, &result));
+    struct base_status status = BASE_STATUS_OK;
     BLK_PB(SealReply) *out = BLK_NEW(arena, SealReply, seal_reply);
-    out->length = result->length;
-    if (!result->sealed)
+    out->length = result.length;
+    if (!result.sealed)
         status =
-            blk__master_recover(master, result->file, result->epoch, true, deadline, &out->length);
+            blk__master_recover(master, result.file, result.epoch, true, deadline, &out->length);
     *reply = out;
     return base_status_wrap(status, "seal \"%.*s\"", BASE_FMT(ch_bytes_of(request->path)));
 }
@@ -110,21 +98,15 @@ struct base_status blk__serve_extend(void *self, struct ch_call *call, const voi
     struct blk__master *master = self;
     const BLK_PB(ExtendRequest) *request = message;
     struct base_arena *arena = ch_call_arena(call);
-    struct base_status status = BASE_STATUS_OK;
     if (!blk__state_file(&master->state, request->file)) /* or this member does not know it yet */
-        status = blk__master_barrier(master, blk__master_deadline(master, call));
+        BASE_TRY(blk__master_barrier(master, blk__master_deadline(master, call)));
     const struct blk__file *file = blk__state_file(&master->state, request->file);
-    if (!base_failed(status) && !file)
-        status = base_status_make(BASE_NOT_FOUND, "no file %" PRIu64, request->file);
-    if (!base_failed(status) && master->term == 0)
-        status = con_log_not_leader(master->log);
-    if (base_failed(status))
-        return status;
-    BLK_PB(Command) *command = BLK_NEW(arena, Command, command);
+    if (!file)
+        return base_status_make(BASE_NOT_FOUND, "no file %" PRIu64, request->file);
+    if (master->term == 0)
+        return con_log_not_leader(master->log);
     BLK_PB(ExtendFile) *extend = BLK_NEW(arena, ExtendFile, extend_file);
-    BLK_PB(Result) * result;
-    command->change_case = STRATA__BLOCKSTORE__V1__COMMAND__CHANGE_EXTEND;
-    command->extend = extend;
+    BLK_PB(Result) result;
     extend->file = request->file;
     extend->epoch = request->epoch;
     extend->want_block = request->want_block;
@@ -146,14 +128,12 @@ struct base_status blk__serve_extend(void *self, struct ch_call *call, const voi
         if (full)
             return base_status_make(BASE_RESOURCE_EXHAUSTED, "%s", full);
     }
-    status =
-        blk__master_propose(master, command, blk__master_deadline(master, call), arena, &result);
-    if (base_failed(status))
-        return status;
+    BASE_TRY(blk__master_propose(master, BLK_COMMAND(EXTEND, extend, extend),
+                                 blk__master_deadline(master, call), &result));
     BLK_PB(ExtendReply) *out = BLK_NEW(arena, ExtendReply, extend_reply);
     file = blk__state_file(&master->state, request->file);
     for (size_t i = 0; file && request->want_block && i < file->block_count; i++)
-        if (file->blocks[i]->id == result->block)
+        if (file->blocks[i]->id == result.block)
             out->block = blk__master_block(master, arena, file->blocks[i]);
     if (request->want_block && !out->block)
         return base_status_make(BASE_FAILED_PRECONDITION, "file %" PRIu64 " changed meanwhile",

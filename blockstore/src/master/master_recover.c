@@ -59,8 +59,7 @@ static void add_call(struct recover *r, uint64_t server, char *address)
     r->calls[r->call_count++] = (struct fence_call){ r, server, address };
 }
 
-static BASE_MUST_CHECK struct base_status read_tail(struct recover *r, uint64_t *start,
-                                                    uint64_t *length)
+static BASE_MUST_CHECK struct base_status read_tail(struct recover *r, uint64_t *length)
 {
     const struct blk__file *file = blk__state_file(&r->master->state, r->file);
     if (!file)
@@ -68,7 +67,7 @@ static BASE_MUST_CHECK struct base_status read_tail(struct recover *r, uint64_t 
     if (file->epoch != r->epoch)
         return base_status_make(BASE_FAILED_PRECONDITION, "file %" PRIu64 " has a later writer now",
                                 r->file);
-    *start = *length = file->length;
+    *length = file->length;
     for (size_t i = file->sealed_count; i < file->block_count; i++) {
         struct tail *t = &r->tails[r->tail_count++];
         const struct blk__block *block = file->blocks[i];
@@ -79,9 +78,8 @@ static BASE_MUST_CHECK struct base_status read_tail(struct recover *r, uint64_t 
             const struct blk__server *s =
                 blk__state_server(&r->master->state, block->replicas[k].server);
             t->replicas[k].server = block->replicas[k].server;
-            t->replicas[k].address = base_arena_strdup(&r->arena, s ? s->address : "");
-            if (s)
-                add_call(r, s->id, t->replicas[k].address);
+            t->replicas[k].address = base_arena_strdup(&r->arena, s->address);
+            add_call(r, s->id, t->replicas[k].address);
         }
     }
     return BASE_STATUS_OK;
@@ -275,11 +273,8 @@ static CH_WAITS BASE_MUST_CHECK struct base_status seal_tail(struct recover *r,
                                                              const struct blk__tail_block *blocks,
                                                              bool seal_file, uint64_t *length)
 {
-    BLK_PB(Command) *command = BLK_NEW(&r->arena, Command, command);
     BLK_PB(SealTail) *seal = BLK_NEW(&r->arena, SealTail, seal_tail);
-    BLK_PB(Result) * result;
-    command->change_case = STRATA__BLOCKSTORE__V1__COMMAND__CHANGE_SEAL_TAIL;
-    command->seal_tail = seal;
+    BLK_PB(Result) result;
     seal->file = r->file;
     seal->epoch = r->epoch;
     seal->seal_file = seal_file;
@@ -290,11 +285,10 @@ static CH_WAITS BASE_MUST_CHECK struct base_status seal_tail(struct recover *r,
         seal->ends[i]->length = blocks[i].length;
     }
     seal->n_ends = r->tail_count;
-    struct base_status status =
-        blk__master_propose(r->master, command, r->deadline, &r->arena, &result);
-    if (!base_failed(status))
-        *length = result->length;
-    return status;
+    BASE_TRY(blk__master_propose(r->master, BLK_COMMAND(SEAL_TAIL, seal_tail, seal), r->deadline,
+                                 &result));
+    *length = result.length;
+    return BASE_STATUS_OK;
 }
 
 struct base_status blk__master_recover(struct blk__master *master, uint64_t file, uint64_t epoch,
@@ -308,12 +302,11 @@ struct base_status blk__master_recover(struct blk__master *master, uint64_t file
     r->deadline = deadline;
     ch_cond_init(&r->changed);
     struct blk__tail_block blocks[BLK_TAIL_MAX];
-    uint64_t start = 0;
-    struct base_status status = read_tail(r, &start, length);
+    struct base_status status = read_tail(r, length);
     if (!base_failed(status) && (r->tail_count > 0 || seal_file)) {
         status = fence_all(r);
         if (!base_failed(status))
-            status = plan(r, start, blocks);
+            status = plan(r, *length, blocks);
         for (size_t i = 0; i < r->tail_count && !base_failed(status); i++)
             if (blocks[i].length > 0)
                 status = fill(r, &r->tails[i], &blocks[i]);

@@ -83,11 +83,18 @@ static CH_WAITS BASE_MUST_CHECK struct base_status copy(struct run *run)
     return call_while_alive(run);
 }
 
+/* Invariant 2. */
+static CH_WAITS BASE_MUST_CHECK struct base_status propose(struct run *run,
+                                                           BLK_PB(Command) * command)
+{
+    if (run->master->term != run->term)
+        return con_log_not_leader(run->master->log);
+    return blk__master_propose(run->master, command, CH_NEVER, NULL);
+}
+
 static CH_WAITS BASE_MUST_CHECK struct base_status change_replicas(struct run *run)
 {
-    BLK_PB(ChangeReplicas) change;
-    BLK_PB(Result) * result;
-    strata__blockstore__v1__change_replicas__init(&change);
+    BLK_PB(ChangeReplicas) change = STRATA__BLOCKSTORE__V1__CHANGE_REPLICAS__INIT;
     change.block = subject_of(&run->job);
     if (run->job.kind == BLK_JOB_UNLIST) {
         change.remove_server = run->job.server;
@@ -96,26 +103,16 @@ static CH_WAITS BASE_MUST_CHECK struct base_status change_replicas(struct run *r
         change.add_server = run->job.server;
         change.add_generation = run->request->generation;
     }
-    if (run->master->term != run->term)
-        return con_log_not_leader(run->master->log);
-    BLK_PB(Command) *command = BLK_NEW(&run->arena, Command, command);
-    command->change_case = STRATA__BLOCKSTORE__V1__COMMAND__CHANGE_CHANGE_REPLICAS;
-    command->change_replicas = &change;
-    return blk__master_propose(run->master, command, CH_NEVER, &run->arena, &result);
+    return propose(run, BLK_COMMAND(CHANGE_REPLICAS, change_replicas, &change));
 }
 
 static CH_WAITS BASE_MUST_CHECK struct base_status set_parts(struct run *run)
 {
-    BLK_PB(Command) *command = BLK_NEW(&run->arena, Command, command);
-    BLK_PB(Result) * result;
-    command->change_case = STRATA__BLOCKSTORE__V1__COMMAND__CHANGE_SET_PARTS;
-    command->set_parts = BLK_NEW(&run->arena, SetParts, set_parts);
-    command->set_parts->block = run->job.block;
-    command->set_parts->parts = run->job.parts;
-    command->set_parts->data_parts = run->job.data_parts;
-    if (run->master->term != run->term)
-        return con_log_not_leader(run->master->log);
-    return blk__master_propose(run->master, command, CH_NEVER, &run->arena, &result);
+    BLK_PB(SetParts) set = STRATA__BLOCKSTORE__V1__SET_PARTS__INIT;
+    set.block = run->job.block;
+    set.parts = run->job.parts;
+    set.data_parts = run->job.data_parts;
+    return propose(run, BLK_COMMAND(SET_PARTS, set_parts, &set));
 }
 
 static void run_end(struct run *run, bool ok)

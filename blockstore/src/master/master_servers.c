@@ -2,8 +2,8 @@
  * of the whole store.
  *
  * Invariant: orders (upkeep/orders.c) follow from the state after a barrier that began after the
- * server's report came. A heartbeat that leads to no
- * order needs no barrier while the master holds its group's lease. */
+ * server's report came. A heartbeat that leads to no order needs no barrier while the master holds
+ * its group's lease. */
 #include <inttypes.h>
 #include <stdlib.h>
 
@@ -43,27 +43,20 @@ static bool known(const struct blk__master *master, const BLK_PB(HeartbeatReques
            base_bytes_eq_str(ch_bytes_of(request->zone), s->zone);
 }
 
-static CH_WAITS BASE_MUST_CHECK struct base_status introduce(struct blk__master *master,
-                                                             const BLK_PB(HeartbeatRequest) *
-                                                                 request,
-                                                             ch_time deadline,
-                                                             struct base_arena *arena)
+static CH_WAITS BASE_MUST_CHECK struct base_status introduce(
+    struct blk__master *master, const BLK_PB(HeartbeatRequest) * request, ch_time deadline)
 {
-    BLK_PB(Command) *command = BLK_NEW(arena, Command, command);
-    BLK_PB(SetServer) *set = BLK_NEW(arena, SetServer, set_server);
-    BLK_PB(Result) * result;
-    command->change_case = STRATA__BLOCKSTORE__V1__COMMAND__CHANGE_SET_SERVER;
-    command->set_server = set;
-    set->server = request->server;
-    set->address = request->address;
-    set->machine = request->machine;
-    set->zone = request->zone;
+    BLK_PB(SetServer) set = STRATA__BLOCKSTORE__V1__SET_SERVER__INIT;
+    set.server = request->server;
+    set.address = request->address;
+    set.machine = request->machine;
+    set.zone = request->zone;
     if (keeps_racks(master))
-        set->rack = request->rack;
+        set.rack = request->rack;
     ch_info(master->env, "blockserver %016" PRIx64 " is at %.*s (machine %.*s, zone %.*s)",
             request->server, BASE_FMT(ch_bytes_of(request->address)),
             BASE_FMT(ch_bytes_of(request->machine)), BASE_FMT(ch_bytes_of(request->zone)));
-    return blk__master_propose(master, command, deadline, arena, &result);
+    return blk__master_propose(master, BLK_COMMAND(SET_SERVER, set_server, &set), deadline, NULL);
 }
 
 /* Whether the heartbeat says only that the server lives, and no order waits for it. */
@@ -87,7 +80,7 @@ struct base_status blk__serve_heartbeat(void *self, struct ch_call *call, const 
                                 "a heartbeat without a server id or with a bad address");
     struct base_status status = BASE_STATUS_OK;
     if (!known(master, request))
-        status = introduce(master, request, deadline, arena);
+        status = introduce(master, request, deadline);
     if (!base_failed(status) &&
         !(master->term > 0 && con_log_has_lease(master->log) && only_lives(master, request)))
         status = blk__master_barrier(master, deadline);

@@ -4,7 +4,6 @@
  * needs are above theirs, ordinary data is to be refused, so that what frees space still finds
  * room: deletes, compactions, logs. The one who accepts data asks here, and refuses it with this
  * text. There is no other switch: once disks are above their reserve again, data is taken. */
-#include <stdlib.h>
 
 #include "chassis/trouble.h"
 #include "master_int.h"
@@ -74,12 +73,6 @@ const char *blk__master_full(const struct blk__master *master, struct base_arena
         percent);
 }
 
-static int descending(const void *a, const void *b)
-{
-    uint64_t x = *(const uint64_t *)a, y = *(const uint64_t *)b;
-    return (x < y) - (x > y);
-}
-
 /* What the disks can take of one more file: as much as the last one that a block needs. */
 static uint64_t bytes_free(const struct blk__master *master, struct base_arena *arena)
 {
@@ -88,8 +81,8 @@ static uint64_t bytes_free(const struct blk__master *master, struct base_arena *
     for (const struct blk__server *s = master->state.servers; s; s = s->hh.next)
         if (heard_live(master, s))
             free_bytes[count++] = heard_live(master, s)->bytes_free;
-    qsort(free_bytes, count, sizeof *free_bytes, descending);
-    return count >= master->state.quorum ? free_bytes[master->state.quorum - 1] : 0;
+    return count >= master->state.quorum ? blk__reached_by(free_bytes, count, master->state.quorum)
+                                         : 0;
 }
 
 struct base_status blk__serve_space(void *self, struct ch_call *call, const void *message,

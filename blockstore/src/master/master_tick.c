@@ -29,18 +29,11 @@ void blk__master_look(struct blk__master *master)
 /* Frees some of the files whose time is over. False: there are none, or the next tick must try. */
 static CH_WAITS bool purge(struct blk__master *master)
 {
-    int64_t before = ch_wall_us(master->env) - master->options.trash_keep / CH_US;
-    if (!blk__state_trash_due(&master->state, PURGE_BLOCKS, &before))
-        return false;
-    struct base_arena arena = { 0 };
-    BLK_PB(Command) *command = BLK_NEW(&arena, Command, command);
-    BLK_PB(Result) * result;
-    command->change_case = STRATA__BLOCKSTORE__V1__COMMAND__CHANGE_PURGE;
-    command->purge = BLK_NEW(&arena, PurgeFiles, purge_files);
-    command->purge->before_us = before;
-    struct base_status status = blk__master_propose(master, command, CH_NEVER, &arena, &result);
-    base_arena_free(&arena);
-    return base_status_drop(status) == BASE_OK;
+    BLK_PB(PurgeFiles) files = STRATA__BLOCKSTORE__V1__PURGE_FILES__INIT;
+    files.before_us = ch_wall_us(master->env) - master->options.trash_keep / CH_US;
+    return blk__state_trash_due(&master->state, PURGE_BLOCKS, &files.before_us) &&
+           base_status_drop(blk__master_propose(master, BLK_COMMAND(PURGE, purge, &files), CH_NEVER,
+                                                NULL)) == BASE_OK;
 }
 
 static CH_WAITS void tick(struct blk__master *master)

@@ -3,7 +3,6 @@
 #include "blockserver.h"
 
 #include <inttypes.h>
-#include <stdio.h>
 #include <stdlib.h>
 
 #include "base/codec.h"
@@ -37,8 +36,7 @@ static BASE_MUST_CHECK struct base_status serve_get(void *ptr, struct ch_call *c
     struct blk__blockserver *self = ptr;
     const BLK_PB(GetReplicasRequest) *request = message;
     struct base_arena *arena = ch_call_arena(call);
-    if (blk__store_failed(self->store))
-        return base_status_make(BASE_UNAVAILABLE, "the disk has failed");
+    BASE_TRY(blk__store_check(self->store));
     BLK_PB(GetReplicasReply) *out = BLK_NEW(arena, GetReplicasReply, get_replicas_reply);
     out->replicas = BASE_NEW_ARRAY(arena, BLK_PB(ReplicaInfo) *, request->n_blocks);
     for (size_t i = 0; i < request->n_blocks; i++)
@@ -60,9 +58,7 @@ static CH_WAITS BASE_MUST_CHECK struct base_status serve_fence(void *ptr, struct
                                 request->n_blocks, request->epoch);
     out->replicas = BASE_NEW_ARRAY(arena, BLK_PB(ReplicaInfo) *, request->n_blocks);
     for (size_t i = 0; i < request->n_blocks && !base_failed(status); i++) {
-        struct blk__replica_info info;
-        status = blk__store_fence(self->store, request->blocks[i], request->epoch,
-                                  ch_call_deadline(call), &info);
+        status = blk__store_fence(self->store, request->blocks[i], request->epoch);
         if (status.code == BASE_NOT_FOUND && request->server && request->server != self->id)
             base_status_free(&status); /* its tomb is a fence too */
         if (!base_failed(status))
@@ -103,25 +99,15 @@ static CH_WAITS BASE_MUST_CHECK struct base_status serve_read(void *ptr, struct 
 static CH_WAITS BASE_MUST_CHECK struct base_status server_id(struct ch_env *env, const char *dir,
                                                              uint64_t *id)
 {
-    char path[512], text[40];
-    struct base_buf known = { 0 };
-    snprintf(path, sizeof path, "%s/server-id", dir);
-    struct base_status status = ch_file_read_all(env, path, 64, &known);
-    if (status.code == BASE_NOT_FOUND) {
-        base_status_free(&status);
-        do
-            *id = ch_random(env) >> 1;
-        while (*id == 0);
-        snprintf(text, sizeof text, "%" PRIu64 "\n", *id);
-        status = ch_file_write_all(env, path, base_bytes_str(text));
-    } else if (!base_failed(status)) {
-        base_buf_put_u8(&known, 0);
-        *id = strtoull((char *)known.data, 0, 10);
-        if (*id == 0)
-            status = base_status_make(BASE_DATA_LOSS, "%s holds no id", path);
-    }
-    base_buf_free(&known);
-    return status;
+    struct base_status status = blk__number_read(env, dir, "server-id", id);
+    if (!base_failed(status) && *id == 0)
+        return base_status_make(BASE_DATA_LOSS, "%s/server-id holds no id", dir);
+    if (status.code != BASE_NOT_FOUND)
+        return status;
+    base_status_free(&status);
+    while (*id == 0)
+        *id = ch_random(env) >> 1;
+    return blk__number_write(env, dir, "server-id", *id);
 }
 
 static void copy_options(struct blk__blockserver *self,
@@ -133,8 +119,6 @@ static void copy_options(struct blk__blockserver *self,
         base_arena_strdup(&self->arena, options->machine ? options->machine : "");
     self->options.rack = base_arena_strdup(&self->arena, options->rack ? options->rack : "");
     self->options.zone = base_arena_strdup(&self->arena, options->zone ? options->zone : "");
-    if (self->options.copy_bytes_per_s == 0)
-        self->options.copy_bytes_per_s = 64 << 20;
 }
 
 struct base_status blk__blockserver_open(struct ch_env *env,

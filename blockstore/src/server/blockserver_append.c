@@ -48,7 +48,7 @@ static CH_WAITS BASE_MUST_CHECK struct base_status take(struct stream *s,
         s->epoch = m->epoch;
         /* The first answer tells the writer that this server takes the block. Only then does the
          * writer use it. */
-        enum ch_outcome outcome = blk__store_wait_told(s->self->store, s->appender.block, CH_NEVER);
+        enum ch_outcome outcome = blk__store_wait_told(s->self->store, s->appender.block);
         if (outcome != CH_OK)
             return ch_outcome_status(outcome, "waiting for the master's first answer");
         s->begun = true;

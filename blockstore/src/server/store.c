@@ -66,6 +66,13 @@ void blk__replica_report(struct blk__store *store, struct blk__replica *r)
     TAILQ_INSERT_TAIL(&store->reports, r, report_link);
 }
 
+void blk__replica_unreport(struct blk__store *store, struct blk__replica *r)
+{
+    if (r->changed)
+        TAILQ_REMOVE(&store->reports, r, report_link);
+    r->changed = false;
+}
+
 void blk__replica_unwritten(struct blk__store *store, struct blk__replica *r)
 {
     if (r->queued)
@@ -119,15 +126,34 @@ void blk__extent_ready(struct blk__extent *extent)
     STAILQ_INSERT_TAIL(&extent->replica->extents, extent, link);
 }
 
+void blk__replica_throw(struct blk__replica *r, uint64_t from)
+{
+    STAILQ_HEAD(, blk__extent) keep = STAILQ_HEAD_INITIALIZER(keep);
+    while (!STAILQ_EMPTY(&r->extents)) {
+        struct blk__extent *extent = STAILQ_FIRST(&r->extents);
+        STAILQ_REMOVE_HEAD(&r->extents, link);
+        if (extent->offset < from)
+            STAILQ_INSERT_TAIL(&keep, extent, link);
+        else
+            blk__extent_free(extent);
+    }
+    STAILQ_CONCAT(&r->extents, &keep);
+}
+
+void blk__replica_take_trailer(struct blk__replica *r, const struct blk__trailer *trailer)
+{
+    r->epoch = trailer->epoch;
+    r->start = trailer->start;
+    r->generation = trailer->generation;
+    r->length = r->accepted = trailer->length;
+}
+
 void blk__replica_drop(struct blk__store *store, struct blk__replica *r)
 {
     BASE_ASSERT(r->phase != BLK_DROPPED);
     HASH_DEL(store->table, r);
     blk__replica_advance(r, BLK_DROPPED);
-    if (r->changed) {
-        TAILQ_REMOVE(&store->reports, r, report_link);
-        r->changed = false;
-    }
+    blk__replica_unreport(store, r);
     if (!STAILQ_EMPTY(&r->extents))
         blk__replica_unwritten(store, r); /* the keeper throws them away */
     if (r->file && r->file_users == 0)
@@ -137,9 +163,7 @@ void blk__replica_drop(struct blk__store *store, struct blk__replica *r)
 
 void blk__replica_bury(struct blk__store *store, struct blk__replica *r)
 {
-    if (r->changed)
-        TAILQ_REMOVE(&store->reports, r, report_link);
-    r->changed = false;
+    blk__replica_unreport(store, r);
     blk__replica_advance(r, BLK_TOMB);
     r->bad = r->doubtful = r->unsynced = false;
     r->length = r->accepted = r->written = 0;
@@ -394,8 +418,7 @@ void blk__store_report(struct blk__store *store, size_t max, struct base_arena *
     *count = 0;
     while (*count < max && !TAILQ_EMPTY(&store->reports)) {
         struct blk__replica *r = TAILQ_FIRST(&store->reports);
-        TAILQ_REMOVE(&store->reports, r, report_link);
-        r->changed = false;
+        blk__replica_unreport(store, r);
         info_of(r, &(*infos)[(*count)++]);
     }
     *gone_count = store->gone_count < max ? store->gone_count : max;
@@ -433,11 +456,7 @@ static CH_WAITS void store_free(struct blk__store *store)
         r = TAILQ_FIRST(&store->unwritten);
         TAILQ_REMOVE(&store->unwritten, r, unwritten_link);
         r->queued = false;
-        while (!STAILQ_EMPTY(&r->extents)) {
-            struct blk__extent *extent = STAILQ_FIRST(&r->extents);
-            STAILQ_REMOVE_HEAD(&r->extents, link);
-            blk__extent_free(extent);
-        }
+        blk__replica_throw(r, 0);
         blk__replica_unref(r);
     }
     HASH_ITER(hh, store->table, r, next)
@@ -450,23 +469,6 @@ static CH_WAITS void store_free(struct blk__store *store)
     free(store->blocks_dir);
     free(store->dir);
     free(store);
-}
-
-/* Takes doubt_below from its file. There is none when nothing is in doubt. */
-static CH_WAITS BASE_MUST_CHECK struct base_status load_doubt(struct blk__store *store)
-{
-    char path[512];
-    struct base_buf text = { 0 };
-    snprintf(path, sizeof path, "%s/doubt", store->dir);
-    struct base_status status = ch_file_read_all(store->env, path, 64, &text);
-    if (!base_failed(status)) {
-        base_buf_put_u8(&text, 0);
-        store->doubt_below = strtoull((char *)text.data, 0, 10);
-    } else if (status.code == BASE_NOT_FOUND) {
-        base_status_free(&status);
-    }
-    base_buf_free(&text);
-    return status;
 }
 
 static CH_WAITS BASE_MUST_CHECK struct base_status open_dirs(struct blk__store *store)
@@ -484,7 +486,11 @@ static CH_WAITS BASE_MUST_CHECK struct base_status open_dirs(struct blk__store *
     uint64_t total;
     if (!base_failed(status))
         status = ask_space(store, &total);
-    return base_failed(status) ? status : load_doubt(store);
+    BASE_TRY(status);
+    status = blk__number_read(store->env, store->dir, "doubt", &store->doubt_below);
+    if (status.code == BASE_NOT_FOUND) /* nothing is in doubt */
+        base_status_free(&status);
+    return status;
 }
 
 struct base_status blk__store_open(struct ch_env *env, const struct blk__store_options *options,

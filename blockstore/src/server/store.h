@@ -58,9 +58,8 @@ void blk__store_committed(struct blk__store *store, uint64_t block, uint64_t epo
 
 /* Fences the replica durably against appends of an epoch below `epoch`. FAILED_PRECONDITION: a
  * later epoch has fenced it. */
-struct base_status blk__store_fence(struct blk__store *store, uint64_t block, uint64_t epoch,
-                                    ch_time deadline,
-                                    struct blk__replica_info *info) CH_WAITS BASE_MUST_CHECK;
+struct base_status blk__store_fence(struct blk__store *store, uint64_t block,
+                                    uint64_t epoch) CH_WAITS BASE_MUST_CHECK;
 /* Ends the replica at `length` for good and drops what is beyond. NOT_FOUND; OUT_OF_RANGE: the
  * replica is shorter. */
 struct base_status blk__store_seal(struct blk__store *store, uint64_t block,
@@ -115,8 +114,13 @@ void blk__store_doubt_limit(struct blk__store *store, uint64_t next_block) CH_WA
  * forgotten. */
 void blk__store_open_from(struct blk__store *store, uint64_t open_from);
 /* Waits until the store knows whether the block may begin here. */
-enum ch_outcome blk__store_wait_told(struct blk__store *store, uint64_t block,
-                                     ch_time deadline) CH_WAITS BASE_MUST_CHECK;
+enum ch_outcome blk__store_wait_told(struct blk__store *store,
+                                     uint64_t block) CH_WAITS BASE_MUST_CHECK;
+/* Small files of the data directory that hold one decimal number. NOT_FOUND: there is none. */
+struct base_status blk__number_read(struct ch_env *env, const char *dir, const char *name,
+                                    uint64_t *number) CH_WAITS BASE_MUST_CHECK;
+struct base_status blk__number_write(struct ch_env *env, const char *dir, const char *name,
+                                     uint64_t number) CH_WAITS BASE_MUST_CHECK;
 /* Ids of all replicas, in `arena`. */
 void blk__store_ids(const struct blk__store *store, struct base_arena *arena, uint64_t **ids,
                     size_t *count);

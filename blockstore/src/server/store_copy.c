@@ -29,8 +29,7 @@ struct base_status blk__copy_begin(struct blk__store *store, uint64_t block, uin
                                    uint64_t start, uint64_t length, uint64_t generation,
                                    struct blk__copy **out)
 {
-    if (blk__store_failed(store))
-        return base_status_make(BASE_UNAVAILABLE, "the disk of %s has failed", store->dir);
+    BASE_TRY(blk__store_check(store));
     BASE_TRY(blk__store_fits(store, length));
     struct blk__copy *copy = calloc(1, sizeof *copy);
     BASE_ASSERT(copy);
@@ -104,10 +103,8 @@ static CH_WAITS BASE_MUST_CHECK struct base_status put_in_place(struct blk__copy
         while ((r = blk__replica_find(store, block)))
             blk__replica_drop(store, r);
         r = blk__replica_add(store, block);
-        r->epoch = copy->trailer.epoch;
-        r->start = copy->trailer.start;
-        r->generation = copy->trailer.generation;
-        r->length = r->accepted = r->written = copy->trailer.length;
+        blk__replica_take_trailer(r, &copy->trailer);
+        r->written = r->length;
         r->phase = BLK_FINISHED;
         r->sums_loaded = true;
         r->sums = copy->sums;

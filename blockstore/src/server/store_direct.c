@@ -173,15 +173,6 @@ struct base_status blk__replica_load(struct blk__store *store, struct blk__repli
     blk__replica_bad(store, r, cut, "a large append");
     r->doubtful = r->phase < BLK_SEALED;
     r->length = r->accepted = r->length < cut ? r->length : cut;
-    STAILQ_HEAD(, blk__extent) keep = STAILQ_HEAD_INITIALIZER(keep);
-    while (!STAILQ_EMPTY(&r->extents)) {
-        extent = STAILQ_FIRST(&r->extents);
-        STAILQ_REMOVE_HEAD(&r->extents, link);
-        if (extent->offset < cut)
-            STAILQ_INSERT_TAIL(&keep, extent, link);
-        else
-            blk__extent_free(extent);
-    }
-    STAILQ_CONCAT(&r->extents, &keep);
+    blk__replica_throw(r, cut);
     return status;
 }

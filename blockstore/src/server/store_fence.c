@@ -7,7 +7,6 @@
  *    while its old writer could begin it anew. No block below the master's `open_from` can
  *    begin. */
 #include <inttypes.h>
-#include <stdio.h>
 #include <stdlib.h>
 
 #include "base/codec.h"
@@ -54,8 +53,7 @@ struct base_status blk__store_record(struct blk__store *store, const struct blk_
     return blk__store_check(store);
 }
 
-struct base_status blk__store_fence(struct blk__store *store, uint64_t block, uint64_t epoch,
-                                    ch_time deadline, struct blk__replica_info *info)
+struct base_status blk__store_fence(struct blk__store *store, uint64_t block, uint64_t epoch)
 {
     struct base_status status = blk__store_check(store);
     if (base_failed(status))
@@ -86,7 +84,7 @@ struct base_status blk__store_fence(struct blk__store *store, uint64_t block, ui
     }
     bool gone = r->phase >= BLK_TOMB;
     blk__replica_unref(r);
-    if (!base_failed(status) && (gone || !blk__store_info(store, block, info)))
+    if (!base_failed(status) && gone)
         status = base_status_make(BASE_NOT_FOUND, "block %" PRIu64 " was removed", block);
     return status;
 }
@@ -182,15 +180,17 @@ bool blk__store_doubts(const struct blk__store *store, uint64_t block)
     return block < store->doubt_below;
 }
 
+struct base_status blk__store_doubt(struct blk__store *store, uint64_t below)
+{
+    store->doubt_below = below;
+    return blk__number_write(store->env, store->dir, "doubt", below);
+}
+
 void blk__store_doubt_limit(struct blk__store *store, uint64_t next_block)
 {
     if (store->doubt_below != UINT64_MAX || next_block == 0)
         return;
-    store->doubt_below = next_block;
-    char path[512], text[32];
-    snprintf(path, sizeof path, "%s/doubt", store->dir);
-    snprintf(text, sizeof text, "%" PRIu64 "\n", next_block);
-    struct base_status status = ch_file_write_all(store->env, path, base_bytes_str(text));
+    struct base_status status = blk__store_doubt(store, next_block);
     if (base_failed(status)) { /* then the next start doubts more blocks than it need */
         ch_warn(store->env, "%s", base_status_text(&status));
         base_status_free(&status);
@@ -204,10 +204,10 @@ void blk__store_open_from(struct blk__store *store, uint64_t open_from)
     ch_cond_broadcast(&store->told);
 }
 
-enum ch_outcome blk__store_wait_told(struct blk__store *store, uint64_t block, ch_time deadline)
+enum ch_outcome blk__store_wait_told(struct blk__store *store, uint64_t block)
 {
     while (store->open_from == 0 && !blk__replica_find(store, block)) {
-        enum ch_outcome outcome = ch_cond_wait(&store->told, deadline);
+        enum ch_outcome outcome = ch_cond_wait(&store->told, CH_NEVER);
         if (outcome != CH_OK)
             return outcome;
     }

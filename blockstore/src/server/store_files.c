@@ -1,6 +1,7 @@
 /* store_files.c: keeps a few of the replicas' files open. A file that nobody uses stays open until
- * another needs its place. */
+ * another needs its place. The small files of the data directory are here too. */
 #include <inttypes.h>
+#include <stdio.h>
 
 #include "store_int.h"
 
@@ -95,4 +96,26 @@ void blk__replica_file_release(struct blk__store *store, struct blk__replica *r)
 {
     if (--r->file_users == 0 && r->phase == BLK_DROPPED && r->file)
         blk__replica_file_close(store, r);
+}
+
+struct base_status blk__number_read(struct ch_env *env, const char *dir, const char *name,
+                                    uint64_t *number)
+{
+    char path[512];
+    struct base_buf text = { 0 };
+    snprintf(path, sizeof path, "%s/%s", dir, name);
+    struct base_status status = ch_file_read_all(env, path, 64, &text);
+    base_buf_put(&text, "", 1);
+    *number = strtoull((char *)text.data, NULL, 10);
+    base_buf_free(&text);
+    return status;
+}
+
+struct base_status blk__number_write(struct ch_env *env, const char *dir, const char *name,
+                                     uint64_t number)
+{
+    char path[512], text[32];
+    snprintf(path, sizeof path, "%s/%s", dir, name);
+    snprintf(text, sizeof text, "%" PRIu64 "\n", number);
+    return ch_file_write_all(env, path, base_bytes_str(text));
 }

@@ -156,7 +156,11 @@ struct blk__extent *blk__extent_new(struct blk__store *store, struct blk__replic
                                     const uint8_t *data);
 void blk__extent_free(struct blk__extent *extent);
 void blk__extent_ready(struct blk__extent *extent); /* to the end of its replica's extents */
+/* Frees the extents that begin at `from` or later. */
+void blk__replica_throw(struct blk__replica *replica, uint64_t from);
+void blk__replica_take_trailer(struct blk__replica *replica, const struct blk__trailer *trailer);
 void blk__replica_report(struct blk__store *store, struct blk__replica *replica);
+void blk__replica_unreport(struct blk__store *store, struct blk__replica *replica);
 void blk__replica_unwritten(struct blk__store *store, struct blk__replica *replica);
 char *blk__replica_path(const struct blk__store *store, uint64_t block, bool finished); /* given */
 /* Opens the replica's file, unless it is open; `create` makes a missing one. Release it soon.
@@ -172,10 +176,13 @@ struct base_status blk__store_fits(const struct blk__store *store, uint64_t byte
 struct base_status blk__store_record(struct blk__store *store, const struct blk__record *record,
                                      uint64_t *seq) CH_WAITS BASE_MUST_CHECK;
 
+/* Doubts the blocks below this id, durably. */
+struct base_status blk__store_doubt(struct blk__store *store,
+                                    uint64_t below) CH_WAITS BASE_MUST_CHECK;
+
 /* store_replay.c */
 struct base_status blk__store_replay(struct blk__store *store) CH_WAITS BASE_MUST_CHECK;
 void blk__state_put(const struct blk__replica *replica, struct base_buf *out);
-bool blk__state_take(struct base_bytes payload, struct blk__replica *replica);
 
 /* store_direct.c: sends an accepted append to the journal, a large one to the block file first. */
 void blk__extent_send(struct blk__extent *extent);

@@ -132,20 +132,6 @@ static CH_WAITS BASE_MUST_CHECK struct base_status settle(struct states *states,
 
 /* ---- block files ---- */
 
-static void throw_extents(struct blk__replica *r, uint64_t from)
-{
-    STAILQ_HEAD(, blk__extent) keep = STAILQ_HEAD_INITIALIZER(keep);
-    while (!STAILQ_EMPTY(&r->extents)) {
-        struct blk__extent *extent = STAILQ_FIRST(&r->extents);
-        STAILQ_REMOVE_HEAD(&r->extents, link);
-        if (extent->offset < from)
-            STAILQ_INSERT_TAIL(&keep, extent, link);
-        else
-            blk__extent_free(extent);
-    }
-    STAILQ_CONCAT(&r->extents, &keep);
-}
-
 /* Takes the first n extents away: they are in the file. */
 static void extents_written(struct blk__replica *r, size_t n)
 {
@@ -269,7 +255,7 @@ static CH_WAITS BASE_MUST_CHECK struct base_status write_out(struct blk__store *
 {
     struct ch_file *file;
     if (r->phase >= BLK_TOMB || (r->phase >= BLK_SEALED && r->length == 0))
-        throw_extents(r, 0);
+        blk__replica_throw(r, 0);
     if (r->phase == BLK_TOMB && r->file && r->file_users == 0)
         blk__replica_file_close(store, r);
     if (r->phase >= BLK_FINISHED || (r->phase == BLK_SEALED && r->length == 0))
@@ -278,7 +264,7 @@ static CH_WAITS BASE_MUST_CHECK struct base_status write_out(struct blk__store *
         return BASE_STATUS_OK;
     struct base_status status = blk__replica_file(store, r, true, &file);
     if (status.code == BASE_NOT_FOUND && (r->phase >= BLK_TOMB)) {
-        throw_extents(r, 0);
+        blk__replica_throw(r, 0);
         base_status_free(&status);
         return BASE_STATUS_OK;
     }
@@ -287,7 +273,7 @@ static CH_WAITS BASE_MUST_CHECK struct base_status write_out(struct blk__store *
         return status;
     while (!base_failed(status) && r->phase < BLK_TOMB) {
         if (r->phase >= BLK_SEALED)
-            throw_extents(r, r->length);
+            blk__replica_throw(r, r->length);
         if (STAILQ_EMPTY(&r->extents))
             break;
         status = write_run(store, r, file);
@@ -296,7 +282,7 @@ static CH_WAITS BASE_MUST_CHECK struct base_status write_out(struct blk__store *
         status = finish(store, r, file);
     blk__replica_file_release(store, r);
     if (r->phase >= BLK_TOMB)
-        throw_extents(r, 0);
+        blk__replica_throw(r, 0);
     return status;
 }
 

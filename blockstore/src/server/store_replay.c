@@ -11,7 +11,6 @@
  * 4. A file is deleted only when its replica was removed durably, when a finished one has replaced
  *    it, or when it is a .tmp file. Files that no record explains move to lost/. */
 #include <inttypes.h>
-#include <stdio.h>
 #include <stdlib.h>
 
 #include "base/codec.h"
@@ -47,7 +46,7 @@ void blk__state_put(const struct blk__replica *r, struct base_buf *out)
     blk__sums_put(&r->sums, out);
 }
 
-bool blk__state_take(struct base_bytes in, struct blk__replica *r)
+static bool state_take(struct base_bytes in, struct blk__replica *r)
 {
     uint64_t written, sealed_length;
     if (in.len == 0)
@@ -78,7 +77,7 @@ struct replay {
 
 /* Some records of the replica may be lost. A sealed one is in no doubt, because its length says
  * whether all are there. */
-static void doubt(struct blk__store *store, struct blk__replica *r)
+static void doubt(struct blk__replica *r)
 {
     if (r->phase < BLK_SEALED)
         r->doubtful = true;
@@ -96,7 +95,7 @@ static void state_record(void *self, const struct blk__record *record, uint64_t 
         return;
     if (!r)
         r = blk__replica_add(replay->store, record->block);
-    if (!blk__state_take(record->payload, r)) {
+    if (!state_take(record->payload, r)) {
         ch_error(replay->store->env, "block %" PRIu64 ": its state in the journal is damaged",
                  record->block);
         r->bad = r->doubtful = true;
@@ -122,7 +121,7 @@ static void replay_append(struct blk__store *store, struct blk__replica *r,
     if (record->offset > r->length || (direct && record->offset < r->length)) {
         ch_error(store->env, "block %" PRIu64 ": the journal jumps to %" PRIu64 " from %" PRIu64,
                  r->block, record->offset, r->length);
-        doubt(store, r);
+        doubt(r);
         return;
     }
     size_t skip = r->length - record->offset, len = bytes - skip;
@@ -137,18 +136,12 @@ static void replay_append(struct blk__store *store, struct blk__replica *r,
 
 static void replay_remove(struct replay *replay, struct blk__replica *r)
 {
-    while (!STAILQ_EMPTY(&r->extents)) {
-        struct blk__extent *extent = STAILQ_FIRST(&r->extents);
-        STAILQ_REMOVE_HEAD(&r->extents, link);
-        blk__extent_free(extent);
-    }
+    blk__replica_throw(r, 0);
     if (r->phase < BLK_SEALED) {
         blk__replica_bury(replay->store, r);
         return;
     }
-    if (r->changed)
-        TAILQ_REMOVE(&replay->store->reports, r, report_link);
-    r->changed = false;
+    blk__replica_unreport(replay->store, r);
     HASH_DEL(replay->store->table, r);
     struct blk__replica *already;
     HASH_FIND(hh, replay->removed, &r->block, sizeof r->block, already);
@@ -214,18 +207,10 @@ static void replay_damage(void *self, uint64_t block, const char *what)
     struct blk__replica *r = blk__replica_find(store, block);
     if (!r)
         r = blk__replica_add(store, block);
-    doubt(store, r);
+    doubt(r);
 }
 
 /* ---- the folder ---- */
-
-static void take_trailer(struct blk__replica *r, const struct blk__trailer *trailer)
-{
-    r->epoch = trailer->epoch;
-    r->start = trailer->start;
-    r->generation = trailer->generation;
-    r->length = r->accepted = trailer->length;
-}
 
 static CH_WAITS BASE_MUST_CHECK struct base_status read_finished(struct blk__store *store,
                                                                  uint64_t block)
@@ -238,7 +223,7 @@ static CH_WAITS BASE_MUST_CHECK struct base_status read_finished(struct blk__sto
     size_t got = 0;
     r->phase = BLK_FINISHED;
     if (blk__index_find(&store->index, block, &trailer)) {
-        take_trailer(r, &trailer);
+        blk__replica_take_trailer(r, &trailer);
         return BASE_STATUS_OK;
     }
     store->index.lacking++;
@@ -250,7 +235,7 @@ static CH_WAITS BASE_MUST_CHECK struct base_status read_finished(struct blk__sto
     if (base_failed(status))
         return status;
     if (got == sizeof bytes && blk__trailer_take(bytes, &trailer) && trailer.block == block)
-        take_trailer(r, &trailer);
+        blk__replica_take_trailer(r, &trailer);
     else
         blk__replica_bad(store, r, size, "its trailer");
     return status;
@@ -321,12 +306,8 @@ static CH_WAITS BASE_MUST_CHECK struct base_status mark_doubt(struct blk__store 
 {
     struct blk__replica *r, *next;
     HASH_ITER(hh, store->table, r, next)
-    doubt(store, r);
-    char path[512], text[32];
-    snprintf(path, sizeof path, "%s/doubt", store->dir);
-    snprintf(text, sizeof text, "%" PRIu64 "\n", UINT64_MAX);
-    store->doubt_below = UINT64_MAX;
-    return ch_file_write_all(store->env, path, base_bytes_str(text));
+    doubt(r);
+    return blk__store_doubt(store, UINT64_MAX);
 }
 
 static void queue_replayed(struct blk__store *store)

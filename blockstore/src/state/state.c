@@ -141,14 +141,8 @@ uint32_t blk__state_purge(struct blk__state *state, int64_t before_us)
 
 struct blk__name *blk__state_find_name(const struct blk__state *state, struct base_bytes path)
 {
-    struct blk__name *name = RB_ROOT(&state->names);
-    while (name) {
-        int order = base_bytes_cmp(path, base_bytes(name->path, name->len));
-        if (order == 0)
-            break;
-        name = order < 0 ? RB_LEFT(name, by_path) : RB_RIGHT(name, by_path);
-    }
-    return name;
+    struct blk__name *name = blk__state_name_from(state, path, true);
+    return name && base_bytes_eq(path, base_bytes(name->path, name->len)) ? name : NULL;
 }
 
 struct blk__file *blk__state_path(const struct blk__state *state, struct base_bytes path)
@@ -342,7 +336,7 @@ void blk__state_list(struct blk__state *state, struct blk__block *block, uint64_
         .server = id, .generation = generation, .slot = (uint32_t)server->block_count
     };
     server->blocks[server->block_count++] = block;
-    server->bytes += blk__replica_bytes(block);
+    server->bytes += block->length;
 }
 
 void blk__state_unlist(struct blk__state *state, struct blk__block *block, size_t index)
@@ -354,7 +348,7 @@ void blk__state_unlist(struct blk__state *state, struct blk__block *block, size_
     struct blk__block *last = server->blocks[--server->block_count];
     server->blocks[replica->slot] = last;
     last->replicas[blk__replica_of(last, server->id)].slot = replica->slot;
-    server->bytes -= blk__replica_bytes(block);
+    server->bytes -= block->length;
     memmove(replica, replica + 1, (--block->replica_count - index) * sizeof *replica);
 }
 
@@ -370,5 +364,5 @@ void blk__state_seal(struct blk__state *state, struct blk__block *block, uint64_
     state->bytes += length;
     blk__ids_take(&state->growing, block->id);
     for (size_t i = 0; i < block->replica_count; i++)
-        blk__state_server(state, block->replicas[i].server)->bytes += blk__replica_bytes(block);
+        blk__state_server(state, block->replicas[i].server)->bytes += block->length;
 }

@@ -129,11 +129,6 @@ struct blk__name *blk__state_name_from(const struct blk__state *state, struct ba
                                        bool inclusive);
 struct blk__name *blk__state_name_next(struct blk__name *name);
 int blk__replica_of(const struct blk__block *block, uint64_t server); /* its index; -1: none */
-/* The space that one replica of a sealed block takes. */
-static inline uint64_t blk__replica_bytes(const struct blk__block *block)
-{
-    return block->length;
-}
 /* The block of a part. Any other block is its own. */
 static inline struct blk__block *blk__whole(struct blk__block *block)
 {

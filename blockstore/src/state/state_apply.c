@@ -195,11 +195,8 @@ static BASE_MUST_CHECK struct base_status apply_extend(struct blk__state *state,
 {
     struct blk__file *file;
     size_t covered;
-    struct base_status status = find_writer(state, extend->file, extend->epoch, &file);
-    if (!base_failed(status))
-        status = check_ends(state, file, extend->ends, extend->n_ends, &covered);
-    if (base_failed(status))
-        return status;
+    BASE_TRY(find_writer(state, extend->file, extend->epoch, &file));
+    BASE_TRY(check_ends(state, file, extend->ends, extend->n_ends, &covered));
     size_t unsealed = file->block_count - file->sealed_count - covered;
     if (file->sealed && (extend->want_block || !extend->seal_file))
         return base_status_make(BASE_FAILED_PRECONDITION, "file %llu is sealed",
@@ -208,11 +205,8 @@ static BASE_MUST_CHECK struct base_status apply_extend(struct blk__state *state,
         return base_status_make(BASE_FAILED_PRECONDITION,
                                 "file %llu has %zu blocks that have not ended",
                                 (unsigned long long)file->id, unsealed);
-    if (extend->want_block) {
-        status = check_new_block(file, unsealed, extend);
-        if (base_failed(status))
-            return status;
-    }
+    if (extend->want_block)
+        BASE_TRY(check_new_block(file, unsealed, extend));
     blk__state_touch(state, file);
     end_blocks(state, extend->ends, extend->n_ends);
     if (extend->want_block)
@@ -231,11 +225,8 @@ static BASE_MUST_CHECK struct base_status apply_seal_tail(struct blk__state *sta
 {
     struct blk__file *file;
     size_t covered;
-    struct base_status status = find_writer(state, seal->file, seal->epoch, &file);
-    if (!base_failed(status))
-        status = check_ends(state, file, seal->ends, seal->n_ends, &covered);
-    if (base_failed(status))
-        return status;
+    BASE_TRY(find_writer(state, seal->file, seal->epoch, &file));
+    BASE_TRY(check_ends(state, file, seal->ends, seal->n_ends, &covered));
     if (file->sealed_count + covered != file->block_count)
         return base_status_make(BASE_FAILED_PRECONDITION, "file %llu has more unsealed blocks",
                                 (unsigned long long)file->id);

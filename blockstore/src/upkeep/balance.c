@@ -119,7 +119,7 @@ static const struct blk__job *try_move(struct blk__upkeep *upkeep, struct blk__s
         return NULL;
     struct blk__block *block = server->blocks[blk__upkeep_random(upkeep) % server->block_count];
     struct blk__wish wish = { .wanted = 1,
-                              .bytes = blk__replica_bytes(block),
+                              .bytes = block->length,
                               .avoid = &server->id,
                               .avoid_count = 1,
                               .random = blk__upkeep_random(upkeep) };

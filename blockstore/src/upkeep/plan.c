@@ -140,7 +140,7 @@ struct blk__site *blk__plan_target(struct blk__upkeep *upkeep, const struct blk_
     uint64_t avoid[BLK_REPLICAS_MAX], chosen;
     struct blk__wish wish = { .wanted = 1,
                               .least = 1,
-                              .bytes = blk__replica_bytes(s->block),
+                              .bytes = s->block->length,
                               .avoid = avoid,
                               .random = blk__mix(s->block->id) }; /* the same after a wait */
     for (size_t i = 0; i < s->block->replica_count; i++) {
