@@ -67,7 +67,8 @@ struct base_status con_log_submit(struct con_log *log, struct base_bytes command
     BASE_TRY(check_size(command));
     BASE_TRY(check_level(log, command));
     if (!log->ops->submit)
-        return base_status_make(BASE_UNIMPLEMENTED, "this log takes commands only from who waits");
+        return base_status_make(BASE_UNIMPLEMENTED,
+                                "this log takes commands only by con_log_propose");
     return log->ops->submit(log, command, index);
 }
 
@@ -147,25 +148,20 @@ void con_log_found(struct con_log *log)
         log->ops->found(log);
 }
 
-static struct base_status no_members(void)
-{
-    return base_status_make(BASE_UNIMPLEMENTED, "the members of this log cannot be changed here");
-}
-
 struct base_status con_log_add(struct con_log *log, const struct con_member *member,
                                ch_time deadline)
 {
-    return log->ops->add ? log->ops->add(log, member, deadline) : no_members();
+    return log->ops->add(log, member, deadline);
 }
 
 struct base_status con_log_remove(struct con_log *log, uint64_t member, ch_time deadline)
 {
-    return log->ops->remove ? log->ops->remove(log, member, deadline) : no_members();
+    return log->ops->remove(log, member, deadline);
 }
 
 struct base_status con_log_transfer(struct con_log *log, uint64_t member, ch_time deadline)
 {
-    return log->ops->transfer ? log->ops->transfer(log, member, deadline) : no_members();
+    return log->ops->transfer(log, member, deadline);
 }
 
 struct base_status con_log_not_leader(const struct con_log *log)

@@ -22,8 +22,7 @@ static ch_fiber_fn main_fiber;
 
 /* ---- open and close ---- */
 
-static struct base_status options_check(const struct con_log_options *options,
-                                        const struct con_machine *machine)
+static struct base_status options_check(const struct con_log_options *options)
 {
     if (options->witness)
         return base_status_make(BASE_INVALID_ARGUMENT,
@@ -71,7 +70,7 @@ struct base_status con__etcd_open(struct ch_env *env, const struct con_log_optio
                    { "etcd keeper", con__etcd_keeper_fiber },
                    { "etcd members", con__etcd_members_fiber },
                    { "etcd barriers", con__etcd_barrier_fiber } };
-    struct base_status status = options_check(options, machine);
+    struct base_status status = options_check(options);
     struct con_etcd_log *log;
 
     *opened = NULL;
@@ -205,7 +204,7 @@ static void main_fiber(void *arg)
 
 /* ---- the interface ---- */
 
-static struct base_status refusal(const struct con_etcd_log *log)
+struct base_status con__etcd_not_leader(const struct con_etcd_log *log)
 {
     return con__not_leader(log->leader_id == log->id ? "" : log->leader);
 }
@@ -219,7 +218,7 @@ static CH_WAITS struct base_status etcd_propose(struct con_log *self, struct bas
 
     BASE_ASSERT(!log->closing);
     if (!log->term)
-        return refusal(log);
+        return con__etcd_not_leader(log);
     if (log->queued >= CON_ETCD_QUEUE_MAX ||
         log->queued_bytes + command.len > CON_ETCD_QUEUE_BYTES_MAX)
         return base_status_make(BASE_RESOURCE_EXHAUSTED,
@@ -255,7 +254,7 @@ static CH_WAITS struct base_status etcd_read_barrier(struct con_log *self, ch_ti
     enum ch_outcome outcome;
 
     if (!log->term)
-        return refusal(log);
+        return con__etcd_not_leader(log);
     ch_done_init(&barrier.done);
     LIST_INSERT_HEAD(&log->barriers, &barrier, link);
     ch_cond_signal(&log->barrier_work);
@@ -328,7 +327,7 @@ static CH_WAITS struct base_status etcd_remove(struct con_log *self, uint64_t me
 static struct base_status transfer_check(const struct con_etcd_log *log, uint64_t member)
 {
     if (!log->term)
-        return refusal(log);
+        return con__etcd_not_leader(log);
     for (size_t i = 0; i < log->member_count; i++)
         if (log->members[i].member.id != log->id &&
             (!member || log->members[i].member.id == member))

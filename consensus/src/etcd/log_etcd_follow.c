@@ -45,23 +45,6 @@ static struct base_status batch_known(const struct con_etcd_log *log,
     return BASE_STATUS_OK;
 }
 
-static void batch_apply(struct con_etcd_log *log, const struct con_etcd_batch *batch, size_t bytes)
-{
-    struct base_bytes commands = batch->commands, command;
-    struct base_buf unwanted = { 0 };
-
-    for (uint32_t i = 0; i < batch->count; i++) {
-        bool there = base_take_lenbytes(&commands, &command);
-
-        BASE_ASSERT(there); /* the decoder has counted them */
-        base_buf_clear(&unwanted);
-        log->applied++;
-        log->machine.apply(log->machine.self, log->applied, command, &unwanted);
-    }
-    base_buf_free(&unwanted);
-    log->bytes += bytes;
-}
-
 static struct base_status kv_apply(struct con_etcd_log *log, const Mvccpb__KeyValue *kv,
                                    enum applied *what)
 {
@@ -75,7 +58,7 @@ static struct base_status kv_apply(struct con_etcd_log *log, const Mvccpb__KeyVa
         *what = OLD;
     } else if (batch.first == log->applied + 1) {
         BASE_TRY(batch_known(log, &batch));
-        batch_apply(log, &batch, kv->value.len);
+        con__etcd_apply(log, &batch, kv->value.len);
         *what = APPLIED;
     }
     return BASE_STATUS_OK;

@@ -110,6 +110,8 @@ struct con_etcd_log {
     uint64_t watch_moves; /* con__etcd_moves when the watch began */
 };
 
+struct base_status con__etcd_not_leader(const struct con_etcd_log *log) BASE_MUST_CHECK;
+
 /* ---- follow ---- */
 /* Reads and applies up to the log's end at the time of the call, or later. Learns who leads. */
 struct base_status con__etcd_catch_up(struct con_etcd_log *log) CH_WAITS BASE_MUST_CHECK;
@@ -138,6 +140,8 @@ void con__etcd_lead(struct con_etcd_log *log, uint64_t term) CH_WAITS;
 /* Deletes the leader key of `revision`. `next` is the member that should lead next; 0: any. */
 struct base_status con__etcd_resign(struct con_etcd_log *log, uint64_t revision, uint64_t next,
                                     ch_time deadline) CH_WAITS BASE_MUST_CHECK;
+/* Applies a batch of `bytes` that etcd has. A leader answers its proposers. */
+void con__etcd_apply(struct con_etcd_log *log, const struct con_etcd_batch *batch, size_t bytes);
 ch_fiber_fn con__etcd_barrier_fiber;
 
 /* ---- snapshot ---- */

@@ -169,7 +169,7 @@ static struct base_status written_judge(struct con_etcd_log *log, struct base_by
     }
     *outcome = REFUSED;
     log->lost = true;
-    return con__not_leader(log->leader_id == log->id ? "" : log->leader);
+    return con__etcd_not_leader(log);
 }
 
 /* The write that takes a database over its quota is carried out, but answered as if it had been
@@ -230,19 +230,16 @@ static CH_WAITS struct base_status batch_put(struct con_etcd_log *log, uint64_t 
     return status;
 }
 
-/* Applies a written batch. A command is applied even if its proposer has stopped waiting. */
-static CH_WAITS void flying_apply(struct con_etcd_log *log, const struct con_etcd_batch *batch)
+void con__etcd_apply(struct con_etcd_log *log, const struct con_etcd_batch *batch, size_t bytes)
 {
     struct base_bytes commands = batch->commands, command;
     struct base_buf unwanted = { 0 };
 
-    CH_NO_WAIT_BEGIN();
-    for (uint32_t i = 0; i < batch->count; i++) {
-        bool there = base_take_lenbytes(&commands, &command);
+    ch_no_wait_enter();
+    for (uint32_t i = 0; base_take_lenbytes(&commands, &command); i++) {
         struct con_etcd_waiter *owner = TAILQ_FIRST(&log->flying);
 
-        BASE_ASSERT(there);
-        if (owner && owner->at != i)
+        if (owner && owner->at != i) /* the proposer of this one has stopped waiting */
             owner = NULL;
         base_buf_clear(&unwanted);
         log->applied++;
@@ -251,8 +248,9 @@ static CH_WAITS void flying_apply(struct con_etcd_log *log, const struct con_etc
         if (owner)
             waiter_end(log, owner, BASE_STATUS_OK);
     }
-    CH_NO_WAIT_END();
+    ch_no_wait_leave();
     base_buf_free(&unwanted);
+    log->bytes += bytes;
 }
 
 static CH_WAITS void batch_write(struct con_etcd_log *log, uint64_t term, struct base_buf *commands,
@@ -268,8 +266,7 @@ static CH_WAITS void batch_write(struct con_etcd_log *log, uint64_t term, struct
     con__etcd_batch_encode(&batch, value);
     status = batch_put(log, term, base_buf_bytes(value), &outcome);
     if (outcome == WRITTEN) {
-        flying_apply(log, &batch);
-        log->bytes += value->len;
+        con__etcd_apply(log, &batch, value->len);
         con__etcd_snapshot_maybe(log);
     } else if (outcome == UNKNOWN) {
         ch_warn(log->env, "%s: outcome unknown: %s", log->keys.log, base_status_text(&status));
@@ -296,7 +293,7 @@ static void step_down(struct con_etcd_log *log)
     if (log->machine.lead)
         log->machine.lead(log->machine.self, 0);
     while ((waiter = TAILQ_FIRST(&log->queue)))
-        waiter_end(log, waiter, con__not_leader(log->leader_id == log->id ? "" : log->leader));
+        waiter_end(log, waiter, con__etcd_not_leader(log));
     log->queued = log->queued_bytes = 0;
     ch_cond_broadcast(&log->changed);
     ch_cond_broadcast(&log->barrier_work);
@@ -379,7 +376,7 @@ static CH_WAITS struct base_status barrier_look(struct con_etcd_log *log)
         (term == 0 || log->term != term || !kv || (uint64_t)kv->create_revision != term)) {
         con__etcd_leader_seen(log, kv);
         ch_cond_broadcast(&log->work);
-        status = con__not_leader(log->leader_id == log->id ? "" : log->leader);
+        status = con__etcd_not_leader(log);
     }
     base_arena_free(&arena);
     return status;

@@ -54,7 +54,7 @@ const char *con__group_leader(const struct con_log *log)
         return group->lead_term ? group->self : "";
     for (size_t i = 0; i < group->way_count && status.leader; i++)
         if (group->ways[i].id == status.leader && group->ways[i].way->silent)
-            return ""; /* perhaps it is gone: who is sent there would wait for nothing */
+            return ""; /* perhaps it is gone: a caller would wait there for nothing */
     if (member && *member->address)
         return member->address;
     for (size_t i = 0; i < group->stranger_count && status.leader; i++)
@@ -387,7 +387,6 @@ static void job_fill(struct con__job *job, const struct con_raft_output *out)
         .entries = entries,
         .entry_count = out->entry_count,
     };
-    job->persisted_term = out->persisted_term;
     job->persisted_index = out->persisted_index;
     /* Messages of these kinds have no entries or data of their own. */
     job->after_count = out->after_count;
@@ -443,7 +442,7 @@ static CH_WAITS void job_do(struct con__group *group)
     } else if (base_failed(status)) {
         con__group_fail(group, base_status_wrap(status, "write"));
     } else {
-        con_raft_persisted(group->raft, job->persisted_term, job->persisted_index);
+        con_raft_persisted(group->raft);
         messages_send(group, job->after, job->after_count);
     }
 }

@@ -61,7 +61,7 @@ struct con__reader {
 struct con__job {
     struct base_arena arena;
     struct con_store_write write;
-    uint64_t persisted_term, persisted_index;
+    uint64_t persisted_index;
     struct con_message *after;
     size_t after_count;
 };
@@ -154,7 +154,7 @@ struct con__group {
     uint64_t member_since; /* index of a committed configuration with this member; 0: none yet */
     bool removed;          /* a later committed configuration is without this member */
     size_t inside;         /* calls from other processes that are running here */
-    uint64_t promoting;    /* the learner that is being made a voter; 0: nobody */
+    struct con_member promoting; /* the learner that is being made a voter; id 0: nobody */
 
     struct {
         struct ch_counter *proposals, *commits, *reads, *bytes, *syncs, *leaders, *snapshots,

@@ -251,9 +251,7 @@ static ch_time doubts_at(const struct con__group *group, struct asking *asking)
 /* Waits until something changes, or for `most`. The caller looks again in any case. */
 static CH_WAITS void changed_wait(struct con__group *group, ch_time most)
 {
-    enum ch_outcome outcome = ch_cond_wait(&group->changed, ch_in(group->env, most));
-
-    (void)outcome;
+    (void)!ch_cond_wait(&group->changed, ch_in(group->env, most));
 }
 
 /* `pause` is for a round in which all were asked. Some of them may not exist. */

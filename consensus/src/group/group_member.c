@@ -273,45 +273,26 @@ struct base_status con__group_remove(struct con_log *log, uint64_t member, ch_ti
 
 /* ---- letting members in ---- */
 
-struct promotion {
-    struct con__group *group;
-    struct con_member member;
-};
-
 static void promote_fiber(void *arg)
 {
     CH_FIBER_ENTRY();
-    struct promotion *promotion = arg;
-    struct con__group *group = promotion->group;
-    struct wish wish = { WISH_VOTER, promotion->member };
+    struct con__group *group = arg;
+    struct wish wish = { WISH_VOTER, group->promoting };
     struct base_status status = wish_grant(group, &wish, ch_in(group->env, PROMOTE_TIME));
 
     if (base_failed(status) && !group->closing)
         ch_info(group->env, "group %s: member %016" PRIx64 " has not become a voter yet: %s",
-                group->name, promotion->member.id, base_status_text(&status));
+                group->name, wish.member.id, base_status_text(&status));
     base_status_free(&status);
-    group->promoting = 0;
-    free(promotion);
+    group->promoting.id = 0;
 }
 
 static void promote(struct con__group *group, const struct con_member *member)
 {
-    struct promotion *promotion;
-    struct base_status status;
-
-    if (group->promoting) /* the member will ask again */
-        return;
-    promotion = malloc(sizeof(*promotion));
-    if (!promotion)
-        abort();
-    *promotion = (struct promotion){ group, *member };
-    group->promoting = member->id;
-    status = ch_gate_spawn(&group->gate, "log promote", promote_fiber, promotion);
-    if (base_failed(status)) {
-        base_status_free(&status);
-        group->promoting = 0;
-        free(promotion);
-    }
+    /* Without a fiber, or while another learner is promoted, the member will ask again. */
+    if (!group->promoting.id && base_status_drop(ch_gate_spawn(&group->gate, "log promote",
+                                                               promote_fiber, group)) == BASE_OK)
+        group->promoting = *member;
 }
 
 /* Index of a committed configuration from which the member is missing; 0: none. Any member can

@@ -83,7 +83,6 @@ struct con_node {
     struct ch_gate gate;
     struct ch_cond retired; /* a group no longer leads */
     size_t incoming;        /* open Deliver streams from other processes */
-    bool retiring;          /* the server stops; groups hand leadership over */
     struct {
         struct ch_counter *received, *refused;
     } metrics;

@@ -76,11 +76,6 @@ struct con_raft *con_raft_new(const struct con_raft_options *options,
     return raft;
 }
 
-static void messages_free(struct con__messages *queue)
-{
-    free(queue->at);
-}
-
 void con_raft_free(struct con_raft *raft)
 {
     if (!raft)
@@ -88,10 +83,10 @@ void con_raft_free(struct con_raft *raft)
     con__log_free(&raft->log);
     free(raft->peers);
     free(raft->reads);
-    messages_free(&raft->now_queue);
-    messages_free(&raft->after_queue);
-    messages_free(&raft->now_out);
-    messages_free(&raft->after_out);
+    free(raft->now_queue.at);
+    free(raft->after_queue.at);
+    free(raft->now_out.at);
+    free(raft->after_out.at);
     free(raft->answers);
     free(raft->answers_out);
     base_buf_free(&raft->chunk_data);
@@ -418,10 +413,8 @@ void con_raft_receive(struct con_raft *raft, const struct con_message *message, 
         con__campaign(raft, true);
 }
 
-void con_raft_persisted(struct con_raft *raft, uint64_t term, uint64_t index)
+void con_raft_persisted(struct con_raft *raft)
 {
-    (void)term;
-    (void)index;
     if (!raft->flight_here)
         return;
     raft->flight_here = false;
@@ -537,14 +530,11 @@ uint64_t con_raft_term_at(const struct con_raft *raft, uint64_t index)
 bool con_raft_progress(const struct con_raft *raft, uint64_t member, uint64_t *match,
                        int64_t *heard)
 {
-    if (raft->role != CON_LEADER)
+    const struct con__peer *peer = con__peer_const(raft, member);
+
+    if (raft->role != CON_LEADER || !peer)
         return false;
-    for (size_t i = 0; i < raft->peer_count; i++) {
-        if (raft->peers[i].id != member)
-            continue;
-        *match = raft->peers[i].match;
-        *heard = raft->peers[i].heard;
-        return true;
-    }
-    return false;
+    *match = peer->match;
+    *heard = peer->heard;
+    return true;
 }

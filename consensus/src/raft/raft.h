@@ -11,7 +11,7 @@
  *     con_raft_output(raft, &out)       everything in it is borrowed until the next call
  *     send out.now; apply out.apply; answer out.reads and out.fetches
  *     start one durable write of out.vote and out.entries; more inputs may come meanwhile
- *     when it is done: call con_raft_persisted(…) and send the copy made of out.after
+ *     when it is done: call con_raft_persisted and send the copy made of out.after
  *
  * Writes happen one at a time, in the order of the outputs. While one lasts, the driver passes
  * `writing` to con_raft_output, and gets no further writes.
@@ -112,8 +112,8 @@ struct con_raft_output {
     uint64_t term, vote;
     const struct con_entry *entries; /* to be written; they replace all from their first index on */
     size_t entry_count;
-    uint64_t persisted_term, persisted_index; /* arguments for con_raft_persisted afterwards */
-    const struct con_message *now;            /* to be sent at once */
+    uint64_t persisted_index;      /* the log's last index, once these are written */
+    const struct con_message *now; /* to be sent at once */
     size_t now_count;
     const struct con_message *after; /* to be sent only when this output's writes are durable */
     size_t after_count;
@@ -157,8 +157,8 @@ void con_raft_wake(struct con_raft *raft, int64_t heard, int64_t now);
 /* Copies what it keeps. Drops messages that are not for this member, or that no member could
  * have sent. */
 void con_raft_receive(struct con_raft *raft, const struct con_message *message, int64_t now);
-/* The writes of the output that named this term and index are durable. */
-void con_raft_persisted(struct con_raft *raft, uint64_t term, uint64_t index);
+/* The write under way is durable. */
+void con_raft_persisted(struct con_raft *raft);
 
 enum con_refusal {
     CON_TAKEN = 0,

@@ -207,12 +207,8 @@ void con__vote_reply_receive(struct con_raft *raft, const struct con_message *me
         return;
     if (!message->reject && message->term != raft->term + (pre ? 1 : 0))
         return; /* of an earlier attempt */
-    if (!con_config_member(config, message->from))
-        return;
-    for (size_t i = 0; i < raft->vote_count; i++)
-        if (raft->votes[i].id == message->from)
-            return;
-    if (raft->vote_count == CON_MEMBERS_MAX)
+    if (!con_config_member(config, message->from) || answered(raft, message->from) ||
+        raft->vote_count == CON_MEMBERS_MAX)
         return;
     raft->votes[raft->vote_count].id = message->from;
     raft->votes[raft->vote_count++].granted = !message->reject;

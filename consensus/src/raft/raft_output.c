@@ -25,7 +25,6 @@ static void output_writes(struct con_raft *raft, struct con_raft_output *out)
         out->entry_count = (size_t)(log->last - log->written);
         log->written = log->last;
     }
-    out->persisted_term = raft->term;
     out->persisted_index = log->written;
     if (out->save_vote || out->entry_count > 0) {
         raft->vote_dirty = false;

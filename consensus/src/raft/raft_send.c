@@ -114,16 +114,24 @@ static struct con_message *say_out(struct con_raft *raft, enum con_message_kind 
     return message;
 }
 
-static void send_entries(struct con_raft *raft, struct con__peer *peer,
-                         const struct con_entry *entries, size_t count)
+/* An append without entries. Its answer says again how much of the log the follower has durably. */
+static struct con_message *say_append(struct con_raft *raft, const struct con__peer *peer)
 {
     struct con_message *message = say_out(raft, CON_APPEND, peer->id);
-    size_t bytes = 0;
 
     message->index = peer->next - 1;
     message->log_term = con__log_term(&raft->log, message->index);
     message->commit = raft->commit;
     message->held = peer->witness ? con__held_by_all(raft) : 0;
+    return message;
+}
+
+static void send_entries(struct con_raft *raft, struct con__peer *peer,
+                         const struct con_entry *entries, size_t count)
+{
+    struct con_message *message = say_append(raft, peer);
+    size_t bytes = 0;
+
     message->entries = entries;
     while (message->entry_count < count) {
         bytes += entries[message->entry_count].data.len + 32;
@@ -139,18 +147,6 @@ static void send_entries(struct con_raft *raft, struct con__peer *peer,
     peer->next += message->entry_count;
     peer->inflight[(peer->inflight_first + peer->inflight_count++) % CON_INFLIGHT_MAX] =
         peer->next - 1;
-}
-
-/* Sends an empty append. Its answer says again how much of the log the follower has durably. */
-static void send_question(struct con_raft *raft, struct con__peer *peer)
-{
-    struct con_message *message = say_out(raft, CON_APPEND, peer->id);
-
-    message->index = peer->next - 1;
-    message->log_term = con__log_term(&raft->log, message->index);
-    message->commit = raft->commit;
-    message->held = peer->witness ? con__held_by_all(raft) : 0;
-    peer->ask = false;
 }
 
 static void send_chunk(struct con_raft *raft, struct con__peer *peer)
@@ -193,7 +189,8 @@ static void peer_output(struct con_raft *raft, struct con__peer *peer, struct co
         case NOTHING:
             return;
         case ASK:
-            send_question(raft, peer);
+            say_append(raft, peer);
+            peer->ask = false;
             break;
         case SEND:
             if (peer->next > log->last || probe_only(raft, peer))

@@ -264,7 +264,6 @@ enum con_scan con__segment_scan(struct base_bytes segment, uint64_t sequence,
     *len = 0;
     if (segment.len >= CON_SECTOR && con__segment_head_take(segment.data, head)) {
         *why = "its head does not belong to the log before it";
-        *len = 0;
         return sequence == 0 || head->sequence == sequence ? CON_SCAN_WHOLE : CON_SCAN_CORRUPT;
     }
     if (sequence == 0) {

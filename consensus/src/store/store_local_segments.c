@@ -120,7 +120,7 @@ void con__segment_advance(struct con__store_local *store, struct ch_file *file)
 
 static bool spare_wanted(const struct con__store_local *store)
 {
-    return store->spare_count == 0 && store->used > store->size / 2 &&
+    return store->spare_count == 0 && !store->making && store->used > store->size / 2 &&
            store->used >= store->retry_used;
 }
 
@@ -150,7 +150,7 @@ static void keeper_fiber(void *arg)
     struct base_status status = BASE_STATUS_OK;
 
     while (!store->closing && !store->broken && !base_failed(status)) {
-        if (spare_wanted(store) && !store->making) {
+        if (spare_wanted(store)) {
             status = con__segment_spare(store, 0, con__segment_size_next(store->size));
             if (base_failed(status))
                 store->retry_used = store->used + store->size / 16;
@@ -170,8 +170,7 @@ void con__keeper_kick(struct con__store_local *store)
 {
     struct base_status status;
 
-    if (store->keeping || store->closing ||
-        (!(spare_wanted(store) && !store->making) && !oldest_unneeded(store)))
+    if (store->keeping || store->closing || (!spare_wanted(store) && !oldest_unneeded(store)))
         return;
     store->keeping = true;
     status = ch_gate_spawn(&store->gate, "log keeper", keeper_fiber, store);

@@ -366,7 +366,7 @@ static void io_done(struct rw_member *member)
     if (io->kind == RW_IO_WRITE) {
         send_after(member, io);
         if (io->out.save_vote || io->out.entry_count)
-            con_raft_persisted(member->raft, io->out.persisted_term, io->out.persisted_index);
+            con_raft_persisted(member->raft);
     } else if (io->kind == RW_IO_SNAPSHOT) {
         con_raft_compacted(member->raft, io->drop);
     } else {

@@ -185,7 +185,7 @@ void hand_written(struct hand *hand, uint64_t id)
         free(after[i]);
     }
     write_forget(member);
-    con_raft_persisted(member->raft, write.persisted_term, write.persisted_index);
+    con_raft_persisted(member->raft);
     hand_run(hand, id);
 }
 
