@@ -20,7 +20,9 @@
 #include "group_int.h"
 #include "node_int.h"
 
-#define PROMOTE_TIME (600 * CH_S)
+/* One learner is promoted at a time, and it may never catch up. After so long the next one that
+ * asks has its turn. */
+#define PROMOTE_TIME (3 * CH_S)
 
 /* ---- looking ---- */
 
@@ -280,7 +282,7 @@ static void promote_fiber(void *arg)
     struct wish wish = { WISH_VOTER, group->promoting };
     struct base_status status = wish_grant(group, &wish, ch_in(group->env, PROMOTE_TIME));
 
-    if (base_failed(status) && !group->closing)
+    if (base_failed(status) && status.code != BASE_DEADLINE_EXCEEDED && !group->closing)
         ch_info(group->env, "group %s: member %016" PRIx64 " has not become a voter yet: %s",
                 group->name, wish.member.id, base_status_text(&status));
     base_status_free(&status);

@@ -114,6 +114,32 @@ Test(sim_group_members, a_voter_that_is_not_caught_up_stays_a_learner)
     world_free(world);
 }
 
+Test(sim_group_members, a_learner_that_dies_does_not_keep_others_from_voting)
+{
+    /* The leader makes one voter at a time. It must not wait long for one that never catches up. */
+    struct world *world = world_new(ch_sim_seed(23), 3, false);
+    struct member *dead = &world->members[2];
+    struct con_log_view view;
+    int voters = 0;
+
+    member_start(&world->members[0]);
+    cr_assert(world_until(world, world_led, 10 * CH_S));
+    member_start(dead);
+    while (!member_id(world, dead))
+        world_run(world, 20 * CH_US);
+    member_crash(dead);
+    world_run(world, CH_S);
+    member_start(&world->members[1]);
+    world_run(world, 10 * CH_S);
+    con_log_look(world_leader(world)->log, &view);
+    for (size_t i = 0; i < view.count; i++)
+        voters += view.members[i].member.voter;
+    cr_assert_eq(view.count, (size_t)3);
+    cr_assert_eq(voters, 2);
+    world_end(world);
+    world_free(world);
+}
+
 static void cut_off(struct world *world, const struct member *member)
 {
     for (int i = 0; i < world->count; i++) {
