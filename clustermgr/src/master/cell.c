@@ -10,12 +10,7 @@
 #include "roster.h"
 #include "schedule.h"
 
-enum {
-    REPORT_TASKS_MAX = 4096,
-    REPORT_RUNS_MAX = 1024,
-    START_ORDER_MAX = 16,
-    MAINTENANCE_MS_MAX = 7 * 24 * 3600 * 1000
-};
+enum { REPORT_TASKS_MAX = 4096, REPORT_RUNS_MAX = 1024, MAINTENANCE_MS_MAX = 7 * 24 * 3600 * 1000 };
 
 static CLU_PB(Command) *
     command_new(struct base_arena *arena, CLU_PB(Command__WhatCase) what, void *request)
@@ -441,21 +436,6 @@ static CH_WAITS struct base_status report(void *self, struct ch_call *call, cons
 
 /* ---- agents: assignments ---- */
 
-/* The job's depth in `after`: 0 when it comes after none. A cycle stops at START_ORDER_MAX. */
-static uint32_t start_order(const struct clu_master *master, const CLU_PB(JobSpec) * spec,
-                            uint32_t depth, struct base_arena *arena)
-{
-    uint32_t order = 0;
-
-    for (size_t i = 0; i < spec->n_after && depth < START_ORDER_MAX; i++) {
-        const struct clu_job *job = clu__job_find(master->state, clu_str(arena, spec->after[i]));
-        uint32_t below = job ? start_order(master, job->spec, depth + 1, arena) + 1 : 0;
-
-        order = below > order ? below : order;
-    }
-    return order < START_ORDER_MAX ? order : START_ORDER_MAX;
-}
-
 static void assignments_fill(struct clu_master *master, struct clu_machine *machine,
                              struct base_arena *arena, CLU_PB(Assignments) * out)
 {
@@ -477,7 +457,7 @@ static void assignments_fill(struct clu_master *master, struct clu_machine *mach
         record->incarnation = task->incarnation;
         record->generation = task->generation;
         record->front = copy_str(arena, clu__front_of(master, task, arena));
-        record->start_order = start_order(master, spec, 0, arena);
+        record->start_order = clu__job_start_order(master->state, task->job);
         record->data = pin ? pin->data : 0;
         record->disk = copy_str(arena, pin ? pin->disk : "");
     }

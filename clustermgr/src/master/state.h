@@ -23,7 +23,8 @@ enum {
     CLU_JOBS_MAX = 2000,
     CLU_MACHINES_MAX = 20000,
     CLU_EVERY_TASKS_MAX = 100000, /* of a job on every machine, from feature level 2 */
-    CLU_CHANGES_MAX = 8192,       /* kept for watches; one further behind gets everything again */
+    CLU_START_ORDER_MAX = 16,
+    CLU_CHANGES_MAX = 8192, /* kept for watches; one further behind gets everything again */
 };
 
 enum clu_topic { CLU_TOPIC_PATH, CLU_TOPIC_ASSIGNMENTS, CLU_TOPIC_ROSTER };
@@ -90,6 +91,8 @@ struct clu_job {
     uint32_t pinned_below;  /* each smaller index has a pin */
     uint64_t everywhere_at; /* the version for which `everywhere` holds */
     bool everywhere;        /* it has as many tasks on open machines as there are such machines */
+    uint64_t ordered_at;    /* the version for which `start_order` holds */
+    uint32_t start_order;
 };
 struct clu_pin { /* where a pinned task's data is, also after its job was killed */
     RB_ENTRY(clu_pin) entry, place;
@@ -180,6 +183,8 @@ struct clu_pin *clu__pin_find(const struct clu_state *state, const char *job, ui
 /* Whether a task waits, without harm, for a machine that the cell does not have: its job wants one
  * for each task, and every open machine has one. Or autoscaling added it, and it has no place. */
 bool clu__task_for_later(const struct clu_state *state, const struct clu_task *task);
+/* The job's depth in `after`: 0 when it comes after none, CLU_START_ORDER_MAX in a cycle. */
+uint32_t clu__job_start_order(const struct clu_state *state, struct clu_job *job);
 /* The pin that ties the task to a machine, or NULL. */
 const struct clu_pin *clu__task_pin(const struct clu_state *state, const struct clu_task *task);
 /* state_every.c: whether the task is only a gap in the indexes of a job on every machine. The

@@ -94,6 +94,32 @@ void clu__job_resize(struct clu_state *state, struct clu_job *job, uint32_t coun
     }
 }
 
+/* Visits each job once, because the paths through `after` can be billions. */
+static uint32_t start_order(const struct clu_state *state, struct clu_job *job, uint32_t depth)
+{
+    uint32_t order = 0;
+
+    if (job->ordered_at == state->version)
+        return job->start_order;
+    job->ordered_at = state->version;
+    job->start_order = CLU_START_ORDER_MAX; /* a cycle comes back here, and finds this */
+    for (size_t i = 0; i < job->spec->n_after && depth < CLU_START_ORDER_MAX; i++) {
+        char name[CLU_JOB_NAME_MAX + 1];
+
+        snprintf(name, sizeof(name), "%.*s", BASE_FMT(ch_bytes_of(job->spec->after[i])));
+        struct clu_job *before = clu__job_find(state, name);
+        uint32_t least = before ? start_order(state, before, depth + 1) + 1 : 0;
+
+        order = MAX(order, least);
+    }
+    return job->start_order = MIN(order, CLU_START_ORDER_MAX);
+}
+
+uint32_t clu__job_start_order(const struct clu_state *state, struct clu_job *job)
+{
+    return start_order(state, job, 0);
+}
+
 /* How many tasks a job of this specification gets, when it has `now`. */
 static uint32_t tasks_wanted(const CLU_PB(JobSpec) * spec, uint32_t now)
 {

@@ -176,3 +176,26 @@ Test(every, a_job_that_had_a_number_keeps_its_folders)
     tasks_are("0:m2 1:m1");
     cr_assert_eq(clu__pin_find(state, "j", 0)->data, 7);
 }
+
+Test(every, jobs_that_all_come_after_each_other_get_their_order_at_once)
+{
+    /* Each agent is told the start order of its tasks, on the clustermaster's only thread. */
+    static const char *const jobs[] = {
+        "name: a, after: [b, c, d, e, f]", "name: b, after: [a, c, d, e, f]",
+        "name: c, after: [a, b, d, e, f]", "name: d, after: [a, b, c, e, f]",
+        "name: e, after: [a, b, c, d, f]", "name: f, after: [a, b, c, d, e]",
+        "name: x, after: [none]",          "name: y, after: [x]",
+        "name: z, after: [y, x]",
+    };
+
+    for (size_t i = 0; i < sizeof(jobs) / sizeof(jobs[0]); i++) {
+        const char *yaml = base_arena_printf(&arena, "{ command: c, %s }", jobs[i]);
+        CLU_PB(SubmitJobRequest) request = { 0 };
+
+        cr_assert(!base_failed(clu_job_parse(base_bytes_str(yaml), "j", &arena, &request.spec)));
+        cr_assert_eq(APPLY(SUBMIT_JOB, &request), BASE_OK);
+    }
+    cr_assert_eq(clu__job_start_order(state, clu__job_find(state, "a")), CLU_START_ORDER_MAX);
+    cr_assert_eq(clu__job_start_order(state, clu__job_find(state, "z")), 2);
+    cr_assert_eq(clu__job_start_order(state, clu__job_find(state, "x")), 0);
+}
