@@ -20,7 +20,13 @@
 #include "chassis/version.h"
 #include "chassis/usage.h"
 
-enum { REPORT_TIMEOUT_MS = 2000, RETRY_MS = 200, STREAM_MS = 60000, DRAIN_POLL_MS = 20 };
+enum {
+    REPORT_TIMEOUT_MS = 2000,
+    RETRY_MS = 200,
+    STREAM_MS = 60000,
+    QUIET_MS = 60000,
+    DRAIN_POLL_MS = 20
+};
 
 #define KEY(field, name, type, fallback, doc) \
     CH_CONFIG(clu_agent_config, field, name, type, fallback, doc)
@@ -250,13 +256,17 @@ static void assignments_fiber(void *arg)
 {
     CH_FIBER_ENTRY();
     struct clu_agent *agent = arg;
+    ch_time quiet_until = 0; /* a machine that is cut off for weeks must not fill its log */
 
     while (!ch_cancelled()) {
         struct base_status status = assignments_stream(agent);
 
         if (base_failed(status) && status.code != BASE_CANCELLED &&
-            status.code != BASE_DEADLINE_EXCEEDED && status.code != BASE_NOT_FOUND)
+            status.code != BASE_DEADLINE_EXCEEDED && status.code != BASE_NOT_FOUND &&
+            ch_now(agent->env) >= quiet_until) {
             ch_info(agent->env, "assignments: %s", base_status_text(&status));
+            quiet_until = ch_in(agent->env, QUIET_MS * CH_MS);
+        }
         base_status_free(&status);
         if (ch_sleep_until(agent->env, with_slack(agent, RETRY_MS)) != CH_TIMEOUT)
             return;
