@@ -70,6 +70,7 @@ struct cli {
     bool verbose;
     struct cli_cell cell;
     bool cell_there; /* cell.json was there */
+    bool as_machine; /* in a fleet: DIR/admin is not used */
     struct ch_leader *master;
     struct console_cell *observed;
 };
@@ -154,7 +155,7 @@ const char *cli_replicas_missing(struct cli *cli, const CLI_PB(ListTasksReply) *
 /* How many blocks may be unreadable without the machine, at most. -1: nobody says. */
 int64_t cli_blocks_at_stake(struct cli *cli, const char *machine) CH_WAITS;
 /* How many blocks still need the disks of a machine that is being drained. -1: nobody says. */
-int64_t cli_blocks_left(struct cli *cli, const struct cli_machine *machine) CH_WAITS;
+int64_t cli_blocks_left(struct cli *cli, const char *machine) CH_WAITS;
 /* Prints the cell's version, machines and tasks (show.c). */
 void cli_cell_print(struct cli *cli) CH_WAITS;
 /* The address of a machine's agent. */
@@ -253,8 +254,7 @@ const char *cli_console_text(struct cli *cli) CH_WAITS;
 /* ---- ports (ports.c) ---- */
 /* PERMISSION_DENIED says how root lets this user listen at so low a port. */
 struct base_status cli_port_allowed(int port) BASE_MUST_CHECK;
-/* The same for the ports in the flags of `strata up`, which stay in argv. */
-struct base_status cli_ports_allowed(struct cli *cli, int argc, char **argv) BASE_MUST_CHECK;
+bool cli_is_loopback(const char *host);
 bool cli_port_free(const char *host, int port);
 int cli_port_any(const char *host); /* a free one; 0: none */
 /* Held from the choice of ports until they are bound, by one cell of this user at a time. NULL:

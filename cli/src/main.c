@@ -219,8 +219,11 @@ static const char *dir_choose(struct cli *cli, const struct invocation *call)
         return ".strata";
     if (context && !runs_here)
         return context;
-    return stat(INSTALLED_DIR, &installed) == 0 && installed.st_uid == geteuid() ? INSTALLED_DIR
-                                                                                 : ".strata";
+    /* Root is then told to be the cell's user. A cell of root's own would not be the service's. */
+    return stat(INSTALLED_DIR, &installed) == 0 &&
+                   (installed.st_uid == geteuid() || (geteuid() == 0 && !is(call, "up")))
+               ? INSTALLED_DIR
+               : ".strata";
 }
 
 static int run(struct ch_env *env, void *arg)

@@ -246,6 +246,9 @@ int cli_fail(struct cli *cli, struct base_status status)
                                  strstr(base_status_text(&status), "no leader answered")))
         fprintf(stderr, "        see strata masters and strata logs master (clustermasters: %s)\n",
                 cli_master_addresses(cli));
+    else if (status.code == BASE_PERMISSION_DENIED && cli->cell_there && cli_is_fleet(cli) &&
+             !cli_is_admin(cli))
+        fprintf(stderr, "        give this command on an administrator's computer\n");
     base_status_free(&status);
     return CLI_FAILED;
 }

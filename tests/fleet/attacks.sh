@@ -3,6 +3,8 @@
 # seconds here, so the cell works only if they renew themselves.   attacks.sh STRATA
 . "$(dirname "$0")/story.sh"
 story_begin 4
+refused 'unknown flag --nmae' on 1 "$strata" cell init --advertise "$net.1" --nmae prod # and leaves no cell
+refused 'without a port' on 1 "$strata" cell init --advertise 0.0.0.0
 on 1 "$strata" cell init --advertise "$net.1" --name prod --certificate-lifetime 30s
 cp -r h1/credentials expired
 first_master=$(pgrep -f "clustermaster --listen=$net.1:")
@@ -19,6 +21,9 @@ refused 'not of the cell that the token is for' join "strata-join.prod.$zeros.${
 refused 'm1 has this name' join "$token" m1
 refused 'must be small letters' join "$token" ../admin/eve
 refused 'is for strata machine join' "$strata" context join "$address" "$token"
+refused 'loopback' on 2 "$strata" machine join "$address" "$token" --machine m2 --advertise 127.0.1.1
+refused 'no clustermaster answers' on 2 "$strata" machine join "$net.1:8081" "$token" --machine m2 --advertise "$net.2"
+[ ! -e h2/credentials ] || fail "a join that was refused has left credentials"
 host_join 2 "$invitation"
 refused 'token is not valid' host_join 3 "$invitation"
 host_join 3 "$(admin machine token)"
@@ -39,6 +44,10 @@ admin admin delete bob
 eventually refused 'bob is not on the roster' "$strata" --context prod job list
 on 2 "$strata" admin recover carol
 says carol on 2 "$strata" admin list
+refused 'carol, who would be locked out' on 3 "$strata" admin recover carol
+admin admin delete carol
+eventually says "only the machine's rights" on 2 "$strata" ps
+says 'm2 .* is up' on 2 "$strata" up
 
 step "each inner method, by each kind of caller"
 "$strata" authority issue h3/credentials admin admin minted
@@ -46,5 +55,8 @@ step "each inner method, by each kind of caller"
 "$strata" authority issue foreign admin admin foreign
 eventually refused . openssl verify -CAfile expired/cell.pem expired/own.pem
 eventually whole
+cp -r config/strata/contexts/prod config/strata/contexts/old
+cp expired/own.* config/strata/contexts/old/admin
+refused 'certificate .* has expired' "$strata" --context old job list
 node "$here/inner.js" cell "$strata" h1
 kill -0 "$first_master" || fail "a new certificate needed a restart"

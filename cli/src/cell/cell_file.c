@@ -10,8 +10,7 @@
 #include <string.h>
 #include <sys/stat.h>
 
-#include "cli.h"
-#include "clustermgr/credentials.h"
+#include "fleet/fleet.h"
 
 static const struct cli_front front_defaults[CLI_FRONTS] = {
     { "datastore", "DATASTORE_EMULATOR_HOST", 8081 },
@@ -218,11 +217,7 @@ struct base_status cli_cell_refresh(struct cli *cli)
 
 bool cli_cell_need(struct cli *cli)
 {
-    if (!cli_cell_need_here(cli))
-        return false;
-    if (cli_is_admin(cli)) /* if it fails, the command's own call will say why */
-        base_status_drop(cli_cell_refresh(cli));
-    return true;
+    return cli_cell_need_here(cli) && (!cli_is_admin(cli) || cli_admin_check(cli));
 }
 
 bool cli_cell_need_here(struct cli *cli)

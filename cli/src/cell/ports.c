@@ -55,15 +55,11 @@ struct base_status cli_port_allowed(int port)
         port, port);
 }
 
-struct base_status cli_ports_allowed(struct cli *cli, int argc, char **argv)
+bool cli_is_loopback(const char *host)
 {
-    char **copy = BASE_NEW_ARRAY(&cli->arena, char *, (size_t)argc + 1);
+    struct in_addr address;
 
-    memcpy(copy, argv, (size_t)argc * sizeof(*argv));
-    const char *datastore = cli_take_flag(&argc, copy, "--datastore-port");
-    const char *bigtable = cli_take_flag(&argc, copy, "--bigtable-port");
-    BASE_TRY(cli_port_allowed(datastore ? atoi(datastore) : 0));
-    return cli_port_allowed(bigtable ? atoi(bigtable) : 0);
+    return resolve(host, &address) && ntohl(address.s_addr) >> IN_CLASSA_NSHIFT == IN_LOOPBACKNET;
 }
 
 bool cli_port_free(const char *host, int port)

@@ -30,7 +30,7 @@ bool cli_is_admin(struct cli *cli)
 {
     const char *role = getenv("STRATA_ROLE");
 
-    return !(role && *role) && access(cli_path(cli, "admin"), X_OK) == 0;
+    return !(role && *role) && !cli->as_machine && access(cli_path(cli, "admin"), X_OK) == 0;
 }
 
 const char *cli_credentials_dir(struct cli *cli)

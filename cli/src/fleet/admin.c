@@ -6,7 +6,35 @@
 
 enum { KNOWN_MS = 20000, POLL_MS = 50 };
 
-static const char usage[] = "admin list | token NAME | delete NAME [--yes] | recover NAME";
+static const char usage[] = "admin list | token NAME | delete NAME [--yes] | recover NAME [--yes]";
+
+void cli_act_as_machine(struct cli *cli, bool as_machine)
+{
+    cli->as_machine = as_machine;
+    cli_reconnect(cli);
+}
+
+bool cli_admin_check(struct cli *cli)
+{
+    struct base_status status = cli_cell_refresh(cli);
+    const char *why = base_arena_strdup(&cli->arena, base_status_text(&status));
+
+    if (base_status_drop(status) != BASE_UNAUTHENTICATED)
+        return true; /* after another failure the command's own call will say why */
+    if (!*cli->cell.self) {
+        fprintf(stderr,
+                "strata: this context is locked out: %s\n"
+                "        After strata context delete %s, join again with a new token.\n",
+                why, basename(cli->dir));
+        return false;
+    }
+    fprintf(stderr,
+            "note: this command has only the machine's rights: %s\n"
+            "      Delete %s to end this note.\n",
+            why, cli_path(cli, "admin"));
+    cli_act_as_machine(cli, true);
+    return base_status_drop(cli_cell_load(cli)) == BASE_OK; /* the machine's roster is current */
+}
 
 struct base_status cli_admin_wait(struct cli *cli)
 {
@@ -33,32 +61,42 @@ struct base_status cli_admin_enroll(struct cli *cli, const char *name)
                                 "this works only on a machine that has a clustermaster");
     BASE_TRY(cli_authority_issue(cli, credentials, CH_ADMIN, name, "", 0, fresh));
     BASE_TRY(clu_credentials_read(cli->env, fresh, "own.pem", &cli->arena, &certificate));
-    BASE_TRY(cli_put_aside(cli, cli_path(cli, "admin")));
-    cli_reconnect(cli);
+    cli_act_as_machine(cli, true);
     request.certificate = ch_data_of(certificate);
     BASE_TRY(cli_master_call(
         cli,
         &strata__clustermgr__v1__roster__service.methods[STRATA__CLUSTERMGR__V1__ROSTER__ENROLL],
         &request, CLI_CALL_MS, &reply));
+    BASE_TRY(cli_put_aside(cli, cli_path(cli, "admin")));
     BASE_TRY(ch_file_rename(cli->env, fresh, cli_path(cli, "admin")));
-    cli_reconnect(cli);
+    cli_act_as_machine(cli, false);
     return cli_admin_wait(cli);
 }
 
-static size_t admins(struct cli *cli, bool print)
+/* How many administrators have this name. NULL: any name. */
+static size_t admins(struct cli *cli, const char *name, bool print)
 {
     size_t count = 0;
 
     for (size_t i = 0; i < cli->cell.roster.count; i++) {
         const struct ch_identity *identity = &cli->cell.roster.holders[i].identity;
 
-        if (identity->kind != CH_ADMIN || strcmp(identity->cell, cli->cell.cell) != 0)
+        if (identity->kind != CH_ADMIN || strcmp(identity->cell, cli->cell.cell) != 0 ||
+            (name && strcmp(identity->name, name) != 0))
             continue;
         count++;
         if (print)
             printf("%-20s key %.16s\n", identity->name, identity->key);
     }
     return count;
+}
+
+/* A roster of an earlier day must not pass for the list of today. */
+static CH_WAITS struct base_status admins_list(struct cli *cli)
+{
+    BASE_TRY(cli_cell_refresh(cli));
+    admins(cli, NULL, true);
+    return BASE_STATUS_OK;
 }
 
 static CH_WAITS struct base_status admin_delete(struct cli *cli, const char *name)
@@ -84,14 +122,17 @@ int cli_admin(struct cli *cli, int argc, char **argv)
     if (!cli_args_end(argc, argv, 1, 2, usage) || !cli_cell_need(cli) || !cli_fleet_need(cli))
         return CLI_USAGE;
     if (argc == 2 && strcmp(argv[1], "list") == 0) {
-        admins(cli, true);
+        status = admins_list(cli);
     } else if (argc == 3 && strcmp(argv[1], "token") == 0) {
         status = cli_invite(cli, argv[2], NULL);
     } else if (argc == 3 && strcmp(argv[1], "delete") == 0) {
-        if (!cli_agreed(yes || admins(cli, false) > 1, "the cell has only one administrator"))
+        if (!cli_agreed(yes || admins(cli, NULL, false) > 1, "the cell has only one administrator"))
             return CLI_FAILED;
         status = admin_delete(cli, argv[2]);
     } else if (argc == 3 && strcmp(argv[1], "recover") == 0) {
+        if (!cli_agreed(yes || !admins(cli, argv[2], false),
+                        "the cell has an administrator %s, who would be locked out", argv[2]))
+            return CLI_FAILED;
         status = cli_admin_enroll(cli, argv[2]);
         if (!base_failed(status))
             printf("commands on this machine are administrator %s now\n", argv[2]);

@@ -121,7 +121,7 @@ int cli_door(struct cli *cli, int argc, char **argv)
         return cli_usage("door [set DNS_NAME CERTIFICATE.pem KEY.pem | unset]");
     if (!cli_cell_need(cli))
         return CLI_USAGE;
-    if (unset && !cli_agreed(yes, "Clients that dial the DNS name will no longer connect."))
+    if (unset && !cli_agreed(yes, "clients that dial the DNS name will no longer connect"))
         return CLI_FAILED;
     struct base_status status = set     ? door_set(cli, argv[2], argv[3], argv[4])
                                 : unset ? door_unset(cli)

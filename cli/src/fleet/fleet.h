@@ -41,6 +41,11 @@ struct base_status cli_fleet_start(struct cli *cli) CH_WAITS BASE_MUST_CHECK;
 /* On a clustermaster's machine: makes DIR/admin. From then on this command is that
  * administrator. */
 struct base_status cli_admin_enroll(struct cli *cli, const char *name) CH_WAITS BASE_MUST_CHECK;
+/* Refreshes the administrator's roster. When the cell has locked the administrator out, it says so.
+ * Then a machine's command goes on with the machine's rights, and for a context it returns false. */
+bool cli_admin_check(struct cli *cli) CH_WAITS;
+/* Has this command use the machine's credentials from now on, or DIR/admin again. */
+void cli_act_as_machine(struct cli *cli, bool as_machine) CH_WAITS;
 /* Waits until the cell knows a new administrator. */
 struct base_status cli_admin_wait(struct cli *cli) CH_WAITS BASE_MUST_CHECK;
 

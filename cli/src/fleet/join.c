@@ -1,6 +1,7 @@
 /* join.c: `strata cell init` begins a fleet on this computer. `strata machine token` invites
  * another computer, and `strata machine join` is the answer there. Administrators join in the same
  * way. */
+#include <limits.h>
 #include <openssl/pem.h>
 #include <openssl/ssl.h>
 #include <stdlib.h>
@@ -13,11 +14,33 @@
 
 enum { TOKEN_S = 3600, UP_MS = 30000, POLL_MS = 100, FETCH_S = 10, LIFETIME_S_MIN = 10 };
 
-/* Makes DIR for a cell that is new on this computer. */
+static struct base_status name_check(struct cli *cli, const char *name)
+{
+    struct ch_identity identity;
+
+    if (ch_identity_parse(
+            base_bytes_str(base_arena_printf(&cli->arena, "spiffe://cell/machine/%s", name)),
+            &identity))
+        return BASE_STATUS_OK;
+    return base_status_make(
+        BASE_INVALID_ARGUMENT,
+        "\"%s\" cannot be a name: it may have small letters, digits and hyphens", name);
+}
+
+/* Makes DIR for a cell that is new on this computer. `host` is "" for an administrator. */
 static CH_WAITS struct base_status folder_begin(struct cli *cli, const char *host)
 {
     if (base_status_drop(cli_cell_load(cli)) != BASE_NOT_FOUND)
-        return base_status_make(BASE_ALREADY_EXISTS, "%s has a cell already", cli->dir);
+        return base_status_make(
+            BASE_ALREADY_EXISTS, "%s has cell %s already; %s", cli->dir, cli->cell.cell,
+            !*host                  ? "delete that context, or give this one another name with --as"
+            : *cli->cell.first_zone ? "strata up completes it"
+                                    : "to begin anew, stop this machine and empty that folder");
+    if (strchr(host, ':') || strcmp(host, "0.0.0.0") == 0)
+        return base_status_make(BASE_INVALID_ARGUMENT,
+                                "--advertise %s: must be the IPv4 address or DNS name at which "
+                                "the other machines reach this one, without a port",
+                                host);
     if (*host && !cli_port_any(host))
         return base_status_make(BASE_INVALID_ARGUMENT,
                                 "--advertise %s: this computer has no such address", host);
@@ -34,6 +57,7 @@ struct base_status cli_fleet_start(struct cli *cli)
                                 cli->cell.cell);
     if (!cli_init_alive(cli, name))
         BASE_TRY(cli_machine_start(cli, cli_machine_find(cli, name)));
+    cli_act_as_machine(cli, true); /* its administrator may be locked out */
     do {
         CLI_PB(ListMachinesReply) *reply = NULL;
         const CLI_PB(Machine) *machine =
@@ -46,7 +70,10 @@ struct base_status cli_fleet_start(struct cli *cli)
     } while (cli_poll(cli, POLL_MS, deadline));
     return base_status_make(
         BASE_DEADLINE_EXCEEDED,
-        "machine %s runs, but the cell does not hear it; see strata logs agent:%s", name, name);
+        "machine %s runs, but the cell does not hear it; see strata logs agent:%s\n"
+        "        Most clustermasters must run, and be reached from here (%s).\n"
+        "        A machine that was forgotten or replaced must join again, with an empty %s.",
+        name, name, cli_master_addresses(cli), cli->dir);
 }
 
 /* ---- strata cell init ---- */
@@ -56,7 +83,11 @@ static CH_WAITS struct base_status cell_make(struct cli *cli, const char *cell, 
 {
     const char *credentials = cli_path(cli, "credentials");
 
+    BASE_TRY(name_check(cli, cell));
+    BASE_TRY(name_check(cli, machine));
     BASE_TRY(folder_begin(cli, address));
+    if (cli_is_loopback(address))
+        fprintf(stderr, "note: %s is a loopback address, so no other computer can join\n", address);
     BASE_TRY(cli_authority_make(cli, credentials, cell));
     BASE_TRY(cli_authority_issue(cli, credentials, CH_MACHINE, machine, address, lifetime_s,
                                  credentials));
@@ -66,6 +97,37 @@ static CH_WAITS struct base_status cell_make(struct cli *cli, const char *cell, 
     cli->cell.machines[cli->cell.machine_count++] =
         (struct cli_machine){ (char *)machine, (char *)address, (char *)cell };
     return BASE_STATUS_OK;
+}
+
+static const char init_usage[] =
+    "cell init --advertise ADDRESS [--name CELL] [--machine NAME] "
+    "[--zone-of FIRST_CELL [--witness]] [--datastore-port P] [--bigtable-port P] "
+    "[--certificate-lifetime 365d] " CLI_MACHINE_SETTINGS_USAGE;
+
+/* The rest of the flags is for `strata up`, and stays in argv. A wrong one must be found before the
+ * cell is made, or the next try would find a cell. */
+static bool up_flags_check(struct cli *cli, int argc, char **argv)
+{
+    char **rest = BASE_NEW_ARRAY(&cli->arena, char *, (size_t)argc + 1);
+    int datastore = 0, bigtable = 0, wait_s;
+
+    memcpy(rest, argv, (size_t)argc * sizeof(*argv));
+    cli_take_flag(&argc, rest, "--jobs");
+    cli_take_switch(&argc, rest, "--allow-reset");
+    cli_take_switch(&argc, rest, "--enforce-indexes");
+    if (!cli_take_number(&argc, rest, "--datastore-port", 0, UINT16_MAX, &datastore) ||
+        !cli_take_number(&argc, rest, "--bigtable-port", 0, UINT16_MAX, &bigtable) ||
+        !cli_take_number(&argc, rest, "--wait", 1, INT_MAX / 1000, &wait_s) ||
+        !cli_args_end(argc, rest, 1, 1, init_usage))
+        return false;
+    struct base_status status = cli_port_allowed(datastore);
+
+    if (!base_failed(status))
+        status = cli_port_allowed(bigtable);
+    if (!base_failed(status))
+        return true;
+    cli_fail(cli, status);
+    return false;
 }
 
 int cli_cell(struct cli *cli, int argc, char **argv)
@@ -78,18 +140,17 @@ int cli_cell(struct cli *cli, int argc, char **argv)
     const char *settings = cli_machine_settings_take(cli, &argc, argv);
     bool witness = cli_take_switch(&argc, argv, "--witness");
     int64_t lifetime_s = lifetime ? cli_seconds_parse(lifetime) : 0;
-    struct base_status status;
 
-    if (!settings || argc < 2 || strcmp(argv[1], "init") != 0 || !address || (witness && !first) ||
+    if (!settings || !up_flags_check(cli, argc, argv))
+        return CLI_USAGE;
+    if (strcmp(argv[1], "init") != 0 || !address || !*address || (witness && !first) ||
         (lifetime && lifetime_s < LIFETIME_S_MIN))
-        return cli_usage("cell init --advertise ADDRESS [--name CELL] [--machine NAME] [--zone-of "
-                         "FIRST_CELL [--witness]] "
-                         "[--certificate-lifetime 365d] " CLI_MACHINE_SETTINGS_USAGE
-                         " [flags of strata up]");
-    status = cli_ports_allowed(cli, argc, argv);
-    if (base_failed(status))
-        return cli_fail(cli, status);
-    status = cell_make(cli, cell ? cell : "main", machine ? machine : "m1", address, lifetime_s);
+        return cli_usage(init_usage);
+    struct base_status status = first ? name_check(cli, first) : BASE_STATUS_OK;
+
+    if (!base_failed(status))
+        status =
+            cell_make(cli, cell ? cell : "main", machine ? machine : "m1", address, lifetime_s);
     cli->cell.first_zone = first ? first : cli->cell.cell;
     cli->cell.witness = witness;
     if (!base_failed(status))
@@ -142,18 +203,13 @@ struct base_status cli_fleet_found(struct cli *cli)
 
 struct base_status cli_invite(struct cli *cli, const char *admin, const char *machine)
 {
-    struct ch_identity identity;
     struct ch_join_token token;
     struct base_bytes authorities;
     struct base_buf text = { 0 };
     char hash[CH_FINGERPRINT_MAX];
 
-    if (admin &&
-        !ch_identity_parse(base_bytes_str(base_arena_printf(&cli->arena, "spiffe://%s/admin/%s",
-                                                            cli->cell.cell, admin)),
-                           &identity))
-        return base_status_make(BASE_INVALID_ARGUMENT,
-                                "a name may have small letters, digits and hyphens");
+    if (admin)
+        BASE_TRY(name_check(cli, admin));
     BASE_TRY(clu_credentials_read(cli->env, cli_credentials_dir(cli), "cell.pem", &cli->arena,
                                   &authorities));
     BASE_TRY(ch_join_token_make(cli->cell.cell, authorities, &token));
@@ -181,8 +237,8 @@ bool cli_token_parse(const char *text, struct ch_join_token *token)
 {
     if (ch_join_token_parse(text, token))
         return true;
-    fprintf(stderr,
-            "strata: this is no token; strata machine token and strata admin token make one\n");
+    fprintf(stderr, "strata: this is no token, or only a part of one; strata machine token and "
+                    "strata admin token print one\n");
     return false;
 }
 
@@ -210,10 +266,18 @@ static bool authority_pick(SSL *ssl, const char *fingerprint, struct base_buf *p
     return false;
 }
 
-/* Blocks this process, which has nothing else to do, for FETCH_S at most. */
-static struct base_status authority_fetch(const char *address, const char *fingerprint,
-                                          struct base_buf *pem)
+static struct base_status no_master(const char *address)
 {
+    return base_status_make(BASE_UNAVAILABLE,
+                            "no clustermaster answers at %s. Use the address and port that were "
+                            "printed with the token, and open that port to this computer",
+                            address);
+}
+
+static CH_WAITS struct base_status authority_fetch(struct cli *cli, const char *address,
+                                                   const char *fingerprint, struct base_buf *pem)
+{
+    ch_time deadline = ch_in(cli->env, FETCH_S * CH_S);
     struct base_status status = BASE_STATUS_OK;
     SSL_CTX *context = SSL_CTX_new(TLS_client_method());
     BIO *bio = BIO_new_ssl_connect(context);
@@ -222,8 +286,11 @@ static struct base_status authority_fetch(const char *address, const char *finge
     BIO_get_ssl(bio, &ssl);
     SSL_set_alpn_protos(ssl, (const unsigned char *)"\x02h2", 3);
     BIO_set_conn_hostname(bio, address);
-    if (BIO_do_connect_retry(bio, FETCH_S, 0) != 1 || BIO_do_handshake(bio) != 1)
-        status = base_status_make(BASE_UNAVAILABLE, "no clustermaster answers at %s", address);
+    BIO_set_nbio(bio, 1);
+    while (BIO_do_handshake(bio) != 1 && BIO_should_retry(bio) && cli_poll(cli, 10, deadline))
+        continue;
+    if (!SSL_is_init_finished(ssl))
+        status = no_master(address);
     else if (!authority_pick(ssl, fingerprint, pem))
         status =
             base_status_make(BASE_PERMISSION_DENIED,
@@ -240,7 +307,7 @@ static CH_WAITS struct base_status request_make(struct cli *cli, const char *fol
                                                 ProtobufCBinaryData *out)
 {
     struct base_buf authority = { 0 }, key = { 0 }, request = { 0 };
-    struct base_status status = authority_fetch(address, token->fingerprint, &authority);
+    struct base_status status = authority_fetch(cli, address, token->fingerprint, &authority);
 
     ch_request_make(&key, &request);
     *out = ch_data_of(base_bytes_dup(&cli->arena, base_buf_bytes(&request)));
@@ -255,27 +322,52 @@ static CH_WAITS struct base_status request_make(struct cli *cli, const char *fol
     return status;
 }
 
+/* Asks for a certificate. A folder of credentials makes DIR a fleet's, so a failure leaves none. */
+static CH_WAITS struct base_status join_ask(struct cli *cli, const char *folder,
+                                            const char *address, const struct ch_join_token *token,
+                                            CLI_PB(JoinRequest) * request,
+                                            CLI_PB(JoinReply) * *reply)
+{
+    base_status_drop(ch_file_remove(
+        cli->env, base_arena_printf(&cli->arena, "%s/own.pem", folder))); /* of an earlier try */
+    BASE_TRY(request_make(cli, folder, address, token, &request->request));
+    cli_reconnect(cli);
+    unsetenv("STRATA_SOCKETS");
+    cli->master = ch_leader_new(cli->env, address, NULL);
+    struct base_status status = cli_master_call(
+        cli, &strata__clustermgr__v1__roster__service.methods[STRATA__CLUSTERMGR__V1__ROSTER__JOIN],
+        request, CLI_CALL_MS, reply);
+
+    if (!base_failed(status))
+        return status;
+    unlink(base_arena_printf(&cli->arena, "%s/own.key", folder));
+    unlink(base_arena_printf(&cli->arena, "%s/cell.pem", folder));
+    rmdir(folder);
+    if (status.code != BASE_UNIMPLEMENTED) /* another server of the cell */
+        return status;
+    base_status_free(&status);
+    return no_master(address);
+}
+
 struct base_status cli_join(struct cli *cli, const char *address, const struct ch_join_token *token,
                             const char *machine, const char *host, const char *settings)
 {
     const char *folder = cli_path(cli, *machine ? "credentials" : "admin");
+    const char *master = base_bytes_cstr(&cli->arena, base_bytes(address, strcspn(address, ":")));
     CLI_PB(JoinRequest) request = STRATA__CLUSTERMGR__V1__JOIN_REQUEST__INIT;
     CLI_PB(JoinReply) *reply = NULL;
 
+    if (*host && cli_is_loopback(host) && !cli_is_loopback(master))
+        return base_status_make(
+            BASE_INVALID_ARGUMENT,
+            "--advertise %s: this is a loopback address, which the other machines cannot reach",
+            host);
     BASE_TRY(folder_begin(cli, host));
-    base_status_drop(ch_file_remove(
-        cli->env, base_arena_printf(&cli->arena, "%s/own.pem", folder))); /* of an earlier try */
-    BASE_TRY(request_make(cli, folder, address, token, &request.request));
     request.secret = ch_data_str(token->secret);
     request.name = ch_data_str(machine);
     request.level = ch_program_level();
     request.host = ch_data_str(host);
-    cli_reconnect(cli);
-    unsetenv("STRATA_SOCKETS");
-    cli->master = ch_leader_new(cli->env, address, NULL);
-    BASE_TRY(cli_master_call(
-        cli, &strata__clustermgr__v1__roster__service.methods[STRATA__CLUSTERMGR__V1__ROSTER__JOIN],
-        &request, CLI_CALL_MS, &reply));
+    BASE_TRY(join_ask(cli, folder, address, token, &request, &reply));
     BASE_TRY(clu_credentials_store(cli->env, folder, reply->credentials));
     for (size_t i = 0; i < CLI_FRONTS; i++) {
         const char *at = strstr(cli_str(cli, reply->fronts), cli->cell.fronts[i].name),
@@ -296,15 +388,18 @@ struct base_status cli_join(struct cli *cli, const char *address, const struct c
 
 int cli_machine_join(struct cli *cli, int argc, char **argv)
 {
+    static const char usage[] = "machine join ADDRESS TOKEN --machine NAME --advertise "
+                                "ITS_ADDRESS " CLI_MACHINE_SETTINGS_USAGE;
     const char *host = cli_take_flag(&argc, argv, "--advertise"),
                *machine = cli_take_flag(&argc, argv, "--machine");
     const char *settings = cli_machine_settings_take(cli, &argc, argv);
     struct ch_join_token token;
     struct base_status status;
 
-    if (!settings || argc != 4 || !host || !machine || !*host || !*machine)
-        return cli_usage("machine join ADDRESS TOKEN --machine NAME --advertise "
-                         "ITS_ADDRESS " CLI_MACHINE_SETTINGS_USAGE);
+    if (!settings || !cli_args_end(argc, argv, 3, 3, usage))
+        return CLI_USAGE;
+    if (!host || !machine || !*host || !*machine)
+        return cli_usage(usage);
     if (!cli_token_parse(argv[3], &token))
         return CLI_USAGE;
     status = cli_join(cli, argv[2], &token, machine, host, settings);
@@ -313,5 +408,7 @@ int cli_machine_join(struct cli *cli, int argc, char **argv)
     if (base_failed(status))
         return cli_fail(cli, status);
     printf("machine %s is in cell %s now\n", machine, cli->cell.cell);
+    if (cli->cell.machine_count == 2)
+        printf("A cell of two machines needs both. Add a third, so that any one may fail.\n");
     return CLI_OK;
 }

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <time.h>
+#include <unistd.h>
 
 #include "chassis/naming.h"
 #include "chassis/token.h"
@@ -25,8 +26,7 @@ static bool expires_parse(const char *text, int64_t now, int64_t *expires)
     return false;
 }
 
-/* Writes a new file that only its owner can read. One that is there already may be the only copy of
- * another key, so it stays. */
+/* Writes a new file that only its owner can read. */
 static CH_WAITS struct base_status file_write(struct cli *cli, const char *path,
                                               const struct base_buf *data)
 {
@@ -59,6 +59,10 @@ static CH_WAITS struct base_status write_and_store(struct cli *cli, const char *
     const char *path = base_arena_printf(&cli->arena, "%s.json", name);
     struct base_status status;
 
+    if (access(path, F_OK) == 0)
+        return base_status_make(BASE_ALREADY_EXISTS,
+                                "%s exists, and may be the only copy of a key; choose another name",
+                                path);
     BASE_TRY(file_write(cli, path, file));
     status = store(cli, key);
     if (base_failed(status))

@@ -11,7 +11,13 @@
 
 #include "fleet.h"
 
-enum { DOWN_MS = 15000, POLL_MS = 200, TOLD_MS = 5000, ASK_MS = 1000, MAINTENANCE_MINUTES = 10 };
+enum {
+    DOWN_MS = 15000,
+    POLL_MS = 200,
+    TOLD_MS = 5000,
+    ASK_MS = 1000,
+    MAINTENANCE_MS_MAX = 7 * 86400 * 1000
+};
 
 static const char usage[] =
     "machine list|start NAME|stop NAME [-9]|cordon NAME|uncordon NAME|drain "
@@ -50,6 +56,7 @@ static CH_WAITS int list(struct cli *cli)
             machine->zone,
             cli_init_alive(cli, machine->name) ? "on"
             : !cli_is_fleet(cli)               ? "off"
+            : !reply                           ? "unknown"
             : known && known->up               ? "on"
                                                : "silent",
             known ? cli_machine_mode(cli, known) : "-",
@@ -111,11 +118,11 @@ static CH_WAITS BASE_MUST_CHECK struct base_status mode_set(struct cli *cli, con
 
 static CH_WAITS int maintenance(struct cli *cli, const char *name, const char *text)
 {
-    int64_t ms = text ? cli_seconds_parse(text) * 1000 : MAINTENANCE_MINUTES * 60000;
+    int64_t ms = cli_seconds_parse(text) * 1000;
     struct base_status status;
 
-    if (ms == 0 || ms > UINT32_MAX) {
-        fprintf(stderr, "strata: \"%s\" is not a time such as 90s, 10m or 2h\n", text);
+    if (ms == 0 || ms > MAINTENANCE_MS_MAX) {
+        fprintf(stderr, "strata: \"%s\" is not a time of up to 7d, such as 90s, 10m or 2h\n", text);
         return CLI_USAGE;
     }
     status = mode_set(cli, name, CLI_MACHINE(MAINTENANCE), (uint32_t)ms);
@@ -123,7 +130,7 @@ static CH_WAITS int maintenance(struct cli *cli, const char *name, const char *t
         return cli_fail(cli, status);
     printf("machine %s may be away for %s: its tasks and data wait for it; strata machine uncordon "
            "%s ends that\n",
-           name, text ? text : "10m", name);
+           name, text, name);
     return CLI_OK;
 }
 
@@ -189,7 +196,7 @@ static CH_WAITS BASE_MUST_CHECK struct base_status drain_round(struct cli *cli, 
     *left = 0;
     *text = "";
     BASE_TRY(cli_tasks_list(cli, "", &tasks));
-    blocks_left = cli_blocks_left(cli, cli_machine_find(cli, machine));
+    blocks_left = cli_blocks_left(cli, machine);
     for (size_t i = 0; i < tasks->n_tasks; i++) {
         const CLI_PB(Task) *task = tasks->tasks[i];
         const char *waits;
@@ -198,7 +205,7 @@ static CH_WAITS BASE_MUST_CHECK struct base_status drain_round(struct cli *cli, 
             continue;
         (*left)++;
         waits = task->pinned ? release(cli, machine, task, blocks_left) : "";
-        if (*waits)
+        if (!strstr(*text, waits))
             *text = base_arena_printf(&cli->arena, "%s%s%s", *text, **text ? "; " : "", waits);
     }
     return BASE_STATUS_OK;
@@ -411,7 +418,7 @@ int cli_machine(struct cli *cli, int argc, char **argv)
     if (strcmp(what, "cordon") == 0 || strcmp(what, "uncordon") == 0)
         return cordon(cli, name, *what == 'c');
     if (strcmp(what, "maintenance") == 0)
-        return maintenance(cli, name, argc == 4 ? argv[3] : NULL);
+        return maintenance(cli, name, argc == 4 ? argv[3] : "10m");
     if (strcmp(what, "drain") == 0)
         return change(cli, name, false, false);
     if (strcmp(what, "forget") == 0 || strcmp(what, "replace") == 0)

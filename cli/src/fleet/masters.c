@@ -92,6 +92,20 @@ const char *cli_masters_missing(struct cli *cli)
 
 /* ---- changing ---- */
 
+/* In a fleet this command cannot put a removed blockmaster's folder aside. */
+static struct base_status removed_check(const struct cli_member *member)
+{
+    const char *index = strrchr(member->target, '/');
+
+    if (!member->reply || !member->reply->removed)
+        return BASE_STATUS_OK;
+    return base_status_make(
+        BASE_FAILED_PRECONDITION,
+        "%s has started with the log of the member that was removed. On machine "
+        "%s, delete DIR/machines/%s/agent/tasks/%s%s. Then: strata kill %s%s",
+        member->target, member->machine, member->machine, blocks, index, blocks, index);
+}
+
 /* Waits until the group says that `target` votes. */
 static CH_WAITS struct base_status voter_wait(struct cli *cli, const char *group,
                                               const char *target)
@@ -109,8 +123,9 @@ static CH_WAITS struct base_status voter_wait(struct cli *cli, const char *group
         state = cli_group_state(&view, target);
         if (state && state->member->voter && !view.told->joint)
             return BASE_STATUS_OK;
-    } while (ch_now(cli->env) < deadline &&
-             ch_sleep_until(cli->env, ch_in(cli->env, POLL_MS * CH_MS)) == CH_TIMEOUT);
+        if (view.count > 0 && strcmp(group, blocks) == 0)
+            BASE_TRY(removed_check(&view.members[view.count - 1]));
+    } while (cli_poll(cli, POLL_MS, deadline));
     return base_status_make(
         BASE_DEADLINE_EXCEEDED,
         "%s has started but does not vote yet; strata masters shows when it does", target);
@@ -246,30 +261,15 @@ struct base_status cli_master_replace(struct cli *cli, const char *name)
 /* Adds `by` to the job's number of tasks; *tasks is the new number. */
 static CH_WAITS struct base_status blockmasters_scale(struct cli *cli, int by, uint32_t *tasks)
 {
-    CLI_PB(ListJobsRequest) list;
-    CLI_PB(ListJobsReply) *jobs = NULL;
-    CLI_PB(UpdateJobRequest) request;
-    CLI_PB(UpdateJobReply) *reply = NULL;
-    struct base_status status;
+    CLI_PB(JobSpec) * spec;
 
-    strata__clustermgr__v1__list_jobs_request__init(&list);
-    strata__clustermgr__v1__update_job_request__init(&request);
-    status = cli_cell_call(cli, STRATA__CLUSTERMGR__V1__CELL__LIST_JOBS, &list, CLI_CALL_MS, &jobs);
-    if (base_failed(status))
-        return status;
-    for (size_t i = 0; i < jobs->n_jobs; i++)
-        if (base_bytes_eq_str(ch_bytes_of(jobs->jobs[i]->spec->name), blocks))
-            request.spec = jobs->jobs[i]->spec;
-    if (!request.spec)
-        return base_status_make(BASE_NOT_FOUND, "the cell has no job %s", blocks);
-    if (by > 0 && request.spec->tasks >= cli->cell.machine_count)
+    BASE_TRY(cli_job_get(cli, blocks, &spec));
+    if (by > 0 && spec->tasks >= cli->cell.machine_count)
         return base_status_make(BASE_FAILED_PRECONDITION,
-                                "each of the %" PRIu32 " machines has a blockmaster already",
-                                request.spec->tasks);
-    request.spec->tasks = (uint32_t)((int)request.spec->tasks + by);
-    *tasks = request.spec->tasks;
-    return cli_cell_call(cli, STRATA__CLUSTERMGR__V1__CELL__UPDATE_JOB, &request, CLI_CALL_MS,
-                         &reply);
+                                "each of the %zu machines has a blockmaster already",
+                                cli->cell.machine_count);
+    *tasks = spec->tasks = (uint32_t)((int)spec->tasks + by);
+    return cli_job_update(cli, spec);
 }
 
 static CH_WAITS struct base_status blockmaster_add(struct cli *cli)
@@ -349,6 +349,16 @@ static CH_WAITS struct base_status change(struct cli *cli, const char *what, con
     return cluster ? clustermaster_remove(cli, machine) : blockmaster_remove(cli);
 }
 
+/* Whether `remove` needs no question. A fleet refuses it for clustermasters anyway. */
+static CH_WAITS bool is_spare(struct cli *cli, const char *group)
+{
+    CLI_PB(JobSpec) * spec;
+
+    if (strcmp(group, clusters) == 0)
+        return cli->cell.master_count > SAFE || cli_is_fleet(cli);
+    return base_status_drop(cli_job_get(cli, blocks, &spec)) == BASE_OK && spec->tasks > SAFE;
+}
+
 int cli_masters(struct cli *cli, int argc, char **argv)
 {
     static const char usage[] = "masters [add MACHINE|add blockmaster|remove MACHINE|remove "
@@ -375,7 +385,7 @@ int cli_masters(struct cli *cli, int argc, char **argv)
         (!move && (strcmp(group, clusters) == 0) != (machine != NULL)))
         return cli_usage(usage);
     if (strcmp(what, "remove") == 0 &&
-        !cli_agreed(yes || cli->cell.master_count > SAFE,
+        !cli_agreed(yes || is_spare(cli, group),
                     "with fewer than %d %ss the cell stops when one more is lost", SAFE, group))
         return CLI_FAILED;
     status = cli_lock(cli, &lock);

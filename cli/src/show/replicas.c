@@ -13,7 +13,7 @@ static CH_WAITS const console_blocks *status_get(struct cli *cli)
     return console_blocks_ask(cli_observed(cli), &census, &cli->arena);
 }
 
-int64_t cli_blocks_left(struct cli *cli, const struct cli_machine *machine)
+int64_t cli_blocks_left(struct cli *cli, const char *machine)
 {
     const console_blocks *got = status_get(cli);
     int64_t left = -1;
@@ -21,7 +21,7 @@ int64_t cli_blocks_left(struct cli *cli, const struct cli_machine *machine)
     for (size_t i = 0; got && i < got->n_servers; i++) {
         const Strata__Blockstore__V1__ServerStatus *server = got->servers[i];
 
-        if (server->leaving && base_bytes_eq_str(ch_bytes_of(server->machine), machine->name))
+        if (server->leaving && base_bytes_eq_str(ch_bytes_of(server->machine), machine))
             left = (left < 0 ? 0 : left) + (int64_t)server->blocks_left;
     }
     return left;

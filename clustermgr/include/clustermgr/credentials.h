@@ -34,7 +34,8 @@ struct base_status clu_credentials_store(
     struct ch_env *env, const char *folder,
     const Strata__Clustermgr__V1__Credentials *credentials) CH_WAITS BASE_MUST_CHECK;
 /* Asks the leading clustermaster, and stores its answer. *version (0 at first) is that of the last
- * call. The clustermaster waits up to `wait_ms` for another one. */
+ * call. The clustermaster waits up to `wait_ms` for another one. UNAUTHENTICATED: the holder is
+ * not on the roster, or its certificate has expired. */
 struct base_status clu_credentials_refresh(struct ch_env *env, const char *folder,
                                            struct ch_leader *master, uint32_t wait_ms,
                                            uint64_t *version) CH_WAITS BASE_MUST_CHECK;

@@ -205,7 +205,8 @@ static bool loss_check(const struct clu_state *state, const struct clu_machine *
             continue;
         clu__fail(result, BASE_FAILED_PRECONDITION,
                   "%s keeps data on machine %s, and only %" PRIu32 " of its %" PRIu32
-                  " tasks are healthy elsewhere: they may not have everything",
+                  " tasks are healthy elsewhere: they may not have everything. Wait until more "
+                  "are, or add --lose-data",
                   job->name, machine->name, good, keep);
         return false;
     }
