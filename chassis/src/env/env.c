@@ -65,85 +65,85 @@ void ch_env_stop_main(struct ch_env *env)
 struct base_status ch_file_open(struct ch_env *env, const char *path, int flags,
                                 struct ch_file **file)
 {
-    return env->ops->file_open(env, path, flags, file);
+    return env->files->file_open(env, path, flags, file);
 }
 
 struct base_status ch_file_read(struct ch_file *file, uint64_t offset, void *data, size_t len,
                                 size_t *got)
 {
-    return file->env->ops->file_read(file, offset, data, len, got);
+    return file->env->files->file_read(file, offset, data, len, got);
 }
 
 struct base_status ch_file_write(struct ch_file *file, uint64_t offset,
                                  const struct base_bytes *parts, size_t part_count, bool durable)
 {
-    return file->env->ops->file_write(file, offset, parts, part_count, durable);
+    return file->env->files->file_write(file, offset, parts, part_count, durable);
 }
 
 struct base_status ch_file_sync(struct ch_file *file)
 {
-    return file->env->ops->file_sync(file);
+    return file->env->files->file_sync(file);
 }
 
 struct base_status ch_file_allocate(struct ch_file *file, uint64_t offset, uint64_t len)
 {
-    return file->env->ops->file_allocate(file, offset, len);
+    return file->env->files->file_allocate(file, offset, len);
 }
 
 struct base_status ch_file_truncate(struct ch_file *file, uint64_t size)
 {
-    return file->env->ops->file_truncate(file, size);
+    return file->env->files->file_truncate(file, size);
 }
 
 struct base_status ch_file_cut_front(struct ch_file *file, uint64_t bytes)
 {
     BASE_ASSERT(bytes % CH_FILE_CUT_UNIT == 0);
-    if (!file->env->ops->file_cut_front)
+    if (!file->env->files->file_cut_front)
         return base_status_make(BASE_UNIMPLEMENTED, "a simulated file's front cannot be cut off");
-    return file->env->ops->file_cut_front(file, bytes);
+    return file->env->files->file_cut_front(file, bytes);
 }
 
 struct base_status ch_file_size(struct ch_file *file, uint64_t *size)
 {
-    return file->env->ops->file_size(file, size);
+    return file->env->files->file_size(file, size);
 }
 
 struct base_status ch_file_lock(struct ch_file *file)
 {
-    return file->env->ops->file_lock(file);
+    return file->env->files->file_lock(file);
 }
 
 void ch_file_close(struct ch_file *file)
 {
     if (file)
-        file->env->ops->file_close(file);
+        file->env->files->file_close(file);
 }
 
 struct base_status ch_dir_list(struct ch_env *env, const char *path, struct base_arena *arena,
                                char ***names, size_t *count)
 {
-    return env->ops->dir_list(env, path, arena, names, count);
+    return env->files->dir_list(env, path, arena, names, count);
 }
 
 struct base_status ch_dir_sync(struct ch_env *env, const char *path)
 {
-    return env->ops->dir_sync(env, path);
+    return env->files->dir_sync(env, path);
 }
 
 struct base_status ch_file_rename(struct ch_env *env, const char *from, const char *to)
 {
-    return env->ops->file_rename(env, from, to);
+    return env->files->file_rename(env, from, to);
 }
 
 struct base_status ch_file_remove(struct ch_env *env, const char *path)
 {
-    return env->ops->file_remove(env, path);
+    return env->files->file_remove(env, path);
 }
 
 struct base_status ch_disk_space(struct ch_env *env, const char *path, uint64_t *total,
                                  uint64_t *available)
 {
-    return env->ops->disk_space(env, path, total, available);
+    return env->files->disk_space(env, path, total, available);
 }
 
 static char *parent_of(const char *path)
@@ -166,7 +166,7 @@ struct base_status ch_dir_make(struct ch_env *env, const char *path)
         if (!last && *at != '/')
             continue;
         *at = 0;
-        status = env->ops->dir_make(env, part);
+        status = env->files->dir_make(env, part);
         if (last)
             break;
         *at = '/';
@@ -221,13 +221,11 @@ struct base_status ch_file_write_all(struct ch_env *env, const char *path, struc
 
 struct base_status ch_dir_make_durable(struct ch_env *env, const char *path)
 {
-    char *parent = strdup(path), *slash = strrchr(parent, '/');
+    char *parent = parent_of(path);
     struct base_status status = ch_dir_make(env, path);
-    if (slash)
-        slash[slash == parent] = 0;
     /* Also when the directory existed: an earlier start may have ended before it was durable. */
     if (!base_failed(status))
-        status = ch_dir_sync(env, slash ? parent : ".");
+        status = ch_dir_sync(env, parent);
     free(parent);
     return status;
 }

@@ -31,7 +31,10 @@ struct ch_env_ops {
     const struct ch_transport *transport;
     void (*post)(struct ch_env *env, struct ch_post *post);
     void (*offload)(struct ch_env *env, void (*fn)(void *arg), void *arg) CH_WAITS_SLOT;
-    /* Files: as in env.h. */
+};
+
+/* As in env.h. */
+struct ch_file_ops {
     struct base_status (*file_open)(struct ch_env *env, const char *path, int flags,
                                     struct ch_file **file) CH_WAITS_SLOT;
     struct base_status (*file_read)(struct ch_file *file, uint64_t offset, void *data, size_t len,
@@ -62,6 +65,7 @@ struct ch_env_ops {
 
 struct ch_env {
     const struct ch_env_ops *ops;
+    const struct ch_file_ops *files;
     struct ch_loop *loop;
     bool simulated;
     void *ext[CH_EXT_COUNT];

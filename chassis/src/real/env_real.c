@@ -358,22 +358,6 @@ static const struct ch_env_ops real_ops = {
     .transport = &ch_transport_grpc,
     .post = real_post,
     .offload = real_offload,
-    .file_open = ch_real_file_open,
-    .file_read = ch_real_file_read,
-    .file_write = ch_real_file_write,
-    .file_sync = ch_real_file_sync,
-    .file_allocate = ch_real_file_allocate,
-    .file_truncate = ch_real_file_truncate,
-    .file_cut_front = ch_real_file_cut_front,
-    .file_size = ch_real_file_size,
-    .file_lock = ch_real_file_lock,
-    .file_close = ch_real_file_close,
-    .dir_make = ch_real_dir_make,
-    .dir_list = ch_real_dir_list,
-    .dir_sync = ch_real_dir_sync,
-    .file_rename = ch_real_file_rename,
-    .file_remove = ch_real_file_remove,
-    .disk_space = ch_real_disk_space,
 };
 
 static void say_held(void *env, const char *text)
@@ -470,6 +454,7 @@ int ch_env_run(ch_main_fn *main_fn, void *arg)
     grpc_init();
     ch_loop_init(&self->loop, monotonic, self);
     self->env.ops = &real_ops;
+    self->env.files = &ch__real_files;
     self->env.loop = &self->loop;
     self->main_fn = main_fn;
     self->main_arg = arg;

@@ -33,7 +33,6 @@ struct request {
     size_t part_count;
     bool durable;
     uint64_t total, available;
-    struct base_arena *arena;
     char **names;
     size_t name_count;
 };
@@ -245,8 +244,8 @@ static void do_space(void *arg)
 
 /* ---- on the fiber ---- */
 
-struct base_status ch_real_file_open(struct ch_env *env, const char *path, int flags,
-                                     struct ch_file **file)
+static CH_WAITS struct base_status file_open(struct ch_env *env, const char *path, int flags,
+                                             struct ch_file **file)
 {
     struct request r = { .path = path, .flags = flags };
     ch_offload(env, do_open, &r);
@@ -286,8 +285,8 @@ static CH_WAITS struct base_status on_file(struct ch_file *file, struct request 
     return outcome(r, what, self->path);
 }
 
-struct base_status ch_real_file_read(struct ch_file *file, uint64_t offset, void *data, size_t len,
-                                     size_t *got)
+static CH_WAITS struct base_status file_read(struct ch_file *file, uint64_t offset, void *data,
+                                             size_t len, size_t *got)
 {
     enum { AT_ONCE_MAX = 256 << 10 }; /* copying more would hold the loop for too long */
     struct request r = { .offset = offset, .data = data, .len = len };
@@ -304,9 +303,9 @@ struct base_status ch_real_file_read(struct ch_file *file, uint64_t offset, void
     return status;
 }
 
-struct base_status ch_real_file_write(struct ch_file *file, uint64_t offset,
-                                      const struct base_bytes *parts, size_t part_count,
-                                      bool durable)
+static CH_WAITS struct base_status file_write(struct ch_file *file, uint64_t offset,
+                                              const struct base_bytes *parts, size_t part_count,
+                                              bool durable)
 {
     struct request r = {
         .offset = offset, .parts = parts, .part_count = part_count, .durable = durable
@@ -314,25 +313,26 @@ struct base_status ch_real_file_write(struct ch_file *file, uint64_t offset,
     return on_file(file, &r, do_write, "write");
 }
 
-struct base_status ch_real_file_sync(struct ch_file *file)
+static CH_WAITS struct base_status file_sync(struct ch_file *file)
 {
     struct request r = { .durable = true };
     return on_file(file, &r, do_sync, "fdatasync");
 }
 
-struct base_status ch_real_file_allocate(struct ch_file *file, uint64_t offset, uint64_t len)
+static CH_WAITS struct base_status file_allocate(struct ch_file *file, uint64_t offset,
+                                                 uint64_t len)
 {
     struct request r = { .offset = offset, .len = len };
     return on_file(file, &r, do_allocate, "allocate");
 }
 
-struct base_status ch_real_file_truncate(struct ch_file *file, uint64_t size)
+static CH_WAITS struct base_status file_truncate(struct ch_file *file, uint64_t size)
 {
     struct request r = { .len = size };
     return on_file(file, &r, do_truncate, "truncate");
 }
 
-struct base_status ch_real_file_cut_front(struct ch_file *file, uint64_t bytes)
+static CH_WAITS struct base_status file_cut_front(struct ch_file *file, uint64_t bytes)
 {
     struct request r = { .len = bytes };
     struct base_status status = on_file(file, &r, do_cut_front, "cut front");
@@ -341,7 +341,7 @@ struct base_status ch_real_file_cut_front(struct ch_file *file, uint64_t bytes)
     return status;
 }
 
-struct base_status ch_real_file_size(struct ch_file *file, uint64_t *size)
+static CH_WAITS struct base_status file_size(struct ch_file *file, uint64_t *size)
 {
     struct request r = { 0 };
     struct base_status status = on_file(file, &r, do_size, "stat");
@@ -349,7 +349,7 @@ struct base_status ch_real_file_size(struct ch_file *file, uint64_t *size)
     return status;
 }
 
-struct base_status ch_real_file_lock(struct ch_file *file)
+static CH_WAITS struct base_status file_lock(struct ch_file *file)
 {
     struct request r = { 0 };
     struct base_status status = on_file(file, &r, do_lock, "lock");
@@ -360,7 +360,7 @@ struct base_status ch_real_file_lock(struct ch_file *file)
                             real_of(file)->path);
 }
 
-void ch_real_file_close(struct ch_file *file)
+static CH_WAITS void file_close(struct ch_file *file)
 {
     struct request r = { 0 };
     base_status_drop(on_file(file, &r, do_close, "close"));
@@ -375,14 +375,14 @@ static CH_WAITS struct base_status on_path(struct ch_env *env, struct request *r
     return outcome(r, what, r->path);
 }
 
-struct base_status ch_real_dir_make(struct ch_env *env, const char *path)
+static CH_WAITS struct base_status dir_make(struct ch_env *env, const char *path)
 {
     struct request r = { .path = path };
     return on_path(env, &r, do_mkdir, "mkdir");
 }
 
-struct base_status ch_real_dir_list(struct ch_env *env, const char *path, struct base_arena *arena,
-                                    char ***names, size_t *count)
+static CH_WAITS struct base_status dir_list(struct ch_env *env, const char *path,
+                                            struct base_arena *arena, char ***names, size_t *count)
 {
     struct request r = { .path = path };
     struct base_status status = on_path(env, &r, do_list, "list");
@@ -396,26 +396,26 @@ struct base_status ch_real_dir_list(struct ch_env *env, const char *path, struct
     return status;
 }
 
-struct base_status ch_real_dir_sync(struct ch_env *env, const char *path)
+static CH_WAITS struct base_status dir_sync(struct ch_env *env, const char *path)
 {
     struct request r = { .path = path };
     return on_path(env, &r, do_dir_sync, "sync");
 }
 
-struct base_status ch_real_file_rename(struct ch_env *env, const char *from, const char *to)
+static CH_WAITS struct base_status file_rename(struct ch_env *env, const char *from, const char *to)
 {
     struct request r = { .path = from, .to = to };
     return on_path(env, &r, do_rename, "rename");
 }
 
-struct base_status ch_real_file_remove(struct ch_env *env, const char *path)
+static CH_WAITS struct base_status file_remove(struct ch_env *env, const char *path)
 {
     struct request r = { .path = path };
     return on_path(env, &r, do_remove, "remove");
 }
 
-struct base_status ch_real_disk_space(struct ch_env *env, const char *path, uint64_t *total,
-                                      uint64_t *available)
+static CH_WAITS struct base_status disk_space(struct ch_env *env, const char *path, uint64_t *total,
+                                              uint64_t *available)
 {
     struct request r = { .path = path };
     struct base_status status = on_path(env, &r, do_space, "statvfs");
@@ -423,3 +423,22 @@ struct base_status ch_real_disk_space(struct ch_env *env, const char *path, uint
     *available = r.available;
     return status;
 }
+
+const struct ch_file_ops ch__real_files = {
+    .file_open = file_open,
+    .file_read = file_read,
+    .file_write = file_write,
+    .file_sync = file_sync,
+    .file_allocate = file_allocate,
+    .file_truncate = file_truncate,
+    .file_cut_front = file_cut_front,
+    .file_size = file_size,
+    .file_lock = file_lock,
+    .file_close = file_close,
+    .dir_make = dir_make,
+    .dir_list = dir_list,
+    .dir_sync = dir_sync,
+    .file_rename = file_rename,
+    .file_remove = file_remove,
+    .disk_space = disk_space,
+};

@@ -69,7 +69,6 @@ static const struct ch_env_ops sim_ops = {
     .transport = &ch__sim_transport,
     .post = sim_post,
     .offload = sim_offload,
-    CH__SIM_FILE_OPS,
 };
 
 struct base_status ch__sim_dead(struct ch_env *env, const char *what)
@@ -217,7 +216,9 @@ static struct ch__sim_inc *inc_new(struct ch_sim_node *node)
     struct ch_sim *sim = node->sim;
     struct ch__sim_inc *inc = calloc(1, sizeof(*inc));
     BASE_ASSERT(inc != NULL && !node->inc);
-    inc->env = (struct ch_env){ .ops = &sim_ops, .loop = &sim->loop, .simulated = true };
+    inc->env = (struct ch_env){
+        .ops = &sim_ops, .files = &ch__sim_files, .loop = &sim->loop, .simulated = true
+    };
     inc->node = node;
     inc->rng.state = ch__rng_next(&sim->schedule);
     ch_gate_init(&inc->env.main_gate, &inc->env, node->name);

@@ -105,8 +105,8 @@ static int find_or_make(struct ch_env *env, const char *path, int flags, struct 
     return 0;
 }
 
-struct base_status ch__sim_file_open(struct ch_env *env, const char *path, int flags,
-                                     struct ch_file **file)
+static CH_WAITS struct base_status file_open(struct ch_env *env, const char *path, int flags,
+                                             struct ch_file **file)
 {
     *file = NULL;
     if (ch__inc_of(env)->dead)
@@ -136,8 +136,8 @@ struct base_status ch__sim_file_open(struct ch_env *env, const char *path, int f
     return BASE_STATUS_OK;
 }
 
-struct base_status ch__sim_file_read(struct ch_file *file, uint64_t offset, void *data, size_t len,
-                                     size_t *got)
+static CH_WAITS struct base_status file_read(struct ch_file *file, uint64_t offset, void *data,
+                                             size_t len, size_t *got)
 {
     struct ch__sim_file *self = sim_file(file);
     *got = 0;
@@ -185,9 +185,9 @@ static struct base_status may_write(struct ch__sim_file *self)
     return with_errno(self->flags & CH_FILE_WRITE ? 0 : EBADF, self->path);
 }
 
-struct base_status ch__sim_file_write(struct ch_file *file, uint64_t offset,
-                                      const struct base_bytes *parts, size_t part_count,
-                                      bool durable)
+static CH_WAITS struct base_status file_write(struct ch_file *file, uint64_t offset,
+                                              const struct base_bytes *parts, size_t part_count,
+                                              bool durable)
 {
     struct ch__sim_file *self = sim_file(file);
     BASE_TRY(may_write(self));
@@ -206,12 +206,13 @@ struct base_status ch__sim_file_write(struct ch_file *file, uint64_t offset,
     return durable ? sync_now(self) : BASE_STATUS_OK;
 }
 
-struct base_status ch__sim_file_sync(struct ch_file *file)
+static CH_WAITS struct base_status file_sync(struct ch_file *file)
 {
     return sync_now(sim_file(file));
 }
 
-struct base_status ch__sim_file_allocate(struct ch_file *file, uint64_t offset, uint64_t len)
+static CH_WAITS struct base_status file_allocate(struct ch_file *file, uint64_t offset,
+                                                 uint64_t len)
 {
     struct ch__sim_file *self = sim_file(file);
     BASE_TRY(may_write(self));
@@ -223,7 +224,7 @@ struct base_status ch__sim_file_allocate(struct ch_file *file, uint64_t offset, 
     return base_failed(status) ? status : base_status_errno(ENOSPC, self->path);
 }
 
-struct base_status ch__sim_file_truncate(struct ch_file *file, uint64_t size)
+static CH_WAITS struct base_status file_truncate(struct ch_file *file, uint64_t size)
 {
     struct ch__sim_file *self = sim_file(file);
     BASE_TRY(may_write(self));
@@ -232,7 +233,7 @@ struct base_status ch__sim_file_truncate(struct ch_file *file, uint64_t size)
     return short_wait(file->env, self->path);
 }
 
-struct base_status ch__sim_file_size(struct ch_file *file, uint64_t *size)
+static CH_WAITS struct base_status file_size(struct ch_file *file, uint64_t *size)
 {
     struct ch__sim_file *self = sim_file(file);
     struct base_status status = short_wait(file->env, self->path);
@@ -240,7 +241,7 @@ struct base_status ch__sim_file_size(struct ch_file *file, uint64_t *size)
     return status;
 }
 
-struct base_status ch__sim_file_lock(struct ch_file *file)
+static CH_WAITS struct base_status file_lock(struct ch_file *file)
 {
     struct ch__sim_file *self = sim_file(file);
     BASE_TRY(short_wait(file->env, self->path));
@@ -257,7 +258,7 @@ static void unlock(struct ch__sim_file *file)
         file->inode->lock = NULL;
 }
 
-void ch__sim_file_close(struct ch_file *file)
+static CH_WAITS void file_close(struct ch_file *file)
 {
     struct ch__sim_file *self = sim_file(file);
     (void)base_status_drop(short_wait(file->env, self->path));
@@ -318,7 +319,7 @@ static int make_dir(struct ch__disk *disk, const char *path)
     return 0;
 }
 
-struct base_status ch__sim_dir_make(struct ch_env *env, const char *path)
+static CH_WAITS struct base_status dir_make(struct ch_env *env, const char *path)
 {
     char *clean;
     struct base_status status = begin(env, path, &clean);
@@ -341,8 +342,8 @@ static int list_dir(struct ch__disk *disk, const char *path, struct base_arena *
     return 0;
 }
 
-struct base_status ch__sim_dir_list(struct ch_env *env, const char *path, struct base_arena *arena,
-                                    char ***names, size_t *count)
+static CH_WAITS struct base_status dir_list(struct ch_env *env, const char *path,
+                                            struct base_arena *arena, char ***names, size_t *count)
 {
     char *clean;
     struct base_status status = begin(env, path, &clean);
@@ -351,7 +352,7 @@ struct base_status ch__sim_dir_list(struct ch_env *env, const char *path, struct
                : end(env, list_dir(disk_of(env), clean, arena, names, count), path, clean);
 }
 
-struct base_status ch__sim_dir_sync(struct ch_env *env, const char *path)
+static CH_WAITS struct base_status dir_sync(struct ch_env *env, const char *path)
 {
     char *clean;
     struct ch__disk *disk = disk_of(env);
@@ -387,7 +388,7 @@ static int rename_file(struct ch__disk *disk, const char *from, const char *to)
     return 0;
 }
 
-struct base_status ch__sim_file_rename(struct ch_env *env, const char *from, const char *to)
+static CH_WAITS struct base_status file_rename(struct ch_env *env, const char *from, const char *to)
 {
     char *clean;
     BASE_TRY(begin(env, from, &clean));
@@ -413,15 +414,15 @@ static int remove_file(struct ch__disk *disk, const char *path)
     return 0;
 }
 
-struct base_status ch__sim_file_remove(struct ch_env *env, const char *path)
+static CH_WAITS struct base_status file_remove(struct ch_env *env, const char *path)
 {
     char *clean;
     struct base_status status = begin(env, path, &clean);
     return base_failed(status) ? status : end(env, remove_file(disk_of(env), clean), path, clean);
 }
 
-struct base_status ch__sim_disk_space(struct ch_env *env, const char *path, uint64_t *total,
-                                      uint64_t *available)
+static CH_WAITS struct base_status disk_space(struct ch_env *env, const char *path, uint64_t *total,
+                                              uint64_t *available)
 {
     struct ch__disk *disk = disk_of(env);
     *total = *available = 0;
@@ -435,6 +436,24 @@ struct base_status ch__sim_disk_space(struct ch_env *env, const char *path, uint
     *available = *total > disk->used ? *total - disk->used : 0;
     return BASE_STATUS_OK;
 }
+
+const struct ch_file_ops ch__sim_files = {
+    .file_open = file_open,
+    .file_read = file_read,
+    .file_write = file_write,
+    .file_sync = file_sync,
+    .file_allocate = file_allocate,
+    .file_truncate = file_truncate,
+    .file_size = file_size,
+    .file_lock = file_lock,
+    .file_close = file_close,
+    .dir_make = dir_make,
+    .dir_list = dir_list,
+    .dir_sync = dir_sync,
+    .file_rename = file_rename,
+    .file_remove = file_remove,
+    .disk_space = disk_space,
+};
 
 /* ---- faults and inspection ---- */
 

@@ -196,38 +196,8 @@ void ch__sim_probes_free(struct ch_sim *sim);
 void ch__sim_enter(struct ch_sim *sim);
 struct base_status ch__sim_dead(struct ch_env *env, const char *what) BASE_MUST_CHECK;
 
-/* sim_disk.c: the file functions of an env. */
-#define CH__SIM_FILE_OPS                                                                          \
-    .file_open = ch__sim_file_open, .file_read = ch__sim_file_read,                               \
-    .file_write = ch__sim_file_write, .file_sync = ch__sim_file_sync,                             \
-    .file_allocate = ch__sim_file_allocate, .file_truncate = ch__sim_file_truncate,               \
-    .file_size = ch__sim_file_size, .file_lock = ch__sim_file_lock,                               \
-    .file_close = ch__sim_file_close, .dir_make = ch__sim_dir_make, .dir_list = ch__sim_dir_list, \
-    .dir_sync = ch__sim_dir_sync, .file_rename = ch__sim_file_rename,                             \
-    .file_remove = ch__sim_file_remove, .disk_space = ch__sim_disk_space
-struct base_status ch__sim_file_open(struct ch_env *env, const char *path, int flags,
-                                     struct ch_file **file) CH_WAITS;
-struct base_status ch__sim_file_read(struct ch_file *file, uint64_t offset, void *data, size_t len,
-                                     size_t *got) CH_WAITS;
-struct base_status ch__sim_file_write(struct ch_file *file, uint64_t offset,
-                                      const struct base_bytes *parts, size_t part_count,
-                                      bool durable) CH_WAITS;
-struct base_status ch__sim_file_sync(struct ch_file *file) CH_WAITS;
-struct base_status ch__sim_file_allocate(struct ch_file *file, uint64_t offset,
-                                         uint64_t len) CH_WAITS;
-struct base_status ch__sim_file_truncate(struct ch_file *file, uint64_t size) CH_WAITS;
-struct base_status ch__sim_file_size(struct ch_file *file, uint64_t *size) CH_WAITS;
-struct base_status ch__sim_file_lock(struct ch_file *file) CH_WAITS;
-void ch__sim_file_close(struct ch_file *file) CH_WAITS;
-struct base_status ch__sim_dir_make(struct ch_env *env, const char *path) CH_WAITS;
-struct base_status ch__sim_dir_list(struct ch_env *env, const char *path, struct base_arena *arena,
-                                    char ***names, size_t *count) CH_WAITS;
-struct base_status ch__sim_dir_sync(struct ch_env *env, const char *path) CH_WAITS;
-struct base_status ch__sim_file_rename(struct ch_env *env, const char *from,
-                                       const char *to) CH_WAITS;
-struct base_status ch__sim_file_remove(struct ch_env *env, const char *path) CH_WAITS;
-struct base_status ch__sim_disk_space(struct ch_env *env, const char *path, uint64_t *total,
-                                      uint64_t *available) CH_WAITS;
+/* sim_disk.c */
+extern const struct ch_file_ops ch__sim_files;
 /* Called when the process has ended: frees its locks. */
 void ch__disk_inc_gone(struct ch__sim_inc *inc);
 

@@ -84,7 +84,7 @@ static struct base_status sync_nothing(struct ch_file *file)
     return BASE_STATUS_OK;
 }
 
-static const struct ch_env_ops *honest;
+static const struct ch_file_ops *honest;
 static CH_WAITS struct base_status write_undurable(struct ch_file *file, uint64_t offset,
                                                    const struct base_bytes *parts,
                                                    size_t part_count, bool durable)
@@ -95,13 +95,13 @@ static CH_WAITS struct base_status write_undurable(struct ch_file *file, uint64_
 
 static void disk_lies(struct ch_env *env)
 {
-    static struct ch_env_ops lying;
+    static struct ch_file_ops lying;
 
-    honest = env->ops;
+    honest = env->files;
     lying = *honest;
     lying.file_sync = sync_nothing;
     lying.file_write = write_undurable;
-    env->ops = &lying;
+    env->files = &lying;
 }
 
 /* ---- starting ---- */
