@@ -46,6 +46,16 @@ void ch_offload(struct ch_env *env, void (*fn)(void *arg), void *arg)
     env->ops->offload(env, fn, arg);
 }
 
+void *ch__env_ext(struct ch_env *env, enum ch_ext slot, size_t size, void (*free_fn)(void *ext))
+{
+    if (!env->ext[slot]) {
+        env->ext[slot] = calloc(1, size);
+        BASE_ASSERT(env->ext[slot] != NULL);
+        env->ext_free[slot] = free_fn;
+    }
+    return env->ext[slot];
+}
+
 void ch__env_free_ext(struct ch_env *env)
 {
     for (size_t i = CH_EXT_COUNT; i-- > 0;)

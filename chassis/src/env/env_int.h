@@ -83,6 +83,8 @@ struct ch_file {
     struct ch_env *env;
 };
 
+/* A slot's state. The first use makes it: `size` bytes of zeros. */
+void *ch__env_ext(struct ch_env *env, enum ch_ext slot, size_t size, void (*free_fn)(void *ext));
 void ch__env_free_ext(struct ch_env *env); /* in reverse order of the slots */
 
 /* Runs post->fn(post) on the loop, soon. Any thread may call it (simulated: the only one). Posts of

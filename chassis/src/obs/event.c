@@ -22,12 +22,7 @@ static void events_free(void *ext)
 
 static struct events *events_of(struct ch_env *env)
 {
-    if (!env->ext[CH_EXT_EVENT]) {
-        env->ext[CH_EXT_EVENT] = calloc(1, sizeof(struct events));
-        BASE_ASSERT(env->ext[CH_EXT_EVENT] != NULL);
-        env->ext_free[CH_EXT_EVENT] = events_free;
-    }
-    return env->ext[CH_EXT_EVENT];
+    return ch__env_ext(env, CH_EXT_EVENT, sizeof(struct events), events_free);
 }
 
 void ch_event_at(struct ch_env *env, enum ch_log_level level, const char *file, int line,

@@ -40,12 +40,7 @@ static void heat_free(void *ext)
 
 static struct heat *heat_of(struct ch_env *env)
 {
-    if (!env->ext[CH_EXT_HEAT]) {
-        env->ext[CH_EXT_HEAT] = calloc(1, sizeof(struct heat));
-        BASE_ASSERT(env->ext[CH_EXT_HEAT] != NULL);
-        env->ext_free[CH_EXT_HEAT] = heat_free;
-    }
-    return env->ext[CH_EXT_HEAT];
+    return ch__env_ext(env, CH_EXT_HEAT, sizeof(struct heat), heat_free);
 }
 
 static uint64_t random_below(struct heat *heat, uint64_t bound)

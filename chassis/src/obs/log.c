@@ -46,7 +46,6 @@ struct queue {
     struct base_buf pending;
     bool writing, stop, abandoned;
     int fd;
-    uint64_t dropped;
 };
 
 struct logger {
@@ -159,8 +158,8 @@ static enum ch_log_level initial_level(const struct ch_env *env)
 {
     const char *text = getenv("STRATA_LOG");
     enum ch_log_level level = env->simulated ? CH_LOG_ERROR + 1 : CH_LOG_INFO;
-    if (text && ch__log_level_parse(text, &level))
-        return level;
+    if (text)
+        ch__log_level_parse(text, &level);
     return level;
 }
 
@@ -169,9 +168,9 @@ static struct logger *logger_of(struct ch_env *env)
     struct logger *logger = env->ext[CH_EXT_LOG];
     if (logger)
         return logger;
-    logger = calloc(1, sizeof(*logger));
+    logger = ch__env_ext(env, CH_EXT_LOG, sizeof(*logger), logger_free);
     struct queue *queue = calloc(1, sizeof(*queue));
-    BASE_ASSERT(logger && queue);
+    BASE_ASSERT(queue);
     pthread_condattr_t monotonic;
     pthread_condattr_init(&monotonic);
     pthread_condattr_setclock(&monotonic, CLOCK_MONOTONIC);
@@ -186,8 +185,6 @@ static struct logger *logger_of(struct ch_env *env)
     logger->lost =
         ch_counter(env, "strata_chassis_log_lines_lost_total", "",
                    "Lines dropped by the rate limit of their call site or a full queue.");
-    env->ext[CH_EXT_LOG] = logger;
-    env->ext_free[CH_EXT_LOG] = logger_free;
     return logger;
 }
 

@@ -4,9 +4,8 @@
  * 2. One name has one kind. Registering it again as another aborts (a programming error).
  * 3. There are at most METRICS_MAX metrics, because labels come from peers and tables. Beyond that
  *    every registration gets one shared metric of its kind that is not shown, and
- *    chassis_metrics_refused_total counts it.
- * Labels are shown as given, but
- * for line breaks and a trailing comma, which would break the page. */
+ *    strata_chassis_metrics_refused_total counts it.
+ * Labels are shown as given, but for line breaks and a trailing comma, which would break the page. */
 #include <stdlib.h>
 
 #include <uthash.h>
@@ -75,11 +74,8 @@ static struct registry *registry_of(struct ch_env *env)
     struct registry *registry = env->ext[CH_EXT_METRICS];
     if (registry)
         return registry;
-    registry = calloc(1, sizeof(*registry));
-    BASE_ASSERT(registry);
+    registry = ch__env_ext(env, CH_EXT_METRICS, sizeof(*registry), registry_free);
     registry->refused[HISTOGRAM].histogram = ch_histogram_new();
-    env->ext[CH_EXT_METRICS] = registry;
-    env->ext_free[CH_EXT_METRICS] = registry_free;
     registry->refused_count = ch_counter(env, "strata_chassis_metrics_refused_total", "",
                                          "Metrics not kept because the registry is full.");
     return registry;

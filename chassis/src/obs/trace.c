@@ -36,12 +36,10 @@ static void tracer_free(void *ext)
 void ch__trace_setup(struct ch_env *env, const char *process,
                      const struct ch_trace_settings *settings)
 {
-    struct tracer *tracer = malloc(sizeof(*tracer));
-    BASE_ASSERT(tracer && !env->ext[CH_EXT_TRACE]);
+    BASE_ASSERT(!env->ext[CH_EXT_TRACE]);
+    struct tracer *tracer = ch__env_ext(env, CH_EXT_TRACE, sizeof(*tracer), tracer_free);
     *tracer = (struct tracer){ process, settings, ch_random(env) };
     ch_cond_init(&tracer->kept.grown);
-    env->ext[CH_EXT_TRACE] = tracer;
-    env->ext_free[CH_EXT_TRACE] = tracer_free;
 }
 
 const char *ch_trace_process(struct ch_env *env)

@@ -32,16 +32,6 @@ static void troubles_free(void *ext)
     free(troubles);
 }
 
-static struct troubles *troubles_of(struct ch_env *env)
-{
-    if (!env->ext[CH_EXT_TROUBLE]) {
-        env->ext[CH_EXT_TROUBLE] = calloc(1, sizeof(struct troubles));
-        BASE_ASSERT(env->ext[CH_EXT_TROUBLE] != NULL);
-        env->ext_free[CH_EXT_TROUBLE] = troubles_free;
-    }
-    return env->ext[CH_EXT_TROUBLE];
-}
-
 static int64_t seconds_of(struct ch_env *env, const struct trouble *trouble)
 {
     return (ch_now(env) - trouble->since) / CH_S;
@@ -68,7 +58,7 @@ static struct trouble *begin(struct ch_env *env, struct troubles *troubles, cons
 static BASE_PRINTF(4, 0) void tell(struct ch_env *env, const char *what, bool ahead,
                                    const char *fmt, va_list args)
 {
-    struct troubles *troubles = troubles_of(env);
+    struct troubles *troubles = ch__env_ext(env, CH_EXT_TROUBLE, sizeof(*troubles), troubles_free);
     size_t at = find(troubles, what);
     char why[CH_TROUBLE_TEXT_MAX];
     vsnprintf(why, sizeof(why), fmt, args);

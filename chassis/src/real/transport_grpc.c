@@ -35,14 +35,11 @@ struct ch__grpc *ch__grpc_of(struct ch_env *env)
 {
     if (env->ext[CH_EXT_RPC])
         return env->ext[CH_EXT_RPC];
-    struct ch__grpc *grpc = calloc(1, sizeof(*grpc));
-    BASE_ASSERT(grpc != NULL);
+    struct ch__grpc *grpc = ch__env_ext(env, CH_EXT_RPC, sizeof(*grpc), grpc_state_free);
     grpc->env = env;
     grpc->cq = ch_env_cq(env);
     grpc->arm.arm_next = grpc->arm.arm_prev = &grpc->arm;
     ch_gate_init(&grpc->gate, env, "rpc watch");
-    env->ext[CH_EXT_RPC] = grpc;
-    env->ext_free[CH_EXT_RPC] = grpc_state_free;
     return grpc;
 }
 

@@ -83,8 +83,8 @@ static void tables_fill(const struct ch_service_def *def, struct ch_config_table
 
 static struct ch__service *service_new(struct ch_env *env, const struct ch_service_def *def)
 {
-    struct ch__service *service = calloc(1, sizeof(*service));
-    BASE_ASSERT(service && !env->ext[CH_EXT_SERVICE]);
+    BASE_ASSERT(!env->ext[CH_EXT_SERVICE]);
+    struct ch__service *service = ch__env_ext(env, CH_EXT_SERVICE, sizeof(*service), service_free);
     service->env = env;
     service->def = def;
     service->begun = ch_now(env);
@@ -94,8 +94,6 @@ static struct ch__service *service_new(struct ch_env *env, const struct ch_servi
     service->configs[1] =
         base_arena_calloc(&service->arena, 1, def->config_size ? def->config_size : 1);
     ch_gate_init(&service->gate, env, "service");
-    env->ext[CH_EXT_SERVICE] = service;
-    env->ext_free[CH_EXT_SERVICE] = service_free;
     return service;
 }
 

@@ -156,11 +156,6 @@ static bool action_parse(const char *action, struct point *point)
     return true;
 }
 
-static void faults_free(void *ext)
-{
-    free(ext);
-}
-
 struct base_status ch_fault_set(struct ch_env *env, const char *name, const char *action)
 {
     struct point parsed = { 0 };
@@ -173,14 +168,8 @@ struct base_status ch_fault_set(struct ch_env *env, const char *name, const char
                                 "fault %s: \"%.80s\" is none of off, fail[:N], delay:MS, crash "
                                 "(each with @probability)",
                                 name, action);
-    struct faults *faults = env->ext[CH_EXT_FAULT];
-    if (!faults) {
-        faults = calloc(1, sizeof(*faults));
-        BASE_ASSERT(faults);
-        env->ext[CH_EXT_FAULT] = faults;
-        env->ext_free[CH_EXT_FAULT] = faults_free;
-        env->fault_delay = delay_of;
-    }
+    struct faults *faults = ch__env_ext(env, CH_EXT_FAULT, sizeof(*faults), free);
+    env->fault_delay = delay_of;
     struct point *point = point_find(faults, name);
     if (!point && faults->count == POINTS_MAX)
         return base_status_make(BASE_RESOURCE_EXHAUSTED, "fault %s: %d points are set", name,

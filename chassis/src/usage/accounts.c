@@ -77,9 +77,7 @@ struct ch__usage *ch__usage_of(struct ch_env *env)
     struct ch__usage *usage = env->ext[CH_EXT_USAGE];
     if (usage)
         return usage;
-    usage = env->ext[CH_EXT_USAGE] = calloc(1, sizeof(*usage));
-    BASE_ASSERT(usage != NULL);
-    env->ext_free[CH_EXT_USAGE] = usage_free;
+    usage = ch__env_ext(env, CH_EXT_USAGE, sizeof(*usage), usage_free);
     usage->env = env;
     usage->system = account_ensure(usage, BASE_BYTES_EMPTY, BASE_BYTES_EMPTY);
     return usage;
