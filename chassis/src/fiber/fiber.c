@@ -411,20 +411,28 @@ void ch_no_wait_leave(void)
     running()->no_wait--;
 }
 
+void ch_loop_fibers_text(struct ch_loop *loop, struct base_buf *out)
+{
+    ch_time now = ch_loop_now(loop);
+    base_buf_printf(out, "%zu live fibers: name, gate, what it waits on, milliseconds\n",
+                    loop->live);
+    for (const struct ch_fiber *fiber = loop->all; fiber; fiber = fiber->all_next) {
+        const struct ch_wait_node *node = fiber->waiting;
+        base_buf_printf(out, "%s  %s  ", fiber->name, fiber->gate->name);
+        if (node)
+            base_buf_printf(out, "%s  %.3f%s", node->what ? node->what : "?",
+                            (double)(now - node->since) / 1e6,
+                            node->always ? "  ignoring cancellation" : "");
+        else
+            base_buf_put_str(out, fiber == loop->current ? "running" : "ready");
+        base_buf_put_str(out, fiber->cancelled ? "  cancelled\n" : "\n");
+    }
+}
+
 void ch_fiber_dump(void)
 {
-    struct ch_loop *loop = ch_loop_current();
-    ch_time now = ch_loop_now(loop);
-    for (struct ch_fiber *fiber = loop->all; fiber; fiber = fiber->all_next) {
-        struct ch_wait_node *node = fiber->waiting;
-        fprintf(stderr, "fiber %s (gate %s)%s: %s", fiber->name, fiber->gate->name,
-                fiber->cancelled ? " cancelled" : "",
-                node                     ? node->what
-                : fiber == loop->current ? "running"
-                                         : "ready");
-        if (node)
-            fprintf(stderr, " for %.3f ms%s", (double)(now - node->since) / 1e6,
-                    node->always ? ", ignoring cancellation" : "");
-        fputc('\n', stderr);
-    }
+    struct base_buf text = { 0 };
+    ch_loop_fibers_text(ch_loop_current(), &text);
+    fwrite(text.data, 1, text.len, stderr);
+    base_buf_free(&text);
 }

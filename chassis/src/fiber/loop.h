@@ -97,6 +97,8 @@ void ch_loop_destroy(struct ch_loop *loop);
 void ch_loop_enter(
     struct ch_loop *loop); /* makes it current again (several simulated worlds in turn) */
 ch_time ch_loop_now(struct ch_loop *loop);
+/* Appends a line for each live fiber. */
+void ch_loop_fibers_text(struct ch_loop *loop, struct base_buf *out);
 
 /* Runs the fibers that are ready now, each until it waits. Fibers made ready meanwhile are left to
  * the next call. Returns how many ran. */

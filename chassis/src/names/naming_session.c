@@ -57,22 +57,17 @@ static CH_WAITS bool keep_once(struct ch_naming *naming)
     request.session = session;
     struct base_status status = ch__naming_call(naming, CH__NAMES(KEEP_ALIVE), &request, true, 0,
                                                 until, &arena, &reply, &sent);
-    bool kept = false;
-    if (naming->session != session) {
-        base_status_free(&status); /* ended meanwhile */
-    } else if (ch_now(naming->env) >= until) {
-        base_status_free(&status);
-        session_lose(naming, "no keep-alive was answered within its lease");
-    } else if (!base_failed(status)) {
+    bool current = naming->session == session; /* else it has ended meanwhile */
+    bool in_time = ch_now(naming->env) < until, kept = current && in_time && !base_failed(status);
+    if (kept) {
         uint32_t lease_ms = ((const CH__PB(KeepAliveReply) *)reply)->lease_ms;
         session_set(naming, session, sent, lease_ms ? lease_ms : (uint32_t)(naming->lease / CH_MS));
-        kept = true;
-    } else if (status.code == BASE_NOT_FOUND) {
+    } else if (current && !in_time) {
+        session_lose(naming, "no keep-alive was answered within its lease");
+    } else if (current && status.code == BASE_NOT_FOUND) {
         session_lose(naming, base_status_text(&status));
-        base_status_free(&status);
-    } else {
-        base_status_free(&status);
     }
+    base_status_free(&status);
     base_arena_free(&arena);
     return kept;
 }

@@ -37,7 +37,6 @@ struct ch_client {
     struct ch_gate gate;    /* the fiber that follows the resolver */
     struct ch_cond changed; /* resolved, endpoints changed, closed, or the last call left */
     size_t inside;          /* fibers in our functions, and endpoints' calls */
-    struct ch_client_stream *streams;
     struct ch__client_method methods
         [CH__CLIENT_METHODS_MAX]; /* open addressing by pointer; the last slot takes the rest */
     struct base_buf pool[CH__POOLED_BUFS_MAX];

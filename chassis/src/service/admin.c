@@ -138,21 +138,7 @@ static void page_peers(struct ch__service *service, const struct ch_http_request
 static void page_fibers(struct ch__service *service, const struct ch_http_request *request,
                         struct ch_http_reply *reply)
 {
-    const struct ch_loop *loop = service->env->loop;
-    ch_time now = ch_now(service->env);
-    base_buf_printf(&reply->body, "%zu live fibers: name, gate, what it waits on, milliseconds\n",
-                    loop->live);
-    for (const struct ch_fiber *fiber = loop->all; fiber; fiber = fiber->all_next) {
-        const struct ch_wait_node *node = fiber->waiting;
-        base_buf_printf(&reply->body, "%s  %s  %s", fiber->name, fiber->gate->name,
-                        node                     ? node->what ? node->what : "?"
-                        : fiber == loop->current ? "running"
-                                                 : "ready");
-        if (node)
-            base_buf_printf(&reply->body, "  %.3f%s", (double)(now - node->since) / 1e6,
-                            node->always ? "  ignoring cancellation" : "");
-        base_buf_put_str(&reply->body, fiber->cancelled ? "  cancelled\n" : "\n");
-    }
+    ch_loop_fibers_text(service->env->loop, &reply->body);
 }
 
 static void page_faults(struct ch__service *service, const struct ch_http_request *request,

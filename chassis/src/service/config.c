@@ -22,6 +22,7 @@ struct parse {
     size_t table_count;
     void *const *configs;
     struct base_arena *arena;
+    uint8_t *from; /* by key_index: enum ch__config_source */
 };
 
 /* ---- values ---- */
@@ -176,12 +177,6 @@ struct base_status ch__config_value_set(const struct ch_config_key *key, void *c
     return range_check(key, number, text, source);
 }
 
-static struct base_status value_set(const struct parse *parse, const struct ch_config_key *key,
-                                    void *config, const char *text, const char *source)
-{
-    return ch__config_value_set(key, config, text, source, parse->arena);
-}
-
 /* Finds a key in any table; *table is the table's index. */
 static const struct ch_config_key *key_find(const struct parse *parse, const char *name, size_t len,
                                             size_t *table)
@@ -197,16 +192,6 @@ static const struct ch_config_key *key_find(const struct parse *parse, const cha
     return NULL;
 }
 
-static struct base_status named_set(const struct parse *parse, const char *name, const char *text,
-                                    const char *source)
-{
-    size_t table;
-    const struct ch_config_key *key = key_find(parse, name, strlen(name), &table);
-    if (!key)
-        return base_status_make(BASE_INVALID_ARGUMENT, "%s: there is no key \"%s\"", source, name);
-    return value_set(parse, key, parse->configs[table], text, source);
-}
-
 static struct base_status defaults_set(const struct parse *parse)
 {
     struct base_status status = BASE_STATUS_OK;
@@ -214,19 +199,13 @@ static struct base_status defaults_set(const struct parse *parse)
         for (size_t k = 0; k < parse->tables[t].count && !base_failed(status); k++) {
             const struct ch_config_key *key = &parse->tables[t].keys[k];
             if (key->fallback)
-                status = value_set(parse, key, parse->configs[t], key->fallback, "default");
+                status = ch__config_value_set(key, parse->configs[t], key->fallback, "default",
+                                              parse->arena);
         }
     return status;
 }
 
-/* ---- the file ---- */
-
-/* Which keys a source gave, for "twice" and "missing": one bit for each key of all tables, in
- * order. */
-struct seen {
-    uint8_t *bits;
-};
-
+/* Its place among the keys of all tables. */
 static size_t key_index(const struct parse *parse, size_t table, const struct ch_config_key *key)
 {
     size_t index = (size_t)(key - parse->tables[table].keys);
@@ -235,38 +214,34 @@ static size_t key_index(const struct parse *parse, size_t table, const struct ch
     return index;
 }
 
-static struct base_status file_pair(const struct parse *parse, struct seen *seen,
-                                    const yaml_event_t *name, const char *text, const char *path)
+/* `source` names the flag or the file's line. */
+static struct base_status named_set(const struct parse *parse, const char *name, const char *text,
+                                    enum ch__config_source from, const char *source)
 {
-    const char *key_text = (const char *)name->data.scalar.value;
-    char source[512];
-    snprintf(source, sizeof(source), "%s line %zu", path, name->start_mark.line + 1);
     size_t table;
-    const struct ch_config_key *key = key_find(parse, key_text, strlen(key_text), &table);
+    const struct ch_config_key *key = key_find(parse, name, strlen(name), &table);
     if (!key)
-        return base_status_make(BASE_INVALID_ARGUMENT, "%s: there is no key \"%s\"", source,
-                                key_text);
-    uint8_t *bit = &seen->bits[key_index(parse, table, key)];
-    if (*bit & 1)
-        return base_status_make(BASE_INVALID_ARGUMENT, "%s: %s is given twice", source, key_text);
-    *bit |= 1;
-    return value_set(parse, key, parse->configs[table], text, source);
+        return base_status_make(BASE_INVALID_ARGUMENT, "%s: there is no key \"%s\"", source, name);
+    uint8_t *known = &parse->from[key_index(parse, table, key)];
+    if (from == CH__FROM_FILE && *known == from)
+        return base_status_make(BASE_INVALID_ARGUMENT, "%s: %s is given twice", source, name);
+    *known = from;
+    return ch__config_value_set(key, parse->configs[table], text, source, parse->arena);
 }
 
-static struct base_status yaml_failed(const yaml_parser_t *yaml, const char *path)
+/* ---- the file ---- */
+
+static struct base_status event_next(yaml_parser_t *yaml, yaml_event_t *event, const char *path)
 {
+    if (yaml_parser_parse(yaml, event))
+        return BASE_STATUS_OK;
     return base_status_make(BASE_INVALID_ARGUMENT, "%s line %zu: %s", path,
                             yaml->problem_mark.line + 1,
                             yaml->problem ? yaml->problem : "not YAML");
 }
 
-static struct base_status event_next(yaml_parser_t *yaml, yaml_event_t *event, const char *path)
-{
-    return yaml_parser_parse(yaml, event) ? BASE_STATUS_OK : yaml_failed(yaml, path);
-}
-
-static struct base_status mapping_read(const struct parse *parse, struct seen *seen,
-                                       yaml_parser_t *yaml, const char *path)
+static struct base_status mapping_read(const struct parse *parse, yaml_parser_t *yaml,
+                                       const char *path)
 {
     for (;;) {
         yaml_event_t name, value;
@@ -280,11 +255,13 @@ static struct base_status mapping_read(const struct parse *parse, struct seen *s
             yaml_event_delete(&name);
             return status;
         }
+        char *source =
+            base_arena_printf(parse->arena, "%s line %zu", path, name.start_mark.line + 1);
         if (name.type == YAML_SCALAR_EVENT && value.type == YAML_SCALAR_EVENT)
-            status = file_pair(parse, seen, &name, (const char *)value.data.scalar.value, path);
+            status = named_set(parse, (const char *)name.data.scalar.value,
+                               (const char *)value.data.scalar.value, CH__FROM_FILE, source);
         else
-            status = base_status_make(BASE_INVALID_ARGUMENT, "%s line %zu: expected \"key: value\"",
-                                      path, name.start_mark.line + 1);
+            status = base_status_make(BASE_INVALID_ARGUMENT, "%s: expected \"key: value\"", source);
         yaml_event_delete(&name);
         yaml_event_delete(&value);
         if (base_failed(status))
@@ -293,8 +270,8 @@ static struct base_status mapping_read(const struct parse *parse, struct seen *s
 }
 
 /* Reads one document: an empty one, or a mapping of scalars. */
-static struct base_status document_read(const struct parse *parse, struct seen *seen,
-                                        yaml_parser_t *yaml, const char *path)
+static struct base_status document_read(const struct parse *parse, yaml_parser_t *yaml,
+                                        const char *path)
 {
     for (;;) {
         yaml_event_t event;
@@ -308,7 +285,7 @@ static struct base_status document_read(const struct parse *parse, struct seen *
         if (type == YAML_STREAM_END_EVENT)
             return BASE_STATUS_OK;
         if (type == YAML_MAPPING_START_EVENT)
-            status = mapping_read(parse, seen, yaml, path);
+            status = mapping_read(parse, yaml, path);
         else if (type == YAML_SEQUENCE_START_EVENT || (type == YAML_SCALAR_EVENT && !empty) ||
                  type == YAML_ALIAS_EVENT)
             status = base_status_make(BASE_INVALID_ARGUMENT,
@@ -318,7 +295,7 @@ static struct base_status document_read(const struct parse *parse, struct seen *
     }
 }
 
-static struct base_status file_read(const struct parse *parse, struct seen *seen, const char *path)
+static struct base_status file_read(const struct parse *parse, const char *path)
 {
     FILE *file = fopen(path, "re");
     if (!file) {
@@ -343,7 +320,7 @@ static struct base_status file_read(const struct parse *parse, struct seen *seen
         status = base_status_make(BASE_RESOURCE_EXHAUSTED, "--config: no memory");
     } else {
         yaml_parser_set_input_string(&yaml, text.data, text.len);
-        status = document_read(parse, seen, &yaml, path);
+        status = document_read(parse, &yaml, path);
         yaml_parser_delete(&yaml);
     }
     base_buf_free(&text);
@@ -387,8 +364,8 @@ static struct base_status flag_take(const struct parse *parse, int argc, char **
 }
 
 /* Once for --config, once for all others, so that flags win over the file whatever their order. */
-static struct base_status flags_read(const struct parse *parse, struct seen *seen, int argc,
-                                     char **argv, const char **file)
+static struct base_status flags_read(const struct parse *parse, int argc, char **argv,
+                                     const char **file)
 {
     for (int at = 1; at < argc; at++) {
         char *name = NULL;
@@ -403,20 +380,17 @@ static struct base_status flags_read(const struct parse *parse, struct seen *see
             continue;
         char source[256];
         snprintf(source, sizeof(source), "--%s", name);
-        BASE_TRY(named_set(parse, name, value, source));
-        size_t table;
-        const struct ch_config_key *key = key_find(parse, name, strlen(name), &table);
-        seen->bits[key_index(parse, table, key)] |= 2;
+        BASE_TRY(named_set(parse, name, value, CH__FROM_FLAG, source));
     }
     return BASE_STATUS_OK;
 }
 
-static struct base_status missing_check(const struct parse *parse, const struct seen *seen)
+static struct base_status missing_check(const struct parse *parse)
 {
     for (size_t t = 0; t < parse->table_count; t++)
         for (size_t k = 0; k < parse->tables[t].count; k++) {
             const struct ch_config_key *key = &parse->tables[t].keys[k];
-            if (!key->fallback && !seen->bits[key_index(parse, t, key)])
+            if (!key->fallback && parse->from[key_index(parse, t, key)] == CH__FROM_DEFAULT)
                 return base_status_make(BASE_INVALID_ARGUMENT, "--%s must be given: %s", key->name,
                                         key->doc);
         }
@@ -435,26 +409,21 @@ struct base_status ch__config_parse(const struct ch_config_table *tables, size_t
                                     void *const *configs, int argc, char **argv,
                                     struct base_arena *arena, struct ch__config_origin *origin)
 {
-    struct parse parse = { tables, table_count, configs, arena };
     size_t keys = 0;
     for (size_t t = 0; t < table_count; t++)
         keys += tables[t].count;
-    struct seen seen = { base_arena_calloc(arena, keys, 1) };
+    struct parse parse = { tables, table_count, configs, arena, base_arena_calloc(arena, keys, 1) };
     const char *file = NULL;
     struct base_status status = defaults_set(&parse);
     if (!base_failed(status))
-        status = flags_read(&parse, &seen, argc, argv, &file);
+        status = flags_read(&parse, argc, argv, &file);
     if (!base_failed(status) && file)
-        status = file_read(&parse, &seen, file);
+        status = file_read(&parse, file);
     if (!base_failed(status))
-        status = flags_read(&parse, &seen, argc, argv, NULL);
+        status = flags_read(&parse, argc, argv, NULL);
     if (!base_failed(status))
-        status = missing_check(&parse, &seen);
-    for (size_t i = 0; i < keys; i++)
-        seen.bits[i] = seen.bits[i] & 2   ? CH__FROM_FLAG
-                       : seen.bits[i] & 1 ? CH__FROM_FILE
-                                          : CH__FROM_DEFAULT;
-    *origin = (struct ch__config_origin){ seen.bits, file };
+        status = missing_check(&parse);
+    *origin = (struct ch__config_origin){ parse.from, file };
     return status;
 }
 

@@ -231,7 +231,6 @@ static void main_fiber(void *arg)
     CH_FIBER_ENTRY();
     struct ch__sim_inc *inc = arg;
     inc->env.exit_value = inc->main_fn(&inc->env, inc->main_arg);
-    inc->returned = true;
     if (inc->dead)
         return;
     inc->next = inc->node->sim->ending;
@@ -300,7 +299,6 @@ void ch_sim_stop_begin(struct ch_sim_node *node)
         return;
     ch_sim_pause(node, false);
     if (!node->inc->main_fn) { /* the tester: it has no main fiber */
-        node->inc->returned = true;
         node->inc->next = sim->ending;
         sim->ending = node->inc;
     }
@@ -523,7 +521,6 @@ static bool step(struct ch_sim *sim, ch_time limit)
     reap(sim);
     if (sim->batch_left == 0 && !begin_round(sim, limit))
         return false;
-    sim->steps++;
     if (++sim->instant_steps > SPIN_STEPS)
         sim->now += CH_US;
     if (sim->batch_left > 0)

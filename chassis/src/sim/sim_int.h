@@ -91,8 +91,8 @@ struct ch__names {
     bool live; /* a name here keeps its inode live */
 };
 struct ch__name *ch__names_find(const struct ch__names *names, const char *path);
-void ch__names_set(struct ch__names *names, const char *path,
-                   struct ch__inode *inode); /* NULL: none */
+/* `inode` NULL: none. `path` must not be a text of this table. */
+void ch__names_set(struct ch__names *names, const char *path, struct ch__inode *inode);
 void ch__names_clear(struct ch__names *names);
 
 struct ch__disk {
@@ -137,7 +137,7 @@ struct ch__sim_inc { /* one incarnation of a node */
     struct ch__sim_inc *next; /* of dying or ending */
     ch_main_fn *main_fn;
     void *main_arg;
-    bool dead, returned;
+    bool dead;
     struct ch_wait_list io; /* fibers inside file operations */
     struct ch__rng rng;
     struct ch__sim_file *files;
@@ -163,7 +163,7 @@ struct ch_sim_node {
 struct ch_sim {
     struct ch_loop loop;
     ch_time now;
-    uint64_t seed, trace, steps, instant_steps;
+    uint64_t seed, trace, instant_steps;
     bool print_trace;
     struct ch__rng schedule, net_rng, disk_rng, user;
     struct ch_sim_node *nodes; /* newest first */

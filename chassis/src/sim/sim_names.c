@@ -63,18 +63,10 @@ static void insert_at(struct ch__names *names, size_t at, const char *path, stru
 void ch__names_set(struct ch__names *names, const char *path, struct ch__inode *inode)
 {
     size_t at = lower_bound(names, path);
-    bool there = at < names->count && strcmp(names->all[at].path, path) == 0;
-    if (there && inode) {
-        char *same = strdup(path);
-        BASE_ASSERT(same != NULL);
+    if (at < names->count && strcmp(names->all[at].path, path) == 0)
         remove_at(names, at);
-        insert_at(names, at, same, inode);
-        free(same);
-    } else if (there) {
-        remove_at(names, at);
-    } else if (inode) {
+    if (inode)
         insert_at(names, at, path, inode);
-    }
 }
 
 void ch__names_clear(struct ch__names *names)

@@ -33,12 +33,20 @@ struct ch__frame *ch__frame_new(enum ch__frame_kind kind, struct ch__rpc *rpc)
 
 void ch__frame_free(struct ch__frame *frame)
 {
-    free(frame->data);
+    base_buf_free(&frame->message);
     base_status_free(&frame->status);
-    ch__pairs_free(frame->trailers);
+    free(frame->trailers);
     if (frame->rpc)
         ch__rpc_unref(frame->rpc);
     free(frame);
+}
+
+void ch__frames_free(struct ch__frame *first)
+{
+    for (struct ch__frame *next; first; first = next) {
+        next = first->next;
+        ch__frame_free(first);
+    }
 }
 
 /* ---- what the network is like between two hosts ---- */
@@ -116,11 +124,7 @@ static void pipe_cut_tail(struct ch__pipe *pipe, struct ch__rng *rng)
     struct ch__frame *lost = *at;
     *at = NULL;
     pipe->end = at;
-    while (lost) {
-        struct ch__frame *next = lost->next;
-        ch__frame_free(lost);
-        lost = next;
-    }
+    ch__frames_free(lost);
 }
 
 static void pipe_pump(struct ch__pipe *pipe);

@@ -37,8 +37,7 @@ struct ch__frame {
     struct ch__rpc *rpc; /* counted; NULL for those of the connection */
     ch_time due;
     int64_t credit;
-    uint8_t *data; /* MESSAGE; owned */
-    size_t len;
+    struct base_buf message;
     struct base_status status;
     struct ch__pairs *trailers;
 };
@@ -90,6 +89,7 @@ void ch__conn_lose(struct ch__conn *conn, int side, const char *why);
 void ch__conn_close(struct ch__conn *conn, int side, const char *why);
 struct ch__frame *ch__frame_new(enum ch__frame_kind kind, struct ch__rpc *rpc);
 void ch__frame_free(struct ch__frame *frame);
+void ch__frames_free(struct ch__frame *first); /* and all behind it */
 
 /* ---- calls (sim_rpc.c) ---- */
 enum { CH__WINDOW_BYTES = 64 * 1024, CH__MESSAGE_OVERHEAD_BYTES = 16, CH__HOST_MAX = 96 };
@@ -135,8 +135,8 @@ struct ch__rpc {
 };
 
 struct ch__rpc *ch__rpc_new(struct ch_sim *sim, const char *path);
+/* One piece of memory, for free(). */
 struct ch__pairs *ch__pairs_copy(const struct ch_metadata *pairs, size_t count);
-void ch__pairs_free(struct ch__pairs *pairs);
 void ch__rpc_ref(struct ch__rpc *rpc);
 void ch__rpc_unref(struct ch__rpc *rpc);
 /* Ends the half with this status (taken), unless it is over already. Wakes its waiters, and tells

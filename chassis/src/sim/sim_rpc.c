@@ -33,28 +33,14 @@ struct ch__pairs *ch__pairs_copy(const struct ch_metadata *pairs, size_t count)
     return copy;
 }
 
-void ch__pairs_free(struct ch__pairs *pairs)
-{
-    free(pairs);
-}
-
 /* ---- a call's memory ---- */
-
-static void free_frames(struct ch__frame *frame)
-{
-    while (frame) {
-        struct ch__frame *next = frame->next;
-        ch__frame_free(frame);
-        frame = next;
-    }
-}
 
 static void drop_inbox(struct ch_tcall *half)
 {
     struct ch__frame *frames = half->inbox;
     half->inbox = NULL;
     half->inbox_end = &half->inbox;
-    free_frames(frames);
+    ch__frames_free(frames);
 }
 
 static void drop_queued(struct ch__rpc *rpc)
@@ -62,7 +48,7 @@ static void drop_queued(struct ch__rpc *rpc)
     struct ch__frame *frames = rpc->queued;
     rpc->queued = NULL;
     rpc->queued_end = &rpc->queued;
-    free_frames(frames);
+    ch__frames_free(frames);
 }
 
 struct ch__rpc *ch__rpc_new(struct ch_sim *sim, const char *path)
@@ -101,9 +87,9 @@ void ch__rpc_unref(struct ch__rpc *rpc)
     }
     for (int side = 0; side < 2; side++) {
         base_status_free(&rpc->half[side].status);
-        ch__pairs_free(rpc->half[side].trailers);
+        free(rpc->half[side].trailers);
     }
-    ch__pairs_free(rpc->metadata);
+    free(rpc->metadata);
     free(rpc->path);
     free(rpc);
 }
@@ -196,6 +182,13 @@ static struct base_status why_over(const struct ch_tcall *half)
     return base_status_make(BASE_CANCELLED, "%s: the call has ended", half->peer);
 }
 
+static void transmit_message(struct ch_tcall *half, struct base_bytes message)
+{
+    struct ch__frame *frame = ch__frame_new(CH__FRAME_MESSAGE, half->rpc);
+    base_buf_put_bytes(&frame->message, message);
+    ch__half_transmit(half, frame);
+}
+
 struct base_status ch__sim_send(struct ch_tcall *half, struct base_bytes message)
 {
     while (!half->over && !ch_cancelled() && half->credit <= 0) {
@@ -207,13 +200,7 @@ struct base_status ch__sim_send(struct ch_tcall *half, struct base_bytes message
     if (ch_cancelled())
         return base_status_make(BASE_CANCELLED, "%s: send: cancelled", half->peer);
     half->credit -= (int64_t)message.len + CH__MESSAGE_OVERHEAD_BYTES;
-    struct ch__frame *frame = ch__frame_new(CH__FRAME_MESSAGE, half->rpc);
-    frame->data = malloc(message.len ? message.len : 1);
-    BASE_ASSERT(frame->data != NULL);
-    frame->len = message.len;
-    if (message.len)
-        memcpy(frame->data, message.data, message.len);
-    ch__half_transmit(half, frame);
+    transmit_message(half, message);
     return BASE_STATUS_OK;
 }
 
@@ -233,9 +220,9 @@ static struct base_status take_message(struct ch_tcall *half, struct base_buf *m
     if (!half->inbox)
         half->inbox_end = &half->inbox;
     frame->next = NULL;
-    size_t len = frame->len;
+    size_t len = frame->message.len;
     if (len <= half->bytes_max)
-        base_buf_put(message, frame->data, len);
+        base_buf_put(message, frame->message.data, len);
     if (!half->over) {
         struct ch__frame *credit = ch__frame_new(CH__FRAME_CREDIT, half->rpc);
         credit->credit = (int64_t)len + CH__MESSAGE_OVERHEAD_BYTES;
@@ -344,15 +331,8 @@ void ch__sim_reply(struct ch_tcall *half, const struct base_bytes *message,
     half->replied = true;
     if (half->over)
         return;
-    if (message) { /* the last one ignores the credit */
-        struct ch__frame *frame = ch__frame_new(CH__FRAME_MESSAGE, half->rpc);
-        frame->data = malloc(message->len ? message->len : 1);
-        BASE_ASSERT(frame->data != NULL);
-        frame->len = message->len;
-        if (message->len)
-            memcpy(frame->data, message->data, message->len);
-        ch__half_transmit(half, frame);
-    }
+    if (message) /* the last one ignores the credit */
+        transmit_message(half, *message);
     ch__half_send_status(half, base_failed(*status) ? base_status_copy(status) : BASE_STATUS_OK,
                          ch__pairs_copy(trailers, trailer_count), false);
     ch__half_over(half, BASE_STATUS_OK);
