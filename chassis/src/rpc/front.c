@@ -2,8 +2,8 @@
  * (docs/adr/0016). See also chassis/visit.h.
  *
  * A *party* is the calls of one project. It has an admission of its own before the server's, so its
- * flood waits in its own queue. A caller without a key may only ask for health and reflection. His
- * party is his address. A door that asks for no keys has no parties, because a caller could name
+ * flood waits in its own queue. A caller without a key may only ask for health and reflection. Its
+ * party is its address. A door that asks for no keys has no parties, because a caller could name
  * any project there.
  *
  * Invariants:
