@@ -65,7 +65,7 @@ struct ch_client *ch__leader_client(struct ch_leader *leader, struct ch__member 
 /* Chooses the member to ask next, after `asked` refused or failed. `named`: the leader that it
  * names. */
 void ch__leader_go_on(struct ch_leader *leader, size_t asked, const char *named);
-/* Whether the member says that it lives. Only a ping that is more patient than usual ends at `latest`. */
+/* Whether the member says that it lives. `latest` limits only the patience beyond the usual. */
 bool ch__leader_ping(struct ch_leader *leader, struct ch__member *member, int64_t patience_ms,
                      ch_time latest) CH_WAITS;
 /* From now on the member owes an answer, and the watchdog checks on it. */

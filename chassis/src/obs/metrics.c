@@ -5,7 +5,8 @@
  * 3. There are at most METRICS_MAX metrics, because labels come from peers and tables. Beyond that
  *    every registration gets one shared metric of its kind that is not shown, and
  *    strata_chassis_metrics_refused_total counts it.
- * Labels are shown as given, but for line breaks and a trailing comma, which would break the page. */
+ * Labels are shown as given, but for line breaks and a trailing comma, which would break the
+ * page. */
 #include <stdlib.h>
 
 #include <uthash.h>
