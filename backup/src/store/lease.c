@@ -8,6 +8,11 @@
 
 enum { LOOK_MS = 500 };
 
+static bool is_trusted(const struct bak__lease *lease)
+{
+    return ch_now(lease->store->env) - lease->renewed < BAK__TRUST_S * CH_S;
+}
+
 static CH_WAITS struct base_status renew(struct bak__lease *lease)
 {
     struct ch_env *env = lease->store->env;
@@ -15,7 +20,7 @@ static CH_WAITS struct base_status renew(struct bak__lease *lease)
     uint64_t value = ch_random(env);
     struct base_status status =
         lease->store->kind->put(lease->store, lease->name, base_bytes(&value, sizeof(value)));
-    if (!base_failed(status))
+    if (!base_failed(status) && is_trusted(lease)) /* after a lapse, chunks may be gone */
         lease->renewed = now;
     return status;
 }
@@ -32,7 +37,7 @@ static void run_renewing(void *arg)
 struct base_status bak__lease_take(struct bak__lease *lease, struct bak_store *store,
                                    const char *kind)
 {
-    *lease = (struct bak__lease){ .store = store };
+    *lease = (struct bak__lease){ .store = store, .renewed = ch_now(store->env) };
     snprintf(lease->name, sizeof(lease->name), LEASES "/%s-%016" PRIx64, kind,
              ch_random(store->env));
     ch_gate_init(&lease->gate, store->env, "backup lease");
@@ -42,7 +47,7 @@ struct base_status bak__lease_take(struct bak__lease *lease, struct bak_store *s
 
 struct base_status bak__lease_check(const struct bak__lease *lease)
 {
-    if (ch_now(lease->store->env) - lease->renewed < BAK__TRUST_S * CH_S)
+    if (is_trusted(lease))
         return BASE_STATUS_OK;
     return base_status_make(BASE_ABORTED,
                             "%s was out of reach for %d s, and somebody else may have changed it. "

@@ -3,10 +3,9 @@
  * A backup leaves out the chunks that it finds. So nobody may delete chunks meanwhile that no
  * manifest lists yet. Backups do not mind each other, nor do deletions. Each writes an object
  * leases/KIND-ID first, and only then looks for the other kind, so of two at least one sees the
- * other. It renews the object every RENEW_S. A process that finds
- * another's object unchanged for DEAD_S assumes that its owner is dead, and removes the object. No
- * clocks are compared. The owner itself stops trusting its lease earlier, when it could not renew
- * it for TRUST_S. */
+ * other. It renews the object every RENEW_S. A process that finds another's object unchanged for
+ * DEAD_S assumes that its owner is dead, and removes the object. No clocks are compared. An owner
+ * that could not renew its lease for TRUST_S never trusts it again. */
 #ifndef BACKUP_LEASE_H
 #define BACKUP_LEASE_H
 

@@ -271,6 +271,46 @@ Test(backup_store, backups_and_deletions_leave_each_other_whole)
     }
 }
 
+static struct base_status put_fails(struct bak_store *store, const char *name,
+                                    struct base_bytes bytes)
+{
+    return base_status_make(BASE_UNAVAILABLE, "the target is out of reach");
+}
+
+static void outage(void *arg)
+{
+    CH_FIBER_ENTRY();
+    struct ch_env *env = arg;
+    struct bak_store *store;
+    struct bak__lease lease;
+    bool others;
+    OK(bak_store_open(env, TARGET, NULL, &store));
+    OK(bak__lease_take(&lease, store, "backup"));
+    const struct bak__store_kind *folder = store->kind;
+    struct bak__store_kind cut_off = *folder;
+    cut_off.put = put_fails;
+    (void)!ch_sleep_until(env, ch_in(env, 2 * BAK__DEAD_S * CH_S));
+    OK(bak__lease_check(&lease));
+    store->kind = &cut_off;
+    (void)!ch_sleep_until(env, ch_in(env, CH_S));
+    OK(bak__lease_others(store, "backup", false, &others));
+    cr_assert(!others);
+    store->kind = folder;
+    (void)!ch_sleep_until(env, ch_in(env, 3 * BAK__RENEW_S * CH_S));
+    cr_assert_eq(base_status_drop(bak__lease_check(&lease)), BASE_ABORTED);
+    bak__lease_free(&lease);
+    bak_store_close(store);
+}
+
+Test(backup_store, a_lease_that_ran_out_stays_lost)
+{
+    /* A deletion took the backup for dead, and may have removed its chunks. The backup must not
+     * write its manifest when it reaches the target again. */
+    struct ch_sim *sim = ch_sim_new(ch_sim_seed(1));
+    ch_sim_do(sim, outage, ch_sim_tester_env(sim), 600 * CH_S);
+    ch_sim_free(sim);
+}
+
 /* ---- damage ---- */
 
 static void damage(void *arg)
