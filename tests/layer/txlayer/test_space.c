@@ -1,4 +1,6 @@
 /* test_space.c: the disks below the data table are nearly full. */
+#include <stdio.h>
+
 #include "calls.h"
 
 static void set_full(const char *text)
@@ -104,4 +106,32 @@ Test(space, a_full_disk_of_the_log_is_told_of)
 {
     /* The log cannot take anything, deletes neither. Whoever waits for it must hear why. */
     run(full_log, 1, NULL);
+}
+
+static void refused_for_good(void *arg)
+{
+    CH_FIBER_ENTRY();
+    static char value[200000];
+    char key[16];
+    enum base_code code = BASE_OK;
+    uint64_t at;
+    memset(value, 'x', sizeof(value) - 1);
+    OK(put("old", "1", &at));
+    ch_sim_disk_limit(world->servers[0].node, 1);
+    for (int i = 0; code != BASE_RESOURCE_EXHAUSTED; i++) {
+        cr_assert_lt(i, 1000);
+        snprintf(key, sizeof(key), "new %d", i);
+        code = base_status_drop(put(key, value, &at));
+    }
+    ch_sim_disk_limit(world->servers[0].node, 0);
+    (void)!ch_sleep_until(ch_fiber_env(), ch_in(ch_fiber_env(), 2 * CH_S));
+    OK(put("later", "1", &at));
+    cr_assert(strcmp(get_at(key, 0), "-") == 0, "%s was refused, and is there", key);
+    end();
+}
+
+Test(space, a_commit_that_a_full_log_refuses_never_happens)
+{
+    /* Its first try may be in the batch that waits for room. Then the outcome is unknown. */
+    run(refused_for_good, 1, NULL);
 }

@@ -307,13 +307,16 @@ struct base_status txn__commit_start(struct txn__lead *lead)
     return ch_gate_spawn(&lead->gate, "txn committer", run_committer, lead);
 }
 
+/* An earlier try of a commit may be in the batch that waits for room, and happen later. */
 void txn__commit_refuse(struct txn__lead *lead)
 {
-    txn__lanes_fail(
-        lead, base_status_make(
-                  BASE_RESOURCE_EXHAUSTED,
-                  "no space: the disk of the log of shard %u is full; delete other files there",
-                  lead->shard->index));
+    for (struct txn__op *op; (op = txn__lanes_pop(lead));)
+        if (!repeated(lead, op))
+            txn__op_finish(op, 0,
+                           base_status_make(BASE_RESOURCE_EXHAUSTED,
+                                            "no space: the disk of the log of shard %u is full; "
+                                            "delete other files there",
+                                            lead->shard->index));
 }
 
 /* ---- callers ---- */

@@ -160,12 +160,11 @@ struct txn__op *txn__lanes_next(const struct txn__lead *lead, bool only_stamped)
     return NULL;
 }
 
-void txn__lanes_fail(struct txn__lead *lead, struct base_status why)
+struct txn__op *txn__lanes_pop(struct txn__lead *lead)
 {
-    while (!TAILQ_EMPTY(&lead->turns)) {
-        struct txn__op *op = TAILQ_FIRST(&TAILQ_FIRST(&lead->turns)->queue);
-        txn__lane_remove(op);
-        txn__op_finish(op, 0, base_status_copy(&why));
-    }
-    base_status_free(&why);
+    if (TAILQ_EMPTY(&lead->turns))
+        return NULL;
+    struct txn__op *op = TAILQ_FIRST(&TAILQ_FIRST(&lead->turns)->queue);
+    txn__lane_remove(op);
+    return op;
 }

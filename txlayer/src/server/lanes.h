@@ -89,8 +89,8 @@ void txn__lane_remove(struct txn__op *op);
 bool txn__lane_has_room(const struct txn__op *op);
 /* The commit to judge next. NULL: none can be. */
 struct txn__op *txn__lanes_next(const struct txn__lead *lead, bool only_stamped);
-/* Ends all queued commits with this status, and takes it. */
-void txn__lanes_fail(struct txn__lead *lead, struct base_status why);
+/* Takes any commit off its queue. NULL: all queues are empty. */
+struct txn__op *txn__lanes_pop(struct txn__lead *lead);
 
 /* ---- spread/claims.c ---- */
 /* For a new lead: makes the lanes and claims of what the shard has agreed. */

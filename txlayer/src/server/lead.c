@@ -178,7 +178,8 @@ void txn__lead_close(struct txn__lead *lead, struct base_status why)
     ch_trouble_over(lead->env, lead->logging);
     ch_trouble_over(lead->env, lead->applying);
     struct txn__flight *flight;
-    txn__lanes_fail(lead, txn__lead_gone(lead));
+    for (struct txn__op *op; (op = txn__lanes_pop(lead));)
+        txn__op_finish(op, 0, txn__lead_gone(lead));
     TAILQ_FOREACH(flight, &lead->flights, link)
     txn__ops_gone(lead, &flight->ops);
     ch_cond_broadcast(&lead->changed);
