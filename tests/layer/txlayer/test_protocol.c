@@ -133,6 +133,31 @@ Test(protocol, a_batch_without_its_last_piece_is_nothing)
     run(half_batch, 1, NULL);
 }
 
+static void aged(void *arg)
+{
+    CH_FIBER_ENTRY();
+    struct bench bench;
+    bench_start(&bench);
+    struct txn__lead *lead = bench.shard.lead = txn__lead_new(&bench.shard);
+    lead->delegate = lead->ready = true;
+    entry(bench.shard.log, 1, "key", 10, false);
+    (void)!ch_sleep_until(bench.env, ch_in(bench.env, (TXN_DURATION_S - 10) * CH_S));
+    cr_assert(txn__ids_count(bench.shard.ids) && txn__conflict_bytes(lead->conflict));
+    (void)!ch_sleep_until(bench.env, ch_in(bench.env, 60 * CH_S));
+    cr_assert(!txn__ids_count(bench.shard.ids) && !txn__conflict_bytes(lead->conflict));
+    txn__lead_close(lead, base_status_make(BASE_CANCELLED, "the test is over"));
+    txn__lead_unref(lead);
+    bench.shard.lead = NULL;
+    bench_stop(&bench);
+    end();
+}
+
+Test(protocol, a_delegate_forgets_old_ids_and_conflicts)
+{
+    /* T4. It gives no timestamps, so only the log tells it how far they have come. */
+    run(aged, 1, NULL);
+}
+
 static void full_queue(void *arg)
 {
     CH_FIBER_ENTRY();

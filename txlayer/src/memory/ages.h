@@ -1,6 +1,6 @@
-/* ages.h: tells which timestamps are older than a given age. It uses only the monotonic clock of
- * one leader's term, so a jump of the wall clock cannot make ids and conflicts look old too early.
- * Timestamps of earlier terms age from the beginning of this one. Pure. */
+/* ages.h: tells which timestamps are older than a given age. It uses only the member's monotonic
+ * clock, so a jump of the wall clock cannot make ids and conflicts look old too early. Timestamps
+ * from before the process began age from its start. Pure. */
 #ifndef TXLAYER_AGES_H
 #define TXLAYER_AGES_H
 

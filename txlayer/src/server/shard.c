@@ -372,8 +372,9 @@ static void run_upkeep(void *arg)
     int alone = 0;
     while (ch_sleep_until(shard->env, ch_in(shard->env, LOOK_S * CH_S)) != CH_CANCELLED) {
         ch_time now = ch_now(shard->env);
-        /* No timestamp given so far is above the limit. */
-        txn__ages_note(&shard->ages, now, shard->lead ? shard->lead->oracle.last : shard->limit);
+        /* Only a leader's oracle moves. No timestamp given so far is above the limit. */
+        bool leads = shard->lead && !shard->lead->delegate;
+        txn__ages_note(&shard->ages, now, leads ? shard->lead->oracle.last : shard->limit);
         txn__ids_trim(shard->ids, txn__ages_older(&shard->ages, now, TXN__ID_MEMORY_S));
         if (shard->lead)
             txn__conflict_trim(shard->lead->conflict,
