@@ -2,6 +2,7 @@
 #include <stdlib.h>
 
 #include "calls.h"
+#include "memory/placement.h"
 #include "placed.h"
 
 static CH_WAITS void rest(ch_time time)
@@ -89,6 +90,35 @@ Test(placement, a_member_stays_until_its_successor_is_there)
 {
     /* A dead member is removed all the same. It joins again when the plan wants it back. */
     run(absent_servers, 3, NULL);
+}
+
+static void half_added(void *arg)
+{
+    CH_FIBER_ENTRY();
+    enum { SERVERS = 9, SHARDS = 16 };
+    struct txn__placement placement;
+    unsigned with[TXN_PLAN_MEMBERS + 1] = { 0 }; /* an added shard, by its running members */
+    txn__placement_make(SERVERS, &placement);
+    for (unsigned shard = 4; shard < SHARDS; shard++) {
+        const uint8_t *tasks = placement.tasks[shard];
+        with[(tasks[0] < 3) + (tasks[1] < 3) + (tasks[2] < 3)] = shard;
+    }
+    cr_assert(with[0] && with[1]);
+    begin(3);
+    plan_set(world, 0, (struct txn_plan){ SERVERS, SHARDS, 4 });
+    rest(10 * CH_S);
+    cr_assert_eq(world_leader(world, with[0]), SIZE_MAX);
+    read_through(0);
+    FAILS(BASE_ABORTED,
+          txn_move(client, "db", BASE_BYTES_EMPTY, BASE_BYTES_EMPTY, with[1], soon()));
+    end();
+}
+
+Test(placement, an_added_shard_that_lacks_members_does_no_harm)
+{
+    /* One without a leader does not hold up the list of databases, which backups need. One with a
+     * single member gets no groups, because their commits would be on one disk. */
+    run(half_added, 3, NULL);
 }
 
 static void lost_disks(void *arg)

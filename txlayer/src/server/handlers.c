@@ -271,6 +271,12 @@ static CH_WAITS struct base_status list_databases(void *self, struct ch_call *ca
     struct base_arena *arena = ch_call_arena(call);
     Strata__Txlayer__V1__ListDatabasesReply *answer =
         TXN__MESSAGE(arena, ListDatabasesReply, list_databases_reply);
+    if (!request->owned && request->shard >= server->config->shards) { /* the list ends here */
+        answer->outcome = txn__outcome_of(
+            arena, base_status_make(BASE_OUT_OF_RANGE, "no database begins on an added shard"));
+        *reply = answer;
+        return BASE_STATUS_OK;
+    }
     struct txn__lead *lead = txn__lead_at(server, request->shard, arena, &answer->outcome);
     if (lead) {
         answer->outcome =
