@@ -150,6 +150,35 @@ Test(attempts, a_decision_stays_until_all_shards_have_it)
     run(remembered, 3, (const char *const[]){ "--spread-commits=0", "--log-bytes=4KiB", NULL });
 }
 
+static void first_move(void *arg)
+{
+    CH_FIBER_ENTRY();
+    txn__commit_op op = STRATA__TXLAYER__V1__COMMIT_OP__INIT;
+    struct base_buf packed = { 0 };
+    uint64_t at;
+    world_raise_level(world);
+    rest(20 * CH_S);
+    txn__logged_encode(
+        &(struct txn__logged){ BASE_BYTES_LIT("the commit's id."), BASE_BYTES_LIT("db") }, &packed);
+    op.transaction = ch_data_of(base_buf_bytes(&packed));
+    op.map = txn__map_move(&arena, txn__map_first(&arena, shard_number(0), "local"),
+                           BASE_BYTES_LIT("b"), BASE_BYTES_EMPTY, TXN__ANY_SHARD, shard_number(1));
+    op.attempt = attempt_new(90000);
+    op.attempt->shards[1] = shard_number(0);
+    cr_assert_eq(send_op(0, &op)->standing, TXN__STANDING(PREPARED));
+    enum base_code code = base_status_drop(commit(0, "", 0, "a=1", &at));
+    cr_assert(code == BASE_UNAVAILABLE || code == BASE_DEADLINE_EXCEEDED, "code %d", code);
+    OK(commit(0, "", 0, "a=2", &at));
+    base_buf_free(&packed);
+    end();
+}
+
+Test(attempts, a_first_move_that_hangs_makes_commits_unavailable_until_it_is_given_up)
+{
+    /* RESOURCE_EXHAUSTED would tell the client that a queue or a disk is full. */
+    run(first_move, 3, fixed);
+}
+
 static void malformed(void *arg)
 {
     CH_FIBER_ENTRY();
