@@ -4,7 +4,7 @@
 
 #include "base/bytes.h"
 
-enum { TXN__DATABASE_MAX = 256, TXN__SHARDS_MAX = 1024 };
+enum { TXN__DATABASE_MAX = 256 };
 
 /* 1 to TXN__DATABASE_MAX bytes of printable ASCII without spaces. */
 struct base_status txn__database_check(struct base_bytes database) BASE_MUST_CHECK;

@@ -3,7 +3,7 @@
 #include "base/codec.h"
 #include "chassis/version.h"
 #include "lead.h"
-#include "memory/database.h"
+#include "txlayer/plan.h"
 
 typedef Strata__Txlayer__V1__CommitOp request_t;
 
@@ -134,10 +134,10 @@ struct base_status txn__commit_check(struct txn__op *op, struct base_arena *aren
 struct base_status txn__attempt_check(const struct txn__lead *lead, const txn__attempt *attempt)
 {
     bool good = attempt && attempt->id.len == TXN__ID_BYTES &&
-                attempt->n_shards <= TXN__SHARDS_MAX && attempt->number <= INT64_MAX,
+                attempt->n_shards <= TXN_PLAN_SHARDS_MAX && attempt->number <= INT64_MAX,
          named = false;
     for (size_t i = 0; good && i < attempt->n_shards; i++) {
-        good = attempt->shards[i] < TXN__SHARDS_MAX;
+        good = attempt->shards[i] < TXN_PLAN_SHARDS_MAX;
         named = named || attempt->shards[i] == lead->shard->index;
     }
     if (!good || !named)

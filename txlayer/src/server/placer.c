@@ -6,7 +6,6 @@
 
 #include "chassis/log.h"
 #include "chassis/trouble.h"
-#include "memory/database.h"
 #include "server.h"
 #include "strata/txlayer/v1/placement.strata.h"
 
@@ -16,7 +15,6 @@ enum {
     NAMES_MS = 2000,
     REJOIN_MS = 5000, /* a zone that is given up has lost all members of a shard by then */
 };
-_Static_assert((int)TXN_PLAN_SHARDS_MAX == (int)TXN__SHARDS_MAX, "a plan places every shard");
 
 /* ---- the shards ---- */
 
@@ -266,7 +264,7 @@ static CH_WAITS struct base_status open_kept(struct txn__server *server)
         const char *dir = base_arena_printf(&server->arena, "%s/%s", server->data_dir, names[i]);
         unsigned index;
         char more;
-        if (sscanf(names[i], "shard-%u%c", &index, &more) != 1 || index >= TXN__SHARDS_MAX ||
+        if (sscanf(names[i], "shard-%u%c", &index, &more) != 1 || index >= TXN_PLAN_SHARDS_MAX ||
             !con_store_local_exists(server->env, dir))
             continue;
         shards_grow(server, index + 1);

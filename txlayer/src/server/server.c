@@ -8,7 +8,6 @@
 
 #include "chassis/log.h"
 #include "chassis/usage.h"
-#include "memory/database.h"
 
 enum { HANDOVER_MS = 1000, JOIN_LOOK_MS = 50 };
 
@@ -20,7 +19,7 @@ static const struct ch_config_key keys[] = {
               "the Bigtable instance that holds the table txdata"),
     { "shards", CH_CONFIG_INT, offsetof(struct txn__config, shards), "4",
       "shards on which databases begin: equal on all txservers, and never to be changed", 1,
-      TXN__SHARDS_MAX },
+      TXN_PLAN_SHARDS_MAX },
     CH_CONFIG(txn__config, retention, "retention", CH_CONFIG_DURATION, "3600s",
               "how far in the past reads may be, unless a database has a longer retention"),
     CH_CONFIG(txn__config, cache_bytes, "cache-bytes", CH_CONFIG_SIZE, "64MiB",

@@ -176,7 +176,7 @@ struct base_status txn__locate(struct txn__server *server,
 /* This shard does not know which zone has the rows of the other owners. So it names any. */
 static const char *another_zone(const struct txn__shard *shard)
 {
-    size_t count = shard->zones.count, from = ch_random(shard->env) % TXN__SHARDS_MAX;
+    size_t count = shard->zones.count, from = ch_random(shard->env) % TXN_PLAN_SHARDS_MAX;
     for (size_t i = 0; i < count; i++) {
         const struct txn__zone *zone = &shard->zones.at[(from + i) % count];
         if (zone->complete && strcmp(zone->name, shard->zone) != 0)

@@ -1,8 +1,8 @@
 /* map.c: see map.h. */
 #include "map.h"
 
-#include "memory/database.h"
 #include "memory/entry.h"
+#include "txlayer/plan.h"
 #include "txlayer/txlayer.h"
 
 #define WITH_THIS_MAP UINT64_MAX
@@ -55,10 +55,10 @@ struct base_status txn__map_check(const txn__map *map)
     if (!map->n_ranges || map->n_ranges > TXN__RANGES_MAX)
         return base_status_make(BASE_INVALID_ARGUMENT, "a map of %zu ranges: 1 to %d are allowed",
                                 map->n_ranges, TXN__RANGES_MAX);
-    bool good =
-        map->n_owners <= TXN__SHARDS_MAX && map->n_zones <= TXN__ZONES_MAX && !start_of(map, 0).len;
+    bool good = map->n_owners <= TXN_PLAN_SHARDS_MAX && map->n_zones <= TXN__ZONES_MAX &&
+                !start_of(map, 0).len;
     for (size_t i = 0; i < map->n_owners && good; i++)
-        good = map->owners[i]->shard < TXN__SHARDS_MAX &&
+        good = map->owners[i]->shard < TXN_PLAN_SHARDS_MAX &&
                txn__map_place(map, map->owners[i]->shard) == i;
     for (size_t i = 0; i < map->n_ranges && good; i++)
         good = txn__map_has(map, map->ranges[i]->shard) &&

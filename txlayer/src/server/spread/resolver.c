@@ -2,8 +2,8 @@
  * no shard can ask for any more: SPREAD.md, P3 and P6. */
 #include "chassis/sim.h"
 #include "chassis/trouble.h"
-#include "memory/database.h"
 #include "server/lanes.h"
+#include "txlayer/plan.h"
 
 enum {
     LOOK_MS = 200,
@@ -81,14 +81,15 @@ static CH_WAITS list_t **ask_partners(struct txn__shard *shard, struct base_aren
 {
     struct txn__asking asking = { shard->client, "", TXN__METHOD(LIST_PREPARED),
                                   .deadline = ch_in(shard->env, ASK_MS * CH_MS), .arena = arena };
-    struct txn__question *questions = BASE_NEW_ARRAY(arena, struct txn__question, TXN__SHARDS_MAX);
-    list_t **lists = BASE_NEW_ARRAY(arena, list_t *, TXN__SHARDS_MAX);
-    bool partner[TXN__SHARDS_MAX] = { 0 };
+    struct txn__question *questions =
+        BASE_NEW_ARRAY(arena, struct txn__question, TXN_PLAN_SHARDS_MAX);
+    list_t **lists = BASE_NEW_ARRAY(arena, list_t *, TXN_PLAN_SHARDS_MAX);
+    bool partner[TXN_PLAN_SHARDS_MAX] = { 0 };
     size_t count = 0;
     for (const struct txn__committed *at = shard->agreed.committed; at; at = at->hh.next)
         for (size_t i = 0; i < at->shard_count; i++)
             partner[at->shards[i]] = true;
-    for (uint32_t other = 0; other < TXN__SHARDS_MAX; other++) {
+    for (uint32_t other = 0; other < TXN_PLAN_SHARDS_MAX; other++) {
         if (!partner[other] || other == shard->index)
             continue;
         Strata__Txlayer__V1__ListPreparedRequest *request =
