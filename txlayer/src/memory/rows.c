@@ -39,7 +39,7 @@ struct txn__rows {
     struct row_tree tree;
     struct use_list uses; /* last used first */
     struct txn__pin pins; /* ring, oldest after the head */
-    size_t bytes, bytes_max, unapplied_bytes, count;
+    size_t bytes, bytes_max, unapplied_bytes;
     uint64_t evicted, group; /* group: the last finished group of applies */
 };
 
@@ -108,7 +108,6 @@ static void row_free(struct txn__rows *rows, struct row *row)
         free(version);
     }
     rows->bytes -= sizeof(*row) + row->len;
-    rows->count--;
     free(row);
 }
 
@@ -131,7 +130,6 @@ static struct row *row_new(struct txn__rows *rows, struct base_bytes key)
         memcpy(row->key, key.data, key.len);
     BASE_ASSERT(!RB_INSERT(row_tree, &rows->tree, row));
     rows->bytes += sizeof(*row) + row->len;
-    rows->count++;
     return row;
 }
 
@@ -359,14 +357,9 @@ size_t txn__rows_unapplied(const struct txn__rows *rows)
     return rows->unapplied_bytes;
 }
 
-size_t txn__rows_count(const struct txn__rows *rows)
-{
-    return rows->count;
-}
-
 void txn__rows_check(const struct txn__rows *rows)
 {
-    size_t bytes = 0, unapplied_bytes = 0, count = 0;
+    size_t bytes = 0, unapplied_bytes = 0;
     struct row *row, *last = NULL;
     RB_FOREACH(row, row_tree, (struct row_tree *)&rows->tree)
     {
@@ -382,9 +375,7 @@ void txn__rows_check(const struct txn__rows *rows)
         BASE_ASSERT(versions == row->version_count && unapplied == row->unapplied &&
                     row->on_list == (unapplied == 0));
         bytes += sizeof(*row) + row->len;
-        count++;
         last = row;
     }
-    BASE_ASSERT(bytes == rows->bytes && count == rows->count &&
-                unapplied_bytes == rows->unapplied_bytes);
+    BASE_ASSERT(bytes == rows->bytes && unapplied_bytes == rows->unapplied_bytes);
 }

@@ -75,7 +75,6 @@ void txn__rows_walk(struct txn__rows *rows, const struct txn__rows_walk *walk);
 
 size_t txn__rows_bytes(const struct txn__rows *rows);
 size_t txn__rows_unapplied(const struct txn__rows *rows); /* bytes */
-size_t txn__rows_count(const struct txn__rows *rows);
-void txn__rows_check(const struct txn__rows *rows); /* asserts the structure; for tests */
+void txn__rows_check(const struct txn__rows *rows);       /* asserts the structure; for tests */
 
 #endif

@@ -141,7 +141,7 @@ static CH_WAITS struct base_status begin_commit(struct txn__lead *lead, struct t
         txn__claims_decide(lead, ch_bytes_of(request->database), request->decided);
         return BASE_STATUS_OK;
     }
-    txn__zones_count(lead, zone, 1);
+    txn__zones_count(lead, zone);
     BASE_TRY(txn__commit_check(op, arena));
     if (op->txn.write_count || request->to)
         txn__commit_submit(lead, op, deadline);

@@ -195,7 +195,8 @@ struct base_status txn__zones_start(struct txn__lead *lead) BASE_MUST_CHECK;
 struct base_status txn__zones_follow(
     struct txn__lead *lead, const Strata__Txlayer__V1__FollowRequest *request, ch_time deadline,
     Strata__Txlayer__V1__FollowReply *reply) CH_WAITS BASE_MUST_CHECK;
-void txn__zones_count(struct txn__lead *lead, struct base_bytes zone, size_t commits);
+/* A commit has come from this zone. */
+void txn__zones_count(struct txn__lead *lead, struct base_bytes zone);
 /* The zone's name from a member's target: "/zone-b/txserver/1". */
 void txn__zone_of(const char *target, char name[TXN__ZONE_NAME_MAX]);
 

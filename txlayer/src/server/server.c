@@ -104,8 +104,8 @@ static CH_WAITS struct base_status start(const struct ch_service_start *how, voi
     };
     server->tables.env = how->env;
     server->tables.client = tab_client_new(how->env, &tablet);
-    server->tables.data_name =
-        base_bytes_str(base_arena_printf(&server->arena, "%s/tables/txdata", config->instance));
+    server->tables.data_name = base_bytes_str(
+        base_arena_printf(&server->arena, "%s/tables/" TXN__DATA_TABLE, config->instance));
     struct base_status status = ch_dir_make_durable(how->env, how->common->data_dir);
     if (!base_failed(status))
         status = con_node_new(how->env, how->server, how->naming, &server->node);

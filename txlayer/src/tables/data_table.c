@@ -39,7 +39,7 @@ struct base_status txn__data_put(struct txn__tables *tables, const struct txn__c
             memcpy(value + 1, write->value.data, len);
         txn__key_split(txn__full_key_in(&arena, writes[i].database, write->key), &row, &qualifier);
         txn__mutate_add(&mutate, row,
-                        txn__set_cell(&arena, "d", qualifier, cell_time(writes[i].timestamp),
+                        txn__set_cell(&arena, qualifier, cell_time(writes[i].timestamp),
                                       base_bytes(value, 1 + len)));
     }
     struct base_status status = tab_mutate_rows(tables->client, mutate.request, deadline);
@@ -48,12 +48,10 @@ struct base_status txn__data_put(struct txn__tables *tables, const struct txn__c
 }
 
 /* Filters a snapshot: of each column, the newest `versions` versions at or below a timestamp. */
-static Google__Bigtable__V2__RowFilter *snapshot(struct base_arena *arena, uint64_t timestamp,
-                                                 int32_t versions)
+static txn__filter *snapshot(struct base_arena *arena, uint64_t timestamp, int32_t versions)
 {
-    Google__Bigtable__V2__RowFilter *filters[] = {
-        txn__filter_before(arena, cell_time_after(timestamp)), txn__filter_newest(arena, versions)
-    };
+    txn__filter *filters[] = { txn__filter_before(arena, cell_time_after(timestamp)),
+                               txn__filter_newest(arena, versions) };
     return txn__filter_chain(arena, filters, 2);
 }
 
@@ -273,18 +271,16 @@ static bool on_garbage_row(void *arg, const struct tab_row *row)
 
 /* Leaves values at the server, except those of deletes. Every row returns a cell, so that a step
  * over rows that are all young ends too. */
-static Google__Bigtable__V2__RowFilter *garbage_filter(struct base_arena *arena, uint64_t horizon)
+static txn__filter *garbage_filter(struct base_arena *arena, uint64_t horizon)
 {
     static const uint8_t mark = MARK_DELETE;
-    Google__Bigtable__V2__RowFilter *versions[] = { snapshot(arena, horizon, 2),
-                                                    txn__filter_strip(arena) },
-                                    *deletes[] = { snapshot(arena, horizon, 1),
-                                                   txn__filter_value(arena, base_bytes(&mark, 1)) },
-                                    *first[] = { txn__filter_first(arena),
-                                                 txn__filter_strip(arena) },
-                                    *all[] = { txn__filter_chain(arena, versions, 2),
-                                               txn__filter_chain(arena, deletes, 2),
-                                               txn__filter_chain(arena, first, 2) };
+    txn__filter *versions[] = { snapshot(arena, horizon, 2), txn__filter_strip(arena) },
+                *deletes[] = { snapshot(arena, horizon, 1),
+                               txn__filter_value(arena, base_bytes(&mark, 1)) },
+                *first[] = { txn__filter_first(arena), txn__filter_strip(arena) },
+                *all[] = { txn__filter_chain(arena, versions, 2),
+                           txn__filter_chain(arena, deletes, 2),
+                           txn__filter_chain(arena, first, 2) };
     return txn__filter_interleave(arena, all, 3);
 }
 
@@ -321,10 +317,9 @@ struct base_status txn__data_prune(struct txn__tables *tables, const struct txn_
         struct base_bytes row, qualifier;
         txn__key_split(garbage[i].key, &row, &qualifier);
         txn__mutate_add(&mutate, row,
-                        txn__delete_versions(&arena, "d", qualifier, cell_time(garbage[i].below)));
+                        txn__delete_versions(&arena, qualifier, cell_time(garbage[i].below)));
     }
-    struct base_status status =
-        count ? tab_mutate_rows(tables->client, mutate.request, deadline) : BASE_STATUS_OK;
+    struct base_status status = tab_mutate_rows(tables->client, mutate.request, deadline);
     base_arena_free(&arena);
     return base_status_wrap(status, "prune %zu rows", count);
 }
@@ -344,7 +339,7 @@ struct base_status txn__mark_put(struct txn__tables *tables, const char *name,
     base_arena_init(&arena);
     txn__mutate_init(&mutate, &arena, tables->data_name, 1);
     txn__mutate_add(&mutate, mark_row(&arena, name),
-                    txn__set_cell(&arena, "d", BASE_BYTES_EMPTY, 0, value));
+                    txn__set_cell(&arena, BASE_BYTES_EMPTY, 0, value));
     struct base_status status = tab_mutate_rows(tables->client, mutate.request, deadline);
     base_arena_free(&arena);
     return base_status_wrap(status, "note %s", name);

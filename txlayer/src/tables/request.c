@@ -4,13 +4,12 @@
 #define MESSAGE(arena, Type, prefix) \
     CH_MESSAGE(arena, Google__Bigtable__V2__##Type, google__bigtable__v2__##prefix)
 
-Google__Bigtable__V2__Mutation *txn__set_cell(struct base_arena *arena, const char *family,
-                                              struct base_bytes qualifier, int64_t timestamp,
-                                              struct base_bytes value)
+Google__Bigtable__V2__Mutation *txn__set_cell(struct base_arena *arena, struct base_bytes qualifier,
+                                              int64_t timestamp, struct base_bytes value)
 {
     Google__Bigtable__V2__Mutation__SetCell *set =
         MESSAGE(arena, Mutation__SetCell, mutation__set_cell);
-    set->family_name = ch_data_str(family);
+    set->family_name = ch_data_str(TXN__FAMILY);
     set->column_qualifier = ch_data_of(qualifier);
     set->timestamp_micros = timestamp;
     set->value = ch_data_of(value);
@@ -20,22 +19,14 @@ Google__Bigtable__V2__Mutation *txn__set_cell(struct base_arena *arena, const ch
     return mutation;
 }
 
-Google__Bigtable__V2__Mutation *txn__delete_row(struct base_arena *arena)
-{
-    Google__Bigtable__V2__Mutation *mutation = MESSAGE(arena, Mutation, mutation);
-    mutation->mutation_case = GOOGLE__BIGTABLE__V2__MUTATION__MUTATION_DELETE_FROM_ROW;
-    mutation->delete_from_row = MESSAGE(arena, Mutation__DeleteFromRow, mutation__delete_from_row);
-    return mutation;
-}
-
-Google__Bigtable__V2__Mutation *txn__delete_versions(struct base_arena *arena, const char *family,
+Google__Bigtable__V2__Mutation *txn__delete_versions(struct base_arena *arena,
                                                      struct base_bytes qualifier, int64_t end)
 {
     Google__Bigtable__V2__TimestampRange *range = MESSAGE(arena, TimestampRange, timestamp_range);
     range->end_timestamp_micros = end;
     Google__Bigtable__V2__Mutation__DeleteFromColumn *gone =
         MESSAGE(arena, Mutation__DeleteFromColumn, mutation__delete_from_column);
-    gone->family_name = ch_data_str(family);
+    gone->family_name = ch_data_str(TXN__FAMILY);
     gone->column_qualifier = ch_data_of(qualifier);
     gone->time_range = range;
     Google__Bigtable__V2__Mutation *mutation = MESSAGE(arena, Mutation, mutation);
@@ -44,82 +35,56 @@ Google__Bigtable__V2__Mutation *txn__delete_versions(struct base_arena *arena, c
     return mutation;
 }
 
-Google__Bigtable__V2__RowFilter *txn__filter_family(struct base_arena *arena, const char *family)
-{
-    Google__Bigtable__V2__RowFilter *filter = MESSAGE(arena, RowFilter, row_filter);
-    filter->filter_case = GOOGLE__BIGTABLE__V2__ROW_FILTER__FILTER_FAMILY_NAME_REGEX_FILTER;
-    filter->family_name_regex_filter = ch_data_str(family);
-    return filter;
-}
-
-Google__Bigtable__V2__RowFilter *txn__filter_columns_from(struct base_arena *arena,
-                                                          const char *family,
-                                                          struct base_bytes start)
-{
-    Google__Bigtable__V2__ColumnRange *range = MESSAGE(arena, ColumnRange, column_range);
-    range->family_name = ch_data_str(family);
-    range->start_qualifier_case =
-        GOOGLE__BIGTABLE__V2__COLUMN_RANGE__START_QUALIFIER_START_QUALIFIER_CLOSED;
-    range->start_qualifier_closed = ch_data_of(start);
-    Google__Bigtable__V2__RowFilter *filter = MESSAGE(arena, RowFilter, row_filter);
-    filter->filter_case = GOOGLE__BIGTABLE__V2__ROW_FILTER__FILTER_COLUMN_RANGE_FILTER;
-    filter->column_range_filter = range;
-    return filter;
-}
-
-Google__Bigtable__V2__RowFilter *txn__filter_before(struct base_arena *arena, int64_t end)
+txn__filter *txn__filter_before(struct base_arena *arena, int64_t end)
 {
     Google__Bigtable__V2__TimestampRange *range = MESSAGE(arena, TimestampRange, timestamp_range);
     range->end_timestamp_micros = end;
-    Google__Bigtable__V2__RowFilter *filter = MESSAGE(arena, RowFilter, row_filter);
+    txn__filter *filter = MESSAGE(arena, RowFilter, row_filter);
     filter->filter_case = GOOGLE__BIGTABLE__V2__ROW_FILTER__FILTER_TIMESTAMP_RANGE_FILTER;
     filter->timestamp_range_filter = range;
     return filter;
 }
 
-Google__Bigtable__V2__RowFilter *txn__filter_newest(struct base_arena *arena, int32_t versions)
+txn__filter *txn__filter_newest(struct base_arena *arena, int32_t versions)
 {
-    Google__Bigtable__V2__RowFilter *filter = MESSAGE(arena, RowFilter, row_filter);
+    txn__filter *filter = MESSAGE(arena, RowFilter, row_filter);
     filter->filter_case = GOOGLE__BIGTABLE__V2__ROW_FILTER__FILTER_CELLS_PER_COLUMN_LIMIT_FILTER;
     filter->cells_per_column_limit_filter = versions;
     return filter;
 }
 
-Google__Bigtable__V2__RowFilter *txn__filter_strip(struct base_arena *arena)
+txn__filter *txn__filter_strip(struct base_arena *arena)
 {
-    Google__Bigtable__V2__RowFilter *filter = MESSAGE(arena, RowFilter, row_filter);
+    txn__filter *filter = MESSAGE(arena, RowFilter, row_filter);
     filter->filter_case = GOOGLE__BIGTABLE__V2__ROW_FILTER__FILTER_STRIP_VALUE_TRANSFORMER;
     filter->strip_value_transformer = true;
     return filter;
 }
 
-Google__Bigtable__V2__RowFilter *txn__filter_value(struct base_arena *arena,
-                                                   struct base_bytes value)
+txn__filter *txn__filter_value(struct base_arena *arena, struct base_bytes value)
 {
     Google__Bigtable__V2__ValueRange *range = MESSAGE(arena, ValueRange, value_range);
     range->start_value_case = GOOGLE__BIGTABLE__V2__VALUE_RANGE__START_VALUE_START_VALUE_CLOSED;
     range->start_value_closed = ch_data_of(value);
     range->end_value_case = GOOGLE__BIGTABLE__V2__VALUE_RANGE__END_VALUE_END_VALUE_CLOSED;
     range->end_value_closed = ch_data_of(value);
-    Google__Bigtable__V2__RowFilter *filter = MESSAGE(arena, RowFilter, row_filter);
+    txn__filter *filter = MESSAGE(arena, RowFilter, row_filter);
     filter->filter_case = GOOGLE__BIGTABLE__V2__ROW_FILTER__FILTER_VALUE_RANGE_FILTER;
     filter->value_range_filter = range;
     return filter;
 }
 
-Google__Bigtable__V2__RowFilter *txn__filter_first(struct base_arena *arena)
+txn__filter *txn__filter_first(struct base_arena *arena)
 {
-    Google__Bigtable__V2__RowFilter *filter = MESSAGE(arena, RowFilter, row_filter);
+    txn__filter *filter = MESSAGE(arena, RowFilter, row_filter);
     filter->filter_case = GOOGLE__BIGTABLE__V2__ROW_FILTER__FILTER_CELLS_PER_ROW_LIMIT_FILTER;
     filter->cells_per_row_limit_filter = 1;
     return filter;
 }
 
-Google__Bigtable__V2__RowFilter *txn__filter_interleave(struct base_arena *arena,
-                                                        Google__Bigtable__V2__RowFilter **filters,
-                                                        size_t count)
+txn__filter *txn__filter_interleave(struct base_arena *arena, txn__filter **filters, size_t count)
 {
-    Google__Bigtable__V2__RowFilter *filter = MESSAGE(arena, RowFilter, row_filter);
+    txn__filter *filter = MESSAGE(arena, RowFilter, row_filter);
     filter->filter_case = GOOGLE__BIGTABLE__V2__ROW_FILTER__FILTER_INTERLEAVE;
     filter->interleave = MESSAGE(arena, RowFilter__Interleave, row_filter__interleave);
     filter->interleave->n_filters = count;
@@ -127,15 +92,13 @@ Google__Bigtable__V2__RowFilter *txn__filter_interleave(struct base_arena *arena
     return filter;
 }
 
-Google__Bigtable__V2__RowFilter *txn__filter_chain(struct base_arena *arena,
-                                                   Google__Bigtable__V2__RowFilter **filters,
-                                                   size_t count)
+txn__filter *txn__filter_chain(struct base_arena *arena, txn__filter **filters, size_t count)
 {
     Google__Bigtable__V2__RowFilter__Chain *chain =
         MESSAGE(arena, RowFilter__Chain, row_filter__chain);
     chain->n_filters = count;
     chain->filters = base_arena_memdup(arena, filters, count * sizeof(*filters));
-    Google__Bigtable__V2__RowFilter *filter = MESSAGE(arena, RowFilter, row_filter);
+    txn__filter *filter = MESSAGE(arena, RowFilter, row_filter);
     filter->filter_case = GOOGLE__BIGTABLE__V2__ROW_FILTER__FILTER_CHAIN;
     filter->chain = chain;
     return filter;

@@ -6,34 +6,26 @@
 #include "chassis/proto.h"
 #include "google/bigtable/v2/bigtable.pb-c.h"
 
-Google__Bigtable__V2__Mutation *txn__set_cell(struct base_arena *arena, const char *family,
-                                              struct base_bytes qualifier, int64_t timestamp,
-                                              struct base_bytes value);
-Google__Bigtable__V2__Mutation *txn__delete_row(struct base_arena *arena);
+#define TXN__FAMILY "d" /* the only one */
+
+typedef Google__Bigtable__V2__RowFilter txn__filter;
+
+Google__Bigtable__V2__Mutation *txn__set_cell(struct base_arena *arena, struct base_bytes qualifier,
+                                              int64_t timestamp, struct base_bytes value);
 /* Versions with timestamps in [0, end). */
-Google__Bigtable__V2__Mutation *txn__delete_versions(struct base_arena *arena, const char *family,
+Google__Bigtable__V2__Mutation *txn__delete_versions(struct base_arena *arena,
                                                      struct base_bytes qualifier, int64_t end);
 /* Filters. */
-Google__Bigtable__V2__RowFilter *txn__filter_family(struct base_arena *arena, const char *family);
-Google__Bigtable__V2__RowFilter *txn__filter_columns_from(struct base_arena *arena,
-                                                          const char *family,
-                                                          struct base_bytes start);
-Google__Bigtable__V2__RowFilter *txn__filter_before(struct base_arena *arena,
-                                                    int64_t end); /* timestamps < end */
-Google__Bigtable__V2__RowFilter *txn__filter_newest(struct base_arena *arena, int32_t versions);
-Google__Bigtable__V2__RowFilter *txn__filter_strip(struct base_arena *arena);
+txn__filter *txn__filter_before(struct base_arena *arena, int64_t end); /* timestamps < end */
+txn__filter *txn__filter_newest(struct base_arena *arena, int32_t versions);
+txn__filter *txn__filter_strip(struct base_arena *arena);
 /* Cells whose value is exactly `value`. */
-Google__Bigtable__V2__RowFilter *txn__filter_value(struct base_arena *arena,
-                                                   struct base_bytes value);
+txn__filter *txn__filter_value(struct base_arena *arena, struct base_bytes value);
 /* The first cell of each row. */
-Google__Bigtable__V2__RowFilter *txn__filter_first(struct base_arena *arena);
+txn__filter *txn__filter_first(struct base_arena *arena);
 /* Cells that any of the filters lets through, once for each that does. */
-Google__Bigtable__V2__RowFilter *txn__filter_interleave(struct base_arena *arena,
-                                                        Google__Bigtable__V2__RowFilter **filters,
-                                                        size_t count);
-Google__Bigtable__V2__RowFilter *txn__filter_chain(struct base_arena *arena,
-                                                   Google__Bigtable__V2__RowFilter **filters,
-                                                   size_t count);
+txn__filter *txn__filter_interleave(struct base_arena *arena, txn__filter **filters, size_t count);
+txn__filter *txn__filter_chain(struct base_arena *arena, txn__filter **filters, size_t count);
 
 Google__Bigtable__V2__ReadRowsRequest *txn__read_request(struct base_arena *arena,
                                                          struct base_bytes table);

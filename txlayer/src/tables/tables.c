@@ -1,6 +1,8 @@
 /* tables.c: see tables.h: full keys, and creating the table. */
 #include "tables.h"
 
+#include "request.h"
+
 void txn__full_key(struct base_bytes database, struct base_bytes key, struct base_buf *out)
 {
     base_buf_put_bytes(out, database);
@@ -38,21 +40,9 @@ void txn__key_split(struct base_bytes full, struct base_bytes *row, struct base_
     *qualifier = base_bytes(full.data + cut, full.len - cut);
 }
 
-/* The part of a full table name after the last '/'. */
-static const char *table_id(struct base_arena *arena, struct base_bytes name)
-{
-    const char *text = base_bytes_cstr(arena, name), *slash = strrchr(text, '/');
-    return slash ? slash + 1 : text;
-}
-
 struct base_status txn__tables_ensure(struct txn__tables *tables, const char *instance,
                                       ch_time deadline)
 {
-    static const struct tab_family_def families[] = { { "d", 0 } };
-    struct base_arena arena;
-    base_arena_init(&arena);
-    struct base_status status = tab_ensure_table(
-        tables->client, instance, table_id(&arena, tables->data_name), families, 1, deadline);
-    base_arena_free(&arena);
-    return status;
+    static const struct tab_family_def families[] = { { TXN__FAMILY, 0 } };
+    return tab_ensure_table(tables->client, instance, TXN__DATA_TABLE, families, 1, deadline);
 }

@@ -16,6 +16,7 @@ enum {
     TXN__TABLE_CALL_MS = 5000,   /* deadline of one call that is tried again */
     TXN__TIMESTAMP_SCALE = 1000, /* cell timestamp = commit timestamp x this: whole ms */
 };
+#define TXN__DATA_TABLE "txdata"
 /* The greatest commit timestamp a cell can carry. */
 #define TXN__TIMESTAMP_MAX ((uint64_t)(INT64_MAX / TXN__TIMESTAMP_SCALE - 1))
 

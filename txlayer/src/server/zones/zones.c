@@ -134,12 +134,11 @@ struct base_status txn__zones_start(struct txn__lead *lead)
     return ch_gate_spawn(&lead->gate, "txn zones", run_tending, lead);
 }
 
-void txn__zones_count(struct txn__lead *lead, struct base_bytes zone, size_t commits)
+void txn__zones_count(struct txn__lead *lead, struct base_bytes name)
 {
-    struct txn__zones *zones = &lead->shard->zones;
-    for (size_t i = 0; i < zones->count; i++)
-        if (base_bytes_eq_str(zone, zones->at[i].name))
-            lead->commits_of[i] += commits;
+    const struct txn__zone *zone = txn__shard_zone_named(lead->shard, name);
+    if (zone)
+        lead->commits_of[zone - lead->shard->zones.at]++;
 }
 
 /* Notes how far the zone is. Only the member that serves it knows. */
