@@ -130,10 +130,9 @@ static void run_message(void *arg)
     struct txn__call *calls[TXN__COMBINE_OPS_MAX];
     size_t count = gather(combiner, calls);
     if (count) {
-        struct base_arena arena;
+        struct base_arena arena = { 0 };
         ProtobufCMessage **results = NULL;
         ch_time deadline = 0;
-        base_arena_init(&arena);
         for (size_t i = 0; i < count; i++)
             deadline = calls[i]->deadline > deadline ? calls[i]->deadline : deadline;
         ch_context_share(context_for(calls, count));

@@ -128,8 +128,7 @@ static const char *key_of(struct base_arena *arena, struct txn__goal goal)
 
 void txn__route_set(struct txn__leaders *leaders, struct txn__goal goal, struct base_bytes target)
 {
-    struct base_arena arena;
-    base_arena_init(&arena);
+    struct base_arena arena = { 0 };
     if (target.len)
         remember(leaders, key_of(&arena, goal), leader_at(leaders, target));
     base_arena_free(&arena);
@@ -138,8 +137,7 @@ void txn__route_set(struct txn__leaders *leaders, struct txn__goal goal, struct 
 struct base_status txn__route_find(struct txn__leaders *leaders, struct txn__goal goal,
                                    ch_time deadline, struct txn__route **route)
 {
-    struct base_arena arena;
-    base_arena_init(&arena);
+    struct base_arena arena = { 0 };
     const char *key = key_of(&arena, goal);
     HASH_FIND_STR(leaders->routes, key, *route);
     if (*route) {
@@ -177,8 +175,7 @@ void txn__route_wrong(struct txn__leaders *leaders, const struct txn__route *wro
         return;
     }
     /* A reader that hears no leader, and the leader: when one fails, so does the other. */
-    struct base_arena arena;
-    base_arena_init(&arena);
+    struct base_arena arena = { 0 };
     for (const char *way = (const char[]){ TXN__WAY_WRITE, TXN__WAY_READ, TXN__WAY_READ_OLD, 0 };
          *way; way++) {
         const char *key = base_arena_printf(&arena, "%c%s", *way, wrong->key + 1);

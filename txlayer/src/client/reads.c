@@ -222,8 +222,7 @@ struct base_status txn_get(struct txn_client *client, const char *database, uint
 struct base_status txn_read_timestamp(struct txn_client *client, const char *database,
                                       ch_time deadline, uint64_t *timestamp)
 {
-    struct base_arena arena;
-    base_arena_init(&arena);
+    struct base_arena arena = { 0 };
     *timestamp = 0;
     struct base_status status =
         txn_get(client, database, 0, NULL, 0, deadline, &arena, NULL, timestamp);

@@ -7,7 +7,7 @@
 
 #include "base/codec.h"
 #include "client_int.h"
-#include "message.h"
+#include "memory/array.h"
 
 enum { PAUSE_MS = 100, PAGE_MS = 10000 };
 
@@ -45,12 +45,10 @@ static CH_WAITS struct base_status ask_leader(struct txn_client *client,
 static void add_names(struct base_arena *arena, const char ***names, size_t *count,
                       const Strata__Txlayer__V1__ListDatabasesReply *page)
 {
-    const char **all = BASE_NEW_ARRAY(arena, const char *, *count + page->n_databases);
-    if (*count)
-        memcpy(all, *names, *count * sizeof(*all));
-    for (size_t i = 0; i < page->n_databases; i++)
-        all[(*count)++] = base_bytes_cstr(arena, ch_bytes_of(page->databases[i]));
-    *names = all;
+    for (size_t i = 0; i < page->n_databases; i++) {
+        *names = txn__array_room(arena, *names, *count, sizeof(**names));
+        (*names)[(*count)++] = base_bytes_cstr(arena, ch_bytes_of(page->databases[i]));
+    }
 }
 
 struct base_status txn_databases(struct txn_client *client, ch_time deadline,

@@ -1,6 +1,7 @@
 /* entry.c: see entry.h. */
 #include "entry.h"
 
+#include "array.h"
 #include "base/codec.h"
 
 enum { WRITE_DELETE = 1 };
@@ -172,15 +173,10 @@ bool txn__logged_decode(struct base_bytes bytes, struct base_arena *arena, struc
 struct base_status txn__body_decode(struct base_bytes body, struct base_arena *arena,
                                     struct txn__logged **txns, size_t *count)
 {
-    size_t cap = 16, n = 0, whole = body.len;
-    struct txn__logged *all = BASE_NEW_ARRAY(arena, struct txn__logged, cap);
+    size_t n = 0, whole = body.len;
+    struct txn__logged *all = NULL;
     while (body.len) {
-        if (n == cap) {
-            struct txn__logged *more = BASE_NEW_ARRAY(arena, struct txn__logged, cap * 2);
-            memcpy(more, all, cap * sizeof(*all));
-            all = more;
-            cap *= 2;
-        }
+        all = txn__array_room(arena, all, n, sizeof(*all));
         if (!take_logged(&body, arena, &all[n]))
             return base_status_make(
                 BASE_DATA_LOSS, "batch of %zu bytes: transaction %zu, at byte %zu, does not decode",

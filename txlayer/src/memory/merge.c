@@ -3,7 +3,9 @@
 
 #include <stdlib.h>
 
-enum { ROW_OVERHEAD = 32, PAGE_ROWS_FIRST = 32 };
+#include "array.h"
+
+enum { ROW_OVERHEAD = 32 };
 
 bool txn__page_full(const struct txn__page *page)
 {
@@ -12,14 +14,7 @@ bool txn__page_full(const struct txn__page *page)
 
 static void add(struct txn__page *page, struct base_bytes key, const struct txn__seen *seen)
 {
-    if (page->count == page->cap) {
-        size_t cap = page->cap ? page->cap * 2 : PAGE_ROWS_FIRST;
-        struct txn__page_row *rows = BASE_NEW_ARRAY(page->arena, struct txn__page_row, cap);
-        if (page->count)
-            memcpy(rows, page->rows, page->count * sizeof(*rows));
-        page->rows = rows;
-        page->cap = cap;
-    }
+    page->rows = txn__array_room(page->arena, page->rows, page->count, sizeof(*page->rows));
     struct base_bytes bare = base_bytes(key.data + page->prefix, key.len - page->prefix);
     struct txn__page_row *row = &page->rows[page->count++];
     row->key = base_bytes_dup(page->arena, bare);
@@ -49,14 +44,7 @@ static void add_run(struct txn__part *part, struct base_bytes live, struct base_
 {
     if (!dead)
         return;
-    if (part->run_count == part->run_cap) {
-        size_t cap = part->run_cap ? part->run_cap * 2 : 8;
-        struct txn__run *runs = BASE_NEW_ARRAY(part->arena, struct txn__run, cap);
-        if (part->run_count)
-            memcpy(runs, part->runs, part->run_count * sizeof(*runs));
-        part->runs = runs;
-        part->run_cap = cap;
-    }
+    part->runs = txn__array_room(part->arena, part->runs, part->run_count, sizeof(*part->runs));
     struct base_bytes from = live.len ? place(part, live, true) : part->from;
     part->runs[part->run_count++] = (struct txn__run){ .low = part->descending ? to : from,
                                                        .high = part->descending ? from : to,

@@ -22,7 +22,7 @@ struct txn__page {
     size_t prefix;            /* leading bytes of full keys to leave out */
     bool keys_only;
     struct txn__page_row *rows;
-    size_t count, cap, bytes;
+    size_t count, bytes;
 };
 bool txn__page_full(const struct txn__page *page);
 
@@ -45,7 +45,7 @@ struct txn__part {
     struct base_bytes reached; /* how far the merge came: `to`, or less after looks_max rows. Unused
                                   when the page is full */
     struct txn__run *runs;     /* the empty ranges up to there */
-    size_t run_count, run_cap, looks;
+    size_t run_count, looks;
 };
 /* The place just before a key, or just past it, in the scan's direction. It is the key itself or
  * the next possible key, in `arena`. */

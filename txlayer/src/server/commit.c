@@ -51,8 +51,7 @@ static CH_WAITS struct base_status too_old(struct txn__lead *lead, const struct 
 static struct base_status conflict_at(const char *what, struct base_bytes key, uint64_t written,
                                       uint64_t read)
 {
-    struct base_arena arena;
-    base_arena_init(&arena);
+    struct base_arena arena = { 0 };
     struct base_status status = base_status_make(
         BASE_ABORTED, "%s %s was written at %llu, after it was read at %llu", what,
         base_bytes_show(&arena, key, 64), (unsigned long long)written, (unsigned long long)read);
@@ -251,9 +250,8 @@ static bool has_room(const struct txn__flight *flight)
 static CH_WAITS void make_batch(struct txn__lead *lead)
 {
     struct txn__flight *flight = txn__flight_begin(lead);
-    struct base_arena arena;
+    struct base_arena arena = { 0 };
     struct txn__op *op;
-    base_arena_init(&arena);
     flight->steps = lead->steps;
     lead->steps = (struct base_buf){ 0 };
     while (has_room(flight) && !TAILQ_EMPTY(&lead->decided))

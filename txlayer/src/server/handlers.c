@@ -17,7 +17,7 @@ static CH_WAITS struct base_status read_timestamp(void *self, struct ch_call *ca
     struct txn__server *server = self;
     const Strata__Txlayer__V1__ReadTimestampRequest *request = message;
     struct base_arena *arena = ch_call_arena(call);
-    Strata__Txlayer__V1__ReadTimestampReply *answer =
+    Strata__Txlayer__V1__ReadTimestampReply *answer = *reply =
         TXN__MESSAGE(arena, ReadTimestampReply, read_timestamp_reply);
     struct txn__lead *lead =
         txn__reader_for(server, request->database, NULL, 0, arena, &answer->outcome);
@@ -35,7 +35,6 @@ static CH_WAITS struct base_status read_timestamp(void *self, struct ch_call *ca
         answer->extended = history.extended;
         answer->outcome = txn__answer(lead, request->database, NULL, arena, status);
     }
-    *reply = answer;
     return BASE_STATUS_OK;
 }
 
@@ -45,7 +44,7 @@ static CH_WAITS struct base_status scan(void *self, struct ch_call *call, const 
     struct txn__server *server = self;
     const Strata__Txlayer__V1__ScanRequest *request = message;
     struct base_arena *arena = ch_call_arena(call);
-    Strata__Txlayer__V1__ScanReply *answer = TXN__MESSAGE(arena, ScanReply, scan_reply);
+    Strata__Txlayer__V1__ScanReply *answer = *reply = TXN__MESSAGE(arena, ScanReply, scan_reply);
     struct txn__lead *lead = txn__reader_for(server, request->database, request->to,
                                              request->timestamp, arena, &answer->outcome);
     if (lead) {
@@ -53,7 +52,6 @@ static CH_WAITS struct base_status scan(void *self, struct ch_call *call, const 
             txn__read_scan(lead, request, txn__deadline_of(server, call), arena, answer);
         answer->outcome = txn__answer(lead, request->database, request->to, arena, status);
     }
-    *reply = answer;
     return BASE_STATUS_OK;
 }
 
@@ -101,7 +99,7 @@ static CH_WAITS struct base_status get(void *self, struct ch_call *call, const v
         return base_status_make(BASE_INVALID_ARGUMENT,
                                 "%zu operations with %zu keys: the limits are %d and %d", count,
                                 keys, TXN__MESSAGE_OPS_MAX, TXN__MESSAGE_KEYS_MAX);
-    Strata__Txlayer__V1__GetReply *answer = TXN__MESSAGE(arena, GetReply, get_reply);
+    Strata__Txlayer__V1__GetReply *answer = *reply = TXN__MESSAGE(arena, GetReply, get_reply);
     struct get_call all = { .count = count,
                             .gets = BASE_NEW_ARRAY(arena, struct txn__get, count),
                             .leads = BASE_NEW_ARRAY(arena, struct txn__lead *, count) };
@@ -115,7 +113,6 @@ static CH_WAITS struct base_status get(void *self, struct ch_call *call, const v
                             request->ops[i]->timestamp, arena, &answer->results[i]->outcome);
     }
     run_gets(&all, txn__deadline_of(server, call), arena);
-    *reply = answer;
     return BASE_STATUS_OK;
 }
 
@@ -185,7 +182,8 @@ static CH_WAITS struct base_status commit(void *self, struct ch_call *call, cons
         return base_status_make(BASE_INVALID_ARGUMENT, "%zu operations: the limit is %d", count,
                                 TXN__MESSAGE_OPS_MAX);
     ch_time deadline = txn__deadline_of(server, call);
-    Strata__Txlayer__V1__CommitReply *answer = TXN__MESSAGE(arena, CommitReply, commit_reply);
+    Strata__Txlayer__V1__CommitReply *answer = *reply =
+        TXN__MESSAGE(arena, CommitReply, commit_reply);
     struct txn__op *ops = BASE_NEW_ARRAY(arena, struct txn__op, count);
     struct txn__lead **leads = BASE_NEW_ARRAY(arena, struct txn__lead *, count);
     answer->results = BASE_NEW_ARRAY(arena, Strata__Txlayer__V1__CommitResult *, count);
@@ -203,7 +201,6 @@ static CH_WAITS struct base_status commit(void *self, struct ch_call *call, cons
     for (size_t i = 0; i < count; i++)
         if (leads[i])
             finish_commit(leads[i], &ops[i], deadline, &traced, arena, answer->results[i]);
-    *reply = answer;
     return BASE_STATUS_OK;
 }
 
@@ -215,14 +212,13 @@ static CH_WAITS struct base_status lock(void *self, struct ch_call *call, const 
     struct txn__server *server = self;
     const Strata__Txlayer__V1__LockRequest *request = message;
     struct base_arena *arena = ch_call_arena(call);
-    Strata__Txlayer__V1__LockReply *answer = TXN__MESSAGE(arena, LockReply, lock_reply);
+    Strata__Txlayer__V1__LockReply *answer = *reply = TXN__MESSAGE(arena, LockReply, lock_reply);
     struct txn__lead *lead = txn__lead_of(server, request->database, NULL, arena, &answer->outcome);
     if (lead) {
         struct base_status status =
             txn__lock(lead, request, txn__deadline_of(server, call), arena, &answer->timestamp);
         answer->outcome = txn__answer(lead, request->database, NULL, arena, status);
     }
-    *reply = answer;
     return BASE_STATUS_OK;
 }
 
@@ -231,15 +227,13 @@ static CH_WAITS struct base_status unlock(void *self, struct ch_call *call, cons
 {
     const Strata__Txlayer__V1__UnlockRequest *request = message;
     struct base_arena *arena = ch_call_arena(call);
-    Strata__Txlayer__V1__UnlockReply *answer = TXN__MESSAGE(arena, UnlockReply, unlock_reply);
+    Strata__Txlayer__V1__UnlockReply *answer = *reply =
+        TXN__MESSAGE(arena, UnlockReply, unlock_reply);
     struct txn__lead *lead = txn__lead_of(self, request->database, NULL, arena, &answer->outcome);
-    if (lead) {
-        txn__unlock(lead, ch_bytes_of(request->locker));
-        answer->outcome = txn__outcome_of(arena, BASE_STATUS_OK);
-        txn__lead_unref(lead);
-    }
-    *reply = answer;
-    return BASE_STATUS_OK;
+    if (!lead)
+        return BASE_STATUS_OK;
+    txn__unlock(lead, ch_bytes_of(request->locker));
+    return txn__call_end(lead, arena, &answer->outcome, BASE_STATUS_OK);
 }
 
 /* ---- other members ---- */
@@ -252,15 +246,14 @@ static CH_WAITS struct base_status follow(void *self, struct ch_call *call, cons
     struct base_arena *arena = ch_call_arena(call);
     if (request->database.len)
         BASE_TRY(txn__database_check(ch_bytes_of(request->database)));
-    Strata__Txlayer__V1__FollowReply *answer = TXN__MESSAGE(arena, FollowReply, follow_reply);
+    Strata__Txlayer__V1__FollowReply *answer = *reply =
+        TXN__MESSAGE(arena, FollowReply, follow_reply);
     struct txn__lead *lead = txn__lead_at(server, request->shard, arena, &answer->outcome);
-    if (lead) {
-        answer->outcome = txn__outcome_of(
-            arena, txn__zones_follow(lead, request, txn__deadline_of(server, call), answer));
-        txn__lead_unref(lead);
-    }
-    *reply = answer;
-    return BASE_STATUS_OK;
+    if (!lead)
+        return BASE_STATUS_OK;
+    struct base_status status =
+        txn__zones_follow(lead, request, txn__deadline_of(server, call), answer);
+    return txn__call_end(lead, arena, &answer->outcome, status);
 }
 
 static CH_WAITS struct base_status list_databases(void *self, struct ch_call *call,
@@ -269,23 +262,19 @@ static CH_WAITS struct base_status list_databases(void *self, struct ch_call *ca
     struct txn__server *server = self;
     const Strata__Txlayer__V1__ListDatabasesRequest *request = message;
     struct base_arena *arena = ch_call_arena(call);
-    Strata__Txlayer__V1__ListDatabasesReply *answer =
+    Strata__Txlayer__V1__ListDatabasesReply *answer = *reply =
         TXN__MESSAGE(arena, ListDatabasesReply, list_databases_reply);
     if (!request->owned && request->shard >= server->config->shards) { /* the list ends here */
         answer->outcome = txn__outcome_of(
             arena, base_status_make(BASE_OUT_OF_RANGE, "no database begins on an added shard"));
-        *reply = answer;
         return BASE_STATUS_OK;
     }
     struct txn__lead *lead = txn__lead_at(server, request->shard, arena, &answer->outcome);
-    if (lead) {
-        answer->outcome =
-            txn__outcome_of(arena, txn__copy_list(lead, ch_bytes_of(request->after), request->owned,
-                                                  txn__deadline_of(server, call), arena, answer));
-        txn__lead_unref(lead);
-    }
-    *reply = answer;
-    return BASE_STATUS_OK;
+    if (!lead)
+        return BASE_STATUS_OK;
+    struct base_status status = txn__copy_list(lead, ch_bytes_of(request->after), request->owned,
+                                               txn__deadline_of(server, call), arena, answer);
+    return txn__call_end(lead, arena, &answer->outcome, status);
 }
 
 void txn__handlers_register(struct txn__server *server, struct ch_server *rpc)

@@ -95,9 +95,7 @@ static CH_WAITS void lead_until_over(struct txn__shard *shard, struct txn__lead 
         enum ch_outcome outcome = ch_cond_wait(&lead->over, ch_in(lead->env, LOOK_S * CH_S));
         if (outcome == CH_CANCELLED)
             txn__lead_close(lead, base_status_make(BASE_UNAVAILABLE, "the server is stopping"));
-        if (outcome != CH_TIMEOUT)
-            continue;
-        if (lead->delegate)
+        if (outcome != CH_TIMEOUT || lead->delegate)
             continue;
         uint64_t member = preferred(shard, preferred_zone(lead));
         looks = member ? looks + 1 : 0;
@@ -122,6 +120,20 @@ static CH_WAITS struct base_status take_batches(struct txn__lead *lead)
     return BASE_STATUS_OK;
 }
 
+static struct base_status start_fibers(struct txn__lead *lead)
+{
+    if (lead->delegate) {
+        BASE_TRY(txn__copy_start(lead));
+    } else {
+        BASE_TRY(txn__commit_start(lead));
+        BASE_TRY(txn__resolver_start(lead));
+        BASE_TRY(txn__balancer_start(lead));
+        BASE_TRY(txn__zones_start(lead));
+    }
+    BASE_TRY(txn__apply_start(lead));
+    return txn__sweep_start(lead);
+}
+
 static CH_WAITS void serve_term(struct txn__shard *shard)
 {
     struct txn__lead *lead = txn__lead_new(shard);
@@ -130,18 +142,8 @@ static CH_WAITS void serve_term(struct txn__shard *shard)
     struct base_status status = take_batches(lead);
     lead->ready = true;
     ch_cond_broadcast(&shard->turn);
-    if (!base_failed(status) && !lead->delegate)
-        status = txn__commit_start(lead);
-    if (!base_failed(status) && !lead->delegate)
-        status = txn__resolver_start(lead);
-    if (!base_failed(status) && !lead->delegate)
-        status = txn__balancer_start(lead);
     if (!base_failed(status))
-        status = lead->delegate ? txn__copy_start(lead) : txn__zones_start(lead);
-    if (!base_failed(status))
-        status = txn__apply_start(lead);
-    if (!base_failed(status))
-        status = txn__sweep_start(lead);
+        status = start_fibers(lead);
     if (base_failed(status))
         txn__lead_close(lead, status);
     ch_info(lead->env, "%s %s in term %llu", lead->delegate ? "serving this zone for" : "leading",

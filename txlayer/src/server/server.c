@@ -53,6 +53,7 @@ static const struct ch_config_key keys[] = {
 static CH_WAITS struct base_status open_shards(struct txn__server *server,
                                                const struct ch_service_start *how)
 {
+    BASE_TRY(con_journal_open(how->env, server->data_dir, 0, &server->journal));
     BASE_TRY(con_tasks_find(how->env, how->naming, how->common->cell, how->common->task,
                             how->common->zones, how->common->data_dir, &server->tasks));
     BASE_TRY(txn__plans_open(&server->plans, how, server->peers));
@@ -87,7 +88,6 @@ static CH_WAITS struct base_status start(const struct ch_service_start *how, voi
             how->naming ? "--data-dir" : "--names");
     struct txn__server *server = calloc(1, sizeof(*server));
     BASE_ASSERT(server);
-    base_arena_init(&server->arena);
     server->env = how->env;
     server->config = config;
     server->rpc = how->server;
@@ -121,9 +121,7 @@ static CH_WAITS struct base_status start(const struct ch_service_start *how, voi
         &(struct txn_client_options){
             how->naming, base_arena_printf(&server->arena, "/%s/txserver", how->common->cell) });
     server->holds.naming = how->naming;
-    status = con_journal_open(how->env, server->data_dir, 0, &server->journal);
-    if (!base_failed(status))
-        status = open_shards(server, how);
+    status = open_shards(server, how);
     if (base_failed(status)) {
         stop(server);
         return status;

@@ -16,6 +16,14 @@ txn__outcome *txn__outcome_of(struct base_arena *arena, struct base_status statu
     return outcome;
 }
 
+struct base_status txn__call_end(struct txn__lead *lead, struct base_arena *arena,
+                                 txn__outcome **outcome, struct base_status status)
+{
+    *outcome = txn__outcome_of(arena, status);
+    txn__lead_unref(lead);
+    return BASE_STATUS_OK;
+}
+
 static txn__outcome *not_leader(struct base_arena *arena, struct txn__shard *shard,
                                 const char *other)
 {

@@ -28,8 +28,12 @@ struct base_status txn__locate(struct txn__server *server,
 
 /* Takes the status. */
 txn__outcome *txn__outcome_of(struct base_arena *arena, struct base_status status);
-/* The same for an operation on a database. It adds the newer map, or a zone that may have the rows.
- * It also takes the reference to the lead. */
+/* Makes the status a reply's outcome, and takes the reference to the lead. Returns OK, because the
+ * call itself has succeeded. */
+struct base_status txn__call_end(struct txn__lead *lead, struct base_arena *arena,
+                                 txn__outcome **outcome, struct base_status status);
+/* The outcome of an operation on a database. It adds the newer map, or a zone that may have the
+ * rows. It takes the status, and the reference to the lead. */
 txn__outcome *txn__answer(struct txn__lead *lead, ProtobufCBinaryData database,
                           const txn__target *to, struct base_arena *arena,
                           struct base_status status);

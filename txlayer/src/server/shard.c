@@ -98,7 +98,6 @@ void txn__shard_batch_written(struct txn__shard *shard)
     shard->written_timestamp = batch->timestamp;
     shard->kept_bytes += batch->body.len;
     base_arena_free(&batch->arena);
-    base_arena_init(&batch->arena);
     shard->unwritten = TAILQ_NEXT(batch, link);
     while (shard->kept_bytes > TXN__KEPT_BYTES_MAX)
         forget_first(shard);
@@ -110,7 +109,6 @@ static struct txn__batch *part_begin(const struct txn__arrival *arrival, uint64_
 {
     struct txn__batch *batch = calloc(1, sizeof(*batch));
     BASE_ASSERT(batch);
-    base_arena_init(&batch->arena);
     batch->term = term;
     batch->least = UINT64_MAX;
     batch->first = arrival->index;

@@ -4,6 +4,7 @@
  *   KiB, its qualifiers at 16 KiB. Cells are in the order of full keys.
  *   Cell timestamp: the commit timestamp x TXN__TIMESTAMP_SCALE.
  *   Cell value: 00 for a delete; 01 and the value otherwise. */
+#include "memory/array.h"
 #include "request.h"
 #include "tables.h"
 
@@ -23,8 +24,7 @@ static int64_t cell_time_after(uint64_t timestamp)
 struct base_status txn__data_put(struct txn__tables *tables, const struct txn__cell_write *writes,
                                  size_t count, bool reserve, ch_time deadline)
 {
-    struct base_arena arena;
-    base_arena_init(&arena);
+    struct base_arena arena = { 0 };
     struct txn__mutate mutate;
     txn__mutate_init(&mutate, &arena, tables->data_name, count);
     if (reserve)
@@ -138,7 +138,7 @@ struct scanner {
     const struct txn__data_range *range;
     struct base_arena *arena;
     struct txn__table_row *rows;
-    size_t count, cap, found, bytes, table_rows;
+    size_t count, found, bytes, table_rows;
     bool stopped;
 };
 
@@ -148,14 +148,8 @@ static void scanned(struct scanner *scanner, const struct tab_row *row, const st
     if (base_bytes_cmp(full, scanner->range->from) < 0 ||
         base_bytes_cmp(full, scanner->range->to) >= 0)
         return;
-    if (scanner->count == scanner->cap) {
-        size_t cap = scanner->cap ? scanner->cap * 2 : 64;
-        struct txn__table_row *rows = BASE_NEW_ARRAY(scanner->arena, struct txn__table_row, cap);
-        if (scanner->count)
-            memcpy(rows, scanner->rows, scanner->count * sizeof(*rows));
-        scanner->rows = rows;
-        scanner->cap = cap;
-    }
+    scanner->rows =
+        txn__array_room(scanner->arena, scanner->rows, scanner->count, sizeof(*scanner->rows));
     struct txn__table_row *out = &scanner->rows[scanner->count++];
     out->key = full;
     out->seen = seen_of(cell);
@@ -224,20 +218,14 @@ struct garbage_finder {
     int64_t end; /* cell timestamps of the horizon are below it */
     struct base_arena *arena;
     struct txn__garbage *garbage;
-    size_t count, cap, table_rows;
+    size_t count, table_rows;
     struct base_bytes last;
 };
 
 static void found_garbage(struct garbage_finder *finder, struct base_bytes key, uint64_t below)
 {
-    if (finder->count == finder->cap) {
-        size_t cap = finder->cap ? finder->cap * 2 : 64;
-        struct txn__garbage *garbage = BASE_NEW_ARRAY(finder->arena, struct txn__garbage, cap);
-        if (finder->count)
-            memcpy(garbage, finder->garbage, finder->count * sizeof(*garbage));
-        finder->garbage = garbage;
-        finder->cap = cap;
-    }
+    finder->garbage =
+        txn__array_room(finder->arena, finder->garbage, finder->count, sizeof(*finder->garbage));
     finder->garbage[finder->count++] = (struct txn__garbage){ key, below };
 }
 
@@ -309,8 +297,7 @@ struct base_status txn__data_garbage(struct txn__tables *tables, struct base_byt
 struct base_status txn__data_prune(struct txn__tables *tables, const struct txn__garbage *garbage,
                                    size_t count, ch_time deadline)
 {
-    struct base_arena arena;
-    base_arena_init(&arena);
+    struct base_arena arena = { 0 };
     struct txn__mutate mutate;
     txn__mutate_init(&mutate, &arena, tables->data_name, count);
     for (size_t i = 0; i < count; i++) {
@@ -334,9 +321,8 @@ static struct base_bytes mark_row(struct base_arena *arena, const char *name)
 struct base_status txn__mark_put(struct txn__tables *tables, const char *name,
                                  struct base_bytes value, ch_time deadline)
 {
-    struct base_arena arena;
+    struct base_arena arena = { 0 };
     struct txn__mutate mutate;
-    base_arena_init(&arena);
     txn__mutate_init(&mutate, &arena, tables->data_name, 1);
     txn__mutate_add(&mutate, mark_row(&arena, name),
                     txn__set_cell(&arena, BASE_BYTES_EMPTY, 0, value));

@@ -7,7 +7,7 @@
  * 1. A get that returns OK has read at least one value, so a client that asks again comes to an
  *    end.
  * 2. A get without `bytes_max` (from an older client) is answered whole, or RESOURCE_EXHAUSTED. */
-#include "server/lead.h"
+#include "server/lanes.h"
 
 #include <stdlib.h>
 
@@ -122,15 +122,7 @@ static CH_WAITS void run_trips(struct txn__lead *lead, struct missing *missing, 
     }
     for (size_t i = 0; i < n; i++)
         trips[i].bytes_max = trip_bytes(&trips[i], bytes_max / n);
-    if (n == 1) {
-        run_trip(&trips[0]);
-    } else {
-        struct ch_gather gather;
-        ch_gather_init(&gather, "txn reads");
-        for (size_t i = 0; i < n; i++)
-            ch_gather_add(&gather, run_trip, &trips[i]);
-        ch_gather_wait(&gather);
-    }
+    txn__side_by_side(run_trip, trips, n, sizeof(*trips));
     for (size_t i = 0; i < n; i++)
         trip_end(&trips[i], arena);
 }
@@ -234,11 +226,6 @@ static CH_WAITS void settle_all(struct txn__lead *lead, struct txn__get *gets, s
     }
 }
 
-static bool all_read(const struct txn__get *get)
-{
-    return get->read == get->op->n_keys;
-}
-
 /* Keeps the keys to ask the table for. Gets that have had their bytes ask for none. */
 static size_t wanted(struct missing *missing, size_t count)
 {
@@ -291,7 +278,7 @@ void txn__read_get(struct txn__lead *lead, struct txn__get *gets, size_t count, 
             continue;
         if (lead->closed)
             gets[i].status = txn__lead_gone(lead);
-        else if (!all_read(&gets[i]) && (!gets[i].read || !gets[i].op->bytes_max))
+        else if (gets[i].read != gets[i].op->n_keys && (!gets[i].read || !gets[i].op->bytes_max))
             gets[i].status = base_status_make(BASE_RESOURCE_EXHAUSTED,
                                               "the values have more than %d bytes: ask for fewer",
                                               TXN__GET_BYTES_MAX);

@@ -277,11 +277,10 @@ static CH_WAITS struct base_status pass_over(struct scan *scan, struct base_aren
 static CH_WAITS struct base_status scan_parts(struct scan *scan)
 {
     struct base_status status = BASE_STATUS_OK;
-    struct base_arena scratch;
+    struct base_arena scratch = { 0 };
     struct txn__pin pin;
     struct base_bytes from = *edge(scan);
     BASE_TRY(use_skip(scan));
-    base_arena_init(&scratch);
     txn__rows_pin(scan->lead->rows, &pin);
     do {
         skip_gap(scan);

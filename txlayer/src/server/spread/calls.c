@@ -2,15 +2,6 @@
  * together. */
 #include "server/serving.h"
 
-/* The status is the operation's. The call has succeeded. */
-static struct base_status end(struct txn__lead *lead, struct base_arena *arena,
-                              txn__outcome **outcome, struct base_status status)
-{
-    *outcome = txn__outcome_of(arena, status);
-    txn__lead_unref(lead);
-    return BASE_STATUS_OK;
-}
-
 static CH_WAITS struct base_status stamp(void *self, struct ch_call *call, const void *message,
                                          void **reply)
 {
@@ -22,7 +13,7 @@ static CH_WAITS struct base_status stamp(void *self, struct ch_call *call, const
         return BASE_STATUS_OK;
     struct base_status status = txn__stamps_give(lead, request->at_least, request->commits,
                                                  txn__deadline_of(self, call), &answer->timestamp);
-    return end(lead, arena, &answer->outcome, status);
+    return txn__call_end(lead, arena, &answer->outcome, status);
 }
 
 static CH_WAITS struct base_status recent(void *self, struct ch_call *call, const void *message,
@@ -40,7 +31,7 @@ static CH_WAITS struct base_status recent(void *self, struct ch_call *call, cons
         return BASE_STATUS_OK;
     struct base_status status =
         txn__recent_answer(lead, request, txn__deadline_of(self, call), arena, answer);
-    return end(lead, arena, &answer->outcome, status);
+    return txn__call_end(lead, arena, &answer->outcome, status);
 }
 
 static CH_WAITS struct base_status inquire(void *self, struct ch_call *call, const void *message,
@@ -55,7 +46,7 @@ static CH_WAITS struct base_status inquire(void *self, struct ch_call *call, con
         return BASE_STATUS_OK;
     struct base_status status =
         txn__claims_inquire(lead, request->attempt, txn__deadline_of(self, call), answer);
-    return end(lead, arena, &answer->outcome, status);
+    return txn__call_end(lead, arena, &answer->outcome, status);
 }
 
 /* A deposed leader would miss attempts. A lease is not enough here, since it relies on clocks. */
@@ -78,7 +69,7 @@ static CH_WAITS struct base_status list_prepared(void *self, struct ch_call *cal
     for (; at; at = at->hh.next)
         answer->attempts[answer->n_attempts++] =
             ch_data_of(base_bytes_dup(arena, ch_bytes_of(at->step->op->attempt->id)));
-    return end(lead, arena, &answer->outcome, status);
+    return txn__call_end(lead, arena, &answer->outcome, status);
 }
 
 /* Without a target the caller wants the present map, so it is a strong read. */
@@ -100,7 +91,7 @@ static CH_WAITS struct base_status survey(void *self, struct ch_call *call, cons
                                             : txn__read_timestamp(lead, database, deadline, &now);
     if (!base_failed(status))
         txn__balancer_survey(lead, database, arena, answer);
-    return end(lead, arena, &answer->outcome, status);
+    return txn__call_end(lead, arena, &answer->outcome, status);
 }
 
 void txn__calls_register(struct txn__server *server, struct ch_server *rpc)

@@ -58,9 +58,8 @@ static const char *mark_name(const struct copy *copy, struct base_arena *arena)
 
 static CH_WAITS struct base_status save_mark(struct copy *copy, bool over)
 {
-    struct base_arena arena;
+    struct base_arena arena = { 0 };
     struct base_buf value = { 0 };
-    base_arena_init(&arena);
     if (!over) {
         base_buf_put_u8(&value, copy->inside);
         base_buf_put_lenbytes(&value, base_buf_bytes(&copy->database));
@@ -76,9 +75,8 @@ static CH_WAITS struct base_status save_mark(struct copy *copy, bool over)
 
 static CH_WAITS struct base_status load_mark(struct copy *copy)
 {
-    struct base_arena arena;
+    struct base_arena arena = { 0 };
     struct base_bytes value, inside, database;
-    base_arena_init(&arena);
     struct base_status status =
         txn__mark_get(copy->lead->shard->tables, mark_name(copy, &arena),
                       ch_in(copy->lead->env, TXN__TABLE_CALL_MS * CH_MS), &arena, &value);
@@ -217,9 +215,8 @@ static CH_WAITS struct base_status copy_page(struct copy *copy, struct base_aren
 static CH_WAITS struct base_status step(struct copy *copy)
 {
     struct txn__lead *lead = copy->lead;
-    struct base_arena arena;
+    struct base_arena arena = { 0 };
     struct base_status status = BASE_STATUS_OK;
-    base_arena_init(&arena);
     if (copy->inside)
         status = copy_page(copy, &arena);
     else if (!copy->over)

@@ -30,7 +30,7 @@ static CH_WAITS struct base_status ask(struct txn__lead *lead, struct base_bytes
     const char *leader = con_log_leader(shard->log);
     if (!*leader)
         return base_status_make(BASE_UNAVAILABLE, "shard %u has no leader now", shard->index);
-    struct base_arena arena;
+    struct base_arena arena = { 0 };
     Strata__Txlayer__V1__FollowReply *reply;
     Strata__Txlayer__V1__FollowRequest request = STRATA__TXLAYER__V1__FOLLOW_REQUEST__INIT;
     struct ch_call_options options = { .deadline = deadline, .no_retry = true };
@@ -42,7 +42,6 @@ static CH_WAITS struct base_status ask(struct txn__lead *lead, struct base_bytes
     request.behind = behind(shard);
     request.copied = copied != NULL;
     request.missed = copied ? *copied : 0;
-    base_arena_init(&arena);
     struct base_status status = ch_client_call(txn__peer(shard->peers, leader), TXN__METHOD(FOLLOW),
                                                &request, &options, &arena, (void **)&reply);
     if (!base_failed(status))
@@ -55,15 +54,18 @@ static CH_WAITS struct base_status ask(struct txn__lead *lead, struct base_bytes
     return base_status_wrap(status, "ask the leader of shard %u", shard->index);
 }
 
+static CH_WAITS struct base_status wait_news(struct txn__lead *lead, ch_time deadline,
+                                             const char *what)
+{
+    return ch_outcome_status(
+        CH_TRACE_WAIT("the leader in another zone", ch_cond_wait(&lead->changed, deadline)), what);
+}
+
 static CH_WAITS struct base_status wait_taken(struct txn__lead *lead, uint64_t index,
                                               ch_time deadline)
 {
-    while (lead->taken < index && !lead->closed) {
-        enum ch_outcome outcome =
-            CH_TRACE_WAIT("the leader in another zone", ch_cond_wait(&lead->changed, deadline));
-        if (outcome != CH_OK)
-            return ch_outcome_status(outcome, "wait for the shard's log");
-    }
+    while (lead->taken < index && !lead->closed)
+        BASE_TRY(wait_news(lead, deadline, "wait for the shard's log"));
     return lead->closed ? txn__lead_gone(lead) : BASE_STATUS_OK;
 }
 
@@ -98,14 +100,8 @@ struct base_status txn__follow_now(struct txn__lead *lead, struct txn__following
     while (following->answered < wanted) {
         if (lead->closed)
             return txn__lead_gone(lead);
-        if (!following->asking) {
-            BASE_TRY(ask_for_all(lead, following, deadline));
-            continue;
-        }
-        enum ch_outcome outcome =
-            CH_TRACE_WAIT("the leader in another zone", ch_cond_wait(&lead->changed, deadline));
-        if (outcome != CH_OK)
-            return ch_outcome_status(outcome, "wait for the shard's leader");
+        BASE_TRY(following->asking ? wait_news(lead, deadline, "wait for the shard's leader")
+                                   : ask_for_all(lead, following, deadline));
     }
     uint64_t found = *timestamp = following->timestamp;
     BASE_TRY(wait_taken(lead, following->index, deadline));
