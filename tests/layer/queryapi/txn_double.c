@@ -437,7 +437,7 @@ static bool try_lock(struct txn_client *client, const char *database, const stru
     struct base_buf ends[2] = { 0 };
     size_t count = lock->key_count + lock->range_count;
     struct base_arena arena = { 0 };
-    struct txn__span *spans = BASE_NEW_ARRAY(&arena, struct txn__span, count + 1);
+    struct txn__lock_span *spans = BASE_NEW_ARRAY(&arena, struct txn__lock_span, count + 1);
     for (size_t i = 0; i < count; i++) {
         bool key = i < lock->key_count;
         const struct txn_range *range = key ? NULL : &lock->ranges[i - lock->key_count];
@@ -447,8 +447,8 @@ static bool try_lock(struct txn_client *client, const char *database, const stru
             base_buf_put_u8(&ends[1], 0);
         else if (range->end.len == 0)
             ends[1].data[ends[1].len - 1] = 1;
-        spans[i] = (struct txn__span){ base_bytes_dup(&arena, base_buf_bytes(&ends[0])),
-                                       base_bytes_dup(&arena, base_buf_bytes(&ends[1])) };
+        spans[i] = (struct txn__lock_span){ base_bytes_dup(&arena, base_buf_bytes(&ends[0])),
+                                            base_bytes_dup(&arena, base_buf_bytes(&ends[1])) };
     }
     struct txn__wish wish = { lock->locker->id, lock->locker->since, lock->write, spans, count };
     enum txn__grant grant =

@@ -14,15 +14,15 @@ static const uint8_t *id_of(size_t locker)
     return ids[locker];
 }
 
-static struct txn__span span_of(const char *start, const char *end)
+static struct txn__lock_span span_of(const char *start, const char *end)
 {
-    return (struct txn__span){ base_bytes_str(start), base_bytes_str(end) };
+    return (struct txn__lock_span){ base_bytes_str(start), base_bytes_str(end) };
 }
 
 static enum txn__grant take(struct txn__locks *locks, size_t locker, uint64_t since, bool write,
                             const char *start, const char *end, int64_t now_ms)
 {
-    struct txn__span span = span_of(start, end);
+    struct txn__lock_span span = span_of(start, end);
     struct txn__wish wish = { id_of(locker), since, write, &span, 1 };
     return txn__locks_take(locks, &wish, now_ms);
 }
@@ -31,7 +31,7 @@ static enum txn__grant take(struct txn__locks *locks, size_t locker, uint64_t si
 
 struct held {
     size_t locker;
-    struct txn__span span;
+    struct txn__lock_span span;
     bool write, wish;
 };
 struct list {
@@ -56,13 +56,13 @@ static void list_drop(struct list *list, size_t locker)
     list->there[locker] = list->lost[locker] = list->committing[locker] = false;
 }
 
-static bool overlap(const struct txn__span *a, const struct txn__span *b)
+static bool overlap(const struct txn__lock_span *a, const struct txn__lock_span *b)
 {
     return base_bytes_cmp(a->start, b->end) < 0 && base_bytes_cmp(b->start, a->end) < 0;
 }
 
 static enum txn__grant list_take(struct list *list, size_t me, bool write,
-                                 const struct txn__span *spans, size_t count)
+                                 const struct txn__lock_span *spans, size_t count)
 {
     bool waits = false, victim[LOCKERS] = { 0 };
     list->there[me] = true;
@@ -99,7 +99,7 @@ static void compare(uint64_t seed)
     size_t seen[4] = { 0 };
     uint64_t clock = 0;
     for (int step = 0; step < STEPS; step++) {
-        struct txn__span spans[3];
+        struct txn__lock_span spans[3];
         size_t me = roll(&dice, LOCKERS), count = 0, wanted = 1 + roll(&dice, 3);
         if (roll(&dice, 6) == 0) {
             cr_assert_eq(txn__locks_drop(locks, id_of(me)), list->there[me]);
@@ -115,9 +115,9 @@ static void compare(uint64_t seed)
             struct base_bytes a = model_key(roll(&dice, KEYS)), b = model_key(roll(&dice, KEYS));
             int order = base_bytes_cmp(a, b);
             if (order < 0)
-                spans[count++] = (struct txn__span){ a, b };
+                spans[count++] = (struct txn__lock_span){ a, b };
             else if (order > 0)
-                spans[count++] = (struct txn__span){ b, a };
+                spans[count++] = (struct txn__lock_span){ b, a };
         }
         if (!list->there[me])
             list->since[me] = ++clock * 7 % 1009; /* not in the order of their coming */

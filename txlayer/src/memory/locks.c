@@ -131,7 +131,7 @@ static struct lock *without(struct lock *at, const struct lock *lock)
 
 /* ---- lockers and their locks ---- */
 
-static void add(struct txn__locks *locks, struct locker *locker, const struct txn__span *span,
+static void add(struct txn__locks *locks, struct locker *locker, const struct txn__lock_span *span,
                 bool write, bool wish)
 {
     size_t start_len = span->start.len, end_len = span->end.len;
@@ -219,7 +219,7 @@ static struct locker *find_or_make(struct txn__locks *locks, const struct txn__w
 /* ---- who waits for whom ---- */
 
 struct search {
-    const struct txn__span *span;
+    const struct txn__lock_span *span;
     struct locker *me;
     bool write;
     int64_t now_ms;

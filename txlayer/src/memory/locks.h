@@ -18,14 +18,14 @@
 
 enum { TXN__LOCKER_ID = 16 };
 
-struct txn__span {
+struct txn__lock_span {
     struct base_bytes start, end; /* full keys, start < end */
 };
 struct txn__wish {
     const uint8_t *id; /* of the locker: TXN__LOCKER_ID bytes */
     uint64_t since;
     bool write;
-    const struct txn__span *spans;
+    const struct txn__lock_span *spans;
     size_t count;
 };
 enum txn__grant {

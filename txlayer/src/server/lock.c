@@ -13,14 +13,16 @@ static struct base_status take_spans(const request_t *request, struct base_arena
 {
     struct base_bytes database = ch_bytes_of(request->database), in = ch_bytes_of(request->keys),
                       key;
-    struct txn__span *spans = BASE_NEW_ARRAY(arena, struct txn__span, TXN_LOCK_KEYS_MAX + 1);
+    struct txn__lock_span *spans =
+        BASE_NEW_ARRAY(arena, struct txn__lock_span, TXN_LOCK_KEYS_MAX + 1);
     wish->spans = spans;
     if (request->locker.len != TXN__LOCKER_ID)
         return base_status_make(BASE_INVALID_ARGUMENT, "the locker's id has %zu bytes, not %d",
                                 request->locker.len, TXN__LOCKER_ID);
     while (wish->count <= TXN_LOCK_KEYS_MAX && base_take_lenbytes(&in, &key)) {
         struct base_bytes full = txn__full_key_in(arena, database, key);
-        spans[wish->count++] = (struct txn__span){ full, txn__place(arena, full, false, true) };
+        spans[wish->count++] =
+            (struct txn__lock_span){ full, txn__place(arena, full, false, true) };
     }
     if (wish->count + request->n_ranges > TXN_LOCK_KEYS_MAX)
         return base_status_make(BASE_INVALID_ARGUMENT, "more than %d keys and ranges to lock",
@@ -28,7 +30,7 @@ static struct base_status take_spans(const request_t *request, struct base_arena
     if (in.len)
         return base_status_make(BASE_INVALID_ARGUMENT, "the keys to lock do not decode");
     for (size_t i = 0; i < request->n_ranges; i++) {
-        struct txn__span span = {
+        struct txn__lock_span span = {
             txn__full_key_in(arena, database, ch_bytes_of(request->ranges[i]->start)),
             txn__full_end_in(arena, database, ch_bytes_of(request->ranges[i]->end))
         };

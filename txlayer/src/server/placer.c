@@ -185,7 +185,7 @@ static CH_WAITS struct look tend_all(struct txn__server *server)
     struct look look = { 0 };
     bool failed = false;
     shards_grow(server, server->plans.shards);
-    if (!txn__plans_spread(&server->plans) && server->shard_count == server->config->shards)
+    if (!txn__plans_exist(&server->plans) && server->shard_count == server->config->shards)
         return look; /* all members were opened at the start, and find each other */
     for (uint32_t i = 0; i < server->shard_count && !ch_cancelled(); i++) {
         struct base_status status = tend(server->shards[i], &look);

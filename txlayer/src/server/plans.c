@@ -87,7 +87,7 @@ void txn__plans_close(struct txn__plans *plans)
 
 /* ---- places ---- */
 
-bool txn__plans_spread(const struct txn__plans *plans)
+bool txn__plans_exist(const struct txn__plans *plans)
 {
     for (size_t i = 0; i < plans->zone_count; i++)
         if (plans->zones[i].servers)

@@ -42,7 +42,7 @@ void txn__plans_ask_all(struct txn__plans *plans) CH_WAITS;
 void txn__plans_ask(struct txn__plans *plans, const char *zone) CH_WAITS;
 
 /* Whether some zone shares out its members. */
-bool txn__plans_spread(const struct txn__plans *plans);
+bool txn__plans_exist(const struct txn__plans *plans);
 /* The place of a txserver among its zone's members of the shard, from 0. */
 enum { TXN__UNPLANNED = -1 /* its zone has no plan */, TXN__NO_PLACE = TXN_PLAN_MEMBERS };
 int txn__plans_place(const struct txn__plans *plans, uint32_t shard, const char *target);
