@@ -138,7 +138,8 @@ static CH_WAITS void serve_term(struct txn__shard *shard)
 {
     struct txn__lead *lead = txn__lead_new(shard);
     shard->lead = lead;
-    ch_event(shard->env, CH_LOG_INFO, "this member now leads %s", shard->name);
+    ch_event(shard->env, CH_LOG_INFO, "this member now %s %s",
+             lead->delegate ? "is its zone's delegate for" : "leads", shard->name);
     struct base_status status = take_batches(lead);
     lead->ready = true;
     ch_cond_broadcast(&shard->turn);
