@@ -139,22 +139,21 @@ static bool on_row(void *self, const struct tab_row *row)
 }
 
 static CH_WAITS struct base_status read_table(struct ch_env *env, const struct bak_cell *cell,
-                                              ProtobufCBinaryData table, struct base_bytes start,
-                                              int64_t limit, bool reversed, bak__row_fn *fn,
-                                              void *self)
+                                              ProtobufCBinaryData table, struct txn_scan scan,
+                                              bak__row_fn *fn, void *self)
 {
     Google__Bigtable__V2__ReadRowsRequest request = GOOGLE__BIGTABLE__V2__READ_ROWS_REQUEST__INIT;
     Google__Bigtable__V2__RowSet rows = GOOGLE__BIGTABLE__V2__ROW_SET__INIT;
     Google__Bigtable__V2__RowRange range = GOOGLE__BIGTABLE__V2__ROW_RANGE__INIT, *ranges = &range;
     struct table_read read = { .fn = fn, .self = self };
     range.start_key_case = GOOGLE__BIGTABLE__V2__ROW_RANGE__START_KEY_START_KEY_CLOSED;
-    range.start_key_closed = ch_data_of(start);
+    range.start_key_closed = ch_data_of(scan.start);
     rows.row_ranges = &ranges;
     rows.n_row_ranges = 1;
     request.table_name = table;
-    request.rows = start.len ? &rows : NULL;
-    request.rows_limit = limit;
-    request.reversed = reversed;
+    request.rows = scan.start.len ? &rows : NULL;
+    request.rows_limit = (int64_t)scan.limit;
+    request.reversed = scan.descending;
     struct base_status status =
         tab_read_rows(cell->tablet, &request, ch_in(env, STREAM_S * CH_S), on_row, &read);
     base_buf_free(&read.value);
@@ -309,18 +308,24 @@ static CH_WAITS struct base_status write_table(struct ch_env *env, const struct 
 
 /* ---- both ---- */
 
+static CH_WAITS struct base_status read_part(struct ch_env *env, const struct bak_cell *cell,
+                                             const bak_part *part, uint64_t timestamp,
+                                             struct txn_scan scan, bak__row_fn *fn, void *self)
+{
+    if (part->table)
+        return read_table(env, cell, part->name, scan, fn, self);
+    struct base_arena arena = { 0 };
+    struct base_status status = read_database(
+        env, cell, bak_database(&arena, ch_bytes_of(part->name)), timestamp, scan, fn, self);
+    base_arena_free(&arena);
+    return status;
+}
+
 struct base_status bak__part_read(struct ch_env *env, const struct bak_cell *cell,
                                   const bak_part *part, uint64_t timestamp, struct base_bytes start,
                                   bak__row_fn *fn, void *self)
 {
-    struct base_arena arena = { 0 };
-    struct txn_scan scan = { .start = start };
-    struct base_status status =
-        part->table ? read_table(env, cell, part->name, start, 0, false, fn, self)
-                    : read_database(env, cell, bak_database(&arena, ch_bytes_of(part->name)),
-                                    timestamp, scan, fn, self);
-    base_arena_free(&arena);
-    return status;
+    return read_part(env, cell, part, timestamp, (struct txn_scan){ .start = start }, fn, self);
 }
 
 static bool keep_key(void *self, struct base_bytes key, struct base_bytes value)
@@ -333,15 +338,9 @@ static bool keep_key(void *self, struct base_bytes key, struct base_bytes value)
 struct base_status bak__part_last(struct ch_env *env, const struct bak_cell *cell,
                                   const bak_part *part, uint64_t timestamp, struct base_buf *key)
 {
-    struct base_arena arena = { 0 };
     struct txn_scan scan = { .descending = true, .keys_only = true, .limit = 1 };
     base_buf_clear(key);
-    struct base_status status =
-        part->table ? read_table(env, cell, part->name, BASE_BYTES_EMPTY, 1, true, keep_key, key)
-                    : read_database(env, cell, bak_database(&arena, ch_bytes_of(part->name)),
-                                    timestamp, scan, keep_key, key);
-    base_arena_free(&arena);
-    return status;
+    return read_part(env, cell, part, timestamp, scan, keep_key, key);
 }
 
 struct base_status bak__part_write(struct ch_env *env, const struct bak_cell *cell,
@@ -369,14 +368,11 @@ static bool compare(void *self, struct base_bytes key, struct base_bytes value)
 
 struct base_status bak__part_has(struct ch_env *env, const struct bak_cell *cell,
                                  const bak_part *part, const struct bak__row *rows, size_t count,
-                                 struct base_arena *arena, bool *has)
+                                 bool *has)
 {
     struct wanted_row wanted = { .row = &rows[count - 1] };
     struct txn_scan scan = { .start = wanted.row->key, .limit = 1 };
-    struct base_status status =
-        part->table ? read_table(env, cell, part->name, wanted.row->key, 1, false, compare, &wanted)
-                    : read_database(env, cell, bak_database(arena, ch_bytes_of(part->name)), 0,
-                                    scan, compare, &wanted);
+    struct base_status status = read_part(env, cell, part, 0, scan, compare, &wanted);
     *has = wanted.found;
     return status;
 }

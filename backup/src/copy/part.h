@@ -44,6 +44,6 @@ struct base_status bak__part_write(struct ch_env *env, const struct bak_cell *ce
  * known. */
 struct base_status bak__part_has(struct ch_env *env, const struct bak_cell *cell,
                                  const bak_part *part, const struct bak__row *rows, size_t count,
-                                 struct base_arena *arena, bool *has) CH_WAITS BASE_MUST_CHECK;
+                                 bool *has) CH_WAITS BASE_MUST_CHECK;
 
 #endif

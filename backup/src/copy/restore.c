@@ -38,7 +38,7 @@ static CH_WAITS struct base_status write_rows(struct reading *r, const bak_part 
         ch_yield_if_long();
     }
     if (restore->resume)
-        BASE_TRY(bak__part_has(r->work.env, r->cell, part, rows, count, arena, &there));
+        BASE_TRY(bak__part_has(r->work.env, r->cell, part, rows, count, &there));
     if (there)
         return BASE_STATUS_OK;
     r->work.done.new_chunks++;

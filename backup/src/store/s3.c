@@ -27,10 +27,11 @@ struct connection {
 
 struct s3 {
     struct bak_store store;
-    char *base;            /* "https://s3.eu-west-1.amazonaws.com/bucket" */
-    char *prefix;          /* "" or "some/folder/" */
-    char *scope, *userpwd; /* for the signature */
-    char *token;           /* of a session; NULL: none */
+    struct base_arena arena;     /* the texts */
+    const char *base;            /* "https://s3.eu-west-1.amazonaws.com/bucket" */
+    const char *prefix;          /* "" or "some/folder/" */
+    const char *scope, *userpwd; /* for the signature */
+    const char *token_header;    /* of a session; NULL: none */
     struct connection *idle;
 };
 
@@ -77,13 +78,7 @@ static struct curl_slist *headers_of(const struct s3 *s3, const struct request *
     struct curl_slist *headers = curl_slist_append(NULL, line);
     headers = curl_slist_append(headers, "Content-Type:");
     headers = curl_slist_append(headers, "Expect:");
-    if (s3->token) {
-        char *token = NULL;
-        BASE_ASSERT(asprintf(&token, "x-amz-security-token:%s", s3->token) > 0);
-        headers = curl_slist_append(headers, token);
-        free(token);
-    }
-    return headers;
+    return s3->token_header ? curl_slist_append(headers, s3->token_header) : headers;
 }
 
 /* Runs one request to its end. OK: there is an answer, whatever its code. */
@@ -258,12 +253,11 @@ static CH_WAITS struct base_status list(struct bak_store *store, const char *fol
 {
     struct s3 *s3 = (struct s3 *)store;
     const char *token = NULL;
-    char *prefix = NULL;
     struct base_status status;
     *names = NULL;
     *count = 0;
-    BASE_ASSERT(asprintf(&prefix, "%s%s/", s3->prefix, folder) > 0);
-    char *escaped = curl_easy_escape(NULL, prefix, 0);
+    char *escaped =
+        curl_easy_escape(NULL, base_arena_printf(arena, "%s%s/", s3->prefix, folder), 0);
     do {
         struct request request = { .method = "GET" };
         struct base_bytes next;
@@ -288,7 +282,6 @@ static CH_WAITS struct base_status list(struct bak_store *store, const char *fol
     if (*count)
         qsort(*names, *count, sizeof(**names), by_name);
     curl_free(escaped);
-    free(prefix);
     return status;
 }
 
@@ -311,12 +304,7 @@ static CH_WAITS void close_s3(struct bak_store *store)
         curl_multi_cleanup(s3->idle->multi);
         free(s3->idle);
     }
-    free(s3->base);
-    free(s3->prefix);
-    free(s3->scope);
-    free(s3->userpwd);
-    free(s3->token);
-    free(store->where);
+    base_arena_free(&s3->arena);
     free(s3);
 }
 
@@ -360,16 +348,20 @@ struct base_status bak__s3_open(struct ch_env *env, const char *url, const bak_s
     struct s3 *s3 = calloc(1, sizeof(*s3));
     BASE_ASSERT(s3);
     curl_global_init(CURL_GLOBAL_DEFAULT);
-    s3->store = (struct bak_store){ .kind = &s3_kind, .env = env, .where = strdup(url) };
-    s3->token = token.len ? strndup((const char *)token.data, token.len) : NULL;
+    struct base_arena *arena = &s3->arena;
+    s3->store =
+        (struct bak_store){ .kind = &s3_kind, .env = env, .where = base_arena_strdup(arena, url) };
+    if (token.len)
+        s3->token_header = base_arena_printf(arena, "x-amz-security-token:%.*s", BASE_FMT(token));
     endpoint.len -= endpoint.len && endpoint.data[endpoint.len - 1] == '/';
-    BASE_ASSERT((endpoint.len ? asprintf(&s3->base, "%.*s/%.*s", BASE_FMT(endpoint), length, bucket)
-                              : asprintf(&s3->base, "https://s3.%.*s.amazonaws.com/%.*s",
-                                         BASE_FMT(region), length, bucket)) > 0);
-    BASE_ASSERT(asprintf(&s3->prefix, "%s%s", slash ? slash + 1 : "", slash ? "/" : "") >= 0);
-    BASE_ASSERT(asprintf(&s3->scope, "aws:amz:%.*s:s3", BASE_FMT(region)) > 0);
-    BASE_ASSERT(asprintf(&s3->userpwd, "%.*s:%.*s", BASE_FMT(ch_bytes_of(access->key_id)),
-                         BASE_FMT(ch_bytes_of(access->secret))) > 0);
+    s3->base = endpoint.len
+                   ? base_arena_printf(arena, "%.*s/%.*s", BASE_FMT(endpoint), length, bucket)
+                   : base_arena_printf(arena, "https://s3.%.*s.amazonaws.com/%.*s",
+                                       BASE_FMT(region), length, bucket);
+    s3->prefix = slash ? base_arena_printf(arena, "%s/", slash + 1) : "";
+    s3->scope = base_arena_printf(arena, "aws:amz:%.*s:s3", BASE_FMT(region));
+    s3->userpwd = base_arena_printf(arena, "%.*s:%.*s", BASE_FMT(ch_bytes_of(access->key_id)),
+                                    BASE_FMT(ch_bytes_of(access->secret)));
     *store = &s3->store;
     return BASE_STATUS_OK;
 }
