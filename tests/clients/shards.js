@@ -65,5 +65,21 @@ async function round(number) {
     await copy.delete(copy.key(['List', 'l4-0']));
     assert.deepStrictEqual((await copy.runQuery(copy.createQuery('List').select('__key__').filter(new PropertyFilter('name', '=', 'l4-0'))))[0], []);
   });
+  await check('its past is read, cloned and backed up, although the groups have moved since', async () => {
+    const name = project => `projects/${project}/databases/(default)`, folder = `${process.env.STRATA_DIR}/backup`;
+    const all = async (from, options) => (await from.runQuery(from.createQuery('List'), options))[0].map(list => [list.name, list.ids]);
+    await strata('backup', 'history', 'on', '--database', name('cities'));
+    const readTime = Date.now(), at = new Date(readTime).toISOString(), then = await all(datastore, { readTime }), key = datastore.key(['List', then[0][0]]);
+    await datastore.delete(key);
+    await groups('move', '-', 'List/l3', '3');
+    await groups('move', 'List/l3', '-', '1');
+    assert.strictEqual((await datastore.get(key))[0], undefined);
+    assert.deepStrictEqual(await all(datastore, { readTime }), then);
+    assert.deepStrictEqual((await datastore.get(key, { readTime }))[0].ids, then[0][1]);
+    await strata('backup', 'clone', '--database', name('cities'), '--at', at, '--as', name('clone'));
+    await strata('backup', 'create', folder, '--database', name('cities'), '--at', at);
+    await strata('backup', 'restore', folder, '--database', name('cities'), '--as', name('before'));
+    for (const projectId of ['clone', 'before']) assert.deepStrictEqual(await all(new Datastore({ projectId })), then);
+  });
   finish();
 })();
