@@ -15,11 +15,12 @@ const run = (program, ...args) => execFileSync(program, args, { encoding: 'utf8'
 const strata = (...args) => run(`${bin}/strata`, ...args);
 const range = (from, to) => Array.from({ length: to - from }, (_, i) => from + i);
 
-let bin = built, datastore, table;
+let bin = built, datastore, bank, table;
 function up() {
   strata('up', '--enforce-indexes', '--datastore-port', '0', '--bigtable-port', '0');
   for (const [, name, value] of strata('env').matchAll(/export (\w+_HOST)=(.*)/g)) process.env[name] = value;
   datastore = new Datastore({ projectId: 'kept' });
+  bank = new Datastore({ projectId: 'spread' });
   table = new Bigtable({ projectId: 'kept', metricsEnabled: false }).instance('things').table('events');
 }
 
@@ -94,6 +95,32 @@ async function compareCopies(then, written) {
   assert.deepStrictEqual(await rowsOf('again'), then.restored);
 }
 
+// Level 2: a database over several shards. Each transfer is a commit in all of them.
+const names = [...'abcdef'], groups = (...args) => strata('groups', ...args, '--project', 'spread');
+const accounts = async () => Object.fromEntries((await bank.createQuery('Account').run())[0].map(found => [found[bank.KEY].name, found.money]));
+async function makeAccounts() {
+  strata('setting', 'set', 'spread-commits', '0'); // or its quiet shards would merge
+  await bank.save(names.map(name => ({ key: bank.key(['Account', name]), data: { money: 100 } })));
+  groups('move', '-', 'Account/c', '1');
+  groups('move', 'Account/c', 'Account/e', '2');
+  groups('move', 'Account/e', '-', '3');
+}
+async function transfer(times) {
+  for (let i = 0; i < times; i++) {
+    const transaction = bank.transaction();
+    await transaction.run();
+    const [all] = await transaction.get(names.map(name => bank.key(['Account', name])));
+    transaction.save(all.map(found => ({ key: found[bank.KEY], data: { money: found.money + (found[bank.KEY].name === 'a' ? -5 : 1) } })));
+    await transaction.commit();
+  }
+}
+async function compareAccounts(then) {
+  await transfer(1);
+  groups('move', 'Account/a', 'Account/d', '3');
+  await transfer(1);
+  assert.deepStrictEqual(await accounts(), Object.fromEntries(names.map(name => [name, then.accounts[name] + (name === 'a' ? -10 : 2)])));
+}
+
 // An archive has the answers of its release. So a question may be added here, but not changed.
 async function answers() {
   const cities = () => datastore.createQuery('City'), entities = async query => (await query.run())[0].map(found => [found[datastore.KEY].path, found]);
@@ -107,6 +134,8 @@ async function answers() {
     copies: await rowsOf('copies').catch(missing),
     restored: await rowsOf('restored').catch(missing),
     counts: await table.instance.table('counts').getRows().then(([rows]) => rows[0].data, missing),
+    accounts: await accounts(),
+    ranges: groups().trim().split('\n').slice(1).map(row => row.split(/ +/)).map(words => [words[0], words[3]]),
     versionsKept: (await table.getMetadata({ view: 'full' }))[0].columnFamilies.cf.gcRule.maxNumVersions,
   }));
 }
@@ -136,12 +165,16 @@ async function write(folder) {
   await makeCounts();
   await count(1);
   await makeCopies();
+  await makeAccounts();
+  await transfer(8);
   await promisify(execFile)(`${bin}/strata`, ['down']); // tabletservers flush, and the clients see their connections end
   bin = built;
   up();
   await change(1);
   await count(2);
   await addCopy('in the log');
+  groups('move', 'Account/b', 'Account/c', '0');
+  await transfer(2);
   fs.writeFileSync(`${folder}/answers.json`, JSON.stringify(await answers()));
   strata('down', '--kill');
   run('find', folder, '-type', 'f', '-size', '+64k', '-exec', 'fallocate', '--dig-holes', '{}', ';');
@@ -159,6 +192,7 @@ async function compare(folder, archive) {
   await change(2);
   if (then.counts) await count(3);
   if (then.copies) await compareCopies(then, Math.floor(fs.statSync(`${folder}/answers.json`).mtimeMs / 1000));
+  if (then.accounts) await compareAccounts(then);
   const later = await answers();
   assert.strictEqual(later.entities.length, then.entities.length + 29);
   assert.strictEqual(later.rows.length, then.rows.length + 29);
