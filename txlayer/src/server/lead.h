@@ -7,10 +7,8 @@
  *
  * The keeper (keeper.c) makes a lead when this member is one of these, offers it to handlers, and
  * ends it with the term. Handlers hold a reference while they use the lead, and check `closed`
- * after every wait. The last reference frees it. Files: commit.c (conflicts, batches), log.c
- * (batches on their way through the log), apply.c (data table), read.c, get.c, scan.c, lock.c,
- * sweep.c (old versions); zones.c, follow.c, copy.c. lanes.h has each database's part. README.md
- * has the protocol's invariants. */
+ * after every wait. The last reference frees it. lanes.h has each database's part. README.md has
+ * the protocol's invariants, and a map of the files. */
 #ifndef TXLAYER_LEAD_H
 #define TXLAYER_LEAD_H
 
