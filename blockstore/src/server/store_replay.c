@@ -161,7 +161,7 @@ static void replay_record(void *self, const struct blk__record *record, uint64_t
         return;
     struct blk__replica *r = blk__replica_find(store, record->block);
     if (record->type == BLK_RECORD_REMOVE) {
-        if (r && r->generation == record->extra)
+        if (r && r->generation == record->extra && r->phase != BLK_TOMB)
             replay_remove(replay, r);
         return;
     }
@@ -171,6 +171,7 @@ static void replay_record(void *self, const struct blk__record *record, uint64_t
         r = blk__replica_add(store, record->block);
         r->epoch = record->epoch;
         r->start = record->extra;
+        r->doubtful = record->type == BLK_RECORD_FENCE && blk__store_doubts(store, r->block);
     }
     if (r->oldest_seq == 0)
         r->oldest_seq = seq;
@@ -207,6 +208,8 @@ static void replay_damage(void *self, uint64_t block, const char *what)
     struct blk__replica *r = blk__replica_find(store, block);
     if (!r)
         r = blk__replica_add(store, block);
+    if (r->oldest_seq == 0 && r->phase != BLK_FINISHED)
+        r->oldest_seq = 1; /* the next checkpoint must note the doubt */
     doubt(r);
 }
 

@@ -23,6 +23,8 @@ struct life {
     uint32_t segments;
     uint64_t segment_bytes; /* 0: 4 MiB */
     bool over;              /* `then` has returned */
+    bool doubtful;          /* the replica, at its start */
+    bool tomb;              /* the same */
     struct ch_cond changed;
     void (*then)(struct blk__store *store, struct life *life) CH_WAITS_SLOT; /* after the appends */
 };
@@ -71,6 +73,9 @@ static int live(struct ch_env *env, void *arg)
     blk__store_open_from(store, 1);
     if (blk__store_info(store, BLOCK, &info))
         life->found = info.length;
+    life->doubtful = info.doubtful;
+    life->tomb =
+        blk__replica_find(store, BLOCK) && blk__replica_find(store, BLOCK)->phase == BLK_TOMB;
     if (life->disk_fails)
         ch_sim_disk_fail_sync(node, true);
     for (uint64_t i = 0; i < life->appends; i++) {
@@ -279,6 +284,57 @@ static CH_WAITS void lose_the_file(struct blk__store *store, struct life *life)
 Test(store, a_replica_whose_file_is_gone_is_reported_bad, .init = setup, .fini = teardown)
 {
     live_briefly((struct life){ 2, 1000, .then = lose_the_file });
+}
+
+static CH_WAITS void fence(struct blk__store *store, struct life *life)
+{
+    cr_assert(!base_failed(blk__store_fence(store, BLOCK, 2)));
+}
+
+static CH_WAITS void remove_and_checkpoint(struct blk__store *store, struct life *life)
+{
+    cr_assert(!base_failed(blk__store_remove(store, BLOCK, 0)));
+    (void)!ch_sleep_until(store->env, ch_in(store->env, CH_S));
+    cr_assert(!base_failed(blk__store_checkpoint(store)));
+}
+
+/* Without the tomb, a writer that slept could begin the block and get acknowledgements (R4). */
+Test(store, a_tomb_survives_a_checkpoint_and_a_restart, .init = setup, .fini = teardown)
+{
+    live_briefly((struct life){ .then = fence });
+    live_briefly((struct life){ .then = remove_and_checkpoint });
+    cr_assert(live_briefly((struct life){ 0 }).tomb);
+}
+
+static CH_WAITS void fence_in_doubt(struct blk__store *store, struct life *life)
+{
+    cr_assert(!base_failed(blk__store_doubt(store, BLOCK + 1)));
+    fence(store, life);
+}
+
+/* The server may have forgotten bytes of the block, so a recovery must never count it as empty. */
+Test(store, a_fenced_block_stays_in_doubt_after_a_restart, .init = setup, .fini = teardown)
+{
+    live_briefly((struct life){ .then = fence_in_doubt });
+    cr_assert(live_briefly((struct life){ 0 }).doubtful);
+}
+
+static CH_WAITS void fill_the_journal(struct blk__store *store, struct life *life)
+{
+    for (uint64_t i = 0; i < 40 * MIB / life->bytes; i++) {
+        append(store, life, BLOCK + 1, i * life->bytes);
+        wait_durable(life);
+    }
+}
+
+/* The same holds when the only record of a block was damaged, and its segment is long gone. */
+Test(store, a_damaged_first_append_is_not_forgotten, .init = setup, .fini = teardown)
+{
+    live_once(1, 1000, false, true);
+    ch_sim_disk_flip(node, "/data/journal/0000.journal",
+                     BLK_PAGE + BLK_BATCH_HEAD + BLK_RECORD_HEAD, 1);
+    cr_assert(live_briefly((struct life){ 0, 200000, .then = fill_the_journal }).doubtful);
+    cr_assert(live_briefly((struct life){ 0 }).doubtful);
 }
 
 /* A checkpoint notes each block that grows. When the notes are more than a segment of the journal
