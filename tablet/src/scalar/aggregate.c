@@ -56,8 +56,8 @@ static bool replaces(int64_t variant, const struct sql_value *value, const struc
 {
     if (variant == ANY)
         return false;
-    if (sql_is_float(value->kind) && (isnan(value->f) || isnan(best->f)))
-        return isnan(value->f);
+    if (sql_is_nan(*value) || sql_is_nan(*best))
+        return sql_is_nan(*value);
     return variant == LEAST ? sql_order(value, best) < 0 : sql_order(value, best) > 0;
 }
 

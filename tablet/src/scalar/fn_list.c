@@ -71,15 +71,10 @@ struct sql_value sql_fn_in(const struct sql_call *call, const struct sql_value *
     return is_in(call->work, args[0], args[1]);
 }
 
-static int by_value(const void *a, const void *b)
-{
-    return sql_order(a, b);
-}
-
 struct sql_value sql_fn_in_sorted(const struct sql_call *call, const struct sql_value *args)
 {
     sql_spend(call->work, args[0].weight);
-    if (bsearch(&args[0], args[1].items, args[1].count, sizeof(*args), by_value))
+    if (bsearch(&args[0], args[1].items, args[1].count, sizeof(*args), sql_order))
         return sql_bool(true);
     return args[1].items[0].kind == SQL_NULL ? SQL_NO_VALUE : sql_bool(false);
 }

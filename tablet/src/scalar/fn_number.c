@@ -5,11 +5,6 @@
 
 /* ---- comparisons ---- */
 
-static bool is_nan(struct sql_value value)
-{
-    return sql_is_float(value.kind) && isnan(value.f);
-}
-
 struct sql_value sql_fn_compare(const struct sql_call *call, const struct sql_value *args)
 {
     sql_spend(call->work, args[0].weight < args[1].weight ? args[0].weight : args[1].weight);
@@ -19,7 +14,7 @@ struct sql_value sql_fn_compare(const struct sql_call *call, const struct sql_va
     }
     int order = sql_order(&args[0], &args[1]);
     int outcome = order < 0 ? SQL_LESS : order > 0 ? SQL_GREATER : SQL_EQUAL;
-    return sql_bool(call->variant & outcome && !is_nan(args[0]) && !is_nan(args[1]));
+    return sql_bool(call->variant & outcome && !sql_is_nan(args[0]) && !sql_is_nan(args[1]));
 }
 
 static struct sql_value is_distinct(const struct sql_call *call, const struct sql_value *args)
@@ -45,8 +40,8 @@ static struct sql_value null_if(const struct sql_call *call, const struct sql_va
 static struct sql_value extreme(const struct sql_call *call, const struct sql_value *args)
 {
     struct sql_value best = args[0];
-    for (size_t i = 1; i < call->count && !is_nan(best); i++)
-        if (is_nan(args[i]) || sql_order(&args[i], &best) * call->variant > 0)
+    for (size_t i = 1; i < call->count && !sql_is_nan(best); i++)
+        if (sql_is_nan(args[i]) || sql_order(&args[i], &best) * call->variant > 0)
             best = args[i];
     return best;
 }
@@ -114,7 +109,7 @@ static struct sql_value sign(const struct sql_call *call, const struct sql_value
 {
     if (args[0].kind == SQL_INT64)
         return sql_int((args[0].i > 0) - (args[0].i < 0));
-    return is_nan(args[0]) ? args[0] : sql_float((args[0].f > 0) - (args[0].f < 0));
+    return sql_is_nan(args[0]) ? args[0] : sql_float((args[0].f > 0) - (args[0].f < 0));
 }
 
 static struct sql_value bitwise(const struct sql_call *call, const struct sql_value *args)

@@ -2,7 +2,6 @@
 #include "value.h"
 
 #include <ctype.h>
-#include <math.h>
 
 #include "base/codec.h"
 
@@ -172,13 +171,12 @@ enum rank { RANK_NULL, RANK_NAN, RANK_ORDINARY };
 
 static enum rank rank_of(const struct sql_value *value)
 {
-    if (value->kind == SQL_NULL)
-        return RANK_NULL;
-    return sql_is_float(value->kind) && isnan(value->f) ? RANK_NAN : RANK_ORDINARY;
+    return value->kind == SQL_NULL ? RANK_NULL : sql_is_nan(*value) ? RANK_NAN : RANK_ORDINARY;
 }
 
-int sql_order(const struct sql_value *a, const struct sql_value *b)
+int sql_order(const void *x, const void *y)
 {
+    const struct sql_value *a = x, *b = y;
     if (rank_of(a) != RANK_ORDINARY || rank_of(b) != RANK_ORDINARY)
         return (int)rank_of(a) - (int)rank_of(b);
     if (sql_is_text(a->kind))
@@ -271,11 +269,6 @@ bool sql_is_utf8(struct base_bytes text)
         if (sql_take_char(text, &at) < 0)
             return false;
     return true;
-}
-
-int sql_hex_digit(int letter)
-{
-    return isdigit(letter) ? letter - '0' : isxdigit(letter) ? tolower(letter) - 'a' + 10 : -1;
 }
 
 bool sql_same_name(struct base_bytes a, struct base_bytes b)

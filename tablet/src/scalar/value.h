@@ -3,6 +3,8 @@
 #ifndef SQL_VALUE_H
 #define SQL_VALUE_H
 
+#include <math.h>
+
 #include "work.h"
 
 enum sql_kind {
@@ -87,6 +89,10 @@ static inline bool sql_is_list(enum sql_kind kind)
 {
     return kind >= SQL_ARRAY;
 }
+static inline bool sql_is_nan(struct sql_value value)
+{
+    return sql_is_float(value.kind) && isnan(value.f);
+}
 static inline bool sql_is_true(struct sql_value value)
 {
     return value.kind == SQL_BOOL && value.i;
@@ -122,8 +128,8 @@ struct sql_value sql_pair(struct sql_work *work, struct sql_value first, struct 
 /* A deep copy in value.weight bytes of aligned memory. */
 struct sql_value sql_copy(struct sql_value value, void *memory);
 
-/* The order of two scalars of one type: NULL first, then NaN. */
-int sql_order(const struct sql_value *a, const struct sql_value *b);
+/* The order of two scalars of one type: NULL first, then NaN. It also serves qsort and bsearch. */
+int sql_order(const void *a, const void *b);
 /* The operator "=": TRUE, FALSE or NULL. */
 struct sql_value sql_equal(struct sql_value a, struct sql_value b);
 /* Appends bytes that sort as the values do, and that are equal if GROUP BY takes them for equal. */
@@ -141,8 +147,6 @@ int32_t sql_take_char(struct base_bytes text, size_t *at);
 /* False: Unicode has no such character. */
 bool sql_put_char(struct base_buf *out, int64_t code);
 bool sql_is_utf8(struct base_bytes text);
-/* -1: it is none. */
-int sql_hex_digit(int letter);
 /* Names are compared without regard to case. */
 bool sql_same_name(struct base_bytes a, struct base_bytes b);
 bool sql_is_word(struct base_bytes name, const char *word);

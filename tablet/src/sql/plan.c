@@ -2,30 +2,24 @@
  * the parameters are known, so they narrow a read as literals do. */
 #include <stdlib.h>
 
-#include "query.h"
+#include "resolve.h"
 
 /* ---- constants ---- */
-
-static int by_value(const void *a, const void *b)
-{
-    return sql_order(a, b);
-}
 
 /* Lets IN search a constant list by halves. NaN equals nothing, so floats are left alone. */
 static void sort_in_list(struct sql_query *query, struct sql_expr *in)
 {
     static const struct sql_function sorted = { "IN", sql_fn_in_sorted, .flags = SQL_CHEAP };
-    struct sql_expr list = *in->args.at[1];
+    struct sql_value list = in->args.at[1]->value;
     enum sql_kind kind = in->args.at[0]->type->kind;
-    if (list.op != OP_VALUE || list.value.kind == SQL_NULL || list.value.count == 0 ||
-        sql_is_list(kind) || sql_is_float(kind) ||
-        !sql_spend(&query->work, list.value.count * SQL_EFFORT_SORT + list.value.weight))
+    if (list.kind != SQL_ARRAY || list.count == 0 || sql_is_list(kind) || sql_is_float(kind) ||
+        !sql_spend(&query->work, list.count * SQL_EFFORT_SORT + list.weight))
         return;
     struct sql_value *items =
-        base_arena_memdup(&query->arena, list.value.items, list.value.count * sizeof(*items));
-    qsort(items, list.value.count, sizeof(*items), by_value);
-    list.value.items = items;
-    in->args.at[1] = base_arena_memdup(&query->arena, &list, sizeof(list));
+        base_arena_memdup(&query->arena, list.items, list.count * sizeof(*items));
+    qsort(items, list.count, sizeof(*items), sql_order);
+    in->args.at[1] = sql_expr_copy(query, in->args.at[1]);
+    in->args.at[1]->value.items = items;
     in->function = &sorted;
 }
 

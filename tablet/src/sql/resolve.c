@@ -193,8 +193,7 @@ static const struct sql_type *type_named(struct sql_query *query, const struct s
     for (enum sql_kind kind = SQL_BOOL; !sql_is_list(kind); kind++)
         if (sql_is_word(node->text, TYPE_NAME(sql_scalar(kind))))
             return sql_scalar(kind);
-    sql_refuse(&query->source, node->at,
-               base_arena_printf(&query->arena, "The type %s", SHOW(node->text)));
+    sql_refuse(&query->source, node->at, "The type %s", SHOW(node->text));
     return sql_scalar(SQL_NULL);
 }
 
@@ -260,9 +259,7 @@ static struct sql_exprs arguments(struct sql_query *query, const struct sql_scop
         if (i < SQL_PARAMS_MAX && function->params[i] == SQL_PART) {
             int part = kid->kind == NODE_NAME ? sql_part_find(kid->text) : -1;
             if (part < 0)
-                sql_refuse(
-                    &query->source, kid->at,
-                    base_arena_printf(&query->arena, "The date part \"%s\"", SHOW(kid->text)));
+                sql_refuse(&query->source, kid->at, "The date part \"%s\"", SHOW(kid->text));
             sql_add(query, &args, constant(query, kid, sql_int(part)));
         } else if (kid->kind == NODE_STAR && sql_is_word(node->text, "COUNT")) {
             sql_add(query, &args, constant(query, kid, sql_int(1)));
@@ -347,8 +344,7 @@ static struct sql_expr *call(struct sql_query *query, const struct sql_scope *sc
         return with_lambda(query, scope, node, OP_FILTER);
     if (sql_is_word(node->text, "ARRAY_TRANSFORM"))
         return with_lambda(query, scope, node, OP_TRANSFORM);
-    sql_refuse(&query->source, node->at,
-               base_arena_printf(&query->arena, "The function %s", SHOW(node->text)));
+    sql_refuse(&query->source, node->at, "The function %s", SHOW(node->text));
     return constant(query, node, SQL_NO_VALUE);
 }
 

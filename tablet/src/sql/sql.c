@@ -7,8 +7,7 @@
 
 enum {
     EFFORT_STEP = 256 << 10,
-    READ_SHARE =
-        16, /* a query that finds little still gets a token, after reading so many batches */
+    READ_SHARE = 16, /* a query that finds little gets a token after reading so many batches */
 };
 
 /* ---- opening ---- */

@@ -7,8 +7,14 @@
 
 /* ---- errors ---- */
 
-static void fail_at(struct sql_source *source, uint32_t at, enum base_code code, const char *text)
+void sql_fail_at(struct sql_source *source, uint32_t at, enum base_code code, const char *format,
+                 ...)
 {
+    char text[500];
+    va_list args;
+    va_start(args, format);
+    vsnprintf(text, sizeof(text), format, args);
+    va_end(args);
     unsigned line = 1, column = 1;
     for (size_t i = 0; i < at && !sql_failed(source->work); i++) {
         line += source->text.data[i] == '\n';
@@ -16,21 +22,6 @@ static void fail_at(struct sql_source *source, uint32_t at, enum base_code code,
     }
     sql_fail(source->work, code, "%s%s [at %u:%u]", text,
              code == BASE_UNIMPLEMENTED ? " is not supported" : "", line, column);
-}
-
-void sql_wrong(struct sql_source *source, uint32_t at, const char *format, ...)
-{
-    char text[500];
-    va_list args;
-    va_start(args, format);
-    vsnprintf(text, sizeof(text), format, args);
-    va_end(args);
-    fail_at(source, at, BASE_INVALID_ARGUMENT, text);
-}
-
-void sql_refuse(struct sql_source *source, uint32_t at, const char *what)
-{
-    fail_at(source, at, BASE_UNIMPLEMENTED, what);
 }
 
 /* Where the grammar stops at one of these words, the query is GoogleSQL that is not covered. */
@@ -76,7 +67,7 @@ void sql_unexpected(struct sql_parser *parser)
     struct base_bytes token = sql_slice(source->text, parser->place.from, parser->place.to);
     for (size_t i = 0; i < sizeof(uncovered) / sizeof(uncovered[0]); i++)
         if (sql_is_word(token, uncovered[i].word))
-            sql_refuse(source, parser->place.from, uncovered[i].what ?: uncovered[i].word);
+            sql_refuse(source, parser->place.from, "%s", uncovered[i].what ?: uncovered[i].word);
     if (parser->token == 0)
         sql_wrong(source, parser->place.to, "Syntax error: Unexpected end of the query");
     else
@@ -132,8 +123,9 @@ static int64_t take_escape(struct base_bytes text, size_t *at, bool bytes)
                                           : 0;
     int64_t code = 0;
     for (int i = 0; i < digits; i++) {
-        int digit = *at < text.len ? sql_hex_digit(text.data[(*at)++]) : -1;
-        if (digit < 0 || digit >= base)
+        int next = *at < text.len ? text.data[(*at)++] : 0;
+        int digit = isdigit(next) ? next - '0' : tolower(next) - 'a' + 10;
+        if (!isxdigit(next) || digit >= base)
             return -1;
         code = code * base + digit;
     }

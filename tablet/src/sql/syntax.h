@@ -63,10 +63,11 @@ struct sql_source {
     struct base_bytes table_id;
 };
 void sql_parse(struct sql_source *source);
-/* Fails with INVALID_ARGUMENT, and adds line and column. */
-void sql_wrong(struct sql_source *source, uint32_t at, const char *format, ...) BASE_PRINTF(3, 4);
-/* The same with UNIMPLEMENTED: "`what` is not supported". */
-void sql_refuse(struct sql_source *source, uint32_t at, const char *what);
+/* Adds line and column to the text, and for UNIMPLEMENTED "is not supported". */
+void sql_fail_at(struct sql_source *source, uint32_t at, enum base_code code, const char *format,
+                 ...) BASE_PRINTF(4, 5);
+#define sql_wrong(source, at, ...) sql_fail_at(source, at, BASE_INVALID_ARGUMENT, __VA_ARGS__)
+#define sql_refuse(source, at, ...) sql_fail_at(source, at, BASE_UNIMPLEMENTED, __VA_ARGS__)
 
 /* Appends to an array in an arena. It doubles whenever its count is a power of two. */
 #define SQL_PUSH(arena, array, count, ...)                        \
