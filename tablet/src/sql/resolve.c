@@ -6,6 +6,10 @@
 #define SHOW(text) sql_show(&query->work, text)
 #define TYPE_NAME(type) sql_type_name(&query->work, type)
 
+/* For the mistakes that everybody makes who knows other databases. */
+#define HOW_TO_NAME ". A table has _key and its families, and a cell is family['qualifier']"
+#define HOW_TO_DECODE ". To decode BYTES, use TO_INT64(x) or CAST(x AS STRING)"
+
 enum { EFFORT_RESOLVE = 8 * SQL_EFFORT_NODE, EFFORT_FIND = 32 * SQL_EFFORT_NODE };
 
 /* ---- making expressions ---- */
@@ -138,8 +142,8 @@ static struct sql_expr *field(struct sql_query *query, const struct sql_scope *s
     for (size_t i = 0; of->type->kind == SQL_STRUCT && i < of->type->count; i++)
         if (sql_same_name(of->type->fields[i].name, node->text))
             return sql_new_field(query, of, i);
-    return WRONG(node, "Cannot access field %s on a value with type %s", SHOW(node->text),
-                 TYPE_NAME(of->type));
+    return WRONG(node, "Cannot access field %s on a value with type %s%s", SHOW(node->text),
+                 TYPE_NAME(of->type), of->type->kind == SQL_MAP ? HOW_TO_NAME : "");
 }
 
 static struct sql_expr *parameter(struct sql_query *query, const struct sql_node *node)
@@ -203,8 +207,8 @@ static struct sql_expr *cast(struct sql_query *query, const struct sql_scope *sc
     struct sql_expr *from = sql_resolve(query, scope, node->kids[0]);
     struct sql_expr *expr = make(query, node, OP_CAST, type_named(query, node->kids[1]));
     if (!sql_converts(from->type, expr->type, SQL_EXPLICIT))
-        return WRONG(node, "Invalid cast from %s to %s", TYPE_NAME(from->type),
-                     TYPE_NAME(expr->type));
+        return WRONG(node, "Invalid cast from %s to %s%s", TYPE_NAME(from->type),
+                     TYPE_NAME(expr->type), from->type->kind == SQL_BYTES ? HOW_TO_DECODE : "");
     expr->flags = node->flags;
     return with_arg(query, expr, from);
 }
@@ -239,8 +243,8 @@ static struct sql_expr *apply(struct sql_query *query, const struct sql_node *no
         for (size_t i = 0; i < args.count && i < 8; i++)
             types = base_arena_printf(&query->arena, "%s%s%s", types, i ? ", " : "",
                                       TYPE_NAME(typed[i].type));
-        return WRONG(node, "No matching signature for %s with argument types (%s)", function->name,
-                     types);
+        return WRONG(node, "No matching signature for %s with argument types (%s)%s",
+                     function->name, types, strstr(types, "BYTES") ? HOW_TO_DECODE : "");
     }
     expr->flags = node->flags;
     expr->aggregates = op == OP_AGGREGATE;
@@ -355,7 +359,9 @@ static struct sql_expr *name(struct sql_query *query, const struct sql_scope *sc
     if (!column &&
         (sql_is_word(node->text, "CURRENT_TIMESTAMP") || sql_is_word(node->text, "CURRENT_DATE")))
         return call(query, scope, node);
-    return column ?: WRONG(node, "Unrecognized name: %s", SHOW(node->text));
+    return column
+               ?: WRONG(node, "Unrecognized name: %s%s", SHOW(node->text),
+                        query->scan.table.name.len ? HOW_TO_NAME : "");
 }
 
 static struct sql_expr *by_kind(struct sql_query *query, const struct sql_scope *scope,
