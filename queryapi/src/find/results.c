@@ -47,11 +47,11 @@ struct base_status qry_results_open(struct qry_results *r, struct qry_request *r
     struct qry_index missing;
     *r = (struct qry_results){ .request = request, .read = read, .query = query };
     struct base_status status = plan(r, &missing);
-    if (status.code == BASE_FAILED_PRECONDITION && qry_missing_may_make(request, read)) {
+    size_t makes = qry_missing_may_make(request, read) ? query->conjunction_count : 0;
+    for (; status.code == BASE_FAILED_PRECONDITION && makes > 0; makes--) {
         base_status_free(&status);
-        status = qry_missing_make(request, read, &missing);
-        if (!base_failed(status))
-            status = plan(r, &missing);
+        BASE_TRY(qry_missing_make(request, read, &missing));
+        status = plan(r, &missing);
     }
     BASE_TRY(status);
     if (query->start_cursor.len > 0)

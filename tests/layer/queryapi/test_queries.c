@@ -139,6 +139,14 @@ BED_TEST(missing_indexes_are_made_where_the_server_may)
     cr_assert_str_eq(keys_of(t, query(t, json)), " 1 2");
     Strata__Queryapi__V1__ListReply *list = bed_call(t, LIST_INDEXES, "{}");
     cr_assert_eq(list->n_indexes, 1u);
+    /* Each side of an OR may lack its own. */
+    query(t,
+          "{'query':{'kind':[{'name':'City'}],'order':[{'property':{'name':'size'}}],'filter':{'"
+          "compositeFilter':{'op':'OR','filters':["
+          "{'propertyFilter':{'property':{'name':'a'},'op':'EQUAL','value':{'nullValue':0}}},"
+          "{'propertyFilter':{'property':{'name':'b'},'op':'EQUAL','value':{'nullValue':0}}}]}}}}");
+    list = bed_call(t, LIST_INDEXES, "{}");
+    cr_assert_eq(list->n_indexes, 3u);
     /* A transaction that has read at an earlier time begins anew. */
     bed_fails(t, RUN_QUERY, BASE_ABORTED, "begin it again",
               "{'readOptions':{'newTransaction':{}},'query':{'kind':[{'name':'City'}],'order':[{'"
