@@ -77,8 +77,9 @@ struct ch_service_def {
 
 /* The whole of main(). Exit values: 0 stopped as asked, 1 failed (stderr and the log say why), 2
  * bad flags or file. SIGTERM cancels serve(). Then, on a fiber that is not cancelled, retire()
- * hands over, the RPC server drains (CH_SERVICE_DRAIN_MS) and stop() ends the rest. */
-enum { CH_SERVICE_DRAIN_MS = 10000 };
+ * hands over, the RPC server drains (CH_SERVICE_DRAIN_MS) and stop() ends the rest. An agent kills
+ * the process 10 s after SIGTERM, so the drain must end well before that. */
+enum { CH_SERVICE_DRAIN_MS = 5000 };
 int ch_service_run(const struct ch_service_def *def, int argc, char **argv);
 /* The same on an env that exists already (a simulated node's main): argv-style flags, no
  * process-wide effects. */

@@ -133,6 +133,39 @@ Test(tablet_retire, whole_tier)
     }
 }
 
+static void ask_while_all_stop(void *arg)
+{
+    CH_FIBER_ENTRY();
+    struct cell *cell = arg;
+    struct base_arena arena = { 0 };
+    Strata__Tablet__V1__SplitTabletRequest split = STRATA__TABLET__V1__SPLIT_TABLET_REQUEST__INIT;
+    void *reply;
+    for (size_t i = 0; i < 3; i++)
+        ch_sim_stop_begin(cell->servers[i].node);
+    struct base_status status =
+        cell_call(cell, 0,
+                  &strata__tablet__v1__tabletmaster__service
+                       .methods[STRATA__TABLET__V1__TABLETMASTER__SPLIT_TABLET],
+                  &split, cell_in(cell, 60 * CH_S), &arena, &reply);
+    cr_assert_eq(base_status_drop(status), BASE_UNAVAILABLE);
+    base_arena_free(&arena);
+}
+
+/* A call that nobody can answer any more must not keep its server until the agent kills it, which
+ * is 10 s after the signal. */
+Test(tablet_retire, a_waiting_call_is_cut_in_time)
+{
+    struct cell *cell = cell_new(1, 3, 1, NULL);
+    struct task task = { cell, ROWS };
+    ch_sim_do(cell->sim, write_rows, &task, cell_in(cell, 300 * CH_S));
+    ch_sim_crash(cell->masters[0].node);
+    ch_time limit = cell_in(cell, 9 * CH_S);
+    ch_sim_do(cell->sim, ask_while_all_stop, cell, limit);
+    cr_assert(ch_sim_now(cell->sim) > limit - 8 * CH_S, "the call has not waited");
+    cr_assert(ch_sim_run(cell->sim, all_gone, cell, limit));
+    cell_free(cell);
+}
+
 /* Any server takes any request, but a client learns who has which rows and asks that one: of three
  * servers it would take the wrong one for two of three requests. */
 Test(tablet_retire, clients_find_the_owner)
