@@ -19,7 +19,7 @@ struct ch_client_stream {
     struct ch__client_method *stats;
     uint64_t span;
     ch_time begun;
-    bool over;
+    bool forwards, over;
     struct base_status end; /* when over */
 };
 
@@ -51,6 +51,7 @@ struct base_status ch_client_open(struct ch_client *client, const struct ch_meth
     stream->client = client;
     stream->method = method;
     stream->endpoint = endpoint;
+    stream->forwards = options && options->forwards;
     stream->tcall =
         client->transport->open(endpoint->channel, method->path, metadata.pairs, metadata.count,
                                 deadline, options && options->wait_for_ready);
@@ -68,8 +69,9 @@ static CH_WAITS struct base_status end_of(struct ch_client_stream *stream)
     if (!stream->over) {
         struct ch_tfinish finish = stream->client->transport->finish(stream->tcall);
         ch__client_count_unreached(stream->client, stream->method, &finish);
-        finish.status = base_status_wrap(finish.status, "%s to %s", stream->method->name,
-                                         stream->endpoint->address);
+        if (!stream->forwards)
+            finish.status = base_status_wrap(finish.status, "%s to %s", stream->method->name,
+                                             stream->endpoint->address);
         if (stream->over) { /* another fiber was first */
             base_status_free(&finish.status);
             base_buf_free(&finish.spans);

@@ -50,7 +50,9 @@ static CH_WAITS struct base_status on_forwarded(void *self, struct ch_call *call
     for (;;) {
         char address[TAB_ADDRESS_BYTES];
         struct base_status status = base_status_make(BASE_UNAVAILABLE, "no tabletmaster leads");
-        struct ch_call_options options = { .deadline = deadline, .no_retry = true };
+        struct ch_call_options options = { .deadline = deadline,
+                                           .no_retry = true,
+                                           .forwards = true };
         if (master_address(server, address, sizeof(address))) {
             base_status_free(&status);
             status =

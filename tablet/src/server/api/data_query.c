@@ -220,6 +220,7 @@ static CH_WAITS struct base_status read_table(struct execution *run)
     const struct ch_metadata parts = { TAB_ROW_PARTS_KEY, BASE_BYTES_LIT("1") };
     struct ch_call_options options = { .deadline = ch_call_deadline(run->call),
                                        .no_retry = true,
+                                       .forwards = true,
                                        .metadata = &parts,
                                        .metadata_count = 1 };
     struct tab_store *store = &run->server->store;
