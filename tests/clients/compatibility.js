@@ -39,7 +39,7 @@ function page(bigtable) {
     '# Compatibility with Cloud Bigtable',
     '',
     'Strata serves google.bigtable.v2, and the table and instance administration of google.bigtable.admin.v2. Each line below is a test, and names',
-    'the methods that it calls. Every method is in a line. Another test runs the commands of `cbt`.',
+    'the methods that it calls. Every method is in a line. Another test runs the commands of `cbt`. With `-creds /dev/null` it does not start gcloud for each one.',
     ...sectionLines(bigtable, 'Methods'),
     '',
   ].join('\n');

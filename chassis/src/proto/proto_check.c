@@ -27,7 +27,7 @@ struct check {
 static struct base_status check_field(struct check *c);
 
 struct base_status ch__proto_check(const ProtobufCMessageDescriptor *descriptor,
-                                   struct base_bytes bytes)
+                                   struct base_bytes bytes, size_t fields_max)
 {
     struct check c;
     BASE_ASSERT(descriptor);
@@ -35,12 +35,14 @@ struct base_status ch__proto_check(const ProtobufCMessageDescriptor *descriptor,
     c.depth = 0;
     c.stack[0] = (struct frame){ .descriptor = descriptor,
                                  .end = bytes.len ? bytes.data + bytes.len : bytes.data };
-    for (;;) {
+    for (size_t fields = 0; fields < fields_max; fields++) {
         BASE_TRY(check_field(&c));
         while (c.at == c.stack[c.depth].end && c.stack[c.depth].descriptor)
             if (c.depth-- == 0)
                 return BASE_STATUS_OK;
     }
+    return base_status_make(BASE_RESOURCE_EXHAUSTED,
+                            "the message has more than %zu fields: send less at once", fields_max);
 }
 
 /* "Entity.properties.value: <what>". `field` may be NULL: the message itself. */

@@ -42,7 +42,7 @@ struct base_status ch_proto_decode(const ProtobufCMessageDescriptor *descriptor,
                                    ProtobufCMessage **message)
 {
     *message = NULL;
-    struct base_status status = ch__proto_check(descriptor, bytes);
+    struct base_status status = ch__proto_check(descriptor, bytes, SIZE_MAX);
     if (!base_failed(status))
         *message = ch__proto_build(descriptor, base_bytes_dup(arena, bytes), arena);
     return status;

@@ -74,9 +74,9 @@ static inline enum ch__fit ch__fit(const ProtobufCFieldDescriptor *field, enum c
 }
 
 /* proto_check.c. Whether the bytes are a well-formed message of this type (see ch_proto_decode).
- * Needs no memory. */
+ * Needs no memory. RESOURCE_EXHAUSTED: it has more than `fields_max` fields, inner ones included. */
 struct base_status ch__proto_check(const ProtobufCMessageDescriptor *descriptor,
-                                   struct base_bytes bytes) BASE_MUST_CHECK;
+                                   struct base_bytes bytes, size_t fields_max) BASE_MUST_CHECK;
 
 /* proto_decode.c. Builds a message that points into `bytes`, which must be checked and live in
  * `arena`. */

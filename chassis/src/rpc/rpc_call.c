@@ -17,6 +17,9 @@
 #include "proto/proto_wire.h"
 #include "rpc_server_int.h"
 
+/* Of a client's request beyond the default size. Decoding gives a field of two bytes a hundred. */
+enum { LARGE_FIELDS_MAX = 2000000 };
+
 static void call_main(void *arg);
 
 /* ---- pool ---- */
@@ -182,6 +185,8 @@ static CH_WAITS struct base_status recv_bytes(struct ch_call *call, struct base_
         ch_count(call->endpoint->received, 1);
     if (call->front || call->stranger)
         status = ch__front_room(call, bytes->len);
+    if (call->front && bytes->len > CH__REQUEST_BYTES_DEFAULT && !base_failed(status))
+        status = ch__proto_check(method->request, base_buf_bytes(bytes), LARGE_FIELDS_MAX);
     *end = base_failed(status);
     hold_bytes(call, *end ? 0 : bytes->len);
     return status;
@@ -224,7 +229,7 @@ struct base_status ch_call_recv_into(struct ch_call *call, struct base_buf *byte
     size_t before = arena->bytes;
     *message = NULL;
     if (!end)
-        status = ch__proto_check(type, base_buf_bytes(bytes));
+        status = ch__proto_check(type, base_buf_bytes(bytes), SIZE_MAX);
     if (!end && !base_failed(status))
         *message = ch__proto_build(type, base_buf_bytes(bytes), arena);
     if (call->front && *message)

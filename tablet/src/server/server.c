@@ -516,4 +516,6 @@ const struct ch_service_def tab_tabletserver_def = {
     .serve = server_serve,
     .retire = tab_server_retire,
     .stop = server_stop,
+    /* Google's batchers send once they have 20 MiB, and the last row comes on top. */
+    .message_bytes_max = 32 << 20,
 };

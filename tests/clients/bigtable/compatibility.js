@@ -64,6 +64,7 @@ const sections = {
       await create('t', {}, ['b', 'c']);
       const { name } = await create('u', { deletion_protection: true });
       same(ids((await call('ListTables', { parent: instance })).tables), ['t', 'u']);
+      await refuses(6, /^6 ALREADY_EXISTS: Table already exists/, () => create('u'));
       await refuses(9, /protect/, () => call('DeleteTable', { name }));
       await operate('UpdateTable', { table: { name }, ...mask('deletion_protection') });
       await deletes('Table', name);
@@ -99,6 +100,14 @@ const sections = {
       const codes = async some => (await call('MutateRows', { table_name: table, entries: some })).flatMap(reply => reply.entries).map(entry => entry.status.code || 0);
       same([await codes(entries), await codes(entries.slice(0, 2))], [[5, 5, 5], [0, 0]]);
     }],
+    ["A request may have 32 MiB, which holds a full batch of Google's batchers. Beyond 10 MiB it may have two million fields.", async () => {
+      const { name: table_name } = await create('large');
+      const send = (count, mutation) => call('MutateRows', { table_name, entries: [{ row_key: B('a'), mutations: [set('x', Buffer.alloc(11 << 20)), ...Array(count).fill(mutation)] }] });
+      same((await send(20, set('y', Buffer.alloc(1 << 20))))[0].entries[0].status.code || 0, 0);
+      await refuses(8, /larger than max/, () => send(21, set('y', Buffer.alloc(1 << 20))));
+      await refuses(8, /more than 2000000 fields/, () => call('ReadRows', { table_name, rows: { row_keys: Array(2000000).fill(B('four')) } }));
+      await call('DeleteTable', { name: table_name });
+    }, 'takes cells of 100 MiB'],
     ['Reads keys and ranges, with filters, a limit and request stats.', async () => {
       same(await read({ rows: { row_keys: [B('a')], row_ranges: [{ start_key_open: B('b') }] } }), 'a=1 c=3');
       same(await read({ filter: { value_regex_filter: B('[23]') }, rows_limit: 1 }), 'b=2');
@@ -106,7 +115,7 @@ const sections = {
       same(request_stats.full_read_stats_view.read_iteration_stats.rows_returned_count, '3');
     }],
     ['A filter that multiplies cells without measure gets RESOURCE_EXHAUSTED. A row may grow to four times its size, and 64 MiB more.', () =>
-      refuses(8, /too many copies/, () => read({ filter: chain(...Array(40).fill(interleave({ pass_all_filter: true }, { pass_all_filter: true })), { block_all_filter: true }) }))],
+      refuses(8, /^(?!.*ReadRows to).*too many copies/, () => read({ filter: chain(...Array(40).fill(interleave({ pass_all_filter: true }, { pass_all_filter: true })), { block_all_filter: true }) }))],
     ['Each reads and changes a row in one step.', async () => {
       const row = { table_name: table, row_key: B('d') }, claim = () => call('CheckAndMutateRow', { ...row, false_mutations: [set('x', '4')] });
       same([await claim(), await claim()], [{}, { predicate_matched: true }]);

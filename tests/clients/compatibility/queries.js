@@ -67,13 +67,15 @@ row('Query.offset Query.limit QueryResultBatch.skipped_results QueryResultBatch.
   await refused('INVALID_ARGUMENT', 'Limit must be non-negative.', 'RunQuery', { query: { kind: K, limit: { value: -1 } } });
   await refused('INVALID_ARGUMENT', 'Offset must be non-negative.', 'RunQuery', { query: { kind: K, offset: -1 } });
 });
-row('Query.start_cursor Query.end_cursor QueryResultBatch.end_cursor', 'A cursor is a place in the results of one query, whatever its limit, offset and projection of keys. Another query refuses it.', async () => {
+row('Query.start_cursor Query.end_cursor QueryResultBatch.end_cursor', 'A cursor is a place in the results of one query, whatever its limit, offset and projection of keys. Another query refuses it. To page backwards, keep the cursors of the earlier pages.', async () => {
   const { end_cursor } = await batch({ order: byV, limit: { value: 2 } });
   assert.strictEqual(await found({ order: byV, start_cursor: end_cursor }), 'c d e');
   assert.strictEqual(await found({ order: byV, end_cursor }), 'a b');
   await refused('INVALID_ARGUMENT', 'cursor does not match query', 'RunQuery', { query: { kind: K, start_cursor: end_cursor } });
   await refused('INVALID_ARGUMENT', 'Error parsing cursor', 'RunQuery', { query: { kind: K, start_cursor: Buffer.from('garbage') } });
-});
+  const backwards = [{ property: { name: '__key__' }, direction: 'DESCENDING' }], start_cursor = (await batch({ limit: { value: 2 } })).end_cursor;
+  await refused('INVALID_ARGUMENT', 'cursor does not match query', 'RunQuery', { query: { kind: K, order: backwards, start_cursor } });
+}, 'also takes it in the reversed query, if the last sort order is `__key__`');
 row('QueryResultBatch.entity_result_type QueryResultBatch.entity_results QueryResultBatch.more_results', 'A batch ends after 300 entities, 4000 keys, about 1 MiB or some seconds. Then it is `NOT_FINISHED`, and the client goes on from its end.', async () => {
   await commit(Array.from({ length: 301 }, (_, i) => upsert(key('Many', i + 1))));
   assert.deepStrictEqual([(await run({ kind: kind('Many') })).batch.entity_results.length, (await run({ kind: kind('Many') })).batch.more_results], [300, 'NOT_FINISHED']);
