@@ -13,8 +13,8 @@
 enum {
     PAGE = 200,
     PAGE_TRIES = 50,
+    PAGE_BYTES = 128 << 20, /* of memory; a page that takes more is tried with fewer entities */
     REMOVE_PAGE = 2000,
-    REMOVE_PAGES = 20,
 };
 
 /* ---- one page ---- */
@@ -35,7 +35,7 @@ static struct base_status add_entries(struct build *b, uint64_t id, struct page 
 {
     struct base_arena *arena = &b->page;
     struct qry_stored stored;
-    struct qry_entries entries, none = { 0 };
+    struct qry_entries entries;
     qry_entity *entity;
     struct base_status status = qry_stored_decode(value, &stored);
     if (base_failed(status) || !stored.found)
@@ -49,11 +49,11 @@ static struct base_status add_entries(struct build *b, uint64_t id, struct page 
     page->blamed = base_failed(status);
     if (base_failed(status))
         return status;
-    struct txn_write *more = BASE_NEW_ARRAY(arena, struct txn_write, *count + entries.count + 1);
-    if (*count)
-        memcpy(more, *writes, *count * sizeof(*more));
-    *writes = more;
-    qry_entries_diff(&none, &entries, key->group, more, count);
+    for (size_t i = 0; i < entries.count; i++) {
+        *writes = qry_grow(arena, *writes, *count, sizeof(**writes));
+        (*writes)[(*count)++] = (struct txn_write){ .key = { key->group, entries.items[i].key },
+                                                    .value = entries.items[i].value };
+    }
     return status;
 }
 
@@ -84,6 +84,8 @@ static CH_WAITS struct base_status write_page(struct build *b, uint64_t id, stru
                      request->deadline, &b->page, values, &page->read_at));
     page->stale = qry_version_of(&values[page->count]) != b->definitions->version;
     for (size_t i = 0; i < page->count && !page->stale && !base_failed(status); i++) {
+        if (i > 0 && b->page.bytes > PAGE_BYTES)
+            return base_status_make(BASE_RESOURCE_EXHAUSTED, "a page of entries is too large");
         status = add_entries(b, id, page, &keys[i], &values[i], &writes, &count);
         ch_yield_if_long();
     }
@@ -106,7 +108,7 @@ static CH_WAITS struct base_status write_page(struct build *b, uint64_t id, stru
 
 /* A walk over a kind's rows. */
 struct walk {
-    uint64_t id;
+    const struct qry_index *of;
     struct base_bytes name_space;
     struct base_buf at, end;
     size_t prefix_len;
@@ -153,9 +155,9 @@ static CH_WAITS struct base_status build_page(struct build *b, struct walk *walk
         page.count = rows.count;
         page.read_at = rows.read_at;
         if (!base_failed(status) && page.count > 0)
-            status = write_page(b, walk->id, &page);
+            status = write_page(b, walk->of->id, &page);
         if (!base_failed(status) && page.stale) {
-            status = qry_build_find(b, walk->id, QRY_INDEX_BUILDING, &index);
+            status = qry_build_find(b, walk->of, &index);
             walk->over = !base_failed(status) && !index;
         } else if (!base_failed(status)) {
             walk->over = !rows.more;
@@ -175,10 +177,11 @@ static CH_WAITS struct base_status build_page(struct build *b, struct walk *walk
 
 /* ---- all namespaces ---- */
 
-static CH_WAITS struct base_status build_kind(struct build *b, uint64_t id, struct base_bytes kind,
-                                              struct base_bytes name_space, const char **failure)
+static CH_WAITS struct base_status build_kind(struct build *b, const struct qry_index *of,
+                                              struct base_bytes kind, struct base_bytes name_space,
+                                              const char **failure)
 {
-    struct walk walk = { .id = id, .name_space = name_space, .limit = PAGE };
+    struct walk walk = { .of = of, .name_space = name_space, .limit = PAGE };
     struct base_status status = BASE_STATUS_OK;
     qry_put_kind_prefix(&walk.at, name_space, kind);
     walk.prefix_len = walk.at.len;
@@ -191,13 +194,14 @@ static CH_WAITS struct base_status build_kind(struct build *b, uint64_t id, stru
     return status;
 }
 
-struct base_status qry_build_index(struct build *b, uint64_t id, const char **failure)
+struct base_status qry_build_index(struct build *b, const struct qry_index *of,
+                                   const char **failure)
 {
     struct base_buf from = { 0 }, name_space = { 0 };
     const struct qry_index *index;
     bool found = true;
     *failure = NULL;
-    struct base_status status = qry_build_find(b, id, QRY_INDEX_BUILDING, &index);
+    struct base_status status = qry_build_find(b, of, &index);
     if (base_failed(status) || !index)
         return status;
     struct base_bytes kind = base_bytes_dup(&b->arena, index->kind);
@@ -207,100 +211,97 @@ struct base_status qry_build_index(struct build *b, uint64_t id, const char **fa
         base_arena_reset(&b->page);
         status = qry_next_name_space(&looking, 0, QRY_ROWS_KIND, &from, &name_space, &found);
         if (!base_failed(status) && found)
-            status = build_kind(b, id, kind, base_buf_bytes(&name_space), failure);
+            status = build_kind(b, of, kind, base_buf_bytes(&name_space), failure);
     }
     base_buf_free(&from);
     base_buf_free(&name_space);
     return status;
 }
 
-struct base_status qry_build_find(struct build *b, uint64_t id, enum qry_index_state state,
-                                  const struct qry_index **index)
+struct base_status qry_build_reload(struct build *b)
 {
     qry_definitions_drop(b->definitions);
     b->definitions = NULL;
+    return qry_catalog_reload(&b->request, &b->definitions);
+}
+
+struct base_status qry_build_find(struct build *b, const struct qry_index *of,
+                                  const struct qry_index **index)
+{
     *index = NULL;
-    struct base_status status = qry_catalog_reload(&b->request, &b->definitions);
-    for (size_t i = 0; !base_failed(status) && i < b->definitions->count; i++)
-        if (b->definitions->indexes[i].id == id && b->definitions->indexes[i].state == state)
+    BASE_TRY(qry_build_reload(b));
+    for (size_t i = 0; i < b->definitions->count; i++)
+        if (b->definitions->indexes[i].id == of->id &&
+            b->definitions->indexes[i].since == of->since)
             *index = &b->definitions->indexes[i];
-    return status;
+    return BASE_STATUS_OK;
 }
 
 /* ---- removing ---- */
 
-/* The entity group that an entry belongs to. */
-static struct base_status group_of(struct build *b, const struct qry_index *index,
-                                   struct base_bytes key, struct base_bytes *group)
-{
-    struct base_bytes name_space, path;
-    if (!qry_entry_of_index(index, key, &b->page, &name_space, &path))
-        return QRY_DAMAGED;
-    *group = qry_row_of_path(&b->page, name_space, path).group;
-    return BASE_STATUS_OK;
-}
-
+/* ABORTED: the definitions have changed, so the rows may be another index's. */
 static CH_WAITS struct base_status remove_rows(struct build *b, const struct qry_index *index,
-                                               const struct txn_row *rows, size_t count)
+                                               const struct txn_page *page)
 {
     struct qry_request *request = &b->request;
-    struct txn_write *writes = BASE_NEW_ARRAY(&b->page, struct txn_write, count + 1);
-    struct base_status status = BASE_STATUS_OK;
-    for (size_t i = 0; i < count && !base_failed(status); i++) {
-        writes[i] = (struct txn_write){ .key = { .key = rows[i].key }, .is_delete = true };
-        status = group_of(b, index, rows[i].key, &writes[i].key.group);
+    struct txn_write *writes = BASE_NEW_ARRAY(&b->page, struct txn_write, page->count);
+    struct txn_key version = qry_version_key();
+    struct txn_value value;
+    struct txn_commit commit = {
+        .read_keys = &version, .read_key_count = 1, .writes = writes, .write_count = page->count
+    };
+    size_t bytes = 0;
+    BASE_TRY(txn_get(request->server->txn, request->database, page->read_at, &version, 1,
+                     request->deadline, &b->page, &value, &commit.read_timestamp));
+    if (qry_version_of(&value) != b->definitions->version)
+        return base_status_make(BASE_ABORTED, "the definitions have changed");
+    for (size_t i = 0; i < page->count; i++) {
+        struct base_bytes key = page->rows[i].key, name_space, path;
+        if (!qry_entry_of_index(index, key, &b->page, &name_space, &path))
+            return QRY_DAMAGED;
+        writes[i] = (struct txn_write){ { qry_row_of_path(&b->page, name_space, path).group, key },
+                                        .is_delete = true };
+        bytes += key.len;
     }
-    if (base_failed(status) || count == 0)
-        return status;
-    struct txn_commit commit = { .writes = writes, .write_count = count };
     BASE_TRY(qry_write(request->server, request->database, commit, request->deadline));
-    ch_usage_add(CH_INDEX_ENTRIES, (int64_t)count);
-    for (size_t i = 0; i < count; i++)
-        ch_usage_add(CH_BYTES_GROWN, -(int64_t)(rows[i].key.len + rows[i].value.len));
+    ch_usage_add(CH_INDEX_ENTRIES, (int64_t)page->count);
+    ch_usage_add(CH_BYTES_GROWN, -(int64_t)bytes);
     return BASE_STATUS_OK;
 }
 
-/* Removes a page of entries. */
+/* Removes a page of entries, and moves `at` behind it. */
 static CH_WAITS struct base_status remove_page(struct build *b, const struct qry_index *index,
-                                               struct base_bytes end, bool *done)
+                                               struct base_buf *at, struct base_bytes end,
+                                               bool *done)
 {
     struct qry_request *request = &b->request;
     struct txn_scan scan = {
-        .start = base_buf_bytes(&b->removed), .end = end, .keys_only = true, .limit = REMOVE_PAGE
+        .start = base_buf_bytes(at), .end = end, .keys_only = true, .limit = REMOVE_PAGE
     };
     struct txn_page page = { 0 };
     base_arena_reset(&b->page);
-    struct base_status status = txn_scan(request->server->txn, request->database, 0, &scan,
-                                         request->deadline, &b->page, &page);
-    if (!base_failed(status))
-        status = remove_rows(b, index, page.rows, page.count);
-    if (base_failed(status))
-        return status;
+    BASE_TRY(txn_scan(request->server->txn, request->database, 0, &scan, request->deadline,
+                      &b->page, &page));
+    if (page.count > 0)
+        BASE_TRY(remove_rows(b, index, &page));
     *done = !page.more;
     qry_build_advance(b, 0);
-    base_buf_clear(&b->removed);
-    base_buf_put_bytes(&b->removed, page.next);
-    return status;
+    base_buf_clear(at);
+    base_buf_put_bytes(at, page.next);
+    return BASE_STATUS_OK;
 }
 
 struct base_status qry_build_remove(struct build *b, const struct qry_index *index, bool *done)
 {
-    struct base_buf prefix = { 0 }, end = { 0 };
+    struct base_buf at = { 0 };
     struct base_status status = BASE_STATUS_OK;
-    base_buf_put_u8(&prefix, QRY_ROWS_COMPOSITE);
-    base_put_be64(base_buf_extend(&prefix, 8), index->id);
-    BASE_ASSERT(base_prefix_end(base_buf_bytes(&prefix), &end));
-    if (b->removing != index->id) {
-        b->removing = index->id;
-        base_buf_clear(&b->removed);
-        base_buf_put_bytes(&b->removed, base_buf_bytes(&prefix));
-    }
-    *done = false;
-    for (int i = 0; i < REMOVE_PAGES && !*done && !base_failed(status); i++)
-        status = remove_page(b, index, base_buf_bytes(&end), done);
-    if (*done)
-        b->removing = 0;
-    base_buf_free(&prefix);
-    base_buf_free(&end);
+    base_buf_put_u8(&at, QRY_ROWS_COMPOSITE);
+    base_buf_put_be64(&at, index->id);
+    struct base_bytes end = qry_prefix_end(&b->arena, base_buf_bytes(&at));
+    for (*done = false; !*done && !base_failed(status);)
+        status = remove_page(b, index, &at, end, done);
+    if (status.code == BASE_ABORTED)
+        base_status_free(&status);
+    base_buf_free(&at);
     return status;
 }

@@ -2,10 +2,12 @@
  * an index, and removing those of an index that is deleted or has failed.
  *
  * Invariants
- * 1. A page of entries is written only while the definitions it was made from are in force: their
- *    version row is in its read set. So nothing is added behind a removal.
+ * 1. A page of entries is written or removed only while the definitions it was made from are in
+ *    force: their version row is in its read set. So nothing is added behind a removal.
  * 2. An entity over a limit ends the index's build as failed, with the entity's key. An error that
- *    may pass (UNAVAILABLE and so on) ends the work, which is taken up again, here or elsewhere. */
+ *    may pass (UNAVAILABLE and so on) ends the work, which is taken up again, here or elsewhere.
+ * 3. Servers of several zones may do the same work at once, and the id of an index that is gone is
+ *    given again. So work is on an id and the time since which it has its state (qry_build_find). */
 #ifndef QUERYAPI_BUILD_H
 #define QUERYAPI_BUILD_H
 
@@ -27,27 +29,26 @@ struct build {
     struct qry_definitions *definitions;
     uint64_t swept[QRY_INDEXES_MAX]; /* failed indexes whose entries are surely gone */
     size_t swept_count;
-    uint64_t removing; /* index whose entries are gone up to `removed` */
-    struct base_buf removed;
     struct qry_progress progress;
     struct build *next; /* of those under way here */
 };
 
 /* ---- build.c: one index ---- */
-/* *failure: why the index cannot be built, in b->arena; or NULL. OK too when the index is no longer
- * to be built. */
-struct base_status qry_build_index(struct build *b, uint64_t id,
+/* `of` is a copy, of which only id and since count after a wait. *failure: why the index cannot be
+ * built, in b->arena; or NULL. OK too when the index is no longer to be built. */
+struct base_status qry_build_index(struct build *b, const struct qry_index *of,
                                    const char **failure) CH_WAITS BASE_MUST_CHECK;
-/* Removes entries of an index that writes no longer maintain: some thousands a call, until
- * *done. */
+/* Removes the entries of an index of b->definitions that writes no longer maintain. *done false:
+ * the definitions have changed meanwhile. */
 struct base_status qry_build_remove(struct build *b, const struct qry_index *index,
                                     bool *done) CH_WAITS BASE_MUST_CHECK;
-/* Reloads the definitions and finds an index. NULL: there is none, or it is in another state. */
-struct base_status qry_build_find(struct build *b, uint64_t id, enum qry_index_state state,
+struct base_status qry_build_reload(struct build *b) CH_WAITS BASE_MUST_CHECK;
+/* Reloads the definitions and finds an index again. NULL: it is gone, or its state has changed. */
+struct base_status qry_build_find(struct build *b, const struct qry_index *of,
                                   const struct qry_index **index) CH_WAITS BASE_MUST_CHECK;
 
 /* ---- builds.c: which databases have work, kept in the store ---- */
-/* Records that the request's database has work. To be called before the definitions say so. */
+/* Records that the request's database has work. Call it before and after the definitions say so. */
 struct base_status qry_builds_add(struct qry_request *request) CH_WAITS BASE_MUST_CHECK;
 /* Works on a database's indexes in the background, unless this server does so already. */
 struct base_status qry_builds_begin(struct qry_server *server,

@@ -4,6 +4,8 @@
  *
  * 1. The row is written before the definitions that ask for work, and removed when none does. It is
  *    removed only if it was not written again since the work began, so that new work is not lost.
+ *    A server that looks between the two writes finds nothing to do, and removes the row. So it is
+ *    written once more after the definitions.
  * 2. Every server looks for rows when it starts and now and then, and does the work. A lock admits
  *    one server at a time. The others wait for it, and then find nothing left to do, or go on.
  * A build that is taken up begins at its index's beginning. Entries that are there already are
@@ -86,23 +88,21 @@ static CH_WAITS struct base_status take_lock(struct qry_request *request, struct
 
 /* ---- one database's work ---- */
 
-/* Changes an index's state, unless that is no longer `from`. */
-static CH_WAITS struct base_status change_state(struct build *b, uint64_t id,
-                                                enum qry_index_state from, enum qry_index_state to,
-                                                const char *failure)
+/* Changes an index's state, unless another server has done so. */
+static CH_WAITS struct base_status change_state(struct build *b, const struct qry_index *of,
+                                                enum qry_index_state to, const char *failure)
 {
-    for (int tries = 1;; tries++) {
+    for (int tries = 0;;) {
         const struct qry_index *found;
-        struct base_status status = qry_build_find(b, id, from, &found);
+        struct base_status status = qry_build_find(b, of, &found);
         if (base_failed(status) || !found)
             return status;
         struct qry_index index = *found;
         index.state = to;
         index.failure = failure ? base_bytes_str(failure) : BASE_BYTES_EMPTY;
         status = qry_definitions_store(&b->request, b->definitions, &index, 1);
-        if (status.code != BASE_ABORTED || tries == QRY_COMMIT_TRIES)
+        if (!qry_try_again(&status, &tries))
             return status;
-        base_status_free(&status);
     }
 }
 
@@ -129,15 +129,16 @@ static const struct qry_index *choose(const struct build *b)
     return chosen;
 }
 
-static CH_WAITS struct base_status build_one(struct build *b, uint64_t id)
+static CH_WAITS struct base_status build_one(struct build *b, struct qry_index index)
 {
+    uint64_t id = index.id;
     const char *failure;
     struct ch_env *env = b->request.server->env;
     if (b->progress.index != id)
         b->progress.entities_most = 0;
     b->progress.index = id;
     b->progress.entities = 0;
-    BASE_TRY(qry_build_index(b, id, &failure));
+    BASE_TRY(qry_build_index(b, &index, &failure));
     if (failure)
         ch_event(env, CH_LOG_WARN, "index %" PRIu64 " of %s cannot be built: %s", id, b->database,
                  failure);
@@ -145,37 +146,31 @@ static CH_WAITS struct base_status build_one(struct build *b, uint64_t id)
         ch_event(env, CH_LOG_INFO,
                  "the build of index %" PRIu64 " of %s has ended, after %" PRIu64 " entities", id,
                  b->database, b->progress.entities);
-    return change_state(b, id, QRY_INDEX_BUILDING, failure ? QRY_INDEX_FAILED : QRY_INDEX_READY,
-                        failure);
+    return change_state(b, &index, failure ? QRY_INDEX_FAILED : QRY_INDEX_READY, failure);
 }
 
-static CH_WAITS struct base_status clear_away(struct build *b, const struct qry_index *index)
+static CH_WAITS struct base_status clear_away(struct build *b, struct qry_index index)
 {
-    uint64_t id = index->id;
-    bool deleting = index->state == QRY_INDEX_DELETING, done;
-    struct base_status status = qry_build_remove(b, index, &done);
-    if (base_failed(status) || !done)
-        return status;
-    if (deleting)
-        return change_state(b, id, QRY_INDEX_DELETING, QRY_INDEX_GONE, NULL);
-    b->swept[b->swept_count++ % QRY_INDEXES_MAX] = id;
-    return status;
+    bool done;
+    BASE_TRY(qry_build_remove(b, &index, &done));
+    if (done && index.state == QRY_INDEX_DELETING)
+        return change_state(b, &index, QRY_INDEX_GONE, NULL);
+    if (done)
+        b->swept[b->swept_count++ % QRY_INDEXES_MAX] = index.id;
+    return BASE_STATUS_OK;
 }
 
 static CH_WAITS struct base_status do_all(struct build *b)
 {
     uint64_t written, read_at;
-    const struct qry_index *next;
-    struct base_status status = noted_at(&b->request, &written, &read_at);
-    while (!base_failed(status)) {
-        status = qry_build_find(b, 0, QRY_INDEX_BUILDING, &next); /* loads the definitions */
-        if (base_failed(status) || !(next = choose(b)))
-            break;
-        status = next->state == QRY_INDEX_BUILDING ? build_one(b, next->id) : clear_away(b, next);
+    BASE_TRY(noted_at(&b->request, &written, &read_at));
+    for (;;) {
+        BASE_TRY(qry_build_reload(b));
+        const struct qry_index *next = choose(b);
+        if (!next)
+            return written ? take_note_off(&b->request, written) : BASE_STATUS_OK;
+        BASE_TRY(next->state == QRY_INDEX_BUILDING ? build_one(b, *next) : clear_away(b, *next));
     }
-    if (!base_failed(status) && written)
-        status = take_note_off(&b->request, written);
-    return status;
 }
 
 /* Returns whether to try again. The lock is free in the pause, so another server may take over. */
@@ -219,7 +214,6 @@ static void run(void *arg)
     qry_definitions_drop(b->definitions);
     base_arena_free(&b->arena);
     base_arena_free(&b->page);
-    base_buf_free(&b->removed);
     free(b);
 }
 

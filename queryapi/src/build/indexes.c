@@ -32,9 +32,8 @@ static CH_WAITS struct base_status add_missing(struct qry_request *request,
                                                bool *was_there)
 {
     struct qry_definitions *definitions;
-    struct base_status status = qry_catalog_reload(request, &definitions);
-    if (base_failed(status))
-        return status;
+    struct base_status status = BASE_STATUS_OK;
+    BASE_TRY(qry_catalog_reload(request, &definitions));
     struct qry_index *stored = BASE_NEW_ARRAY(request->arena, struct qry_index, 2 * count + 1);
     size_t stored_count = 0, added = 0;
     uint64_t next = 1;
@@ -83,19 +82,15 @@ static CH_WAITS struct base_status wait_for(struct qry_request *request,
     struct ch_env *env = request->server->env;
     for (int64_t pause = WAIT_MS_MIN;; pause = pause * 2 < WAIT_MS_MAX ? pause * 2 : WAIT_MS_MAX) {
         bool building = false;
-        struct base_status status = qry_catalog_reload(request, definitions);
-        if (base_failed(status))
-            return status;
+        BASE_TRY(qry_catalog_reload(request, definitions));
         for (size_t i = 0; i < count; i++) {
             const struct qry_index *index = find(*definitions, &wanted[i]);
             building = building || (index && index->state == QRY_INDEX_BUILDING);
         }
         if (!building)
-            return status;
+            return BASE_STATUS_OK;
         qry_definitions_drop(*definitions);
-        status = qry_builds_begin(request->server, request->database);
-        if (base_failed(status))
-            return status;
+        BASE_TRY(qry_builds_begin(request->server, request->database));
         ch_time wake = ch_in(env, pause * CH_MS);
         enum ch_outcome outcome =
             ch_sleep_until(env, wake < request->deadline ? wake : request->deadline);
@@ -131,15 +126,14 @@ static struct base_status report(struct qry_request *request,
 static CH_WAITS struct base_status add(struct qry_request *request, const struct qry_index *wanted,
                                        size_t count, bool *was_there)
 {
-    struct base_status status = qry_builds_add(request);
-    if (base_failed(status))
-        return status;
-    for (int tries = 1;; tries++) {
+    struct base_status status;
+    int tries = 0;
+    BASE_TRY(qry_builds_add(request));
+    do
         status = add_missing(request, wanted, count, was_there);
-        if (status.code != BASE_ABORTED || tries == QRY_COMMIT_TRIES)
-            return status;
-        base_status_free(&status);
-    }
+    while (qry_try_again(&status, &tries));
+    BASE_TRY(status);
+    return qry_builds_add(request);
 }
 
 /* The same, and waits until all are built. */
@@ -148,12 +142,9 @@ static CH_WAITS struct base_status load(struct qry_request *request, const struc
 {
     struct qry_definitions *definitions;
     bool *was_there = BASE_NEW_ARRAY(request->arena, bool, count + 1);
-    struct base_status status = add(request, wanted, count, was_there);
-    if (!base_failed(status))
-        status = wait_for(request, wanted, count, &definitions);
-    if (base_failed(status))
-        return status;
-    status = report(request, definitions, wanted, count, was_there, out);
+    BASE_TRY(add(request, wanted, count, was_there));
+    BASE_TRY(wait_for(request, wanted, count, &definitions));
+    struct base_status status = report(request, definitions, wanted, count, was_there, out);
     qry_definitions_drop(definitions);
     return status;
 }
@@ -190,9 +181,8 @@ struct base_status qry_index_add(struct qry_request *request, const struct qry_i
 static CH_WAITS struct base_status mark_deleted(struct qry_request *request, uint64_t id)
 {
     struct qry_definitions *definitions;
-    struct base_status status = qry_catalog_reload(request, &definitions);
-    if (base_failed(status))
-        return status;
+    struct base_status status = BASE_STATUS_OK;
+    BASE_TRY(qry_catalog_reload(request, &definitions));
     struct qry_index index = { 0 };
     for (size_t i = 0; i < definitions->count; i++)
         if (definitions->indexes[i].id == id)
@@ -210,16 +200,15 @@ static CH_WAITS struct base_status mark_deleted(struct qry_request *request, uin
 
 struct base_status qry_index_remove(struct qry_request *request, uint64_t id)
 {
-    struct base_status status = qry_builds_add(request);
-    if (base_failed(status))
-        return status;
-    for (int tries = 1;; tries++) {
+    struct base_status status;
+    int tries = 0;
+    BASE_TRY(qry_builds_add(request));
+    do
         status = mark_deleted(request, id);
-        if (status.code != BASE_ABORTED || tries == QRY_COMMIT_TRIES)
-            break;
-        base_status_free(&status);
-    }
-    return base_failed(status) ? status : qry_builds_begin(request->server, request->database);
+    while (qry_try_again(&status, &tries));
+    BASE_TRY(status);
+    BASE_TRY(qry_builds_add(request));
+    return qry_builds_begin(request->server, request->database);
 }
 
 struct base_status qry_indexes_delete(struct qry_request *request, void *message, void **reply)
@@ -234,14 +223,12 @@ struct base_status qry_indexes_list(struct qry_request *request, void *message, 
 {
     list_reply *out = CH_MESSAGE(request->arena, list_reply, strata__queryapi__v1__list_reply);
     struct qry_definitions *definitions;
-    struct base_status status = qry_catalog_reload(request, &definitions);
-    if (base_failed(status))
-        return status;
+    BASE_TRY(qry_catalog_reload(request, &definitions));
     out->indexes = BASE_NEW_ARRAY(request->arena, qry_index_proto *, definitions->count + 1);
     for (size_t i = 0; i < definitions->count; i++)
         out->indexes[out->n_indexes++] = (qry_index_proto *)ch_proto_copy(
             &qry_index_to_proto(&definitions->indexes[i], request->arena)->base, request->arena);
     qry_definitions_drop(definitions);
     *reply = out;
-    return status;
+    return BASE_STATUS_OK;
 }

@@ -28,7 +28,7 @@ struct qry_index {
     size_t property_count;
     bool key_descending; /* as the last property, unless __key__ is given */
     enum qry_index_state state;
-    uint64_t ready_at; /* when ready: entries are complete in snapshots from here on */
+    uint64_t since; /* in this state; if ready, it is complete in snapshots from then on */
     struct base_bytes failure;
 };
 /* Whether writes maintain its entries. */

@@ -134,7 +134,7 @@ static bool all_covered(const struct planning *p)
 static bool usable(const struct planning *p, const struct qry_index *index)
 {
     return index->state == QRY_INDEX_READY && base_bytes_eq(index->kind, p->q->kind) &&
-           (p->timestamp == 0 || index->ready_at <= p->timestamp);
+           (p->timestamp == 0 || index->since <= p->timestamp);
 }
 
 /* Adds the index that covers most, until all is covered. */

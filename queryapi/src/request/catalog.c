@@ -88,20 +88,17 @@ static struct base_status take_row(struct qry_definitions *definitions, const st
         definitions->settings = (const qry_settings *)message;
         return BASE_STATUS_OK;
     }
-    struct qry_index *index = &definitions->indexes[definitions->count];
-    struct base_status status = ch_proto_decode(&strata__queryapi__v1__index__descriptor,
-                                                base_bytes_dup(&definitions->arena, row->value),
-                                                &definitions->arena, &message);
-    if (!base_failed(status) && definitions->count == QRY_INDEXES_MAX)
-        status =
-            base_status_make(BASE_DATA_LOSS, "more than %d indexes are stored", QRY_INDEXES_MAX);
-    if (!base_failed(status))
-        status = qry_index_of_proto((qry_index_proto *)message, &definitions->arena, index);
-    if (base_failed(status))
-        return base_status_wrap(status, "a stored index definition");
-    index->ready_at = index->state == QRY_INDEX_READY ? row->timestamp : 0;
-    definitions->count++;
-    return status;
+    if (definitions->count == QRY_INDEXES_MAX)
+        return base_status_make(BASE_DATA_LOSS, "more than %d indexes are stored", QRY_INDEXES_MAX);
+    definitions->indexes = qry_grow(&definitions->arena, definitions->indexes, definitions->count,
+                                    sizeof(*definitions->indexes));
+    struct qry_index *index = &definitions->indexes[definitions->count++];
+    BASE_TRY(ch_proto_decode(&strata__queryapi__v1__index__descriptor,
+                             base_bytes_dup(&definitions->arena, row->value), &definitions->arena,
+                             &message));
+    BASE_TRY(qry_index_of_proto((qry_index_proto *)message, &definitions->arena, index));
+    index->since = row->timestamp;
+    return BASE_STATUS_OK;
 }
 
 static CH_WAITS struct base_status load(struct qry_request *request,
@@ -110,8 +107,6 @@ static CH_WAITS struct base_status load(struct qry_request *request,
     struct txn_scan scan = { .start = base_bytes_str(version_row),
                              .end = base_bytes_str(rows_end) };
     struct txn_page page = { .more = true };
-    definitions->indexes =
-        BASE_NEW_ARRAY(&definitions->arena, struct qry_index, QRY_INDEXES_MAX + 1);
     definitions->settings =
         CH_MESSAGE(&definitions->arena, qry_settings, strata__queryapi__v1__settings);
     while (page.more) {
@@ -180,12 +175,25 @@ struct base_status qry_catalog_get(struct qry_request *request,
 
 /* ---- changes ---- */
 
+/* Every commit loads the definitions. So a row that cannot be loaded would end all writing to its
+ * database, and also the request that could remove the row. */
+static struct base_status check_loadable(const struct txn_write *write)
+{
+    struct qry_definitions trial = { 0 };
+    struct txn_row row = { write->key.key, write->value };
+    struct base_status status = take_row(&trial, &row);
+    base_arena_free(&trial.arena);
+    return status;
+}
+
 /* Makes the definitions' next version: `writes` has room for the version row after its `count`. */
 static CH_WAITS struct base_status store(struct qry_request *request,
                                          const struct qry_definitions *definitions,
                                          struct txn_write *writes, size_t count)
 {
     struct txn_key version = qry_version_key();
+    for (size_t i = 0; i < count; i++)
+        BASE_TRY(check_loadable(&writes[i]));
     writes[count] = (struct txn_write){ .key = version, .value = BASE_BYTES_LIT("1") };
     struct txn_commit commit = { .read_timestamp = definitions->read_at,
                                  .read_keys = &version,

@@ -46,7 +46,7 @@ struct base_status qry_catalog_reload(
 void qry_definitions_drop(struct qry_definitions *definitions);
 
 /* Stores definitions (those that are GONE are removed) and the version row. ABORTED when
- * `definitions` is no longer what is stored. */
+ * `definitions` is no longer what is stored. INVALID_ARGUMENT: one could not be loaded again. */
 struct base_status qry_definitions_store(struct qry_request *request,
                                          const struct qry_definitions *definitions,
                                          const struct qry_index *indexes,

@@ -50,11 +50,11 @@ struct base_status qry_database_admit(struct qry_request *request)
     uint64_t *known = &server->admitted[hash % QRY_ADMITTED_MAX];
     if (*known == hash)
         return BASE_STATUS_OK;
-    struct base_status status = record(request);
-    for (int tries = 1; status.code == BASE_ABORTED && tries < QRY_COMMIT_TRIES; tries++) {
-        base_status_free(&status);
+    struct base_status status;
+    int tries = 0;
+    do
         status = record(request);
-    }
+    while (qry_try_again(&status, &tries));
     if (!base_failed(status))
         *known = hash;
     return status;

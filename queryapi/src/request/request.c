@@ -109,3 +109,48 @@ struct base_status qry_write(struct qry_server *server, const char *database,
     commit.idempotency_id = base_bytes(id, sizeof(id));
     return txn_commit(server->txn, database, &commit, deadline, &at);
 }
+
+bool qry_try_again(struct base_status *status, int *tries)
+{
+    if (status->code != BASE_ABORTED || ++*tries == QRY_COMMIT_TRIES)
+        return false;
+    base_status_free(status);
+    return true;
+}
+
+/* Each commit has an arena of its own, so that those that fail do not add up. It works on a copy of
+ * the mutations there, because it completes them in place. */
+static CH_WAITS struct base_status mutate_at_once(struct qry_request request,
+                                                  qry_mutation **mutations, size_t count,
+                                                  size_t *done)
+{
+    struct base_arena arena = { 0 };
+    qry_commit_request *commit = DS_NEW(&arena, CommitRequest, commit_request);
+    void *reply;
+    request.arena = &arena;
+    commit->transaction_selector_case =
+        GOOGLE__DATASTORE__V1__COMMIT_REQUEST__TRANSACTION_SELECTOR_SINGLE_USE_TRANSACTION;
+    commit->single_use_transaction = DS_NEW(&arena, TransactionOptions, transaction_options);
+    commit->mutations = mutations;
+    commit->n_mutations = count;
+    struct base_status status =
+        request.server->commit(&request, ch_proto_copy(&commit->base, &arena), &reply);
+    for (size_t i = 0; i < count && !base_failed(status); i++)
+        *done += !((qry_commit_reply *)reply)->mutation_results[i]->conflict_detected;
+    base_arena_free(&arena);
+    return status;
+}
+
+struct base_status qry_mutate(const struct qry_request *request, qry_mutation **mutations,
+                              size_t count, size_t *done)
+{
+    if (count == 0)
+        return BASE_STATUS_OK;
+    struct base_status status = mutate_at_once(*request, mutations, count, done);
+    bool too_much = status.code == BASE_INVALID_ARGUMENT || status.code == BASE_RESOURCE_EXHAUSTED;
+    if (!too_much || count < 2)
+        return status;
+    base_status_free(&status);
+    BASE_TRY(qry_mutate(request, mutations, count / 2, done));
+    return qry_mutate(request, mutations + count / 2, count - count / 2, done);
+}

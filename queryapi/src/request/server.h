@@ -16,9 +16,10 @@ enum {
     QRY_COMMIT_TRIES = 20,   /* of a commit that is retried here (no transaction of the client's) */
     QRY_BATCH_RESULTS = 300, /* of whole entities in one reply */
     QRY_BATCH_KEYS = 4000,   /* of keys only */
-    QRY_BATCH_BYTES = 1 << 20,     /* of a batch, about: clients refuse messages over 4 MiB */
-    QRY_COMMITS_BYTES = 128 << 20, /* memory that large commits take at once; others wait */
-    QRY_COMMIT_SMALL = 2 << 20,    /* a commit that needs less does not wait */
+    QRY_BATCH_BYTES = 1 << 20,         /* of a batch, about: clients refuse messages over 4 MiB */
+    QRY_COMMITS_BYTES = 128 << 20,     /* memory that large commits take at once; others wait */
+    QRY_COMMIT_SMALL = 2 << 20,        /* a commit that needs less does not wait */
+    QRY_COMMIT_MEMORY_MAX = 512 << 20, /* a commit that needs more is refused (change.h) */
     QRY_ADMITTED_MAX = 1024,
 };
 
@@ -157,6 +158,12 @@ struct base_status qry_first_row(struct qry_request *request, uint64_t read_at, 
 struct base_status qry_next_name_space(struct qry_request *request, uint64_t read_at, uint8_t rows,
                                        struct base_buf *from, struct base_buf *name_space,
                                        bool *found) CH_WAITS BASE_MUST_CHECK;
+/* Whether to try once more after ABORTED. Then it frees the status. *tries begins at 0. */
+bool qry_try_again(struct base_status *status, int *tries);
+/* Commits mutations as a client would. What is too much for one commit becomes several. Adds to
+ * *done how many took effect, and had no conflict. */
+struct base_status qry_mutate(const struct qry_request *request, qry_mutation **mutations,
+                              size_t count, size_t *done) CH_WAITS BASE_MUST_CHECK;
 /* Commits rows under a fresh id. */
 struct base_status qry_write(struct qry_server *server, const char *database,
                              struct txn_commit commit, ch_time deadline) CH_WAITS BASE_MUST_CHECK;

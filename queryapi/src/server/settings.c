@@ -148,12 +148,12 @@ static CH_WAITS struct base_status change_settings(struct qry_request *request, 
                                                    const void *wanted,
                                                    const qry_settings **settings)
 {
-    for (int tries = 1;; tries++) {
-        struct base_status status = try_change(request, change, wanted, settings);
-        if (status.code != BASE_ABORTED || tries == QRY_COMMIT_TRIES)
-            return status;
-        base_status_free(&status);
-    }
+    struct base_status status;
+    int tries = 0;
+    do
+        status = try_change(request, change, wanted, settings);
+    while (qry_try_again(&status, &tries));
+    return status;
 }
 
 /* A field that an update can change, in both spellings. */

@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "bed.h"
+#include "build/build.h"
 #include "chassis/fault.h"
 #include "strata/queryapi/v1/indexes.strata.h"
 
@@ -193,4 +194,100 @@ BED_TEST(builds_tell_their_obstacles)
     put(t, 1);
     bed_call(t, DELETE_INDEX, "{'id':'%llu'}", (unsigned long long)build_later(t)->index->id);
     cr_assert(!build_later(t));
+}
+
+/* The memory of a page grows with its entries, not with their square. */
+BED_TEST(build_of_entities_with_many_entries)
+{
+    size_t most = 0;
+    for (int i = 1; i <= 200; i++)
+        bed_call(t, COMMIT, WRITE("insert"),
+                 base_arena_printf(&t->arena, "{'key':{'path':[{'kind':'A','id':'%d'}]},%s", i,
+                                   strstr(with_arrays(t, 6), "'properties'")));
+    t->store.delay_us_max = 100000;
+    bed_call(t, ADMIN_CREATE_INDEX,
+             "{'index':{'kind':'A','ancestor':'NONE','properties':["
+             "{'name':'a','direction':'ASCENDING'},{'name':'b','direction':'ASCENDING'}]}}");
+    for (; t->server->builds; ch_sleep_until(t->env, ch_in(t->env, CH_MS)))
+        most = t->server->builds->page.bytes > most ? t->server->builds->page.bytes : most;
+    cr_assert_eq(count_entries(t), 200u * 36);
+    cr_assert(most > 1 << 20 && most < 10 << 20, "%zu", most);
+}
+
+/* ---- beside another zone, whose locks are its own ---- */
+
+#define CREATE(kind)                                               \
+    "{'index':{'kind':'" kind "','ancestor':'NONE','properties':[" \
+    "{'name':'v','direction':'ASCENDING'},{'name':'w','direction':'ASCENDING'}]}}"
+
+/* Elsewhere, index 1 was removed, and its id has gone to a new index of kind A. */
+static CH_WAITS void replace_index(struct bed *t, enum qry_index_state state)
+{
+    struct qry_request request = {
+        .server = t->server, .arena = &t->arena, .database = "p/", .deadline = ch_in(t->env, CH_S)
+    };
+    struct qry_index_property properties[] = { { BASE_BYTES_LIT("v") }, { BASE_BYTES_LIT("w") } };
+    struct qry_index index = { 1, BASE_BYTES_LIT("A"), false, properties, 2, .state = state };
+    struct qry_definitions none = { .read_at = t->store.last };
+    struct base_status status = qry_definitions_store(&request, &none, &index, 1);
+    cr_assert(!base_failed(status), "%s", base_status_text(&status));
+}
+
+static CH_WAITS size_t found_later(struct bed *t)
+{
+    ch_sleep_until(t->env, ch_in(t->env, 200 * CH_S));
+    qry_run_query_reply *reply = bed_call(t, RUN_QUERY, "{'query':" QUERY "}");
+    return reply->batch->n_entity_results;
+}
+
+/* A late build must not call another index ready, only because that has its id now. */
+BED_TEST(late_build_of_a_replaced_index)
+{
+    for (int i = 1; i <= 10; i++)
+        put(t, i);
+    base_status_drop(ch_fault_set(t->server->env, "queryapi.build", "delay:10000"));
+    bed_call(t, ADMIN_CREATE_INDEX, CREATE("B"));
+    ch_sleep_until(t->env, ch_in(t->env, 5 * CH_S));
+    replace_index(t, QRY_INDEX_BUILDING);
+    cr_assert_eq(found_later(t), 10u);
+}
+
+/* Nor must a late removal take the other index's entries. */
+BED_TEST(late_removal_of_a_replaced_index)
+{
+    for (int i = 1; i <= 100; i++)
+        put(t, i);
+    load(t, YAML("A", "v", "w"));
+    t->store.scan_us = 10000000;
+    bed_call(t, DELETE_INDEX, "{'id':'1'}");
+    for (uint64_t before = t->store.scanned; t->store.scanned < before + 100;)
+        ch_sleep_until(t->env, ch_in(t->env, CH_S));
+    t->store.scan_us = 0;
+    replace_index(t, QRY_INDEX_READY);
+    cr_assert_eq(found_later(t), 100u);
+}
+
+static void create_one(void *arg)
+{
+    CH_FIBER_ENTRY();
+    bed_call(arg, ADMIN_CREATE_INDEX, CREATE("A"));
+}
+
+/* A server finds the record of a build before the index is stored, and takes it off, as there is
+ * nothing to do. The build must outlive the server that began it all the same. */
+BED_TEST(record_of_a_build_taken_off_too_early)
+{
+    struct ch_gather all;
+    put(t, 1);
+    ch_sleep_until(t->env, ch_in(t->env, CH_S)); /* the first server has looked for work */
+    base_status_drop(ch_fault_set(t->server->env, "queryapi.build", "fail"));
+    t->store.scan_us = 10000000;
+    ch_gather_init(&all, "creator");
+    ch_gather_add(&all, create_one, t);
+    ch_sleep_until(t->env, ch_in(t->env, CH_S));
+    t->store.scan_us = 0;
+    bed_second(t);
+    ch_gather_wait(&all);
+    bed_restart(t);
+    cr_assert_eq(found_later(t), 1u);
 }

@@ -150,7 +150,7 @@ Test(plan, snapshots_before_an_index)
                                .properties = properties,
                                .property_count = 2,
                                .state = QRY_INDEX_READY,
-                               .ready_at = 100 };
+                               .since = 100 };
     static const struct qry_scope scope = { { (const uint8_t *)"p", 1 }, { 0, 0 } };
     static const struct {
         uint64_t at;
