@@ -100,6 +100,12 @@ bool qry_key_is_incomplete(const qry_key *key)
     return key->n_path > 0 && key->path[key->n_path - 1]->id_type_case == ELEMENT(_NOT_SET);
 }
 
+bool qry_is_statistic(const qry_key *key)
+{
+    struct base_bytes kind = ch_bytes_of(key->path[key->n_path - 1]->kind);
+    return is_reserved(kind) && base_bytes_starts_with(kind, BASE_BYTES_LIT("__Stat_"));
+}
+
 static struct base_status check_name(struct base_bytes name, const char *what, bool any)
 {
     if (name.len == 0)
@@ -161,7 +167,8 @@ struct base_status qry_check_key(const struct qry_scope *scope, qry_key *key,
 struct checking {
     const struct qry_scope *scope;
     struct base_arena *arena;
-    int nesting;
+    int nesting; /* entities around the value at hand */
+    int arrays;  /* and arrays */
     bool in_array, excluded;
 };
 
@@ -220,6 +227,7 @@ static struct base_status check_array(struct checking *at, struct base_bytes nam
                    BASE_FMT(name));
     struct checking inside = *at;
     inside.in_array = true;
+    inside.arrays++;
     for (size_t i = 0; i < array->n_values; i++)
         BASE_TRY(check_value(&inside, name, array->values[i]));
     return BASE_STATUS_OK;
@@ -237,8 +245,20 @@ static struct base_status check_nested(struct checking *at, struct base_bytes na
     return check_properties(&inside, value->entity_value);
 }
 
+/* How many messages deep a commit's request would be at this value. Four lead to a property's
+ * value, an entity around it adds three, and an array two. An entity's key has three more. */
+static int depth_of(const struct checking *at, const qry_value *value)
+{
+    bool has_key =
+        value->value_type_case == VALUE(KEY_VALUE) || value->value_type_case == VALUE(ENTITY_VALUE);
+    return 4 + 3 * at->nesting + 2 * at->arrays + (has_key ? 3 : 1);
+}
+
 static struct base_status check_value(struct checking *at, struct base_bytes name, qry_value *value)
 {
+    if (depth_of(at, value) > CH_PROTO_DEPTH_MAX) /* it could not be decoded again */
+        return BAD("The value of property \"%.*s\" is nested in too many entities and arrays.",
+                   BASE_FMT(name));
     struct checking here = *at;
     here.excluded = at->excluded || value->exclude_from_indexes;
     switch (value->value_type_case) {

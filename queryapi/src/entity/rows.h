@@ -11,6 +11,7 @@
  *   'C' index-id ns ancestor component… path
  *                                          the same in an ancestor index; the ancestor is ended
  *   'M' 'V', 'M' 'X' index-id              the index definitions' version, and each definition
+ *   'M' 'W'                                the database's settings
  *   'M' 'T'                                rewritten to settle a commit's outcome (outcome.c)
  *
  * In a composite index that is descending in keys (by default: as its last component) the path is

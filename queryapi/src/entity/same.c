@@ -18,7 +18,7 @@ static int compare_forms(const void *a, const void *b)
     return base_bytes_cmp(*(const struct base_bytes *)a, *(const struct base_bytes *)b);
 }
 
-/* Properties have no order. */
+/* Properties have no order. The path of an inner entity's key counts too; it may be incomplete. */
 static void put_entity(struct base_buf *out, const qry_entity *entity)
 {
     struct base_arena arena = { 0 };
@@ -33,6 +33,8 @@ static void put_entity(struct base_buf *out, const qry_entity *entity)
     qsort(forms, entity->n_properties, sizeof(*forms), compare_forms);
     for (size_t i = 0; i < entity->n_properties; i++)
         base_buf_put_lenbytes(out, forms[i]);
+    for (size_t i = 0; entity->key && i < entity->key->n_path; i++)
+        base_buf_put_lenbytes(out, qry_encode(&arena, &entity->key->path[i]->base));
     base_buf_free(&form);
     base_arena_free(&arena);
 }
@@ -86,8 +88,8 @@ bool qry_value_set_add(struct qry_value_set *set, const qry_value *value)
     put_form(&form, value);
     bool new = !find(set, base_buf_bytes(&form));
     if (new) {
-        struct qry_value_seen *seen = BASE_NEW(set->arena, struct qry_value_seen);
-        seen->form = base_bytes_dup(set->arena, base_buf_bytes(&form));
+        struct qry_value_seen *seen = BASE_NEW(&set->arena, struct qry_value_seen);
+        seen->form = base_bytes_dup(&set->arena, base_buf_bytes(&form));
         HASH_ADD_KEYPTR(hh, set->seen, seen->form.data, seen->form.len, seen);
     }
     base_buf_free(&form);
@@ -97,4 +99,5 @@ bool qry_value_set_add(struct qry_value_set *set, const qry_value *value)
 void qry_value_set_clear(struct qry_value_set *set)
 {
     HASH_CLEAR(hh, set->seen);
+    base_arena_free(&set->arena);
 }

@@ -5,11 +5,11 @@
 
 #include "ds.h"
 
-struct qry_value_set {
+struct qry_value_set { /* zeroed: an empty one */
     struct qry_value_seen *seen;
-    struct base_arena *arena;
+    struct base_arena arena;
 };
-/* False: an equal value is in the set already. The set needs its arena; end it with _clear. */
+/* False: an equal value is in the set already. End the set with _clear. */
 bool qry_value_set_add(struct qry_value_set *set, const qry_value *value);
 bool qry_value_set_has(const struct qry_value_set *set, const qry_value *value);
 void qry_value_set_clear(struct qry_value_set *set);

@@ -48,29 +48,17 @@ struct base_status qry_stored_entity(const struct qry_stored *stored, struct bas
     return status;
 }
 
-static qry_result *new_result(const struct qry_stored *stored, struct base_arena *arena)
-{
-    qry_result *result = DS_NEW(arena, EntityResult, entity_result);
-    result->version = (int64_t)stored->version;
-    result->update_time = qry_time_of(arena, stored->version);
-    result->create_time = qry_time_of(arena, stored->created);
-    return result;
-}
-
-struct base_status qry_result_decoded(const struct qry_stored *stored, const qry_mask *mask,
-                                      struct base_arena *arena, qry_result **out)
-{
-    qry_result *result = *out = new_result(stored, arena);
-    BASE_TRY(qry_stored_entity(stored, arena, &result->entity));
-    return mask ? qry_mask_select(mask, result->entity, arena, &result->entity) : BASE_STATUS_OK;
-}
-
 struct base_status qry_result_full(const struct qry_stored *stored, const qry_mask *mask,
                                    struct base_arena *arena, qry_result **out)
 {
-    if (mask)
-        return qry_result_decoded(stored, mask, arena, out);
-    qry_result *result = *out = new_result(stored, arena);
+    qry_result *result = *out = DS_NEW(arena, EntityResult, entity_result);
+    result->version = (int64_t)stored->version;
+    result->update_time = qry_time_of(arena, stored->version);
+    result->create_time = qry_time_of(arena, stored->created);
+    if (mask) {
+        BASE_TRY(qry_stored_entity(stored, arena, &result->entity));
+        return qry_mask_select(mask, result->entity, arena, &result->entity);
+    }
     ProtobufCMessageUnknownField *raw = BASE_NEW(arena, ProtobufCMessageUnknownField);
     raw->tag = ENTITY_FIELD;
     raw->wire_type = PROTOBUF_C_WIRE_TYPE_LENGTH_PREFIXED;

@@ -30,13 +30,7 @@ struct base_bytes qry_stored_encode(uint64_t created, const qry_entity *entity,
 struct base_status qry_stored_entity(const struct qry_stored *stored, struct base_arena *arena,
                                      qry_entity **entity) BASE_MUST_CHECK;
 
-/* A result for a reply: the entity as stored (raw, not decoded), or cut by `mask`. Of a missing
- * entity, its key. */
+/* A result for a reply: the entity as stored (raw, not decoded), or cut by `mask`. */
 struct base_status qry_result_full(const struct qry_stored *stored, const qry_mask *mask,
                                    struct base_arena *arena, qry_result **result) BASE_MUST_CHECK;
-/* The same, always decoded, so that the caller may change the entity. `mask` may be NULL. */
-struct base_status qry_result_decoded(const struct qry_stored *stored, const qry_mask *mask,
-                                      struct base_arena *arena,
-                                      qry_result **result) BASE_MUST_CHECK;
-
 #endif

@@ -3,7 +3,6 @@
  * numbers the stored one stays. */
 #include "transform.h"
 
-#include "mask.h"
 #include "same.h"
 
 #define TRANSFORM(type) GOOGLE__DATASTORE__V1__PROPERTY_TRANSFORM__TRANSFORM_TYPE_##type
@@ -119,7 +118,7 @@ static qry_value *change_array(const qry_value *old, qry_array *by, bool append,
     qry_value *value = qry_value_new(arena, VALUE(ARRAY_VALUE));
     qry_array *array = DS_NEW(arena, ArrayValue, array_value);
     size_t had = old && old->value_type_case == VALUE(ARRAY_VALUE) ? old->array_value->n_values : 0;
-    struct qry_value_set set = { .arena = arena };
+    struct qry_value_set set = { 0 };
     array->values = BASE_NEW_ARRAY(arena, qry_value *, had + by->n_values + 1);
     for (size_t i = 0; !append && i < by->n_values; i++)
         qry_value_set_add(&set, by->values[i]);
@@ -145,8 +144,9 @@ static qry_value *request_time(uint64_t now_us, struct base_arena *arena)
     return value;
 }
 
-static struct base_status apply(const qry_transform *transform, uint64_t now_us, qry_entity *entity,
-                                struct qry_growth *growth, qry_value **result)
+struct base_status qry_transform_apply(const qry_transform *transform, uint64_t now_us,
+                                       qry_entity *entity, struct qry_growth *growth,
+                                       qry_value **result)
 {
     struct base_arena *arena = growth->arena;
     struct qry_path path;
@@ -177,16 +177,4 @@ static struct base_status apply(const qry_transform *transform, uint64_t now_us,
     qry_path_set(&path, entity, new, growth);
     *result = array ? qry_value_new(arena, VALUE(NULL_VALUE)) : new;
     return BASE_STATUS_OK;
-}
-
-struct base_status qry_transforms_apply(qry_transform **transforms, size_t count, uint64_t now_us,
-                                        qry_entity *entity, struct base_arena *arena,
-                                        qry_value **results)
-{
-    struct qry_growth growth = { .arena = arena };
-    struct base_status status = BASE_STATUS_OK;
-    for (size_t i = 0; i < count && !base_failed(status); i++)
-        status = apply(transforms[i], now_us, entity, &growth, &results[i]);
-    qry_growth_end(&growth);
-    return status;
 }

@@ -34,6 +34,7 @@ struct listing {
     bool own; /* the row at hand is of an entity of the service's */
     struct qry_cursor start, end;
     qry_batch *batch;
+    size_t bytes; /* of its results, about */
 };
 
 static const struct about *about_of(struct base_bytes kind)
@@ -191,6 +192,7 @@ static CH_WAITS struct base_status add_answer(struct listing *l, qry_key *key,
     result->entity->key = key;
     result->cursor = qry_cursor_after(l->request, l->query, path);
     l->batch->entity_results[l->batch->n_entity_results++] = result;
+    l->bytes += 2 * path.len;
     if (l->about->names < 2 || l->query->output == QRY_KEYS)
         return BASE_STATUS_OK;
     return add_representation(l, result->entity);
@@ -243,7 +245,8 @@ static CH_WAITS struct base_status list(struct listing *l)
     struct base_status status = BASE_STATUS_OK;
     bool found = true, beyond = false;
     l->batch->entity_results = BASE_NEW_ARRAY(l->request->arena, qry_result *, most + 1);
-    while (!base_failed(status) && l->batch->n_entity_results < most) {
+    while (!base_failed(status) && l->batch->n_entity_results < most &&
+           l->bytes < QRY_BATCH_BYTES) {
         struct base_bytes key;
         status = seek(l, base_buf_bytes(&l->from), base_buf_bytes(&l->prefix), &key, &found);
         if (base_failed(status) || !found)
@@ -268,9 +271,9 @@ static CH_WAITS struct base_status list(struct listing *l)
     }
     base_buf_free(&path);
     bool ended = !found || beyond;
-    l->batch->more_results = ended           ? MORE(NO_MORE_RESULTS)
-                             : most == limit ? MORE(MORE_RESULTS_AFTER_LIMIT)
-                                             : MORE(NOT_FINISHED);
+    l->batch->more_results = ended                                 ? MORE(NO_MORE_RESULTS)
+                             : l->batch->n_entity_results == limit ? MORE(MORE_RESULTS_AFTER_LIMIT)
+                                                                   : MORE(NOT_FINISHED);
     return status;
 }
 

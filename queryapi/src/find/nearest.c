@@ -4,19 +4,20 @@
 #include <math.h>
 
 #include "entity/mask.h"
-#include "entity/stored.h"
 #include "output.h"
 #include "results.h"
 
 #define MEASURE(name) GOOGLE__DATASTORE__V1__FIND_NEAREST__DISTANCE_MEASURE__##name
 
+enum { RESULTS_BYTES_MAX = 64 << 20 }; /* there is no cursor, so all are in one reply */
 enum { DIMENSIONS_MAX = 2048, LIMIT_MAX = 1000, PORTION = 300, SPARE_DIVISOR = 10 };
 
 typedef Google__Datastore__V1__FindNearest find_nearest;
 
 struct candidate {
     double distance;
-    qry_result *result;
+    uint64_t version;
+    struct base_buf row; /* the entity as it is returned, in the form of stored.h */
 };
 struct search {
     struct qry_request *request;
@@ -28,7 +29,7 @@ struct search {
     double *wanted;
     size_t dimensions;
     struct candidate *best; /* the nearest first */
-    size_t count, limit;
+    size_t count, limit, bytes;
 };
 
 /* ---- vectors ---- */
@@ -75,26 +76,24 @@ static bool is_nearer(const struct search *s, double a, double b)
 
 /* ---- candidates ---- */
 
-static void keep(struct search *s, double distance, qry_result *result)
+static void keep(struct search *s, struct candidate candidate)
 {
     size_t at = s->count < s->limit ? s->count++ : s->limit - 1;
-    while (at > 0 && is_nearer(s, distance, s->best[at - 1].distance)) {
+    s->bytes += candidate.row.len - s->best[at].row.len;
+    base_buf_free(&s->best[at].row);
+    while (at > 0 && is_nearer(s, candidate.distance, s->best[at - 1].distance)) {
         s->best[at] = s->best[at - 1];
         at--;
     }
-    s->best[at] = (struct candidate){ distance, result };
+    s->best[at] = candidate;
 }
 
-static struct base_status consider(struct search *s, const struct txn_value *value,
-                                   struct base_arena *portion)
+static struct base_status consider(struct search *s, const struct qry_stored *stored,
+                                   struct base_arena *arena)
 {
-    struct qry_stored stored;
     qry_entity *entity;
-    double *vector = BASE_NEW_ARRAY(portion, double, s->dimensions);
-    BASE_TRY(qry_stored_decode(value, &stored));
-    if (!stored.found)
-        return base_status_make(BASE_DATA_LOSS, "an index row names an entity that is not there");
-    BASE_TRY(qry_stored_entity(&stored, portion, &entity));
+    double *vector = BASE_NEW_ARRAY(arena, double, s->dimensions);
+    BASE_TRY(qry_stored_entity(stored, arena, &entity));
     if (!take_vector(qry_path_get(&s->vector, entity), vector, s->dimensions))
         return BASE_STATUS_OK;
     double distance = distance_of(s, vector);
@@ -102,19 +101,22 @@ static struct base_status consider(struct search *s, const struct txn_value *val
     if (isnan(distance) || (threshold && is_nearer(s, threshold->value, distance)) ||
         (s->count == s->limit && !is_nearer(s, distance, s->best[s->limit - 1].distance)))
         return BASE_STATUS_OK;
-    struct base_arena *arena = s->request->arena;
-    struct qry_stored kept = stored;
-    qry_result *result;
-    kept.entity = base_bytes_dup(arena, stored.entity);
-    BASE_TRY(qry_result_decoded(&kept, s->mask, arena, &result));
+    if (s->mask)
+        BASE_TRY(qry_mask_select(s->mask, entity, arena, &entity));
     if (s->distance.count > 0) {
         qry_value *shown = qry_value_new(arena, VALUE(DOUBLE_VALUE));
         shown->double_value = distance;
         struct qry_growth growth = { .arena = arena };
-        qry_path_set(&s->distance, result->entity, shown, &growth);
+        qry_path_set(&s->distance, entity, shown, &growth);
         qry_growth_end(&growth);
     }
-    keep(s, distance, result);
+    struct candidate candidate = { distance, stored->version };
+    base_buf_put_bytes(&candidate.row, qry_stored_encode(stored->created, entity, arena));
+    keep(s, candidate);
+    if (s->bytes > RESULTS_BYTES_MAX)
+        return BAD("The results of find_nearest have more than %d MiB: lower its limit, or use a "
+                   "property mask.",
+                   RESULTS_BYTES_MAX >> 20);
     return BASE_STATUS_OK;
 }
 
@@ -122,16 +124,20 @@ static struct base_status consider(struct search *s, const struct txn_value *val
 static CH_WAITS struct base_status consider_all(struct search *s, const struct base_bytes *ranks,
                                                 size_t count, struct base_arena *portion)
 {
-    struct qry_request request = *s->request; /* what is read goes when the portion does */
-    struct txn_value *values = BASE_NEW_ARRAY(portion, struct txn_value, count + 1);
-    request.arena = portion;
-    for (size_t from = 0, got; from < count; from += got) {
-        BASE_TRY(
-            qry_output_read(&request, s->read, s->query, ranks + from, count - from, values, &got));
-        for (size_t i = 0; i < got; i++)
-            BASE_TRY(consider(s, &values[i], portion));
+    struct base_arena arena = { 0 }; /* of one read */
+    struct qry_request request = *s->request;
+    struct qry_stored *stored = BASE_NEW_ARRAY(portion, struct qry_stored, count);
+    struct base_status status = BASE_STATUS_OK;
+    request.arena = &arena;
+    for (size_t from = 0, got = 0; from < count && !base_failed(status); from += got) {
+        base_arena_reset(&arena);
+        status =
+            qry_output_read(&request, s->read, s->query, ranks + from, count - from, stored, &got);
+        for (size_t i = 0; i < got && !base_failed(status); i++)
+            status = consider(s, &stored[i], &arena);
     }
-    return BASE_STATUS_OK;
+    base_arena_free(&arena);
+    return status;
 }
 
 static CH_WAITS struct base_status search(struct search *s, struct qry_results *results)
@@ -211,8 +217,16 @@ struct base_status qry_run_nearest(struct qry_request *request, struct qry_read 
     ch_quota_owe(CH_READ_RATE, compared);
     qry_results_close(&results);
     batch->entity_results = BASE_NEW_ARRAY(request->arena, qry_result *, s.count + 1);
-    for (size_t i = 0; i < s.count; i++)
-        batch->entity_results[batch->n_entity_results++] = s.best[i].result;
+    for (size_t i = 0; i < s.count; i++) {
+        struct txn_value row = { true, qry_keep(request->arena, &s.best[i].row),
+                                 s.best[i].version };
+        struct qry_stored stored;
+        if (!base_failed(status))
+            status = qry_stored_decode(&row, &stored);
+        if (!base_failed(status))
+            status = qry_result_full(&stored, NULL, request->arena,
+                                     &batch->entity_results[batch->n_entity_results++]);
+    }
     batch->more_results = MORE(NO_MORE_RESULTS);
     return status;
 }

@@ -2,7 +2,6 @@
 #include "output.h"
 
 #include "entity/rows.h"
-#include "entity/stored.h"
 
 enum {
     FETCH_MAX = 300,
@@ -72,7 +71,7 @@ static struct base_status add_from_rank(struct making *m, struct base_bytes rank
         for (size_t k = 0; k < q->order_count; k++)
             if (base_bytes_eq(q->orders[k].property, q->projected[i]))
                 BASE_TRY(project(m, q->projected[i], values[k], result->entity));
-    add(m, result, rank, q->output == QRY_PROJECTION ? rank.len : 0);
+    add(m, result, rank, q->output == QRY_PROJECTION ? ch_proto_size(&result->entity->base) : 0);
     return BASE_STATUS_OK;
 }
 
@@ -97,12 +96,13 @@ static void weigh(struct qry_server *server, const struct txn_value *values, siz
 
 struct base_status qry_output_read(struct qry_request *request, struct qry_read *read,
                                    const struct qry_query *query, const struct base_bytes *ranks,
-                                   size_t count, struct txn_value *values, size_t *got)
+                                   size_t count, struct qry_stored *stored, size_t *got)
 {
     struct base_arena *arena = request->arena;
     size_t most = fetch_size(request->server);
     count = count < most ? count : most;
     struct txn_key *keys = BASE_NEW_ARRAY(arena, struct txn_key, count);
+    struct txn_value *values = BASE_NEW_ARRAY(arena, struct txn_value, count);
     struct base_bytes path;
     for (size_t i = 0; i < count; i++) {
         if (!qry_rank_take(query, ranks[i], arena, NULL, &path))
@@ -116,36 +116,29 @@ struct base_status qry_output_read(struct qry_request *request, struct qry_read 
     if (*got == 0) /* only later ones were read: one alone always is */
         BASE_TRY(qry_read_some(request, read, keys, *got = 1, 1, values));
     weigh(request->server, values, *got);
-    return BASE_STATUS_OK;
-}
-
-/* *added false: the batch is full. */
-static struct base_status add_entity(struct making *m, const struct txn_value *value,
-                                     struct base_bytes rank, bool *added)
-{
-    struct qry_stored stored;
-    qry_result *result;
-    BASE_TRY(qry_stored_decode(value, &stored));
-    if (!stored.found)
-        return base_status_make(BASE_DATA_LOSS, "an index row names an entity that is not there");
-    *added = !is_full(m, stored.entity.len);
-    if (!*added)
-        return BASE_STATUS_OK;
-    BASE_TRY(qry_result_full(&stored, m->mask, m->request->arena, &result));
-    add(m, result, rank, stored.entity.len);
+    for (size_t i = 0; i < *got; i++) {
+        BASE_TRY(qry_stored_decode(&values[i], &stored[i]));
+        if (!stored[i].found)
+            return base_status_make(BASE_DATA_LOSS,
+                                    "an index row names an entity that is not there");
+    }
     return BASE_STATUS_OK;
 }
 
 static CH_WAITS struct base_status add_entities(struct making *m, struct qry_read *read,
                                                 const struct base_bytes *ranks, size_t count)
 {
-    struct txn_value *values = BASE_NEW_ARRAY(m->request->arena, struct txn_value, FETCH_MAX);
-    bool added = true;
-    for (size_t from = 0, got; from < count && added; from += got) {
+    struct qry_stored *stored = BASE_NEW_ARRAY(m->request->arena, struct qry_stored, count);
+    for (size_t from = 0, got; from < count; from += got) {
         BASE_TRY(
-            qry_output_read(m->request, read, m->query, ranks + from, count - from, values, &got));
-        for (size_t i = 0; i < got && added; i++)
-            BASE_TRY(add_entity(m, &values[i], ranks[from + i], &added));
+            qry_output_read(m->request, read, m->query, ranks + from, count - from, stored, &got));
+        for (size_t i = 0; i < got; i++) {
+            qry_result *result;
+            if (is_full(m, stored[i].entity.len))
+                return BASE_STATUS_OK;
+            BASE_TRY(qry_result_full(&stored[i], m->mask, m->request->arena, &result));
+            add(m, result, ranks[from + i], stored[i].entity.len);
+        }
     }
     return BASE_STATUS_OK;
 }

@@ -3,6 +3,7 @@
 #ifndef QUERYAPI_OUTPUT_H
 #define QUERYAPI_OUTPUT_H
 
+#include "entity/stored.h"
 #include "query/cursor.h"
 #include "request/reads.h"
 
@@ -12,11 +13,11 @@ struct base_status qry_output(struct qry_request *request, struct qry_read *read
                               const struct qry_query *query, const qry_mask *mask,
                               const struct base_bytes *ranks, size_t count,
                               qry_batch *batch) CH_WAITS BASE_MUST_CHECK;
-/* Reads the entities at these ranks: values[i] is ranks[i]'s. At least one, and as many as about
+/* Reads the entities at these ranks: stored[i] is ranks[i]'s. At least one, and as many as about
  * QRY_BATCH_BYTES allow: *got. */
 struct base_status qry_output_read(struct qry_request *request, struct qry_read *read,
                                    const struct qry_query *query, const struct base_bytes *ranks,
-                                   size_t count, struct txn_value *values,
+                                   size_t count, struct qry_stored *stored,
                                    size_t *got) CH_WAITS BASE_MUST_CHECK;
 /* The cursor right after a result, in the request's arena. */
 ProtobufCBinaryData qry_cursor_after(struct qry_request *request, const struct qry_query *query,

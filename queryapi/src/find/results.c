@@ -8,8 +8,8 @@
 #include <stdlib.h>
 
 #include "entity/rows.h"
-#include "entity/stored.h"
 #include "missing.h"
+#include "output.h"
 #include "query/match.h"
 
 /* ---- opening ---- */
@@ -187,28 +187,27 @@ static bool take_least(struct qry_results *r, enum qry_first *first)
 
 /* ---- one of several rows ---- */
 
-static CH_WAITS struct base_status read_and_match(struct qry_results *r, bool *first)
+static CH_WAITS struct base_status read_and_match(struct qry_results *r, struct qry_request *own,
+                                                  bool *first)
 {
-    struct base_arena arena = { 0 };
-    struct base_bytes path, rank = base_buf_bytes(&r->rank);
-    struct txn_value value;
+    struct base_bytes rank = base_buf_bytes(&r->rank);
     struct qry_stored stored;
     qry_entity *entity;
-    struct base_status status =
-        qry_rank_take(r->query, rank, &arena, NULL, &path) ? BASE_STATUS_OK : QRY_DAMAGED;
-    if (!base_failed(status)) {
-        struct txn_key key = qry_row_of_path(r->request->arena, r->query->name_space, path);
-        status = qry_read_some(r->request, r->read, &key, 1, 1, &value);
-    }
-    if (!base_failed(status))
-        status = qry_stored_decode(&value, &stored);
-    if (!base_failed(status) && !stored.found)
-        status = base_status_make(BASE_DATA_LOSS, "an index row names an entity that is not there");
-    if (!base_failed(status))
-        status = qry_stored_entity(&stored, &arena, &entity);
-    if (!base_failed(status))
-        *first = qry_match_is_first(r->query, entity, rank, &arena);
+    size_t got;
     r->entities_read++;
+    BASE_TRY(qry_output_read(own, r->read, r->query, &rank, 1, &stored, &got));
+    BASE_TRY(qry_stored_entity(&stored, own->arena, &entity));
+    *first = qry_match_is_first(r->query, entity, rank, own->arena);
+    return BASE_STATUS_OK;
+}
+
+/* A search may read any number of entities for this. So none stays in the request's arena. */
+static CH_WAITS struct base_status find_out_first(struct qry_results *r, bool *first)
+{
+    struct base_arena arena = { 0 };
+    struct qry_request own = *r->request;
+    own.arena = &arena;
+    struct base_status status = read_and_match(r, &own, first);
     base_arena_free(&arena);
     return status;
 }
@@ -256,7 +255,7 @@ struct base_status qry_results_next(struct qry_results *r, struct base_bytes *ra
         if (r->paused || !take_least(r, &first))
             return BASE_STATUS_OK;
         if (first == QRY_MAYBE_FIRST)
-            BASE_TRY(read_and_match(r, &is_first));
+            BASE_TRY(find_out_first(r, &is_first));
         if (!is_first)
             continue;
         *rank = base_buf_bytes(&r->rank);

@@ -24,7 +24,7 @@ struct maker {
     struct base_buf scratch;
     size_t counted; /* items and entries, before they are made */
     size_t composite_bytes;
-    bool stored; /* the entity is stored already: no limits */
+    bool stored; /* the entity is stored already: nothing is refused */
 };
 
 static struct base_status too_many(const struct maker *maker)
@@ -33,38 +33,56 @@ static struct base_status too_many(const struct maker *maker)
                qry_key_show(maker->arena, maker->entity->key), QRY_ENTRIES_MAX);
 }
 
+/* The row cannot be stored. So an entity that is stored does not have it. */
+static struct base_status too_long(const struct maker *maker)
+{
+    return maker->stored ? BASE_STATUS_OK
+                         : BAD("entity %s: an index entry's key is longer than %d bytes",
+                               qry_key_show(maker->arena, maker->entity->key), TXN_KEY_MAX);
+}
+
 /* ---- collecting values ---- */
 
-static struct base_status add_item(struct maker *maker, struct base_bytes property,
-                                   const qry_value *value)
+/* A property's name. That of an inner one, "a.b.c", is put together only when a value needs it:
+ * thousands of properties that are not indexed may lie below long names. */
+struct name {
+    const struct name *outer;
+    struct base_bytes own, whole;
+};
+
+static void put_name(struct base_buf *out, const struct name *name)
 {
+    if (name->outer) {
+        put_name(out, name->outer);
+        base_buf_put_u8(out, '.');
+    }
+    base_buf_put_bytes(out, name->own);
+}
+
+static struct base_status add_item(struct maker *maker, struct name *name, const qry_value *value)
+{
+    if (name->outer && name->whole.len == 0) {
+        base_buf_clear(&maker->scratch);
+        put_name(&maker->scratch, name);
+        if (maker->scratch.len > TXN_KEY_MAX)
+            return too_long(maker);
+        name->whole = base_bytes_dup(maker->arena, base_buf_bytes(&maker->scratch));
+    }
     maker->items = qry_grow(maker->arena, maker->items, maker->item_count, sizeof(*maker->items));
     if (maker->item_count >= QRY_ENTRIES_MAX && !maker->stored)
         return too_many(maker);
     base_buf_clear(&maker->scratch);
     qry_put_value(&maker->scratch, value);
     maker->items[maker->item_count++] =
-        (struct qry_item){ property,
+        (struct qry_item){ name->outer ? name->whole : name->own,
                            base_bytes_dup(maker->arena, base_buf_bytes(&maker->scratch)) };
     return BASE_STATUS_OK;
 }
 
-static struct base_status collect(struct maker *maker, struct base_bytes prefix,
+static struct base_status collect(struct maker *maker, const struct name *outer,
                                   const qry_entity *entity);
 
-static struct base_bytes join(struct base_arena *arena, struct base_bytes prefix,
-                              struct base_bytes name)
-{
-    if (prefix.len == 0)
-        return name;
-    uint8_t *text = base_arena_alloc(arena, prefix.len + 1 + name.len);
-    memcpy(text, prefix.data, prefix.len);
-    text[prefix.len] = '.';
-    memcpy(text + prefix.len + 1, name.data, name.len);
-    return base_bytes(text, prefix.len + 1 + name.len);
-}
-
-static struct base_status collect_value(struct maker *maker, struct base_bytes name,
+static struct base_status collect_value(struct maker *maker, struct name *name,
                                         const qry_value *value)
 {
     if (value->exclude_from_indexes)
@@ -84,13 +102,12 @@ static struct base_status collect_value(struct maker *maker, struct base_bytes n
     return BASE_STATUS_OK;
 }
 
-static struct base_status collect(struct maker *maker, struct base_bytes prefix,
+static struct base_status collect(struct maker *maker, const struct name *outer,
                                   const qry_entity *entity)
 {
     for (size_t i = 0; i < entity->n_properties; i++) {
-        const qry_property *property = entity->properties[i];
-        BASE_TRY(collect_value(maker, join(maker->arena, prefix, ch_bytes_of(property->key)),
-                               property->value));
+        struct name name = { outer, ch_bytes_of(entity->properties[i]->key) };
+        BASE_TRY(collect_value(maker, &name, entity->properties[i]->value));
     }
     return BASE_STATUS_OK;
 }
@@ -100,11 +117,11 @@ static struct base_status collect(struct maker *maker, struct base_bytes prefix,
 static struct base_status collect_scatter(struct maker *maker)
 {
     enum { ONE_OF = 128 };
+    struct name name = { .own = BASE_BYTES_LIT("__scatter__") };
     qry_value value = GOOGLE__DATASTORE__V1__VALUE__INIT;
     value.value_type_case = VALUE(INTEGER_VALUE);
     value.integer_value = base_crc32c(0, maker->path.data, maker->path.len);
-    return value.integer_value % ONE_OF ? BASE_STATUS_OK
-                                        : add_item(maker, BASE_BYTES_LIT("__scatter__"), &value);
+    return value.integer_value % ONE_OF ? BASE_STATUS_OK : add_item(maker, &name, &value);
 }
 
 static int compare_items(const void *a, const void *b)
@@ -153,11 +170,8 @@ static struct qry_values values_of(const struct maker *maker, struct base_bytes 
 
 static struct base_status add_entry(struct maker *maker, struct base_bytes value)
 {
-    if (maker->scratch.len > TXN_KEY_MAX && maker->stored)
-        return BASE_STATUS_OK;
     if (maker->scratch.len > TXN_KEY_MAX)
-        return BAD("entity %s: an index entry's key is longer than %d bytes",
-                   qry_key_show(maker->arena, maker->entity->key), TXN_KEY_MAX);
+        return too_long(maker);
     maker->entries =
         qry_grow(maker->arena, maker->entries, maker->entry_count, sizeof(*maker->entries));
     maker->entries[maker->entry_count++] =
@@ -229,7 +243,7 @@ static struct base_status make_composite_row(struct maker *maker, const struct q
     }
     struct base_bytes value = neighbours_of(maker, groups, at, index->property_count);
     maker->composite_bytes += out->len + value.len;
-    if (maker->composite_bytes > QRY_COMPOSITE_BYTES_MAX && !maker->stored)
+    if (maker->composite_bytes > QRY_COMPOSITE_BYTES_MAX)
         return BAD("entity %s has more than %d bytes of composite index entries",
                    qry_key_show(maker->arena, maker->entity->key), QRY_COMPOSITE_BYTES_MAX);
     return add_entry(maker, value);
@@ -269,10 +283,9 @@ static struct base_status make_composite_rows(struct maker *maker, const struct 
     for (size_t i = 0; i < index->property_count; i++)
         groups[i] = values_of(maker, index->properties[i].name);
     size_t rows = count_combinations(maker, index, groups);
-    bool beyond = rows + (maker->stored ? maker->item_count : maker->counted) > QRY_ENTRIES_MAX;
-    if (rows == 0 || (beyond && maker->stored))
+    if (rows == 0)
         return BASE_STATUS_OK;
-    if (beyond)
+    if (rows + maker->counted > QRY_ENTRIES_MAX)
         return too_many(maker);
     maker->counted += rows;
     for (;;) {
@@ -293,7 +306,7 @@ static int compare_entries(const void *a, const void *b)
 static struct base_status make_rows(struct maker *maker, const struct qry_index *indexes,
                                     size_t count)
 {
-    BASE_TRY(collect(maker, BASE_BYTES_EMPTY, maker->entity));
+    BASE_TRY(collect(maker, NULL, maker->entity));
     BASE_TRY(collect_scatter(maker));
     sort_items(maker);
     base_buf_clear(&maker->scratch);
@@ -302,9 +315,16 @@ static struct base_status make_rows(struct maker *maker, const struct qry_index 
     struct base_status status = add_entry(maker, BASE_BYTES_EMPTY);
     if (!base_failed(status))
         status = make_property_rows(maker);
-    for (size_t i = 0; i < count && !base_failed(status); i++)
-        if (qry_index_is_kept(&indexes[i]) && base_bytes_eq(indexes[i].kind, maker->kind))
-            status = make_composite_rows(maker, &indexes[i]);
+    for (size_t i = 0; i < count && !base_failed(status); i++) {
+        if (!qry_index_is_kept(&indexes[i]) || !base_bytes_eq(indexes[i].kind, maker->kind))
+            continue;
+        status = make_composite_rows(maker, &indexes[i]);
+        if (maker->stored) { /* each index has the limits to itself, and ends at them */
+            base_status_free(&status);
+            maker->counted = maker->item_count;
+            maker->composite_bytes = 0;
+        }
+    }
     if (maker->entry_count > 1)
         qsort(maker->entries, maker->entry_count, sizeof(*maker->entries), compare_entries);
     return status;
@@ -364,7 +384,7 @@ struct base_status qry_entries_of_index(const qry_entity *entity, const struct q
 void qry_values_of(const qry_entity *entity, struct base_arena *arena, struct qry_values *all)
 {
     struct maker maker = { .arena = arena, .entity = entity, .stored = true };
-    struct base_status status = collect(&maker, BASE_BYTES_EMPTY, entity);
+    struct base_status status = collect(&maker, NULL, entity);
     BASE_ASSERT(!base_failed(status)); /* without limits nothing is refused */
     sort_items(&maker);
     base_buf_free(&maker.scratch);

@@ -4,7 +4,7 @@
 #include "base/codec.h"
 #include "entity/rows.h"
 
-enum { HEAD = 11, FORMAT = 2 };
+enum { HEAD = 11, FORMAT = 2, PART_MAX = 2 * TXN_KEY_MAX /* bytes of a value or a path */ };
 
 /* ---- ranks ---- */
 
@@ -95,7 +95,8 @@ struct base_status qry_cursor_decode(const struct qry_query *query, struct base_
     struct base_bytes path;
     bool good = cursor->side == QRY_AT_BEGIN
                     ? cursor->rank.len == 0
-                    : qry_rank_take(query, cursor->rank, &arena, NULL, &path);
+                    : cursor->rank.len <= (query->order_count + 1) * PART_MAX &&
+                          qry_rank_take(query, cursor->rank, &arena, NULL, &path);
     base_arena_free(&arena);
     return good ? BASE_STATUS_OK : BAD("Error parsing cursor: it is damaged");
 }

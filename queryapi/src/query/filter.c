@@ -62,7 +62,9 @@ static struct base_status encode_value(struct expansion *x, struct base_bytes na
         return BAD("An entity value is not allowed in a filter on %.*s.", BASE_FMT(name));
     if (value->value_type_case == VALUE(ARRAY_VALUE))
         return BAD("A list value is not allowed in a filter on %.*s.", BASE_FMT(name));
-    BASE_TRY(qry_check_value(x->scope, name, value, x->arena));
+    qry_value indexed = *value; /* as the index would have it: short */
+    indexed.exclude_from_indexes = false;
+    BASE_TRY(qry_check_value(x->scope, name, &indexed, x->arena));
     qry_put_value(&x->scratch, value);
     *out = take_scratch(x);
     return BASE_STATUS_OK;
@@ -115,6 +117,7 @@ static struct base_status check_property_filter(struct expansion *x, const prope
         filter->property ? ch_bytes_of(filter->property->name) : BASE_BYTES_EMPTY;
     if (name.len == 0 || !filter->value)
         return BAD("A property filter needs a property and a value.");
+    BASE_TRY(qry_check_indexed_name(name));
     if (filter->op == FILTER_OP(HAS_ANCESTOR) && !qry_is_key(name))
         return BAD("HAS_ANCESTOR is for __key__, not for %.*s.", BASE_FMT(name));
     if (x->query->kind.len == 0 && !qry_is_key(name))

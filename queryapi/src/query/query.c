@@ -49,6 +49,7 @@ static bool is_fixed(const struct qry_query *q, struct base_bytes property)
 static struct base_status add_order(struct making *m, struct base_bytes property, bool descending)
 {
     struct qry_query *q = m->q;
+    BASE_TRY(qry_check_indexed_name(property));
     if (is_fixed(q, property) || order_of(q, property))
         return BASE_STATUS_OK;
     if (m->by_key)

@@ -17,6 +17,7 @@
 #define QUERYAPI_QUERY_H
 
 #include "entity/check.h"
+#include "txlayer/txlayer.h"
 
 enum {
     QRY_CONJUNCTIONS_MAX = 30,
@@ -99,6 +100,13 @@ bool qry_fixed_value(const struct qry_conjunction *conjunction, struct base_byte
 static inline bool qry_is_key(struct base_bytes property)
 {
     return base_bytes_eq_str(property, "__key__");
+}
+
+/* No row has a longer name, and a plan would repeat it for each conjunction. */
+static inline struct base_status qry_check_indexed_name(struct base_bytes name)
+{
+    return name.len <= TXN_KEY_MAX ? BASE_STATUS_OK
+                                   : BAD("A property name is longer than %d bytes.", TXN_KEY_MAX);
 }
 
 /* ---- for query.c: filter.c ---- */

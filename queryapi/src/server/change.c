@@ -159,6 +159,16 @@ struct base_status qry_changes_lay_out(const struct qry_scope *scope, qry_mutati
 
 /* ---- applying ---- */
 
+struct base_status qry_commit_pause(const struct base_arena *arena)
+{
+    ch_yield_if_long();
+    if (arena->bytes <= QRY_COMMIT_MEMORY_MAX)
+        return BASE_STATUS_OK;
+    return BAD("The commit needs more than %d MiB of memory for its entities and index entries: "
+               "send fewer mutations at once.",
+               QRY_COMMIT_MEMORY_MAX >> 20);
+}
+
 static bool is_conflict(const qry_mutation *mutation, const struct qry_stored *old)
 {
     int64_t wanted;
@@ -185,12 +195,29 @@ static struct base_status check_existence(const qry_mutation *mutation,
     return BASE_STATUS_OK;
 }
 
+static CH_WAITS struct base_status transform(const qry_mutation *mutation, uint64_t now_us,
+                                             qry_entity *entity, struct base_arena *arena,
+                                             qry_value **results)
+{
+    struct qry_growth growth = { .arena = arena };
+    struct base_status status = BASE_STATUS_OK;
+    for (size_t i = 0; i < mutation->n_property_transforms && !base_failed(status); i++) {
+        status = qry_transform_apply(mutation->property_transforms[i], now_us, entity, &growth,
+                                     &results[i]);
+        if (!base_failed(status))
+            status = qry_commit_pause(arena);
+    }
+    qry_growth_end(&growth);
+    return status;
+}
+
 /* Applies masks and transforms. The entity to be stored is a copy where it differs from the
  * request's. */
-static struct base_status make_entity(const struct qry_scope *scope, const qry_mutation *mutation,
-                                      const qry_entity *before, uint64_t now_us,
-                                      struct base_arena *arena, qry_value ***transformed,
-                                      qry_entity **out)
+static CH_WAITS struct base_status make_entity(const struct qry_scope *scope,
+                                               const qry_mutation *mutation,
+                                               const qry_entity *before, uint64_t now_us,
+                                               struct base_arena *arena, qry_value ***transformed,
+                                               qry_entity **out)
 {
     *out = entity_of(mutation);
     if (mutation->property_mask)
@@ -198,18 +225,18 @@ static struct base_status make_entity(const struct qry_scope *scope, const qry_m
     if (mutation->n_property_transforms > 0) {
         *out = (qry_entity *)ch_proto_copy(&(*out)->base, arena);
         *transformed = BASE_NEW_ARRAY(arena, qry_value *, mutation->n_property_transforms);
-        BASE_TRY(qry_transforms_apply(mutation->property_transforms,
-                                      mutation->n_property_transforms, now_us, *out, arena,
-                                      *transformed));
+        BASE_TRY(transform(mutation, now_us, *out, arena, *transformed));
     }
     return *out == entity_of(mutation) ? BASE_STATUS_OK : qry_check_entity(scope, *out, arena);
 }
 
-static struct base_status apply_one(const struct qry_scope *scope, struct qry_changes *changes,
-                                    size_t i, const qry_mutation *mutation, uint64_t now_us,
-                                    struct base_arena *arena)
+static CH_WAITS struct base_status apply_one(const struct qry_scope *scope,
+                                             struct qry_changes *changes, size_t i,
+                                             const qry_mutation *mutation, uint64_t now_us,
+                                             struct base_arena *arena)
 {
     struct qry_change *change = &changes->items[changes->of_mutation[i]];
+    changes->transformed[i] = NULL; /* of an earlier try */
     changes->conflicts[i] = is_conflict(mutation, &change->old);
     if (changes->conflicts[i] && mutation->conflict_resolution_strategy == STRATEGY(FAIL))
         return base_status_make(
@@ -238,16 +265,15 @@ struct base_status qry_changes_apply(const struct qry_scope *scope, struct qry_c
                                      qry_mutation **mutations, size_t count, uint64_t now_us,
                                      struct base_arena *arena)
 {
-    struct base_status status = BASE_STATUS_OK;
     for (size_t i = 0; i < changes->count; i++) {
         struct qry_change *change = &changes->items[i];
         change->entity = change->old_entity;
         change->created = change->old.found ? change->old.created : 0;
         change->written = change->changed = false;
     }
-    for (size_t i = 0; i < count && !base_failed(status); i++) {
-        status = apply_one(scope, changes, i, mutations[i], now_us, arena);
-        ch_yield_if_long();
+    for (size_t i = 0; i < count; i++) {
+        BASE_TRY(apply_one(scope, changes, i, mutations[i], now_us, arena));
+        BASE_TRY(qry_commit_pause(arena));
     }
-    return status;
+    return BASE_STATUS_OK;
 }

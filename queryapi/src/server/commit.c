@@ -78,7 +78,7 @@ static CH_WAITS struct base_status take_old(struct committing *c, bool *again)
         }
         if (base_failed(status))
             return base_status_wrap(status, "entity %s", qry_key_show(request->arena, change->key));
-        ch_yield_if_long();
+        BASE_TRY(qry_commit_pause(request->arena));
     }
     return BASE_STATUS_OK;
 }
@@ -281,7 +281,8 @@ static CH_WAITS struct base_status attempt(struct committing *c)
     c->grown = 0;
     for (size_t i = 0; i < c->changes.count && !base_failed(status); i++) {
         status = add_writes(c, &c->changes.items[i]);
-        ch_yield_if_long();
+        if (!base_failed(status))
+            status = qry_commit_pause(request->arena);
     }
     c->committed_at = c->happened_at ? c->happened_at : c->read_at;
     if (base_failed(status) || c->write_count == 0 || c->happened_at)
@@ -303,7 +304,8 @@ static CH_WAITS struct base_status attempt_all(struct committing *c)
     struct ch_env *env = c->request->server->env;
     for (int tries = 1;; tries++) {
         struct base_status status = attempt(c);
-        if (status.code != BASE_ABORTED || c->locked_out || !may_repeat(c) ||
+        bool room = c->request->arena->bytes <= QRY_COMMIT_MEMORY_MAX / 2; /* for one more try */
+        if (status.code != BASE_ABORTED || c->locked_out || !may_repeat(c) || !room ||
             tries == QRY_COMMIT_TRIES)
             return status;
         if (c->hold)

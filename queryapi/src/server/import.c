@@ -16,27 +16,14 @@ struct importing {
     uint64_t bytes_done; /* of the files before */
 };
 
-static CH_WAITS struct base_status commit(struct importing *im)
-{
-    struct qry_request request = im->t->request;
-    request.arena = &im->t->page;
-    qry_commit_request *in = DS_NEW(request.arena, CommitRequest, commit_request);
-    void *reply;
-    in->mode = GOOGLE__DATASTORE__V1__COMMIT_REQUEST__MODE__TRANSACTIONAL;
-    in->transaction_selector_case =
-        GOOGLE__DATASTORE__V1__COMMIT_REQUEST__TRANSACTION_SELECTOR_SINGLE_USE_TRANSACTION;
-    in->single_use_transaction = DS_NEW(request.arena, TransactionOptions, transaction_options);
-    in->mutations = im->mutations;
-    in->n_mutations = im->count;
-    BASE_TRY(ch_quota_write(0, im->count > 0));
-    return im->count > 0 ? qry_commit(&request, in, &reply) : BASE_STATUS_OK;
-}
-
 /* Stores the batch and begins the next. */
 static CH_WAITS struct base_status store(struct importing *im, const struct qry_import *file)
 {
     qry_transfer_metadata *metadata = im->t->metadata;
-    struct base_status status = commit(im);
+    size_t done = 0;
+    struct base_status status = ch_quota_write(0, im->count > 0);
+    if (!base_failed(status))
+        status = qry_mutate(&im->t->request, im->mutations, im->count, &done);
     if (base_failed(status))
         return base_status_wrap(status, "%s, bytes %llu to %llu", file->path,
                                 (unsigned long long)im->begun_at,
@@ -57,6 +44,8 @@ static struct base_status add(struct importing *im, qry_entity *entity)
         qry_is_statistic(entity->key))
         return BASE_STATUS_OK;
     qry_entity_move(entity, &im->t->request.scope);
+    /* Before it is copied: a file can nest deeper than a message. */
+    BASE_TRY(qry_check_entity(&im->t->request.scope, entity, &im->t->page));
     qry_mutation *mutation = im->mutations[im->count++] = DS_NEW(&im->t->page, Mutation, mutation);
     mutation->operation_case = MUTATION(UPSERT);
     mutation->upsert = entity;

@@ -17,7 +17,7 @@
 
 static const char home[] = "operations", group[] = "O";
 
-enum { OPERATION = 'O', CANCEL = 'C', CALL_S = 30, PAGE_ROWS = 100 };
+enum { OPERATION = 'O', CANCEL = 'C', CALL_S = 30, PAGE_ROWS = 100, LIST_BYTES = 2 << 20 };
 
 static struct txn_key key_of(struct base_arena *arena, char space, struct base_bytes project,
                              const char *id)
@@ -45,6 +45,8 @@ static void fail(struct base_arena *arena, qry_operation *operation, int code, c
     operation->result_case = RESULT(ERROR);
     operation->error = CH_MESSAGE(arena, Google__Rpc__Status, google__rpc__status);
     operation->error->code = code;
+    if (!qry_is_utf8(base_bytes_str(text))) /* a file's name: the row must stay readable */
+        text = base_bytes_show(arena, base_bytes_str(text), 2000);
     operation->error->message = ch_data_str(text);
 }
 
@@ -278,32 +280,43 @@ static CH_WAITS struct base_status read_page(struct qry_request *request, struct
     return status;
 }
 
-/* Forgets operations that ended long ago. RESOURCE_EXHAUSTED: too many are under way. */
-static CH_WAITS struct base_status make_room(struct qry_request *request)
+/* Forgets the operations of a page that ended long ago, and counts those under way. */
+static CH_WAITS struct base_status sweep_page(struct qry_request *request,
+                                              const struct txn_page *page, size_t *running)
+{
+    struct txn_write *writes = BASE_NEW_ARRAY(request->arena, struct txn_write, page->count * 2);
+    size_t count = 0;
+    for (size_t i = 0; i < page->count; i++) {
+        const struct txn_row *row = &page->rows[i];
+        qry_operation *operation;
+        BASE_TRY(
+            read_operation(request->arena, row->value, row->timestamp, page->read_at, &operation));
+        *running += !operation->done;
+        if (page->read_at < row->timestamp + QRY_TRANSFER_KEEP_S * UINT64_C(1000000))
+            continue;
+        struct base_bytes cancel = base_bytes_dup(request->arena, row->key);
+        ((uint8_t *)cancel.data)[0] = CANCEL;
+        writes[count++] = (struct txn_write){ { base_bytes_str(group), row->key }, true };
+        writes[count++] = (struct txn_write){ { base_bytes_str(group), cancel }, true };
+    }
+    return count > 0 ? write_rows(request, writes, count) : BASE_STATUS_OK;
+}
+
+/* RESOURCE_EXHAUSTED: too many operations are under way. It holds one page of them at a time, in
+ * t->page. */
+static CH_WAITS struct base_status make_room(struct qry_request *request, struct qry_transfer *t)
 {
     struct txn_scan scan = scan_of(request, "");
     struct txn_page page = { .more = true };
+    struct qry_request paging = *request;
     size_t running = 0;
+    paging.arena = &t->page;
     while (page.more) {
-        BASE_TRY(read_page(request, &scan, &page));
-        struct txn_write *writes =
-            BASE_NEW_ARRAY(request->arena, struct txn_write, page.count * 2 + 1);
-        size_t count = 0;
-        for (size_t i = 0; i < page.count; i++) {
-            const struct txn_row *row = &page.rows[i];
-            qry_operation *operation;
-            BASE_TRY(read_operation(request->arena, row->value, row->timestamp, page.read_at,
-                                    &operation));
-            running += !operation->done;
-            if (page.read_at < row->timestamp + QRY_TRANSFER_KEEP_S * UINT64_C(1000000))
-                continue;
-            struct base_bytes cancel = base_bytes_dup(request->arena, row->key);
-            ((uint8_t *)cancel.data)[0] = CANCEL;
-            writes[count++] = (struct txn_write){ { base_bytes_str(group), row->key }, true };
-            writes[count++] = (struct txn_write){ { base_bytes_str(group), cancel }, true };
-        }
-        if (count > 0)
-            BASE_TRY(write_rows(request, writes, count));
+        BASE_TRY(read_page(&paging, &scan, &page));
+        BASE_TRY(sweep_page(&paging, &page, &running));
+        if (page.more)
+            scan.start = base_bytes_dup(request->arena, scan.start);
+        base_arena_reset(&t->page);
     }
     if (running < QRY_TRANSFERS_MAX)
         return BASE_STATUS_OK;
@@ -315,7 +328,7 @@ static CH_WAITS struct base_status make_room(struct qry_request *request)
 struct base_status qry_transfer_begin(struct qry_request *request, struct qry_transfer *t,
                                       qry_operation **operation)
 {
-    struct base_status status = make_room(request);
+    struct base_status status = make_room(request, t);
     t->request.deadline = request->deadline;
     *operation = operation_of(t, request->arena);
     if (!base_failed(status))
@@ -350,12 +363,12 @@ struct base_status qry_transfer_operations(struct qry_request *request,
 {
     struct txn_scan scan = scan_of(request, list->after);
     struct txn_page page = { .more = true };
-    size_t count = 0;
+    size_t count = 0, bytes = 0;
     while (page.more) {
         BASE_TRY(read_page(request, &scan, &page));
         for (size_t i = 0; i < page.count; i++) {
             qry_operation *operation;
-            if (count++ == list->most) {
+            if (count++ == list->most || bytes > LIST_BYTES) {
                 const char *name =
                     base_bytes_cstr(request->arena, ch_bytes_of(list->all[list->count - 1]->name));
                 list->next = strrchr(name, '/') + 1;
@@ -364,6 +377,7 @@ struct base_status qry_transfer_operations(struct qry_request *request,
             BASE_TRY(read_operation(request->arena, page.rows[i].value, page.rows[i].timestamp,
                                     page.read_at, &operation));
             qry_operation_add(request->arena, list, operation);
+            bytes += page.rows[i].value.len;
         }
     }
     return BASE_STATUS_OK;
@@ -386,12 +400,6 @@ struct base_status qry_transfer_forget(struct qry_request *request, const char *
 }
 
 /* ---- what is taken ---- */
-
-bool qry_is_statistic(const qry_key *key)
-{
-    return base_bytes_starts_with(ch_bytes_of(key->path[key->n_path - 1]->kind),
-                                  BASE_BYTES_LIT("__Stat_"));
-}
 
 static bool has(const ProtobufCBinaryData *all, size_t count, struct base_bytes one)
 {

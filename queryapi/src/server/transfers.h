@@ -63,10 +63,6 @@ struct base_status qry_transfer_begin(struct qry_request *request, struct qry_tr
 /* To be called between steps. A failure ends the work: CANCELLED, or the row cannot be written. */
 struct base_status qry_transfer_step(struct qry_transfer *transfer) CH_WAITS BASE_MUST_CHECK;
 
-/* Statistics are entities that the service writes. They are not exported, and nobody can import
- * those of the public service. */
-bool qry_is_statistic(const qry_key *key);
-
 /* Whether an entity's namespace and kind are in the filter. */
 bool qry_filter_has(const qry_entity_filter *filter, const qry_key *key);
 

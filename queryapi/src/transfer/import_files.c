@@ -127,7 +127,8 @@ static CH_WAITS struct base_status read_chunk(struct qry_import *import, bool *e
     size_t got = 0;
     base_buf_clear(&import->chunk);
     uint8_t *at = base_buf_extend(&import->chunk, CHUNK);
-    BASE_TRY(ch_file_read(import->file, import->read, at, CHUNK, &got));
+    if (import->read % CHUNK == 0) /* a short read was the last, even if the file has grown since */
+        BASE_TRY(ch_file_read(import->file, import->read, at, CHUNK, &got));
     import->read += got;
     *end = got == 0;
     if (*end)

@@ -106,17 +106,19 @@ static const qry_value *value_of(const qry_entity *entity, struct base_bytes pro
 static struct base_status is_expired(const struct expiry *x, const struct qry_stored *stored,
                                      bool *expired)
 {
-    struct base_arena *arena = x->round->request.arena;
+    struct base_arena arena = { 0 };
     int64_t now = ch_wall_us(x->round->request.server->env);
     qry_entity *entity;
     *expired = false;
     if (!stored->found)
         return BASE_STATUS_OK;
-    BASE_TRY(qry_stored_entity(stored, arena, &entity));
-    const qry_value *value = value_of(entity, ch_bytes_of(x->policy->property), arena);
+    struct base_status status = qry_stored_entity(stored, &arena, &entity);
+    const qry_value *value =
+        base_failed(status) ? NULL : value_of(entity, ch_bytes_of(x->policy->property), &arena);
     *expired = value && value->value_type_case == VALUE(TIMESTAMP_VALUE) &&
                qry_time_us(value->timestamp_value) + x->policy->offset_s * 1000000 <= now;
-    return BASE_STATUS_OK;
+    base_arena_free(&arena);
+    return status;
 }
 
 /* Reads some entities of the kind, and deletes those that have expired. Moves the paths that were
@@ -159,7 +161,7 @@ static CH_WAITS struct base_status expire_some(struct expiry *x, struct base_byt
         ch_yield_if_long();
     }
     *count = unread;
-    struct base_status status = qry_round_commit(x->round, mutations, expired, &deleted);
+    struct base_status status = qry_mutate(request, mutations, expired, &deleted);
     ch_count(request->server->expired, deleted);
     return status;
 }

@@ -37,7 +37,7 @@ static CH_WAITS struct base_status delete_page(struct qry_round *round, struct b
     base_buf_clear(at);
     if (page.more)
         base_buf_put_bytes(at, page.next);
-    return qry_round_commit(round, mutations, page.count, &done);
+    return qry_mutate(request, mutations, page.count, &done);
 }
 
 static CH_WAITS struct base_status empty(struct qry_server *server, const char *database)

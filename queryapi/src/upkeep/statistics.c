@@ -14,7 +14,9 @@
 
 enum {
     TALLIES_MAX = 20000, /* kinds, and kinds in namespaces; others count only in the totals */
-    BATCH = 500,         /* a commit */
+    NAME_SPACES_MAX =
+        200000,  /* tallies, with those of namespaces; others count only in the total */
+    BATCH = 500, /* a commit */
 };
 
 static const struct statistic {
@@ -44,7 +46,8 @@ struct tally {
 struct counting {
     struct qry_round *round;
     const struct qry_definitions *definitions;
-    struct base_arena arena; /* of the tallies */
+    struct base_arena arena;  /* of the tallies */
+    struct base_arena entity; /* of the one at hand, and its index entries */
     struct tally *tallies;
     bool has_name_spaces; /* else numbers of namespaces would only repeat the others */
 };
@@ -61,7 +64,8 @@ static struct tally *tally_of(struct counting *c, const struct statistic *of,
     base_buf_put_ordered(&key, name_space);
     base_buf_put_bytes(&key, name);
     HASH_FIND(hh, c->tallies, key.data, key.len, tally);
-    if (!tally && (HASH_COUNT(c->tallies) < TALLIES_MAX || !of->of_kind)) {
+    size_t most = of->of_kind ? TALLIES_MAX : of->in_name_space ? NAME_SPACES_MAX : SIZE_MAX;
+    if (!tally && HASH_COUNT(c->tallies) < most) {
         tally = BASE_NEW(&c->arena, struct tally);
         struct base_bytes own = base_bytes_dup(&c->arena, base_buf_bytes(&key));
         tally->of = of;
@@ -90,8 +94,8 @@ static void count_entity(struct counting *c, struct base_bytes name_space, const
     struct qry_entries entries;
     struct base_bytes kind = ch_bytes_of(entity->key->path[entity->key->n_path - 1]->kind);
     c->has_name_spaces = c->has_name_spaces || name_space.len > 0;
-    qry_entries_of_stored(entity, c->definitions->indexes, c->definitions->count,
-                          c->round->request.arena, &entries);
+    qry_entries_of_stored(entity, c->definitions->indexes, c->definitions->count, &c->entity,
+                          &entries);
     for (size_t i = 0; i < STATISTICS; i++) {
         const struct statistic *of = &statistics[i];
         struct tally *tally = tally_of(c, of, of->in_name_space ? name_space : BASE_BYTES_EMPTY,
@@ -130,8 +134,9 @@ static struct base_status count_row(struct counting *c, const struct txn_row *ro
     if (!base_take_ordered(&rest, name_space))
         return base_status_make(BASE_DATA_LOSS, "an entity's row has no namespace");
     BASE_TRY(qry_stored_decode(&value, &stored));
-    BASE_TRY(qry_stored_entity(&stored, c->round->request.arena, &entity));
-    if (base_bytes_starts_with(ch_bytes_of(entity->key->path[0]->kind), BASE_BYTES_LIT("__Stat_")))
+    base_arena_reset(&c->entity);
+    BASE_TRY(qry_stored_entity(&stored, &c->entity, &entity));
+    if (qry_is_statistic(entity->key))
         note_stored(c, base_buf_bytes(name_space), entity->key);
     else
         count_entity(c, base_buf_bytes(name_space), entity, row->key.len + row->value.len);
@@ -236,12 +241,12 @@ static CH_WAITS struct base_status store_all(struct counting *c)
         mutations[count++] = mutation;
         if (count < BATCH)
             continue;
-        BASE_TRY(qry_round_commit(c->round, mutations, count, &done));
+        BASE_TRY(qry_mutate(&c->round->request, mutations, count, &done));
         count = 0;
         if (!qry_round_rest(c->round))
             return base_status_make(BASE_CANCELLED, "the server stops");
     }
-    return qry_round_commit(c->round, mutations, count, &done);
+    return qry_mutate(&c->round->request, mutations, count, &done);
 }
 
 struct base_status qry_count_statistics(struct qry_round *round)
@@ -255,6 +260,7 @@ struct base_status qry_count_statistics(struct qry_round *round)
         status = store_all(&c);
     HASH_CLEAR(hh, c.tallies);
     base_arena_free(&c.arena);
+    base_arena_free(&c.entity);
     qry_definitions_drop(definitions);
     return status;
 }

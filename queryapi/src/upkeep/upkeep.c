@@ -146,39 +146,6 @@ bool qry_round_rest(struct qry_round *round)
     return outcome == CH_TIMEOUT && round->since < round->until;
 }
 
-static CH_WAITS struct base_status commit_at_once(struct qry_round *round, qry_mutation **mutations,
-                                                  size_t count, size_t *done)
-{
-    struct base_arena *arena = round->request.arena;
-    qry_commit_request *commit = DS_NEW(arena, CommitRequest, commit_request);
-    void *reply;
-    commit->mode = GOOGLE__DATASTORE__V1__COMMIT_REQUEST__MODE__TRANSACTIONAL;
-    commit->transaction_selector_case =
-        GOOGLE__DATASTORE__V1__COMMIT_REQUEST__TRANSACTION_SELECTOR_SINGLE_USE_TRANSACTION;
-    commit->single_use_transaction = DS_NEW(arena, TransactionOptions, transaction_options);
-    commit->mutations = mutations;
-    commit->n_mutations = count;
-    BASE_TRY(round->request.server->commit(&round->request, commit, &reply));
-    const qry_commit_reply *results = reply;
-    for (size_t i = 0; i < results->n_mutation_results; i++)
-        *done += !results->mutation_results[i]->conflict_detected;
-    return BASE_STATUS_OK;
-}
-
-struct base_status qry_round_commit(struct qry_round *round, qry_mutation **mutations, size_t count,
-                                    size_t *done)
-{
-    if (count == 0)
-        return BASE_STATUS_OK;
-    struct base_status status = commit_at_once(round, mutations, count, done);
-    bool too_much = status.code == BASE_INVALID_ARGUMENT || status.code == BASE_RESOURCE_EXHAUSTED;
-    if (!too_much || count < 2)
-        return status;
-    base_status_free(&status);
-    BASE_TRY(qry_round_commit(round, mutations, count / 2, done));
-    return qry_round_commit(round, mutations + count / 2, count - count / 2, done);
-}
-
 struct base_status qry_deletion(struct base_bytes name_space, struct base_bytes path,
                                 struct base_arena *arena, qry_mutation **mutation)
 {

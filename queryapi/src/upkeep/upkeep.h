@@ -32,10 +32,6 @@ struct qry_round {
 
 /* Rests before the next page. False: the round's time is over, or the server stops. */
 bool qry_round_rest(struct qry_round *round) CH_WAITS;
-/* Commits mutations as a client would. What is too much for one commit becomes several. Adds to
- * *done how many took effect, and had no conflict. */
-struct base_status qry_round_commit(struct qry_round *round, qry_mutation **mutations, size_t count,
-                                    size_t *done) CH_WAITS BASE_MUST_CHECK;
 /* A mutation that deletes the entity at an encoded path, in `arena`. */
 struct base_status qry_deletion(struct base_bytes name_space, struct base_bytes path,
                                 struct base_arena *arena, qry_mutation **mutation) BASE_MUST_CHECK;

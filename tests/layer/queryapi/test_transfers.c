@@ -3,6 +3,8 @@
 #include "bed.h"
 #include "google/datastore/admin/v1/datastore_admin.pb-c.h"
 #include "google/longrunning/operations.pb-c.h"
+#include "transfer/entity_proto.h"
+#include "transfer/import_files.h"
 
 typedef Google__Longrunning__Operation operation;
 typedef Google__Datastore__Admin__V1__ExportEntitiesMetadata metadata;
@@ -277,4 +279,59 @@ BED_TEST(places)
     bed_fails(t, IMPORT, BASE_NOT_FOUND, "/exports/b/x", "{'inputUrl':'gs://b/x'}");
     bed_fails(t, CANCEL_OPERATION, BASE_NOT_FOUND, "no operation",
               "{'name':'projects/p/operations/export-1'}");
+}
+
+/* ---- files that others have written ---- */
+
+#define MUST(call) cr_assert_eq(base_status_drop(call), BASE_OK)
+
+/* Appends an entity of this namespace to a file that has *size bytes. */
+static CH_WAITS void append(struct bed *t, struct ch_env *env, const char *path, uint64_t *size,
+                            const char *name_space)
+{
+    const qry_commit_request *commit =
+        bed_request(t, COMMIT,
+                    "{'mutations':[{'upsert':{'key':{'partitionId':{'namespaceId':'%s'},"
+                    "'path':[{'kind':'A','id':'1'}]}}}]}",
+                    name_space);
+    struct base_buf record = { 0 }, out = { 0 };
+    struct ch_file *file;
+    uint64_t at = *size;
+    qry_entity_proto_put(&record, commit->mutations[0]->upsert);
+    qry_log_put(&out, size, qry_keep(&t->arena, &record));
+    struct base_bytes bytes = qry_keep(&t->arena, &out);
+    MUST(ch_file_open(env, path, CH_FILE_WRITE | CH_FILE_CREATE, &file));
+    MUST(ch_file_write(file, at, &bytes, 1, true));
+    ch_file_close(file);
+}
+
+/* Somebody still copies the file. The reader ends where the file did, and the server lives. */
+BED_TEST(file_that_grows_while_it_is_read)
+{
+    struct qry_import file;
+    qry_entity *entity;
+    uint64_t size = 0;
+    append(t, t->env, "/output-0", &size, "");
+    MUST(qry_import_open(&file, t->env, "/output-0"));
+    MUST(qry_import_next(&file, &t->arena, &entity));
+    append(t, t->env, "/output-0", &size, "");
+    MUST(qry_import_next(&file, &t->arena, &entity));
+    cr_assert(!entity);
+    qry_import_close(&file);
+}
+
+/* An error's text may be cut within a character. Its operation must stay readable, because each
+ * new export and import reads all of the project's. */
+BED_TEST(error_that_is_no_text)
+{
+    const char *name_space = "";
+    uint64_t size = 0;
+    for (int i = 0; i < 100; i++)
+        name_space = base_arena_printf(&t->arena, "%s\xc3\xa4", name_space);
+    switch_on(t);
+    export(t, "{'outputUrlPrefix':'gs://b/x'}");
+    append(t, t->server->env, "/exports/b/output-0", &size, name_space);
+    operation *o = wait_for(t, bed_call(t, IMPORT, "{'inputUrl':'gs://b/output-0'}"));
+    cr_assert(o->error && o->error->code == BASE_INVALID_ARGUMENT);
+    export(t, "{'outputUrlPrefix':'gs://b/y'}");
 }

@@ -272,15 +272,18 @@ static CH_WAITS void done_well(struct bed *t, const Google__Longrunning__Operati
               bed_json(t, o));
 }
 
-/* An export leaves statistics out, since no import could store them. */
+/* An export leaves statistics out, since no import could store them. A client's kind whose name
+ * only begins like theirs is exported. */
 BED_TEST(statistics_are_not_exported)
 {
     put(t, "", "1", UNINDEXED(0));
+    bed_call(t, COMMIT, PUT("upsert"), "{'key':{'path':[{'kind':'__Stat_mine','id':'1'}]}}");
     count_again(t);
     cr_assert_eq(query(t, "", ALL("__Stat_Total__"))->n_entity_results, 1u);
     ((struct qry_config *)t->server->config)->export_dir = "/exports";
     done_well(t, bed_call(t, EXPORT, "{'outputUrlPrefix':'gs://b/x'}"));
     done_well(t, bed_call(t, IMPORT, "{'projectId':'q','inputUrl':'gs://b/x'}"));
+    cr_assert_eq(double_count(&t->store, "q/", BASE_BYTES_LIT("E")), 2u);
 }
 
 /* ---- reset ---- */

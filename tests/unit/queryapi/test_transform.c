@@ -11,7 +11,9 @@ static void becomes(const char *had, const char *transform, const char *wanted)
         had));
     qry_transform *one = sample(&google__datastore__v1__property_transform__descriptor, transform);
     qry_value *result;
-    struct base_status status = qry_transforms_apply(&one, 1, 0, entity, &arena, &result);
+    struct qry_growth growth = { .arena = &arena };
+    struct base_status status = qry_transform_apply(one, 0, entity, &growth, &result);
+    qry_growth_end(&growth);
     cr_assert(!base_failed(status));
     struct base_buf out = { 0 };
     qry_value *want = VALUE_OF(base_arena_printf(&arena, "{'arrayValue':%s}", wanted));
@@ -64,6 +66,16 @@ Test(transform, entities_in_arrays)
             "{'property':'a','removeAllFromArray':{'values':[{'entityValue':{'properties':{'b':{'"
             "integerValue':'2'},'a':{'doubleValue':1}}}}]}}",
             "{'values':[{'entityValue':{'properties':{'a':{'integerValue':'1'}}}}]}");
+}
+
+/* An entity in an array may have a key, and then that tells it from others. */
+Test(transform, entities_with_keys_in_arrays)
+{
+    becomes("{'values':[{'entityValue':{'key':{'path':[{'kind':'A','id':'1'}]}}},"
+            "{'entityValue':{'key':{'path':[{'kind':'A'}]}}}]}",
+            "{'property':'a','removeAllFromArray':{'values':["
+            "{'entityValue':{'key':{'path':[{'kind':'A','id':'1'}]}}}]}}",
+            "{'values':[{'entityValue':{'key':{'path':[{'kind':'A'}]}}}]}");
 }
 
 /* The time that many elements take grows with their number, not with its square. */

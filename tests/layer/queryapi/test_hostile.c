@@ -1,0 +1,237 @@
+/* Small requests that ask for much: none may end the server, take its memory, or store what cannot
+ * be read again. */
+#include "bed.h"
+#include "chassis/http.h"
+#include "google/longrunning/operations.pb-c.h"
+
+#define MIB ((size_t)1 << 20)
+#define KEY "{'path':[{'kind':'A','id':'1'}]}"
+#define AT_ONCE "{'singleUseTransaction':{},'mutations':[%s]}"
+
+/* `format`, once for each number from 0 on. */
+static const char *times(struct bed *t, int count, const char *between, const char *format)
+{
+    struct base_buf out = { 0 };
+    for (int i = 0; i < count; i++) {
+        base_buf_put_str(&out, i ? between : "");
+        base_buf_printf(&out, format, i, i, i);
+    }
+    base_buf_put_u8(&out, 0);
+    return (const char *)qry_keep(&t->arena, &out).data;
+}
+
+#define TEXT(...) base_arena_printf(&t->arena, __VA_ARGS__)
+#define LETTERS(count) ((char *)memset(base_arena_calloc(&t->arena, (count) + 1, 1), 'x', count))
+#define UNINDEXED(count) TEXT("{'stringValue':'%s','excludeFromIndexes':true}", LETTERS(count))
+#define NUMBERS(count) \
+    TEXT("{'arrayValue':{'values':[%s]}}", times(t, count, ",", "{'integerValue':'%d'}"))
+
+static CH_WAITS void start(struct bed *t)
+{
+    bed_call(t, LIST_INDEXES, "{}");
+}
+
+static CH_WAITS void put(struct bed *t, int id, const char *properties)
+{
+    bed_call(t, COMMIT, AT_ONCE,
+             TEXT("{'upsert':{'key':{'path':[{'kind':'A','id':'%d'}]},'properties':{%s}}}", id,
+                  properties));
+}
+
+/* Runs a request that must end with `code`, and returns the memory that it holds then. A commit
+ * begins close to its limit, which makes the test quick: the memory is never touched. */
+static CH_WAITS size_t cost(struct bed *t, int method, enum base_code code, const char *json)
+{
+    struct base_arena arena = { 0 };
+    struct qry_request request = { t->server, &arena, CH_NEVER, { BASE_BYTES_LIT("p") }, "p/" };
+    size_t before = method == COMMIT ? QRY_COMMIT_MEMORY_MAX - 8 * MIB : 0;
+    void *reply;
+    request.deadline = ch_in(t->env, 60 * CH_S);
+    base_arena_alloc(&arena, 1);
+    base_arena_alloc(&arena, before);
+    struct base_status status =
+        qry_methods[method].run(&request, bed_request(t, method, "%s", json), &reply);
+    cr_assert_eq(status.code, code, "%.200s", base_status_text(&status));
+    size_t bytes = arena.bytes - before;
+    base_status_free(&status);
+    base_arena_free(&arena);
+    return bytes;
+}
+
+/* ---- commits ---- */
+
+/* A transform puts its operand deeper into an entity than it lay in the request. The entity must
+ * stay one that can be decoded, or nobody could delete it. */
+BED_TEST(transform_that_nests_too_deep)
+{
+    const char *operand =
+        TEXT("%s{'timestampValue':'2000-01-01T00:00:00Z'}%s",
+             times(t, 18, "", "{'entityValue':{'properties':{'a':{'arrayValue':{'values':["),
+             times(t, 18, "", "]}}}}}"));
+    const char *deep = TEXT("{'upsert':{'key':" KEY "},'propertyTransforms':[{'property':'a.b.c',"
+                            "'appendMissingElements':{'values':[%s]}}]}",
+                            operand);
+    bed_fails(t, COMMIT, BASE_INVALID_ARGUMENT, "nested", AT_ONCE,
+              TEXT("%s,{'upsert':{'key':" KEY "},'propertyMask':{'paths':['b']}}", deep));
+    bed_fails(t, COMMIT, BASE_INVALID_ARGUMENT, "nested", AT_ONCE, deep);
+}
+
+/* Each mutation with a mask copies its entity. */
+BED_TEST(many_masks_on_one_entity)
+{
+    put(t, 1, TEXT("'v':%s", UNINDEXED(500000)));
+    const char *masks =
+        times(t, 100, ",", "{'upsert':{'key':" KEY "},'propertyMask':{'paths':['w']}}");
+    cr_assert_lt(cost(t, COMMIT, BASE_INVALID_ARGUMENT, TEXT(AT_ONCE, masks)), 16 * MIB);
+}
+
+/* Each transform of an array copies it. */
+BED_TEST(many_transforms_of_one_array)
+{
+    put(t, 1, TEXT("'v':%s", NUMBERS(10000)));
+    const char *mutation =
+        TEXT("{'upsert':{'key':" KEY "},'propertyMask':{},'propertyTransforms':[%s]}",
+             times(t, 300, ",", "{'property':'v','removeAllFromArray':{}}"));
+    cr_assert_lt(cost(t, COMMIT, BASE_INVALID_ARGUMENT, TEXT(AT_ONCE, mutation)), 16 * MIB);
+}
+
+/* Each index row repeats its entity's key. */
+BED_TEST(long_keys_with_many_values)
+{
+    const char *one =
+        TEXT("{'upsert':{'key':{'path':[{'kind':'%s','name':'%s%%d'}]},'properties':{'v':%s}}}",
+             LETTERS(1400), LETTERS(1400), NUMBERS(500));
+    start(t);
+    cr_assert_lt(cost(t, COMMIT, BASE_INVALID_ARGUMENT, TEXT(AT_ONCE, times(t, 20, ",", one))),
+                 16 * MIB);
+}
+
+/* The name of an inner property repeats those of all outer ones. It is needed only for a row. */
+BED_TEST(long_names_around_many_properties)
+{
+    const char *outer = TEXT("'%s':{'entityValue':{'properties':{", LETTERS(1500));
+    const char *mutation =
+        TEXT("{'upsert':{'key':" KEY ",'properties':{%s%s%s}}}", times(t, 15, "", outer),
+             times(t, 2000, ",", "'%d':{'entityValue':{}}"), times(t, 15, "", "}}}"));
+    start(t);
+    cr_assert_lt(cost(t, COMMIT, BASE_OK, TEXT(AT_ONCE, mutation)), 2 * MIB);
+}
+
+/* ---- queries ---- */
+
+#define GQL(text) "{'gqlQuery':{'allowLiterals':true,'queryString':'" text "'}}"
+
+/* A query repeats its names and values for each of its conjunctions. No index has long ones. */
+BED_TEST(long_parts_of_a_filter)
+{
+    bed_fails(t, RUN_QUERY, BASE_INVALID_ARGUMENT, "longer than 1500",
+              "{'gqlQuery':{'queryString':'SELECT * FROM A WHERE v = @1',"
+              "'positionalBindings':[{'value':%s}]}}",
+              UNINDEXED(1501));
+    bed_fails(t, RUN_QUERY, BASE_INVALID_ARGUMENT, "longer than",
+              GQL("SELECT * FROM A WHERE %s = 1"), LETTERS(10000));
+    const qry_run_query_reply *first = bed_call(t, RUN_QUERY, GQL("SELECT * FROM A"));
+    struct base_buf cursor = { 0 };
+    base_buf_put(&cursor, first->batch->end_cursor.data, first->batch->end_cursor.len - 1);
+    base_buf_put_u8(&cursor, 1); /* after a path */
+    base_buf_put_ordered(&cursor, base_bytes_str(LETTERS(100000)));
+    base_buf_put_u8(&cursor, 1);
+    base_buf_put_ordered_i64(&cursor, 1);
+    bed_fails(t, RUN_QUERY, BASE_INVALID_ARGUMENT, "cursor",
+              "{'query':{'kind':[{'name':'A'}],'startCursor':'%s'}}",
+              bed_base64(t, ch_data_of(qry_keep(&t->arena, &cursor))));
+}
+
+/* A query with OR reads an entity for each of its rows, to find the first. */
+BED_TEST(entity_with_many_rows_in_a_count)
+{
+    put(t, 1, TEXT("'v':%s,'w':%s", NUMBERS(60), UNINDEXED(200000)));
+    const char *ins = times(t, 30, ",", "%d");
+    cr_assert_lt(cost(t, AGGREGATE, BASE_OK,
+                      TEXT(GQL("AGGREGATE COUNT(*) OVER (SELECT * FROM A WHERE v IN ARRAY(%s) "
+                               "ORDER BY v)"),
+                           ins)),
+                 2 * MIB);
+}
+
+/* Each entity is nearer than all before it, so each is the best one for a moment. */
+BED_TEST(vectors_that_come_ever_nearer)
+{
+    for (int id = 1; id <= 50; id++)
+        put(t, id,
+            TEXT("'v':{'arrayValue':{'values':[{'doubleValue':%d}]}},'w':%s", 100 - id,
+                 UNINDEXED(100000)));
+    cr_assert_lt(
+        cost(t, RUN_QUERY, BASE_OK,
+             "{'query':{'kind':[{'name':'A'}],'findNearest':{'vectorProperty':{'name':'v'},"
+             "'queryVector':{'arrayValue':{'values':[{'doubleValue':0}]}},"
+             "'distanceMeasure':'EUCLIDEAN','limit':1}}}"),
+        2 * MIB);
+}
+
+static void is_cut_in_time(const qry_run_query_reply *reply)
+{
+    cr_assert_lt(ch_proto_size(&reply->base), 2 * MIB);
+    cr_assert_eq(reply->batch->more_results, MORE(NOT_FINISHED));
+}
+
+/* Clients refuse a reply over 4 MiB. So long names count against the size of a batch. */
+BED_TEST(long_names_in_a_batch)
+{
+    const char *name = LETTERS(1400);
+    put(t, 1, TEXT("'%s':%s", name, NUMBERS(3000)));
+    is_cut_in_time(bed_call(t, RUN_QUERY, GQL("SELECT %s FROM A"), name));
+    bed_call(
+        t, COMMIT, AT_ONCE,
+        times(t, 1600, ",", TEXT("{'upsert':{'key':{'path':[{'kind':'%s%%d','id':'1'}]}}}", name)));
+    is_cut_in_time(bed_call(t, RUN_QUERY, GQL("SELECT * FROM __kind__")));
+}
+
+/* ---- definitions ---- */
+
+/* Every commit reads its database's definitions. So one that cannot be read is never stored. */
+BED_TEST(index_that_no_definition_can_hold)
+{
+    start(t);
+    ((struct qry_config *)t->server->config)->create_indexes = true;
+    bed_fails(t, RUN_QUERY, BASE_INVALID_ARGUMENT, "more than 100 properties",
+              GQL("SELECT * FROM A WHERE %s ORDER BY %s"), times(t, 60, " AND ", "a%d = 1"),
+              times(t, 60, ",", "b%d"));
+    put(t, 1, "");
+}
+
+/* The same for a name in a URL, which can be any bytes. */
+BED_TEST(time_to_live_of_a_kind_that_is_no_text)
+{
+    struct ch_http_request request = {
+        .method = "PATCH",
+        .path = "/v1/projects/p/databases/(default)/collectionGroups/\xff/fields/at",
+        .query = "",
+        .content_type = "",
+        .accept = "",
+        .authorization = "",
+        .body = BASE_BYTES_LIT("{\"ttlConfig\":{}}"),
+        .arena = &t->arena
+    };
+    struct ch_http_reply reply = { 0 };
+    start(t);
+    qry_rest_handle(t->server, &request, &reply);
+    base_buf_free(&reply.body);
+    put(t, 1, "");
+    cr_assert_eq(reply.code, 400);
+}
+
+/* ---- operations ---- */
+
+/* Labels make operations large. A page of them stays small. */
+BED_TEST(operations_with_large_labels)
+{
+    start(t);
+    ((struct qry_config *)t->server->config)->export_dir = "/exports";
+    const char *export = "{'outputUrlPrefix':'gs://b/%d','labels':{'a':'%s'}}";
+    for (int i = 0; i < 12; i++)
+        bed_call(t, EXPORT, export, i, LETTERS(500000));
+    const Google__Longrunning__ListOperationsResponse *page =
+        bed_call(t, LIST_OPERATIONS, "{'name':'projects/p/operations'}");
+    cr_assert(ch_proto_size(&page->base) < 4 * MIB && page->next_page_token.len > 0);
+}
