@@ -7,7 +7,7 @@
  * 2. An entity over a limit ends the index's build as failed, with the entity's key. An error that
  *    may pass (UNAVAILABLE and so on) ends the work, which is taken up again, here or elsewhere.
  * 3. Servers of several zones may do the same work at once, and the id of an index that is gone is
- *    given again. So work is on an id and the time since which it has its state (qry_build_find). */
+ *    given again. So work names an index by its id and the time of its state (qry_build_find). */
 #ifndef QUERYAPI_BUILD_H
 #define QUERYAPI_BUILD_H
 

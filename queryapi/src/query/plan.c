@@ -4,7 +4,11 @@
 #include "cursor.h"
 #include "entity/rows.h"
 
+/* Comparisons of names, for all plans of a query. Planning lets no other fiber run. */
+enum { STEPS_MAX = 20000000 };
+
 struct planning {
+    size_t *steps;
     const struct qry_query *q;
     const struct qry_conjunction *c;
     const struct qry_index *indexes;
@@ -143,14 +147,16 @@ static bool cover(struct planning *p, bool reverse)
     bool nothing_to_cover = p->c->equal_count == 0 && p->c->ancestor.len == 0;
     memset(p->covered, 0, sizeof(p->covered));
     p->plan->scan_count = 0;
-    while (!all_covered(p)) {
+    while (!all_covered(p) && *p->steps <= STEPS_MAX) {
         const struct qry_index *best = NULL;
         size_t most = 0, equal_of[QRY_INDEX_PROPERTIES_MAX],
                best_equal_of[QRY_INDEX_PROPERTIES_MAX];
         for (size_t i = 0; i < p->index_count; i++) {
             const struct qry_index *index = &p->indexes[i];
+            *p->steps += p->order_count;
             if (!usable(p, index) || !index_ends_in_orders(p, index, reverse))
                 continue;
+            *p->steps += index->property_count * p->c->equal_count;
             size_t fresh = assign(p, index, equal_of);
             if (nothing_to_cover && !index->ancestor && index->property_count == p->order_count)
                 fresh = 1;
@@ -164,7 +170,7 @@ static bool cover(struct planning *p, bool reverse)
             return false;
         scan_composite(p, best, best_equal_of);
     }
-    return true;
+    return all_covered(p);
 }
 
 /* The one index that would do: a property once, however often it is compared, since a zig-zag joins
@@ -223,6 +229,9 @@ static struct base_status choose_scans(struct planning *p, struct qry_index *mis
             use_directions(p, reverse, p->q->key_descending != reverse);
             return BASE_STATUS_OK;
         }
+    if (*p->steps > STEPS_MAX)
+        return BAD("It takes too long to choose among the indexes that fit the query: use fewer "
+                   "filters, or delete indexes.");
     return tell_missing(p, missing);
 }
 
@@ -407,7 +416,9 @@ struct base_status qry_plans_make(struct qry_query *q, const struct qry_index *i
                                   size_t index_count, uint64_t timestamp, struct base_arena *arena,
                                   struct qry_plan **plans, struct qry_index *missing)
 {
-    const struct planning all = { .q = q,
+    size_t steps = 0;
+    const struct planning all = { .steps = &steps,
+                                  .q = q,
                                   .indexes = indexes,
                                   .index_count = index_count,
                                   .timestamp = timestamp,
@@ -421,7 +432,7 @@ struct base_status qry_plans_make(struct qry_query *q, const struct qry_index *i
     uint64_t *tried = BASE_NEW_ARRAY(arena, uint64_t, 2 * index_count + 1);
     size_t tried_count = 0;
     (void)is_tried(&own, q->order_count, tried, &tried_count);
-    for (size_t i = 0; i < 2 * index_count; i++) {
+    for (size_t i = 0; i < 2 * index_count && steps <= STEPS_MAX; i++) {
         struct sequence sequence;
         struct qry_index unused;
         if (!take_sequence(q, &indexes[i / 2], i % 2, arena, &sequence) ||

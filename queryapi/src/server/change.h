@@ -41,8 +41,8 @@ struct qry_changes {
 enum { QRY_SEED_LEN = 16 };
 
 /* A small request can take much memory: each mask and transform copies what it changes, and each
- * index row repeats the entity's key. So a commit calls this between its steps. It lets other fibers
- * run. INVALID_ARGUMENT: the arena holds more than QRY_COMMIT_MEMORY_MAX. */
+ * index row repeats the entity's key. So a commit calls this between its steps. It lets other
+ * fibers run. INVALID_ARGUMENT: the arena holds more than QRY_COMMIT_MEMORY_MAX. */
 struct base_status qry_commit_pause(const struct base_arena *arena) CH_WAITS BASE_MUST_CHECK;
 
 /* Lays out mutations. `transactional`: an entity may have several, where the protocol allows it. */

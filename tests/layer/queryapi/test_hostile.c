@@ -221,6 +221,22 @@ BED_TEST(time_to_live_of_a_kind_that_is_no_text)
     cr_assert_eq(reply.code, 400);
 }
 
+/* Planning does not let other fibers run. Here each index covers one more equality than the last,
+ * and each choice compares all of them with all equalities. */
+BED_TEST(indexes_that_make_planning_slow)
+{
+    const char *shared = times(t, 48, "", "  - name: a%d\n");
+    const char *indexes =
+        times(t, 48, "", TEXT("- kind: A\n  properties:\n%s  - name: b%%d\n  - name: z\n", shared));
+    bed_call(t, LOAD_INDEXES, "{'yaml':'%s'}",
+             bed_base64(t, ch_data_str(TEXT("indexes:\n%s", indexes))));
+    const char *as = times(t, 48, " AND ", "a%d = 1"), *bs = times(t, 47, " AND ", "b%d = 1");
+    bed_call(t, RUN_QUERY, GQL("SELECT * FROM A WHERE %s AND b0 = 1 AND b1 = 1 ORDER BY z"), as);
+    bed_fails(t, RUN_QUERY, BASE_INVALID_ARGUMENT, "too long to choose",
+              GQL("SELECT * FROM A WHERE %s AND %s AND b47 IN ARRAY(%s) ORDER BY z"), as, bs,
+              times(t, 30, ",", "%d"));
+}
+
 /* ---- operations ---- */
 
 /* Labels make operations large. A page of them stays small. */
