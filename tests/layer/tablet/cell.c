@@ -11,6 +11,7 @@
 #include "compactor/compactor.h"
 #include "master/master.h"
 #include "server/server.h"
+#include "strata/tablet/v1/tablet.strata.h"
 
 #define NAMES_HOST "10.0.0.2"
 #define NAMES_ADDRESS NAMES_HOST ":7000"
@@ -259,5 +260,20 @@ struct base_status cell_call(struct cell *cell, size_t server, const struct ch_m
     struct ch_call_options options = { .deadline = deadline, .no_retry = true };
     struct base_status status = ch_client_call(client, method, request, &options, arena, reply);
     ch_client_free(client);
+    return status;
+}
+
+struct base_status cell_split(struct cell *cell, const char *row, ch_time patience)
+{
+    const struct ch_method *methods = strata__tablet__v1__tabletmaster__service.methods;
+    Strata__Tablet__V1__SplitTabletRequest split = STRATA__TABLET__V1__SPLIT_TABLET_REQUEST__INIT;
+    struct base_arena arena = { 0 };
+    void *reply;
+    split.table = ch_data_str(CELL_TABLE);
+    split.row = ch_data_str(row);
+    struct base_status status =
+        cell_call(cell, 0, &methods[STRATA__TABLET__V1__TABLETMASTER__SPLIT_TABLET], &split,
+                  cell_in(cell, patience), &arena, &reply);
+    base_arena_free(&arena);
     return status;
 }

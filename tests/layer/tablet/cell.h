@@ -66,5 +66,7 @@ struct base_status cell_read_all(struct tab_client *client, bool reversed, ch_ti
 struct base_status cell_call(struct cell *cell, size_t server, const struct ch_method *method,
                              const void *request, ch_time deadline, struct base_arena *arena,
                              void **reply) CH_WAITS BASE_MUST_CHECK;
+struct base_status cell_split(struct cell *cell, const char *row,
+                              ch_time patience) CH_WAITS BASE_MUST_CHECK;
 
 #endif

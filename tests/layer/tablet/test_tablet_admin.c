@@ -3,24 +3,12 @@
 
 #include "cell.h"
 #include "google/bigtable/admin/v2/bigtable_instance_admin.strata.h"
-#include "google/bigtable/admin/v2/bigtable_table_admin.strata.h"
-#include "test.h"
+#include "expect.h"
 
 struct task {
     struct cell *cell;
     struct base_arena arena;
 };
-
-#define OK(expr)                                                                             \
-    do {                                                                                     \
-        struct base_status ok_status_ = (expr);                                              \
-        cr_assert(!base_failed(ok_status_), "%s: %s", #expr, base_status_text(&ok_status_)); \
-        base_status_free(&ok_status_);                                                       \
-    } while (0)
-
-#define TABLE_ADMIN(NAME)                                        \
-    (&google__bigtable__admin__v2__bigtable_table_admin__service \
-          .methods[GOOGLE__BIGTABLE__ADMIN__V2__BIGTABLE_TABLE_ADMIN__##NAME])
 
 static CH_WAITS struct base_status call(struct task *task, const struct ch_method *method,
                                         const void *request, void *reply)
@@ -44,7 +32,7 @@ static CH_WAITS struct base_status create_table(struct task *task, const char *i
         GOOGLE__BIGTABLE__ADMIN__V2__CREATE_TABLE_REQUEST__INIT;
     create.parent = ch_data_str(CELL_INSTANCE);
     create.table_id = ch_data_str(id);
-    return call(task, TABLE_ADMIN(CREATE_TABLE), &create, &reply);
+    return call(task, ADMIN(CREATE_TABLE), &create, &reply);
 }
 
 static CH_WAITS struct base_status delete_table(struct task *task, const char *id)
@@ -53,7 +41,7 @@ static CH_WAITS struct base_status delete_table(struct task *task, const char *i
     Google__Bigtable__Admin__V2__DeleteTableRequest delete =
         GOOGLE__BIGTABLE__ADMIN__V2__DELETE_TABLE_REQUEST__INIT;
     delete.name = ch_data_str(base_arena_printf(&task->arena, CELL_INSTANCE "/tables/%s", id));
-    return call(task, TABLE_ADMIN(DELETE_TABLE), &delete, &reply);
+    return call(task, ADMIN(DELETE_TABLE), &delete, &reply);
 }
 
 static void create_and_delete(void *arg)

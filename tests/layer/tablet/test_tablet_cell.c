@@ -3,22 +3,13 @@
 #include <stdlib.h>
 
 #include "cell.h"
-#include "google/bigtable/admin/v2/bigtable_table_admin.strata.h"
-#include "strata/tablet/v1/tablet.strata.h"
-#include "test.h"
+#include "expect.h"
 
 struct task {
     struct cell *cell;
     struct tab_client *client;
     struct ch_naming *naming;
 };
-
-#define OK(expr)                                                                             \
-    do {                                                                                     \
-        struct base_status ok_status_ = (expr);                                              \
-        cr_assert(!base_failed(ok_status_), "%s: %s", #expr, base_status_text(&ok_status_)); \
-        base_status_free(&ok_status_);                                                       \
-    } while (0)
 
 static void open_client(struct task *task)
 {
@@ -87,12 +78,6 @@ Test(tablet_cell, first_steps)
     cell_free(cell);
 }
 
-#define ADMIN(NAME)                                              \
-    (&google__bigtable__admin__v2__bigtable_table_admin__service \
-          .methods[GOOGLE__BIGTABLE__ADMIN__V2__BIGTABLE_TABLE_ADMIN__##NAME])
-#define MASTER(NAME) \
-    (&strata__tablet__v1__tabletmaster__service.methods[STRATA__TABLET__V1__TABLETMASTER__##NAME])
-
 static CH_WAITS void fill(struct task *task, int from, int to)
 {
     for (int i = from; i < to; i++) {
@@ -129,18 +114,6 @@ static CH_WAITS void drop_prefix(struct task *task, const char *prefix)
     base_arena_free(&arena);
 }
 
-static CH_WAITS void split_at(struct task *task, const char *row)
-{
-    struct base_arena arena = { 0 };
-    void *reply;
-    Strata__Tablet__V1__SplitTabletRequest request = STRATA__TABLET__V1__SPLIT_TABLET_REQUEST__INIT;
-    request.table = ch_data_str(CELL_TABLE);
-    request.row = ch_data_str(row);
-    OK(cell_call(task->cell, 0, MASTER(SPLIT_TABLET), &request, cell_in(task->cell, 20 * CH_S),
-                 &arena, &reply));
-    base_arena_free(&arena);
-}
-
 static void splits_and_drops(void *arg)
 {
     CH_FIBER_ENTRY();
@@ -148,8 +121,8 @@ static void splits_and_drops(void *arg)
     open_client(task);
     OK(cell_make_table(task->client, ch_sim_tester_env(task->cell->sim), 1));
     fill(task, 0, 300);
-    split_at(task, "row100");
-    split_at(task, "row250");
+    OK(cell_split(task->cell, "row100", 20 * CH_S));
+    OK(cell_split(task->cell, "row250", 20 * CH_S));
     cr_assert_eq(count_rows(task), 300);
     drop_prefix(task, "row2"); /* in two tablets */
     cr_assert_eq(count_rows(task), 200);

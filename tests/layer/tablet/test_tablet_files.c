@@ -6,23 +6,7 @@
 #include "cell.h"
 #include "chassis/metrics.h"
 #include "chassis/rpc_client.h"
-#include "google/bigtable/admin/v2/bigtable_table_admin.strata.h"
-#include "google/bigtable/v2/bigtable.strata.h"
-#include "strata/tablet/v1/tablet.strata.h"
-#include "test.h"
-
-#define OK(expr)                                                                             \
-    do {                                                                                     \
-        struct base_status ok_status_ = (expr);                                              \
-        cr_assert(!base_failed(ok_status_), "%s: %s", #expr, base_status_text(&ok_status_)); \
-    } while (0)
-#define MASTER(NAME) \
-    (&strata__tablet__v1__tabletmaster__service.methods[STRATA__TABLET__V1__TABLETMASTER__##NAME])
-#define DATA(NAME) \
-    (&google__bigtable__v2__bigtable__service.methods[GOOGLE__BIGTABLE__V2__BIGTABLE__##NAME])
-#define ADMIN(NAME)                                              \
-    (&google__bigtable__admin__v2__bigtable_table_admin__service \
-          .methods[GOOGLE__BIGTABLE__ADMIN__V2__BIGTABLE_TABLE_ADMIN__##NAME])
+#include "expect.h"
 
 enum { ROWS = 1000, VALUE_BYTES = 4000, LIVE_BYTES = ROWS * VALUE_BYTES };
 

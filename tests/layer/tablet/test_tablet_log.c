@@ -3,20 +3,12 @@
 
 #include "blk_double.h"
 #include "cell.h"
-#include "strata/tablet/v1/tablet.strata.h"
-#include "test.h"
+#include "expect.h"
 
 struct task {
     struct cell *cell;
     struct ch_env *env;
 };
-
-#define OK(expr)                                                                             \
-    do {                                                                                     \
-        struct base_status ok_status_ = (expr);                                              \
-        cr_assert(!base_failed(ok_status_), "%s: %s", #expr, base_status_text(&ok_status_)); \
-        base_status_free(&ok_status_);                                                       \
-    } while (0)
 
 static CH_WAITS void write_rows(struct task *task, struct tab_client *client, const char *prefix,
                                 int count, ch_time most)
@@ -99,10 +91,8 @@ static CH_WAITS uint64_t only_tablet(struct task *task)
     Strata__Tablet__V1__ListTabletsRequest list = STRATA__TABLET__V1__LIST_TABLETS_REQUEST__INIT;
     Strata__Tablet__V1__ListTabletsReply *reply;
     list.table = ch_data_str(CELL_TABLE);
-    OK(cell_call(task->cell, 0,
-                 &strata__tablet__v1__tabletmaster__service
-                      .methods[STRATA__TABLET__V1__TABLETMASTER__LIST_TABLETS],
-                 &list, cell_in(task->cell, 20 * CH_S), &arena, (void **)&reply));
+    OK(cell_call(task->cell, 0, MASTER(LIST_TABLETS), &list, cell_in(task->cell, 20 * CH_S), &arena,
+                 (void **)&reply));
     cr_assert_eq(reply->n_tablets, 1);
     uint64_t id = reply->tablets[0]->id;
     base_arena_free(&arena);
@@ -129,10 +119,7 @@ static void slow_deletion(void *arg)
                                                    .slow = "/tablet/log/",
                                                    .slow_by = 3 * CH_S });
     struct base_status status =
-        cell_call(cell, 0,
-                  &strata__tablet__v1__tabletserver__service
-                       .methods[STRATA__TABLET__V1__TABLETSERVER__DROP_RANGE],
-                  &drop, cell_in(cell, CH_S), &arena, &reply);
+        cell_call(cell, 0, SERVER(DROP_RANGE), &drop, cell_in(cell, CH_S), &arena, &reply);
     cr_assert(base_failed(status), "the log is not slow");
     base_status_free(&status);
     OK(cell_increment(client, "row", "n", 1, cell_in(cell, 20 * CH_S), &count));

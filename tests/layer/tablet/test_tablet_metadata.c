@@ -5,8 +5,7 @@
 
 #include "blk_double.h"
 #include "cell.h"
-#include "strata/tablet/v1/tablet.strata.h"
-#include "test.h"
+#include "expect.h"
 
 enum { WRITERS = 2, ROWS_MAX = 20000, SLOW_S = 12 };
 
@@ -24,16 +23,6 @@ struct task {
     bool stop;
     struct writer writers[WRITERS];
 };
-
-#define OK(expr)                                                                             \
-    do {                                                                                     \
-        struct base_status ok_status_ = (expr);                                              \
-        cr_assert(!base_failed(ok_status_), "%s: %s", #expr, base_status_text(&ok_status_)); \
-        base_status_free(&ok_status_);                                                       \
-    } while (0)
-
-#define MASTER(method) \
-    (&strata__tablet__v1__tabletmaster__service.methods[STRATA__TABLET__V1__TABLETMASTER__##method])
 
 static void name_of(const Strata__Tablet__V1__TabletMeta *tablet, char *name, size_t size)
 {
@@ -102,18 +91,6 @@ static CH_WAITS struct base_status move_to(struct task *task, const char *server
     return status;
 }
 
-static CH_WAITS void split_at(struct task *task, const char *row)
-{
-    struct base_arena arena = { 0 };
-    Strata__Tablet__V1__SplitTabletRequest split = STRATA__TABLET__V1__SPLIT_TABLET_REQUEST__INIT;
-    void *reply;
-    split.table = ch_data_str(CELL_TABLE);
-    split.row = ch_data_str(row);
-    OK(cell_call(task->cell, 0, MASTER(SPLIT_TABLET), &split, cell_in(task->cell, 20 * CH_S),
-                 &arena, &reply));
-    base_arena_free(&arena);
-}
-
 /* A table's tablets, flushed, are on one server, METADATA on another. The third has least to do:
  * it will get the tablet that nobody serves. */
 static CH_WAITS void prepare(struct task *task, struct tab_client *client)
@@ -125,8 +102,8 @@ static CH_WAITS void prepare(struct task *task, struct tab_client *client)
     snprintf(task->old, sizeof(task->old), "%d", (metadata + 1) % 3);
     snprintf(task->next, sizeof(task->next), "%d", (metadata + 2) % 3);
     OK(move_to(task, task->old, 20 * CH_S));
-    split_at(task, "d");
-    split_at(task, "m");
+    OK(cell_split(task->cell, "d", 20 * CH_S));
+    OK(cell_split(task->cell, "m", 20 * CH_S));
     ch_sleep_until(task->env, cell_in(task->cell, 5 * CH_S)); /* the halves are compacted */
 }
 

@@ -4,8 +4,7 @@
 
 #include "blk_double.h"
 #include "cell.h"
-#include "google/bigtable/v2/bigtable.strata.h"
-#include "test.h"
+#include "expect.h"
 
 enum { WRITERS = 24, ROWS = 40, VALUE_BYTES = 8 << 10 };
 
@@ -14,13 +13,6 @@ struct task {
     int writer, refused;
     char first[300];
 };
-
-#define OK(expr)                                                                             \
-    do {                                                                                     \
-        struct base_status ok_status_ = (expr);                                              \
-        cr_assert(!base_failed(ok_status_), "%s: %s", #expr, base_status_text(&ok_status_)); \
-        base_status_free(&ok_status_);                                                       \
-    } while (0)
 
 /* One MutateRow, not repeated. */
 static CH_WAITS struct base_status set_once(struct cell *cell, const char *row,
@@ -41,10 +33,8 @@ static CH_WAITS struct base_status set_once(struct cell *cell, const char *row,
     set.family_name = ch_data_str("f");
     set.timestamp_micros = 1000;
     set.value = ch_data_of(value);
-    struct base_status status = cell_call(cell, 0,
-                                          &google__bigtable__v2__bigtable__service
-                                               .methods[GOOGLE__BIGTABLE__V2__BIGTABLE__MUTATE_ROW],
-                                          &request, deadline, &arena, &reply);
+    struct base_status status =
+        cell_call(cell, 0, DATA(MUTATE_ROW), &request, deadline, &arena, &reply);
     base_arena_free(&arena);
     return status;
 }

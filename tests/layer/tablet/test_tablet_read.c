@@ -6,15 +6,7 @@
 #include "chassis/rpc_client.h"
 #include "chassis/sync.h"
 #include "client/client_chunks.h"
-#include "google/bigtable/v2/bigtable.strata.h"
-#include "test.h"
-
-#define OK(expr)                                                                             \
-    do {                                                                                     \
-        struct base_status ok_status_ = (expr);                                              \
-        cr_assert(!base_failed(ok_status_), "%s: %s", #expr, base_status_text(&ok_status_)); \
-        base_status_free(&ok_status_);                                                       \
-    } while (0)
+#include "expect.h"
 
 enum { ROWS = 4, ROUNDS = 300, COLUMNS = 3 };
 
@@ -128,10 +120,7 @@ static CH_WAITS const char *sample_keys(struct task *task, struct base_arena *ar
     struct ch_client_stream *stream;
     const char *keys = "";
     request.table_name = ch_data_str(CELL_TABLE);
-    OK(ch_client_open(client,
-                      &google__bigtable__v2__bigtable__service
-                           .methods[GOOGLE__BIGTABLE__V2__BIGTABLE__SAMPLE_ROW_KEYS],
-                      &options, &stream));
+    OK(ch_client_open(client, DATA(SAMPLE_ROW_KEYS), &options, &stream));
     OK(ch_stream_send(stream, &request));
     OK(ch_stream_close_send(stream));
     for (;;) {
@@ -213,10 +202,7 @@ static CH_WAITS struct ch_client_stream *ask(struct task *task, struct ch_client
     set.row_ranges = &ranges;
     range.end_key_case = GOOGLE__BIGTABLE__V2__ROW_RANGE__END_KEY_END_KEY_OPEN;
     range.end_key_open = ch_data_str(end);
-    OK(ch_client_open(
-        client,
-        &google__bigtable__v2__bigtable__service.methods[GOOGLE__BIGTABLE__V2__BIGTABLE__READ_ROWS],
-        &options, &stream));
+    OK(ch_client_open(client, DATA(READ_ROWS), &options, &stream));
     OK(ch_stream_send(stream, &request));
     OK(ch_stream_close_send(stream));
     return stream;

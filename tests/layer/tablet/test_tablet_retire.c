@@ -4,9 +4,8 @@
 
 #include "blk_double.h"
 #include "cell.h"
-#include "strata/tablet/v1/tablet.strata.h"
 #include "seeds.h"
-#include "test.h"
+#include "expect.h"
 
 enum { ROWS = 60 };
 
@@ -15,19 +14,11 @@ struct task {
     size_t expected;
 };
 
-#define OK(expr)                                                                             \
-    do {                                                                                     \
-        struct base_status ok_status_ = (expr);                                              \
-        cr_assert(!base_failed(ok_status_), "%s: %s", #expr, base_status_text(&ok_status_)); \
-        base_status_free(&ok_status_);                                                       \
-    } while (0)
-
 static void write_rows(void *arg)
 {
     CH_FIBER_ENTRY();
     struct task *task = arg;
     struct cell *cell = task->cell;
-    struct base_arena arena = { 0 };
     struct ch_naming *naming = cell_naming(cell);
     struct tab_client *client = cell_client(cell, naming);
     OK(cell_make_table(client, ch_sim_tester_env(cell->sim), 1));
@@ -38,16 +29,8 @@ static void write_rows(void *arg)
     }
     for (int i = 10; i < ROWS; i += 20) { /* tablets on every server */
         char key[16];
-        void *reply;
-        Strata__Tablet__V1__SplitTabletRequest split =
-            STRATA__TABLET__V1__SPLIT_TABLET_REQUEST__INIT;
         snprintf(key, sizeof(key), "row%03d", i);
-        split.table = ch_data_str(CELL_TABLE);
-        split.row = ch_data_str(key);
-        OK(cell_call(cell, 0,
-                     &strata__tablet__v1__tabletmaster__service
-                          .methods[STRATA__TABLET__V1__TABLETMASTER__SPLIT_TABLET],
-                     &split, cell_in(cell, 20 * CH_S), &arena, &reply));
+        OK(cell_split(cell, key, 20 * CH_S));
     }
     (void)ch_sleep_until(ch_sim_tester_env(cell->sim), cell_in(cell, 8 * CH_S)); /* balanced */
     for (int i = 0; i < ROWS; i += 7) {
@@ -55,7 +38,6 @@ static void write_rows(void *arg)
         snprintf(key, sizeof(key), "row%03d", i);
         OK(cell_set(client, key, "r", 1000, BASE_BYTES_LIT("more"), cell_in(cell, 20 * CH_S)));
     }
-    base_arena_free(&arena);
     tab_client_free(client);
     ch_naming_free(naming);
 }
@@ -285,9 +267,6 @@ Test(tablet_retire, a_scan_is_whole_though_its_server_loses_its_lock)
 
 enum { TABLE_FIRST = 16, VERSION_BYTES = 16 };
 
-#define SERVER(method) \
-    (&strata__tablet__v1__tabletserver__service.methods[STRATA__TABLET__V1__TABLETSERVER__##method])
-
 /* The record of the table's one tablet gets another version. */
 static CH_WAITS void change_record(struct cell *cell)
 {
@@ -313,21 +292,12 @@ static void write_and_change_record(void *arg)
 {
     CH_FIBER_ENTRY();
     struct cell *cell = arg;
-    struct base_arena arena = { 0 };
     struct ch_naming *naming = cell_naming(cell);
     struct tab_client *client = cell_client(cell, naming);
-    Strata__Tablet__V1__SplitTabletRequest split = STRATA__TABLET__V1__SPLIT_TABLET_REQUEST__INIT;
-    void *reply;
     OK(cell_make_table(client, ch_sim_tester_env(cell->sim), 1));
     OK(cell_set(client, "row", "q", 1000, BASE_BYTES_LIT("value"), cell_in(cell, 20 * CH_S)));
     change_record(cell);
-    split.table = ch_data_str(CELL_TABLE);
-    split.row = ch_data_str("s");
-    base_status_drop(cell_call(cell, 0,
-                               &strata__tablet__v1__tabletmaster__service
-                                    .methods[STRATA__TABLET__V1__TABLETMASTER__SPLIT_TABLET],
-                               &split, cell_in(cell, CH_S), &arena, &reply)); /* it flushes */
-    base_arena_free(&arena);
+    base_status_drop(cell_split(cell, "s", CH_S)); /* it flushes */
     tab_client_free(client);
     ch_naming_free(naming);
 }

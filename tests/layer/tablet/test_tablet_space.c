@@ -2,14 +2,7 @@
  * not. */
 #include "blk_double.h"
 #include "cell.h"
-#include "test.h"
-
-#define OK(expr)                                                                             \
-    do {                                                                                     \
-        struct base_status ok_status_ = (expr);                                              \
-        cr_assert(!base_failed(ok_status_), "%s: %s", #expr, base_status_text(&ok_status_)); \
-        base_status_free(&ok_status_);                                                       \
-    } while (0)
+#include "expect.h"
 
 static struct cell *cell;
 static struct tab_client *client;

@@ -3,8 +3,7 @@
 
 #include "blk_double.h"
 #include "cell.h"
-#include "strata/tablet/v1/tablet.strata.h"
-#include "test.h"
+#include "expect.h"
 
 enum { ROWS = 300, LINKS = 6 };
 
@@ -13,19 +12,11 @@ struct task {
     uint32_t fail_link;
 };
 
-#define OK(expr)                                                                             \
-    do {                                                                                     \
-        struct base_status ok_status_ = (expr);                                              \
-        cr_assert(!base_failed(ok_status_), "%s: %s", #expr, base_status_text(&ok_status_)); \
-        base_status_free(&ok_status_);                                                       \
-    } while (0)
-
 static void write_and_split(void *arg)
 {
     CH_FIBER_ENTRY();
     struct task *task = arg;
     struct cell *cell = task->cell;
-    struct base_arena arena = { 0 };
     struct ch_naming *naming = cell_naming(cell);
     struct tab_client *client = cell_client(cell, naming);
     OK(cell_make_table(client, ch_sim_tester_env(cell->sim), 1));
@@ -37,20 +28,12 @@ static void write_and_split(void *arg)
         OK(cell_set(client, key, "q", 1000, base_bytes(value, sizeof(value)),
                     cell_in(cell, 20 * CH_S)));
     }
-    void *reply;
-    Strata__Tablet__V1__SplitTabletRequest split = STRATA__TABLET__V1__SPLIT_TABLET_REQUEST__INIT;
-    split.table = ch_data_str(CELL_TABLE);
-    split.row = ch_data_str("row150");
     blk_double_faults(&(struct blk_double_faults){
         .delay_min = 100 * CH_US, .delay_max = 400 * CH_US, .fail_link = task->fail_link });
-    base_status_drop(cell_call(cell, 0,
-                               &strata__tablet__v1__tabletmaster__service
-                                    .methods[STRATA__TABLET__V1__TABLETMASTER__SPLIT_TABLET],
-                               &split, cell_in(cell, 20 * CH_S), &arena, &reply));
+    base_status_drop(cell_split(cell, "row150", 20 * CH_S));
     /* At once: a merge of the files, which are open, would hide that their names are gone. */
     cr_assert_neq(blk_double_names("/tablet/sst/"), 0, "no file is left");
     ch_sim_crash(cell->servers[0].node);
-    base_arena_free(&arena);
     tab_client_free(client);
     ch_naming_free(naming);
 }
@@ -113,26 +96,10 @@ static void writer(void *arg)
     }
 }
 
-static CH_WAITS struct base_status split_at(struct cell *cell, const char *row)
-{
-    struct base_arena arena = { 0 };
-    void *reply;
-    Strata__Tablet__V1__SplitTabletRequest split = STRATA__TABLET__V1__SPLIT_TABLET_REQUEST__INIT;
-    split.table = ch_data_str(CELL_TABLE);
-    split.row = ch_data_str(row);
-    struct base_status status =
-        cell_call(cell, 0,
-                  &strata__tablet__v1__tabletmaster__service
-                       .methods[STRATA__TABLET__V1__TABLETMASTER__SPLIT_TABLET],
-                  &split, cell_in(cell, 60 * CH_S), &arena, &reply);
-    base_arena_free(&arena);
-    return status;
-}
-
 static void split_fiber(void *arg)
 {
     CH_FIBER_ENTRY();
-    OK(split_at(arg, "b20"));
+    OK(cell_split(arg, "b20", 60 * CH_S));
 }
 
 static void split_while_writing(void *arg)
@@ -148,7 +115,7 @@ static void split_while_writing(void *arg)
     size_t count;
     OK(cell_make_table(writers.client, env, 1));
     for (int i = 0; i < WRITERS; i++)
-        OK(split_at(cell, (char[]){ (char)('m' + i), '\0' }));
+        OK(cell_split(cell, (char[]){ (char)('m' + i), '\0' }, 60 * CH_S));
     static const char first[24000]; /* its memtable is all but full */
     OK(cell_set(writers.client, "b", "q", 1000, base_bytes(first, sizeof(first)),
                 cell_in(cell, CH_S)));

@@ -4,21 +4,12 @@
 #include <stdlib.h>
 
 #include "cell.h"
-#include "google/bigtable/admin/v2/bigtable_table_admin.strata.h"
-#include "strata/tablet/v1/tablet.strata.h"
-#include "test.h"
+#include "expect.h"
 
 struct task {
     struct cell *cell;
     struct tab_client *client;
 };
-
-#define OK(expr)                                                                             \
-    do {                                                                                     \
-        struct base_status ok_status_ = (expr);                                              \
-        cr_assert(!base_failed(ok_status_), "%s: %s", #expr, base_status_text(&ok_status_)); \
-        base_status_free(&ok_status_);                                                       \
-    } while (0)
 
 struct totals {
     size_t tablets;
@@ -32,10 +23,8 @@ static CH_WAITS struct totals report(struct cell *cell)
     Strata__Tablet__V1__ReportRequest request = STRATA__TABLET__V1__REPORT_REQUEST__INIT;
     Strata__Tablet__V1__ReportReply *reply;
     struct totals totals = { 0 };
-    OK(cell_call(cell, 0,
-                 &strata__tablet__v1__tabletserver__service
-                      .methods[STRATA__TABLET__V1__TABLETSERVER__REPORT],
-                 &request, cell_in(cell, 20 * CH_S), &arena, (void **)&reply));
+    OK(cell_call(cell, 0, SERVER(REPORT), &request, cell_in(cell, 20 * CH_S), &arena,
+                 (void **)&reply));
     for (size_t i = 0; i < reply->n_tablets; i++) {
         const Strata__Tablet__V1__TabletReport *one = reply->tablets[i];
         if (one->table == 0) /* METADATA */
@@ -96,11 +85,8 @@ static CH_WAITS void live_an_hour(struct cell *cell)
     change.mod_case =
         GOOGLE__BIGTABLE__ADMIN__V2__MODIFY_COLUMN_FAMILIES_REQUEST__MODIFICATION__MOD_UPDATE;
     change.update = &family;
-    OK(cell_call(
-        cell, 0,
-        &google__bigtable__admin__v2__bigtable_table_admin__service
-             .methods[GOOGLE__BIGTABLE__ADMIN__V2__BIGTABLE_TABLE_ADMIN__MODIFY_COLUMN_FAMILIES],
-        &request, cell_in(cell, 20 * CH_S), &arena, &reply));
+    OK(cell_call(cell, 0, ADMIN(MODIFY_COLUMN_FAMILIES), &request, cell_in(cell, 20 * CH_S), &arena,
+                 &reply));
     base_arena_free(&arena);
 }
 

@@ -7,8 +7,6 @@
 #include "metadata/times.h"
 #include "placing/story.h"
 
-#define DATA(NAME) \
-    (&google__bigtable__v2__bigtable__service.methods[GOOGLE__BIGTABLE__V2__BIGTABLE__##NAME])
 #define RECORD(NAME) GOOGLE__BIGTABLE__V2__READ_CHANGE_STREAM_RESPONSE__STREAM_RECORD_##NAME
 #define CLUSTER CELL_INSTANCE "/clusters/c"
 #define TEXT(...) base_arena_printf(&arena, __VA_ARGS__)

@@ -7,20 +7,7 @@
 #include "cell.h"
 #include "chassis/fault.h"
 #include "chassis/metrics.h"
-#include "google/bigtable/admin/v2/bigtable_table_admin.strata.h"
-#include "strata/tablet/v1/tablet.strata.h"
-#include "test.h"
-
-#define OK(expr)                                                                             \
-    do {                                                                                     \
-        struct base_status ok_status_ = (expr);                                              \
-        cr_assert(!base_failed(ok_status_), "%s: %s", #expr, base_status_text(&ok_status_)); \
-    } while (0)
-#define MASTER(NAME) \
-    (&strata__tablet__v1__tabletmaster__service.methods[STRATA__TABLET__V1__TABLETMASTER__##NAME])
-#define ADMIN(NAME)                                              \
-    (&google__bigtable__admin__v2__bigtable_table_admin__service \
-          .methods[GOOGLE__BIGTABLE__ADMIN__V2__BIGTABLE_TABLE_ADMIN__##NAME])
+#include "expect.h"
 
 enum { SERVERS = 3, ROWS = 10000 };
 extern struct cell *cell;
