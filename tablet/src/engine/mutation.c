@@ -32,12 +32,16 @@ void tab_edit_number(struct tab_edit *edit, uint64_t seq)
         tab_key_set_seq((uint8_t *)key.data, key.len, seq++);
 }
 
-struct base_status tab_row_key_check(struct base_bytes row)
+struct base_status tab_row_write_check(struct base_bytes row, size_t count, const char *what)
 {
     if (row.len == 0)
         return INVALID("Row keys must be non-empty");
     if (row.len > TAB_ROW_KEY_MAX)
         return INVALID("Row key is %zu bytes; the limit is %d", row.len, TAB_ROW_KEY_MAX);
+    if (count == 0)
+        return INVALID("No %s provided", what);
+    if (count > TAB_MUTATIONS_MAX)
+        return INVALID("%zu %s; the limit is %d", count, what, TAB_MUTATIONS_MAX);
     return BASE_STATUS_OK;
 }
 
@@ -81,6 +85,14 @@ void tab_edit_set_cell(struct tab_edit *edit, struct base_bytes row,
     base_buf_free(&key);
 }
 
+void tab_edit_delete_row(struct tab_edit *edit, struct base_bytes row)
+{
+    struct base_buf key = { 0 };
+    tab_key_put_row_delete(&key, row, 0);
+    tab_edit_put(edit, base_buf_bytes(&key), BASE_BYTES_EMPTY);
+    base_buf_free(&key);
+}
+
 static struct base_status check_granularity(const struct tab_schema *schema, int64_t timestamp_us)
 {
     if (timestamp_us < 0)
@@ -93,7 +105,7 @@ static struct base_status check_granularity(const struct tab_schema *schema, int
     return BASE_STATUS_OK;
 }
 
-static struct base_status check_qualifier(ProtobufCBinaryData qualifier)
+struct base_status tab_qualifier_check(ProtobufCBinaryData qualifier)
 {
     if (qualifier.len > TAB_QUALIFIER_MAX)
         return INVALID("Column qualifier is %zu bytes; the limit is %d", qualifier.len,
@@ -118,11 +130,8 @@ static struct base_status set_cell(const struct tab_schema *schema, struct base_
                                    const Google__Bigtable__V2__Mutation__SetCell *set,
                                    int64_t timestamp_us, struct tab_edit *edit)
 {
-    struct base_status status = check_granularity(schema, timestamp_us);
-    if (!base_failed(status))
-        status = check_qualifier(set->column_qualifier);
-    if (base_failed(status))
-        return status;
+    BASE_TRY(check_granularity(schema, timestamp_us));
+    BASE_TRY(tab_qualifier_check(set->column_qualifier));
     if (set->value.len > TAB_CELL_MAX)
         return INVALID("Cell value is %zu bytes; the limit is %d", set->value.len, TAB_CELL_MAX);
     const struct tab_family *family = tab_schema_family(schema, ch_bytes_of(set->family_name));
@@ -152,7 +161,7 @@ static struct base_status add_part(const struct tab_schema *schema, struct base_
         return INVALID("Error in field 'timestamp' : must be a raw_timestamp_micros");
     int64_t timestamp_us = cell_time(schema, mutation, when->raw_timestamp_micros, now_us);
     BASE_TRY(check_granularity(schema, timestamp_us));
-    BASE_TRY(check_qualifier(qualifier->raw_value));
+    BASE_TRY(tab_qualifier_check(qualifier->raw_value));
     if (!family)
         return tab_no_family(schema, row);
     BASE_TRY(tab_family_check(family, true));
@@ -174,13 +183,9 @@ static struct base_status delete_column(const struct tab_schema *schema, struct 
 {
     int64_t start = del->time_range ? del->time_range->start_timestamp_micros : 0;
     int64_t end = del->time_range ? del->time_range->end_timestamp_micros : 0;
-    struct base_status status = check_granularity(schema, start);
-    if (!base_failed(status))
-        status = check_granularity(schema, end);
-    if (!base_failed(status))
-        status = check_qualifier(del->column_qualifier);
-    if (base_failed(status))
-        return status;
+    BASE_TRY(check_granularity(schema, start));
+    BASE_TRY(check_granularity(schema, end));
+    BASE_TRY(tab_qualifier_check(del->column_qualifier));
     if (end && start >= end)
         return INVALID(
             "Error in field 'time_range' : start_timestamp must be less than end_timestamp");
@@ -227,15 +232,10 @@ struct base_status tab_mutation_encode(const struct tab_schema *schema, struct b
         return delete_column(schema, row, mutation->delete_from_column, edit);
     case GOOGLE__BIGTABLE__V2__MUTATION__MUTATION_DELETE_FROM_FAMILY:
         return delete_family(schema, row, mutation->delete_from_family->family_name, edit);
-    case GOOGLE__BIGTABLE__V2__MUTATION__MUTATION_DELETE_FROM_ROW: {
-        if (!edit)
-            return BASE_STATUS_OK;
-        struct base_buf key = { 0 };
-        tab_key_put_row_delete(&key, row, 0);
-        tab_edit_put(edit, base_buf_bytes(&key), BASE_BYTES_EMPTY);
-        base_buf_free(&key);
+    case GOOGLE__BIGTABLE__V2__MUTATION__MUTATION_DELETE_FROM_ROW:
+        if (edit)
+            tab_edit_delete_row(edit, row);
         return BASE_STATUS_OK;
-    }
     case GOOGLE__BIGTABLE__V2__MUTATION__MUTATION_ADD_TO_CELL:
     case GOOGLE__BIGTABLE__V2__MUTATION__MUTATION_MERGE_TO_CELL:
         return add_part(schema, row, mutation, now_us, edit);
@@ -248,14 +248,8 @@ struct base_status tab_mutations_encode(const struct tab_schema *schema, struct 
                                         Google__Bigtable__V2__Mutation *const *mutations,
                                         size_t count, int64_t now_us, struct tab_edit *edit)
 {
-    struct base_status status = tab_row_key_check(row);
-    if (base_failed(status))
-        return status;
-    if (count == 0)
-        return INVALID("No mutations provided");
-    if (count > TAB_MUTATIONS_MAX)
-        return INVALID("%zu mutations; the limit is %d", count, TAB_MUTATIONS_MAX);
-    for (size_t i = 0; i < count && !base_failed(status); i++)
-        status = tab_mutation_encode(schema, row, mutations[i], now_us, edit);
-    return status;
+    BASE_TRY(tab_row_write_check(row, count, "mutations"));
+    for (size_t i = 0; i < count; i++)
+        BASE_TRY(tab_mutation_encode(schema, row, mutations[i], now_us, edit));
+    return BASE_STATUS_OK;
 }

@@ -26,14 +26,17 @@ void tab_edit_number(struct tab_edit *edit, uint64_t seq);
 /* Takes the next entry. False: the end, or malformed bytes. */
 bool tab_edit_next(struct base_bytes *rest, struct base_bytes *key, struct base_bytes *value);
 
-/* INVALID_ARGUMENT "Row keys must be non-empty" and the like. */
-struct base_status tab_row_key_check(struct base_bytes row) BASE_MUST_CHECK;
+/* INVALID_ARGUMENT: the key is empty or too long, or there are no or too many `what`: "mutations"
+ * or "rules". */
+struct base_status tab_row_write_check(struct base_bytes row, size_t count,
+                                       const char *what) BASE_MUST_CHECK;
+struct base_status tab_qualifier_check(ProtobufCBinaryData qualifier) BASE_MUST_CHECK;
 /* Checks one mutation and appends its entries; with `edit` NULL it only checks. `now_us` is the
  * server's time. */
 struct base_status tab_mutation_encode(const struct tab_schema *schema, struct base_bytes row,
                                        const Google__Bigtable__V2__Mutation *mutation,
                                        int64_t now_us, struct tab_edit *edit) BASE_MUST_CHECK;
-/* The same for all mutations. INVALID_ARGUMENT "No mutations provided": there are none. */
+/* The same for all mutations of a row, after tab_row_write_check. */
 struct base_status tab_mutations_encode(const struct tab_schema *schema, struct base_bytes row,
                                         Google__Bigtable__V2__Mutation *const *mutations,
                                         size_t count, int64_t now_us,
@@ -41,6 +44,7 @@ struct base_status tab_mutations_encode(const struct tab_schema *schema, struct 
 void tab_edit_set_cell(struct tab_edit *edit, struct base_bytes row,
                        const struct tab_family *family, struct base_bytes qualifier,
                        int64_t timestamp_us, struct base_bytes value);
+void tab_edit_delete_row(struct tab_edit *edit, struct base_bytes row);
 /* Whether one of them is an AddToCell or a MergeToCell. */
 bool tab_mutations_aggregate(Google__Bigtable__V2__Mutation *const *mutations, size_t count);
 /* INVALID_ARGUMENT: the family is not of the kind that a write needs. */

@@ -380,12 +380,10 @@ static CH_WAITS struct base_status scan_meta(struct tab_tablet *tablet,
         reply->rows[reply->n_rows++] = row;
         bytes += cells.value.len + kept.len;
     }
-    struct base_status status = tab_row_reader_status(&cursor.reader);
-    tab_cursor_close(&cursor);
-    if (!base_failed(status) && (tablet->state != TAB_SERVING || !tab_store_alive(tablet->store)))
-        status =
-            base_status_make(BASE_OUT_OF_RANGE, "that part of METADATA moved while it was read");
-    return status;
+    BASE_TRY(tab_cursor_close(&cursor, BASE_STATUS_OK));
+    if (tablet->state != TAB_SERVING || !tab_store_alive(tablet->store))
+        return base_status_make(BASE_OUT_OF_RANGE, "that part of METADATA moved while it was read");
+    return BASE_STATUS_OK;
 }
 
 static CH_WAITS struct base_status on_meta_scan(void *self, struct ch_call *call,
@@ -411,21 +409,16 @@ static CH_WAITS struct base_status check_version(
     struct base_arena *arena, bool *done)
 {
     struct tab_cursor cursor;
-    struct base_bytes key = ch_bytes_of(request->row->key), found;
     struct meta_cells cells = { 0 };
-    tab_cursor_open(&cursor, tablet, &key, (struct tab_read_hint){ .column_cells = 1 });
-    tab_row_reader_seek(&cursor.reader, key);
-    if (tab_row_reader_next_row(&cursor.reader, &found) && base_bytes_eq(found, key))
+    if (tab_cursor_open_row(&cursor, tablet, ch_bytes_of(request->row->key),
+                            (struct tab_read_hint){ .column_cells = 1 }))
         read_meta_cells(&cursor, arena, &cells);
-    struct base_status status = tab_row_reader_status(&cursor.reader);
-    tab_cursor_close(&cursor);
-    *done = !base_failed(status) &&
-            (request->delete_ ? !cells.found
-                              : base_bytes_eq(cells.version, ch_bytes_of(request->row->version)));
-    if (base_failed(status) || *done ||
-        (base_bytes_eq(cells.version, ch_bytes_of(request->expected_version)) &&
-         (cells.found || request->rank >= cells.rank)))
-        return status;
+    BASE_TRY(tab_cursor_close(&cursor, BASE_STATUS_OK));
+    *done = request->delete_ ? !cells.found
+                             : base_bytes_eq(cells.version, ch_bytes_of(request->row->version));
+    if (*done || (base_bytes_eq(cells.version, ch_bytes_of(request->expected_version)) &&
+                  (cells.found || request->rank >= cells.rank)))
+        return BASE_STATUS_OK;
     return tab_store_alive(tablet->store)
                ? base_status_make(BASE_FAILED_PRECONDITION,
                                   "METADATA: the row's version is not the expected one")
@@ -438,10 +431,7 @@ static void encode_meta(struct tab_server *server,
     struct base_bytes key = ch_bytes_of(request->row->key);
     const struct tab_family *family = &server->metadata_schema->families[0];
     if (request->delete_) {
-        struct base_buf entry = { 0 };
-        tab_key_put_row_delete(&entry, key, 0);
-        tab_edit_put(edit, base_buf_bytes(&entry), BASE_BYTES_EMPTY);
-        base_buf_free(&entry);
+        tab_edit_delete_row(edit, key);
         uint8_t rank[8];
         base_put_be64(rank, request->rank);
         if (request->rank)
@@ -459,30 +449,13 @@ static CH_WAITS struct base_status write_meta(struct tab_server *server, struct 
                                               const Strata__Tablet__V1__MetaWriteRequest *request)
 {
     ch_time deadline = tab_call_deadline(server, call);
-    struct tab_rowlock *lock;
-    BASE_TRY(tab_tablet_enter(tablet, deadline));
-    enum ch_outcome outcome = tab_rowlock_take(
-        &server->store.rowlocks, tablet->id, ch_bytes_of(request->row->key), true, deadline, &lock);
-    if (outcome != CH_OK) {
-        tab_tablet_leave(tablet);
-        return ch_outcome_status(outcome, "waiting for a row of METADATA");
-    }
-    bool done;
+    struct tab_write *write;
+    bool done = false;
+    BASE_TRY(tab_write_begin(tablet, ch_bytes_of(request->row->key), true, deadline, &write));
     struct base_status status = check_version(tablet, request, ch_call_arena(call), &done);
-    if (base_failed(status) || done) {
-        tab_rowlock_release(&server->store.rowlocks, lock, true);
-        tab_tablet_leave(tablet);
-        return status;
-    }
-    struct tab_edit edit = { 0 };
-    encode_meta(server, request, &edit);
-    struct tab_wait *wait = tab_wait_new();
-    status = tab_tablet_queue(tablet, lock, true, &edit, wait, deadline);
-    if (!base_failed(status))
-        status = tab_wait_all(wait, deadline);
-    tab_wait_unref(wait);
-    tab_edit_free(&edit);
-    return status;
+    if (!done)
+        encode_meta(server, request, &write->edit);
+    return tab_write_finish(write, status, deadline);
 }
 
 static CH_WAITS struct base_status on_meta_write(void *self, struct ch_call *call,

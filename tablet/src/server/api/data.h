@@ -30,7 +30,7 @@ struct base_status tab_blind_encode(const struct tab_schema *schema, ProtobufCBi
                                     struct tab_edit *edit) BASE_MUST_CHECK;
 /* Hands it to the log, unless its token is spent. `wait` is for this write alone. */
 struct base_status tab_blind_queue(struct tab_tablet *tablet, ProtobufCBinaryData view_name,
-                                   const tab_blind_write *write, struct tab_wait *wait,
+                                   const tab_blind_write *blind, struct tab_wait *wait,
                                    ch_time deadline) CH_WAITS BASE_MUST_CHECK;
 
 #endif

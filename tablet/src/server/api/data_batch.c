@@ -59,9 +59,8 @@ static struct base_status check_all(struct batch *batch)
         return base_status_make(BASE_INVALID_ARGUMENT, "No entries provided");
     for (size_t i = 0; i < batch->count; i++) {
         const Google__Bigtable__V2__MutateRowsRequest__Entry *entry = batch->request->entries[i];
-        struct base_status status = tab_row_key_check(ch_bytes_of(entry->row_key));
-        if (!base_failed(status) && entry->n_mutations == 0)
-            status = base_status_make(BASE_INVALID_ARGUMENT, "No mutations provided");
+        struct base_status status =
+            tab_row_write_check(ch_bytes_of(entry->row_key), entry->n_mutations, "mutations");
         if (base_failed(status))
             return base_status_wrap(status, "entry %zu", i);
         mutations += entry->n_mutations;
@@ -319,19 +318,12 @@ CH_WAITS struct base_status tab_on_mutate_rows(void *self, struct ch_call *call)
                            .hop = tab_call_is_hop(call) };
     batch.entries = BASE_NEW_ARRAY(ch_call_arena(call), struct entry, batch.count);
     struct base_bytes table;
-    struct base_status status =
-        tab_target_table(request->table_name, request->authorized_view_name, &table);
-    if (!base_failed(status))
-        status = check_all(&batch);
-    if (!base_failed(status))
-        status = tab_may_add(server, call, request->app_profile_id, batch.count, adds(&batch));
-    if (!base_failed(status))
-        status = tab_table_name_check(table);
-    if (!base_failed(status))
-        status = tab_server_schema(server, table, false, batch.deadline, &batch.schema);
-    if (base_failed(status))
-        return status;
-    status = check_against_schema(&batch);
+    BASE_TRY(tab_target_table(request->table_name, request->authorized_view_name, &table));
+    BASE_TRY(check_all(&batch));
+    BASE_TRY(tab_may_add(server, call, request->app_profile_id, batch.count, adds(&batch)));
+    BASE_TRY(tab_table_name_check(table));
+    BASE_TRY(tab_server_schema(server, table, false, batch.deadline, &batch.schema));
+    struct base_status status = check_against_schema(&batch);
     if (!base_failed(status)) {
         run_rounds(&batch);
         for (size_t i = 0; i < batch.count; i++)

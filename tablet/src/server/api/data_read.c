@@ -151,11 +151,8 @@ static CH_WAITS struct base_status read_span_here(struct read *read, struct tab_
         status = read_row(read, &cursor, row);
         ch_yield_if_long();
     }
-    if (!base_failed(status))
-        status = tab_row_reader_status(&cursor.reader);
-    tab_cursor_close(&cursor);
     tablet->reads++;
-    return status;
+    return tab_cursor_close(&cursor, status);
 }
 
 /* ---- elsewhere ---- */

@@ -4,6 +4,7 @@
 #include "data.h"
 
 #include <stdlib.h>
+#include <sys/param.h>
 
 #include "chassis/heat.h"
 #include "engine/token.h"
@@ -67,41 +68,29 @@ static CH_WAITS struct base_status spend_token(struct tab_tablet *tablet,
         tab_rowlock_take(&tablet->store->rowlocks, space, row, true, deadline, lock),
         "waiting for an earlier attempt of this write"));
     tab_cursor_open(&cursor, tablet, &row, (struct tab_read_hint){ 0 });
-    struct base_status status =
-        tab_token_spend(once, row, cursor.reader.merge, cursor.reader.now_us, edit);
-    tab_cursor_close(&cursor);
-    return status;
+    return tab_cursor_close(
+        &cursor, tab_token_spend(once, row, cursor.reader.merge, cursor.reader.now_us, edit));
 }
 
 struct base_status tab_blind_queue(struct tab_tablet *tablet, ProtobufCBinaryData view_name,
-                                   const tab_blind_write *write, struct tab_wait *wait,
+                                   const tab_blind_write *blind, struct tab_wait *wait,
                                    ch_time deadline)
 {
     struct tab_store *store = tablet->store;
-    struct base_bytes row = ch_bytes_of(write->row_key);
-    struct tab_rowlock *lock = NULL, *token = NULL;
-    struct tab_edit edit = { 0 };
-    BASE_TRY(tab_tablet_enter(tablet, deadline));
+    struct base_bytes row = ch_bytes_of(blind->row_key);
+    struct tab_rowlock *token = NULL;
+    struct tab_write *write;
     tab_heat_count(store->env, tablet->schema, row, true);
-    struct base_status status = ch_outcome_status(
-        tab_rowlock_take(&store->rowlocks, tablet->id, row, false, deadline, &lock),
-        "waiting for the row");
+    BASE_TRY(tab_write_begin(tablet, row, false, deadline, &write));
+    struct base_status status =
+        tab_blind_encode(tablet->schema, view_name, blind, ch_wall_us(store->env), &write->edit);
     if (!base_failed(status))
-        status = tab_blind_encode(tablet->schema, view_name, write, ch_wall_us(store->env), &edit);
-    if (!base_failed(status))
-        status = spend_token(tablet, write, &edit, deadline, &token);
-    if (!base_failed(status)) {
-        status = tab_tablet_queue(tablet, lock, false, &edit, wait, deadline);
-    } else {
-        if (lock)
-            tab_rowlock_release(&store->rowlocks, lock, false);
-        tab_tablet_leave(tablet);
-    }
+        status = spend_token(tablet, blind, &write->edit, deadline, &token);
+    status = tab_write_queue(write, status, wait, deadline);
     if (wait->pending)
         wait->token = token;
     else if (token)
         tab_rowlock_release(&store->rowlocks, token, true);
-    tab_edit_free(&edit);
     return status;
 }
 
@@ -134,24 +123,19 @@ CH_WAITS struct base_status tab_on_mutate_row(void *self, struct ch_call *call, 
 {
     const Google__Bigtable__V2__MutateRowRequest *mutate = request;
     struct base_bytes table;
-    struct base_status status =
-        tab_target_table(mutate->table_name, mutate->authorized_view_name, &table);
-    if (!base_failed(status))
-        status = tab_row_key_check(ch_bytes_of(mutate->row_key));
-    if (!base_failed(status) && mutate->n_mutations == 0)
-        status = base_status_make(BASE_INVALID_ARGUMENT, "No mutations provided");
-    if (!base_failed(status))
-        status = tab_may_add(self, call, mutate->app_profile_id, 1,
-                             tab_mutations_add(mutate->mutations, mutate->n_mutations));
-    if (base_failed(status))
-        return status;
+    BASE_TRY(tab_target_table(mutate->table_name, mutate->authorized_view_name, &table));
+    BASE_TRY(tab_row_write_check(ch_bytes_of(mutate->row_key), mutate->n_mutations, "mutations"));
+    BASE_TRY(tab_may_add(self, call, mutate->app_profile_id, 1,
+                         tab_mutations_add(mutate->mutations, mutate->n_mutations)));
     BASE_TRY(tab_route_row(self, call, METHOD(MUTATE_ROW), request, table,
                            ch_bytes_of(mutate->row_key), mutate_local, reply));
     tab_bill_row(call, mutate->mutations, mutate->n_mutations);
     return BASE_STATUS_OK;
 }
 
-/* ---- reading one row under its lock ---- */
+/* ---- CheckAndMutateRow ---- */
+
+typedef Google__Bigtable__V2__CheckAndMutateRowRequest check_request;
 
 static void note_match(void *self, const struct tab_out_cell *cell)
 {
@@ -164,14 +148,10 @@ static CH_WAITS struct base_status row_matches(struct tab_tablet *tablet, struct
                                                struct tab_filter *filter, bool *matched)
 {
     struct tab_cursor cursor;
-    struct base_bytes found;
     struct base_status status = BASE_STATUS_OK;
     const tab_subset *subset; /* the cursor holds its schema */
-    *matched = false;
     BASE_TRY(tab_subset_find(tablet->schema, view_name, &subset));
-    tab_cursor_open(&cursor, tablet, &row, tab_filter_hint(filter));
-    tab_row_reader_seek(&cursor.reader, row);
-    if (tab_row_reader_next_row(&cursor.reader, &found) && base_bytes_eq(found, row) &&
+    if (tab_cursor_open_row(&cursor, tablet, row, tab_filter_hint(filter)) &&
         tab_filter_begin(filter, row, ch_random(tablet->store->env), note_match, matched)) {
         struct tab_cell_view cell;
         bool done = false;
@@ -182,96 +162,61 @@ static CH_WAITS struct base_status row_matches(struct tab_tablet *tablet, struct
         if (!base_failed(status) && !*matched)
             status = tab_filter_end(filter);
     }
-    if (!base_failed(status))
-        status = tab_row_reader_status(&cursor.reader);
-    tab_cursor_close(&cursor);
-    return status;
+    return tab_cursor_close(&cursor, status);
 }
 
-/* ---- CheckAndMutateRow ---- */
-
-static CH_WAITS struct base_status check_locked(
-    struct tab_server *server, struct tab_tablet *tablet, struct tab_rowlock *lock,
-    const Google__Bigtable__V2__CheckAndMutateRowRequest *check, struct tab_filter *filter,
-    ch_time deadline, bool *matched)
+/* Appends the entries of the list for this outcome; with `edit` NULL it only checks. */
+static struct base_status encode_list(const struct tab_tablet *tablet, const check_request *check,
+                                      bool matched, struct tab_edit *edit)
 {
-    struct tab_edit edit = { 0 };
+    Google__Bigtable__V2__Mutation **list =
+        matched ? check->true_mutations : check->false_mutations;
+    size_t count = matched ? check->n_true_mutations : check->n_false_mutations;
+    return count ? tab_mutations_encode(tablet->schema, ch_bytes_of(check->row_key), list, count,
+                                        ch_wall_us(tablet->store->env), edit)
+                 : BASE_STATUS_OK;
+}
+
+static CH_WAITS struct base_status check_and_mutate(struct tab_tablet *tablet,
+                                                    const check_request *check,
+                                                    struct tab_filter *filter, ch_time deadline,
+                                                    bool *matched)
+{
     struct base_bytes row = ch_bytes_of(check->row_key);
+    struct tab_write *write;
+    BASE_TRY(tab_write_begin(tablet, row, true, deadline, &write));
     tab_heat_count(tablet->store->env, tablet->schema, row, true);
     struct base_status status =
         row_matches(tablet, row, check->authorized_view_name, filter, matched);
-    size_t count = *matched ? check->n_true_mutations : check->n_false_mutations;
-    if (!base_failed(status) && count)
-        status = tab_mutations_encode(tablet->schema, row,
-                                      *matched ? check->true_mutations : check->false_mutations,
-                                      count, ch_wall_us(server->env), &edit);
-    if (base_failed(status) || count == 0) {
-        tab_rowlock_release(&tablet->store->rowlocks, lock, true);
-        tab_tablet_leave(tablet);
-        tab_edit_free(&edit);
-        return status;
-    }
-    struct tab_wait *wait = tab_wait_new();
-    status = tab_tablet_queue(tablet, lock, true, &edit, wait, deadline);
     if (!base_failed(status))
-        status = tab_wait_all(wait, deadline);
-    tab_wait_unref(wait);
-    tab_edit_free(&edit);
-    return status;
+        status = encode_list(tablet, check, *matched, &write->edit);
+    return tab_write_finish(write, status, deadline);
 }
 
 /* Both lists are checked before anything is read. */
-static struct base_status check_lists(struct tab_server *server, struct tab_tablet *tablet,
-                                      const Google__Bigtable__V2__CheckAndMutateRowRequest *check)
-{
-    struct base_bytes row = ch_bytes_of(check->row_key);
-    struct base_status status = BASE_STATUS_OK;
-    BASE_TRY(tab_subset_allows(tablet->schema, check->authorized_view_name, row,
-                               check->true_mutations, check->n_true_mutations));
-    BASE_TRY(tab_subset_allows(tablet->schema, check->authorized_view_name, row,
-                               check->false_mutations, check->n_false_mutations));
-    if (check->n_true_mutations)
-        status = tab_mutations_encode(tablet->schema, row, check->true_mutations,
-                                      check->n_true_mutations, ch_wall_us(server->env), NULL);
-    if (!base_failed(status) && check->n_false_mutations)
-        status = tab_mutations_encode(tablet->schema, row, check->false_mutations,
-                                      check->n_false_mutations, ch_wall_us(server->env), NULL);
-    return status;
-}
-
 static CH_WAITS struct base_status check_local(struct tab_server *server, struct tab_tablet *tablet,
                                                struct ch_call *call, const void *request,
                                                void **reply)
 {
-    const Google__Bigtable__V2__CheckAndMutateRowRequest *check = request;
-    ch_time deadline = tab_call_deadline(server, call);
+    const check_request *check = request;
     struct base_bytes row = ch_bytes_of(check->row_key);
     struct tab_filter *filter;
-    struct base_status status = check_lists(server, tablet, check);
-    if (!base_failed(status))
-        status = tab_filter_compile(check->predicate_filter, tablet->schema, ch_call_arena(call),
-                                    &filter);
-    if (base_failed(status))
-        return status;
-    status = tab_tablet_enter(tablet, deadline);
     bool matched = false;
-    if (!base_failed(status)) {
-        struct tab_rowlock *lock;
-        enum ch_outcome outcome =
-            tab_rowlock_take(&tablet->store->rowlocks, tablet->id, row, true, deadline, &lock);
-        if (outcome == CH_OK) {
-            status = check_locked(server, tablet, lock, check, filter, deadline, &matched);
-        } else {
-            tab_tablet_leave(tablet);
-            status = ch_outcome_status(outcome, "waiting for the row");
-        }
-    }
+    BASE_TRY(tab_subset_allows(tablet->schema, check->authorized_view_name, row,
+                               check->true_mutations, check->n_true_mutations));
+    BASE_TRY(tab_subset_allows(tablet->schema, check->authorized_view_name, row,
+                               check->false_mutations, check->n_false_mutations));
+    BASE_TRY(encode_list(tablet, check, true, NULL));
+    BASE_TRY(encode_list(tablet, check, false, NULL));
+    BASE_TRY(
+        tab_filter_compile(check->predicate_filter, tablet->schema, ch_call_arena(call), &filter));
+    struct base_status status =
+        check_and_mutate(tablet, check, filter, tab_call_deadline(server, call), &matched);
     tab_filter_destroy(filter);
-    Google__Bigtable__V2__CheckAndMutateRowResponse *response =
+    Google__Bigtable__V2__CheckAndMutateRowResponse *response = *reply =
         CH_MESSAGE(ch_call_arena(call), Google__Bigtable__V2__CheckAndMutateRowResponse,
                    google__bigtable__v2__check_and_mutate_row_response);
     response->predicate_matched = matched;
-    *reply = response;
     ch_count(server->store.rows_written, !base_failed(status));
     return status;
 }
@@ -279,21 +224,15 @@ static CH_WAITS struct base_status check_local(struct tab_server *server, struct
 CH_WAITS struct base_status tab_on_check_and_mutate(void *self, struct ch_call *call,
                                                     const void *request, void **reply)
 {
-    const Google__Bigtable__V2__CheckAndMutateRowRequest *check = request;
+    const check_request *check = request;
     struct base_bytes table;
-    struct base_status status =
-        tab_target_table(check->table_name, check->authorized_view_name, &table);
-    if (!base_failed(status))
-        status = tab_row_key_check(ch_bytes_of(check->row_key));
-    if (!base_failed(status) && check->n_true_mutations + check->n_false_mutations == 0)
-        status = base_status_make(BASE_INVALID_ARGUMENT, "No mutations provided");
-    if (!base_failed(status))
-        status =
-            tab_may_add(self, call, check->app_profile_id, 1,
-                        tab_mutations_add(check->true_mutations, check->n_true_mutations) ||
-                            tab_mutations_add(check->false_mutations, check->n_false_mutations));
-    if (base_failed(status))
-        return status;
+    BASE_TRY(tab_target_table(check->table_name, check->authorized_view_name, &table));
+    BASE_TRY(tab_row_write_check(ch_bytes_of(check->row_key),
+                                 MAX(check->n_true_mutations, check->n_false_mutations),
+                                 "mutations"));
+    BASE_TRY(tab_may_add(self, call, check->app_profile_id, 1,
+                         tab_mutations_add(check->true_mutations, check->n_true_mutations) ||
+                             tab_mutations_add(check->false_mutations, check->n_false_mutations)));
     BASE_TRY(tab_route_row(self, call, METHOD(CHECK_AND_MUTATE_ROW), request, table,
                            ch_bytes_of(check->row_key), check_local, reply));
     tab_bill(call, CH_READS, 1);
@@ -362,10 +301,7 @@ static CH_WAITS struct base_status rmw_read(struct tab_tablet *tablet, struct ba
                                             struct rmw_cell *cells, struct base_arena *arena)
 {
     struct tab_cursor cursor;
-    struct base_bytes found;
-    tab_cursor_open(&cursor, tablet, &row, (struct tab_read_hint){ .column_cells = 1 });
-    tab_row_reader_seek(&cursor.reader, row);
-    if (tab_row_reader_next_row(&cursor.reader, &found) && base_bytes_eq(found, row)) {
+    if (tab_cursor_open_row(&cursor, tablet, row, (struct tab_read_hint){ .column_cells = 1 })) {
         struct tab_cell_view view;
         while (tab_row_reader_next_cell(&cursor.reader, &view)) {
             struct rmw_cell *cell = rmw_find(cells, view.family, view.qualifier);
@@ -376,9 +312,7 @@ static CH_WAITS struct base_status rmw_read(struct tab_tablet *tablet, struct ba
             cell->timestamp_us = view.timestamp_us;
         }
     }
-    struct base_status status = tab_row_reader_status(&cursor.reader);
-    tab_cursor_close(&cursor);
-    return status;
+    return tab_cursor_close(&cursor, BASE_STATUS_OK);
 }
 
 static struct base_status rmw_columns(struct tab_tablet *tablet, struct tab_schema *schema,
@@ -457,7 +391,7 @@ static void rmw_reply(const struct rmw_cell *cells, struct base_bytes key, size_
 }
 
 static CH_WAITS struct base_status rmw_locked(
-    struct tab_server *server, struct tab_tablet *tablet, struct tab_rowlock *lock,
+    struct tab_server *server, struct tab_tablet *tablet, struct tab_write *write,
     struct ch_call *call, const Google__Bigtable__V2__ReadModifyWriteRowRequest *rmw,
     struct tab_schema *schema, struct rmw_cell *cells, void **reply)
 {
@@ -472,21 +406,10 @@ static CH_WAITS struct base_status rmw_locked(
         status = rmw_apply(rmw_find(cells, family, ch_bytes_of(rmw->rules[i]->column_qualifier)),
                            rmw->rules[i], now_us, arena);
     }
-    if (base_failed(status)) {
-        tab_rowlock_release(&tablet->store->rowlocks, lock, true);
-        tab_tablet_leave(tablet);
-        return status;
-    }
-    struct tab_edit edit = { 0 };
     for (struct rmw_cell *cell = cells; cell; cell = cell->next)
-        tab_edit_set_cell(&edit, row, cell->family, cell->qualifier, cell->timestamp_us,
+        tab_edit_set_cell(&write->edit, row, cell->family, cell->qualifier, cell->timestamp_us,
                           cell->value);
-    ch_time deadline = tab_call_deadline(server, call);
-    struct tab_wait *wait = tab_wait_new();
-    status = tab_tablet_queue(tablet, lock, true, &edit, wait, deadline);
-    if (!base_failed(status))
-        status = tab_wait_all(wait, deadline);
-    tab_wait_unref(wait);
+    status = tab_write_finish(write, status, tab_call_deadline(server, call));
     if (!base_failed(status))
         rmw_reply(cells, row, rmw->n_rules, arena, reply);
     return status;
@@ -501,19 +424,11 @@ static CH_WAITS struct base_status rmw_local(struct tab_server *server, struct t
     struct tab_schema *schema = tab_schema_ref(tablet->schema);
     struct rmw_cell *cells = NULL;
     struct base_status status = rmw_columns(tablet, schema, rmw, ch_call_arena(call), &cells);
+    struct tab_write *write;
     if (!base_failed(status))
-        status = tab_tablet_enter(tablet, deadline);
-    if (!base_failed(status)) {
-        struct tab_rowlock *lock;
-        enum ch_outcome outcome = tab_rowlock_take(
-            &tablet->store->rowlocks, tablet->id, ch_bytes_of(rmw->row_key), true, deadline, &lock);
-        if (outcome == CH_OK) {
-            status = rmw_locked(server, tablet, lock, call, rmw, schema, cells, reply);
-        } else {
-            tab_tablet_leave(tablet);
-            status = ch_outcome_status(outcome, "waiting for the row");
-        }
-    }
+        status = tab_write_begin(tablet, ch_bytes_of(rmw->row_key), true, deadline, &write);
+    if (!base_failed(status))
+        status = rmw_locked(server, tablet, write, call, rmw, schema, cells, reply);
     tab_schema_unref(schema);
     ch_count(server->store.rows_written, !base_failed(status));
     return status;
@@ -524,19 +439,9 @@ CH_WAITS struct base_status tab_on_read_modify_write(void *self, struct ch_call 
 {
     const Google__Bigtable__V2__ReadModifyWriteRowRequest *rmw = request;
     struct base_bytes table;
-    struct base_status status =
-        tab_target_table(rmw->table_name, rmw->authorized_view_name, &table);
-    if (!base_failed(status))
-        status = tab_row_key_check(ch_bytes_of(rmw->row_key));
-    if (!base_failed(status) && rmw->n_rules == 0)
-        status = base_status_make(BASE_INVALID_ARGUMENT, "No rules provided");
-    if (!base_failed(status) && rmw->n_rules > TAB_MUTATIONS_MAX)
-        status = base_status_make(BASE_INVALID_ARGUMENT, "%zu rules; the limit is %d", rmw->n_rules,
-                                  TAB_MUTATIONS_MAX);
-    if (!base_failed(status))
-        status = tab_may_add(self, call, rmw->app_profile_id, 1, true);
-    if (base_failed(status))
-        return status;
+    BASE_TRY(tab_target_table(rmw->table_name, rmw->authorized_view_name, &table));
+    BASE_TRY(tab_row_write_check(ch_bytes_of(rmw->row_key), rmw->n_rules, "rules"));
+    BASE_TRY(tab_may_add(self, call, rmw->app_profile_id, 1, true));
     BASE_TRY(tab_route_row(self, call, METHOD(READ_MODIFY_WRITE_ROW), request, table,
                            ch_bytes_of(rmw->row_key), rmw_local, reply));
     tab_bill(call, CH_READS, 1);

@@ -33,14 +33,9 @@ void tab_changes_apply(struct tab_tablet *tablet, struct base_bytes key, struct 
 
 struct base_status tab_changes_mark(struct tab_tablet *tablet, ch_time deadline)
 {
-    struct tab_edit nothing = { 0 };
-    BASE_TRY(tab_tablet_enter(tablet, deadline));
-    struct tab_wait *wait = tab_wait_new();
-    struct base_status status = tab_tablet_queue(tablet, NULL, false, &nothing, wait, deadline);
-    if (!base_failed(status))
-        status = tab_wait_all(wait, deadline);
-    tab_wait_unref(wait);
-    return status;
+    struct tab_write *write;
+    BASE_TRY(tab_write_begin(tablet, BASE_BYTES_EMPTY, false, deadline, &write));
+    return tab_write_finish(write, BASE_STATUS_OK, deadline);
 }
 
 struct tab_merge *tab_changes_open(const struct tab_tablet *tablet, int64_t from_us)
@@ -59,20 +54,10 @@ struct tab_merge *tab_changes_open(const struct tab_tablet *tablet, int64_t from
 static CH_WAITS struct base_status delete_row(struct tab_tablet *tablet, struct base_bytes row,
                                               struct tab_wait *wait, ch_time deadline)
 {
-    struct tab_rowlock *lock;
-    struct tab_edit edit = { 0 };
-    struct base_buf key = { 0 };
-    BASE_TRY(tab_tablet_enter(tablet, deadline));
-    enum ch_outcome outcome =
-        tab_rowlock_take(&tablet->store->rowlocks, tablet->id, row, false, deadline, &lock);
-    if (outcome != CH_OK) {
-        tab_tablet_leave(tablet);
-        return ch_outcome_status(outcome, "waiting for the row");
-    }
-    tab_key_put_row_delete(&key, row, 0);
-    tab_edit_put(&edit, base_buf_bytes(&key), BASE_BYTES_EMPTY);
-    base_buf_free(&key);
-    return tab_tablet_queue(tablet, lock, false, &edit, wait, deadline);
+    struct tab_write *write;
+    BASE_TRY(tab_write_begin(tablet, row, false, deadline, &write));
+    tab_edit_delete_row(&write->edit, row);
+    return tab_write_queue(write, BASE_STATUS_OK, wait, deadline);
 }
 
 struct base_status tab_changes_drop_rows(struct tab_tablet *tablet, struct base_bytes start,
@@ -97,9 +82,7 @@ struct base_status tab_changes_drop_rows(struct tab_tablet *tablet, struct base_
             status = tab_wait_all(wait, deadline);
         ch_yield_if_long();
     }
-    if (!base_failed(status))
-        status = tab_row_reader_status(&cursor.reader);
-    tab_cursor_close(&cursor);
+    status = tab_cursor_close(&cursor, status);
     if (!base_failed(status))
         status = tab_wait_all(wait, deadline);
     tab_wait_unref(wait);

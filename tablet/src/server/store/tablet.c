@@ -355,20 +355,32 @@ void tab_cursor_open(struct tab_cursor *cursor, struct tab_tablet *tablet,
     cursor->reader.hint = hint;
 }
 
+bool tab_cursor_open_row(struct tab_cursor *cursor, struct tab_tablet *tablet,
+                         struct base_bytes row, struct tab_read_hint hint)
+{
+    struct base_bytes found;
+    tab_cursor_open(cursor, tablet, &row, hint);
+    tab_row_reader_seek(&cursor->reader, row);
+    return tab_row_reader_next_row(&cursor->reader, &found) && base_bytes_eq(found, row);
+}
+
 bool tab_cursor_stale(const struct tab_cursor *cursor)
 {
     return cursor->tablet->view->generation != cursor->view->generation ||
            cursor->tablet->schema != cursor->schema;
 }
 
-void tab_cursor_close(struct tab_cursor *cursor)
+struct base_status tab_cursor_close(struct tab_cursor *cursor, struct base_status status)
 {
     enum { PARTS_MAX = 10000 };
     /* Each read of a hot counter adds up its parts in memory. A flush makes one of them. */
     if (cursor->reader.parts_max > PARTS_MAX && !tab_cursor_stale(cursor))
         cursor->tablet->want_flush = true;
+    if (!base_failed(status))
+        status = tab_row_reader_status(&cursor->reader);
     tab_row_reader_destroy(&cursor->reader);
     tab_schema_unref(cursor->schema);
     tab__view_unref(cursor->view);
     tab_tablet_unref(cursor->tablet);
+    return status;
 }

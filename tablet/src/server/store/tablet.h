@@ -14,8 +14,8 @@
  *    tablet can no longer name files in it.
  * 5. A view is immutable, except that its newest memtable grows. Readers hold their view, so
  *    nothing that they use goes away.
- * 6. A tablet stays from tab_tablet_enter to tab_tablet_leave: a split or unload pauses it, and
- *    that waits for all writers inside. */
+ * 6. A tablet stays from tab_write_begin until the write is applied or given up: a split or unload
+ *    pauses it, and that waits for all writers inside. */
 #ifndef TAB_TABLET_H
 #define TAB_TABLET_H
 
@@ -191,16 +191,30 @@ void tab_wait_unref(struct tab_wait *wait);
  * outcome is unknown. */
 struct base_status tab_wait_all(struct tab_wait *wait, ch_time deadline) CH_WAITS BASE_MUST_CHECK;
 
-/* Waits while the tablet is paused. OUT_OF_RANGE: it is gone, so look up the row again. */
-struct base_status tab_tablet_enter(struct tab_tablet *tablet,
-                                    ch_time deadline) CH_WAITS BASE_MUST_CHECK;
-void tab_tablet_leave(struct tab_tablet *tablet);
-/* Waits for room in memory, then queues the entries for the log and empties `edit`. The write takes
- * over the row lock and the caller's tab_tablet_enter, and gives both back when it is applied.
- * After a failure nothing is written, and both are given back already. RESOURCE_EXHAUSTED: there
- * was no room before the deadline. An empty edit is done at once. */
-struct base_status tab_tablet_queue(struct tab_tablet *tablet, struct tab_rowlock *lock, bool alone,
-                                    struct tab_edit *edit, struct tab_wait *wait,
+/* One row operation, from its lock to the memtable. */
+struct tab_write {
+    struct tab_op op;
+    struct tab_edit edit; /* the caller fills it; all else is private */
+    struct tab_tablet *tablet;
+    struct tab_rowlock *lock;
+    bool alone;
+    struct tab_wait *wait;
+    uint64_t room; /* taken for this write */
+};
+/* Waits while the tablet is paused, and locks the row: `alone` for a write that reads it first. An
+ * empty `row` makes a mark (changes/record.h). OUT_OF_RANGE: the tablet is gone, so look up the row
+ * again. */
+struct base_status tab_write_begin(struct tab_tablet *tablet, struct base_bytes row, bool alone,
+                                   ch_time deadline,
+                                   struct tab_write **write) CH_WAITS BASE_MUST_CHECK;
+/* Takes over the write. Gives it up if the caller's `status` has failed, or its edit is empty. Else
+ * waits for room in memory, and queues it for the log. After a failure nothing is written.
+ * RESOURCE_EXHAUSTED: there was no room before the deadline. */
+struct base_status tab_write_queue(struct tab_write *write, struct base_status status,
+                                   struct tab_wait *wait,
+                                   ch_time deadline) CH_WAITS BASE_MUST_CHECK;
+/* The same, followed by tab_wait_all. */
+struct base_status tab_write_finish(struct tab_write *write, struct base_status status,
                                     ch_time deadline) CH_WAITS BASE_MUST_CHECK;
 /* Deletes the tablet's rows in [start, end). */
 struct base_status tab_tablet_drop_range(struct tab_tablet *tablet, struct base_bytes start,
@@ -219,9 +233,14 @@ struct tab_cursor {
  * `row`: only that row will be read. */
 void tab_cursor_open(struct tab_cursor *cursor, struct tab_tablet *tablet,
                      const struct base_bytes *row, struct tab_read_hint hint);
+/* The same, and moves into that row. False: it has no entries, or the read failed. */
+bool tab_cursor_open_row(struct tab_cursor *cursor, struct tab_tablet *tablet,
+                         struct base_bytes row, struct tab_read_hint hint) CH_WAITS;
 /* Whether the tablet has a newer view. If so, read what follows with a new cursor. */
 bool tab_cursor_stale(const struct tab_cursor *cursor);
-void tab_cursor_close(struct tab_cursor *cursor);
+/* Returns the caller's `status` if that has failed, else the reader's. */
+struct base_status tab_cursor_close(struct tab_cursor *cursor,
+                                    struct base_status status) BASE_MUST_CHECK;
 
 /* ---- upkeep, by the server's fibers ---- */
 bool tab_tablet_may_flush(const struct tab_tablet *tablet); /* has something, and no flush runs */

@@ -1,10 +1,10 @@
 /* tablet_write.c: takes a checked edit to the log and, once it is durable, into the memtable: see
  * tablet.h, invariants 1 and 2.
  *
- * The caller enters the tablet (tab_tablet_enter), locks the row and calls tab_tablet_queue. That
- * waits for room in memory, numbers the entries and hands them to the log. The log calls on_applied
- * in order, which fills the memtable, releases the lock, leaves the tablet and tells the waiter. If
- * the log ends, on_applied does the same without the memtable. */
+ * tab_write_begin enters the tablet and locks the row. tab_write_queue waits for room in memory,
+ * numbers the entries and hands them to the log. The log calls on_applied in order, which fills the
+ * memtable, releases the lock, leaves the tablet and tells the waiter. If the log ends, on_applied
+ * does the same without the memtable. */
 #include <stdlib.h>
 
 #include "server/changes/record.h"
@@ -16,16 +16,6 @@
 enum {
     WRITING_BYTES_MAX = 32 << 20, /* of users' writes that are not in a memtable yet */
     RESERVE_PARTS = 8             /* METADATA and the root tablet each get such a part */
-};
-
-struct write {
-    struct tab_op op;
-    struct base_buf body; /* of its record */
-    struct tab_tablet *tablet;
-    struct tab_rowlock *lock;
-    bool alone;
-    struct tab_wait *wait;
-    uint64_t room; /* taken for this write */
 };
 
 /* ---- levels ---- */
@@ -142,59 +132,89 @@ static void note_growth(struct tab_tablet *tablet)
         ch_cond_broadcast(&tablet->store->work);
 }
 
+/* Gives back all that the write holds. */
+static void write_free(struct tab_write *write)
+{
+    struct tab_tablet *tablet = write->tablet;
+    if (write->room)
+        tab_room_written(&tablet->share, write->room);
+    if (write->lock)
+        tab_rowlock_release(&tablet->store->rowlocks, write->lock, write->alone);
+    BASE_ASSERT(tablet->inside > 0);
+    if (--tablet->inside == 0 && tablet->paused)
+        ch_cond_broadcast(&tablet->changed);
+    tab_edit_free(&write->edit);
+    tab_tablet_unref(tablet);
+    free(write);
+}
+
 static void on_applied(struct tab_op *op, uint64_t segment, const struct base_status *status)
 {
-    struct write *write = (struct write *)op;
+    struct tab_write *write = (struct tab_write *)op;
     struct tab_tablet *tablet = write->tablet;
+    struct tab_wait *wait = write->wait;
+    struct tab_rowlocks *locks = &tablet->store->rowlocks;
+    struct base_bytes spans = op->spans;
     if (!base_failed(*status)) {
         tab__replay(tablet, op->record.seq, op->record.kind, op->record.body, segment);
         tablet->writes++;
         if (tablet->state != TAB_GONE)
             note_growth(tablet);
-    } else if (!base_failed(write->wait->status)) {
-        write->wait->status = base_status_copy(status);
+    } else if (!base_failed(wait->status)) {
+        wait->status = base_status_copy(status);
     }
-    tab_room_written(&tablet->share, write->room);
-    if (write->lock)
-        tab_rowlock_release(&tablet->store->rowlocks, write->lock, write->alone);
-    tab_tablet_leave(tablet);
-    if (--write->wait->pending == 0) {
-        if (write->wait->token)
-            tab_rowlock_release(&tablet->store->rowlocks, write->wait->token, true);
-        ch_spans_copy(write->wait->spans, op->spans);
-        ch_cond_broadcast(&write->wait->changed);
+    write_free(write);
+    if (--wait->pending == 0) {
+        if (wait->token)
+            tab_rowlock_release(locks, wait->token, true);
+        ch_spans_copy(wait->spans, spans);
+        ch_cond_broadcast(&wait->changed);
     }
-    tab_wait_unref(write->wait);
-    base_buf_free(&write->body);
-    tab_tablet_unref(tablet);
-    free(write);
+    tab_wait_unref(wait);
 }
 
 /* ---- entering ---- */
 
-struct base_status tab_tablet_enter(struct tab_tablet *tablet, ch_time deadline)
+static struct base_status check_serving(const struct tab_tablet *tablet)
 {
-    while (tablet->paused && tablet->state == TAB_SERVING) {
-        enum ch_outcome outcome = CH_TRACE_WAIT("a tablet that splits or moves",
-                                                ch_cond_wait(&tablet->changed, deadline));
-        if (outcome != CH_OK)
-            return ch_outcome_status(outcome, "waiting for a tablet that splits or moves");
-    }
-    if (tablet->state != TAB_SERVING)
-        return base_status_make(BASE_OUT_OF_RANGE, "tablet %llx is not served here any more",
-                                (unsigned long long)tablet->id);
-    if (!tab_store_alive(tablet->store))
-        return base_status_make(BASE_UNAVAILABLE, "this server has lost its lock");
-    tablet->inside++;
-    tablet->store->served++;
-    return BASE_STATUS_OK;
+    if (tablet->state == TAB_SERVING)
+        return BASE_STATUS_OK;
+    return base_status_make(BASE_OUT_OF_RANGE, "tablet %llx is not served here any more",
+                            (unsigned long long)tablet->id);
 }
 
-void tab_tablet_leave(struct tab_tablet *tablet)
+static struct tab_write *write_new(struct tab_tablet *tablet, uint8_t kind, bool alone)
 {
-    BASE_ASSERT(tablet->inside > 0);
-    if (--tablet->inside == 0 && tablet->paused)
-        ch_cond_broadcast(&tablet->changed);
+    struct tab_write *write = malloc(sizeof(*write));
+    BASE_ASSERT(write != NULL);
+    *write =
+        (struct tab_write){ .op = { .record = { tablet->id, .kind = kind }, .apply = on_applied },
+                            .tablet = tab_tablet_ref(tablet),
+                            .alone = alone };
+    tablet->inside++;
+    return write;
+}
+
+struct base_status tab_write_begin(struct tab_tablet *tablet, struct base_bytes row, bool alone,
+                                   ch_time deadline, struct tab_write **result)
+{
+    struct tab_store *store = tablet->store;
+    while (tablet->paused && tablet->state == TAB_SERVING)
+        BASE_TRY(ch_outcome_status(CH_TRACE_WAIT("a tablet that splits or moves",
+                                                 ch_cond_wait(&tablet->changed, deadline)),
+                                   "waiting for a tablet that splits or moves"));
+    BASE_TRY(check_serving(tablet));
+    if (!tab_store_alive(store))
+        return base_status_make(BASE_UNAVAILABLE, "this server has lost its lock");
+    store->served++;
+    struct tab_write *write = *result = write_new(tablet, TAB_RECORD_ENTRIES, alone);
+    enum ch_outcome outcome = CH_OK;
+    if (row.len)
+        outcome =
+            tab_rowlock_take(&store->rowlocks, tablet->id, row, alone, deadline, &write->lock);
+    if (outcome != CH_OK)
+        write_free(write);
+    return ch_outcome_status(outcome, "waiting for the row");
 }
 
 struct base_status tab_tablet_pause(struct tab_tablet *tablet, ch_time deadline)
@@ -223,84 +243,65 @@ void tab_tablet_resume(struct tab_tablet *tablet)
 
 /* ---- queueing ---- */
 
-/* The write was not queued: gives back what it holds. */
-static void give_up(struct write *write)
+/* Entries get their numbers here. After a failure the write is still the caller's. */
+static CH_WAITS struct base_status queue_record(struct tab_write *write, struct tab_wait *wait,
+                                                ch_time deadline)
 {
     struct tab_tablet *tablet = write->tablet;
-    if (write->lock)
-        tab_rowlock_release(&tablet->store->rowlocks, write->lock, write->alone);
-    tab_tablet_leave(tablet);
-    base_buf_free(&write->body);
-    tab_tablet_unref(tablet);
-    free(write);
-}
-
-static CH_WAITS struct base_status take_room(struct write *write, uint64_t bytes, ch_time deadline)
-{
-    struct tab_tablet *tablet = write->tablet;
-    struct base_status status = tab_room_take(&tablet->share, bytes, deadline);
-    if (base_failed(status))
-        return status;
-    write->room = bytes;
-    if (tablet->state == TAB_SERVING)
-        return status;
-    tab_room_written(&tablet->share, bytes);
-    return base_status_make(BASE_OUT_OF_RANGE, "tablet %llx is not served here any more",
-                            (unsigned long long)tablet->id);
-}
-
-/* The write takes over the lock, the caller's tab_tablet_enter and the edit's bytes. Entries get
- * their numbers here. */
-static CH_WAITS struct base_status queue_record(struct tab_tablet *tablet, struct tab_rowlock *lock,
-                                                bool alone, uint8_t kind, struct tab_edit *edit,
-                                                struct tab_wait *wait, ch_time deadline)
-{
-    struct write *write = calloc(1, sizeof(*write));
-    BASE_ASSERT(write != NULL);
-    *write = (struct write){
-        .tablet = tab_tablet_ref(tablet), .lock = lock, .alone = alone, .wait = wait
-    };
-    struct base_status status = take_room(write, edit->bytes.len, deadline);
-    if (base_failed(status)) {
-        give_up(write);
-        return status;
+    struct tab_record *record = &write->op.record;
+    struct tab_edit *edit = &write->edit;
+    BASE_TRY(tab_room_take(&tablet->share, edit->bytes.len, deadline));
+    write->room = edit->bytes.len;
+    BASE_TRY(check_serving(tablet));
+    record->seq = tablet->next_seq;
+    if (record->kind == TAB_RECORD_ENTRIES) {
+        if (tablet->schema->stream || edit->count == 0)
+            tab_changes_stamp(tablet, edit);
+        tab_edit_number(edit, record->seq);
     }
-    uint64_t seq = tablet->next_seq;
-    if (kind == TAB_RECORD_ENTRIES && (tablet->schema->stream || edit->count == 0))
-        tab_changes_stamp(tablet, edit);
-    if (kind == TAB_RECORD_ENTRIES)
-        tab_edit_number(edit, seq);
-    write->body = edit->bytes;
-    edit->bytes = (struct base_buf){ 0 };
-    write->op.record = (struct tab_record){ tablet->id, seq, kind, base_buf_bytes(&write->body) };
-    write->op.apply = on_applied;
+    record->body = base_buf_bytes(&edit->bytes);
+    BASE_TRY(tab_log_queue(tablet->store->log, &write->op));
+    tablet->next_seq += edit->count;
+    write->wait = wait;
     wait->refs++;
     wait->pending++;
-    tablet->next_seq += edit->count;
-    status = tab_log_queue(tablet->store->log, &write->op);
-    if (!base_failed(status))
-        return status;
-    tablet->next_seq -= edit->count;
-    wait->pending--;
-    tab_wait_unref(wait);
-    tab_room_written(&tablet->share, write->room);
-    give_up(write);
+    return BASE_STATUS_OK;
+}
+
+struct base_status tab_write_queue(struct tab_write *write, struct base_status status,
+                                   struct tab_wait *wait, ch_time deadline)
+{
+    if (!base_failed(status) && (write->edit.count || !write->lock)) {
+        if (write->op.record.kind == TAB_RECORD_ENTRIES)
+            ch_usage_wrote(1, write->edit.bytes.len);
+        status = queue_record(write, wait, deadline);
+    }
+    if (!write->wait)
+        write_free(write);
     return status;
 }
 
-struct base_status tab_tablet_queue(struct tab_tablet *tablet, struct tab_rowlock *lock, bool alone,
-                                    struct tab_edit *edit, struct tab_wait *wait, ch_time deadline)
+struct base_status tab_write_finish(struct tab_write *write, struct base_status status,
+                                    ch_time deadline)
 {
-    if (edit->count == 0 && lock) { /* without a row it is a mark (changes/record.h) */
-        tab_rowlock_release(&tablet->store->rowlocks, lock, alone);
-        tab_tablet_leave(tablet);
-        return BASE_STATUS_OK;
-    }
-    ch_usage_wrote(1, edit->bytes.len);
-    struct base_status status =
-        queue_record(tablet, lock, alone, TAB_RECORD_ENTRIES, edit, wait, deadline);
-    tab_edit_free(edit);
+    struct tab_wait *wait = tab_wait_new();
+    status = tab_write_queue(write, status, wait, deadline);
+    if (!base_failed(status))
+        status = tab_wait_all(wait, deadline);
+    tab_wait_unref(wait);
     return status;
+}
+
+static struct base_status may_drop(struct tab_tablet *tablet)
+{
+    BASE_TRY(check_serving(tablet));
+    if (tablet->view->ranges->count < TAB_RANGES_MAX - 1)
+        return BASE_STATUS_OK;
+    tablet->want_major = true;
+    ch_cond_broadcast(&tablet->store->work);
+    return base_status_make(BASE_RESOURCE_EXHAUSTED,
+                            "tablet %llx holds %d deleted ranges that are not compacted yet",
+                            (unsigned long long)tablet->id, TAB_RANGES_MAX - 1);
 }
 
 struct base_status tab_tablet_drop_range(struct tab_tablet *tablet, struct base_bytes start,
@@ -310,27 +311,12 @@ struct base_status tab_tablet_drop_range(struct tab_tablet *tablet, struct base_
         return tab_changes_drop_rows(tablet, start, end, deadline);
     /* No operation may be between reading a row and writing it. */
     BASE_TRY(tab_tablet_pause(tablet, deadline));
-    if (tablet->state != TAB_SERVING) {
-        tab_tablet_resume(tablet);
-        return base_status_make(BASE_OUT_OF_RANGE, "tablet %llx is not served here any more",
-                                (unsigned long long)tablet->id);
-    }
-    if (tablet->view->ranges->count >= TAB_RANGES_MAX - 1) {
-        tablet->want_major = true;
-        ch_cond_broadcast(&tablet->store->work);
-        tab_tablet_resume(tablet);
-        return base_status_make(BASE_RESOURCE_EXHAUSTED,
-                                "tablet %llx holds %d deleted ranges that are not compacted yet",
-                                (unsigned long long)tablet->id, TAB_RANGES_MAX - 1);
-    }
-    tablet->inside++;
-    struct tab_edit range = { .count = 1 };
-    base_buf_put_lenbytes(&range.bytes, start);
-    base_buf_put_lenbytes(&range.bytes, end);
+    struct tab_write *write = write_new(tablet, TAB_RECORD_RANGE, false);
     struct tab_wait *wait = tab_wait_new();
-    struct base_status status =
-        queue_record(tablet, NULL, false, TAB_RECORD_RANGE, &range, wait, deadline);
-    tab_edit_free(&range);
+    write->edit.count = 1;
+    base_buf_put_lenbytes(&write->edit.bytes, start);
+    base_buf_put_lenbytes(&write->edit.bytes, end);
+    struct base_status status = tab_write_queue(write, may_drop(tablet), wait, deadline);
     if (!base_failed(status))
         status = tab_wait_all(wait, deadline);
     /* Wait beyond the deadline too: an operation that reads a row and then writes it must see what
