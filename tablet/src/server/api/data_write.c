@@ -245,199 +245,170 @@ CH_WAITS struct base_status tab_on_check_and_mutate(void *self, struct ch_call *
 
 /* ---- ReadModifyWriteRow ---- */
 
-struct rmw_cell { /* a column's newest cell, as read or as the last rule left it */
+typedef Google__Bigtable__V2__ReadModifyWriteRowRequest modify_request;
+typedef Google__Bigtable__V2__ReadModifyWriteRule modify_rule;
+
+/* A rule in its column. Sorted, the steps are in the order of the row's cells. So one walk over both
+ * does the work, however many rules there are. */
+struct step {
     const struct tab_family *family;
-    struct base_bytes qualifier, value;
-    int64_t timestamp_us;
-    bool found;
-    struct rmw_cell *next;
+    struct base_bytes qualifier;
+    modify_rule *const *rule; /* in the request's list */
 };
 
-static struct rmw_cell *rmw_find(struct rmw_cell *cells, const struct tab_family *family,
-                                 struct base_bytes qualifier)
+static int by_column(const struct step *step, const struct tab_family *family,
+                     struct base_bytes qualifier)
 {
-    for (; cells; cells = cells->next)
-        if (cells->family->id == family->id && base_bytes_eq(cells->qualifier, qualifier))
-            return cells;
-    return NULL;
+    int order = base_bytes_cmp(step->family->name, family->name);
+    return order ? order : base_bytes_cmp(step->qualifier, qualifier);
 }
 
-static struct base_status rmw_apply(struct rmw_cell *cell,
-                                    const Google__Bigtable__V2__ReadModifyWriteRule *rule,
-                                    int64_t now_us, struct base_arena *arena)
+static int by_column_and_turn(const void *a, const void *b)
 {
-    if (rule->rule_case == GOOGLE__BIGTABLE__V2__READ_MODIFY_WRITE_RULE__RULE_APPEND_VALUE) {
-        uint8_t *value = base_arena_alloc(arena, cell->value.len + rule->append_value.len);
-        if (cell->value.len)
-            memcpy(value, cell->value.data, cell->value.len);
-        if (rule->append_value.len)
-            memcpy(value + cell->value.len, rule->append_value.data, rule->append_value.len);
-        cell->value = base_bytes(value, cell->value.len + rule->append_value.len);
-        if (cell->value.len > TAB_CELL_MAX)
-            return base_status_make(BASE_INVALID_ARGUMENT,
-                                    "Cell value is %zu bytes; the limit is %d", cell->value.len,
-                                    TAB_CELL_MAX);
-    } else if (rule->rule_case ==
-               GOOGLE__BIGTABLE__V2__READ_MODIFY_WRITE_RULE__RULE_INCREMENT_AMOUNT) {
-        if (cell->found && cell->value.len != 8)
-            return base_status_make(BASE_FAILED_PRECONDITION,
-                                    "ReadModifyWriteRow: the cell is %zu bytes; only an 8-byte "
-                                    "big-endian integer can be incremented",
-                                    cell->value.len);
-        uint64_t number = cell->found ? base_get_be64(cell->value.data) : 0;
-        uint8_t *value = base_arena_alloc(arena, 8);
-        base_put_be64(value, number + (uint64_t)rule->increment_amount);
-        cell->value = base_bytes(value, 8);
-    } else {
-        return base_status_make(BASE_INVALID_ARGUMENT, "ReadModifyWriteRule: no rule is set");
-    }
-    cell->timestamp_us = cell->found && cell->timestamp_us > now_us ? cell->timestamp_us : now_us;
-    cell->found = true;
-    return BASE_STATUS_OK;
+    const struct step *x = a, *y = b;
+    int order = by_column(x, y->family, y->qualifier);
+    return order ? order : (x->rule > y->rule) - (x->rule < y->rule);
 }
 
-/* The newest live cell of each column that a rule names. */
-static CH_WAITS struct base_status rmw_read(struct tab_tablet *tablet, struct base_bytes row,
-                                            struct rmw_cell *cells, struct base_arena *arena)
+static struct base_status plan_steps(const struct tab_schema *schema, const modify_request *rmw,
+                                     struct step *steps)
 {
-    struct tab_cursor cursor;
-    if (tab_cursor_open_row(&cursor, tablet, row, (struct tab_read_hint){ .column_cells = 1 })) {
-        struct tab_cell_view view;
-        while (tab_row_reader_next_cell(&cursor.reader, &view)) {
-            struct rmw_cell *cell = rmw_find(cells, view.family, view.qualifier);
-            if (!cell || cell->found)
-                continue;
-            cell->found = true;
-            cell->value = base_bytes_dup(arena, view.value);
-            cell->timestamp_us = view.timestamp_us;
-        }
-    }
-    return tab_cursor_close(&cursor, BASE_STATUS_OK);
-}
-
-static struct base_status rmw_columns(struct tab_tablet *tablet, struct tab_schema *schema,
-                                      const Google__Bigtable__V2__ReadModifyWriteRowRequest *rmw,
-                                      struct base_arena *arena, struct rmw_cell **cells)
-{
-    struct rmw_cell **end = cells;
     const tab_subset *subset;
     BASE_TRY(tab_subset_find(schema, rmw->authorized_view_name, &subset));
+    if (!tab_subset_has_row(subset, ch_bytes_of(rmw->row_key)))
+        return tab_outside_view(rmw->authorized_view_name);
     for (size_t i = 0; i < rmw->n_rules; i++) {
-        const Google__Bigtable__V2__ReadModifyWriteRule *rule = rmw->rules[i];
-        const struct tab_family *family = tab_schema_family(schema, ch_bytes_of(rule->family_name));
-        struct base_bytes qualifier = ch_bytes_of(rule->column_qualifier);
-        if (!tab_subset_has_row(subset, ch_bytes_of(rmw->row_key)) ||
-            !tab_subset_has_column(subset, ch_bytes_of(rule->family_name), &qualifier))
+        const modify_rule *rule = rmw->rules[i];
+        steps[i] = (struct step){ tab_schema_family(schema, ch_bytes_of(rule->family_name)),
+                                  ch_bytes_of(rule->column_qualifier), &rmw->rules[i] };
+        if (!tab_subset_has_column(subset, ch_bytes_of(rule->family_name), &steps[i].qualifier))
             return tab_outside_view(rmw->authorized_view_name);
-        if (!family)
+        if (!steps[i].family)
             return tab_no_family(schema, ch_bytes_of(rmw->row_key));
-        BASE_TRY(tab_family_check(family, false));
-        if (rule->column_qualifier.len > TAB_QUALIFIER_MAX)
-            return base_status_make(BASE_INVALID_ARGUMENT,
-                                    "Column qualifier is %zu bytes; the limit is %d",
-                                    rule->column_qualifier.len, TAB_QUALIFIER_MAX);
-        if (rmw_find(*cells, family, qualifier))
-            continue;
-        struct rmw_cell *cell = BASE_NEW(arena, struct rmw_cell);
-        cell->family = family;
-        cell->qualifier = qualifier;
-        *end = cell;
-        end = &cell->next;
+        BASE_TRY(tab_family_check(steps[i].family, false));
+        BASE_TRY(tab_qualifier_check(rule->column_qualifier));
+        if (!rule->rule_case)
+            return base_status_make(BASE_INVALID_ARGUMENT, "ReadModifyWriteRule: no rule is set");
     }
+    qsort(steps, rmw->n_rules, sizeof(*steps), by_column_and_turn);
     return BASE_STATUS_OK;
 }
 
-static Google__Bigtable__V2__Family *family_of(Google__Bigtable__V2__Row *row,
-                                               struct base_bytes name, size_t columns_max,
-                                               struct base_arena *arena)
+static struct base_status apply_rule(const modify_rule *rule, bool exists, struct base_buf *value)
 {
-    for (size_t i = 0; i < row->n_families; i++)
-        if (base_bytes_eq(ch_bytes_of(row->families[i]->name), name))
-            return row->families[i];
-    Google__Bigtable__V2__Family *family =
-        CH_MESSAGE(arena, Google__Bigtable__V2__Family, google__bigtable__v2__family);
-    family->name = ch_data_of(name);
-    family->columns = BASE_NEW_ARRAY(arena, Google__Bigtable__V2__Column *, columns_max);
-    row->families[row->n_families++] = family;
-    return family;
+    if (rule->rule_case == GOOGLE__BIGTABLE__V2__READ_MODIFY_WRITE_RULE__RULE_APPEND_VALUE)
+        base_buf_put_bytes(value, ch_bytes_of(rule->append_value));
+    else if (!exists)
+        base_buf_put_be64(value, (uint64_t)rule->increment_amount);
+    else if (value->len == 8)
+        base_put_be64(value->data, base_get_be64(value->data) + (uint64_t)rule->increment_amount);
+    else
+        return base_status_make(BASE_FAILED_PRECONDITION,
+                                "ReadModifyWriteRow: the cell is %zu bytes; only an 8-byte "
+                                "big-endian integer can be incremented",
+                                value->len);
+    return BASE_STATUS_OK;
 }
 
-static void rmw_reply(const struct rmw_cell *cells, struct base_bytes key, size_t count,
-                      struct base_arena *arena, void **reply)
+struct modifying {
+    struct base_arena *arena;
+    struct tab_edit *edit;
+    Google__Bigtable__V2__Row *row;         /* of the reply */
+    Google__Bigtable__V2__Column **columns; /* room for those of all families */
+    size_t bytes;                           /* of the new values */
+};
+
+/* Adds a new cell to the edit and to the reply. */
+static struct base_status put_modified(struct modifying *to, const struct step *step,
+                                       int64_t timestamp_us, struct base_bytes value)
 {
-    Google__Bigtable__V2__ReadModifyWriteRowResponse *response =
-        CH_MESSAGE(arena, Google__Bigtable__V2__ReadModifyWriteRowResponse,
-                   google__bigtable__v2__read_modify_write_row_response);
-    Google__Bigtable__V2__Row *row =
-        CH_MESSAGE(arena, Google__Bigtable__V2__Row, google__bigtable__v2__row);
-    row->key = ch_data_of(key);
-    row->families = BASE_NEW_ARRAY(arena, Google__Bigtable__V2__Family *, count);
-    for (; cells; cells = cells->next) {
-        struct base_bytes name = base_bytes_dup(arena, cells->family->name);
-        Google__Bigtable__V2__Family *family = family_of(row, name, count, arena);
-        Google__Bigtable__V2__Column *column =
-            CH_MESSAGE(arena, Google__Bigtable__V2__Column, google__bigtable__v2__column);
-        Google__Bigtable__V2__Cell *cell =
-            CH_MESSAGE(arena, Google__Bigtable__V2__Cell, google__bigtable__v2__cell);
-        cell->timestamp_micros = cells->timestamp_us;
-        cell->value = ch_data_of(cells->value);
-        column->qualifier = ch_data_of(cells->qualifier);
-        column->cells = base_arena_memdup(arena, &cell, sizeof(cell));
-        column->n_cells = 1;
-        family->columns[family->n_columns++] = column;
+    Google__Bigtable__V2__Row *row = to->row;
+    to->bytes += value.len;
+    if (to->bytes > TAB_CELL_MAX)
+        return base_status_make(BASE_INVALID_ARGUMENT, "The new values have more than %d bytes",
+                                TAB_CELL_MAX);
+    tab_edit_set_cell(to->edit, ch_bytes_of(row->key), step->family, step->qualifier, timestamp_us,
+                      value);
+    if (!row->n_families ||
+        !base_bytes_eq(ch_bytes_of(row->families[row->n_families - 1]->name), step->family->name)) {
+        Google__Bigtable__V2__Family *family = row->families[row->n_families++] =
+            CH_MESSAGE(to->arena, Google__Bigtable__V2__Family, google__bigtable__v2__family);
+        family->name = (*step->rule)->family_name;
+        family->columns = to->columns;
     }
-    response->row = row;
-    *reply = response;
+    Google__Bigtable__V2__Column *column = *to->columns++ =
+        CH_MESSAGE(to->arena, Google__Bigtable__V2__Column, google__bigtable__v2__column);
+    Google__Bigtable__V2__Cell *cell =
+        CH_MESSAGE(to->arena, Google__Bigtable__V2__Cell, google__bigtable__v2__cell);
+    cell->timestamp_micros = timestamp_us;
+    cell->value = ch_data_of(base_bytes_dup(to->arena, value));
+    column->qualifier = ch_data_of(step->qualifier);
+    column->cells = base_arena_memdup(to->arena, &cell, sizeof(cell));
+    column->n_cells = 1;
+    row->families[row->n_families - 1]->n_columns++;
+    return BASE_STATUS_OK;
 }
 
-static CH_WAITS struct base_status rmw_locked(
-    struct tab_server *server, struct tab_tablet *tablet, struct tab_write *write,
-    struct ch_call *call, const Google__Bigtable__V2__ReadModifyWriteRowRequest *rmw,
-    struct tab_schema *schema, struct rmw_cell *cells, void **reply)
+static CH_WAITS struct base_status modify_row(struct tab_tablet *tablet, const modify_request *rmw,
+                                              struct modifying *to)
 {
-    struct base_arena *arena = ch_call_arena(call);
-    struct base_bytes row = ch_bytes_of(rmw->row_key);
-    int64_t now_us = tab_schema_round(schema, ch_wall_us(server->env));
-    tab_heat_count(tablet->store->env, tablet->schema, row, true);
-    struct base_status status = rmw_read(tablet, row, cells, arena);
-    for (size_t i = 0; i < rmw->n_rules && !base_failed(status); i++) {
-        const struct tab_family *family =
-            tab_schema_family(schema, ch_bytes_of(rmw->rules[i]->family_name));
-        status = rmw_apply(rmw_find(cells, family, ch_bytes_of(rmw->rules[i]->column_qualifier)),
-                           rmw->rules[i], now_us, arena);
+    struct step *step = BASE_NEW_ARRAY(to->arena, struct step, rmw->n_rules),
+                *end = step + rmw->n_rules;
+    struct base_status status = BASE_STATUS_OK;
+    struct base_buf value = { 0 };
+    struct tab_cursor cursor; /* it holds the schema of the steps */
+    struct tab_cell_view cell;
+    BASE_TRY(plan_steps(tablet->schema, rmw, step));
+    bool more = tab_cursor_open_row(&cursor, tablet, ch_bytes_of(rmw->row_key),
+                                    (struct tab_read_hint){ .column_cells = 1 }) &&
+                tab_row_reader_next_cell(&cursor.reader, &cell);
+    int64_t now_us = tab_schema_round(cursor.schema, cursor.reader.now_us);
+    while (step < end && !base_failed(status)) {
+        const struct step *first = step;
+        while (more && by_column(first, cell.family, cell.qualifier) > 0)
+            more = tab_row_reader_next_cell(&cursor.reader, &cell);
+        bool found = more && by_column(first, cell.family, cell.qualifier) == 0;
+        base_buf_clear(&value);
+        base_buf_put_bytes(&value, found ? cell.value : BASE_BYTES_EMPTY);
+        for (; step < end && !base_failed(status) &&
+               by_column(first, step->family, step->qualifier) == 0;
+             step++)
+            status = apply_rule(*step->rule, found || step > first, &value);
+        if (!base_failed(status))
+            status = put_modified(to, first, found ? MAX(cell.timestamp_us, now_us) : now_us,
+                                  base_buf_bytes(&value));
     }
-    for (struct rmw_cell *cell = cells; cell; cell = cell->next)
-        tab_edit_set_cell(&write->edit, row, cell->family, cell->qualifier, cell->timestamp_us,
-                          cell->value);
-    status = tab_write_finish(write, status, tab_call_deadline(server, call));
-    if (!base_failed(status))
-        rmw_reply(cells, row, rmw->n_rules, arena, reply);
-    return status;
+    base_buf_free(&value);
+    return tab_cursor_close(&cursor, status);
 }
 
 static CH_WAITS struct base_status rmw_local(struct tab_server *server, struct tab_tablet *tablet,
                                              struct ch_call *call, const void *request,
                                              void **reply)
 {
-    const Google__Bigtable__V2__ReadModifyWriteRowRequest *rmw = request;
+    const modify_request *rmw = request;
+    struct base_arena *arena = ch_call_arena(call);
     ch_time deadline = tab_call_deadline(server, call);
-    struct tab_schema *schema = tab_schema_ref(tablet->schema);
-    struct rmw_cell *cells = NULL;
-    struct base_status status = rmw_columns(tablet, schema, rmw, ch_call_arena(call), &cells);
     struct tab_write *write;
-    if (!base_failed(status))
-        status = tab_write_begin(tablet, ch_bytes_of(rmw->row_key), true, deadline, &write);
-    if (!base_failed(status))
-        status = rmw_locked(server, tablet, write, call, rmw, schema, cells, reply);
-    tab_schema_unref(schema);
-    ch_count(server->store.rows_written, !base_failed(status));
-    return status;
+    Google__Bigtable__V2__ReadModifyWriteRowResponse *response = *reply =
+        CH_MESSAGE(arena, Google__Bigtable__V2__ReadModifyWriteRowResponse,
+                   google__bigtable__v2__read_modify_write_row_response);
+    response->row = CH_MESSAGE(arena, Google__Bigtable__V2__Row, google__bigtable__v2__row);
+    response->row->key = rmw->row_key;
+    response->row->families = BASE_NEW_ARRAY(arena, Google__Bigtable__V2__Family *, rmw->n_rules);
+    BASE_TRY(tab_write_begin(tablet, ch_bytes_of(rmw->row_key), true, deadline, &write));
+    tab_heat_count(server->env, tablet->schema, ch_bytes_of(rmw->row_key), true);
+    struct modifying to = { arena, &write->edit, response->row,
+                            BASE_NEW_ARRAY(arena, Google__Bigtable__V2__Column *, rmw->n_rules) };
+    BASE_TRY(tab_write_finish(write, modify_row(tablet, rmw, &to), deadline));
+    ch_count(server->store.rows_written, 1);
+    return BASE_STATUS_OK;
 }
 
 CH_WAITS struct base_status tab_on_read_modify_write(void *self, struct ch_call *call,
                                                      const void *request, void **reply)
 {
-    const Google__Bigtable__V2__ReadModifyWriteRowRequest *rmw = request;
+    const modify_request *rmw = request;
     struct base_bytes table;
     BASE_TRY(tab_target_table(rmw->table_name, rmw->authorized_view_name, &table));
     BASE_TRY(tab_row_write_check(ch_bytes_of(rmw->row_key), rmw->n_rules, "rules"));
