@@ -42,6 +42,9 @@ struct base_status tab_row_write_check(struct base_bytes row, size_t count, cons
         return INVALID("No %s provided", what);
     if (count > TAB_MUTATIONS_MAX)
         return INVALID("%zu %s; the limit is %d", count, what, TAB_MUTATIONS_MAX);
+    if (count * row.len > TAB_KEY_COPIES_MAX)
+        return INVALID("%zu %s; the limit for a row key of %zu bytes is %zu", count, what, row.len,
+                       TAB_KEY_COPIES_MAX / row.len);
     return BASE_STATUS_OK;
 }
 

@@ -11,6 +11,7 @@ enum {
     TAB_QUALIFIER_MAX = 16 << 10,
     TAB_CELL_MAX = 100 << 20,
     TAB_MUTATIONS_MAX = 100000,
+    TAB_KEY_COPIES_MAX = 16 << 20, /* bytes; each entry of an edit has the row's key */
 };
 
 /* Entries that are written as one: [varint key length, key, varint value length, value]*. Their

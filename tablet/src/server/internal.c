@@ -451,7 +451,7 @@ static CH_WAITS struct base_status write_meta(struct tab_server *server, struct 
     ch_time deadline = tab_call_deadline(server, call);
     struct tab_write *write;
     bool done = false;
-    BASE_TRY(tab_write_begin(tablet, ch_bytes_of(request->row->key), true, deadline, &write));
+    BASE_TRY(tab_write_begin(tablet, ch_bytes_of(request->row->key), 2, true, deadline, &write));
     struct base_status status = check_version(tablet, request, ch_call_arena(call), &done);
     if (!done)
         encode_meta(server, request, &write->edit);

@@ -81,7 +81,7 @@ struct base_status tab_blind_queue(struct tab_tablet *tablet, ProtobufCBinaryDat
     struct tab_rowlock *token = NULL;
     struct tab_write *write;
     tab_heat_count(store->env, tablet->schema, row, true);
-    BASE_TRY(tab_write_begin(tablet, row, false, deadline, &write));
+    BASE_TRY(tab_write_begin(tablet, row, blind->n_mutations, false, deadline, &write));
     struct base_status status =
         tab_blind_encode(tablet->schema, view_name, blind, ch_wall_us(store->env), &write->edit);
     if (!base_failed(status))
@@ -184,7 +184,8 @@ static CH_WAITS struct base_status check_and_mutate(struct tab_tablet *tablet,
 {
     struct base_bytes row = ch_bytes_of(check->row_key);
     struct tab_write *write;
-    BASE_TRY(tab_write_begin(tablet, row, true, deadline, &write));
+    BASE_TRY(tab_write_begin(tablet, row, MAX(check->n_true_mutations, check->n_false_mutations),
+                             true, deadline, &write));
     tab_heat_count(tablet->store->env, tablet->schema, row, true);
     struct base_status status =
         row_matches(tablet, row, check->authorized_view_name, filter, matched);
@@ -396,7 +397,8 @@ static CH_WAITS struct base_status rmw_local(struct tab_server *server, struct t
     response->row = CH_MESSAGE(arena, Google__Bigtable__V2__Row, google__bigtable__v2__row);
     response->row->key = rmw->row_key;
     response->row->families = BASE_NEW_ARRAY(arena, Google__Bigtable__V2__Family *, rmw->n_rules);
-    BASE_TRY(tab_write_begin(tablet, ch_bytes_of(rmw->row_key), true, deadline, &write));
+    BASE_TRY(
+        tab_write_begin(tablet, ch_bytes_of(rmw->row_key), rmw->n_rules, true, deadline, &write));
     tab_heat_count(server->env, tablet->schema, ch_bytes_of(rmw->row_key), true);
     struct modifying to = { arena, &write->edit, response->row,
                             BASE_NEW_ARRAY(arena, Google__Bigtable__V2__Column *, rmw->n_rules) };

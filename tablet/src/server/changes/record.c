@@ -34,7 +34,7 @@ void tab_changes_apply(struct tab_tablet *tablet, struct base_bytes key, struct 
 struct base_status tab_changes_mark(struct tab_tablet *tablet, ch_time deadline)
 {
     struct tab_write *write;
-    BASE_TRY(tab_write_begin(tablet, BASE_BYTES_EMPTY, false, deadline, &write));
+    BASE_TRY(tab_write_begin(tablet, BASE_BYTES_EMPTY, 0, false, deadline, &write));
     return tab_write_finish(write, BASE_STATUS_OK, deadline);
 }
 
@@ -55,7 +55,7 @@ static CH_WAITS struct base_status delete_row(struct tab_tablet *tablet, struct 
                                               struct tab_wait *wait, ch_time deadline)
 {
     struct tab_write *write;
-    BASE_TRY(tab_write_begin(tablet, row, false, deadline, &write));
+    BASE_TRY(tab_write_begin(tablet, row, 1, false, deadline, &write));
     tab_edit_delete_row(&write->edit, row);
     return tab_write_queue(write, BASE_STATUS_OK, wait, deadline);
 }

@@ -72,9 +72,10 @@ struct tab_store {
     uint64_t next_file;
     uint64_t memtable_bytes; /* size at which a memtable is frozen */
     struct tab_room rooms[TAB_LEVELS];
-    struct tab_space space; /* on the disks */
-    uint64_t served;        /* counts requests; background work rests while it grows */
-    struct ch_cond work;    /* something to flush or compact */
+    struct ch_sem key_copies; /* bytes, for edits that are much larger than their requests */
+    struct tab_space space;   /* on the disks */
+    uint64_t served;          /* counts requests; background work rests while it grows */
+    struct ch_cond work;      /* something to flush or compact */
     struct ch_counter *rows_read, *rows_written, *flushes, *bytes_flushed, *bytes_rewritten,
         *bytes_compacted, *cursors, *cursor_files, *passed_on;
 };
@@ -199,13 +200,12 @@ struct tab_write {
     struct tab_rowlock *lock;
     bool alone;
     struct tab_wait *wait;
-    uint64_t room; /* taken for this write */
+    uint64_t room, keys; /* taken of its tablet's share, and of the store's key_copies */
 };
-/* Waits while the tablet is paused, and locks the row: `alone` for a write that reads it first. An
- * empty `row` makes a mark (changes/record.h). OUT_OF_RANGE: the tablet is gone, so look up the row
- * again. */
-struct base_status tab_write_begin(struct tab_tablet *tablet, struct base_bytes row, bool alone,
-                                   ch_time deadline,
+/* Waits while the tablet is paused, and locks the row: `alone` for a write that reads it first. The
+ * edit will have at most `entries`, which have passed tab_row_write_check. An empty `row` makes a mark (changes/record.h). OUT_OF_RANGE: the tablet is gone, so look up the row again. */
+struct base_status tab_write_begin(struct tab_tablet *tablet, struct base_bytes row, size_t entries,
+                                   bool alone, ch_time deadline,
                                    struct tab_write **write) CH_WAITS BASE_MUST_CHECK;
 /* Takes over the write. Gives it up if the caller's `status` has failed, or its edit is empty. Else
  * waits for room in memory, and queues it for the log. After a failure nothing is written.

@@ -15,6 +15,7 @@
 
 enum {
     WRITING_BYTES_MAX = 32 << 20, /* of users' writes that are not in a memtable yet */
+    FEW_KEY_BYTES = 64 << 10,     /* so many copies of a key need no turn */
     RESERVE_PARTS = 8             /* METADATA and the root tablet each get such a part */
 };
 
@@ -34,6 +35,7 @@ void tab_store_rooms_init(struct tab_store *store, uint64_t memory_bytes_max)
     tab_room_init(&store->rooms[TAB_LEVEL_ROOT], store->env, reserve, reserve / 2);
     tab_room_init(&store->rooms[TAB_LEVEL_METADATA], store->env, reserve, reserve / 2);
     tab_room_init(&store->rooms[TAB_LEVEL_USERS], store->env, users, writing);
+    ch_sem_init(&store->key_copies, 2 * TAB_KEY_COPIES_MAX);
 }
 
 /* ---- waiting ---- */
@@ -138,6 +140,8 @@ static void write_free(struct tab_write *write)
     struct tab_tablet *tablet = write->tablet;
     if (write->room)
         tab_room_written(&tablet->share, write->room);
+    if (write->keys)
+        ch_sem_release(&tablet->store->key_copies, write->keys);
     if (write->lock)
         tab_rowlock_release(&tablet->store->rowlocks, write->lock, write->alone);
     BASE_ASSERT(tablet->inside > 0);
@@ -195,8 +199,8 @@ static struct tab_write *write_new(struct tab_tablet *tablet, uint8_t kind, bool
     return write;
 }
 
-struct base_status tab_write_begin(struct tab_tablet *tablet, struct base_bytes row, bool alone,
-                                   ch_time deadline, struct tab_write **result)
+struct base_status tab_write_begin(struct tab_tablet *tablet, struct base_bytes row, size_t entries,
+                                   bool alone, ch_time deadline, struct tab_write **result)
 {
     struct tab_store *store = tablet->store;
     while (tablet->paused && tablet->state == TAB_SERVING)
@@ -212,6 +216,12 @@ struct base_status tab_write_begin(struct tab_tablet *tablet, struct base_bytes 
     if (row.len)
         outcome =
             tab_rowlock_take(&store->rowlocks, tablet->id, row, alone, deadline, &write->lock);
+    /* An edit is made before it gets room. Many that wait for room must not fill the memory. */
+    if (outcome == CH_OK && entries * row.len > FEW_KEY_BYTES) {
+        outcome = CH_TRACE_WAIT("memory for large writes",
+                                ch_sem_acquire(&store->key_copies, entries * row.len, deadline));
+        write->keys = outcome == CH_OK ? entries * row.len : 0;
+    }
     if (outcome != CH_OK)
         write_free(write);
     return ch_outcome_status(outcome, "waiting for the row");
