@@ -419,10 +419,9 @@ static CH_WAITS struct base_status check_version(
     if (*done || (base_bytes_eq(cells.version, ch_bytes_of(request->expected_version)) &&
                   (cells.found || request->rank >= cells.rank)))
         return BASE_STATUS_OK;
-    return tab_store_alive(tablet->store)
-               ? base_status_make(BASE_FAILED_PRECONDITION,
-                                  "METADATA: the row's version is not the expected one")
-               : base_status_make(BASE_UNAVAILABLE, "this server has lost its lock");
+    BASE_TRY(tab_store_check(tablet->store));
+    return base_status_make(BASE_FAILED_PRECONDITION,
+                            "METADATA: the row's version is not the expected one");
 }
 
 static void encode_meta(struct tab_server *server,

@@ -53,10 +53,11 @@ static CH_WAITS struct base_status send(struct read *read, bool all)
 {
     const Google__Bigtable__V2__ReadRowsResponse *message;
     struct base_status status = BASE_STATUS_OK;
-    while (!base_failed(status) && (message = tab_chunker_take(&read->chunker, all)))
-        status = tab_store_alive(&read->server->store)
-                     ? tab_row_sender_send(&read->sender, message)
-                     : base_status_make(BASE_UNAVAILABLE, "this server has lost its lock");
+    while (!base_failed(status) && (message = tab_chunker_take(&read->chunker, all))) {
+        status = tab_store_check(&read->server->store);
+        if (!base_failed(status))
+            status = tab_row_sender_send(&read->sender, message);
+    }
     read->broken = read->broken || base_failed(status);
     return status;
 }
@@ -393,7 +394,8 @@ static CH_WAITS struct base_status run(struct read *read)
         if (base_failed(status))
             return status;
     }
-    return send(read, true);
+    BASE_TRY(send(read, true));
+    return tab_store_check(&read->server->store); /* that there is no row is an answer too */
 }
 
 static CH_WAITS struct base_status send_stats(struct read *read)

@@ -14,6 +14,13 @@ bool tab_store_alive(const struct tab_store *store)
     return store->lock && ch_lock_held(store->lock);
 }
 
+struct base_status tab_store_check(const struct tab_store *store)
+{
+    return tab_store_alive(store)
+               ? BASE_STATUS_OK
+               : base_status_make(BASE_UNAVAILABLE, "this server has lost its lock");
+}
+
 void tab__file_path(struct tab_store *store, char *out, size_t size)
 {
     snprintf(out, size, "/tablet/sst/%s/%08llu", store->server,
@@ -270,8 +277,7 @@ static void taken(struct tab_tablet *tablet)
 struct base_status tab__save(struct tab_tablet *tablet, const Strata__Tablet__V1__TabletMeta *meta,
                              ch_time deadline)
 {
-    if (!tab_store_alive(tablet->store))
-        return base_status_make(BASE_UNAVAILABLE, "this server has lost its lock");
+    BASE_TRY(tab_store_check(tablet->store));
     struct base_status status;
     if (tablet->is_root) {
         status =

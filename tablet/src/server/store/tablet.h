@@ -83,6 +83,7 @@ struct tab_store {
 void tab_store_rooms_init(struct tab_store *store, uint64_t memory_bytes_max);
 /* False: the server may not serve any more. Checked before every answer. */
 bool tab_store_alive(const struct tab_store *store);
+struct base_status tab_store_check(const struct tab_store *store) BASE_MUST_CHECK; /* UNAVAILABLE */
 
 /* ---- a tablet ---- */
 struct tab_ranges { /* deleted row ranges; immutable, shared by views */

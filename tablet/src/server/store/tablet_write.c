@@ -208,8 +208,7 @@ struct base_status tab_write_begin(struct tab_tablet *tablet, struct base_bytes 
                                                  ch_cond_wait(&tablet->changed, deadline)),
                                    "waiting for a tablet that splits or moves"));
     BASE_TRY(check_serving(tablet));
-    if (!tab_store_alive(store))
-        return base_status_make(BASE_UNAVAILABLE, "this server has lost its lock");
+    BASE_TRY(tab_store_check(store));
     store->served++;
     struct tab_write *write = *result = write_new(tablet, TAB_RECORD_ENTRIES, alone);
     enum ch_outcome outcome = CH_OK;
