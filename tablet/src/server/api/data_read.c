@@ -279,21 +279,19 @@ static CH_WAITS struct base_status read_elsewhere(struct read *read,
  * the range is open, that is the greatest possible key. */
 static struct base_bytes next_row(struct read *read, const struct tab_span *rest)
 {
-    static const uint8_t greatest[TAB_ROW_KEY_MAX + 1] = { [0 ... TAB_ROW_KEY_MAX] = 0xff };
+    size_t len = rest->end.len, size = MAX(len, TAB_ROW_KEY_MAX + 1);
     if (!read->reversed)
         return rest->start;
-    if (rest->end.len == 0)
-        return base_bytes(greatest, sizeof(greatest));
     /* The greatest row below `end`: `end` without its last byte if that is zero, else with its last
      * byte lowered and FFs appended. */
-    size_t len = rest->end.len;
-    if (rest->end.data[len - 1] == 0)
+    if (len && rest->end.data[len - 1] == 0)
         return base_bytes(rest->end.data, len - 1);
-    uint8_t *below = base_arena_alloc(&read->piece, len + 64);
-    memcpy(below, rest->end.data, len);
-    below[len - 1]--;
-    memset(below + len, 0xff, 64);
-    return base_bytes(below, len + 64);
+    uint8_t *below = memset(base_arena_alloc(&read->piece, size), 0xff, size);
+    if (len) {
+        memcpy(below, rest->end.data, len);
+        below[len - 1]--;
+    }
+    return base_bytes(below, size);
 }
 
 static CH_WAITS struct base_status read_here(struct read *read, struct tab_tablet *tablet,
