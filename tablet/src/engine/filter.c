@@ -12,15 +12,25 @@ enum {
     COPIES = 4,
     FORKS_MAX = 200
 };
+/* A match cannot be interrupted, and may take about 6 ns for each byte and instruction. So all
+ * matches between two pauses get less than a second. RE2 keeps every state of a tiny expression,
+ * which then costs as one instruction. */
+enum { EFFORT_MAX = 1 << 27, TINY_INSTRUCTIONS = 14 };
 static const char TOO_MANY[] = "interleave filter: it makes too many copies of a row's cells";
 
 static void push(struct tab_filter *filter, struct tab_node *node, const struct tab_out_cell *cell);
 
-static bool text_matches(const struct tab_node *node, struct base_bytes text)
+static bool text_matches(struct tab_filter *filter, const struct tab_node *node,
+                         struct base_bytes text)
 {
-    if (node->literal)
+    if (!node->regex)
         return base_bytes_eq(node->text, text);
-    return tab_bridge_regex_match(node->regex, text.data, text.len);
+    filter->effort += (int64_t)text.len * (node->count > TINY_INSTRUCTIONS ? node->count : 1);
+    if (filter->effort <= EFFORT_MAX)
+        return tab_bridge_regex_match(node->regex, text.data, text.len);
+    filter->failure = "regex filter: its expressions are too complex for values of this size. "
+                      "Simplify them, or choose the columns first";
+    return false;
 }
 
 static bool in_bounds(const struct tab_node *node, struct base_bytes value)
@@ -111,7 +121,8 @@ static void push_condition(struct tab_filter *filter, struct tab_node *node,
         push(filter, node->branches[1], cell);
 }
 
-static bool passes(struct tab_node *node, const struct tab_out_cell *cell)
+static bool passes(struct tab_filter *filter, struct tab_node *node,
+                   const struct tab_out_cell *cell)
 {
     switch (node->kind) {
     case NODE_PASS:
@@ -120,11 +131,11 @@ static bool passes(struct tab_node *node, const struct tab_out_cell *cell)
     case NODE_ROW_SAMPLE:
         return node->row_passes;
     case NODE_FAMILY_REGEX:
-        return text_matches(node, cell->family);
+        return text_matches(filter, node, cell->family);
     case NODE_QUALIFIER_REGEX:
-        return text_matches(node, cell->qualifier);
+        return text_matches(filter, node, cell->qualifier);
     case NODE_VALUE_REGEX:
-        return text_matches(node, cell->value);
+        return text_matches(filter, node, cell->value);
     case NODE_COLUMN_RANGE:
         return base_bytes_eq(cell->family, node->text) && in_bounds(node, cell->qualifier);
     case NODE_VALUE_RANGE:
@@ -206,7 +217,7 @@ static void push(struct tab_filter *filter, struct tab_node *node, const struct 
             cell = &changed;
             break;
         default:
-            if (!passes(node, cell))
+            if (!passes(filter, node, cell))
                 return;
         }
     }
@@ -219,6 +230,7 @@ bool tab_filter_begin(struct tab_filter *filter, struct base_bytes row, uint64_t
     filter->out = out;
     filter->self = self;
     filter->held_bytes = 0;
+    filter->effort = 0;
     filter->failure = NULL;
     filter->steps_left = STEPS_START;
     filter->bytes_left = BYTES_START;
@@ -229,14 +241,14 @@ bool tab_filter_begin(struct tab_filter *filter, struct base_bytes row, uint64_t
         node->held = NULL;
         node->held_end = &node->held;
         if (node->kind == NODE_ROW_REGEX)
-            node->row_passes = text_matches(node, row);
+            node->row_passes = text_matches(filter, node, row);
         else if (node->kind == NODE_ROW_SAMPLE)
             node->row_passes = (double)(random >> 11) / 9007199254740992.0 < node->probability;
     }
     for (struct tab_node *node = filter->first; node; node = node->next) {
         bool row_node = node->kind == NODE_ROW_REGEX || node->kind == NODE_ROW_SAMPLE;
         if (node->kind == NODE_BLOCK || (row_node && !node->row_passes))
-            return false;
+            return filter->failure != NULL; /* the first cell reports it */
         if (node->kind == NODE_INTERLEAVE || node->kind == NODE_SINK)
             break; /* a sink may still let cells pass */
     }
@@ -257,6 +269,7 @@ struct base_status tab_filter_push(struct tab_filter *filter, const struct tab_c
                                 .value = cell->value,
                                 .timestamp_us = cell->timestamp_us,
                                 .value_size = (uint32_t)cell->value.len };
+    filter->effort = 0;
     filter->steps_left += STEPS_A_NODE * filter->node_count;
     filter->bytes_left += COPIES * bytes_of(&out);
     push(filter, filter->first, &out);
@@ -278,17 +291,19 @@ struct base_status tab_filter_end(struct tab_filter *filter)
     return check(filter);
 }
 
-bool tab__nodes_want(const struct tab_node *node, struct base_bytes family)
+bool tab__nodes_want(struct tab_filter *filter, const struct tab_node *node,
+                     struct base_bytes family)
 {
     for (; node; node = node->next) {
         switch (node->kind) {
         case NODE_FAMILY_REGEX:
-            return text_matches(node, family) && tab__nodes_want(node->next, family);
+            return text_matches(filter, node, family) &&
+                   tab__nodes_want(filter, node->next, family);
         case NODE_COLUMN_RANGE:
             return base_bytes_eq(family, node->text);
         case NODE_INTERLEAVE:
             for (size_t i = 0; i < node->branch_count; i++)
-                if (tab__nodes_want(node->branches[i], family))
+                if (tab__nodes_want(filter, node->branches[i], family))
                     return true;
             return false;
         case NODE_PASS:

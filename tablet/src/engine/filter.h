@@ -38,8 +38,8 @@ struct tab_read_hint tab_filter_hint(const struct tab_filter *filter);
  * `random` decides row_sample. False: no cell of this row can pass. */
 bool tab_filter_begin(struct tab_filter *filter, struct base_bytes row, uint64_t random,
                       tab_out_fn *out, void *self);
-/* RESOURCE_EXHAUSTED: a condition would hold back too much, or interleaves would make too many
- * copies. *done: no later cell can pass. */
+/* RESOURCE_EXHAUSTED: a condition would hold back too much, interleaves would make too many
+ * copies, or regular expressions could take seconds. *done: no later cell can pass. */
 struct base_status tab_filter_push(struct tab_filter *filter, const struct tab_cell_view *cell,
                                    bool *done) BASE_MUST_CHECK;
 struct base_status tab_filter_end(struct tab_filter *filter) BASE_MUST_CHECK;

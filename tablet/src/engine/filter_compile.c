@@ -56,20 +56,19 @@ static struct base_status build_regex(struct builder *builder, struct chain *cha
 {
     struct tab_node *node = add_node(builder, chain, kind);
     if (is_literal(ch_bytes_of(pattern))) {
-        node->literal = true;
         node->text = ch_bytes_of(pattern);
         return BASE_STATUS_OK;
     }
     char error[160] = "";
     node->regex = tab_bridge_regex_new(pattern.data, pattern.len, error, sizeof(error));
-    builder->instructions += node->regex ? tab_bridge_regex_size(node->regex) : 0;
+    if (!node->regex)
+        return INVALID("Error in field '%s' : invalid regular expression: %s", what, error);
+    node->count = tab_bridge_regex_size(node->regex);
+    builder->instructions += (int)node->count;
     if (builder->instructions > INSTRUCTIONS_MAX)
         return INVALID("Error in field '%s' : the filter's regular expressions are too large",
                        what);
-    if (node->regex)
-        return BASE_STATUS_OK;
-    node->literal = true; /* nothing to free */
-    return INVALID("Error in field '%s' : invalid regular expression: %s", what, error);
+    return BASE_STATUS_OK;
 }
 
 static struct base_status check_bounds(const struct tab_node *node, const char *what)
@@ -390,7 +389,7 @@ static void hint_families(struct tab_filter *filter, const struct tab_schema *sc
 {
     uint32_t *unwanted = BASE_NEW_ARRAY(arena, uint32_t, schema->family_count);
     for (size_t i = 0; i < schema->family_count; i++)
-        if (!tab__nodes_want(filter->first, schema->families[i].name))
+        if (!tab__nodes_want(filter, filter->first, schema->families[i].name) && !filter->failure)
             unwanted[filter->hint.unwanted_count++] = schema->families[i].id;
     filter->hint.unwanted = unwanted;
 }
@@ -416,6 +415,7 @@ struct base_status tab_filter_compile(const Google__Bigtable__V2__RowFilter *pro
         return status;
     }
     filter->hint = make_hint(filter);
+    filter->hint.costly = builder.instructions > 0;
     if (schema && schema->has_groups)
         hint_families(filter, schema, arena);
     return BASE_STATUS_OK;

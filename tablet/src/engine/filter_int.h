@@ -46,12 +46,11 @@ struct tab_node {
     enum tab_node_kind kind;
     struct tab_node *next;
     /* parameters */
-    struct tab_bridge_regex *regex;
-    bool literal;           /* the regex is plain text: `text` */
-    struct base_bytes text; /* literal, label, mask, or family of a column range */
+    struct tab_bridge_regex *regex; /* NULL: it is plain `text` */
+    struct base_bytes text;         /* literal, label, mask, or family of a column range */
     struct tab_bound low, high;
     int64_t start, end; /* times; end 0: none */
-    int64_t count;
+    int64_t count;      /* of cells, or of the regex's instructions */
     double probability;
     struct tab_node **branches; /* interleave: all; condition: predicate, true, false (or NULL) */
     size_t branch_count;
@@ -69,7 +68,7 @@ struct tab_filter {
     struct tab_node *all;
     struct base_arena row_arena;
     size_t held_bytes;
-    int64_t node_count, forks, steps_left, bytes_left;
+    int64_t node_count, forks, steps_left, bytes_left, effort;
     const char *failure; /* of this row; NULL: none */
     tab_out_fn *out;
     void *self;
@@ -78,6 +77,7 @@ struct tab_filter {
 
 /* False: the nodes drop all cells of the family, before any node that counts cells across
  * families. */
-bool tab__nodes_want(const struct tab_node *node, struct base_bytes family);
+bool tab__nodes_want(struct tab_filter *filter, const struct tab_node *node,
+                     struct base_bytes family);
 
 #endif

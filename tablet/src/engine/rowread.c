@@ -244,7 +244,6 @@ static CH_WAITS void leave_row(struct tab_row_reader *reader)
             return;
         }
         tab_merge_next(reader->merge);
-        reader->walked++;
     }
 }
 
@@ -344,14 +343,14 @@ bool tab_row_reader_next_cell(struct tab_row_reader *reader, struct tab_cell_vie
     if (reader->at_cell)
         tab_merge_next(reader->merge);
     reader->at_cell = false;
-    for (; (at = tab_merge_at(reader->merge)); reader->walked++) {
+    while ((at = tab_merge_at(reader->merge))) {
         struct tab_key key;
         if (!base_bytes_starts_with(at->key, base_buf_bytes(&reader->row)))
             return false;
         reader->malformed = !tab_key_parse(at->key, &key);
         if (reader->malformed || is_token(&key)) /* no cell follows the tokens */
             return false;
-        if ((reader->walked & 255) == 255)
+        if (++reader->walked % 256 == 0 || reader->hint.costly)
             ch_yield_if_long();
         if (jump(reader, &key))
             continue;

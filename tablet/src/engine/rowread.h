@@ -37,6 +37,7 @@ struct tab_read_hint {
     /* Only so many cells of a column: the newest that the garbage rules and timestamp_end leave. 0:
      * all. */
     uint32_t column_cells;
+    bool costly; /* the caller may work long on a cell, so other fibers get a turn before each */
     /* These two only choose what is fetched. */
     const uint32_t *unwanted; /* ids of families whose cells the caller drops */
     size_t unwanted_count;
@@ -69,7 +70,7 @@ struct tab_row_reader {
     struct tab_fold fold;
     struct base_buf fold_key;
     uint64_t parts_max; /* of one cell so far */
-    uint64_t walked;    /* entries looked at, for work limits */
+    uint64_t walked;    /* entries looked at, to let other fibers run */
     bool malformed;     /* an entry could not be parsed: the read ended there */
 };
 

@@ -369,6 +369,8 @@ static CH_WAITS struct base_status run(struct read *read)
     while (read->at < read->span_count && read->left != 0) {
         size_t at = read->at;
         int64_t returned = read->rows_returned;
+        if (read->span_count > 1) /* rows that are missing may cost no wait */
+            ch_yield_if_long();
         struct base_status status = read_piece(read);
         if (!base_failed(status) || at != read->at || returned != read->rows_returned) {
             attempt = 0;
