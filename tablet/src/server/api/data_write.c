@@ -22,7 +22,7 @@ struct base_status tab_may_add(struct tab_server *server, const struct ch_call *
     tab_space_look(&server->store.space);
     /* The server that passed a call on has asked already. */
     if (!adds || tab_call_is_hop(call) ||
-        base_bytes_eq_str(ch_bytes_of(profile), TAB_PROFILE_RESERVE))
+        (!ch_call_is_front(call) && base_bytes_eq_str(ch_bytes_of(profile), TAB_PROFILE_RESERVE)))
         return BASE_STATUS_OK;
     return tab_space_check(&server->store.space);
 }
