@@ -385,6 +385,10 @@ static CH_WAITS struct base_status drop_row_range(struct tab_admin *admin, const
         return base_status_make(BASE_INVALID_ARGUMENT,
                                 "DropRowRange: row_key_prefix must be non-empty, or "
                                 "delete_all_data_from_table must be true");
+    if (prefix.len > TAB_SPLIT_KEY_MAX) /* the tablet's record will keep it */
+        return base_status_make(BASE_INVALID_ARGUMENT,
+                                "row_key_prefix is %zu bytes; the limit is %d", prefix.len,
+                                TAB_SPLIT_KEY_MAX);
     table_meta *table;
     struct tab_meta_row row;
     struct base_status status =

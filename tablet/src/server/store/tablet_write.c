@@ -95,8 +95,8 @@ static void add_range(struct tab_tablet *tablet, uint64_t seq, struct base_bytes
     tab__ranges_unref(view->ranges);
     view->ranges = tab__ranges_new(list, count);
     tab__view_install(tablet, view);
-    if (count > TAB_RANGES_MAX / 4)
-        tablet->want_major = true;
+    if (count > TAB_RANGES_MAX / 4) /* a range goes when it is flushed and no file needs it */
+        tablet->want_flush = tablet->want_major = true;
 }
 
 void tab__replay(struct tab_tablet *tablet, uint64_t seq, uint8_t kind, struct base_bytes body,
@@ -306,7 +306,7 @@ static struct base_status may_drop(struct tab_tablet *tablet)
     BASE_TRY(check_serving(tablet));
     if (tablet->view->ranges->count < TAB_RANGES_MAX - 1)
         return BASE_STATUS_OK;
-    tablet->want_major = true;
+    tablet->want_flush = tablet->want_major = true;
     ch_cond_broadcast(&tablet->store->work);
     return base_status_make(BASE_RESOURCE_EXHAUSTED,
                             "tablet %llx holds %d deleted ranges that are not compacted yet",
