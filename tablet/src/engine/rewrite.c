@@ -28,6 +28,12 @@ struct work {
     ch_time deadline;             /* of this step */
 };
 
+static ch_time step_deadline(const struct tab_shelf *shelf, const struct tab_rewrite_pace *pace)
+{
+    ch_time deadline = ch_in(shelf->env, WRITE_TIMEOUT_S * CH_S);
+    return pace->deadline && pace->deadline < deadline ? pace->deadline : deadline;
+}
+
 /* `family` NULL: deletions of rows, and tokens. Every read needs those deletions, so they get a
  * small file of their own. */
 static struct output place_of(const struct tab_schema *schema, const struct tab_family *family)
@@ -163,7 +169,7 @@ static CH_WAITS struct base_status copy_entries(struct work *work, struct tab_me
                                             : copy_entry(work, merge, keep));
         for (; step >= TAB_REWRITE_STEP_BYTES; step -= TAB_REWRITE_STEP_BYTES) {
             BASE_TRY(pace->step(pace->self, work->written));
-            work->deadline = ch_in(work->shelf->env, WRITE_TIMEOUT_S * CH_S);
+            work->deadline = step_deadline(work->shelf, pace);
         }
         if (pace->urgent)
             ch_yield_if_long();
@@ -173,16 +179,16 @@ static CH_WAITS struct base_status copy_entries(struct work *work, struct tab_me
     return tab_merge_status(merge);
 }
 
-static CH_WAITS struct base_status finish(struct work *work, Strata__Tablet__V1__Rewritten **result)
+static CH_WAITS struct base_status finish(struct work *work, const struct tab_rewrite_pace *pace,
+                                          Strata__Tablet__V1__Rewritten **result)
 {
     Strata__Tablet__V1__Rewritten *done = *result =
         CH_MESSAGE(work->arena, Strata__Tablet__V1__Rewritten, strata__tablet__v1__rewritten);
     done->files = BASE_NEW_ARRAY(work->arena, file_meta *, work->output_count);
     for (size_t i = 0; i < work->output_count; i++) {
         file_meta *meta = done->files[done->n_files++] = BASE_NEW(work->arena, file_meta);
-        BASE_TRY(tab_sstable_finish(work->outputs[i].writer,
-                                    ch_in(work->shelf->env, WRITE_TIMEOUT_S * CH_S), work->arena,
-                                    meta));
+        BASE_TRY(tab_sstable_finish(work->outputs[i].writer, step_deadline(work->shelf, pace),
+                                    work->arena, meta));
         meta->clean_seq = work->job->clean_seq;
         meta->written_us = work->job->now_us;
         meta->group = work->outputs[i].group;
@@ -214,7 +220,7 @@ struct base_status tab_rewrite(struct tab_shelf *shelf, const Strata__Tablet__V1
 {
     struct work work = { shelf, job,
                          job->table ? tab_schema_new(job->table) : tab_schema_of_metadata(), arena,
-                         .deadline = ch_in(shelf->env, WRITE_TIMEOUT_S * CH_S) };
+                         .deadline = step_deadline(shelf, pace) };
     struct tab_range_delete *ranges = BASE_NEW_ARRAY(arena, struct tab_range_delete, job->n_ranges);
     for (size_t i = 0; i < job->n_ranges; i++)
         ranges[i] =
@@ -234,7 +240,7 @@ struct base_status tab_rewrite(struct tab_shelf *shelf, const Strata__Tablet__V1
         status = copy_entries(&work, merge, &keep, pace, work.start, work.end);
     tab_merge_free(merge);
     if (!base_failed(status))
-        status = finish(&work, done);
+        status = finish(&work, pace, done);
     for (size_t i = 0; i < work.output_count; i++)
         tab_sstable_writer_free(work.outputs[i].writer);
     tab_row_reader_destroy(&keep.reader);

@@ -16,7 +16,8 @@ struct tab_rewrite_pace {
     /* Called after each step, with the bytes written so far. A failure ends the work. */
     struct base_status (*step)(void *self, uint64_t written) CH_WAITS_SLOT;
     void *self;
-    bool urgent; /* it does not give way to other fibers; `step` may change this */
+    bool urgent;      /* it does not give way to other fibers; `step` may change this */
+    ch_time deadline; /* of all the work; 0: only each step has one */
 };
 
 /* The sources are job->files and `memtables`, which it frees. *done is in `arena`. After a failure

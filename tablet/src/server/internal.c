@@ -146,7 +146,7 @@ static CH_WAITS struct base_status load(struct tab_server *server,
         status =
             tab_tablet_load(&server->store, meta, version, root_version, schema, deadline, &tablet);
     if (!base_failed(status)) {
-        tab_server_add(server, tablet);
+        tab_server_add(server, tab_tablet_ref(tablet)); /* it may be dropped during the next wait */
         struct tab_schema *newest = NULL; /* it may have changed while the tablet was loading */
         if (base_status_drop(schema_for(server, request, false, deadline, &newest)) == BASE_OK) {
             tab_tablet_set_schema(tablet, newest);
@@ -155,6 +155,7 @@ static CH_WAITS struct base_status load(struct tab_server *server,
         ch_info(server->env, "serving tablet %llx of table %llu", (unsigned long long)tablet->id,
                 (unsigned long long)tablet->table);
     }
+    tab_tablet_unref(tablet);
     tab_schema_unref(schema);
     base_arena_free(&arena);
     return status;

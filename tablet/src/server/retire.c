@@ -113,6 +113,7 @@ static CH_WAITS void wait_for_peers(struct retire *retire, enum level level)
 struct giving {
     struct tab_tablet *tablet;
     ch_time deadline;
+    struct ch_done over;
 };
 
 static void give_up(void *arg)
@@ -128,8 +129,10 @@ static void give_up(void *arg)
             ch_info(env, "tablet left to the master: %s", base_status_text(&status));
         base_status_free(&status);
         if (!again || !rest(env)) /* again: a split or compaction was in the way */
-            return;
+            break;
     }
+    giving->tablet->flush_after = CH_NEVER; /* the end would wait for a further flush too */
+    ch_done_set(&giving->over);
 }
 
 static bool has_level(const struct tab_server *server, enum level level)
@@ -156,6 +159,9 @@ static CH_WAITS void give_up_level(struct retire *retire, enum level level)
     ch_gather_init(&gather, "give up");
     for (size_t i = 0; i < count; i++)
         ch_gather_add(&gather, give_up, &list[i]);
+    for (size_t i = 0; i < count && ch_done_wait(&list[i].over, retire->deadline) == CH_OK; i++)
+        continue;
+    ch_gate_cancel(&gather.gate); /* a failed flush would wait minutes to delete its files */
     ch_gather_wait(&gather);
     for (size_t i = 0; i < count; i++) {
         if (list[i].tablet->state == TAB_GONE)

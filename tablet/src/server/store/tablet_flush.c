@@ -217,7 +217,7 @@ static CH_WAITS struct base_status flush_oldest(struct tab_tablet *tablet, size_
 {
     struct tab_store *store = tablet->store;
     struct flush flush = {
-        tablet, { rest, &flush, is_urgent(tablet) }, store->served, ch_now(store->env)
+        tablet, { rest, &flush, is_urgent(tablet), deadline }, store->served, ch_now(store->env)
     };
     struct base_arena arena = { 0 };
     struct tab_iter *sources[TAB_MEMTABLES_MAX];
