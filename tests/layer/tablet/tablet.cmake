@@ -35,6 +35,8 @@ if(TARGET tablet_core AND TARGET chassis)
     ${CMAKE_CURRENT_LIST_DIR}/placing/test_merge.c ${CMAKE_CURRENT_LIST_DIR}/placing/test_survey.c
     ${CMAKE_CURRENT_LIST_DIR}/placing/test_balance.c ${CMAKE_CURRENT_LIST_DIR}/placing/test_many.c
     DEPS tablet_cell tablet_blk_double LABEL layer PRIVATE_OF tablet)
+  strata_test(test_tablet_edges SOURCES ${CMAKE_CURRENT_LIST_DIR}/test_tablet_edges.c ${CMAKE_CURRENT_LIST_DIR}/placing/story.c
+    DEPS tablet_ask tablet_cell tablet_blk_double LABEL layer)
   strata_test(test_tablet_log SOURCES ${CMAKE_CURRENT_LIST_DIR}/test_tablet_log.c
     DEPS tablet_cell tablet_blk_double LABEL layer)
   strata_test(test_tablet_metadata SOURCES ${CMAKE_CURRENT_LIST_DIR}/test_tablet_metadata.c

@@ -300,3 +300,35 @@ Test(filter, refusals)
     refused("too deep", deep, BASE_INVALID_ARGUMENT, "nested");
     base_arena_free(&arena);
 }
+
+/* What a filter makes of a row with one cell of so many bytes. */
+static enum base_code verdict_on(F *proto, size_t key_bytes, size_t value_bytes)
+{
+    struct tab_filter *filter;
+    struct tab_cell_view cell = {
+        &families[0], .value = { base_arena_calloc(&arena, value_bytes, 1), value_bytes }
+    };
+    struct base_bytes key = { base_arena_calloc(&arena, key_bytes, 1), key_bytes };
+    bool done;
+    cr_assert_eq(base_status_drop(tab_filter_compile(proto, NULL, &arena, &filter)), BASE_OK);
+    enum base_code code = tab_filter_begin(filter, key, 0, show, NULL)
+                              ? base_status_drop(tab_filter_push(filter, &cell, &done))
+                              : BASE_OK;
+    tab_filter_destroy(filter);
+    return code;
+}
+
+/* A match cannot be interrupted. With the wrong megabyte this expression takes RE2 six seconds, in
+ * which a server loses its lock. So it is refused before it begins. Plain expressions are not. */
+Test(filter, no_match_takes_seconds)
+{
+    const char *costly = "[ab]*a[ab]{1000}";
+    F *value = regex(CASE(VALUE_REGEX_FILTER), costly), *keys[40];
+    for (int i = 0; i < 40; i++)
+        keys[i] = regex(CASE(ROW_KEY_REGEX_FILTER), costly);
+    cr_assert_eq(verdict_on(value, 1, 100 << 10), BASE_OK);
+    cr_assert_eq(verdict_on(value, 1, 1 << 20), BASE_RESOURCE_EXHAUSTED);
+    cr_assert_eq(verdict_on(regex(CASE(VALUE_REGEX_FILTER), "x.*foo.*"), 1, 100 << 20), BASE_OK);
+    cr_assert_eq(verdict_on(list(CASE(CHAIN), 40, keys), 4096, 1), BASE_RESOURCE_EXHAUSTED);
+    base_arena_free(&arena);
+}
