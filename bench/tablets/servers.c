@@ -348,7 +348,7 @@ static void add_tablet(PB(TabletMeta) * meta)
 static void add_metadata(void)
 {
     PB(TabletMeta) first = STRATA__TABLET__V1__TABLET_META__INIT, second = first;
-    tab_meta_root_end(&root.key);
+    base_buf_put_bytes(&root.key, TAB_META_ROOT_END);
     first.end = second.start = ch_data_of(base_buf_bytes(&root.key));
     describe(&root, &first);
     add_tablet(&second);

@@ -139,10 +139,10 @@ struct base_status tab_master_merge(struct tab_master *master, const struct tab_
                                     struct base_arena *arena) CH_WAITS BASE_MUST_CHECK;
 
 /* ---- master_assign.c ---- */
-/* Assigns a tablet to a server (compare-and-set) and has it loaded. `meta` changes. `row` is its
- * row, or NULL for the root tablet, which has *root_version instead. */
+/* Assigns a tablet to a server (compare-and-set) and has it loaded. `meta` changes. `version` is its
+ * row's, or NULL for the root tablet, which has *root_version instead. */
 struct base_status tab_master_assign(struct tab_master *master,
-                                     Strata__Tablet__V1__TabletMeta *meta, struct tab_meta_row *row,
+                                     Strata__Tablet__V1__TabletMeta *meta, uint8_t *version,
                                      uint64_t *root_version, const char *table_name,
                                      const struct tab_live *to,
                                      ch_time deadline) CH_WAITS BASE_MUST_CHECK;
@@ -204,15 +204,6 @@ struct base_status tab_master_tables(struct tab_master *master, const char *pref
                                      ch_time deadline, struct base_arena *arena,
                                      Strata__Tablet__V1__TableMeta ***tables,
                                      size_t *count) CH_WAITS BASE_MUST_CHECK;
-struct base_status tab_master_table(struct tab_master *master, struct base_bytes name,
-                                    ch_time deadline, struct base_arena *arena,
-                                    Strata__Tablet__V1__TableMeta **table,
-                                    struct tab_meta_row *row) CH_WAITS BASE_MUST_CHECK;
-struct base_status tab_master_tablets(struct tab_master *master, uint64_t table, ch_time deadline,
-                                      struct base_arena *arena,
-                                      Strata__Tablet__V1__TabletMeta ***tablets,
-                                      struct tab_meta_row **rows,
-                                      size_t *count) CH_WAITS BASE_MUST_CHECK;
 /* FAILED_PRECONDITION: the table has something that the cell's feature level does not allow yet. */
 struct base_status tab_master_check_level(
     const struct tab_master *master, const Strata__Tablet__V1__TableMeta *table) BASE_MUST_CHECK;

@@ -40,7 +40,7 @@ struct base_status tab_master_drop(struct tab_master *master, const char *addres
 }
 
 struct base_status tab_master_assign(struct tab_master *master,
-                                     Strata__Tablet__V1__TabletMeta *meta, struct tab_meta_row *row,
+                                     Strata__Tablet__V1__TabletMeta *meta, uint8_t *version,
                                      uint64_t *root_version, const char *table_name,
                                      const struct tab_live *to, ch_time deadline)
 {
@@ -49,21 +49,15 @@ struct base_status tab_master_assign(struct tab_master *master,
     if (meta->merge) {
         status = tab_meta_decide_merge(master->metadata, &meta, deadline, &arena);
     } else if (meta->left) {
-        status = tab_meta_put_left(master->metadata, meta, deadline);
+        status = tab_meta_ensure_tablet(master->metadata, meta->left, deadline, NULL);
         meta->left = NULL;
     }
     meta->server = ch_data_str(to->server);
     meta->address = ch_data_str(to->address);
-    if (!base_failed(status) && root_version) {
-        status = tab_metadata_root_write(master->metadata, meta, deadline, root_version);
-    } else if (!base_failed(status)) {
-        struct base_buf value = { 0 };
-        ch_proto_encode(&meta->base, &value);
-        row->value = base_buf_bytes(&value);
-        status = tab_metadata_write(master->metadata, row, false, deadline);
-        row->value = BASE_BYTES_EMPTY;
-        base_buf_free(&value);
-    }
+    if (!base_failed(status))
+        status = root_version
+                     ? tab_metadata_root_write(master->metadata, meta, deadline, root_version)
+                     : tab_meta_put_tablet(master->metadata, meta, version, false, deadline);
     if (!base_failed(status))
         status = ch_fault(master->env, "tablet_assigned");
     if (!base_failed(status))

@@ -48,7 +48,7 @@ struct pass {
 struct job { /* one tablet to put right, on a fiber */
     struct pass *pass;
     Strata__Tablet__V1__TabletMeta *meta;
-    struct tab_meta_row *row;
+    uint8_t *version;
     uint64_t *root_version;
     const char *table_name;
     struct tab_live *to; /* the server to assign it to; NULL: only load it where it is */
@@ -73,8 +73,8 @@ static CH_WAITS void do_job(struct job *job)
     struct tab_master *master = job->pass->master;
     ch_time deadline = ch_in(master->env, LOAD_TIMEOUT_S * CH_S);
     struct base_status status =
-        job->to ? tab_master_assign(master, job->meta, job->row, job->root_version, job->table_name,
-                                    job->to, deadline)
+        job->to ? tab_master_assign(master, job->meta, job->version, job->root_version,
+                                    job->table_name, job->to, deadline)
                 : tab_master_load(master, job->meta, job->table_name, job->address, deadline);
     if (base_failed(status)) {
         job->pass->failed++;
@@ -186,14 +186,11 @@ static CH_WAITS struct base_status bootstrap_root(struct pass *pass)
 {
     struct tab_master *master = pass->master;
     Strata__Tablet__V1__TabletMeta root = STRATA__TABLET__V1__TABLET_META__INIT;
-    struct base_buf end = { 0 };
     uint64_t version = 0;
-    tab_meta_root_end(&end);
     root.id = ch_random(master->env) | 1;
-    root.end = ch_data_of(base_buf_bytes(&end));
+    root.end = ch_data_of(TAB_META_ROOT_END);
     struct base_status status =
         tab_metadata_root_write(master->metadata, &root, step(master), &version);
-    base_buf_free(&end);
     if (status.code == BASE_FAILED_PRECONDITION || status.code == BASE_ALREADY_EXISTS)
         base_status_free(&status);
     if (!base_failed(status))
@@ -231,20 +228,9 @@ static CH_WAITS struct base_status bootstrap_metadata(struct pass *pass)
 {
     struct tab_master *master = pass->master;
     Strata__Tablet__V1__TabletMeta meta = STRATA__TABLET__V1__TABLET_META__INIT;
-    struct base_buf start = { 0 }, key = { 0 }, value = { 0 };
-    tab_meta_root_end(&start);
-    tab_meta_key(&key, TAB_TABLE_METADATA, BASE_BYTES_EMPTY);
     meta.id = ch_random(master->env) | 1;
-    meta.start = ch_data_of(base_buf_bytes(&start));
-    ch_proto_encode(&meta.base, &value);
-    struct tab_meta_row row = { .key = base_buf_bytes(&key), .value = base_buf_bytes(&value) };
-    struct base_status status = tab_metadata_write(master->metadata, &row, true, step(master));
-    base_buf_free(&start);
-    base_buf_free(&key);
-    base_buf_free(&value);
-    if (status.code == BASE_FAILED_PRECONDITION)
-        base_status_free(&status);
-    return status;
+    meta.start = ch_data_of(TAB_META_ROOT_END);
+    return tab_meta_ensure_tablet(master->metadata, &meta, step(master), NULL);
 }
 
 static size_t loads_at_once(const struct pass *pass)
@@ -264,7 +250,7 @@ static CH_WAITS struct base_status pass_rows(struct pass *pass, struct tab_meta_
     size_t job_count = 0;
     for (size_t i = 0; i < count; i++) {
         BASE_TRY(tab_meta_decode(rows[i].value, &pass->batch, &metas[i]));
-        jobs[job_count].row = &rows[i];
+        jobs[job_count].version = rows[i].version;
         jobs[job_count].table_name =
             base_bytes_cstr(&pass->batch, tab_tables_name(&pass->master->tables, metas[i]->table));
         if (judge(pass, metas[i], &jobs[job_count]))
@@ -289,26 +275,19 @@ static CH_WAITS struct base_status pass_rows(struct pass *pass, struct tab_meta_
 
 static CH_WAITS struct base_status pass_metadata(struct pass *pass)
 {
-    struct base_buf end = { 0 };
     struct tab_meta_row *rows;
     size_t count;
-    tab_meta_root_end(&end);
-    struct base_status status =
-        tab_metadata_scan(pass->master->metadata, BASE_BYTES_EMPTY, base_buf_bytes(&end), 0,
-                          step(pass->master), &pass->arena, &rows, &count);
-    if (!base_failed(status) && count == 0) {
-        status = bootstrap_metadata(pass);
-        if (!base_failed(status))
-            status =
-                tab_metadata_scan(pass->master->metadata, BASE_BYTES_EMPTY, base_buf_bytes(&end), 0,
-                                  step(pass->master), &pass->arena, &rows, &count);
+    for (;;) {
+        BASE_TRY(tab_metadata_scan(pass->master->metadata, BASE_BYTES_EMPTY, TAB_META_ROOT_END, 0,
+                                   step(pass->master), &pass->arena, &rows, &count));
+        if (count)
+            break;
+        BASE_TRY(bootstrap_metadata(pass));
     }
-    if (!base_failed(status))
-        status = pass_rows(pass, rows, count);
-    if (!base_failed(status) && pass->failed)
-        status = base_status_make(BASE_UNAVAILABLE, "some tablets of METADATA are not served");
-    base_buf_free(&end);
-    return status;
+    BASE_TRY(pass_rows(pass, rows, count));
+    return pass->failed
+               ? base_status_make(BASE_UNAVAILABLE, "some tablets of METADATA are not served")
+               : BASE_STATUS_OK;
 }
 
 static CH_WAITS void complete_tables(struct pass *pass)

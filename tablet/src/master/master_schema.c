@@ -18,72 +18,17 @@ enum { TOLD_AT_ONCE = 64, MADE_AT_ONCE = 16 };
 
 /* ---- reading the tables ---- */
 
-static struct base_status decode_table(struct base_bytes value, struct base_arena *arena,
-                                       table_meta **table)
-{
-    return ch_proto_decode(&strata__tablet__v1__table_meta__descriptor, value, arena,
-                           (ProtobufCMessage **)table);
-}
-
 struct base_status tab_master_tables(struct tab_master *master, const char *prefix,
                                      ch_time deadline, struct base_arena *arena,
                                      table_meta ***tables, size_t *count)
 {
-    struct base_buf start = { 0 }, end = { 0 };
     struct tab_meta_row *rows;
-    tab_meta_schema_key(&start, 't', base_bytes_str(prefix));
-    *count = 0;
-    if (!base_prefix_end(base_buf_bytes(&start), &end))
-        base_buf_put_be64(&end, TAB_TABLE_SCHEMA + 1);
-    size_t row_count = 0;
-    struct base_status status =
-        tab_metadata_scan(master->metadata, base_buf_bytes(&start), base_buf_bytes(&end), 0,
-                          deadline, arena, &rows, &row_count);
-    *tables = BASE_NEW_ARRAY(arena, table_meta *, row_count);
-    for (size_t i = 0; i < row_count && !base_failed(status); i++) {
-        status = decode_table(rows[i].value, arena, &(*tables)[*count]);
-        *count += !base_failed(status);
-    }
-    base_buf_free(&start);
-    base_buf_free(&end);
-    return status;
-}
-
-struct base_status tab_master_table(struct tab_master *master, struct base_bytes name,
-                                    ch_time deadline, struct base_arena *arena, table_meta **table,
-                                    struct tab_meta_row *row)
-{
-    struct base_buf key = { 0 };
-    tab_meta_schema_key(&key, 't', name);
-    struct base_status status =
-        tab_metadata_get(master->metadata, base_buf_bytes(&key), deadline, arena, row);
-    base_buf_free(&key);
-    if (status.code == BASE_NOT_FOUND) {
-        base_status_free(&status);
-        return base_status_make(BASE_NOT_FOUND, "Table not found: %s",
-                                base_bytes_show(arena, name, 300));
-    }
-    return base_failed(status) ? status : decode_table(row->value, arena, table);
-}
-
-struct base_status tab_master_tablets(struct tab_master *master, uint64_t table, ch_time deadline,
-                                      struct base_arena *arena,
-                                      Strata__Tablet__V1__TabletMeta ***tablets,
-                                      struct tab_meta_row **rows, size_t *count)
-{
-    struct base_buf start = { 0 }, end = { 0 };
-    tab_meta_table_range(table, &start, &end);
-    struct base_status status =
-        tab_metadata_scan(master->metadata, base_buf_bytes(&start), base_buf_bytes(&end), 0,
-                          deadline, arena, rows, count);
-    base_buf_free(&start);
-    base_buf_free(&end);
-    if (base_failed(status))
-        return status;
-    *tablets = BASE_NEW_ARRAY(arena, Strata__Tablet__V1__TabletMeta *, *count);
-    for (size_t i = 0; i < *count && !base_failed(status); i++)
-        status = tab_meta_decode((*rows)[i].value, arena, &(*tablets)[i]);
-    return status;
+    BASE_TRY(tab_meta_list_named(master->metadata, 't', prefix, deadline, arena, &rows, count));
+    *tables = BASE_NEW_ARRAY(arena, table_meta *, *count);
+    for (size_t i = 0; i < *count; i++)
+        BASE_TRY(ch_proto_decode(&strata__tablet__v1__table_meta__descriptor, rows[i].value, arena,
+                                 (ProtobufCMessage **)&(*tables)[i]));
+    return BASE_STATUS_OK;
 }
 
 /* ---- writing them ---- */
@@ -103,16 +48,10 @@ static CH_WAITS struct base_status write_table(struct tab_master *master, const 
                                                struct tab_meta_row *row, bool create,
                                                ch_time deadline)
 {
-    struct base_buf value = { 0 };
     size_t bytes = protobuf_c_message_get_packed_size(&table->base);
     if (bytes > row->value.len)
         BASE_TRY(tab_quota_record(master, 't', "Table", create, bytes - row->value.len, deadline));
-    ch_proto_encode(&table->base, &value);
-    row->value = base_buf_bytes(&value);
-    struct base_status status = tab_metadata_write(master->metadata, row, create, deadline);
-    row->value = BASE_BYTES_EMPTY;
-    base_buf_free(&value);
-    return status;
+    return tab_meta_put(master->metadata, row, &table->base, create, deadline);
 }
 
 struct base_status tab_master_put_table(struct tab_master *master, const table_meta *table,
@@ -135,14 +74,14 @@ struct base_status tab_master_change_table(struct tab_master *master, struct bas
     for (;;) {
         struct tab_meta_row row;
         bool keep = false;
-        struct base_status status = tab_master_table(master, name, deadline, arena, table, &row);
-        if (!base_failed(status))
-            status = change(self, *table, arena, &keep);
-        if (base_failed(status) || keep)
-            return status;
+        BASE_TRY(tab_meta_get_table(master->metadata, name, deadline, arena, table, &row));
+        BASE_TRY(change(self, *table, arena, &keep));
+        if (keep)
+            return BASE_STATUS_OK;
         BASE_TRY(tab_master_check_level(master, *table));
-        status = (*table)->deleted ? tab_metadata_delete(master->metadata, &row, deadline)
-                                   : write_table(master, *table, &row, false, deadline);
+        struct base_status status = (*table)->deleted
+                                        ? tab_metadata_delete(master->metadata, &row, deadline)
+                                        : write_table(master, *table, &row, false, deadline);
         tab_master_tables_changed(master, status.code == BASE_DEADLINE_EXCEEDED);
         if (status.code == BASE_DEADLINE_EXCEEDED)
             master->doubt = 0;
@@ -229,34 +168,30 @@ struct base_status tab_master_table_number(struct tab_master *master, ch_time de
 
 /* ---- tablets of a new table ---- */
 
-struct make_job {
+struct making {
     struct tab_master *master;
     const table_meta *table;
-    Strata__Tablet__V1__TabletMeta meta;
-    struct tab_live *to;
     const char *name;
+    Strata__Tablet__V1__TabletMeta *const *tablets;
+    struct tab_live *live; /* only those that are alive */
+    size_t live_count, turn;
     ch_time deadline;
 };
 
-static CH_WAITS struct base_status make_tablet(void *jobs, size_t index)
+static CH_WAITS struct base_status make_tablet(void *self, size_t index)
 {
-    struct make_job *job = (struct make_job *)jobs + index;
-    struct base_buf key = { 0 }, value = { 0 };
-    job->meta.server = ch_data_str(job->to->server);
-    job->meta.address = ch_data_str(job->to->address);
-    tab_meta_key(&key, job->meta.table, ch_bytes_of(job->meta.end));
-    ch_proto_encode(&job->meta.base, &value);
-    struct tab_meta_row row = { .key = base_buf_bytes(&key), .value = base_buf_bytes(&value) };
-    struct base_status status =
-        tab_metadata_write(job->master->metadata, &row, true, job->deadline);
-    if (status.code == BASE_FAILED_PRECONDITION) /* an earlier attempt made it */
-        base_status_free(&status);
-    else if (!base_failed(status))
-        status =
-            tab_master_load(job->master, &job->meta, job->name, job->to->address, job->deadline);
-    base_buf_free(&key);
-    base_buf_free(&value);
-    return status;
+    struct making *making = self;
+    struct tab_master *master = making->master;
+    const struct tab_live *to = &making->live[(making->turn + index) % making->live_count];
+    Strata__Tablet__V1__TabletMeta meta = *making->tablets[index];
+    bool made; /* else an earlier attempt made it */
+    meta.id = ch_random(master->env) | 1;
+    meta.table = making->table->id;
+    meta.server = ch_data_str(to->server);
+    meta.address = ch_data_str(to->address);
+    BASE_TRY(tab_meta_ensure_tablet(master->metadata, &meta, making->deadline, &made));
+    return made ? tab_master_load(master, &meta, making->name, to->address, making->deadline)
+                : BASE_STATUS_OK;
 }
 
 /* The rows of all tablets are there, so the table is complete, whichever servers have them. */
@@ -275,32 +210,19 @@ struct base_status tab_master_put_tablets(struct tab_master *master, const table
                                           size_t count, ch_time deadline)
 {
     struct base_arena arena = { 0 };
-    struct tab_live *live;
-    size_t live_count;
-    struct base_status status = tab_master_live(master, deadline, &arena, &live, &live_count);
-    size_t turn = 0;
-    struct make_job *jobs = BASE_NEW_ARRAY(&arena, struct make_job, count);
-    char *name = base_bytes_cstr(&arena, ch_bytes_of(table->name));
-    for (size_t i = 0; i < live_count; i++)
-        live[i].reported = live[i].alive;
-    if (!base_failed(status) && !tab_live_least(live, live_count))
+    struct making making = { master, table, base_bytes_cstr(&arena, ch_bytes_of(table->name)),
+                             tablets, .deadline = deadline };
+    size_t locks;
+    struct base_status status = tab_master_live(master, deadline, &arena, &making.live, &locks);
+    for (size_t i = 0; i < locks; i++)
+        if (making.live[i].alive)
+            making.live[making.live_count++] = making.live[i];
+    if (!base_failed(status) && making.live_count == 0)
         status = base_status_make(BASE_UNAVAILABLE, "there is no tabletserver");
-    turn = live_count ? ch_random_below(master->env, live_count) : 0;
-    for (size_t i = 0; i < count && !base_failed(status); i++) {
-        struct make_job *job = &jobs[i];
-        while (!live[turn % live_count].alive)
-            turn++;
-        *job = (struct make_job){ .master = master,
-                                  .table = table,
-                                  .name = name,
-                                  .deadline = deadline,
-                                  .to = &live[turn++ % live_count] };
-        job->meta = *tablets[i];
-        job->meta.id = ch_random(master->env) | 1;
-        job->meta.table = table->id;
+    if (!base_failed(status)) {
+        making.turn = ch_random_below(master->env, making.live_count);
+        status = tab_master_each("make tablets", count, MADE_AT_ONCE, make_tablet, &making);
     }
-    if (!base_failed(status))
-        status = tab_master_each("make tablets", count, MADE_AT_ONCE, make_tablet, jobs);
     base_arena_free(&arena);
     return status;
 }

@@ -9,22 +9,26 @@
 enum { MOVING_MS = 50 };  /* before a moving tablet is looked up again */
 enum { BY_HAND_S = 600 }; /* so long balance leaves a tablet where an operator has put it */
 
-/* Finds the tablet that holds a row of a table. An empty table name means METADATA. */
+/* An empty table name means METADATA. */
+static CH_WAITS struct base_status number_of(struct tab_master *master,
+                                             struct base_bytes table_name, ch_time deadline,
+                                             struct base_arena *arena, uint64_t *number)
+{
+    Strata__Tablet__V1__TableMeta *table = NULL;
+    BASE_TRY(tab_master_check(master));
+    if (table_name.len)
+        BASE_TRY(tab_meta_get_table(master->metadata, table_name, deadline, arena, &table, NULL));
+    *number = table ? table->id : TAB_TABLE_METADATA;
+    return BASE_STATUS_OK;
+}
+
+/* Finds the tablet that holds a row of a table. */
 static CH_WAITS struct base_status find(struct tab_master *master, struct base_bytes table_name,
                                         struct base_bytes row, ch_time deadline,
                                         struct base_arena *arena, struct tab_location *location)
 {
-    struct base_status status = tab_master_check(master);
-    uint64_t number = TAB_TABLE_METADATA;
-    if (!base_failed(status) && table_name.len) {
-        Strata__Tablet__V1__TableMeta *table = NULL;
-        struct tab_meta_row unused;
-        status = tab_master_table(master, table_name, deadline, arena, &table, &unused);
-        if (!base_failed(status))
-            number = table->id;
-    }
-    if (base_failed(status))
-        return status;
+    uint64_t number;
+    BASE_TRY(number_of(master, table_name, deadline, arena, &number));
     tab_metadata_forget(master->metadata, number, row);
     return tab_metadata_locate(master->metadata, number, row, deadline, arena, location);
 }
@@ -118,29 +122,25 @@ static CH_WAITS struct base_status move(struct tab_master *master, const struct 
 {
     Strata__Tablet__V1__UnloadRequest request = STRATA__TABLET__V1__UNLOAD_REQUEST__INIT;
     void *reply;
-    struct base_buf key = { 0 };
-    struct tab_meta_row row;
+    uint8_t version[TAB_META_VERSION_BYTES];
     Strata__Tablet__V1__TabletMeta *meta;
     request.id = from->tablet;
     struct base_status status =
         tab_master_call(master, from->address, STRATA__TABLET__V1__TABLETSERVER__UNLOAD, &request,
                         deadline, arena, &reply);
-    tab_meta_key(&key, from->table, from->end);
     if (!base_failed(status))
-        status = tab_metadata_get(master->metadata, base_buf_bytes(&key), deadline, arena, &row);
+        status = tab_meta_get_tablet(master->metadata, from->table, from->end, deadline, arena,
+                                     &meta, version);
     if (status.code == BASE_NOT_FOUND) /* it was merged meanwhile */
         status.code = BASE_ABORTED;
-    if (!base_failed(status))
-        status = tab_meta_decode(row.value, arena, &meta);
     if (!base_failed(status) && (meta->server.len || meta->id != from->tablet))
         status = base_status_make(BASE_ABORTED, "the tablet was assigned to %.*s meanwhile",
                                   BASE_FMT(ch_bytes_of(meta->server)));
     const char *name = table_name.len ? base_bytes_cstr(arena, table_name) : "METADATA";
     if (!base_failed(status))
-        status = tab_master_assign(master, meta, &row, NULL, name, to, deadline);
+        status = tab_master_assign(master, meta, version, NULL, name, to, deadline);
     if (status.code == BASE_FAILED_PRECONDITION) /* a pass was faster */
         status.code = BASE_ABORTED;
-    base_buf_free(&key);
     tab_master_poke(master);
     return status;
 }
@@ -250,23 +250,12 @@ static CH_WAITS struct base_status on_list(void *self, struct ch_call *call, con
     struct base_arena *arena = ch_call_arena(call);
     const Strata__Tablet__V1__ListTabletsRequest *request = message;
     ch_time deadline = tab_admin_deadline(master, call);
-    uint64_t number = TAB_TABLE_METADATA;
-    struct tab_meta_row unused, *rows;
-    struct base_status status = tab_master_check(master);
-    if (!base_failed(status) && request->table.len) {
-        Strata__Tablet__V1__TableMeta *table;
-        status =
-            tab_master_table(master, ch_bytes_of(request->table), deadline, arena, &table, &unused);
-        if (!base_failed(status))
-            number = table->id;
-    }
-    Strata__Tablet__V1__ListTabletsReply *response = CH_MESSAGE(
+    uint64_t number;
+    Strata__Tablet__V1__ListTabletsReply *list = *reply = CH_MESSAGE(
         arena, Strata__Tablet__V1__ListTabletsReply, strata__tablet__v1__list_tablets_reply);
-    if (!base_failed(status))
-        status = tab_master_tablets(master, number, deadline, arena, &response->tablets, &rows,
-                                    &response->n_tablets);
-    *reply = response;
-    return status;
+    BASE_TRY(number_of(master, ch_bytes_of(request->table), deadline, arena, &number));
+    return tab_meta_list_tablets(master->metadata, number, deadline, arena, &list->tablets, NULL,
+                                 &list->n_tablets);
 }
 
 static struct base_status on_wake(void *self, struct ch_call *call, const void *request,

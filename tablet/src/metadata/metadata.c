@@ -94,11 +94,8 @@ void tab_metadata_forget(struct tab_metadata *metadata, uint64_t table, struct b
     struct tab_place *known = tab_places_find(&metadata->known, table, row);
     if (known)
         tab_places_drop(&metadata->known, known);
-    struct base_buf end = { 0 };
-    tab_meta_root_end(&end);
-    if (table == TAB_TABLE_METADATA && base_bytes_cmp(row, base_buf_bytes(&end)) < 0)
+    if (table == TAB_TABLE_METADATA && base_bytes_cmp(row, TAB_META_ROOT_END) < 0)
         metadata->root_known = false;
-    base_buf_free(&end);
 }
 
 struct base_bytes tab_server_name(struct base_bytes server, uint64_t *epoch)
@@ -138,16 +135,6 @@ static bool is_dead(struct tab_metadata *metadata, const char *server)
 
 /* ---- the root ---- */
 
-struct base_status tab_meta_decode(struct base_bytes value, struct base_arena *arena,
-                                   Strata__Tablet__V1__TabletMeta **meta)
-{
-    ProtobufCMessage *message;
-    struct base_status status =
-        ch_proto_decode(&strata__tablet__v1__tablet_meta__descriptor, value, arena, &message);
-    *meta = base_failed(status) ? NULL : (Strata__Tablet__V1__TabletMeta *)message;
-    return base_failed(status) ? base_status_wrap(status, "METADATA") : status;
-}
-
 struct base_status tab_metadata_root(struct tab_metadata *metadata, ch_time deadline,
                                      struct base_arena *arena,
                                      Strata__Tablet__V1__TabletMeta **root, uint64_t *version)
@@ -186,14 +173,11 @@ static CH_WAITS struct base_status locate_root(struct tab_metadata *metadata, ch
             return base_status_make(BASE_UNAVAILABLE, "%s, which served the root tablet, is dead",
                                     metadata->root_server);
     }
-    struct base_buf end = { 0 };
-    tab_meta_root_end(&end);
     *location =
         (struct tab_location){ .table = TAB_TABLE_METADATA, .tablet = metadata->root_tablet };
     memcpy(location->address, metadata->root_address, sizeof(location->address));
     memcpy(location->server, metadata->root_server, sizeof(location->server));
-    location->end = base_bytes_dup(arena, base_buf_bytes(&end));
-    base_buf_free(&end);
+    location->end = TAB_META_ROOT_END;
     return BASE_STATUS_OK;
 }
 
@@ -215,9 +199,9 @@ static CH_WAITS struct base_status look_up(struct tab_metadata *metadata, uint64
                                            struct base_bytes row, ch_time deadline,
                                            struct base_arena *arena)
 {
-    struct base_buf start = { 0 }, end = { 0 }, unused = { 0 };
+    struct base_buf start = { 0 }, end = { 0 };
     tab_meta_seek_key(&start, table, row);
-    tab_meta_table_range(table, &unused, &end);
+    tab_meta_table_end(&end, table);
     struct tab_meta_row *rows;
     size_t count = 0;
     struct base_status status = tab_metadata_scan(
@@ -225,7 +209,8 @@ static CH_WAITS struct base_status look_up(struct tab_metadata *metadata, uint64
     Strata__Tablet__V1__TabletMeta *meta = NULL;
     if (!base_failed(status) && count > 0)
         status = tab_meta_decode(rows[0].value, arena, &meta);
-    const Strata__Tablet__V1__TabletMeta *found = meta ? holder(meta, table, row) : NULL;
+    const Strata__Tablet__V1__TabletMeta *found =
+        base_failed(status) ? NULL : holder(meta, table, row);
     if (!base_failed(status) && !found)
         status = base_status_make(BASE_NOT_FOUND, "no tablet of table %llu holds the row",
                                   (unsigned long long)table);
@@ -236,7 +221,6 @@ static CH_WAITS struct base_status look_up(struct tab_metadata *metadata, uint64
         remember(metadata, found);
     base_buf_free(&start);
     base_buf_free(&end);
-    base_buf_free(&unused);
     return status;
 }
 

@@ -95,14 +95,52 @@ struct base_status tab_metadata_delete(struct tab_metadata *metadata,
                                        const struct tab_meta_row *row,
                                        ch_time deadline) CH_WAITS BASE_MUST_CHECK;
 
+/* ---- the messages in those rows ---- */
+
+/* tab_metadata_write, with a message as the row's value. */
+struct base_status tab_meta_put(struct tab_metadata *metadata, struct tab_meta_row *row,
+                                const ProtobufCMessage *message, bool create,
+                                ch_time deadline) CH_WAITS BASE_MUST_CHECK;
+/* The schema row of a `kind` (metadata_key.h). NOT_FOUND: "`what` not found: `name`". */
+struct base_status tab_meta_get_named(struct tab_metadata *metadata, char kind, const char *what,
+                                      struct base_bytes name, ch_time deadline,
+                                      struct base_arena *arena,
+                                      struct tab_meta_row *row) CH_WAITS BASE_MUST_CHECK;
+/* Those whose names begin with `prefix`. */
+struct base_status tab_meta_list_named(struct tab_metadata *metadata, char kind, const char *prefix,
+                                       ch_time deadline, struct base_arena *arena,
+                                       struct tab_meta_row **rows,
+                                       size_t *count) CH_WAITS BASE_MUST_CHECK;
+/* `row` may be NULL. */
+struct base_status tab_meta_get_table(struct tab_metadata *metadata, struct base_bytes name,
+                                      ch_time deadline, struct base_arena *arena,
+                                      Strata__Tablet__V1__TableMeta **table,
+                                      struct tab_meta_row *row) CH_WAITS BASE_MUST_CHECK;
+
 /* Decodes the value of a tablet's row. */
 struct base_status tab_meta_decode(struct base_bytes value, struct base_arena *arena,
                                    Strata__Tablet__V1__TabletMeta **meta) BASE_MUST_CHECK;
-/* After an unfinished split a record still carries its left half. Writes the left half's own row,
- * unless it exists. */
-struct base_status tab_meta_put_left(struct tab_metadata *metadata,
-                                     const Strata__Tablet__V1__TabletMeta *meta,
-                                     ch_time deadline) CH_WAITS BASE_MUST_CHECK;
+/* The record of the tablet that ends at `end`, and the version of its row. */
+struct base_status tab_meta_get_tablet(struct tab_metadata *metadata, uint64_t table,
+                                       struct base_bytes end, ch_time deadline,
+                                       struct base_arena *arena,
+                                       Strata__Tablet__V1__TabletMeta **meta,
+                                       uint8_t *version) CH_WAITS BASE_MUST_CHECK;
+/* The records of all tablets of a table, in order. `rows` may be NULL. */
+struct base_status tab_meta_list_tablets(struct tab_metadata *metadata, uint64_t table,
+                                         ch_time deadline, struct base_arena *arena,
+                                         Strata__Tablet__V1__TabletMeta ***tablets,
+                                         struct tab_meta_row **rows,
+                                         size_t *count) CH_WAITS BASE_MUST_CHECK;
+/* Writes a tablet's row, as tab_metadata_write does. */
+struct base_status tab_meta_put_tablet(struct tab_metadata *metadata,
+                                       const Strata__Tablet__V1__TabletMeta *meta, uint8_t *version,
+                                       bool create, ch_time deadline) CH_WAITS BASE_MUST_CHECK;
+/* Creates it, unless it exists: for a new table, or the left half of an unfinished split. `made` may
+ * be NULL. */
+struct base_status tab_meta_ensure_tablet(struct tab_metadata *metadata,
+                                          const Strata__Tablet__V1__TabletMeta *meta,
+                                          ch_time deadline, bool *made) CH_WAITS BASE_MUST_CHECK;
 /* Tries the commit point of the pending merge of *meta: deletes the left tablet's row. Then *meta
  * is what the right one's row has to hold. That is the merged tablet, or the right one alone if the
  * left one's row has changed. */

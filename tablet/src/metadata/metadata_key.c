@@ -18,10 +18,9 @@ void tab_meta_seek_key(struct base_buf *out, uint64_t table, struct base_bytes r
     base_buf_put_u8(out, 0);
 }
 
-void tab_meta_table_range(uint64_t table, struct base_buf *start, struct base_buf *end)
+void tab_meta_table_end(struct base_buf *out, uint64_t table)
 {
-    base_buf_put_be64(start, table);
-    base_buf_put_be64(end, table + 1);
+    base_buf_put_be64(out, table + 1);
 }
 
 uint64_t tab_meta_key_table(struct base_bytes key)
@@ -34,9 +33,4 @@ void tab_meta_schema_key(struct base_buf *out, char kind, struct base_bytes name
     base_buf_put_be64(out, TAB_TABLE_SCHEMA);
     base_buf_put_u8(out, (uint8_t)kind);
     base_buf_put_bytes(out, name);
-}
-
-void tab_meta_root_end(struct base_buf *out)
-{
-    base_buf_put_be64(out, TAB_TABLE_METADATA + 1);
 }

@@ -35,13 +35,13 @@ enum {
 void tab_meta_key(struct base_buf *out, uint64_t table, struct base_bytes end);
 /* Where to look for the tablet that holds `row`: its row is the first one at or after this key. */
 void tab_meta_seek_key(struct base_buf *out, uint64_t table, struct base_bytes row);
-/* All rows about the table's tablets are in [start, end). */
-void tab_meta_table_range(uint64_t table, struct base_buf *start, struct base_buf *end);
+/* A key after all rows about the table's tablets, and before the next table's. */
+void tab_meta_table_end(struct base_buf *out, uint64_t table);
 /* Which table a key is about. */
 uint64_t tab_meta_key_table(struct base_bytes key);
 void tab_meta_schema_key(struct base_buf *out, char kind, struct base_bytes name);
 /* The root tablet's end: the first key that is not about METADATA itself. */
-void tab_meta_root_end(struct base_buf *out);
+#define TAB_META_ROOT_END BASE_BYTES_LIT("\0\0\0\0\0\0\0\1")
 
 /* Whether [start, end) holds the row; an empty end is open. */
 static inline bool tab_range_holds(struct base_bytes start, struct base_bytes end,

@@ -214,19 +214,3 @@ struct base_status tab_metadata_root_write(struct tab_metadata *metadata,
     base_buf_free(&value);
     return base_failed(status) ? base_status_wrap(status, "root tablet") : status;
 }
-
-struct base_status tab_meta_put_left(struct tab_metadata *metadata,
-                                     const Strata__Tablet__V1__TabletMeta *meta, ch_time deadline)
-{
-    struct base_buf key = { 0 }, value = { 0 };
-    tab_meta_key(&key, meta->left->table, ch_bytes_of(meta->left->end));
-    ch_proto_encode(&meta->left->base, &value);
-    struct tab_meta_row row = { .key = base_buf_bytes(&key), .value = base_buf_bytes(&value) };
-    row.rank = meta->left->flushed_seq;
-    struct base_status status = tab_metadata_write(metadata, &row, true, deadline);
-    if (status.code == BASE_FAILED_PRECONDITION)
-        base_status_free(&status);
-    base_buf_free(&key);
-    base_buf_free(&value);
-    return status;
-}

@@ -27,7 +27,7 @@ struct base_status tab_metadata_spans(struct tab_metadata *metadata, uint64_t ta
     struct walk walk = { rows };
     struct base_buf start = { 0 }, end = { 0 };
     struct base_status status = BASE_STATUS_OK;
-    tab_meta_table_range(table, &start, &end);
+    tab_meta_table_end(&end, table);
     while (!walk.done && !base_failed(status)) {
         struct base_arena page = { 0 };
         struct tab_meta_row *found;

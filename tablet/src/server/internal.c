@@ -42,58 +42,30 @@ void tab_loading_end(struct tab_server *server, struct tab_loading *loading)
     *link = loading->next;
 }
 
-/* Finishes a split that was decided: gives the left half its own row and takes it out of this
- * one. */
-static CH_WAITS struct base_status finish_split(struct tab_server *server, struct tab_meta_row *row,
-                                                Strata__Tablet__V1__TabletMeta *meta,
-                                                ch_time deadline)
-{
-    if (!meta->left)
-        return BASE_STATUS_OK;
-    if (meta->merge) /* a master decides it before it assigns the tablet */
-        return base_status_make(BASE_UNAVAILABLE, "the tablet is being merged");
-    BASE_TRY(tab_meta_put_left(server->store.metadata, meta, deadline));
-    struct base_buf value = { 0 };
-    meta->left = NULL;
-    ch_proto_encode(&meta->base, &value);
-    row->value = base_buf_bytes(&value);
-    struct base_status status = tab_metadata_write(server->store.metadata, row, false, deadline);
-    base_buf_free(&value);
-    return status;
-}
-
 /* Reads the tablet's record, from METADATA or, for the root tablet, from naming. Checks that it
- * names this server. */
+ * names this server, and finishes a split that was decided. */
 static CH_WAITS struct base_status read_record(struct tab_server *server,
                                                const Strata__Tablet__V1__LoadRequest *request,
                                                ch_time deadline, struct base_arena *arena,
                                                Strata__Tablet__V1__TabletMeta **meta,
                                                uint8_t *version, uint64_t *root_version)
 {
-    struct base_status status;
-    if (request->root) {
-        status = tab_metadata_root(server->store.metadata, deadline, arena, meta, root_version);
-    } else {
-        struct base_buf key = { 0 };
-        struct tab_meta_row row;
-        tab_meta_key(&key, request->table, ch_bytes_of(request->end));
-        status =
-            tab_metadata_get(server->store.metadata, base_buf_bytes(&key), deadline, arena, &row);
-        if (!base_failed(status))
-            status = tab_meta_decode(row.value, arena, meta);
-        if (!base_failed(status) && (*meta)->id == request->id &&
-            base_bytes_eq_str(ch_bytes_of((*meta)->server), server->store.server))
-            status = finish_split(server, &row, *meta, deadline);
-        if (!base_failed(status))
-            memcpy(version, row.version, TAB_META_VERSION_BYTES);
-        base_buf_free(&key);
-    }
-    if (!base_failed(status) &&
-        ((*meta)->id != request->id ||
-         !base_bytes_eq_str(ch_bytes_of((*meta)->server), server->store.server)))
-        status = base_status_make(BASE_FAILED_PRECONDITION, "tablet %llx is not assigned to %s",
-                                  (unsigned long long)request->id, server->store.server);
-    return status;
+    struct tab_metadata *metadata = server->store.metadata;
+    BASE_TRY(request->root
+                 ? tab_metadata_root(metadata, deadline, arena, meta, root_version)
+                 : tab_meta_get_tablet(metadata, request->table, ch_bytes_of(request->end),
+                                       deadline, arena, meta, version));
+    if ((*meta)->id != request->id ||
+        !base_bytes_eq_str(ch_bytes_of((*meta)->server), server->store.server))
+        return base_status_make(BASE_FAILED_PRECONDITION, "tablet %llx is not assigned to %s",
+                                (unsigned long long)request->id, server->store.server);
+    if (!(*meta)->left)
+        return BASE_STATUS_OK;
+    if ((*meta)->merge) /* a master decides it before it assigns the tablet */
+        return base_status_make(BASE_UNAVAILABLE, "the tablet is being merged");
+    BASE_TRY(tab_meta_ensure_tablet(metadata, (*meta)->left, deadline, NULL));
+    (*meta)->left = NULL;
+    return tab_meta_put_tablet(metadata, *meta, version, false, deadline);
 }
 
 static CH_WAITS struct base_status schema_for(struct tab_server *server,

@@ -213,34 +213,21 @@ static CH_WAITS struct base_status fetch_schema(struct tab_server *server, struc
                                                 ch_time deadline, struct tab_schema **schema)
 {
     struct base_arena arena = { 0 };
-    struct base_buf key = { 0 };
-    struct tab_meta_row row;
-    ProtobufCMessage *meta;
-    tab_meta_schema_key(&key, 't', name);
+    Strata__Tablet__V1__TableMeta *meta;
+    bool found;
     struct base_status status =
-        tab_metadata_get(server->store.metadata, base_buf_bytes(&key), deadline, &arena, &row);
-    if (status.code == BASE_NOT_FOUND) {
-        base_status_free(&status);
-        status = base_status_make(BASE_NOT_FOUND, "Table not found: %s",
-                                  base_bytes_show(&arena, name, 300));
-        bool found;
-        size_t at = schema_at(server, name, &found);
-        if (found)
-            forget_schema(server, at);
-    }
-    if (!base_failed(status))
-        status =
-            ch_proto_decode(&strata__tablet__v1__table_meta__descriptor, row.value, &arena, &meta);
+        tab_meta_get_table(server->store.metadata, name, deadline, &arena, &meta, NULL);
     if (!base_failed(status)) {
-        struct tab_schema *fetched = tab_schema_new((Strata__Tablet__V1__TableMeta *)meta);
+        struct tab_schema *fetched = tab_schema_new(meta);
         keep_schema(server, fetched);
         tab_schema_unref(fetched);
-        bool found;
-        size_t at = schema_at(server, name, &found);
-        BASE_ASSERT(found);
-        *schema = tab_schema_ref(server->schemas[at]);
     }
-    base_buf_free(&key);
+    size_t at = schema_at(server, name, &found);
+    BASE_ASSERT(found || base_failed(status));
+    if (!base_failed(status))
+        *schema = tab_schema_ref(server->schemas[at]);
+    else if (found && status.code == BASE_NOT_FOUND)
+        forget_schema(server, at);
     base_arena_free(&arena);
     return status;
 }

@@ -17,7 +17,6 @@ static CH_WAITS struct base_status check_resource(struct tab_admin *admin, struc
 {
     struct tab_resource instance;
     Strata__Tablet__V1__TableMeta *table;
-    struct tab_meta_row row;
     Google__Bigtable__Admin__V2__GetAuthorizedViewRequest view = { .name = ch_data_of(name) };
     void *found;
     if (name.len && memmem(name.data, name.len, TAB_VIEWS_PART, strlen(TAB_VIEWS_PART)))
@@ -25,7 +24,7 @@ static CH_WAITS struct base_status check_resource(struct tab_admin *admin, struc
     if (name.len > tab_name_head(name, TAB_CLUSTER_PARTS).len)
         return tab_resource_get(admin, &tab_backups, name, &instance);
     return name.len && memmem(name.data, name.len, "/tables/", 8)
-               ? tab_master_table(admin->master, name, admin->deadline, admin->arena, &table, &row)
+               ? tab_admin_table(admin, name, &table)
                : tab_resource_get(admin, &tab_instances, name, &instance);
 }
 

@@ -20,21 +20,15 @@ struct base_status tab_quota_record(struct tab_master *master, char letter, cons
                                     bool create, size_t bytes, ch_time deadline)
 {
     struct base_arena arena = { 0 };
-    struct base_buf start = { 0 }, end = { 0 };
     struct tab_meta_row *rows;
     size_t count = 0;
     const char *prefix = project_prefix(&arena);
     if (!prefix)
         return BASE_STATUS_OK;
-    tab_meta_schema_key(&start, letter, base_bytes_str(prefix));
-    BASE_ASSERT(base_prefix_end(base_buf_bytes(&start), &end)); /* the letter is not FF */
     struct base_status status =
-        tab_metadata_scan(master->metadata, base_buf_bytes(&start), base_buf_bytes(&end), 0,
-                          deadline, &arena, &rows, &count);
+        tab_meta_list_named(master->metadata, letter, prefix, deadline, &arena, &rows, &count);
     for (size_t i = 0; i < count && !base_failed(status); i++)
         bytes += rows[i].value.len;
-    base_buf_free(&start);
-    base_buf_free(&end);
     base_arena_free(&arena);
     if (base_failed(status))
         return status;
@@ -62,13 +56,12 @@ struct base_status tab_quota_splits(struct tab_master *master, size_t splits, ch
     BASE_TRY(tab_master_tables(master, prefix, deadline, arena, &tables, &table_count));
     for (size_t i = 0; i < table_count; i++) {
         Strata__Tablet__V1__TabletMeta **tablets;
-        struct tab_meta_row *rows;
         size_t count = tables[i]->n_splits + 1;
         if (tables[i]->restore && tables[i]->restore->source)
             count = tables[i]->restore->tablets;
         else if (!tables[i]->creating)
-            BASE_TRY(tab_master_tablets(master, tables[i]->id, deadline, arena, &tablets, &rows,
-                                        &count));
+            BASE_TRY(tab_meta_list_tablets(master->metadata, tables[i]->id, deadline, arena,
+                                           &tablets, NULL, &count));
         total += count;
     }
     if ((int64_t)total <= master->config->project_tablets)

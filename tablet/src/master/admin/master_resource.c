@@ -35,40 +35,32 @@ static struct base_status decode(const struct tab_resource_kind *kind, struct ba
 struct base_status tab_resource_get(struct tab_admin *admin, const struct tab_resource_kind *kind,
                                     struct base_bytes name, struct tab_resource *record)
 {
-    struct base_buf key = { 0 };
     record->message = NULL;
-    tab_meta_schema_key(&key, kind->letter, name);
-    struct base_status status = tab_metadata_get(admin->master->metadata, base_buf_bytes(&key),
-                                                 admin->deadline, admin->arena, &record->row);
-    base_buf_free(&key);
-    if (status.code == BASE_NOT_FOUND) {
-        base_status_free(&status);
-        return base_status_make(BASE_NOT_FOUND, "%s not found: %s", kind->what,
-                                base_bytes_show(admin->arena, name, 300));
-    }
-    return base_failed(status) ? status : decode(kind, admin->arena, record);
+    BASE_TRY(tab_meta_get_named(admin->master->metadata, kind->letter, kind->what, name,
+                                admin->deadline, admin->arena, &record->row));
+    return decode(kind, admin->arena, record);
 }
 
 struct base_status tab_resource_list(struct tab_admin *admin, const struct tab_resource_kind *kind,
                                      const char *prefix, struct tab_resource **records,
                                      size_t *count)
 {
-    struct base_buf start = { 0 }, end = { 0 };
     struct tab_meta_row *rows;
-    *count = 0;
-    tab_meta_schema_key(&start, kind->letter, base_bytes_str(prefix));
-    BASE_ASSERT(base_prefix_end(base_buf_bytes(&start), &end)); /* the letter is not FF */
-    struct base_status status =
-        tab_metadata_scan(admin->master->metadata, base_buf_bytes(&start), base_buf_bytes(&end), 0,
-                          admin->deadline, admin->arena, &rows, count);
+    BASE_TRY(tab_meta_list_named(admin->master->metadata, kind->letter, prefix, admin->deadline,
+                                 admin->arena, &rows, count));
     *records = BASE_NEW_ARRAY(admin->arena, struct tab_resource, *count);
-    for (size_t i = 0; i < *count && !base_failed(status); i++) {
+    for (size_t i = 0; i < *count; i++) {
         (*records)[i].row = rows[i];
-        status = decode(kind, admin->arena, &(*records)[i]);
+        BASE_TRY(decode(kind, admin->arena, &(*records)[i]));
     }
-    base_buf_free(&start);
-    base_buf_free(&end);
-    return status;
+    return BASE_STATUS_OK;
+}
+
+struct base_status tab_admin_table(struct tab_admin *admin, struct base_bytes name,
+                                   Strata__Tablet__V1__TableMeta **table)
+{
+    return tab_meta_get_table(admin->master->metadata, name, admin->deadline, admin->arena, table,
+                              NULL);
 }
 
 void *tab_resource_messages(const struct tab_resource *records, size_t count,
@@ -82,19 +74,6 @@ void *tab_resource_messages(const struct tab_resource *records, size_t count,
 
 /* ---- writing ---- */
 
-static CH_WAITS struct base_status write_record(struct tab_admin *admin, struct tab_meta_row *row,
-                                                const void *message, bool create)
-{
-    struct base_buf value = { 0 };
-    ch_proto_encode(message, &value);
-    row->value = base_buf_bytes(&value);
-    struct base_status status =
-        tab_metadata_write(admin->master->metadata, row, create, admin->deadline);
-    row->value = BASE_BYTES_EMPTY;
-    base_buf_free(&value);
-    return status;
-}
-
 struct base_status tab_resource_create(struct tab_admin *admin,
                                        const struct tab_resource_kind *kind, struct base_bytes name,
                                        const void *message)
@@ -105,7 +84,8 @@ struct base_status tab_resource_create(struct tab_admin *admin,
                                   protobuf_c_message_get_packed_size(message), admin->deadline));
     tab_meta_schema_key(&key, kind->letter, name);
     struct tab_meta_row row = { .key = base_buf_bytes(&key) };
-    struct base_status status = write_record(admin, &row, message, true);
+    struct base_status status =
+        tab_meta_put(admin->master->metadata, &row, message, true, admin->deadline);
     base_buf_free(&key);
     if (status.code != BASE_FAILED_PRECONDITION)
         return status;
@@ -124,7 +104,8 @@ static struct base_status overtaken(struct base_status status)
 
 struct base_status tab_resource_put(struct tab_admin *admin, struct tab_resource *record)
 {
-    return overtaken(write_record(admin, &record->row, record->message, false));
+    return overtaken(tab_meta_put(admin->master->metadata, &record->row, record->message, false,
+                                  admin->deadline));
 }
 
 struct base_status tab_resource_delete(struct tab_admin *admin, const struct tab_resource *record)

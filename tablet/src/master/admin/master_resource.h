@@ -28,7 +28,10 @@ struct base_status tab_resource_get(struct tab_admin *admin, const struct tab_re
 struct base_status tab_resource_list(struct tab_admin *admin, const struct tab_resource_kind *kind,
                                      const char *prefix, struct tab_resource **records,
                                      size_t *count) CH_WAITS BASE_MUST_CHECK;
-/* Their messages, as a repeated field of a reply needs them. */
+/* A table's record. */
+struct base_status tab_admin_table(struct tab_admin *admin, struct base_bytes name,
+                                   Strata__Tablet__V1__TableMeta **table) CH_WAITS BASE_MUST_CHECK;
+/* The records' messages, as a repeated field of a reply needs them. */
 void *tab_resource_messages(const struct tab_resource *records, size_t count,
                             struct base_arena *arena);
 /* ALREADY_EXISTS: "Cluster already exists: NAME". */

@@ -144,10 +144,8 @@ static CH_WAITS struct base_status get_table(struct tab_admin *admin, const void
     int view = request->view ? (int)request->view : SCHEMA_VIEW;
     Google__Bigtable__Admin__V2__Cluster **clusters = NULL;
     table_meta *table;
-    struct tab_meta_row row;
     size_t count = 0;
-    struct base_status status = tab_master_table(admin->master, ch_bytes_of(request->name),
-                                                 admin->deadline, admin->arena, &table, &row);
+    struct base_status status = tab_admin_table(admin, ch_bytes_of(request->name), &table);
     if (!base_failed(status))
         status = clusters_for(admin, view, ch_bytes_of(request->name), &clusters, &count);
     if (!base_failed(status))
@@ -203,7 +201,7 @@ static CH_WAITS void drop_tablets(struct tab_master *master, uint64_t table, ch_
     struct tab_meta_row *rows;
     size_t count = 0;
     struct base_status status =
-        tab_master_tablets(master, table, deadline, arena, &tablets, &rows, &count);
+        tab_meta_list_tablets(master->metadata, table, deadline, arena, &tablets, &rows, &count);
     for (size_t i = 0; i < count && !base_failed(status); i++) {
         if (tablets[i]->address.len)
             status = tab_master_drop(
@@ -390,9 +388,7 @@ static CH_WAITS struct base_status drop_row_range(struct tab_admin *admin, const
                                 "row_key_prefix is %zu bytes; the limit is %d", prefix.len,
                                 TAB_SPLIT_KEY_MAX);
     table_meta *table;
-    struct tab_meta_row row;
-    struct base_status status =
-        tab_master_table(master, ch_bytes_of(request->name), deadline, arena, &table, &row);
+    struct base_status status = tab_admin_table(admin, ch_bytes_of(request->name), &table);
     if (base_failed(status))
         return status;
     struct base_buf end = { 0 };
@@ -422,11 +418,9 @@ static CH_WAITS struct base_status generate_token(struct tab_admin *admin, const
         CH_MESSAGE(admin->arena, Google__Bigtable__Admin__V2__GenerateConsistencyTokenResponse,
                    google__bigtable__admin__v2__generate_consistency_token_response);
     table_meta *table;
-    struct tab_meta_row row;
     response->consistency_token = ch_data_str(token_for(ch_bytes_of(request->name), admin->arena));
     *reply = response;
-    return tab_master_table(admin->master, ch_bytes_of(request->name), admin->deadline,
-                            admin->arena, &table, &row);
+    return tab_admin_table(admin, ch_bytes_of(request->name), &table);
 }
 
 static CH_WAITS struct base_status check_consistency(struct tab_admin *admin, const void *message,
@@ -437,9 +431,7 @@ static CH_WAITS struct base_status check_consistency(struct tab_admin *admin, co
         CH_MESSAGE(admin->arena, Google__Bigtable__Admin__V2__CheckConsistencyResponse,
                    google__bigtable__admin__v2__check_consistency_response);
     table_meta *table;
-    struct tab_meta_row row;
-    struct base_status status = tab_master_table(admin->master, ch_bytes_of(request->name),
-                                                 admin->deadline, admin->arena, &table, &row);
+    struct base_status status = tab_admin_table(admin, ch_bytes_of(request->name), &table);
     if (!base_failed(status) &&
         !base_bytes_eq_str(ch_bytes_of(request->consistency_token),
                            token_for(ch_bytes_of(request->name), admin->arena)))

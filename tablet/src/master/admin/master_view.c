@@ -45,11 +45,10 @@ struct base_status tab_get_view(struct tab_admin *admin, const void *message, vo
 {
     const Google__Bigtable__Admin__V2__GetAuthorizedViewRequest *request = message;
     struct base_bytes name;
-    struct tab_meta_row row;
     table_meta *table;
     size_t at;
     BASE_TRY(table_of(request->name, &name));
-    BASE_TRY(tab_master_table(admin->master, name, admin->deadline, admin->arena, &table, &row));
+    BASE_TRY(tab_admin_table(admin, name, &table));
     BASE_TRY(tab_authorized_view_find(table, request->name, &at));
     /* The protocol's default is BASIC. But Google's Go client asks for no view, and reads the
      * subset. */
@@ -64,12 +63,10 @@ static CH_WAITS struct base_status list_views(struct tab_admin *admin, const voi
     Google__Bigtable__Admin__V2__ListAuthorizedViewsResponse *page = *reply =
         CH_MESSAGE(admin->arena, Google__Bigtable__Admin__V2__ListAuthorizedViewsResponse,
                    google__bigtable__admin__v2__list_authorized_views_response);
-    struct tab_meta_row row;
     table_meta *table;
     if (request->page_size < 0)
         return INVALID("page_size must not be negative");
-    BASE_TRY(tab_master_table(admin->master, ch_bytes_of(request->parent), admin->deadline,
-                              admin->arena, &table, &row));
+    BASE_TRY(tab_admin_table(admin, ch_bytes_of(request->parent), &table));
     page->authorized_views = BASE_NEW_ARRAY(admin->arena, authorized_view *, table->n_views);
     for (size_t i = 0; i < table->n_views && !page->next_page_token.len; i++) {
         if (base_bytes_cmp(ch_bytes_of(table->views[i]->name), ch_bytes_of(request->page_token)) <

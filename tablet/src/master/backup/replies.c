@@ -170,8 +170,7 @@ struct base_status tab_backup_get_operation(struct tab_admin *admin, struct base
     /* Most take milliseconds, and clients let seconds pass before they ask again. */
     tab_backup_worker_wait(admin->master, ch_in(admin->master->env, CH_S));
     if (of_table) {
-        BASE_TRY(tab_master_table(admin->master, tab_name_head(rest, TAB_INSTANCE_PARTS + 2),
-                                  admin->deadline, admin->arena, &table, &record.row));
+        BASE_TRY(tab_admin_table(admin, tab_name_head(rest, TAB_INSTANCE_PARTS + 2), &table));
         operation = table->restore ? tab_restore_operation(admin, table) : NULL;
     } else {
         BASE_TRY(tab_resource_get(admin, &tab_backups, tab_name_head(rest, TAB_CLUSTER_PARTS + 2),

@@ -172,14 +172,12 @@ static CH_WAITS struct base_status begin(struct tab_admin *admin, tab_backup *ba
 static CH_WAITS struct base_status begin_of_table(struct tab_admin *admin, tab_backup *backup,
                                                   struct base_bytes table, void **reply)
 {
-    struct tab_meta_row unused;
     struct tab_span *spans;
     size_t count;
     if (!base_bytes_eq(tab_name_head(table, TAB_INSTANCE_PARTS),
                        tab_name_head(ch_bytes_of(backup->shown->name), TAB_INSTANCE_PARTS)))
         return INVALID("Error in field 'source_table' : must be a table of the backup's instance");
-    BASE_TRY(tab_master_table(admin->master, table, admin->deadline, admin->arena, &backup->table,
-                              &unused));
+    BASE_TRY(tab_admin_table(admin, table, &backup->table));
     if (backup->table->creating || (backup->table->restore && backup->table->restore->source))
         return REFUSED("Table %.*s is still being created", BASE_FMT(table));
     BASE_TRY(tab_metadata_spans(admin->master->metadata, backup->table->id, (struct tab_span){ 0 },

@@ -71,14 +71,12 @@ static CH_WAITS struct base_status set_ready(struct tab_admin *admin, void *self
 {
     const tab_backup *filled = self;
     struct tab_resource record;
-    struct tab_meta_row unused;
     BASE_TRY(tab_resource_get(admin, &tab_backups, ch_bytes_of(filled->shown->name), &record));
     tab_backup *backup = record.message;
     if (backup->directory != filled->directory)
         return BASE_STATUS_OK; /* deleted and made anew */
     if (!backup->source) {
-        BASE_TRY(tab_master_table(admin->master, ch_bytes_of(backup->table->name), admin->deadline,
-                                  admin->arena, &backup->table, &unused));
+        BASE_TRY(tab_admin_table(admin, ch_bytes_of(backup->table->name), &backup->table));
         backup->shown->end_time = tab_admin_now(admin);
     }
     backup->source = 0;
@@ -115,10 +113,8 @@ struct batch {
 static CH_WAITS struct base_status put_batch(struct tab_admin *admin, void *self)
 {
     const struct batch *batch = self;
-    struct tab_meta_row unused;
     table_meta *now;
-    BASE_TRY(tab_master_table(admin->master, ch_bytes_of(batch->table->name), admin->deadline,
-                              admin->arena, &now, &unused));
+    BASE_TRY(tab_admin_table(admin, ch_bytes_of(batch->table->name), &now));
     if (now->id != batch->table->id)
         return base_status_make(BASE_NOT_FOUND, "the table was deleted");
     return tab_master_put_tablets(admin->master, now, batch->parts, batch->count, admin->deadline);
@@ -138,10 +134,9 @@ static CH_WAITS struct base_status set_restored(struct tab_admin *admin, void *s
 {
     table_meta *table = self;
     Strata__Tablet__V1__TabletMeta **tablets;
-    struct tab_meta_row *rows;
     size_t count;
-    BASE_TRY(tab_master_tablets(admin->master, table->id, admin->deadline, admin->arena, &tablets,
-                                &rows, &count));
+    BASE_TRY(tab_meta_list_tablets(admin->master->metadata, table->id, admin->deadline,
+                                   admin->arena, &tablets, NULL, &count));
     for (size_t i = 0; i < count; i++)
         if (tablets[i]->borrowed)
             return base_status_make(BASE_UNAVAILABLE, "no server has loaded tablet %llx yet",

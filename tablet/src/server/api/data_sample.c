@@ -84,36 +84,28 @@ static CH_WAITS struct base_status some_row(struct tab_server *server, const str
 static CH_WAITS struct base_status sample(struct tab_server *server, struct ch_call *call,
                                           struct tab_schema *schema, const struct wanted *wanted)
 {
-    struct base_buf start = { 0 }, end = { 0 };
     struct base_arena *arena = ch_call_arena(call);
-    struct tab_meta_row *rows;
-    size_t count = 0;
-    tab_meta_table_range(schema->table, &start, &end);
-    struct base_status status =
-        tab_metadata_scan(server->store.metadata, base_buf_bytes(&start), base_buf_bytes(&end), 0,
-                          tab_call_deadline(server, call), arena, &rows, &count);
+    ch_time deadline = tab_call_deadline(server, call);
+    Strata__Tablet__V1__TabletMeta **tablets;
+    size_t count;
     int64_t bytes = 0;
-    if (!base_failed(status) && count == 1 && !wanted->request->authorized_view_name.len) {
+    BASE_TRY(tab_meta_list_tablets(server->store.metadata, schema->table, deadline, arena, &tablets,
+                                   NULL, &count));
+    if (count == 1 && !wanted->request->authorized_view_name.len) {
         struct base_bytes row;
-        status = some_row(server, wanted, tab_call_deadline(server, call), arena, &row);
-        if (!base_failed(status))
-            status = offer(call, wanted, row, bytes);
+        BASE_TRY(some_row(server, wanted, deadline, arena, &row));
+        BASE_TRY(offer(call, wanted, row, bytes));
     }
-    for (size_t i = 0; i < count && !base_failed(status); i++) {
-        Strata__Tablet__V1__TabletMeta *meta;
-        status = tab_meta_decode(rows[i].value, arena, &meta);
-        if (base_failed(status))
-            break;
+    for (size_t i = 0; i < count; i++) {
+        const Strata__Tablet__V1__TabletMeta *meta = tablets[i];
         if (!wants_some(wanted, ch_bytes_of(meta->start), ch_bytes_of(meta->end)))
             continue;
         for (size_t f = 0; f < meta->n_files; f++)
             if (meta->files[f]->group != TAB_CHANGES)
                 bytes += (int64_t)(meta->files[f]->length - meta->files[f]->foreign_bytes);
-        status = offer(call, wanted, ch_bytes_of(meta->end), bytes);
+        BASE_TRY(offer(call, wanted, ch_bytes_of(meta->end), bytes));
     }
-    base_buf_free(&start);
-    base_buf_free(&end);
-    return base_failed(status) ? status : send_sample(call, wanted->last, bytes);
+    return send_sample(call, wanted->last, bytes);
 }
 
 static struct base_status find_wanted(const struct tab_schema *schema, struct base_arena *arena,

@@ -278,21 +278,10 @@ struct base_status tab__save(struct tab_tablet *tablet, const Strata__Tablet__V1
                              ch_time deadline)
 {
     BASE_TRY(tab_store_check(tablet->store));
-    struct base_status status;
-    if (tablet->is_root) {
-        status =
-            tab_metadata_root_write(tablet->store->metadata, meta, deadline, &tablet->root_version);
-    } else {
-        struct base_buf key = { 0 }, value = { 0 };
-        tab_meta_key(&key, tablet->table, ch_bytes_of(meta->end));
-        ch_proto_encode(&meta->base, &value);
-        struct tab_meta_row row = { .key = base_buf_bytes(&key), .value = base_buf_bytes(&value) };
-        memcpy(row.version, tablet->version, sizeof(row.version));
-        status = tab_metadata_write(tablet->store->metadata, &row, false, deadline);
-        memcpy(tablet->version, row.version, sizeof(row.version));
-        base_buf_free(&key);
-        base_buf_free(&value);
-    }
+    struct tab_metadata *metadata = tablet->store->metadata;
+    struct base_status status =
+        tablet->is_root ? tab_metadata_root_write(metadata, meta, deadline, &tablet->root_version)
+                        : tab_meta_put_tablet(metadata, meta, tablet->version, false, deadline);
     if (status.code == BASE_FAILED_PRECONDITION)
         taken(tablet);
     return status;

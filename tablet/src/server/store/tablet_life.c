@@ -367,22 +367,11 @@ static CH_WAITS void unlink_files(struct tab_tablet *tablet,
 static CH_WAITS struct base_status part_halves(struct tab_tablet *tablet, struct halves *halves,
                                                uint8_t *left_version)
 {
-    struct base_buf key = { 0 }, value = { 0 };
-    tab_meta_key(&key, tablet->table, ch_bytes_of(halves->left.end));
-    ch_proto_encode(&halves->left.base, &value);
-    struct tab_meta_row row = { .key = base_buf_bytes(&key), .value = base_buf_bytes(&value) };
-    row.rank = halves->left.flushed_seq;
-    struct base_status status = ch_fault(tablet->store->env, "tablet_split_decided");
-    if (!base_failed(status))
-        status = tab_metadata_write(tablet->store->metadata, &row, true, step(tablet->store));
-    if (!base_failed(status)) {
-        memcpy(left_version, row.version, TAB_META_VERSION_BYTES);
-        halves->right.left = NULL;
-        status = tab__save(tablet, &halves->right, step(tablet->store));
-    }
-    base_buf_free(&key);
-    base_buf_free(&value);
-    return status;
+    struct tab_store *store = tablet->store;
+    BASE_TRY(ch_fault(store->env, "tablet_split_decided"));
+    BASE_TRY(tab_meta_put_tablet(store->metadata, &halves->left, left_version, true, step(store)));
+    halves->right.left = NULL;
+    return tab__save(tablet, &halves->right, step(store));
 }
 
 static CH_WAITS struct base_status open_halves(struct tab_tablet *tablet,

@@ -114,7 +114,7 @@ static CH_WAITS void late_write(void)
     halves[1]->left = halves[0];
     OK(merge_at(0));
     pass_time(200 * CH_S);
-    OK(tab_meta_put_left(metadata, halves[1], ch_in(env, CH_S)));
+    OK(tab_meta_ensure_tablet(metadata, halves[1]->left, ch_in(env, CH_S), NULL));
     cr_assert_eq(tablet_count(), 1);
     OK(split_at(10));
     cr_assert_eq(tablet_count(), 2);
