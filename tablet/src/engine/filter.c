@@ -267,8 +267,7 @@ struct base_status tab_filter_push(struct tab_filter *filter, const struct tab_c
     struct tab_out_cell out = { .family = cell->family->name,
                                 .qualifier = cell->qualifier,
                                 .value = cell->value,
-                                .timestamp_us = cell->timestamp_us,
-                                .value_size = (uint32_t)cell->value.len };
+                                .timestamp_us = cell->timestamp_us };
     filter->effort = 0;
     filter->steps_left += STEPS_A_NODE * filter->node_count;
     filter->bytes_left += COPIES * bytes_of(&out);

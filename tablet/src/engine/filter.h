@@ -20,7 +20,6 @@ enum {
 struct tab_out_cell {
     struct base_bytes family, qualifier, value, label; /* label empty: none */
     int64_t timestamp_us;
-    uint32_t value_size; /* before the value was stripped */
 };
 typedef void tab_out_fn(void *self, const struct tab_out_cell *cell);
 

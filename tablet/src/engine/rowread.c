@@ -13,12 +13,15 @@ void tab_time_range_encode(uint8_t out[16], int64_t start, int64_t end)
     base_put_le64(out + 8, (uint64_t)end);
 }
 
-uint64_t tab_ranges_cover(const struct tab_range_delete *ranges, size_t count, uint64_t snapshot,
-                          struct base_bytes row, struct base_bytes *end)
+/* The greatest number, not above the snapshot, of a range deletion that covers `row` (not encoded);
+ * 0: none. *end is the end of that range. */
+static uint64_t range_deleted(const struct tab_row_reader *reader, struct base_bytes row,
+                              struct base_bytes *end)
 {
+    const struct tab_range_delete *ranges = reader->ranges;
     uint64_t seq = 0;
-    for (size_t i = 0; i < count; i++) {
-        if (ranges[i].seq <= seq || ranges[i].seq > snapshot ||
+    for (size_t i = 0; i < reader->range_count; i++) {
+        if (ranges[i].seq <= seq || ranges[i].seq > reader->snapshot ||
             base_bytes_cmp(row, ranges[i].start) < 0 ||
             (ranges[i].end.len && base_bytes_cmp(row, ranges[i].end) >= 0))
             continue;
@@ -206,8 +209,7 @@ bool tab_keep_entry(struct tab_keep *keep, const struct tab_key *key, struct bas
         enter_row(reader, key->row);
         struct base_bytes end;
         reader->row_deleted =
-            tab_ranges_cover(reader->ranges, reader->range_count, reader->snapshot,
-                             tab_key_plain(key->row, true, &reader->scratch), &end);
+            range_deleted(reader, tab_key_plain(key->row, true, &reader->scratch), &end);
     }
     bool deletion_live;
     if (admit(reader, key, value, &deletion_live))
@@ -263,8 +265,7 @@ bool tab_row_reader_next_row(struct tab_row_reader *reader, struct base_bytes *r
         struct base_bytes plain =
                               tab_key_plain(base_buf_bytes(&reader->row), true, &reader->scratch),
                           end;
-        reader->row_deleted =
-            tab_ranges_cover(reader->ranges, reader->range_count, reader->snapshot, plain, &end);
+        reader->row_deleted = range_deleted(reader, plain, &end);
         reader->in_row = true;
         *row = plain;
         if (reader->row_deleted == 0)
@@ -298,8 +299,7 @@ bool tab_row_reader_prev_row(struct tab_row_reader *reader, struct base_bytes be
     tab_merge_seek(reader->merge, base_buf_bytes(&reader->row));
     struct base_bytes end;
     *row = tab_key_plain(base_buf_bytes(&reader->row), true, &reader->scratch);
-    reader->row_deleted =
-        tab_ranges_cover(reader->ranges, reader->range_count, reader->snapshot, *row, &end);
+    reader->row_deleted = range_deleted(reader, *row, &end);
     reader->in_row = true;
     return true;
 }

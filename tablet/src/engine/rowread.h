@@ -103,10 +103,6 @@ bool tab_keep_entry(struct tab_keep *keep, const struct tab_key *key, struct bas
 struct tab_iter tab_row_reader_fold(struct tab_row_reader *reader, struct tab_merge *merge,
                                     struct tab_key *key) CH_WAITS;
 
-/* The greatest number, not above `snapshot`, of a range deletion that covers `row` (not encoded);
- * 0: none. *end is the end of that range. */
-uint64_t tab_ranges_cover(const struct tab_range_delete *ranges, size_t count, uint64_t snapshot,
-                          struct base_bytes row, struct base_bytes *end);
 void tab_time_range_encode(uint8_t out[16], int64_t start, int64_t end);
 
 #endif

@@ -23,7 +23,6 @@ enum {
     PIPELINE_DEFAULT = 3,
     PIPELINE_BYTES = 256 << 10,
     BATCH_BYTES = 4 << 20,
-    QUEUE_BYTES_MAX = 64 << 20,
     FLYING_MAX = 16, /* batches not applied yet */
     APPEND_TIMEOUT_S = 5,
     APPEND_TIMEOUT_MAX_S = 60,
@@ -409,8 +408,6 @@ struct base_status tab_log_open(struct ch_env *env, struct blk_client *blk,
     snprintf(log->directory, sizeof(log->directory), "%s", options->directory);
     if (log->options.pipeline == 0)
         log->options.pipeline = PIPELINE_DEFAULT;
-    if (log->options.queue_bytes_max == 0)
-        log->options.queue_bytes_max = QUEUE_BYTES_MAX;
     log->first_segment = 1;
     log->queue_end = &log->queue;
     log->flying_end = &log->flying;
@@ -442,9 +439,6 @@ struct base_status tab_log_queue(struct tab_log *log, struct tab_op *op)
 {
     if (log->ended || log->closing)
         return base_status_make(BASE_UNAVAILABLE, "the commit log has ended");
-    if (log->queued_bytes + op->record.body.len > log->options.queue_bytes_max && log->queue)
-        return base_status_make(BASE_RESOURCE_EXHAUSTED,
-                                "the commit log's queue is full: %zu bytes", log->queued_bytes);
     op->next = NULL;
     *log->queue_end = op;
     log->queue_end = &op->next;
@@ -477,11 +471,6 @@ uint64_t tab_log_segment(const struct tab_log *log)
 void tab_log_limit(struct tab_log *log, uint64_t segment_bytes)
 {
     log->options.segment_bytes = segment_bytes;
-}
-
-size_t tab_log_queued_bytes(const struct tab_log *log)
-{
-    return log->queued_bytes;
 }
 
 void tab_log_trim(struct tab_log *log, uint64_t segment)

@@ -32,7 +32,6 @@ struct tab_log_options {
     uint64_t fence;
     uint64_t segment_bytes;
     size_t pipeline;           /* appends in flight; 0: 3 */
-    size_t queue_bytes_max;    /* 0: 64 MiB */
     bool (*alive)(void *self); /* false: the lock is lost, and the log ends */
     /* Called once, when the log has ended. `why` is given. Never called from inside
      * tab_log_queue. */
@@ -46,8 +45,8 @@ struct base_status tab_log_open(struct ch_env *env, struct blk_client *blk,
 /* Ends the log. Queued operations are finished first if the log is alive. `remove` deletes the
  * segments, which is right when everything is flushed. */
 void tab_log_close(struct tab_log *log, bool remove) CH_WAITS;
-/* Does not wait. RESOURCE_EXHAUSTED: the queue is full. UNAVAILABLE: the log has ended. After a
- * failure the operation is still the caller's. */
+/* Does not wait: callers bound the queue (room.h). UNAVAILABLE: the log has ended, and the operation
+ * is still the caller's. */
 struct base_status tab_log_queue(struct tab_log *log, struct tab_op *op) BASE_MUST_CHECK;
 /* Notes that a tablet's records up to `seq` are in its files, so that recovery can skip them. Does
  * not wait. */
@@ -57,7 +56,6 @@ uint64_t tab_log_segment(const struct tab_log *log); /* the one being written */
 void tab_log_limit(struct tab_log *log, uint64_t segment_bytes);
 /* Deletes the segments before `segment`, which no memtable needs any more. */
 void tab_log_trim(struct tab_log *log, uint64_t segment) CH_WAITS;
-size_t tab_log_queued_bytes(const struct tab_log *log);
 void tab_log_path(char *out, size_t size, const char *directory, uint64_t segment);
 
 #endif

@@ -194,13 +194,14 @@ int64_t tab_stream_horizon_us(const Strata__Tablet__V1__StreamMeta *stream, int6
     return MAX(stream->kept_from_us, now_us - TAB_US_OF(stream->config->retention_period));
 }
 
-int64_t tab_gc_lifetime_us(const struct tab_gc *gc)
+/* The age at which the rules drop a cell; 0: no rule drops by age. */
+static int64_t lifetime_us(const struct tab_gc *gc)
 {
     if (gc->kind == TAB_GC_AGE)
         return gc->age_us;
     int64_t lifetime = 0;
     for (size_t i = 0; i < gc->rule_count; i++) {
-        int64_t one = tab_gc_lifetime_us(&gc->rules[i]);
+        int64_t one = lifetime_us(&gc->rules[i]);
         /* A union drops a cell when its first rule says so, an intersection when its last one
          * does. */
         if (one && (!lifetime || (gc->kind == TAB_GC_ANY ? one < lifetime : one > lifetime)))
@@ -213,7 +214,7 @@ int64_t tab_schema_lifetime_us(const struct tab_schema *schema)
 {
     int64_t lifetime = 0;
     for (size_t i = 0; i < schema->family_count; i++) {
-        int64_t one = tab_gc_lifetime_us(&schema->families[i].gc);
+        int64_t one = lifetime_us(&schema->families[i].gc);
         if (one && (!lifetime || one < lifetime))
             lifetime = one;
     }

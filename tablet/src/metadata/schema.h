@@ -22,9 +22,6 @@ struct tab_gc {
 /* Whether the rules drop a cell that is the index-th newest of its column (0: the newest). */
 bool tab_gc_drops(const struct tab_gc *gc, uint64_t index, int64_t timestamp_us, int64_t now_us);
 
-/* The age at which the rules drop a cell; 0: no rule drops by age. */
-int64_t tab_gc_lifetime_us(const struct tab_gc *gc);
-
 enum tab_aggregate {
     TAB_AGGREGATE_NONE,
     TAB_AGGREGATE_SUM,
@@ -73,7 +70,7 @@ static inline int64_t tab_schema_round(const struct tab_schema *schema, int64_t 
 {
     return schema->meta && schema->meta->micros ? time_us : time_us - time_us % 1000;
 }
-/* The least such age of any family; 0: there is none. */
+/* The least age at which a family's rules drop a cell; 0: no rule drops by age. */
 int64_t tab_schema_lifetime_us(const struct tab_schema *schema);
 /* Changes from this time on can be read. */
 int64_t tab_stream_horizon_us(const Strata__Tablet__V1__StreamMeta *stream, int64_t now_us);

@@ -19,19 +19,10 @@
 
 enum { RETIRE_S = 8, PEERS_S = 4, TOGETHER_MS = 150, POLL_MS = 20, REPORT_MS = 500 };
 
-enum level { ROOT, METADATA, USERS, LEVELS }; /* a record lies one level up */
-
 struct retire {
     struct tab_server *server;
     ch_time begun, deadline;
 };
-
-static enum level level_of(uint64_t table, struct base_bytes start)
-{
-    if (table != TAB_TABLE_METADATA)
-        return USERS;
-    return start.len ? METADATA : ROOT;
-}
 
 /* False: the node is gone, so do not wait for anything. */
 static CH_WAITS bool rest(struct ch_env *env)
@@ -44,8 +35,8 @@ static CH_WAITS bool rest(struct ch_env *env)
 enum need { NEEDED, NOT_NEEDED, SOMEBODY_STAYS };
 
 /* Whether a peer needs this server to go on serving the level. */
-static CH_WAITS enum need peer_need(struct retire *retire, const char *address, enum level level,
-                                    struct base_arena *arena)
+static CH_WAITS enum need peer_need(struct retire *retire, const char *address,
+                                    enum tab_level level, struct base_arena *arena)
 {
     struct tab_server *server = retire->server;
     Strata__Tablet__V1__ReportRequest request = STRATA__TABLET__V1__REPORT_REQUEST__INIT;
@@ -63,13 +54,13 @@ static CH_WAITS enum need peer_need(struct retire *retire, const char *address, 
         return SOMEBODY_STAYS;
     for (size_t i = 0; i < reply->n_tablets; i++) {
         const Strata__Tablet__V1__TabletReport *one = reply->tablets[i];
-        if (!one->serving || level_of(one->table, ch_bytes_of(one->start)) > level)
+        if (!one->serving || tab_level_of(one->table, ch_bytes_of(one->start)) > level)
             return NEEDED; /* a tablet being loaded may be of any level */
     }
     return NOT_NEEDED;
 }
 
-static CH_WAITS enum need peers_need(struct retire *retire, enum level level)
+static CH_WAITS enum need peers_need(struct retire *retire, enum tab_level level)
 {
     struct tab_server *server = retire->server;
     struct base_arena arena = { 0 };
@@ -95,7 +86,7 @@ static CH_WAITS enum need peers_need(struct retire *retire, enum level level)
     return need;
 }
 
-static CH_WAITS void wait_for_peers(struct retire *retire, enum level level)
+static CH_WAITS void wait_for_peers(struct retire *retire, enum tab_level level)
 {
     struct ch_env *env = retire->server->env;
     ch_time together = retire->begun + TOGETHER_MS * CH_MS, latest = retire->begun + PEERS_S * CH_S;
@@ -135,16 +126,16 @@ static void give_up(void *arg)
     ch_done_set(&giving->over);
 }
 
-static bool has_level(const struct tab_server *server, enum level level)
+static bool has_level(const struct tab_server *server, enum tab_level level)
 {
     for (size_t i = 0; i < server->tablet_count; i++)
-        if (level_of(server->tablets[i]->table, base_buf_bytes(&server->tablets[i]->start)) ==
+        if (tab_level_of(server->tablets[i]->table, base_buf_bytes(&server->tablets[i]->start)) ==
             level)
             return true;
     return false;
 }
 
-static CH_WAITS void give_up_level(struct retire *retire, enum level level)
+static CH_WAITS void give_up_level(struct retire *retire, enum tab_level level)
 {
     struct tab_server *server = retire->server;
     struct ch_gather gather;
@@ -153,7 +144,7 @@ static CH_WAITS void give_up_level(struct retire *retire, enum level level)
     BASE_ASSERT(list != NULL);
     for (size_t i = 0; i < server->tablet_count; i++) {
         struct tab_tablet *tablet = server->tablets[i];
-        if (level_of(tablet->table, base_buf_bytes(&tablet->start)) == level)
+        if (tab_level_of(tablet->table, base_buf_bytes(&tablet->start)) == level)
             list[count++] = (struct giving){ tab_tablet_ref(tablet), retire->deadline };
     }
     ch_gather_init(&gather, "give up");
@@ -180,13 +171,13 @@ void tab_server_retire(void *self)
     tab_metadata_end_by(server->store.metadata, retire.deadline);
     while (server->loading && ch_now(server->env) < retire.deadline && rest(server->env))
         ;
-    for (int level = USERS; level >= ROOT; level--) {
+    for (int level = TAB_LEVEL_USERS; level >= TAB_LEVEL_ROOT; level--) {
         if (!has_level(server, level) || !tab_store_alive(&server->store))
             continue;
-        if (level < USERS)
+        if (level < TAB_LEVEL_USERS)
             wait_for_peers(&retire, level);
         give_up_level(&retire, level);
-        if (level < USERS)
+        if (level < TAB_LEVEL_USERS)
             tab_server_wake_master(server);
         if (has_level(server, level))
             break; /* the tablets left need the levels above */

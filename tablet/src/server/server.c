@@ -391,7 +391,6 @@ static CH_WAITS struct base_status server_serve(void *self)
                                        .fence = server->store.fence,
                                        .segment_bytes = server->config->log_segment_bytes,
                                        .pipeline = (size_t)server->config->log_pipeline,
-                                       .queue_bytes_max = SIZE_MAX, /* room.h bounds it */
                                        .alive = log_alive,
                                        .ended = log_ended,
                                        .self = server };

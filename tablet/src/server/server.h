@@ -17,7 +17,6 @@ struct tab_server_config {
     uint64_t metadata_split_bytes;
     int64_t busy_requests;
     uint64_t query_bytes;
-    char *master; /* address of a tabletmaster, for tests; "" : by naming */
 };
 
 struct tab_loading { /* an id that is being loaded or is about to appear */
@@ -53,7 +52,6 @@ struct tab_server {
     struct ch_gate gate;         /* upkeep */
     struct ch_name_watch *master_watch;
     struct tab_forwarded *forwarded;
-    size_t forwarded_count;
     bool serving, retiring, stopping; /* retiring: takes no tablets any more */
     struct ch_gauge *tablets_served, *change_streams;
     struct base_buf served_by; /* an encoded ResponseParams */

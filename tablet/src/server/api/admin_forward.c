@@ -81,10 +81,10 @@ void tab_register_forwarded(struct tab_server *server)
         total += services[s]->method_count;
     server->forwarded = calloc(total, sizeof(*server->forwarded));
     BASE_ASSERT(server->forwarded != NULL);
-    for (size_t s = 0; s < sizeof(services) / sizeof(services[0]); s++) {
+    for (size_t s = 0, at = 0; s < sizeof(services) / sizeof(services[0]); s++) {
         ch_server_add_service(server->rpc, services[s]);
         for (size_t m = 0; m < services[s]->method_count; m++) {
-            struct tab_forwarded *forwarded = &server->forwarded[server->forwarded_count++];
+            struct tab_forwarded *forwarded = &server->forwarded[at++];
             *forwarded = (struct tab_forwarded){ server, &services[s]->methods[m] };
             ch_server_handle(server->rpc, forwarded->method, on_forwarded, forwarded);
         }

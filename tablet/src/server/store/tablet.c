@@ -60,12 +60,6 @@ void tab__ranges_unref(struct tab_ranges *ranges)
 
 /* ---- views ---- */
 
-struct tab_view *tab__view_ref(struct tab_view *view)
-{
-    view->refs++;
-    return view;
-}
-
 void tab__view_unref(struct tab_view *view)
 {
     if (!view || --view->refs > 0)
@@ -342,7 +336,8 @@ void tab_cursor_open(struct tab_cursor *cursor, struct tab_tablet *tablet,
                                    3 * TAB_SSTABLE_BLOCK / 2);
     }
     cursor->tablet = tab_tablet_ref(tablet);
-    cursor->view = tab__view_ref(view);
+    cursor->view = view;
+    view->refs++;
     cursor->schema = tab_schema_ref(tablet->schema);
     tab_row_reader_init(&cursor->reader, tab_merge_new(sources, count), cursor->schema,
                         view->ranges->list, view->ranges->count, tablet->applied_seq,

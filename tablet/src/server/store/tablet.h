@@ -151,12 +151,10 @@ struct base_status tab_tablet_load(struct tab_store *store,
                                    const uint8_t *version, uint64_t root_version,
                                    struct tab_schema *schema, ch_time deadline,
                                    struct tab_tablet **tablet) CH_WAITS BASE_MUST_CHECK;
-/* Makes a tablet from a record, without replay. Used by load and split. */
-struct base_status tab_tablet_open(struct tab_store *store,
+/* Makes a tablet from a record, without replay. Used by load, split and merge. */
+struct tab_tablet *tab_tablet_open(struct tab_store *store,
                                    const Strata__Tablet__V1__TabletMeta *meta,
-                                   const uint8_t *version, struct tab_schema *schema,
-                                   ch_time deadline,
-                                   struct tab_tablet **tablet) CH_WAITS BASE_MUST_CHECK;
+                                   const uint8_t *version, struct tab_schema *schema);
 /* Keeps new writers out and waits until none is inside. After a failure (deadline) the tablet is
  * not paused. */
 struct base_status tab_tablet_pause(struct tab_tablet *tablet,
@@ -264,7 +262,6 @@ uint64_t tab_tablet_memory_bytes(const struct tab_tablet *tablet);
 uint64_t tab_tablet_segment(const struct tab_tablet *tablet);
 
 /* ---- inside the layer: views and METADATA ---- */
-struct tab_view *tab__view_ref(struct tab_view *view);
 void tab__view_unref(struct tab_view *view);
 /* A copy, to be changed and then installed. */
 struct tab_view *tab__view_copy(const struct tab_view *view);

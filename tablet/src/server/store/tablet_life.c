@@ -32,27 +32,14 @@ static ch_time step(const struct tab_store *store)
 
 /* ---- open ---- */
 
-static struct base_status open_files(struct tab_store *store,
-                                     const Strata__Tablet__V1__TabletMeta *meta,
-                                     struct tab_view *view)
-{
-    if (meta->n_files > TAB_FILES_MAX || meta->n_ranges > TAB_RANGES_MAX)
-        return base_status_make(BASE_DATA_LOSS,
-                                "METADATA names too many files (%zu) or deleted ranges (%zu)",
-                                meta->n_files, meta->n_ranges);
-    for (size_t i = 0; i < meta->n_files; i++)
-        view->files[view->file_count++] = tab_sstable_new(&store->shelf, meta->files[i]);
-    return BASE_STATUS_OK;
-}
-
-struct base_status tab_tablet_open(struct tab_store *store,
+struct tab_tablet *tab_tablet_open(struct tab_store *store,
                                    const Strata__Tablet__V1__TabletMeta *meta,
-                                   const uint8_t *version, struct tab_schema *schema,
-                                   ch_time deadline, struct tab_tablet **result)
+                                   const uint8_t *version, struct tab_schema *schema)
 {
     struct tab_tablet *tablet = calloc(1, sizeof(*tablet));
     struct tab_view *view = calloc(1, sizeof(*view));
     BASE_ASSERT(tablet != NULL && view != NULL);
+    BASE_ASSERT(meta->n_files <= TAB_FILES_MAX && meta->n_ranges <= TAB_RANGES_MAX);
     *tablet = (struct tab_tablet){ .store = store,
                                    .refs = 1,
                                    .id = meta->id,
@@ -63,8 +50,7 @@ struct base_status tab_tablet_open(struct tab_store *store,
                                    .flushed_seq = meta->flushed_seq,
                                    .applied_seq = meta->flushed_seq,
                                    .next_seq = meta->flushed_seq + 1 };
-    if (version)
-        memcpy(tablet->version, version, sizeof(tablet->version));
+    memcpy(tablet->version, version, sizeof(tablet->version));
     base_buf_put_bytes(&tablet->start, ch_bytes_of(meta->start));
     base_buf_put_bytes(&tablet->end, ch_bytes_of(meta->end));
     ch_cond_init(&tablet->changed);
@@ -77,24 +63,19 @@ struct base_status tab_tablet_open(struct tab_store *store,
     view->memtables[0] = tab_memtable_new();
     view->memtable_count = 1;
     struct tab_range_delete ranges[TAB_RANGES_MAX];
-    for (size_t i = 0; i < meta->n_ranges && i < TAB_RANGES_MAX; i++)
+    for (size_t i = 0; i < meta->n_ranges; i++)
         ranges[i] =
             (struct tab_range_delete){ ch_bytes_of(meta->ranges[i]->start),
                                        ch_bytes_of(meta->ranges[i]->end), meta->ranges[i]->seq };
-    view->ranges =
-        tab__ranges_new(ranges, meta->n_ranges < TAB_RANGES_MAX ? meta->n_ranges : TAB_RANGES_MAX);
+    view->ranges = tab__ranges_new(ranges, meta->n_ranges);
     tablet->redo = calloc(meta->n_redo + 1, sizeof(*tablet->redo));
     BASE_ASSERT(tablet->redo != NULL);
     for (size_t i = 0; i < meta->n_redo; i++)
         tablet->redo[tablet->redo_count++] =
             strndup((const char *)meta->redo[i].data, meta->redo[i].len);
-    struct base_status status = open_files(store, meta, view);
-    if (base_failed(status)) {
-        tab_tablet_unref(tablet);
-        return base_status_wrap(status, "open tablet %llx", (unsigned long long)meta->id);
-    }
-    *result = tablet;
-    return BASE_STATUS_OK;
+    for (size_t i = 0; i < meta->n_files; i++)
+        view->files[view->file_count++] = tab_sstable_new(&store->shelf, meta->files[i]);
+    return tablet;
 }
 
 /* ---- load ---- */
@@ -139,8 +120,12 @@ struct base_status tab_tablet_load(struct tab_store *store,
                                    struct tab_schema *schema, ch_time deadline,
                                    struct tab_tablet **result)
 {
-    struct tab_tablet *tablet;
-    BASE_TRY(tab_tablet_open(store, meta, version, schema, deadline, &tablet));
+    if (meta->n_files > TAB_FILES_MAX || meta->n_ranges > TAB_RANGES_MAX)
+        return base_status_make(
+            BASE_DATA_LOSS,
+            "METADATA names too many files (%zu) or deleted ranges (%zu) for tablet %llx",
+            meta->n_files, meta->n_ranges, (unsigned long long)meta->id);
+    struct tab_tablet *tablet = tab_tablet_open(store, meta, version, schema);
     tablet->is_root = tablet->table == TAB_TABLE_METADATA && tablet->start.len == 0;
     tablet->root_version = root_version;
     struct base_status status =
@@ -226,9 +211,7 @@ struct base_status tab_tablet_unload(struct tab_tablet *tablet, ch_time deadline
     else if (tablet->state == TAB_LEAVING && status.code != BASE_DEADLINE_EXCEEDED)
         tablet->state = TAB_SERVING;
     tab_tablet_resume(tablet);
-    return base_failed(status)
-               ? base_status_wrap(status, "unload tablet %llx", (unsigned long long)tablet->id)
-               : status;
+    return base_status_wrap(status, "unload tablet %llx", (unsigned long long)tablet->id);
 }
 
 /* ---- split ---- */
@@ -374,28 +357,15 @@ static CH_WAITS struct base_status part_halves(struct tab_tablet *tablet, struct
     return tab__save(tablet, &halves->right, step(store));
 }
 
-static CH_WAITS struct base_status open_halves(struct tab_tablet *tablet,
-                                               const struct halves *halves,
-                                               const uint8_t *left_version,
-                                               struct tab_tablet **left, struct tab_tablet **right)
+static struct tab_tablet *open_half(const struct tab_tablet *tablet,
+                                    const Strata__Tablet__V1__TabletMeta *meta,
+                                    const uint8_t *version)
 {
-    struct tab_store *store = tablet->store;
-    BASE_TRY(
-        tab_tablet_open(store, &halves->left, left_version, tablet->schema, step(store), left));
-    struct base_status status =
-        tab_tablet_open(store, &halves->right, tablet->version, tablet->schema, step(store), right);
-    if (base_failed(status)) {
-        tab_tablet_end(*left, false);
-        tab_tablet_unref(*left);
-        return status;
-    }
-    struct tab_tablet *both[2] = { *left, *right };
-    for (int i = 0; i < 2; i++) {
-        both[i]->state = TAB_SERVING;
-        both[i]->next_seq = tablet->next_seq;
-        both[i]->applied_seq = tablet->applied_seq;
-    }
-    return BASE_STATUS_OK;
+    struct tab_tablet *half = tab_tablet_open(tablet->store, meta, version, tablet->schema);
+    half->state = TAB_SERVING;
+    half->next_seq = tablet->next_seq;
+    half->applied_seq = tablet->applied_seq;
+    return half;
 }
 
 struct base_status tab_tablet_split(struct tab_tablet *tablet, struct base_bytes row,
@@ -429,8 +399,10 @@ struct base_status tab_tablet_split(struct tab_tablet *tablet, struct base_bytes
     }
     if (decided)
         status = part_halves(tablet, &halves, left_version);
-    if (!base_failed(status))
-        status = open_halves(tablet, &halves, left_version, left, right);
+    if (!base_failed(status)) {
+        *left = open_half(tablet, &halves.left, left_version);
+        *right = open_half(tablet, &halves.right, tablet->version);
+    }
     ch_mutex_unlock(&tablet->commit);
     tablet->splitting = false;
     /* If the halves are only half done, this server gives up the old tablet all the same. The
@@ -441,7 +413,5 @@ struct base_status tab_tablet_split(struct tab_tablet *tablet, struct base_bytes
         tablet->state = TAB_LEAVING;
     tab_tablet_resume(tablet);
     base_arena_free(&halves.arena);
-    return base_failed(status)
-               ? base_status_wrap(status, "split tablet %llx", (unsigned long long)tablet->id)
-               : status;
+    return base_status_wrap(status, "split tablet %llx", (unsigned long long)tablet->id);
 }

@@ -84,13 +84,11 @@ static CH_WAITS struct base_status hold(struct tab_tablet *left, struct tab_tabl
 
 /* The merged tablet shares the open files: their indexes and cached blocks stay, and none is
  * deleted under a reader of the old tablets. */
-static CH_WAITS struct base_status serve(struct merge *merge,
-                                         const Strata__Tablet__V1__TabletMeta *meta)
+static void serve(struct merge *merge, const Strata__Tablet__V1__TabletMeta *meta)
 {
     const struct tab_view *left = merge->left->view, *right = merge->right->view;
-    struct tab_tablet *merged;
-    BASE_TRY(tab_tablet_open(&merge->server->store, meta, merge->right->version,
-                             merge->right->schema, merge->deadline, &merged));
+    struct tab_tablet *merged =
+        tab_tablet_open(&merge->server->store, meta, merge->right->version, merge->right->schema);
     for (size_t i = 0; i < merged->view->file_count; i++) {
         tab_sstable_unref(merged->view->files[i]);
         merged->view->files[i] = tab_sstable_ref(
@@ -104,7 +102,6 @@ static CH_WAITS struct base_status serve(struct merge *merge,
     ch_info(merge->server->env, "merged tablets %llx and %llx into %llx",
             (unsigned long long)merge->left->id, (unsigned long long)merge->right->id,
             (unsigned long long)merge->id);
-    return BASE_STATUS_OK;
 }
 
 /* Steps 4 and 5. */
@@ -119,7 +116,8 @@ static CH_WAITS struct base_status finish(struct merge *merge, Strata__Tablet__V
     if (meta->id != merge->id || merge->left->state != TAB_SERVING ||
         merge->right->state != TAB_SERVING)
         return base_status_make(BASE_OUT_OF_RANGE, "a tablet was taken away during the merge");
-    return serve(merge, meta);
+    serve(merge, meta);
+    return BASE_STATUS_OK;
 }
 
 static CH_WAITS struct base_status commit(struct merge *merge)
