@@ -135,7 +135,7 @@ struct base_status tab_log_read(struct ch_env *env, struct blk_client *blk, cons
     blk_reader_close(reader.file);
     base_buf_free(&reader.window);
     base_buf_free(&reader.batch);
-    return base_failed(status) ? base_status_wrap(status, "read log %s", path) : status;
+    return base_status_wrap(status, "read log %s", path);
 }
 
 /* ---- redo ---- */

@@ -207,9 +207,9 @@ struct base_status tab_master_tables(struct tab_master *master, const char *pref
 /* FAILED_PRECONDITION: the table has something that the cell's feature level does not allow yet. */
 struct base_status tab_master_check_level(
     const struct tab_master *master, const Strata__Tablet__V1__TableMeta *table) BASE_MUST_CHECK;
-/* Creates a table's record. FAILED_PRECONDITION: there is one of that name. */
+/* Gives a new table its number, and creates its record. ALREADY_EXISTS: its name is taken. */
 struct base_status tab_master_put_table(struct tab_master *master,
-                                        const Strata__Tablet__V1__TableMeta *table,
+                                        Strata__Tablet__V1__TableMeta *table,
                                         ch_time deadline) CH_WAITS BASE_MUST_CHECK;
 /* Reads a table's record, has `change` alter it, and writes it. If the record was changed in
  * between, as by a pass that completes the table, all of that is repeated. Nothing is written if
@@ -225,9 +225,6 @@ struct base_status tab_master_change_table(
 struct base_status tab_master_tell_servers(struct tab_master *master,
                                            Strata__Tablet__V1__TableMeta *table,
                                            ch_time deadline) CH_WAITS BASE_MUST_CHECK;
-/* A number that no table has had. */
-struct base_status tab_master_table_number(struct tab_master *master, ch_time deadline,
-                                           uint64_t *number) CH_WAITS BASE_MUST_CHECK;
 
 extern const struct ch_service_def tab_tabletmaster_def;
 

@@ -20,9 +20,7 @@ struct base_status tab_master_load(struct tab_master *master,
         tab_master_call(master, address, STRATA__TABLET__V1__TABLETSERVER__LOAD, &request, deadline,
                         &arena, &reply);
     base_arena_free(&arena);
-    return base_failed(status)
-               ? base_status_wrap(status, "tablet %llx", (unsigned long long)meta->id)
-               : status;
+    return base_status_wrap(status, "tablet %llx", (unsigned long long)meta->id);
 }
 
 struct base_status tab_master_drop(struct tab_master *master, const char *address, uint64_t tablet)

@@ -99,7 +99,7 @@ static CH_WAITS struct base_status fence_of(struct tab_dead *dead, uint64_t *fen
         base_status_free(&status);
     if (!base_failed(status))
         status = ch_lock_break(master->naming, path, false, step(master), fence);
-    return base_failed(status) ? base_status_wrap(status, "break the server's lock") : status;
+    return base_status_wrap(status, "break the server's lock");
 }
 
 struct sealing {
@@ -138,7 +138,7 @@ static CH_WAITS struct base_status bar(struct tab_master *master, const char *pa
         base_status_free(&status);
     if (!base_failed(status))
         status = blk_seal(master->blk, path, fence, step(master), &length);
-    return base_failed(status) ? base_status_wrap(status, "end the log at %s", path) : status;
+    return base_status_wrap(status, "end the log at %s", path);
 }
 
 /* After success dead->segments has all segments of the log. */

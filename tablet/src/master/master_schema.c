@@ -54,16 +54,47 @@ static CH_WAITS struct base_status write_table(struct tab_master *master, const 
     return tab_meta_put(master->metadata, row, &table->base, create, deadline);
 }
 
-struct base_status tab_master_put_table(struct tab_master *master, const table_meta *table,
+/* A number that no table has had. */
+static CH_WAITS struct base_status new_number(struct tab_master *master, ch_time deadline,
+                                              uint64_t *number)
+{
+    struct base_arena arena = { 0 };
+    struct base_buf key = { 0 };
+    struct tab_meta_row row = { 0 };
+    uint8_t value[8];
+    tab_meta_schema_key(&key, 'n', BASE_BYTES_EMPTY);
+    struct base_status status =
+        tab_metadata_get(master->metadata, base_buf_bytes(&key), deadline, &arena, &row);
+    bool create = status.code == BASE_NOT_FOUND;
+    if (create)
+        base_status_free(&status);
+    if (!base_failed(status)) {
+        *number = create || row.value.len != 8 ? TAB_TABLE_FIRST : base_get_be64(row.value.data);
+        base_put_be64(value, *number + 1);
+        row.key = base_buf_bytes(&key);
+        row.value = base_bytes(value, sizeof(value));
+        status = tab_metadata_write(master->metadata, &row, create, deadline);
+    }
+    base_buf_free(&key);
+    base_arena_free(&arena);
+    return base_status_wrap(status, "table number");
+}
+
+struct base_status tab_master_put_table(struct tab_master *master, table_meta *table,
                                         ch_time deadline)
 {
     struct base_buf key = { 0 };
+    BASE_TRY(new_number(master, deadline, &table->id));
     tab_meta_schema_key(&key, 't', ch_bytes_of(table->name));
     struct tab_meta_row row = { .key = base_buf_bytes(&key) };
     struct base_status status = write_table(master, table, &row, true, deadline);
     tab_master_tables_changed(master, status.code == BASE_DEADLINE_EXCEEDED);
     base_buf_free(&key);
-    return status;
+    if (status.code != BASE_FAILED_PRECONDITION)
+        return status;
+    base_status_free(&status);
+    return base_status_make(BASE_ALREADY_EXISTS, "Table already exists: %.*s",
+                            BASE_FMT(ch_bytes_of(table->name)));
 }
 
 struct base_status tab_master_change_table(struct tab_master *master, struct base_bytes name,
@@ -139,31 +170,6 @@ struct base_status tab_master_tell_servers(struct tab_master *master, table_meta
         master->doubt = 0;
     base_arena_free(&arena);
     return status;
-}
-
-struct base_status tab_master_table_number(struct tab_master *master, ch_time deadline,
-                                           uint64_t *number)
-{
-    struct base_arena arena = { 0 };
-    struct base_buf key = { 0 };
-    struct tab_meta_row row = { 0 };
-    uint8_t value[8];
-    tab_meta_schema_key(&key, 'n', BASE_BYTES_EMPTY);
-    struct base_status status =
-        tab_metadata_get(master->metadata, base_buf_bytes(&key), deadline, &arena, &row);
-    bool create = status.code == BASE_NOT_FOUND;
-    if (create)
-        base_status_free(&status);
-    if (!base_failed(status)) {
-        *number = create || row.value.len != 8 ? TAB_TABLE_FIRST : base_get_be64(row.value.data);
-        base_put_be64(value, *number + 1);
-        row.key = base_buf_bytes(&key);
-        row.value = base_bytes(value, sizeof(value));
-        status = tab_metadata_write(master->metadata, &row, create, deadline);
-    }
-    base_buf_free(&key);
-    base_arena_free(&arena);
-    return base_failed(status) ? base_status_wrap(status, "table number") : status;
 }
 
 /* ---- tablets of a new table ---- */

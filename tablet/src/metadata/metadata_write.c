@@ -79,10 +79,8 @@ static CH_WAITS struct base_status write_until_known(struct writing *writing)
         status.code = BASE_DEADLINE_EXCEEDED;
     else if (status.code == BASE_DEADLINE_EXCEEDED)
         status.code = BASE_UNAVAILABLE;
-    return base_failed(status)
-               ? base_status_wrap(status, "METADATA%s",
-                                  writing->unknown ? " (the outcome is unknown)" : "")
-               : status;
+    return base_status_wrap(status, "METADATA%s",
+                            writing->unknown ? " (the outcome is unknown)" : "");
 }
 
 void tab_metadata_hold(struct tab_metadata *metadata, const struct ch_lock *lock)
@@ -212,5 +210,5 @@ struct base_status tab_metadata_root_write(struct tab_metadata *metadata,
     if (!base_failed(status))
         *version = writing.root_version;
     base_buf_free(&value);
-    return base_failed(status) ? base_status_wrap(status, "root tablet") : status;
+    return base_status_wrap(status, "root tablet");
 }

@@ -448,31 +448,24 @@ static CH_WAITS struct base_status on_meta_write(void *self, struct ch_call *cal
 
 void tab_register_internal(struct tab_server *server)
 {
+#define ON(NAME) [STRATA__TABLET__V1__TABLETSERVER__##NAME]
+    static ch_unary_fn *const handlers[] = {
+        ON(LOAD) = on_load,
+        ON(UNLOAD) = on_unload,
+        ON(MERGE) = tab_on_merge,
+        ON(SPLIT) = on_split,
+        ON(DROP_RANGE) = on_drop_range,
+        ON(CHECKPOINT) = tab_on_checkpoint,
+        ON(SET_SCHEMA) = on_set_schema,
+        ON(LOCATE) = on_locate,
+        ON(REPORT) = tab_on_report,
+        ON(SORT_LOG) = tab_on_sort_log,
+        ON(META_SCAN) = on_meta_scan,
+        ON(META_WRITE) = on_meta_write,
+    };
     const struct ch_service *service = &strata__tablet__v1__tabletserver__service;
-    const struct ch_method *methods = service->methods;
     ch_server_add_service(server->rpc, service);
-    ch_server_handle(server->rpc, &methods[STRATA__TABLET__V1__TABLETSERVER__LOAD], on_load,
-                     server);
-    ch_server_handle(server->rpc, &methods[STRATA__TABLET__V1__TABLETSERVER__UNLOAD], on_unload,
-                     server);
-    ch_server_handle(server->rpc, &methods[STRATA__TABLET__V1__TABLETSERVER__MERGE], tab_on_merge,
-                     server);
-    ch_server_handle(server->rpc, &methods[STRATA__TABLET__V1__TABLETSERVER__SPLIT], on_split,
-                     server);
-    ch_server_handle(server->rpc, &methods[STRATA__TABLET__V1__TABLETSERVER__DROP_RANGE],
-                     on_drop_range, server);
-    ch_server_handle(server->rpc, &methods[STRATA__TABLET__V1__TABLETSERVER__CHECKPOINT],
-                     tab_on_checkpoint, server);
-    ch_server_handle(server->rpc, &methods[STRATA__TABLET__V1__TABLETSERVER__SET_SCHEMA],
-                     on_set_schema, server);
-    ch_server_handle(server->rpc, &methods[STRATA__TABLET__V1__TABLETSERVER__LOCATE], on_locate,
-                     server);
-    ch_server_handle(server->rpc, &methods[STRATA__TABLET__V1__TABLETSERVER__REPORT], tab_on_report,
-                     server);
-    ch_server_handle(server->rpc, &methods[STRATA__TABLET__V1__TABLETSERVER__SORT_LOG],
-                     tab_on_sort_log, server);
-    ch_server_handle(server->rpc, &methods[STRATA__TABLET__V1__TABLETSERVER__META_SCAN],
-                     on_meta_scan, server);
-    ch_server_handle(server->rpc, &methods[STRATA__TABLET__V1__TABLETSERVER__META_WRITE],
-                     on_meta_write, server);
+    for (size_t i = 0; i < sizeof(handlers) / sizeof(handlers[0]); i++)
+        if (handlers[i])
+            ch_server_handle(server->rpc, &service->methods[i], handlers[i], server);
 }

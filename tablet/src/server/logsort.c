@@ -220,5 +220,5 @@ CH_WAITS struct base_status tab_on_sort_log(void *self, struct ch_call *call, co
     base_buf_free(&sort.frames);
     free(sort.piles);
     *reply = response;
-    return base_failed(status) ? base_status_wrap(status, "sort log") : status;
+    return base_status_wrap(status, "sort log");
 }

@@ -49,11 +49,6 @@ struct base_status tab_sstable_create(struct ch_env *env, struct blk_client *blk
     return BASE_STATUS_OK;
 }
 
-static struct base_status sent(const struct tab_sstable_writer *writer, struct base_status status)
-{
-    return base_failed(status) ? base_status_wrap(status, "SSTable %s", writer->path) : status;
-}
-
 static void note_row(struct tab_sstable_writer *writer, struct base_bytes row)
 {
     if (base_bytes_eq(row, base_buf_bytes(&writer->last_row)))
@@ -108,7 +103,8 @@ struct base_status tab_sstable_add(struct tab_sstable_writer *writer, const stru
     writer->deletions += key->kind != TAB_CELL;
     tab_bridge_builder_add(writer->builder, at->key.data, at->key.len, at->value.data,
                            at->value.len);
-    return sent(writer, tab_outbox_send(writer->out, false, deadline));
+    return base_status_wrap(tab_outbox_send(writer->out, false, deadline), "SSTable %s",
+                            writer->path);
 }
 
 static void put_trailer(struct tab_sstable_writer *writer, uint64_t table_length)

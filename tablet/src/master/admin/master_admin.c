@@ -38,14 +38,13 @@ static CH_WAITS struct base_status on_call(void *self, struct ch_call *call, con
     const struct tab_admin_entry *entry = self;
     struct tab_master *master = entry->master;
     struct tab_admin admin = { master, tab_admin_deadline(master, call), ch_call_arena(call) };
-    struct base_status status = tab_master_check(master);
-    if (base_failed(status) || !entry->method->alone)
-        return base_failed(status) ? status : entry->method->fn(&admin, request, reply);
+    BASE_TRY(tab_master_check(master));
+    if (!entry->method->alone)
+        return entry->method->fn(&admin, request, reply);
     BASE_TRY(check_size(request));
-    enum ch_outcome outcome = ch_mutex_lock(&master->schema, admin.deadline);
-    if (outcome != CH_OK)
-        return ch_outcome_status(outcome, "waiting for another change of tables or instances");
-    status = entry->method->fn(&admin, request, reply);
+    BASE_TRY(ch_outcome_status(ch_mutex_lock(&master->schema, admin.deadline),
+                               "waiting for another change of tables or instances"));
+    struct base_status status = entry->method->fn(&admin, request, reply);
     ch_mutex_unlock(&master->schema);
     return status;
 }
@@ -136,6 +135,14 @@ struct base_status tab_check_parent(struct base_bytes parent)
         BASE_INVALID_ARGUMENT,
         "Invalid parent \"%.*s\": expected projects/<project>/instances/<instance>",
         parent.len < 200 ? (int)parent.len : 200, parent.len ? (const char *)parent.data : "");
+}
+
+struct base_bytes tab_name_head(struct base_bytes name, int parts)
+{
+    size_t len = 0;
+    while (len < name.len && (name.data[len] != '/' || --parts > 0))
+        len++;
+    return base_bytes(name.data, len);
 }
 
 const char *tab_list_prefix(struct base_bytes parent, const char *kind, struct base_arena *arena)

@@ -66,12 +66,10 @@ static struct base_status settle_size(cluster *wanted)
         wanted->serve_nodes = wanted->serve_nodes ? wanted->serve_nodes : 1;
         return BASE_STATUS_OK;
     }
-    struct base_status status = check_limits(scaling->autoscaling_limits);
-    if (!base_failed(status))
-        status = check_targets(scaling->autoscaling_targets, (int)wanted->default_storage_type);
-    if (!base_failed(status))
-        wanted->serve_nodes = scaling->autoscaling_limits->min_serve_nodes;
-    return status;
+    BASE_TRY(check_limits(scaling->autoscaling_limits));
+    BASE_TRY(check_targets(scaling->autoscaling_targets, (int)wanted->default_storage_type));
+    wanted->serve_nodes = scaling->autoscaling_limits->min_serve_nodes;
+    return BASE_STATUS_OK;
 }
 
 /* ---- CreateCluster ---- */
@@ -102,21 +100,16 @@ static CH_WAITS struct base_status create_cluster(struct tab_admin *admin, const
         GOOGLE__BIGTABLE__ADMIN__V2__CREATE_CLUSTER_METADATA__INIT;
     struct tab_resource instance;
     struct base_bytes parent = ch_bytes_of(request->parent);
-    struct base_status status = tab_resource_get(admin, &tab_instances, parent, &instance);
-    if (!base_failed(status) && !request->cluster)
-        status = INVALID("Error in field 'cluster' : must be set");
-    if (base_failed(status))
-        return status;
+    BASE_TRY(tab_resource_get(admin, &tab_instances, parent, &instance));
+    if (!request->cluster)
+        return INVALID("Error in field 'cluster' : must be set");
     cluster *made = (cluster *)ch_proto_copy(&request->cluster->base, admin->arena);
-    status = tab_plan_cluster(made, base_bytes_cstr(admin->arena, parent),
-                              ch_bytes_of(request->cluster_id), admin->arena);
-    if (!base_failed(status))
-        status = tab_resource_create(admin, &tab_clusters, ch_bytes_of(made->name), made);
-    if (base_failed(status))
-        return status;
+    BASE_TRY(tab_plan_cluster(made, base_bytes_cstr(admin->arena, parent),
+                              ch_bytes_of(request->cluster_id), admin->arena));
+    BASE_TRY(tab_resource_create(admin, &tab_clusters, ch_bytes_of(made->name), made));
     metadata.original_request = (Google__Bigtable__Admin__V2__CreateClusterRequest *)request;
     metadata.request_time = metadata.finish_time = tab_admin_now(admin);
-    return tab_operation_reply(admin, parent, &metadata.base, &made->base, reply);
+    return tab_operation_reply(admin, made->name, &metadata.base, &made->base, reply);
 }
 
 /* ---- reading ---- */
@@ -151,13 +144,6 @@ static CH_WAITS struct base_status list_clusters(struct tab_admin *admin, const 
 
 /* ---- changing ---- */
 
-static struct base_bytes instance_of(const cluster *changed)
-{
-    struct base_bytes name = ch_bytes_of(changed->name);
-    const uint8_t *end = memmem(name.data, name.len, "/clusters/", 10);
-    return base_bytes(name.data, end ? (size_t)(end - name.data) : name.len);
-}
-
 /* Setting a number of nodes ends autoscaling. */
 static CH_WAITS struct base_status update_cluster(struct tab_admin *admin, const void *message,
                                                   void **reply)
@@ -166,21 +152,16 @@ static CH_WAITS struct base_status update_cluster(struct tab_admin *admin, const
     Google__Bigtable__Admin__V2__UpdateClusterMetadata metadata =
         GOOGLE__BIGTABLE__ADMIN__V2__UPDATE_CLUSTER_METADATA__INIT;
     struct tab_resource record;
-    struct base_status status =
-        tab_resource_get(admin, &tab_clusters, ch_bytes_of(wanted->name), &record);
-    if (!base_failed(status) && wanted->serve_nodes <= 0)
-        status = INVALID("Error in field 'serve_nodes' : must be positive");
-    if (base_failed(status))
-        return status;
+    BASE_TRY(tab_resource_get(admin, &tab_clusters, ch_bytes_of(wanted->name), &record));
+    if (wanted->serve_nodes <= 0)
+        return INVALID("Error in field 'serve_nodes' : must be positive");
     cluster *changed = record.message;
     changed->serve_nodes = wanted->serve_nodes;
     changed->config_case = GOOGLE__BIGTABLE__ADMIN__V2__CLUSTER__CONFIG__NOT_SET;
-    status = tab_resource_put(admin, &record);
-    if (base_failed(status))
-        return status;
+    BASE_TRY(tab_resource_put(admin, &record));
     metadata.original_request = (cluster *)wanted;
     metadata.request_time = metadata.finish_time = tab_admin_now(admin);
-    return tab_operation_reply(admin, instance_of(changed), &metadata.base, &changed->base, reply);
+    return tab_operation_reply(admin, changed->name, &metadata.base, &changed->base, reply);
 }
 
 /* Applies what the mask names. While a cluster is autoscaled, its number of nodes is reported, not
@@ -208,47 +189,42 @@ static CH_WAITS struct base_status partial_update_cluster(struct tab_admin *admi
     Google__Bigtable__Admin__V2__PartialUpdateClusterMetadata metadata =
         GOOGLE__BIGTABLE__ADMIN__V2__PARTIAL_UPDATE_CLUSTER_METADATA__INIT;
     struct tab_resource record;
-    struct base_status status = tab_resource_get(
+    BASE_TRY(tab_resource_get(
         admin, &tab_clusters,
-        request->cluster ? ch_bytes_of(request->cluster->name) : BASE_BYTES_EMPTY, &record);
-    if (!base_failed(status))
-        status = change(record.message, request, admin->arena);
-    if (!base_failed(status))
-        status = tab_resource_put(admin, &record);
-    if (base_failed(status))
-        return status;
+        request->cluster ? ch_bytes_of(request->cluster->name) : BASE_BYTES_EMPTY, &record));
+    BASE_TRY(change(record.message, request, admin->arena));
+    BASE_TRY(tab_resource_put(admin, &record));
     const cluster *changed = record.message;
     metadata.original_request = (Google__Bigtable__Admin__V2__PartialUpdateClusterRequest *)request;
     metadata.request_time = metadata.finish_time = tab_admin_now(admin);
-    return tab_operation_reply(admin, instance_of(changed), &metadata.base, &changed->base, reply);
+    return tab_operation_reply(admin, changed->name, &metadata.base, &changed->base, reply);
 }
 
 /* ---- DeleteCluster ---- */
 
 static CH_WAITS struct base_status check_unused(struct tab_admin *admin, const cluster *unwanted)
 {
-    struct base_bytes instance = instance_of(unwanted);
+    struct base_bytes instance = tab_name_head(ch_bytes_of(unwanted->name), TAB_INSTANCE_PARTS);
     struct tab_resource *records;
     size_t count;
-    struct base_status status =
-        tab_resource_list(admin, &tab_clusters, tab_list_prefix(instance, "clusters", admin->arena),
-                          &records, &count);
-    if (!base_failed(status) && count == 1)
-        status = base_status_make(BASE_FAILED_PRECONDITION,
-                                  "%.*s is the last cluster of its instance: delete the instance",
-                                  BASE_FMT(ch_bytes_of(unwanted->name)));
-    if (!base_failed(status))
-        status = tab_resource_list(admin, &tab_profiles,
-                                   tab_list_prefix(instance, "appProfiles", admin->arena), &records,
-                                   &count);
-    for (size_t i = 0; i < count && !base_failed(status); i++) {
+    BASE_TRY(tab_resource_list(admin, &tab_clusters,
+                               tab_list_prefix(instance, "clusters", admin->arena), &records,
+                               &count));
+    if (count == 1)
+        return base_status_make(BASE_FAILED_PRECONDITION,
+                                "%.*s is the last cluster of its instance: delete the instance",
+                                BASE_FMT(ch_bytes_of(unwanted->name)));
+    BASE_TRY(tab_resource_list(admin, &tab_profiles,
+                               tab_list_prefix(instance, "appProfiles", admin->arena), &records,
+                               &count));
+    for (size_t i = 0; i < count; i++) {
         const Google__Bigtable__Admin__V2__AppProfile *profile = records[i].message;
         if (tab_profile_names(profile, ch_bytes_of(unwanted->name)))
-            status = base_status_make(BASE_FAILED_PRECONDITION, "App profile %.*s routes to %.*s",
-                                      BASE_FMT(ch_bytes_of(profile->name)),
-                                      BASE_FMT(ch_bytes_of(unwanted->name)));
+            return base_status_make(BASE_FAILED_PRECONDITION, "App profile %.*s routes to %.*s",
+                                    BASE_FMT(ch_bytes_of(profile->name)),
+                                    BASE_FMT(ch_bytes_of(unwanted->name)));
     }
-    return status;
+    return BASE_STATUS_OK;
 }
 
 static CH_WAITS struct base_status delete_cluster(struct tab_admin *admin, const void *message,
@@ -256,16 +232,11 @@ static CH_WAITS struct base_status delete_cluster(struct tab_admin *admin, const
 {
     const Google__Bigtable__Admin__V2__DeleteClusterRequest *request = message;
     struct tab_resource record;
-    struct base_status status =
-        tab_resource_get(admin, &tab_clusters, ch_bytes_of(request->name), &record);
-    if (!base_failed(status))
-        status = check_unused(admin, record.message);
-    if (!base_failed(status))
-        status = tab_backups_allow_delete(admin, ch_bytes_of(request->name));
-    if (!base_failed(status))
-        status = tab_resource_delete(admin, &record);
     *reply = CH_MESSAGE(admin->arena, Google__Protobuf__Empty, google__protobuf__empty);
-    return status;
+    BASE_TRY(tab_resource_get(admin, &tab_clusters, ch_bytes_of(request->name), &record));
+    BASE_TRY(check_unused(admin, record.message));
+    BASE_TRY(tab_backups_allow_delete(admin, ch_bytes_of(request->name)));
+    return tab_resource_delete(admin, &record);
 }
 
 void tab_register_clusters(struct tab_master *master)

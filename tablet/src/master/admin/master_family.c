@@ -61,11 +61,8 @@ static struct base_status check_gc(const Google__Bigtable__Admin__V2__GcRule *ru
     default:
         break;
     }
-    for (size_t i = 0; i < count; i++) {
-        struct base_status status = check_gc(rules[i], depth + 1);
-        if (base_failed(status))
-            return status;
-    }
+    for (size_t i = 0; i < count; i++)
+        BASE_TRY(check_gc(rules[i], depth + 1));
     return BASE_STATUS_OK;
 }
 

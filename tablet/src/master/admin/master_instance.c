@@ -91,9 +91,9 @@ static CH_WAITS struct base_status create_instance(struct tab_admin *admin, cons
     }
     if (!base_failed(status))
         status = tab_resource_create(admin, &tab_instances, base_bytes_str(name), made);
-    return base_failed(status) ? status
-                               : tab_operation_reply(admin, base_bytes_str(name), &metadata.base,
-                                                     &made->base, reply);
+    return base_failed(status)
+               ? status
+               : tab_operation_reply(admin, made->name, &metadata.base, &made->base, reply);
 }
 
 /* ---- reading ---- */
@@ -167,19 +167,15 @@ static CH_WAITS struct base_status partial_update_instance(struct tab_admin *adm
         request->instance ? ch_bytes_of(request->instance->name) : BASE_BYTES_EMPTY, &record));
     instance *changed = record.message;
     Google__Bigtable__Admin__V2__Instance__Type old_type = changed->type;
-    struct base_status status = tab_apply_mask(&changed->base, &request->instance->base,
-                                               request->update_mask, changeable, admin->arena);
-    if (!base_failed(status))
-        status = put_changed(admin, &record, old_type);
-    if (base_failed(status))
-        return status;
+    BASE_TRY(tab_apply_mask(&changed->base, &request->instance->base, request->update_mask,
+                            changeable, admin->arena));
+    BASE_TRY(put_changed(admin, &record, old_type));
     Google__Bigtable__Admin__V2__UpdateInstanceMetadata metadata =
         GOOGLE__BIGTABLE__ADMIN__V2__UPDATE_INSTANCE_METADATA__INIT;
     metadata.original_request =
         (Google__Bigtable__Admin__V2__PartialUpdateInstanceRequest *)request;
     metadata.request_time = metadata.finish_time = tab_admin_now(admin);
-    return tab_operation_reply(admin, ch_bytes_of(changed->name), &metadata.base, &changed->base,
-                               reply);
+    return tab_operation_reply(admin, changed->name, &metadata.base, &changed->base, reply);
 }
 
 /* ---- DeleteInstance ---- */
@@ -205,27 +201,19 @@ static CH_WAITS struct base_status delete_instance(struct tab_admin *admin, cons
     const Google__Bigtable__Admin__V2__DeleteInstanceRequest *request = message;
     struct base_bytes name = ch_bytes_of(request->name);
     struct tab_resource record;
-    struct base_status status = tab_resource_get(admin, &tab_instances, name, &record);
-    if (!base_failed(status))
-        status = tab_backups_allow_delete(admin, name);
-    if (!base_failed(status))
-        status = delete_tables(admin, name);
-    if (!base_failed(status))
-        status = tab_resource_delete_all(admin, &tab_profiles,
-                                         tab_list_prefix(name, "appProfiles", admin->arena));
-    if (!base_failed(status))
-        status = tab_resource_delete_all(admin, &tab_clusters,
-                                         tab_list_prefix(name, "clusters", admin->arena));
-    if (!base_failed(status))
-        status = tab_resource_delete_all(
-            admin, &tab_operations,
-            base_arena_printf(admin->arena, "operations/%.*s/operations/", BASE_FMT(name)));
-    if (!base_failed(status))
-        status = tab_policy_forget(admin, name);
-    if (!base_failed(status))
-        status = tab_resource_delete(admin, &record);
     *reply = CH_MESSAGE(admin->arena, Google__Protobuf__Empty, google__protobuf__empty);
-    return status;
+    BASE_TRY(tab_resource_get(admin, &tab_instances, name, &record));
+    BASE_TRY(tab_backups_allow_delete(admin, name));
+    BASE_TRY(delete_tables(admin, name));
+    BASE_TRY(tab_resource_delete_all(admin, &tab_profiles,
+                                     tab_list_prefix(name, "appProfiles", admin->arena)));
+    BASE_TRY(tab_resource_delete_all(admin, &tab_clusters,
+                                     tab_list_prefix(name, "clusters", admin->arena)));
+    BASE_TRY(tab_resource_delete_all(
+        admin, &tab_operations,
+        base_arena_printf(admin->arena, "operations/%.*s/operations/", BASE_FMT(name))));
+    BASE_TRY(tab_policy_forget(admin, name));
+    return tab_resource_delete(admin, &record);
 }
 
 void tab_register_instance_admin(struct tab_master *master)

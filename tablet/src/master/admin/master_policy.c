@@ -34,17 +34,15 @@ static CH_WAITS struct base_status find(struct tab_admin *admin, struct base_byt
                                         struct tab_resource *record)
 {
     *record = (struct tab_resource){ 0 };
-    struct base_status status = check_resource(admin, resource);
-    if (!base_failed(status)) {
-        status = tab_resource_get(admin, &tab_policies, resource, record);
-        if (status.code == BASE_NOT_FOUND) {
-            base_status_free(&status);
-            record->message = CH_MESSAGE(admin->arena, policy, google__iam__v1__policy);
-        }
+    BASE_TRY(check_resource(admin, resource));
+    struct base_status status = tab_resource_get(admin, &tab_policies, resource, record);
+    if (status.code == BASE_NOT_FOUND) {
+        base_status_free(&status);
+        record->message = CH_MESSAGE(admin->arena, policy, google__iam__v1__policy);
     }
-    if (!base_failed(status))
-        TAB_SET_ETAG((policy *)record->message, admin->arena);
-    return status;
+    BASE_TRY(status);
+    TAB_SET_ETAG((policy *)record->message, admin->arena);
+    return BASE_STATUS_OK;
 }
 
 static CH_WAITS struct base_status get_policy(struct tab_admin *admin, const void *message,
@@ -82,11 +80,8 @@ static CH_WAITS struct base_status set_policy(struct tab_admin *admin, const voi
     struct base_bytes resource = ch_bytes_of(request->resource);
     policy *wanted = request->policy;
     struct tab_resource record;
-    struct base_status status = check_policy(wanted);
-    if (!base_failed(status))
-        status = find(admin, resource, &record);
-    if (base_failed(status))
-        return status;
+    BASE_TRY(check_policy(wanted));
+    BASE_TRY(find(admin, resource, &record));
     const policy *present = record.message;
     if (wanted->etag.len && !base_bytes_eq(ch_bytes_of(wanted->etag), ch_bytes_of(present->etag)))
         return base_status_make(BASE_ABORTED,

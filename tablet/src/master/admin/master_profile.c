@@ -71,16 +71,11 @@ static CH_WAITS struct base_status create_profile(struct tab_admin *admin, const
     const Google__Bigtable__Admin__V2__CreateAppProfileRequest *request = message;
     struct base_bytes parent = ch_bytes_of(request->parent);
     struct tab_resource instance;
-    struct base_status status =
-        tab_check_id("app_profile_id", ch_bytes_of(request->app_profile_id), PROFILE_ID_MAX);
-    if (!base_failed(status))
-        status = tab_resource_get(admin, &tab_instances, parent, &instance);
-    if (!base_failed(status) && !request->app_profile)
-        status = INVALID("Error in field 'app_profile' : must be set");
-    if (!base_failed(status))
-        status = check_profile(admin, request->app_profile, parent);
-    if (base_failed(status))
-        return status;
+    BASE_TRY(tab_check_id("app_profile_id", ch_bytes_of(request->app_profile_id), PROFILE_ID_MAX));
+    BASE_TRY(tab_resource_get(admin, &tab_instances, parent, &instance));
+    if (!request->app_profile)
+        return INVALID("Error in field 'app_profile' : must be set");
+    BASE_TRY(check_profile(admin, request->app_profile, parent));
     app_profile *made = request->app_profile;
     made->name =
         ch_data_str(base_arena_printf(admin->arena, "%.*s/appProfiles/%.*s", BASE_FMT(parent),
@@ -147,20 +142,13 @@ static CH_WAITS struct base_status update_profile(struct tab_admin *admin, const
         return base_status_make(BASE_ABORTED,
                                 "App profile %.*s was changed since its etag was read",
                                 BASE_FMT(ch_bytes_of(wanted->name)));
-    struct base_bytes name = ch_bytes_of(changed->name);
-    const uint8_t *end = memmem(name.data, name.len, "/appProfiles/", 13);
-    struct base_bytes instance = base_bytes(name.data, end ? (size_t)(end - name.data) : name.len);
-    struct base_status status = tab_apply_mask(&changed->base, &wanted->base, request->update_mask,
-                                               changeable, admin->arena);
-    if (!base_failed(status))
-        status = check_profile(admin, changed, instance);
-    if (base_failed(status))
-        return status;
+    struct base_bytes instance = tab_name_head(ch_bytes_of(changed->name), TAB_INSTANCE_PARTS);
+    BASE_TRY(tab_apply_mask(&changed->base, &wanted->base, request->update_mask, changeable,
+                            admin->arena));
+    BASE_TRY(check_profile(admin, changed, instance));
     TAB_SET_ETAG(changed, admin->arena);
-    status = tab_resource_put(admin, &record);
-    return base_failed(status)
-               ? status
-               : tab_operation_reply(admin, instance, &metadata.base, &changed->base, reply);
+    BASE_TRY(tab_resource_put(admin, &record));
+    return tab_operation_reply(admin, changed->name, &metadata.base, &changed->base, reply);
 }
 
 static CH_WAITS struct base_status delete_profile(struct tab_admin *admin, const void *message,

@@ -153,12 +153,13 @@ static CH_WAITS struct base_status forget_old(struct tab_admin *admin, const cha
     return status;
 }
 
-struct base_status tab_operation_reply(struct tab_admin *admin, struct base_bytes instance,
+struct base_status tab_operation_reply(struct tab_admin *admin, ProtobufCBinaryData resource,
                                        const ProtobufCMessage *metadata,
                                        const ProtobufCMessage *response, void **reply)
 {
     Google__Longrunning__Operation *operation =
         CH_MESSAGE(admin->arena, Google__Longrunning__Operation, google__longrunning__operation);
+    struct base_bytes instance = tab_name_head(ch_bytes_of(resource), TAB_INSTANCE_PARTS);
     const char *prefix =
         base_arena_printf(admin->arena, "operations/%.*s/operations/", BASE_FMT(instance));
     /* Names sort by time. */
@@ -170,9 +171,8 @@ struct base_status tab_operation_reply(struct tab_admin *admin, struct base_byte
     operation->result_case = GOOGLE__LONGRUNNING__OPERATION__RESULT_RESPONSE;
     operation->response = tab_any_of(response, admin->arena);
     *reply = operation;
-    struct base_status status =
-        tab_resource_create(admin, &tab_operations, ch_bytes_of(operation->name), operation);
-    return base_failed(status) ? status : forget_old(admin, prefix);
+    BASE_TRY(tab_resource_create(admin, &tab_operations, ch_bytes_of(operation->name), operation));
+    return forget_old(admin, prefix);
 }
 
 static CH_WAITS struct base_status get_operation(struct tab_admin *admin, const void *message,

@@ -29,12 +29,8 @@ static int by_bytes(const void *a, const void *b)
 static struct base_status plan_table(const Google__Bigtable__Admin__V2__CreateTableRequest *request,
                                      struct base_arena *arena, table_meta *table)
 {
-    struct base_status status =
-        tab_check_id("table_id", ch_bytes_of(request->table_id), TAB_TABLE_ID_MAX);
-    if (!base_failed(status))
-        status = tab_check_parent(ch_bytes_of(request->parent));
-    if (base_failed(status))
-        return status;
+    BASE_TRY(tab_check_id("table_id", ch_bytes_of(request->table_id), TAB_TABLE_ID_MAX));
+    BASE_TRY(tab_check_parent(ch_bytes_of(request->parent)));
     strata__tablet__v1__table_meta__init(table);
     table->name = ch_data_str(base_arena_printf(arena, "%.*s/tables/%.*s",
                                                 BASE_FMT(ch_bytes_of(request->parent)),
@@ -54,13 +50,9 @@ static struct base_status plan_table(const Google__Bigtable__Admin__V2__CreateTa
         return base_status_make(BASE_INVALID_ARGUMENT,
                                 "Error in field 'granularity' : must be MILLIS or MICROS");
     table->micros = wanted && wanted->granularity == MICROS;
-    table->families = BASE_NEW_ARRAY(arena, Strata__Tablet__V1__FamilyMeta *, families);
-    for (size_t i = 0; i < families; i++) {
-        status = tab_add_family(table, ch_bytes_of(wanted->column_families[i]->key),
-                                wanted->column_families[i]->value, arena);
-        if (base_failed(status))
-            return status;
-    }
+    for (size_t i = 0; i < families; i++)
+        BASE_TRY(tab_add_family(table, ch_bytes_of(wanted->column_families[i]->key),
+                                wanted->column_families[i]->value, arena));
     table->splits = BASE_NEW_ARRAY(arena, ProtobufCBinaryData, request->n_initial_splits);
     for (size_t i = 0; i < request->n_initial_splits; i++) {
         ProtobufCBinaryData key = request->initial_splits[i]->key;
@@ -94,20 +86,9 @@ static CH_WAITS struct base_status create_table(struct tab_admin *admin, const v
         table.presplit_us = ch_wall_us(master->env);
     if (request->table)
         BASE_TRY(tab_set_stream(admin, &table, request->table->change_stream_config));
-    struct base_status status =
-        tab_quota_splits(master, table.n_splits, admin->deadline, admin->arena);
-    if (!base_failed(status))
-        status = tab_master_table_number(master, admin->deadline, &table.id);
-    if (!base_failed(status))
-        status = tab_master_put_table(master, &table, admin->deadline);
-    if (status.code == BASE_FAILED_PRECONDITION) {
-        base_status_free(&status);
-        return base_status_make(BASE_ALREADY_EXISTS, "Table already exists: %.*s",
-                                BASE_FMT(ch_bytes_of(table.name)));
-    }
-    if (base_failed(status))
-        return status;
-    status = tab_master_make_tablets(master, &table, admin->deadline);
+    BASE_TRY(tab_quota_splits(master, table.n_splits, admin->deadline, admin->arena));
+    BASE_TRY(tab_master_put_table(master, &table, admin->deadline));
+    struct base_status status = tab_master_make_tablets(master, &table, admin->deadline);
     if (base_failed(status))
         tab_master_poke(master); /* a pass completes the table */
     else
@@ -127,8 +108,7 @@ static CH_WAITS struct base_status clusters_for(struct tab_admin *admin, int vie
     if (view != GOOGLE__BIGTABLE__ADMIN__V2__TABLE__VIEW__REPLICATION_VIEW &&
         view != GOOGLE__BIGTABLE__ADMIN__V2__TABLE__VIEW__FULL)
         return BASE_STATUS_OK;
-    const uint8_t *end = memmem(name.data, name.len, "/tables/", 8);
-    struct base_bytes instance = base_bytes(name.data, end ? (size_t)(end - name.data) : name.len);
+    struct base_bytes instance = tab_name_head(name, TAB_INSTANCE_PARTS);
     struct tab_resource *records;
     struct base_status status = tab_resource_list(
         admin, &tab_clusters, tab_list_prefix(instance, "clusters", admin->arena), &records, count);
@@ -145,12 +125,10 @@ static CH_WAITS struct base_status get_table(struct tab_admin *admin, const void
     Google__Bigtable__Admin__V2__Cluster **clusters = NULL;
     table_meta *table;
     size_t count = 0;
-    struct base_status status = tab_admin_table(admin, ch_bytes_of(request->name), &table);
-    if (!base_failed(status))
-        status = clusters_for(admin, view, ch_bytes_of(request->name), &clusters, &count);
-    if (!base_failed(status))
-        *reply = tab_table_reply(table, view, clusters, count, admin->arena);
-    return status;
+    BASE_TRY(tab_admin_table(admin, ch_bytes_of(request->name), &table));
+    BASE_TRY(clusters_for(admin, view, ch_bytes_of(request->name), &clusters, &count));
+    *reply = tab_table_reply(table, view, clusters, count, admin->arena);
+    return BASE_STATUS_OK;
 }
 
 static CH_WAITS struct base_status list_tables(struct tab_admin *admin, const void *message,
@@ -165,14 +143,10 @@ static CH_WAITS struct base_status list_tables(struct tab_admin *admin, const vo
     size_t count = 0, cluster_count = 0;
     if (request->page_size < 0)
         return base_status_make(BASE_INVALID_ARGUMENT, "page_size must not be negative");
-    struct base_status status = tab_check_parent(parent);
-    if (!base_failed(status))
-        status = tab_master_tables(admin->master, tab_list_prefix(parent, "tables", admin->arena),
-                                   admin->deadline, admin->arena, &tables, &count);
-    if (!base_failed(status))
-        status = clusters_for(admin, view, parent, &clusters, &cluster_count);
-    if (base_failed(status))
-        return status;
+    BASE_TRY(tab_check_parent(parent));
+    BASE_TRY(tab_master_tables(admin->master, tab_list_prefix(parent, "tables", admin->arena),
+                               admin->deadline, admin->arena, &tables, &count));
+    BASE_TRY(clusters_for(admin, view, parent, &clusters, &cluster_count));
     Google__Bigtable__Admin__V2__ListTablesResponse *response =
         CH_MESSAGE(admin->arena, Google__Bigtable__Admin__V2__ListTablesResponse,
                    google__bigtable__admin__v2__list_tables_response);
@@ -271,14 +245,10 @@ static CH_WAITS struct base_status modify_families(struct tab_admin *admin, cons
 {
     const Google__Bigtable__Admin__V2__ModifyColumnFamiliesRequest *request = message;
     table_meta *table;
-    struct base_status status =
-        tab_master_change_table(admin->master, ch_bytes_of(request->name), modify, (void *)request,
-                                admin->deadline, admin->arena, &table);
-    if (!base_failed(status))
-        status = tab_master_tell_servers(admin->master, table, admin->deadline);
-    if (!base_failed(status))
-        *reply = tab_table_reply(table, SCHEMA_VIEW, NULL, 0, admin->arena);
-    return status;
+    BASE_TRY(tab_master_change_table(admin->master, ch_bytes_of(request->name), modify,
+                                     (void *)request, admin->deadline, admin->arena, &table));
+    *reply = tab_table_reply(table, SCHEMA_VIEW, NULL, 0, admin->arena);
+    return tab_master_tell_servers(admin->master, table, admin->deadline);
 }
 
 struct updating {
@@ -323,12 +293,11 @@ static CH_WAITS struct base_status update_table(struct tab_admin *admin, const v
         BASE_TRY(tab_master_tell_servers(admin->master, table, admin->deadline));
         BASE_TRY(tab_start_stream(admin, &table));
     }
-    const uint8_t *end = memmem(name.data, name.len, "/tables/", 8);
     metadata.name = table->name;
     metadata.start_time = metadata.end_time = tab_admin_now(admin);
-    return tab_operation_reply(
-        admin, base_bytes(name.data, end ? (size_t)(end - name.data) : name.len), &metadata.base,
-        &tab_table_reply(table, SCHEMA_VIEW, NULL, 0, admin->arena)->base, reply);
+    return tab_operation_reply(admin, table->name, &metadata.base,
+                               &tab_table_reply(table, SCHEMA_VIEW, NULL, 0, admin->arena)->base,
+                               reply);
 }
 
 /* ---- DropRowRange ---- */

@@ -197,14 +197,6 @@ static CH_WAITS struct base_status carry_out(struct tab_admin *admin, tab_change
     return tab_master_tell_servers(admin->master, table, admin->deadline);
 }
 
-static CH_WAITS struct base_status operation(struct tab_admin *admin, const struct change *change,
-                                             const ProtobufCMessage *metadata, void **reply)
-{
-    const uint8_t *name = change->name.data, *end = memmem(name, change->name.len, "/tables/", 8);
-    return tab_operation_reply(admin, base_bytes(name, (size_t)(end - name)), metadata,
-                               &change->result->base, reply);
-}
-
 static CH_WAITS struct base_status create_view(struct tab_admin *admin, const void *message,
                                                void **reply)
 {
@@ -220,7 +212,7 @@ static CH_WAITS struct base_status create_view(struct tab_admin *admin, const vo
     BASE_TRY(carry_out(admin, add, &change));
     metadata.original_request = (void *)request;
     metadata.request_time = metadata.finish_time = tab_admin_now(admin);
-    return operation(admin, &change, &metadata.base, reply);
+    return tab_operation_reply(admin, change.name, &metadata.base, &change.result->base, reply);
 }
 
 static CH_WAITS struct base_status update_view(struct tab_admin *admin, const void *message,
@@ -235,7 +227,7 @@ static CH_WAITS struct base_status update_view(struct tab_admin *admin, const vo
     BASE_TRY(carry_out(admin, alter, &change));
     metadata.original_request = (void *)request;
     metadata.request_time = metadata.finish_time = tab_admin_now(admin);
-    return operation(admin, &change, &metadata.base, reply);
+    return tab_operation_reply(admin, change.name, &metadata.base, &change.result->base, reply);
 }
 
 static CH_WAITS struct base_status delete_view(struct tab_admin *admin, const void *message,

@@ -64,8 +64,5 @@ Google__Longrunning__Operation *tab_backup_operation(struct tab_admin *admin,
                                                      const tab_backup *backup);
 Google__Longrunning__Operation *tab_restore_operation(struct tab_admin *admin,
                                                       const Strata__Tablet__V1__TableMeta *table);
-/* The first parts of a resource's name, or all if it has fewer. */
-enum { TAB_PROJECT_PARTS = 2, TAB_INSTANCE_PARTS = 4, TAB_CLUSTER_PARTS = 6 };
-struct base_bytes tab_name_head(struct base_bytes name, int parts);
 
 #endif

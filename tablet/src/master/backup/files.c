@@ -78,15 +78,14 @@ struct base_status tab_backup_manifest(struct tab_master *master, uint64_t direc
 
 /* ---- filling ---- */
 
-struct filling { /* shared by several fibers; each takes the next span, or part of the source */
+struct filling { /* several fibers each take a span, or a part of the source */
     struct tab_master *master;
     tab_backup *backup;
     struct base_arena *arena;
     struct tab_span *spans;
     manifest_t *source;
-    size_t count, next, names;
+    size_t count, names;
     struct base_buf parts; /* pointers */
-    struct base_status status;
 };
 
 /* Adds a part with those of the tablet's files that hold some of `rows`. */
@@ -165,22 +164,13 @@ static CH_WAITS struct base_status add_span(struct filling *filling, struct tab_
     }
 }
 
-static void fill_fiber(void *arg)
+static CH_WAITS struct base_status fill_one(void *self, size_t index)
 {
-    CH_FIBER_ENTRY();
-    struct filling *filling = arg;
-    while (filling->next < filling->count && !base_failed(filling->status)) {
-        size_t i = filling->next++;
-        part_t *part = filling->source ? filling->source->parts[i] : NULL;
-        struct base_status status =
-            part ? add_part(filling, part,
-                            (struct tab_span){ ch_bytes_of(part->start), ch_bytes_of(part->end) })
-                 : add_span(filling, filling->spans[i]);
-        if (base_failed(filling->status))
-            base_status_free(&status);
-        else
-            filling->status = status;
-    }
+    struct filling *filling = self;
+    part_t *part = filling->source ? filling->source->parts[index] : NULL;
+    return part ? add_part(filling, part,
+                           (struct tab_span){ ch_bytes_of(part->start), ch_bytes_of(part->end) })
+                : add_span(filling, filling->spans[index]);
 }
 
 static int by_start(const void *a, const void *b)
@@ -193,7 +183,6 @@ struct base_status tab_backup_fill(struct tab_master *master, tab_backup *backup
                                    struct base_arena *arena)
 {
     struct filling filling = { master, backup, arena };
-    struct ch_gather gather;
     if (backup->source) {
         BASE_TRY(tab_backup_manifest(master, backup->source, arena, &filling.source));
         filling.count = filling.source->n_parts;
@@ -201,19 +190,17 @@ struct base_status tab_backup_fill(struct tab_master *master, tab_backup *backup
         BASE_TRY(tab_metadata_spans(master->metadata, backup->table->id, (struct tab_span){ 0 },
                                     step(master), arena, &filling.spans, &filling.count));
     }
-    ch_gather_init(&gather, "backup");
-    for (size_t i = 0; i < SIDE_BY_SIDE; i++)
-        ch_gather_add(&gather, fill_fiber, &filling);
-    ch_gather_wait(&gather);
-    if (!base_failed(filling.status)) {
+    struct base_status status =
+        tab_master_each("backup", filling.count, SIDE_BY_SIDE, fill_one, &filling);
+    if (!base_failed(status)) {
         part_t **parts = (void *)filling.parts.data;
         backup->tablets = filling.parts.len / sizeof(*parts);
         qsort(parts, backup->tablets, sizeof(*parts), by_start);
-        filling.status =
+        status =
             write_manifest(master, manifest_path(backup->directory, arena), parts, backup->tablets);
     }
     base_buf_free(&filling.parts);
-    return filling.status;
+    return status;
 }
 
 /* ---- removing ---- */

@@ -13,14 +13,6 @@ typedef Google__Longrunning__Operation operation_t;
 
 /* ---- names ---- */
 
-struct base_bytes tab_name_head(struct base_bytes name, int parts)
-{
-    size_t len = 0;
-    while (len < name.len && (name.data[len] != '/' || --parts > 0))
-        len++;
-    return base_bytes(name.data, len);
-}
-
 /* Whether `kind` follows the first parts of the name. */
 static bool has_kind(struct base_bytes name, int parts, const char *kind)
 {

@@ -263,15 +263,10 @@ static CH_WAITS struct base_status restore(struct tab_admin *admin, struct base_
     table.stream = NULL;
     table.n_views = 0;
     table.deletion_protection = false;
-    BASE_TRY(tab_master_table_number(admin->master, admin->deadline, &table.id));
-    *reply = tab_restore_operation(admin, &table);
     tab_backup_worker_wake(admin->master);
-    struct base_status status = tab_master_put_table(admin->master, &table, admin->deadline);
-    if (status.code != BASE_FAILED_PRECONDITION)
-        return status;
-    base_status_free(&status);
-    return base_status_make(BASE_ALREADY_EXISTS, "Table already exists: %.*s",
-                            BASE_FMT(ch_bytes_of(table.name)));
+    BASE_TRY(tab_master_put_table(admin->master, &table, admin->deadline));
+    *reply = tab_restore_operation(admin, &table);
+    return BASE_STATUS_OK;
 }
 
 static CH_WAITS struct base_status restore_table(struct tab_admin *admin, const void *message,

@@ -62,10 +62,22 @@ static CH_WAITS struct base_status send(struct read *read, bool all)
     return status;
 }
 
-/* What is left of the current span: what follows (reversed: precedes) the last row done. */
-static bool rest_of_span(struct read *read, struct tab_span *span)
+/* Moves on when the current span is read as far as it lies in the tablet [start, end). */
+static void pass_tablet(struct read *read, struct base_bytes start, struct base_bytes end)
 {
-    *span = read->spans[read->at];
+    struct tab_span *span = &read->spans[read->at];
+    if (read->reversed && base_bytes_cmp(span->start, start) < 0)
+        span->end = base_bytes_dup(ch_call_arena(read->call), start);
+    else if (!read->reversed && end.len && tab_range_holds(BASE_BYTES_EMPTY, span->end, end))
+        span->start = base_bytes_dup(ch_call_arena(read->call), end);
+    else
+        read->at += read->reversed ? -1 : 1;
+}
+
+/* What is left of a span: what follows (reversed: precedes) the last row done. */
+static bool rest_of_span(struct read *read, size_t at, struct tab_span *span)
+{
+    *span = read->spans[at];
     if (!read->any_done)
         return true;
     struct base_bytes done = base_buf_bytes(&read->done);
@@ -236,10 +248,7 @@ static CH_WAITS struct base_status read_elsewhere(struct read *read,
     size_t count = 0, at = read->at, last = at;
     for (;; at += read->reversed ? -1 : 1) {
         struct tab_span span;
-        size_t present = read->at;
-        read->at = at;
-        bool any = rest_of_span(read, &span);
-        read->at = present;
+        bool any = rest_of_span(read, at, &span);
         if (any && !tab_span_clip(&span, location->start, location->end))
             break;
         if (any)
@@ -251,25 +260,10 @@ static CH_WAITS struct base_status read_elsewhere(struct read *read,
     Google__Bigtable__V2__ReadRowsRequest request = *read->request;
     request.rows = tab_rowset_make(spans, count, &read->piece);
     request.rows_limit = read->left > 0 ? read->left : 0;
-    struct base_status status = send(read, true);
-    if (!base_failed(status))
-        status = pass_stream(read, location, &request);
-    if (base_failed(status))
-        return status;
-    /* The spans are done up to the tablet's end, and the last one may go beyond that. */
+    BASE_TRY(send(read, true));
+    BASE_TRY(pass_stream(read, location, &request));
     read->at = last;
-    struct base_bytes edge = read->reversed ? location->start : location->end;
-    struct tab_span *span = &read->spans[last];
-    bool beyond = read->reversed
-                      ? base_bytes_cmp(span->start, edge) < 0
-                      : edge.len && (span->end.len == 0 || base_bytes_cmp(span->end, edge) > 0);
-    if (!beyond) {
-        read->at += read->reversed ? -1 : 1;
-    } else if (read->reversed) {
-        span->end = base_bytes_dup(ch_call_arena(read->call), edge);
-    } else {
-        span->start = base_bytes_dup(ch_call_arena(read->call), edge);
-    }
+    pass_tablet(read, location->start, location->end);
     return BASE_STATUS_OK;
 }
 
@@ -297,26 +291,12 @@ static struct base_bytes next_row(struct read *read, const struct tab_span *rest
 static CH_WAITS struct base_status read_here(struct read *read, struct tab_tablet *tablet,
                                              struct tab_span rest)
 {
-    struct base_arena *arena = &read->piece;
-    struct base_bytes start = base_bytes_dup(arena, base_buf_bytes(&tablet->start));
-    struct base_bytes end = base_bytes_dup(arena, base_buf_bytes(&tablet->end));
-    struct tab_span part = rest;
+    struct base_bytes start = base_buf_bytes(&tablet->start), end = base_buf_bytes(&tablet->end);
     bool again = false;
-    struct base_status status = BASE_STATUS_OK;
-    if (tab_span_clip(&part, start, end))
-        status = read_span_here(read, tablet, &part, &again);
-    if (base_failed(status) || again)
-        return status;
-    struct tab_span *span = &read->spans[read->at];
-    bool beyond = read->reversed ? base_bytes_cmp(rest.start, part.start) < 0
-                                 : part.end.len && (rest.end.len == 0 ||
-                                                    base_bytes_cmp(rest.end, part.end) > 0);
-    if (!beyond)
-        read->at += read->reversed ? -1 : 1;
-    else if (read->reversed)
-        span->end = base_bytes_dup(ch_call_arena(read->call), part.start);
-    else
-        span->start = base_bytes_dup(ch_call_arena(read->call), part.end);
+    if (tab_span_clip(&rest, start, end))
+        BASE_TRY(read_span_here(read, tablet, &rest, &again));
+    if (!again)
+        pass_tablet(read, start, end);
     return BASE_STATUS_OK;
 }
 
@@ -324,7 +304,7 @@ static CH_WAITS struct base_status read_piece(struct read *read)
 {
     struct tab_span rest;
     base_arena_reset(&read->piece);
-    if (!rest_of_span(read, &rest)) {
+    if (!rest_of_span(read, read->at, &rest)) {
         read->at += read->reversed ? -1 : 1;
         return BASE_STATUS_OK;
     }
@@ -355,7 +335,7 @@ static CH_WAITS struct base_status look_again(struct read *read)
     }
     tab_schema_unref(schema);
     struct tab_span rest;
-    if (rest_of_span(read, &rest))
+    if (rest_of_span(read, read->at, &rest))
         tab_metadata_forget(read->server->store.metadata, read->schema->table,
                             next_row(read, &rest));
     return BASE_STATUS_OK;
@@ -386,13 +366,9 @@ static CH_WAITS struct base_status run(struct read *read)
         }
         base_status_free(&status);
         tab_chunker_drop_row(&read->chunker);
-        status = send(read, true);
-        if (!base_failed(status))
-            status = tab_row_sender_reset(&read->sender);
-        if (!base_failed(status))
-            status = look_again(read);
-        if (base_failed(status))
-            return status;
+        BASE_TRY(send(read, true));
+        BASE_TRY(tab_row_sender_reset(&read->sender));
+        BASE_TRY(look_again(read));
     }
     BASE_TRY(send(read, true));
     return tab_store_check(&read->server->store); /* that there is no row is an answer too */
@@ -445,12 +421,10 @@ static struct base_status prepare(struct read *read)
                                 "Error in field 'rows_limit' : must be non-negative");
     read->left = request->rows_limit ? request->rows_limit : -1;
     read->reversed = request->reversed;
-    struct base_status status = tab_read_target(request->table_name, request->authorized_view_name,
-                                                request->materialized_view_name, &read->table);
-    if (!base_failed(status))
-        status = tab_rowset_spans(request->rows, ch_call_arena(read->call), &read->spans,
-                                  &read->span_count);
-    return status;
+    BASE_TRY(tab_read_target(request->table_name, request->authorized_view_name,
+                             request->materialized_view_name, &read->table));
+    return tab_rowset_spans(request->rows, ch_call_arena(read->call), &read->spans,
+                            &read->span_count);
 }
 
 CH_WAITS struct base_status tab_on_read_rows(void *self, struct ch_call *call)
@@ -465,12 +439,10 @@ CH_WAITS struct base_status tab_on_read_rows(void *self, struct ch_call *call)
     if (!read.request)
         return base_status_make(BASE_INVALID_ARGUMENT, "ReadRows: no request");
     BASE_TRY(tab_may_read(call));
-    struct base_status status = prepare(&read);
-    if (!base_failed(status))
-        status = tab_server_schema(server, read.table, false, read.deadline, &read.schema);
-    if (base_failed(status))
-        return status;
-    status = tab_subset_find(read.schema, read.request->authorized_view_name, &read.subset);
+    BASE_TRY(prepare(&read));
+    BASE_TRY(tab_server_schema(server, read.table, false, read.deadline, &read.schema));
+    struct base_status status =
+        tab_subset_find(read.schema, read.request->authorized_view_name, &read.subset);
     if (!base_failed(status))
         status = tab_filter_compile(read.request->filter, read.schema, ch_call_arena(call),
                                     &read.filter);

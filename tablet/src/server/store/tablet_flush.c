@@ -284,7 +284,5 @@ struct base_status tab_tablet_flush(struct tab_tablet *tablet, bool all, ch_time
     tablet->flushing = false;
     ch_cond_broadcast(&tablet->changed);
     ch_cond_broadcast(&tablet->store->work);
-    return base_failed(status)
-               ? base_status_wrap(status, "flush tablet %llx", (unsigned long long)tablet->id)
-               : status;
+    return base_status_wrap(status, "flush tablet %llx", (unsigned long long)tablet->id);
 }
