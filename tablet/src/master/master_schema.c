@@ -15,6 +15,7 @@
 typedef Strata__Tablet__V1__TableMeta table_meta;
 
 enum { TOLD_AT_ONCE = 64, MADE_AT_ONCE = 16 };
+enum { RECORD_BYTES_MAX = 8 << 20 }; /* it must fit into a request */
 
 /* ---- reading the tables ---- */
 
@@ -49,6 +50,11 @@ static CH_WAITS struct base_status write_table(struct tab_master *master, const 
                                                ch_time deadline)
 {
     size_t bytes = protobuf_c_message_get_packed_size(&table->base);
+    if (bytes > row->value.len && bytes > RECORD_BYTES_MAX)
+        return base_status_make(
+            BASE_INVALID_ARGUMENT,
+            "The table's families, views and splits would have %zu bytes; the limit is %d", bytes,
+            RECORD_BYTES_MAX);
     if (bytes > row->value.len)
         BASE_TRY(tab_quota_record(master, 't', "Table", create, bytes - row->value.len, deadline));
     return tab_meta_put(master->metadata, row, &table->base, create, deadline);

@@ -211,6 +211,24 @@ Test(tablet_edges, a_prefix_is_no_longer_than_a_key)
     story_run(drop_long, 1, NULL, NULL);
 }
 
+static CH_WAITS void grow_the_schema(void)
+{
+    const char *name = repeated("n", 5500000);
+    for (int i = 0; i < 2; i++)
+        expect(0, "ModifyColumnFamilies",
+               TEXT("{'name':'" CELL_TABLE "','modifications':[{'id':'big%d','create':{'valueType':"
+                    "{'structType':{'fields':[{'fieldName':'%s'}]}}}}]}",
+                    i, name),
+               i ? BASE_INVALID_ARGUMENT : BASE_OK);
+}
+
+/* A record that no server would take is refused at once. Else the master would send it for a
+ * minute, and change no other table meanwhile. */
+Test(tablet_edges, a_schema_fits_into_a_request)
+{
+    story_run(grow_the_schema, 1, NULL, NULL);
+}
+
 /* ---- stopping ---- */
 
 static CH_WAITS void stop_on_stuck_disks(void)
