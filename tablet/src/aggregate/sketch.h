@@ -7,8 +7,7 @@
  * - Dense data has a byte for each value of a hash's first p bits: the greatest rank of the rest.
  * - Sparse data is sorted numbers, as varints of their differences. A number is a hash's first sp
  *   bits. If those end in sp - p zeros, it is instead a flag, the first p bits, and six bits with
- * the
- *   rank of what follows the first sp.
+ *   the rank of what follows the first sp.
  *
  * A union has the least precisions of its parts, and at most ZetaSketch's defaults, 15 and 20.
  * So it takes at most 32 KiB. */

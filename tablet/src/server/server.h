@@ -33,7 +33,7 @@ struct tab_forwarded {
 struct tab_server {
     struct ch_env *env;
     const struct tab_server_config *config;
-    char cell[64], name[64]; /* name: of its lock, "tabletserver-1" */
+    char cell[64], name[64]; /* name: of its lock, "1" for tabletserver/1 */
     struct ch_naming *naming;
     struct ch_server *rpc;
     struct blk_client *blk;
