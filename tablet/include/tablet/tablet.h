@@ -20,7 +20,8 @@ struct tab_client *tab_client_new(struct ch_env *env, const struct tab_client_op
 void tab_client_free(struct tab_client *client) CH_WAITS;
 
 /* The application profile of writes that are taken even while the disks are nearly full, from what
- * the disks keep in reserve. It is for what was promised to somebody before. At the front door it means nothing. */
+ * the disks keep in reserve. It is for what was promised to somebody before. At the front door it
+ * means nothing. */
 #define TAB_PROFILE_RESERVE "reserve"
 
 /* The instance in which the transaction layer keeps its rows. Clients of the front door cannot

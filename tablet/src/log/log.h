@@ -45,8 +45,8 @@ struct base_status tab_log_open(struct ch_env *env, struct blk_client *blk,
 /* Ends the log. Queued operations are finished first if the log is alive. `remove` deletes the
  * segments, which is right when everything is flushed. */
 void tab_log_close(struct tab_log *log, bool remove) CH_WAITS;
-/* Does not wait: callers bound the queue (room.h). UNAVAILABLE: the log has ended, and the operation
- * is still the caller's. */
+/* Does not wait: callers bound the queue (room.h). UNAVAILABLE: the log has ended, and the
+ * operation is still the caller's. */
 struct base_status tab_log_queue(struct tab_log *log, struct tab_op *op) BASE_MUST_CHECK;
 /* Notes that a tablet's records up to `seq` are in its files, so that recovery can skip them. Does
  * not wait. */

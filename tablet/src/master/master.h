@@ -139,8 +139,8 @@ struct base_status tab_master_merge(struct tab_master *master, const struct tab_
                                     struct base_arena *arena) CH_WAITS BASE_MUST_CHECK;
 
 /* ---- master_assign.c ---- */
-/* Assigns a tablet to a server (compare-and-set) and has it loaded. `meta` changes. `version` is its
- * row's, or NULL for the root tablet, which has *root_version instead. */
+/* Assigns a tablet to a server (compare-and-set) and has it loaded. `meta` changes. `version` is
+ * its row's, or NULL for the root tablet, which has *root_version instead. */
 struct base_status tab_master_assign(struct tab_master *master,
                                      Strata__Tablet__V1__TabletMeta *meta, uint8_t *version,
                                      uint64_t *root_version, const char *table_name,

@@ -136,8 +136,8 @@ struct base_status tab_meta_list_tablets(struct tab_metadata *metadata, uint64_t
 struct base_status tab_meta_put_tablet(struct tab_metadata *metadata,
                                        const Strata__Tablet__V1__TabletMeta *meta, uint8_t *version,
                                        bool create, ch_time deadline) CH_WAITS BASE_MUST_CHECK;
-/* Creates it, unless it exists: for a new table, or the left half of an unfinished split. `made` may
- * be NULL. */
+/* Creates it, unless it exists: for a new table, or the left half of an unfinished split. `made`
+ * may be NULL. */
 struct base_status tab_meta_ensure_tablet(struct tab_metadata *metadata,
                                           const Strata__Tablet__V1__TabletMeta *meta,
                                           ch_time deadline, bool *made) CH_WAITS BASE_MUST_CHECK;

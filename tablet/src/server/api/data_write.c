@@ -249,8 +249,8 @@ CH_WAITS struct base_status tab_on_check_and_mutate(void *self, struct ch_call *
 typedef Google__Bigtable__V2__ReadModifyWriteRowRequest modify_request;
 typedef Google__Bigtable__V2__ReadModifyWriteRule modify_rule;
 
-/* A rule in its column. Sorted, the steps are in the order of the row's cells. So one walk over both
- * does the work, however many rules there are. */
+/* A rule in its column. Sorted, the steps are in the order of the row's cells. So one walk over
+ * both does the work, however many rules there are. */
 struct step {
     const struct tab_family *family;
     struct base_bytes qualifier;
