@@ -197,6 +197,10 @@ const char *cli_masters_missing(struct cli *cli) CH_WAITS;
 struct base_status cli_master_replace(struct cli *cli, const char *name) CH_WAITS BASE_MUST_CHECK;
 
 /* ---- jobs (job.c) ---- */
+struct base_status cli_job_read(struct cli *cli, const char *path,
+                                CLI_PB(JobSpec) * *spec) CH_WAITS BASE_MUST_CHECK;
+struct base_status cli_job_submit(struct cli *cli, CLI_PB(JobSpec) * spec) CH_WAITS BASE_MUST_CHECK;
+struct base_status cli_job_kill(struct cli *cli, const char *name) CH_WAITS BASE_MUST_CHECK;
 struct base_status cli_job_get(struct cli *cli, const char *name,
                                CLI_PB(JobSpec) * *spec) CH_WAITS BASE_MUST_CHECK;
 struct base_status cli_job_update(struct cli *cli, CLI_PB(JobSpec) * spec) CH_WAITS BASE_MUST_CHECK;
@@ -330,6 +334,7 @@ CLI_COMMAND(cli_delete);
 CLI_COMMAND(cli_export);
 CLI_COMMAND(cli_import);
 CLI_COMMAND(cli_backup);
+CLI_COMMAND(cli_tables);
 /* Needs neither a cell nor an env. */
 int cli_new_service(int argc, char **argv);
 int cli_zone_relay(int argc, char **argv);

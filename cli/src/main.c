@@ -8,7 +8,6 @@
 #include "chassis/log.h"
 #include "chassis/version.h"
 #include "data/datastore.h"
-#include "data/tables.h"
 #include "fleet/fleet.h"
 #include "usage/usage.h"
 
@@ -154,12 +153,6 @@ static const struct command commands[] = {
     { "zone-relay", "", "", NULL, cli_zone_relay, true },
 };
 enum { COMMANDS = sizeof(commands) / sizeof(commands[0]) };
-
-__attribute__((weak)) int cli_new_service(int argc, char **argv)
-{
-    fprintf(stderr, "strata: new-service is not part of this build\n");
-    return CLI_FAILED;
-}
 
 static void help(FILE *out)
 {

@@ -76,13 +76,9 @@ static CH_WAITS void drain(struct cli *cli, const char *machine)
     CLI_PB(ListMachinesReply) *reply = NULL;
     struct drain drains[CLI_MACHINES_MAX] = { 0 };
     size_t count = 0;
-    struct base_status status;
 
-    status = cli_machines_list(cli, REACH_MS, &reply);
-    if (base_failed(status)) {
-        base_status_free(&status); /* no clustermaster: cli_stop signals the tasks */
-        return;
-    }
+    if (base_status_drop(cli_machines_list(cli, REACH_MS, &reply)) != BASE_OK)
+        return; /* no clustermaster: cli_stop signals the tasks */
     for (size_t i = 0; i < reply->n_machines && count < CLI_MACHINES_MAX; i++)
         if (reply->machines[i]->up &&
             (!machine || base_bytes_eq_str(ch_bytes_of(reply->machines[i]->name), machine)))
@@ -126,9 +122,8 @@ bool cli_end(struct cli *cli, const char *machine, bool at_once)
 
 struct base_status cli_lock(struct cli *cli, struct ch_file **lock)
 {
-    struct base_status status =
-        ch_file_open(cli->env, base_arena_printf(&cli->arena, "%s/lock", cli->dir),
-                     CH_FILE_READ | CH_FILE_WRITE | CH_FILE_CREATE, lock);
+    struct base_status status = ch_file_open(cli->env, cli_path(cli, "lock"),
+                                             CH_FILE_READ | CH_FILE_WRITE | CH_FILE_CREATE, lock);
 
     if (base_failed(status))
         return status;

@@ -8,8 +8,7 @@
 
 static const char usage[] = "job submit FILE|update FILE|kill NAME|list|scale NAME N [--yes]";
 
-static CH_WAITS struct base_status file_parse(struct cli *cli, const char *path,
-                                              CLI_PB(JobSpec) * *spec)
+struct base_status cli_job_read(struct cli *cli, const char *path, CLI_PB(JobSpec) * *spec)
 {
     struct base_buf text = { 0 };
     struct base_status status = ch_file_read_all(cli->env, path, 1 << 20, &text);
@@ -20,7 +19,7 @@ static CH_WAITS struct base_status file_parse(struct cli *cli, const char *path,
     return status;
 }
 
-static CH_WAITS struct base_status submit(struct cli *cli, CLI_PB(JobSpec) * spec)
+struct base_status cli_job_submit(struct cli *cli, CLI_PB(JobSpec) * spec)
 {
     CLI_PB(SubmitJobRequest) request;
     CLI_PB(SubmitJobReply) *reply = NULL;
@@ -42,7 +41,7 @@ struct base_status cli_job_update(struct cli *cli, CLI_PB(JobSpec) * spec)
                          &reply);
 }
 
-static CH_WAITS struct base_status kill_job(struct cli *cli, const char *name)
+struct base_status cli_job_kill(struct cli *cli, const char *name)
 {
     CLI_PB(KillJobRequest) request;
     CLI_PB(KillJobReply) *reply = NULL;
@@ -90,7 +89,7 @@ static CH_WAITS struct base_status change(struct cli *cli, const char *name, CLI
         return base_status_make(BASE_FAILED_PRECONDITION, "refused: %s", harm.text);
     if (harm.text && !cli_agreed(yes, "%s", harm.text))
         return base_status_make(BASE_CANCELLED, "job %s stays as it is", name);
-    return next ? cli_job_update(cli, next) : kill_job(cli, name);
+    return next ? cli_job_update(cli, next) : cli_job_kill(cli, name);
 }
 
 static CH_WAITS struct base_status scale(struct cli *cli, const char *name, const char *count,
@@ -171,9 +170,9 @@ int cli_job(struct cli *cli, int argc, char **argv)
     if (!cli_args_end(argc, argv, 1, 3, usage) || !cli_cell_need(cli))
         return CLI_USAGE;
     if (argc == 3 && with_file) {
-        status = file_parse(cli, argv[2], &spec);
+        status = cli_job_read(cli, argv[2], &spec);
         if (!base_failed(status))
-            status = strcmp(what, "submit") == 0 ? submit(cli, spec)
+            status = strcmp(what, "submit") == 0 ? cli_job_submit(cli, spec)
                                                  : change(cli, cli_str(cli, spec->name), spec, yes);
     } else if (argc == 3 && strcmp(what, "kill") == 0) {
         status = change(cli, argv[2], NULL, yes);

@@ -1,5 +1,5 @@
 /* kill.c: strata kill. A task's agent passes the signal on. A clustermaster is found by the mark in
- * its environment (processes.c). Machines: see machine.c. */
+ * its environment (processes.c). Machines: see fleet/machines.c. */
 #include <inttypes.h>
 #include <signal.h>
 #include <stdlib.h>

@@ -85,22 +85,16 @@ struct ch_file *cli_file_lock(struct cli *cli, const char *path)
 {
     ch_time deadline = ch_in(cli->env, LOCK_MS * CH_MS);
     struct ch_file *lock = NULL;
-    struct base_status status =
-        ch_file_open(cli->env, path, CH_FILE_READ | CH_FILE_WRITE | CH_FILE_CREATE, &lock);
+    enum base_code code;
 
-    if (base_failed(status)) {
-        base_status_free(&status);
+    if (base_status_drop(ch_file_open(cli->env, path, CH_FILE_READ | CH_FILE_WRITE | CH_FILE_CREATE,
+                                      &lock)) != BASE_OK)
         return NULL;
-    }
-    for (;;) {
-        enum base_code code = base_status_drop(ch_file_lock(lock));
-
-        if (code == BASE_OK)
-            return lock;
-        if (code != BASE_FAILED_PRECONDITION || ch_now(cli->env) >= deadline ||
-            ch_sleep_until(cli->env, ch_in(cli->env, LOOK_MS * CH_MS)) != CH_TIMEOUT)
-            break;
-    }
+    do
+        code = base_status_drop(ch_file_lock(lock));
+    while (code == BASE_FAILED_PRECONDITION && cli_poll(cli, LOOK_MS, deadline));
+    if (code == BASE_OK)
+        return lock;
     ch_file_close(lock);
     return NULL;
 }

@@ -123,8 +123,7 @@ bool cli_wait_gone(struct cli *cli, const char *machine, const char *role, int64
     ch_time deadline = ch_in(cli->env, timeout_ms * CH_MS);
 
     while (role_count(cli, machine, role) > 0)
-        if (ch_now(cli->env) >= deadline ||
-            ch_sleep_until(cli->env, ch_in(cli->env, POLL_MS * CH_MS)) != CH_TIMEOUT)
+        if (!cli_poll(cli, POLL_MS, deadline))
             return false;
     return true;
 }

@@ -99,9 +99,6 @@ static struct base_status machines_plan(struct up *up)
                 : cli->cell_there     ? (int)cli->cell.machine_count
                                       : MACHINES_DEFAULT;
 
-    if (count < 1 || count > CLI_MACHINES_MAX)
-        return base_status_make(BASE_INVALID_ARGUMENT, "--machines must be 1 to %d",
-                                CLI_MACHINES_MAX);
     if ((size_t)count < cli->cell.machine_count)
         return base_status_make(BASE_INVALID_ARGUMENT,
                                 "--machines %d: the cell has %zu already, with its data on them",
@@ -146,7 +143,7 @@ static struct base_status masters_plan(struct up *up)
             masters_fill(cell, up->cli, count);
         return BASE_STATUS_OK;
     }
-    if (count > CLI_MASTERS_MAX || count > cell->machine_count)
+    if (count > cell->machine_count)
         return base_status_make(BASE_INVALID_ARGUMENT,
                                 "--masters %zu: the cell has only %zu machines", count,
                                 cell->machine_count);
@@ -311,16 +308,10 @@ static const char *jobs_dir(struct cli *cli)
 static CH_WAITS struct base_status job_load(struct up *up, const char *path)
 {
     struct cli *cli = up->cli;
-    struct base_buf text = { 0 };
     CLI_PB(JobSpec) *spec = NULL;
     const char *command;
-    struct base_status status = ch_file_read_all(cli->env, path, 1 << 20, &text);
 
-    if (!base_failed(status))
-        status = clu_job_parse(base_buf_bytes(&text), path, &cli->arena, &spec);
-    base_buf_free(&text);
-    if (base_failed(status))
-        return status;
+    BASE_TRY(cli_job_read(cli, path, &spec));
     command = cli_str(cli, spec->command);
     if (*command != '/' &&
         access(base_arena_printf(&cli->arena, "%s/%s", cli->bin_dir, command), X_OK) != 0) {
@@ -344,9 +335,9 @@ static void add_arg(struct cli *cli, CLI_PB(JobSpec) * spec, const char *arg)
     spec->args = args;
 }
 
-static bool is_txserver(const CLI_PB(JobSpec) * spec)
+static bool runs(const CLI_PB(JobSpec) * spec, const char *program)
 {
-    return base_bytes_eq_str(ch_bytes_of(spec->command), "txserver");
+    return base_bytes_eq_str(ch_bytes_of(spec->command), program);
 }
 
 /* A zone without data runs nothing but txservers. */
@@ -355,7 +346,7 @@ static void witness_plan(struct up *up)
     size_t count = 0;
 
     for (size_t i = 0; i < up->spec_count; i++)
-        if (is_txserver(up->specs[i])) {
+        if (runs(up->specs[i], "txserver")) {
             add_arg(up->cli, up->specs[i], "--witness");
             up->specs[i]->n_after = 0;
             up->specs[count++] = up->specs[i];
@@ -397,20 +388,10 @@ static void group_plan(struct up *up, CLI_PB(JobSpec) * spec)
         add_arg(up->cli, spec, "--one-machine");
 }
 
-static bool is_queryserver(const CLI_PB(JobSpec) * spec)
-{
-    return base_bytes_eq_str(ch_bytes_of(spec->command), "queryserver");
-}
-
-static bool is_console(const CLI_PB(JobSpec) * spec)
-{
-    return base_bytes_eq_str(ch_bytes_of(spec->command), "consoleserver");
-}
-
 /* Whether the job's tasks talk to other zones. No other layer does. */
 static bool knows_zones(const CLI_PB(JobSpec) * spec)
 {
-    return is_queryserver(spec) || is_txserver(spec) || is_console(spec);
+    return runs(spec, "queryserver") || runs(spec, "txserver") || runs(spec, "consoleserver");
 }
 
 /* In a cell for developing, queryserver makes the composite indexes that queries lack, unless they
@@ -430,26 +411,18 @@ static void queryserver_plan(struct up *up, CLI_PB(JobSpec) * spec)
 static CH_WAITS BASE_MUST_CHECK struct base_status job_grow(struct cli *cli,
                                                             const CLI_PB(JobSpec) * wanted)
 {
-    CLI_PB(ListJobsRequest) list = STRATA__CLUSTERMGR__V1__LIST_JOBS_REQUEST__INIT;
-    CLI_PB(ListJobsReply) *jobs = NULL;
-    CLI_PB(UpdateJobRequest) request = STRATA__CLUSTERMGR__V1__UPDATE_JOB_REQUEST__INIT;
-    CLI_PB(UpdateJobReply) *reply = NULL;
+    CLI_PB(JobSpec) *spec = NULL;
 
-    BASE_TRY(
-        cli_cell_call(cli, STRATA__CLUSTERMGR__V1__CELL__LIST_JOBS, &list, CLI_CALL_MS, &jobs));
-    for (size_t i = 0; i < jobs->n_jobs; i++)
-        if (base_bytes_eq(ch_bytes_of(jobs->jobs[i]->spec->name), ch_bytes_of(wanted->name)))
-            request.spec = jobs->jobs[i]->spec;
-    if (!request.spec || request.spec->tasks >= wanted->tasks)
+    BASE_TRY(cli_job_get(cli, cli_str(cli, wanted->name), &spec));
+    if (spec->tasks >= wanted->tasks)
         return BASE_STATUS_OK;
-    request.spec->tasks = wanted->tasks;
-    return cli_cell_call(cli, STRATA__CLUSTERMGR__V1__CELL__UPDATE_JOB, &request, CLI_CALL_MS,
-                         &reply);
+    spec->tasks = wanted->tasks;
+    return cli_job_update(cli, spec);
 }
 
 static bool is_optional(const CLI_PB(JobSpec) * spec)
 {
-    return is_console(spec) || base_bytes_eq_str(ch_bytes_of(spec->name), "compactor");
+    return runs(spec, "consoleserver") || base_bytes_eq_str(ch_bytes_of(spec->name), "compactor");
 }
 
 /* The version that an unfinished upgrade may go back to need not have a new job's program. */
@@ -469,46 +442,40 @@ static CH_WAITS struct base_status jobs_submit(struct up *up)
         up->founds ? cli_level_write(cli, ch_program_level()) : BASE_STATUS_OK;
 
     for (size_t i = 0; i < up->spec_count && !base_failed(status); i++) {
-        CLI_PB(SubmitJobRequest) request;
-        CLI_PB(SubmitJobReply) *reply = NULL;
-
-        strata__clustermgr__v1__submit_job_request__init(&request);
-        request.spec = up->specs[i];
-        bool console = is_console(request.spec);
+        CLI_PB(JobSpec) *spec = up->specs[i];
+        bool console = runs(spec, "consoleserver");
         if ((console && !cli->cell.fronts[CLI_FRONT_CONSOLE].port) ||
-            (is_optional(request.spec) && is_upgrading(cli)))
+            (is_optional(spec) && is_upgrading(cli)))
             continue;
-        if (request.spec->group)
-            group_plan(up, request.spec);
-        if (is_queryserver(request.spec))
-            queryserver_plan(up, request.spec);
-        if (request.spec->front.len > 0 && cli_is_fleet(cli)) { /* on each machine that has one */
-            request.spec->distinct_machines = true;
-            request.spec->tasks = request.spec->tasks < 3 ? 3 : request.spec->tasks;
-        } else if (request.spec->front.len > 0) { /* one address leads to one task */
-            request.spec->autoscale = NULL;
+        if (spec->group)
+            group_plan(up, spec);
+        if (runs(spec, "queryserver"))
+            queryserver_plan(up, spec);
+        if (spec->front.len > 0 && cli_is_fleet(cli)) { /* on each machine that has one */
+            spec->distinct_machines = true;
+            spec->tasks = spec->tasks < 3 ? 3 : spec->tasks;
+        } else if (spec->front.len > 0) { /* one address leads to one task */
+            spec->autoscale = NULL;
         }
-        if (*cli->cell.zones && knows_zones(request.spec))
-            add_arg(cli, request.spec,
-                    base_arena_printf(&cli->arena, "--zones=%s", cli->cell.zones));
-        status = cli_cell_call(cli, STRATA__CLUSTERMGR__V1__CELL__SUBMIT_JOB, &request, CLI_CALL_MS,
-                               &reply);
+        if (*cli->cell.zones && knows_zones(spec))
+            add_arg(cli, spec, base_arena_printf(&cli->arena, "--zones=%s", cli->cell.zones));
+        status = cli_job_submit(cli, spec);
         if (console && status.code == BASE_INVALID_ARGUMENT) /* version 0.2.0 has no such door */
             base_status_free(&status);
         if (status.code != BASE_ALREADY_EXISTS)
             continue;
-        if (is_queryserver(request.spec))
+        if (runs(spec, "queryserver"))
             fprintf(stderr,
                     "note: job %s keeps its settings; to change them: strata job kill %s, then "
                     "strata up with others\n",
-                    cli_str(cli, up->specs[i]->name), cli_str(cli, up->specs[i]->name));
-        else if (!request.spec->group)
+                    cli_str(cli, spec->name), cli_str(cli, spec->name));
+        else if (!spec->group)
             fprintf(stderr,
                     "note: job %s differs from its job file; strata job update applies the file\n",
-                    cli_str(cli, up->specs[i]->name));
+                    cli_str(cli, spec->name));
         base_status_free(&status);
-        if (request.spec->group)
-            status = job_grow(cli, request.spec);
+        if (spec->group)
+            status = job_grow(cli, spec);
     }
     return status;
 }
@@ -670,25 +637,17 @@ static bool has_arg(const CLI_PB(JobSpec) * spec, const char *arg)
 
 /* Prints the queryserver's settings. They come from its job, because an earlier `strata up` may
  * have submitted it with other flags. */
-static CH_WAITS void settings_print(struct up *up)
+static CH_WAITS void settings_print(struct cli *cli)
 {
-    CLI_PB(ListJobsRequest) request = STRATA__CLUSTERMGR__V1__LIST_JOBS_REQUEST__INIT;
-    CLI_PB(ListJobsReply) *reply = NULL;
-    struct base_status status = cli_cell_call(up->cli, STRATA__CLUSTERMGR__V1__CELL__LIST_JOBS,
-                                              &request, CLI_CALL_MS, &reply);
+    CLI_PB(JobSpec) *spec = NULL;
 
-    for (size_t i = 0; !base_failed(status) && i < reply->n_jobs; i++) {
-        const CLI_PB(JobSpec) *spec = reply->jobs[i]->spec;
-
-        if (!is_queryserver(spec))
-            continue;
-        printf(has_arg(spec, CREATE_INDEXES)
-                   ? "  queries get the composite indexes they lack; strata index list shows them\n"
-                   : "  queries without their composite index are refused, as in production\n");
-        if (has_arg(spec, ALLOW_RESET))
-            printf("  POST /reset deletes all entities, for tests\n");
-    }
-    base_status_free(&status);
+    if (base_status_drop(cli_job_get(cli, "queryserver", &spec)) != BASE_OK)
+        return;
+    puts(has_arg(spec, CREATE_INDEXES)
+             ? "  queries get the composite indexes they lack; strata index list shows them"
+             : "  queries without their composite index are refused, as in production");
+    if (has_arg(spec, ALLOW_RESET))
+        puts("  POST /reset deletes all entities, for tests");
 }
 
 static CH_WAITS void endpoints_print(struct up *up)
@@ -709,7 +668,7 @@ static CH_WAITS void endpoints_print(struct up *up)
     printf("  console    %s\n", cli_console_text(cli));
     printf("  for clients: %s\n",
            cli_is_fleet(cli) ? "strata key create --project NAME" : "eval $(strata env)");
-    settings_print(up);
+    settings_print(cli);
 }
 
 int cli_up(struct cli *cli, int argc, char **argv)

@@ -77,17 +77,6 @@ static int done(struct backing *b, const char *what)
 
 /* ---- subcommands ---- */
 
-static CH_WAITS void connect_cell(struct backing *b)
-{
-    bak_cell_open(&b->cell, b->cli->env, cli_observed(b->cli)->naming, b->cli->cell.cell);
-}
-
-static CH_WAITS void leave_cell(struct backing *b)
-{
-    if (b->cell.txn)
-        bak_cell_close(&b->cell);
-}
-
 static CH_WAITS struct base_status create(struct backing *b)
 {
     return bak_create(b->store, &b->cell, &b->options.options, b->arena, &b->name);
@@ -316,7 +305,7 @@ static CH_WAITS struct base_status run(struct backing *b, const struct verb *ver
     if ((verb->may_have & BACKUP) && !b->name)
         BASE_TRY(newest(b));
     if (verb->cell)
-        connect_cell(b);
+        bak_cell_open(&b->cell, b->cli->env, cli_observed(b->cli)->naming, b->cli->cell.cell);
     if (b->at)
         BASE_TRY(take_time(b));
     return verb->run(b);
@@ -354,7 +343,8 @@ int cli_backup(struct cli *cli, int argc, char **argv)
     status = cli_amount_parse(cli, "rate", CH_CONFIG_SIZE, rate, &options->rate);
     if (!base_failed(status))
         status = run(&b, verb);
-    leave_cell(&b);
+    if (b.cell.txn)
+        bak_cell_close(&b.cell);
     bak_store_close(b.store);
     if (base_failed(status))
         return cli_fail(cli, status);

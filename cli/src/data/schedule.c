@@ -160,17 +160,15 @@ static CH_WAITS struct base_status save(struct cli *cli, const bak_schedule *sch
 
 static CH_WAITS struct base_status start_job(struct cli *cli, const bak_schedule *schedule)
 {
-    CLI_PB(SubmitJobRequest) request = STRATA__CLUSTERMGR__V1__SUBMIT_JOB_REQUEST__INIT;
     CLI_PB(Constraint) *constraint = CLI_NEW(&cli->arena, Constraint, constraint);
-    void *reply;
+    CLI_PB(JobSpec) *spec = NULL;
 
-    BASE_TRY(clu_job_parse(base_bytes_str(job_file), BAK_SCHEDULER, &cli->arena, &request.spec));
+    BASE_TRY(clu_job_parse(base_bytes_str(job_file), BAK_SCHEDULER, &cli->arena, &spec));
     constraint->attribute = ch_data_str("machine");
     constraint->value = schedule->machine;
-    request.spec->constraints = &constraint;
-    request.spec->n_constraints = schedule->machine.len > 0;
-    return cli_cell_call(cli, STRATA__CLUSTERMGR__V1__CELL__SUBMIT_JOB, &request, CLI_CALL_MS,
-                         &reply);
+    spec->constraints = &constraint;
+    spec->n_constraints = schedule->machine.len > 0;
+    return cli_job_submit(cli, spec);
 }
 
 static struct base_status unless_missing(struct base_status status)
@@ -178,16 +176,6 @@ static struct base_status unless_missing(struct base_status status)
     if (status.code == BASE_NOT_FOUND)
         base_status_free(&status);
     return status;
-}
-
-static CH_WAITS struct base_status stop_job(struct cli *cli)
-{
-    CLI_PB(KillJobRequest) request = STRATA__CLUSTERMGR__V1__KILL_JOB_REQUEST__INIT;
-    void *reply;
-
-    request.name = ch_data_str(BAK_SCHEDULER);
-    return unless_missing(
-        cli_cell_call(cli, STRATA__CLUSTERMGR__V1__CELL__KILL_JOB, &request, CLI_CALL_MS, &reply));
 }
 
 /* The job begins anew. That ends a backup of the old schedule, and places the task again. */
@@ -209,7 +197,7 @@ static CH_WAITS struct base_status set(struct cli *cli, const struct wanted *wan
     schedule->owner = cell->cell_id;
     schedule->set_s = now_s(cli);
     schedule->id = ch_random(cli->env);
-    BASE_TRY(stop_job(cli));
+    BASE_TRY(unless_missing(cli_job_kill(cli, BAK_SCHEDULER)));
     BASE_TRY(save(cli, schedule));
     return start_job(cli, schedule);
 }
@@ -217,7 +205,7 @@ static CH_WAITS struct base_status set(struct cli *cli, const struct wanted *wan
 /* The backups stay, and no longer expire. */
 static CH_WAITS struct base_status turn_off(struct cli *cli)
 {
-    BASE_TRY(stop_job(cli));
+    BASE_TRY(unless_missing(cli_job_kill(cli, BAK_SCHEDULER)));
     return unless_missing(cli_name_delete(cli, schedule_name(cli)));
 }
 

@@ -1,6 +1,4 @@
 /* tables.c: `strata table`: the tables of the Bigtable API and their tablets. */
-#include "tables.h"
-
 #include <ctype.h>
 #include <stdlib.h>
 

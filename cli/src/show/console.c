@@ -1,5 +1,5 @@
 /* console.c: strata console serves the web console on this computer, with the rights of the person
- * who runs it (docs/adr/0021). Also decides whether a cell gets the console as a job. */
+ * who runs it (docs/adr/0021). */
 #include <inttypes.h>
 #include <openssl/rand.h>
 

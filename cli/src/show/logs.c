@@ -49,7 +49,7 @@ static CH_WAITS struct base_status task_logs(struct cli *cli, const char *job, u
         request.offset = reply->next_offset;
         if (reply->data.len > 0)
             continue;
-        if (!follow || ch_sleep_until(cli->env, ch_in(cli->env, FOLLOW_MS * CH_MS)) != CH_TIMEOUT)
+        if (!follow || !cli_poll(cli, FOLLOW_MS, CH_NEVER))
             return BASE_STATUS_OK;
     }
 }
@@ -73,8 +73,7 @@ static CH_WAITS struct base_status file_logs(struct cli *cli, const char *path, 
         print(base_bytes(data, got), first && offset > 0);
         first = false;
         offset += got;
-        if (got == 0 &&
-            (!follow || ch_sleep_until(cli->env, ch_in(cli->env, FOLLOW_MS * CH_MS)) != CH_TIMEOUT))
+        if (got == 0 && (!follow || !cli_poll(cli, FOLLOW_MS, CH_NEVER)))
             break;
     }
     ch_file_close(file);
