@@ -37,6 +37,22 @@ const char *cli_take_flag(int *argc, char **argv, const char *name)
     return NULL;
 }
 
+ProtobufCBinaryData cli_take_text(int *argc, char **argv, const char *name)
+{
+    const char *text = cli_take_flag(argc, argv, name);
+
+    return ch_data_str(text ? text : "");
+}
+
+bool cli_take_last(int *argc, char **argv, uint32_t *seconds)
+{
+    const char *last = cli_take_flag(argc, argv, "--last");
+
+    if (last && !(*seconds = (uint32_t)cli_seconds_parse(last)))
+        fprintf(stderr, "strata: --last takes a time such as 90s, 10m, 2h or 7d\n");
+    return *seconds != 0;
+}
+
 bool cli_take_number(int *argc, char **argv, const char *name, int min, int max, int *number)
 {
     const char *text = cli_take_flag(argc, argv, name);
@@ -100,15 +116,14 @@ bool cli_agreed(bool yes, const char *fmt, ...)
 
 bool cli_args_end(int argc, char **argv, int min, int max, const char *usage)
 {
-    for (int i = 1; i < argc; i++) {
-        if (argv[i][0] != '-')
-            continue;
-        fprintf(stderr, "strata: unknown flag %s, or its value is missing\nusage: strata %s\n",
-                argv[i], usage);
-        return false;
-    }
-    if (argc - 1 >= min && argc - 1 <= max)
+    int flag = 1;
+
+    while (flag < argc && argv[flag][0] != '-')
+        flag++;
+    if (flag < argc)
+        fprintf(stderr, "strata: unknown flag %s, or its value is missing\n", argv[flag]);
+    else if (argc - 1 >= min && argc - 1 <= max)
         return true;
-    fprintf(stderr, "usage: strata %s\n", usage);
+    cli_usage(usage);
     return false;
 }

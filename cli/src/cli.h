@@ -170,6 +170,9 @@ struct base_status cli_task_find(struct cli *cli, const char *job, uint32_t inde
                                  CLI_PB(Task) * *task) CH_WAITS BASE_MUST_CHECK;
 /* Prints "strata: <text>", with a hint where one helps. Frees the status, returns CLI_FAILED. */
 int cli_fail(struct cli *cli, struct base_status status);
+/* Whether a cell on this computer has no process. Says so on stderr. */
+bool cli_stopped_say(struct cli *cli);
+/* Prints the usage of one verb; with NULL, the command's own of main.c. Returns CLI_USAGE. */
 int cli_usage(const char *text);
 const char *cli_str(struct cli *cli, ProtobufCBinaryData data);
 
@@ -345,13 +348,18 @@ const char *cli_take_flag(int *argc, char **argv, const char *name);
 /* Puts the flag's value into *number; without the flag *number stays. False, with a message on
  * stderr, when the value is not min to max. */
 bool cli_take_number(int *argc, char **argv, const char *name, int min, int max, int *number);
+/* The value, or "". */
+ProtobufCBinaryData cli_take_text(int *argc, char **argv, const char *name);
+/* The same as cli_take_number, for the period of --last. */
+bool cli_take_last(int *argc, char **argv, uint32_t *seconds);
 bool cli_take_switch(int *argc, char **argv, const char *name);
 /* "90s", "10m", "2h", "7d", up to ten years. 0: it is no such time. */
 int64_t cli_seconds_parse(const char *text);
 /* Before something that may hurt: says what will happen, and asks. Without a terminal to ask at,
  * only `yes` (the flag --yes) agrees. */
 bool cli_agreed(bool yes, const char *fmt, ...) BASE_PRINTF(2, 3);
-/* False, with a message on stderr, when flags are left or there are not min to max words. */
+/* False, with a message on stderr, when flags are left or there are not min to max words.
+ * `usage`: as cli_usage takes it. */
 bool cli_args_end(int argc, char **argv, int min, int max, const char *usage);
 
 /* ---- tables (table.c) ---- */

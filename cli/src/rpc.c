@@ -200,8 +200,9 @@ bool cli_task_parse(struct cli *cli, const char *text, const char **job, uint32_
                            base_bytes(text, slash ? (size_t)(slash - text) : strlen(text)));
     if (!slash)
         return true;
-    *index = (uint32_t)strtoul(slash + 1, &end, 10);
-    if (end != slash + 1 && *end == '\0')
+    unsigned long number = strtoul(slash + 1, &end, 10);
+    *index = (uint32_t)number;
+    if (end != slash + 1 && *end == '\0' && *index == number)
         return true;
     fprintf(stderr, "strata: \"%s\" is not a task; a task is JOB/INDEX, such as tabletserver/0\n",
             text);
@@ -236,14 +237,23 @@ struct base_status cli_task_find(struct cli *cli, const char *job, uint32_t inde
                             job, index);
 }
 
+bool cli_stopped_say(struct cli *cli)
+{
+    bool stopped = cli->cell_there && !cli_is_fleet(cli) && !cli_init_alive(cli, NULL);
+
+    if (stopped)
+        fprintf(stderr, "strata: the cell in %s is not running: strata up starts it\n", cli->dir);
+    return stopped;
+}
+
 int cli_fail(struct cli *cli, struct base_status status)
 {
-    fprintf(stderr, "strata: %s\n", base_status_text(&status));
-    if (status.code == BASE_UNAVAILABLE && cli->cell_there && !cli_is_fleet(cli) &&
-        !cli_init_alive(cli, NULL))
-        fprintf(stderr, "        the cell in %s is not running: strata up starts it\n", cli->dir);
-    else if (cli->cell_there && (status.code == BASE_UNAVAILABLE ||
-                                 strstr(base_status_text(&status), "no leader answered")))
+    const char *text = base_status_text(&status);
+
+    fprintf(stderr, "strata: %s\n", text);
+    if (cli->cell_there &&
+        (status.code == BASE_UNAVAILABLE || strstr(text, "no leader answered")) &&
+        !cli_stopped_say(cli))
         fprintf(stderr, "        see strata masters and strata logs master (clustermasters: %s)\n",
                 cli_master_addresses(cli));
     else if (status.code == BASE_PERMISSION_DENIED && cli->cell_there && cli_is_fleet(cli) &&
@@ -251,12 +261,6 @@ int cli_fail(struct cli *cli, struct base_status status)
         fprintf(stderr, "        give this command on an administrator's computer\n");
     base_status_free(&status);
     return CLI_FAILED;
-}
-
-int cli_usage(const char *text)
-{
-    fprintf(stderr, "usage: strata %s\n", text);
-    return CLI_USAGE;
 }
 
 const char *cli_str(struct cli *cli, ProtobufCBinaryData data)

@@ -144,7 +144,7 @@ int cli_down(struct cli *cli, int argc, char **argv)
     size_t before = 0;
     struct base_status status;
 
-    if (!cli_args_end(argc, argv, 0, 0, "down [--kill] [--yes]"))
+    if (!cli_args_end(argc, argv, 0, 0, NULL))
         return CLI_USAGE;
     if (cli_has_zones(cli))
         return cli_zones_down(cli, at_once);

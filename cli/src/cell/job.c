@@ -6,8 +6,6 @@
 #include "cli.h"
 #include "clustermgr/job.h"
 
-static const char usage[] = "job submit FILE|update FILE|kill NAME|list|scale NAME N [--yes]";
-
 struct base_status cli_job_read(struct cli *cli, const char *path, CLI_PB(JobSpec) * *spec)
 {
     struct base_buf text = { 0 };
@@ -167,7 +165,7 @@ int cli_job(struct cli *cli, int argc, char **argv)
     const char *what = argc > 1 ? argv[1] : "";
     bool with_file = strcmp(what, "submit") == 0 || strcmp(what, "update") == 0;
 
-    if (!cli_args_end(argc, argv, 1, 3, usage) || !cli_cell_need(cli))
+    if (!cli_args_end(argc, argv, 1, 3, NULL) || !cli_cell_need(cli))
         return CLI_USAGE;
     if (argc == 3 && with_file) {
         status = cli_job_read(cli, argv[2], &spec);
@@ -181,7 +179,7 @@ int cli_job(struct cli *cli, int argc, char **argv)
     } else if (argc == 2 && strcmp(what, "list") == 0) {
         status = list(cli);
     } else {
-        return cli_usage(usage);
+        return cli_usage(NULL);
     }
     return base_failed(status) ? cli_fail(cli, status) : CLI_OK;
 }

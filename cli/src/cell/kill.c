@@ -47,8 +47,6 @@ static CH_WAITS int kill_master(struct cli *cli, const char *machine, int signal
 
 int cli_kill(struct cli *cli, int argc, char **argv)
 {
-    static const char usage[] =
-        "kill JOB/INDEX [-SIGNAL] | master:MACHINE [-SIGNAL] | machine NAME [-9]";
     int signal = take_signal(&argc, argv);
     CLI_PB(SignalTaskRequest) request;
     CLI_PB(SignalTaskReply) *reply = NULL;
@@ -56,8 +54,8 @@ int cli_kill(struct cli *cli, int argc, char **argv)
     uint32_t index;
     struct base_status status;
 
-    if (signal < 0 || !cli_args_end(argc, argv, 1, 2, usage))
-        return cli_usage(usage);
+    if (signal < 0 || argc < 2)
+        return cli_usage(NULL);
     if (strcmp(argv[1], "machine") == 0 && argc == 3) {
         char *args[] = { "machine", "stop", argv[2], signal == SIGKILL ? "-9" : NULL, NULL };
 
@@ -65,8 +63,9 @@ int cli_kill(struct cli *cli, int argc, char **argv)
     }
     if (argc == 2 && strncmp(argv[1], "master:", 7) == 0)
         return kill_master(cli, argv[1] + 7, signal ? signal : SIGTERM);
-    if (argc != 2 || !cli_task_parse(cli, argv[1], &job, &index) || !cli_cell_need(cli))
-        return cli_usage(usage);
+    if (!cli_args_end(argc, argv, 1, 1, NULL) || !cli_task_parse(cli, argv[1], &job, &index) ||
+        !cli_cell_need(cli))
+        return CLI_USAGE;
     status = console_task_agent(cli_observed(cli), job, index, &cli->arena, &agent);
     if (base_failed(status))
         return cli_fail(cli, status);

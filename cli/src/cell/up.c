@@ -620,11 +620,7 @@ static bool up_flags(struct up *up, int *argc, char **argv)
     up->allow_reset = cli_take_switch(argc, argv, "--allow-reset");
     up->wanted_state = cli_take_flag(argc, argv, "--state");
     up->deadline = ch_in(up->cli->env, wait_s ? wait_s * CH_S : WAIT_MS * CH_MS);
-    return good && cli_args_end(*argc, argv, 0, 0,
-                                "up [--machines N] [--masters N] [--datastore-port P] "
-                                "[--bigtable-port P] [--console-port P] [--jobs DIR] "
-                                "[--state etcd://HOST:PORT,…] "
-                                "[--enforce-indexes] [--allow-reset] [--wait SECONDS]");
+    return good && cli_args_end(*argc, argv, 0, 0, NULL);
 }
 
 static bool has_arg(const CLI_PB(JobSpec) * spec, const char *arg)
@@ -690,7 +686,7 @@ int cli_up(struct cli *cli, int argc, char **argv)
     if (wanted.zones || cli_has_zones(cli))
         return cli_zones_up(cli, &wanted, zone_argc, zone_argv);
     if (wanted.delay || wanted.witness)
-        return cli_usage("up --zones N [--witness] [--zone-delay 30ms]");
+        return cli_usage(NULL);
     status = cli_is_fleet(cli) && (up.wanted_machines || up.wanted_masters || up.wanted_state)
                  ? base_status_make(BASE_FAILED_PRECONDITION,
                                     "--machines, --masters and --state are for a cell on one "

@@ -10,17 +10,6 @@
 #include "console/cell.h"
 #include "transfer/restored.h"
 
-#define USAGE                                                                                      \
-    "backup create TARGET [--database D [--at TIME]|--table T] [--rate 50MiB] [--json]\n"          \
-    "       strata backup restore TARGET [BACKUP] [--database D|--table T] [--as NAME] "           \
-    "[--resume]\n"                                                                                 \
-    "       strata backup list TARGET | verify TARGET [BACKUP] | delete TARGET BACKUP\n"           \
-    "       strata backup schedule [TARGET|off] [--at 02:00] [--every 1d] [--keep 7d]\n"           \
-    "       strata backup history [on|off] --database D\n"                                         \
-    "       strata backup clone --database D --at TIME --as NAME [--resume]\n"                     \
-    "TARGET: a folder or s3://BUCKET/PREFIX. TIME: 2026-12-24T18:30:00Z, or an age such as 90m.\n" \
-    "D: projects/P/databases/D. T: projects/P/instances/I/tables/T."
-
 enum { TELL_MS = 500, CALL_S = 60 };
 
 struct backing {
@@ -331,13 +320,13 @@ int cli_backup(struct cli *cli, int argc, char **argv)
     b.options.as = cli_take_flag(&argc, argv, "--as");
     b.options.resume = cli_take_switch(&argc, argv, "--resume");
     b.json = cli_take_switch(&argc, argv, "--json");
-    if (!cli_args_end(argc, argv, 1, 3, USAGE))
+    if (!cli_args_end(argc, argv, 1, 3, NULL))
         return CLI_USAGE;
     for (size_t i = 0; i < sizeof(verbs) / sizeof(verbs[0]); i++)
         if (strcmp(verbs[i].name, argv[1]) == 0)
             verb = &verbs[i];
     if (!verb || !take_words(&b, verb, argc, argv))
-        return cli_usage(USAGE);
+        return cli_usage(NULL);
     if (verb->cell && !cli_cell_need(cli))
         return CLI_USAGE;
     status = cli_amount_parse(cli, "rate", CH_CONFIG_SIZE, rate, &options->rate);

@@ -264,7 +264,7 @@ int cli_gql(struct cli *cli, int argc, char **argv)
 
     if (!data_open(&d, cli, &argc, argv))
         return CLI_FAILED;
-    if (!cli_args_end(argc, argv, 1, 1, "gql 'SELECT * FROM Kind …' [--json]"))
+    if (!cli_args_end(argc, argv, 1, 1, NULL))
         return data_close(&d, BASE_STATUS_OK), CLI_USAGE;
     return data_close(&d, is_aggregation(argv[1]) ? run_aggregation(&d, argv[1])
                                                   : run_query(&d, argv[1]));
@@ -302,7 +302,7 @@ int cli_get(struct cli *cli, int argc, char **argv)
 
     if (!data_open(&d, cli, &argc, argv))
         return CLI_FAILED;
-    if (!cli_args_end(argc, argv, 1, 1000, "get KIND/ID …"))
+    if (!cli_args_end(argc, argv, 1, 1000, NULL))
         return data_close(&d, BASE_STATUS_OK), CLI_USAGE;
     return data_close(&d, get(&d, argc - 1, argv + 1));
 }
@@ -340,7 +340,7 @@ int cli_put(struct cli *cli, int argc, char **argv)
 
     if (!data_open(&d, cli, &argc, argv))
         return CLI_FAILED;
-    if (!cli_args_end(argc, argv, 2, 2, "put KIND/ID '{\"name\": \"value\"}'"))
+    if (!cli_args_end(argc, argv, 2, 2, NULL))
         return data_close(&d, BASE_STATUS_OK), CLI_USAGE;
     return data_close(&d, put(&d, argv[1], argv[2]));
 }
@@ -353,7 +353,7 @@ int cli_delete(struct cli *cli, int argc, char **argv)
 
     if (!data_open(&d, cli, &argc, argv))
         return CLI_FAILED;
-    if (!cli_args_end(argc, argv, 1, 1000, "delete KIND/ID …"))
+    if (!cli_args_end(argc, argv, 1, 1000, NULL))
         return data_close(&d, status), CLI_USAGE;
     mutation.operation_case = GOOGLE__DATASTORE__V1__MUTATION__OPERATION_DELETE;
     for (int i = 1; i < argc && !base_failed(status); i++) {

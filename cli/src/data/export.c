@@ -6,8 +6,6 @@
 #include "transfer.h"
 #include "transfer/export_folder.h"
 
-#define USAGE "export DIR|FILE.jsonl|FILE.csv [--kinds A,B] [--namespace N] [--project P] [--json]"
-
 enum { WRITE_BYTES = 1 << 20, NAMESPACES_MAX = 10000 };
 static const char key_column[] = "__key__";
 
@@ -287,7 +285,7 @@ int cli_export(struct cli *cli, int argc, char **argv)
 
     if (!cli_transfer_open(&e.t, cli, &argc, argv))
         return CLI_FAILED;
-    if (!cli_args_end(argc, argv, 1, 1, USAGE)) {
+    if (!cli_args_end(argc, argv, 1, 1, NULL)) {
         ch_client_free(e.t.client);
         return CLI_USAGE;
     }

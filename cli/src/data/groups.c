@@ -8,9 +8,6 @@
 #include "entity/rows.h"
 #include "txlayer/txlayer.h"
 
-static const char USAGE[] =
-    "groups [move FROM TO SHARD] [--project P] [--database D] [--namespace N]\n"
-    "FROM and TO are keys without a parent, such as City/5, or - for no bound. TO's group stays.";
 enum { PATIENCE_S = 20 };
 
 struct order {
@@ -101,7 +98,7 @@ int cli_entity_groups(struct cli *cli, int argc, char **argv)
     bool moves = argc == 5 && strcmp(argv[1], "move") == 0;
 
     if (argc != 1 && !moves)
-        return cli_usage(USAGE);
+        return cli_usage(NULL);
     if (!cli_cell_need(cli))
         return CLI_USAGE;
     struct txn_client_options options = {

@@ -7,10 +7,6 @@
 #include "transfer/entity_proto.h"
 #include "transfer/import_files.h"
 
-#define USAGE                                                                                \
-    "import DIR|FILE.jsonl|FILE.csv [--kinds A,B] [--kind K] [--namespace N] [--project P] " \
-    "[--json]"
-
 enum { BATCH = 300, BATCH_BYTES = 1 << 20, READ_BYTES = 1 << 20, LINE_MAX_BYTES = 16 << 20 };
 
 typedef Google__Datastore__V1__Mutation mutation;
@@ -274,7 +270,7 @@ int cli_import(struct cli *cli, int argc, char **argv)
 
     if (!cli_transfer_open(&im.t, cli, &argc, argv))
         return CLI_FAILED;
-    if (!cli_args_end(argc, argv, 1, 1, USAGE)) {
+    if (!cli_args_end(argc, argv, 1, 1, NULL)) {
         ch_client_free(im.t.client);
         return CLI_USAGE;
     }

@@ -202,18 +202,15 @@ static CH_WAITS struct base_status delete_one(struct cli *cli, struct ch_client 
 
 int cli_index(struct cli *cli, int argc, char **argv)
 {
-    static const char usage[] =
-        "index load FILE.yaml | index list | index yaml | index delete ID [--project P] "
-        "[--database D]";
     const char *project = cli_take_flag(&argc, argv, "--project"),
                *database = cli_take_flag(&argc, argv, "--database");
-    if (!cli_args_end(argc, argv, 1, 2, usage))
+    if (!cli_args_end(argc, argv, 1, 2, NULL))
         return CLI_USAGE;
     bool loads = strcmp(argv[1], "load") == 0 && argc == 3,
          deletes = strcmp(argv[1], "delete") == 0 && argc == 3,
          yaml = strcmp(argv[1], "yaml") == 0 && argc == 2;
     if (!loads && !deletes && !yaml && !(strcmp(argv[1], "list") == 0 && argc == 2))
-        return cli_usage(usage);
+        return cli_usage(NULL);
     struct ch_client *client = cli_datastore(cli);
     if (!client)
         return CLI_FAILED;

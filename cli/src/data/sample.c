@@ -250,7 +250,7 @@ int cli_sample(struct cli *cli, int argc, char **argv)
 {
     const char *project = cli_take_flag(&argc, argv, "--project");
     struct sample s = { .cli = cli, .project = cli_project(project), .failure = BASE_STATUS_OK };
-    if (!cli_args_end(argc, argv, 1, 1, "sample FILE.tsv [--project P]"))
+    if (!cli_args_end(argc, argv, 1, 1, NULL))
         return CLI_USAGE;
     s.client = cli_datastore(cli);
     if (!s.client)

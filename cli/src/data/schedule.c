@@ -9,9 +9,6 @@
 #include "clustermgr/job.h"
 #include "console/operations.h"
 
-#define USAGE                                                                                 \
-    "backup schedule [/FOLDER|s3://BUCKET/PREFIX|off] [--at 02:00] [--every 1d] [--keep 7d] " \
-    "[--rate 50MiB] [--machine NAME|any]"
 #define BAD(...) base_status_make(BASE_INVALID_ARGUMENT, __VA_ARGS__)
 
 enum { HOUR_S = 3600, DAY_S = 24 * HOUR_S };
@@ -220,7 +217,7 @@ int cli_backup_schedule(struct cli *cli, int argc, char **argv)
     wanted.keep = cli_take_flag(&argc, argv, "--keep");
     wanted.rate = cli_take_flag(&argc, argv, "--rate");
     wanted.machine = cli_take_flag(&argc, argv, "--machine");
-    if (!cli_args_end(argc, argv, 0, 1, USAGE) || !cli_cell_need(cli))
+    if (!cli_args_end(argc, argv, 0, 1, NULL) || !cli_cell_need(cli))
         return CLI_USAGE;
     wanted.target = argc > 1 ? argv[1] : NULL;
     if (changes)

@@ -11,14 +11,6 @@
 #define MASTER(NAME) \
     (&strata__tablet__v1__tabletmaster__service.methods[STRATA__TABLET__V1__TABLETMASTER__##NAME])
 
-static const char USAGE[] =
-    "table list\n"
-    "       strata table tablets TABLE\n"
-    "       strata table split TABLE ROW            ROW begins a new tablet\n"
-    "       strata table merge TABLE ROW            the tablet of ROW and the next one\n"
-    "       strata table move TABLE ROW [tabletserver/N]\n"
-    "       strata table locality TABLE FAMILY shared|own|memory\n"
-    "TABLE is a table's id, its whole name, or METADATA. In ROW, \\xNN is one byte.";
 enum { PATIENCE_MS = 70000, ROW_SHOWN = 4096 };
 
 struct order {
@@ -236,7 +228,7 @@ int cli_tables(struct cli *cli, int argc, char **argv)
     while (verb->name && (argc < 2 || strcmp(verb->name, argv[1]) != 0))
         verb++;
     if (!verb->name || argc - 2 < verb->least || argc - 2 > verb->most)
-        return cli_usage(USAGE);
+        return cli_usage(NULL);
     if (!cli_cell_need(cli))
         return CLI_USAGE;
     struct base_status status = run(cli, verb, argc - 2, argv + 2);

@@ -30,7 +30,7 @@ int cli_console(struct cli *cli, int argc, char **argv)
     int port = 0;
 
     if (!cli_take_number(&argc, argv, "--port", 0, UINT16_MAX, &port) ||
-        !cli_args_end(argc, argv, 0, 0, "console [--port P | --where]") || !cli_cell_need(cli))
+        !cli_args_end(argc, argv, 0, 0, NULL) || !cli_cell_need(cli))
         return CLI_USAGE;
     if (where) {
         puts(cli_console_text(cli));

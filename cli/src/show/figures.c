@@ -9,22 +9,13 @@
 #include "cli.h"
 #include "clustermgr/sums.h"
 
+enum { USUAL_S = 60 };
+
 static const char *number(struct cli *cli, double value)
 {
     return isnan(value)
                ? "-"
                : base_arena_printf(&cli->arena, fabs(value) < 100 ? "%.3g" : "%.0f", value);
-}
-
-/* False, with a message on stderr, for a bad --last. */
-static bool seconds_take(int *argc, char **argv, uint32_t *seconds)
-{
-    const char *last = cli_take_flag(argc, argv, "--last");
-
-    *seconds = last ? (uint32_t)cli_seconds_parse(last) : 60;
-    if (!*seconds)
-        fprintf(stderr, "strata: --last takes a time such as 90s, 10m, 2h or 7d\n");
-    return *seconds != 0;
 }
 
 /* The parts of "a,b". NULL has none. */
@@ -104,19 +95,18 @@ static void figures_print(struct cli *cli, const char *metric,
 
 int cli_figures(struct cli *cli, int argc, char **argv)
 {
-    static const char usage[] =
-        "figures METRIC [--by A,B] [--where A=VALUE,B=VALUE] [--last 1m] [--points N] [--json]";
     CONSOLE_PB(GetFiguresRequest) request = STRATA__CONSOLE__V1__GET_FIGURES_REQUEST__INIT;
     CONSOLE_PB(GetFiguresReply) * reply;
     bool json = cli_take_switch(&argc, argv, "--json");
     int points = 1;
 
+    request.seconds = USUAL_S;
     request.by = list_split(cli, cli_take_flag(&argc, argv, "--by"), &request.n_by);
     if (!where_parse(cli, cli_take_flag(&argc, argv, "--where"), &request))
-        return cli_usage(usage);
-    if (!seconds_take(&argc, argv, &request.seconds) ||
+        return cli_usage(NULL);
+    if (!cli_take_last(&argc, argv, &request.seconds) ||
         !cli_take_number(&argc, argv, "--points", 1, CLU_SUM_STEPS_MAX, &points) ||
-        !cli_args_end(argc, argv, 1, 1, usage) || !cli_cell_need(cli))
+        !cli_args_end(argc, argv, 1, 1, NULL) || !cli_cell_need(cli))
         return CLI_USAGE;
     request.metric = ch_data_str(argv[1]);
     request.points = (uint32_t)points;
@@ -139,8 +129,9 @@ int cli_map(struct cli *cli, int argc, char **argv)
     bool json = cli_take_switch(&argc, argv, "--json");
     struct cli_table table;
 
-    if (!seconds_take(&argc, argv, &request.seconds) ||
-        !cli_args_end(argc, argv, 0, 0, "map [--last 1m] [--json]") || !cli_cell_need(cli))
+    request.seconds = USUAL_S;
+    if (!cli_take_last(&argc, argv, &request.seconds) || !cli_args_end(argc, argv, 0, 0, NULL) ||
+        !cli_cell_need(cli))
         return CLI_USAGE;
     struct base_status status = console_get_map(cli_observed(cli), &request, &cli->arena, &reply);
     if (base_failed(status))
@@ -181,7 +172,7 @@ int cli_prometheus(struct cli *cli, int argc, char **argv)
     struct base_bytes url = BASE_BYTES_EMPTY;
 
     if (argc > 1 && !set && !unset)
-        return cli_usage("prometheus [set URL | unset]");
+        return cli_usage(NULL);
     if (!cli_cell_need(cli))
         return CLI_USAGE;
     const char *name = base_arena_printf(&cli->arena, CONSOLE_PROMETHEUS_NAME, cli->cell.cell);

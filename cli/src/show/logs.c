@@ -54,15 +54,21 @@ static CH_WAITS struct base_status task_logs(struct cli *cli, const char *job, u
     }
 }
 
-static CH_WAITS struct base_status file_logs(struct cli *cli, const char *path, bool follow)
+static CH_WAITS struct base_status machine_logs(struct cli *cli, const char *machine,
+                                                const char *who, bool follow)
 {
+    const char *path =
+        base_arena_printf(&cli->arena, "%s/machines/%s/%s.log", cli->dir, machine, who);
     struct ch_file *file = NULL;
     uint64_t size = 0, offset;
     bool first = true;
     struct base_status status = ch_file_open(cli->env, path, CH_FILE_READ, &file);
 
     if (base_failed(status))
-        return status;
+        return base_status_wrap(status, "%s",
+                                cli_machine_find(cli, machine)
+                                    ? "journalctl -u strata has it if the machine is a service"
+                                    : "the cell has no such machine");
     status = ch_file_size(file, &size);
     offset = size > TAIL_BYTES ? size - TAIL_BYTES : 0;
     while (!base_failed(status)) {
@@ -82,26 +88,23 @@ static CH_WAITS struct base_status file_logs(struct cli *cli, const char *path, 
 
 int cli_logs(struct cli *cli, int argc, char **argv)
 {
-    static const char usage[] = "logs JOB/INDEX|master[:MACHINE]|agent:MACHINE [-f]";
     bool follow = cli_take_switch(&argc, argv, "-f");
-    const char *job = NULL, *path = NULL;
-    uint32_t index = 0;
+    const char *job;
+    uint32_t index;
+
+    if (!cli_args_end(argc, argv, 1, 1, NULL) || !cli_cell_need(cli))
+        return CLI_USAGE;
+    char *machine = argv[1];
+    const char *who = strsep(&machine, ":");
     struct base_status status;
 
-    if (!cli_args_end(argc, argv, 1, 1, usage) || !cli_cell_need(cli))
+    if (strcmp(who, "master") == 0 || (machine && strcmp(who, "agent") == 0))
+        status = machine_logs(cli, machine ? machine : cli->cell.masters[0], who, follow);
+    else if (machine)
+        return cli_usage(NULL);
+    else if (cli_task_parse(cli, who, &job, &index))
+        status = task_logs(cli, job, index, follow);
+    else
         return CLI_USAGE;
-    if (strcmp(argv[1], "master") == 0)
-        path = base_arena_printf(&cli->arena, "%s/machines/%s/master.log", cli->dir,
-                                 cli->cell.masters[0]);
-    else if (strncmp(argv[1], "master:", 7) == 0)
-        path = base_arena_printf(&cli->arena, "%s/machines/%s/master.log", cli->dir, argv[1] + 7);
-    else if (strncmp(argv[1], "agent:", 6) == 0)
-        path = base_arena_printf(&cli->arena, "%s/machines/%s/agent.log", cli->dir, argv[1] + 6);
-    else if (!cli_task_parse(cli, argv[1], &job, &index))
-        return CLI_USAGE;
-    status = job ? task_logs(cli, job, index, follow) : file_logs(cli, path, follow);
-    if (path && status.code == BASE_NOT_FOUND)
-        status =
-            base_status_wrap(status, "journalctl -u strata has it if the machine is a service");
     return base_failed(status) ? cli_fail(cli, status) : CLI_OK;
 }

@@ -54,13 +54,11 @@ static const char *escaped(struct cli *cli, const char *setting)
 
 int cli_page(struct cli *cli, int argc, char **argv)
 {
-    static const char usage[] =
-        "page JOB/INDEX|master:MACHINE|agent:MACHINE|ADDRESS [PAGE [KEY=VALUE]]";
     Strata__Chassis__V1__PageRequest request = STRATA__CHASSIS__V1__PAGE_REQUEST__INIT;
     Strata__Chassis__V1__PageReply *reply;
     const char *address;
 
-    if (!cli_args_end(argc, argv, 1, 3, usage) || !cli_cell_need(cli))
+    if (!cli_args_end(argc, argv, 1, 3, NULL) || !cli_cell_need(cli))
         return CLI_USAGE;
     struct base_status status = address_find(cli, argv[1], &address);
     if (base_failed(status))
@@ -120,10 +118,9 @@ static CH_WAITS struct base_status settings_print(struct cli *cli, const char *f
 
 int cli_setting(struct cli *cli, int argc, char **argv)
 {
-    static const char usage[] = "setting list|set KEY VALUE|delete KEY";
     struct base_status status;
 
-    if (!cli_args_end(argc, argv, 0, 3, usage) || !cli_cell_need(cli))
+    if (!cli_args_end(argc, argv, 0, 3, NULL) || !cli_cell_need(cli))
         return CLI_USAGE;
     const char *folder = base_arena_printf(&cli->arena, CH_SETTINGS_NAME, cli->cell.cell);
     const char *name = argc > 2 ? base_arena_printf(&cli->arena, "%s/%s", folder, argv[2]) : NULL;
@@ -136,7 +133,7 @@ int cli_setting(struct cli *cli, int argc, char **argv)
         if (!base_failed(status))
             status = cli_name_set(cli, name, base_bytes_str(argv[3]));
     } else {
-        return cli_usage(usage);
+        return cli_usage(NULL);
     }
     return base_failed(status) ? cli_fail(cli, status) : CLI_OK;
 }

@@ -143,14 +143,22 @@ void cli_cell_print(struct cli *cli)
 
 int cli_ps(struct cli *cli, int argc, char **argv)
 {
-    CLI_PB(ListTasksReply) *reply = NULL;
-    struct base_status status;
+    CLI_PB(ListTasksReply)
+    one = { .n_tasks = 1, .tasks = &(CLI_PB(Task) *){ NULL } },
+    *reply = &one;
+    const char *name = argc > 1 ? argv[1] : "", *job;
+    uint32_t index;
 
-    if (!cli_args_end(argc, argv, 0, 1, "ps [JOB]") || !cli_cell_need(cli))
+    if (!cli_args_end(argc, argv, 0, 1, NULL) || !cli_task_parse(cli, name, &job, &index) ||
+        !cli_cell_need(cli))
         return CLI_USAGE;
-    status = cli_tasks_list(cli, argc > 1 ? argv[1] : "", &reply);
+    struct base_status status = strchr(name, '/') ? cli_task_find(cli, job, index, one.tasks)
+                                                  : cli_tasks_list(cli, job, &reply);
     if (base_failed(status))
         return cli_fail(cli, status);
+    if (*job && reply->n_tasks == 0)
+        fprintf(stderr, "strata: no task belongs to a job %s; strata job list shows the jobs\n",
+                job);
     tasks_print(cli, reply, true);
     return CLI_OK;
 }
@@ -163,7 +171,7 @@ int cli_why(struct cli *cli, int argc, char **argv)
     struct base_status status;
 
     strata__clustermgr__v1__why_request__init(&request);
-    if (!cli_args_end(argc, argv, 1, 1, "why JOB/INDEX") ||
+    if (!cli_args_end(argc, argv, 1, 1, NULL) ||
         !cli_task_parse(cli, argv[1], &job, &request.index) || !cli_cell_need(cli))
         return CLI_USAGE;
     request.job = ch_data_str(job);
@@ -192,7 +200,7 @@ int cli_env(struct cli *cli, int argc, char **argv)
 {
     static const char *const projects[] = { "DATASTORE_PROJECT_ID", "DATASTORE_DATASET",
                                             "GOOGLE_CLOUD_PROJECT" };
-    if (!cli_args_end(argc, argv, 0, 0, "env") || !cli_cell_need(cli))
+    if (!cli_args_end(argc, argv, 0, 0, NULL) || !cli_cell_need(cli))
         return CLI_USAGE;
     if (cli_is_fleet(cli))
         return cli_fail(cli, base_status_make(
@@ -221,7 +229,7 @@ int cli_names(struct cli *cli, int argc, char **argv)
     struct cli_table table;
     struct base_status status;
 
-    if (!cli_args_end(argc, argv, 0, 1, "names [PREFIX]") || !cli_cell_need(cli))
+    if (!cli_args_end(argc, argv, 0, 1, NULL) || !cli_cell_need(cli))
         return CLI_USAGE;
     status = cli_names_list(cli, argc > 1 ? argv[1] : "/", &reply);
     if (base_failed(status))
@@ -249,7 +257,7 @@ int cli_locks(struct cli *cli, int argc, char **argv)
     struct cli_table table;
     struct base_status status;
 
-    if (!cli_args_end(argc, argv, 0, 0, "locks") || !cli_cell_need(cli))
+    if (!cli_args_end(argc, argv, 0, 0, NULL) || !cli_cell_need(cli))
         return CLI_USAGE;
     status = cli_names_list(cli, "/", &reply);
     if (base_failed(status))

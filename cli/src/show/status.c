@@ -78,7 +78,7 @@ int cli_status(struct cli *cli, int argc, char **argv)
     bool json = cli_take_switch(&argc, argv, "--json"), zones = cli_has_zones(cli);
     struct verdicts verdicts = { &cli->arena };
 
-    if (!cli_args_end(argc, argv, 0, 0, "status [--json]") || (!zones && !cli_cell_need(cli)))
+    if (!cli_args_end(argc, argv, 0, 0, NULL) || (!zones && !cli_cell_need(cli)))
         return CLI_USAGE;
     cli_each_cell(cli, verdict_add, &verdicts);
     if (verdicts.count == 0)
@@ -107,7 +107,7 @@ int cli_events(struct cli *cli, int argc, char **argv)
     int limit = 0;
 
     if (!cli_take_number(&argc, argv, "--limit", 1, 1000, &limit) ||
-        !cli_args_end(argc, argv, 0, 0, "events [--limit N] [--json]") || !cli_cell_need(cli))
+        !cli_args_end(argc, argv, 0, 0, NULL) || !cli_cell_need(cli))
         return CLI_USAGE;
     request.limit = (uint32_t)limit;
     struct base_status status =
@@ -137,12 +137,12 @@ int cli_hot(struct cli *cli, int argc, char **argv)
     bool json = cli_take_switch(&argc, argv, "--json");
     struct cli_table table;
 
-    if (!cli_args_end(argc, argv, 0, 1, "hot [PERIOD] [--json]") || !cli_cell_need(cli))
+    if (!cli_args_end(argc, argv, 0, 1, NULL) || !cli_cell_need(cli))
         return CLI_USAGE;
     const char *period = argc > 1 ? argv[1] : "15s";
     request.seconds = (uint32_t)cli_seconds_parse(period);
     if (request.seconds == 0 || request.seconds > 3600)
-        return cli_usage("hot [PERIOD] [--json]; the period is at most 1h, such as 30s or 10m");
+        return cli_usage(NULL);
     struct base_status status = console_get_heat(cli_observed(cli), &request, &cli->arena, &reply);
     if (base_failed(status))
         return cli_fail(cli, status);

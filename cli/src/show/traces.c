@@ -5,7 +5,7 @@
 
 #include "cli.h"
 
-enum { BAR_WIDTH = 24 };
+enum { BAR_WIDTH = 24, USUAL_S = 3600 };
 
 static const char *ms(struct cli *cli, double ns)
 {
@@ -28,13 +28,6 @@ static const char *title(struct cli *cli, const CONSOLE_PB(Span) * span)
                              cli_str(cli, span->error));
 }
 
-static ProtobufCBinaryData flag(int *argc, char **argv, const char *name)
-{
-    const char *value = cli_take_flag(argc, argv, name);
-
-    return ch_data_str(value ? value : "");
-}
-
 static void list_print(struct cli *cli, const CONSOLE_PB(ListTracesReply) * reply)
 {
     static const char *const heads[] = { "TRACE", "AT", "TOOK", "REQUEST", "PROJECT", "MOSTLY" };
@@ -52,28 +45,26 @@ static void list_print(struct cli *cli, const CONSOLE_PB(ListTracesReply) * repl
     }
     if (reply->n_spans)
         cli_table_print(&table, stdout);
-    puts(reply->n_spans ? "strata trace ID shows one" : "no such request is kept");
+    puts(reply->n_spans
+             ? "strata trace ID shows one"
+             : "no such request is kept; this command is no client, so its own are not listed");
 }
 
 int cli_slow(struct cli *cli, int argc, char **argv)
 {
-    static const char usage[] =
-        "slow [--last 1h] [--failed] [--project P] [--method M] [--job J] [--limit N] [--json]";
     CONSOLE_PB(ListTracesRequest) request = STRATA__CONSOLE__V1__LIST_TRACES_REQUEST__INIT;
     CONSOLE_PB(ListTracesReply) * reply;
-    const char *last = cli_take_flag(&argc, argv, "--last");
     bool json = cli_take_switch(&argc, argv, "--json");
     int limit = 0;
 
-    request.seconds = (uint32_t)cli_seconds_parse(last ? last : "1h");
+    request.seconds = USUAL_S;
     request.failed = cli_take_switch(&argc, argv, "--failed");
-    request.project = flag(&argc, argv, "--project");
-    request.method = flag(&argc, argv, "--method");
-    request.job = flag(&argc, argv, "--job");
-    if (!request.seconds)
-        return cli_usage(usage);
-    if (!cli_take_number(&argc, argv, "--limit", 1, 200, &limit) ||
-        !cli_args_end(argc, argv, 0, 0, usage) || !cli_cell_need(cli))
+    request.project = cli_take_text(&argc, argv, "--project");
+    request.method = cli_take_text(&argc, argv, "--method");
+    request.job = cli_take_text(&argc, argv, "--job");
+    if (!cli_take_last(&argc, argv, &request.seconds) ||
+        !cli_take_number(&argc, argv, "--limit", 1, 200, &limit) ||
+        !cli_args_end(argc, argv, 0, 0, NULL) || !cli_cell_need(cli))
         return CLI_USAGE;
     request.limit = (uint32_t)limit;
     struct base_status status =
@@ -141,7 +132,7 @@ int cli_trace(struct cli *cli, int argc, char **argv)
     CONSOLE_PB(Trace) * trace;
     bool json = cli_take_switch(&argc, argv, "--json");
 
-    if (!cli_args_end(argc, argv, 1, 1, "trace ID [--json]") || !cli_cell_need(cli))
+    if (!cli_args_end(argc, argv, 1, 1, NULL) || !cli_cell_need(cli))
         return CLI_USAGE;
     request.id = ch_data_str(argv[1]);
     struct base_status status = console_get_trace(cli_observed(cli), &request, &cli->arena, &trace);

@@ -3,9 +3,6 @@
 
 #include "usage.h"
 
-#define USAGE \
-    "usage [--from DAY|MONTH] [--to DAY|MONTH] [--by day|month] [--project P] [--csv|--json]"
-
 enum { NAMES = 3 }; /* columns before the amounts */
 
 const char *cli_used_text(struct cli *cli, double amount, const char *unit)
@@ -85,25 +82,19 @@ static void csv_print(struct cli *cli, const CONSOLE_PB(GetUsageReply) * usage)
     }
 }
 
-static ProtobufCBinaryData text_take(int *argc, char **argv, const char *name)
-{
-    const char *text = cli_take_flag(argc, argv, name);
-    return ch_data_str(text ? text : "");
-}
-
 int cli_bill(struct cli *cli, int argc, char **argv)
 {
     CONSOLE_PB(GetUsageRequest) request = STRATA__CONSOLE__V1__GET_USAGE_REQUEST__INIT;
     CONSOLE_PB(GetUsageReply) * usage;
     bool csv = cli_take_switch(&argc, argv, "--csv"), json = cli_take_switch(&argc, argv, "--json");
     const char *by = cli_take_flag(&argc, argv, "--by");
-    request.from = text_take(&argc, argv, "--from");
-    request.to = text_take(&argc, argv, "--to");
-    request.project = text_take(&argc, argv, "--project");
+    request.from = cli_take_text(&argc, argv, "--from");
+    request.to = cli_take_text(&argc, argv, "--to");
+    request.project = cli_take_text(&argc, argv, "--project");
     request.by_month = by && strcmp(by, "month") == 0;
     if ((csv && json) || (by && !request.by_month && strcmp(by, "day") != 0))
-        return cli_usage(USAGE);
-    if (!cli_args_end(argc, argv, 0, 0, USAGE) || !cli_cell_need(cli))
+        return cli_usage(NULL);
+    if (!cli_args_end(argc, argv, 0, 0, NULL) || !cli_cell_need(cli))
         return CLI_USAGE;
     struct base_status status = console_get_usage(cli_observed(cli), &request, &cli->arena, &usage);
     if (base_failed(status))

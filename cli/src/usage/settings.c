@@ -6,11 +6,6 @@
 #include "data/backups.h"
 #include "usage.h"
 
-#define PRICES_USAGE "prices [load FILE.json]"
-#define QUOTA_USAGE                                                                            \
-    "quota set PROJECT [--reads-per-second N] [--writes-per-second N] [--stored-bytes 10GiB] " \
-    "| list [--json] | delete PROJECT [QUOTA]"
-
 enum { PRICES_BYTES_MAX = 32 << 10, RATE_MAX = 1000000000 };
 
 struct change {
@@ -90,7 +85,7 @@ int cli_prices(struct cli *cli, int argc, char **argv)
     struct base_bytes text;
     if (argc == 3 && strcmp(argv[1], "load") == 0)
         return prices_load(cli, argv[2]);
-    if (!cli_args_end(argc, argv, 0, 0, PRICES_USAGE) || !one_cell_need(cli))
+    if (!cli_args_end(argc, argv, 0, 0, NULL) || !one_cell_need(cli))
         return CLI_USAGE;
     struct base_status status = console_prices_text(cli_observed(cli), &cli->arena, &text);
     if (base_failed(status))
@@ -118,10 +113,10 @@ static CH_WAITS int quota_set(struct cli *cli, int argc, char **argv)
     int reads = 0, writes = 0;
     if (!cli_take_number(&argc, argv, "--reads-per-second", 1, RATE_MAX, &reads) ||
         !cli_take_number(&argc, argv, "--writes-per-second", 1, RATE_MAX, &writes) ||
-        !cli_args_end(argc, argv, 2, 2, QUOTA_USAGE) || !project_take(&change, argv[2]))
+        !cli_args_end(argc, argv, 2, 2, NULL) || !project_take(&change, argv[2]))
         return CLI_USAGE;
     if (!reads && !writes && !bytes)
-        return cli_usage(QUOTA_USAGE);
+        return cli_usage(NULL);
     change.limits[CH_READ_RATE] = (uint64_t)reads;
     change.limits[CH_WRITE_RATE] = (uint64_t)writes;
     struct base_status status =
@@ -138,7 +133,7 @@ static CH_WAITS int quota_set(struct cli *cli, int argc, char **argv)
 static CH_WAITS int quota_delete(struct cli *cli, int argc, char **argv)
 {
     struct change change = { 0 };
-    if (!cli_args_end(argc, argv, 2, 3, QUOTA_USAGE) || !project_take(&change, argv[2]))
+    if (!cli_args_end(argc, argv, 2, 3, NULL) || !project_take(&change, argv[2]))
         return CLI_USAGE;
     for (size_t i = 0; i < CH_QUOTAS; i++)
         change.deletes[i] = argc == 3 || strcmp(argv[3], ch_quota_names[i]) == 0;
@@ -159,7 +154,7 @@ static CH_WAITS int quota_list(struct cli *cli, int argc, char **argv)
     CONSOLE_PB(GetUsageReply) * usage;
     struct cli_table table;
     bool json = cli_take_switch(&argc, argv, "--json");
-    if (!cli_args_end(argc, argv, 0, 1, QUOTA_USAGE) || !one_cell_need(cli))
+    if (!cli_args_end(argc, argv, 0, 1, NULL) || !one_cell_need(cli))
         return CLI_USAGE;
     request.to = ch_data_str("1970-01-01"); /* no rows are wanted */
     struct base_status status = console_get_usage(cli_observed(cli), &request, &cli->arena, &usage);
@@ -187,5 +182,5 @@ int cli_quota(struct cli *cli, int argc, char **argv)
         return quota_list(cli, argc, argv);
     if (strcmp(argv[1], "set") == 0)
         return quota_set(cli, argc, argv);
-    return strcmp(argv[1], "delete") == 0 ? quota_delete(cli, argc, argv) : cli_usage(QUOTA_USAGE);
+    return strcmp(argv[1], "delete") == 0 ? quota_delete(cli, argc, argv) : cli_usage(NULL);
 }
