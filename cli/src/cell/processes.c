@@ -7,6 +7,7 @@
 #include <signal.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "cli.h"
@@ -41,6 +42,15 @@ static const char *variable(const char *environ_text, size_t len, const char *na
     return "";
 }
 
+/* One folder has many paths: by "..", or by a link. One that was deleted has only its path. */
+static bool same_folder(const char *a, const char *b)
+{
+    struct stat x, y;
+
+    return strcmp(a, b) == 0 || (*a == '/' && stat(a, &x) == 0 && stat(b, &y) == 0 &&
+                                 x.st_dev == y.st_dev && x.st_ino == y.st_ino);
+}
+
 /* Whether the process has ended and its parent has not waited for it yet. */
 static bool zombie(const char *pid)
 {
@@ -69,7 +79,7 @@ struct cli_process *cli_processes(struct cli *cli, const char *machine, size_t *
         if (process.pid <= 0 || process.pid == getpid())
             continue;
         len = proc_read(entry->d_name, "environ", text, ENVIRON_MAX);
-        if (len == 0 || strcmp(variable(text, len, "STRATA_CELL_DIR"), cli->dir) != 0 ||
+        if (len == 0 || !same_folder(variable(text, len, "STRATA_CELL_DIR"), cli->dir) ||
             zombie(entry->d_name))
             continue;
         snprintf(process.role, sizeof(process.role), "%s", variable(text, len, "STRATA_ROLE"));

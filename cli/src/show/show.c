@@ -144,8 +144,7 @@ void cli_cell_print(struct cli *cli)
 int cli_ps(struct cli *cli, int argc, char **argv)
 {
     CLI_PB(ListTasksReply)
-    one = { .n_tasks = 1, .tasks = &(CLI_PB(Task) *){ NULL } },
-    *reply = &one;
+    one = { .n_tasks = 1, .tasks = &(CLI_PB(Task) *){ NULL } }, *reply = &one;
     const char *name = argc > 1 ? argv[1] : "", *job;
     uint32_t index;
 
@@ -211,7 +210,10 @@ int cli_env(struct cli *cli, int argc, char **argv)
                cli_front_address(cli, &cli->cell.fronts[i]));
     for (size_t i = 0; i < sizeof(projects) / sizeof(projects[0]); i++)
         printf("export %s=%s\n", projects[i], cli_project(NULL));
-    printf("export STRATA_DIR=%s\n", cli->given_dir);
+    printf("export STRATA_DIR=");
+    for (const char *at = cli->given_dir; *at; at++) /* a shell reads it */
+        printf(strchr(" \"'\\$`&|;<>()*?[", *at) ? "\\%c" : "%c", *at);
+    putchar('\n');
     return CLI_OK;
 }
 
