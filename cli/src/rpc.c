@@ -58,7 +58,8 @@ struct base_status cli_master_call(struct cli *cli, const struct ch_method *meth
         return base_status_make(BASE_UNAVAILABLE, "no clustermaster runs");
     if (!cli->master)
         cli->master = ch_leader_new(cli->env, cli_master_addresses(cli), NULL);
-    return ch_leader_call(cli->master, method, request, &options, &cli->arena, reply);
+    return console_plainly(
+        method, ch_leader_call(cli->master, method, request, &options, &cli->arena, reply));
 }
 
 struct base_status cli_cell_call(struct cli *cli, int method, const void *request,

@@ -36,6 +36,10 @@ struct base_status console_call(struct console_cell *cell, const char *target,
                                 const struct ch_method *method, const void *request,
                                 ch_time patience, struct base_arena *arena,
                                 void *reply) CH_WAITS BASE_MUST_CHECK;
+/* For people: when a server has refused a request for what it says, leaves out the method and the
+ * address with which the error begins. */
+struct base_status console_plainly(const struct ch_method *method,
+                                   struct base_status status) BASE_MUST_CHECK;
 /* Reads one of the cell's names. A missing one is a zeroed entry. */
 struct base_status console_name_get(struct console_cell *cell, const char *path,
                                     struct base_arena *arena,

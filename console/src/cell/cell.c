@@ -72,6 +72,19 @@ static struct console__peer *peer_use(struct console_cell *cell, const char *tar
     return peer;
 }
 
+struct base_status console_plainly(const struct ch_method *method, struct base_status status)
+{
+    bool refused = status.code == BASE_INVALID_ARGUMENT || status.code == BASE_NOT_FOUND ||
+                   status.code == BASE_FAILED_PRECONDITION || status.code == BASE_ALREADY_EXISTS;
+    const char *reason = refused && status.text ? strstr(status.text, ": ") : NULL;
+    size_t len = strlen(method->name);
+
+    if (reason && strncmp(status.text, method->name, len) == 0 &&
+        strncmp(status.text + len, " to ", 4) == 0)
+        memmove(status.text, reason + 2, strlen(reason + 2) + 1);
+    return status;
+}
+
 struct base_status console_call(struct console_cell *cell, const char *target,
                                 const struct ch_method *method, const void *request,
                                 ch_time patience, struct base_arena *arena, void *reply)
@@ -85,7 +98,7 @@ struct base_status console_call(struct console_cell *cell, const char *target,
     peer->calls--;
     while (cell->peers && !cell->peers->calls && cell->peers->used + PEER_KEPT < ch_now(cell->env))
         peer_drop(cell, cell->peers);
-    return status;
+    return console_plainly(method, status);
 }
 
 struct base_status console_call_master(struct console_cell *cell, const struct ch_method *method,
@@ -93,7 +106,8 @@ struct base_status console_call_master(struct console_cell *cell, const struct c
 {
     struct ch_leader_options options = { .deadline = ch_in(cell->env, CONSOLE_MASTER_PATIENCE) };
 
-    return ch_leader_call(cell->master, method, request, &options, arena, reply);
+    return console_plainly(method,
+                           ch_leader_call(cell->master, method, request, &options, arena, reply));
 }
 
 struct base_status console_name_get(struct console_cell *cell, const char *path,
