@@ -338,6 +338,7 @@ CLI_COMMAND(cli_export);
 CLI_COMMAND(cli_import);
 CLI_COMMAND(cli_backup);
 CLI_COMMAND(cli_tables);
+CLI_COMMAND(cli_entity_groups);
 /* Needs neither a cell nor an env. */
 int cli_new_service(int argc, char **argv);
 int cli_zone_relay(int argc, char **argv);
@@ -365,7 +366,6 @@ bool cli_args_end(int argc, char **argv, int min, int max, const char *usage);
 /* ---- tables (table.c) ---- */
 struct cli_table {
     struct base_arena *arena;
-    const char *cells[16];
     size_t columns, rows;
     const char **text; /* rows x columns */
     size_t cap;

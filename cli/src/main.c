@@ -7,7 +7,6 @@
 
 #include "chassis/log.h"
 #include "chassis/version.h"
-#include "data/datastore.h"
 #include "fleet/fleet.h"
 #include "usage/usage.h"
 

@@ -38,7 +38,7 @@ static size_t width_of(const char *text)
 
 void cli_table_print(const struct cli_table *table, FILE *out)
 {
-    size_t widths[16] = { 0 };
+    size_t *widths = BASE_NEW_ARRAY(table->arena, size_t, table->columns);
 
     for (size_t i = 0; i < table->rows * table->columns; i++) {
         size_t width = width_of(table->text[i]);

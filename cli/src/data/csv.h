@@ -1,4 +1,5 @@
-/* csv.h: entities' values as cells of a table (RFC 4180), for other programs. Private to cli.
+/* csv.h: tables as spreadsheets and other programs write them (RFC 4180), and entities' values as
+ * their cells. Private to cli.
  *
  * A bare cell is a number, true, false or null when it looks like one, and text otherwise. An empty
  * one is no value. A cell in quotes is text, unless it is a whole JSON array or object. So text,
@@ -10,16 +11,29 @@
 #include "entity.h"
 
 /* Appends a cell; NULL: an empty one. */
-void cli_csv_put(struct base_arena *arena, const cli_value *value, struct base_buf *out);
+void cli_csv_put(struct base_arena *arena, const qry_value *value, struct base_buf *out);
 void cli_csv_put_text(struct base_buf *out, struct base_bytes text);
 
-struct cli_cell_text {
+/* Reads a file in UTF-8, with any kind of line ends. Zero all but `file`, and free both buffers in
+ * the end. Errors are INVALID_ARGUMENT, and are about `line`. */
+struct cli_reader {
+    FILE *file;
+    uint64_t line, ended; /* where the last line or row began; lines that have ended */
+    char separator;       /* the first row tells: a comma, a semicolon or a tab */
+    bool padded;          /* it also tells whether spaces follow the separators */
+    struct base_buf text, cells;
+};
+struct cli_csv_cell {
     struct base_bytes text;
     bool quoted;
 };
-/* Takes the next cell off a row, which has no line end. False: there is none. */
-bool cli_csv_take(struct base_bytes *row, struct base_arena *arena, struct cli_cell_text *cell);
+/* The next line that is not blank. It lives until the next call. Empty: there is none. */
+struct base_status cli_read_line(struct cli_reader *reader,
+                                 struct base_bytes *line) BASE_MUST_CHECK;
+/* The same for a row. Only the cells' texts are in `arena`. *count 0: there is none. */
+struct base_status cli_read_row(struct cli_reader *reader, struct base_arena *arena,
+                                struct cli_csv_cell **cells, size_t *count) BASE_MUST_CHECK;
 /* NULL: no value. */
-cli_value *cli_csv_value(struct base_arena *arena, const struct cli_cell_text *cell);
+qry_value *cli_csv_value(struct base_arena *arena, const struct cli_csv_cell *cell);
 
 #endif

@@ -6,55 +6,55 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define VALUE(type) GOOGLE__DATASTORE__V1__VALUE__VALUE_TYPE_##type
-#define ELEMENT(type) GOOGLE__DATASTORE__V1__KEY__PATH_ELEMENT__ID_TYPE_##type
-enum { ELEMENTS_MAX = 100 };
-
-typedef Google__Datastore__V1__Key__PathElement path_element;
-typedef Google__Datastore__V1__Entity__PropertiesEntry property;
-typedef Google__Datastore__V1__ArrayValue array_value;
-
 /* ---- keys ---- */
 
-/* The part of the path up to the next "/", without its quotes. */
-static const char *take_part(struct base_arena *arena, const char **text, bool *quoted)
+static bool is_id(const char *text)
 {
-    const char *from = *text, *end;
+    char again[24];
 
-    *quoted = *from == '\'';
-    from += *quoted;
-    end = *quoted ? strchr(from, '\'') : from + strcspn(from, "/");
-    if (!end || (*quoted && end[1] != '/' && end[1] != '\0'))
+    snprintf(again, sizeof(again), "%lld", strtoll(text, NULL, 10));
+    return strcmp(again, text) == 0;
+}
+
+/* The part of the path up to the next "/", without its quotes. NULL: it is malformed or empty. */
+static const char *take_part(struct base_arena *arena, const char **text)
+{
+    const char *at = *text;
+    char *part = base_arena_calloc(arena, strlen(at) + 1, 1), *end = part;
+    bool quoted = *at == '\'';
+
+    for (at += quoted; *at && (quoted ? *at != '\'' || at[1] == '\'' : *at != '/'); at++) {
+        at += quoted && *at == '\'';
+        *end++ = *at;
+    }
+    if (!*part || (quoted && (*at++ != '\'' || (*at && *at != '/'))))
         return NULL;
-    *text = end + *quoted;
-    *text += **text == '/';
-    return base_bytes_cstr(arena, base_bytes(from, (size_t)(end - from)));
+    *text = at + (*at == '/');
+    return part;
 }
 
 struct base_status cli_key_parse(struct base_arena *arena, const char *text, const char *name_space,
-                                 cli_key **out)
+                                 qry_key **out)
 {
-    cli_key *key = CH_MESSAGE(arena, cli_key, google__datastore__v1__key);
+    qry_key *key = DS_NEW(arena, Key, key);
     const char *rest = text;
 
-    key->partition_id =
-        CH_MESSAGE(arena, Google__Datastore__V1__PartitionId, google__datastore__v1__partition_id);
+    key->partition_id = DS_NEW(arena, PartitionId, partition_id);
     key->partition_id->namespace_id = ch_data_str(name_space);
-    key->path = BASE_NEW_ARRAY(arena, path_element *, ELEMENTS_MAX);
+    key->path = BASE_NEW_ARRAY(arena, qry_path_element *, QRY_PATH_ELEMENTS_MAX);
     while (*rest) {
-        bool quoted = false;
-        const char *kind = take_part(arena, &rest, &quoted),
-                   *id = kind && *rest ? take_part(arena, &rest, &quoted) : NULL;
-        path_element *element;
+        const char *kind = take_part(arena, &rest);
+        bool quoted = *rest == '\'';
+        const char *id = kind ? take_part(arena, &rest) : NULL;
+        qry_path_element *element;
 
-        if (!id || !*kind || !*id || key->n_path == ELEMENTS_MAX)
-            return base_status_make(BASE_INVALID_ARGUMENT,
-                                    "\"%s\" is not a key; a key is KIND/ID or KIND/NAME, after "
-                                    "those of its ancestors: Country/AU/City/5",
-                                    text);
-        element = CH_MESSAGE(arena, path_element, google__datastore__v1__key__path_element);
+        if (!id || key->n_path == QRY_PATH_ELEMENTS_MAX)
+            return BAD("\"%s\" is not a key; a key is KIND/ID or KIND/NAME, after "
+                       "those of its ancestors: Country/AU/City/5",
+                       text);
+        element = DS_NEW(arena, Key__PathElement, key__path_element);
         element->kind = ch_data_str(kind);
-        if (quoted || strspn(id, "0123456789") != strlen(id)) {
+        if (quoted || !is_id(id)) {
             element->id_type_case = ELEMENT(NAME);
             element->name = ch_data_str(id);
         } else {
@@ -64,80 +64,107 @@ struct base_status cli_key_parse(struct base_arena *arena, const char *text, con
         key->path[key->n_path++] = element;
     }
     *out = key;
-    return key->n_path ? BASE_STATUS_OK
-                       : base_status_make(BASE_INVALID_ARGUMENT, "a key is needed: City/5");
+    return key->n_path ? BASE_STATUS_OK : BAD("a key is needed: City/5");
 }
 
-/* A name that could be taken for an id, or that has a "/", is in quotes. */
-static const char *name_show(struct base_arena *arena, struct base_bytes name)
+/* A name that could be taken for an id, or for several parts, is in quotes. */
+static const char *name_show(struct base_arena *arena, ProtobufCBinaryData name)
 {
-    const char *plain = base_bytes_cstr(arena, name);
+    const char *plain = base_bytes_cstr(arena, ch_bytes_of(name));
 
-    if (strspn(plain, "0123456789") != name.len && !strchr(plain, '/'))
+    if (!is_id(plain) && !strchr(plain, '/') && *plain != '\'')
         return plain;
-    return base_arena_printf(arena, "'%s'", plain);
+    char *quoted = base_arena_calloc(arena, name.len + 2, 2), *end = quoted;
+    for (*end++ = '\''; *plain; *end++ = *plain++)
+        if (*plain == '\'')
+            *end++ = '\'';
+    *end = '\'';
+    return quoted;
 }
 
-const char *cli_key_show(struct base_arena *arena, const cli_key *key)
+const char *cli_key_show(struct base_arena *arena, const qry_key *key)
 {
     const char *text = "";
 
     for (size_t i = 0; i < key->n_path; i++) {
-        const path_element *element = key->path[i];
+        const qry_path_element *element = key->path[i];
         const char *id = element->id_type_case == ELEMENT(NAME)
-                             ? name_show(arena, ch_bytes_of(element->name))
+                             ? name_show(arena, element->name)
                              : base_arena_printf(arena, "%" PRId64, element->id);
 
-        text = base_arena_printf(arena, "%s%s%.*s/%s", text, i ? "/" : "",
-                                 BASE_FMT(ch_bytes_of(element->kind)), id);
+        text = base_arena_printf(arena, "%s%s%s/%s", text, i ? "/" : "",
+                                 name_show(arena, element->kind), id);
     }
     return text;
 }
 
-/* ---- from JSON ---- */
+/* ---- making ---- */
 
-static cli_value *value_of(struct base_arena *arena, const json_t *json);
-
-static void set_properties(struct base_arena *arena, const json_t *json, cli_entity *entity)
+qry_entity *cli_entity_new(struct base_arena *arena, size_t properties)
 {
-    const char *name;
-    json_t *value;
+    qry_entity *entity = DS_NEW(arena, Entity, entity);
 
-    entity->properties = BASE_NEW_ARRAY(arena, property *, json_object_size(json) + 1);
-    json_object_foreach((json_t *)json, name, value)
-    {
-        property *entry =
-            CH_MESSAGE(arena, property, google__datastore__v1__entity__properties_entry);
-
-        entry->key = ch_data_str(base_arena_strdup(arena, name));
-        entry->value = value_of(arena, value);
-        entity->properties[entity->n_properties++] = entry;
-    }
+    entity->properties = BASE_NEW_ARRAY(arena, qry_property *, properties);
+    return entity;
 }
 
-static cli_value *value_of(struct base_arena *arena, const json_t *json)
+void cli_entity_add(struct base_arena *arena, qry_entity *entity, struct base_bytes name,
+                    qry_value *value)
 {
-    cli_value *value = CH_MESSAGE(arena, cli_value, google__datastore__v1__value);
+    qry_property *entry = DS_NEW(arena, Entity__PropertiesEntry, entity__properties_entry);
+
+    entry->key = ch_data_of(name);
+    entry->value = value;
+    entity->properties[entity->n_properties++] = entry;
+}
+
+qry_mutation *cli_upsert(struct base_arena *arena, qry_entity *entity)
+{
+    qry_mutation *mutation = DS_NEW(arena, Mutation, mutation);
+
+    mutation->operation_case = MUTATION(UPSERT);
+    mutation->upsert = entity;
+    return mutation;
+}
+
+qry_value *cli_value_of_text(struct base_arena *arena, struct base_bytes text)
+{
+    qry_value *value = DS_NEW(arena, Value, value);
+
+    value->value_type_case = VALUE(STRING_VALUE);
+    value->string_value = ch_data_of(text);
+    value->exclude_from_indexes = text.len > QRY_INDEXED_MAX;
+    return value;
+}
+
+static qry_value *value_of(struct base_arena *arena, json_t *json)
+{
+    qry_value *value = DS_NEW(arena, Value, value);
+    const char *name;
+    json_t *inner;
 
     switch (json_typeof(json)) {
     case JSON_OBJECT:
         value->value_type_case = VALUE(ENTITY_VALUE);
-        value->entity_value = CH_MESSAGE(arena, cli_entity, google__datastore__v1__entity);
-        set_properties(arena, json, value->entity_value);
+        value->entity_value = cli_entity_new(arena, json_object_size(json));
+        json_object_foreach(json, name, inner)
+        {
+            cli_entity_add(arena, value->entity_value, base_bytes_dup(arena, base_bytes_str(name)),
+                           value_of(arena, inner));
+        }
         break;
     case JSON_ARRAY:
         value->value_type_case = VALUE(ARRAY_VALUE);
-        value->array_value = CH_MESSAGE(arena, array_value, google__datastore__v1__array_value);
-        value->array_value->values = BASE_NEW_ARRAY(arena, cli_value *, json_array_size(json) + 1);
+        value->array_value = DS_NEW(arena, ArrayValue, array_value);
+        value->array_value->values = BASE_NEW_ARRAY(arena, qry_value *, json_array_size(json) + 1);
         for (size_t i = 0; i < json_array_size(json); i++)
             value->array_value->values[value->array_value->n_values++] =
                 value_of(arena, json_array_get(json, i));
         break;
     case JSON_STRING:
-        value->value_type_case = VALUE(STRING_VALUE);
-        value->string_value = ch_data_of(
+        return cli_value_of_text(
+            arena,
             base_bytes_dup(arena, base_bytes(json_string_value(json), json_string_length(json))));
-        break;
     case JSON_INTEGER:
         value->value_type_case = VALUE(INTEGER_VALUE);
         value->integer_value = json_integer_value(json);
@@ -156,23 +183,21 @@ static cli_value *value_of(struct base_arena *arena, const json_t *json)
     return value;
 }
 
-struct base_status cli_properties_parse(struct base_arena *arena, const char *text,
-                                        cli_entity *entity)
+struct base_status cli_value_parse(struct base_arena *arena, struct base_bytes text,
+                                   qry_value **value)
 {
     json_error_t error;
-    json_t *json = json_loads(text, JSON_REJECT_DUPLICATES | JSON_ALLOW_NUL, &error);
+    json_t *json = json_loadb((const char *)text.data, text.len,
+                              JSON_DECODE_ANY | JSON_REJECT_DUPLICATES | JSON_ALLOW_NUL, &error);
 
-    if (!json_is_object(json)) {
-        json_decref(json);
-        return base_status_make(BASE_INVALID_ARGUMENT, "properties are a JSON object: %s",
-                                json ? "this is none" : error.text);
-    }
-    set_properties(arena, json, entity);
+    if (!json)
+        return BAD("JSON: %s", error.text);
+    *value = value_of(arena, json);
     json_decref(json);
     return BASE_STATUS_OK;
 }
 
-/* ---- to JSON ---- */
+/* ---- showing ---- */
 
 static void put_string(struct base_buf *out, struct base_bytes text, bool bare)
 {
@@ -188,20 +213,25 @@ static void put_string(struct base_buf *out, struct base_bytes text, bool bare)
     json_decref(json);
 }
 
-static void put_properties(struct base_arena *arena, struct base_buf *out, const cli_entity *entity,
-                           bool first)
+static void put_entity(struct base_arena *arena, struct base_buf *out, const qry_entity *entity)
 {
+    base_buf_put_str(out, "{");
+    if (entity->key) {
+        base_buf_put_str(out, cli_entity_get(entity, BASE_BYTES_LIT("key")) ? "\"__key__\": "
+                                                                            : "\"key\": ");
+        put_string(out, base_bytes_str(cli_key_show(arena, entity->key)), false);
+    }
     for (size_t i = 0; i < entity->n_properties; i++) {
-        base_buf_put_str(out, first ? "" : ", ");
+        base_buf_put_str(out, i > 0 || entity->key ? ", " : "");
         put_string(out, ch_bytes_of(entity->properties[i]->key), false);
         base_buf_printf(out, ": %s", cli_value_show(arena, entity->properties[i]->value, false));
-        first = false;
     }
+    base_buf_put_str(out, "}");
 }
 
 /* The value as the API writes it in JSON, without the name of its type. For
  * {"timestampValue":"…"} this is "…". */
-static void put_by_json(struct base_buf *out, const cli_value *value, bool bare)
+static void put_by_json(struct base_buf *out, const qry_value *value, bool bare)
 {
     struct base_buf json = { 0 };
     struct base_status status = ch_proto_to_json(&value->base, false, &json);
@@ -220,19 +250,13 @@ static void put_by_json(struct base_buf *out, const cli_value *value, bool bare)
     base_buf_free(&json);
 }
 
-const char *cli_value_show(struct base_arena *arena, const cli_value *value, bool bare)
+const char *cli_value_show(struct base_arena *arena, const qry_value *value, bool bare)
 {
     struct base_buf out = { 0 };
     const char *text;
 
     switch (value->value_type_case) {
-    case VALUE(NULL_VALUE):
-        base_buf_put_str(&out, "null");
-        break;
-    case VALUE(BOOLEAN_VALUE):
-        base_buf_put_str(&out, value->boolean_value ? "true" : "false");
-        break;
-    case VALUE(INTEGER_VALUE):
+    case VALUE(INTEGER_VALUE): /* the API has quotes around it */
         base_buf_printf(&out, "%" PRId64, value->integer_value);
         break;
     case VALUE(STRING_VALUE):
@@ -242,13 +266,11 @@ const char *cli_value_show(struct base_arena *arena, const cli_value *value, boo
         put_string(&out, base_bytes_str(cli_key_show(arena, value->key_value)), bare);
         break;
     case VALUE(GEO_POINT_VALUE):
-        base_buf_printf(&out, "[%.6g, %.6g]", value->geo_point_value->latitude,
+        base_buf_printf(&out, "[%.15g, %.15g]", value->geo_point_value->latitude,
                         value->geo_point_value->longitude);
         break;
     case VALUE(ENTITY_VALUE):
-        base_buf_put_str(&out, "{");
-        put_properties(arena, &out, value->entity_value, true);
-        base_buf_put_str(&out, "}");
+        put_entity(arena, &out, value->entity_value);
         break;
     case VALUE(ARRAY_VALUE):
         for (size_t i = 0; i < value->array_value->n_values; i++)
@@ -256,24 +278,48 @@ const char *cli_value_show(struct base_arena *arena, const cli_value *value, boo
                             cli_value_show(arena, value->array_value->values[i], false));
         base_buf_put_str(&out, value->array_value->n_values ? "]" : "[]");
         break;
-    default: /* doubles, times, blobs */
+    default:
         put_by_json(&out, value, bare);
     }
     text = base_bytes_cstr(arena, base_buf_bytes(&out));
     base_buf_free(&out);
+    if (value->value_type_case == VALUE(DOUBLE_VALUE) && !text[strspn(text, "-0123456789")])
+        return base_arena_printf(arena, "%s.0", text); /* or it would come back as an integer */
     return text;
 }
 
-const char *cli_entity_show(struct base_arena *arena, const cli_entity *entity)
+const char *cli_entity_show(struct base_arena *arena, const qry_entity *entity)
 {
-    struct base_buf out = { 0 };
-    const char *text;
+    qry_value whole = { .value_type_case = VALUE(ENTITY_VALUE),
+                        .entity_value = (qry_entity *)entity };
 
-    base_buf_put_str(&out, "{\"key\": ");
-    put_string(&out, base_bytes_str(entity->key ? cli_key_show(arena, entity->key) : ""), false);
-    put_properties(arena, &out, entity, false);
-    base_buf_put_str(&out, "}");
-    text = base_bytes_cstr(arena, base_buf_bytes(&out));
-    base_buf_free(&out);
-    return text;
+    return cli_value_show(arena, &whole, false);
+}
+
+const qry_value *cli_entity_get(const qry_entity *entity, struct base_bytes name)
+{
+    for (size_t i = 0; i < entity->n_properties; i++)
+        if (base_bytes_eq(ch_bytes_of(entity->properties[i]->key), name))
+            return entity->properties[i]->value;
+    return NULL;
+}
+
+void cli_columns_note(struct cli_columns *columns, struct base_arena *arena,
+                      const qry_entity *entity)
+{
+    for (size_t i = 0; i < entity->n_properties; i++) {
+        struct base_bytes name = ch_bytes_of(entity->properties[i]->key);
+        size_t k = 0;
+
+        while (k < columns->count && !base_bytes_eq(columns->names[k], name))
+            k++;
+        if (k < columns->count)
+            continue;
+        if ((k & (k - 1)) == 0) { /* it grows to the next power of two */
+            struct base_bytes *more = BASE_NEW_ARRAY(arena, struct base_bytes, k ? k * 2 : 1);
+
+            columns->names = k > 0 ? memcpy(more, columns->names, k * sizeof(*more)) : more;
+        }
+        columns->names[columns->count++] = base_bytes_dup(arena, name);
+    }
 }

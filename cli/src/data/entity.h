@@ -1,27 +1,45 @@
 /* entity.h: entities of the Datastore API as people write and read them. Private to cli.
  *
- * A key is a path: Country/AU/City/5. A part after a kind that is a number is an id; in quotes it
- * is a name: City/'5'. Properties are plain JSON: {"name": "Bern", "size": 3, "tags": ["a", "b"]}.
- * */
+ * A key is a path: Country/AU/City/5. A part after a kind is an id if it is a number as we print
+ * them, so 007 is a name. In quotes it is always a name, and a quote is doubled: City/'5'.
+ * Properties are plain JSON: {"name": "Bern", "size": 3, "tags": ["a", "b"]}. */
 #ifndef CLI_ENTITY_H
 #define CLI_ENTITY_H
 
 #include "cli.h"
-#include "google/datastore/v1/datastore.pb-c.h"
+#include "entity/ds.h"
 
-typedef Google__Datastore__V1__Key cli_key;
-typedef Google__Datastore__V1__Value cli_value;
-typedef Google__Datastore__V1__Entity cli_entity;
+#define DS_PB(Type) Google__Datastore__V1__##Type
 
-/* INVALID_ARGUMENT names what is wrong. */
+/* ---- making; INVALID_ARGUMENT names what is wrong ---- */
 struct base_status cli_key_parse(struct base_arena *arena, const char *text, const char *name_space,
-                                 cli_key **key) BASE_MUST_CHECK;
-const char *cli_key_show(struct base_arena *arena, const cli_key *key);
-struct base_status cli_properties_parse(struct base_arena *arena, const char *json,
-                                        cli_entity *entity) BASE_MUST_CHECK;
+                                 qry_key **key) BASE_MUST_CHECK;
+/* A text that is too long for an index is left out of them, here and below. */
+struct base_status cli_value_parse(struct base_arena *arena, struct base_bytes json,
+                                   qry_value **value) BASE_MUST_CHECK;
+/* Borrows the text. */
+qry_value *cli_value_of_text(struct base_arena *arena, struct base_bytes text);
+/* With room for so many properties. _add borrows name and value. */
+qry_entity *cli_entity_new(struct base_arena *arena, size_t properties);
+void cli_entity_add(struct base_arena *arena, qry_entity *entity, struct base_bytes name,
+                    qry_value *value);
+qry_mutation *cli_upsert(struct base_arena *arena, qry_entity *entity);
+
+/* ---- showing ---- */
+const char *cli_key_show(struct base_arena *arena, const qry_key *key);
 /* A value as JSON; text and times without quotes when `bare`. */
-const char *cli_value_show(struct base_arena *arena, const cli_value *value, bool bare);
-/* {"key": "City/5", "name": "Bern", …} */
-const char *cli_entity_show(struct base_arena *arena, const cli_entity *entity);
+const char *cli_value_show(struct base_arena *arena, const qry_value *value, bool bare);
+/* {"key": "City/5", "name": "Bern", …}. With a property "key", the key is "__key__". */
+const char *cli_entity_show(struct base_arena *arena, const qry_entity *entity);
+/* NULL: it has no such property. */
+const qry_value *cli_entity_get(const qry_entity *entity, struct base_bytes name);
+
+/* The names of some entities' properties, each once. */
+struct cli_columns {
+    struct base_bytes *names;
+    size_t count;
+};
+void cli_columns_note(struct cli_columns *columns, struct base_arena *arena,
+                      const qry_entity *entity);
 
 #endif

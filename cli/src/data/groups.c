@@ -3,8 +3,7 @@
 #include <stdlib.h>
 
 #include "console/cell.h"
-#include "datastore.h"
-#include "entity.h"
+#include "database.h"
 #include "entity/rows.h"
 #include "txlayer/txlayer.h"
 
@@ -21,7 +20,7 @@ static struct base_status bound_parse(const struct order *order, const char *tex
                                       struct base_bytes *group)
 {
     struct base_buf out = { 0 };
-    cli_key *key;
+    qry_key *key;
 
     *group = BASE_BYTES_EMPTY;
     if (strcmp(text, "-") == 0)
@@ -42,7 +41,7 @@ static const char *bound_text(struct base_arena *arena, struct base_bytes group)
     const char *text = group.len ? base_bytes_show(arena, group, 200) : "-";
     struct base_buf name_space = { 0 };
     size_t root = base_take_ordered(&group, &name_space) ? qry_path_root_len(group) : 0;
-    cli_key *key;
+    qry_key *key;
 
     if (root && qry_take_path(base_bytes(group.data, root), NULL, arena, &key))
         text = base_arena_printf(arena, "%s%s%s%.*s", root < group.len ? "after " : "",

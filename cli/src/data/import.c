@@ -1,76 +1,85 @@
 /* import.c: strata import: stores the entities of files on this computer. Those with the same keys
- * are replaced. */
-#include <string.h>
+ * are replaced.
+ *
+ * A file of lines is read twice, and the first reading stores nothing. So a malformed line does not
+ * leave half a file behind, whose rows without keys a second try would store again. */
+#include <errno.h>
+#include <inttypes.h>
+#include <strings.h>
 
 #include "csv.h"
 #include "transfer.h"
 #include "transfer/entity_proto.h"
 #include "transfer/import_files.h"
 
-enum { BATCH = 300, BATCH_BYTES = 1 << 20, READ_BYTES = 1 << 20, LINE_MAX_BYTES = 16 << 20 };
+enum { BATCH = 300, BATCH_BYTES = 1 << 20, EXAMPLE_BYTES = 40 };
+enum type { TEXT, INTEGER, DOUBLE, BOOLEAN, OTHER, TYPES };
 
-typedef Google__Datastore__V1__Mutation mutation;
-typedef Google__Datastore__V1__Entity__PropertiesEntry property;
+struct column {
+    const char *name;
+    uint64_t counts[TYPES];
+    const char *examples[TYPES];
+    uint64_t like_thousands; /* doubles such as 1.500 */
+};
 
 struct importing {
     struct cli_transfer t;
     const char *kind; /* of a table's entities */
+    bool checking;    /* the first reading */
+    struct column *columns;
+    size_t column_count;
     struct base_arena batch;
-    mutation *mutations[BATCH];
+    qry_mutation *mutations[BATCH];
     size_t count, bytes;
-    uint64_t seen; /* entities in the files */
+    uint64_t seen, left_out;
 };
 
 /* ---- storing ---- */
 
 static CH_WAITS struct base_status store(struct importing *im)
 {
-    Google__Datastore__V1__CommitRequest request = GOOGLE__DATASTORE__V1__COMMIT_REQUEST__INIT;
-    Google__Datastore__V1__TransactionOptions once =
-        GOOGLE__DATASTORE__V1__TRANSACTION_OPTIONS__INIT;
-    Google__Datastore__V1__CommitResponse *reply;
-    struct base_status status = BASE_STATUS_OK;
-
-    request.project_id = ch_data_str(im->t.project);
-    request.database_id = ch_data_str(im->t.database);
-    request.mode = GOOGLE__DATASTORE__V1__COMMIT_REQUEST__MODE__TRANSACTIONAL;
-    request.transaction_selector_case =
-        GOOGLE__DATASTORE__V1__COMMIT_REQUEST__TRANSACTION_SELECTOR_SINGLE_USE_TRANSACTION;
-    request.single_use_transaction = &once;
-    request.mutations = im->mutations;
-    request.n_mutations = im->count;
-    base_arena_reset(&im->t.page);
+    ch_yield(); /* Ctrl-C also ends a reading that stores nothing */
+    if (ch_cancelled())
+        return base_status_make(BASE_CANCELLED, "interrupted after %" PRIu64 " entities",
+                                im->t.entities);
     if (im->count > 0)
-        status = cli_transfer_call(&im->t, CLI_DATASTORE(COMMIT), &request, &reply);
-    if (base_failed(status))
-        return base_status_wrap(status, "some of the entities %llu to %llu of %s",
-                                (unsigned long long)(im->seen - im->count + 1),
-                                (unsigned long long)im->seen, im->t.path);
+        BASE_TRY(base_status_wrap(cli_db_commit(&im->t.db, im->mutations, im->count),
+                                  "%" PRIu64 " entities are stored, but not the next %zu",
+                                  im->t.entities, im->count));
     im->t.entities += im->count;
     im->count = im->bytes = 0;
     base_arena_reset(&im->batch);
     cli_transfer_tell(&im->t);
-    return status;
+    return BASE_STATUS_OK;
+}
+
+static bool is_wanted(const struct cli_transfer *t, const qry_key *key)
+{
+    struct base_bytes space =
+        key->partition_id ? ch_bytes_of(key->partition_id->namespace_id) : BASE_BYTES_EMPTY;
+    bool kind = t->kind_count == 0;
+
+    for (size_t i = 0; i < t->kind_count; i++)
+        kind |= base_bytes_eq_str(ch_bytes_of(key->path[key->n_path - 1]->kind), t->kinds[i]);
+    return kind && (t->db.all_namespaces || base_bytes_eq_str(space, t->db.name_space));
 }
 
 /* Adds an entity to the batch, whose arena it lies in. `bytes`: about its size. */
-static CH_WAITS struct base_status add(struct importing *im, cli_entity *entity, size_t bytes)
+static CH_WAITS struct base_status add(struct importing *im, qry_entity *entity, size_t bytes)
 {
-    struct qry_scope scope = { base_bytes_str(im->t.project), base_bytes_str(im->t.database) };
-    mutation *upsert = CH_MESSAGE(&im->batch, mutation, google__datastore__v1__mutation);
+    struct qry_scope scope = { base_bytes_str(im->t.db.project),
+                               base_bytes_str(im->t.db.database) };
 
-    im->seen++;
-    im->bytes += bytes;
-    if (!entity->key)
-        return base_status_make(BASE_INVALID_ARGUMENT, "entity %llu of %s has no key",
-                                (unsigned long long)im->seen, im->t.path);
-    if (cli_transfer_wants(&im->t, entity->key)) {
+    if (!entity->key || entity->key->n_path == 0)
+        return BAD("an entity has no key");
+    if (!is_wanted(&im->t, entity->key)) {
+        im->left_out += !im->checking;
+    } else if (!im->checking) {
         qry_entity_move(entity, &scope);
-        upsert->operation_case = GOOGLE__DATASTORE__V1__MUTATION__OPERATION_UPSERT;
-        upsert->upsert = entity;
-        im->mutations[im->count++] = upsert;
+        im->mutations[im->count++] = cli_upsert(&im->batch, entity);
     }
-    return im->count < BATCH && im->bytes < BATCH_BYTES ? BASE_STATUS_OK : store(im);
+    im->bytes += bytes;
+    return ++im->seen % BATCH && im->bytes < BATCH_BYTES ? BASE_STATUS_OK : store(im);
 }
 
 /* ---- an export's files ---- */
@@ -78,10 +87,10 @@ static CH_WAITS struct base_status add(struct importing *im, cli_entity *entity,
 static CH_WAITS struct base_status import_records(struct importing *im, const char *path)
 {
     struct qry_import file;
-    cli_entity *entity = NULL;
+    qry_entity *entity = NULL;
     struct base_status status;
 
-    BASE_TRY(qry_import_open(&file, im->t.cli->env, path));
+    BASE_TRY(qry_import_open(&file, im->t.db.cli->env, path));
     do {
         uint64_t before = file.log.offset;
 
@@ -95,190 +104,230 @@ static CH_WAITS struct base_status import_records(struct importing *im, const ch
 
 static CH_WAITS struct base_status import_folder(struct importing *im)
 {
+    struct cli *cli = im->t.db.cli;
     const char **files;
     size_t count;
     uint64_t bytes;
-    struct base_status status =
-        qry_import_find(im->t.cli->env, im->t.path, &im->t.cli->arena, &files, &count, &bytes);
 
-    for (size_t i = 0; i < count && !base_failed(status); i++)
-        status = import_records(im, files[i]);
-    return status;
+    BASE_TRY(
+        base_status_wrap(qry_import_find(cli->env, im->t.path, &cli->arena, &files, &count, &bytes),
+                         "a name without .csv, .tsv or .jsonl must be an export's folder"));
+    for (size_t i = 0; i < count; i++)
+        BASE_TRY(import_records(im, files[i]));
+    return BASE_STATUS_OK;
 }
 
-/* ---- lines ---- */
+/* ---- JSON lines ---- */
 
-struct lines {
-    struct ch_file *file;
-    uint64_t read;
-    struct base_buf buf;
-    size_t at;        /* what comes before is done */
-    bool quotes, end; /* a line end in quotes is text */
-};
-
-/* The length of the first line; SIZE_MAX: its end is not there yet. */
-static size_t line_len(const struct lines *lines)
+static CH_WAITS struct base_status import_json(struct importing *im, struct cli_reader *reader)
 {
-    bool inside = false;
+    struct base_bytes line;
+    ProtobufCMessage *entity;
 
-    for (size_t i = lines->at; i < lines->buf.len; i++) {
-        if (lines->quotes && lines->buf.data[i] == '"')
-            inside = !inside;
-        else if (lines->buf.data[i] == '\n' && !inside)
-            return i - lines->at;
+    for (;;) {
+        BASE_TRY(cli_read_line(reader, &line));
+        if (line.len == 0)
+            return BASE_STATUS_OK;
+        BASE_TRY(
+            base_status_wrap(ch_proto_from_json(&google__datastore__v1__entity__descriptor, line,
+                                                &im->batch, &entity),
+                             "it is not one Entity of the REST API, as strata export writes them"));
+        BASE_TRY(add(im, (qry_entity *)entity, line.len));
     }
-    return SIZE_MAX;
-}
-
-/* Reads more, and gives up the room of what is done. */
-static CH_WAITS struct base_status read_more(struct lines *lines)
-{
-    size_t left = lines->buf.len - lines->at, got = 0;
-
-    if (left > LINE_MAX_BYTES)
-        return base_status_make(BASE_INVALID_ARGUMENT, "a line is longer than %d bytes",
-                                LINE_MAX_BYTES);
-    if (left > 0)
-        memmove(lines->buf.data, lines->buf.data + lines->at, left);
-    lines->buf.len = left;
-    lines->at = 0;
-    uint8_t *room = base_buf_extend(&lines->buf, READ_BYTES);
-    struct base_status status = ch_file_read(lines->file, lines->read, room, READ_BYTES, &got);
-
-    lines->buf.len = left + got;
-    lines->read += got;
-    lines->end = got == 0;
-    return status;
-}
-
-/* The next line that is not empty, without its end; valid until the next call. Empty: none. */
-static CH_WAITS struct base_status next_line(struct lines *lines, struct base_bytes *line)
-{
-    struct base_status status = BASE_STATUS_OK;
-
-    *line = BASE_BYTES_EMPTY;
-    while (line->len == 0 && !base_failed(status)) {
-        size_t len = line_len(lines);
-
-        if (len == SIZE_MAX && !lines->end) {
-            status = read_more(lines);
-            continue;
-        }
-        if (len == SIZE_MAX)
-            len = lines->buf.len - lines->at;
-        *line = base_bytes(lines->buf.data + lines->at, len);
-        lines->at += len + (lines->at + len < lines->buf.len);
-        if (line->len > 0 && line->data[line->len - 1] == '\r')
-            line->len--;
-        if (lines->end && lines->at == lines->buf.len)
-            break;
-    }
-    return status;
-}
-
-static CH_WAITS struct base_status import_json(struct importing *im, struct base_bytes line)
-{
-    ProtobufCMessage *message;
-
-    BASE_TRY(base_status_wrap(
-        ch_proto_from_json(&google__datastore__v1__entity__descriptor, line, &im->batch, &message),
-        "entity %llu of %s", (unsigned long long)im->seen + 1, im->t.path));
-    return add(im, (cli_entity *)message, line.len);
 }
 
 /* ---- tables ---- */
 
-/* A cell of the column __key__ is a whole key, or an id or name of the kind that was given. */
-static struct base_status key_of(struct importing *im, const struct cli_cell_text *cell,
-                                 cli_key **key)
+static struct base_status head_take(struct importing *im, struct cli_reader *reader)
 {
-    const char *text = cell ? base_bytes_cstr(&im->batch, cell->text) : "",
-               *name_space = im->t.name_space ? im->t.name_space : "";
+    struct base_arena *arena = &im->t.db.cli->arena;
+    struct cli_csv_cell *cells;
 
-    if (*text && strchr(text, '/'))
-        return cli_key_parse(&im->batch, text, name_space, key);
-    if (!im->kind)
-        return base_status_make(BASE_INVALID_ARGUMENT,
-                                "entity %llu of %s: of which kind? Say it with --kind",
-                                (unsigned long long)im->seen + 1, im->t.path);
-    BASE_TRY(cli_key_parse(&im->batch,
-                           base_arena_printf(&im->batch, "%s/%s", im->kind, *text ? text : "1"),
-                           name_space, key));
+    BASE_TRY(cli_read_row(reader, arena, &cells, &im->column_count));
+    im->columns = BASE_NEW_ARRAY(arena, struct column, im->column_count);
+    for (size_t i = 0; i < im->column_count; i++) {
+        char *name = base_bytes_cstr(arena, cells[i].text);
+
+        for (size_t len = strlen(name); !cells[i].quoted && len > 0 && name[len - 1] == ' ';)
+            name[--len] = '\0';
+        name += cells[i].quoted ? 0 : strspn(name, " ");
+        im->columns[i].name = strcasecmp(name, CLI_KEY_COLUMN) == 0 ? CLI_KEY_COLUMN : name;
+        for (size_t k = 0; *name && k < i; k++)
+            if (strcmp(im->columns[k].name, im->columns[i].name) == 0)
+                return BAD("two columns are named \"%s\"; the first line must name the properties",
+                           name);
+    }
+    return im->column_count ? BASE_STATUS_OK : BAD("the file is empty");
+}
+
+/* A cell of the column __key__ is a whole key, or an id or name of the kind that was given. */
+static struct base_status key_of(struct importing *im, const char *text, qry_key **key)
+{
+    bool whole = strchr(text, '/') && !(im->kind && *text == '\'');
+
+    if (!whole && !im->kind)
+        return BAD("the row has no key such as City/5 in a column " CLI_KEY_COLUMN
+                   "; name its kind with --kind");
+    BASE_TRY(cli_key_parse(
+        &im->batch,
+        whole ? text : base_arena_printf(&im->batch, "%s/%s", im->kind, *text ? text : "1"),
+        im->t.db.name_space, key));
+    qry_path_element *last = (*key)->path[(*key)->n_path - 1];
+    if (whole && im->kind && !base_bytes_eq_str(ch_bytes_of(last->kind), im->kind))
+        return BAD("%s is no key of kind %s; as a name it needs quotes: '%s'", text, im->kind,
+                   text);
     if (!*text) /* the service gives an id */
-        (*key)->path[0]->id_type_case = GOOGLE__DATASTORE__V1__KEY__PATH_ELEMENT__ID_TYPE__NOT_SET;
+        last->id_type_case = ELEMENT(_NOT_SET);
     return BASE_STATUS_OK;
 }
 
-static CH_WAITS struct base_status import_row(struct importing *im, struct base_bytes head,
-                                              struct base_bytes row)
+static void value_count(struct importing *im, struct column *column, const qry_value *value)
 {
-    cli_entity *entity = CH_MESSAGE(&im->batch, cli_entity, google__datastore__v1__entity);
-    struct cli_cell_text name, cell, key;
-    size_t bytes = row.len;
-    bool has_key = false;
+    int is = value->value_type_case;
+    enum type type = is == VALUE(STRING_VALUE)    ? TEXT
+                     : is == VALUE(INTEGER_VALUE) ? INTEGER
+                     : is == VALUE(DOUBLE_VALUE)  ? DOUBLE
+                     : is == VALUE(BOOLEAN_VALUE) ? BOOLEAN
+                                                  : OTHER;
 
-    entity->properties = BASE_NEW_ARRAY(&im->batch, property *, head.len + 1);
-    while (cli_csv_take(&head, &im->batch, &name) && cli_csv_take(&row, &im->batch, &cell)) {
-        cli_value *value = cli_csv_value(&im->batch, &cell);
-
-        if (base_bytes_eq_str(name.text, "__key__")) {
-            has_key = true;
-            key = cell;
-        } else if (value) {
-            property *added = entity->properties[entity->n_properties++] =
-                CH_MESSAGE(&im->batch, property, google__datastore__v1__entity__properties_entry);
-
-            added->key = ch_data_of(name.text);
-            added->value = value;
-        }
-    }
-    BASE_TRY(key_of(im, has_key ? &key : NULL, &entity->key));
-    return add(im, entity, bytes);
+    if (column->counts[type]++ > 0)
+        return;
+    const char *shown = cli_value_show(&im->batch, value, false);
+    column->examples[type] =
+        strlen(shown) > EXAMPLE_BYTES ? "…" : base_arena_strdup(&im->t.db.cli->arena, shown);
 }
 
-static CH_WAITS struct base_status import_lines(struct importing *im, bool table)
+static bool is_like_thousands(struct base_bytes number)
 {
-    struct lines lines = { .quotes = table };
-    struct base_bytes line, head = BASE_BYTES_EMPTY;
-    struct base_status status;
+    size_t sign = number.data[0] == '-';
 
-    BASE_TRY(ch_file_open(im->t.cli->env, im->t.path, CH_FILE_READ, &lines.file));
-    status = next_line(&lines, &line);
-    if (!base_failed(status) && table) {
-        if (base_bytes_starts_with(line, BASE_BYTES_LIT("\xef\xbb\xbf"))) /* of spreadsheets */
-            line = base_bytes(line.data + 3, line.len - 3);
-        head = base_bytes_dup(&im->t.cli->arena, line);
-        status = next_line(&lines, &line);
+    return number.len > 4 && number.len - sign <= 7 && number.data[number.len - 4] == '.' &&
+           number.data[sign] != '0';
+}
+
+/* Spreadsheets write semicolons in countries where 1.500 is a thousand and a half. */
+static struct base_status points_check(const struct importing *im)
+{
+    for (const struct column *c = im->columns;
+         im->t.separator == ';' && c < im->columns + im->column_count; c++)
+        if (c->like_thousands > 0 && c->like_thousands == c->counts[DOUBLE])
+            return BAD("nothing is stored: the point of %s in column %s may mark thousands; save "
+                       "the table without such points, or with commas between its cells",
+                       c->examples[DOUBLE], c->name);
+    return BASE_STATUS_OK;
+}
+
+static struct base_status entity_of(struct importing *im, const struct cli_csv_cell *cells,
+                                    size_t count, qry_entity *entity)
+{
+    const char *key = "";
+
+    if (count < im->column_count)
+        return BAD("it has only %zu of the %zu cells that the first line names", count,
+                   im->column_count);
+    for (size_t i = 0; i < count; i++) {
+        const char *name = i < im->column_count ? im->columns[i].name : "";
+        qry_value *value = cli_csv_value(&im->batch, &cells[i]);
+
+        if (!*name && cells[i].text.len > 0)
+            return BAD("cell %zu has a value, but the first line has no name for it; remove a "
+                       "title, or put quotes around a cell with \"%c\"",
+                       i + 1, im->t.separator);
+        if (strcmp(name, CLI_KEY_COLUMN) == 0) {
+            key = base_bytes_cstr(&im->batch, cells[i].text);
+        } else if (*name && value) {
+            cli_entity_add(&im->batch, entity, base_bytes_str(name), value);
+            value_count(im, &im->columns[i], value);
+            im->columns[i].like_thousands +=
+                value->value_type_case == VALUE(DOUBLE_VALUE) && is_like_thousands(cells[i].text);
+        }
     }
-    while (!base_failed(status) && line.len > 0) {
-        status = table ? import_row(im, head, line) : import_json(im, line);
-        if (!base_failed(status))
-            status = next_line(&lines, &line);
+    return key_of(im, key, &entity->key);
+}
+
+static CH_WAITS struct base_status import_table(struct importing *im, struct cli_reader *reader)
+{
+    struct cli_csv_cell *cells;
+    size_t count;
+
+    BASE_TRY(head_take(im, reader));
+    im->t.separator = reader->separator;
+    for (;;) {
+        BASE_TRY(cli_read_row(reader, &im->batch, &cells, &count));
+        if (count == 0)
+            return BASE_STATUS_OK;
+        qry_entity *entity = cli_entity_new(&im->batch, count);
+        BASE_TRY(entity_of(im, cells, count, entity));
+        BASE_TRY(add(im, entity, reader->text.len));
     }
-    ch_file_close(lines.file);
-    base_buf_free(&lines.buf);
-    return status;
+}
+
+/* A table does not say whether 1,500 or 01067 is a number, so the person sees what became of it. */
+static void types_print(const struct importing *im, struct base_arena *arena)
+{
+    static const char *const names[TYPES] = { "text", "integer", "double", "boolean", "other" };
+    struct cli_table table;
+
+    cli_table_init(&table, arena, 4,
+                   (const char *[]){ "PROPERTY", "STORED AS", "ROWS", "SUCH AS" });
+    for (const struct column *column = im->columns; column < im->columns + im->column_count;
+         column++)
+        for (size_t type = 0; type < TYPES; type++)
+            if (column->counts[type])
+                cli_table_row(&table, (const char *[]){ column->name, names[type],
+                                                        base_arena_printf(arena, "%" PRIu64,
+                                                                          column->counts[type]),
+                                                        column->examples[type] });
+    fputs(im->t.told ? "\r\033[K" : "", stderr);
+    cli_table_print(&table, stderr);
 }
 
 /* ---- the command ---- */
 
+static CH_WAITS struct base_status import_file(struct importing *im, bool checking)
+{
+    struct cli_reader reader = { fopen(im->t.path, "re") };
+
+    if (!reader.file)
+        return base_status_errno(errno, im->t.path);
+    im->checking = checking;
+    struct base_status status = fseek(reader.file, 0, SEEK_SET) != 0
+                                    ? BAD("a pipe cannot be read twice")
+                                : im->t.format == CLI_CSV ? import_table(im, &reader)
+                                                          : import_json(im, &reader);
+    fclose(reader.file);
+    base_buf_free(&reader.text);
+    base_buf_free(&reader.cells);
+    return checking ? base_status_wrap(status, "nothing is stored: %s, line %" PRIu64, im->t.path,
+                                       reader.line)
+                    : status;
+}
+
+static CH_WAITS struct base_status import(struct importing *im)
+{
+    if (im->kind && im->t.format != CLI_CSV)
+        return BAD("--kind is for the rows of a table; --kinds chooses among the entities");
+    if (im->t.format != CLI_FOLDER)
+        BASE_TRY(import_file(im, true));
+    BASE_TRY(points_check(im));
+    BASE_TRY(im->t.format == CLI_FOLDER ? import_folder(im) : import_file(im, false));
+    BASE_TRY(store(im));
+    if (im->t.format == CLI_CSV && im->t.entities && !im->t.db.json)
+        types_print(im, &im->batch);
+    if (im->left_out)
+        fprintf(stderr, "left out: %" PRIu64 " of other kinds or namespaces\n", im->left_out);
+    return BASE_STATUS_OK;
+}
+
 int cli_import(struct cli *cli, int argc, char **argv)
 {
     struct importing im = { .kind = cli_take_flag(&argc, argv, "--kind") };
-    enum cli_format format;
-    struct base_status status;
+    int failed = cli_transfer_open(&im.t, cli, argc, argv);
 
-    if (!cli_transfer_open(&im.t, cli, &argc, argv))
-        return CLI_FAILED;
-    if (!cli_args_end(argc, argv, 1, 1, NULL)) {
-        ch_client_free(im.t.client);
-        return CLI_USAGE;
-    }
-    im.t.path = argv[1];
-    format = cli_format_of(argv[1]);
-    status = format == CLI_FOLDER ? import_folder(&im) : import_lines(&im, format == CLI_CSV);
-    if (!base_failed(status))
-        status = store(&im);
+    if (failed)
+        return failed;
+    im.t.db.in_transactions = true;
+    struct base_status status = import(&im);
     base_arena_free(&im.batch);
     return cli_transfer_close(&im.t, status, "imported");
 }

@@ -4,26 +4,14 @@
  * between. */
 #include <inttypes.h>
 #include <stdlib.h>
-#include <string.h>
 
-#include "datastore.h"
+#include "database.h"
 
-typedef Google__Datastore__V1__Key Key;
-typedef Google__Datastore__V1__Key__PathElement PathElement;
-typedef Google__Datastore__V1__Value Value;
-typedef Google__Datastore__V1__Entity Entity;
-typedef Google__Datastore__V1__Entity__PropertiesEntry Property;
-typedef Google__Datastore__V1__Mutation Mutation;
-typedef Google__Datastore__V1__CommitRequest CommitRequest;
-
-enum { FILE_MAX = 256 << 20, BATCH = 500, WRITERS = 4, COLUMNS = 8, PROPERTIES = 6 };
-enum { ID, NAME, COUNTRY, ADMIN, POPULATION, LATITUDE, LONGITUDE, FEATURE };
-#define VALUE(type) GOOGLE__DATASTORE__V1__VALUE__VALUE_TYPE_##type
+enum { FILE_MAX = 256 << 20, BATCH = 500, WRITERS = 4, PROPERTIES = 6 };
+enum { ID, NAME, COUNTRY, ADMIN, POPULATION, LATITUDE, LONGITUDE, FEATURE, COLUMNS };
 
 struct sample {
-    struct cli *cli;
-    struct ch_client *client;
-    const char *project;
+    struct cli_db db;
     struct base_bytes *lines;
     size_t count, next;         /* of lines; the next one for a writer */
     struct base_status failure; /* the first */
@@ -31,50 +19,32 @@ struct sample {
 
 /* ---- entities ---- */
 
-static PathElement *element(struct base_arena *arena, const char *kind)
+static qry_value *add(struct base_arena *arena, qry_entity *entity, const char *name,
+                      const char *text)
 {
-    PathElement *out = CH_MESSAGE(arena, PathElement, google__datastore__v1__key__path_element);
-    out->kind = ch_data_str(kind);
-    return out;
+    qry_value *value = cli_value_of_text(arena, base_bytes_str(text));
+    cli_entity_add(arena, entity, base_bytes_str(name), value);
+    return value;
 }
 
-static Value *add(struct base_arena *arena, Entity *entity, const char *name, int type)
+static struct base_status city_fill(struct base_arena *arena, const char *const *columns,
+                                    const char *name_space, qry_entity *city)
 {
-    Property *property =
-        CH_MESSAGE(arena, Property, google__datastore__v1__entity__properties_entry);
-    property->key = ch_data_str(name);
-    property->value = CH_MESSAGE(arena, Value, google__datastore__v1__value);
-    property->value->value_type_case = type;
-    entity->properties[entity->n_properties++] = property;
-    return property->value;
-}
-
-static Entity *city(struct base_arena *arena, const char *const *columns)
-{
-    Entity *entity = CH_MESSAGE(arena, Entity, google__datastore__v1__entity);
-    entity->key = CH_MESSAGE(arena, Key, google__datastore__v1__key);
-    entity->key->path = BASE_NEW_ARRAY(arena, PathElement *, 2);
-    entity->key->n_path = 2;
-    entity->key->path[0] = element(arena, "Country");
-    entity->key->path[0]->id_type_case = GOOGLE__DATASTORE__V1__KEY__PATH_ELEMENT__ID_TYPE_NAME;
-    entity->key->path[0]->name = ch_data_str(columns[COUNTRY]);
-    entity->key->path[1] = element(arena, "City");
-    entity->key->path[1]->id_type_case = GOOGLE__DATASTORE__V1__KEY__PATH_ELEMENT__ID_TYPE_ID;
-    entity->key->path[1]->id = strtoll(columns[ID], NULL, 10);
-    entity->properties = BASE_NEW_ARRAY(arena, Property *, PROPERTIES);
-    add(arena, entity, "name", VALUE(STRING_VALUE))->string_value = ch_data_str(columns[NAME]);
-    add(arena, entity, "country", VALUE(STRING_VALUE))->string_value =
-        ch_data_str(columns[COUNTRY]);
-    add(arena, entity, "admin", VALUE(STRING_VALUE))->string_value = ch_data_str(columns[ADMIN]);
-    add(arena, entity, "population", VALUE(INTEGER_VALUE))->integer_value =
-        strtoll(columns[POPULATION], NULL, 10);
-    Google__Type__LatLng *point = CH_MESSAGE(arena, Google__Type__LatLng, google__type__lat_lng);
-    point->latitude = strtod(columns[LATITUDE], NULL);
-    point->longitude = strtod(columns[LONGITUDE], NULL);
-    add(arena, entity, "location", VALUE(GEO_POINT_VALUE))->geo_point_value = point;
-    add(arena, entity, "feature", VALUE(STRING_VALUE))->string_value =
-        ch_data_str(columns[FEATURE]);
-    return entity;
+    add(arena, city, "name", columns[NAME]);
+    add(arena, city, "country", columns[COUNTRY]);
+    add(arena, city, "admin", columns[ADMIN]);
+    qry_value *people = add(arena, city, "population", ""),
+              *place = add(arena, city, "location", "");
+    people->value_type_case = VALUE(INTEGER_VALUE);
+    people->integer_value = strtoll(columns[POPULATION], NULL, 10);
+    place->value_type_case = VALUE(GEO_POINT_VALUE);
+    place->geo_point_value = CH_MESSAGE(arena, Google__Type__LatLng, google__type__lat_lng);
+    place->geo_point_value->latitude = strtod(columns[LATITUDE], NULL);
+    place->geo_point_value->longitude = strtod(columns[LONGITUDE], NULL);
+    add(arena, city, "feature", columns[FEATURE]);
+    return cli_key_parse(
+        arena, base_arena_printf(arena, "Country/'%s'/City/%s", columns[COUNTRY], columns[ID]),
+        name_space, &city->key);
 }
 
 /* False when the line has too few columns. */
@@ -92,25 +62,17 @@ static bool split(struct base_arena *arena, struct base_bytes line, const char *
 static CH_WAITS struct base_status store_batch(struct sample *s, size_t from, size_t count,
                                                struct base_arena *arena)
 {
-    CommitRequest *request =
-        CH_MESSAGE(arena, CommitRequest, google__datastore__v1__commit_request);
-    struct ch_call_options options = { .deadline = ch_in(s->cli->env, 60 * CH_S) };
-    void *reply;
-    request->project_id = ch_data_str(s->project);
-    request->mode = GOOGLE__DATASTORE__V1__COMMIT_REQUEST__MODE__NON_TRANSACTIONAL;
-    request->mutations = BASE_NEW_ARRAY(arena, Mutation *, count);
+    qry_mutation **mutations = BASE_NEW_ARRAY(arena, qry_mutation *, count);
     for (size_t i = 0; i < count; i++) {
         const char *columns[COLUMNS];
         if (!split(arena, s->lines[from + i], columns))
-            return base_status_make(BASE_INVALID_ARGUMENT,
-                                    "line %zu of the file does not have %d columns", from + i + 2,
-                                    COLUMNS);
-        Mutation *mutation = CH_MESSAGE(arena, Mutation, google__datastore__v1__mutation);
-        mutation->operation_case = GOOGLE__DATASTORE__V1__MUTATION__OPERATION_UPSERT;
-        mutation->upsert = city(arena, columns);
-        request->mutations[request->n_mutations++] = mutation;
+            return BAD("line %zu does not have the %d columns of samples/cities.tsv; "
+                       "strata import takes other tables",
+                       from + i + 2, COLUMNS);
+        mutations[i] = cli_upsert(arena, cli_entity_new(arena, PROPERTIES));
+        BASE_TRY(city_fill(arena, columns, s->db.name_space, mutations[i]->upsert));
     }
-    return ch_client_call(s->client, CLI_DATASTORE(COMMIT), request, &options, arena, &reply);
+    return cli_db_commit(&s->db, mutations, count);
 }
 
 static void write_batches(void *arg)
@@ -134,36 +96,16 @@ static void write_batches(void *arg)
 static CH_WAITS struct base_status store(struct sample *s)
 {
     struct ch_gather writers;
-    ch_time begin = ch_now(s->cli->env);
+    ch_time begin = ch_now(s->db.cli->env);
     ch_gather_init(&writers, "sample");
     for (int i = 0; i < WRITERS; i++)
         ch_gather_add(&writers, write_batches, s);
     ch_gather_wait(&writers);
-    double seconds = (double)(ch_now(s->cli->env) - begin) / 1e9;
+    double seconds = (double)(ch_now(s->db.cli->env) - begin) / 1e9;
     if (!base_failed(s->failure))
         printf("stored %zu cities in %.1f s (%.0f a second)\n", s->count, seconds,
                (double)s->count / seconds);
     return s->failure;
-}
-
-static CH_WAITS struct base_status count_cities(struct sample *s, const char *filter,
-                                                int64_t *count)
-{
-    Google__Datastore__V1__RunAggregationQueryResponse *reply;
-    const char *json =
-        base_arena_printf(&s->cli->arena,
-                          "{\"projectId\":\"%s\",\"aggregationQuery\":{\"aggregations\":[{"
-                          "\"count\":{}}],\"nestedQuery\":{\"kind\":[{\"name\":\"City\"}]%s}}}",
-                          s->project, filter);
-    struct base_status status = cli_datastore_call(
-        s->cli, s->client, CLI_DATASTORE(RUN_AGGREGATION_QUERY), json, &s->cli->arena, &reply);
-    if (base_failed(status))
-        return status;
-    if (!reply->batch || reply->batch->n_aggregation_results != 1 ||
-        reply->batch->aggregation_results[0]->n_aggregate_properties != 1)
-        return base_status_make(BASE_INTERNAL, "the answer to a count has no number");
-    *count = reply->batch->aggregation_results[0]->aggregate_properties[0]->value->integer_value;
-    return status;
 }
 
 /* ---- the queries ---- */
@@ -188,19 +130,52 @@ static const struct {
       "SELECT __key__ FROM City WHERE __key__ HAS ANCESTOR KEY(Country, 'FR') LIMIT 3" },
 };
 
+static void entity_put(struct base_arena *arena, const qry_entity *entity, const char **line)
+{
+    *line = base_arena_printf(arena, "%s%s%s", *line, **line ? ", " : "",
+                              entity->n_properties ? "" : cli_key_show(arena, entity->key));
+    for (size_t k = 0; k < entity->n_properties; k++)
+        *line = base_arena_printf(arena, "%s%s%s", *line, k ? " " : "",
+                                  cli_value_show(arena, entity->properties[k]->value, true));
+}
+
+/* The first answers to a query, in one line. */
+static CH_WAITS struct base_status ask(struct cli_db *db, const char *gql, const char **line)
+{
+    struct base_arena *arena = &db->cli->arena;
+    DS_PB(RunQueryRequest) request = cli_db_gql(db, gql);
+    const qry_batch *batch;
+    qry_entity *numbers;
+    bool more;
+
+    *line = "";
+    if (!cli_gql_aggregates(gql)) {
+        BASE_TRY(cli_db_next(db, &request, &batch, &more));
+        for (size_t i = 0; i < batch->n_entity_results; i++)
+            entity_put(arena, batch->entity_results[i]->entity, line);
+        return BASE_STATUS_OK;
+    }
+    BASE_TRY(cli_db_aggregate(db, gql, &numbers));
+    for (size_t i = 0; i < numbers->n_properties; i++)
+        *line = base_arena_printf(arena, "%s%s%s %s", *line, i ? ", " : "",
+                                  cli_str(db->cli, numbers->properties[i]->key),
+                                  cli_value_show(arena, numbers->properties[i]->value, true));
+    return BASE_STATUS_OK;
+}
+
 static CH_WAITS struct base_status show(struct sample *s)
 {
     static const char *const heads[] = { "QUERY", "ANSWER", "TIME" };
-    struct base_arena *arena = &s->cli->arena;
+    struct base_arena *arena = &s->db.cli->arena;
     struct cli_table table;
     cli_table_init(&table, arena, 3, heads);
     for (size_t i = 0; i < sizeof(shown) / sizeof(shown[0]); i++) {
         const char *answer;
         /* The first time makes the index that the query needs. */
-        BASE_TRY(cli_gql_line(s->cli, s->client, s->project, shown[i].gql, &answer));
-        ch_time begin = ch_now(s->cli->env);
-        BASE_TRY(cli_gql_line(s->cli, s->client, s->project, shown[i].gql, &answer));
-        double ms = (double)(ch_now(s->cli->env) - begin) / 1e6;
+        BASE_TRY(ask(&s->db, shown[i].gql, &answer));
+        ch_time begin = ch_now(s->db.cli->env);
+        BASE_TRY(ask(&s->db, shown[i].gql, &answer));
+        double ms = (double)(ch_now(s->db.cli->env) - begin) / 1e6;
         const char *cells[] = { shown[i].what, answer, base_arena_printf(arena, "%.1f ms", ms) };
         cli_table_row(&table, cells);
     }
@@ -215,7 +190,7 @@ static void cut_lines(struct sample *s, struct base_bytes text)
     size_t lines = 0;
     for (size_t i = 0; i < text.len; i++)
         lines += text.data[i] == '\n';
-    s->lines = BASE_NEW_ARRAY(&s->cli->arena, struct base_bytes, lines + 1);
+    s->lines = BASE_NEW_ARRAY(&s->db.cli->arena, struct base_bytes, lines + 1);
     bool header = true;
     while (text.len > 0) {
         const uint8_t *end = memchr(text.data, '\n', text.len);
@@ -227,35 +202,29 @@ static void cut_lines(struct sample *s, struct base_bytes text)
     }
 }
 
-static CH_WAITS struct base_status run(struct sample *s, const char *path)
+static CH_WAITS struct base_status run(struct sample *s, struct base_bytes text)
 {
-    struct base_buf text = { 0 };
-    int64_t there = 0;
-    struct base_status status = ch_file_read_all(s->cli->env, path, FILE_MAX, &text);
-    if (!base_failed(status)) {
-        cut_lines(s, base_buf_bytes(&text));
-        status = count_cities(s, "", &there);
-    }
-    if (!base_failed(status) && there >= (int64_t)s->count)
+    qry_entity *numbers;
+    cut_lines(s, text);
+    BASE_TRY(cli_db_aggregate(&s->db, "SELECT COUNT(*) FROM City", &numbers));
+    int64_t there = numbers->n_properties ? numbers->properties[0]->value->integer_value : 0;
+    if (there >= (int64_t)s->count)
         printf("%" PRId64 " cities are there already\n", there);
-    else if (!base_failed(status))
-        status = store(s);
-    if (!base_failed(status))
-        status = show(s);
-    base_buf_free(&text);
-    return status;
+    else
+        BASE_TRY(store(s));
+    return show(s);
 }
 
 int cli_sample(struct cli *cli, int argc, char **argv)
 {
-    const char *project = cli_take_flag(&argc, argv, "--project");
-    struct sample s = { .cli = cli, .project = cli_project(project), .failure = BASE_STATUS_OK };
-    if (!cli_args_end(argc, argv, 1, 1, NULL))
-        return CLI_USAGE;
-    s.client = cli_datastore(cli);
-    if (!s.client)
-        return CLI_FAILED;
-    struct base_status status = run(&s, argv[1]);
-    ch_client_free(s.client);
-    return base_failed(status) ? cli_fail(cli, status) : CLI_OK;
+    struct sample s = { 0 };
+    struct base_buf text = { 0 };
+    int failed = cli_db_open(&s.db, cli, &argc, argv, 1, 1);
+    if (failed)
+        return failed;
+    struct base_status status = ch_file_read_all(cli->env, argv[1], FILE_MAX, &text);
+    if (!base_failed(status))
+        status = run(&s, base_buf_bytes(&text));
+    base_buf_free(&text);
+    return cli_db_close(&s.db, status);
 }

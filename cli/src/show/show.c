@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "cli.h"
-#include "data/datastore.h"
+#include "data/database.h"
 #include "upgrade/upgrade.h"
 
 static const char *const states[] = { "pending", "assigned", "starting", "running",

@@ -29,6 +29,47 @@ refuses City/Bern get City/Bern
 shows Marktgasse get City/Bern/Street/7
 refuses 'SELECT' gql 'SELEKT * FROM City'
 refuses JSON put City/Bern '{"people":'
+shows '0 results in project p' gql 'SELECT * FROM Nothing;' --database '(default)'
+shows '{"n": 1}' gql 'SELECT COUNT(*) AS n FROM Street' --json
+refuses 'strata: GQL:' gql 'SELECT * FORM City'
+"$strata" put Wide/1 "{$(printf '"p%d": 1, ' {1..20})\"last\": 2.0, \"long\": \"$(printf 'x%.0s' {1..1501})\"}" || fail "put of a long text"
+shows '1 1 2.0 xxx' gql 'SELECT * FROM Wide'
+for name in 007 99999999999999999999 "'-5'" "'it''s/a'"; do
+  "$strata" put "Odd/$name" '{"key": [1], "x": 1.0, "text": " 5"}'
+  "$strata" export "$dir/odd.csv" --kinds Odd && "$strata" import "$dir/odd.csv" --project copy
+  shows "{\"__key__\": \"Odd/$name\", \"key\": [1], \"x\": 1.0, \"text\": \" 5\"}" get "Odd/$name" --project copy
+done
+
+# Tables as people save them: table FILE TEXT
+table() { printf "$2" >"$dir/$1"; }
+n=0
+for text in '__key__,name,size,old\n1,Bern,5,true' '\xef\xbb\xbfsep=;\r\n__KEY__;name;size;old;\r\n;;;;\r\n1;"Bern";5;TRUE;\r\n' \
+  '__key__\tname\tsize\told\r \r1\tBern\t5\tTrue\r' '__key__ , name, size, old\n1, Bern, 5, true\n'; do
+  table towns.CSV "$text"
+  shows 'size integer 1 5 old boolean 1 true imported 1 entity' import "$dir/towns.CSV" --kind T$((++n))
+  shows "{\"key\": \"T$n/1\", \"name\": \"Bern\", \"size\": 5, \"old\": true}" get T$n/1
+done
+table nails.csv '__key__,name,zip\n1,5" nail,01067\n2,"two\nlines",75001\n'
+shows 'zip text 1 "01067" zip integer 1 75001 imported 2' import "$dir/nails.csv" --kind Nail
+shows '"5\" nail"' get Nail/1
+shows '"two\nlines"' get Nail/2
+shows 'left out: 2' import "$dir/nails.csv" --kind Nail --kinds Other
+good=$(printf '1,2\\n%.0s' {1..400}) # more than one commit
+while IFS='|' read -r wanted text; do
+  table bad.csv "$text"
+  refuses "$wanted" import "$dir/bad.csv" --kind Bad
+done <<EOF
+line 402: cell 3 has a value|a,b\n${good}Bern, old town,2
+line 402: it has only 1 of the 2|a,b\n${good}1
+line 402: a quote is not closed|a,b\n${good}"1,2\n3,4
+line 402: it is not in UTF-8|a,b\n${good}Z\xfcrich,2
+line 2: text follows a closing quote|a,b\n"5" nail,2
+line 1: two columns|a,a\n1,2
+line 2: 2024/01 is no key of kind Bad|__key__\n2024/01
+421.878 in column b may mark thousands|a;b\n1.5;421.878\n2.125;900
+the file is empty|
+EOF
+shows '0 results in' gql 'SELECT * FROM Bad'
 "$strata" down --kill
 refuses 'is not running' events
 exit $failed

@@ -3,12 +3,12 @@ finish() { "$strata" down --kill >/dev/null 2>&1; rm -rf "$dir"; }
 trap finish EXIT
 failed=0
 fail() { echo "FAILED: $*"; failed=1; }
-# shows 'TEXT' COMMAND…: the command succeeds, and its output, with single spaces, has the text.
+# shows 'TEXT' COMMAND…: the command succeeds, and its output, in one line with single spaces, has the text.
 shows() {
   local wanted=$1 text
   shift
   text=$("$strata" "$@" 2>&1) || fail "strata $*: exit value $?: $text"
-  grep -qF -e "$wanted" <<<"$(tr -s ' ' <<<"$text")" || fail "strata $*: no \"$wanted\" in: $text"
+  grep -qF -e "$wanted" <<<"$(tr -s ' \n' ' ' <<<"$text")" || fail "strata $*: no \"$wanted\" in: $text"
 }
 # refuses 'TEXT' COMMAND…
 refuses() {
