@@ -38,3 +38,5 @@ export const distinct = <T>(items: T[]) => [...new Set(items)];
 export const methodName = (method = '') => method.replace(/^[\w.]+\.(?=\w+\/\w+$)/, '');
 /** Begins a text with a capital, unless it begins with a name such as m2 or txserver/1. */
 export const sentence = (text = '') => text.replace(/^[a-z](?=[a-z]*[ ,]|[a-z]*$)/, letter => letter.toUpperCase());
+/** For a command that a person copies into a shell. */
+export const shellWord = (text: string) => (/^[\w./:-]+$/.test(text) ? text : `'${text.replaceAll("'", `'\\''`)}'`);

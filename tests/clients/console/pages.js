@@ -1,4 +1,5 @@
 // A person must get true answers from every page: by mouse, keyboard or phone, in both themes, and while machines die. The script `pages` starts this one.
+const { execSync } = require('child_process');
 const fs = require('fs');
 const { setTimeout: sleep } = require('timers/promises');
 const axe = require('axe-core');
@@ -67,12 +68,12 @@ async function data() {
     await audit();
     await button('Previous').click();
     await shows('Results', wanted[25]);
-    await query('SELECT COUNT(*) FROM City');
+    await query('SELECT COUNT(*) FROM City;');
     await shows('Results', '4000integer');
   });
   await at('/data?database=atlas/', "a bad query shows the server's reason", async () => {
     await query('SELECT * FORM City');
-    await page.getByRole('alert').filter({ hasText: /GQL.*FORM/ }).waitFor();
+    await page.getByRole('alert').filter({ hasText: /^GQL.*FORM/ }).waitFor();
   }, /400.*RunQuery/);
   const markup = '<img src=x onerror=alert(1)>';
   await strata('put', 'a`<b>/1', JSON.stringify({ [markup]: markup }), '--project', 'evil');
@@ -80,6 +81,8 @@ async function data() {
     await button('a`<b>/1').click();
     await page.getByRole('dialog').filter({ hasText: markup + markup }).waitFor();
     assert.strictEqual(await page.locator('img[src=x]').count(), 0);
+    execSync((await page.getByRole('dialog').locator('.command code').textContent()).replace('strata', '"$STRATA"'));
+    await assert.rejects(strata('get', 'a`<b>/1', '--project', 'evil'), /there is no/);
   });
   await at('/data/tables', 'tablets have their servers', async () => {
     await shows('strata / strata / txdata', /tabletserver\/\dm\d/);
@@ -177,7 +180,7 @@ async function actions() {
 }
 
 async function ways() {
-  await at('/nothing', 'keys and the menu of a phone lead to the pages', async () => {
+  await at('/tasks/txserver/x', 'keys and the menu of a phone lead to the pages', async () => {
     await title('No such page');
     await page.keyboard.press('4');
     await title('Performance');

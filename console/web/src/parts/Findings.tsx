@@ -6,7 +6,7 @@ import { type Asked, useAsk } from '@/api/client';
 import { type Finding, type Forecast, GetStatus, type Status } from '@/api/console';
 import { DISK, MEMORY } from '@/api/figures';
 import { bytes, period, sentence } from '@/format';
-import { machinePath, metricPath, projectPath } from '@/paths';
+import { machinePath, metricPath } from '@/paths';
 import { Empty } from './Answer';
 import { Figure, Plain } from './Figure';
 import { Command, Meter, type Tone } from './marks';
@@ -69,7 +69,7 @@ export function Forecasts({ forecasts = [] }: { forecasts?: Forecast[] }) {
   if (!forecasts.length) return <Empty>There is no forecast.</Empty>;
   return forecasts.map((forecast, i) => {
     const { what, subject, machine = '', usedBytes, limitBytes } = forecast;
-    const href = what === 'quota' ? projectPath(subject) : machinePath(machine);
+    const href = machinePath(machine);
     // Only a machine's own page names the folders of its disks.
     const name = what === 'disk' && machine && href !== path ? machine : subject;
     return (
@@ -77,7 +77,7 @@ export function Forecasts({ forecasts = [] }: { forecasts?: Forecast[] }) {
         key={i}
         label={`${sentence(what)} of ${name}`}
         href={href === path ? undefined : href}
-        parts={what === 'quota' ? href : metricPath({ metric: what === 'disk' ? DISK : MEMORY, where: { machine } })}
+        parts={metricPath({ metric: what === 'disk' ? DISK : MEMORY, where: { machine } })}
         part={usedBytes}
         whole={limitBytes}
         text={`${bytes(usedBytes)} of ${bytes(limitBytes)} · ${outlookOf(forecast)}`}

@@ -10,6 +10,8 @@ import { Figure } from './Figure';
 import { COLOURS } from './marks';
 import { Panel } from './Page';
 
+export const NO_CLIENT = 'No client has called in this time. This console and the strata command do not count.';
+
 type Props = Selection & { title: string; column?: Column | 'quantiles'; height?: number; tools?: ReactNode };
 
 function linesOf({ metric, where }: Selection, all: Series[], column: Column | 'quantiles'): Line[] {
@@ -48,7 +50,9 @@ export function Metric({ title, column = 'values', height = 170, tools, ...selec
                 format={formatOf(selection.metric, column === 'quantiles' ? 'p50' : column, series[0])}
               />
             ) : (
-              <Empty>Nothing was measured in this time.</Empty>
+              <Empty>
+                {selection.metric.startsWith('strata_front') ? NO_CLIENT : 'Nothing was measured in this time.'}
+              </Empty>
             )}
             {series.length > COLOURS.length && (
               <small className="quiet">

@@ -41,6 +41,7 @@ export function Rows<Row>({ rows = [], columns, empty, sort, first = 30, keyOf }
   const [shown, setShown] = useState(first);
   const value = columns.find(column => column.head === order)?.value;
   const sorted = value ? rows.toSorted((a, b) => +(value(b) ?? 0) - +(value(a) ?? 0)) : rows;
+  const more = Math.min(rows.length - shown, 100);
   const classOf = (column: Column<Row>) => (column.value ? 'number' : column.wraps ? 'wraps' : undefined);
 
   if (!rows.length) return <Empty>{empty}</Empty>;
@@ -79,19 +80,12 @@ export function Rows<Row>({ rows = [], columns, empty, sort, first = 30, keyOf }
           ))}
         </Table.Tbody>
       </Table>
-      <More left={rows.length - shown} show={more => setShown(shown + more)} />
+      {more > 0 && (
+        <Button variant="default" size="xs" mt="xs" data-plain="scale" onClick={() => setShown(shown + more)}>
+          Show {more} more
+        </Button>
+      )}
     </div>
-  );
-}
-
-export function More({ left, show }: { left: number; show: (more: number) => void }) {
-  const more = Math.min(left, 100);
-  return (
-    more > 0 && (
-      <Button variant="default" size="xs" mt="xs" data-plain="scale" onClick={() => show(more)}>
-        Show {more} more
-      </Button>
-    )
   );
 }
 

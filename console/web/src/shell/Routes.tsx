@@ -40,7 +40,9 @@ export function Routes() {
         <Route path="/map" component={MapPage} />
         <Route path="/machines" component={MachinesPage} />
         <Route path="/machines/:name">{({ name }) => <MachinePage name={name} />}</Route>
-        <Route path="/tasks/:job/:index">{({ job, index }) => <TaskPage job={job} index={+index} />}</Route>
+        <Route path={/^\/tasks\/(?<job>[^/]+)\/(?<index>\d+)$/}>
+          {({ job, index }) => <TaskPage job={job!} index={+index!} />}
+        </Route>
         <Route path="/performance" component={RequestsPage} />
         <Route path="/performance/heat" component={HeatPage} />
         <Route path="/traces" component={TracesPage} />

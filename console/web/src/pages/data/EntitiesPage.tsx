@@ -66,10 +66,13 @@ function Kinds(database: Database) {
 function QueryBox({ partition, first }: { partition: Partition; first: string }) {
   const [text, setText] = useState(first);
   const [ran, setRan] = useState({ text, times: 0 });
-  const run = () => setRan({ text, times: ran.times + 1 });
+  const run = () => setRan({ text: text.replace(/[;\s]+$/, ''), times: ran.times + 1 }); // GQL has no semicolon
   return (
     <>
-      <Panel title="Query" about="Enter runs it, and Shift+Enter begins a new line. Its reads count for the project.">
+      <Panel
+        title="Query"
+        about="GQL, such as … WHERE name = 'Bern' ORDER BY size DESC. Enter runs it, and Shift+Enter begins a new line. Its reads count for the project."
+      >
         <Group align="start" gap="xs">
           <Textarea
             aria-label="GQL"

@@ -1,19 +1,21 @@
 // The results of a query, page by page.
-import { Drawer } from '@mantine/core';
+import { Drawer, Stack } from '@mantine/core';
 import { useState } from 'react';
 import { useAsk } from '@/api/client';
 import {
   type Batch,
   type Found,
   gql,
+  type Key,
   type Partition,
   type Query,
   RunAggregation,
   RunQuery,
   type Value,
 } from '@/api/datastore';
-import { clock, distinct } from '@/format';
+import { clock, distinct, shellWord } from '@/format';
 import { Answer } from '@/parts/Answer';
+import { Command } from '@/parts/marks';
 import { Panel } from '@/parts/Page';
 import { type Column, Pager, Rows } from '@/parts/Rows';
 import { keyText, typeOf, valueText } from './values';
@@ -72,6 +74,13 @@ function restOf(
   };
 }
 
+function deleteCommand({ projectId, databaseId, partitionId }: Partition, key?: Key) {
+  const flags = Object.entries({ project: projectId, database: databaseId, namespace: partitionId?.namespaceId });
+  return ['strata', 'delete', keyText(key), ...flags.flatMap(([flag, value]) => (value ? [`--${flag}`, value] : []))]
+    .map(shellWord)
+    .join(' ');
+}
+
 function Entities({ partition, text }: Props) {
   const [trail, setTrail] = useState<Query[]>([]);
   const [open, setOpen] = useState<Found>();
@@ -113,7 +122,11 @@ function Entities({ partition, text }: Props) {
           <Rows
             rows={rows}
             columns={columns}
-            empty={next ? 'Nothing so far. The next page goes on looking.' : 'No entity matches.'}
+            empty={
+              next
+                ? 'Nothing so far. The next page goes on looking.'
+                : 'No entity matches. Capitals matter in kinds, properties and texts.'
+            }
           />
         )}
       </Answer>
@@ -127,6 +140,12 @@ function Entities({ partition, text }: Props) {
       >
         {open?.updateTime && <p className="quiet">Last written {clock(Date.parse(open.updateTime) / 1000)}</p>}
         <Rows rows={Object.entries(open?.entity.properties ?? {})} columns={PROPERTY_COLUMNS} empty="No properties." />
+        <Stack gap="xs" mt="md" align="start">
+          <small className="quiet">
+            The console changes no entities. In a terminal, strata put replaces this one, and this deletes it:
+          </small>
+          <Command>{deleteCommand(partition, open?.entity.key)}</Command>
+        </Stack>
       </Drawer>
     </Panel>
   );

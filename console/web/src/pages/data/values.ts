@@ -2,11 +2,11 @@
 import type { Key, Value } from '@/api/datastore';
 import { bytes } from '@/format';
 
-/** A name of digits gets quotes, because it is another key than that id. */
+const partText = (name: string) => (/^(0|-?[1-9]\d*)$|^'|\//.test(name) ? `'${name.replaceAll("'", "''")}'` : name);
+
+/** As the strata command takes it. A name of digits gets quotes, because it is another key than that id. */
 export const keyText = (key?: Key) =>
-  key?.path
-    .map(({ kind, id, name = '' }) => `${kind}/${id ?? (/^-?\d+$/.test(name) ? `"${name}"` : name)}`)
-    .join('/') ?? '';
+  key?.path.map(({ kind, id, name = '' }) => `${partText(kind)}/${id ?? partText(name)}`).join('/') ?? '';
 
 export const typeOf = (value: Value) =>
   Object.keys(value)

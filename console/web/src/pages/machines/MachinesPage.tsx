@@ -42,7 +42,7 @@ export function MachinesPage() {
           <Metric title="Memory" metric={MEMORY} by={['machine']} height={140} />
         </Columns>
       )}
-      <Tasks only={task => `${nameOf(task)} ${task.machine ?? ''}`.includes(find)} />
+      <Tasks only={task => `${nameOf(task)} ${task.machine ?? ''}`.toLowerCase().includes(find.trim().toLowerCase())} />
     </Page>
   );
 }

@@ -60,9 +60,9 @@ export function HeatPage() {
         }
       >
         <Answer to={heat} height={300}>
-          {({ times = [], bands }) =>
+          {({ times = [], bands, hottest = [] }) =>
             bands ? (
-              <HeatMap times={times} bands={bands} kind={kind} />
+              <HeatMap times={times} bands={bands} hottest={hottest} kind={kind} />
             ) : (
               <Empty>No key was sampled in this time.</Empty>
             )
@@ -73,7 +73,10 @@ export function HeatPage() {
   );
 }
 
-function HeatMap({ times, bands, kind }: { times: number[]; bands: HeatBand[]; kind: string }) {
+type MapProps = { times: number[]; bands: HeatBand[]; hottest: HotKey[]; kind: string };
+
+function HeatMap({ times, bands, hottest, kind }: MapProps) {
+  const isHot = (band: HeatBand) => hottest.some(({ space, key }) => space === band.space && key === keysOf(band));
   const [at, setAt] = useState(-1);
   const rates = ({ reads = [], writes = [] }: HeatBand) =>
     times.map((_, i) => (kind === 'Writes' ? 0 : +reads[i] || 0) + (kind === 'Reads' ? 0 : +writes[i] || 0));
@@ -109,7 +112,7 @@ function HeatMap({ times, bands, kind }: { times: number[]; bands: HeatBand[]; k
             .map((band, i) => (
               <div key={i} className="lane heat" title={keysOf(band)}>
                 <Plain is="data">
-                  {band.first === band.last ? <b>{keysOf(band)}</b> : <span className="quiet">{keysOf(band)}</span>}
+                  {isHot(band) ? <b>{keysOf(band)}</b> : <span className="quiet">{keysOf(band)}</span>}
                 </Plain>
                 <span onPointerMove={point} style={{ background: stripes(rates(band).map(value => value / most)) }} />
                 <Plain is="leaf">{rate(rates(band).at(at))}</Plain>

@@ -7,7 +7,7 @@ import { CALLS, lastOf, LATENCY, QUANTILES, useFigures } from '@/api/figures';
 import { duration, methodName, rate, sum } from '@/format';
 import { Answer } from '@/parts/Answer';
 import { Stat } from '@/parts/marks';
-import { Metric } from '@/parts/Metric';
+import { Metric, NO_CLIENT } from '@/parts/Metric';
 import { Columns, Panel } from '@/parts/Page';
 import { type Column, numbers, Rows } from '@/parts/Rows';
 import { metricPath, withQuery } from '@/paths';
@@ -69,9 +69,15 @@ export function RequestsPage() {
       <Answer to={whole}>
         {({ series = [] }) => (
           <Columns least={9.5}>
-            <Stat label="Requests" value={rate(lastOf(series[0]) ?? 0)} href={metricPath({ metric: CALLS })} />
+            <Stat
+              label="Requests"
+              note="on average"
+              value={rate(lastOf(series[0]) ?? 0)}
+              href={metricPath({ metric: CALLS })}
+            />
             <Stat
               label="Errors"
+              note="on average"
               value={rate(sum(errors, lastOf))}
               tone={errors.length ? 'bad' : undefined}
               href={metricPath({ metric: CALLS, by: ['outcome'] })}
@@ -93,9 +99,7 @@ export function RequestsPage() {
       </Columns>
       <Panel title="By method" about="As the front doors saw it, over the whole time">
         <Answer to={methods}>
-          {({ series }) => (
-            <Rows rows={series} columns={columns} sort="Requests" empty="No client has called in this time." />
-          )}
+          {({ series }) => <Rows rows={series} columns={columns} sort="Requests" empty={NO_CLIENT} />}
         </Answer>
       </Panel>
       <Panel title="Slowest requests" tools={<Link href="/traces">All traces →</Link>}>

@@ -3,7 +3,7 @@ import { NativeSelect } from '@mantine/core';
 import { Link } from 'wouter';
 import { useAsk } from '@/api/client';
 import { GetUsage, type Price, type Quota, type Usage } from '@/api/console';
-import { bytes, count } from '@/format';
+import { bytes, count, shellWord } from '@/format';
 import { Answer, Caveat, Empty } from '@/parts/Answer';
 import { Figure } from '@/parts/Figure';
 import { Command, Meter } from '@/parts/marks';
@@ -111,7 +111,9 @@ function Bill({
         title="Cost"
         figure={<Figure parts={parts}>{cost(costOf(billed))}</Figure>}
         about="Days are in UTC."
-        tools={<Command>{`strata usage --to ${days[0].slice(0, 7)} --csv`}</Command>}
+        tools={
+          <Command>{`strata usage --to ${days[0].slice(0, 7)} --csv${project ? ` --project ${shellWord(project)}` : ''}`}</Command>
+        }
       >
         <Days parts={parts} days={days} accounts={accountsOf(billed, part)} currency={currency} />
       </Panel>
