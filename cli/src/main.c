@@ -179,7 +179,7 @@ static const struct command commands[] = {
       "init --advertise ADDRESS [--name CELL] [--machine NAME] [--zone-of FIRST_CELL [--witness]]",
       "begin a cell on several computers: this one is its first machine", cli_cell,
       .heading = "Several computers" },
-    { "admin", "list|token NAME|delete NAME [--yes]|recover NAME",
+    { "admin", "list|token NAME|delete NAME [--yes]|recover NAME [--yes]",
       "list, invite or lock out the administrators of such a cell; make one on a clustermaster's "
       "machine",
       cli_admin },

@@ -393,7 +393,7 @@ int cli_machine_init(struct cli *cli, int argc, char **argv)
     const char *machine;
     struct base_status status = BASE_STATUS_OK;
 
-    if (!cli_args_end(argc, argv, 0, 1, "machine-init [NAME]"))
+    if (!cli_args_end(argc, argv, 0, 1, NULL))
         return CLI_USAGE;
     if (argc == 1) {
         status = service_become(cli);

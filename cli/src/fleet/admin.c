@@ -6,8 +6,6 @@
 
 enum { KNOWN_MS = 20000, POLL_MS = 50 };
 
-static const char usage[] = "admin list | token NAME | delete NAME [--yes] | recover NAME [--yes]";
-
 void cli_act_as_machine(struct cli *cli, bool as_machine)
 {
     cli->as_machine = as_machine;
@@ -119,7 +117,7 @@ int cli_admin(struct cli *cli, int argc, char **argv)
     bool yes = cli_take_switch(&argc, argv, "--yes");
     struct base_status status = BASE_STATUS_OK;
 
-    if (!cli_args_end(argc, argv, 1, 2, usage) || !cli_cell_need(cli) || !cli_fleet_need(cli))
+    if (!cli_args_end(argc, argv, 1, 2, NULL) || !cli_cell_need(cli) || !cli_fleet_need(cli))
         return CLI_USAGE;
     if (argc == 2 && strcmp(argv[1], "list") == 0) {
         status = admins_list(cli);
@@ -137,7 +135,7 @@ int cli_admin(struct cli *cli, int argc, char **argv)
         if (!base_failed(status))
             printf("commands on this machine are administrator %s now\n", argv[2]);
     } else {
-        return cli_usage(usage);
+        return cli_usage(NULL);
     }
     return base_failed(status) ? cli_fail(cli, status) : CLI_OK;
 }

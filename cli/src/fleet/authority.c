@@ -63,6 +63,6 @@ int cli_authority(struct cli *cli, int argc, char **argv)
         status = cli_authority_issue(cli, argv[2], *argv[3] == 'm' ? CH_MACHINE : CH_ADMIN, argv[4],
                                      "", 0, argv[5]);
     else
-        return cli_usage("authority new FOLDER CELL | issue FOLDER machine|admin NAME OUT");
+        return cli_usage(NULL);
     return base_failed(status) ? cli_fail(cli, status) : CLI_OK;
 }

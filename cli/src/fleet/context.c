@@ -8,9 +8,6 @@
 
 #include "fleet.h"
 
-static const char usage[] =
-    "context [list] | join ADDRESS TOKEN [--as NAME] | use NAME | delete NAME";
-
 static const char *config_path(struct cli *cli, const char *name)
 {
     const char *config = getenv("XDG_CONFIG_HOME"), *home = getenv("HOME");
@@ -95,7 +92,7 @@ int cli_context(struct cli *cli, int argc, char **argv)
     struct ch_join_token token;
     struct base_status status;
 
-    if (!cli_args_end(argc, argv, 0, 3, usage))
+    if (!cli_args_end(argc, argv, 0, 3, NULL))
         return CLI_USAGE;
     if (argc <= 2 && strcmp(verb, "list") == 0)
         return list(cli);
@@ -104,7 +101,7 @@ int cli_context(struct cli *cli, int argc, char **argv)
             return CLI_USAGE;
         status = join(cli, argv[2], &token, as ? as : token.cell);
     } else if (argc != 3 || (strcmp(verb, "use") != 0 && strcmp(verb, "delete") != 0)) {
-        return cli_usage(usage);
+        return cli_usage(NULL);
     } else if (!cli_context_dir(cli, argv[2])) {
         status = base_status_make(BASE_NOT_FOUND,
                                   "there is no context %s; strata context lists them", argv[2]);

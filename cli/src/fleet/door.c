@@ -118,7 +118,7 @@ int cli_door(struct cli *cli, int argc, char **argv)
     bool unset = argc == 2 && strcmp(argv[1], "unset") == 0;
 
     if (argc > 1 && !set && !unset)
-        return cli_usage("door [set DNS_NAME CERTIFICATE.pem KEY.pem | unset]");
+        return cli_usage(NULL);
     if (!cli_cell_need(cli))
         return CLI_USAGE;
     if (unset && !cli_agreed(yes, "clients that dial the DNS name will no longer connect"))
@@ -181,7 +181,7 @@ int cli_monitor(struct cli *cli, int argc, char **argv)
     bool create = argc == 3 && strcmp(argv[1], "create") == 0;
 
     if (!list && !create && (argc != 3 || strcmp(argv[1], "delete") != 0))
-        return cli_usage("monitor create NAME | list | delete NAME");
+        return cli_usage(NULL);
     if (!cli_cell_need(cli))
         return CLI_USAGE;
     struct base_status status = list ? monitor_list(cli) : monitor_change(cli, argv[2], create);

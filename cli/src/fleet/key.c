@@ -90,8 +90,6 @@ static CH_WAITS struct base_status token_uri_find(struct cli *cli, const char **
 
 static CH_WAITS int create(struct cli *cli, int argc, char **argv)
 {
-    static const char usage[] = "key create --project P [--role reader|writer|admin] "
-                                "[--expires 90d] [--token-uri URI] [NAME|-]";
     const char *project = cli_take_flag(&argc, argv, "--project"),
                *role = cli_take_flag(&argc, argv, "--role"),
                *expires = cli_take_flag(&argc, argv, "--expires"),
@@ -102,11 +100,11 @@ static CH_WAITS int create(struct cli *cli, int argc, char **argv)
     bool print = argc > 1 && strcmp(argv[argc - 1], "-") == 0;
 
     argc -= print;
-    if (!cli_args_end(argc, argv, 0, print ? 0 : 1, usage))
+    if (!cli_args_end(argc, argv, 0, print ? 0 : 1, NULL))
         return CLI_USAGE;
     if (!project || strlen(project) >= sizeof(key.project) ||
         (role && !ch_role_parse(role, &key.role)))
-        return cli_usage(usage);
+        return cli_usage(NULL);
     if ((expires && !expires_parse(expires, key.created, &key.expires)) || !cli_cell_need(cli))
         return CLI_USAGE;
     snprintf(key.project, sizeof(key.project), "%s", project);
@@ -190,11 +188,9 @@ int cli_keys(struct cli *cli, int argc, char **argv)
     if (strcmp(verb, "create") == 0)
         return create(cli, argc - 1, argv + 1);
     if (strcmp(verb, "list") == 0)
-        return cli_args_end(argc, argv, 1, 1, "key list") && cli_cell_need(cli) ? list(cli)
-                                                                                : CLI_USAGE;
+        return cli_args_end(argc, argv, 1, 1, NULL) && cli_cell_need(cli) ? list(cli) : CLI_USAGE;
     if (strcmp(verb, "delete") == 0)
-        return cli_args_end(argc, argv, 2, 2, "key delete ID") && cli_cell_need(cli)
-                   ? remove_key(cli, argv[2])
-                   : CLI_USAGE;
-    return cli_usage("key create|list|delete …");
+        return cli_args_end(argc, argv, 2, 2, NULL) && cli_cell_need(cli) ? remove_key(cli, argv[2])
+                                                                          : CLI_USAGE;
+    return cli_usage(NULL);
 }

@@ -19,11 +19,6 @@ enum {
     MAINTENANCE_MS_MAX = 7 * 86400 * 1000
 };
 
-static const char usage[] =
-    "machine list|start NAME|stop NAME [-9]|cordon NAME|uncordon NAME|drain "
-    "NAME|maintenance NAME [10m]|forget NAME|replace NAME [--lose-data] [--yes]|token|join "
-    "ADDRESS TOKEN …";
-
 /* ---- looking ---- */
 
 const char *cli_machine_mode(struct cli *cli, const CLI_PB(Machine) * machine)
@@ -389,7 +384,7 @@ int cli_machine(struct cli *cli, int argc, char **argv)
 
     if (argc > 1 && strcmp(argv[1], "join") == 0)
         return cli_machine_join(cli, argc, argv);
-    if (!cli_args_end(argc, argv, 1, 3, usage) || !cli_cell_need(cli))
+    if (!cli_args_end(argc, argv, 1, 3, NULL) || !cli_cell_need(cli))
         return CLI_USAGE;
     what = argv[1];
     if (argc == 2 && strcmp(what, "token") == 0)
@@ -397,7 +392,7 @@ int cli_machine(struct cli *cli, int argc, char **argv)
     if (argc == 2 && strcmp(what, "list") == 0)
         return list(cli);
     if (argc == 2 || (argc == 4 && strcmp(what, "maintenance") != 0))
-        return cli_usage(usage);
+        return cli_usage(NULL);
     machine = cli_machine_find(cli, argv[2]);
     if (!machine) {
         fprintf(stderr, "strata: the cell has no machine %s; strata machine list shows them\n",
@@ -423,5 +418,5 @@ int cli_machine(struct cli *cli, int argc, char **argv)
         return change(cli, name, false, false);
     if (strcmp(what, "forget") == 0 || strcmp(what, "replace") == 0)
         return give_up(cli, name, *what == 'r', lose_data, yes);
-    return cli_usage(usage);
+    return cli_usage(NULL);
 }

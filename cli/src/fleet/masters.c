@@ -230,7 +230,7 @@ static CH_WAITS int count_set(struct cli *cli, const char *count)
     struct base_status status;
 
     if (strlen(count) != 1 || !strchr("357", *count))
-        return cli_usage("masters count 3|5|7");
+        return cli_usage(NULL);
     status = cli_name_set(
         cli, base_arena_printf(&cli->arena, "/%s/settings/clustermasters", cli->cell.cell),
         base_bytes_str(count));
@@ -361,9 +361,6 @@ static CH_WAITS bool is_spare(struct cli *cli, const char *group)
 
 int cli_masters(struct cli *cli, int argc, char **argv)
 {
-    static const char usage[] = "masters [add MACHINE|add blockmaster|remove MACHINE|remove "
-                                "blockmaster [--yes]|move-lead [clustermaster|blockmaster] "
-                                "[MACHINE]|count 3|5|7]";
     bool yes = cli_take_switch(&argc, argv, "--yes");
     const char *what = argc > 1 ? argv[1] : "", *group = clusters, *machine = NULL;
     bool move = strcmp(what, "move-lead") == 0;
@@ -371,7 +368,7 @@ int cli_masters(struct cli *cli, int argc, char **argv)
     struct base_status status;
     int at = 2;
 
-    if (!cli_args_end(argc, argv, 0, 3, usage) || !cli_cell_need(cli))
+    if (!cli_args_end(argc, argv, 0, 3, NULL) || !cli_cell_need(cli))
         return CLI_USAGE;
     if (argc == 1)
         return show(cli);
@@ -383,7 +380,7 @@ int cli_masters(struct cli *cli, int argc, char **argv)
         machine = argv[at++];
     if ((!move && strcmp(what, "add") != 0 && strcmp(what, "remove") != 0) || at < argc ||
         (!move && (strcmp(group, clusters) == 0) != (machine != NULL)))
-        return cli_usage(usage);
+        return cli_usage(NULL);
     if (strcmp(what, "remove") == 0 &&
         !cli_agreed(yes || is_spare(cli, group),
                     "with fewer than %d %ss the cell stops when one more is lost", SAFE, group))

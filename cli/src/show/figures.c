@@ -4,10 +4,9 @@
 
 #include <math.h>
 #include <string.h>
-#include <time.h>
 
-#include "cli.h"
 #include "clustermgr/sums.h"
+#include "data/backups.h"
 
 enum { USUAL_S = 60 };
 
@@ -58,10 +57,7 @@ static void series_rows(struct cli *cli, const CONSOLE_PB(Series) * series, cons
         labels = base_arena_printf(&cli->arena, "%s%s%s", labels, i ? " " : "",
                                    cli_str(cli, series->labels[i]->value));
     for (size_t at = 0; at < series->n_values; at++) {
-        char until[32];
-
-        strftime(until, sizeof(until), "%FT%TZ", gmtime(&(time_t){ (time_t)times[at] }));
-        const char *cells[6] = { labels, base_arena_strdup(&cli->arena, until),
+        const char *cells[6] = { labels, cli_time_text(cli, (uint64_t)times[at] * 1000000),
                                  number(cli, series->values[at]) };
         if (series->n_p50) {
             cells[3] = number(cli, series->p50[at]);

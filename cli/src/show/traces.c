@@ -1,24 +1,13 @@
 /* traces.c: strata slow lists the slowest requests, and strata trace shows one. */
 #include "console/traces.h"
 
-#include <time.h>
-
-#include "cli.h"
+#include "data/backups.h"
 
 enum { BAR_WIDTH = 24, USUAL_S = 3600 };
 
 static const char *ms(struct cli *cli, double ns)
 {
     return base_arena_printf(&cli->arena, "%.2f ms", ns / 1e6);
-}
-
-static const char *clock_text(struct cli *cli, double seconds)
-{
-    struct tm parts;
-    char text[32];
-
-    strftime(text, sizeof(text), "%F %T", localtime_r(&(time_t){ (time_t)seconds }, &parts));
-    return base_arena_strdup(&cli->arena, text);
 }
 
 static const char *title(struct cli *cli, const CONSOLE_PB(Span) * span)
@@ -38,7 +27,8 @@ static void list_print(struct cli *cli, const CONSOLE_PB(ListTracesReply) * repl
         const CONSOLE_PB(Span) *span = reply->spans[i];
 
         cli_table_row(&table,
-                      (const char *[]){ cli_str(cli, span->trace), clock_text(cli, span->time),
+                      (const char *[]){ cli_str(cli, span->trace),
+                                        cli_time_text(cli, (uint64_t)span->time * 1000000),
                                         ms(cli, span->duration_ns), title(cli, span),
                                         cli_str(cli, span->project),
                                         span->mostly ? cli_str(cli, span->mostly->what) : "" });
@@ -99,9 +89,9 @@ static void trace_print(struct cli *cli, const CONSOLE_PB(Trace) * trace)
     struct cli_table table;
     double whole_ns = 1;
 
-    printf("%s at %s%s%s took %s, and %s of CPU\n\n", title(cli, root), clock_text(cli, root->time),
-           root->project.len ? " for " : "", cli_str(cli, root->project),
-           ms(cli, root->duration_ns), ms(cli, trace->cpu_ns));
+    printf("%s at %s%s%s took %s, and %s of CPU\n\n", title(cli, root),
+           cli_time_text(cli, (uint64_t)root->time * 1000000), root->project.len ? " for " : "",
+           cli_str(cli, root->project), ms(cli, root->duration_ns), ms(cli, trace->cpu_ns));
     for (size_t i = 0; i < trace->n_spans; i++)
         if (trace->spans[i]->offset_ns + trace->spans[i]->duration_ns > whole_ns)
             whole_ns = trace->spans[i]->offset_ns + trace->spans[i]->duration_ns;

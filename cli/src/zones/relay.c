@@ -456,7 +456,7 @@ int cli_zone_relay(int argc, char **argv)
     struct rlimit files;
 
     if (argc != 2)
-        return cli_usage("zone-relay FILE");
+        return cli_usage(NULL);
     getrlimit(RLIMIT_NOFILE, &files);
     files.rlim_cur = files.rlim_max;
     setrlimit(RLIMIT_NOFILE, &files);

@@ -269,17 +269,16 @@ static CH_WAITS int plan(struct cli *cli, bool adds, const char *text)
 
 int cli_shards(struct cli *cli, int argc, char **argv)
 {
-    static const char usage[] = "shards [move SHARD TASK|add N|servers N]";
     struct base_status status;
 
-    if (!cli_args_end(argc, argv, 0, 3, usage) || (!cli_has_zones(cli) && !cli_cell_need(cli)))
+    if (!cli_args_end(argc, argv, 0, 3, NULL) || (!cli_has_zones(cli) && !cli_cell_need(cli)))
         return CLI_USAGE;
     if (argc == 1)
         return show(cli);
     if (argc == 3 && (strcmp(argv[1], "add") == 0 || strcmp(argv[1], "servers") == 0))
         return plan(cli, *argv[1] == 'a', argv[2]);
     if (argc != 4 || strcmp(argv[1], "move") != 0)
-        return cli_usage(usage);
+        return cli_usage(NULL);
     status = move(cli, argv[2], argv[3]);
     return base_failed(status) ? cli_fail(cli, status) : show(cli);
 }

@@ -112,7 +112,7 @@ static CH_WAITS struct base_status zones_connect(struct cli *cli, int count, cha
 int cli_zones_connect(struct cli *cli, int count, char **contexts)
 {
     if (count < 2 || count > CLI_ZONES_MAX)
-        return cli_usage("zones connect CONTEXT CONTEXT…");
+        return cli_usage(NULL);
     struct base_status status = zones_connect(cli, count, contexts);
 
     return base_failed(status) ? cli_fail(cli, status) : CLI_OK;

@@ -498,8 +498,7 @@ int cli_zones(struct cli *cli, int argc, char **argv)
         return cli_zones_connect(cli, argc - 2, argv + 2);
     if (argc == 1 && cli_is_fleet(cli))
         return cli_cell_need(cli) ? cli_zones_of_fleet(cli) : CLI_USAGE;
-    if (!cli_args_end(argc, argv, 0, 0, "zones [connect CONTEXT CONTEXT…]") ||
-        !system_need(cli, &system))
+    if (!cli_args_end(argc, argv, 0, 0, NULL) || !system_need(cli, &system))
         return CLI_USAGE;
     shard_count = cli_shards_ask(cli, &shards);
     cli_table_init(&table, &cli->arena, 8, heads);
@@ -575,18 +574,16 @@ static CH_WAITS int zone_remove(struct system *system, size_t at)
 
 int cli_zone(struct cli *cli, int argc, char **argv)
 {
-    static const char usage[] =
-        "zone stop NAME [-9]|start NAME|cut NAME [in|out]|mend NAME|remove NAME";
     bool at_once = cli_take_switch(&argc, argv, "-9"), yes = cli_take_switch(&argc, argv, "--yes");
     const char *what = argc > 1 ? argv[1] : "", *way = argc > 3 ? argv[3] : "";
     bool in = strcmp(way, "out") != 0, out = strcmp(way, "in") != 0, is_cut = !strcmp(what, "cut");
     struct system system;
     size_t at = 0;
 
-    if (!cli_args_end(argc, argv, 2, 3, usage))
+    if (!cli_args_end(argc, argv, 2, 3, NULL))
         return CLI_USAGE;
     if (*way && (!is_cut || (in && out)))
-        return cli_usage(usage);
+        return cli_usage(NULL);
     if (cli_is_fleet(cli) && strcmp(what, "remove") == 0)
         return cli_cell_need(cli) ? cli_zone_distrust(cli, argv[2], yes) : CLI_USAGE;
     if (!system_need(cli, &system))
@@ -606,5 +603,5 @@ int cli_zone(struct cli *cli, int argc, char **argv)
         return zone_remove(&system, at);
     if (is_cut || strcmp(what, "mend") == 0)
         return cut(&system, at, in, out, is_cut);
-    return cli_usage(usage);
+    return cli_usage(NULL);
 }
