@@ -11,7 +11,9 @@
 
 #include "cli.h"
 
-enum { LOCK_MS = 10000, LOOK_MS = 20 };
+enum { LOCK_MS = 10000, LOOK_MS = 20, TRIES = 50 };
+/* Below the ports that the kernel hands out by itself: any new connection may take one of those. */
+enum { ANY_FIRST = 10000, ANY_COUNT = 7000 };
 
 static bool resolve(const char *host, struct in_addr *address)
 {
@@ -69,7 +71,11 @@ bool cli_port_free(const char *host, int port)
 
 int cli_port_any(const char *host)
 {
-    return bind_try(host, 0);
+    int port = 0;
+
+    for (int tries = 0; tries < TRIES && !port; tries++)
+        port = bind_try(host, ANY_FIRST + (int)arc4random_uniform(ANY_COUNT));
+    return port;
 }
 
 struct ch_file *cli_ports_lock(struct cli *cli)

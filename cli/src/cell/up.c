@@ -176,8 +176,9 @@ static struct base_status port_plan(struct cli *cli, const char *what, int asked
     }
     BASE_TRY(cli_port_allowed(wanted));
     if (asked && !any)
-        return base_status_make(BASE_UNAVAILABLE, "port %d for %s is taken by another program",
-                                asked, what);
+        return base_status_make(
+            BASE_FAILED_PRECONDITION,
+            "port %d for %s is taken by another program or cell; stop that one first", asked, what);
     for (int tries = 0; tries < PORT_TRIES; tries++) {
         *port = cli_port_any(hosts[0]);
         if (*port && port_free_everywhere(hosts + 1, host_count - 1, *port))
@@ -191,8 +192,12 @@ static struct base_status port_plan(struct cli *cli, const char *what, int asked
     return BASE_STATUS_OK;
 }
 
+/* The members of a group know each other by their addresses, so a founded one keeps its port. A new
+ * cell therefore takes a port of its own, and not the one that a stopped cell may need again. */
 static struct base_status master_port_plan(struct cli *cli)
 {
+    bool fixed = cli->cell.founded && cli->cell.master_count > 1 && !*cli->cell.state;
+    bool fresh = !cli_is_fleet(cli) && access(cli_path(cli, "cell.json"), F_OK) != 0;
     const char *hosts[CLI_MASTERS_MAX];
     size_t count = 0;
 
@@ -205,7 +210,11 @@ static struct base_status master_port_plan(struct cli *cli)
     if (count == 0)
         return base_status_make(BASE_DATA_LOSS,
                                 "%s/cell.json has no machine for its clustermasters", cli->dir);
-    return port_plan(cli, "the clustermaster", 0, hosts, count, &cli->cell.master_port);
+    return port_plan(cli, "the clustermaster",
+                     fixed   ? cli->cell.master_port
+                     : fresh ? PORT_ANY
+                             : 0,
+                     hosts, count, &cli->cell.master_port);
 }
 
 /* Decides machines and ports, and saves them. A running cell keeps its ports. */

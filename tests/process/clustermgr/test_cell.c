@@ -385,6 +385,26 @@ CELL_TEST(taken_ports)
     close(other);
 }
 
+CELL_TEST(the_port_of_a_founded_group_stays)
+{
+    /* The clustermasters would never find each other at another port. So a stopped cell whose port is
+     * taken is refused, and comes up once the port is free. */
+    struct sockaddr_in address = { .sin_family = AF_INET,
+                                   .sin_addr.s_addr = htonl(INADDR_LOOPBACK) };
+    int fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0), one = 1;
+
+    cell_up();
+    cr_assert_eq(STRATA("down --kill"), 0, "%s", output);
+    sh("grep -oP '\"master_port\": \\K[0-9]+' %s/cell.json", dir);
+    address.sin_port = htons((uint16_t)atoi(output));
+    setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &one, sizeof(one));
+    cr_assert(bind(fd, (struct sockaddr *)&address, sizeof(address)) == 0 && listen(fd, 1) == 0);
+    cr_assert_eq(STRATA("up --wait 10 --jobs " JOBS_DIR), 1);
+    cr_assert(strstr(output, "for the clustermaster is taken"), "%s", output);
+    close(fd);
+    cell_up();
+}
+
 CELL_TEST(jobs_by_hand)
 {
     /* Submit, scale, update, why, logs, kill: each does what it says; mistakes are told with the
