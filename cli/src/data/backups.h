@@ -1,5 +1,5 @@
-/* backups.h: what the files of `strata backup` share with each other; times and amounts, which other
- * commands take too. */
+/* backups.h: what the files of `strata backup` share with each other; times and amounts, which
+ * other commands take too. */
 #ifndef CLI_BACKUPS_H
 #define CLI_BACKUPS_H
 

@@ -21,8 +21,8 @@ struct cli_db {
 /* `flag`, else the project that client libraries would take from the environment, else "strata". */
 const char *cli_project(const char *flag);
 
-/* Takes --project, --database, --namespace and --json, wants min to max words, and connects. Returns
- * the exit value. Only CLI_OK is followed by cli_db_close; others come with a message. */
+/* Takes --project, --database, --namespace and --json, wants min to max words, and connects.
+ * Returns the exit value: CLI_OK, then call cli_db_close, or another with a message. */
 int cli_db_open(struct cli_db *db, struct cli *cli, int *argc, char **argv, int min,
                 int max) CH_WAITS;
 /* Prints the failure, if it is one. Returns the exit value. */
@@ -38,8 +38,8 @@ struct base_status cli_db_commit(struct cli_db *db, qry_mutation **mutations,
 /* A request for a namespace, without a query yet. Its parts are in the command's arena. */
 DS_PB(RunQueryRequest) cli_db_request(struct cli_db *db, const char *name_space);
 DS_PB(RunQueryRequest) cli_db_gql(struct cli_db *db, const char *text);
-/* Gets the next batch, which lives until the next call, and moves the request behind it. *more: call
- * again. */
+/* Gets the next batch, which lives until the next call, and moves the request behind it. *more:
+ * call again. */
 struct base_status cli_db_next(struct cli_db *db, DS_PB(RunQueryRequest) * request,
                                const qry_batch **batch, bool *more) CH_WAITS BASE_MUST_CHECK;
 /* Whether it is SELECT COUNT(…), AGGREGATE … or the like. Those have a method of their own. */

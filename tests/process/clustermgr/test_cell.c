@@ -387,8 +387,8 @@ CELL_TEST(taken_ports)
 
 CELL_TEST(the_port_of_a_founded_group_stays)
 {
-    /* The clustermasters would never find each other at another port. So a stopped cell whose port is
-     * taken is refused, and comes up once the port is free. */
+    /* The clustermasters would never find each other at another port. So a stopped cell whose port
+     * is taken is refused, and comes up once the port is free. */
     struct sockaddr_in address = { .sin_family = AF_INET,
                                    .sin_addr.s_addr = htonl(INADDR_LOOPBACK) };
     int fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0), one = 1;
