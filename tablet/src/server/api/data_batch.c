@@ -83,13 +83,16 @@ static bool adds(const struct batch *batch)
 
 /* An unknown family, or a cell outside of the view, fails every entry. Any other error refuses the
  * request. */
-static struct base_status check_against_schema(struct batch *batch)
+static CH_WAITS struct base_status check_against_schema(struct batch *batch)
 {
     const tab_subset *subset;
     BASE_TRY(tab_subset_find(batch->schema, batch->request->authorized_view_name, &subset));
     for (size_t i = 0; i < batch->count; i++) {
         struct base_status status = tab_blind_encode(
             batch->schema, batch->request->authorized_view_name, batch->entries[i].proto, 0, NULL);
+        if (tab_mutations_aggregate(batch->entries[i].proto->mutations,
+                                    batch->entries[i].proto->n_mutations))
+            ch_yield_if_long(); /* a large sketch takes long, here and again when it is written */
         if (status.code != BASE_NOT_FOUND && status.code != BASE_PERMISSION_DENIED) {
             if (base_failed(status))
                 return base_status_wrap(status, "entry %zu", i);

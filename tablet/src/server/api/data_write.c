@@ -184,6 +184,7 @@ static CH_WAITS struct base_status check_and_mutate(struct tab_tablet *tablet,
 {
     struct base_bytes row = ch_bytes_of(check->row_key);
     struct tab_write *write;
+    ch_yield_if_long(); /* a large sketch has taken long to check, and will again */
     BASE_TRY(tab_write_begin(tablet, row, MAX(check->n_true_mutations, check->n_false_mutations),
                              true, deadline, &write));
     tab_heat_count(tablet->store->env, tablet->schema, row, true);
