@@ -4,8 +4,11 @@
  * up on its way out still finds the names and servers it needs. Then each init stops its agent and
  * clustermaster. At once (--kill): everything is killed, inits first so that nothing comes back.
  * Either way, what is left after its time is killed: the mark in its environment identifies it. */
+#include <poll.h>
 #include <signal.h>
 #include <string.h>
+#include <sys/syscall.h>
+#include <unistd.h>
 
 #include "cli.h"
 #include "fleet/machine_settings.h"
@@ -102,10 +105,22 @@ bool cli_stop(struct cli *cli, const char *machine, bool at_once)
     return cli_end(cli, machine, at_once);
 }
 
+/* A dying process loses its mark first, and its ports and locks with its last thread. */
+static bool has_ended(int pid)
+{
+    struct pollfd watch = { .fd = (int)syscall(SYS_pidfd_open, pid, 0), .events = POLLIN };
+    bool ended = watch.fd < 0 || poll(&watch, 1, 0) > 0;
+
+    if (watch.fd >= 0)
+        close(watch.fd);
+    return ended;
+}
+
 bool cli_end(struct cli *cli, const char *machine, bool at_once)
 {
     ch_time deadline;
-    size_t left = 0;
+    size_t count, left = 0;
+    const struct cli_process *all = cli_processes(cli, machine, &count);
 
     if (!at_once && cli_signal(cli, machine, "", SIGTERM) > 0)
         cli_wait_gone(cli, machine, "", LEFT_MS);
@@ -115,6 +130,9 @@ bool cli_end(struct cli *cli, const char *machine, bool at_once)
         cli_signal(cli, machine, "", SIGKILL);
     } while (!cli_wait_gone(cli, machine, "", 200) && ch_now(cli->env) < deadline &&
              !ch_cancelled());
+    for (size_t i = 0; i < count; i++)
+        while (!has_ended(all[i].pid) && cli_poll(cli, 10, deadline))
+            continue;
     cli_processes(cli, machine, &left);
     cli_machine_cgroups_sweep(cli, machine);
     return left == 0;

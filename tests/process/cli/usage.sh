@@ -66,4 +66,13 @@ up || fail "up again: exit value $?"
 "$strata" down --dir "$dir/cell" || fail "down: exit value $?"
 up || fail "up after down: exit value $?"
 [ "$(port datastore)" = "$datastore" ] || fail "the port changed though it is free: $(port datastore), it was $datastore"
+
+# When "down --kill" returns, ports and locks are free for the next "up", also those of a task that takes long to free its memory.
+"$strata" down --dir cell --kill >/dev/null
+mkfifo full
+STRATA_CELL_DIR=$(readlink -f cell) STRATA_TASK=large/0 nice flock --no-fork held dd if=/dev/zero of=full bs=400M count=1 &
+exec 3<full
+head -c 1 <&3 >/dev/null
+"$strata" down --dir cell --kill >/dev/null
+flock --nonblock held true || fail "a killed task still has its lock"
 exit $failed
