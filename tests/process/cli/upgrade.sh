@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # A machine keeps its version over a reboot and over a new init or agent that is broken. Only `finish` raises the feature level, and then the cell
-# refuses programs below it. tests/clients/upgrade.js has a whole cell under load.   upgrade.sh STRATA
+# refuses programs below it. tests/clients/upgrade/ has a whole cell under load.   upgrade.sh STRATA
 set -uo pipefail
 strata=$(readlink -f "$1") dir=$(mktemp -d "${TMPDIR:-/tmp}/strata-upgrade-XXXXXX")
 bin=$(dirname "$strata") old=$("$strata" --version | cut -d' ' -f2)
