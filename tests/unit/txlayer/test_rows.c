@@ -151,7 +151,7 @@ static void run(uint64_t seed, size_t bytes_max)
 {
     struct dice dice = { seed };
     struct model *model = calloc(1, sizeof(*model));
-    struct txn__rows *rows = txn__rows_new(bytes_max, 0);
+    struct txn__rows *rows = txn__rows_new(bytes_max, 0, 1);
     struct txn__pin pin;
     size_t pinned_at = 0, hits = 0;
     bool pinned = false;
@@ -207,7 +207,7 @@ Test(rows, memory_and_table_are_one_store)
 Test(rows, memory_is_bounded)
 {
     /* Applied rows leave when the limit is passed; what is not applied stays. */
-    struct txn__rows *rows = txn__rows_new(10000, 0);
+    struct txn__rows *rows = txn__rows_new(10000, 0, 1);
     uint8_t value[100] = { 0 };
     for (uint64_t ts = 1; ts <= 2000; ts++) {
         uint8_t key[2] = { (uint8_t)ts, (uint8_t)(ts >> 8) };

@@ -53,20 +53,19 @@ static void add_run(struct txn__part *part, struct base_bytes live, struct base_
 
 void txn__merge(struct txn__rows *memory, struct txn__part *part, struct txn__page *page)
 {
-    struct base_bytes live = BASE_BYTES_EMPTY, key;
-    struct txn__seen seen;
+    struct base_bytes live = BASE_BYTES_EMPTY;
+    struct txn__rows_cursor at = { memory, part->descending, part->to, part->timestamp };
     size_t dead = 0, i = 0;
     int sign = part->descending ? -1 : 1;
-    bool have = memory && txn__rows_next(memory, part->descending, part->from, part->to,
-                                         part->timestamp, &key, &seen);
+    bool have = memory && txn__rows_first(&at, part->from);
     part->reached = part->to;
     part->looks = 0;
     for (; (have || i < part->count) && !txn__page_full(page); part->looks++) {
         int order = !have              ? 1
                     : i == part->count ? -1
-                                       : base_bytes_cmp(key, part->table[i].key) * sign;
-        struct base_bytes row = order > 0 ? part->table[i].key : key;
-        const struct txn__seen *word = order > 0 ? &part->table[i].seen : &seen;
+                                       : base_bytes_cmp(at.key, part->table[i].key) * sign;
+        struct base_bytes row = order > 0 ? part->table[i].key : at.key;
+        const struct txn__seen *word = order > 0 ? &part->table[i].seen : &at.seen;
         if (part->looks == part->looks_max) {
             part->reached = place(part, row, false);
             break;
@@ -81,8 +80,7 @@ void txn__merge(struct txn__rows *memory, struct txn__part *part, struct txn__pa
         }
         i += order >= 0;
         if (order <= 0)
-            have = txn__rows_next(memory, part->descending, place(part, key, true), part->to,
-                                  part->timestamp, &key, &seen);
+            have = txn__rows_next(&at);
     }
     if (!txn__page_full(page))
         add_run(part, live, part->reached, dead);

@@ -1,5 +1,6 @@
-/* rows.c: see rows.h. A red-black tree of rows. Rows whose versions are all applied are also on a
- * list by last use, and are evicted from its old end. */
+/* rows.c: see rows.h. Scans walk a red-black tree of the rows. Single keys are found by a hash
+ * table, because each step down a large tree misses the processor's cache. Rows whose versions are
+ * all applied are also on a list by last use, and are evicted from its old end. */
 #include "rows.h"
 
 #include <stdlib.h>
@@ -7,9 +8,12 @@
 #include <bsd/sys/queue.h>
 #include <bsd/sys/tree.h>
 
+#include "base/codec.h"
+
 enum {
     VERSIONS_KEPT = 4,    /* applied versions a row keeps, for reads a little in the past */
     EVICT_LOOKS_MAX = 64, /* pinned rows that eviction passes over before it gives up */
+    BUCKETS_MIN = 64,
 };
 
 struct row;
@@ -28,8 +32,10 @@ struct row {
     TAILQ_ENTRY(row) use;
     struct txn__version *newest;
     size_t version_count, unapplied;
+    struct row *alike; /* the next one in its bucket */
+    uint64_t hash;
+    uint32_t len;
     bool on_list;
-    size_t len;
     uint8_t key[];
 };
 RB_HEAD(row_tree, row);
@@ -37,6 +43,9 @@ TAILQ_HEAD(use_list, row);
 
 struct txn__rows {
     struct row_tree tree;
+    struct row **buckets; /* a power of two of them, and no fewer than rows */
+    size_t bucket_count, count;
+    uint64_t seed;
     struct use_list uses; /* last used first */
     struct txn__pin pins; /* ring, oldest after the head */
     size_t bytes, bytes_max, unapplied_bytes;
@@ -55,32 +64,43 @@ static int row_cmp(struct row *a, struct row *b)
 
 RB_GENERATE_INTERNAL(row_tree, row, tree, row_cmp, __attribute__((unused)) static)
 
-/* The row with the key, or NULL. *at_or_after and *before are set unless NULL. */
-static struct row *find(const struct txn__rows *rows, struct base_bytes key,
-                        struct row **at_or_after, struct row **before)
+static struct row **bucket_of(const struct txn__rows *rows, uint64_t hash)
 {
-    struct row *at = RB_ROOT(&rows->tree), *up = NULL, *down = NULL, *same = NULL;
-    while (at) {
-        int order = base_bytes_cmp(key, key_of(at));
-        if (order <= 0)
-            up = at;
-        else
-            down = at;
-        if (order == 0) {
-            same = at;
-            if (!before)
-                break;
-        }
-        at = order <= 0 ? RB_LEFT(at, tree) : RB_RIGHT(at, tree);
-    }
-    if (at_or_after)
-        *at_or_after = up;
-    if (before)
-        *before = down;
-    return same;
+    return &rows->buckets[hash & (rows->bucket_count - 1)];
 }
 
-struct txn__rows *txn__rows_new(size_t bytes_max, uint64_t evicted)
+static void bucket_add(struct txn__rows *rows, struct row *row)
+{
+    row->alike = *bucket_of(rows, row->hash);
+    *bucket_of(rows, row->hash) = row;
+}
+
+static void buckets_make(struct txn__rows *rows, size_t count)
+{
+    struct row **old = rows->buckets;
+    size_t old_count = rows->bucket_count;
+    rows->buckets = calloc(count, sizeof(*rows->buckets));
+    BASE_ASSERT(rows->buckets);
+    rows->bucket_count = count;
+    for (size_t i = 0; i < old_count; i++)
+        for (struct row *row = old[i], *next; row; row = next) {
+            next = row->alike;
+            bucket_add(rows, row);
+        }
+    free(old);
+}
+
+/* The row with the key, or NULL. */
+static struct row *find(const struct txn__rows *rows, struct base_bytes key)
+{
+    uint64_t hash = base_hash(key.data, key.len, rows->seed);
+    struct row *row = *bucket_of(rows, hash);
+    while (row && (row->hash != hash || !base_bytes_eq(key_of(row), key)))
+        row = row->alike;
+    return row;
+}
+
+struct txn__rows *txn__rows_new(size_t bytes_max, uint64_t evicted, uint64_t seed)
 {
     struct txn__rows *rows = calloc(1, sizeof(*rows));
     BASE_ASSERT(rows);
@@ -89,6 +109,8 @@ struct txn__rows *txn__rows_new(size_t bytes_max, uint64_t evicted)
     rows->pins.before = rows->pins.after = &rows->pins;
     rows->bytes_max = bytes_max;
     rows->evicted = evicted;
+    rows->seed = seed;
+    buckets_make(rows, BUCKETS_MIN);
     return rows;
 }
 
@@ -99,6 +121,10 @@ static size_t version_bytes(const struct txn__version *version)
 
 static void row_free(struct txn__rows *rows, struct row *row)
 {
+    struct row **at = bucket_of(rows, row->hash);
+    while (*at != row)
+        at = &(*at)->alike;
+    *at = row->alike;
     RB_REMOVE(row_tree, &rows->tree, row);
     if (row->on_list)
         TAILQ_REMOVE(&rows->uses, row, use);
@@ -108,6 +134,7 @@ static void row_free(struct txn__rows *rows, struct row *row)
         free(version);
     }
     rows->bytes -= sizeof(*row) + row->len;
+    rows->count--;
     free(row);
 }
 
@@ -118,6 +145,7 @@ void txn__rows_free(struct txn__rows *rows)
     struct row *row;
     while ((row = RB_ROOT(&rows->tree)))
         row_free(rows, row);
+    free(rows->buckets);
     free(rows);
 }
 
@@ -125,11 +153,15 @@ static struct row *row_new(struct txn__rows *rows, struct base_bytes key)
 {
     struct row *row = malloc(sizeof(*row) + key.len);
     BASE_ASSERT(row);
-    *row = (struct row){ .len = key.len };
+    *row =
+        (struct row){ .len = (uint32_t)key.len, .hash = base_hash(key.data, key.len, rows->seed) };
     if (key.len)
         memcpy(row->key, key.data, key.len);
     BASE_ASSERT(!RB_INSERT(row_tree, &rows->tree, row));
     rows->bytes += sizeof(*row) + row->len;
+    if (++rows->count > rows->bucket_count)
+        buckets_make(rows, 2 * rows->bucket_count);
+    bucket_add(rows, row);
     return row;
 }
 
@@ -183,7 +215,7 @@ static void row_shorten(struct txn__rows *rows, struct row *row)
 struct txn__version *txn__rows_put(struct txn__rows *rows, struct base_bytes key,
                                    uint64_t timestamp, bool is_delete, struct base_bytes value)
 {
-    struct row *row = find(rows, key, NULL, NULL);
+    struct row *row = find(rows, key);
     if (!row)
         row = row_new(rows, key);
     BASE_ASSERT(!row->newest || row->newest->timestamp < timestamp);
@@ -256,7 +288,7 @@ static const struct txn__version *seen_at(const struct row *row, uint64_t timest
 bool txn__rows_get(struct txn__rows *rows, struct base_bytes key, uint64_t timestamp,
                    uint64_t since, struct txn__seen *seen)
 {
-    struct row *row = find(rows, key, NULL, NULL);
+    struct row *row = find(rows, key);
     if (!row || (row->newest->known_at < since && evict_row(rows, row)))
         return false;
     const struct txn__version *version = seen_at(row, timestamp, seen);
@@ -272,7 +304,7 @@ bool txn__rows_get(struct txn__rows *rows, struct base_bytes key, uint64_t times
 void txn__rows_fill(struct txn__rows *rows, struct base_bytes key, uint64_t timestamp,
                     const struct txn__seen *seen)
 {
-    if (timestamp < rows->evicted || seen->timestamp > timestamp || find(rows, key, NULL, NULL))
+    if (timestamp < rows->evicted || seen->timestamp > timestamp || find(rows, key))
         return;
     struct row *row = row_new(rows, key);
     struct txn__version *version =
@@ -308,9 +340,14 @@ static struct row *within(struct row *row, bool descending, struct base_bytes to
 static struct row *first_row(struct txn__rows *rows, bool descending, struct base_bytes from,
                              struct base_bytes to)
 {
-    struct row *at, *before = NULL;
-    find(rows, from, &at, descending ? &before : NULL);
-    return within(descending ? before : at, descending, to);
+    struct row *first = NULL;
+    for (struct row *at = RB_ROOT(&rows->tree); at;) {
+        bool below = base_bytes_cmp(key_of(at), from) < 0;
+        if (below == descending)
+            first = at;
+        at = below ? RB_RIGHT(at, tree) : RB_LEFT(at, tree);
+    }
+    return within(first, descending, to);
 }
 
 static struct row *next_row(struct txn__rows *rows, struct row *at, bool descending,
@@ -320,16 +357,25 @@ static struct row *next_row(struct txn__rows *rows, struct row *at, bool descend
     return within(at, descending, to);
 }
 
-bool txn__rows_next(struct txn__rows *rows, bool descending, struct base_bytes from,
-                    struct base_bytes to, uint64_t timestamp, struct base_bytes *key,
-                    struct txn__seen *seen)
+static bool cursor_settle(struct txn__rows_cursor *cursor, struct row *at)
 {
-    struct row *at = first_row(rows, descending, from, to);
-    while (at && !seen_at(at, timestamp, seen))
-        at = next_row(rows, at, descending, to);
+    while (at && !seen_at(at, cursor->timestamp, &cursor->seen))
+        at = next_row(cursor->rows, at, cursor->descending, cursor->to);
     if (at)
-        *key = key_of(at);
+        cursor->key = key_of(at);
+    cursor->row = at;
     return at != NULL;
+}
+
+bool txn__rows_first(struct txn__rows_cursor *cursor, struct base_bytes from)
+{
+    return cursor_settle(cursor, first_row(cursor->rows, cursor->descending, from, cursor->to));
+}
+
+bool txn__rows_next(struct txn__rows_cursor *cursor)
+{
+    return cursor_settle(cursor,
+                         next_row(cursor->rows, cursor->row, cursor->descending, cursor->to));
 }
 
 void txn__rows_walk(struct txn__rows *rows, const struct txn__rows_walk *walk)
@@ -365,6 +411,7 @@ void txn__rows_check(const struct txn__rows *rows)
     {
         size_t versions = 0, unapplied = 0;
         BASE_ASSERT(row->newest && (!last || row_cmp(last, row) < 0));
+        BASE_ASSERT(find(rows, key_of(row)) == row);
         for (struct txn__version *version = row->newest; version; version = version->older) {
             BASE_ASSERT(!version->older || version->older->timestamp < version->timestamp);
             bytes += version_bytes(version);

@@ -28,8 +28,9 @@ struct txn__seen {
     struct base_bytes value;
 };
 
-/* `evicted`: versions at or below this timestamp may be in the table alone. */
-struct txn__rows *txn__rows_new(size_t bytes_max, uint64_t evicted);
+/* `evicted`: versions at or below this timestamp may be in the table alone. `seed` is random, so
+ * that no choice of keys makes finding them slow. */
+struct txn__rows *txn__rows_new(size_t bytes_max, uint64_t evicted, uint64_t seed);
 void txn__rows_free(struct txn__rows *rows);
 
 /* Adds a decided write, newer than every version of its key. Copies. The returned version is valid
@@ -55,12 +56,20 @@ struct txn__pin {
 void txn__rows_pin(struct txn__rows *rows, struct txn__pin *pin);
 void txn__rows_unpin(struct txn__rows *rows, struct txn__pin *pin);
 
-/* The first key at or above `from` (descending: the last below `from`) whose row at `timestamp`
- * memory knows, deletes included. The search ends at `to`: exclusive when ascending, inclusive when
- * descending. *key is borrowed like values. */
-bool txn__rows_next(struct txn__rows *rows, bool descending, struct base_bytes from,
-                    struct base_bytes to, uint64_t timestamp, struct base_bytes *key,
-                    struct txn__seen *seen);
+/* Goes over the keys whose row at `timestamp` memory knows, deletes included. It begins at or above
+ * `from` (descending: below it), and ends at `to`: exclusive when ascending, inclusive when
+ * descending. A call that changes the map ends its use. False: there is no further key. */
+struct txn__rows_cursor {
+    struct txn__rows *rows;
+    bool descending;
+    struct base_bytes to;
+    uint64_t timestamp;
+    struct base_bytes key; /* where it stands */
+    struct txn__seen seen;
+    void *row; /* private */
+};
+bool txn__rows_first(struct txn__rows_cursor *cursor, struct base_bytes from);
+bool txn__rows_next(struct txn__rows_cursor *cursor);
 
 /* Calls `visit` for each key between `from` and `to`, as above, until it returns false. Stale rows
  * are evicted on the way. `seen` is NULL where memory does not know the row at `timestamp`. */

@@ -52,9 +52,10 @@ struct txn__lead *txn__lead_new(struct txn__shard *shard)
     lead->env = shard->env;
     lead->shard = shard;
     shard->users++;
-    lead->conflict = txn__conflict_new(shard->config->conflict_bytes, shard->forgotten_timestamp,
-                                       ch_random(lead->env));
-    lead->rows = txn__rows_new(shard->config->cache_bytes, shard->written_timestamp);
+    uint64_t seed = ch_random(lead->env);
+    lead->conflict =
+        txn__conflict_new(shard->config->conflict_bytes, shard->forgotten_timestamp, seed);
+    lead->rows = txn__rows_new(shard->config->cache_bytes, shard->written_timestamp, seed);
     lead->gaps = txn__gaps_new(TXN__GAP_BYTES_MAX);
     lead->term = shard->term;
     lead->delegate = !shard->term;

@@ -2,6 +2,8 @@
  * What is locked for reading is also checked against what was written, so that a transaction whose
  * commit would fail learns it at once. */
 #include "base/codec.h"
+#include <sys/param.h>
+
 #include "chassis/trace.h"
 #include "lead.h"
 
@@ -13,8 +15,8 @@ static struct base_status take_spans(const request_t *request, struct base_arena
 {
     struct base_bytes database = ch_bytes_of(request->database), in = ch_bytes_of(request->keys),
                       key;
-    struct txn__lock_span *spans =
-        BASE_NEW_ARRAY(arena, struct txn__lock_span, TXN_LOCK_KEYS_MAX + 1);
+    size_t most = MIN(in.len + request->n_ranges, TXN_LOCK_KEYS_MAX + 1); /* a key takes a byte */
+    struct txn__lock_span *spans = BASE_NEW_ARRAY(arena, struct txn__lock_span, most);
     wish->spans = spans;
     if (request->locker.len != TXN__LOCKER_ID)
         return base_status_make(BASE_INVALID_ARGUMENT, "the locker's id has %zu bytes, not %d",
