@@ -136,8 +136,7 @@ static struct base_status check_field(struct check *c)
     if (number == 0 || number > CH__FIELD_NUMBER_MAX)
         return fail(c, NULL, "bad field number");
     const ProtobufCFieldDescriptor *field =
-        top->descriptor ? protobuf_c_message_descriptor_get_field(top->descriptor, (unsigned)number)
-                        : NULL;
+        top->descriptor ? ch__field_of(top->descriptor, (uint32_t)number) : NULL;
     switch (tag & 7) {
     case CH__VARINT:
         if (!ch__take_varint(&c->at, top->end, &ignored))

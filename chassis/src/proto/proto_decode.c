@@ -232,8 +232,7 @@ static void build_field(struct build *b)
     uint64_t tag = take_varint(&b->at, top->end);
     uint32_t number = (uint32_t)(tag >> 3);
     enum ch__wire wire = (enum ch__wire)(tag & 7);
-    const ProtobufCFieldDescriptor *field =
-        protobuf_c_message_descriptor_get_field(top->message->descriptor, number);
+    const ProtobufCFieldDescriptor *field = ch__field_of(top->message->descriptor, number);
     enum ch__fit fit = ch__fit(field, wire);
     if (fit == CH__FIT_NONE)
         build_unknown(b, number, wire);

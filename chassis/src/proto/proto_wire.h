@@ -60,6 +60,16 @@ static inline enum ch__wire ch__wire_of(ProtobufCType type)
     }
 }
 
+/* NULL: the message does not know the number. Most messages number their fields 1, 2, 3, so the
+ * search is seldom needed. */
+static inline const ProtobufCFieldDescriptor *ch__field_of(
+    const ProtobufCMessageDescriptor *message, uint32_t number)
+{
+    if (number - 1 < message->n_fields && message->fields[number - 1].id == number)
+        return &message->fields[number - 1];
+    return protobuf_c_message_descriptor_get_field(message, number);
+}
+
 /* `field` NULL: the message does not know the number. */
 static inline enum ch__fit ch__fit(const ProtobufCFieldDescriptor *field, enum ch__wire wire)
 {

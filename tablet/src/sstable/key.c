@@ -154,9 +154,11 @@ struct base_bytes tab_key_plain(struct base_bytes encoded, bool end_mark, struct
     if (encoded.len == 0 || !memchr(encoded.data, 0, encoded.len))
         return encoded;
     base_buf_clear(scratch);
+    uint8_t *out = base_buf_extend(scratch, encoded.len);
     for (size_t i = 0; i < encoded.len; i++) {
-        base_buf_put_u8(scratch, encoded.data[i]);
+        *out++ = encoded.data[i];
         i += encoded.data[i] == 0; /* an escaped zero: 00 FF */
     }
+    scratch->len = (size_t)(out - scratch->data);
     return base_buf_bytes(scratch);
 }
