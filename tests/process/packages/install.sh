@@ -27,6 +27,7 @@ complaints=$(systemd-analyze verify --man=no "$dir/strata.service" 2>&1) && [ -z
 for page in "$root"/usr/share/man/man*/*.gz; do
   gzip -dc "$page" | grep -q '^\.SH' || fail "$page has no sections"
 done
+[ "$(grep -ci 'redistribution and use' "$root"/usr/share/doc/*/header-licences.txt)" = 4 ] || fail "a header's licence is missing"
 
 "$strata" up --machines 1 --datastore-port 0 --bigtable-port 0 || fail "up: exit value $?"
 "$strata" put City/Bern '{"people": 134000}' || fail put
