@@ -24,6 +24,12 @@ foreach(layer IN LISTS STRATA_LAYERS)
   endif()
 endforeach()
 
+# What a cell runs, without tests and benchmarks.
+if(TARGET strata)
+  file(STRINGS packages/programs.txt programs)
+  add_custom_target(programs DEPENDS ${programs})
+endif()
+
 # What `strata new-service` wrote.
 file(GLOB services CONFIGURE_DEPENDS ${CMAKE_SOURCE_DIR}/services/*/CMakeLists.txt)
 foreach(service IN LISTS services)
