@@ -100,8 +100,8 @@ struct blk_space {
     uint64_t bytes_free; /* how much can still be appended, about */
 };
 /* Nothing is refused here before the disks are completely full. A full disk is freed by deletes and
- * compactions, and these append as well. So a service that takes data in has to ask, and to refuse what only
- * adds. `full` is in `arena`. */
+ * compactions, and these append as well. So a service that takes data in has to ask, and to refuse
+ * what only adds. `full` is in `arena`. */
 struct base_status blk_space(struct blk_client *client, ch_time deadline, struct base_arena *arena,
                              struct blk_space *space) CH_WAITS BASE_MUST_CHECK;
 

@@ -1,5 +1,6 @@
 /* fetch.h: gets bytes of one block from the servers that give them soonest: from a replica, from a
- * part, or computed from other parts. Readers use it, and so do blockservers that copy a block or make a part. */
+ * part, or computed from other parts. Readers use it, and so do blockservers that copy a block or
+ * make a part. */
 #ifndef BLK_FETCH_H
 #define BLK_FETCH_H
 

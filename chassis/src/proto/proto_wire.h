@@ -84,7 +84,8 @@ static inline enum ch__fit ch__fit(const ProtobufCFieldDescriptor *field, enum c
 }
 
 /* proto_check.c. Whether the bytes are a well-formed message of this type (see ch_proto_decode).
- * Needs no memory. RESOURCE_EXHAUSTED: it has more than `fields_max` fields, inner ones included. */
+ * Needs no memory. RESOURCE_EXHAUSTED: it has more than `fields_max` fields, inner ones
+ * included. */
 struct base_status ch__proto_check(const ProtobufCMessageDescriptor *descriptor,
                                    struct base_bytes bytes, size_t fields_max) BASE_MUST_CHECK;
 

@@ -42,7 +42,8 @@ struct base_status cli_fleet_start(struct cli *cli) CH_WAITS BASE_MUST_CHECK;
  * administrator. */
 struct base_status cli_admin_enroll(struct cli *cli, const char *name) CH_WAITS BASE_MUST_CHECK;
 /* Refreshes the administrator's roster. When the cell has locked the administrator out, it says so.
- * Then a machine's command goes on with the machine's rights, and for a context it returns false. */
+ * Then a machine's command goes on with the machine's rights, and for a context it returns
+ * false. */
 bool cli_admin_check(struct cli *cli) CH_WAITS;
 /* Has this command use the machine's credentials from now on, or DIR/admin again. */
 void cli_act_as_machine(struct cli *cli, bool as_machine) CH_WAITS;

@@ -1,4 +1,5 @@
-/* A server may freeze in the middle of a repair. The block lacks a replica meanwhile, so repair must not wait for that server. */
+/* A server may freeze in the middle of a repair. The block lacks a replica meanwhile, so repair
+ * must not wait for that server. */
 #include "file_bed.h"
 
 enum { SOURCES = 2, LOST = 2, TARGET = 3, SPARE = 4 };

@@ -249,8 +249,8 @@ static CH_WAITS void end_during_a_checkpoint(struct blk__store *store, struct li
     cr_assert_eq(r->written, life->bytes, "the last append is in the journal alone");
 }
 
-/* A checkpoint notes a replica some time after it has written it out. The replica may have grown and
- * been sealed in between. A restart must then take those bytes from the journal. */
+/* A checkpoint notes a replica some time after it has written it out. The replica may have grown
+ * and been sealed in between. A restart must then take those bytes from the journal. */
 Test(store, a_replica_that_was_sealed_during_a_checkpoint_keeps_its_end, .init = setup,
      .fini = teardown)
 {
