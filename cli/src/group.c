@@ -152,7 +152,8 @@ static void row_put(struct cli *cli, struct cli_table *table, const struct cli_g
         leads(member) ? "-"
         : state && state->heard_ms >= 0
             ? base_arena_printf(&cli->arena, "%" PRId64 " ms ago", (int64_t)state->heard_ms)
-            : "never",
+        : cli_group_leader(group) ? "never"
+                                  : "-",
         own ? "answers" : member->trouble,
     };
 

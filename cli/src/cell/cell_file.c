@@ -231,7 +231,8 @@ bool cli_cell_need_here(struct cli *cli)
     if (status.code == BASE_NOT_FOUND)
         fprintf(stderr,
                 "strata: there is no cell in %s; strata up makes one. For a cell in another folder "
-                "use --dir or $STRATA_DIR\n",
+                "use --dir or $STRATA_DIR.\n        For several computers: strata cell init, "
+                "machine join or context join\n",
                 cli->dir);
     else
         fprintf(stderr, "strata: %s\n", base_status_text(&status));

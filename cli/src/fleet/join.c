@@ -2,6 +2,7 @@
  * another computer, and `strata machine join` is the answer there. Administrators join in the same
  * way. */
 #include <limits.h>
+#include <netdb.h>
 #include <openssl/pem.h>
 #include <openssl/ssl.h>
 #include <stdlib.h>
@@ -274,20 +275,33 @@ static struct base_status no_master(const char *address)
                             address);
 }
 
+/* Begins to connect to "HOST:PORT", since OpenSSL would spin until that is done. -1: no address. */
+static int connect_begin(struct cli *cli, const char *address)
+{
+    char *port = base_arena_strdup(&cli->arena, address), *host = strsep(&port, ":");
+    struct addrinfo hints = { .ai_family = AF_INET, .ai_socktype = SOCK_STREAM }, *found;
+
+    if (!port || getaddrinfo(host, port, &hints, &found) != 0)
+        return -1;
+    int fd = socket(AF_INET, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
+
+    (void)!connect(fd, found->ai_addr, found->ai_addrlen); /* the handshake finds a failure */
+    freeaddrinfo(found);
+    return fd;
+}
+
 static CH_WAITS struct base_status authority_fetch(struct cli *cli, const char *address,
                                                    const char *fingerprint, struct base_buf *pem)
 {
     ch_time deadline = ch_in(cli->env, FETCH_S * CH_S);
     struct base_status status = BASE_STATUS_OK;
     SSL_CTX *context = SSL_CTX_new(TLS_client_method());
-    BIO *bio = BIO_new_ssl_connect(context);
-    SSL *ssl = NULL;
+    SSL *ssl = SSL_new(context);
+    BIO *bio = BIO_new_socket(connect_begin(cli, address), BIO_CLOSE);
 
-    BIO_get_ssl(bio, &ssl);
+    SSL_set_bio(ssl, bio, bio);
     SSL_set_alpn_protos(ssl, (const unsigned char *)"\x02h2", 3);
-    BIO_set_conn_hostname(bio, address);
-    BIO_set_nbio(bio, 1);
-    while (BIO_do_handshake(bio) != 1 && BIO_should_retry(bio) && cli_poll(cli, 10, deadline))
+    while (SSL_connect(ssl) != 1 && BIO_should_retry(bio) && cli_poll(cli, 10, deadline))
         continue;
     if (!SSL_is_init_finished(ssl))
         status = no_master(address);
@@ -295,7 +309,7 @@ static CH_WAITS struct base_status authority_fetch(struct cli *cli, const char *
         status =
             base_status_make(BASE_PERMISSION_DENIED,
                              "the server at %s is not of the cell that the token is for", address);
-    BIO_free_all(bio);
+    SSL_free(ssl);
     SSL_CTX_free(context);
     return status;
 }

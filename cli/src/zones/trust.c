@@ -71,9 +71,10 @@ static struct base_status system_check(const struct zone *zones, int count, cons
 {
     if (strcmp(zone->first, zones[0].first) != 0)
         return base_status_make(BASE_FAILED_PRECONDITION,
-                                "%s and %s each have data of their own. A new zone begins with "
-                                "strata cell init --zone-of %s",
-                                zones[0].name, zone->name, zones[0].first);
+                                "the first zone of %s is %s, but that of %s is %s. A new zone "
+                                "begins with strata cell init --zone-of %s",
+                                zones[0].name, zones[0].first, zone->name, zone->first,
+                                zones[0].first);
     for (size_t i = 0; i <= zone->roster.count; i++) {
         const char *known =
             i < zone->roster.count ? zone->roster.holders[i].identity.cell : zone->first;
@@ -106,6 +107,8 @@ static CH_WAITS struct base_status zones_connect(struct cli *cli, int count, cha
     printf("%d zones trust each other. New ones copy the data now; strata shards shows how far "
            "they are\n",
            count);
+    if (count == 2)
+        printf("A system of two zones needs both. Add a third, so that any one may fail.\n");
     return BASE_STATUS_OK;
 }
 
