@@ -55,6 +55,12 @@ static inline char *clu_str(struct base_arena *arena, ProtobufCBinaryData data)
     return base_bytes_cstr(arena, ch_bytes_of(data));
 }
 
+/* A text as a field. With an arena it is copied there; with NULL it is borrowed. */
+static inline ProtobufCBinaryData clu_data(struct base_arena *arena, const char *text)
+{
+    return ch_data_str(arena ? base_arena_strdup(arena, text) : text);
+}
+
 static inline bool clu_str_same(const char *text, ProtobufCBinaryData data)
 {
     return base_bytes_eq_str(ch_bytes_of(data), text);

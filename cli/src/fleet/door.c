@@ -32,10 +32,10 @@ static CH_WAITS struct base_status name_set(struct cli *cli, const char *path, c
 /* *value is "" when there is no such name. */
 static CH_WAITS struct base_status name_get(struct cli *cli, const char *path, const char **value)
 {
-    CLI_NAMES_PB(ListReply) *reply = NULL;
+    struct base_bytes bytes;
 
-    BASE_TRY(cli_names_list(cli, path, &reply));
-    *value = reply->n_nodes ? cli_str(cli, reply->nodes[0]->value) : "";
+    BASE_TRY(cli_name_get(cli, path, &bytes));
+    *value = base_bytes_cstr(&cli->arena, bytes);
     return BASE_STATUS_OK;
 }
 

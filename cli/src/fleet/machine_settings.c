@@ -127,7 +127,7 @@ void cli_machine_cgroups_sweep(struct cli *cli, const char *machine)
 
         if (machine && strcmp(names[i], machine) != 0)
             continue;
-        while (!clu_cgroups_sweep(dir) && ch_now(cli->env) < deadline && !ch_cancelled())
-            ch_sleep_until(cli->env, ch_in(cli->env, POLL_MS * CH_MS));
+        while (!clu_cgroups_sweep(dir) && cli_poll(cli, POLL_MS, deadline))
+            continue;
     }
 }

@@ -134,7 +134,6 @@ static CH_WAITS struct base_status voter_wait(struct cli *cli, const char *group
 static CH_WAITS struct base_status clustermaster_add(struct cli *cli, const char *name)
 {
     const struct cli_machine *machine = cli_machine_find(cli, name);
-    struct base_status status = BASE_STATUS_OK;
 
     if (!machine)
         return base_status_make(BASE_NOT_FOUND,
@@ -147,19 +146,16 @@ static CH_WAITS struct base_status clustermaster_add(struct cli *cli, const char
             return base_status_make(BASE_UNAVAILABLE, "port %d on %s is taken",
                                     cli->cell.master_port, machine->address);
         cli->cell.masters[cli->cell.master_count++] = machine->name;
-        status = cli_cell_save(cli);
+        BASE_TRY(cli_cell_save(cli));
     }
-    if (!base_failed(status))
-        status = cli_machine_renew(cli, machine);
-    if (!base_failed(status) && !*cli->cell.state)
-        status = voter_wait(cli, clusters, cli_master_address(cli, name));
-    return status;
+    BASE_TRY(cli_machine_renew(cli, machine));
+    return *cli->cell.state ? BASE_STATUS_OK
+                            : voter_wait(cli, clusters, cli_master_address(cli, name));
 }
 
 static CH_WAITS struct base_status clustermaster_remove(struct cli *cli, const char *name)
 {
     const struct cli_machine *machine = cli_machine_find(cli, name);
-    struct base_status status = BASE_STATUS_OK;
     struct cli_group view;
     size_t at = 0;
 
@@ -170,21 +166,17 @@ static CH_WAITS struct base_status clustermaster_remove(struct cli *cli, const c
                                 "this is the last clustermaster; add another first");
     if (!*cli->cell.state) {
         clustermasters_view(cli, &view);
-        status = cli_group_remove(cli, &view, cli_master_address(cli, name));
+        BASE_TRY(cli_group_remove(cli, &view, cli_master_address(cli, name)));
     }
-    if (base_failed(status))
-        return status;
     while (strcmp(cli->cell.masters[at], name) != 0)
         at++;
     memmove(&cli->cell.masters[at], &cli->cell.masters[at + 1],
             (--cli->cell.master_count - at) * sizeof(cli->cell.masters[0]));
-    status = cli_cell_save(cli);
-    if (!base_failed(status) && cli_init_alive(cli, name))
-        status = cli_machine_renew(cli, machine);
-    if (!base_failed(status))
-        status = cli_put_aside(
-            cli, base_arena_printf(&cli->arena, "%s/master", cli_machine_dir(cli, name)));
-    return status;
+    BASE_TRY(cli_cell_save(cli));
+    if (cli_init_alive(cli, name))
+        BASE_TRY(cli_machine_renew(cli, machine));
+    return cli_put_aside(cli,
+                         base_arena_printf(&cli->arena, "%s/master", cli_machine_dir(cli, name)));
 }
 
 /* The machine that should get the clustermaster of one that leaves: in a zone without one, if there
@@ -275,10 +267,8 @@ static CH_WAITS struct base_status blockmasters_scale(struct cli *cli, int by, u
 static CH_WAITS struct base_status blockmaster_add(struct cli *cli)
 {
     uint32_t tasks = 0;
-    struct base_status status = blockmasters_scale(cli, 1, &tasks);
 
-    if (base_failed(status))
-        return status;
+    BASE_TRY(blockmasters_scale(cli, 1, &tasks));
     return voter_wait(
         cli, blocks,
         base_arena_printf(&cli->arena, "/%s/%s/%" PRIu32, cli->cell.cell, blocks, tasks - 1));
@@ -288,30 +278,25 @@ static CH_WAITS struct base_status blockmaster_add(struct cli *cli)
 static CH_WAITS struct base_status blockmaster_remove(struct cli *cli)
 {
     struct cli_group view;
-    struct cli_member *last;
     uint32_t tasks = 0;
-    struct base_status status = blockmasters_view(cli, &view);
 
-    if (base_failed(status))
-        return status;
+    BASE_TRY(blockmasters_view(cli, &view));
     if (view.count < 2)
         return base_status_make(BASE_FAILED_PRECONDITION,
                                 "this is the last blockmaster; add another first");
-    last = &view.members[view.count - 1];
-    status = cli_group_remove(cli, &view, last->target);
-    if (!base_failed(status))
-        status = blockmasters_scale(cli, -1, &tasks);
-    for (int i = 0; i < 100 && !base_failed(status) && *last->address; i++) {
-        if (!cli_serving(cli, last->address)) /* its agent has stopped it */
-            break;
-        if (ch_sleep_until(cli->env, ch_in(cli->env, POLL_MS * CH_MS)) != CH_TIMEOUT)
-            break;
-    }
-    if (!base_failed(status) && *last->machine)
-        status = cli_put_aside(cli, base_arena_printf(&cli->arena, "%s/agent/tasks/%s/%" PRIu32,
-                                                      cli_machine_dir(cli, last->machine), blocks,
-                                                      tasks));
-    return status;
+    const struct cli_member *last = &view.members[view.count - 1];
+
+    BASE_TRY(cli_group_remove(cli, &view, last->target));
+    BASE_TRY(blockmasters_scale(cli, -1, &tasks));
+    ch_time deadline = ch_in(cli->env, CLI_CALL_MS * CH_MS);
+
+    while (*last->address && cli_serving(cli, last->address) && cli_poll(cli, POLL_MS, deadline))
+        continue; /* until its agent has stopped it */
+    if (!*last->machine)
+        return BASE_STATUS_OK;
+    return cli_put_aside(cli,
+                         base_arena_printf(&cli->arena, "%s/agent/tasks/%s/%" PRIu32,
+                                           cli_machine_dir(cli, last->machine), blocks, tasks));
 }
 
 /* `to`: a machine or member; NULL: the member that has most of the log. */

@@ -66,9 +66,8 @@ struct clu_agent_task *clu__agent_task_find(struct clu_agent *agent, struct base
 
 void clu__agent_task_assign(struct clu_agent_task *task, const CLU_PB(Assignment) * assignment)
 {
-    struct base_arena arena;
+    struct base_arena arena = { 0 };
 
-    base_arena_init(&arena);
     task->assignment = (void *)ch_proto_copy(&assignment->base, &arena);
     base_arena_free(&task->arena);
     task->arena = arena;
@@ -91,12 +90,14 @@ struct clu_agent_task *clu__agent_task_new(struct clu_agent *agent,
     clu__str_set(&task->run_name, BASE_BYTES_EMPTY);
     clu__agent_task_assign(task, assignment);
     TAILQ_INSERT_TAIL(&agent->tasks, task, entry);
+    agent->task_count++;
     return task;
 }
 
 void clu__agent_task_free(struct clu_agent_task *task)
 {
     TAILQ_REMOVE(&task->agent->tasks, task, entry);
+    task->agent->task_count--;
     base_arena_free(&task->arena);
     free(task->endpoint);
     free(task->admin);
@@ -215,18 +216,15 @@ static CH_WAITS struct base_status assignments_stream(struct clu_agent *agent)
 {
     CLU_PB(WatchAssignmentsRequest) request;
     struct ch_leader_stream *stream = NULL;
-    struct base_arena arena;
+    struct base_arena arena = { 0 };
     struct base_status status;
 
     strata__clustermgr__v1__watch_assignments_request__init(&request);
     request.machine = ch_data_str(agent->common->machine);
-    status = ch_leader_open(agent->master,
-                            &strata__clustermgr__v1__cell__service
-                                 .methods[STRATA__CLUSTERMGR__V1__CELL__WATCH_ASSIGNMENTS],
-                            &request, with_slack(agent, STREAM_MS), &stream);
+    status = ch_leader_open(agent->master, CLU_METHOD(cell, CELL__WATCH_ASSIGNMENTS), &request,
+                            with_slack(agent, STREAM_MS), &stream);
     if (base_failed(status))
         return status;
-    base_arena_init(&arena);
     while (!base_failed(status)) {
         CLU_PB(Assignments) *event = NULL;
 
@@ -284,11 +282,11 @@ static CLU_PB(Task) * task_message(const struct clu_agent_task *task, struct bas
     out->incarnation = task->assignment->incarnation;
     out->generation = task->assignment->generation;
     out->state = task->state;
-    out->endpoint = ch_data_str(base_arena_strdup(arena, task->endpoint));
-    out->admin = ch_data_str(base_arena_strdup(arena, task->admin));
+    out->endpoint = clu_data(arena, task->endpoint);
+    out->admin = clu_data(arena, task->admin);
     out->healthy = task->healthy;
     out->restarts = task->restarts;
-    out->last_exit = ch_data_str(base_arena_strdup(arena, task->last_exit));
+    out->last_exit = clu_data(arena, task->last_exit);
     out->pid = task->run ? task->pid : 0;
     out->cpu_millis_used = task->cpu_millis_used;
     out->memory_bytes_used = task->memory_bytes_used;
@@ -299,7 +297,6 @@ static CLU_PB(ReportRequest) * report_message(struct clu_agent *agent, struct ba
 {
     CLU_PB(ReportRequest) *out = CLU_NEW(arena, ReportRequest, report_request);
     struct clu_agent_task *task;
-    size_t count = 0;
 
     out->level = ch_program_level();
     out->machine = CLU_NEW(arena, Machine, machine);
@@ -313,17 +310,14 @@ static CLU_PB(ReportRequest) * report_message(struct clu_agent *agent, struct ba
     out->machine->capacity->memory_bytes = agent->host.memory_bytes;
     out->machine->capacity->disk_bytes = agent->host.disk_bytes;
     out->machine->disks = ch_data_str(agent->config->disks);
-    TAILQ_FOREACH(task, &agent->tasks, entry)
-    count++;
-    out->tasks = BASE_NEW_ARRAY(arena, CLU_PB(Task) *, count + 1);
+    out->tasks = BASE_NEW_ARRAY(arena, CLU_PB(Task) *, agent->task_count + 1);
     TAILQ_FOREACH(task, &agent->tasks, entry)
     if (task->wanted && !task->replaced && !task->unchecked) /* only what runs as assigned */
         out->tasks[out->n_tasks++] = task_message(task, arena);
-    agent->metrics.tasks->value = (int64_t)count;
+    agent->metrics.tasks->value = (int64_t)agent->task_count;
     out->ended_runs = BASE_NEW_ARRAY(arena, ProtobufCBinaryData, agent->ended_count + 1);
     for (size_t i = 0; i < agent->ended_count; i++)
-        out->ended_runs[out->n_ended_runs++] =
-            ch_data_str(base_arena_strdup(arena, agent->ended_runs[i]));
+        out->ended_runs[out->n_ended_runs++] = clu_data(arena, agent->ended_runs[i]);
     agent->ended_dropped = 0;
     return out;
 }
@@ -343,11 +337,10 @@ static void reports_fiber(void *arg)
 {
     CH_FIBER_ENTRY();
     struct clu_agent *agent = arg;
-    struct base_arena arena;
+    struct base_arena arena = { 0 };
     ch_time heartbeat = 0, usage = 0;
     bool failing = false;
 
-    base_arena_init(&arena);
     while (!ch_cancelled()) {
         struct ch_leader_options options = { 0 };
         CLU_PB(ReportReply) *reply = NULL;
@@ -368,10 +361,8 @@ static void reports_fiber(void *arg)
         heartbeat = with_slack(agent, CLU_REPORT_MS);
         options.deadline = with_slack(agent, REPORT_TIMEOUT_MS);
         request = report_message(agent, &arena);
-        status = ch_leader_call(
-            agent->master,
-            &strata__clustermgr__v1__cell__service.methods[STRATA__CLUSTERMGR__V1__CELL__REPORT],
-            request, &options, &arena, (void **)&reply);
+        status = ch_leader_call(agent->master, CLU_METHOD(cell, CELL__REPORT), request, &options,
+                                &arena, (void **)&reply);
         if (!base_failed(status)) {
             agent->slack = clu_slack_of(reply);
             ch_leader_set_slack(agent->master, agent->slack);
@@ -485,9 +476,7 @@ static CH_WAITS void agent_stop(void *self)
     base_arena_free(&agent->host.arena);
     if (agent->doors)
         ch_name_watch_free(agent->doors);
-    free(agent->dir);
     free(agent->address);
-    free(agent->bin_dir);
     free(agent->cell_id);
     free(agent->masters);
     for (size_t i = 0; i < agent->ended_count; i++)
@@ -507,9 +496,8 @@ static CH_WAITS struct base_status agent_start(const struct ch_service_start *st
     agent->common = start->common;
     agent->server = start->server;
     agent->endpoint = "";
-    agent->dir = strdup(start->common->data_dir);
+    agent->dir = start->common->data_dir;
     agent->address = host_of(start->common->listen);
-    agent->bin_dir = strdup(agent->config->bin_dir);
     clu__str_set(&agent->cell_id, BASE_BYTES_EMPTY);
     clu__str_set(&agent->masters, base_bytes_str(start->common->names));
     TAILQ_INIT(&agent->tasks);
@@ -519,7 +507,7 @@ static CH_WAITS struct base_status agent_start(const struct ch_service_start *st
     metrics_init(agent);
     *self = agent;
     if (!*start->common->names || !*start->common->machine || !*start->common->data_dir ||
-        agent->dir[0] != '/' || agent->bin_dir[0] != '/') {
+        agent->dir[0] != '/' || agent->config->bin_dir[0] != '/') {
         agent_stop(agent);
         return base_status_make(
             BASE_INVALID_ARGUMENT,
@@ -532,18 +520,9 @@ static CH_WAITS struct base_status agent_start(const struct ch_service_start *st
     clu__agent_doors_open(agent, start->naming);
     clu__agent_figures_open(agent);
     ch_server_add_service(start->server, &strata__clustermgr__v1__agent__service);
-    ch_server_handle(
-        start->server,
-        &strata__clustermgr__v1__agent__service.methods[STRATA__CLUSTERMGR__V1__AGENT__SIGNAL_TASK],
-        signal_task, agent);
-    ch_server_handle(
-        start->server,
-        &strata__clustermgr__v1__agent__service.methods[STRATA__CLUSTERMGR__V1__AGENT__READ_LOG],
-        clu__agent_read_log, agent);
-    ch_server_handle(
-        start->server,
-        &strata__clustermgr__v1__agent__service.methods[STRATA__CLUSTERMGR__V1__AGENT__DRAIN],
-        drain, agent);
+    ch_server_handle(start->server, CLU_METHOD(agent, AGENT__SIGNAL_TASK), signal_task, agent);
+    ch_server_handle(start->server, CLU_METHOD(agent, AGENT__READ_LOG), clu__agent_read_log, agent);
+    ch_server_handle(start->server, CLU_METHOD(agent, AGENT__DRAIN), drain, agent);
     return BASE_STATUS_OK;
 }
 

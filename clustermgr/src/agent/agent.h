@@ -85,8 +85,8 @@ struct clu_agent {
     struct ch_env *env;
     const struct clu_agent_config *config;
     const struct ch_service_config *common;
-    char *dir, *address; /* data folder; the host that tasks listen on */
-    char *bin_dir;
+    const char *dir;      /* its data folder */
+    char *address;        /* the host that tasks listen on */
     const char *endpoint; /* its own; "" before it serves. A copy, because the server stops first */
     struct ch_server *server;
     struct ch_leader *master; /* the naming's, so that a machine needs one connection */
@@ -94,6 +94,7 @@ struct clu_agent {
     struct clu_agent_host host;
     struct ch_gate gate; /* every fiber of the agent */
     TAILQ_HEAD(, clu_agent_task) tasks;
+    size_t task_count;
     char *cell_id; /* "" before the first assignments */
     char *masters; /* the addresses of the clustermasters, as last told */
     struct ch_cond report;

@@ -219,11 +219,8 @@ struct clu_agent_process *clu__agent_processes(struct clu_agent *agent, struct b
     const char *master = clu__agent_master_at(agent, agent->address, arena);
     const char *machine = agent->common->machine;
     const struct clu_agent_task *task;
-    size_t most = 2;
-
-    for (task = TAILQ_FIRST(&agent->tasks); task; task = TAILQ_NEXT(task, entry))
-        most++;
-    struct clu_agent_process *all = BASE_NEW_ARRAY(arena, struct clu_agent_process, most);
+    struct clu_agent_process *all =
+        BASE_NEW_ARRAY(arena, struct clu_agent_process, agent->task_count + 2);
     struct clu_agent_process *next = all;
     *next++ =
         (struct clu_agent_process){ "clusteragent", base_arena_printf(arena, "agent:%s", machine),

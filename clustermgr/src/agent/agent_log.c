@@ -79,7 +79,7 @@ static CH_WAITS struct base_status rotate(struct clu_agent *agent, const char *p
 static CH_WAITS bool rotate_one(struct clu_agent *agent, size_t which)
 {
     struct clu_agent_task *task = TAILQ_FIRST(&agent->tasks);
-    struct base_arena arena;
+    struct base_arena arena = { 0 };
     uint32_t index;
     uint64_t cut = 0;
     struct base_bytes job;
@@ -89,7 +89,6 @@ static CH_WAITS bool rotate_one(struct clu_agent *agent, size_t which)
         task = TAILQ_NEXT(task, entry);
     if (!task)
         return false;
-    base_arena_init(&arena);
     path = clu__agent_log_path(task, &arena);
     job = base_bytes_dup(&arena, ch_bytes_of(task->assignment->spec->name));
     index = task->assignment->index;

@@ -144,20 +144,15 @@ static CH_WAITS struct base_status folders_make(struct clu_agent *agent,
                                                 const struct places *places, uint64_t data,
                                                 struct base_arena *arena)
 {
-    struct base_status status = BASE_STATUS_OK;
-
     BASE_TRY(clu__agent_disk_check(agent, places->disk));
     if (data > 0)
-        status = stale_put_aside(agent->env, places->data_dir, data, arena);
-    if (!base_failed(status))
-        status = ch_dir_make(agent->env, places->data_dir);
-    if (!base_failed(status))
-        status = ch_dir_make(agent->env, base_arena_printf(arena, "%s/run", agent->dir));
-    if (!base_failed(status))
-        status = ch_dir_make(agent->env, base_arena_printf(arena, "%s/logs", agent->dir));
-    if (base_failed(status))
-        return status;
-    status = ch_file_remove(agent->env, places->port_file); /* left by the last process */
+        BASE_TRY(stale_put_aside(agent->env, places->data_dir, data, arena));
+    BASE_TRY(ch_dir_make(agent->env, places->data_dir));
+    BASE_TRY(ch_dir_make(agent->env, base_arena_printf(arena, "%s/run", agent->dir)));
+    BASE_TRY(ch_dir_make(agent->env, base_arena_printf(arena, "%s/logs", agent->dir)));
+    struct base_status status =
+        ch_file_remove(agent->env, places->port_file); /* the last process's */
+
     if (status.code == BASE_NOT_FOUND)
         base_status_free(&status);
     return status;
@@ -196,12 +191,11 @@ struct base_status clu__agent_spawn(struct clu_agent_task *task, struct clu_agen
 /* "listen\nadmin\nfront\n" */
 struct base_status clu__agent_ports_read(struct clu_agent_task *task)
 {
-    struct base_arena arena;
+    struct base_arena arena = { 0 };
     struct base_buf text = { 0 };
     char *at, *endpoint, *admin;
     struct base_status status;
 
-    base_arena_init(&arena);
     status = ch_file_read_all(task->agent->env, port_path(task, &arena), 4096, &text);
     if (status.code == BASE_NOT_FOUND) {
         base_status_free(&status);

@@ -26,12 +26,9 @@ static CLU_PB(AgentState) * state_message(struct clu_agent *agent, struct base_a
 {
     CLU_PB(AgentState) *out = CLU_NEW(arena, AgentState, agent_state);
     struct clu_agent_task *task;
-    size_t count = 0;
 
-    TAILQ_FOREACH(task, &agent->tasks, entry)
-    count++;
     out->cell_id = ch_data_str(agent->cell_id);
-    out->tasks = BASE_NEW_ARRAY(arena, CLU_PB(AgentTask) *, count + 1);
+    out->tasks = BASE_NEW_ARRAY(arena, CLU_PB(AgentTask) *, agent->task_count + 1);
     TAILQ_FOREACH(task, &agent->tasks, entry)
     {
         CLU_PB(AgentTask) *record = out->tasks[out->n_tasks++] =
@@ -54,12 +51,11 @@ static CLU_PB(AgentState) * state_message(struct clu_agent *agent, struct base_a
 /* A failure is only logged: the tasks run on, but the next agent would not know of the change. */
 void clu__agent_save(struct clu_agent *agent)
 {
-    struct base_arena arena;
+    struct base_arena arena = { 0 };
     struct base_buf bytes = { 0 };
     struct base_status status;
 
     ch_mutex_lock_always(&agent->saving);
-    base_arena_init(&arena);
     ch_proto_encode(&state_message(agent, &arena)->base, &bytes);
     status = ch_file_write_all(agent->env, state_path(agent, &arena), base_buf_bytes(&bytes));
     if (base_failed(status))
@@ -72,12 +68,11 @@ void clu__agent_save(struct clu_agent *agent)
 
 struct base_status clu__agent_load(struct clu_agent *agent)
 {
-    struct base_arena arena;
+    struct base_arena arena = { 0 };
     struct base_buf bytes = { 0 };
     ProtobufCMessage *message = NULL;
     struct base_status status;
 
-    base_arena_init(&arena);
     status = ch_file_read_all(agent->env, state_path(agent, &arena), CLU_AGENT_STATE_MAX, &bytes);
     if (status.code == BASE_NOT_FOUND) {
         base_status_free(&status);
@@ -152,29 +147,35 @@ static uint64_t stat_field(const struct base_buf *stat, int number)
     return at ? strtoull(at + 1, NULL, 10) : 0;
 }
 
-static bool environ_has(const struct base_buf *environ_text, const char *item, bool whole)
+/* The value of a variable, given as "NAME=", or NULL. */
+static const char *environ_value(const struct base_buf *environ_text, const char *name)
 {
     const char *at = (const char *)environ_text->data, *end = at + environ_text->len;
-    size_t len = strlen(item);
+    size_t len = strlen(name);
 
     for (; at < end; at += strlen(at) + 1)
-        if (strncmp(at, item, len) == 0 && (!whole || at[len] == '\0'))
-            return true;
-    return false;
+        if (strncmp(at, name, len) == 0)
+            return at + len;
+    return NULL;
+}
+
+static bool environ_is(const struct base_buf *environ_text, const char *name, const char *value)
+{
+    const char *found = environ_value(environ_text, name);
+
+    return found && strcmp(found, value) == 0;
 }
 
 bool clu__agent_run_is(struct clu_agent_task *task)
 {
     struct base_buf text = { 0 };
-    struct base_arena arena;
-    bool is;
+    char path[64];
 
-    base_arena_init(&arena);
-    is = proc_read(task->agent, base_arena_printf(&arena, "/proc/%" PRId64 "/environ", task->pid),
-                   &text) &&
-         environ_has(&text, base_arena_printf(&arena, "STRATA_RUN=%s", task->run_name), true);
+    snprintf(path, sizeof(path), "/proc/%" PRId64 "/environ", task->pid);
+    bool is =
+        proc_read(task->agent, path, &text) && environ_is(&text, "STRATA_RUN=", task->run_name);
+
     base_buf_free(&text);
-    base_arena_free(&arena);
     return is;
 }
 
@@ -186,18 +187,6 @@ static bool known(const struct clu_agent *agent, int64_t pid, uint64_t start_tim
     if (task->pid == pid && task->start_time == start_time)
         return true;
     return false;
-}
-
-/* The value of a variable, given as "NAME=", or NULL. */
-static const char *environ_value(const struct base_buf *environ_text, const char *name)
-{
-    const char *at = (const char *)environ_text->data, *end = at + environ_text->len;
-    size_t len = strlen(name);
-
-    for (; at < end; at += strlen(at) + 1)
-        if (strncmp(at, name, len) == 0)
-            return at + len;
-    return NULL;
 }
 
 /* Kills the process and waits for its end, unless its pid belongs to another process by now. */
@@ -220,13 +209,12 @@ static CH_WAITS void hunt(struct clu_agent *agent,
                           bool (*is_one)(const void *self, const struct base_buf *environ_text),
                           const void *self, const char *why)
 {
-    struct base_arena arena;
+    struct base_arena arena = { 0 };
     struct base_buf text = { 0 };
     char **names = NULL;
     size_t count = 0;
     struct base_status status;
 
-    base_arena_init(&arena);
     status = ch_dir_list(agent->env, "/proc", &arena, &names, &count);
     for (size_t i = 0; !base_failed(status) && i < count; i++) {
         int64_t pid = strtoll(names[i], NULL, 10);
@@ -244,24 +232,19 @@ static CH_WAITS void hunt(struct clu_agent *agent,
     base_arena_free(&arena);
 }
 
-static bool is_orphan(const void *mark, const struct base_buf *environ_text)
+static bool is_orphan(const void *dir, const struct base_buf *environ_text)
 {
-    return environ_has(environ_text, mark, true) &&
-           environ_has(environ_text, "STRATA_TASK=", false);
+    return environ_is(environ_text, "STRATA_AGENT_DIR=", dir) &&
+           environ_value(environ_text, "STRATA_TASK=");
 }
 
 void clu__agent_orphans_kill(struct clu_agent *agent)
 {
-    struct base_arena arena;
-
-    base_arena_init(&arena);
-    hunt(agent, is_orphan, base_arena_printf(&arena, "STRATA_AGENT_DIR=%s", agent->dir),
-         "a task that an earlier agent started and did not record");
-    base_arena_free(&arena);
+    hunt(agent, is_orphan, agent->dir, "a task that an earlier agent started and did not record");
 }
 
 struct rival {
-    const char *task, *cell; /* "STRATA_TASK=queryserver/0" */
+    const char *task, *cell; /* "queryserver/0", and the cell's id */
     uint64_t incarnation;
 };
 
@@ -271,20 +254,19 @@ static bool is_rival(const void *self, const struct base_buf *environ_text)
     const char *incarnation = environ_value(environ_text, "STRATA_INCARNATION=");
 
     return incarnation && strtoull(incarnation, NULL, 10) < rival->incarnation &&
-           environ_has(environ_text, rival->task, true) &&
-           environ_has(environ_text, rival->cell, true);
+           environ_is(environ_text, "STRATA_TASK=", rival->task) &&
+           environ_is(environ_text, "STRATA_CELL_ID=", rival->cell);
 }
 
 void clu__agent_rivals_kill(struct clu_agent_task *task)
 {
-    struct base_arena arena;
+    struct base_arena arena = { 0 };
     struct rival rival = { .incarnation = task->assignment->incarnation };
 
-    base_arena_init(&arena);
     rival.task =
-        base_arena_printf(&arena, "STRATA_TASK=%s/%" PRIu32,
-                          clu_str(&arena, task->assignment->spec->name), task->assignment->index);
-    rival.cell = base_arena_printf(&arena, "STRATA_CELL_ID=%s", task->agent->cell_id);
+        base_arena_printf(&arena, "%s/%" PRIu32, clu_str(&arena, task->assignment->spec->name),
+                          task->assignment->index);
+    rival.cell = base_arena_strdup(&arena, task->agent->cell_id);
     hunt(task->agent, is_rival, &rival, "an earlier process of this front door's task");
     base_arena_free(&arena);
 }
@@ -307,18 +289,14 @@ static CH_WAITS void usage_read(struct clu_agent *agent, int64_t pid, struct bas
 void clu__agent_usage_read(struct clu_agent *agent)
 {
     struct base_buf text = { 0 };
-    struct base_arena arena;
+    struct base_arena arena = { 0 };
     int64_t *pids;
     size_t count = 0;
     struct clu_agent_task *task;
     uint64_t ticks_per_s = (uint64_t)sysconf(_SC_CLK_TCK), page = (uint64_t)sysconf(_SC_PAGESIZE);
 
     /* The list may change at each wait. So take the pids first, then look each task up again. */
-    base_arena_init(&arena);
-    TAILQ_FOREACH(task, &agent->tasks, entry)
-    count++;
-    pids = BASE_NEW_ARRAY(&arena, int64_t, count + 1);
-    count = 0;
+    pids = BASE_NEW_ARRAY(&arena, int64_t, agent->task_count + 1);
     TAILQ_FOREACH(task, &agent->tasks, entry)
     if (task->run)
         pids[count++] = task->pid;

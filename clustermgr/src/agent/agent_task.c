@@ -219,11 +219,10 @@ static CH_WAITS bool health_check(struct life *life, struct ch_client *client, u
                                        .no_retry = true };
     Grpc__Health__V1__HealthCheckRequest request;
     Grpc__Health__V1__HealthCheckResponse *response = NULL;
-    struct base_arena arena;
+    struct base_arena arena = { 0 };
     struct base_status status;
     bool healthy;
 
-    base_arena_init(&arena);
     grpc__health__v1__health_check_request__init(&request);
     status = ch_client_call(
         client, &grpc__health__v1__health__service.methods[GRPC__HEALTH__V1__HEALTH__CHECK],

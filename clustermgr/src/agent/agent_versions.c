@@ -22,11 +22,8 @@ static CLU_PB(ListVersionsReply) * tasks_list(struct clu_agent *agent, struct ba
 {
     CLU_PB(ListVersionsReply) *list = CLU_NEW(arena, ListVersionsReply, list_versions_reply);
     struct clu_agent_task *task;
-    size_t count = 0;
 
-    TAILQ_FOREACH(task, &agent->tasks, entry)
-    count++;
-    list->tasks = BASE_NEW_ARRAY(arena, CLU_PB(TaskVersion) *, count);
+    list->tasks = BASE_NEW_ARRAY(arena, CLU_PB(TaskVersion) *, agent->task_count);
     TAILQ_FOREACH(task, &agent->tasks, entry)
     {
         if (!has_versions(task))
@@ -59,7 +56,7 @@ const char *clu__agent_program(struct clu_agent_task *task, struct base_arena *a
         return path;
     if (!task->replaced) /* by SwitchTask, during the wait */
         snprintf(task->version, sizeof(task->version), "%s", ch_version());
-    return base_arena_printf(arena, "%s/%s", agent->bin_dir, name);
+    return base_arena_printf(arena, "%s/%s", agent->config->bin_dir, name);
 }
 
 /* ---- the machine's first version ---- */
@@ -69,7 +66,7 @@ const char *clu__agent_program(struct clu_agent_task *task, struct base_arena *a
 static CH_WAITS struct base_status own_keep(struct clu_agent *agent,
                                             const struct clu_versions *versions)
 {
-    struct clu_package own = { agent->env, versions->arena, agent->bin_dir, ch_version() };
+    struct clu_package own = { agent->env, versions->arena, agent->config->bin_dir, ch_version() };
     const CLU_PB(ListVersionsReply) *list = tasks_list(agent, versions->arena);
     const char *current;
 

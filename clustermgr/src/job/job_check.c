@@ -85,39 +85,35 @@ static struct base_status count_check(const CLU_PB(JobSpec) * spec)
     return BASE_STATUS_OK;
 }
 
+static struct base_status fields_check(const CLU_PB(JobSpec) * spec)
+{
+    if (!text_ok(ch_bytes_of(spec->command), TEXT_MAX))
+        return BAD("command: missing or too long");
+    if (spec->tasks > CLU_TASKS_MAX && !spec->every)
+        return BAD("tasks: %" PRIu32 ", at most %d", spec->tasks, CLU_TASKS_MAX);
+    if (spec->group && spec->tasks > GROUP_MAX)
+        return BAD("tasks: %" PRIu32 ", a group has at most %d", spec->tasks, GROUP_MAX);
+    if (spec->band < 0 || spec->band > STRATA__CLUSTERMGR__V1__BAND__BEST_EFFORT)
+        return BAD("band: there is no band %d", (int)spec->band);
+    if (spec->front.len > 0 && !name_ok(ch_bytes_of(spec->front), CLU_JOB_NAME_MAX))
+        return BAD("front: not a front door's name");
+    if (spec->resources &&
+        (spec->resources->cpu_millis > 1000000000ull ||
+         spec->resources->memory_bytes > 1ull << 50 || spec->resources->disk_bytes > 1ull << 60))
+        return BAD("resources: more than any machine has");
+    if (spec->memory_limit && spec->resources && spec->memory_limit < spec->resources->memory_bytes)
+        return BAD("resources: memory_limit is less than memory");
+    BASE_TRY(lists_check(spec));
+    return count_check(spec);
+}
+
 struct base_status clu_job_check(const CLU_PB(JobSpec) * spec)
 {
-    struct base_status status;
-
     if (!spec)
         return BAD("spec: missing");
     if (!name_ok(ch_bytes_of(spec->name), CLU_JOB_NAME_MAX))
         return BAD("name: \"%.*s\" must be a letter a-z, then letters a-z, digits or -, at most %d",
                    (int)(spec->name.len > 64 ? 64 : spec->name.len),
                    spec->name.len ? (const char *)spec->name.data : "", CLU_JOB_NAME_MAX);
-    if (!text_ok(ch_bytes_of(spec->command), TEXT_MAX))
-        return BAD("job %.*s: command: missing or too long", BASE_FMT(ch_bytes_of(spec->name)));
-    if (spec->tasks > CLU_TASKS_MAX && !spec->every)
-        return BAD("job %.*s: tasks: %" PRIu32 ", at most %d", BASE_FMT(ch_bytes_of(spec->name)),
-                   spec->tasks, CLU_TASKS_MAX);
-    if (spec->group && spec->tasks > GROUP_MAX)
-        return BAD("job %.*s: tasks: %" PRIu32 ", a group has at most %d",
-                   BASE_FMT(ch_bytes_of(spec->name)), spec->tasks, GROUP_MAX);
-    if (spec->band < 0 || spec->band > STRATA__CLUSTERMGR__V1__BAND__BEST_EFFORT)
-        return BAD("job %.*s: band: there is no band %d", BASE_FMT(ch_bytes_of(spec->name)),
-                   (int)spec->band);
-    if (spec->front.len > 0 && !name_ok(ch_bytes_of(spec->front), CLU_JOB_NAME_MAX))
-        return BAD("job %.*s: front: not a front door's name", BASE_FMT(ch_bytes_of(spec->name)));
-    if (spec->resources &&
-        (spec->resources->cpu_millis > 1000000000ull ||
-         spec->resources->memory_bytes > 1ull << 50 || spec->resources->disk_bytes > 1ull << 60))
-        return BAD("job %.*s: resources: more than any machine has",
-                   BASE_FMT(ch_bytes_of(spec->name)));
-    if (spec->memory_limit && spec->resources && spec->memory_limit < spec->resources->memory_bytes)
-        return BAD("job %.*s: resources: memory_limit is less than memory",
-                   BASE_FMT(ch_bytes_of(spec->name)));
-    status = lists_check(spec);
-    if (!base_failed(status))
-        status = count_check(spec);
-    return base_status_wrap(status, "job %.*s", BASE_FMT(ch_bytes_of(spec->name)));
+    return base_status_wrap(fields_check(spec), "job %.*s", BASE_FMT(ch_bytes_of(spec->name)));
 }

@@ -57,11 +57,9 @@ static struct base_status number_of(struct parse *parse, const yaml_node_t *node
 {
     const char *text = NULL;
     char *end = NULL;
-    struct base_status status = text_of(parse, node, &text);
     double value;
 
-    if (base_failed(status))
-        return status;
+    BASE_TRY(text_of(parse, node, &text));
     value = strtod(text, &end);
     for (const struct unit *unit = units; end != text && unit->name; unit++) {
         if (strcmp(end, unit->name) != 0)
@@ -100,17 +98,21 @@ static struct base_status u32_of(struct parse *parse, const yaml_node_t *node,
     return status;
 }
 
+/* *out: the value is `yes`, not `no`. */
+static struct base_status either_of(struct parse *parse, const yaml_node_t *node, const char *yes,
+                                    const char *no, const char *expected, protobuf_c_boolean *out)
+{
+    const char *text = NULL;
+
+    BASE_TRY(text_of(parse, node, &text));
+    *out = strcmp(text, yes) == 0;
+    return *out || strcmp(text, no) == 0 ? BASE_STATUS_OK : bad(parse, node, expected);
+}
+
 static struct base_status bool_of(struct parse *parse, const yaml_node_t *node,
                                   protobuf_c_boolean *out)
 {
-    const char *text = NULL;
-    struct base_status status = text_of(parse, node, &text);
-
-    if (base_failed(status))
-        return status;
-    *out = strcmp(text, "true") == 0;
-    return *out || strcmp(text, "false") == 0 ? BASE_STATUS_OK
-                                              : bad(parse, node, "true or false is expected");
+    return either_of(parse, node, "true", "false", "true or false is expected", out);
 }
 
 static struct base_status string_of(struct parse *parse, const yaml_node_t *node,
@@ -155,10 +157,8 @@ static struct base_status map_read(struct parse *parse, const yaml_node_t *node,
         const yaml_node_t *key_node = node_at(parse, pair->key);
         const char *name = NULL;
         size_t i = 0;
-        struct base_status status = text_of(parse, key_node, &name);
 
-        if (base_failed(status))
-            return status;
+        BASE_TRY(text_of(parse, key_node, &name));
         while (i < key_count && strcmp(keys[i].name, name) != 0)
             i++;
         if (i == key_count)
@@ -168,9 +168,7 @@ static struct base_status map_read(struct parse *parse, const yaml_node_t *node,
             return bad(parse, key_node,
                        base_arena_printf(parse->arena, "\"%s\" is given twice", name));
         seen |= 1ull << i;
-        status = keys[i].fn(parse, node_at(parse, pair->value));
-        if (base_failed(status))
-            return base_status_wrap(status, "%s", name);
+        BASE_TRY(base_status_wrap(keys[i].fn(parse, node_at(parse, pair->value)), "%s", name));
     }
     return BASE_STATUS_OK;
 }
@@ -222,15 +220,8 @@ KEY_NUMBER_FN(key_backoff_min, u32_of, times, &parse->spec->restart->backoff_min
 KEY_NUMBER_FN(key_backoff_max, u32_of, times, &parse->spec->restart->backoff_max_ms)
 static struct base_status key_policy(struct parse *parse, const yaml_node_t *node)
 {
-    const char *text = NULL;
-    struct base_status status = text_of(parse, node, &text);
-
-    if (base_failed(status))
-        return status;
-    parse->spec->restart->never = strcmp(text, "never") == 0;
-    return parse->spec->restart->never || strcmp(text, "always") == 0
-               ? BASE_STATUS_OK
-               : bad(parse, node, "always or never is expected");
+    return either_of(parse, node, "never", "always", "always or never is expected",
+                     &parse->spec->restart->never);
 }
 static struct base_status key_restart(struct parse *parse, const yaml_node_t *node)
 {
@@ -295,12 +286,9 @@ static struct base_status key_environment(struct parse *parse, const yaml_node_t
     for (size_t i = 0; i < count; i++) {
         const yaml_node_pair_t *pair = &node->data.mapping.pairs.start[i];
         const char *name = NULL, *value = NULL;
-        struct base_status status = text_of(parse, node_at(parse, pair->key), &name);
 
-        if (!base_failed(status))
-            status = text_of(parse, node_at(parse, pair->value), &value);
-        if (base_failed(status))
-            return status;
+        BASE_TRY(text_of(parse, node_at(parse, pair->key), &name));
+        BASE_TRY(text_of(parse, node_at(parse, pair->value), &value));
         spec->environment[spec->n_environment++] =
             ch_data_str(base_arena_printf(parse->arena, "%s=%s", name, value));
     }
@@ -311,10 +299,8 @@ static struct base_status key_band(struct parse *parse, const yaml_node_t *node)
 {
     static const char *const names[] = { "", "monitoring", "production", "batch", "best-effort" };
     const char *text = NULL;
-    struct base_status status = text_of(parse, node, &text);
 
-    if (base_failed(status))
-        return status;
+    BASE_TRY(text_of(parse, node, &text));
     for (int i = 1; i < (int)(sizeof(names) / sizeof(names[0])); i++) {
         if (strcmp(names[i], text) != 0)
             continue;
@@ -326,16 +312,9 @@ static struct base_status key_band(struct parse *parse, const yaml_node_t *node)
 
 static struct base_status key_spread(struct parse *parse, const yaml_node_t *node)
 {
-    const char *text = NULL;
-    struct base_status status = text_of(parse, node, &text);
-
-    if (base_failed(status))
-        return status;
-    parse->spec->distinct_machines = strcmp(text, "machine") == 0;
-    return parse->spec->distinct_machines || strcmp(text, "wish") == 0
-               ? BASE_STATUS_OK
-               : bad(parse, node,
-                     "machine (no two tasks on one) or wish (apart where possible) is expected");
+    return either_of(parse, node, "machine", "wish",
+                     "machine (no two tasks on one) or wish (apart where possible) is expected",
+                     &parse->spec->distinct_machines);
 }
 
 static struct base_status key_tasks(struct parse *parse, const yaml_node_t *node)

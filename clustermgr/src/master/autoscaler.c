@@ -46,8 +46,7 @@ static void load_measure(struct clu_job *job)
 /* The job may be gone afterwards. */
 static CH_WAITS void look(struct clu_master *master, struct clu_job *job, struct base_arena *arena)
 {
-    CLU_PB(Command) *command = CLU_NEW(arena, Command, command);
-    CLU_PB(CommandReply) *reply = NULL;
+    CLU_PB(Scale) *request = CLU_NEW(arena, Scale, scale);
     struct clu_scale scale;
 
     job->look_at = ch_in(master->env, clu_usage_ms(job->spec) * CH_MS);
@@ -57,18 +56,15 @@ static CH_WAITS void look(struct clu_master *master, struct clu_job *job, struct
         ch_event(master->env, CH_LOG_INFO, "job %s gets %s", job->name, scale.reason);
     else if (scale.peak == 0)
         return;
-    command->what_case = STRATA__CLUSTERMGR__V1__COMMAND__WHAT_SCALE;
-    command->scale = CLU_NEW(arena, Scale, scale);
-    command->scale->job = ch_data_str(base_arena_strdup(arena, job->name));
-    command->scale->tasks = scale.tasks;
+    request->job = ch_data_str(job->name);
+    request->tasks = scale.tasks;
     if (scale.peak > 0) {
-        command->scale->peak = CLU_NEW(arena, Peak, peak);
-        command->scale->peak->slot = scale.slot;
-        command->scale->peak->cpu_millis = scale.peak;
+        request->peak = CLU_NEW(arena, Peak, peak);
+        request->peak->slot = scale.slot;
+        request->peak->cpu_millis = scale.peak;
     }
     /* After a failure the next look decides again. */
-    base_status_drop(
-        clu__propose(master, command, clu__propose_deadline(master, NULL), arena, &reply));
+    base_status_drop(clu__propose(master, NULL, request, NULL));
 }
 
 /* Most commands change no job, and are not worth a walk over all jobs. */

@@ -12,20 +12,11 @@
 
 enum { REPORT_TASKS_MAX = 4096, REPORT_RUNS_MAX = 1024, MAINTENANCE_MS_MAX = 7 * 24 * 3600 * 1000 };
 
-static CLU_PB(Command) *
-    command_new(struct base_arena *arena, CLU_PB(Command__WhatCase) what, void *request)
-{
-    CLU_PB(Command) *command = CLU_NEW(arena, Command, command);
-
-    command->what_case = what;
-    command->submit_job = request; /* all members of the union are pointers */
-    return command;
-}
-
 /* ---- jobs ---- */
 
-static struct base_status front_check(const struct clu_master *master, const CLU_PB(JobSpec) * spec)
+static struct base_status spec_check(const struct clu_master *master, const CLU_PB(JobSpec) * spec)
 {
+    BASE_TRY(clu_job_check(spec));
     if (spec->front.len == 0)
         return BASE_STATUS_OK;
     for (size_t i = 0; i < master->front_count; i++)
@@ -36,58 +27,33 @@ static struct base_status front_check(const struct clu_master *master, const CLU
                             BASE_FMT(ch_bytes_of(spec->name)), BASE_FMT(ch_bytes_of(spec->front)));
 }
 
-/* Submits or updates a job: request is the message of that command. */
-static CH_WAITS struct base_status propose_job(struct clu_master *master, struct ch_call *call,
-                                               CLU_PB(Command__WhatCase) what, const void *request,
-                                               const CLU_PB(JobSpec) * spec, uint64_t *generation)
-{
-    struct base_arena *arena = ch_call_arena(call);
-    CLU_PB(CommandReply) *done = NULL;
-    struct base_status status = clu_job_check(spec);
-
-    if (!base_failed(status))
-        status = front_check(master, spec);
-    if (!base_failed(status))
-        status = clu__propose(master, command_new(arena, what, (void *)request),
-                              clu__propose_deadline(master, call), arena, &done);
-    if (!base_failed(status))
-        *generation = done->number;
-    return status;
-}
-
 static CH_WAITS struct base_status submit_job(void *self, struct ch_call *call, const void *message,
                                               void **out)
 {
     const CLU_PB(SubmitJobRequest) *request = message;
-    CLU_PB(SubmitJobReply) *reply = CLU_NEW(ch_call_arena(call), SubmitJobReply, submit_job_reply);
+    CLU_PB(SubmitJobReply) *reply = *out =
+        CLU_NEW(ch_call_arena(call), SubmitJobReply, submit_job_reply);
 
-    *out = reply;
-    return propose_job(self, call, STRATA__CLUSTERMGR__V1__COMMAND__WHAT_SUBMIT_JOB, request,
-                       request->spec, &reply->generation);
+    BASE_TRY(spec_check(self, request->spec));
+    return clu__propose(self, call, request, &reply->generation);
 }
 
 static CH_WAITS struct base_status update_job(void *self, struct ch_call *call, const void *message,
                                               void **out)
 {
     const CLU_PB(UpdateJobRequest) *request = message;
-    CLU_PB(UpdateJobReply) *reply = CLU_NEW(ch_call_arena(call), UpdateJobReply, update_job_reply);
+    CLU_PB(UpdateJobReply) *reply = *out =
+        CLU_NEW(ch_call_arena(call), UpdateJobReply, update_job_reply);
 
-    *out = reply;
-    return propose_job(self, call, STRATA__CLUSTERMGR__V1__COMMAND__WHAT_UPDATE_JOB, request,
-                       request->spec, &reply->generation);
+    BASE_TRY(spec_check(self, request->spec));
+    return clu__propose(self, call, request, &reply->generation);
 }
 
 static CH_WAITS struct base_status kill_job(void *self, struct ch_call *call, const void *message,
                                             void **out)
 {
-    struct clu_master *master = self;
-    struct base_arena *arena = ch_call_arena(call);
-    CLU_PB(CommandReply) *done = NULL;
-
-    *out = CLU_NEW(arena, KillJobReply, kill_job_reply);
-    return clu__propose(
-        master, command_new(arena, STRATA__CLUSTERMGR__V1__COMMAND__WHAT_KILL_JOB, (void *)message),
-        clu__propose_deadline(master, call), arena, &done);
+    *out = CLU_NEW(ch_call_arena(call), KillJobReply, kill_job_reply);
+    return clu__propose(self, call, message, NULL);
 }
 
 static CH_WAITS struct base_status list_jobs(void *self, struct ch_call *call, const void *message,
@@ -97,10 +63,8 @@ static CH_WAITS struct base_status list_jobs(void *self, struct ch_call *call, c
     struct base_arena *arena = ch_call_arena(call);
     CLU_PB(ListJobsReply) *reply = CLU_NEW(arena, ListJobsReply, list_jobs_reply);
     struct clu_job *job;
-    struct base_status status = clu__barrier(master, call);
 
-    if (base_failed(status))
-        return status;
+    BASE_TRY(clu__barrier(master, call));
     reply->jobs = BASE_NEW_ARRAY(arena, CLU_PB(Job) *, master->state->job_count + 1);
     RB_FOREACH(job, clu_jobs, &master->state->jobs)
     {
@@ -121,36 +85,18 @@ static CH_WAITS struct base_status list_jobs(void *self, struct ch_call *call, c
 
 /* ---- tasks ---- */
 
-static ProtobufCBinaryData copy_str(struct base_arena *arena, const char *text)
-{
-    return ch_data_str(base_arena_strdup(arena, text));
-}
-
 static CLU_PB(Task) * task_message(const struct clu_master *master, const struct clu_task *task,
                                    struct base_arena *arena)
 {
     CLU_PB(Task) *out = CLU_NEW(arena, Task, task);
     const struct clu_pin *pin = clu__task_pin(master->state, task);
 
-    out->job = copy_str(arena, task->job->name);
-    out->index = task->index;
-    out->machine = copy_str(arena, task->machine ? task->machine->name : "");
-    out->incarnation = task->incarnation;
-    out->generation = task->generation;
-    out->state = task->state;
-    out->endpoint = copy_str(arena, task->endpoint);
-    out->admin = copy_str(arena, task->admin);
-    out->healthy = task->healthy;
-    out->restarts = task->restarts;
-    out->last_exit = copy_str(arena, task->last_exit);
-    out->pid = task->pid;
-    out->reason = copy_str(arena, task->reason);
-    out->since_us = task->since_us;
+    clu__task_record(task, arena, out);
     out->pinned = task->job->spec->pinned;
     out->front = ch_data_str(clu__front_of(master, task, arena));
     out->cpu_millis_used = task->cpu_millis_used;
     out->memory_bytes_used = task->memory_bytes_used;
-    out->disk = copy_str(arena, pin ? pin->disk : "");
+    out->disk = clu_data(arena, pin ? pin->disk : "");
     out->for_later = clu__task_for_later(master->state, task);
     return out;
 }
@@ -164,10 +110,8 @@ static CH_WAITS struct base_status list_tasks(void *self, struct ch_call *call, 
     CLU_PB(ListTasksReply) *reply = CLU_NEW(arena, ListTasksReply, list_tasks_reply);
     struct clu_job *job;
     size_t count = 0;
-    struct base_status status = clu__barrier(master, call);
 
-    if (base_failed(status))
-        return status;
+    BASE_TRY(clu__barrier(master, call));
     RB_FOREACH(job, clu_jobs, &master->state->jobs)
     count += job->spec->tasks;
     reply->tasks = BASE_NEW_ARRAY(arena, CLU_PB(Task) *, count + 1);
@@ -194,10 +138,8 @@ static CH_WAITS struct base_status why(void *self, struct ch_call *call, const v
     struct clu_task *task;
     struct clu_view view;
     size_t subject = 0, count = 0;
-    struct base_status status = clu__barrier(master, call);
 
-    if (base_failed(status))
-        return status;
+    BASE_TRY(clu__barrier(master, call));
     task = clu__task_find(master->state, name, request->index);
     if (!task || clu__task_vacant(master->state, task))
         return base_status_make(BASE_NOT_FOUND, "there is no task %s/%" PRIu32,
@@ -210,7 +152,7 @@ static CH_WAITS struct base_status why(void *self, struct ch_call *call, const v
         reply->scale = ch_data_str(clu__scale_of(master, task->job, arena).reason);
     reply->machines = BASE_NEW_ARRAY(arena, ProtobufCBinaryData, count + 1);
     for (size_t i = 0; i < count; i++)
-        reply->machines[reply->n_machines++] = copy_str(arena, lines[i]); /* one for each machine */
+        reply->machines[reply->n_machines++] = clu_data(arena, lines[i]); /* one for each machine */
     *out = reply;
     return BASE_STATUS_OK;
 }
@@ -220,26 +162,10 @@ static CH_WAITS struct base_status why(void *self, struct ch_call *call, const v
 static CLU_PB(Machine) * machine_message(struct clu_master *master, struct clu_machine *machine,
                                          struct base_arena *arena)
 {
-    CLU_PB(Machine) *out = CLU_NEW(arena, Machine, machine);
+    CLU_PB(Machine) *out = clu__machine_record(machine, arena);
 
-    out->name = copy_str(arena, machine->name);
-    out->address = copy_str(arena, machine->address);
-    out->zone = copy_str(arena, machine->zone);
-    out->rack = copy_str(arena, machine->rack);
-    out->agent = copy_str(arena, machine->agent);
-    out->disks = copy_str(arena, machine->disks);
-    out->up = machine->up;
-    out->mode = machine->mode;
-    out->until_us = machine->until_us;
     out->heard_ms_ago = machine->heard_at ? (ch_now(master->env) - machine->heard_at) / CH_MS : -1;
-    out->capacity = CLU_NEW(arena, Resources, resources);
-    out->used = CLU_NEW(arena, Resources, resources);
-    out->capacity->cpu_millis = machine->capacity.cpu_millis;
-    out->capacity->memory_bytes = machine->capacity.memory_bytes;
-    out->capacity->disk_bytes = machine->capacity.disk_bytes;
-    out->used->cpu_millis = machine->used.cpu_millis;
-    out->used->memory_bytes = machine->used.memory_bytes;
-    out->used->disk_bytes = machine->used.disk_bytes;
+    out->used = clu__resources_record(machine->used, arena);
     out->tasks = machine->task_count;
     return out;
 }
@@ -251,28 +177,16 @@ static CH_WAITS struct base_status list_machines(void *self, struct ch_call *cal
     struct base_arena *arena = ch_call_arena(call);
     CLU_PB(ListMachinesReply) *reply = CLU_NEW(arena, ListMachinesReply, list_machines_reply);
     struct clu_machine *machine;
-    struct base_status status = clu__barrier(master, call);
 
-    if (base_failed(status))
-        return status;
-    reply->cell = copy_str(arena, master->state->cell);
-    reply->cell_id = copy_str(arena, master->state->cell_id);
+    BASE_TRY(clu__barrier(master, call));
+    reply->cell = clu_data(arena, master->state->cell);
+    reply->cell_id = clu_data(arena, master->state->cell_id);
     reply->masters = clu__masters(master, arena, &reply->n_masters);
     reply->machines = BASE_NEW_ARRAY(arena, CLU_PB(Machine) *, master->state->machine_count + 1);
     RB_FOREACH(machine, clu_machines, &master->state->machines)
     reply->machines[reply->n_machines++] = machine_message(master, machine, arena);
     *out = reply;
     return BASE_STATUS_OK;
-}
-
-static CH_WAITS struct base_status change(struct clu_master *master, struct ch_call *call,
-                                          CLU_PB(Command__WhatCase) what, const void *message)
-{
-    struct base_arena *arena = ch_call_arena(call);
-    CLU_PB(CommandReply) *done = NULL;
-
-    return clu__propose(master, command_new(arena, what, (void *)message),
-                        clu__propose_deadline(master, call), arena, &done);
 }
 
 static CH_WAITS struct base_status set_machine(void *self, struct ch_call *call,
@@ -287,7 +201,7 @@ static CH_WAITS struct base_status set_machine(void *self, struct ch_call *call,
     if (maintenance != (request->for_ms > 0) || request->for_ms > MAINTENANCE_MS_MAX)
         return base_status_make(BASE_INVALID_ARGUMENT,
                                 "for_ms: maintenance lasts up to a week, other modes have no end");
-    return change(self, call, STRATA__CLUSTERMGR__V1__COMMAND__WHAT_SET_MACHINE, message);
+    return clu__propose(self, call, message, NULL);
 }
 
 static CH_WAITS struct base_status release_task(void *self, struct ch_call *call,
@@ -311,7 +225,7 @@ static CH_WAITS struct base_status release_task(void *self, struct ch_call *call
             return base_status_make(BASE_FAILED_PRECONDITION, "%s/%" PRIu32 " stays: %s",
                                     task->job->name, task->index, stays);
     }
-    return change(master, call, STRATA__CLUSTERMGR__V1__COMMAND__WHAT_RELEASE_TASK, message);
+    return clu__propose(master, call, message, NULL);
 }
 
 static CH_WAITS struct base_status forget_machine(void *self, struct ch_call *call,
@@ -323,7 +237,7 @@ static CH_WAITS struct base_status forget_machine(void *self, struct ch_call *ca
     *out = CLU_NEW(arena, ForgetMachineReply, forget_machine_reply);
     BASE_TRY(clu__barrier(self, call));
     BASE_TRY(clu__seat_check_leave(self, clu_str(arena, request->name), arena));
-    return change(self, call, STRATA__CLUSTERMGR__V1__COMMAND__WHAT_FORGET_MACHINE, message);
+    return clu__propose(self, call, message, NULL);
 }
 
 /* ---- agents: reports ---- */
@@ -380,11 +294,23 @@ static struct base_status report_check(const CLU_PB(ReportRequest) * request)
     return BASE_STATUS_OK;
 }
 
-static struct base_status not_of_machine(const struct ch_call *call, ProtobufCBinaryData machine)
+static struct base_status sender_check(const struct ch_call *call, ProtobufCBinaryData machine)
 {
+    if (ch_call_speaks_for(call, ch_bytes_of(machine)))
+        return BASE_STATUS_OK;
     return base_status_make(BASE_PERMISSION_DENIED,
                             "the caller at %s is not machine %.*s: its certificate says so",
                             ch_call_peer(call), BASE_FMT(ch_bytes_of(machine)));
+}
+
+/* NULL: this is its first report. */
+static struct clu_machine *machine_heard(struct clu_master *master, const char *name)
+{
+    struct clu_machine *machine = clu__machine_find(master->state, name);
+
+    if (machine)
+        machine->heard_at = ch_now(master->env);
+    return machine;
 }
 
 static CH_WAITS struct base_status report(void *self, struct ch_call *call, const void *message,
@@ -395,24 +321,16 @@ static CH_WAITS struct base_status report(void *self, struct ch_call *call, cons
     struct base_arena *arena = ch_call_arena(call);
     CLU_PB(ReportReply) *reply = CLU_NEW(arena, ReportReply, report_reply);
     CLU_PB(ReportRequest) *news = CLU_NEW(arena, ReportRequest, report_request);
-    CLU_PB(CommandReply) *done = NULL;
-    struct clu_machine *machine;
-    const char *name;
-    struct base_status status = report_check(request);
 
-    if (!base_failed(status) && !ch_call_speaks_for(call, ch_bytes_of(request->machine->name)))
-        status = not_of_machine(call, request->machine->name);
-    if (!base_failed(status)) /* a deposed leader must not take reports */
-        status = clu__confirm(master, call);
-    if (!base_failed(status))
-        status = clu__level_check(master, request->level);
-    if (base_failed(status))
-        return status;
-    name = clu_str(arena, request->machine->name);
-    machine = clu__machine_find(master->state, name);
-    if (machine)
-        clu__machine_heard(master, machine);
+    BASE_TRY(report_check(request));
+    BASE_TRY(sender_check(call, request->machine->name));
+    BASE_TRY(clu__confirm(master, call)); /* a deposed leader must not take reports */
+    BASE_TRY(clu__level_check(master, request->level));
+    const char *name = clu_str(arena, request->machine->name);
+    struct clu_machine *machine = machine_heard(master, name);
     bool was_up = machine && machine->up;
+    struct base_status status = BASE_STATUS_OK;
+
     news->machine = request->machine;
     news->tasks = BASE_NEW_ARRAY(arena, CLU_PB(Task) *, request->n_tasks + 1);
     for (size_t i = 0; i < request->n_tasks; i++)
@@ -421,12 +339,8 @@ static CH_WAITS struct base_status report(void *self, struct ch_call *call, cons
     ended_runs_new(master, request, arena, news);
     if (news->n_tasks > 0 || news->n_ended_runs > 0 || !was_up ||
         !clu__machine_same(machine, request->machine))
-        status = clu__propose(
-            master, command_new(arena, STRATA__CLUSTERMGR__V1__COMMAND__WHAT_REPORT, news),
-            clu__propose_deadline(master, call), arena, &done);
-    machine = clu__machine_find(master->state, name);
-    if (machine)
-        clu__machine_heard(master, machine);
+        status = clu__propose(master, call, news, NULL);
+    machine_heard(master, name); /* the wait may have been long */
     if (!was_up && !base_failed(status))
         ch_event(master->env, CH_LOG_INFO, "machine %s is up", name);
     reply->heartbeat_ms = CLU_REPORT_MS * clu__slack(master);
@@ -442,8 +356,8 @@ static void assignments_fill(struct clu_master *master, struct clu_machine *mach
     struct clu_task *task;
 
     out->full = true;
-    out->cell = copy_str(arena, master->state->cell);
-    out->cell_id = copy_str(arena, master->state->cell_id);
+    out->cell = clu_data(arena, master->state->cell);
+    out->cell_id = clu_data(arena, master->state->cell_id);
     out->tasks = BASE_NEW_ARRAY(arena, CLU_PB(Assignment) *, machine->task_count + 1);
     RB_FOREACH(task, clu_tasks, &machine->tasks)
     {
@@ -456,10 +370,10 @@ static void assignments_fill(struct clu_master *master, struct clu_machine *mach
         record->index = task->index;
         record->incarnation = task->incarnation;
         record->generation = task->generation;
-        record->front = copy_str(arena, clu__front_of(master, task, arena));
+        record->front = clu_data(arena, clu__front_of(master, task, arena));
         record->start_order = clu__job_start_order(master->state, task->job);
         record->data = pin ? pin->data : 0;
-        record->disk = copy_str(arena, pin ? pin->disk : "");
+        record->disk = clu_data(arena, pin ? pin->disk : "");
     }
 }
 
@@ -505,8 +419,7 @@ static CH_WAITS struct base_status watch_assignments(void *self, struct ch_call 
     BASE_TRY(ch_call_recv(call, NULL, (void **)&request));
     if (!request)
         return base_status_make(BASE_INVALID_ARGUMENT, "WatchAssignments takes one request");
-    if (!ch_call_speaks_for(call, ch_bytes_of(request->machine)))
-        return not_of_machine(call, request->machine);
+    BASE_TRY(sender_check(call, request->machine));
     BASE_TRY(clu__barrier(self, call));
     struct clu_watch watch = { CLU_TOPIC_ASSIGNMENTS,
                                clu_str(ch_call_arena(call), request->machine), assignments_tell };
@@ -516,29 +429,18 @@ static CH_WAITS struct base_status watch_assignments(void *self, struct ch_call 
 
 void clu__cell_serve(struct clu_master *master, struct ch_server *server)
 {
-    static const struct {
-        int method;
-        ch_unary_fn *fn;
-    } methods[] = {
-        { STRATA__CLUSTERMGR__V1__CELL__SUBMIT_JOB, submit_job },
-        { STRATA__CLUSTERMGR__V1__CELL__UPDATE_JOB, update_job },
-        { STRATA__CLUSTERMGR__V1__CELL__KILL_JOB, kill_job },
-        { STRATA__CLUSTERMGR__V1__CELL__LIST_JOBS, list_jobs },
-        { STRATA__CLUSTERMGR__V1__CELL__LIST_TASKS, list_tasks },
-        { STRATA__CLUSTERMGR__V1__CELL__LIST_MACHINES, list_machines },
-        { STRATA__CLUSTERMGR__V1__CELL__WHY, why },
-        { STRATA__CLUSTERMGR__V1__CELL__SET_MACHINE, set_machine },
-        { STRATA__CLUSTERMGR__V1__CELL__RELEASE_TASK, release_task },
-        { STRATA__CLUSTERMGR__V1__CELL__FORGET_MACHINE, forget_machine },
-        { STRATA__CLUSTERMGR__V1__CELL__REPORT, report },
-    };
-
     ch_server_add_service(server, &strata__clustermgr__v1__cell__service);
-    for (size_t i = 0; i < sizeof(methods) / sizeof(methods[0]); i++)
-        ch_server_handle(server, &strata__clustermgr__v1__cell__service.methods[methods[i].method],
-                         methods[i].fn, master);
-    ch_server_handle_stream(server,
-                            &strata__clustermgr__v1__cell__service
-                                 .methods[STRATA__CLUSTERMGR__V1__CELL__WATCH_ASSIGNMENTS],
-                            watch_assignments, master);
+    ch_server_handle(server, CLU_METHOD(cell, CELL__SUBMIT_JOB), submit_job, master);
+    ch_server_handle(server, CLU_METHOD(cell, CELL__UPDATE_JOB), update_job, master);
+    ch_server_handle(server, CLU_METHOD(cell, CELL__KILL_JOB), kill_job, master);
+    ch_server_handle(server, CLU_METHOD(cell, CELL__LIST_JOBS), list_jobs, master);
+    ch_server_handle(server, CLU_METHOD(cell, CELL__LIST_TASKS), list_tasks, master);
+    ch_server_handle(server, CLU_METHOD(cell, CELL__LIST_MACHINES), list_machines, master);
+    ch_server_handle(server, CLU_METHOD(cell, CELL__WHY), why, master);
+    ch_server_handle(server, CLU_METHOD(cell, CELL__SET_MACHINE), set_machine, master);
+    ch_server_handle(server, CLU_METHOD(cell, CELL__RELEASE_TASK), release_task, master);
+    ch_server_handle(server, CLU_METHOD(cell, CELL__FORGET_MACHINE), forget_machine, master);
+    ch_server_handle(server, CLU_METHOD(cell, CELL__REPORT), report, master);
+    ch_server_handle_stream(server, CLU_METHOD(cell, CELL__WATCH_ASSIGNMENTS), watch_assignments,
+                            master);
 }

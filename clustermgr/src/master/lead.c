@@ -10,6 +10,7 @@
  *
  * The group's first leader creates the cell. */
 #include <inttypes.h>
+#include <stdio.h>
 
 #include "chassis/event.h"
 #include "chassis/log.h"
@@ -68,31 +69,21 @@ ProtobufCBinaryData *clu__masters(const struct clu_master *master, struct base_a
         con_log_look(master->log, &view);
     for (size_t i = 0; i < view.count; i++)
         if (view.members[i].member.voter)
-            out[(*count)++] = ch_data_str(base_arena_strdup(arena, view.members[i].member.address));
+            out[(*count)++] = clu_data(arena, view.members[i].member.address);
     return out;
 }
 
 /* Gives the new cell an id of its own, so that agents of another cell do not obey it. */
 static CH_WAITS BASE_MUST_CHECK struct base_status cell_create(struct clu_master *master)
 {
-    struct base_arena arena;
-    CLU_PB(Command) command;
-    CLU_PB(CellCreate) create;
-    CLU_PB(CommandReply) *reply = NULL;
-    struct base_status status;
+    CLU_PB(CellCreate) create = STRATA__CLUSTERMGR__V1__CELL_CREATE__INIT;
+    char id[33];
 
-    base_arena_init(&arena);
-    strata__clustermgr__v1__command__init(&command);
-    strata__clustermgr__v1__cell_create__init(&create);
+    snprintf(id, sizeof(id), "%016" PRIx64 "%016" PRIx64, ch_random(master->env),
+             ch_random(master->env));
     create.cell = ch_data_str(master->cell);
-    create.cell_id = ch_data_str(base_arena_printf(&arena, "%016" PRIx64 "%016" PRIx64,
-                                                   ch_random(master->env), ch_random(master->env)));
-    command.what_case = STRATA__CLUSTERMGR__V1__COMMAND__WHAT_CELL_CREATE;
-    command.cell_create = &create;
-    status =
-        clu__propose(master, &command, ch_in(master->env, CLU_PROPOSE_MS * CH_MS), &arena, &reply);
-    base_arena_free(&arena);
-    return base_status_wrap(status, "create the cell");
+    create.cell_id = ch_data_str(id);
+    return base_status_wrap(clu__propose(master, NULL, &create, NULL), "create the cell");
 }
 
 void clu__log_fiber(void *arg)

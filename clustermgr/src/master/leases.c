@@ -42,11 +42,6 @@ uint32_t clu__slack(const struct clu_master *master)
     return machines > each ? (uint32_t)((machines + each - 1) / each) : 1;
 }
 
-void clu__machine_heard(struct clu_master *master, struct clu_machine *machine)
-{
-    machine->heard_at = ch_now(master->env);
-}
-
 /* Invariant 2. `anew`: this member has just begun to lead. */
 static void grant_all(struct clu_master *master, bool anew)
 {
@@ -63,86 +58,47 @@ static void grant_all(struct clu_master *master, bool anew)
     machine->heard_at = ch_now(master->env);
 }
 
-static CH_WAITS void session_end(struct clu_master *master, uint64_t id)
+/* False, with a line in the log: it failed, and a later round tries again. */
+static CH_WAITS bool end_propose(struct clu_master *master, const void *request, const char *what)
 {
-    struct base_arena arena;
-    CLU_PB(Command) command;
-    CLU_NAMES_PB(CloseSessionRequest) close;
-    CLU_PB(CommandReply) *reply = NULL;
-    struct clu_session *session = clu__session_find(master->state, id);
-    struct base_status status;
+    struct base_status status = clu__propose(master, NULL, request, NULL);
 
-    base_arena_init(&arena);
-    ch_info(master->env, "session %" PRIu64 " of %s was not kept alive: its locks are free", id,
-            session->owner);
-    strata__clustermgr__v1__command__init(&command);
-    strata__chassis__v1__close_session_request__init(&close);
-    close.session = id;
-    command.what_case = STRATA__CLUSTERMGR__V1__COMMAND__WHAT_CLOSE_SESSION;
-    command.close_session = &close;
-    session->ending = true;
-    status = clu__propose(master, &command, clu__propose_deadline(master, NULL), &arena, &reply);
     if (base_failed(status))
-        ch_warn(master->env, "end session %" PRIu64 ": %s", id, base_status_text(&status));
-    else
-        ch_count(master->metrics.sessions_ended, 1);
-    session = clu__session_find(master->state, id);
-    if (session) {
-        /* The proposal failed: a later round tries again. The client needs a new session all the
-         * same. */
+        ch_warn(master->env, "end %s: %s", what, base_status_text(&status));
+    return base_status_drop(status) == BASE_OK;
+}
+
+static CH_WAITS void session_end(struct clu_master *master, struct clu_session *session)
+{
+    CLU_NAMES_PB(CloseSessionRequest) close = STRATA__CHASSIS__V1__CLOSE_SESSION_REQUEST__INIT;
+
+    ch_info(master->env, "session %" PRIu64 " of %s was not kept alive: its locks are free",
+            session->id, session->owner);
+    close.session = session->id;
+    session->ending = true;
+    ch_count(master->metrics.sessions_ended, end_propose(master, &close, "a session"));
+    session = clu__session_find(master->state, close.session);
+    if (session) /* the proposal failed. The client needs a new session all the same */
         session->lease_until = ch_in(master->env, TICK_MS * CH_MS);
-    }
-    base_status_free(&status);
-    base_arena_free(&arena);
 }
 
 static CH_WAITS void maintenance_end(struct clu_master *master, const struct clu_machine *machine)
 {
-    struct base_arena arena;
-    CLU_PB(Command) command;
-    CLU_PB(MaintenanceEnd) end;
-    CLU_PB(CommandReply) *reply = NULL;
-    struct base_status status;
+    CLU_PB(MaintenanceEnd) end = STRATA__CLUSTERMGR__V1__MAINTENANCE_END__INIT;
 
-    base_arena_init(&arena);
     ch_event(master->env, CH_LOG_INFO, "the maintenance of machine %s is over", machine->name);
-    strata__clustermgr__v1__command__init(&command);
-    strata__clustermgr__v1__maintenance_end__init(&end);
-    end.name = ch_data_str(base_arena_strdup(&arena, machine->name));
+    end.name = ch_data_str(machine->name);
     end.until_us = machine->until_us;
-    command.what_case = STRATA__CLUSTERMGR__V1__COMMAND__WHAT_MAINTENANCE_END;
-    command.maintenance_end = &end;
-    status = clu__propose(master, &command, clu__propose_deadline(master, NULL), &arena, &reply);
-    if (base_failed(status))
-        ch_warn(master->env, "end a maintenance: %s", base_status_text(&status));
-    base_status_free(&status);
-    base_arena_free(&arena);
+    end_propose(master, &end, "a maintenance");
 }
 
-static CH_WAITS void machine_end(struct clu_master *master, struct clu_machine *machine)
+static CH_WAITS void machine_end(struct clu_master *master, const struct clu_machine *machine)
 {
-    struct base_arena arena;
-    CLU_PB(Command) command;
-    CLU_PB(MachineDown) down;
-    CLU_PB(CommandReply) *reply = NULL;
-    const char *name;
-    struct base_status status;
+    CLU_PB(MachineDown) down = STRATA__CLUSTERMGR__V1__MACHINE_DOWN__INIT;
 
-    base_arena_init(&arena);
-    name = base_arena_strdup(&arena, machine->name);
-    ch_event(master->env, CH_LOG_WARN, "machine %s is unreachable: taken for dead", name);
-    strata__clustermgr__v1__command__init(&command);
-    strata__clustermgr__v1__machine_down__init(&down);
-    down.name = ch_data_str(name);
-    command.what_case = STRATA__CLUSTERMGR__V1__COMMAND__WHAT_MACHINE_DOWN;
-    command.machine_down = &down;
-    status = clu__propose(master, &command, clu__propose_deadline(master, NULL), &arena, &reply);
-    if (base_failed(status))
-        ch_warn(master->env, "machine %s down: %s", name, base_status_text(&status));
-    else
-        ch_count(master->metrics.machines_lost, 1);
-    base_status_free(&status);
-    base_arena_free(&arena);
+    ch_event(master->env, CH_LOG_WARN, "machine %s is unreachable: taken for dead", machine->name);
+    down.name = ch_data_str(machine->name);
+    ch_count(master->metrics.machines_lost, end_propose(master, &down, "a silent machine"));
 }
 
 /* Ends one session or machine that is due; false when none is. Only one, because everything may
@@ -159,7 +115,7 @@ static CH_WAITS bool due_end(struct clu_master *master, ch_time *next)
         if (session->lease_until == 0)
             session->lease_until = lease_end(master, session);
         if (session->lease_until <= now) {
-            session_end(master, session->id);
+            session_end(master, session);
             return true;
         }
         if (session->lease_until < *next)

@@ -185,11 +185,10 @@ static CH_WAITS BASE_MUST_CHECK struct base_status log_open(struct clu_master *m
                                        .election = master->config->election_ms * CH_MS,
                                        .heartbeat = CLU_HEARTBEAT_MS * CH_MS,
                                        .awake = true };
-    struct base_arena arena;
+    struct base_arena arena = { 0 };
     const char **members = NULL;
     struct base_status status;
 
-    base_arena_init(&arena);
     options.peer_count = members_parse(master->config->members, &arena, &members);
     options.peers = members;
     status = members_check(start, members, options.peer_count);
@@ -230,6 +229,17 @@ static CH_WAITS void master_stop(void *self)
     master_free(master);
 }
 
+static struct base_status fibers_start(struct clu_master *master)
+{
+    BASE_TRY(ch_gate_spawn(&master->gate, "lead", clu__lead_fiber, master));
+    BASE_TRY(ch_gate_spawn(&master->gate, "log", clu__log_fiber, master));
+    BASE_TRY(ch_gate_spawn(&master->gate, "leases", clu__leases_fiber, master));
+    BASE_TRY(ch_gate_spawn(&master->gate, "scheduler", clu__scheduler_fiber, master));
+    if (*master->config->credentials)
+        BASE_TRY(clu__roster_start(master));
+    return ch_gate_spawn(&master->gate, "autoscaler", clu__autoscaler_fiber, master);
+}
+
 static CH_WAITS struct base_status master_start(const struct ch_service_start *start, void **self)
 {
     struct clu_master *master = calloc(1, sizeof(*master));
@@ -254,17 +264,7 @@ static CH_WAITS struct base_status master_start(const struct ch_service_start *s
     if (!base_failed(status))
         status = log_open(master, start);
     if (!base_failed(status))
-        status = ch_gate_spawn(&master->gate, "lead", clu__lead_fiber, master);
-    if (!base_failed(status))
-        status = ch_gate_spawn(&master->gate, "log", clu__log_fiber, master);
-    if (!base_failed(status))
-        status = ch_gate_spawn(&master->gate, "leases", clu__leases_fiber, master);
-    if (!base_failed(status))
-        status = ch_gate_spawn(&master->gate, "scheduler", clu__scheduler_fiber, master);
-    if (!base_failed(status) && *master->config->credentials)
-        status = clu__roster_start(master);
-    if (!base_failed(status))
-        status = ch_gate_spawn(&master->gate, "autoscaler", clu__autoscaler_fiber, master);
+        status = fibers_start(master);
     if (base_failed(status)) {
         master_stop(master);
         return status;
@@ -287,32 +287,50 @@ const struct ch_service_def clu_master_def = {
 
 /* ---- for the services ---- */
 
-struct base_status clu__propose(struct clu_master *master, CLU_PB(Command) * command,
-                                ch_time deadline, struct base_arena *arena,
-                                CLU_PB(CommandReply) * *reply)
+/* Each kind of command has a message of its own, so the message's type says which it is. */
+static CLU_PB(Command) command_of(const ProtobufCMessage *request, int64_t wall_us)
 {
+    CLU_PB(Command) command = STRATA__CLUSTERMGR__V1__COMMAND__INIT;
+    const ProtobufCMessageDescriptor *type = command.base.descriptor;
+
+    for (size_t i = 0; i < type->n_fields; i++)
+        if (type->fields[i].descriptor == request->descriptor)
+            command.what_case = type->fields[i].id;
+    BASE_ASSERT(command.what_case);
+    command.set = (void *)request; /* all members of the union are pointers */
+    command.wall_us = wall_us;
+    return command;
+}
+
+struct base_status clu__propose(struct clu_master *master, struct ch_call *call,
+                                const void *request, uint64_t *number)
+{
+    CLU_PB(Command) command = command_of(request, ch_wall_us(master->env));
     struct base_buf bytes = { 0 }, answer = { 0 };
+    struct base_arena arena = { 0 };
     ch_time begin = ch_now(master->env);
     ProtobufCMessage *message = NULL;
-    struct base_status status;
 
-    command->wall_us = ch_wall_us(master->env);
-    ch_proto_encode(&command->base, &bytes);
-    status = con_log_propose(master->log, base_buf_bytes(&bytes), deadline, &answer);
+    ch_proto_encode(&command.base, &bytes);
+    struct base_status status = con_log_propose(master->log, base_buf_bytes(&bytes),
+                                                clu__propose_deadline(master, call), &answer);
+
     ch_count(master->metrics.commands, 1);
     ch_observe(master->metrics.propose_ns, (uint64_t)(ch_now(master->env) - begin));
     if (!base_failed(status))
-        status = ch_proto_decode(CLU_DESCRIPTOR(command_reply), base_buf_bytes(&answer), arena,
+        status = ch_proto_decode(CLU_DESCRIPTOR(command_reply), base_buf_bytes(&answer), &arena,
                                  &message);
+    const CLU_PB(CommandReply) *reply = base_failed(status) ? NULL : (void *)message;
+
+    if (reply && reply->code != BASE_OK)
+        status = base_status_make((enum base_code)reply->code, "%.*s",
+                                  BASE_FMT(ch_bytes_of(reply->text)));
+    else if (reply && number)
+        *number = reply->number;
     base_buf_free(&bytes);
     base_buf_free(&answer);
-    if (base_failed(status))
-        return status;
-    *reply = (void *)message;
-    if ((*reply)->code != BASE_OK)
-        return base_status_make((enum base_code)(*reply)->code, "%.*s",
-                                BASE_FMT(ch_bytes_of((*reply)->text)));
-    return BASE_STATUS_OK;
+    base_arena_free(&arena);
+    return status;
 }
 
 ch_time clu__propose_deadline(struct clu_master *master, struct ch_call *call)

@@ -80,11 +80,11 @@ struct clu_master {
 
 extern const struct ch_service_def clu_master_def;
 
-/* Proposes a command and waits until it is applied. *reply lives in `arena`. When the command
- * itself fails, so does the status. */
-struct base_status clu__propose(struct clu_master *master, CLU_PB(Command) * command,
-                                ch_time deadline, struct base_arena *arena,
-                                CLU_PB(CommandReply) * *reply) CH_WAITS BASE_MUST_CHECK;
+/* Proposes `request`, which is one of the messages that a Command can be, and waits until it is
+ * applied. When the command itself fails, so does the status. *number is that of CommandReply.
+ * `call` gives the deadline. It and `number` may be NULL. `request` is borrowed until the first wait. */
+struct base_status clu__propose(struct clu_master *master, struct ch_call *call,
+                                const void *request, uint64_t *number) CH_WAITS BASE_MUST_CHECK;
 /* The read barrier, before the state is read for an answer. OK: this member leads and has applied
  * all that was committed when the call came. FAILED_PRECONDITION "not the leader; it is at X". */
 struct base_status clu__barrier(struct clu_master *master,
@@ -134,7 +134,6 @@ ch_fiber_fn clu__leases_fiber;
 uint32_t clu__slack(const struct clu_master *master);
 /* Gives the session a whole lease from now. False when it has ended or is about to. */
 bool clu__lease_extend(struct clu_master *master, uint64_t session);
-void clu__machine_heard(struct clu_master *master, struct clu_machine *machine);
 
 /* autoscaler.c */
 ch_fiber_fn clu__autoscaler_fiber;

@@ -17,7 +17,7 @@ static bool path_ok(struct base_bytes path, bool prefix)
     for (size_t i = 0; i < path.len; i++) {
         if (path.data[i] <= ' ' || path.data[i] >= 0x7f)
             return false;
-        if (path.data[i] == '/' && path.data[i - (i > 0)] == '/' && i > 0)
+        if (i > 0 && path.data[i] == '/' && path.data[i - 1] == '/')
             return false;
     }
     return true;
@@ -102,13 +102,7 @@ static CLU_NAMES_PB(Node) * node_message(const struct clu_node *node, struct bas
 {
     CLU_NAMES_PB(Node) *out = CLU_NAMES_NEW(arena, Node, node);
 
-    out->path = ch_data_str(base_arena_strdup(arena, node->path));
-    out->value = ch_data_of(base_bytes_dup(arena, base_buf_bytes(&node->value)));
-    out->version = node->version;
-    out->session = node->session;
-    out->lock_epoch = node->lock_epoch;
-    out->lock_session = node->lock_session;
-    out->unhealthy = node->unhealthy;
+    clu__node_record(node, arena, out);
     return out;
 }
 
@@ -116,19 +110,15 @@ static CLU_NAMES_PB(Node) * node_message(const struct clu_node *node, struct bas
 static CLU_NAMES_PB(Node) * *nodes_below(struct clu_master *master, const char *prefix,
                                          struct base_arena *arena, size_t *count)
 {
-    bool all = strcmp(prefix, "/") == 0;
-    struct clu_node *first = clu__node_from(master->state, all ? "" : prefix), *node;
-    size_t len = all ? 0 : strlen(prefix);
-    CLU_NAMES_PB(Node) * *nodes;
+    *count = 0;
+    CLU_NODES_FOREACH(node, master->state, prefix)
+    *count += clu__path_below(node->path, prefix);
+    CLU_NAMES_PB(Node) **nodes = BASE_NEW_ARRAY(arena, CLU_NAMES_PB(Node) *, *count + 1);
 
     *count = 0;
-    for (node = first; node && strncmp(node->path, prefix, len) == 0; node = clu__node_next(node))
-        *count += clu__path_below(node->path, prefix);
-    nodes = BASE_NEW_ARRAY(arena, CLU_NAMES_PB(Node) *, *count + 1);
-    *count = 0;
-    for (node = first; node && strncmp(node->path, prefix, len) == 0; node = clu__node_next(node))
-        if (clu__path_below(node->path, prefix))
-            nodes[(*count)++] = node_message(node, arena);
+    CLU_NODES_FOREACH(node, master->state, prefix)
+    if (clu__path_below(node->path, prefix))
+        nodes[(*count)++] = node_message(node, arena);
     return nodes;
 }
 
@@ -139,12 +129,9 @@ static CH_WAITS struct base_status list(void *self, struct ch_call *call, const 
     const CLU_NAMES_PB(ListRequest) *request = message;
     struct base_arena *arena = ch_call_arena(call);
     CLU_NAMES_PB(ListReply) *reply = CLU_NAMES_NEW(arena, ListReply, list_reply);
-    struct base_status status = read_check(master, call, request->prefix);
 
-    if (!base_failed(status))
-        status = clu__barrier(master, call);
-    if (base_failed(status))
-        return status;
+    BASE_TRY(read_check(master, call, request->prefix));
+    BASE_TRY(clu__barrier(master, call));
     reply->nodes = nodes_below(master, clu_str(arena, request->prefix), arena, &reply->n_nodes);
     reply->version = master->state->version;
     *out = reply;
@@ -171,8 +158,7 @@ static void changes_collect(const struct clu_state *state, const char *prefix, u
             continue;
         node = clu__node_find(state, change->path);
         if (!node)
-            event->deleted[event->n_deleted++] =
-                ch_data_str(base_arena_strdup(arena, change->path));
+            event->deleted[event->n_deleted++] = clu_data(arena, change->path);
         else if (node->version == change->version) /* else a later change of it follows */
             event->nodes[event->n_nodes++] = node_message(node, arena);
     }
@@ -217,24 +203,6 @@ static CH_WAITS struct base_status watch(void *self, struct ch_call *call)
 
 /* ---- writing ---- */
 
-#define COMMAND(arena, WHAT, field, request)                                \
-    ({                                                                      \
-        CLU_PB(Command) *command_ = CLU_NEW((arena), Command, command);     \
-        command_->what_case = STRATA__CLUSTERMGR__V1__COMMAND__WHAT_##WHAT; \
-        command_->field = (void *)(request);                                \
-        command_;                                                           \
-    })
-
-static CH_WAITS struct base_status propose(struct clu_master *master, struct ch_call *call,
-                                           CLU_PB(Command) * command, uint64_t *number)
-{
-    CLU_PB(CommandReply) *done = NULL;
-    BASE_TRY(clu__propose(master, command, clu__propose_deadline(master, call), ch_call_arena(call),
-                          &done));
-    *number = done->number;
-    return BASE_STATUS_OK;
-}
-
 static CH_WAITS struct base_status set(void *self, struct ch_call *call, const void *message,
                                        void **out)
 {
@@ -245,7 +213,7 @@ static CH_WAITS struct base_status set(void *self, struct ch_call *call, const v
     BASE_TRY(write_check(self, call, request->path));
     BASE_TRY(value_check(ch_bytes_of(request->value)));
     BASE_TRY(version_check(request->expected_version));
-    return propose(self, call, COMMAND(arena, SET, set, request), &reply->version);
+    return clu__propose(self, call, request, &reply->version);
 }
 
 static CH_WAITS struct base_status delete_node(void *self, struct ch_call *call,
@@ -257,7 +225,7 @@ static CH_WAITS struct base_status delete_node(void *self, struct ch_call *call,
 
     BASE_TRY(write_check(self, call, request->path));
     BASE_TRY(version_check(request->expected_version));
-    return propose(self, call, COMMAND(arena, DELETE, delete_, request), &reply->version);
+    return clu__propose(self, call, request, &reply->version);
 }
 
 /* ---- for the leader itself ---- */
@@ -275,7 +243,6 @@ struct base_status clu__name_set(struct clu_master *master, const char *path,
                                  struct base_bytes value, int64_t expected)
 {
     CLU_NAMES_PB(SetRequest) request = STRATA__CHASSIS__V1__SET_REQUEST__INIT;
-    CLU_PB(CommandReply) *done = NULL;
     struct base_arena arena = { 0 };
 
     BASE_TRY(value_check(value));
@@ -285,8 +252,7 @@ struct base_status clu__name_set(struct clu_master *master, const char *path,
     struct base_status status = path_check(&arena, base_bytes_str(path));
 
     if (!base_failed(status))
-        status = clu__propose(master, COMMAND(&arena, SET, set, &request),
-                              clu__propose_deadline(master, NULL), &arena, &done);
+        status = clu__propose(master, NULL, &request, NULL);
     base_arena_free(&arena);
     return status;
 }
@@ -294,16 +260,10 @@ struct base_status clu__name_set(struct clu_master *master, const char *path,
 struct base_status clu__name_delete(struct clu_master *master, const char *path)
 {
     CLU_NAMES_PB(DeleteRequest) request = STRATA__CHASSIS__V1__DELETE_REQUEST__INIT;
-    CLU_PB(CommandReply) *done = NULL;
-    struct base_arena arena = { 0 };
 
     request.path = ch_data_str(path);
     request.expected_version = CH_NAME_ANY;
-    struct base_status status = clu__propose(master, COMMAND(&arena, DELETE, delete_, &request),
-                                             clu__propose_deadline(master, NULL), &arena, &done);
-
-    base_arena_free(&arena);
-    return status;
+    return clu__propose(master, NULL, &request, NULL);
 }
 
 /* ---- sessions ---- */
@@ -328,8 +288,7 @@ static CH_WAITS struct base_status open_session(void *self, struct ch_call *call
         wanted->lease_ms = CLU_LEASE_MS_MIN;
     if (wanted->lease_ms > CLU_LEASE_MS_MAX)
         wanted->lease_ms = CLU_LEASE_MS_MAX;
-    BASE_TRY(
-        propose(master, call, COMMAND(arena, OPEN_SESSION, open_session, wanted), &reply->session));
+    BASE_TRY(clu__propose(master, call, wanted, &reply->session));
     if (!clu__lease_extend(master, reply->session))
         return base_status_make(BASE_UNAVAILABLE, "session %" PRIu64 " ended at once",
                                 reply->session);
@@ -345,10 +304,8 @@ static CH_WAITS struct base_status keep_alive(void *self, struct ch_call *call, 
     const CLU_NAMES_PB(KeepAliveRequest) *request = message;
     struct base_arena *arena = ch_call_arena(call);
     CLU_NAMES_PB(KeepAliveReply) *reply = CLU_NAMES_NEW(arena, KeepAliveReply, keep_alive_reply);
-    struct base_status status = clu__confirm(master, call);
 
-    if (base_failed(status))
-        return status;
+    BASE_TRY(clu__confirm(master, call));
     if (!clu__lease_extend(master, request->session))
         return base_status_make(BASE_NOT_FOUND, "session %" PRIu64 " has ended", request->session);
     reply->lease_ms = clu__session_find(master->state, request->session)->lease_ms;
@@ -359,11 +316,8 @@ static CH_WAITS struct base_status keep_alive(void *self, struct ch_call *call, 
 static CH_WAITS struct base_status close_session(void *self, struct ch_call *call,
                                                  const void *message, void **out)
 {
-    struct base_arena *arena = ch_call_arena(call);
-    uint64_t number;
-
-    *out = CLU_NAMES_NEW(arena, CloseSessionReply, close_session_reply);
-    return propose(self, call, COMMAND(arena, CLOSE_SESSION, close_session, message), &number);
+    *out = CLU_NAMES_NEW(ch_call_arena(call), CloseSessionReply, close_session_reply);
+    return clu__propose(self, call, message, NULL);
 }
 
 /* ---- locks ---- */
@@ -376,14 +330,13 @@ static CH_WAITS struct base_status acquire(void *self, struct ch_call *call, con
     struct base_arena *arena = ch_call_arena(call);
     const char *path = clu_str(arena, request->path);
     CLU_NAMES_PB(AcquireReply) *reply = CLU_NAMES_NEW(arena, AcquireReply, acquire_reply);
-    uint64_t term;
-    struct base_status status = write_check(self, call, request->path);
+    struct base_status status = BASE_STATUS_OK;
 
-    if (!base_failed(status))
-        status = value_check(ch_bytes_of(request->value));
-    if (!base_failed(status))
-        status = clu__barrier(master, call);
-    term = master->term;
+    BASE_TRY(write_check(self, call, request->path));
+    BASE_TRY(value_check(ch_bytes_of(request->value)));
+    BASE_TRY(clu__barrier(master, call));
+    uint64_t term = master->term;
+
     ch_call_wake_at_stop(call, &master->changed);
     while (!base_failed(status)) {
         const struct clu_session *session = clu__session_find(master->state, request->session);
@@ -394,8 +347,7 @@ static CH_WAITS struct base_status acquire(void *self, struct ch_call *call, con
             return base_status_make(BASE_NOT_FOUND, "session %" PRIu64 " has ended",
                                     request->session);
         if (holder == 0 || holder == request->session) {
-            status =
-                propose(master, call, COMMAND(arena, ACQUIRE, acquire, request), &reply->epoch);
+            status = clu__propose(master, call, request, &reply->epoch);
             if (status.code != BASE_ABORTED)
                 break;
             base_status_free(&status); /* another session was faster */
@@ -412,22 +364,18 @@ static CH_WAITS struct base_status acquire(void *self, struct ch_call *call, con
         else if (master->term != term) /* this state may be out of date now */
             status = con_log_not_leader(master->log);
     }
-    if (base_failed(status))
-        return status;
     *out = reply;
-    return BASE_STATUS_OK;
+    return status;
 }
 
 static CH_WAITS struct base_status release(void *self, struct ch_call *call, const void *message,
                                            void **out)
 {
     const CLU_NAMES_PB(ReleaseRequest) *request = message;
-    struct base_arena *arena = ch_call_arena(call);
-    uint64_t number;
 
-    *out = CLU_NAMES_NEW(arena, ReleaseReply, release_reply);
+    *out = CLU_NAMES_NEW(ch_call_arena(call), ReleaseReply, release_reply);
     BASE_TRY(write_check(self, call, request->path));
-    return propose(self, call, COMMAND(arena, RELEASE, release, request), &number);
+    return clu__propose(self, call, request, NULL);
 }
 
 static CH_WAITS struct base_status break_lock(void *self, struct ch_call *call, const void *message,
@@ -438,31 +386,20 @@ static CH_WAITS struct base_status break_lock(void *self, struct ch_call *call, 
     CLU_NAMES_PB(BreakReply) *reply = *out = CLU_NAMES_NEW(arena, BreakReply, break_reply);
 
     BASE_TRY(write_check(self, call, request->path));
-    return propose(self, call, COMMAND(arena, BREAK, break_, request), &reply->epoch);
+    return clu__propose(self, call, request, &reply->epoch);
 }
 
 void clu__names_serve(struct clu_master *master, struct ch_server *server)
 {
-    static const struct {
-        int method;
-        ch_unary_fn *fn;
-    } methods[] = {
-        { STRATA__CHASSIS__V1__NAMES__LIST, list },
-        { STRATA__CHASSIS__V1__NAMES__SET, set },
-        { STRATA__CHASSIS__V1__NAMES__DELETE, delete_node },
-        { STRATA__CHASSIS__V1__NAMES__OPEN_SESSION, open_session },
-        { STRATA__CHASSIS__V1__NAMES__KEEP_ALIVE, keep_alive },
-        { STRATA__CHASSIS__V1__NAMES__CLOSE_SESSION, close_session },
-        { STRATA__CHASSIS__V1__NAMES__ACQUIRE, acquire },
-        { STRATA__CHASSIS__V1__NAMES__RELEASE, release },
-        { STRATA__CHASSIS__V1__NAMES__BREAK, break_lock },
-    };
-
     ch_server_add_service(server, &strata__chassis__v1__names__service);
-    for (size_t i = 0; i < sizeof(methods) / sizeof(methods[0]); i++)
-        ch_server_handle(server, &strata__chassis__v1__names__service.methods[methods[i].method],
-                         methods[i].fn, master);
-    ch_server_handle_stream(
-        server, &strata__chassis__v1__names__service.methods[STRATA__CHASSIS__V1__NAMES__WATCH],
-        watch, master);
+    ch_server_handle(server, CLU_NAMES_METHOD(LIST), list, master);
+    ch_server_handle(server, CLU_NAMES_METHOD(SET), set, master);
+    ch_server_handle(server, CLU_NAMES_METHOD(DELETE), delete_node, master);
+    ch_server_handle(server, CLU_NAMES_METHOD(OPEN_SESSION), open_session, master);
+    ch_server_handle(server, CLU_NAMES_METHOD(KEEP_ALIVE), keep_alive, master);
+    ch_server_handle(server, CLU_NAMES_METHOD(CLOSE_SESSION), close_session, master);
+    ch_server_handle(server, CLU_NAMES_METHOD(ACQUIRE), acquire, master);
+    ch_server_handle(server, CLU_NAMES_METHOD(RELEASE), release, master);
+    ch_server_handle(server, CLU_NAMES_METHOD(BREAK), break_lock, master);
+    ch_server_handle_stream(server, CLU_NAMES_METHOD(WATCH), watch, master);
 }

@@ -146,8 +146,8 @@ static CH_WAITS struct base_status credentials_fill(struct clu_master *master,
         return base_status_make(BASE_UNAUTHENTICATED, "%s is not on the roster of cell %s",
                                 identity->name, master->cell);
     out->version = roster->version;
-    out->roster = ch_data_str(base_arena_strdup(arena, roster->text));
-    out->zones = ch_data_str(base_arena_strdup(arena, roster->zones));
+    out->roster = clu_data(arena, roster->text);
+    out->zones = clu_data(arena, roster->zones);
     authorities = ch_certificate_first(authorities);
     out->authorities =
         ch_data_str(base_arena_printf(arena, "%.*s%s", BASE_FMT(authorities), roster->authorities));

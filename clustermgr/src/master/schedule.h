@@ -10,7 +10,7 @@
 
 #include "base/arena.h"
 
-enum { CLU_NONE = -1, CLU_CONSTRAINTS_MAX = 16 };
+enum { CLU_NONE = -1 };
 
 struct clu_resources {
     uint64_t cpu_millis, memory_bytes, disk_bytes;

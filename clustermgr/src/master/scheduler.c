@@ -196,14 +196,12 @@ static void plan_count(struct clu_master *master, const struct clu_view *view,
 /* One pass. *held: more tasks are to leave dead machines when there are tokens again. */
 static CH_WAITS struct base_status pass(struct clu_master *master, double *tokens, bool *held)
 {
-    struct base_arena arena;
+    struct base_arena arena = { 0 };
     struct clu_view view;
     struct clu_plan plan;
-    CLU_PB(CommandReply) *reply = NULL;
     struct base_status status = BASE_STATUS_OK;
     ch_time begin = ch_now(master->env);
 
-    base_arena_init(&arena);
     clu__jobs_settle(master->state);
     clu__view_make(master->state, &arena, &view, NULL, NULL);
     view.moves_max = *tokens > 0 ? (size_t)*tokens : 0;
@@ -215,8 +213,8 @@ static CH_WAITS struct base_status pass(struct clu_master *master, double *token
     *held = plan.moves_held;
     plan_count(master, &view, &plan, tokens);
     if (plan.count > 0)
-        status = clu__propose(master, clu__plan_command(master->state, &view, &plan, &arena),
-                              clu__propose_deadline(master, NULL), &arena, &reply);
+        status = clu__propose(master, NULL,
+                              clu__plan_command(master->state, &view, &plan, &arena)->plan, NULL);
     base_arena_free(&arena);
     if (took > CH_MS)
         (void)ch_sleep_until(master->env, ch_in(master->env, MIN(REST * took, CH_S)));

@@ -20,31 +20,26 @@
 
 #include "chassis/version.h"
 
-int clu__node_cmp(const struct clu_node *a, const struct clu_node *b);
-int clu__session_cmp(const struct clu_session *a, const struct clu_session *b);
-int clu__machine_cmp(const struct clu_machine *a, const struct clu_machine *b);
-int clu__job_cmp(const struct clu_job *a, const struct clu_job *b);
-
-int clu__node_cmp(const struct clu_node *a, const struct clu_node *b)
+static int node_cmp(const struct clu_node *a, const struct clu_node *b)
 {
     return strcmp(a->path, b->path);
 }
-int clu__session_cmp(const struct clu_session *a, const struct clu_session *b)
+static int session_cmp(const struct clu_session *a, const struct clu_session *b)
 {
     return a->id < b->id ? -1 : a->id > b->id;
 }
-int clu__machine_cmp(const struct clu_machine *a, const struct clu_machine *b)
+static int machine_cmp(const struct clu_machine *a, const struct clu_machine *b)
 {
     return strcmp(a->name, b->name);
 }
-int clu__job_cmp(const struct clu_job *a, const struct clu_job *b)
+static int job_cmp(const struct clu_job *a, const struct clu_job *b)
 {
     return strcmp(a->name, b->name);
 }
-RB_GENERATE(clu_nodes, clu_node, entry, clu__node_cmp)
-RB_GENERATE(clu_sessions, clu_session, entry, clu__session_cmp)
-RB_GENERATE(clu_machines, clu_machine, entry, clu__machine_cmp)
-RB_GENERATE(clu_jobs, clu_job, entry, clu__job_cmp)
+RB_GENERATE(clu_nodes, clu_node, entry, node_cmp)
+RB_GENERATE(clu_sessions, clu_session, entry, session_cmp)
+RB_GENERATE(clu_machines, clu_machine, entry, machine_cmp)
+RB_GENERATE(clu_jobs, clu_job, entry, job_cmp)
 
 static void *zeroed(size_t size)
 {
@@ -60,13 +55,12 @@ static void *zeroed(size_t size)
 static void state_apply(void *self, uint64_t index, struct base_bytes bytes, struct base_buf *out)
 {
     struct clu_state *state = self;
-    struct base_arena arena;
+    struct base_arena arena = { 0 };
     struct clu__result result = { .arena = &arena };
     ProtobufCMessage *message = NULL;
     CLU_PB(CommandReply) reply;
     struct base_status status;
 
-    base_arena_init(&arena);
     status = ch_proto_decode(CLU_DESCRIPTOR(command), bytes, &arena, &message);
     if (base_failed(status)) {
         clu__fail(&result, BASE_INTERNAL, "a command of the log does not decode: %s",
@@ -116,66 +110,32 @@ struct clu_state *clu__state_new(void)
 {
     struct clu_state *state = zeroed(sizeof(*state));
 
-    RB_INIT(&state->nodes);
-    RB_INIT(&state->sessions);
-    RB_INIT(&state->machines);
-    RB_INIT(&state->jobs);
-    RB_INIT(&state->pins);
     clu__str_set(&state->cell, BASE_BYTES_EMPTY);
     clu__str_set(&state->cell_id, BASE_BYTES_EMPTY);
     return state;
 }
 
-static void machine_free(struct clu_machine *machine)
-{
-    free(machine->name);
-    free(machine->address);
-    free(machine->zone);
-    free(machine->rack);
-    free(machine->agent);
-    free(machine->disks);
-    free(machine);
-}
-
-static void session_free(struct clu_session *session)
-{
-    free(session->owner);
-    free(session);
-}
-
 /* Empties the state, for restore. */
 void clu__state_clear(struct clu_state *state)
 {
-    struct clu_session *session, *session_next;
-    struct clu_machine *machine, *machine_next;
-    struct clu_pin *pin;
-
     clu__state_save_more(state, NULL);
     while (RB_ROOT(&state->jobs))
         clu__job_remove(state, RB_ROOT(&state->jobs));
     while (RB_ROOT(&state->nodes))
         clu__node_remove(state, RB_ROOT(&state->nodes));
-    RB_FOREACH_SAFE(session, clu_sessions, &state->sessions, session_next)
-    {
-        RB_REMOVE(clu_sessions, &state->sessions, session);
-        session_free(session);
-    }
-    RB_FOREACH_SAFE(machine, clu_machines, &state->machines, machine_next)
-    {
-        RB_REMOVE(clu_machines, &state->machines, machine);
-        machine_free(machine);
-    }
-    while ((pin = RB_ROOT(&state->pins)))
-        clu__pin_drop(state, pin);
+    while (RB_ROOT(&state->sessions)) /* they have no nodes left, so nobody is told */
+        clu__session_end(state, RB_ROOT(&state->sessions));
+    while (RB_ROOT(&state->machines))
+        clu__machine_remove(state, RB_ROOT(&state->machines));
+    while (RB_ROOT(&state->pins))
+        clu__pin_drop(state, RB_ROOT(&state->pins));
     for (size_t i = 0; i < CLU_CHANGES_MAX; i++) {
         free(state->changes[i].path);
         state->changes[i].path = NULL;
     }
-    RB_INIT(&state->runs);
     state->settled = false;
     state->every_limit = 0;
     state->change_head = state->change_count = 0;
-    state->node_count = state->session_count = state->machine_count = state->job_count = 0;
     state->version = state->changes_since = state->cell_changed = 0;
 }
 
@@ -328,7 +288,13 @@ void clu__machine_remove(struct clu_state *state, struct clu_machine *machine)
 {
     RB_REMOVE(clu_machines, &state->machines, machine);
     state->machine_count--;
-    machine_free(machine);
+    free(machine->name);
+    free(machine->address);
+    free(machine->zone);
+    free(machine->rack);
+    free(machine->agent);
+    free(machine->disks);
+    free(machine);
 }
 
 bool clu__machine_same(const struct clu_machine *machine, const CLU_PB(Machine) * now)

@@ -124,10 +124,10 @@ RB_PROTOTYPE(clu_tasks, clu_task, entry, task_cmp)
 RB_PROTOTYPE(clu_pins, clu_pin, entry, pin_cmp)
 RB_PROTOTYPE(clu_places, clu_pin, place, place_cmp)
 RB_PROTOTYPE(clu_runs, clu_session, of_run, run_cmp)
-RB_PROTOTYPE(clu_nodes, clu_node, entry, clu__node_cmp)
-RB_PROTOTYPE(clu_sessions, clu_session, entry, clu__session_cmp)
-RB_PROTOTYPE(clu_machines, clu_machine, entry, clu__machine_cmp)
-RB_PROTOTYPE(clu_jobs, clu_job, entry, clu__job_cmp)
+RB_PROTOTYPE(clu_nodes, clu_node, entry, node_cmp)
+RB_PROTOTYPE(clu_sessions, clu_session, entry, session_cmp)
+RB_PROTOTYPE(clu_machines, clu_machine, entry, machine_cmp)
+RB_PROTOTYPE(clu_jobs, clu_job, entry, job_cmp)
 
 struct clu_state {
     char *cell, *cell_id; /* "" before CellCreate */
@@ -190,6 +190,13 @@ const struct clu_pin *clu__task_pin(const struct clu_state *state, const struct 
 /* state_every.c: whether the task is only a gap in the indexes of a job on every machine. The
  * scheduler and people never see such a task. */
 bool clu__task_vacant(const struct clu_state *state, const struct clu_task *task);
+
+/* ---- state_snapshot.c: what snapshots and replies both tell. Texts are as clu_data makes them ---- */
+void clu__node_record(const struct clu_node *node, struct base_arena *arena,
+                      CLU_NAMES_PB(Node) * out);
+void clu__task_record(const struct clu_task *task, struct base_arena *arena, CLU_PB(Task) * out);
+CLU_PB(Machine) * clu__machine_record(const struct clu_machine *machine, struct base_arena *arena);
+CLU_PB(Resources) * clu__resources_record(struct clu_resources resources, struct base_arena *arena);
 
 /* ---- for state_*.c ---- */
 struct clu__result { /* of a command; text in the command's arena */

@@ -10,6 +10,67 @@
 
 #include "chassis/version.h"
 
+/* ---- records ---- */
+
+void clu__node_record(const struct clu_node *node, struct base_arena *arena,
+                      CLU_NAMES_PB(Node) * out)
+{
+    struct base_bytes value = base_buf_bytes(&node->value);
+
+    out->path = clu_data(arena, node->path);
+    out->value = ch_data_of(arena ? base_bytes_dup(arena, value) : value);
+    out->version = node->version;
+    out->session = node->session;
+    out->lock_epoch = node->lock_epoch;
+    out->lock_session = node->lock_session;
+    out->unhealthy = node->unhealthy;
+}
+
+void clu__task_record(const struct clu_task *task, struct base_arena *arena, CLU_PB(Task) * out)
+{
+    out->job = clu_data(arena, task->job->name);
+    out->index = task->index;
+    out->machine = clu_data(arena, task->machine ? task->machine->name : "");
+    out->incarnation = task->incarnation;
+    out->generation = task->generation;
+    out->state = task->state;
+    out->endpoint = clu_data(arena, task->endpoint);
+    out->admin = clu_data(arena, task->admin);
+    out->healthy = task->healthy;
+    out->restarts = task->restarts;
+    out->last_exit = clu_data(arena, task->last_exit);
+    out->pid = task->pid;
+    out->reason = clu_data(arena, task->reason);
+    out->since_us = task->since_us;
+}
+
+CLU_PB(Resources) * clu__resources_record(struct clu_resources resources, struct base_arena *arena)
+{
+    CLU_PB(Resources) *record = CLU_NEW(arena, Resources, resources);
+
+    record->cpu_millis = resources.cpu_millis;
+    record->memory_bytes = resources.memory_bytes;
+    record->disk_bytes = resources.disk_bytes;
+    return record;
+}
+
+CLU_PB(Machine) * clu__machine_record(const struct clu_machine *machine, struct base_arena *arena)
+{
+    CLU_PB(Machine) *record = CLU_NEW(arena, Machine, machine);
+
+    record->name = clu_data(arena, machine->name);
+    record->address = clu_data(arena, machine->address);
+    record->zone = clu_data(arena, machine->zone);
+    record->rack = clu_data(arena, machine->rack);
+    record->agent = clu_data(arena, machine->agent);
+    record->disks = clu_data(arena, machine->disks);
+    record->capacity = clu__resources_record(machine->capacity, arena);
+    record->up = machine->up;
+    record->mode = machine->mode;
+    record->until_us = machine->until_us;
+    return record;
+}
+
 /* ---- saving ---- */
 
 enum { STEP_RECORDS = 256 };
@@ -23,13 +84,7 @@ void clu__node_keep(struct clu_state *state, struct clu_node *node)
     CLU_NAMES_PB(Node) out = STRATA__CHASSIS__V1__NODE__INIT;
 
     node->saved = state->saving.number;
-    out.path = ch_data_str(node->path);
-    out.value = ch_data_of(base_buf_bytes(&node->value));
-    out.version = node->version;
-    out.session = node->session;
-    out.lock_epoch = node->lock_epoch;
-    out.lock_session = node->lock_session;
-    out.unhealthy = node->unhealthy;
+    clu__node_record(node, NULL, &out);
     record.node = &out;
     record.task = node->task;
     piece.nodes = &records;
@@ -62,20 +117,7 @@ void clu__task_keep(struct clu_state *state, struct clu_task *task)
     CLU_PB(Task) record = STRATA__CLUSTERMGR__V1__TASK__INIT, *out = &record;
 
     task->saved = state->saving.number;
-    out->job = ch_data_str(task->job->name);
-    out->index = task->index;
-    out->machine = ch_data_str(task->machine ? task->machine->name : "");
-    out->incarnation = task->incarnation;
-    out->generation = task->generation;
-    out->state = task->state;
-    out->endpoint = ch_data_str(task->endpoint);
-    out->admin = ch_data_str(task->admin);
-    out->healthy = task->healthy;
-    out->restarts = task->restarts;
-    out->last_exit = ch_data_str(task->last_exit);
-    out->pid = task->pid;
-    out->reason = ch_data_str(task->reason);
-    out->since_us = task->since_us;
+    clu__task_record(task, NULL, out);
     piece.tasks = &out;
     piece.n_tasks = 1;
     ch_proto_encode(&piece.base, state->saving.out);
@@ -120,24 +162,7 @@ static void machines_save(struct clu_state *state, struct base_arena *arena,
 
     out->machines = BASE_NEW_ARRAY(arena, CLU_PB(Machine) *, state->machine_count + 1);
     RB_FOREACH(machine, clu_machines, &state->machines)
-    {
-        CLU_PB(Machine) *record = out->machines[out->n_machines++] =
-            CLU_NEW(arena, Machine, machine);
-
-        record->name = ch_data_str(machine->name);
-        record->address = ch_data_str(machine->address);
-        record->zone = ch_data_str(machine->zone);
-        record->rack = ch_data_str(machine->rack);
-        record->agent = ch_data_str(machine->agent);
-        record->disks = ch_data_str(machine->disks);
-        record->capacity = CLU_NEW(arena, Resources, resources);
-        record->capacity->cpu_millis = machine->capacity.cpu_millis;
-        record->capacity->memory_bytes = machine->capacity.memory_bytes;
-        record->capacity->disk_bytes = machine->capacity.disk_bytes;
-        record->up = machine->up;
-        record->mode = machine->mode;
-        record->until_us = machine->until_us;
-    }
+    out->machines[out->n_machines++] = clu__machine_record(machine, arena);
     RB_FOREACH(pin, clu_pins, &state->pins)
     pins++;
     out->pins = BASE_NEW_ARRAY(arena, CLU_PB(PinRecord) *, pins + 1);
@@ -157,10 +182,9 @@ static void machines_save(struct clu_state *state, struct base_arena *arena,
 void clu__state_save_begin(void *self, struct base_buf *out)
 {
     struct clu_state *state = self;
-    struct base_arena arena;
+    struct base_arena arena = { 0 };
     CLU_PB(CellState) * message;
 
-    base_arena_init(&arena);
     message = CLU_NEW(&arena, CellState, cell_state);
     message->version = state->version;
     message->cell = ch_data_str(state->cell);
@@ -288,12 +312,11 @@ static bool jobs_restore(struct clu_state *state, const CLU_PB(CellState) * from
 struct base_status clu__state_restore(void *self, struct base_bytes snapshot)
 {
     struct clu_state *state = self;
-    struct base_arena arena;
+    struct base_arena arena = { 0 };
     ProtobufCMessage *message = NULL;
     struct base_status status;
     bool whole = true;
 
-    base_arena_init(&arena);
     status = ch_proto_decode(CLU_DESCRIPTOR(cell_state), snapshot, &arena, &message);
     if (!base_failed(status))
         status = ch_level_readable(ch_message_level(message));
