@@ -48,6 +48,7 @@ refused 'carol, who would be locked out' on 3 "$strata" admin recover carol
 admin admin delete carol
 eventually says "only the machine's rights" on 2 "$strata" ps
 says 'm2 .* is up' on 2 "$strata" up
+says 'administrator dora now' on 2 "$strata" admin recover dora
 
 step "each inner method, by each kind of caller"
 "$strata" authority issue h3/credentials admin admin minted

@@ -44,6 +44,7 @@ struct base_status cli_admin_wait(struct cli *cli)
         if (!base_failed(status) || !cli_poll(cli, POLL_MS, deadline))
             return status;
         base_status_free(&status);
+        cli_reconnect(cli); /* the connection may have the certificate of an earlier DIR/admin */
     }
 }
 
