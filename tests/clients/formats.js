@@ -154,6 +154,7 @@ function eagerPrograms(folder) {
 
 async function write(folder) {
   const archive = `${released}/${strata('--version').match(/ ([\d.]+)/)[1]}.tar.xz`;
+  assert(!fs.existsSync(archive), `${archive} is there already: set the new version first`);
   // The clustermasters know each other by their port. So it is one that no other cell takes.
   fs.mkdirSync(`${folder}/cell`, 0o700);
   fs.writeFileSync(`${folder}/cell/cell.json`, JSON.stringify({ cell: 'local', host: '127.0.0.1', master_port: 17340 }));
