@@ -11,13 +11,14 @@ typedef Strata__Clustermgr__V1__Task task_proto;
 
 enum { REPORTS_DUE_MS = 10000 }; /* a new blockmaster has heard all servers by then */
 
+static const char *const storage_jobs[] = {
+    "blockmaster", "blockserver", "tabletmaster", "tabletserver", "txserver", "queryserver", NULL
+};
+
 bool console__is_storage(struct base_bytes name)
 {
-    static const char *const jobs[] = { "blockmaster",  "blockserver", "tabletmaster",
-                                        "tabletserver", "txserver",    "queryserver" };
-
-    for (size_t i = 0; i < sizeof(jobs) / sizeof(jobs[0]); i++)
-        if (base_bytes_starts_with(name, base_bytes_str(jobs[i])))
+    for (const char *const *job = storage_jobs; *job; job++)
+        if (base_bytes_starts_with(name, base_bytes_str(*job)))
             return true;
     return false;
 }
@@ -80,6 +81,26 @@ static void task_judge(struct verdict *v, const task_proto *task)
         TEXT(v, "%s %s", name, task->state == TASK(RUNNING) ? "is not ready" : "does not run"),
         cause, TEXT(v, "strata %s %s", placed ? "logs" : "why", name), console__page_of(v, name),
         .under = console__said(v, "machine_down", STR(v, task->machine)));
+}
+
+static bool has_job(const struct console__evidence *seen, const char *job)
+{
+    for (size_t i = 0; i < seen->census.tasks->n_tasks; i++)
+        if (is(seen->census.tasks->tasks[i]->job, job))
+            return true;
+    return false;
+}
+
+/* A job that was killed has no task that could be down. A cell without tablets and queries needs no
+ * such jobs: it is a witness, or runs only its owner's own. */
+static void jobs_judge(struct verdict *v)
+{
+    if (!has_job(v->seen, "tabletserver") && !has_job(v->seen, "queryserver"))
+        return;
+    for (const char *const *job = storage_jobs; *job; job++)
+        if (!has_job(v->seen, *job))
+            SAY(v, "job_missing", CRITICAL, *job, TEXT(v, "the job %s has no tasks", *job),
+                "it was killed, or has not been submitted yet", "strata job list", "machines");
 }
 
 static void silence_judge(struct verdict *v, const struct console_process *process)
@@ -185,6 +206,7 @@ void console__judge_parts(struct verdict *v)
         machine_judge(v, seen->census.machines->machines[i]);
     for (size_t i = 0; i < seen->census.tasks->n_tasks; i++)
         task_judge(v, seen->census.tasks->tasks[i]);
+    jobs_judge(v);
     for (size_t i = 0; i < seen->census.count; i++)
         if (!seen->troubles[i])
             silence_judge(v, &seen->census.processes[i]);

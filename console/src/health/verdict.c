@@ -11,6 +11,7 @@ static const struct {
 } limits[] = {
     { "stopped" },
     { "no_clustermaster" },
+    { "job_missing" },
     { "disk_full" },
     { "no_leader", CRITICAL },
     { "no_progress", CRITICAL },

@@ -127,6 +127,20 @@ Test(verdict, a_dead_machine_is_one_message)
     cr_assert(!status->durability->disks_may_fail && !status->durability->machines_may_fail);
 }
 
+Test(verdict, a_killed_job_is_missed)
+{
+    const char *jobs[] = { "blockmaster",  "blockserver", "tabletmaster",
+                           "tabletserver", "txserver",    "queryserver" };
+
+    well_cell(6);
+    for (size_t i = 0; i < 6; i++)
+        seen.census.tasks->tasks[i]->job = ch_data_str(jobs[i]);
+    EXPECT(WELL);
+    seen.census.tasks->n_tasks--;
+    EXPECT("ill, job_missing: job_missing");
+    cr_assert(is(status->summary, "Cell c is not healthy: the job queryserver has no tasks."));
+}
+
 Test(verdict, maintenance_is_no_illness_unless_it_stops_a_group)
 {
     well_cell(3);
