@@ -289,6 +289,12 @@ void blk__journal_put(struct blk__journal *j, struct blk__entry *entry, bool fir
     ch_cond_signal(&j->changed);
 }
 
+void blk__journal_fail(struct blk__journal *j)
+{
+    j->failed = true;
+    ch_cond_signal(&j->changed);
+}
+
 bool blk__journal_failed(const struct blk__journal *j)
 {
     return j->failed;

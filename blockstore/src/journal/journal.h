@@ -37,6 +37,8 @@ void blk__journal_close(struct blk__journal *journal) CH_WAITS;
 /* Queues a record without waiting. On a failed journal `done` is called at once. `first`: the
  * record goes before others that wait, and may use the segment kept for the checkpoint. */
 void blk__journal_put(struct blk__journal *journal, struct blk__entry *entry, bool first);
+/* Fails the journal for good, and with it the records that wait. */
+void blk__journal_fail(struct blk__journal *journal);
 bool blk__journal_failed(const struct blk__journal *journal);
 /* The segment that is being written. */
 uint64_t blk__journal_seq(const struct blk__journal *journal);

@@ -12,6 +12,7 @@ struct blk__segment {
     uint64_t seq; /* 0: free */
     uint64_t size;
     struct blk__segment_head head;
+    bool damaged; /* at the start it had a head that could not be read */
 };
 
 struct blk__entries {

@@ -62,9 +62,7 @@ struct base_status blk__journal_make_segment(struct blk__journal *j)
     return status;
 }
 
-/* Reads a segment's head. *damaged: there was one, and it cannot be read. */
-static CH_WAITS BASE_MUST_CHECK struct base_status segment_head(struct blk__segment *s,
-                                                                bool *damaged)
+static CH_WAITS BASE_MUST_CHECK struct base_status segment_head(struct blk__segment *s)
 {
     uint8_t page[BLK_PAGE] = { 0 };
     size_t got;
@@ -75,7 +73,7 @@ static CH_WAITS BASE_MUST_CHECK struct base_status segment_head(struct blk__segm
         s->seq = s->head.seq;
     else
         for (size_t i = 0; i < sizeof page; i++)
-            *damaged = *damaged || page[i];
+            s->damaged = s->damaged || page[i];
     return status;
 }
 
@@ -86,12 +84,14 @@ static int by_seq(const void *a, const void *b)
 }
 
 static CH_WAITS BASE_MUST_CHECK struct base_status replay_all(
-    struct blk__journal *j, const struct blk__replay_visitor *visitor, bool damaged)
+    struct blk__journal *j, const struct blk__replay_visitor *visitor)
 {
     j->replay = (struct blk__replay){ 0 };
     struct base_status status = BASE_STATUS_OK;
     for (size_t i = 0; i < j->segment_count && !base_failed(status); i++) {
         struct blk__segment *s = &j->segments[i];
+        if (s->damaged)
+            visitor->damage(visitor->self, 0, "the head of a journal segment");
         if (s->seq == 0)
             continue;
         size_t got = 0;
@@ -103,13 +103,20 @@ static CH_WAITS BASE_MUST_CHECK struct base_status replay_all(
                                 i + 1 < j->segment_count ? &j->segments[i + 1].head : 0, visitor);
         free(bytes);
     }
-    if (damaged)
-        visitor->damage(visitor->self, 0, "the head of a journal segment");
     return status;
 }
 
-static CH_WAITS BASE_MUST_CHECK struct base_status find_segments(struct blk__journal *j,
-                                                                 bool *damaged)
+/* A segment with a damaged head counts as used until the next checkpoint, for two reasons. It is
+ * the only sign of the damage until the store has noted its doubt. And it may have been the last
+ * one: if it got the same seq again, its old batches would pass for new ones. */
+static void keep_damaged(struct blk__journal *j)
+{
+    for (size_t i = 0; i < j->segment_count; i++)
+        if (j->segments[i].damaged)
+            j->segments[i].seq = ++j->last_seq;
+}
+
+static CH_WAITS BASE_MUST_CHECK struct base_status find_segments(struct blk__journal *j)
 {
     struct base_arena arena;
     base_arena_init(&arena);
@@ -120,7 +127,7 @@ static CH_WAITS BASE_MUST_CHECK struct base_status find_segments(struct blk__jou
     for (size_t i = 0; i < count && !base_failed(status); i++) {
         status = segment_open(j, names[i], false);
         if (!base_failed(status))
-            status = segment_head(&j->segments[j->segment_count - 1], damaged);
+            status = segment_head(&j->segments[j->segment_count - 1]);
     }
     base_arena_free(&arena);
     for (size_t i = 0; i < j->segment_count; i++) {
@@ -145,12 +152,15 @@ static CH_WAITS BASE_MUST_CHECK struct base_status make_segments(struct blk__jou
     while (!base_failed(status) &&
            (j->segment_count < j->segments_wanted || blk__journal_free(j) < 2))
         status = blk__journal_make_segment(j);
-    for (size_t i = 0; i < j->segment_count && !base_failed(status);
-         i++) /* a crash left it half made */
-        if (j->segments[i].size < j->segment_bytes) {
-            status = ch_file_allocate(j->segments[i].file, 0, j->segment_bytes);
-            j->segments[i].size = j->segment_bytes;
+    /* A segment is short when a crash left it half made, or when segment_bytes has grown. It may
+     * hold records, so only the rest is zeroed. */
+    for (size_t i = 0; i < j->segment_count && !base_failed(status); i++) {
+        struct blk__segment *s = &j->segments[i];
+        if (s->size < j->segment_bytes) {
+            status = ch_file_allocate(s->file, s->size, j->segment_bytes - s->size);
+            s->size = j->segment_bytes;
         }
+    }
     if (!base_failed(status)) /* also when none was made: an earlier start may have crashed before
                                  this sync */
         status = ch_dir_sync(j->env, j->dir);
@@ -211,16 +221,16 @@ struct base_status blk__journal_open(struct ch_env *env, const struct blk__journ
                                     "records that shared one sync");
     j->bytes = ch_counter(env, "strata_blockserver_journal_bytes_total", "",
                           "bytes written to the journal");
-    bool damaged = false;
     struct base_status status = ch_dir_make_durable(env, j->dir);
     if (!base_failed(status))
-        status = find_segments(j, &damaged);
+        status = find_segments(j);
     if (!base_failed(status))
         status = rewrite_last(j);
     if (!base_failed(status))
-        status = replay_all(j, state, damaged);
+        status = replay_all(j, state);
     if (!base_failed(status))
-        status = replay_all(j, visitor, damaged);
+        status = replay_all(j, visitor);
+    keep_damaged(j);
     if (!base_failed(status))
         status = make_segments(j);
     if (base_failed(status)) {

@@ -7,7 +7,7 @@
  *    at the good batch.
  * 3. A bad batch with nothing after it is a torn tail. The records before the tear are visited (a
  *    prefix of what was never acknowledged), and the rest does not exist. The next segment's head
- *    notes the tear, so it does not count as damage later.
+ *    notes the tear, so it does not count as damage later. The loss of a record before it does.
  * Nothing is ever written here. */
 #include "journal_replay.h"
 
@@ -73,8 +73,10 @@ void blk__replay_segment(struct blk__replay *replay, const struct blk__segment_h
         bool later_here = blk__batch_find(segment, head->seq, expected + 1, at, &found);
         if (!later_here && next &&
             next->torn_batch == expected) { /* a tail that an earlier start found torn */
-            if (here)
-                visit_batch(&batch, next->torn_records, false, head->seq, visitor);
+            if (here) /* that start has made its good records durable, and told of them */
+                visit_batch(&batch, next->torn_records, true, head->seq, visitor);
+            else if (next->torn_records > 0)
+                visitor->damage(visitor->self, 0, "the head of a journal batch");
             replay->next_batch = expected + 1;
             return;
         }

@@ -188,6 +188,7 @@ void blk__store_fail(struct blk__store *store, struct base_status why)
                  base_status_text(&why));
     base_status_free(&why);
     store->failed = true;
+    blk__journal_fail(store->journal); /* its records may wait for a checkpoint, and none comes */
     ch_cond_broadcast(&store->room);
     ch_cond_signal(&store->work);
 }
@@ -320,7 +321,8 @@ static BASE_MUST_CHECK struct base_status check_append(const struct blk__store *
         return base_status_make(BASE_INVALID_ARGUMENT,
                                 "block %llu is of epoch %llu and begins at %llu", block,
                                 (unsigned long long)r->epoch, (unsigned long long)r->start);
-    if (r && (r->doubtful || r->bad || r->broken))
+    /* A block that is unknown and in doubt may have had bytes here, or a fence. */
+    if (r ? r->doubtful || r->bad || r->broken : blk__store_doubts(store, a->block))
         return base_status_make(BASE_UNAVAILABLE, "block %llu: this replica is damaged", block);
     if (!r && a->fill)
         return base_status_make(BASE_NOT_FOUND, "block %llu is not here", block);

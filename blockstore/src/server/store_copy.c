@@ -99,10 +99,13 @@ static CH_WAITS BASE_MUST_CHECK struct base_status put_in_place(struct blk__copy
     if (!base_failed(status))
         status = ch_dir_sync(store->env, store->blocks_dir);
     if (!base_failed(status)) {
-        struct blk__replica *r;
-        while ((r = blk__replica_find(store, block)))
-            blk__replica_drop(store, r);
-        r = blk__replica_add(store, block);
+        struct blk__replica *old = blk__replica_find(store, block);
+        if (old) { /* its file is closed later, so that the table never lacks the block */
+            old->refs++;
+            old->file_users++;
+            blk__replica_drop(store, old);
+        }
+        struct blk__replica *r = blk__replica_add(store, block);
         blk__replica_take_trailer(r, &copy->trailer);
         r->written = r->length;
         r->phase = BLK_FINISHED;
@@ -110,6 +113,10 @@ static CH_WAITS BASE_MUST_CHECK struct base_status put_in_place(struct blk__copy
         r->sums = copy->sums;
         copy->sums = (struct blk__sums){ 0 };
         blk__replica_report(store, r);
+        if (old) {
+            blk__replica_file_release(store, old);
+            blk__replica_unref(old);
+        }
         base_status_drop(ch_file_remove(store->env, open));
     }
     free(to);

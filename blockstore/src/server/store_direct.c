@@ -44,7 +44,7 @@ static struct blk__extent *take(struct blk__replica *r)
 static void give_up(struct blk__store *store, struct blk__replica *r, struct base_status why)
 {
     r->broken = true;
-    if (why.code == BASE_RESOURCE_EXHAUSTED || r->phase == BLK_DROPPED) {
+    if (why.code == BASE_RESOURCE_EXHAUSTED || r->phase >= BLK_TOMB) {
         ch_warn(store->env, "block %" PRIu64 ": %s", r->block, base_status_text(&why));
         base_status_free(&why);
     } else {

@@ -161,7 +161,9 @@ static void replay_record(void *self, const struct blk__record *record, uint64_t
         return;
     struct blk__replica *r = blk__replica_find(store, record->block);
     if (record->type == BLK_RECORD_REMOVE) {
-        if (r && r->generation == record->extra && r->phase != BLK_TOMB)
+        /* An unfinished replica goes also with the copy that had replaced it. */
+        if (r && (r->phase < BLK_FINISHED ||
+                  (r->phase == BLK_FINISHED && r->generation == record->extra)))
             replay_remove(replay, r);
         return;
     }
@@ -256,6 +258,8 @@ static CH_WAITS BASE_MUST_CHECK struct base_status read_folder(struct blk__store
                                                                struct base_arena *arena,
                                                                char ***names, size_t *count)
 {
+    /* A killed process may have left a name unsynced, and this one is about to rely on it. */
+    BASE_TRY(ch_dir_sync(store->env, store->blocks_dir));
     struct base_status status = ch_dir_list(store->env, store->blocks_dir, arena, names, count);
     for (size_t i = 0; i < *count && !base_failed(status); i++) {
         uint64_t block;

@@ -267,6 +267,32 @@ Test(store, smaller_segments_lose_nothing, .init = setup, .fini = teardown)
     cr_assert_eq(live_briefly((struct life){ .segment_bytes = 2 * MIB }).found, first.durable);
 }
 
+/* A start lengthens the segments when they are to be larger. The start after it needs their
+ * records. */
+Test(store, larger_segments_lose_nothing, .init = setup, .fini = teardown)
+{
+    struct life first = live_briefly((struct life){ 3, 1000 });
+    live_briefly((struct life){ .segment_bytes = 5 * MIB });
+    cr_assert_eq(live_briefly((struct life){ .segment_bytes = 5 * MIB }).found, first.durable);
+}
+
+static CH_WAITS void copy_and_remove(struct blk__store *store, struct life *life)
+{
+    struct blk__copy *copy;
+    cr_assert(!base_failed(blk__copy_begin(store, BLOCK, 1, 0, 1, 5, &copy)));
+    cr_assert(!base_failed(blk__copy_put(copy, base_bytes_str("\1"))));
+    cr_assert(!base_failed(blk__copy_end(copy)));
+    cr_assert(!base_failed(blk__store_remove(store, BLOCK, 5)));
+    cr_assert(!base_failed(ch_dir_sync(store->env, store->blocks_dir)));
+}
+
+/* The journal still has the records of the replaced replica, but its file is gone. */
+Test(store, a_replaced_replica_stays_away_when_the_copy_is_removed, .init = setup, .fini = teardown)
+{
+    live_briefly((struct life){ 2, 1000, .then = copy_and_remove });
+    cr_assert_eq(live_briefly((struct life){ 0 }).found, 0);
+}
+
 static CH_WAITS void lose_the_file(struct blk__store *store, struct life *life)
 {
     struct blk__replica_info info;
@@ -335,6 +361,35 @@ Test(store, a_damaged_first_append_is_not_forgotten, .init = setup, .fini = tear
                      BLK_PAGE + BLK_BATCH_HEAD + BLK_RECORD_HEAD, 1);
     cr_assert(live_briefly((struct life){ 0, 200000, .then = fill_the_journal }).doubtful);
     cr_assert(live_briefly((struct life){ 0 }).doubtful);
+}
+
+/* A segment whose head is damaged must not get its old number again. Its old records would then
+ * follow the new ones, and the server would be sure of what they say. */
+Test(store, the_records_behind_a_damaged_head_do_not_come_back, .init = setup, .fini = teardown)
+{
+    live_briefly((struct life){ 1, 1000 });
+    ch_sim_disk_flip(node, "/data/journal/0000.journal", 8, 1);
+    cr_assert_eq(live_briefly((struct life){ 0 }).found, 0);
+    cr_assert_eq(live_briefly((struct life){ 0 }).found, 0);
+}
+
+static CH_WAITS void fail_with_a_full_journal(struct blk__store *store, struct life *life)
+{
+    struct blk__removal slow = { .seq = 1 }; /* no checkpoint frees a segment */
+    LIST_INSERT_HEAD(&store->removals, &slow, link);
+    for (uint64_t i = 0; i < 30 * MIB / life->bytes; i++)
+        append(store, life, BLOCK, i * life->bytes);
+    (void)!ch_sleep_until(store->env, ch_in(store->env, 100 * CH_MS));
+    cr_assert(life->under_way > 0);
+    blk__store_fail(store, base_status_make(BASE_INTERNAL, "a block's file cannot be synced"));
+    wait_durable(life);
+    LIST_REMOVE(&slow, link);
+}
+
+/* The process ends only when each append is done, so none may wait for room on a failed disk. */
+Test(store, a_failed_disk_ends_the_appends_that_wait, .init = setup, .fini = teardown)
+{
+    live_briefly((struct life){ 0, 200000, .then = fail_with_a_full_journal });
 }
 
 /* A checkpoint notes each block that grows. When the notes are more than a segment of the journal

@@ -126,6 +126,24 @@ Test(journal, torn_at_every_byte)
     base_buf_free(&bytes);
 }
 
+/* A start has told of the good records of a torn batch. From then on their loss is damage. */
+Test(journal, damage_in_a_torn_batch)
+{
+    struct blk__segment_head head;
+    struct blk__segment_head next = { SEQ + 1, 15, .torn_batch = 14, .torn_records = 1 };
+    size_t ends[BATCHES], begins[BATCHES];
+    struct base_buf bytes = segment(&head, ends, begins);
+    struct seen seen;
+    bytes.data[ends[3] - 1] ^= 1; /* the tear */
+    for (size_t at = begins[3]; at < begins[3] + BLK_BATCH_HEAD + BLK_RECORD_HEAD + 10; at++) {
+        bytes.data[at] ^= 1;
+        replay(&head, &bytes, &seen, &next);
+        cr_assert(seen.records == 6 && seen.damages == 1, "at %zu", at);
+        bytes.data[at] ^= 1;
+    }
+    base_buf_free(&bytes);
+}
+
 /* A sector of the last batch missing in the middle is a torn tail too. */
 Test(journal, torn_at_every_sector)
 {
