@@ -15,6 +15,8 @@ if(TARGET blockstore_core)
     DEPS blockstore_core blockstore_client chassis names_double PRIVATE_OF blockstore LABEL sim)
   strata_test(sim_blockstore_store SOURCES ${here}/test_store.c ${here}/test_store_index.c
     DEPS blockstore_core blockstore_client chassis PRIVATE_OF blockstore LABEL sim)
+  strata_test(sim_blockstore_store_model SOURCES ${here}/test_store_model.c
+    DEPS blockstore_core blockstore_client chassis PRIVATE_OF blockstore LABEL sim)
   strata_test(sim_blockstore_loads SOURCES ${here}/test_blockstore_loads.c ${here}/blk_cluster.c
     DEPS blockstore_core blockstore_client chassis PRIVATE_OF blockstore LABEL sim)
   strata_test(sim_blockstore_faults SOURCES ${here}/test_blockstore_faults.c ${here}/faults_world.c ${here}/faults_model.c
