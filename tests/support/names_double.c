@@ -1,6 +1,7 @@
 /* names_double.c: see names_double.h. */
 #include "names_double.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 
 #include <bsd/sys/queue.h>
@@ -26,15 +27,24 @@ struct node {
     bool unhealthy;
 };
 
-struct names_double {
+struct member {
+    struct names_double *names;
     struct ch_env *env;
     struct ch_server *server;
     struct ch_gate gate;
+    char host[64], address[64];
+    bool stopping;
+};
+
+struct names_double {
+    struct member members[NAMES_DOUBLE_MEMBERS];
+    int member_count, leader;
+    bool hint;
     struct ch_cond changed;
     TAILQ_HEAD(, session) sessions;
-    TAILQ_HEAD(, node) nodes; /* by path */
-    uint64_t version, last_session;
-    bool stopping;
+    TAILQ_HEAD(nodes, node) nodes; /* by path */
+    uint64_t version, last_session, acquires;
+    ch_time lease_end;
 };
 
 struct names_double *names_double_new(void)
@@ -43,6 +53,8 @@ struct names_double *names_double_new(void)
     TAILQ_INIT(&names->sessions);
     TAILQ_INIT(&names->nodes);
     ch_cond_init(&names->changed);
+    for (int i = 0; i < NAMES_DOUBLE_MEMBERS; i++)
+        names->members[i].names = names;
     return names;
 }
 
@@ -56,13 +68,9 @@ static void node_free(struct names_double *names, struct node *node)
 
 void names_double_free(struct names_double *names)
 {
+    names_double_end_sessions(names);
     while (!TAILQ_EMPTY(&names->nodes))
         node_free(names, TAILQ_FIRST(&names->nodes));
-    struct session *session;
-    while ((session = TAILQ_FIRST(&names->sessions))) {
-        TAILQ_REMOVE(&names->sessions, session, link);
-        free(session);
-    }
     free(names);
 }
 
@@ -126,17 +134,32 @@ static void session_end(struct names_double *names, struct session *session)
 static void reap(void *arg)
 {
     CH_FIBER_ENTRY();
-    struct names_double *names = arg;
-    while (ch_sleep_until(names->env, ch_in(names->env, 50 * CH_MS)) != CH_CANCELLED) {
+    struct member *member = arg;
+    struct names_double *names = member->names;
+    while (ch_sleep_until(member->env, ch_in(member->env, 50 * CH_MS)) != CH_CANCELLED) {
         struct session *session, *next;
         for (session = TAILQ_FIRST(&names->sessions); session; session = next) {
             next = TAILQ_NEXT(session, link);
-            if (session->until < ch_now(names->env))
+            if (session->until < ch_now(member->env)) {
+                names->lease_end = session->until;
                 session_end(names, session);
+            }
         }
     }
 }
 
+/* ---- the service ---- */
+
+static struct base_status leads(const struct member *member)
+{
+    const struct names_double *names = member->names;
+    if (member - names->members == names->leader)
+        return BASE_STATUS_OK;
+    return base_status_led_by(base_status_make(BASE_FAILED_PRECONDITION, "not the leader"),
+                              names->hint ? names->members[names->leader].address : "");
+}
+
+/* The last comes first, because clients must not rely on an order. */
 static void put_nodes(struct names_double *names, struct base_bytes prefix,
                       struct base_arena *arena, PB(Node) * **out, size_t *count)
 {
@@ -146,7 +169,7 @@ static void put_nodes(struct names_double *names, struct base_bytes prefix,
     ++*count;
     *out = BASE_NEW_ARRAY(arena, PB(Node) *, *count);
     *count = 0;
-    TAILQ_FOREACH(node, &names->nodes, link)
+    TAILQ_FOREACH_REVERSE(node, &names->nodes, nodes, link)
     {
         struct base_bytes path = base_bytes_str(node->path);
         if (!base_bytes_starts_with(path, prefix) ||
@@ -166,7 +189,8 @@ static void put_nodes(struct names_double *names, struct base_bytes prefix,
 
 static struct base_status list(void *self, struct ch_call *call, const void *message, void **reply)
 {
-    struct names_double *names = self;
+    struct names_double *names = ((struct member *)self)->names;
+    BASE_TRY(leads(self));
     const PB(ListRequest) *request = message;
     PB(ListReply) *answer = NEW(ch_call_arena(call), ListReply, list_reply);
     put_nodes(names, ch_bytes_of(request->prefix), ch_call_arena(call), &answer->nodes,
@@ -176,39 +200,57 @@ static struct base_status list(void *self, struct ch_call *call, const void *mes
     return BASE_STATUS_OK;
 }
 
+/* Every event has all nodes. But only the first says so: the others also name those that are gone
+ * since the event before. */
+static PB(WatchEvent) * next_event(struct names_double *names, struct base_bytes prefix,
+                                   const PB(WatchEvent) * before, struct base_arena *arena)
+{
+    PB(WatchEvent) *event = NEW(arena, WatchEvent, watch_event);
+    event->full = !before;
+    event->version = names->version;
+    put_nodes(names, prefix, arena, &event->nodes, &event->n_nodes);
+    event->deleted = before ? BASE_NEW_ARRAY(arena, ProtobufCBinaryData, before->n_nodes) : NULL;
+    for (size_t i = 0; before && i < before->n_nodes; i++)
+        if (!node_at(names, ch_bytes_of(before->nodes[i]->path), false))
+            event->deleted[event->n_deleted++] = before->nodes[i]->path;
+    return event;
+}
+
 static CH_WAITS struct base_status watch(void *self, struct ch_call *call)
 {
-    struct names_double *names = self;
+    struct member *member = self;
+    struct names_double *names = member->names;
+    struct base_arena arenas[2] = { 0 }; /* of this event, and of the one before */
+    PB(WatchEvent) *event = NULL;
     void *message;
     struct base_status status = ch_call_recv(call, NULL, &message);
-    struct base_arena arena;
-    base_arena_init(&arena);
-    while (!base_failed(status) && !names->stopping) {
+    if (!base_failed(status))
+        status = leads(member);
+    for (int turn = 0; !base_failed(status) && !member->stopping; turn = !turn) {
         const PB(WatchRequest) *request = message;
-        PB(WatchEvent) *event = NEW(&arena, WatchEvent, watch_event);
-        uint64_t version = names->version;
-        event->full = true;
-        event->version = version;
-        put_nodes(names, ch_bytes_of(request->prefix), &arena, &event->nodes, &event->n_nodes);
+        base_arena_reset(&arenas[turn]);
+        event = next_event(names, ch_bytes_of(request->prefix), event, &arenas[turn]);
         status = ch_call_send(call, event);
-        base_arena_reset(&arena);
-        ch_time heartbeat = ch_in(names->env, 3 * CH_S);
-        while (!base_failed(status) && !names->stopping && version == names->version) {
+        ch_time heartbeat = ch_in(member->env, 3 * CH_S);
+        while (!base_failed(status) && !member->stopping && event->version == names->version) {
             enum ch_outcome outcome = ch_cond_wait(&names->changed, heartbeat);
             if (outcome == CH_TIMEOUT)
                 break;
-            if (outcome != CH_OK)
-                status = ch_outcome_status(outcome, "watch");
+            status = outcome == CH_OK ? leads(member) : ch_outcome_status(outcome, "watch");
         }
     }
-    base_arena_free(&arena);
+    base_arena_free(&arenas[0]);
+    base_arena_free(&arenas[1]);
     return status;
 }
 
 static struct base_status set(void *self, struct ch_call *call, const void *message, void **reply)
 {
-    struct names_double *names = self;
+    struct names_double *names = ((struct member *)self)->names;
+    BASE_TRY(leads(self));
     const PB(SetRequest) *request = message;
+    if (request->session && !session_of(names, request->session))
+        return base_status_make(BASE_NOT_FOUND, "the session has ended");
     struct node *node = node_at(names, ch_bytes_of(request->path), false);
     if (request->expected_version >= 0 &&
         (uint64_t)request->expected_version != (node ? node->version : 0))
@@ -227,7 +269,8 @@ static struct base_status set(void *self, struct ch_call *call, const void *mess
 static struct base_status delete_node(void *self, struct ch_call *call, const void *message,
                                       void **reply)
 {
-    struct names_double *names = self;
+    struct names_double *names = ((struct member *)self)->names;
+    BASE_TRY(leads(self));
     const PB(DeleteRequest) *request = message;
     struct node *node = node_at(names, ch_bytes_of(request->path), false);
     if (!node)
@@ -243,12 +286,13 @@ static struct base_status delete_node(void *self, struct ch_call *call, const vo
 static struct base_status open_session(void *self, struct ch_call *call, const void *message,
                                        void **reply)
 {
-    struct names_double *names = self;
+    struct names_double *names = ((struct member *)self)->names;
+    BASE_TRY(leads(self));
     const PB(OpenSessionRequest) *request = message;
     struct session *session = calloc(1, sizeof(*session));
     session->id = ++names->last_session;
     session->lease = request->lease_ms * CH_MS;
-    session->until = ch_in(names->env, session->lease);
+    session->until = ch_in(ch_fiber_env(), session->lease);
     TAILQ_INSERT_TAIL(&names->sessions, session, link);
     PB(OpenSessionReply) *answer = NEW(ch_call_arena(call), OpenSessionReply, open_session_reply);
     answer->session = session->id;
@@ -260,11 +304,12 @@ static struct base_status open_session(void *self, struct ch_call *call, const v
 static struct base_status keep_alive(void *self, struct ch_call *call, const void *message,
                                      void **reply)
 {
-    struct names_double *names = self;
+    struct names_double *names = ((struct member *)self)->names;
+    BASE_TRY(leads(self));
     struct session *session = session_of(names, ((const PB(KeepAliveRequest) *)message)->session);
     if (!session)
         return base_status_make(BASE_NOT_FOUND, "the session has ended");
-    session->until = ch_in(names->env, session->lease);
+    session->until = ch_in(ch_fiber_env(), session->lease);
     PB(KeepAliveReply) *answer = NEW(ch_call_arena(call), KeepAliveReply, keep_alive_reply);
     answer->lease_ms = (uint32_t)(session->lease / CH_MS);
     *reply = answer;
@@ -274,7 +319,8 @@ static struct base_status keep_alive(void *self, struct ch_call *call, const voi
 static struct base_status close_session(void *self, struct ch_call *call, const void *message,
                                         void **reply)
 {
-    struct names_double *names = self;
+    struct names_double *names = ((struct member *)self)->names;
+    BASE_TRY(leads(self));
     struct session *session =
         session_of(names, ((const PB(CloseSessionRequest) *)message)->session);
     if (session)
@@ -286,9 +332,12 @@ static struct base_status close_session(void *self, struct ch_call *call, const 
 static CH_WAITS struct base_status acquire(void *self, struct ch_call *call, const void *message,
                                            void **reply)
 {
-    struct names_double *names = self;
+    struct member *member = self;
+    struct names_double *names = member->names;
     const PB(AcquireRequest) *request = message;
+    names->acquires++;
     for (;;) {
+        BASE_TRY(leads(member));
         if (!session_of(names, request->session))
             return base_status_make(BASE_NOT_FOUND, "the session has ended");
         struct node *node = node_at(names, ch_bytes_of(request->path), true);
@@ -309,7 +358,7 @@ static CH_WAITS struct base_status acquire(void *self, struct ch_call *call, con
             ch_cond_wait(&names->changed, ch_call_deadline(call) - 10 * CH_MS);
         if (outcome != CH_OK)
             return ch_outcome_status(outcome, "the lock is held");
-        if (names->stopping)
+        if (member->stopping)
             return base_status_make(BASE_UNAVAILABLE, "stopping");
     }
 }
@@ -317,7 +366,8 @@ static CH_WAITS struct base_status acquire(void *self, struct ch_call *call, con
 static struct base_status release(void *self, struct ch_call *call, const void *message,
                                   void **reply)
 {
-    struct names_double *names = self;
+    struct names_double *names = ((struct member *)self)->names;
+    BASE_TRY(leads(self));
     const PB(ReleaseRequest) *request = message;
     struct node *node = node_at(names, ch_bytes_of(request->path), false);
     if (node && node->holder == request->session && node->epoch == request->epoch) {
@@ -331,7 +381,8 @@ static struct base_status release(void *self, struct ch_call *call, const void *
 static struct base_status break_lock(void *self, struct ch_call *call, const void *message,
                                      void **reply)
 {
-    struct names_double *names = self;
+    struct names_double *names = ((struct member *)self)->names;
+    BASE_TRY(leads(self));
     const PB(BreakRequest) *request = message;
     struct node *node = node_at(names, ch_bytes_of(request->path), true);
     if (node->holder)
@@ -344,57 +395,120 @@ static struct base_status break_lock(void *self, struct ch_call *call, const voi
     return BASE_STATUS_OK;
 }
 
+/* ---- members ---- */
+
+static CH_WAITS struct base_status member_start(struct member *member, struct ch_env *env,
+                                                const char *address)
+{
+    static const struct {
+        int method;
+        ch_unary_fn *fn;
+    } unary[] = {
+        { STRATA__CHASSIS__V1__NAMES__LIST, list },
+        { STRATA__CHASSIS__V1__NAMES__SET, set },
+        { STRATA__CHASSIS__V1__NAMES__DELETE, delete_node },
+        { STRATA__CHASSIS__V1__NAMES__OPEN_SESSION, open_session },
+        { STRATA__CHASSIS__V1__NAMES__KEEP_ALIVE, keep_alive },
+        { STRATA__CHASSIS__V1__NAMES__CLOSE_SESSION, close_session },
+        { STRATA__CHASSIS__V1__NAMES__ACQUIRE, acquire },
+        { STRATA__CHASSIS__V1__NAMES__RELEASE, release },
+        { STRATA__CHASSIS__V1__NAMES__BREAK, break_lock },
+    };
+    const struct ch_method *methods = strata__chassis__v1__names__service.methods;
+    member->env = env;
+    member->stopping = false;
+    ch_gate_init(&member->gate, env, "names double");
+    BASE_TRY(
+        ch_server_new(env, &(struct ch_server_options){ .address = address }, &member->server));
+    ch_server_add_service(member->server, &strata__chassis__v1__names__service);
+    for (size_t i = 0; i < sizeof(unary) / sizeof(unary[0]); i++)
+        ch_server_handle(member->server, &methods[unary[i].method], unary[i].fn, member);
+    ch_server_handle_stream(member->server, &methods[STRATA__CHASSIS__V1__NAMES__WATCH], watch,
+                            member);
+    BASE_TRY(ch_server_start(member->server));
+    ch_server_set_serving(member->server, true);
+    return ch_gate_spawn(&member->gate, "reaper", reap, member);
+}
+
+static CH_WAITS void member_stop(struct member *member)
+{
+    member->stopping = true;
+    ch_cond_broadcast(&member->names->changed);
+    ch_server_stop(member->server, ch_in(member->env, CH_S));
+    ch_gate_stop(&member->gate);
+}
+
+static int member_main(struct ch_env *env, void *arg)
+{
+    CH_FIBER_ENTRY();
+    struct member *member = arg;
+    BASE_ASSERT(!base_failed(member_start(member, env, member->address)));
+    (void)ch_sleep_until(env, CH_NEVER);
+    member_stop(member);
+    return 0;
+}
+
+struct ch_sim_node *names_double_node(struct names_double *names, struct ch_sim *sim,
+                                      const char *address)
+{
+    BASE_ASSERT(names->member_count < NAMES_DOUBLE_MEMBERS);
+    struct member *member = &names->members[names->member_count++];
+    snprintf(member->address, sizeof(member->address), "%s", address);
+    snprintf(member->host, sizeof(member->host), "%.*s", (int)strcspn(address, ":"), address);
+    struct ch_sim_node *node = ch_sim_node(sim, "names", member->host);
+    ch_sim_start(node, member_main, member);
+    return node;
+}
+
 struct base_status names_double_start(struct names_double *names, struct ch_env *env,
                                       const char *address)
 {
-    const struct ch_method *methods = strata__chassis__v1__names__service.methods;
-    struct ch_server_options options = { .address = address };
-    names->env = env;
-    names->stopping = false;
-    ch_gate_init(&names->gate, env, "names double");
-    struct base_status status = ch_server_new(env, &options, &names->server);
-    if (base_failed(status))
-        return status;
-    ch_server_add_service(names->server, &strata__chassis__v1__names__service);
-    ch_server_handle(names->server, &methods[STRATA__CHASSIS__V1__NAMES__LIST], list, names);
-    ch_server_handle_stream(names->server, &methods[STRATA__CHASSIS__V1__NAMES__WATCH], watch,
-                            names);
-    ch_server_handle(names->server, &methods[STRATA__CHASSIS__V1__NAMES__SET], set, names);
-    ch_server_handle(names->server, &methods[STRATA__CHASSIS__V1__NAMES__DELETE], delete_node,
-                     names);
-    ch_server_handle(names->server, &methods[STRATA__CHASSIS__V1__NAMES__OPEN_SESSION],
-                     open_session, names);
-    ch_server_handle(names->server, &methods[STRATA__CHASSIS__V1__NAMES__KEEP_ALIVE], keep_alive,
-                     names);
-    ch_server_handle(names->server, &methods[STRATA__CHASSIS__V1__NAMES__CLOSE_SESSION],
-                     close_session, names);
-    ch_server_handle(names->server, &methods[STRATA__CHASSIS__V1__NAMES__ACQUIRE], acquire, names);
-    ch_server_handle(names->server, &methods[STRATA__CHASSIS__V1__NAMES__RELEASE], release, names);
-    ch_server_handle(names->server, &methods[STRATA__CHASSIS__V1__NAMES__BREAK], break_lock, names);
-    status = ch_server_start(names->server);
-    if (!base_failed(status)) {
-        ch_server_set_serving(names->server, true);
-        status = ch_gate_spawn(&names->gate, "reaper", reap, names);
-    }
-    return status;
+    return member_start(&names->members[0], env, address);
+}
+
+const char *names_double_address(const struct names_double *names)
+{
+    return ch_server_address(names->members[0].server);
 }
 
 void names_double_stop(struct names_double *names)
 {
-    names->stopping = true;
+    member_stop(&names->members[0]);
+}
+
+/* ---- what tests do and see ---- */
+
+void names_double_lead(struct names_double *names, int member, bool hint)
+{
+    names->leader = member;
+    names->hint = hint && member != NAMES_DOUBLE_NOBODY;
     ch_cond_broadcast(&names->changed);
-    ch_server_stop(names->server, ch_in(names->env, CH_S));
-    ch_gate_stop(&names->gate);
 }
 
 void names_double_publish(struct names_double *names, const char *path, const char *value,
                           bool healthy)
 {
     struct node *node = node_at(names, base_bytes_str(path), true);
+    if (!value) {
+        node_free(names, node);
+        touch(names, NULL);
+        return;
+    }
     base_buf_clear(&node->value);
     base_buf_put_str(&node->value, value);
     node->unhealthy = !healthy;
     touch(names, node);
+}
+
+void names_double_end_sessions(struct names_double *names)
+{
+    while (!TAILQ_EMPTY(&names->sessions))
+        session_end(names, TAILQ_FIRST(&names->sessions));
+}
+
+struct names_double_seen names_double_seen(const struct names_double *names)
+{
+    return (struct names_double_seen){ names->version, names->acquires, names->lease_end };
 }
 
 uint64_t names_double_lock(struct names_double *names, const char *path, const char **value)

@@ -5,6 +5,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "chassis/http.h"
+#include "google/protobuf/wrappers.pb-c.h"
 #include "names_double.h"
 
 #define NAMES "10.0.0.9:7000"
@@ -21,18 +23,6 @@ static CH_WAITS struct base_status start(const struct ch_service_start *start, v
 static int64_t clock_us(void *arg)
 {
     return ch_wall_us(((struct bed *)arg)->env);
-}
-
-static int names_main(struct ch_env *env, void *arg)
-{
-    CH_FIBER_ENTRY();
-    struct bed *t = arg;
-    struct base_status status = names_double_start(t->names, env, NAMES);
-    BASE_ASSERT(!base_failed(status));
-    while (ch_sleep_until(env, CH_NEVER) != CH_CANCELLED)
-        ;
-    names_double_stop(t->names);
-    return 0;
 }
 
 struct body {
@@ -63,8 +53,7 @@ void bed_run(void (*run)(struct bed *t))
     t->node = ch_sim_node(t->sim, "query", "10.0.0.1");
     t->names = names_double_new();
     names_double_publish(t->names, "/local/queryserver/0", "10.0.0.1:8086", true);
-    struct ch_sim_node *names = ch_sim_node(t->sim, "names", "10.0.0.9");
-    ch_sim_start(names, names_main, t);
+    names_double_node(t->names, t->sim, NAMES);
     t->env = ch_sim_tester_env(t->sim);
     double_init(&t->store);
     t->store.clock_us = clock_us;
@@ -89,9 +78,12 @@ void bed_run(void (*run)(struct bed *t))
     free(t);
 }
 
-static const struct qry_method *method_of(int method)
+int bed_method(qry_method_fn *run)
 {
-    return &qry_methods[method];
+    size_t i = 0;
+    while (qry_methods[i].run != run)
+        cr_assert(++i < qry_method_count, "no such method");
+    return (int)i;
 }
 
 static const char *quoted(struct bed *t, const char *fmt, va_list args)
@@ -109,7 +101,7 @@ static const char *quoted(struct bed *t, const char *fmt, va_list args)
 static void *request_of(struct bed *t, int method, const char *json)
 {
     ProtobufCMessage *message = NULL;
-    struct base_status status = ch_proto_from_json(qry_method_of(method_of(method))->request,
+    struct base_status status = ch_proto_from_json(qry_method_of(&qry_methods[method])->request,
                                                    base_bytes_str(json), &t->arena, &message);
     cr_assert(!base_failed(status), "%s: %s", json, base_status_text(&status));
     const ProtobufCFieldDescriptor *field =
@@ -135,7 +127,7 @@ void *bed_send(struct bed *t, int method, void *request, struct base_status *sta
     void *reply = NULL;
     struct ch_call_options options = { .no_retry = t->lost_answer,
                                        .deadline = ch_in(t->env, 1000 * CH_S) };
-    struct base_status got = ch_client_call(t->client, qry_method_of(method_of(method)), request,
+    struct base_status got = ch_client_call(t->client, qry_method_of(&qry_methods[method]), request,
                                             &options, &t->arena, &reply);
     if (status)
         *status = got;
@@ -168,11 +160,39 @@ void bed_fails(struct bed *t, int method, enum base_code code, const char *text,
     base_status_free(&status);
 }
 
+const char *bed_rest(struct bed *t, const char *verb, const char *path, const char *type,
+                     const char *query, struct base_bytes body, int code)
+{
+    struct ch_http_request request = { .method = verb,
+                                       .path = path,
+                                       .query = query,
+                                       .content_type = type,
+                                       .accept = "",
+                                       .authorization = "",
+                                       .body = body,
+                                       .arena = &t->arena };
+    struct ch_http_reply reply = { 0 };
+    qry_rest_handle(t->server, &request, &reply);
+    const char *text = base_bytes_cstr(&t->arena, base_buf_bytes(&reply.body));
+    cr_assert_eq(reply.code, code, "%s %s: %d %s", verb, path, reply.code, text);
+    base_buf_free(&reply.body);
+    return text;
+}
+
+void *bed_unpack(struct bed *t, const Google__Protobuf__Any *any,
+                 const ProtobufCMessageDescriptor *type)
+{
+    ProtobufCMessage *message;
+    const char *url = base_arena_printf(&t->arena, "type.googleapis.com/%s", type->name);
+    cr_assert(any && base_bytes_eq_str(ch_bytes_of(any->type_url), url), "no %s", type->name);
+    OK(ch_proto_decode(type, ch_bytes_of(any->value), &t->arena, &message));
+    return message;
+}
+
 const char *bed_json(struct bed *t, const void *message)
 {
     struct base_buf out = { 0 };
-    struct base_status status = ch_proto_to_json(message, false, &out);
-    cr_assert(!base_failed(status), "%s", base_status_text(&status));
+    OK(ch_proto_to_json(message, false, &out));
     const char *text = base_bytes_cstr(&t->arena, base_buf_bytes(&out));
     base_buf_free(&out);
     return text;
@@ -180,20 +200,10 @@ const char *bed_json(struct bed *t, const void *message)
 
 const char *bed_base64(struct bed *t, ProtobufCBinaryData bytes)
 {
-    static const char letters[] =
-        "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
-    char *out = base_arena_alloc(&t->arena, bytes.len * 4 / 3 + 8), *at = out;
-    for (size_t i = 0; i < bytes.len; i += 3) {
-        uint32_t v = (uint32_t)bytes.data[i] << 16 |
-                     (i + 1 < bytes.len ? (uint32_t)bytes.data[i + 1] << 8 : 0) |
-                     (i + 2 < bytes.len ? bytes.data[i + 2] : 0);
-        *at++ = letters[v >> 18];
-        *at++ = letters[v >> 12 & 63];
-        *at++ = i + 1 < bytes.len ? letters[v >> 6 & 63] : '=';
-        *at++ = i + 2 < bytes.len ? letters[v & 63] : '=';
-    }
-    *at = 0;
-    return out;
+    Google__Protobuf__BytesValue message = GOOGLE__PROTOBUF__BYTES_VALUE__INIT;
+    message.value = bytes;
+    const char *json = bed_json(t, &message); /* in quotes */
+    return base_bytes_cstr(&t->arena, base_bytes(json + 1, strlen(json) - 2));
 }
 
 void bed_restart(struct bed *t)

@@ -5,8 +5,9 @@
 
 #include "chassis/rpc_client.h"
 #include "chassis/sim.h"
+#include "google/protobuf/any.pb-c.h"
+#include "ok.h"
 #include "request/server.h"
-#include "test.h"
 #include "txn_double.h"
 
 enum { BED_ARGS = 7 };
@@ -70,6 +71,8 @@ enum {
     CANCEL_OPERATION,
     DELETE_OPERATION
 };
+/* The number of a method that has no name above. */
+int bed_method(qry_method_fn *run);
 /* The request's message, with project "p" where it has a field for one and names none. */
 void *bed_request(struct bed *t, int method, const char *fmt, ...) BASE_PRINTF(3, 4);
 /* NULL when it failed; *status is then the caller's to free (NULL: it must not fail). */
@@ -78,6 +81,12 @@ void *bed_call(struct bed *t, int method, const char *fmt, ...) CH_WAITS BASE_PR
 /* Must fail with this code, and a text that holds `text`. */
 void bed_fails(struct bed *t, int method, enum base_code code, const char *text, const char *fmt,
                ...) CH_WAITS BASE_PRINTF(5, 6);
+/* An HTTP request to the first server, which must answer with `code`. Returns the reply's body. */
+const char *bed_rest(struct bed *t, const char *verb, const char *path, const char *type,
+                     const char *query, struct base_bytes body, int code) CH_WAITS;
+/* The message in `any`, which must be of this type. */
+void *bed_unpack(struct bed *t, const Google__Protobuf__Any *any,
+                 const ProtobufCMessageDescriptor *type);
 const char *bed_json(struct bed *t, const void *message);
 const char *bed_base64(struct bed *t, ProtobufCBinaryData bytes);
 

@@ -22,27 +22,16 @@ typedef Google__Longrunning__ListOperationsResponse operations;
 #define QUERY \
     "{'kind':[{'name':'A'}],'order':[{'property':{'name':'v'}},{'property':{'name':'w'}}]}"
 
-static void *unpack(struct bed *t, const ProtobufCMessageDescriptor *type,
-                    const Google__Protobuf__Any *any)
-{
-    ProtobufCMessage *message;
-    const char *url = base_arena_printf(&t->arena, "type.googleapis.com/%s", type->name);
-    cr_assert(any && base_bytes_eq_str(ch_bytes_of(any->type_url), url), "no %s", type->name);
-    struct base_status status = ch_proto_decode(type, ch_bytes_of(any->value), &t->arena, &message);
-    cr_assert(!base_failed(status), "%s", base_status_text(&status));
-    return message;
-}
-
 static metadata *metadata_of(struct bed *t, const operation *of)
 {
-    return unpack(t, &google__datastore__admin__v1__index_operation_metadata__descriptor,
-                  of->metadata);
+    return bed_unpack(t, of->metadata,
+                      &google__datastore__admin__v1__index_operation_metadata__descriptor);
 }
 
 static admin_index *result_of(struct bed *t, const operation *of)
 {
     cr_assert(of->done && of->result_case == GOOGLE__LONGRUNNING__OPERATION__RESULT_RESPONSE);
-    return unpack(t, &google__datastore__admin__v1__index__descriptor, of->response);
+    return bed_unpack(t, of->response, &google__datastore__admin__v1__index__descriptor);
 }
 
 static const char *text(struct bed *t, ProtobufCBinaryData data)
@@ -206,8 +195,7 @@ BED_TEST(waiting_and_wrong_names)
     struct qry_index_property properties[] = { { BASE_BYTES_LIT("a") }, { BASE_BYTES_LIT("b") } };
     struct qry_index index = { 1, BASE_BYTES_LIT("A"), false, properties, 2 };
     struct qry_definitions none = { .read_at = t->store.last };
-    struct base_status status = qry_definitions_store(&request, &none, &index, 1);
-    cr_assert(!base_failed(status), "%s", base_status_text(&status)); /* which nobody builds */
+    OK(qry_definitions_store(&request, &none, &index, 1)); /* which nobody builds */
     cr_assert(!((operation *)bed_call(t, GET_OPERATION, "{'name':'%s'}", name))->done);
     ch_time before = ch_now(t->env);
     cr_assert(

@@ -130,8 +130,7 @@ BED_TEST(delete_beside_a_build)
     struct qry_index_property properties[] = { { BASE_BYTES_LIT("a") }, { BASE_BYTES_LIT("b") } };
     struct qry_index index = { 1, BASE_BYTES_LIT("A"), false, properties, 2 };
     struct qry_definitions none = { .read_at = t->store.last };
-    struct base_status status = qry_definitions_store(&request, &none, &index, 1);
-    cr_assert(!base_failed(status), "%s", base_status_text(&status));
+    OK(qry_definitions_store(&request, &none, &index, 1));
     bed_call(t, COMMIT, WRITE("delete"), "{'path':[{'kind':'A','name':'large'}]}");
     cr_assert_eq(double_count(&t->store, "p/", BASE_BYTES_LIT("P")), 0u);
 }
@@ -179,7 +178,7 @@ static CH_WAITS const Strata__Queryapi__V1__Build *build_later(struct bed *t)
 BED_TEST(builds_tell_their_obstacles)
 {
     bed_call(t, COMMIT, WRITE("insert"), with_arrays(t, 150));
-    base_status_drop(ch_fault_set(t->server->env, "queryapi.build", "fail"));
+    OK(ch_fault_set(t->server->env, "queryapi.build", "fail"));
     bed_call(t, ADMIN_CREATE_INDEX,
              "{'index':{'kind':'A','ancestor':'NONE','properties':["
              "{'name':'a','direction':'ASCENDING'},{'name':'b','direction':'ASCENDING'}]}}");
@@ -187,7 +186,7 @@ BED_TEST(builds_tell_their_obstacles)
     t->store.down = "no way down";
     cr_assert(strstr(bed_json(t, build_later(t)), "no way down"));
     t->store.down = NULL;
-    base_status_drop(ch_fault_set(t->server->env, "queryapi.build", "off"));
+    OK(ch_fault_set(t->server->env, "queryapi.build", "off"));
     cr_assert(strstr(bed_json(t, build_later(t)), "more than 20000 index entries"));
     bed_restart(t);
     cr_assert(!build_later(t), "until the database is used");
@@ -229,8 +228,7 @@ static CH_WAITS void replace_index(struct bed *t, enum qry_index_state state)
     struct qry_index_property properties[] = { { BASE_BYTES_LIT("v") }, { BASE_BYTES_LIT("w") } };
     struct qry_index index = { 1, BASE_BYTES_LIT("A"), false, properties, 2, .state = state };
     struct qry_definitions none = { .read_at = t->store.last };
-    struct base_status status = qry_definitions_store(&request, &none, &index, 1);
-    cr_assert(!base_failed(status), "%s", base_status_text(&status));
+    OK(qry_definitions_store(&request, &none, &index, 1));
 }
 
 static CH_WAITS size_t found_later(struct bed *t)
@@ -245,7 +243,7 @@ BED_TEST(late_build_of_a_replaced_index)
 {
     for (int i = 1; i <= 10; i++)
         put(t, i);
-    base_status_drop(ch_fault_set(t->server->env, "queryapi.build", "delay:10000"));
+    OK(ch_fault_set(t->server->env, "queryapi.build", "delay:10000"));
     bed_call(t, ADMIN_CREATE_INDEX, CREATE("B"));
     ch_sleep_until(t->env, ch_in(t->env, 5 * CH_S));
     replace_index(t, QRY_INDEX_BUILDING);
@@ -280,7 +278,7 @@ BED_TEST(record_of_a_build_taken_off_too_early)
     struct ch_gather all;
     put(t, 1);
     ch_sleep_until(t->env, ch_in(t->env, CH_S)); /* the first server has looked for work */
-    base_status_drop(ch_fault_set(t->server->env, "queryapi.build", "fail"));
+    OK(ch_fault_set(t->server->env, "queryapi.build", "fail"));
     t->store.scan_us = 10000000;
     ch_gather_init(&all, "creator");
     ch_gather_add(&all, create_one, t);

@@ -3,11 +3,6 @@
 #include "bed.h"
 #include "ledger/book.h"
 
-static void must(struct base_status status)
-{
-    cr_assert(!base_failed(status), "%s", base_status_text(&status));
-}
-
 /* The tester keeps the ledger, on the store of the bed's queryserver. */
 static struct qry_server *keeper(struct bed *t, const char *cell)
 {
@@ -23,8 +18,8 @@ static CH_WAITS double enter(struct bed *t, const char *cell, const char *json)
 {
     QRY_METER(TakeReply) * taken;
     struct qry_sizes sizes = { 0 };
-    must(ch_proto_from_json(&strata__chassis__v1__take_reply__descriptor, base_bytes_str(json),
-                            &t->arena, (ProtobufCMessage **)&taken));
+    OK(ch_proto_from_json(&strata__chassis__v1__take_reply__descriptor, base_bytes_str(json),
+                          &t->arena, (ProtobufCMessage **)&taken));
     if (base_status_drop(qry_ledger_enter(keeper(t, cell), &taken, 1, &sizes)) != BASE_OK)
         return -1;
     double size = qry_sizes_get(&sizes, BASE_BYTES_LIT("p"));
@@ -47,7 +42,7 @@ static CH_WAITS double total(struct bed *t, enum ch_measure measure)
     Strata__Queryapi__V1__ReadLedgerRequest request = { .last_day = UINT32_MAX };
     Strata__Queryapi__V1__ReadLedgerReply reply = { 0 };
     double sum = 0;
-    must(qry_book_days(keeper(t, "a"), &request, &t->arena, &reply));
+    OK(qry_book_days(keeper(t, "a"), &request, &t->arena, &reply));
     for (size_t i = 0; i < reply.n_days; i++)
         for (size_t k = 0; k < reply.days[i]->n_accounts; k++)
             sum += reply.days[i]->accounts[k]->amounts[measure];
@@ -105,8 +100,8 @@ BED_TEST(tables_of_all_zones_are_charged_once_by_time)
 BED_TEST(a_recount_finds_what_no_report_has_told)
 {
     put(t);
-    must(qry_ledger_discover(keeper(t, "a")));
-    must(qry_ledger_recount(keeper(t, "a")));
+    OK(qry_ledger_discover(keeper(t, "a")));
+    OK(qry_ledger_recount(keeper(t, "a")));
     double one = enter(t, "a", "{}");
     cr_assert_gt(one, 30);
     ((struct qry_config *)t->server->config)->statistics_every = 0;
@@ -114,6 +109,6 @@ BED_TEST(a_recount_finds_what_no_report_has_told)
     put(t);
     cr_assert_eq(enter(t, "a", report(t, 1, 1, "")), one + 100);
     ch_sleep_until(t->env, ch_in(t->env, 61 * CH_S));
-    must(qry_ledger_recount(keeper(t, "a")));
+    OK(qry_ledger_recount(keeper(t, "a")));
     cr_assert_float_eq(enter(t, "a", "{}"), 3 * one, 6, "an id takes 6 to 8 bytes");
 }

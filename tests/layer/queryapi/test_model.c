@@ -25,7 +25,7 @@ struct world {
     struct model_result all[MODEL_RESULTS]; /* of the query, in the order that the server chose */
     int count;
     char project[16];
-    int missing, results, empty, several;
+    int missing, results, empty;
 };
 
 static int pick(struct world *w, int n)

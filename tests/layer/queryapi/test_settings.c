@@ -1,7 +1,6 @@
 /* google.firestore.admin.v1: what is set for a database stays set, in it alone, and what cannot be
  * set is refused by name. */
 #include "bed.h"
-#include "chassis/http.h"
 #include "google/firestore/admin/v1/firestore_admin.strata.h"
 #include "google/longrunning/operations.strata.h"
 
@@ -17,17 +16,8 @@ typedef Google__Firestore__Admin__V1__ListFieldsResponse fields;
 #define OPTIMISTIC GOOGLE__FIRESTORE__ADMIN__V1__DATABASE__CONCURRENCY_MODE__OPTIMISTIC
 #define PESSIMISTIC GOOGLE__FIRESTORE__ADMIN__V1__DATABASE__CONCURRENCY_MODE__PESSIMISTIC
 
-/* The place of a method in the bed's table. */
-static int method(qry_method_fn *run)
-{
-    for (size_t i = 0; i < qry_method_count; i++)
-        if (qry_methods[i].run == run)
-            return (int)i;
-    cr_assert_fail("no such method");
-    return 0;
-}
-#define CALL(run, ...) bed_call(t, method(run), __VA_ARGS__)
-#define FAILS(run, code, text, ...) bed_fails(t, method(run), code, text, __VA_ARGS__)
+#define CALL(run, ...) bed_call(t, bed_method(run), __VA_ARGS__)
+#define REFUSED(run, code, text, ...) bed_fails(t, bed_method(run), code, text, __VA_ARGS__)
 
 static CH_WAITS int mode_of(struct bed *t, const char *name)
 {
@@ -62,10 +52,10 @@ BED_TEST(concurrency_mode)
     all = CALL(qry_databases_list, "{'parent':'projects/p'}");
     cr_assert_eq(all->n_databases, 3u);
     cr_assert(base_bytes_eq_str(ch_bytes_of(all->databases[2]->name), "projects/p/databases/c"));
-    FAILS(qry_database_update, BASE_UNIMPLEMENTED, "delete_protection_state",
-          "{'database':{'name':'" OTHER "'},'updateMask':'deleteProtectionState'}");
-    FAILS(qry_database_update, BASE_UNIMPLEMENTED, "OPTIMISTIC_WITH_ENTITY_GROUPS",
-          "{'database':{'name':'" OTHER "','concurrencyMode':'OPTIMISTIC_WITH_ENTITY_GROUPS'}}");
+    REFUSED(qry_database_update, BASE_UNIMPLEMENTED, "delete_protection_state",
+            "{'database':{'name':'" OTHER "'},'updateMask':'deleteProtectionState'}");
+    REFUSED(qry_database_update, BASE_UNIMPLEMENTED, "OPTIMISTIC_WITH_ENTITY_GROUPS",
+            "{'database':{'name':'" OTHER "','concurrencyMode':'OPTIMISTIC_WITH_ENTITY_GROUPS'}}");
     cr_assert_eq(mode_of(t, OTHER), PESSIMISTIC);
 }
 
@@ -89,15 +79,15 @@ BED_TEST(times_to_live)
     cr_assert_eq(dotted->ttl_config->expiration_offset->seconds, 90);
     cr_assert(base_bytes_eq_str(ch_bytes_of(dotted->name), DEFAULT FIELD("A", "`a.b`")));
     cr_assert_null(get(t, OTHER FIELD("B", "at"))->ttl_config);
-    FAILS(qry_field_update, BASE_FAILED_PRECONDITION, "\"a.b\" already",
-          "{'field':{'name':'" DEFAULT FIELD("A", "at") "','ttlConfig':{}}}");
-    FAILS(qry_field_update, BASE_UNIMPLEMENTED, "index_config",
-          "{'field':{'name':'" DEFAULT FIELD("A", "at") "'},'updateMask':'indexConfig'}");
-    FAILS(qry_field_update, BASE_INVALID_ARGUMENT, "whole seconds",
-          "{'field':{'name':'" DEFAULT FIELD("C",
-                                             "at") "','ttlConfig':{'expirationOffset':'1.5s'}}}");
-    FAILS(qry_field_update, BASE_INVALID_ARGUMENT, "__Stat_Kind__",
-          "{'field':{'name':'" DEFAULT FIELD("__Stat_Kind__", "at") "','ttlConfig':{}}}");
+    REFUSED(qry_field_update, BASE_FAILED_PRECONDITION, "\"a.b\" already",
+            "{'field':{'name':'" DEFAULT FIELD("A", "at") "','ttlConfig':{}}}");
+    REFUSED(qry_field_update, BASE_UNIMPLEMENTED, "index_config",
+            "{'field':{'name':'" DEFAULT FIELD("A", "at") "'},'updateMask':'indexConfig'}");
+    REFUSED(qry_field_update, BASE_INVALID_ARGUMENT, "whole seconds",
+            "{'field':{'name':'" DEFAULT FIELD("C",
+                                               "at") "','ttlConfig':{'expirationOffset':'1.5s'}}}");
+    REFUSED(qry_field_update, BASE_INVALID_ARGUMENT, "__Stat_Kind__",
+            "{'field':{'name':'" DEFAULT FIELD("__Stat_Kind__", "at") "','ttlConfig':{}}}");
     fields *first = CALL(qry_fields_list, "{'parent':'" DEFAULT "/collectionGroups/-','filter':"
                                           "'ttlConfig:*','pageSize':1}");
     cr_assert_eq(first->n_fields, 1u);
@@ -114,20 +104,7 @@ BED_TEST(times_to_live)
 static CH_WAITS const char *rest(struct bed *t, const char *verb, const char *path,
                                  const char *query, const char *body, int code)
 {
-    struct ch_http_request request = { .method = verb,
-                                       .path = path,
-                                       .query = query,
-                                       .content_type = "application/json",
-                                       .accept = "",
-                                       .authorization = "",
-                                       .body = base_bytes_str(body),
-                                       .arena = &t->arena };
-    struct ch_http_reply reply = { 0 };
-    qry_rest_handle(t->server, &request, &reply);
-    const char *text = base_bytes_cstr(&t->arena, base_buf_bytes(&reply.body));
-    cr_assert_eq(reply.code, code, "%s %s: %d %s", verb, path, reply.code, text);
-    base_buf_free(&reply.body);
-    return text;
+    return bed_rest(t, verb, path, "application/json", query, base_bytes_str(body), code);
 }
 
 /* The same over REST, as the public service has the URLs. */

@@ -7,11 +7,6 @@
 
 #define KEY(kind, name) "{'path':[{'kind':'" kind "','name':'" name "'}]}"
 #define OVER "expired or is no longer valid"
-#define BED_OK(expr)                                                           \
-    do {                                                                       \
-        struct base_status ok_ = (expr);                                       \
-        cr_assert(!base_failed(ok_), "%s: %s", #expr, base_status_text(&ok_)); \
-    } while (0)
 
 static CH_WAITS const char *begin(struct bed *t, const char *options)
 {
@@ -20,12 +15,21 @@ static CH_WAITS const char *begin(struct bed *t, const char *options)
     return bed_base64(t, reply->transaction);
 }
 
+static CH_WAITS struct base_status try_put(struct bed *t, const char *name, int value)
+{
+    struct base_status status;
+    bed_send(t, COMMIT,
+             bed_request(t, COMMIT,
+                         "{'mode':'NON_TRANSACTIONAL','mutations':[{'upsert':{'key':{'path':[{"
+                         "'kind':'A','name':'%s'}]},'properties':{'v':{'integerValue':'%d'}}}}]}",
+                         name, value),
+             &status);
+    return status;
+}
+
 static CH_WAITS void put(struct bed *t, const char *name, int value)
 {
-    bed_call(t, COMMIT,
-             "{'mode':'NON_TRANSACTIONAL','mutations':[{'upsert':{'key':{'path':[{'kind':'A','name'"
-             ":'%s'}]},'properties':{'v':{'integerValue':'%d'}}}}]}",
-             name, value);
+    OK(try_put(t, name, value));
 }
 
 /* The value, or -1; through a transaction when `transaction` is not "". */
@@ -183,10 +187,10 @@ BED_TEST(rollback_in_a_commit)
     struct base_arena arena = { 0 };
     struct base_bytes token;
     qry_transactions_init(&all, t->env, 0);
-    BED_OK(qry_transaction_begin(&all, "db", false, 0, BASE_BYTES_EMPTY, &arena, &token));
-    BED_OK(qry_transaction_hold(&all, "db", token, &commit));
-    BED_OK(qry_transaction_commit_begin(&commit, 1, CH_NEVER));
-    BED_OK(qry_transaction_hold(&all, "db", token, &rollback));
+    OK(qry_transaction_begin(&all, "db", false, 0, BASE_BYTES_EMPTY, &arena, &token));
+    OK(qry_transaction_hold(&all, "db", token, &commit));
+    OK(qry_transaction_commit_begin(&commit, 1, CH_NEVER));
+    OK(qry_transaction_hold(&all, "db", token, &rollback));
     qry_transaction_over(&rollback);
     qry_transaction_release(&all, &rollback);
     qry_transaction_commit_done(&commit, false);
@@ -597,33 +601,13 @@ BED_TEST(large_lookups)
     base_buf_free(&wanted);
 }
 
-static CH_WAITS const char *rest(struct bed *t, const char *method, const char *path,
-                                 const char *type, const char *query, struct base_bytes body,
-                                 int code)
-{
-    struct ch_http_request request = { .method = method,
-                                       .path = path,
-                                       .query = query,
-                                       .content_type = type,
-                                       .accept = "",
-                                       .authorization = "",
-                                       .body = body,
-                                       .arena = &t->arena };
-    struct ch_http_reply reply = { 0 };
-    qry_rest_handle(t->server, &request, &reply);
-    const char *text = base_bytes_cstr(&t->arena, base_buf_bytes(&reply.body));
-    cr_assert_eq(reply.code, code, "%s: %d %s", path, reply.code, text);
-    base_buf_free(&reply.body);
-    return text;
-}
-
 /* REST takes and gives what gRPC does, as JSON or protobuf; errors carry HTTP's code and
  * google.rpc's. */
 BED_TEST(rest_surface)
 {
     const char *json = "application/json", *text;
     get(t, "", "x"); /* it serves */
-#define POST(path, body, code) rest(t, "POST", path, json, "", base_bytes_str(body), code)
+#define POST(path, body, code) bed_rest(t, "POST", path, json, "", base_bytes_str(body), code)
     POST("/v1/projects/p:commit",
          "{\"mode\":2,\"mutations\":[{\"upsert\":{\"key\":{\"path\":[{\"kind\":\"T\",\"id\":\"5\"}]"
          "},\"properties\":{\"n\":{\"integerValue\":\"7\"}}}}]}",
@@ -633,8 +617,8 @@ BED_TEST(rest_surface)
     cr_assert(strstr(text, "\"found\"") && strstr(text, "\"integerValue\":\"7\"") &&
                   strstr(text, "\"id\":\"5\"") && strstr(text, "\"projectId\":\"p\""),
               "%s", text);
-    text = rest(t, "POST", "/v1/projects/p:runQuery", json, "$alt=json%3Benum-encoding=int",
-                base_bytes_str("{\"query\":{\"kind\":[{\"name\":\"T\"}]}}"), 200);
+    text = bed_rest(t, "POST", "/v1/projects/p:runQuery", json, "$alt=json%3Benum-encoding=int",
+                    base_bytes_str("{\"query\":{\"kind\":[{\"name\":\"T\"}]}}"), 200);
     cr_assert(strstr(text, "\"moreResults\":3"), "%s", text);
     text = POST("/v1/projects/p:lookup", "{\"keys\":[{\"path\":[{\"kind\":\"T\"}]}]}", 400);
     cr_assert(
@@ -650,11 +634,11 @@ BED_TEST(rest_surface)
          409);
     POST("/v1/projects/p:unknown", "{}", 404);
     POST("/v2/projects/p:lookup", "{}", 404);
-    rest(t, "GET", "/", "", "", BASE_BYTES_EMPTY, 200);
+    bed_rest(t, "GET", "/", "", "", BASE_BYTES_EMPTY, 200);
     struct base_buf body = { 0 };
     ch_proto_encode(bed_request(t, ROLLBACK, "{'transaction':'AAAA'}"), &body);
-    text = rest(t, "POST", "/v1/projects/p:rollback", "application/x-protobuf", "",
-                base_buf_bytes(&body), 400);
+    text = bed_rest(t, "POST", "/v1/projects/p:rollback", "application/x-protobuf", "",
+                    base_buf_bytes(&body), 400);
     cr_assert(text[0] == 0x08 && text[1] == BASE_INVALID_ARGUMENT &&
                   strstr(text, "Invalid transaction."),
               "a google.rpc.Status");
@@ -672,25 +656,13 @@ static CH_WAITS void make_pessimistic(struct bed *t)
                                    .database = "p/" };
     qry_settings settings = STRATA__QUERYAPI__V1__SETTINGS__INIT;
     struct qry_definitions *definitions;
-    BED_OK(qry_catalog_reload(&request, &definitions));
+    OK(qry_catalog_reload(&request, &definitions));
     settings.pessimistic = true;
-    BED_OK(qry_settings_store(&request, definitions, &settings));
+    OK(qry_settings_store(&request, definitions, &settings));
     qry_definitions_drop(definitions);
-    BED_OK(qry_catalog_reload(&request, &definitions));
+    OK(qry_catalog_reload(&request, &definitions));
     cr_assert(definitions->settings->pessimistic);
     qry_definitions_drop(definitions);
-}
-
-static CH_WAITS struct base_status put_one(struct bed *t, const char *name, int value)
-{
-    struct base_status status = BASE_STATUS_OK;
-    bed_send(t, COMMIT,
-             bed_request(t, COMMIT,
-                         "{'mode':'NON_TRANSACTIONAL','mutations':[{'upsert':{'key':{'path':[{"
-                         "'kind':'A','name':'%s'}]},'properties':{'v':{'integerValue':'%d'}}}}]}",
-                         name, value),
-             &status);
-    return status;
 }
 
 /* What a transaction has read is locked: a write from outside waits for a while, is told so, and
@@ -702,17 +674,14 @@ BED_TEST(pessimistic)
     put(t, "x", 1);
     const char *transaction = begin(t, "{}");
     cr_assert_eq(get(t, transaction, "x"), 1);
-    status = put_one(t, "x", 2);
-    cr_assert(status.code == BASE_ABORTED && strstr(base_status_text(&status), "contention"), "%s",
-              base_status_text(&status));
-    base_status_free(&status);
-    BED_OK(put_one(t, "y", 2));
+    FAILS_WITH(BASE_ABORTED, "contention", try_put(t, "x", 2));
+    put(t, "y", 2);
     cr_assert(commit(t, transaction, "x", 5, &status), "%s", base_status_text(&status));
-    BED_OK(put_one(t, "x", 6));
+    put(t, "x", 6);
     transaction = begin(t, "{}");
     cr_assert_eq(get(t, transaction, "x"), 6);
     bed_call(t, ROLLBACK, "{'transaction':'%s'}", transaction);
-    BED_OK(put_one(t, "x", 7));
+    put(t, "x", 7);
 }
 
 /* A query locks what it has looked at: no entity comes in between. */
@@ -729,10 +698,8 @@ BED_TEST(pessimistic_query)
                  "'1'}}}}}",
                  transaction);
     cr_assert_eq(reply->batch->n_entity_results, 1);
-    status = put_one(t, "z", 1);
-    cr_assert_eq(status.code, BASE_ABORTED);
-    base_status_free(&status);
-    BED_OK(put_one(t, "z", 2));
+    FAILS(BASE_ABORTED, try_put(t, "z", 1));
+    put(t, "z", 2);
     cr_assert(commit(t, transaction, "w", 1, &status), "%s", base_status_text(&status));
 }
 

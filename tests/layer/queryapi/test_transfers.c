@@ -17,20 +17,10 @@ static CH_WAITS void switch_on(struct bed *t)
     ((struct qry_config *)t->server->config)->export_dir = "/exports";
 }
 
-static void *unpack(struct bed *t, const Google__Protobuf__Any *any,
-                    const ProtobufCMessageDescriptor *type)
-{
-    ProtobufCMessage *message;
-    cr_assert(any && strstr(base_bytes_cstr(&t->arena, ch_bytes_of(any->type_url)), type->name));
-    struct base_status status = ch_proto_decode(type, ch_bytes_of(any->value), &t->arena, &message);
-    cr_assert(!base_failed(status), "%s", base_status_text(&status));
-    return message;
-}
-
 static const metadata *metadata_of(struct bed *t, const operation *o)
 {
-    return unpack(t, o->metadata,
-                  &google__datastore__admin__v1__export_entities_metadata__descriptor);
+    return bed_unpack(t, o->metadata,
+                      &google__datastore__admin__v1__export_entities_metadata__descriptor);
 }
 
 static const char *name_of(struct bed *t, const operation *o)
@@ -56,8 +46,8 @@ static CH_WAITS const char *export(struct bed *t, const char *request)
 {
     operation *o = wait_for(t, bed_call(t, EXPORT, "%s", request));
     ends_well(t, o);
-    const Google__Datastore__Admin__V1__ExportEntitiesResponse *response =
-        unpack(t, o->response, &google__datastore__admin__v1__export_entities_response__descriptor);
+    const Google__Datastore__Admin__V1__ExportEntitiesResponse *response = bed_unpack(
+        t, o->response, &google__datastore__admin__v1__export_entities_response__descriptor);
     return base_bytes_cstr(&t->arena, ch_bytes_of(response->output_url));
 }
 
@@ -68,8 +58,8 @@ static CH_WAITS int64_t import(struct bed *t, const char *project, const char *u
     operation *o = wait_for(
         t, bed_call(t, IMPORT, "{'projectId':'%s','inputUrl':'%s'%s}", project, url, filter));
     ends_well(t, o);
-    const Google__Datastore__Admin__V1__ImportEntitiesMetadata *at =
-        unpack(t, o->metadata, &google__datastore__admin__v1__import_entities_metadata__descriptor);
+    const Google__Datastore__Admin__V1__ImportEntitiesMetadata *at = bed_unpack(
+        t, o->metadata, &google__datastore__admin__v1__import_entities_metadata__descriptor);
     cr_assert(at->common->state == STATE(SUCCESSFUL));
     cr_assert(at->progress_bytes->work_completed == at->progress_bytes->work_estimated);
     return at->progress_entities->work_completed;
@@ -283,8 +273,6 @@ BED_TEST(places)
 
 /* ---- files that others have written ---- */
 
-#define MUST(call) cr_assert_eq(base_status_drop(call), BASE_OK)
-
 /* Appends an entity of this namespace to a file that has *size bytes. */
 static CH_WAITS void append(struct bed *t, struct ch_env *env, const char *path, uint64_t *size,
                             const char *name_space)
@@ -300,8 +288,8 @@ static CH_WAITS void append(struct bed *t, struct ch_env *env, const char *path,
     qry_entity_proto_put(&record, commit->mutations[0]->upsert);
     qry_log_put(&out, size, qry_keep(&t->arena, &record));
     struct base_bytes bytes = qry_keep(&t->arena, &out);
-    MUST(ch_file_open(env, path, CH_FILE_WRITE | CH_FILE_CREATE, &file));
-    MUST(ch_file_write(file, at, &bytes, 1, true));
+    OK(ch_file_open(env, path, CH_FILE_WRITE | CH_FILE_CREATE, &file));
+    OK(ch_file_write(file, at, &bytes, 1, true));
     ch_file_close(file);
 }
 
@@ -312,10 +300,10 @@ BED_TEST(file_that_grows_while_it_is_read)
     qry_entity *entity;
     uint64_t size = 0;
     append(t, t->env, "/output-0", &size, "");
-    MUST(qry_import_open(&file, t->env, "/output-0"));
-    MUST(qry_import_next(&file, &t->arena, &entity));
+    OK(qry_import_open(&file, t->env, "/output-0"));
+    OK(qry_import_next(&file, &t->arena, &entity));
     append(t, t->env, "/output-0", &size, "");
-    MUST(qry_import_next(&file, &t->arena, &entity));
+    OK(qry_import_next(&file, &t->arena, &entity));
     cr_assert(!entity);
     qry_import_close(&file);
 }

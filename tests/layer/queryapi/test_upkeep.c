@@ -2,21 +2,11 @@
  * and go when everything is to go. */
 #include "bed.h"
 #include "google/longrunning/operations.strata.h"
-#include "chassis/http.h"
 #include "chassis/metrics.h"
 #include "google/firestore/admin/v1/firestore_admin.strata.h"
 
 #define FIELD "projects/p/databases/(default)/collectionGroups/A/fields/at"
 #define PUT(op) "{'mode':'NON_TRANSACTIONAL','mutations':[{'" op "':%s}]}"
-
-static int method(qry_method_fn *run)
-{
-    for (size_t i = 0; i < qry_method_count; i++)
-        if (qry_methods[i].run == run)
-            return (int)i;
-    cr_assert_fail("no such method");
-    return 0;
-}
 
 static struct qry_config *config_of(struct bed *t)
 {
@@ -26,7 +16,7 @@ static struct qry_config *config_of(struct bed *t)
 /* Entities of kind A expire by `at`; rounds come every second. */
 static CH_WAITS void expire(struct bed *t, const char *config)
 {
-    bed_call(t, method(qry_field_update),
+    bed_call(t, bed_method(qry_field_update),
              "{'field':{'name':'" FIELD "'%s},'updateMask':'ttlConfig'}", config);
     config_of(t)->ttl_every = CH_S;
     config_of(t)->statistics_every = 0; /* they are entities too */
@@ -47,10 +37,9 @@ static CH_WAITS void put(struct bed *t, const char *name_space, const char *name
 static CH_WAITS const char *in(struct bed *t, int64_t seconds, const char *more)
 {
     struct base_buf text = { 0 };
-    struct base_status status = ch_proto_to_json(
+    OK(ch_proto_to_json(
         &qry_time_of(&t->arena, (uint64_t)(ch_wall_us(t->env) + seconds * 1000000))->base, false,
-        &text);
-    cr_assert(!base_failed(status), "%s", base_status_text(&status));
+        &text));
     const char *out = base_arena_printf(&t->arena, "{'timestampValue':%.*s%s}",
                                         BASE_FMT(base_buf_bytes(&text)), more);
     base_buf_free(&text);
@@ -288,21 +277,9 @@ BED_TEST(statistics_are_not_exported)
 
 /* ---- reset ---- */
 
-static CH_WAITS int reset(struct bed *t)
+static CH_WAITS const char *reset(struct bed *t, int code)
 {
-    struct ch_http_request request = { .method = "POST",
-                                       .path = "/reset",
-                                       .query = "",
-                                       .content_type = "",
-                                       .accept = "",
-                                       .authorization = "",
-                                       .arena = &t->arena };
-    struct ch_http_reply reply = { 0 };
-    qry_rest_handle(t->server, &request, &reply);
-    const char *text = base_bytes_cstr(&t->arena, base_buf_bytes(&reply.body));
-    cr_assert(reply.code == 200 || strstr(text, "--allow-reset"), "%s", text);
-    base_buf_free(&reply.body);
-    return reply.code;
+    return bed_rest(t, "POST", "/reset", "", "", BASE_BYTES_EMPTY, code);
 }
 
 /* POST /reset empties all databases, with their index entries and statistics, if that is allowed.
@@ -318,11 +295,11 @@ BED_TEST(reset_empties_everything)
         "{'projectId':'q','databaseId':'other','mode':'NON_TRANSACTIONAL','mutations':[{'insert'"
         ":{'key':{'path':[{'kind':'A','id':'1'}]}}}]}");
     count_again(t);
-    cr_assert_eq(reset(t), 403);
+    cr_assert(strstr(reset(t, 403), "--allow-reset"));
     cr_assert_gt(count(t, "E"), 1200u, "statistics too");
     config_of(t)->allow_reset = true;
     t->store.writes_max = 50; /* a page is too much for one commit */
-    cr_assert_eq(reset(t), 200);
+    reset(t, 200);
     for (const char *letter = "EKPC"; *letter; letter++) {
         struct base_bytes prefix = base_bytes(letter, 1);
         cr_assert_eq(double_count(&t->store, "p/", prefix), 0u, "%c", *letter);
@@ -330,6 +307,6 @@ BED_TEST(reset_empties_everything)
     }
     put(t, "", "x", "{'integerValue':'1'}");
     cr_assert_eq(count(t, "C"), 1u);
-    cr_assert_eq(reset(t), 200, "again, at once");
+    reset(t, 200); /* again, at once */
     cr_assert_eq(count(t, "E"), 0u);
 }

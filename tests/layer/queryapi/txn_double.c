@@ -200,7 +200,6 @@ struct base_status txn_get_some(struct txn_client *client, const char *database,
         return status;
     *at = read_at(store, timestamp);
     store->gets++;
-    store->keys += count;
     size_t bytes = 0;
     for (size_t n = 0; n < count; n++) { /* from the last on: in no order, says the interface */
         size_t i = count - 1 - n;

@@ -25,7 +25,7 @@ struct double_store {
     uint64_t kept_us;      /* scans further back are refused; 0: none is */
     size_t writes_max;     /* rows that a commit may write; 0: any number */
     /* What was asked: */
-    uint64_t gets, keys, scans, scanned, commits_done, aborted;
+    uint64_t gets, scans, scanned, commits_done, aborted;
     size_t limit_max; /* the largest page */
 };
 

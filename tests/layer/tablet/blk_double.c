@@ -196,7 +196,7 @@ struct base_status blk_open_append(struct blk_client *client, const char *path,
     return BASE_STATUS_OK;
 }
 
-/* Writes all (or `part` bytes) of the parts. */
+/* Writes the parts, but at most `most` bytes. */
 static void write_parts(struct inode *inode, const struct base_bytes *parts, size_t count,
                         size_t most)
 {
@@ -243,7 +243,6 @@ struct base_status blk_append(struct blk_writer *writer, const struct base_bytes
     *offset = inode->bytes.len;
     write_parts(inode, parts, part_count, total);
     store.counts.appends++;
-    store.counts.append_bytes += total;
     return BASE_STATUS_OK;
 }
 

@@ -24,7 +24,7 @@ void blk_double_new(void);
 void blk_double_free(void);
 void blk_double_faults(const struct blk_double_faults *faults);
 struct blk_double_counts {
-    uint64_t appends, append_bytes, reads, read_bytes, files, broken, listed;
+    uint64_t appends, reads, read_bytes, files, broken, listed;
 };
 struct blk_double_counts blk_double_counts(void);
 /* How many names start with a prefix. */

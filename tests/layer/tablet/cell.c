@@ -13,24 +13,11 @@
 #include "server/server.h"
 #include "strata/tablet/v1/tablet.strata.h"
 
-#define NAMES_HOST "10.0.0.2"
-#define NAMES_ADDRESS NAMES_HOST ":7000"
+#define NAMES_ADDRESS "10.0.0.2:7000"
 
 const char *ch_stamp(void)
 {
     return CH_STAMP_MARK "2 test";
-}
-
-static int names_main(struct ch_env *env, void *arg)
-{
-    CH_FIBER_ENTRY();
-    struct cell *cell = arg;
-    struct base_status status = names_double_start(cell->names, env, NAMES_ADDRESS);
-    BASE_ASSERT(!base_failed(status));
-    while (ch_sleep_until(env, CH_NEVER) != CH_CANCELLED)
-        ;
-    names_double_stop(cell->names);
-    return 0;
 }
 
 static int node_main(struct ch_env *env, void *arg)
@@ -91,8 +78,7 @@ struct cell *cell_new(uint64_t seed, size_t servers, size_t masters, const char 
     for (size_t i = 0; extra && extra[i] && i < 7; i++)
         cell->extra[i] = extra[i];
     cell->names = names_double_new();
-    cell->names_node = ch_sim_node(cell->sim, "names", NAMES_HOST);
-    ch_sim_start(cell->names_node, names_main, cell);
+    cell->names_node = names_double_node(cell->names, cell->sim, NAMES_ADDRESS);
     cell_store_new(cell);
     cell->server_count = servers;
     cell->master_count = masters;

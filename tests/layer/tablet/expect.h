@@ -1,18 +1,11 @@
-/* expect.h: what the tests of this layer share: a check that a call succeeds, and methods by their
- * short names. */
+/* expect.h: what the tests of this layer share: checks of calls, and methods by short names. */
 #ifndef TESTS_TABLET_EXPECT_H
 #define TESTS_TABLET_EXPECT_H
 
 #include "google/bigtable/admin/v2/bigtable_table_admin.strata.h"
 #include "google/bigtable/v2/bigtable.strata.h"
+#include "ok.h"
 #include "strata/tablet/v1/tablet.strata.h"
-#include "test.h"
-
-#define OK(expr)                                                                             \
-    do {                                                                                     \
-        struct base_status ok_status_ = (expr);                                              \
-        cr_assert(!base_failed(ok_status_), "%s: %s", #expr, base_status_text(&ok_status_)); \
-    } while (0)
 
 #define DATA(NAME) \
     (&google__bigtable__v2__bigtable__service.methods[GOOGLE__BIGTABLE__V2__BIGTABLE__##NAME])

@@ -8,10 +8,8 @@
 
 #include "base/codec.h"
 #include "cell_store.h"
-#include "google/bigtable/admin/v2/bigtable_table_admin.strata.h"
-#include "strata/tablet/v1/tablet.strata.h"
+#include "expect.h"
 #include "seeds.h"
-#include "test.h"
 
 #ifndef CHAOS_SEEDS
 #define CHAOS_SEEDS 6
@@ -157,12 +155,9 @@ static CH_WAITS void split_somewhere(struct chaos *chaos)
     snprintf(row, sizeof(row), "%02x", (unsigned)ch_random_below(chaos->env, 256));
     request.table = ch_data_str(CELL_TABLE);
     request.row = ch_data_str(row);
-    struct base_status status =
-        cell_call(chaos->cell, ch_random_below(chaos->env, chaos->cell->server_count),
-                  &strata__tablet__v1__tabletmaster__service
-                       .methods[STRATA__TABLET__V1__TABLETMASTER__SPLIT_TABLET],
-                  &request, cell_in(chaos->cell, 3 * CH_S), &arena, &reply);
-    base_status_drop(status);
+    base_status_drop(cell_call(chaos->cell, ch_random_below(chaos->env, chaos->cell->server_count),
+                               MASTER(SPLIT_TABLET), &request, cell_in(chaos->cell, 3 * CH_S),
+                               &arena, &reply));
     base_arena_free(&arena);
 }
 
@@ -176,9 +171,8 @@ static CH_WAITS void merge_somewhere(struct chaos *chaos)
     request.row =
         ch_data_str(base_arena_printf(&arena, "%02x", (unsigned)ch_random_below(chaos->env, 128)));
     base_status_drop(cell_call(chaos->cell, ch_random_below(chaos->env, chaos->cell->server_count),
-                               &strata__tablet__v1__tabletmaster__service
-                                    .methods[STRATA__TABLET__V1__TABLETMASTER__MERGE_TABLETS],
-                               &request, cell_in(chaos->cell, 3 * CH_S), &arena, &reply));
+                               MASTER(MERGE_TABLETS), &request, cell_in(chaos->cell, 3 * CH_S),
+                               &arena, &reply));
     base_arena_free(&arena);
 }
 
@@ -204,12 +198,9 @@ static CH_WAITS void move_somewhere(struct chaos *chaos)
     if (ch_random_below(chaos->env, 4))
         request.table = ch_data_str(CELL_TABLE);
     request.row = ch_data_str(row);
-    struct base_status status =
-        cell_call(chaos->cell, ch_random_below(chaos->env, chaos->cell->server_count),
-                  &strata__tablet__v1__tabletmaster__service
-                       .methods[STRATA__TABLET__V1__TABLETMASTER__MOVE_TABLET],
-                  &request, cell_in(chaos->cell, 3 * CH_S), &arena, &reply);
-    base_status_drop(status);
+    base_status_drop(cell_call(chaos->cell, ch_random_below(chaos->env, chaos->cell->server_count),
+                               MASTER(MOVE_TABLET), &request, cell_in(chaos->cell, 3 * CH_S),
+                               &arena, &reply));
     base_arena_free(&arena);
 }
 
@@ -351,11 +342,11 @@ static void chaos_task(void *arg)
     cr_assert(!base_failed(status), "%s", base_status_text(&status));
     ch_gate_init(&chaos->gate, chaos->env, "clients");
     for (int i = 0; i < WRITERS; i++)
-        base_status_drop(ch_gate_spawn(&chaos->gate, "writer", writer_fiber, chaos));
+        OK(ch_gate_spawn(&chaos->gate, "writer", writer_fiber, chaos));
     struct ch_gate trouble;
     ch_gate_init(&trouble, chaos->env, "trouble");
-    base_status_drop(ch_gate_spawn(&trouble, "chaos", chaos_fiber, chaos));
-    base_status_drop(ch_gate_spawn(&trouble, "reshape", reshape_fiber, chaos));
+    OK(ch_gate_spawn(&trouble, "chaos", chaos_fiber, chaos));
+    OK(ch_gate_spawn(&trouble, "reshape", reshape_fiber, chaos));
     ch_sleep_until(chaos->env, ch_in(chaos->env, 40 * CH_S));
     chaos->stop = true;
     ch_gate_join_always(&trouble);

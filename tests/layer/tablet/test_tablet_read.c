@@ -2,22 +2,17 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "cell.h"
 #include "chassis/rpc_client.h"
 #include "chassis/sync.h"
 #include "client/client_chunks.h"
-#include "expect.h"
+#include "placing/story.h"
 
-enum { ROWS = 4, ROUNDS = 300, COLUMNS = 3 };
+enum { TORN_ROWS = 4, ROUNDS = 300, COLUMNS = 3 };
 
-struct task {
-    struct cell *cell;
-    struct tab_client *client;
-    bool written;
-};
+static bool all_written;
 
 /* One mutation of the row sets its first, its middle and its last column to the same value. */
-static CH_WAITS void set_all(struct task *task, int row, int value)
+static CH_WAITS void set_all(int row, int value)
 {
     static const char *const columns[COLUMNS] = { "a", "m", "z" };
     Google__Bigtable__V2__MutateRowRequest request = GOOGLE__BIGTABLE__V2__MUTATE_ROW_REQUEST__INIT;
@@ -41,29 +36,26 @@ static CH_WAITS void set_all(struct task *task, int row, int value)
     request.row_key = ch_data_str(key);
     request.n_mutations = COLUMNS;
     request.mutations = list;
-    OK(tab_mutate_row(task->client, &request, cell_in(task->cell, 20 * CH_S)));
+    OK(tab_mutate_row(client, &request, cell_in(cell, 20 * CH_S)));
 }
 
-static void write_rows(void *arg)
+static void write_rounds(void *arg)
 {
     CH_FIBER_ENTRY();
-    struct task *task = arg;
     for (int round = 1; round <= ROUNDS; round++)
-        for (int row = 0; row < ROWS; row++)
-            set_all(task, row, round);
-    task->written = true;
+        for (int row = 0; row < TORN_ROWS; row++)
+            set_all(row, round);
+    all_written = true;
 }
 
 static void read_rows(void *arg)
 {
     CH_FIBER_ENTRY();
-    struct task *task = arg;
-    while (!task->written) {
+    while (!all_written) {
         struct base_arena arena = { 0 };
         struct tab_row *rows;
         size_t count;
-        OK(cell_read_all(task->client, false, cell_in(task->cell, 20 * CH_S), &arena, &rows,
-                         &count));
+        OK(cell_read_all(client, false, cell_in(cell, 20 * CH_S), &arena, &rows, &count));
         for (size_t i = 0; i < count; i++) {
             cr_assert_eq(rows[i].cell_count, COLUMNS, "a row of %zu cells", rows[i].cell_count);
             for (int c = 1; c < COLUMNS; c++)
@@ -76,89 +68,66 @@ static void read_rows(void *arg)
     }
 }
 
-static void write_and_read(void *arg)
+static CH_WAITS void write_and_read(void)
 {
-    CH_FIBER_ENTRY();
-    struct task *task = arg;
-    struct ch_naming *naming = cell_naming(task->cell);
     struct ch_gather gather;
-    task->client = cell_client(task->cell, naming);
-    OK(cell_make_table(task->client, ch_sim_tester_env(task->cell->sim), 1));
     ch_gather_init(&gather, "writer and readers");
-    ch_gather_add(&gather, write_rows, task);
+    ch_gather_add(&gather, write_rounds, NULL);
     for (int i = 0; i < 4; i++)
-        ch_gather_add(&gather, read_rows, task);
+        ch_gather_add(&gather, read_rows, NULL);
     ch_gather_wait(&gather);
-    tab_client_free(task->client);
-    ch_naming_free(naming);
 }
 
 /* A mutation of a row is seen wholly or not at all, also by a scan that waits for a file just
  * when the row is written. */
 Test(tablet_read, no_row_is_torn)
 {
-    static const char *const small[] = { "--memtable-bytes=64KiB", "--block-cache-bytes=4KiB",
-                                         NULL };
     for (uint64_t seed = 1; seed <= 3; seed++) {
-        struct cell *cell = cell_new(seed, 1, 1, small);
-        struct task task = { .cell = cell };
-        ch_sim_do(cell->sim, write_and_read, &task, cell_in(cell, 300 * CH_S));
-        cell_free(cell);
+        all_written = false;
+        story_run_on(1, write_and_read, seed,
+                     FLAGS("--memtable-bytes=64KiB", "--block-cache-bytes=4KiB"), NULL);
     }
 }
 
 /* ---- samples ---- */
 
 /* The keys SampleRowKeys tells, each followed by a blank. */
-static CH_WAITS const char *sample_keys(struct task *task, struct base_arena *arena)
+static CH_WAITS const char *sample_keys(void)
 {
     Google__Bigtable__V2__SampleRowKeysRequest request =
         GOOGLE__BIGTABLE__V2__SAMPLE_ROW_KEYS_REQUEST__INIT;
-    struct ch_call_options options = { .deadline = cell_in(task->cell, 60 * CH_S) };
-    struct ch_client *client =
-        ch_client_new(ch_sim_tester_env(task->cell->sim), task->cell->servers[0].address, NULL);
+    struct ch_call_options options = { .deadline = cell_in(cell, 60 * CH_S) };
+    struct ch_client *server = ch_client_new(env, cell->servers[0].address, NULL);
     struct ch_client_stream *stream;
     const char *keys = "";
     request.table_name = ch_data_str(CELL_TABLE);
-    OK(ch_client_open(client, DATA(SAMPLE_ROW_KEYS), &options, &stream));
+    OK(ch_client_open(server, DATA(SAMPLE_ROW_KEYS), &options, &stream));
     OK(ch_stream_send(stream, &request));
     OK(ch_stream_close_send(stream));
     for (;;) {
         Google__Bigtable__V2__SampleRowKeysResponse *response;
-        OK(ch_stream_recv(stream, arena, (void **)&response));
+        OK(ch_stream_recv(stream, &arena, (void **)&response));
         if (!response)
             break;
-        keys = base_arena_printf(arena, "%s%.*s ", keys, BASE_FMT(ch_bytes_of(response->row_key)));
+        keys = base_arena_printf(&arena, "%s%.*s ", keys, BASE_FMT(ch_bytes_of(response->row_key)));
     }
     ch_stream_free(stream);
-    ch_client_free(client);
+    ch_client_free(server);
     return keys;
 }
 
-static void samples(void *arg)
+static CH_WAITS void samples(void)
 {
-    CH_FIBER_ENTRY();
-    struct task *task = arg;
-    struct ch_naming *naming = cell_naming(task->cell);
-    struct base_arena arena = { 0 };
-    task->client = cell_client(task->cell, naming);
-    OK(cell_make_table(task->client, ch_sim_tester_env(task->cell->sim), 1));
-    cr_assert_str_eq(sample_keys(task, &arena), " ", "an empty table has its end alone");
+    cr_assert_str_eq(sample_keys(), " ", "an empty table has its end alone");
     for (int row = 1; row <= 3; row++)
-        set_all(task, row, 1);
-    cr_assert_str_eq(sample_keys(task, &arena), "row002  ", "%s", sample_keys(task, &arena));
-    base_arena_free(&arena);
-    tab_client_free(task->client);
-    ch_naming_free(naming);
+        set_all(row, 1);
+    cr_assert_str_eq(sample_keys(), "row002  ", "%s", sample_keys());
 }
 
 /* Programs divide their work at the sampled keys, so a table that was never split tells one too. */
 Test(tablet_read, a_small_table_has_a_sample)
 {
-    struct cell *cell = cell_new(1, 2, 1, NULL);
-    struct task task = { .cell = cell };
-    ch_sim_do(cell->sim, samples, &task, cell_in(cell, 300 * CH_S));
-    cell_free(cell);
+    story_run_on(2, samples, 1, NULL, NULL);
 }
 
 /* ---- large rows ---- */
@@ -188,13 +157,12 @@ static bool on_large_row(void *self, const struct tab_row *row)
 }
 
 /* Asks for the rows before `end`. */
-static CH_WAITS struct ch_client_stream *ask(struct task *task, struct ch_client *client,
-                                             const char *end, int seconds)
+static CH_WAITS struct ch_client_stream *ask(struct ch_client *server, const char *end, int seconds)
 {
     Google__Bigtable__V2__ReadRowsRequest request = GOOGLE__BIGTABLE__V2__READ_ROWS_REQUEST__INIT;
     Google__Bigtable__V2__RowSet set = GOOGLE__BIGTABLE__V2__ROW_SET__INIT;
     Google__Bigtable__V2__RowRange range = GOOGLE__BIGTABLE__V2__ROW_RANGE__INIT, *ranges = &range;
-    struct ch_call_options options = { .deadline = cell_in(task->cell, seconds * CH_S) };
+    struct ch_call_options options = { .deadline = cell_in(cell, seconds * CH_S) };
     struct ch_client_stream *stream;
     request.table_name = ch_data_str(CELL_TABLE);
     request.rows = &set;
@@ -202,22 +170,21 @@ static CH_WAITS struct ch_client_stream *ask(struct task *task, struct ch_client
     set.row_ranges = &ranges;
     range.end_key_case = GOOGLE__BIGTABLE__V2__ROW_RANGE__END_KEY_END_KEY_OPEN;
     range.end_key_open = ch_data_str(end);
-    OK(ch_client_open(client, DATA(READ_ROWS), &options, &stream));
+    OK(ch_client_open(server, DATA(READ_ROWS), &options, &stream));
     OK(ch_stream_send(stream, &request));
     OK(ch_stream_close_send(stream));
     return stream;
 }
 
 /* As Google's Go client reads: it takes no part of a row, and messages of some size only. */
-static CH_WAITS struct base_status read_whole_rows(struct task *task, size_t server,
-                                                   size_t message_bytes_max, const char *end,
-                                                   struct reading *reading)
+static CH_WAITS struct base_status read_whole_rows(size_t server, size_t message_bytes_max,
+                                                   const char *end, struct reading *reading)
 {
     struct ch_client_options client_options = { .no_retry = true,
                                                 .message_bytes_max = message_bytes_max };
-    struct ch_client *client = ch_client_new(ch_sim_tester_env(task->cell->sim),
-                                             task->cell->servers[server].address, &client_options);
-    struct ch_client_stream *stream = ask(task, client, end, 60);
+    struct ch_client *connection =
+        ch_client_new(env, cell->servers[server].address, &client_options);
+    struct ch_client_stream *stream = ask(connection, end, 60);
     struct base_arena arena = { 0 };
     struct tab_chunk_reader chunks;
     struct base_status status;
@@ -235,7 +202,7 @@ static CH_WAITS struct base_status read_whole_rows(struct task *task, size_t ser
         reading->largest = bytes > reading->largest ? bytes : reading->largest;
     }
     ch_stream_free(stream);
-    ch_client_free(client);
+    ch_client_free(connection);
     tab_chunk_reader_destroy(&chunks);
     base_arena_free(&arena);
     return status;
@@ -245,50 +212,42 @@ static void read_beside(void *arg)
 {
     CH_FIBER_ENTRY();
     struct reading reading = { 0 };
-    OK(read_whole_rows(arg, 0, 8 << 20, "z", &reading));
+    OK(read_whole_rows(0, 8 << 20, "z", &reading));
 }
 
-static void large_rows(void *arg)
+static CH_WAITS void large_rows(void)
 {
-    CH_FIBER_ENTRY();
-    struct task *task = arg;
-    struct ch_naming *naming = cell_naming(task->cell);
     uint8_t *value = calloc(1, 5 << 20);
-    task->client = cell_client(task->cell, naming);
-    OK(cell_make_table(task->client, ch_sim_tester_env(task->cell->sim), 1));
     for (int i = 0; i < LARGE; i++) {
-        OK(cell_set(task->client, large[i].key, "a", 1000, BASE_BYTES_LIT("first"),
-                    cell_in(task->cell, 20 * CH_S)));
-        OK(cell_set(task->client, large[i].key, "b", 1000, base_bytes(value, large[i].bytes),
-                    cell_in(task->cell, 20 * CH_S)));
+        OK(cell_set(client, large[i].key, "a", 1000, BASE_BYTES_LIT("first"),
+                    cell_in(cell, 20 * CH_S)));
+        OK(cell_set(client, large[i].key, "b", 1000, base_bytes(value, large[i].bytes),
+                    cell_in(cell, 20 * CH_S)));
     }
     for (size_t server = 0; server < 2; server++) { /* one has the tablet, the other asks it */
         struct reading some = { 0 }, all = { 0 };
-        OK(read_whole_rows(task, server, 4 << 20, "e", &some));
+        OK(read_whole_rows(server, 4 << 20, "e", &some));
         cr_assert_eq(some.rows, 4, "%zu rows", some.rows);
-        OK(read_whole_rows(task, server, 6 << 20, "z", &all));
+        OK(read_whole_rows(server, 6 << 20, "z", &all));
         cr_assert_eq(all.rows, LARGE, "%zu rows", all.rows);
         cr_assert_eq(all.largest >> 20, 5, "%zu bytes", all.largest);
     }
     struct ch_gather gather; /* more readers than there is memory for at once */
     ch_gather_init(&gather, "readers");
     for (int i = 0; i < 10; i++)
-        ch_gather_add(&gather, read_beside, task);
+        ch_gather_add(&gather, read_beside, NULL);
     ch_gather_wait(&gather);
     /* Some ask for rows and do not take them. */
-    struct ch_client *client =
-        ch_client_new(ch_sim_tester_env(task->cell->sim), task->cell->servers[0].address, NULL);
+    struct ch_client *server = ch_client_new(env, cell->servers[0].address, NULL);
     struct ch_client_stream *idle[3];
     for (int i = 0; i < 3; i++)
-        idle[i] = ask(task, client, "z", 600);
-    ch_sleep_until(ch_sim_tester_env(task->cell->sim), cell_in(task->cell, CH_S));
-    read_beside(task);
+        idle[i] = ask(server, "z", 600);
+    pass_time(CH_S);
+    read_beside(NULL);
     for (int i = 0; i < 3; i++)
         ch_stream_free(idle[i]);
-    ch_client_free(client);
+    ch_client_free(server);
     free(value);
-    tab_client_free(task->client);
-    ch_naming_free(naming);
 }
 
 /* Each message ends where a row ends, however large the row is: Google's Go client reads no other.
@@ -296,63 +255,43 @@ static void large_rows(void *arg)
  * rows is limited, and who does not take them cannot keep it from others. */
 Test(tablet_read, messages_hold_whole_rows)
 {
-    static const char *const flags[] = { "--large-rows-bytes=8MiB", NULL };
-    struct cell *cell = cell_new(1, 2, 1, flags);
-    struct task task = { .cell = cell };
-    ch_sim_do(cell->sim, large_rows, &task, cell_in(cell, 600 * CH_S));
-    cell_free(cell);
+    story_run_on(2, large_rows, 1, FLAGS("--large-rows-bytes=8MiB"), NULL);
 }
 
 /* ---- long scans ---- */
 
 enum { SLOW_ROWS = 90, SLOW_BYTES = 300000 };
 
-struct slow {
-    struct ch_env *env;
-    int rows;
-};
-
-static CH_WAITS bool take_slowly(void *self, const struct tab_row *row)
+static CH_WAITS bool take_slowly(void *rows, const struct tab_row *row)
 {
-    struct slow *slow = self;
-    slow->rows++;
-    return ch_sleep_until(slow->env, ch_in(slow->env, CH_S)) == CH_TIMEOUT;
+    ++*(int *)rows;
+    return ch_sleep_until(env, ch_in(env, CH_S)) == CH_TIMEOUT;
 }
 
-static void scan_slowly(void *arg)
+static CH_WAITS void scan_slowly(void)
 {
-    CH_FIBER_ENTRY();
-    struct task *task = arg;
-    struct ch_naming *naming = cell_naming(task->cell);
     uint8_t *value = calloc(1, SLOW_BYTES);
-    task->client = cell_client(task->cell, naming);
-    OK(cell_make_table(task->client, ch_sim_tester_env(task->cell->sim), 1));
     for (int i = 0; i < SLOW_ROWS; i++) {
         char key[16];
         snprintf(key, sizeof(key), "row%03d", i);
-        OK(cell_set(task->client, key, "q", 1000, base_bytes(value, SLOW_BYTES),
-                    cell_in(task->cell, 20 * CH_S)));
+        OK(cell_set(client, key, "q", 1000, base_bytes(value, SLOW_BYTES),
+                    cell_in(cell, 20 * CH_S)));
     }
     for (size_t server = 0; server < 2; server++) { /* one has the tablet, the other asks it */
-        struct slow slow = { ch_sim_tester_env(task->cell->sim), 0 };
-        struct tab_client *client = cell_client_of(task->cell, server);
+        int rows = 0;
+        struct tab_client *through = cell_client_of(cell, server);
         Google__Bigtable__V2__ReadRowsRequest request =
             GOOGLE__BIGTABLE__V2__READ_ROWS_REQUEST__INIT;
         request.table_name = ch_data_str(CELL_TABLE);
-        OK(tab_read_rows(client, &request, cell_in(task->cell, 300 * CH_S), take_slowly, &slow));
-        cr_assert_eq(slow.rows, SLOW_ROWS, "%d rows", slow.rows);
-        tab_client_free(client);
+        OK(tab_read_rows(through, &request, cell_in(cell, 300 * CH_S), take_slowly, &rows));
+        cr_assert_eq(rows, SLOW_ROWS, "%d rows", rows);
+        tab_client_free(through);
     }
     free(value);
-    tab_client_free(task->client);
-    ch_naming_free(naming);
 }
 
 /* A scan goes on as long as its client takes rows and gives it time. */
 Test(tablet_read, a_scan_may_take_long)
 {
-    struct cell *cell = cell_new(1, 2, 1, NULL);
-    struct task task = { .cell = cell };
-    ch_sim_do(cell->sim, scan_slowly, &task, cell_in(cell, 900 * CH_S));
-    cell_free(cell);
+    story_run_on(2, scan_slowly, 1, NULL, NULL);
 }

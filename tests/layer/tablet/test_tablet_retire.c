@@ -9,16 +9,10 @@
 
 enum { ROWS = 60 };
 
-struct task {
-    struct cell *cell;
-    size_t expected;
-};
-
 static void write_rows(void *arg)
 {
     CH_FIBER_ENTRY();
-    struct task *task = arg;
-    struct cell *cell = task->cell;
+    struct cell *cell = arg;
     struct ch_naming *naming = cell_naming(cell);
     struct tab_client *client = cell_client(cell, naming);
     OK(cell_make_table(client, ch_sim_tester_env(cell->sim), 1));
@@ -45,14 +39,14 @@ static void write_rows(void *arg)
 static void read_rows(void *arg)
 {
     CH_FIBER_ENTRY();
-    struct task *task = arg;
+    struct cell *cell = arg;
     struct base_arena arena = { 0 };
-    struct ch_naming *naming = cell_naming(task->cell);
-    struct tab_client *client = cell_client(task->cell, naming);
+    struct ch_naming *naming = cell_naming(cell);
+    struct tab_client *client = cell_client(cell, naming);
     struct tab_row *rows;
     size_t count, cells = 0;
-    OK(cell_read_all(client, false, cell_in(task->cell, 10 * CH_S), &arena, &rows, &count));
-    cr_assert_eq(count, task->expected, "%zu rows", count);
+    OK(cell_read_all(client, false, cell_in(cell, 10 * CH_S), &arena, &rows, &count));
+    cr_assert_eq(count, ROWS, "%zu rows", count);
     for (size_t i = 0; i < count; i++)
         cells += rows[i].cell_count;
     cr_assert_eq(cells, ROWS + (ROWS + 6) / 7, "%zu cells", cells);
@@ -66,13 +60,13 @@ enum { CALLS = 600 };
 static void write_often(void *arg)
 {
     CH_FIBER_ENTRY();
-    struct task *task = arg;
-    struct ch_naming *naming = cell_naming(task->cell);
-    struct tab_client *client = cell_client(task->cell, naming);
+    struct cell *cell = arg;
+    struct ch_naming *naming = cell_naming(cell);
+    struct tab_client *client = cell_client(cell, naming);
     for (int i = 0; i < CALLS; i++) {
         char key[16];
         snprintf(key, sizeof(key), "row%03d", i % ROWS);
-        OK(cell_set(client, key, "q", 2000, BASE_BYTES_LIT("v"), cell_in(task->cell, 20 * CH_S)));
+        OK(cell_set(client, key, "q", 2000, BASE_BYTES_LIT("v"), cell_in(cell, 20 * CH_S)));
     }
     tab_client_free(client);
     ch_naming_free(naming);
@@ -95,8 +89,7 @@ Test(tablet_retire, whole_tier)
 {
     FOR_SEEDS (seed, 1, 12) {
         struct cell *cell = cell_new(seed, 3, 1, NULL);
-        struct task task = { cell, ROWS };
-        ch_sim_do(cell->sim, write_rows, &task, cell_in(cell, 300 * CH_S));
+        ch_sim_do(cell->sim, write_rows, cell, cell_in(cell, 300 * CH_S));
         ch_time begun = ch_sim_now(cell->sim);
         for (size_t i = 0; i < 3; i++) {
             size_t server = (i + seed) % 3;
@@ -110,7 +103,7 @@ Test(tablet_retire, whole_tier)
                      (unsigned long long)seed);
         for (size_t i = 0; i < 3; i++)
             cell_start(&cell->servers[i]);
-        ch_sim_do(cell->sim, read_rows, &task, cell_in(cell, 60 * CH_S));
+        ch_sim_do(cell->sim, read_rows, cell, cell_in(cell, 60 * CH_S));
         cell_free(cell);
     }
 }
@@ -124,12 +117,8 @@ static void ask_while_all_stop(void *arg)
     void *reply;
     for (size_t i = 0; i < 3; i++)
         ch_sim_stop_begin(cell->servers[i].node);
-    struct base_status status =
-        cell_call(cell, 0,
-                  &strata__tablet__v1__tabletmaster__service
-                       .methods[STRATA__TABLET__V1__TABLETMASTER__SPLIT_TABLET],
-                  &split, cell_in(cell, 60 * CH_S), &arena, &reply);
-    cr_assert_eq(base_status_drop(status), BASE_UNAVAILABLE);
+    FAILS(BASE_UNAVAILABLE, cell_call(cell, 0, MASTER(SPLIT_TABLET), &split,
+                                      cell_in(cell, 60 * CH_S), &arena, &reply));
     base_arena_free(&arena);
 }
 
@@ -138,8 +127,7 @@ static void ask_while_all_stop(void *arg)
 Test(tablet_retire, a_waiting_call_is_cut_in_time)
 {
     struct cell *cell = cell_new(1, 3, 1, NULL);
-    struct task task = { cell, ROWS };
-    ch_sim_do(cell->sim, write_rows, &task, cell_in(cell, 300 * CH_S));
+    ch_sim_do(cell->sim, write_rows, cell, cell_in(cell, 300 * CH_S));
     ch_sim_crash(cell->masters[0].node);
     ch_time limit = cell_in(cell, 9 * CH_S);
     ch_sim_do(cell->sim, ask_while_all_stop, cell, limit);
@@ -153,10 +141,9 @@ Test(tablet_retire, a_waiting_call_is_cut_in_time)
 Test(tablet_retire, clients_find_the_owner)
 {
     struct cell *cell = cell_new(1, 3, 1, NULL);
-    struct task task = { cell, ROWS };
-    ch_sim_do(cell->sim, write_rows, &task, cell_in(cell, 300 * CH_S));
+    ch_sim_do(cell->sim, write_rows, cell, cell_in(cell, 300 * CH_S));
     ch_sim_run(cell->sim, NULL, NULL, cell_in(cell, 60 * CH_S)); /* until tablets move no more */
-    ch_sim_do(cell->sim, write_often, &task, cell_in(cell, 300 * CH_S));
+    ch_sim_do(cell->sim, write_often, cell, cell_in(cell, 300 * CH_S));
     for (size_t i = 0; i < 3; i++)
         ch_sim_stop_begin(cell->servers[i].node);
     cr_assert(ch_sim_run(cell->sim, all_gone, cell, cell_in(cell, 20 * CH_S)));
@@ -171,11 +158,10 @@ Test(tablet_retire, one_of_three)
 {
     for (size_t server = 0; server < 3; server++) {
         struct cell *cell = cell_new(30 + server, 3, 1, NULL);
-        struct task task = { cell, ROWS };
         char log[64];
         const char *value;
         char lock[64];
-        ch_sim_do(cell->sim, write_rows, &task, cell_in(cell, 300 * CH_S));
+        ch_sim_do(cell->sim, write_rows, cell, cell_in(cell, 300 * CH_S));
         snprintf(lock, sizeof(lock), "/local/locks/tabletserver/%zu", server);
         uint64_t epoch = names_double_lock(cell->names, lock, &value);
         cr_assert_neq(epoch, 0);
@@ -186,7 +172,7 @@ Test(tablet_retire, one_of_three)
         cr_assert(ch_sim_now(cell->sim) - begun < 3 * CH_S, "it took %lld ms",
                   (long long)((ch_sim_now(cell->sim) - begun) / CH_MS));
         cr_assert_eq(blk_double_names(log), 0, "%s is left", log);
-        ch_sim_do(cell->sim, read_rows, &task, cell_in(cell, 2 * CH_S));
+        ch_sim_do(cell->sim, read_rows, cell, cell_in(cell, 2 * CH_S));
         cell_free(cell);
     }
 }
@@ -194,7 +180,7 @@ Test(tablet_retire, one_of_three)
 static void write_in_a_hurry(void *arg)
 {
     CH_FIBER_ENTRY();
-    struct cell *cell = ((struct task *)arg)->cell;
+    struct cell *cell = arg;
     struct ch_naming *naming = cell_naming(cell);
     struct tab_client *client = cell_client(cell, naming);
     for (int i = 0; i < ROWS; i++) {
@@ -212,17 +198,16 @@ static void write_in_a_hurry(void *arg)
 Test(tablet_retire, no_write_waits_for_seconds)
 {
     struct cell *cell = cell_new(30, 3, 1, NULL);
-    struct task task = { cell, ROWS };
-    ch_sim_do(cell->sim, write_rows, &task, cell_in(cell, 300 * CH_S));
+    ch_sim_do(cell->sim, write_rows, cell, cell_in(cell, 300 * CH_S));
     for (size_t round = 0; round < rounds_count(120); round++) {
         size_t server = ch_sim_random(cell->sim) % 3;
         /* On a slow network the server gives up METADATA in the middle of a pass. */
         ch_sim_net_delay(cell->sim, 100 * CH_US, (ch_time)(1 + round % 8) * CH_MS);
         ch_sim_stop_begin(cell->servers[server].node);
-        ch_sim_do(cell->sim, write_in_a_hurry, &task, cell_in(cell, 300 * CH_S));
+        ch_sim_do(cell->sim, write_in_a_hurry, cell, cell_in(cell, 300 * CH_S));
         ch_sim_stop(cell->servers[server].node);
         cell_start(&cell->servers[server]);
-        ch_sim_do(cell->sim, write_in_a_hurry, &task, cell_in(cell, 300 * CH_S));
+        ch_sim_do(cell->sim, write_in_a_hurry, cell, cell_in(cell, 300 * CH_S));
     }
     cell_free(cell);
 }
@@ -230,19 +215,19 @@ Test(tablet_retire, no_write_waits_for_seconds)
 static void scan_through_the_first(void *arg)
 {
     CH_FIBER_ENTRY();
-    struct task *task = arg;
+    struct cell *cell = arg;
     struct base_arena arena = { 0 };
-    struct tab_client *client = cell_client_of(task->cell, 0);
-    ch_time end = cell_in(task->cell, 15 * CH_S);
-    while (ch_sim_now(task->cell->sim) < end) {
+    struct tab_client *client = cell_client_of(cell, 0);
+    ch_time end = cell_in(cell, 15 * CH_S);
+    while (ch_sim_now(cell->sim) < end) {
         struct tab_row *rows;
         size_t count;
         struct base_status status =
-            cell_read_all(client, false, cell_in(task->cell, CH_S), &arena, &rows, &count);
-        cr_assert(base_failed(status) || count == task->expected, "%zu rows", count);
+            cell_read_all(client, false, cell_in(cell, CH_S), &arena, &rows, &count);
+        cr_assert(base_failed(status) || count == ROWS, "%zu rows", count);
         base_status_free(&status);
         base_arena_reset(&arena);
-        (void)ch_sleep_until(ch_sim_tester_env(task->cell->sim), cell_in(task->cell, CH_MS));
+        (void)ch_sleep_until(ch_sim_tester_env(cell->sim), cell_in(cell, CH_MS));
     }
     base_arena_free(&arena);
     tab_client_free(client);
@@ -254,11 +239,10 @@ Test(tablet_retire, a_scan_is_whole_though_its_server_loses_its_lock)
 {
     FOR_SEEDS (seed, 1, 5) {
         struct cell *cell = cell_new(seed, 3, 1, NULL);
-        struct task task = { cell, ROWS };
-        ch_sim_do(cell->sim, write_rows, &task, cell_in(cell, 300 * CH_S));
+        ch_sim_do(cell->sim, write_rows, cell, cell_in(cell, 300 * CH_S));
         ch_sim_net_cut(cell->sim, cell->servers[0].host, "10.0.0.2", true);
         ch_sim_net_cut(cell->sim, "10.0.0.2", cell->servers[0].host, true);
-        ch_sim_do(cell->sim, scan_through_the_first, &task, cell_in(cell, 60 * CH_S));
+        ch_sim_do(cell->sim, scan_through_the_first, cell, cell_in(cell, 60 * CH_S));
         cell_free(cell);
     }
 }

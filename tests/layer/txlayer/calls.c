@@ -4,13 +4,22 @@
 #include <stdio.h>
 
 struct world *world;
-static struct ch_naming *naming;
 struct txn_client *client;
 uint64_t next_id;
 
+struct ch_env *env(void)
+{
+    return ch_sim_tester_env(world->sim);
+}
+
+void rest(ch_time time)
+{
+    (void)ch_sleep_until(env(), ch_in(env(), time));
+}
+
 ch_time soon(void)
 {
-    return ch_in(ch_sim_tester_env(world->sim), 60 * CH_S);
+    return ch_in(env(), 60 * CH_S);
 }
 
 void run(ch_fiber_fn *fn, size_t servers, const char *const *extra)
@@ -27,9 +36,11 @@ static void begin(void *arg)
 {
     CH_FIBER_ENTRY();
     ch_fiber_fn *fn = *(ch_fiber_fn **)arg;
-    naming = world_naming(world, 0);
+    struct ch_naming *naming = world_naming(world, 0);
     client = world_client(world, naming, 0);
     fn(NULL);
+    txn_client_free(client);
+    ch_naming_free(naming);
 }
 
 void run_zones(ch_fiber_fn *fn, uint64_t seed, size_t zones, size_t servers,
@@ -38,12 +49,6 @@ void run_zones(ch_fiber_fn *fn, uint64_t seed, size_t zones, size_t servers,
     world = world_new(seed, zones, servers, extra);
     ch_sim_do(world->sim, begin, &fn, 10000 * CH_S);
     world_free(world);
-}
-
-void end(void)
-{
-    txn_client_free(client);
-    ch_naming_free(naming);
 }
 
 struct txn_key key_of(const char *text)
@@ -84,10 +89,9 @@ char *get_at(const char *key, uint64_t timestamp)
 char *get_from(struct txn_client *from, const char *key, uint64_t timestamp)
 {
     static char text[8192];
-    struct base_arena arena;
+    struct base_arena arena = { 0 };
     struct txn_key k = key_of(key);
     struct txn_value value;
-    base_arena_init(&arena);
     OK(txn_get(from, "db", timestamp, &k, 1, soon(), &arena, &value, NULL));
     snprintf(text, sizeof(text), "%.*s", value.found ? (int)value.value.len : 1,
              value.found ? (const char *)value.value.data : "-");
@@ -97,8 +101,7 @@ char *get_from(struct txn_client *from, const char *key, uint64_t timestamp)
 
 void restart(void)
 {
-    struct ch_env *env = ch_sim_tester_env(world->sim);
-    ch_sleep_until(env, ch_in(env, 5 * CH_S)); /* applied */
+    rest(5 * CH_S); /* applied */
     for (size_t i = 0; i < world->server_count; i++)
         ch_sim_crash(world->servers[i].node);
     for (size_t i = 0; i < world->server_count; i++)

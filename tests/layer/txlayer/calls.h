@@ -2,7 +2,7 @@
 #ifndef TESTS_TXLAYER_CALLS_H
 #define TESTS_TXLAYER_CALLS_H
 
-#include "test.h"
+#include "ok.h"
 #include "world.h"
 
 extern struct world *world;
@@ -14,24 +14,11 @@ void run(ch_fiber_fn *fn, size_t servers, const char *const *extra);
 void run_zones(ch_fiber_fn *fn, uint64_t seed, size_t zones, size_t servers,
                const char *const *extra);
 void run_seed(ch_fiber_fn *fn, uint64_t seed, size_t servers, const char *const *extra);
-/* The fiber ends with this. */
-void end(void) CH_WAITS;
+struct ch_env *env(void); /* the tester's */
+void rest(ch_time time) CH_WAITS;
 ch_time soon(void);
 /* The next leaders know only what is in the tables. */
 void restart(void) CH_WAITS;
-
-#define OK(expr)                                                               \
-    do {                                                                       \
-        struct base_status ok_ = (expr);                                       \
-        cr_assert(!base_failed(ok_), "%s: %s", #expr, base_status_text(&ok_)); \
-    } while (0)
-#define FAILS(expected, expr)                                                   \
-    do {                                                                        \
-        struct base_status not_ok_ = (expr);                                    \
-        cr_assert(not_ok_.code == (expected), "%s: %d %s", #expr, not_ok_.code, \
-                  base_status_text(&not_ok_));                                  \
-        base_status_free(&not_ok_);                                             \
-    } while (0)
 
 struct txn_key key_of(const char *text);
 /* One write, after having read `read` (may be NULL) at read_ts. NULL value: a delete. */

@@ -7,16 +7,6 @@
 
 enum { SHARDS = 4, WORDS_MAX = 8 };
 
-struct ch_env *env(void)
-{
-    return ch_sim_tester_env(world->sim);
-}
-
-void rest(ch_time time)
-{
-    (void)!ch_sleep_until(env(), ch_in(env(), time));
-}
-
 uint32_t shard_number(uint32_t nth)
 {
     return (txn__shard_of(BASE_BYTES_LIT("db"), SHARDS) + nth) % SHARDS;

@@ -5,8 +5,6 @@
 
 #include "calls.h"
 
-struct ch_env *env(void);
-void rest(ch_time time) CH_WAITS;
 /* The first shard of "db" is 0 here, and the others follow. */
 uint32_t shard_number(uint32_t nth);
 void move(const char *start, const char *end, uint32_t nth) CH_WAITS;

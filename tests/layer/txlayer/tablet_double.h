@@ -11,7 +11,7 @@ struct tablet_double_faults {
     ch_time delay_min, delay_max;                      /* each way */
     ch_time slow_rows;                                 /* before MutateRows begins */
     uint32_t lose_before, lose_after, late, cut_reads; /* chances in 1000 */
-    ch_time late_max;
+    ch_time late_max; /* unless `late` is 0, half of the lost calls happen, at most so much later */
     const char *full; /* the refusal of what adds data, unless the reserve is asked for; or NULL */
 };
 

@@ -91,7 +91,6 @@ static void all_prepared(void *arg)
     cr_assert_geq(ch_now(env()) - begun, 20 * CH_S);
     SHOWS("b c", at - 1, "b=old c=old");
     SHOWS("b c", at, "b=new c=new");
-    end();
 }
 
 Test(attempts, one_that_all_have_prepared_has_happened)
@@ -111,7 +110,6 @@ static void half_prepared(void *arg)
     restart();
     rest(30 * CH_S);
     cr_assert_eq(prepare(2, attempt)->standing, TXN__STANDING(REFUSED));
-    end();
 }
 
 Test(attempts, one_that_a_shard_has_refused_never_happens)
@@ -141,7 +139,6 @@ static void remembered(void *arg)
     rest(150 * CH_S);
     SHOWS("b c", 0, "b=new c=new");
     cr_assert_eq(standing_at(1, attempt), TXN__STANDING(REFUSED));
-    end();
 }
 
 Test(attempts, a_decision_stays_until_all_shards_have_it)
@@ -170,7 +167,6 @@ static void first_move(void *arg)
     cr_assert(code == BASE_UNAVAILABLE || code == BASE_DEADLINE_EXCEEDED, "code %d", code);
     OK(commit(0, "", 0, "a=2", &at));
     base_buf_free(&packed);
-    end();
 }
 
 Test(attempts, a_first_move_that_hangs_makes_commits_unavailable_until_it_is_given_up)
@@ -191,7 +187,6 @@ static void malformed(void *arg)
         attempt->number |= flaw == 3 ? UINT64_MAX : 0;
         cr_assert_eq(prepare(1, attempt)->outcome->code, BASE_INVALID_ARGUMENT);
     }
-    end();
 }
 
 Test(attempts, a_malformed_one_is_refused)
@@ -222,7 +217,6 @@ static void crowd(void *arg)
     ch_gather_wait(&writers);
     cr_assert_lt(ch_now(env()) - begun, 5 * CH_S, "%lld ms",
                  (long long)((ch_now(env()) - begun) / CH_MS));
-    end();
 }
 
 Test(attempts, those_in_each_others_way_all_get_through)
@@ -252,7 +246,6 @@ static void bystander(void *arg)
         SHOWS("b3", 0, "b3=");
     cr_assert_lt(ch_now(env()) - begun, 200 * CH_MS);
     ch_gather_wait(&readers);
-    end();
 }
 
 Test(attempts, gets_that_wait_for_one_hold_up_no_others)

@@ -54,7 +54,6 @@ static void even(void *arg)
     cr_assert_leq(probes("a busy shard gives groups away"), moves + 1);
     rest(50 * CH_S);
     cr_assert_eq(times(leaders(), first), 26);
-    end();
 }
 
 Test(balance, a_busy_database_spreads_and_a_quiet_one_merges)
@@ -72,7 +71,6 @@ static void hot(void *arg)
     const char *text = leaders();
     cr_assert_eq(times(text, text['m' - 'a']), 1, "%s", text);
     cr_assert_eq(probes("a hot entity group gets a leader of its own"), 1);
-    end();
 }
 
 Test(balance, a_hot_group_gets_a_leader_of_its_own)
@@ -87,7 +85,6 @@ static void alone(void *arg)
     world_raise_level(world);
     load("abcdefghijklmnopqrstuvwxyz", 15 * CH_S);
     cr_assert_eq(probes("txlayer share prepared"), 0);
-    end();
 }
 
 Test(balance, nothing_spreads_on_one_txserver)
@@ -124,7 +121,6 @@ static void fate(void *arg)
     cr_assert_geq(hogs.gate.inside, 5);
     ch_gather_wait(&hogs);
     free(value);
-    end();
 }
 
 Test(balance, a_database_goes_on_while_another_of_its_shard_has_to_wait)

@@ -12,12 +12,6 @@ enum { BRIEF, LONG, SHORT, DATABASES };
 static const char *const flags[] = { "--shards", "1", "--sweep-every", "5s", NULL };
 static uint64_t written[DAYS]; /* a timestamp at which all databases have the day's state */
 
-static CH_WAITS void rest(int64_t seconds)
-{
-    struct ch_env *env = ch_sim_tester_env(world->sim);
-    (void)!ch_sleep_until(env, ch_in(env, seconds * CH_S));
-}
-
 /* The row "k" has the number of the day. Every third day it is deleted. */
 static bool is_deleted(int day)
 {
@@ -31,7 +25,7 @@ static CH_WAITS void live_day(int day)
         ch_sim_clock_jump(world->servers[i].node, DAY_S * (CH_S / CH_US));
         world_start(world, i);
     }
-    rest(10); /* on the first day, all zones join */
+    rest(10 * CH_S); /* on the first day, all zones join */
     for (size_t i = 0; i < DATABASES; i++) {
         uint64_t id[2] = { 11, ++next_id };
         struct txn_write write = { key_of("k"), is_deleted(day), base_bytes(&day, sizeof(day)) };
@@ -40,7 +34,7 @@ static CH_WAITS void live_day(int day)
                                      .idempotency_id = base_bytes(id, sizeof(id)) };
         OK(txn_commit(client, databases[i], &commit, soon(), &written[day]));
     }
-    rest(SWEPT_S);
+    rest(SWEPT_S * CH_S);
 }
 
 /* Gets and scans show the days from `first` to `today` as they were, and refuse those before. */
@@ -105,7 +99,6 @@ static void week(void *arg)
         if (day == OFF)
             OK(txn_retention_set(client, "long", 0, soon()));
     }
-    end();
 }
 
 Test(history, a_week_is_kept_in_every_zone_and_no_more)
@@ -118,9 +111,9 @@ Test(history, a_week_is_kept_in_every_zone_and_no_more)
 static CH_WAITS void let_sweep(void)
 {
     uint64_t now;
-    rest(70);
+    rest(70 * CH_S);
     OK(put("clock", "v", &now));
-    rest(SWEPT_S);
+    rest(SWEPT_S * CH_S);
 }
 
 static void held(void *arg)
@@ -139,7 +132,6 @@ static void held(void *arg)
     txn_hold_free(hold);
     let_sweep();
     expect_in_zones(LONG, TODAY, TODAY);
-    end();
 }
 
 Test(history, a_hold_keeps_what_was_readable_and_opens_nothing_else)

@@ -51,7 +51,7 @@ static void waits(void *arg)
     OK(lock(&older, false, "k", &at));
     cr_assert_geq(at, t, "the snapshot has all that was written before the lock");
     ch_done_init(&writer.done);
-    ch_gate_init(&gate, ch_fiber_env(), "writers");
+    ch_gate_init(&gate, env(), "writers");
     OK(ch_gate_spawn(&gate, "writer", write_k, &writer));
     OK(put("elsewhere", "1", &t)); /* who locks nothing waits for nobody */
     cr_assert(!writer.done.set);
@@ -66,7 +66,6 @@ static void waits(void *arg)
     FAILS(BASE_ABORTED, lock(&younger, true, "k", &none));
     OK(txn_unlock(client, "db", &older, soon()));
     OK(lock(&younger, true, "k", &none));
-    end();
 }
 
 Test(txlayer, a_writer_waits_for_the_commit_of_a_reader)
@@ -89,7 +88,6 @@ static void rivals(void *arg)
     FAILS(BASE_ABORTED, commit_as(&younger, b, "k", "k"));
     /* What was written after the snapshot is found out by the lock already. */
     FAILS(BASE_ABORTED, lock(&older, false, "k", &a));
-    end();
 }
 
 Test(txlayer, of_two_rivals_the_older_commits)
@@ -108,7 +106,6 @@ static void forgets(void *arg)
     OK(lock(&younger, true, "k", &none));
     OK(commit_as(&younger, t, "k", "k"));
     FAILS(BASE_ABORTED, commit_as(&older, at, "k", "z"));
-    end();
 }
 
 Test(txlayer, locks_end_with_their_leader)

@@ -5,11 +5,6 @@
 #include "memory/placement.h"
 #include "placed.h"
 
-static CH_WAITS void rest(ch_time time)
-{
-    (void)!ch_sleep_until(ch_fiber_env(), ch_in(ch_fiber_env(), time));
-}
-
 /* Writes a row, and starts more servers, which keep nothing yet. */
 static CH_WAITS void begin(size_t servers)
 {
@@ -27,7 +22,7 @@ static CH_WAITS void read_through(size_t server)
 {
     struct ch_naming *naming = world_naming(world, world->servers[server].zone);
     struct txn_client *from = txn_client_new(
-        ch_fiber_env(), &(struct txn_client_options){ naming, world->servers[server].target });
+        env(), &(struct txn_client_options){ naming, world->servers[server].target });
     struct base_arena arena = { 0 };
     const char **names;
     size_t count;
@@ -46,15 +41,14 @@ static void grow_and_shrink(void *arg)
     struct txn_plan plan = { servers, 20 + servers, 4 };
     begin(servers);
     for (int round = 0; round < 2; round++, plan.servers = 3 + servers / 20) {
-        ch_time begun = ch_now(ch_fiber_env());
+        ch_time begun = ch_now(env());
         plan_set(world, 0, plan);
         placed_wait(world, plan.servers, plan.shards);
         printf("%u shards are on %u servers after %.0f s\n", plan.shards, plan.servers,
-               (double)(ch_now(ch_fiber_env()) - begun) / 1e9);
+               (double)(ch_now(env()) - begun) / 1e9);
         for (size_t i = 0; i < servers; i += 1 + servers / 20)
             read_through(i);
     }
-    end();
 }
 
 Test(placement, shards_follow_the_plan)
@@ -83,7 +77,6 @@ static void absent_servers(void *arg)
     placed_wait(world, 6, 4);
     read_through(5);
     base_arena_free(&arena);
-    end();
 }
 
 Test(placement, a_member_stays_until_its_successor_is_there)
@@ -111,7 +104,6 @@ static void half_added(void *arg)
     read_through(0);
     FAILS(BASE_ABORTED,
           txn_move(client, "db", BASE_BYTES_EMPTY, BASE_BYTES_EMPTY, with[1], soon()));
-    end();
 }
 
 Test(placement, an_added_shard_that_lacks_members_does_no_harm)
@@ -139,7 +131,6 @@ static void lost_disks(void *arg)
         world_start(world, (lost + 2) % 3);
         placed_wait(world, 3, 5);
     }
-    end();
 }
 
 Test(placement, no_shard_is_founded_twice)
@@ -161,7 +152,6 @@ static void full_groups(void *arg)
     placed_wait(world, 5, 6);
     for (size_t i = 0; i < 15; i++)
         read_through(i);
-    end();
 }
 
 Test(placement, three_zones_move_members_of_full_groups)

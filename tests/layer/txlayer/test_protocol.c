@@ -18,7 +18,7 @@ static CH_WAITS void bench_start(struct bench *bench)
 {
     struct tab_client_options options = { .target = "tablet" };
     struct con_log_options log = { .dir = "" };
-    *bench = (struct bench){ .env = ch_sim_tester_env(world->sim) };
+    *bench = (struct bench){ .env = env() };
     bench->tables = (struct txn__tables){ .env = bench->env,
                                           .client = tab_client_new(bench->env, &options),
                                           .data_name = BASE_BYTES_LIT("i/tables/txdata") };
@@ -58,12 +58,11 @@ static struct base_status restore_nothing(void *self, struct base_bytes snapshot
 
 static CH_WAITS struct con_log *log_open(void)
 {
-    struct ch_env *env = ch_sim_tester_env(world->sim);
     struct con_machine machine = { take_nothing, save_nothing, restore_nothing, NULL, NULL, NULL };
     struct con_log *log;
-    OK(ch_dir_make_durable(env, "/bench"));
-    OK(ch_dir_make_durable(env, "/bench/shard-0"));
-    OK(con_log_open(env, &(struct con_log_options){ .dir = "/bench/shard-0" }, &machine, &log));
+    OK(ch_dir_make_durable(env(), "/bench"));
+    OK(ch_dir_make_durable(env(), "/bench/shard-0"));
+    OK(con_log_open(env(), &(struct con_log_options){ .dir = "/bench/shard-0" }, &machine, &log));
     return log;
 }
 
@@ -124,7 +123,6 @@ static void half_batch(void *arg)
     txn__lead_close(lead, base_status_make(BASE_CANCELLED, "the test is over"));
     txn__lead_unref(lead);
     bench_stop(&bench);
-    end();
 }
 
 Test(protocol, a_batch_without_its_last_piece_is_nothing)
@@ -141,15 +139,14 @@ static void aged(void *arg)
     struct txn__lead *lead = bench.shard.lead = txn__lead_new(&bench.shard);
     lead->delegate = lead->ready = true;
     entry(bench.shard.log, 1, "key", 10, false);
-    (void)!ch_sleep_until(bench.env, ch_in(bench.env, (TXN_DURATION_S - 10) * CH_S));
+    rest((TXN_DURATION_S - 10) * CH_S);
     cr_assert(txn__ids_count(bench.shard.ids) && txn__conflict_bytes(lead->conflict));
-    (void)!ch_sleep_until(bench.env, ch_in(bench.env, 60 * CH_S));
+    rest(60 * CH_S);
     cr_assert(!txn__ids_count(bench.shard.ids) && !txn__conflict_bytes(lead->conflict));
     txn__lead_close(lead, base_status_make(BASE_CANCELLED, "the test is over"));
     txn__lead_unref(lead);
     bench.shard.lead = NULL;
     bench_stop(&bench);
-    end();
 }
 
 Test(protocol, a_delegate_forgets_old_ids_and_conflicts)
@@ -190,7 +187,6 @@ static void full_queue(void *arg)
     base_status_free(&ops[2].status);
     base_status_free(&ops[3].status);
     bench_stop(&bench);
-    end();
 }
 
 Test(protocol, who_cannot_even_wait_is_told_when_to_come_back)
@@ -215,9 +211,8 @@ static CH_WAITS void cut_off(size_t server, bool cut)
 static void forgotten(void *arg)
 {
     CH_FIBER_ENTRY();
-    struct ch_env *env = ch_sim_tester_env(world->sim);
     uint64_t t;
-    ch_sleep_until(env, ch_in(env, 5 * CH_S)); /* all have joined */
+    rest(5 * CH_S); /* all have joined */
     OK(put("k", "old", &t));
     size_t old = world_leader(world, 0), now;
     cut_off(old, true);
@@ -227,26 +222,25 @@ static void forgotten(void *arg)
     struct txn_commit commit = { .writes = &write,
                                  .write_count = 1,
                                  .idempotency_id = base_bytes(id, 16) };
-    struct base_status status = txn_commit(client, "db", &commit, ch_in(env, 300 * CH_MS), &t);
+    struct base_status status = txn_commit(client, "db", &commit, ch_in(env(), 300 * CH_MS), &t);
     cr_assert(status.code == BASE_DEADLINE_EXCEEDED || status.code == BASE_UNAVAILABLE, "%s",
               base_status_text(&status));
     base_status_free(&status);
-    ch_sleep_until(env, ch_in(env, 4 * CH_S));
+    rest(4 * CH_S);
     cr_assert((now = world_leader(world, 0)) != old && now != SIZE_MAX);
     OK(put("l", "another entry in its place", &t));
     cut_off(old, false);
     while ((now = world_leader(world, 0)) != old) { /* until it leads again */
         if (now != SIZE_MAX) {
             ch_sim_crash(world->servers[now].node);
-            ch_sleep_until(env, ch_in(env, 3 * CH_S));
+            rest(3 * CH_S);
             world_start(world, now);
         }
-        ch_sleep_until(env, ch_in(env, CH_S));
+        rest(CH_S);
     }
     cr_assert_str_eq(get_at("k", 0), "old");
     OK(txn_commit(client, "db", &commit, soon(), &t));
     cr_assert_str_eq(get_at("k", 0), "new");
-    end();
 }
 
 Test(protocol, a_commit_that_went_under_is_not_confirmed)
@@ -268,10 +262,8 @@ static void ask_sleeper(void *arg)
 {
     CH_FIBER_ENTRY();
     struct asker *asker = arg;
-    struct ch_env *env = ch_sim_tester_env(world->sim);
-    struct ch_client *client = ch_client_new(env, asker->address, NULL);
-    struct base_arena arena;
-    base_arena_init(&arena);
+    struct ch_client *client = ch_client_new(env(), asker->address, NULL);
+    struct base_arena arena = { 0 };
     Strata__Txlayer__V1__Key key, *keys = &key;
     Strata__Txlayer__V1__GetOp op, *ops = &op;
     Strata__Txlayer__V1__GetRequest request;
@@ -284,7 +276,7 @@ static void ask_sleeper(void *arg)
     op.n_keys = 1;
     request.ops = &ops;
     request.n_ops = 1;
-    struct ch_call_options options = { .deadline = ch_in(env, 20 * CH_S), .no_retry = true };
+    struct ch_call_options options = { .deadline = ch_in(env(), 20 * CH_S), .no_retry = true };
     void *raw;
     struct base_status status = ch_client_call(
         client, &strata__txlayer__v1__tx_layer__service.methods[STRATA__TXLAYER__V1__TX_LAYER__GET],
@@ -306,11 +298,10 @@ static size_t answers;
 static void sleeper(void *arg)
 {
     CH_FIBER_ENTRY();
-    struct ch_env *env = ch_sim_tester_env(world->sim);
     struct ch_gate gate;
     uint64_t t;
-    ch_gate_init(&gate, env, "test");
-    (void)!ch_sleep_until(env, ch_in(env, 5 * CH_S)); /* all have joined */
+    ch_gate_init(&gate, env(), "test");
+    rest(5 * CH_S); /* all have joined */
     OK(put("k", "old", &t));
     size_t old = world_leader(world, 0);
     struct asker askers[8];
@@ -322,7 +313,7 @@ static void sleeper(void *arg)
         ch_done_init(&askers[i].done);
         OK(ch_gate_spawn(&gate, "asker", ask_sleeper, &askers[i]));
     }
-    (void)!ch_sleep_until(env, ch_in(env, 50 * CH_MS));
+    rest(50 * CH_MS);
     ch_sim_pause(world->servers[old].node, false);
     for (size_t i = 0; i < 8; i++) {
         ch_done_wait_always(&askers[i].done);
@@ -330,7 +321,6 @@ static void sleeper(void *arg)
         answers += askers[i].answered;
     }
     ch_gate_stop(&gate);
-    end();
 }
 
 Test(protocol, a_leader_that_slept_answers_no_strong_read)

@@ -8,9 +8,8 @@ enum { QUEUE_ROWS = 40000 };
 static CH_WAITS struct base_status put_rows(size_t count, bool is_delete, uint64_t read_at,
                                             uint64_t *at)
 {
-    struct base_arena arena;
+    struct base_arena arena = { 0 };
     uint64_t id[2] = { 100, ++next_id };
-    base_arena_init(&arena);
     struct txn_write *writes = BASE_NEW_ARRAY(&arena, struct txn_write, count);
     struct txn_key *keys = BASE_NEW_ARRAY(&arena, struct txn_key, count);
     for (size_t i = 0; i < count; i++) {
@@ -44,7 +43,6 @@ static void many_rows(void *arg)
     restart();
     cr_assert_str_eq(get_at("q199999", written), "v");
     cr_assert_str_eq(get_at("q199999", 0), "-");
-    end();
 }
 
 Test(queue, a_commit_has_any_number_of_rows)
@@ -58,14 +56,13 @@ Test(queue, a_commit_has_any_number_of_rows)
 static CH_WAITS size_t pages_at(uint64_t at, const char *start, const char *end_key,
                                 bool descending, const char *value)
 {
-    struct base_arena arena;
+    struct base_arena arena = { 0 };
     struct txn_page page = { .more = true, .read_at = at };
     size_t pages = 0;
     struct txn_scan scan = { .start = base_bytes_str(start),
                              .end = base_bytes_str(end_key),
                              .descending = descending,
                              .limit = 1 };
-    base_arena_init(&arena);
     for (; page.more && !page.count; pages++) {
         OK(txn_scan(client, "db", page.read_at, &scan, soon(), &arena, &page));
         cr_assert(!page.more || (base_bytes_cmp(page.next, scan.start) >= 0 &&
@@ -105,7 +102,6 @@ static void deleted_rows(void *arg)
     OK(put("q010000", NULL, &t));
     cr_assert_eq(pages_to("q", "s", false, "last"), 1);
     cr_assert_lt(tablet_double_counts(world->tablet).rows_read, before + 100);
-    end();
 }
 
 Test(queue, what_was_deleted_is_passed_over_once)
@@ -119,18 +115,16 @@ Test(queue, what_was_deleted_is_passed_over_once)
 static void just_deleted(void *arg)
 {
     CH_FIBER_ENTRY();
-    struct ch_env *env = ch_sim_tester_env(world->sim);
     uint64_t t;
     OK(put("r", "last", &t));
     OK(put_rows(QUEUE_ROWS, false, 0, &t));
-    ch_sleep_until(env, ch_in(env, 10 * CH_S)); /* and the table has them */
+    rest(10 * CH_S); /* and the table has them */
     tablet_double_faults(world->tablet, &(struct tablet_double_faults){ .slow_rows = 3 * CH_S });
     OK(put_rows(QUEUE_ROWS, true, 0, &t));
     uint64_t before = tablet_double_counts(world->tablet).reads;
     pages_to("q", "s", false, "last");
     uint64_t reads = tablet_double_counts(world->tablet).reads - before;
     cr_assert_lt(reads, 50, "%llu reads", (unsigned long long)reads);
-    end();
 }
 
 Test(queue, what_was_just_deleted_is_passed_over_in_large_steps)
@@ -148,17 +142,16 @@ static void find_last(void *arg)
 /* How long `workers` need that look at once, after a restart. */
 static CH_WAITS ch_time time_of(size_t workers)
 {
-    struct ch_env *env = ch_sim_tester_env(world->sim);
     uint64_t t;
     restart();
     OK(put("r", "last", &t)); /* there is a leader */
-    ch_time begun = ch_now(env);
+    ch_time begun = ch_now(env());
     struct ch_gather gather;
     ch_gather_init(&gather, "workers");
     for (size_t i = 0; i < workers; i++)
         ch_gather_add(&gather, find_last, NULL);
     ch_gather_wait(&gather);
-    return ch_now(env) - begun;
+    return ch_now(env()) - begun;
 }
 
 static void many_workers(void *arg)
@@ -173,7 +166,6 @@ static void many_workers(void *arg)
     ch_time alone = time_of(1), together = time_of(32);
     cr_assert_lt(together, 3 * alone, "%lld ms, alone %lld ms", (long long)(together / CH_MS),
                  (long long)(alone / CH_MS));
-    end();
 }
 
 Test(queue, workers_pass_over_deleted_rows_together)
@@ -186,19 +178,17 @@ static void keep_clean(void *arg)
 {
     CH_FIBER_ENTRY();
     enum { ROWS = 100000 };
-    struct ch_env *env = ch_sim_tester_env(world->sim);
     uint64_t t;
     OK(put_rows(ROWS, false, 0, &t));
     OK(put_rows(ROWS, true, 0, &t));
     /* The retention, its slack, and then 10 s for a hundred thousand rows. */
     for (int i = 0; i < 21; i++) {
-        ch_sleep_until(env, ch_in(env, 5 * CH_S));
+        rest(5 * CH_S);
         OK(put("clock", "v", &t));
     }
-    ch_sleep_until(env, ch_in(env, 10 * CH_S));
+    rest(10 * CH_S);
     cr_assert_lt(tablet_double_rows(world->tablet, "txdata"), 10, "%zu rows",
                  tablet_double_rows(world->tablet, "txdata"));
-    end();
 }
 
 Test(queue, cleaning_up_keeps_pace)

@@ -11,22 +11,21 @@ static void set_full(const char *text)
 /* Until a commit has this outcome. Returns when the last one was asked for. */
 static CH_WAITS void wait_put(enum base_code expected, const char *text)
 {
-    struct ch_env *env = ch_sim_tester_env(world->sim);
-    ch_time until = ch_in(env, 10 * CH_S);
+    ch_time until = ch_in(env(), 10 * CH_S);
     uint64_t at;
     while (true) {
-        ch_time begun = ch_now(env);
+        ch_time begun = ch_now(env());
         struct base_status status = put("new", "1", &at);
         bool as_expected =
             status.code == expected && (!text || strcmp(base_status_text(&status), text) == 0);
-        cr_assert(ch_now(env) - begun < CH_S, "said after %.1f s",
-                  (double)(ch_now(env) - begun) / 1e9);
-        cr_assert(as_expected || ch_now(env) < until, "%d %s", status.code,
+        cr_assert(ch_now(env()) - begun < CH_S, "said after %.1f s",
+                  (double)(ch_now(env()) - begun) / 1e9);
+        cr_assert(as_expected || ch_now(env()) < until, "%d %s", status.code,
                   base_status_text(&status));
         base_status_free(&status);
         if (as_expected)
             return;
-        (void)!ch_sleep_until(env, ch_in(env, 100 * CH_MS));
+        rest(100 * CH_MS);
     }
 }
 
@@ -44,7 +43,6 @@ static void full_tables(void *arg)
     wait_put(BASE_RESOURCE_EXHAUSTED, NULL);
     set_full(NULL);
     wait_put(BASE_OK, NULL);
-    end();
 }
 
 Test(space, commits_are_refused_and_deletes_are_not)
@@ -58,16 +56,14 @@ Test(space, commits_are_refused_and_deletes_are_not)
 static void old_versions(void *arg)
 {
     CH_FIBER_ENTRY();
-    struct ch_env *env = ch_sim_tester_env(world->sim);
     uint64_t at;
     OK(put("a", "1", &at));
     OK(put("b", "1", &at));
     set_full("no space");
     OK(put("a", NULL, &at));
     OK(put("b", NULL, &at));
-    (void)!ch_sleep_until(env, ch_in(env, 100 * CH_S));
+    rest(100 * CH_S);
     cr_assert_leq(tablet_double_rows(world->tablet, "txdata"), 1);
-    end();
 }
 
 Test(space, deleted_rows_go_though_no_commit_comes)
@@ -84,10 +80,9 @@ static void full_log(void *arg)
     uint64_t at;
     OK(put("old", "1", &at));
     ch_sim_disk_limit(node, 1);
-    struct ch_env *env = ch_sim_tester_env(world->sim);
     struct base_status status = BASE_STATUS_OK;
-    for (ch_time until = ch_in(env, 300 * CH_S);
-         status.code != BASE_RESOURCE_EXHAUSTED && ch_now(env) < until;) {
+    for (ch_time until = ch_in(env(), 300 * CH_S);
+         status.code != BASE_RESOURCE_EXHAUSTED && ch_now(env()) < until;) {
         base_status_free(&status);
         static char value[200000];
         memset(value, 'x', sizeof(value) - 1);
@@ -97,9 +92,8 @@ static void full_log(void *arg)
               base_status_text(&status));
     base_status_free(&status);
     ch_sim_disk_limit(node, 0);
-    (void)!ch_sleep_until(env, ch_in(env, 2 * CH_S));
+    rest(2 * CH_S);
     OK(put("new", "2", &at));
-    end();
 }
 
 Test(space, a_full_disk_of_the_log_is_told_of)
@@ -124,10 +118,9 @@ static void refused_for_good(void *arg)
         code = base_status_drop(put(key, value, &at));
     }
     ch_sim_disk_limit(world->servers[0].node, 0);
-    (void)!ch_sleep_until(ch_fiber_env(), ch_in(ch_fiber_env(), 2 * CH_S));
+    rest(2 * CH_S);
     OK(put("later", "1", &at));
     cr_assert(strcmp(get_at(key, 0), "-") == 0, "%s was refused, and is there", key);
-    end();
 }
 
 Test(space, a_commit_that_a_full_log_refuses_never_happens)

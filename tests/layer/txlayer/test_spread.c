@@ -42,7 +42,6 @@ static void who(void *arg)
     cr_assert_eq(shares("b..c", present(), "b=4"), 3);
     cr_assert_eq(shares("", present(), "*version=1"), 3);
     SHOWS("..", 0, "*version=1 a=1 b=4 b2=1 c=1");
-    end();
 }
 
 Test(spread, a_commit_asks_only_the_shards_that_it_needs)
@@ -66,7 +65,6 @@ static void conflicts(void *arg)
     OK(commit(0, "c", read, "a=3 b=3", &at));
     SHOWS("a b", at - 1, "a=1 b=1");
     SHOWS("a b", at, "a=3 b=3");
-    end();
 }
 
 Test(spread, a_conflict_in_one_shard_stops_the_writes_of_all)
@@ -89,7 +87,6 @@ static void clocks(void *arg)
         cr_assert_gt(at, last);
         rest((ch_time)ch_random_below(env(), 2) * CH_S);
     }
-    end();
 }
 
 Test(spread, timestamps_follow_real_time_whatever_the_clocks_say)
@@ -121,7 +118,6 @@ static void final(void *arg)
     ch_gather_wait(&setter);
     SHOWS("b", at + 5000000, "b=1");
     cr_assert_gt(set("b=2"), at + 5000000);
-    end();
 }
 
 Test(spread, a_snapshot_never_changes)
@@ -146,7 +142,6 @@ static void over_a_move(void *arg)
     OK(commit(7, "b1", read, "b1=1", &at));
     cr_assert(was_repeated && at == first);
     SHOWS("b1 b2", 0, "b1=3 b2=1");
-    end();
 }
 
 Test(spread, a_move_loses_no_id_and_no_conflict)
@@ -171,7 +166,6 @@ static void settles(void *arg)
     set("b=3");
     move("b", "c", 1);
     SHOWS("b *version", 0, "b=3 *version=1");
-    end();
 }
 
 Test(spread, former_owners_leave_after_five_minutes)
@@ -196,7 +190,6 @@ static void unapplied(void *arg)
     set("b1=3");
     move("b", "c", 0);
     SHOWS("b0..b9", 0, "b1=3 b3=2");
-    end();
 }
 
 Test(spread, a_new_owner_reads_neither_an_old_table_nor_its_old_cache)
@@ -227,7 +220,6 @@ static void pruned(void *arg)
     for (size_t z = 0; z < world->zone_count; z++)
         cr_assert_eq(tablet_double_cells(world->zones[z].tablet, "txdata", row), 0);
     SHOWS("a..z", 0, "a=1");
-    end();
 }
 
 Test(spread, a_pruned_row_does_not_come_back)
@@ -261,7 +253,6 @@ static void queue(void *arg)
     SHOWS("a..z", 0, "d=1");
     SHOWS("a..z", there, "b150=1 d=1");
     SHOWS("a..z", before, "d=1");
-    end();
 }
 
 Test(spread, scans_jump_over_deleted_rows_but_not_over_new_ones)
@@ -297,7 +288,6 @@ static void zone_returns(void *arg)
     txn_client_free(client);
     ch_naming_free(naming);
     client = near;
-    end();
 }
 
 Test(spread, a_zone_copies_what_any_owner_has_missed)
@@ -325,7 +315,6 @@ static void crosswise(void *arg)
     txn_client_free(client);
     client = NULL;
     ch_naming_free(naming);
-    end();
 }
 
 Test(spread, one_zone_always_has_all_rows)
@@ -347,7 +336,6 @@ static void follow(void *arg)
         world_start(world, lost);
         rest(10 * CH_S);
     }
-    end();
 }
 
 Test(spread, the_leaders_of_a_database_meet_in_one_zone)
@@ -388,7 +376,6 @@ static void others(void *arg)
     FAILS(BASE_INVALID_ARGUMENT,
           txn_get(client, "db", first, &key, 1, soon(), &arena, &(struct txn_value){ 0 }, NULL));
     base_arena_free(&arena);
-    end();
 }
 
 Test(spread, retention_lists_and_locks_work_as_before)
@@ -409,7 +396,6 @@ static void refused(void *arg)
     FAILS(BASE_INVALID_ARGUMENT,
           txn_move(client, "db", BASE_BYTES_EMPTY, BASE_BYTES_EMPTY, 4, soon()));
     cr_assert_eq(shares("", 0, "a=2 z=2"), 0);
-    end();
 }
 
 Test(spread, a_move_needs_its_shard_and_its_feature_level)
@@ -442,7 +428,6 @@ static void lagging(void *arg)
     cr_assert_lt(ch_now(env()) - begun, CH_S);
     stop = true;
     ch_gather_wait(&writer);
-    end();
 }
 
 Test(spread, a_new_owner_waits_only_for_rows_from_before_the_move)

@@ -15,8 +15,7 @@ static void read_keys(void *arg)
 {
     CH_FIBER_ENTRY();
     struct reader *reader = arg;
-    struct base_arena arena;
-    base_arena_init(&arena);
+    struct base_arena arena = { 0 };
     struct txn_key *keys = BASE_NEW_ARRAY(&arena, struct txn_key, reader->keys);
     struct txn_value *values = BASE_NEW_ARRAY(&arena, struct txn_value, reader->keys);
     for (size_t i = 0; i < reader->keys; i++)
@@ -45,7 +44,6 @@ static void many_keys(void *arg)
         OK(readers[i].status);
     read_keys(&all);
     OK(all.status);
-    end();
 }
 
 Test(together, any_number_of_keys_is_read)
@@ -67,9 +65,8 @@ static void read_one(void *arg)
 {
     CH_FIBER_ENTRY();
     struct caller *caller = arg;
-    struct base_arena arena;
+    struct base_arena arena = { 0 };
     struct txn_value value;
-    base_arena_init(&arena);
     struct txn_key key = key_of(base_arena_printf(&arena, "k%zu", caller->key));
     caller->status = txn_get(client, "db", 0, &key, 1, caller->deadline, &arena, &value, NULL);
     base_arena_free(&arena);
@@ -79,7 +76,6 @@ static void impatient(void *arg)
 {
     CH_FIBER_ENTRY();
     enum { CALLERS = 24 };
-    struct ch_env *env = ch_sim_tester_env(world->sim);
     struct caller callers[CALLERS];
     struct ch_gate patient, gone;
     uint64_t t;
@@ -87,26 +83,25 @@ static void impatient(void *arg)
     /* The table takes 200 ms and more: all but the first few wait, and then travel together. */
     struct tablet_double_faults slow = { .delay_min = 100 * CH_MS, .delay_max = 110 * CH_MS };
     tablet_double_faults(world->tablet, &slow);
-    ch_gate_init(&patient, env, "patient");
-    ch_gate_init(&gone, env, "gone");
+    ch_gate_init(&patient, env(), "patient");
+    ch_gate_init(&gone, env(), "gone");
     for (size_t i = 0; i < CALLERS; i++) {
         /* Of each four one has no time, and one is cancelled. */
-        callers[i] =
-            (struct caller){ .deadline = i % 4 == 1 ? ch_in(env, 300 * CH_MS) : soon(), .key = i };
+        callers[i] = (struct caller){ .deadline = i % 4 == 1 ? ch_in(env(), 300 * CH_MS) : soon(),
+                                      .key = i };
         OK(ch_gate_spawn(i % 4 == 2 ? &gone : &patient, "caller", read_one, &callers[i]));
     }
-    ch_sleep_until(env, ch_in(env, 310 * CH_MS));
-    ch_time begun = ch_now(env);
+    rest(310 * CH_MS);
+    ch_time begun = ch_now(env());
     ch_gate_stop(&gone);
-    cr_assert_lt(ch_now(env) - begun, 10 * CH_MS, "who is cancelled leaves at once");
+    cr_assert_lt(ch_now(env()) - begun, 10 * CH_MS, "who is cancelled leaves at once");
     ch_gate_join_always(&patient);
-    cr_assert_lt(ch_now(env) - begun, 160 * CH_MS, "the others are not sent again");
+    cr_assert_lt(ch_now(env()) - begun, 160 * CH_MS, "the others are not sent again");
     for (size_t i = 0; i < CALLERS; i++)
         if (i % 4 == 0 || i % 4 == 3)
             OK(callers[i].status);
         else
             base_status_free(&callers[i].status);
-    end();
 }
 
 Test(together, who_leaves_takes_nobody_along)
@@ -145,7 +140,6 @@ static void write_much(void *arg)
 static void slow_tables(void *arg)
 {
     CH_FIBER_ENTRY();
-    struct ch_env *env = ch_sim_tester_env(world->sim);
     struct writer writers[WRITERS];
     struct ch_gather gather;
     uint64_t t;
@@ -153,17 +147,16 @@ static void slow_tables(void *arg)
     /* A call of the applier carries 4 MiB at most: 8 MiB/s, and 192 MiB are to be written. */
     struct tablet_double_faults slow = { .delay_min = 250 * CH_MS, .delay_max = 260 * CH_MS };
     tablet_double_faults(world->tablet, &slow);
-    ch_time begun = ch_now(env);
+    ch_time begun = ch_now(env());
     ch_gather_init(&gather, "writers");
     for (size_t i = 0; i < WRITERS; i++) {
-        writers[i] = (struct writer){ .number = i, .deadline = ch_in(env, 60 * CH_S) };
+        writers[i] = (struct writer){ .number = i, .deadline = ch_in(env(), 60 * CH_S) };
         ch_gather_add(&gather, write_much, &writers[i]);
     }
     ch_gather_wait(&gather);
     for (size_t i = 0; i < WRITERS; i++)
         OK(writers[i].status);
-    cr_assert_gt(ch_now(env) - begun, 10 * CH_S, "writers go as fast as the table");
-    end();
+    cr_assert_gt(ch_now(env()) - begun, 10 * CH_S, "writers go as fast as the table");
 }
 
 Test(together, writers_are_as_slow_as_the_tables)

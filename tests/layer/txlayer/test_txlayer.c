@@ -9,10 +9,9 @@ static CH_WAITS char *scan_at(const char *start, const char *end_key, bool desce
                               uint64_t timestamp)
 {
     static char text[4096];
-    struct base_arena arena;
+    struct base_arena arena = { 0 };
     struct txn_page page;
     size_t at = 0;
-    base_arena_init(&arena);
     struct txn_scan scan = { .start = base_bytes_str(start),
                              .end = base_bytes_str(end_key),
                              .descending = descending,
@@ -48,7 +47,6 @@ static void basics(void *arg)
     cr_assert_str_eq(get_at("a", t1 - 1), "-");
     OK(txn_read_timestamp(client, "db", soon(), &now));
     cr_assert(now >= t3);
-    end();
 }
 
 Test(txlayer, reads_see_the_past_as_it_was)
@@ -89,7 +87,6 @@ static void conflicts(void *arg)
     commit.read_timestamp += 3600ULL * 1000000;
     id[0]++;
     FAILS(BASE_INVALID_ARGUMENT, txn_commit(client, "db", &commit, soon(), &t));
-    end();
 }
 
 Test(txlayer, a_commit_fails_when_what_it_read_has_changed)
@@ -120,7 +117,6 @@ static void repeats(void *arg)
         for (int more = 0; more < 100; more++)
             OK(put(i ? "l" : "m", "a value that makes the log grow", &t3));
     }
-    end();
 }
 
 Test(txlayer, a_repeated_commit_has_its_first_outcome)
@@ -143,8 +139,8 @@ static void scans(void *arg)
     OK(txn_read_timestamp(client, "db", soon(), &before));
     OK(put("k3", NULL, &t));
     OK(put("k5", "five", &t));
-    for (int round = 0; round < 2;
-         round++) { /* from memory and table mixed, then after a restart from the table */
+    /* From memory and table mixed, then after a restart from the table. */
+    for (int round = 0; round < 2; round++) {
         cr_assert_str_eq(scan_at("", "", false, 0, 0),
                          "k0=0 k1=1 k2=2 k4=4 k5=five k6=6 k7=7 k8=8");
         cr_assert_str_eq(scan_at("k2", "k7", false, 2, 0), "k2=2 k4=4 k5=five k6=6");
@@ -152,12 +148,10 @@ static void scans(void *arg)
         cr_assert_str_eq(scan_at("", "", true, 3, before),
                          "k8=8 k7=7 k6=6 k5=5 k4=4 k3=3 k2=2 k1=1 k0=0");
         cr_assert_str_eq(scan_at("k30", "k4", false, 0, 0), "");
-        ch_sleep_until(ch_sim_tester_env(world->sim),
-                       ch_in(ch_sim_tester_env(world->sim), 3 * CH_S));
+        rest(3 * CH_S);
         ch_sim_crash(world->servers[0].node);
         world_start(world, 0);
     }
-    end();
 }
 
 Test(txlayer, scans_merge_memory_and_table)
@@ -170,20 +164,14 @@ Test(txlayer, scans_merge_memory_and_table)
 static void long_transactions(void *arg)
 {
     CH_FIBER_ENTRY();
-    struct ch_env *env = ch_sim_tester_env(world->sim);
     uint64_t read, t;
     OK(put("a", "1", &t));
     OK(txn_read_timestamp(client, "db", soon(), &read));
     OK(put("b", "1", &t));
-    ch_sleep_until(env, ch_in(env, 260 * CH_S));
+    rest(260 * CH_S);
     OK(put_id(++next_id, "a", read, "c", "1", &t));
-    ch_sleep_until(env, ch_in(env, 30 * CH_S));
-    struct base_status status = put_id(++next_id, "a", read, "c", "2", &t);
-    cr_assert_eq(status.code, BASE_ABORTED, "%s", base_status_text(&status));
-    cr_assert(strstr(base_status_text(&status), "more than 270 s"), "%s",
-              base_status_text(&status));
-    base_status_free(&status);
-    end();
+    rest(30 * CH_S);
+    FAILS_WITH(BASE_ABORTED, "more than 270 s", put_id(++next_id, "a", read, "c", "2", &t));
 }
 
 Test(txlayer, a_transaction_may_last_so_long_and_is_then_told_to_begin_again)
@@ -195,9 +183,8 @@ Test(txlayer, a_transaction_may_last_so_long_and_is_then_told_to_begin_again)
 static void long_keys(void *arg)
 {
     CH_FIBER_ENTRY();
-    struct base_arena arena;
+    struct base_arena arena = { 0 };
     uint64_t t;
-    base_arena_init(&arena);
     char *keys[6];
     size_t lens[6] = { 3990, 3996, 3997, 3998, 5000, TXN_KEY_MAX };
     for (int i = 0; i < 6; i++) {
@@ -219,13 +206,11 @@ static void long_keys(void *arg)
             for (size_t i = 0; i < page.count; i++)
                 cr_assert_eq(page.rows[i].key.len, lens[down ? 4 - i : 1 + i]);
         }
-        ch_sleep_until(ch_sim_tester_env(world->sim),
-                       ch_in(ch_sim_tester_env(world->sim), 3 * CH_S));
+        rest(3 * CH_S);
         ch_sim_crash(world->servers[0].node);
         world_start(world, 0);
     }
     base_arena_free(&arena);
-    end();
 }
 
 Test(txlayer, keys_longer_than_a_bigtable_row_key)
@@ -238,8 +223,7 @@ Test(txlayer, keys_longer_than_a_bigtable_row_key)
 static void big_commit(void *arg)
 {
     CH_FIBER_ENTRY();
-    struct base_arena arena;
-    base_arena_init(&arena);
+    struct base_arena arena = { 0 };
     enum { ROWS = 6, BYTES = 1500000 };
     struct txn_write writes[ROWS];
     uint8_t *value = base_arena_calloc(&arena, BYTES, 1);
@@ -265,7 +249,6 @@ static void big_commit(void *arg)
     }
     cr_assert_eq(total, ROWS);
     base_arena_free(&arena);
-    end();
 }
 
 Test(txlayer, a_commit_over_several_entries_is_one)
@@ -278,8 +261,7 @@ Test(txlayer, a_commit_over_several_entries_is_one)
 static void invalid(void *arg)
 {
     CH_FIBER_ENTRY();
-    struct base_arena arena;
-    base_arena_init(&arena);
+    struct base_arena arena = { 0 };
     uint64_t id[2] = { 1, 1 }, t;
     char *huge = base_arena_calloc(&arena, TXN_VALUE_MAX + 2, 1);
     struct txn_write writes[2] = { { .key = key_of("a"), .value = base_bytes_str("1") },
@@ -287,25 +269,32 @@ static void invalid(void *arg)
     struct txn_commit commit = { .writes = writes,
                                  .write_count = 2,
                                  .idempotency_id = base_bytes(id, 16) };
-    FAILS(BASE_INVALID_ARGUMENT, txn_commit(client, "db", &commit, soon(), &t));
+    FAILS_WITH(BASE_INVALID_ARGUMENT, "key a is written twice",
+               txn_commit(client, "db", &commit, soon(), &t));
     commit.write_count = 1;
-    FAILS(BASE_INVALID_ARGUMENT, txn_commit(client, "d b", &commit, soon(), &t));
-    FAILS(BASE_INVALID_ARGUMENT, txn_commit(client, "", &commit, soon(), &t));
+    FAILS_WITH(BASE_INVALID_ARGUMENT, "name has byte 0x20",
+               txn_commit(client, "d b", &commit, soon(), &t));
+    FAILS_WITH(BASE_INVALID_ARGUMENT, "name is empty", txn_commit(client, "", &commit, soon(), &t));
     commit.idempotency_id.len = 15;
-    FAILS(BASE_INVALID_ARGUMENT, txn_commit(client, "db", &commit, soon(), &t));
+    FAILS_WITH(BASE_INVALID_ARGUMENT, "id has 15 bytes",
+               txn_commit(client, "db", &commit, soon(), &t));
     commit.idempotency_id.len = 16;
     writes[0].value = base_bytes(huge, TXN_VALUE_MAX + 1);
-    FAILS(BASE_INVALID_ARGUMENT, txn_commit(client, "db", &commit, soon(), &t));
+    FAILS_WITH(BASE_INVALID_ARGUMENT, "write 0 has a value of",
+               txn_commit(client, "db", &commit, soon(), &t));
     writes[0] = (struct txn_write){ .key = { .key = base_bytes(huge, TXN_KEY_MAX + 1) } };
-    FAILS(BASE_INVALID_ARGUMENT, txn_commit(client, "db", &commit, soon(), &t));
+    FAILS_WITH(BASE_INVALID_ARGUMENT, "write 0 has a key of",
+               txn_commit(client, "db", &commit, soon(), &t));
     writes[0].key.key.len = 0;
-    FAILS(BASE_INVALID_ARGUMENT, txn_commit(client, "db", &commit, soon(), &t));
+    FAILS_WITH(BASE_INVALID_ARGUMENT, "write 0 has an empty key",
+               txn_commit(client, "db", &commit, soon(), &t));
     struct txn_key key = key_of("a");
     struct txn_value value;
     OK(txn_read_timestamp(client, "db", soon(), &t));
-    FAILS(BASE_INVALID_ARGUMENT,
-          txn_get(client, "db", t + 3600ULL * 1000000, &key, 1, soon(), &arena, &value, NULL));
-    FAILS(BASE_INVALID_ARGUMENT, txn_get(client, "db", 5, &key, 1, soon(), &arena, &value, NULL));
+    FAILS_WITH(BASE_INVALID_ARGUMENT, "is in the future",
+               txn_get(client, "db", t + 3600ULL * 1000000, &key, 1, soon(), &arena, &value, NULL));
+    FAILS_WITH(BASE_INVALID_ARGUMENT, "timestamp 5 is too old",
+               txn_get(client, "db", 5, &key, 1, soon(), &arena, &value, NULL));
     /* A little in the future is waited for, and holds. */
     OK(txn_get(client, "db", t + 5000000, &key, 1, soon(), &arena, &value, NULL));
     cr_assert(!value.found);
@@ -313,7 +302,6 @@ static void invalid(void *arg)
     OK(put("a", "1", &t2));
     cr_assert(t2 > t + 5000000);
     base_arena_free(&arena);
-    end();
 }
 
 Test(txlayer, bad_requests_are_refused_with_the_culprits_name)
@@ -325,18 +313,17 @@ Test(txlayer, bad_requests_are_refused_with_the_culprits_name)
 static void prune(void *arg)
 {
     CH_FIBER_ENTRY();
-    struct ch_env *env = ch_sim_tester_env(world->sim);
     uint64_t t[4], now;
     for (int i = 0; i < 4; i++)
         OK(put("hot", "v", &t[i]));
     OK(put("dead", "v", &now));
     OK(put("dead", NULL, &now));
     OK(put("cold", "v", &now));
-    ch_sleep_until(env, ch_in(env, 2 * CH_S));
+    rest(2 * CH_S);
     cr_assert_eq(tablet_double_cells(world->tablet, "txdata", base_bytes("db\0hot", 6)), 4);
     /* Past the retention (100 s) and its slack; the clock of old versions is that of commits. */
     for (int i = 0; i < 30; i++) {
-        ch_sleep_until(env, ch_in(env, 10 * CH_S));
+        rest(10 * CH_S);
         OK(put("clock", "v", &now));
     }
     cr_assert_eq(tablet_double_cells(world->tablet, "txdata", base_bytes("db\0hot", 6)), 1);
@@ -347,7 +334,6 @@ static void prune(void *arg)
     cr_assert_str_eq(get_at("hot", 0), "v");
     cr_assert_str_eq(get_at("cold", now - 90000000), "v");
     cr_assert_str_eq(get_at("dead", 0), "-");
-    end();
 }
 
 Test(txlayer, old_versions_go_and_the_newest_stays)
@@ -361,10 +347,9 @@ Test(txlayer, old_versions_go_and_the_newest_stays)
 /* Lets the clock of old versions go on by so many seconds. */
 static CH_WAITS void let_pass(int seconds)
 {
-    struct ch_env *env = ch_sim_tester_env(world->sim);
     uint64_t now;
     for (int i = 0; i < seconds; i += 10) {
-        ch_sleep_until(env, ch_in(env, 10 * CH_S));
+        rest(10 * CH_S);
         OK(put("clock", "v", &now));
     }
 }
@@ -394,7 +379,6 @@ static void hold(void *arg)
           txn_get(client, "db", then, &key, 1, soon(), &arena, &value, NULL));
     cr_assert_eq(tablet_double_cells(world->tablet, "txdata", base_bytes("db\0hot", 6)), 1);
     base_arena_free(&arena);
-    end();
 }
 
 Test(txlayer, held_versions_stay_and_go_with_the_hold)
@@ -409,9 +393,8 @@ Test(txlayer, held_versions_stay_and_go_with_the_hold)
  * on. */
 static CH_WAITS struct base_status put_big(size_t first, size_t count, size_t len)
 {
-    struct base_arena arena;
+    struct base_arena arena = { 0 };
     uint64_t id[2] = { 9, ++next_id }, t;
-    base_arena_init(&arena);
     struct txn_write *writes = BASE_NEW_ARRAY(&arena, struct txn_write, count);
     uint8_t *value = base_arena_calloc(&arena, len, 1);
     for (size_t i = 0; i < count; i++) {
@@ -429,12 +412,11 @@ static CH_WAITS struct base_status put_big(size_t first, size_t count, size_t le
 static void drop_log(void *arg)
 {
     CH_FIBER_ENTRY();
-    struct ch_env *env = ch_sim_tester_env(world->sim);
     uint64_t t, used = 0;
     for (int round = 0; round < 4; round++) {
         for (int i = 0; i < 12; i++)
             OK(put_big(0, 1, 1 << 20));
-        ch_sleep_until(env, ch_in(env, 3 * CH_S));
+        rest(3 * CH_S);
         OK(put("k", "v", &t));
         for (size_t i = 0; i < world->server_count; i++) {
             uint64_t now = ch_sim_disk_used(world->servers[i].node);
@@ -445,7 +427,6 @@ static void drop_log(void *arg)
     cr_assert_gt(used, 4 << 20);
     restart();
     cr_assert_str_eq(get_at("k", 0), "v");
-    end();
 }
 
 Test(txlayer, the_log_does_not_grow_for_ever)
@@ -461,11 +442,7 @@ static void large_commits(void *arg)
     enum { COUNT = TXN_COMMIT_MAX / TXN_VALUE_MAX };
     OK(put_big(0, COUNT, TXN_VALUE_MAX - 100)); /* a little below TXN_COMMIT_MAX, frames and all */
     OK(put_big(10, 40, 256 << 10));
-    struct base_status status = put_big(0, COUNT, TXN_VALUE_MAX);
-    cr_assert_eq(status.code, BASE_INVALID_ARGUMENT, "%s", base_status_text(&status));
-    cr_assert(strstr(base_status_text(&status), "the limit is"), "%s", base_status_text(&status));
-    base_status_free(&status);
-    end();
+    FAILS_WITH(BASE_INVALID_ARGUMENT, "the limit is", put_big(0, COUNT, TXN_VALUE_MAX));
 }
 
 Test(txlayer, commits_up_to_the_limit_pass)
@@ -478,10 +455,9 @@ Test(txlayer, commits_up_to_the_limit_pass)
 /* Reads `count` of the big keys; returns how many txn_get_some read in one trip. */
 static CH_WAITS size_t some_of(size_t count, size_t bytes_max, size_t len)
 {
-    struct base_arena arena;
+    struct base_arena arena = { 0 };
     size_t read = 0;
     uint64_t at;
-    base_arena_init(&arena);
     struct txn_key *keys = BASE_NEW_ARRAY(&arena, struct txn_key, count);
     struct txn_value *values = BASE_NEW_ARRAY(&arena, struct txn_value, count);
     for (size_t i = 0; i < count; i++)
@@ -497,9 +473,8 @@ static CH_WAITS size_t some_of(size_t count, size_t bytes_max, size_t len)
 
 static CH_WAITS struct base_status all_of(size_t count, size_t len)
 {
-    struct base_arena arena;
+    struct base_arena arena = { 0 };
     uint64_t at;
-    base_arena_init(&arena);
     struct txn_key *keys = BASE_NEW_ARRAY(&arena, struct txn_key, count);
     struct txn_value *values = BASE_NEW_ARRAY(&arena, struct txn_value, count);
     for (size_t i = 0; i < count; i++)
@@ -515,7 +490,6 @@ static void large_gets(void *arg)
 {
     CH_FIBER_ENTRY();
     enum { LEN = 1 << 20, COUNT = 70 };
-    struct ch_env *env = ch_sim_tester_env(world->sim);
     for (size_t i = 0; i < COUNT; i += 10)
         OK(put_big(i, 10, LEN));
     for (int cold = 0; cold < 2; cold++) {
@@ -523,18 +497,15 @@ static void large_gets(void *arg)
         cr_assert(some >= 2 && some <= 4, "%zu", some);
         cr_assert_eq(some_of(COUNT, 1, LEN), 1, "at least one");
         OK(all_of(60, LEN));
-        ch_time begun = ch_now(env);
+        ch_time begun = ch_now(env());
         struct base_status status = all_of(COUNT, LEN);
         cr_assert_eq(status.code, BASE_RESOURCE_EXHAUSTED, "%d %s", cold,
                      base_status_text(&status));
-        cr_assert(ch_now(env) - begun < 10 * CH_S, "%d: said after %lld ms", cold,
-                  (long long)((ch_now(env) - begun) / CH_MS));
+        cr_assert(ch_now(env()) - begun < 10 * CH_S, "%d: said after %lld ms", cold,
+                  (long long)((ch_now(env()) - begun) / CH_MS));
         base_status_free(&status);
-        ch_sleep_until(env, ch_in(env, 5 * CH_S)); /* applied; a new leader knows nothing of it */
-        ch_sim_crash(world->servers[0].node);
-        world_start(world, 0);
+        restart();
     }
-    end();
 }
 
 Test(txlayer, gets_of_much_come_in_parts)

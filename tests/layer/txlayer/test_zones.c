@@ -35,13 +35,6 @@ static CH_WAITS void leave(void)
     ch_naming_free(here_naming);
     here = NULL;
     here_naming = NULL;
-    end();
-}
-
-static CH_WAITS void rest(ch_time time)
-{
-    struct ch_env *env = ch_sim_tester_env(world->sim);
-    (void)!ch_sleep_until(env, ch_in(env, time));
 }
 
 static CH_WAITS struct base_status write_here(const char *key, const char *value, uint64_t *t)
@@ -60,11 +53,11 @@ static CH_WAITS char *read_here(const char *key, uint64_t timestamp)
 }
 
 /* In milliseconds, how long a statement takes. */
-#define TIME(statement)                                           \
-    ({                                                            \
-        ch_time begun_ = ch_now(ch_sim_tester_env(world->sim));   \
-        statement;                                                \
-        (ch_now(ch_sim_tester_env(world->sim)) - begun_) / CH_MS; \
+#define TIME(statement)                   \
+    ({                                    \
+        ch_time begun_ = ch_now(env());   \
+        statement;                        \
+        (ch_now(env()) - begun_) / CH_MS; \
     })
 
 static void latencies(void *arg)
@@ -90,7 +83,7 @@ static void latencies(void *arg)
         ms = TIME(cr_assert_str_eq(read_here("k", t), "1"));
         cr_assert_leq(ms, 2, "a read of the past in zone %zu: %lld ms", zone, (long long)ms);
         rest(5 * CH_S); /* nobody writes: one question to the leader serves many reads */
-        t = (uint64_t)ch_wall_us(ch_sim_tester_env(world->sim)) - 2000000;
+        t = (uint64_t)ch_wall_us(env()) - 2000000;
         read_here("k", t);
         ms = TIME(cr_assert_str_eq(read_here("k", t + 1000), "1"));
         cr_assert_leq(ms, 2, "another one in zone %zu: %lld ms", zone, (long long)ms);

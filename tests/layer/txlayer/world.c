@@ -16,18 +16,6 @@ const char *ch_stamp(void)
     return CH_STAMP_MARK "2 test";
 }
 
-static int names_main(struct ch_env *env, void *arg)
-{
-    CH_FIBER_ENTRY();
-    struct world_zone *zone = arg;
-    struct base_status status = names_double_start(zone->names, env, zone->address);
-    BASE_ASSERT(!base_failed(status));
-    while (ch_sleep_until(env, CH_NEVER) != CH_CANCELLED)
-        ;
-    names_double_stop(zone->names);
-    return 0;
-}
-
 static CH_WAITS void zones_write(const struct world *world, struct ch_env *env)
 {
     struct base_buf text = { 0 };
@@ -93,13 +81,11 @@ static void zone_init(struct world *world, size_t z)
 {
     static const char *const names[] = { "zone-a", "zone-b", "zone-c" };
     struct world_zone *zone = &world->zones[z];
-    zone->world = world;
     zone->name = world->zone_count == 1 ? "local" : names[z];
     snprintf(zone->host, sizeof(zone->host), "10.0.%zu.2", z);
     snprintf(zone->address, sizeof(zone->address), "%s:7000", zone->host);
     zone->names = names_double_new();
-    zone->node = ch_sim_node(world->sim, names[z], zone->host);
-    ch_sim_start(zone->node, names_main, zone);
+    zone->node = names_double_node(zone->names, world->sim, zone->address);
     zone->tablet = tablet_double_new(ch_sim_tester_env(world->sim), zone->name);
     struct tablet_double_faults calm = { .delay_min = 50 * CH_US, .delay_max = 300 * CH_US };
     tablet_double_faults(zone->tablet, &calm);

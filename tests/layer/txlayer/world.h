@@ -21,7 +21,6 @@ struct world_server {
 };
 
 struct world_zone {
-    struct world *world;
     const char *name;           /* "local" when it is the only one */
     char host[24], address[32]; /* of its names */
     struct ch_sim_node *node;
@@ -50,8 +49,7 @@ void world_free(struct world *world);
 void world_raise_level(struct world *world) CH_WAITS;
 void world_start(struct world *world, size_t server);
 void world_add(struct world *world); /* starts one more server */
-/* A client on the tester's node. Not from a fiber: the struct needs none; to be freed by
- * txn_client_free in one. */
+/* Both are for the tester's node. The caller frees them, on a fiber. */
 struct ch_naming *world_naming(struct world *world, size_t zone) CH_WAITS;
 struct txn_client *world_client(struct world *world, struct ch_naming *naming, size_t zone);
 /* The server that leads a shard's group, by its own account, or SIZE_MAX. */

@@ -8,17 +8,11 @@
 #include "chassis/sim.h"
 #include "seeds.h"
 #include "store/lease.h"
-#include "test.h"
+#include "ok.h"
 
 #define TARGET "/backups"
 
 enum { CHUNKS = 40, CHUNK_LEN = 600, ROUNDS = 12, READ_MS = 400 /* the rows of a chunk */ };
-
-#define OK(expr)                                                               \
-    do {                                                                       \
-        struct base_status ok_ = (expr);                                       \
-        cr_assert(!base_failed(ok_), "%s: %s", #expr, base_status_text(&ok_)); \
-    } while (0)
 
 /* The content of chunk i: large ones would only take time. */
 static void content(size_t i, struct base_buf *out)

@@ -1,8 +1,6 @@
 /* rpc_echo.c: see rpc_echo.h. */
 #include "rpc_echo.h"
 
-#include <stdio.h>
-
 #include "chassis/usage.h"
 
 static EchoReply *reply_to(struct ch_call *call, struct base_arena *arena,
@@ -140,22 +138,12 @@ void echo_register(struct echo *t)
     ch_server_handle_stream(t->server, ECHO_METHOD(CHAT), chat, t);
 }
 
-static void must_succeed(struct base_status status)
-{
-    if (!base_failed(status))
-        return;
-    fprintf(stderr, "%s\n", base_status_text(&status));
-    abort();
-}
-
 void echo_serve(struct echo *t, const char *address)
 {
     t->server_options.address = address ? address : t->simulated ? "10.0.0.1:0" : "127.0.0.1:0";
-    struct base_status status = ch_server_new(t->env, &t->server_options, &t->server);
-    must_succeed(status);
+    OK(ch_server_new(t->env, &t->server_options, &t->server));
     echo_register(t);
-    status = ch_server_start(t->server);
-    must_succeed(status);
+    OK(ch_server_start(t->server));
     ch_server_set_serving(t->server, true);
 }
 

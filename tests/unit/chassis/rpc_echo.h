@@ -11,6 +11,7 @@
 #include "chassis/rpc_server.h"
 #include "chassis/sim.h"
 #include "env/env_int.h"
+#include "ok.h"
 #include "strata/test/v1/echo.pb-c.h"
 #include "strata/test/v1/echo.strata.h"
 
@@ -44,6 +45,13 @@ EchoRequest *echo_request(struct echo *t, const char *text);
 void echo_run_real(void (*body)(struct echo *t));
 void echo_run_real_with(void (*body)(struct echo *t), void *extra);
 void echo_run_sim(void (*body)(struct echo *t));
+
+/* Lets the other fibers run until `condition` holds. Fails after half a minute. */
+#define ECHO_AWAIT(t, condition)                                       \
+    for (ch_time until_ = ch_in((t)->env, 30 * CH_S); !(condition);) { \
+        cr_assert(ch_now((t)->env) < until_, "never: %s", #condition); \
+        (void)ch_sleep_until((t)->env, ch_in((t)->env, CH_MS));        \
+    }
 
 #define RPC_TEST(name)                                \
     static void body_##name(struct echo *t) CH_WAITS; \

@@ -10,10 +10,8 @@ if(TARGET chassis)
   strata_test(test_process SOURCES ${chassis_services}/test_process.c DEPS chassis PRIVATE_OF chassis)
   strata_test(test_service SOURCES ${chassis_services}/test_service.c DEPS chassis Threads::Threads PRIVATE_OF chassis)
   if(TARGET proto_strata_chassis)
-    strata_test(test_naming SOURCES ${chassis_services}/test_naming.c ${chassis_services}/fake_names.c
-                DEPS chassis proto_strata_chassis PRIVATE_OF chassis)
-    strata_test(test_leader SOURCES ${chassis_services}/test_leader.c ${chassis_services}/fake_names.c
-                DEPS chassis names_double proto_strata_chassis PRIVATE_OF chassis)
+    strata_test(test_naming SOURCES ${chassis_services}/test_naming.c DEPS chassis names_double)
+    strata_test(test_leader SOURCES ${chassis_services}/test_leader.c DEPS chassis names_double)
     strata_test(test_zones SOURCES ${chassis_services}/test_zones.c DEPS chassis names_double proto_health)
   endif()
 endif()

@@ -88,7 +88,7 @@ int bed_server_main(struct ch_env *env, void *arg)
     char bound[128];
     bed->server_env = env;
     ch_gate_init(&bed->gate, env, "served");
-    MUST(t->listen(env, SERVER_ADDRESS, BYTES_MAX, bed_accepted, bed, bound, &bed->listener));
+    OK(t->listen(env, SERVER_ADDRESS, BYTES_MAX, bed_accepted, bed, bound, &bed->listener));
     cr_assert_str_eq(bound, SERVER_ADDRESS);
     while (!bed->drain && ch_sleep_until(env, ch_in(env, 10 * CH_MS)) == CH_TIMEOUT)
         ;
@@ -164,7 +164,7 @@ void call_start(struct call *call, struct bed *bed)
 {
     struct ch_env *env = ch_sim_tester_env(bed->sim);
     call->bed = bed;
-    MUST(ch_gate_spawn(&env->main_gate, "call", call_fiber, call));
+    OK(ch_gate_spawn(&env->main_gate, "call", call_fiber, call));
 }
 
 void call_end(struct call *call)

@@ -8,13 +8,7 @@
 
 #include "chassis/sim.h"
 #include "env/env_int.h"
-#include "test.h"
-
-#define MUST(call)                                                          \
-    do {                                                                    \
-        struct base_status status_ = (call);                                \
-        cr_assert(!base_failed(status_), "%s", base_status_text(&status_)); \
-    } while (0)
+#include "ok.h"
 
 enum { BYTES_MAX = 1 << 20 };
 #define SERVER_ADDRESS "10.0.0.1:7000"

@@ -12,7 +12,6 @@
 #include "grpc/health/v1/health.strata.h"
 #include "rpc/rpc_server_int.h"
 #include "rpc_echo.h"
-#include "test.h"
 
 enum { DAY = 86400, ALLOWED = BASE_OK };
 
@@ -26,11 +25,6 @@ static void file_write(const char *who, const char *name, const struct base_buf 
     cr_assert(file);
     fwrite(data->data, 1, data->len, file);
     fclose(file);
-}
-
-static void must(struct base_status status)
-{
-    cr_assert(!base_failed(status), "%s", base_status_text(&status));
 }
 
 static struct base_buf authorities; /* of both cells: they are zones of one system */
@@ -47,8 +41,8 @@ static void folder_make(const char *who, const struct ch_credential *authority,
     if (!identity)
         return;
     ch_request_make(&key, &request);
-    must(ch_authority_sign(authority, base_buf_bytes(&request), identity, "", from, DAY,
-                           &certificate));
+    OK(ch_authority_sign(authority, base_buf_bytes(&request), identity, "", from, DAY,
+                         &certificate));
     file_write(who, "own.pem", &certificate);
     file_write(who, "own.key", &key);
     base_buf_free(&key);
@@ -68,8 +62,8 @@ static void folders_make(void)
     struct ch_credential prod, other;
     int64_t now = time(NULL);
     cr_assert(mkdtemp(root));
-    must(ch_authority_make("prod", now, &prod));
-    must(ch_authority_make("other", now, &other));
+    OK(ch_authority_make("prod", now, &prod));
+    OK(ch_authority_make("other", now, &other));
     base_buf_put_bytes(&authorities, base_buf_bytes(&prod.certificate));
     base_buf_put_bytes(&authorities, base_buf_bytes(&other.certificate));
     folder_make("server", &prod, &(struct ch_identity){ CH_MACHINE, "prod", "m1" }, now);
@@ -128,14 +122,14 @@ static CH_WAITS void each_caller(struct echo *t)
     struct ch_server_options options = { .address = "127.0.0.1:0" };
     struct ch_server *server;
     be("server");
-    must(ch_server_new(t->env, &options, &server));
+    OK(ch_server_new(t->env, &options, &server));
     for (size_t m = 0; m < METHODS; m++) {
         const char *path = methods[m].path;
         methods[m] = *ECHO_METHOD(SAY);
         methods[m].path = path;
         ch_server_handle(server, &methods[m], serve, NULL);
     }
-    must(ch_server_start(server));
+    OK(ch_server_start(server));
     for (size_t i = 0; i < sizeof(callers) / sizeof(callers[0]); i++) {
         be(callers[i].who);
         for (size_t m = 0; m < METHODS; m++) {
@@ -180,14 +174,14 @@ static CH_WAITS void front_door(struct echo *t)
     struct ch_method all[CALLS];
     struct ch_server_options options = { .address = "127.0.0.1:0", .front = "127.0.0.1:0" };
     struct ch_server *server;
-    must(ch_server_new(t->env, &options, &server));
+    OK(ch_server_new(t->env, &options, &server));
     for (size_t i = 0; i < CALLS; i++) {
         all[i] = *ECHO_METHOD(SAY);
         all[i].path = calls[i].path;
         ch_server_handle(server, &all[i], serve, NULL);
     }
     ch_server_reserve(server, "projects/p/instances/own");
-    must(ch_server_start(server));
+    OK(ch_server_start(server));
     for (size_t i = 0; i < CALLS; i++)
         for (int front = 0; front < 2; front++) {
             struct ch_call_options call = { .deadline = ch_in(t->env, 5 * CH_S), .no_retry = true };
@@ -221,9 +215,9 @@ static CH_WAITS void claims(struct echo *t)
     struct ch_method method = *ECHO_METHOD(SAY);
     struct ch_server *server;
     method.path = "/google.datastore.v1.Datastore/Commit";
-    must(ch_server_new(t->env, &options, &server));
+    OK(ch_server_new(t->env, &options, &server));
     ch_server_handle(server, &method, tell_context, NULL);
-    must(ch_server_start(server));
+    OK(ch_server_start(server));
     for (int front = 0; front < 2; front++) {
         struct ch_call_options call = { .critical = true,
                                         .metadata = claimed,
@@ -263,11 +257,11 @@ static struct base_status let_in(void *self, const char *authorization, struct c
 static CH_WAITS void guarded_serve(struct echo *t, const struct ch_method *method)
 {
     const char *address = t->simulated ? "10.0.0.1:0" : "127.0.0.1:0";
-    must(ch_server_new(t->env, &(struct ch_server_options){ address, address }, &t->server));
+    OK(ch_server_new(t->env, &(struct ch_server_options){ address, address }, &t->server));
     ch_server_guard(t->server, &(struct ch_guard){ let_in });
     if (method)
         ch_server_handle_stream(t->server, method, t->extra, t);
-    must(ch_server_start(t->server));
+    OK(ch_server_start(t->server));
     t->client = ch_client_new(t->env, ch_server_front(t->server), NULL);
 }
 
@@ -289,11 +283,10 @@ RPC_TEST(a_caller_without_a_key_may_send_little)
         &grpc__health__v1__health__service.methods[GRPC__HEALTH__V1__HEALTH__CHECK];
     void *reply;
     guarded_serve(t, NULL);
-    must(ch_client_call(t->client, check, &request, NULL, &t->arena, &reply));
+    OK(ch_client_call(t->client, check, &request, NULL, &t->arena, &reply));
     bloat(&request.base, 10000, &t->arena);
-    cr_assert_eq(
-        base_status_drop(ch_client_call(t->client, check, &request, NULL, &t->arena, &reply)),
-        BASE_RESOURCE_EXHAUSTED);
+    FAILS(BASE_RESOURCE_EXHAUSTED,
+          ch_client_call(t->client, check, &request, NULL, &t->arena, &reply));
 }
 
 /* Answers once when the call is let in, and again when it holds its request. */
@@ -320,13 +313,13 @@ RPC_TEST(requests_count_as_decoded_and_are_refused_far_beyond_the_limit)
     guarded_serve(t, &method);
     t->server->admission.bytes_max = 100000;
     bloat(&request->base, 10000, &t->arena);
-    must(ch_client_open(t->client, &method, NULL, &first));
-    must(ch_client_open(t->client, &method, NULL, &second));
-    must(ch_stream_recv(first, &t->arena, &reply));
-    must(ch_stream_recv(second, &t->arena, &reply));
-    must(ch_stream_send(first, request));
-    must(ch_stream_recv(first, &t->arena, &reply));
-    must(ch_stream_send(second, request));
+    OK(ch_client_open(t->client, &method, NULL, &first));
+    OK(ch_client_open(t->client, &method, NULL, &second));
+    OK(ch_stream_recv(first, &t->arena, &reply));
+    OK(ch_stream_recv(second, &t->arena, &reply));
+    OK(ch_stream_send(first, request));
+    OK(ch_stream_recv(first, &t->arena, &reply));
+    OK(ch_stream_send(second, request));
     struct base_status status = ch_stream_recv(second, &t->arena, &reply);
     cr_assert(status.code == BASE_RESOURCE_EXHAUSTED && status.retry_ms > 0);
     base_status_free(&status);
@@ -339,10 +332,10 @@ RPC_TEST(a_visit_counts_its_request_as_decoded)
     struct ch_http_request http = { .authorization = "", .arena = &t->arena };
     struct ch_visit visit;
     guarded_serve(t, NULL);
-    must(ch_visit_begin(t->server, &http, &visit));
+    OK(ch_visit_begin(t->server, &http, &visit));
     EchoRequest *request = echo_request(t, "x");
     bloat(&request->base, 10000, &t->arena);
-    must(ch_visit_allows(&visit, ECHO_METHOD(SAY), &request->base));
+    OK(ch_visit_allows(&visit, ECHO_METHOD(SAY), &request->base));
     cr_assert_gt(t->server->admission.bytes, 200000);
     ch_visit_end(&visit);
     cr_assert_eq(t->server->admission.bytes, 0);

@@ -7,28 +7,16 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "test.h"
+#include "ok.h"
 
 enum { DAY = 86400, SLOW_CLOCK = 300 };
 static const int64_t now = 1800000000;
 static const struct ch_identity m7 = { CH_MACHINE, "prod", "m7" };
 
-static void ok(struct base_status status)
-{
-    cr_assert(!base_failed(status), "%s", base_status_text(&status));
-}
-
-static void fails(struct base_status status, enum base_code code, const char *says)
-{
-    cr_assert_eq(status.code, code, "%s: %s", says, base_code_name(status.code));
-    cr_assert(strstr(base_status_text(&status), says), "%s: %s", says, base_status_text(&status));
-    base_status_free(&status);
-}
-
 static struct ch_credential authority_of(const char *cell)
 {
     struct ch_credential authority;
-    ok(ch_authority_make(cell, now, &authority));
+    OK(ch_authority_make(cell, now, &authority));
     return authority;
 }
 
@@ -39,7 +27,7 @@ static struct ch_credential signed_by(const struct ch_credential *authority,
     struct ch_credential made = { 0 };
     struct base_buf request = { 0 };
     ch_request_make(&made.key, &request);
-    ok(ch_authority_sign(authority, base_buf_bytes(&request), identity, "", now, DAY,
+    OK(ch_authority_sign(authority, base_buf_bytes(&request), identity, "", now, DAY,
                          &made.certificate));
     base_buf_free(&request);
     return made;
@@ -105,7 +93,7 @@ Test(certificate, says_who_holds_it)
     struct ch_certificate_facts facts;
     char expected[128];
     file_write("certificate", &made.certificate);
-    ok(ch_certificate_read(base_buf_bytes(&made.certificate), &facts));
+    OK(ch_certificate_read(base_buf_bytes(&made.certificate), &facts));
     cr_assert_eq(facts.identity.kind, CH_MACHINE);
     cr_assert_str_eq(facts.identity.cell, "prod");
     cr_assert_str_eq(facts.identity.name, "m7");
@@ -115,10 +103,10 @@ Test(certificate, says_who_holds_it)
     cr_assert_str_eq(facts.fingerprint, expected);
     openssl_says("-serial", expected, sizeof(expected));
     cr_assert_str_eq(facts.serial, expected);
-    ok(ch_certificate_read(base_buf_bytes(&authority.certificate), &facts));
+    OK(ch_certificate_read(base_buf_bytes(&authority.certificate), &facts));
     cr_assert_eq(facts.identity.kind, CH_NOBODY);
-    fails(ch_certificate_read(base_buf_bytes(&made.key), &facts), BASE_INVALID_ARGUMENT,
-          "does not decode");
+    FAILS_WITH(BASE_INVALID_ARGUMENT, "does not decode",
+               ch_certificate_read(base_buf_bytes(&made.key), &facts));
     folder_remove();
     ch_credential_free(&made);
     ch_credential_free(&authority);
@@ -149,9 +137,9 @@ Test(certificate, is_believed_when_the_authority_signed_it_and_while_it_is_valid
                                   base_buf_bytes(&cases[i].authority->certificate), cases[i].when);
         cr_assert_eq(openssl_verifies(cases[i].when), !cases[i].says, "openssl, case %zu", i);
         if (cases[i].says)
-            fails(status, BASE_UNAUTHENTICATED, cases[i].says);
+            FAILS_WITH(BASE_UNAUTHENTICATED, cases[i].says, status);
         else
-            ok(status);
+            OK(status);
     }
     folder_remove();
     ch_credential_free(&made_by_m7);
@@ -160,7 +148,6 @@ Test(certificate, is_believed_when_the_authority_signed_it_and_while_it_is_valid
     ch_credential_free(&authority);
 }
 
-/* A cell that changes its authority believes both for a while. They have the same name. */
 Test(certificate, of_another_cell_is_worth_nothing_even_where_its_authority_is_trusted)
 {
     struct ch_credential prod = authority_of("prod"), other = authority_of("other"),
@@ -168,14 +155,16 @@ Test(certificate, of_another_cell_is_worth_nothing_even_where_its_authority_is_t
     struct base_buf both = { 0 };
     base_buf_put_bytes(&both, base_buf_bytes(&prod.certificate));
     base_buf_put_bytes(&both, base_buf_bytes(&other.certificate));
-    fails(ch_certificate_verify(base_buf_bytes(&forged.certificate), base_buf_bytes(&both), now),
-          BASE_UNAUTHENTICATED, "permitted subtree violation");
+    FAILS_WITH(
+        BASE_UNAUTHENTICATED, "permitted subtree violation",
+        ch_certificate_verify(base_buf_bytes(&forged.certificate), base_buf_bytes(&both), now));
     base_buf_free(&both);
     ch_credential_free(&forged);
     ch_credential_free(&other);
     ch_credential_free(&prod);
 }
 
+/* A cell that changes its authority believes both for a while. They have the same name. */
 Test(certificate, may_be_signed_by_any_of_several_authorities)
 {
     struct ch_credential old = authority_of("prod"), new = authority_of("prod"),
@@ -183,10 +172,10 @@ Test(certificate, may_be_signed_by_any_of_several_authorities)
     struct base_buf both = { 0 };
     base_buf_put_bytes(&both, base_buf_bytes(&old.certificate));
     base_buf_put_bytes(&both, base_buf_bytes(&new.certificate));
-    ok(ch_certificate_verify(base_buf_bytes(&by_old.certificate), base_buf_bytes(&both), now));
-    ok(ch_certificate_verify(base_buf_bytes(&by_new.certificate), base_buf_bytes(&both), now));
-    fails(ch_certificate_verify(base_buf_bytes(&by_new.certificate), BASE_BYTES_EMPTY, now),
-          BASE_UNAUTHENTICATED, "refused");
+    OK(ch_certificate_verify(base_buf_bytes(&by_old.certificate), base_buf_bytes(&both), now));
+    OK(ch_certificate_verify(base_buf_bytes(&by_new.certificate), base_buf_bytes(&both), now));
+    FAILS_WITH(BASE_UNAUTHENTICATED, "refused",
+               ch_certificate_verify(base_buf_bytes(&by_new.certificate), BASE_BYTES_EMPTY, now));
     base_buf_free(&both);
     ch_credential_free(&by_new);
     ch_credential_free(&by_old);
@@ -248,12 +237,12 @@ Test(certificate, is_made_only_for_names_and_keys_that_can_be_checked)
     struct ch_identity bad = { CH_MACHINE, "prod", "m7,DNS:x" };
     struct base_buf key = { 0 }, request = { 0 }, out = { 0 };
     ch_request_make(&key, &request);
-    fails(ch_authority_make("Prod", now, &other), BASE_INVALID_ARGUMENT, "Prod");
-    fails(ch_authority_sign(&authority, base_buf_bytes(&request), &bad, "", now, DAY, &out),
-          BASE_INVALID_ARGUMENT, "m7,DNS:x");
+    FAILS_WITH(BASE_INVALID_ARGUMENT, "Prod", ch_authority_make("Prod", now, &other));
+    FAILS_WITH(BASE_INVALID_ARGUMENT, "m7,DNS:x",
+               ch_authority_sign(&authority, base_buf_bytes(&request), &bad, "", now, DAY, &out));
     bad = (struct ch_identity){ CH_NOBODY, "prod", "m7" };
-    fails(ch_authority_sign(&authority, base_buf_bytes(&request), &bad, "", now, DAY, &out),
-          BASE_INVALID_ARGUMENT, "m7");
+    FAILS_WITH(BASE_INVALID_ARGUMENT, "m7",
+               ch_authority_sign(&authority, base_buf_bytes(&request), &bad, "", now, DAY, &out));
 
     X509_REQ *weak = X509_REQ_new();
     EVP_PKEY *rsa = EVP_RSA_gen(1024);
@@ -262,8 +251,9 @@ Test(certificate, is_made_only_for_names_and_keys_that_can_be_checked)
     cr_assert(X509_REQ_set_pubkey(weak, rsa) && X509_REQ_sign(weak, rsa, EVP_sha256()) &&
               PEM_write_bio_X509_REQ(bio, weak));
     long len = BIO_get_mem_data(bio, &text);
-    fails(ch_authority_sign(&authority, base_bytes(text, (size_t)len), &m7, "", now, DAY, &out),
-          BASE_INVALID_ARGUMENT, "P-256");
+    FAILS_WITH(
+        BASE_INVALID_ARGUMENT, "P-256",
+        ch_authority_sign(&authority, base_bytes(text, (size_t)len), &m7, "", now, DAY, &out));
     cr_assert_eq(out.len, 0);
     BIO_free(bio);
     EVP_PKEY_free(rsa);
@@ -318,8 +308,8 @@ Test(join_token, survives_as_text_and_nothing_else_does)
     struct ch_join_token token, again;
     struct base_buf text = { 0 };
     char hash[CH_FINGERPRINT_MAX];
-    ok(ch_join_token_make("prod", base_buf_bytes(&authority.certificate), &token));
-    ok(ch_certificate_read(base_buf_bytes(&authority.certificate), &facts));
+    OK(ch_join_token_make("prod", base_buf_bytes(&authority.certificate), &token));
+    OK(ch_certificate_read(base_buf_bytes(&authority.certificate), &facts));
     ch_join_token_text(&token, &text);
     base_buf_put_u8(&text, 0);
     cr_assert(ch_join_token_parse((char *)text.data, &again));

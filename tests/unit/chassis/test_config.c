@@ -5,7 +5,7 @@
 #include <unistd.h>
 
 #include "service/config_int.h"
-#include "test.h"
+#include "ok.h"
 
 struct demo {
     char *name;
@@ -43,14 +43,12 @@ static struct base_status parse_n(size_t table_count, int argc, char **argv)
 
 static void must_fail(struct base_status status, const char *text)
 {
-    cr_assert_eq(status.code, BASE_INVALID_ARGUMENT);
-    cr_assert_not_null(strstr(base_status_text(&status), text), "\"%s\" is not in \"%s\"", text,
-                       base_status_text(&status));
-    base_status_free(&status);
+    FAILS_WITH(BASE_INVALID_ARGUMENT, text, status);
 }
 
 static const char *file_of(const char *text)
 {
+    unlink(file_path);
     strcpy(file_path, "/tmp/test_config_XXXXXX");
     int fd = mkstemp(file_path);
     FILE *file = fdopen(fd, "w");
@@ -69,7 +67,7 @@ static void cleanup(void)
 
 Test(config, defaults_have_their_types, .fini = cleanup)
 {
-    cr_assert(!base_failed(parse_n(1, 1, (char *[]){ "demo" })));
+    OK(parse_n(1, 1, (char *[]){ "demo" }));
     cr_assert_str_eq(demo.name, "nobody");
     cr_assert_eq(demo.count, 3);
     cr_assert_eq(demo.on, false);
@@ -79,14 +77,13 @@ Test(config, defaults_have_their_types, .fini = cleanup)
 
 Test(config, flags_come_with_equals_or_apart_and_a_lone_boolean_is_true, .fini = cleanup)
 {
-    cr_assert(
-        !base_failed(PARSE("--name=a=b", "--count", "7", "--on", "--size", "8MiB", "--wait=3s")));
+    OK(PARSE("--name=a=b", "--count", "7", "--on", "--size", "8MiB", "--wait=3s"));
     cr_assert_str_eq(demo.name, "a=b");
     cr_assert_eq(demo.count, 7);
     cr_assert(demo.on);
     cr_assert_eq(demo.size, 8 << 20);
     cr_assert_eq(demo.wait, 3 * CH_S);
-    cr_assert(!base_failed(PARSE("--on", "false", "--name=")));
+    OK(PARSE("--on", "false", "--name="));
     cr_assert(!demo.on);
     cr_assert_str_eq(demo.name, "");
 }
@@ -94,7 +91,7 @@ Test(config, flags_come_with_equals_or_apart_and_a_lone_boolean_is_true, .fini =
 Test(config, flags_win_over_the_file_wherever_they_stand, .fini = cleanup)
 {
     char *flag = (char *)file_of("# a comment\nname: from-file\ncount: 5\nwait: 2s\non: true\n");
-    cr_assert(!base_failed(PARSE("--count=9", flag)));
+    OK(PARSE("--count=9", flag));
     cr_assert_str_eq(demo.name, "from-file");
     cr_assert_eq(demo.count, 9);
     cr_assert_eq(demo.wait, 2 * CH_S);
@@ -103,8 +100,8 @@ Test(config, flags_win_over_the_file_wherever_they_stand, .fini = cleanup)
 
 Test(config, an_empty_file_is_fine, .fini = cleanup)
 {
-    cr_assert(!base_failed(PARSE((char *)file_of(""))));
-    cr_assert(!base_failed(PARSE((char *)file_of("# nothing\n"))));
+    OK(PARSE((char *)file_of("")));
+    OK(PARSE((char *)file_of("# nothing\n")));
     cr_assert_eq(demo.count, 3);
 }
 
@@ -115,9 +112,8 @@ Test(config, a_file_of_up_to_1_mib_is_read, .fini = cleanup)
     memset(text, '#', sizeof(text) - 1);
     memcpy(text, "count: 6\n", 9);
     text[1 << 20] = '\0';
-    cr_assert(!base_failed(parse_n(1, 2, (char *[]){ "demo", (char *)file_of(text) })));
+    OK(parse_n(1, 2, (char *[]){ "demo", (char *)file_of(text) }));
     cr_assert_eq(demo.count, 6);
-    unlink(file_path);
     text[1 << 20] = '#';
     must_fail(parse_n(1, 2, (char *[]){ "demo", (char *)file_of(text) }), "larger than 1 MiB");
 }
@@ -142,19 +138,14 @@ Test(config, a_mistake_in_the_file_is_named_with_its_line, .fini = cleanup)
 {
     char *flag = (char *)file_of("name: x\ncuont: 5\n");
     must_fail(PARSE(flag), "line 2: there is no key \"cuont\"");
-    unlink(file_path);
     flag = (char *)file_of("count: 5\n\ncount: 6\n");
     must_fail(PARSE(flag), "line 3: count is given twice");
-    unlink(file_path);
     flag = (char *)file_of("count: [1, 2]\n");
     must_fail(PARSE(flag), "line 1: expected \"key: value\"");
-    unlink(file_path);
     flag = (char *)file_of("- a\n- b\n");
     must_fail(PARSE(flag), "expected \"key: value\" lines");
-    unlink(file_path);
     flag = (char *)file_of("name: \"open\n");
     must_fail(PARSE(flag), "line");
-    unlink(file_path);
     flag = (char *)file_of("size: large\n");
     must_fail(PARSE(flag), "line 1: size is \"large\"");
 }
@@ -162,9 +153,9 @@ Test(config, a_mistake_in_the_file_is_named_with_its_line, .fini = cleanup)
 Test(config, what_has_no_default_must_be_given, .fini = cleanup)
 {
     must_fail(parse_n(2, 1, (char *[]){ "demo" }), "--must must be given: what has no default");
-    cr_assert(!base_failed(parse_n(2, 2, (char *[]){ "demo", "--must=x" })));
+    OK(parse_n(2, 2, (char *[]){ "demo", "--must=x" }));
     char *flag = (char *)file_of("must: y\n");
-    cr_assert(!base_failed(parse_n(2, 2, (char *[]){ "demo", flag })));
+    OK(parse_n(2, 2, (char *[]){ "demo", flag }));
     cr_assert_str_eq(demo.must, "y");
 }
 
@@ -175,13 +166,12 @@ Test(config, what_is_shown_can_be_read_back, .fini = cleanup)
     struct base_buf shown = { 0 };
     uint8_t from[5] = { CH__FROM_FLAG, CH__FROM_FILE };
     struct ch__config_origin origin = { from, NULL };
-    cr_assert(
-        !base_failed(PARSE("--name=x", "--count=2", "--on", "--size=1536KiB", "--wait=1500ms")));
+    OK(PARSE("--name=x", "--count=2", "--on", "--size=1536KiB", "--wait=1500ms"));
     ch__config_show(tables, 1, configs, &origin, &shown);
     base_buf_put_u8(&shown, 0);
     char *flag = (char *)file_of((char *)shown.data);
     struct demo before = demo;
-    cr_assert(!base_failed(PARSE(flag)));
+    OK(PARSE(flag));
     cr_assert_str_eq(demo.name, "x");
     cr_assert_eq(demo.count, before.count);
     cr_assert_eq(demo.on, before.on);
@@ -244,8 +234,7 @@ static struct ch__config_live live_of(int argc, char **argv)
                                     .changed = on_changed };
     memset(&demo, 0, sizeof(demo));
     memset(&told, 0, sizeof(told));
-    cr_assert(
-        !base_failed(ch__config_parse(tables, 1, live_configs, argc, argv, &arena, &live.origin)));
+    OK(ch__config_parse(tables, 1, live_configs, argc, argv, &arena, &live.origin));
     return live;
 }
 
@@ -254,15 +243,11 @@ Test(config, live_keys_change_and_others_do_not, .fini = cleanup)
     /* A change is whole or not at all: what is unknown, not live, unreadable, out of range or
      * refused leaves every field as it was, and says why. */
     struct ch__config_live live = live_of(2, (char *[]){ "demo", "--wait=1s" });
-    cr_assert(!base_failed(ch__config_change(&live, "wait", "2s")));
+    OK(ch__config_change(&live, "wait", "2s"));
     cr_assert_eq(demo.wait, 2 * CH_S);
     cr_assert_eq(live.origin.from[4], CH__FROM_POST);
-    struct base_status status = ch__config_change(&live, "no-such", "1");
-    cr_assert_eq(status.code, BASE_NOT_FOUND);
-    base_status_free(&status);
-    status = ch__config_change(&live, "count", "4");
-    cr_assert_eq(status.code, BASE_FAILED_PRECONDITION);
-    base_status_free(&status);
+    FAILS(BASE_NOT_FOUND, ch__config_change(&live, "no-such", "1"));
+    FAILS(BASE_FAILED_PRECONDITION, ch__config_change(&live, "count", "4"));
     must_fail(ch__config_change(&live, "wait", "soon"), "wait is \"soon\"");
     must_fail(ch__config_change(&live, "wait", "11s"), "must be 1ns to 10s");
     told.refuse = true;
@@ -279,12 +264,12 @@ Test(config, a_reload_takes_the_file_under_the_flags, .fini = cleanup)
     struct ch__config_live live = live_of(3, argv);
     size_t changes;
     cr_assert(demo.size == 1024 && demo.count == 4 && demo.wait == CH_S);
-    cr_assert(!base_failed(ch__config_change(&live, "wait", "2s")));
+    OK(ch__config_change(&live, "wait", "2s"));
     FILE *file = fopen(file_path, "w");
     fputs("size: 2KiB\ncount: 5\nwait: 4s\n", file);
     fclose(file);
     told.log[0] = '\0';
-    cr_assert(!base_failed(ch__config_reload(&live, on_skipped, &changes)));
+    OK(ch__config_reload(&live, on_skipped, &changes));
     cr_assert(demo.size == 2048 && demo.count == 4 && demo.wait == CH_S);
     cr_assert_eq(changes, 2u);
     cr_assert_str_eq(told.log, "!count size wait ");
@@ -297,6 +282,6 @@ Test(config, a_reload_takes_the_file_under_the_flags, .fini = cleanup)
     file = fopen(file_path, "w");
     fputs("count: 4\n", file); /* what the file no longer says is the default again */
     fclose(file);
-    cr_assert(!base_failed(ch__config_reload(&live, on_skipped, &changes)));
+    OK(ch__config_reload(&live, on_skipped, &changes));
     cr_assert(demo.size == 64 << 10 && live.origin.from[3] == CH__FROM_DEFAULT);
 }

@@ -1,4 +1,4 @@
-/* The real env: posts from other threads all arrive, timers are precise, files do what they say and
+/* The real env: posts from other threads all arrive, timers end, files do what they say and
  * name the culprit. */
 #include <fcntl.h>
 #include <pthread.h>
@@ -9,7 +9,7 @@
 #include <unistd.h>
 
 #include "env/env_int.h"
-#include "test.h"
+#include "ok.h"
 
 enum { POSTERS = 3, POSTS_EACH = 20000 };
 
@@ -73,43 +73,36 @@ static int files_main(struct ch_env *env, void *arg)
     char **names;
     size_t count, got;
     uint8_t data[16];
-    cr_assert_eq(base_status_drop(ch_dir_make(env, base_arena_printf(&arena, "%s/a/b", dir))),
-                 BASE_OK);
+    OK(ch_dir_make(env, base_arena_printf(&arena, "%s/a/b", dir)));
     const char *path = base_arena_printf(&arena, "%s/a/b/f", dir);
-    cr_assert_eq(base_status_drop(ch_file_open(env, path, CH_FILE_READ, &file)), BASE_NOT_FOUND);
-    cr_assert_eq(base_status_drop(
-                     ch_file_open(env, path, CH_FILE_READ | CH_FILE_WRITE | CH_FILE_CREATE, &file)),
-                 BASE_OK);
-    cr_assert_eq(base_status_drop(ch_file_lock(file)), BASE_OK);
-    cr_assert_eq(base_status_drop(ch_file_open(env, path, CH_FILE_READ, &again)), BASE_OK);
-    cr_assert_eq(base_status_drop(ch_file_lock(again)), BASE_FAILED_PRECONDITION);
+    FAILS(BASE_NOT_FOUND, ch_file_open(env, path, CH_FILE_READ, &file));
+    OK(ch_file_open(env, path, CH_FILE_READ | CH_FILE_WRITE | CH_FILE_CREATE, &file));
+    OK(ch_file_lock(file));
+    OK(ch_file_open(env, path, CH_FILE_READ, &again));
+    FAILS(BASE_FAILED_PRECONDITION, ch_file_lock(again));
     ch_file_close(again);
     struct base_bytes parts[] = { BASE_BYTES_LIT("hello"), BASE_BYTES_EMPTY,
                                   BASE_BYTES_LIT(" world") };
-    cr_assert_eq(base_status_drop(ch_file_write(file, 3, parts, 3, true)), BASE_OK);
-    cr_assert_eq(base_status_drop(ch_file_read(file, 3, data, 16, &got)), BASE_OK);
+    OK(ch_file_write(file, 3, parts, 3, true));
+    OK(ch_file_read(file, 3, data, 16, &got));
     cr_assert_eq(got, 11u);
     cr_assert_arr_eq(data, "hello world", 11);
-    cr_assert_eq(base_status_drop(ch_file_allocate(file, 4096, 100000)), BASE_OK);
+    OK(ch_file_allocate(file, 4096, 100000));
     uint64_t size;
-    cr_assert_eq(base_status_drop(ch_file_size(file, &size)), BASE_OK);
+    OK(ch_file_size(file, &size));
     cr_assert_eq(size, 104096u);
     ch_file_close(file);
     path = base_arena_printf(&arena, "%s/a/whole", dir);
-    cr_assert_eq(base_status_drop(ch_file_write_all(env, path, BASE_BYTES_LIT("x\0y"))), BASE_OK);
-    cr_assert_eq(base_status_drop(ch_file_read_all(env, path, 10, &back)), BASE_OK);
+    OK(ch_file_write_all(env, path, BASE_BYTES_LIT("x\0y")));
+    OK(ch_file_read_all(env, path, 10, &back));
     cr_assert(base_bytes_eq(base_buf_bytes(&back), BASE_BYTES_LIT("x\0y")));
-    cr_assert_eq(base_status_drop(ch_file_read_all(env, path, 2, &back)), BASE_RESOURCE_EXHAUSTED);
-    cr_assert_eq(base_status_drop(ch_dir_list(env, base_arena_printf(&arena, "%s/a", dir), &arena,
-                                              &names, &count)),
-                 BASE_OK);
+    FAILS(BASE_RESOURCE_EXHAUSTED, ch_file_read_all(env, path, 2, &back));
+    OK(ch_dir_list(env, base_arena_printf(&arena, "%s/a", dir), &arena, &names, &count));
     cr_assert_eq(count, 2u);
     cr_assert_str_eq(names[0], "b");
     cr_assert_str_eq(names[1], "whole");
-    struct base_status status = ch_file_remove(env, base_arena_printf(&arena, "%s/nothing", dir));
-    cr_assert_eq(status.code, BASE_NOT_FOUND);
-    cr_assert_not_null(strstr(base_status_text(&status), "/nothing"), "the culprit is named");
-    base_status_free(&status);
+    FAILS_WITH(BASE_NOT_FOUND, "/nothing",
+               ch_file_remove(env, base_arena_printf(&arena, "%s/nothing", dir)));
     base_buf_free(&back);
     base_arena_free(&arena);
     return 0;
@@ -126,14 +119,15 @@ Test(env, files_read_back_lock_list_and_name_the_culprit)
 
 enum { LINES = 20000, LINE = 40 };
 
-/* Another process appends numbered lines, as fast as it can. */
-static void append_lines(const char *path)
+/* Another process appends numbered lines, as fast as it can. Half way it waits for the first cut,
+ * or it could be done before there is any. */
+static void append_lines(const char *path, int first_cut)
 {
     int fd = open(path, O_WRONLY | O_APPEND);
     char line[LINE + 1];
     for (int i = 0; i < LINES; i++) {
         snprintf(line, sizeof(line), "%*d\n", LINE - 1, i);
-        if (write(fd, line, LINE) != LINE)
+        if (write(fd, line, LINE) != LINE || (i == LINES / 2 && read(first_cut, line, 1) != 1))
             _exit(1);
     }
     _exit(0);
@@ -146,34 +140,30 @@ static int cut_main(struct ch_env *env, void *arg)
     struct base_buf whole = { 0 };
     struct ch_file *file;
     size_t cuts = 0, got;
-    int ended = 0;
-    cr_assert_eq(base_status_drop(
-                     ch_file_open(env, path, CH_FILE_READ | CH_FILE_WRITE | CH_FILE_CREATE, &file)),
-                 BASE_OK);
+    int ended = 0, first_cut[2];
+    cr_assert_eq(pipe(first_cut), 0);
+    OK(ch_file_open(env, path, CH_FILE_READ | CH_FILE_WRITE | CH_FILE_CREATE, &file));
     pid_t child = fork();
     if (child == 0)
-        append_lines(path);
+        append_lines(path, first_cut[0]);
     while (waitpid(child, &ended, WNOHANG) == 0) {
         uint64_t size = 0;
-        cr_assert_eq(base_status_drop(ch_file_size(file, &size)), BASE_OK);
+        OK(ch_file_size(file, &size));
         if (size <= CH_FILE_CUT_UNIT)
             continue;
-        cr_assert_eq(
-            base_status_drop(ch_file_read(file, 0, base_buf_extend(&whole, CH_FILE_CUT_UNIT),
-                                          CH_FILE_CUT_UNIT, &got)),
-            BASE_OK);
+        OK(ch_file_read(file, 0, base_buf_extend(&whole, CH_FILE_CUT_UNIT), CH_FILE_CUT_UNIT,
+                        &got));
         struct base_status status = ch_file_cut_front(file, CH_FILE_CUT_UNIT);
         cr_assert(!base_failed(status), "%s: is $TMPDIR on a file system that cannot?",
                   base_status_text(&status));
-        cuts++;
+        if (cuts++ == 0)
+            cr_assert_eq(write(first_cut[1], "", 1), 1);
     }
     cr_assert(WIFEXITED(ended) && WEXITSTATUS(ended) == 0);
     for (got = 1; got > 0;) {
         size_t before = whole.len;
         uint8_t *into = base_buf_extend(&whole, 65536);
-        cr_assert_eq(base_status_drop(
-                         ch_file_read(file, before - cuts * CH_FILE_CUT_UNIT, into, 65536, &got)),
-                     BASE_OK);
+        OK(ch_file_read(file, before - cuts * CH_FILE_CUT_UNIT, into, 65536, &got));
         whole.len = before + got;
     }
     ch_file_close(file);
@@ -181,7 +171,6 @@ static int cut_main(struct ch_env *env, void *arg)
     base_buf_put_u8(&whole, 0);
     for (int i = 0; i < LINES; i++)
         cr_assert_eq(atoi((char *)whole.data + (size_t)i * LINE), i);
-    cr_assert_gt(cuts, 0u);
     base_buf_free(&whole);
     return 0;
 }

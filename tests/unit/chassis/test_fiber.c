@@ -3,7 +3,7 @@
 #include <signal.h>
 
 #include "loop_fixture.h"
-#include "test.h"
+#include "ok.h"
 
 static void append(void *arg)
 {
@@ -41,6 +41,9 @@ Test(fiber, a_deadline_ends_a_wait_and_a_passed_one_does_not_park)
     cr_assert_eq(f->count, 2u);
     cr_assert(f->outcomes[0] == CH_TIMEOUT && f->outcomes[1] == CH_TIMEOUT);
     cr_assert_eq(f->now, 2000);
+    fixture_spawn(f, sleeper, f);
+    ch_loop_run_ready(&f->loop);
+    cr_assert_eq(f->count, 4u, "both deadlines have passed");
     fixture_free(f);
 }
 
@@ -75,13 +78,13 @@ static void joiner(void *arg)
 Test(fiber, stop_of_a_gate_waits_for_fibers_that_must_finish)
 {
     struct fixture *f = fixture_new();
-    cr_assert_eq(base_status_drop(ch_gate_spawn(&f->inner, "stubborn", stubborn, f)), BASE_OK);
+    OK(ch_gate_spawn(&f->inner, "stubborn", stubborn, f));
     ch_loop_run_ready(&f->loop);
     fixture_spawn(f, joiner, f);
     ch_loop_run_ready(&f->loop);
     ch_loop_run_ready(&f->loop);
     cr_assert_eq(f->traced, 0u, "the gate is not empty");
-    cr_assert_eq(base_status_drop(ch_gate_spawn(&f->inner, "late", stubborn, f)), BASE_UNAVAILABLE);
+    FAILS(BASE_UNAVAILABLE, ch_gate_spawn(&f->inner, "late", stubborn, f));
     ch_done_set(&f->done);
     fixture_run(f);
     cr_assert_eq(f->count, 1u);
@@ -216,9 +219,8 @@ Test(fiber, beyond_the_cap_spawn_says_resource_exhausted)
 {
     struct fixture *f = fixture_new();
     for (int i = 0; i < CH_FIBERS_MAX; i++)
-        cr_assert_eq(base_status_drop(ch_gate_spawn(&f->inner, "stubborn", stubborn, f)), BASE_OK);
-    cr_assert_eq(base_status_drop(ch_gate_spawn(&f->inner, "stubborn", stubborn, f)),
-                 BASE_RESOURCE_EXHAUSTED);
+        OK(ch_gate_spawn(&f->inner, "stubborn", stubborn, f));
+    FAILS(BASE_RESOURCE_EXHAUSTED, ch_gate_spawn(&f->inner, "stubborn", stubborn, f));
     ch_done_set(&f->done);
     fixture_run(f);
     fixture_free(f);

@@ -9,7 +9,7 @@
 #include <zlib.h>
 
 #include "http/http_int.h"
-#include "test.h"
+#include "ok.h"
 
 enum { BODY_MAX = 100000 };
 
@@ -51,12 +51,17 @@ static void exchange(void *arg)
 
 /* ---- the server ---- */
 
+static bool stopping; /* "/slow" answers a while after this is set */
+
 static void echo(void *self, const struct ch_http_request *request, struct ch_http_reply *reply)
 {
     CH_FIBER_ENTRY();
     struct ch_env *env = self;
-    if (strcmp(request->path, "/slow") == 0)
-        (void)ch_sleep_until(env, ch_in(env, 300 * CH_MS));
+    if (strcmp(request->path, "/slow") == 0) {
+        while (!stopping)
+            (void)ch_sleep_until(env, ch_in(env, CH_MS));
+        (void)ch_sleep_until(env, ch_in(env, 10 * CH_MS));
+    }
     if (strcmp(request->path, "/nothing") == 0)
         return;
     if (strcmp(request->path, "/large") == 0) {
@@ -107,8 +112,7 @@ static int run_main(struct ch_env *env, void *arg)
                                              .self = env,
                                              .body_bytes_max = BODY_MAX };
     struct session session = { .env = env };
-    struct base_status status = ch_http_start(env, "127.0.0.1:0", &handler, &session.server);
-    cr_assert(!base_failed(status), "%s", base_status_text(&status));
+    OK(ch_http_start(env, "127.0.0.1:0", &handler, &session.server));
     run->body(&session);
     ch_http_stop(session.server);
     return 0;
@@ -303,7 +307,7 @@ static int stop_main(struct ch_env *env, void *arg)
     struct session session = { .env = env };
     struct asker askers[3] = { 0 };
     struct ch_gather gather;
-    cr_assert(!base_failed(ch_http_start(env, "127.0.0.1:0", &handler, &session.server)));
+    OK(ch_http_start(env, "127.0.0.1:0", &handler, &session.server));
     ch_gather_init(&gather, "askers");
     for (int i = 0; i < 3; i++) {
         askers[i].session = &session;
@@ -313,6 +317,7 @@ static int stop_main(struct ch_env *env, void *arg)
     }
     while (session.server->gate.inside < 3)
         (void)ch_sleep_until(env, ch_in(env, CH_MS));
+    stopping = true;
     ch_http_stop(session.server); /* in the middle of all three */
     ch_gather_wait(&gather);
     for (int i = 0; i < 3; i++) {
@@ -339,7 +344,7 @@ static int adopt_main(struct ch_env *env, void *arg)
     socklen_t len = sizeof(address);
     char text[64], peeked[4];
     int listener = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
-    cr_assert(!base_failed(ch_http_start(env, NULL, &handler, &session.server)));
+    OK(ch_http_start(env, NULL, &handler, &session.server));
     cr_assert_eq(bind(listener, (struct sockaddr *)&address, sizeof(address)), 0);
     cr_assert_eq(listen(listener, 4), 0);
     getsockname(listener, (struct sockaddr *)&address, &len);
@@ -353,7 +358,7 @@ static int adopt_main(struct ch_env *env, void *arg)
     ch_yield();
     int fd = accept(listener, NULL, NULL);
     cr_assert_eq(recv(fd, peeked, 4, MSG_PEEK | MSG_WAITALL), 4);
-    cr_assert(!base_failed(ch__http_adopt(session.server, fd)));
+    OK(ch__http_adopt(session.server, fd));
     ch_gather_wait(&gather);
     cr_assert_not_null(strstr((char *)asker.client.reply.data, "GET /adopted"), "%s",
                        (char *)asker.client.reply.data);
@@ -374,7 +379,7 @@ static int taken_main(struct ch_env *env, void *arg)
     CH_FIBER_ENTRY();
     const struct ch_http_handler handler = { .handle = echo, .self = env };
     struct ch_http_server *first, *second;
-    cr_assert(!base_failed(ch_http_start(env, "127.0.0.1:0", &handler, &first)));
+    OK(ch_http_start(env, "127.0.0.1:0", &handler, &first));
     struct base_status status = ch_http_start(env, ch_http_address(first), &handler, &second);
     cr_assert_eq(status.code, BASE_UNAVAILABLE);
     cr_assert_not_null(strstr(base_status_text(&status), ch_http_address(first)));

@@ -8,8 +8,8 @@
 #include "chassis/metrics.h"
 #include "chassis/sim.h"
 #include "names_double.h"
+#include "ok.h"
 #include "signed_token.h"
-#include "test.h"
 
 static struct ch_sim *sim;
 
@@ -25,22 +25,6 @@ struct bed {
     struct ch_naming *naming;
     struct ch_keys *keys;
 };
-
-static void ok(struct base_status status)
-{
-    cr_assert(!base_failed(status), "%s", base_status_text(&status));
-}
-
-static int names_main(struct ch_env *env, void *arg)
-{
-    CH_FIBER_ENTRY();
-    struct names_double *names = names_double_new();
-    ok(names_double_start(names, env, "10.0.0.1:7340"));
-    (void)ch_sleep_until(env, CH_NEVER);
-    names_double_stop(names);
-    names_double_free(names);
-    return 0;
-}
 
 static CH_WAITS void wait(struct bed *bed, ch_time time)
 {
@@ -58,7 +42,7 @@ static struct client client_new(struct bed *bed, const char *name, enum ch_role 
 {
     struct client client = { .key = { .project = "shop", .role = role } };
     struct base_buf file = { 0 };
-    ok(ch_key_make(name, "", &client.key, &bed->arena, &file));
+    OK(ch_key_make(name, "", &client.key, &bed->arena, &file));
     client.signer = token_signer(base_buf_bytes(&file));
     snprintf(client.path, sizeof(client.path), "/c/keys/%s", client.key.id);
     base_buf_free(&file);
@@ -75,7 +59,7 @@ static CH_WAITS void key_store(struct bed *bed, const struct client *client)
 {
     struct base_buf text = { 0 };
     ch_key_encode(&client->key, &text);
-    ok(ch_name_set(bed->naming, client->path, base_buf_bytes(&text), 0, false,
+    OK(ch_name_set(bed->naming, client->path, base_buf_bytes(&text), 0, false,
                    ch_in(bed->env, CH_S), NULL));
     base_buf_free(&text);
     wait(bed, 100 * CH_MS);
@@ -125,7 +109,7 @@ static CH_WAITS void checking(struct bed *bed)
     cr_assert_eq(called_by(bed, &web), BASE_UNAVAILABLE, "the keys are not known yet");
     wait(bed, CH_S);
     cr_assert_eq(called_by(bed, &web), BASE_UNAUTHENTICATED, "no key is there yet");
-    ok(ch_name_set(bed->naming, "/c/keys/0", BASE_BYTES_LIT("not a key"), 0, false,
+    OK(ch_name_set(bed->naming, "/c/keys/0", BASE_BYTES_LIT("not a key"), 0, false,
                    ch_in(bed->env, CH_S), NULL));
     key_store(bed, &web);
     key_store(bed, &job);
@@ -136,17 +120,15 @@ static CH_WAITS void checking(struct bed *bed)
     cr_assert_eq(tokens(bed, "outcome=\"checked\""), 2);
     cr_assert_eq(tokens(bed, "outcome=\"remembered\""), 4);
     cr_assert_eq(tokens(bed, "outcome=\"refused\""), 1);
-    cr_assert_eq(base_status_drop(ch_keys_check(bed->keys, NULL, &found)), BASE_UNAUTHENTICATED);
-    cr_assert_eq(base_status_drop(ch_keys_check(bed->keys, "Basic eDp5", &found)),
-                 BASE_UNAUTHENTICATED);
-    cr_assert_eq(base_status_drop(ch_keys_check(bed->keys, "Bearer ", &found)),
-                 BASE_UNAUTHENTICATED);
+    FAILS(BASE_UNAUTHENTICATED, ch_keys_check(bed->keys, NULL, &found));
+    FAILS(BASE_UNAUTHENTICATED, ch_keys_check(bed->keys, "Basic eDp5", &found));
+    FAILS(BASE_UNAUTHENTICATED, ch_keys_check(bed->keys, "Bearer ", &found));
 
     wait(bed, 121 * CH_S);
     cr_assert_eq(called_by(bed, &job), BASE_UNAUTHENTICATED, "a remembered token has expired");
     sign(bed, &job, 60);
     cr_assert_eq(called_by(bed, &job), BASE_OK);
-    ok(ch_name_delete(bed->naming, web.path, CH_NAME_ANY, ch_in(bed->env, CH_S)));
+    OK(ch_name_delete(bed->naming, web.path, CH_NAME_ANY, ch_in(bed->env, CH_S)));
     wait(bed, 100 * CH_MS);
     cr_assert_eq(called_by(bed, &web), BASE_UNAUTHENTICATED, "the key of the token is deleted");
     cr_assert_eq(called_by(bed, &job), BASE_OK);
@@ -216,9 +198,11 @@ static void in_bed(void *arg)
 static void run(void (*body)(struct bed *))
 {
     sim = ch_sim_new(ch_sim_seed(1));
-    ch_sim_start(ch_sim_node(sim, "names", "10.0.0.1"), names_main, NULL);
+    struct names_double *names = names_double_new();
+    names_double_node(names, sim, "10.0.0.1:7340");
     ch_sim_do(sim, in_bed, body, ch_sim_now(sim) + 600 * CH_S);
     ch_sim_free(sim);
+    names_double_free(names);
 }
 
 Test(keys, let_their_holders_in_while_they_are_there)

@@ -2,61 +2,15 @@
  * is found by hints and by trying, a member that hangs is left for another, one that is only slow
  * is not, and nothing that may not be done twice is. */
 #include <stdio.h>
-#include <stdlib.h>
 
 #include "chassis/leader.h"
 #include "chassis/naming.h"
-#include "chassis/sim.h"
-#include "fake_names.h"
-#include "names_double.h"
+#include "masters.h"
 #include "strata/chassis/v1/names.strata.h"
-#include "test.h"
 
-enum { MEMBERS = 3 };
-static const char all[] = "10.0.0.1:7000,10.0.0.2:7000,10.0.0.3:7000";
-static const char *const hosts[MEMBERS] = { "10.0.0.1", "10.0.0.2", "10.0.0.3" };
 #define PB(name) Strata__Chassis__V1__##name
 #define METHOD(NAME) \
     (&strata__chassis__v1__names__service.methods[STRATA__CHASSIS__V1__NAMES__##NAME])
-
-static struct fake_names names;
-static struct fake_member members[MEMBERS];
-static struct ch_sim *sim;
-static struct ch_sim_node *nodes[MEMBERS];
-
-static int member_main(struct ch_env *env, void *arg)
-{
-    CH_FIBER_ENTRY();
-    struct fake_member *member = arg;
-    char address[32];
-
-    snprintf(address, sizeof(address), "%s:7000", hosts[member->index]);
-    member->env = env;
-    member->names = &names;
-    if (base_failed(
-            ch_server_new(env, &(struct ch_server_options){ .address = address }, &member->server)))
-        abort();
-    fake_names_serve(member);
-    if (base_failed(ch_server_start(member->server)))
-        abort();
-    ch_server_set_serving(member->server, true);
-    (void)ch_sleep_until(env, CH_NEVER);
-    ch_server_stop(member->server, ch_in(env, CH_S));
-    return 0;
-}
-
-static void run(ch_fiber_fn *body)
-{
-    sim = ch_sim_new(ch_sim_seed(5));
-    for (int i = 0; i < MEMBERS; i++) {
-        members[i].index = i;
-        nodes[i] = ch_sim_node(sim, hosts[i], hosts[i]);
-        ch_sim_start(nodes[i], member_main, &members[i]);
-    }
-    ch_sim_run(sim, NULL, NULL, ch_sim_now(sim) + 10 * CH_MS);
-    ch_sim_do(sim, body, ch_sim_tester_env(sim), ch_sim_now(sim) + 600 * CH_S);
-    ch_sim_free(sim);
-}
 
 static CH_WAITS struct base_status set(struct ch_leader *leader, struct ch_env *env, ch_time within,
                                        bool repeatable)
@@ -74,32 +28,16 @@ static CH_WAITS struct base_status set(struct ch_leader *leader, struct ch_env *
     return status;
 }
 
-static void ok(struct base_status status)
-{
-    cr_assert(!base_failed(status), "%s: %s", base_code_name(status.code),
-              base_status_text(&status));
-}
-
-static void fails(struct base_status status, enum base_code code)
-{
-    cr_assert_eq(status.code, code, "%s: %s", base_code_name(status.code),
-                 base_status_text(&status));
-    base_status_free(&status);
-}
-
 static void learning(void *arg)
 {
     CH_FIBER_ENTRY();
     struct ch_env *env = arg;
     struct ch_leader *leader = ch_leader_new(env, "10.0.0.1:7000", NULL);
 
-    names.leader = 2;
-    names.hint = true;
-    names.leader_address = "10.0.0.3:7000";
-    ok(set(leader, env, CH_S, false));
+    names_double_lead(names, 2, true);
+    OK(set(leader, env, CH_S, false));
     cr_assert_eq(ch_leader_members(leader), 2);
     cr_assert_str_eq(ch_leader_address(leader), "10.0.0.3:7000");
-    names.hint = false;
     ch_leader_free(leader);
 }
 
@@ -113,18 +51,18 @@ static void forgetting(void *arg)
 {
     CH_FIBER_ENTRY();
     struct ch_env *env = arg;
-    struct ch_leader *leader = ch_leader_new(env, all, NULL);
+    struct ch_leader *leader = ch_leader_new(env, masters, NULL);
     const ProtobufCBinaryData first = ch_data_str("10.0.0.1:7000"),
                               second = ch_data_str("10.0.0.2:7000");
 
     ch_leader_learn(leader, &first, 1);
     cr_assert_eq(ch_leader_members(leader), 3, "the others may still be joining");
-    ok(set(leader, env, CH_S, false));
+    OK(set(leader, env, CH_S, false));
     ch_leader_learn(leader, &second, 1);
-    fails(set(leader, env, CH_S, false),
-          BASE_DEADLINE_EXCEEDED); /* the first still claims to lead */
-    names.leader = 1;
-    ok(set(leader, env, CH_S, false));
+    FAILS(BASE_DEADLINE_EXCEEDED,
+          set(leader, env, CH_S, false)); /* the first still claims to lead */
+    names_double_lead(names, 1, false);
+    OK(set(leader, env, CH_S, false));
     ch_leader_free(leader);
 }
 
@@ -138,14 +76,14 @@ static void hanging(void *arg)
 {
     CH_FIBER_ENTRY();
     struct ch_env *env = arg;
-    struct ch_leader *leader = ch_leader_new(env, all, NULL);
+    struct ch_leader *leader = ch_leader_new(env, masters, NULL);
     ch_time began;
 
-    ok(set(leader, env, CH_S, false));
+    OK(set(leader, env, CH_S, false));
     ch_sim_pause(nodes[0], true);
-    names.leader = 1;
+    names_double_lead(names, 1, false);
     began = ch_now(env);
-    ok(set(leader, env, 10 * CH_S, true));
+    OK(set(leader, env, 10 * CH_S, true));
     cr_assert(ch_now(env) - began < 1500 * CH_MS, "found after %d ms",
               (int)((ch_now(env) - began) / CH_MS));
     ch_sim_pause(nodes[0], false);
@@ -153,11 +91,11 @@ static void hanging(void *arg)
 
     /* What may not be done twice is not: the caller is told in time, and that nothing is known. */
     ch_sim_pause(nodes[1], true);
-    names.leader = 2;
+    names_double_lead(names, 2, false);
     began = ch_now(env);
-    fails(set(leader, env, 10 * CH_S, false), BASE_UNAVAILABLE);
+    FAILS(BASE_UNAVAILABLE, set(leader, env, 10 * CH_S, false));
     cr_assert(ch_now(env) - began < 1500 * CH_MS);
-    ok(set(leader, env, 10 * CH_S, false));
+    OK(set(leader, env, 10 * CH_S, false));
     ch_sim_pause(nodes[1], false);
     ch_leader_free(leader);
 }
@@ -177,12 +115,12 @@ static void searching_with_slack(void *arg)
 
     ch_sim_pause(nodes[0], true);
     ch_sim_pause(nodes[1], true);
-    names.leader = 2;
+    names_double_lead(names, 2, false);
     for (int i = 0; i < 20; i++) {
-        struct ch_leader *leader = ch_leader_new(env, all, NULL);
+        struct ch_leader *leader = ch_leader_new(env, masters, NULL);
 
         ch_leader_set_slack(leader, 10);
-        ok(set(leader, env, (HOLD_S + 2 * SILENT_S + 1) * CH_S, true));
+        OK(set(leader, env, (HOLD_S + 2 * SILENT_S + 1) * CH_S, true));
         ch_leader_free(leader);
     }
     ch_sim_pause(nodes[0], false);
@@ -203,7 +141,7 @@ static CH_WAITS uint64_t session(struct ch_leader *leader, struct ch_env *env,
     PB(OpenSessionReply) *reply = NULL;
 
     request.lease_ms = 60000;
-    ok(ch_leader_call(leader, METHOD(OPEN_SESSION), &request, &options, arena, (void **)&reply));
+    OK(ch_leader_call(leader, METHOD(OPEN_SESSION), &request, &options, arena, (void **)&reply));
     return reply->session;
 }
 
@@ -223,15 +161,16 @@ static void slow(void *arg)
 {
     CH_FIBER_ENTRY();
     struct ch_env *env = arg;
-    struct ch_leader *leader = ch_leader_new(env, all, NULL);
+    struct ch_leader *leader = ch_leader_new(env, masters, NULL);
     struct base_arena arena = { 0 };
     uint64_t first = session(leader, env, &arena), second = session(leader, env, &arena);
-    int before;
+    uint64_t before;
 
-    ok(acquire(leader, env, first, &arena));
-    before = names.acquires;
-    fails(acquire(leader, env, second, &arena), BASE_DEADLINE_EXCEEDED); /* for all of 8 s */
-    cr_assert_eq(names.acquires, before + 1, "asked once: the member said that it lives");
+    OK(acquire(leader, env, first, &arena));
+    before = names_double_seen(names).acquires;
+    FAILS(BASE_DEADLINE_EXCEEDED, acquire(leader, env, second, &arena)); /* for all of 8 s */
+    cr_assert_eq(names_double_seen(names).acquires, before + 1,
+                 "asked once: the member said that it lives");
     base_arena_free(&arena);
     ch_leader_free(leader);
 }
@@ -246,22 +185,12 @@ Test(leader, a_member_that_is_only_slow_is_waited_for)
 
 static struct names_double *cell;
 
-static int names_main(struct ch_env *env, void *arg)
-{
-    CH_FIBER_ENTRY();
-    ok(names_double_start(cell, env, "10.0.0.9:7340"));
-    (void)ch_sleep_until(env, CH_NEVER);
-    names_double_stop(cell);
-    return 0;
-}
-
 static void publish(int member, bool healthy)
 {
-    char path[32], address[32];
+    char path[32];
 
     snprintf(path, sizeof(path), "/local/group/%d", member);
-    snprintf(address, sizeof(address), "%s:7000", hosts[member]);
-    names_double_publish(cell, path, address, healthy);
+    names_double_publish(cell, path, addresses[member], healthy);
 }
 
 static void passing_over(void *arg)
@@ -272,18 +201,18 @@ static void passing_over(void *arg)
     struct ch_leader *leader = ch_leader_new(env, "/local/group", naming);
     ch_time began;
 
-    ok(set(leader, env, CH_S, false));
+    OK(set(leader, env, CH_S, false));
     ch_sim_pause(nodes[0], true);
-    names.leader = 1;
+    names_double_lead(names, 1, false);
     publish(0, false);
     (void)ch_sleep_until(env, ch_in(env, 100 * CH_MS));
     began = ch_now(env);
-    ok(set(leader, env, CH_S, false));
+    OK(set(leader, env, CH_S, false));
     cr_assert(ch_now(env) - began < 50 * CH_MS);
     for (int i = 1; i < MEMBERS; i++)
         publish(i, false); /* when none is well, all are asked */
     (void)ch_sleep_until(env, ch_in(env, 100 * CH_MS));
-    ok(set(leader, env, 5 * CH_S, false));
+    OK(set(leader, env, 5 * CH_S, false));
     ch_leader_free(leader);
     ch_naming_free(naming);
 }
@@ -292,8 +221,7 @@ static void with_names(void *arg)
 {
     CH_FIBER_ENTRY();
     cell = names_double_new();
-    ch_sim_start(ch_sim_node(sim, "names", "10.0.0.9"), names_main, NULL);
-    names.leader = 0;
+    names_double_node(cell, sim, "10.0.0.9:7340");
     for (int i = 0; i < MEMBERS; i++)
         publish(i, true);
     passing_over(arg);
@@ -310,11 +238,11 @@ static void crawling(void *arg)
 {
     CH_FIBER_ENTRY();
     struct ch_env *env = arg;
-    struct ch_leader *leader = ch_leader_new(env, all, NULL);
+    struct ch_leader *leader = ch_leader_new(env, masters, NULL);
 
     ch_sim_net_delay(sim, 450 * CH_MS, 450 * CH_MS);
-    ok(set(leader, env, 20 * CH_S, true));
-    ok(set(leader, env, 2 * CH_S, true));
+    OK(set(leader, env, 20 * CH_S, true));
+    OK(set(leader, env, 2 * CH_S, true));
     ch_leader_free(leader);
 }
 

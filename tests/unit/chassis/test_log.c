@@ -54,8 +54,8 @@ static int logging_into_a_full_pipe(struct ch_env *env, void *arg)
     memset(filler, 'x', sizeof(filler) - 1);
     filler[sizeof(filler) - 1] = '\0';
     ch__log_to(env, *(int *)arg);
-    for (int i = 0; i < 400;
-         i++) /* 3.2 MB into a pipe that nobody reads; from many lines, each with its own budget */
+    /* 3.2 MB into a pipe that nobody reads; from many lines, each with its own budget. */
+    for (int i = 0; i < 400; i++)
         ch_log_at(env, CH_LOG_ERROR, "many", i, "%s", filler);
     return (int)ch_counter(env, "strata_chassis_log_lines_lost_total", "", "")->value;
 }
@@ -74,13 +74,14 @@ static int one_site(struct ch_env *env, void *arg)
     ch_time second = ch_now(env) / CH_S;
     for (int i = 0; i < 1000; i++)
         ch_error(env, "again");
-    bool one_second = ch_now(env) / CH_S == second;
-    int lines = (int)ch_counter(env, "strata_chassis_log_lines_total", "", "")->value;
-    return one_second ? lines : 50;
+    ch_time seconds = ch_now(env) / CH_S - second + 1; /* most often one */
+    ch_time lines = (ch_time)ch_counter(env, "strata_chassis_log_lines_total", "", "")->value;
+    cr_assert(lines >= 50 && lines <= 50 * seconds, "%d lines", (int)lines);
+    return 0;
 }
 
 Test(log, a_call_site_has_a_rate_limit)
 {
     int fd = open("/dev/null", O_WRONLY);
-    cr_assert_eq(ch_env_run(one_site, &fd), 50);
+    ch_env_run(one_site, &fd);
 }

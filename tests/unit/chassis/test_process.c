@@ -7,7 +7,7 @@
 #include <unistd.h>
 
 #include "chassis/process.h"
-#include "test.h"
+#include "ok.h"
 
 static CH_WAITS struct ch_process *start(struct ch_env *env, const char *script,
                                          const struct ch_process_spec *more)
@@ -17,8 +17,7 @@ static CH_WAITS struct ch_process *start(struct ch_env *env, const char *script,
     struct ch_process *process = NULL;
     spec.argv = argv;
     spec.die_with_parent = true;
-    struct base_status status = ch_process_start(env, &spec, &process);
-    cr_assert(!base_failed(status), "%s", base_status_text(&status));
+    OK(ch_process_start(env, &spec, &process));
     return process;
 }
 
@@ -39,11 +38,10 @@ static int ends(struct ch_env *env, void *arg)
     cr_assert_eq(wait_for(env, good), 0);
     int status = 0;
     cr_assert_eq(ch_process_wait(slow, ch_in(env, 10 * CH_MS), &status), CH_TIMEOUT);
-    cr_assert(!base_failed(
-        ch_process_signal(slow, SIGTERM))); /* the child must not inherit our blocked SIGTERM */
+    OK(ch_process_signal(slow, SIGTERM)); /* the child must not inherit our blocked SIGTERM */
     status = wait_for(env, slow);
     cr_assert(WIFSIGNALED(status) && WTERMSIG(status) == SIGTERM);
-    cr_assert_eq(base_status_drop(ch_process_signal(slow, SIGTERM)), BASE_NOT_FOUND);
+    FAILS(BASE_NOT_FOUND, ch_process_signal(slow, SIGTERM));
     ch_process_free(good);
     ch_process_free(bad);
     ch_process_free(slow);
@@ -75,7 +73,7 @@ static int surroundings(struct ch_env *env, void *arg)
         ch_process_free(process);
     }
     close(leak);
-    cr_assert(!base_failed(ch_file_read_all(env, log, 4096, &text)));
+    OK(ch_file_read_all(env, log, 4096, &text));
     base_buf_put_u8(&text, 0);
     /* 3 is what ls itself opens; the second run was appended. */
     snprintf(wanted, sizeof(wanted), "%s\nyes new\n0 1 2 3 \n%s\nyes new\n0 1 2 3 \n", directory,
@@ -99,21 +97,11 @@ static int failures(struct ch_env *env, void *arg)
                                                                                           NULL };
     struct ch_process *process = NULL;
     struct ch_process_spec spec = { .argv = nothing };
-    struct base_status status = ch_process_start(env, &spec, &process);
-    cr_assert_eq(status.code, BASE_NOT_FOUND);
-    cr_assert_not_null(strstr(base_status_text(&status), "/no/such/program"), "%s",
-                       base_status_text(&status));
-    base_status_free(&status);
+    FAILS_WITH(BASE_NOT_FOUND, "/no/such/program", ch_process_start(env, &spec, &process));
     spec = (struct ch_process_spec){ .argv = shell, .log_path = "/no/such/dir/log" };
-    status = ch_process_start(env, &spec, &process);
-    cr_assert_not_null(strstr(base_status_text(&status), "/no/such/dir/log"), "%s",
-                       base_status_text(&status));
-    base_status_free(&status);
+    FAILS_WITH(BASE_NOT_FOUND, "/no/such/dir/log", ch_process_start(env, &spec, &process));
     spec = (struct ch_process_spec){ .argv = shell, .directory = "/no/dir" };
-    status = ch_process_start(env, &spec, &process);
-    cr_assert_not_null(strstr(base_status_text(&status), "/no/dir"), "%s",
-                       base_status_text(&status));
-    base_status_free(&status);
+    FAILS_WITH(BASE_NOT_FOUND, "/no/dir", ch_process_start(env, &spec, &process));
     cr_assert_null(process);
     cr_assert_eq(waitpid(-1, NULL, WNOHANG), -1, "a child that could not be started is left");
     return 0;
@@ -131,20 +119,18 @@ static int adopting(struct ch_env *env, void *arg)
     int64_t pid = ch_process_pid(own);
     uint64_t start_time = ch_process_start_time(own);
     int status = 0;
-    cr_assert_eq(base_status_drop(ch_process_adopt(env, pid, start_time + 1, &adopted)),
-                 BASE_NOT_FOUND);
-    cr_assert_eq(base_status_drop(ch_process_adopt(env, pid, start_time, &adopted)), BASE_OK);
+    FAILS(BASE_NOT_FOUND, ch_process_adopt(env, pid, start_time + 1, &adopted));
+    OK(ch_process_adopt(env, pid, start_time, &adopted));
     cr_assert_eq(ch_process_wait(adopted, ch_in(env, 10 * CH_MS), &status), CH_TIMEOUT);
-    cr_assert(!base_failed(ch_process_signal(adopted, SIGKILL)));
+    OK(ch_process_signal(adopted, SIGKILL));
     cr_assert_eq(ch_process_wait(adopted, ch_in(env, 20 * CH_S), &status), CH_OK);
     cr_assert_eq(status, -1);
     status = wait_for(env, own);
     cr_assert(WIFSIGNALED(status) && WTERMSIG(status) == SIGKILL);
     ch_process_free(own);
     ch_process_free(adopted);
-    cr_assert_eq(base_status_drop(ch_process_adopt(env, pid, start_time, &adopted)),
-                 BASE_NOT_FOUND);
-    cr_assert_eq(base_status_drop(ch_process_adopt(env, 0, 0, &adopted)), BASE_NOT_FOUND);
+    FAILS(BASE_NOT_FOUND, ch_process_adopt(env, pid, start_time, &adopted));
+    FAILS(BASE_NOT_FOUND, ch_process_adopt(env, 0, 0, &adopted));
     return 0;
 }
 
@@ -156,19 +142,17 @@ Test(process, one_started_by_another_is_found_by_pid_and_start_time, .timeout = 
 static int freeing(struct ch_env *env, void *arg)
 {
     CH_FIBER_ENTRY();
-    struct ch_process *process = start(env, "exit 0", NULL),
+    struct ch_process *process = start(env, "exec sleep 100", NULL),
                       *long_one = start(env, "exec sleep 100", NULL);
     *(int64_t *)arg = ch_process_pid(long_one);
-    ch_process_free(process); /* before its end, most likely: the watcher must still reap it */
+    pid_t pid = (pid_t)ch_process_pid(process);
+    ch_process_free(process);
     ch_process_free(long_one);
-    siginfo_t info = { 0 };
-    for (ch_time deadline = ch_in(env, 10 * CH_S); ch_now(env) < deadline;) {
-        info.si_pid = 0;
-        if (waitid(P_ALL, 0, &info, WEXITED | WNOHANG | WNOWAIT) == 0 && info.si_pid == 0)
-            break; /* no zombie */
+    cr_assert_eq(kill(pid, SIGKILL), 0);
+    for (ch_time deadline = ch_in(env, 20 * CH_S); kill(pid, 0) == 0;) { /* a zombie is found too */
+        cr_assert(ch_now(env) < deadline, "a zombie is left");
         (void)ch_sleep_until(env, ch_in(env, CH_MS));
     }
-    cr_assert_eq(info.si_pid, 0, "a zombie is left");
     return 0;
 }
 

@@ -1,7 +1,7 @@
 /* A decoder reads what strangers send: whatever the bytes, it answers with a message that says the
  * same as any other protobuf implementation would read, or with an error that names the place; and
  * a message written again is the same message. */
-#include "test.h"
+#include "ok.h"
 
 #include "proto/proto_wire.h"
 #include "strata/test/v1/everything.strata.h"
@@ -185,19 +185,16 @@ Test(proto_decode, depth_is_limited)
 {
     struct base_buf in = { 0 }, out = { 0 };
     nest(&in, CH_PROTO_DEPTH_MAX, 0x8a, 0x01);
-    struct base_status status = decode_encode(EVERYTHING, base_buf_bytes(&in), &out);
-    cr_assert(!base_failed(status), "%s", base_status_text(&status));
+    OK(decode_encode(EVERYTHING, base_buf_bytes(&in), &out));
     nest(&in, CH_PROTO_DEPTH_MAX + 1, 0x8a, 0x01);
-    status = decode_encode(EVERYTHING, base_buf_bytes(&in), &out);
-    cr_assert(strstr(base_status_text(&status), "nested too deep"));
-    base_status_free(&status);
+    FAILS_WITH(BASE_INVALID_ARGUMENT, "nested too deep",
+               decode_encode(EVERYTHING, base_buf_bytes(&in), &out));
 
     base_buf_clear(&in);
     for (int i = 0; i < 1000000; i++)
         base_buf_put_u8(&in, 0x0b); /* groups, opened only */
-    status = decode_encode(EVERYTHING, base_buf_bytes(&in), &out);
-    cr_assert(strstr(base_status_text(&status), "nested too deep"));
-    base_status_free(&status);
+    FAILS_WITH(BASE_INVALID_ARGUMENT, "nested too deep",
+               decode_encode(EVERYTHING, base_buf_bytes(&in), &out));
     base_buf_free(&in);
     base_buf_free(&out);
 }
@@ -206,11 +203,10 @@ Test(proto_decode, fields_arrive)
 {
     struct base_arena arena = { 0 };
     ProtobufCMessage *message;
-    struct base_status status = ch_proto_decode(EVERYTHING,
-                                                B("\x38\x03\x40\x03\x4d\xff\xff\xff\xff\x15\x00\x00"
-                                                  "\xc0\x3f\x7a\x00\xc2\x02\x00\xe2\x01\x02hi"),
-                                                &arena, &message);
-    cr_assert(!base_failed(status));
+    OK(ch_proto_decode(EVERYTHING,
+                       B("\x38\x03\x40\x03\x4d\xff\xff\xff\xff\x15\x00\x00"
+                         "\xc0\x3f\x7a\x00\xc2\x02\x00\xe2\x01\x02hi"),
+                       &arena, &message));
     everything *m = (everything *)message;
     cr_assert_eq(m->a_sint32, -2);
     cr_assert_eq(m->a_sint64, -2);
@@ -236,8 +232,7 @@ Test(proto_decode, does_not_point_into_its_input)
            "\x72\x03"
            "abc",
            5);
-    struct base_status status = ch_proto_decode(EVERYTHING, base_bytes(bytes, 5), &arena, &message);
-    cr_assert(!base_failed(status));
+    OK(ch_proto_decode(EVERYTHING, base_bytes(bytes, 5), &arena, &message));
     free(bytes);
     cr_assert(base_bytes_eq_str(ch_bytes_of(((everything *)message)->a_string), "abc"));
     base_arena_free(&arena);
@@ -256,8 +251,7 @@ Test(proto_decode, large_maps_in_pieces, .timeout = 20)
     }
     struct base_arena arena = { 0 };
     ProtobufCMessage *message;
-    struct base_status status = ch_proto_decode(EVERYTHING, base_buf_bytes(&in), &arena, &message);
-    cr_assert(!base_failed(status), "%s", base_status_text(&status));
+    OK(ch_proto_decode(EVERYTHING, base_buf_bytes(&in), &arena, &message));
     cr_assert_eq(((everything *)message)->child->n_by_int32, COUNT);
     base_arena_free(&arena);
     base_buf_free(&in);

@@ -1,9 +1,9 @@
 /* JSON is the REST face of every message: what the proto3 JSON mapping says is read and written
  * exactly so, and what it does not say is refused with the name of the culprit. */
-#include "test.h"
 #include <stdio.h>
 #include <time.h>
 
+#include "ok.h"
 #include "proto/proto_json.h"
 #include "strata/test/v1/everything.strata.h"
 
@@ -283,25 +283,17 @@ static struct base_status parse_nested(const char *open, const char *inner, cons
 
 Test(proto_json, depth_is_limited)
 {
-    struct base_status status = parse_nested("{\"child\":", "{}", "}", CH_PROTO_DEPTH_MAX);
-    cr_assert(!base_failed(status), "%s", base_status_text(&status));
-    status = parse_nested("{\"children\":[", "{}", "]}", CH_PROTO_DEPTH_MAX);
-    cr_assert(!base_failed(status), "%s", base_status_text(&status));
-    status = parse_nested("{\"child\":", "{}", "}", CH_PROTO_DEPTH_MAX + 1);
-    cr_assert(strstr(base_status_text(&status), "nested too deep"));
-    base_status_free(&status);
+    OK(parse_nested("{\"child\":", "{}", "}", CH_PROTO_DEPTH_MAX));
+    OK(parse_nested("{\"children\":[", "{}", "]}", CH_PROTO_DEPTH_MAX));
+    FAILS_WITH(BASE_INVALID_ARGUMENT, "nested too deep",
+               parse_nested("{\"child\":", "{}", "}", CH_PROTO_DEPTH_MAX + 1));
     /* A map's entry is a message too. Otherwise JSON could make what no decoder takes. */
-    status = parse_nested("{\"byName\":{\"a\":", "{}", "}}", CH_PROTO_DEPTH_MAX / 2);
-    cr_assert(!base_failed(status), "%s", base_status_text(&status));
-    status = parse_nested("{\"byName\":{\"a\":", "{}", "}}", CH_PROTO_DEPTH_MAX / 2 + 1);
-    cr_assert(strstr(base_status_text(&status), "nested too deep"));
-    base_status_free(&status);
-    status = parse_nested("[", "", "]", 1000000);
-    cr_assert(strstr(base_status_text(&status), "nested too deep"));
-    base_status_free(&status);
-    status = parse_nested("{\"list\":[", "", "]}", 1000000);
-    cr_assert(strstr(base_status_text(&status), "nested too deep"));
-    base_status_free(&status);
+    OK(parse_nested("{\"byName\":{\"a\":", "{}", "}}", CH_PROTO_DEPTH_MAX / 2));
+    FAILS_WITH(BASE_INVALID_ARGUMENT, "nested too deep",
+               parse_nested("{\"byName\":{\"a\":", "{}", "}}", CH_PROTO_DEPTH_MAX / 2 + 1));
+    FAILS_WITH(BASE_INVALID_ARGUMENT, "nested too deep", parse_nested("[", "", "]", 1000000));
+    FAILS_WITH(BASE_INVALID_ARGUMENT, "nested too deep",
+               parse_nested("{\"list\":[", "", "]}", 1000000));
 }
 
 static struct base_status write_one(everything *m, bool enum_numbers, const char *want)

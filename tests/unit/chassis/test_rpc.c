@@ -2,7 +2,6 @@
 #include <stdio.h>
 
 #include "rpc_echo.h"
-#include "test.h"
 
 /* What the client says comes back, with what the server knew of the call, because this is what
  * everything stands on. */
@@ -140,8 +139,8 @@ RPC_TEST(server_stream)
     cr_assert(!base_failed(status));
     EchoRequest *request = echo_request(t, "x");
     request->count = 100;
-    cr_assert(!base_failed(ch_stream_send(stream, request)));
-    cr_assert(!base_failed(ch_stream_close_send(stream)));
+    OK(ch_stream_send(stream, request));
+    OK(ch_stream_close_send(stream));
     for (int i = 0; i < 100; i++) {
         status = ch_stream_recv(stream, &t->arena, &message);
         cr_assert(!base_failed(status) && message, "%d: %s", i, base_status_text(&status));
@@ -153,8 +152,8 @@ RPC_TEST(server_stream)
     status = ch_client_open(t->client, ECHO_METHOD(WATCH), NULL, &stream);
     cr_assert(!base_failed(status));
     request->code = BASE_NOT_FOUND;
-    cr_assert(!base_failed(ch_stream_send(stream, request)));
-    cr_assert(!base_failed(ch_stream_close_send(stream)));
+    OK(ch_stream_send(stream, request));
+    OK(ch_stream_close_send(stream));
     cr_assert_eq(receive_all(t, stream, &status), 0u);
     cr_assert_eq(status.code, BASE_NOT_FOUND);
     base_status_free(&status);
@@ -172,8 +171,8 @@ RPC_TEST(client_stream_and_chat)
     EchoRequest *request = echo_request(t, "x");
     request->payload = ch_data_str("12345");
     for (int i = 0; i < 50; i++)
-        cr_assert(!base_failed(ch_stream_send(stream, request)));
-    cr_assert(!base_failed(ch_stream_close_send(stream)));
+        OK(ch_stream_send(stream, request));
+    OK(ch_stream_close_send(stream));
     status = ch_stream_recv(stream, &t->arena, &message);
     cr_assert(!base_failed(status) && message, "%s", base_status_text(&status));
     cr_assert_eq(((EchoReply *)message)->count, 50);
@@ -186,13 +185,13 @@ RPC_TEST(client_stream_and_chat)
     for (int i = 0; i < 50; i++) {
         request->count = i;
         request->text = ch_data_str(i % 2 ? "odd" : "even");
-        cr_assert(!base_failed(ch_stream_send(stream, request)));
+        OK(ch_stream_send(stream, request));
         status = ch_stream_recv(stream, &t->arena, &message);
         cr_assert(!base_failed(status) && message, "%s", base_status_text(&status));
         cr_assert(
             base_bytes_eq_str(ch_bytes_of(((EchoReply *)message)->text), i % 2 ? "odd" : "even"));
     }
-    cr_assert(!base_failed(ch_stream_close_send(stream)));
+    OK(ch_stream_close_send(stream));
     cr_assert_eq(receive_all(t, stream, &status), 0u);
     cr_assert(!base_failed(status));
     ch_stream_free(stream);
@@ -203,19 +202,19 @@ RPC_TEST(client_stream_and_chat)
 RPC_TEST(deadline_ends_call_and_handler)
 {
     struct base_status status;
+    struct ch_call_options options;
     echo_connect(t);
     EchoRequest *request = echo_request(t, "x");
-    request->wait_ms = 10000;
-    struct ch_call_options options = { .deadline = ch_in(t->env, 100 * CH_MS) };
-    ch_time begin = ch_now(t->env);
-    cr_assert(echo_call(t, ECHO_METHOD(ACT), request, &options, &status) == NULL);
-    cr_assert_eq(status.code, BASE_DEADLINE_EXCEEDED, "%s", base_status_text(&status));
+    request->wait_ms = 60000;
+    /* On a busy machine a short deadline may pass before the call reaches its handler. */
+    for (ch_time within = 100 * CH_MS; t->calls == 0; within *= 2) {
+        options = (struct ch_call_options){ .deadline = ch_in(t->env, within) };
+        cr_assert(echo_call(t, ECHO_METHOD(ACT), request, &options, &status) == NULL);
+        FAILS(BASE_DEADLINE_EXCEEDED, status);
+        cr_assert(ch_now(t->env) < options.deadline + 5 * CH_S);
+    }
     cr_assert(options.outcome_unknown);
-    cr_assert(ch_now(t->env) - begin < 5 * CH_S);
-    base_status_free(&status);
-    for (int i = 0; i < 500 && t->cancelled == 0; i++)
-        (void)ch_sleep_until(t->env, ch_in(t->env, 10 * CH_MS));
-    cr_assert_eq(t->cancelled, 1u);
+    ECHO_AWAIT(t, t->cancelled == t->calls);
 }
 
 struct caller {
@@ -245,16 +244,12 @@ RPC_TEST(cancel_travels)
     ch_gate_init(&gate, t->env, "callers");
     struct caller caller = { .t = t, .request = echo_request(t, "x") };
     caller.request->wait_ms = 60000;
-    cr_assert(!base_failed(ch_gate_spawn(&gate, "caller", call_alone, &caller)));
-    for (int i = 0; i < 500 && t->inside == 0; i++)
-        (void)ch_sleep_until(t->env, ch_in(t->env, 10 * CH_MS));
-    cr_assert_eq(t->inside, 1u);
+    OK(ch_gate_spawn(&gate, "caller", call_alone, &caller));
+    ECHO_AWAIT(t, t->inside == 1);
     ch_gate_stop(&gate);
     cr_assert_eq(caller.status.code, BASE_CANCELLED, "%s", base_status_text(&caller.status));
     base_status_free(&caller.status);
-    for (int i = 0; i < 500 && t->cancelled == 0; i++)
-        (void)ch_sleep_until(t->env, ch_in(t->env, 10 * CH_MS));
-    cr_assert_eq(t->cancelled, 1u);
+    ECHO_AWAIT(t, t->cancelled == 1);
 }
 
 /* Freeing a client ends the calls inside it with CANCELLED, so a layer can always be stopped. */
@@ -265,9 +260,8 @@ RPC_TEST(client_free_ends_its_calls)
     ch_gate_init(&gate, t->env, "callers");
     struct caller caller = { .t = t, .request = echo_request(t, "x") };
     caller.request->wait_ms = 60000;
-    cr_assert(!base_failed(ch_gate_spawn(&gate, "caller", call_alone, &caller)));
-    for (int i = 0; i < 500 && t->inside == 0; i++)
-        (void)ch_sleep_until(t->env, ch_in(t->env, 10 * CH_MS));
+    OK(ch_gate_spawn(&gate, "caller", call_alone, &caller));
+    ECHO_AWAIT(t, t->inside == 1);
     ch_client_free(t->client);
     t->client = NULL;
     cr_assert(caller.ended);
@@ -287,10 +281,9 @@ RPC_TEST(graceful_stop)
                   slow = { .t = t, .request = echo_request(t, "slow") };
     quick.request->wait_ms = 300;
     slow.request->wait_ms = 60000;
-    cr_assert(!base_failed(ch_gate_spawn(&gate, "quick", call_alone, &quick)));
-    cr_assert(!base_failed(ch_gate_spawn(&gate, "slow", call_alone, &slow)));
-    for (int i = 0; i < 500 && t->inside < 2; i++)
-        (void)ch_sleep_until(t->env, ch_in(t->env, 10 * CH_MS));
+    OK(ch_gate_spawn(&gate, "quick", call_alone, &quick));
+    OK(ch_gate_spawn(&gate, "slow", call_alone, &slow));
+    ECHO_AWAIT(t, t->calls == 2);
     echo_stop_server(t, 1 * CH_S);
     ch_gate_join_always(&gate);
     cr_assert(!base_failed(quick.status), "%s", base_status_text(&quick.status));
@@ -341,7 +334,7 @@ RPC_TEST(taken_address)
     struct ch_server *second;
     echo_serve(t, NULL);
     struct ch_server_options options = { .address = ch_server_address(t->server) };
-    cr_assert(!base_failed(ch_server_new(t->env, &options, &second)));
+    OK(ch_server_new(t->env, &options, &second));
     struct base_status status = ch_server_start(second);
     cr_assert_eq(status.code, BASE_UNAVAILABLE);
     cr_assert(strstr(base_status_text(&status), ch_server_address(t->server)) != NULL, "%s",

@@ -4,7 +4,6 @@
 #include "rpc_echo.h"
 #include "rpc/rpc_client_int.h"
 #include "rpc/rpc_server_int.h"
-#include "test.h"
 
 /* ---- retries ---- */
 
@@ -117,7 +116,7 @@ RPC_TEST_REAL(calls_that_meet_a_draining_server_run_elsewhere)
             cr_assert(echo_call(t, ECHO_METHOD(SAY), echo_request(t, "x"), NULL, &status));
         size_t before = other.calls;
         for (int i = 0; i < CALLS; i++)
-            cr_assert(!base_failed(ch_gate_spawn(&gate, "once", act_once, &once)));
+            OK(ch_gate_spawn(&gate, "once", act_once, &once));
         ch_yield(); /* all are sent, none is read */
         met += t->client->balancer.endpoints[1]->outstanding;
         ch_env_transport(t->env)->listener_drain(other.server->doors[0].listener);
@@ -188,7 +187,7 @@ RPC_TEST(graceful_stop_fails_no_call)
         steady.stop = false;
         size_t before = steady.good;
         for (int i = 0; i < 16; i++)
-            cr_assert(!base_failed(ch_gate_spawn(&gate, "steady", call_steadily, &steady)));
+            OK(ch_gate_spawn(&gate, "steady", call_steadily, &steady));
         wait_until_good(&steady, before + 200);
         echo_stop_server(&other, 5 * CH_S);
         wait_until_good(&steady, steady.good + 50);
@@ -236,8 +235,7 @@ static int count_ended(const struct caller *callers, int count)
     return ended;
 }
 
-/* A full server says so at once, to whom it cannot serve, and goes on serving the others; health
- * still answers. */
+/* A full server says so at once, to whom it cannot serve, and goes on serving the others. */
 RPC_TEST(overload_is_shed)
 {
     enum { CALLERS = 12 };
@@ -249,7 +247,7 @@ RPC_TEST(overload_is_shed)
     t->held = true; /* what runs goes on until all others have their answer */
     for (int i = 0; i < CALLERS; i++) {
         callers[i] = (struct caller){ .t = t };
-        cr_assert(!base_failed(ch_gate_spawn(&gate, "caller", call_waiting, &callers[i])));
+        OK(ch_gate_spawn(&gate, "caller", call_waiting, &callers[i]));
     }
     while (count_ended(callers, CALLERS) < CALLERS - 4)
         (void)ch_sleep_until(t->env, ch_in(t->env, CH_MS));
@@ -275,9 +273,8 @@ RPC_TEST(a_critical_call_does_not_wait_for_those_that_need_it)
     ch_gate_init(&gate, t->env, "callers");
     t->held = true;
     for (size_t i = 0; i < 2; i++) {
-        cr_assert(!base_failed(ch_gate_spawn(&gate, "caller", call_waiting, &callers[i])));
-        while (t->calls <= i)
-            (void)ch_sleep_until(t->env, ch_in(t->env, CH_MS));
+        OK(ch_gate_spawn(&gate, "caller", call_waiting, &callers[i]));
+        ECHO_AWAIT(t, t->calls > i);
     }
     t->held = false;
     ch_gate_join_always(&gate);
@@ -299,10 +296,8 @@ static void hammer_main(void *arg)
     while (ch_now(t->env) < hammer->until) {
         struct base_arena arena = { 0 };
         void *reply = NULL;
-        cr_assert_eq(
-            base_status_drop(ch_client_call(t->client, ECHO_METHOD(ACT), echo_request(t, "x"),
-                                            &options, &arena, &reply)),
-            BASE_UNAVAILABLE);
+        FAILS(BASE_UNAVAILABLE, ch_client_call(t->client, ECHO_METHOD(ACT), echo_request(t, "x"),
+                                               &options, &arena, &reply));
         ++*hammer->calls;
         base_arena_free(&arena);
     }
@@ -317,7 +312,7 @@ static CH_WAITS void callers_of_nobody(struct echo *t)
     t->client = ch_client_new(t->env, "10.0.0.1:9", NULL);
     ch_gate_init(&gate, t->env, "callers");
     for (int i = 0; i < CALLERS; i++)
-        cr_assert(!base_failed(ch_gate_spawn(&gate, "caller", hammer_main, &hammer)));
+        OK(ch_gate_spawn(&gate, "caller", hammer_main, &hammer));
     ch_gate_join_always(&gate);
     cr_assert(calls < 50000, "%zu calls in a second", calls);
 }
@@ -362,9 +357,9 @@ static CH_WAITS struct ch_client_stream *open_watch(struct echo *t, int count, i
     EchoRequest *request = echo_request(t, "x");
     request->count = count;
     request->reply_bytes = reply_bytes;
-    cr_assert(!base_failed(ch_client_open(t->client, ECHO_METHOD(WATCH), NULL, &stream)));
-    cr_assert(!base_failed(ch_stream_send(stream, request)));
-    cr_assert(!base_failed(ch_stream_close_send(stream)));
+    OK(ch_client_open(t->client, ECHO_METHOD(WATCH), NULL, &stream));
+    OK(ch_stream_send(stream, request));
+    OK(ch_stream_close_send(stream));
     return stream;
 }
 
@@ -406,13 +401,10 @@ RPC_TEST(vanished_clients_free_their_handlers)
         struct ch_client_stream *stream = open_watch(t, 100000, 10000);
         void *message = NULL;
         for (int j = 0; j < i; j++)
-            cr_assert(!base_failed(ch_stream_recv(stream, &t->arena, &message)));
+            OK(ch_stream_recv(stream, &t->arena, &message));
         ch_stream_free(stream);
     }
-    for (int i = 0; i < 1000 && t->ended < t->calls; i++)
-        (void)ch_sleep_until(t->env, ch_in(t->env, 10 * CH_MS));
-    cr_assert(t->calls > 0);
-    cr_assert_eq(t->ended, t->calls);
+    ECHO_AWAIT(t, t->calls > 0 && t->ended == t->calls);
 }
 
 /* ---- bad bytes ---- */

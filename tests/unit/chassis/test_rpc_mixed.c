@@ -8,7 +8,6 @@
 
 #include "chassis/http.h"
 #include "rpc_echo.h"
-#include "test.h"
 
 static CH_WAITS void hello(void *self, const struct ch_http_request *request,
                            struct ch_http_reply *reply)
@@ -80,7 +79,6 @@ RPC_TEST_REAL(both_on_one_port)
     reply = echo_call(t, ECHO_METHOD(SAY), large, NULL, &status);
     cr_assert(reply, "%s", base_status_text(&status));
     cr_assert_eq(reply->payload.len, (size_t)10 << 20);
-    large->payload.len = 0;
     large->payload = ch_data_of(base_bytes(base_arena_calloc(&t->arena, 1, 11 << 20), 11 << 20));
     reply = echo_call(t, ECHO_METHOD(SAY), large, NULL, &status);
     cr_assert(!reply && status.code == BASE_RESOURCE_EXHAUSTED, "%s", base_status_text(&status));

@@ -3,7 +3,6 @@
 
 #include "obs/metrics_int.h"
 #include "rpc_echo.h"
-#include "test.h"
 
 /* The value of the counter or the count of the histogram of that name whose labels hold both
  * texts; -1 when there is none. */
@@ -32,8 +31,8 @@ static CH_WAITS void watch_through(struct echo *t, int count, enum base_code cod
     request->code = (int)code;
     struct base_status status = ch_client_open(t->client, ECHO_METHOD(WATCH), NULL, &stream);
     cr_assert(!base_failed(status), "%s", base_status_text(&status));
-    cr_assert(!base_failed(ch_stream_send(stream, request)));
-    cr_assert(!base_failed(ch_stream_close_send(stream)));
+    OK(ch_stream_send(stream, request));
+    OK(ch_stream_close_send(stream));
     while (!base_failed(status = ch_stream_recv(stream, &t->arena, &message)) && message)
         received++;
     cr_assert_eq(status.code, code);
@@ -51,7 +50,7 @@ RPC_TEST(streams_are_counted)
     watch_through(t, 5, BASE_OK);
     watch_through(t, 3, BASE_OK);
     watch_through(t, 0, BASE_NOT_FOUND);
-    cr_assert(!base_failed(ch_client_open(t->client, ECHO_METHOD(CHAT), NULL, &stream)));
+    OK(ch_client_open(t->client, ECHO_METHOD(CHAT), NULL, &stream));
     ch_stream_free(stream);
     const char *watch = "strata.test.v1.Echo/Watch", *chat = "strata.test.v1.Echo/Chat";
     cr_assert_eq(metric(t, "strata_rpc_client_calls_total", watch, "code=\"OK\""), 2);

@@ -8,7 +8,6 @@
 #include "rpc_echo.h"
 #include "strata/chassis/v1/process.strata.h"
 #include "rpc/symbols.h"
-#include "test.h"
 
 typedef Grpc__Health__V1__HealthCheckRequest HealthRequest;
 typedef Grpc__Health__V1__HealthCheckResponse HealthResponse;
@@ -65,11 +64,11 @@ static CH_WAITS struct ch_client_stream *watch(struct echo *t, const char *servi
     HealthRequest *request =
         CH_MESSAGE(&t->arena, HealthRequest, grpc__health__v1__health_check_request);
     request->service = ch_data_str(service);
-    cr_assert(!base_failed(ch_client_open(
-        t->client, &grpc__health__v1__health__service.methods[GRPC__HEALTH__V1__HEALTH__WATCH],
-        NULL, &stream)));
-    cr_assert(!base_failed(ch_stream_send(stream, request)));
-    cr_assert(!base_failed(ch_stream_close_send(stream)));
+    OK(ch_client_open(t->client,
+                      &grpc__health__v1__health__service.methods[GRPC__HEALTH__V1__HEALTH__WATCH],
+                      NULL, &stream));
+    OK(ch_stream_send(stream, request));
+    OK(ch_stream_close_send(stream));
     return stream;
 }
 
@@ -97,7 +96,7 @@ RPC_TEST(health_watch)
 CH_WAITS static Answer *ask(struct echo *t, struct ch_client_stream *stream, Question *question)
 {
     void *message = NULL;
-    cr_assert(!base_failed(ch_stream_send(stream, question)));
+    OK(ch_stream_send(stream, question));
     struct base_status status = ch_stream_recv(stream, &t->arena, &message);
     cr_assert(!base_failed(status) && message, "%s", base_status_text(&status));
     return message;
@@ -106,7 +105,7 @@ CH_WAITS static Answer *ask(struct echo *t, struct ch_client_stream *stream, Que
 static CH_WAITS void check_reflection(struct echo *t, const struct ch_method *method)
 {
     struct ch_client_stream *stream;
-    cr_assert(!base_failed(ch_client_open(t->client, method, NULL, &stream)));
+    OK(ch_client_open(t->client, method, NULL, &stream));
     Question question;
     grpc__reflection__v1__server_reflection_request__init(&question);
     question.message_request_case =
@@ -186,8 +185,7 @@ RPC_TEST(troubles_are_listed_until_they_are_over)
     ch_trouble(t->env, "commit log", "no append is acknowledged");
     ch_trouble(t->env, "flush", "no space");
     ch_trouble(t->env, "commit log", "replica %d is away", 3);
-    cr_assert(!base_failed(
-        ch_client_call(t->client, method, &request, NULL, &t->arena, (void **)&reply)));
+    OK(ch_client_call(t->client, method, &request, NULL, &t->arena, (void **)&reply));
     cr_assert_eq(reply->n_troubles, 2);
     cr_assert(base_bytes_eq_str(ch_bytes_of(reply->troubles[0]->what), "commit log"));
     cr_assert(base_bytes_eq_str(ch_bytes_of(reply->troubles[0]->why), "replica 3 is away"));

@@ -14,7 +14,6 @@
 #include "chassis/trouble.h"
 #include "real/transport_grpc_int.h"
 #include "rpc_echo.h"
-#include "test.h"
 
 #ifdef __SANITIZE_THREAD__
 enum { LARGE = 5 << 20 }; /* more would hold the loop for seconds */
@@ -86,10 +85,9 @@ static void call_answer(struct call_job *job, grpc_byte_buffer *buffer)
     grpc_byte_buffer_reader reader;
     grpc_byte_buffer_reader_init(&reader, buffer);
     grpc_slice all = grpc_byte_buffer_reader_readall(&reader);
-    struct base_status status = ch_proto_decode(
-        &strata__test__v1__echo_reply__descriptor,
-        base_bytes(GRPC_SLICE_START_PTR(all), GRPC_SLICE_LENGTH(all)), &arena, &message);
-    cr_assert(!base_failed(status));
+    OK(ch_proto_decode(&strata__test__v1__echo_reply__descriptor,
+                       base_bytes(GRPC_SLICE_START_PTR(all), GRPC_SLICE_LENGTH(all)), &arena,
+                       &message));
     const EchoReply *reply = (EchoReply *)message;
     snprintf(job->peer, sizeof(job->peer), "%.*s", BASE_FMT(ch_bytes_of(reply->peer)));
     job->answered = reply->payload.len;
@@ -541,12 +539,8 @@ RPC_TEST_REAL(certificate_missing)
     struct ch_server_options options = { .address = "127.0.0.1:0",
                                          .tls_certificate = "/nowhere/cert.pem",
                                          .tls_key = "/nowhere/key.pem" };
-    cr_assert(!base_failed(ch_server_new(t->env, &options, &server)));
-    struct base_status status = ch_server_start(server);
-    cr_assert(status.code == BASE_INVALID_ARGUMENT &&
-                  strstr(base_status_text(&status), "/nowhere/cert.pem: No such file"),
-              "%s", base_status_text(&status));
-    base_status_free(&status);
+    OK(ch_server_new(t->env, &options, &server));
+    FAILS_WITH(BASE_INVALID_ARGUMENT, "/nowhere/cert.pem: No such file", ch_server_start(server));
     ch_server_stop(server, 0);
 }
 
@@ -674,9 +668,8 @@ RPC_TEST_REAL(stop_over_tls)
         t, { .address = address, .payload = base_bytes(data, LARGE), .wait_ms = 300 }
     };
     ch_gate_init(&gate, t->env, "calls");
-    cr_assert(!base_failed(ch_gate_spawn(&gate, "call", call_fiber, &slow)));
-    while (t->inside == 0)
-        cr_assert(ch_sleep_until(t->env, ch_in(t->env, CH_MS)) != CH_CANCELLED);
+    OK(ch_gate_spawn(&gate, "call", call_fiber, &slow));
+    ECHO_AWAIT(t, t->calls == 1);
     echo_stop_server(t, 30 * CH_S);
     ch_gate_join_always(&gate);
     cr_assert(slow.job.code == GRPC_STATUS_OK && slow.job.answered == LARGE);

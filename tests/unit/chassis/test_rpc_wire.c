@@ -12,7 +12,6 @@
 
 #include "rpc_echo.h"
 #include "real/transport_grpc_int.h"
-#include "test.h"
 
 /* ---- compression ---- */
 
@@ -234,14 +233,10 @@ static CH_WAITS void killed_clients(struct echo *t)
     echo_serve(t, NULL);
     const char *address = ch_server_address(t->server);
     cr_assert_eq(write(*to_child, address, strlen(address) + 1), (ssize_t)strlen(address) + 1);
-    for (int i = 0; i < 3000 && t->calls < STREAMS; i++)
-        (void)ch_sleep_until(t->env, ch_in(t->env, 10 * CH_MS));
-    cr_assert_eq(t->calls, (size_t)STREAMS);
+    ECHO_AWAIT(t, t->calls == STREAMS);
     cr_assert_eq(t->ended, 0u);
     kill(child_pid, SIGKILL);
-    for (int i = 0; i < 3000 && t->ended < STREAMS; i++)
-        (void)ch_sleep_until(t->env, ch_in(t->env, 10 * CH_MS));
-    cr_assert_eq(t->ended, (size_t)STREAMS);
+    ECHO_AWAIT(t, t->ended == STREAMS);
 }
 
 /* A client process that is killed in the middle of its streams leaves no handler behind. */

@@ -23,7 +23,8 @@ struct demo_config {
 };
 static const struct ch_config_key keys[] = {
     CH_CONFIG_LIVE(demo_config, answer, "answer", CH_CONFIG_INT, "42", "what it answers"),
-    CH_CONFIG(demo_config, fail_at, "fail-at", CH_CONFIG_STRING, "", "start, serve or later"),
+    CH_CONFIG(demo_config, fail_at, "fail-at", CH_CONFIG_STRING, "",
+              "start, serve, later or never"),
 };
 
 struct demo {
@@ -68,10 +69,11 @@ static CH_WAITS struct base_status demo_start(const struct ch_service_start *sta
 static CH_WAITS struct base_status demo_serve(void *self)
 {
     struct demo *demo = self;
-    __atomic_fetch_add(&seen.serves, 1, __ATOMIC_RELEASE); /* terminate() looks at it */
+    seen.serves++;
     if (strcmp(demo->config->fail_at, "serve") == 0)
         return base_status_make(BASE_DATA_LOSS, "no recovery");
     if (strcmp(demo->config->fail_at, "never") == 0) {
+        kill(getpid(), SIGTERM); /* the loop finds it when this fiber waits */
         seen.cancelled_serves += ch_sleep_until(demo->env, CH_NEVER) == CH_CANCELLED;
         return base_status_make(BASE_CANCELLED, "waiting for the lock");
     }
@@ -264,7 +266,7 @@ Test(service, it_starts_shows_itself_and_stops_at_sigterm, .init = setup, .fini 
                                           "must be host:port",
                                           "answer: 7",
                                           "10.0.0.9:1\n  demo_calls_total",
-                                          "start",
+                                          "live fibers",
                                           "HTTP/1.1 404",
                                           "HTTP/1.1 403",
                                           "/metrics" };
@@ -274,13 +276,9 @@ Test(service, it_starts_shows_itself_and_stops_at_sigterm, .init = setup, .fini 
     snprintf(data, sizeof(data), "--data-dir=%s/data/deep", directory);
     cr_assert_eq(
         RUN(&visitor, "--answer=7", ports, data, "--front", "127.0.0.1:0", "--log-level=error"), 0);
-    for (size_t i = 0; requests[i]; i++) {
-        if (i == 6)
-            continue; /* fibers: any */
+    for (size_t i = 0; requests[i]; i++)
         cr_assert_not_null(strstr(visitor.replies[i], wanted[i]), "%s gave\n%s", requests[i],
                            visitor.replies[i]);
-    }
-    cr_assert_not_null(strstr(visitor.replies[6], "live fibers"));
     replies_free(&visitor);
     cr_assert(strncmp(visitor.listen, "127.0.0.1:", 10) == 0 &&
               strncmp(visitor.front, "127.0.0.1:", 10) == 0);
@@ -382,26 +380,10 @@ Test(service, a_failure_from_within_ends_it, .timeout = 60)
     cr_assert(seen.serves == 1 && seen.stops == 1 && !seen.stop_was_cancelled);
 }
 
-static void *terminate(void *arg)
-{
-    while (__atomic_load_n(&seen.serves, __ATOMIC_ACQUIRE) == 0)
-        usleep(1000);
-    usleep(20000);
-    kill(getpid(), SIGTERM);
-    return NULL;
-}
-
 Test(service, a_serve_that_still_waits_is_cancelled_by_sigterm, .timeout = 60)
 {
     /* A standby master waits for its lock there, perhaps for days. */
-    pthread_t thread;
-    sigset_t block;
-    sigemptyset(&block);
-    sigaddset(&block, SIGTERM);
-    pthread_sigmask(SIG_BLOCK, &block, NULL);
-    pthread_create(&thread, NULL, terminate, NULL);
     cr_assert_eq(RUN(NULL, "--fail-at=never"), 0);
-    pthread_join(thread, NULL);
     cr_assert(seen.cancelled_serves == 1 && seen.stops == 1);
 }
 

@@ -6,15 +6,9 @@
 
 #include "chassis/sim.h"
 #include "env/env_int.h"
-#include "test.h"
+#include "ok.h"
 
 enum { SECTOR = 512, SEEDS = 200 };
-
-#define MUST(call)                                                          \
-    do {                                                                    \
-        struct base_status status_ = (call);                                \
-        cr_assert(!base_failed(status_), "%s", base_status_text(&status_)); \
-    } while (0)
 
 /* One node, whose main runs `fn` and then waits to be crashed or stopped. */
 struct bed {
@@ -81,7 +75,7 @@ static bool is_text(const struct base_buf *buf, const char *text)
 static CH_WAITS struct ch_file *open_new(struct bed *bed, const char *path)
 {
     struct ch_file *file;
-    MUST(ch_file_open(bed->env, path, CH_FILE_READ | CH_FILE_WRITE | CH_FILE_CREATE, &file));
+    OK(ch_file_open(bed->env, path, CH_FILE_READ | CH_FILE_WRITE | CH_FILE_CREATE, &file));
     return file;
 }
 
@@ -91,7 +85,7 @@ static CH_WAITS void put(struct ch_file *file, uint64_t offset, uint8_t byte, si
     uint8_t *data = malloc(len);
     memset(data, byte, len);
     struct base_bytes parts[] = { { data, len / 2 }, { data, len - len / 2 } };
-    MUST(ch_file_write(file, offset, parts, 2, durable));
+    OK(ch_file_write(file, offset, parts, 2, durable));
     free(data);
 }
 
@@ -101,7 +95,7 @@ static CH_WAITS void write_durable_then_not(struct bed *bed)
 {
     struct ch_file *file = open_new(bed, "/log");
     put(file, 0, 'a', 8 * SECTOR, true);
-    MUST(ch_dir_sync(bed->env, "/"));
+    OK(ch_dir_sync(bed->env, "/"));
     put(file, 2 * SECTOR, 'b', 4 * SECTOR, false);
     put(file, 3 * SECTOR + 100, 'c', 2 * SECTOR, false);
     put(file, 8 * SECTOR, 'd', 2 * SECTOR, false);
@@ -152,7 +146,7 @@ Test(sim_disk, a_crash_keeps_all_that_was_synced_and_any_part_of_the_rest)
 static CH_WAITS void sync_in_flight(struct bed *bed)
 {
     struct ch_file *file = open_new(bed, "/log");
-    MUST(ch_dir_sync(bed->env, "/"));
+    OK(ch_dir_sync(bed->env, "/"));
     put(file, 0, 'x', SECTOR, false);
     struct base_status status = ch_file_sync(file); /* the crash comes within */
     bed->code = base_status_drop(status);
@@ -182,16 +176,16 @@ Test(sim_disk, a_sync_that_a_crash_interrupts_may_have_stored_its_bytes_or_not)
 
 static CH_WAITS void make_names(struct bed *bed)
 {
-    MUST(ch_dir_make(bed->env, "/data/deep/"));
+    OK(ch_dir_make(bed->env, "/data/deep/"));
     ch_file_close(open_new(bed, "/data/deep/synced"));
     ch_file_close(open_new(bed, "data/deep/doomed"));
-    MUST(ch_dir_sync(bed->env, "/data/deep"));
+    OK(ch_dir_sync(bed->env, "/data/deep"));
     struct ch_file *file = open_new(bed, "/data/deep/file");
     put(file, 0, 'f', 10, true); /* its bytes are stored, its name is not */
     ch_file_close(file);
-    MUST(ch_file_remove(bed->env, "/data/deep/doomed"));
-    MUST(ch_file_rename(bed->env, "/data/deep/synced", "/data/deep/renamed"));
-    MUST(ch_dir_make(bed->env, "/other"));
+    OK(ch_file_remove(bed->env, "/data/deep/doomed"));
+    OK(ch_file_rename(bed->env, "/data/deep/synced", "/data/deep/renamed"));
+    OK(ch_dir_make(bed->env, "/other"));
 }
 
 Test(sim_disk, names_are_stored_by_a_sync_of_their_directory_alone)
@@ -286,10 +280,10 @@ Test(sim_disk, a_kill_or_a_stop_without_power_loss_loses_nothing)
 static CH_WAITS void allocate(struct bed *bed)
 {
     struct ch_file *file = open_new(bed, "/segment");
-    MUST(ch_file_allocate(file, 0, 100000));
-    MUST(ch_dir_sync(bed->env, "/"));
+    OK(ch_file_allocate(file, 0, 100000));
+    OK(ch_dir_sync(bed->env, "/"));
     put(file, 0, 'z', 1000, true);
-    MUST(ch_file_truncate(file, 50000));
+    OK(ch_file_truncate(file, 50000));
     ch_file_close(file);
 }
 
@@ -322,41 +316,37 @@ static CH_WAITS void basics(struct bed *bed)
     char **names;
     size_t count, got;
     uint8_t data[64];
-    MUST(ch_dir_make(env, "/d/e"));
-    MUST(ch_dir_make(env, "/d/e"));
-    MUST(ch_file_write_all(env, "/d/b", BASE_BYTES_LIT("hello")));
-    MUST(ch_file_write_all(env, "d//./a", BASE_BYTES_LIT("")));
-    MUST(ch_dir_list(env, "/d", &arena, &names, &count));
+    OK(ch_dir_make(env, "/d/e"));
+    OK(ch_dir_make(env, "/d/e"));
+    OK(ch_file_write_all(env, "/d/b", BASE_BYTES_LIT("hello")));
+    OK(ch_file_write_all(env, "d//./a", BASE_BYTES_LIT("")));
+    OK(ch_dir_list(env, "/d", &arena, &names, &count));
     cr_assert_eq(count, 3u);
     cr_assert(strcmp(names[0], "a") == 0 && strcmp(names[1], "b") == 0 &&
               strcmp(names[2], "e") == 0);
-    MUST(ch_dir_list(env, "/", &arena, &names, &count));
+    OK(ch_dir_list(env, "/", &arena, &names, &count));
     cr_assert(count == 1 && strcmp(names[0], "d") == 0);
-    MUST(ch_file_read_all(env, "/d/b", 100, &all));
+    OK(ch_file_read_all(env, "/d/b", 100, &all));
     cr_assert(is_text(&all, "hello"));
-    cr_assert_eq(base_status_drop(ch_file_read_all(env, "/d/b", 4, &all)), BASE_RESOURCE_EXHAUSTED);
+    FAILS(BASE_RESOURCE_EXHAUSTED, ch_file_read_all(env, "/d/b", 4, &all));
     struct ch_file *file = open_new(bed, "/d/b");
-    MUST(ch_file_read(file, 3, data, sizeof(data), &got));
+    OK(ch_file_read(file, 3, data, sizeof(data), &got));
     cr_assert(got == 2 && memcmp(data, "lo", 2) == 0);
-    MUST(ch_file_read(file, 5, data, sizeof(data), &got));
+    OK(ch_file_read(file, 5, data, sizeof(data), &got));
     cr_assert_eq(got, 0u);
-    MUST(ch_file_remove(env, "/d/b")); /* an open file outlives its name */
-    MUST(ch_file_read(file, 0, data, sizeof(data), &got));
+    OK(ch_file_remove(env, "/d/b")); /* an open file outlives its name */
+    OK(ch_file_read(file, 0, data, sizeof(data), &got));
     cr_assert_eq(got, 5u);
     ch_file_close(file);
     struct base_status status = ch_file_open(env, "/d/b", CH_FILE_READ, &file);
     cr_assert_eq(status.code, BASE_NOT_FOUND);
     cr_assert_not_null(strstr(base_status_text(&status), "/d/b"));
     base_status_free(&status);
-    cr_assert_eq(base_status_drop(ch_file_open(
-                     env, "/d/a", CH_FILE_WRITE | CH_FILE_CREATE | CH_FILE_EXCLUSIVE, &file)),
-                 BASE_ALREADY_EXISTS);
-    cr_assert_eq(
-        base_status_drop(ch_file_open(env, "/no/a", CH_FILE_WRITE | CH_FILE_CREATE, &file)),
-        BASE_NOT_FOUND);
+    FAILS(BASE_ALREADY_EXISTS,
+          ch_file_open(env, "/d/a", CH_FILE_WRITE | CH_FILE_CREATE | CH_FILE_EXCLUSIVE, &file));
+    FAILS(BASE_NOT_FOUND, ch_file_open(env, "/no/a", CH_FILE_WRITE | CH_FILE_CREATE, &file));
     cr_assert_neq(base_status_drop(ch_file_remove(env, "/d")), BASE_OK); /* not empty */
-    cr_assert_eq(base_status_drop(ch_dir_list(env, "/none", &arena, &names, &count)),
-                 BASE_NOT_FOUND);
+    FAILS(BASE_NOT_FOUND, ch_dir_list(env, "/none", &arena, &names, &count));
     base_buf_free(&all);
     base_arena_free(&arena);
 }
@@ -378,11 +368,11 @@ static CH_WAITS void fill(struct bed *bed)
         bed->code = base_status_drop(ch_file_write(file, 4096 * bed->count, &data, 1, true));
         bed->count += bed->code == BASE_OK;
     }
-    MUST(ch_disk_space(bed->env, "/", &total, &available));
+    OK(ch_disk_space(bed->env, "/", &total, &available));
     cr_assert(total == 50000 && available == 0);
-    MUST(ch_file_write(file, 0, &data, 1, true)); /* what is there can be written over */
-    MUST(ch_file_truncate(file, 0));
-    MUST(ch_file_write(file, 0, &data, 1, true));
+    OK(ch_file_write(file, 0, &data, 1, true)); /* what is there can be written over */
+    OK(ch_file_truncate(file, 0));
+    OK(ch_file_write(file, 0, &data, 1, true));
     ch_file_close(file);
 }
 
@@ -401,13 +391,13 @@ static CH_WAITS void failed_sync(struct bed *bed)
     uint8_t data[SECTOR];
     size_t got;
     struct ch_file *file = open_new(bed, "/log");
-    MUST(ch_dir_sync(bed->env, "/"));
+    OK(ch_dir_sync(bed->env, "/"));
     put(file, 0, 'p', SECTOR, false);
     ch_sim_disk_fail_sync(bed->node, true);
-    cr_assert_eq(base_status_drop(ch_file_sync(file)), BASE_INTERNAL);
+    FAILS(BASE_INTERNAL, ch_file_sync(file));
     ch_sim_disk_fail_sync(bed->node, false);
-    MUST(ch_file_sync(file)); /* "success": of nothing */
-    MUST(ch_file_read(file, 0, data, sizeof(data), &got));
+    OK(ch_file_sync(file)); /* "success": of nothing */
+    OK(ch_file_read(file, 0, data, sizeof(data), &got));
     cr_assert(got == SECTOR &&
               data[0] == 'p'); /* the page cache shows what the disk may not have */
     ch_file_close(file);
@@ -434,10 +424,10 @@ Test(sim_disk, after_a_failed_sync_a_later_one_that_succeeds_proves_nothing)
 static CH_WAITS void locker(struct bed *bed)
 {
     struct ch_file *first = open_new(bed, "/LOCK"), *second = open_new(bed, "/LOCK");
-    MUST(ch_file_lock(first));
-    cr_assert_eq(base_status_drop(ch_file_lock(second)), BASE_FAILED_PRECONDITION);
+    OK(ch_file_lock(first));
+    FAILS(BASE_FAILED_PRECONDITION, ch_file_lock(second));
     ch_file_close(first);
-    MUST(ch_file_lock(second));
+    OK(ch_file_lock(second));
     bed->count++;
     if (bed->arg)
         (void)ch_sleep_until(bed->env, ch_in(bed->env, CH_S)); /* dies or ends with the lock */

@@ -101,17 +101,15 @@ static void ports_task(void *arg)
     const struct ch_transport *t = ch_env_transport(env);
     char bound[2][128];
     struct ch_tlistener *listeners[3];
-    MUST(t->listen(env, "127.0.0.1:0", BYTES_MAX, bed_accepted, bed, bound[0], &listeners[0]));
-    MUST(t->listen(env, "10.255.255.1:0", BYTES_MAX, bed_accepted, bed, bound[1], &listeners[1]));
+    OK(t->listen(env, "127.0.0.1:0", BYTES_MAX, bed_accepted, bed, bound[0], &listeners[0]));
+    OK(t->listen(env, "10.255.255.1:0", BYTES_MAX, bed_accepted, bed, bound[1], &listeners[1]));
     cr_assert_str_neq(bound[0], bound[1]);
-    cr_assert_eq(base_status_drop(t->listen(env, bound[0], BYTES_MAX, bed_accepted, bed, bound[1],
-                                            &listeners[2])),
-                 BASE_UNAVAILABLE);
-    cr_assert_eq(base_status_drop(t->listen(env, "10.0.0.1:9", BYTES_MAX, bed_accepted, bed,
-                                            bound[1], &listeners[2])),
-                 BASE_UNAVAILABLE);
+    FAILS(BASE_UNAVAILABLE,
+          t->listen(env, bound[0], BYTES_MAX, bed_accepted, bed, bound[1], &listeners[2]));
+    FAILS(BASE_UNAVAILABLE,
+          t->listen(env, "10.0.0.1:9", BYTES_MAX, bed_accepted, bed, bound[1], &listeners[2]));
     t->listener_close(listeners[0]);
-    MUST(t->listen(env, bound[0], BYTES_MAX, bed_accepted, bed, bound[1], &listeners[0]));
+    OK(t->listen(env, bound[0], BYTES_MAX, bed_accepted, bed, bound[1], &listeners[0]));
     t->listener_close(listeners[0]);
     t->listener_close(listeners[1]);
 }
@@ -136,18 +134,18 @@ static void stream_task(void *arg)
     bool end;
     for (uint32_t sent = 0, back = 0; back < 500;) {
         for (int i = 0; i < 10 && sent < 500; i++, sent++)
-            MUST(t->send(call, base_bytes(&sent, 4)));
+            OK(t->send(call, base_bytes(&sent, 4)));
         if (sent == 500)
-            MUST(t->close_send(call));
+            OK(t->close_send(call));
         for (uint32_t n; back < sent; back++) {
             base_buf_clear(&message);
-            MUST(t->recv(call, &message, &end));
+            OK(t->recv(call, &message, &end));
             cr_assert(!end && message.len == 4);
             memcpy(&n, message.data, 4);
             cr_assert_eq(n, back);
         }
     }
-    MUST(t->recv(call, &message, &end));
+    OK(t->recv(call, &message, &end));
     cr_assert(end);
     struct ch_tfinish finish = t->finish(call);
     cr_assert_eq(finish.status.code, BASE_OK);

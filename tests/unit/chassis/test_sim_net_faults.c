@@ -57,12 +57,6 @@ Test(sim_net, a_reset_and_a_servers_death_leave_the_outcome_unknown)
     }
 }
 
-static void client_call(void *arg)
-{
-    CH_FIBER_ENTRY();
-    call_fiber(arg);
-}
-
 Test(sim_net, a_clients_death_cancels_its_calls_at_the_server_and_unwinds_it)
 {
     for (uint64_t seed = 0; seed < 10; seed++) {
@@ -71,7 +65,7 @@ Test(sim_net, a_clients_death_cancels_its_calls_at_the_server_and_unwinds_it)
         struct ch_env *env = NULL;
         ch_sim_crash(bed->client);
         env = ch_sim_start(bed->client, bed_client_main, bed);
-        MUST(ch_gate_spawn(&env->main_gate, "call", client_call, &call));
+        OK(ch_gate_spawn(&env->main_gate, "call", call_fiber, &call));
         run_for(bed, CH_S);
         cr_assert_eq(bed->accepted, 1u);
         ch_sim_crash(bed->client);

@@ -6,7 +6,7 @@
 #include <stdio.h>
 
 #include "signed_token.h"
-#include "test.h"
+#include "ok.h"
 
 static const int64_t now = 1800000000;
 
@@ -14,16 +14,11 @@ static struct base_arena arena;
 static struct ch_key key;
 static EVP_PKEY *signer;
 
-static void ok(struct base_status status)
-{
-    cr_assert(!base_failed(status), "%s", base_status_text(&status));
-}
-
 static EVP_PKEY *key_make(struct ch_key *made)
 {
     struct base_buf file = { 0 };
     *made = (struct ch_key){ .project = "shop", .role = CH_WRITER, .created = now };
-    ok(ch_key_make("web", "https://localhost/token", made, &arena, &file));
+    OK(ch_key_make("web", "https://localhost/token", made, &arena, &file));
     EVP_PKEY *pair = token_signer(base_buf_bytes(&file));
     base_buf_free(&file);
     return pair;
@@ -222,10 +217,10 @@ Test(token, ends_with_its_key, .init = init, .fini = fini)
     const struct ch_key *found;
     int64_t until;
     token_sign(signer, header_of("RS256", key.id), claims_of(key.account, now, now + 60), &token);
-    ok(ch_token_check(base_buf_bytes(&token), find, NULL, now, &found, &until));
+    OK(ch_token_check(base_buf_bytes(&token), find, NULL, now, &found, &until));
     cr_assert_eq(until, now + 60);
     key.expires = now + 30;
-    ok(ch_token_check(base_buf_bytes(&token), find, NULL, now, &found, &until));
+    OK(ch_token_check(base_buf_bytes(&token), find, NULL, now, &found, &until));
     cr_assert_eq(until, now + 30);
     expect_at(now + 30, base_buf_bytes(&token), "key has expired", "after its key");
     base_buf_free(&token);
@@ -239,7 +234,7 @@ Test(key, survives_as_text, .init = init, .fini = fini)
     struct ch_key again;
     key.expires = now + 5;
     ch_key_encode(&key, &text);
-    ok(ch_key_decode(base_buf_bytes(&text), &arena, &again));
+    OK(ch_key_decode(base_buf_bytes(&text), &arena, &again));
     cr_assert_str_eq(again.id, key.id);
     cr_assert_str_eq(again.account, "web@shop.iam.gserviceaccount.com");
     cr_assert_str_eq(again.project, "shop");
@@ -248,13 +243,11 @@ Test(key, survives_as_text, .init = init, .fini = fini)
     cr_assert_eq(again.expires, now + 5);
     cr_assert(base_bytes_eq(again.public_key, key.public_key));
     for (size_t len = 0; len < text.len; len++)
-        cr_assert_eq(base_status_drop(ch_key_decode(base_bytes(text.data, len), &arena, &again)),
-                     BASE_INVALID_ARGUMENT);
+        FAILS(BASE_INVALID_ARGUMENT, ch_key_decode(base_bytes(text.data, len), &arena, &again));
     char *role = memmem(text.data, text.len, "writer", 6);
     cr_assert_not_null(role);
     memcpy(role, "wRiter", 6);
-    cr_assert_eq(base_status_drop(ch_key_decode(base_buf_bytes(&text), &arena, &again)),
-                 BASE_INVALID_ARGUMENT);
+    FAILS(BASE_INVALID_ARGUMENT, ch_key_decode(base_buf_bytes(&text), &arena, &again));
     base_buf_free(&text);
 }
 

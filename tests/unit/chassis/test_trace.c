@@ -2,7 +2,6 @@
  * one. No request, and no flood of them, makes that memory grow. */
 #include "rpc_echo.h"
 #include "service/traces.h"
-#include "test.h"
 
 typedef Strata__Chassis__V1__Span span_t;
 

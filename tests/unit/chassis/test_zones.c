@@ -6,18 +6,13 @@
 #include "chassis/zones.h"
 #include "grpc/health/v1/health.strata.h"
 #include "names_double.h"
-#include "test.h"
+#include "ok.h"
 
 static struct ch_sim *sim;
 
-static void ok(struct base_status status)
-{
-    cr_assert(!base_failed(status), "%s", base_status_text(&status));
-}
-
 static CH_WAITS void file_write(struct ch_env *env, const char *text)
 {
-    ok(ch_file_write_all(env, "zones", base_bytes_str(text)));
+    OK(ch_file_write_all(env, "zones", base_bytes_str(text)));
 }
 
 /* ---- the file ---- */
@@ -27,13 +22,9 @@ static CH_WAITS void malformed(struct ch_env *env, const char *text, const char 
     struct base_arena arena = { 0 };
     struct ch_zone *zones;
     size_t count;
-    struct base_status status;
 
     file_write(env, text);
-    status = ch_zones_read(env, "zones", &arena, &zones, &count);
-    cr_assert_eq(status.code, BASE_INVALID_ARGUMENT, "\"%s\" was taken", text);
-    cr_assert(strstr(base_status_text(&status), says), "%s", base_status_text(&status));
-    base_status_free(&status);
+    FAILS_WITH(BASE_INVALID_ARGUMENT, says, ch_zones_read(env, "zones", &arena, &zones, &count));
     base_arena_free(&arena);
 }
 
@@ -45,11 +36,10 @@ static void reading(void *arg)
     struct ch_zone *zones;
     size_t count;
 
-    cr_assert_eq(base_status_drop(ch_zones_read(env, "zones", &arena, &zones, &count)),
-                 BASE_NOT_FOUND);
+    FAILS(BASE_NOT_FOUND, ch_zones_read(env, "zones", &arena, &zones, &count));
     file_write(env, "# all of them\n\nb 10.0.1.1:7340,10.0.1.2:7340  via 10.0.1.9:7390 \n"
                     "a\t10.0.0.1:7340");
-    ok(ch_zones_read(env, "zones", &arena, &zones, &count));
+    OK(ch_zones_read(env, "zones", &arena, &zones, &count));
     cr_assert_eq(count, 2);
     cr_assert_str_eq(zones[0].name, "b");
     cr_assert_str_eq(zones[0].masters, "10.0.1.1:7340,10.0.1.2:7340");
@@ -77,22 +67,13 @@ Test(zones, the_file_names_each_zone_once)
 
 /* ---- names ---- */
 
-struct cell {
-    const char *masters, *greeter;
-};
+static struct names_double *cells[3];
 
-static int names_main(struct ch_env *env, void *arg)
+static struct ch_sim_node *cell_start(int number, const char *masters, const char *greeter)
 {
-    CH_FIBER_ENTRY();
-    const struct cell *cell = arg;
-    struct names_double *names = names_double_new();
-
-    names_double_publish(names, "/b/greeter/0", cell->greeter, true);
-    ok(names_double_start(names, env, cell->masters));
-    (void)ch_sleep_until(env, CH_NEVER);
-    names_double_stop(names);
-    names_double_free(names);
-    return 0;
+    cells[number] = names_double_new();
+    names_double_publish(cells[number], "/b/greeter/0", greeter, true);
+    return names_double_node(cells[number], sim, masters);
 }
 
 static int greeter_main(struct ch_env *env, void *arg)
@@ -101,8 +82,8 @@ static int greeter_main(struct ch_env *env, void *arg)
     struct ch_server_options options = { .address = arg };
     struct ch_server *server;
 
-    ok(ch_server_new(env, &options, &server));
-    ok(ch_server_start(server));
+    OK(ch_server_new(env, &options, &server));
+    OK(ch_server_start(server));
     (void)ch_sleep_until(env, CH_NEVER);
     ch_server_stop(server, ch_in(env, CH_S));
     return 0;
@@ -129,13 +110,10 @@ static void following(void *arg)
     struct ch_env *env = arg;
     struct ch_naming *naming = ch_naming_new(env, "10.0.0.1:7340");
     struct ch_client_options options = { .resolver = ch_naming_resolver(naming) };
-    struct cell a = { "10.0.0.1:7340", "10.0.1.5:7000" }, b = { "10.0.1.1:7340", "10.0.1.5:7000" },
-                moved = { "10.0.1.2:7340", "10.0.1.6:7000" };
-    struct ch_sim_node *names = ch_sim_node(sim, "b's names", "10.0.1.1"),
+    struct ch_sim_node *names = cell_start(1, "10.0.1.1:7340", "10.0.1.5:7000"),
                        *greeter = ch_sim_node(sim, "greeter", "10.0.1.5");
 
-    ch_sim_start(ch_sim_node(sim, "a's names", "10.0.0.1"), names_main, &a);
-    ch_sim_start(names, names_main, &b);
+    cell_start(0, "10.0.0.1:7340", "10.0.1.5:7000");
     ch_sim_start(greeter, greeter_main, "10.0.1.5:7000");
     file_write(env, "a 10.0.0.1:7340\n");
     ch_naming_set_zones(naming, "a", "zones");
@@ -158,7 +136,7 @@ static void following(void *arg)
     /* The zone's masters move, and so does its server. */
     ch_sim_crash(names);
     ch_sim_crash(greeter);
-    ch_sim_start(ch_sim_node(sim, "b's other names", "10.0.1.2"), names_main, &moved);
+    cell_start(2, "10.0.1.2:7340", "10.0.1.6:7000");
     ch_sim_start(ch_sim_node(sim, "other greeter", "10.0.1.6"), greeter_main, "10.0.1.6:7000");
     file_write(env, "a 10.0.0.1:7340\nb 10.0.1.2:7340\n");
     (void)ch_sleep_until(env, ch_in(env, 5 * CH_S));
@@ -178,4 +156,6 @@ Test(zones, a_client_finds_servers_of_another_zone)
     sim = ch_sim_new(ch_sim_seed(2));
     ch_sim_do(sim, following, ch_sim_tester_env(sim), ch_sim_now(sim) + 120 * CH_S);
     ch_sim_free(sim);
+    for (int i = 0; i < 3; i++)
+        names_double_free(cells[i]);
 }

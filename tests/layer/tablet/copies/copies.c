@@ -4,16 +4,6 @@
 #include "google/longrunning/operations.strata.h"
 #include "metadata/metadata.h"
 
-void *request_of(const struct ch_method *method, const char *text)
-{
-    char *json = base_arena_strdup(&arena, text);
-    ProtobufCMessage *request;
-    for (char *at = json; (at = strchr(at, '\''));)
-        *at = '"';
-    OK(ch_proto_from_json(method->request, base_bytes_str(json), &arena, &request));
-    return request;
-}
-
 static CH_WAITS struct base_status call(const struct ch_method *method, const void *request,
                                         void **reply)
 {

@@ -15,7 +15,6 @@ typedef Google__Bigtable__V2__ReadChangeStreamRequest stream_request;
 typedef Google__Bigtable__V2__ReadChangeStreamResponse stream_response;
 typedef Google__Longrunning__Operation operation;
 
-void *request_of(const struct ch_method *method, const char *json);
 /* Asks any server, once. */
 enum base_code code_of(const struct ch_method *method, const char *json) CH_WAITS;
 /* Asks until the call succeeds. NULL: it fails with `done`, because an earlier try came through. */

@@ -23,12 +23,18 @@ static void tell(void *story)
 void story_run(void (*story)(void), uint64_t seed, const char *const *server_flags,
                const char *const *master_flags)
 {
-    cell = cell_new(seed, SERVERS, 1, server_flags);
+    story_run_on(SERVERS, story, seed, server_flags, master_flags);
+}
+
+void story_run_on(size_t servers, void (*story)(void), uint64_t seed,
+                  const char *const *server_flags, const char *const *master_flags)
+{
+    cell = cell_new(seed, servers, 1, server_flags);
     while (master_flags && *master_flags)
         cell->masters[0].argv[cell->masters[0].argc++] = (char *)*master_flags++;
     env = ch_sim_tester_env(cell->sim);
     memset(written, 0, sizeof(written));
-    ch_sim_do(cell->sim, tell, &story, cell_in(cell, 7200 * CH_S));
+    ch_sim_do(cell->sim, tell, &story, cell_in(cell, 3 * 3600 * CH_S));
     cell_free(cell);
     base_arena_free(&arena);
 }
@@ -73,6 +79,38 @@ void check_rows(void)
                   row);
     }
     cr_assert_eq(at, count, "deleted rows are back");
+}
+
+size_t row_count(ch_time patience)
+{
+    struct tab_row *rows;
+    size_t count;
+    OK(cell_read_all(client, false, ch_in(env, patience), &arena, &rows, &count));
+    return count;
+}
+
+void slow_appends(const char *prefix, ch_time by)
+{
+    blk_double_faults(
+        &(struct blk_double_faults){ 100 * CH_US, 400 * CH_US, .slow = prefix, .slow_by = by });
+}
+
+void *request_of(const struct ch_method *method, const char *text)
+{
+    char *json = base_arena_strdup(&arena, text);
+    ProtobufCMessage *request;
+    for (char *at = json; (at = strchr(at, '\''));)
+        *at = '"';
+    OK(ch_proto_from_json(method->request, base_bytes_str(json), &arena, &request));
+    return request;
+}
+
+void *ask_server(size_t server, const struct ch_method *method, const char *json)
+{
+    void *reply;
+    OK(cell_call(cell, server, method, request_of(method, json), ch_in(env, 20 * CH_S), &arena,
+                 &reply));
+    return reply;
 }
 
 struct base_status ask_master(const struct ch_method *method, const void *request, void *reply)
@@ -136,7 +174,7 @@ int server_of(const Strata__Tablet__V1__TabletMeta *tablet)
 uint64_t counted(const char *name)
 {
     uint64_t sum = 0;
-    for (size_t i = 0; i < SERVERS; i++)
+    for (size_t i = 0; i < cell->server_count; i++)
         if (ch_sim_running(cell->servers[i].node))
             sum += ch_counter(cell->servers[i].env, name, "", "")->value;
     return sum;
@@ -145,16 +183,11 @@ uint64_t counted(const char *name)
 void make_presplit(int tablets)
 {
     typedef Google__Bigtable__Admin__V2__CreateTableRequest__Split split;
-    Google__Bigtable__Admin__V2__DeleteTableRequest old =
-        GOOGLE__BIGTABLE__ADMIN__V2__DELETE_TABLE_REQUEST__INIT;
-    Google__Bigtable__Admin__V2__CreateTableRequest *request;
-    old.name = ch_data_str(CELL_TABLE);
-    OK(ask_master(ADMIN(DELETE_TABLE), &old, NULL));
-    OK(ch_proto_from_json(
-        ADMIN(CREATE_TABLE)->request,
-        BASE_BYTES_LIT("{\"tableId\":\"t\",\"table\":{\"columnFamilies\":{\"f\":{}}}}"), &arena,
-        (ProtobufCMessage **)&request));
-    request->parent = ch_data_str(CELL_INSTANCE);
+    Google__Bigtable__Admin__V2__CreateTableRequest *request =
+        request_of(ADMIN(CREATE_TABLE), "{'parent':'" CELL_INSTANCE
+                                        "','tableId':'t','table':{'columnFamilies':{'f':{}}}}");
+    OK(ask_master(ADMIN(DELETE_TABLE), request_of(ADMIN(DELETE_TABLE), "{'name':'" CELL_TABLE "'}"),
+                  NULL));
     request->initial_splits = BASE_NEW_ARRAY(&arena, split *, tablets);
     for (int i = 1; i < tablets; i++) {
         split *one =

@@ -1,5 +1,5 @@
-/* story.h: tests of where tablets are, in few words. A story runs on the tester's fiber, in a cell
- * of three servers that has the table CELL_TABLE. Rows are numbers of four digits. */
+/* story.h: tests of a tablet cell, in few words. A story runs on the tester's fiber, in a cell that
+ * has the table CELL_TABLE. Rows are numbers of four digits. */
 #ifndef TESTS_TABLET_STORY_H
 #define TESTS_TABLET_STORY_H
 
@@ -20,12 +20,22 @@ extern uint64_t written[ROWS]; /* what each row must hold; 0: nothing */
 #define FLAGS(...) ((const char *const[]){ __VA_ARGS__, NULL })
 void story_run(void (*story)(void), uint64_t seed, const char *const *server_flags,
                const char *const *master_flags);
+/* The same with another number of servers than SERVERS. */
+void story_run_on(size_t servers, void (*story)(void), uint64_t seed,
+                  const char *const *server_flags, const char *const *master_flags);
 
 void pass_time(ch_time ns) CH_WAITS;
 const char *key_of(int row);
 void write_row(struct tab_client *through, int row) CH_WAITS;
 void write_rows(int from, int to) CH_WAITS;
 void check_rows(void) CH_WAITS;
+size_t row_count(ch_time patience) CH_WAITS;
+/* Appends to the files below `prefix` take so much longer. */
+void slow_appends(const char *prefix, ch_time by);
+/* A request, from JSON with ' for ". */
+void *request_of(const struct ch_method *method, const char *json);
+/* Sends such a request to a server, once. It must succeed. Returns the reply. */
+void *ask_server(size_t server, const struct ch_method *method, const char *json) CH_WAITS;
 /* `reply` may be NULL. */
 struct base_status ask_master(const struct ch_method *method, const void *request,
                               void *reply) CH_WAITS;

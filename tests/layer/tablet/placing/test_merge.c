@@ -32,7 +32,7 @@ static CH_WAITS void stale_rows(void)
     OK(merge_at(0));
     cr_assert_eq(tablet_count(), 1);
     check_rows();
-    cr_assert_eq(base_status_drop(merge_at(0)), BASE_FAILED_PRECONDITION);
+    FAILS(BASE_FAILED_PRECONDITION, merge_at(0));
 }
 
 Test(merge, rows_that_a_split_left_in_a_file_stay_dead)
