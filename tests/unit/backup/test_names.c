@@ -1,10 +1,9 @@
 /* test_names.c: no name from a command line or from a forged target reaches other files, or the
  * cell's own tables. */
 #include "chassis/sim.h"
+#include "ok.h"
 #include "store/store.h"
-#include "test.h"
 
-#define IS(wanted, expr) cr_assert_eq(base_status_drop(expr), wanted, "%s", #expr)
 #define LIT BASE_BYTES_LIT
 
 static void simulate(ch_fiber_fn *fn)
@@ -24,7 +23,7 @@ static CH_WAITS void forge(struct bak_store *store, const char *backup, struct b
     part.table = table ? &schema : NULL;
     manifest.parts = &parts;
     manifest.n_parts = 1;
-    IS(BASE_OK, bak__manifest_write(store, backup, &manifest));
+    OK(bak__manifest_write(store, backup, &manifest));
 }
 
 static void forged(void *env)
@@ -46,11 +45,11 @@ static void forged(void *env)
     struct bak_restore restore = { .resume = true }; /* which would write over what is there */
     struct bak_cell no_cell = { 0 };
     struct bak_store *store;
-    IS(BASE_OK, bak_store_open(env, "/t", NULL, &store));
+    OK(bak_store_open(env, "/t", NULL, &store));
     for (size_t i = 0; i < 2 * (sizeof(names) / sizeof(names[0])); i++) {
         forge(store, "forged", names[i / 2], i % 2);
-        IS(BASE_INVALID_ARGUMENT, bak_verify(store, "forged", &restore.options));
-        IS(BASE_INVALID_ARGUMENT, bak_restore(store, &no_cell, "forged", &restore));
+        FAILS(BASE_INVALID_ARGUMENT, bak_verify(store, "forged", &restore.options));
+        FAILS(BASE_INVALID_ARGUMENT, bak_restore(store, &no_cell, "forged", &restore));
     }
     bak_store_close(store);
 }
@@ -71,19 +70,19 @@ static void paths(void *env)
     struct bak_store *store;
     bak_manifest *manifest;
     bool kept, there;
-    IS(BASE_INVALID_ARGUMENT, bak_store_open(env, "s3://vault/../other", NULL, &store));
-    IS(BASE_OK, bak_store_open(env, "/t", NULL, &store));
+    FAILS(BASE_INVALID_ARGUMENT, bak_store_open(env, "s3://vault/../other", NULL, &store));
+    OK(bak_store_open(env, "/t", NULL, &store));
     for (size_t i = 0; i < 4; i++)
-        IS(BASE_OK, store->kind->put(store, others[i], LIT("precious")));
+        OK(store->kind->put(store, others[i], LIT("precious")));
     for (size_t i = 0; i < sizeof(tricks) / sizeof(tricks[0]); i++) {
-        IS(BASE_INVALID_ARGUMENT, bak_manifest_read(store, tricks[i], &arena, &manifest));
-        IS(BASE_INVALID_ARGUMENT, bak_delete(store, tricks[i], &kept));
+        FAILS(BASE_INVALID_ARGUMENT, bak_manifest_read(store, tricks[i], &arena, &manifest));
+        FAILS(BASE_INVALID_ARGUMENT, bak_delete(store, tricks[i], &kept));
     }
-    IS(BASE_OK, store->kind->put(store, "backups/b", LIT("../../key")));
-    IS(BASE_DATA_LOSS, bak_manifest_read(store, "b", &arena, &manifest));
-    IS(BASE_OK, bak_delete(store, "b", &kept));
+    OK(store->kind->put(store, "backups/b", LIT("../../key")));
+    FAILS(BASE_DATA_LOSS, bak_manifest_read(store, "b", &arena, &manifest));
+    OK(bak_delete(store, "b", &kept));
     for (size_t i = 0; i < 4; i++) {
-        IS(BASE_OK, store->kind->has(store, others[i], &there));
+        OK(store->kind->has(store, others[i], &there));
         cr_assert(there, "%s was deleted", others[i]);
     }
     bak_store_close(store);
@@ -102,6 +101,6 @@ Test(backup_names, an_id_may_be_a_word_of_the_name)
     struct base_arena arena = { 0 };
     cr_assert_str_eq(bak_database(&arena, LIT("projects/databases/databases/d")), "databases/d");
     cr_assert_str_eq(bak_database(&arena, LIT("projects/a.b:c/databases/(default)")), "a.b:c/");
-    IS(BASE_OK, bak_part_check(LIT("projects/p/instances/tables/tables/t"), true));
+    OK(bak_part_check(LIT("projects/p/instances/tables/tables/t"), true));
     base_arena_free(&arena);
 }

@@ -177,7 +177,7 @@ static void kills(uint64_t seed)
 {
     struct ch_sim *sim = ch_sim_new(seed);
     struct ch_sim_node *node = ch_sim_node(sim, "backups", "10.0.0.1");
-    size_t made = 0, found;
+    size_t found;
     for (int round = 0; round < ROUNDS; round++) {
         struct maker maker = { .first = ch_sim_random(sim) % 20 };
         bool deletes = ch_sim_random(sim) % 4 == 0;
@@ -192,7 +192,6 @@ static void kills(uint64_t seed)
             else
                 ch_sim_kill(node);
         }
-        made += maker.done;
         ch_sim_start(node, checker_main, &found);
         cr_assert(ch_sim_run(sim, is_over, node, CH_NEVER));
         cr_assert(deletes || !maker.done || found > 0);
@@ -211,11 +210,6 @@ Test(backup_store, a_backup_is_whole_or_not_there)
 }
 
 /* ---- at the same time ---- */
-
-struct together {
-    struct ch_env *env;
-    struct maker makers[2];
-};
 
 static void run_maker(void *arg)
 {

@@ -695,7 +695,7 @@ Test(state, a_forgotten_machine_leaves_nothing)
 
 Test(state, a_bad_snapshot_is_refused)
 {
-    /* A snapshot that does not decode, or whose parts do not fit, is an error, not half a state. */
+    /* A snapshot that does not decode is an error, not half a state. */
     struct world world;
     struct base_status status;
 

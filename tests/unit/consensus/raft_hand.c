@@ -333,11 +333,16 @@ void hand_age(struct hand *hand, int64_t ms)
         hand->members[i].now += ms * HAND_MS;
 }
 
+void hand_campaign(struct hand *hand, uint64_t id)
+{
+    con_raft_campaign(member_of(hand, id)->raft);
+    hand_run(hand, id);
+}
+
 void hand_elect(struct hand *hand, uint64_t id)
 {
     hand_age(hand, 2000);
-    con_raft_campaign(member_of(hand, id)->raft);
-    hand_run(hand, id);
+    hand_campaign(hand, id);
     hand_settle(hand);
     cr_assert(hand_leads(hand, id), "member %" PRIu64 " does not lead", id);
 }

@@ -50,7 +50,7 @@ void hand_run(struct hand *hand, uint64_t id);
 /* The write in the air is durable. */
 void hand_written(struct hand *hand, uint64_t id);
 void hand_chunk_stored(struct hand *hand, uint64_t id);
-/* Delivers until nothing is in flight; `rounds` at most, then fails the test. */
+/* Delivers until nothing is in flight. It fails the test if that never happens. */
 void hand_settle(struct hand *hand);
 void hand_deliver(struct hand *hand, const struct con_message *message);
 /* Takes the first in flight of that kind (0: any) from and to (0: any); NULL: none. Given: free. */
@@ -64,7 +64,8 @@ void hand_tick(struct hand *hand, uint64_t id, int64_t ms);
 void hand_pass(struct hand *hand, int64_t ms);
 /* Time passes, but nobody acts by it: who heard a leader has forgotten it. */
 void hand_age(struct hand *hand, int64_t ms);
-void hand_elect(struct hand *hand, uint64_t id); /* ages, campaigns, settles, must lead */
+void hand_campaign(struct hand *hand, uint64_t id); /* its requests are in flight afterwards */
+void hand_elect(struct hand *hand, uint64_t id);    /* ages, campaigns, settles, must lead */
 void hand_crash(struct hand *hand, uint64_t id);
 void hand_restart(struct hand *hand, uint64_t id);
 /* Must be taken. Returns the index. */

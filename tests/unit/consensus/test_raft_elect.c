@@ -27,8 +27,7 @@ Test(raft_elect, a_group_of_one_leads_at_once)
     struct hand *hand = hand_new(1, NULL);
 
     hand->members[1].hold_writes = true;
-    con_raft_campaign(hand->members[1].raft);
-    hand_run(hand, 1);
+    hand_campaign(hand, 1);
     cr_assert(!hand_leads(hand, 1), "a crash now, and it would vote for another in this term");
     hand_written(hand, 1);
     cr_assert(hand_leads(hand, 1) && !hand_status(hand, 1).ready);
@@ -47,8 +46,7 @@ Test(raft_elect, a_vote_leaves_only_when_it_is_durable)
     struct hand *hand = hand_new(3, NULL);
     struct con_message *vote;
 
-    con_raft_campaign(hand->members[1].raft);
-    hand_run(hand, 1);
+    hand_campaign(hand, 1);
     hand->members[2].hold_writes = true;
     vote = hand_take(hand, CON_VOTE, 1, 2);
     cr_assert(vote && hand->members[1].disk.vote == 1, "asked before its own vote was durable");
@@ -286,8 +284,7 @@ Test(raft_elect, duplicate_votes_count_once)
     struct hand *hand = hand_new(5, NULL);
     struct con_message *vote, *reply;
 
-    con_raft_campaign(hand->members[1].raft);
-    hand_run(hand, 1);
+    hand_campaign(hand, 1);
     vote = hand_take(hand, CON_VOTE, 1, 2);
     hand_deliver(hand, vote);
     reply = hand_take(hand, CON_VOTE_REPLY, 2, 1);
@@ -304,10 +301,8 @@ Test(raft_elect, two_that_stand_at_once_do_not_block_each_other)
     /* A split vote ends by itself: timers are random (section 3.4). */
     struct hand *hand = hand_new(4, NULL);
 
-    for (uint64_t id = 1; id <= 2; id++) {
-        con_raft_campaign(hand->members[id].raft);
-        hand_run(hand, id);
-    }
+    for (uint64_t id = 1; id <= 2; id++)
+        hand_campaign(hand, id);
     hand->cut[1][4] = hand->cut[2][3] = true;
     hand_settle(hand);
     hand->cut[1][4] = hand->cut[2][3] = false;
@@ -362,8 +357,7 @@ Test(raft_elect, a_witness_stands_last_and_takes_no_proposals)
     hand_restart(hand, 2);
     hand_restart(hand, 1);
     hand_age(hand, 2000);
-    con_raft_campaign(hand->members[3].raft);
-    hand_run(hand, 3);
+    hand_campaign(hand, 3);
     for (int i = 0; i < 2; i++) {
         struct con_message *message =
             hand_take(hand, i ? CON_VOTE_REPLY : CON_VOTE, i ? 1 : 3, i ? 3 : 1);

@@ -29,6 +29,29 @@ static void flow_before_term(struct hand *hand, uint64_t a, uint64_t b, uint64_t
     cr_assert(false, "members %d and %d talk without end", (int)a, (int)b);
 }
 
+/* The first message of this kind between the two arrives, if there is one. */
+static void arrive(struct hand *hand, enum con_message_kind kind, uint64_t from, uint64_t to)
+{
+    struct con_message *message = hand_take(hand, kind, from, to);
+
+    if (message)
+        hand_deliver(hand, message);
+    free(message);
+}
+
+/* The member stands until it leads, because its term may be too low at first. Only `voter` and the
+ * member after it hear of that. */
+static void elect_by_two(struct hand *hand, uint64_t id, uint64_t voter)
+{
+    for (int tries = 0; tries < 3 && !hand_leads(hand, id); tries++) {
+        hand_campaign(hand, id);
+        for (uint64_t other = voter; other <= voter + 1; other++) {
+            arrive(hand, CON_VOTE, id, other);
+            arrive(hand, CON_VOTE_REPLY, other, id);
+        }
+    }
+}
+
 static void expect_terms(struct hand *hand, uint64_t id, const char *terms)
 {
     cr_assert_str_eq(hand_terms(hand, id), terms, "member %d has %s", (int)id,
@@ -50,15 +73,9 @@ static struct hand *figure_8_c(void)
     hand_crash(hand, 1);
     hand_restart(hand, 1);
     hand_age(hand, 2000);
-    con_raft_campaign(hand->members[1].raft);
-    hand_run(hand, 1);
-    for (uint64_t id = 2; id <= 5; id++) { /* the votes; the appends that follow are held back */
-        struct con_message *vote = hand_take(hand, CON_VOTE, 1, id);
-
-        if (vote)
-            hand_deliver(hand, vote);
-        free(vote);
-    }
+    hand_campaign(hand, 1);
+    for (uint64_t id = 2; id <= 5; id++) /* the votes; the appends that follow are held back */
+        arrive(hand, CON_VOTE, 1, id);
     for (uint64_t id = 2; id <= 3; id++) {
         struct con_message *reply = hand_take(hand, CON_VOTE_REPLY, id, 1);
 
@@ -77,25 +94,7 @@ static struct hand *figure_8_c(void)
     hand_crash(hand, 1);
     hand_age(hand, 2000);
     /* (b) S5 is elected by S3 and S4, takes an entry and crashes before it left. */
-    con_raft_campaign(hand->members[5].raft);
-    hand_run(hand, 5);
-    for (int tries = 0; tries < 3 && !hand_leads(hand, 5); tries++) {
-        if (tries) { /* its term may have been too low for them */
-            con_raft_campaign(hand->members[5].raft);
-            hand_run(hand, 5);
-        }
-        for (uint64_t id = 3; id <= 4; id++) {
-            struct con_message *message = hand_take(hand, CON_VOTE, 5, id);
-
-            if (message)
-                hand_deliver(hand, message);
-            free(message);
-            message = hand_take(hand, CON_VOTE_REPLY, id, 5);
-            if (message)
-                hand_deliver(hand, message);
-            free(message);
-        }
-    }
+    elect_by_two(hand, 5, 3);
     cr_assert(hand_leads(hand, 5) && hand_status(hand, 5).term == 3);
     hand_propose(hand, 5, "y");
     hand_crash(hand, 5);
@@ -104,21 +103,7 @@ static struct hand *figure_8_c(void)
     /* (c) S1 is back, elected by S2 and S3, and goes on bringing "x" to S3. */
     hand_restart(hand, 1);
     hand_age(hand, 2000);
-    for (int tries = 0; tries < 3 && !hand_leads(hand, 1); tries++) {
-        con_raft_campaign(hand->members[1].raft);
-        hand_run(hand, 1);
-        for (uint64_t id = 2; id <= 3; id++) {
-            struct con_message *message = hand_take(hand, CON_VOTE, 1, id);
-
-            if (message)
-                hand_deliver(hand, message);
-            free(message);
-            message = hand_take(hand, CON_VOTE_REPLY, id, 1);
-            if (message)
-                hand_deliver(hand, message);
-            free(message);
-        }
-    }
+    elect_by_two(hand, 1, 2);
     cr_assert(hand_leads(hand, 1) && hand_status(hand, 1).term == 4);
     expect_terms(hand, 1, "1 2 2 4");
     for (int rounds = 0; rounds < 20; rounds++) { /* rejected, repaired, sent */
@@ -141,8 +126,7 @@ static void s5_stands(struct hand *hand)
     hand_restart(hand, 5);
     hand_age(hand, 2000);
     for (int tries = 0; tries < 3 && !hand_leads(hand, 5); tries++) {
-        con_raft_campaign(hand->members[5].raft);
-        hand_run(hand, 5);
+        hand_campaign(hand, 5);
         hand_settle(hand);
     }
 }

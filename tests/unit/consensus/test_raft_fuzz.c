@@ -274,8 +274,7 @@ Test(raft_fuzz, strangers_vote_for_nobody)
     /* Votes and acknowledgements of who is not a member count for nothing. */
     struct hand *hand = hand_new(5, NULL);
 
-    con_raft_campaign(hand->members[1].raft);
-    hand_run(hand, 1);
+    hand_campaign(hand, 1);
     for (uint64_t id = 6; id < 12; id++) {
         struct con_message vote = { .kind = CON_VOTE_REPLY, .from = id, .to = 1, .term = 1 };
 

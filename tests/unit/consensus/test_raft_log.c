@@ -137,8 +137,7 @@ Test(raft_log, duplicates_and_old_messages_change_nothing)
     struct con_message *message, *seen[400];
     size_t count = 0;
 
-    con_raft_campaign(hand->members[1].raft);
-    hand_run(hand, 1);
+    hand_campaign(hand, 1);
     for (int i = 0; i < 30; i++) {
         while ((message = hand_take(hand, 0, 0, 0)) != NULL) {
             cr_assert(count < 400);

@@ -247,8 +247,7 @@ Test(raft_member, one_change_at_a_time)
 
     next.members[3].voter = false;
     hand_isolate(hand, 3, true);
-    con_raft_campaign(hand->members[1].raft);
-    hand_run(hand, 1);
+    hand_campaign(hand, 1);
     for (int i = 0; i < 2; i++) {
         struct con_message *message =
             hand_take(hand, i ? CON_VOTE_REPLY : CON_VOTE, i ? 2 : 1, i ? 1 : 2);
@@ -530,8 +529,7 @@ Test(raft_member, an_empty_member_only_listens)
     hand_join(hand, 5);
     hand_pass(hand, 30000);
     cr_assert_eq(hand_status(hand, 5).term, 0);
-    con_raft_campaign(hand->members[5].raft);
-    hand_run(hand, 5);
+    hand_campaign(hand, 5);
     cr_assert_eq(hand_status(hand, 5).role, CON_FOLLOWER);
     hand_free(hand);
 }

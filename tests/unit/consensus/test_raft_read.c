@@ -108,8 +108,7 @@ Test(raft_read, a_new_leader_first_learns_what_is_committed)
     cr_assert_eq(hand_status(hand, 2).commit, 1);
     hand_crash(hand, 1);
     hand_age(hand, 2000);
-    con_raft_campaign(hand->members[2].raft);
-    hand_run(hand, 2);
+    hand_campaign(hand, 2);
     for (int i = 0; i < 2; i++) {
         struct con_message *message =
             hand_take(hand, i ? CON_VOTE_REPLY : CON_VOTE, i ? 3 : 2, i ? 2 : 3);
@@ -228,8 +227,7 @@ Test(raft_read, a_restarted_member_votes_for_nobody_at_first)
     hand_crash(hand, 3);
     hand_restart(hand, 3);
     hand_isolate(hand, 1, true);
-    con_raft_campaign(hand->members[2].raft);
-    hand_run(hand, 2);
+    hand_campaign(hand, 2);
     hand_settle(hand);
     cr_assert(has_lease(hand, 1, 0) && !hand_leads(hand, 2));
     hand_pass(hand, 2500);

@@ -76,8 +76,7 @@ Test(rows, values_are_ordered)
                          ordered[k].json);
             cr_assert_eq((reverse > 0) - (reverse < 0), -wanted, "%s %s", ordered[i].json,
                          ordered[k].json);
-            /* None is a prefix of another: what follows in a row never decides between two values.
-             * */
+            /* None is a prefix of another: what follows in a row never decides between two. */
             cr_assert(wanted == 0 ||
                       !base_bytes_starts_with(base_buf_bytes(&up[i]), base_buf_bytes(&up[k])));
         }

@@ -133,7 +133,7 @@ Test(chunk, a_dropped_row_leaves_nothing)
 
 struct bad {
     const char *name;
-    bool no_key, no_family, reset_with_data, commit_inside, key_again, wrong_size;
+    bool sound, no_key, no_family, reset_with_data, commit_inside, key_again, wrong_size;
 };
 
 static CH_WAITS void one_bad(const struct bad *bad)
@@ -174,10 +174,8 @@ static CH_WAITS void one_bad(const struct bad *bad)
     message.n_chunks = 3;
     message.chunks = list;
     tab_chunk_reader_init(&reader, false);
-    struct base_status status =
-        tab_chunk_reader_take(&reader, &message, (tab_row_fn *)on_row, &tally);
-    cr_assert_eq(status.code, BASE_INTERNAL, "%s was taken", bad->name);
-    base_status_free(&status);
+    cr_assert_eq(base_status_drop(tab_chunk_reader_take(&reader, &message, on_row, &tally)),
+                 bad->sound ? BASE_OK : BASE_INTERNAL, "%s", bad->name);
     tab_chunk_reader_destroy(&reader);
 }
 
@@ -185,6 +183,7 @@ static void bad_streams(void *arg)
 {
     CH_FIBER_ENTRY();
     static const struct bad all[] = {
+        { .name = "the stream that the others damage", .sound = true },
         { .name = "a row without a key", .no_key = true },
         { .name = "a row without a family", .no_family = true },
         { .name = "a reset with data", .reset_with_data = true },

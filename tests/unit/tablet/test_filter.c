@@ -150,11 +150,9 @@ static const char *through(F *proto)
     struct tab_filter *filter;
     struct base_status status = tab_filter_compile(proto, NULL, &arena, &filter);
     cr_assert(!base_failed(status), "%s", base_status_text(&status));
-    shown[0] = 0;
-    bool done = false;
     for (int round = 0; round < 2; round++) { /* twice: no state is left from the row before */
         shown[0] = 0;
-        done = false;
+        bool done = false;
         if (!tab_filter_begin(filter, BASE_BYTES_LIT("row1"), 0, show, NULL))
             continue;
         for (size_t i = 0; i < sizeof(row) / sizeof(row[0]) && !done; i++) {
