@@ -170,7 +170,8 @@ static const struct command commands[] = {
     { "zone", "stop NAME [-9]|start NAME|cut NAME [in|out]|mend NAME|remove NAME [--yes]",
       "stop or start a whole zone; cut it off from the others, and mend that; give it up", cli_zone,
       .all_zones = true },
-    { "upgrade", "PACKAGE|status|back|finish [--watch SECONDS] [--patience SECONDS] [--force]",
+    { "upgrade",
+      "PACKAGE|status|back|finish [--watch SECONDS] [--patience SECONDS] [--force] [--yes]",
       "replace the cell's programs one at a time by those of strata-VERSION.deb or a folder; show "
       "each process's version; return to the old version; give that up",
       cli_upgrade },

@@ -247,10 +247,7 @@ int cli_upgrade(struct cli *cli, int argc, char **argv)
     upgrade.force = cli_take_switch(&argc, argv, "--force");
     if (!cli_take_number(&argc, argv, "--patience", 1, DAY_S, &upgrade.patience_s) ||
         !cli_take_number(&argc, argv, "--watch", 0, DAY_S, &upgrade.watch_s) ||
-        !cli_args_end(argc, argv, 1, 1,
-                      "upgrade PACKAGE|status|back|finish [--watch SECONDS] [--patience SECONDS] "
-                      "[--force]") ||
-        !cli_cell_need(cli))
+        !cli_args_end(argc, argv, 1, 1, NULL) || !cli_cell_need(cli))
         return CLI_USAGE;
     setvbuf(stdout, NULL, _IOLBF, 0);
     struct base_status status = verb_run(&upgrade, argv[1], yes);

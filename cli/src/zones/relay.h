@@ -12,7 +12,7 @@ enum { RELAY_ZONES_MAX = 9, RELAY_NAME_MAX = 64 };
 
 struct relay_zone {
     char name[RELAY_NAME_MAX];
-    char address[RELAY_NAME_MAX]; /* host:port; who connects here wants to reach the zone */
+    char address[RELAY_NAME_MAX]; /* host:port, at which the other zones reach it */
     bool cut_in, cut_out;         /* no byte comes into the zone; none leaves it */
 };
 struct relay_plan {
@@ -25,7 +25,7 @@ struct relay_plan {
 bool relay_plan_read(const char *file, struct relay_plan *plan);
 /* False, with errno, when it could not be written. */
 bool relay_plan_write(const char *file, const struct relay_plan *plan);
-/* "up", "cut", "cut in", "cut out" */
+/* "up", "cut", "cut-in", "cut-out" */
 const char *relay_zone_state(const struct relay_zone *zone);
 
 #endif
