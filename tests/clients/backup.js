@@ -1,22 +1,18 @@
 // A cell is backed up while clients write, and destroyed. A new one gets everything back, to a folder's and to S3's backups. What Google's
 // clients read then is compared with what they read before.
-const { execFile, spawn } = require('child_process');
+const { spawn } = require('child_process');
 const crypto = require('crypto');
 const fs = require('fs');
 const os = require('os');
 const path = require('path');
-const { promisify } = require('util');
 const { Datastore } = require('@google-cloud/datastore');
 const { Bigtable } = require('@google-cloud/bigtable');
-const { assert, check, finish, parallel } = require('./check');
+const { assert, check, parallel, range, script, strata, until } = require('./check');
 const serveS3 = require('./s3');
 
-const run = promisify(execFile);
-const strata = async (...args) => (await run(process.env.STRATA, args, { encoding: 'utf8' })).stdout;
 const backup = async (...args) => JSON.parse(await strata('backup', ...args, '--json'));
 const folder = fs.mkdtempSync(path.join(os.tmpdir(), 'strata-backup-')), target = path.join(folder, 'target');
 const ITEMS = 4000, TEXT = 4096, ACCOUNTS = 50, EACH = 100, ROWS = 1000;
-const range = count => Array.from({ length: count }, (_, i) => i);
 
 // Bigtable's client would send its metrics to Google after a minute, and fail for lack of an account.
 let shop, bank, table;
@@ -78,7 +74,7 @@ async function main() {
   await check('a backup that is killed is gone on with', async () => {
     const killed = spawn(process.env.STRATA, ['backup', 'create', target, '--rate', '6MiB'], { stdio: 'ignore' });
     const chunks = () => fs.existsSync(`${target}/chunks`) ? fs.readdirSync(`${target}/chunks`).length : 0;
-    while (chunks() < 2) await new Promise(done => setTimeout(done, 20));
+    await until(() => chunks() >= 2);
     killed.kill('SIGKILL');
     assert.match(await strata('backup', 'list', target), /^BACKUP +PART +ROWS +MIB +AS OF\n$/);
     first = await backup('create', target);
@@ -111,19 +107,13 @@ async function main() {
     return `${s3.objects.size} objects, ${s3.requests} requests`;
   });
   await check('the cell makes one in S3 by itself, and shows the secret nowhere', async () => {
-    const until = async (wanted, ...args) => {
-      for (const end = Date.now() + 120000; ; await new Promise(done => setTimeout(done, 200))) {
-        const text = await strata(...args).catch(error => error.stdout);
-        if (wanted.test(text)) return;
-        assert(Date.now() < end, text);
-      }
-    };
+    const shows = (wanted, ...args) => until(wanted, async () => wanted.test(await strata(...args).catch(error => error.stdout)));
     process.env.AWS_SECRET_ACCESS_KEY = 'secret/+wrong';
     await strata('backup', 'schedule', 's3://vault/cells/one');
-    await until(/backups: the last try failed.*SignatureDoesNotMatch/, 'status');
+    await shows(/backups: the last try failed.*SignatureDoesNotMatch/, 'status');
     process.env.AWS_SECRET_ACCESS_KEY = 'secret/+';
     await strata('backup', 'schedule', 's3://vault/cells/one');
-    await until(/last good +2/, 'backup', 'schedule');
+    await shows(/last good +2/, 'backup', 'schedule');
     assert.match(await strata('names'), /secrets\/backups +\(secret\)/);
     for (const args of ['backup schedule', 'names', 'locks', 'ps', 'job list', 'logs backupscheduler/0', 'logs master', 'logs agent:m1']) {
       assert(!(await strata(...args.split(' '))).includes('secret/+'), args);
@@ -152,7 +142,7 @@ async function main() {
     const killed = spawn(process.env.STRATA, ['backup', 'restore', target, '--database', name, '--as', as, '--rate', '6MiB'], { stdio: 'ignore' });
     const copy = new Datastore({ projectId: 'copy', databaseId: 'it' });
     const count = async () => (await copy.runAggregationQuery(copy.createAggregationQuery(copy.createQuery('Item')).count('all')))[0][0].all;
-    while (await count() === 0) await new Promise(done => setTimeout(done, 20));
+    await until(count);
     killed.kill('SIGKILL');
     const rest = await backup('restore', target, '--database', name, '--as', as, '--resume');
     assert(rest.newChunks < rest.chunks, JSON.stringify(rest));
@@ -181,7 +171,4 @@ async function main() {
   });
 }
 
-main().then(() => fs.rmSync(folder, { recursive: true }), error => {
-  console.log(error);
-  process.exitCode = 1;
-}).then(finish);
+script(() => main().finally(() => fs.rmSync(folder, { recursive: true })));

@@ -3,8 +3,7 @@
 const grpc = require('@grpc/grpc-js');
 const http = require('http');
 const { Datastore } = require('@google-cloud/datastore');
-const { execFileSync } = require('child_process');
-const { assert, check, finish, refuses } = require('./check');
+const { assert, check, refuses, script, sleep, strataSync } = require('./check');
 
 const address = name => process.env[name].replace(/^https?:\/\//, '');
 const bytes = b => b;
@@ -55,8 +54,7 @@ function rest(path, body, type = 'application/json', method = 'POST') {
   });
 }
 
-const strata = process.env.STRATA;
-const processes = () => (strata ? execFileSync(strata, ['ps']).toString().trim().split('\n').slice(1).map(line => line.split(/\s+/)) : [])
+const processes = () => strataSync('ps').trim().split('\n').slice(1).map(line => line.split(/\s+/))
   .map(([task, machine, pid]) => `${task} ${machine} ${pid}`);
 
 async function main() {
@@ -154,18 +152,13 @@ async function main() {
       c.makeUnaryRequest(COMMIT, bytes, bytes, commit(entity(`gone${i}`, [['p', string('v')]])), { deadline: Date.now() + 1000 }, () => {});
       setTimeout(() => c.close(), i % 5);
     }
-    await new Promise(resolve => setTimeout(resolve, 300));
+    await sleep(300);
     await datastore.save({ key: datastore.key(['Bad', 'after']), data: { ok: true } });
   });
 
   await check('no process has died of any of it', async () => {
     assert.deepStrictEqual(processes(), before);
   });
-  finish();
 }
 
-main().catch(error => {
-  console.log(error);
-  console.log('0 passed, 1 failed');
-  process.exit(1);
-});
+script(main);

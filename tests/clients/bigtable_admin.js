@@ -1,7 +1,7 @@
 // Google's unmodified Bigtable client does what it and Terraform do before anything else: an instance with its clusters, application
 // profiles, access policies. Then rows of every size, as strict clients read them.
 const { Bigtable, v2 } = require('@google-cloud/bigtable');
-const { assert, check, finish, refuses } = require('./check');
+const { assert, check, refuses, script } = require('./check');
 
 const bigtable = new Bigtable({ projectId: 'admin' });
 const instance = bigtable.instance(`instance-${Date.now() % 1e9}`);
@@ -112,11 +112,6 @@ async function main() {
     assert.strictEqual((await instance.exists())[0], false);
     assert.strictEqual((await table.exists())[0], false);
   });
-  finish();
 }
 
-main().catch(error => {
-  console.log(error);
-  console.log('0 passed, 1 failed');
-  process.exit(1);
-});
+script(main);

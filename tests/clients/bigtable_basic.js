@@ -2,7 +2,7 @@
 // mutates, and compares every answer with a map kept here.
 const { Bigtable, v2 } = require('@google-cloud/bigtable');
 const { grpc } = require('google-gax');
-const { assert, check, finish, refuses } = require('./check');
+const { assert, check, refuses, script } = require('./check');
 
 const bigtable = new Bigtable({ projectId: 'tables' });
 const instance = bigtable.instance('local-1');
@@ -133,11 +133,6 @@ async function main() {
     const [exists] = await table.exists();
     assert.strictEqual(exists, false);
   });
-  finish();
 }
 
-main().catch(error => {
-  console.log(error);
-  console.log('0 passed, 1 failed');
-  process.exit(1);
-});
+script(main);

@@ -1,11 +1,10 @@
 // Google's client writes aggregates and uses a view. A backup of the cell brings the aggregates back.
-const { execFileSync } = require('child_process');
 const fs = require('fs');
 const os = require('os');
 const path = require('path');
 const { v2 } = require('@google-cloud/bigtable');
 const { grpc } = require('google-gax');
-const { assert, check, finish } = require('./check');
+const { assert, check, script, strataSync } = require('./check');
 
 const [servicePath, port] = process.env.BIGTABLE_EMULATOR_HOST.split(':');
 const options = { servicePath, port: Number(port), sslCreds: grpc.credentials.createInsecure(), projectId: 'shop' };
@@ -42,8 +41,8 @@ async function main() {
   });
   await check('a restored table has the same values, and counts on', async () => {
     const target = fs.mkdtempSync(path.join(os.tmpdir(), 'strata-cells-')), again = { tableName: `${tableName}2` };
-    execFileSync(process.env.STRATA, ['backup', 'create', target, '--table', tableName]);
-    execFileSync(process.env.STRATA, ['backup', 'restore', target, '--table', tableName, '--as', again.tableName]);
+    strataSync('backup', 'create', target, '--table', tableName);
+    strataSync('backup', 'restore', target, '--table', tableName, '--as', again.tableName);
     fs.rmSync(target, { recursive: true });
     assert.deepStrictEqual(await values(again), await values({ tableName }));
     await data.mutateRow({ ...again, rowKey, mutations: [add('sum', 1)] });
@@ -51,4 +50,4 @@ async function main() {
   });
 }
 
-main().then(finish);
+script(main);

@@ -1,8 +1,7 @@
 // Google's unmodified Bigtable client makes, lists and restores backups, and reads a change stream.
-const { execFileSync } = require('child_process');
 const crypto = require('crypto');
 const { Bigtable, v2 } = require('@google-cloud/bigtable');
-const { assert, check, finish, refuses } = require('./check');
+const { assert, check, refuses, script, strataSync } = require('./check');
 
 const bigtable = new Bigtable({ projectId: 'copies' });
 const admin = new v2.BigtableTableAdminClient(bigtable.options.BigtableTableAdminClient);
@@ -158,9 +157,9 @@ async function changes() {
 async function quota() {
   await check('backups count as stored bytes, and a full project gets no more of them', async () => {
     for (const id of ['x', 'y', 'z']) await backUp(id);
-    execFileSync(process.env.STRATA, ['quota', 'set', 'copies', '--stored-bytes', '9MiB']);
+    strataSync('quota', 'set', 'copies', '--stored-bytes', '9MiB');
     for (const end = Date.now() + 90000; Date.now() < end && await backUp('x').catch(error => error.code === 6);)
-      execFileSync(process.env.STRATA, ['usage']); // has the sizes collected now, not within a minute
+      strataSync('usage'); // has the sizes collected now, not within a minute
     await refuses(8, /quota/, () => backUp('more'));
     await refuses(8, /quota/, () => cluster.backup('x').restore('more'));
   });
@@ -174,11 +173,6 @@ async function main() {
   await backups();
   await changes();
   await quota();
-  finish();
 }
 
-main().catch(error => {
-  console.log(error);
-  console.log('0 passed, 1 failed');
-  process.exit(1);
-});
+script(main);

@@ -3,7 +3,7 @@
 const { Bigtable, v2 } = require('@google-cloud/bigtable');
 const { v1 } = require('@google-cloud/datastore');
 const { grpc } = require('google-gax');
-const { assert, check, finish } = require('./check');
+const { assert, check, script } = require('./check');
 
 const bursts = (process.env.BURSTS || '1000').split(',').map(Number);
 const rounds = Number(process.env.ROUNDS || 2);
@@ -53,11 +53,6 @@ async function main() {
       }, once)));
       await check(name('Lookup'), () => burst(count, i => entities.lookup({ projectId: 'burst', keys: [key(i)] }, once)));
     }
-  finish();
 }
 
-main().catch(error => {
-  console.log(error);
-  console.log('0 passed, 1 failed');
-  process.exit(1);
-});
+script(main);

@@ -1,5 +1,8 @@
-// check.js: counts and names what is checked; a script ends with finish(), whose last line is "N passed, N failed".
+// check.js: what the scripts share. It counts and names what is checked. The last line of a script is "N passed, N failed".
 const assert = require('assert');
+const { execFile, execFileSync } = require('child_process');
+const { setTimeout: sleep } = require('timers/promises');
+const { promisify } = require('util');
 let passed = 0, failed = 0;
 async function check(what, fn) {
   const begin = process.hrtime.bigint();
@@ -16,6 +19,11 @@ async function check(what, fn) {
 function finish() {
   console.log(`${passed} passed, ${failed} failed`);
   process.exit(failed ? 1 : 0);
+}
+// Runs a script. It also fails when it throws outside of a check, or waits for something that can no longer come.
+function script(main) {
+  process.exitCode = 1;
+  main().catch(error => check('the script runs to its end', () => { throw error; })).then(finish);
 }
 // Expects a rejection with this gRPC code, and a text that names the culprit.
 async function refuses(code, text, fn) {
@@ -35,4 +43,16 @@ async function parallel(items, width, fn) {
     while (next < items.length) await fn(items[next++]);
   }));
 }
-module.exports = { assert, check, finish, refuses, parallel };
+// until([what,] holds): asks until `holds` gives something true, and returns that.
+async function until(what, holds = what) {
+  for (const end = Date.now() + 90000; ; await sleep(50)) {
+    const result = await holds();
+    if (result) return result;
+    assert(Date.now() < end, `never true: ${what}`);
+  }
+}
+const range = count => Array.from({ length: count }, (_, i) => i);
+// Both return the command's output. The script's clients go on during the first, and stand still during the second.
+const strata = async (...args) => (await promisify(execFile)(process.env.STRATA, args)).stdout;
+const strataSync = (...args) => execFileSync(process.env.STRATA, args, { encoding: 'utf8' });
+module.exports = { assert, check, finish, parallel, range, refuses, script, sleep, strata, strataSync, until };

@@ -1,10 +1,9 @@
 // Google's unmodified Datastore client exports entities and imports them again. So does `strata`.
-const { execFileSync } = require('child_process');
 const fs = require('fs');
 const os = require('os');
 const path = require('path');
 const { Datastore } = require('@google-cloud/datastore');
-const { assert, check, finish } = require('./check');
+const { assert, check, script, strataSync } = require('./check');
 
 const datastore = new Datastore({ projectId: process.env.STRATA_PROJECT || 'exports' });
 const keyOf = i => datastore.key(['Shelf', 'a', 'Book', i]);
@@ -52,12 +51,11 @@ async function main() {
   });
   // The command reads and writes the same files, and two more forms, on its own computer.
   const folder = fs.mkdtempSync(path.join(os.tmpdir(), 'strata-export-'));
-  const strata = (...args) => execFileSync(process.env.STRATA, args, { encoding: 'utf8' });
   for (const name of ['files', 'lines.jsonl']) {
     await check(`strata export and import ${name}`, async () => {
       const file = path.join(folder, name), project = name.split('.')[0];
-      assert.strictEqual(strata('export', file, '--project', datastore.options.projectId, '--kinds', 'Book'), `exported ${count} entities\n`);
-      assert.strictEqual(strata('import', file, '--project', project), `imported ${count} entities\n`);
+      assert.strictEqual(strataSync('export', file, '--project', datastore.options.projectId, '--kinds', 'Book'), `exported ${count} entities\n`);
+      assert.strictEqual(strataSync('import', file, '--project', project), `imported ${count} entities\n`);
       const [after] = await new Datastore({ projectId: project }).createQuery('Book').order('i').run();
       assert.deepStrictEqual(after, before);
     });
@@ -67,21 +65,17 @@ async function main() {
     const data = { text: 'a, "b"\nc', number: '5', truth: 'true', empty: '', n: -7, x: 0.5, yes: true, nothing: null, list: ['1', 2], inner: { a: 'b' } };
     const key = datastore.key(['Row', '7/']);
     await datastore.save([{ key, data }, { key: datastore.key(['Row', 'other']), data: { 'a "name", quoted': 'x' } }]);
-    strata('export', table, '--project', datastore.options.projectId, '--kinds', 'Row');
-    strata('import', table, '--project', 'table');
+    strataSync('export', table, '--project', datastore.options.projectId, '--kinds', 'Row');
+    strataSync('import', table, '--project', 'table');
     const other = new Datastore({ projectId: 'table' });
     assert.deepStrictEqual({ ...(await other.get(other.key(['Row', '7/'])))[0], [other.KEY]: undefined }, { ...data, [other.KEY]: undefined });
     fs.writeFileSync(table, 'name,size\r\nBern,130000\r\n');
-    assert.throws(() => strata('import', table, '--project', 'table'), /--kind/);
-    strata('import', table, '--project', 'table', '--kind', 'City');
+    assert.throws(() => strataSync('import', table, '--project', 'table'), /--kind/);
+    strataSync('import', table, '--project', 'table', '--kind', 'City');
     const [[city]] = await other.createQuery('City').filter('size', 130000).run();
     assert.strictEqual(city.name, 'Bern');
   });
   fs.rmSync(folder, { recursive: true });
 }
 
-main().then(finish, error => {
-  console.log(error);
-  console.log('0 passed, 1 failed');
-  process.exit(1);
-});
+script(main);

@@ -1,21 +1,13 @@
 // Google's unmodified Datastore client where sizes and places matter: one commit of tens of thousands of entities while others read, a queue
 // of which nearly all was deleted, a transaction begun at one queryserver and ended at another, an index that an entity makes impossible.
-const { execFileSync } = require('child_process');
 const { Worker, isMainThread, parentPort } = require('worker_threads');
 const { Datastore, PropertyFilter, and } = require('@google-cloud/datastore');
-const { assert, check, finish, refuses, parallel } = require('./check');
+const { assert, check, parallel, refuses, script, strataSync, until } = require('./check');
 
-const strata = (...args) => execFileSync(process.env.STRATA, args, { encoding: 'utf8', stdio: ['ignore', 'pipe', 'pipe'] });
 const projectId = 'size', tasks = Number(process.env.STRATA_TASKS || 20000);
 const datastore = new Datastore({ projectId });
-const sleep = ms => new Promise(done => setTimeout(done, ms));
 
-async function eventually(what, fn) {
-  for (let tries = 0; tries < 60; tries++, await sleep(500)) if (await fn()) return;
-  assert.fail(`never: ${what}`);
-}
-
-const indexes = () => strata('index', 'list', '--project', projectId).trim().split('\n').slice(1).map(line => line.split(/\s{2,}/));
+const indexes = () => strataSync('index', 'list', '--project', projectId).trim().split('\n').slice(1).map(line => line.split(/\s{2,}/));
 
 // In a thread of its own: reads one entity again and again until it is told to stop, then tells the slowest.
 async function read() {
@@ -57,10 +49,10 @@ async function queue() {
 }
 
 async function twoServers() {
-  strata('job', 'scale', 'queryserver', '2');
+  strataSync('job', 'scale', 'queryserver', '2');
   let addresses = [];
-  await eventually('two queryservers', () => {
-    addresses = strata('names', '/local/queryserver').split('\n').map(line => (line.match(/^\/local\/queryserver\/\d+\s+(\S+)/) || [])[1]).filter(Boolean);
+  await until('two queryservers', () => {
+    addresses = strataSync('names', '/local/queryserver').split('\n').map(line => (line.match(/^\/local\/queryserver\/\d+\s+(\S+)/) || [])[1]).filter(Boolean);
     return addresses.length === 2;
   });
   const [first, second] = addresses.map(address => new Datastore({ projectId, apiEndpoint: `unix:${process.env.STRATA_DIR}/sockets/${address}` }));
@@ -79,12 +71,12 @@ async function twoServers() {
   const lost = second.transaction();
   await lost.run();
   await lost.get(key);
-  strata('kill', 'queryserver/1', '-9');
+  strataSync('kill', 'queryserver/1', '-9');
   const left = first.transaction({ id: lost.id });
   left.id = lost.id;
   left.state = lost.state;
   await refuses(10, /begin it again/, () => left.get(key));
-  strata('job', 'scale', 'queryserver', '1');
+  strataSync('job', 'scale', 'queryserver', '1');
 }
 
 async function impossibleIndex() {
@@ -93,7 +85,7 @@ async function impossibleIndex() {
   await datastore.save([{ key, data: { a: list(150), b: list(150) } }, { key: datastore.key(['Shape', 'small']), data: { a: 1, b: 1 } }]);
   let said = '';
   try {
-    strata('index', 'load', 'impossible.yaml', '--project', projectId);
+    strataSync('index', 'load', 'impossible.yaml', '--project', projectId);
   } catch (error) {
     said = error.stderr;
   }
@@ -104,12 +96,12 @@ async function impossibleIndex() {
   assert.strictEqual((await datastore.runQuery(byBoth))[0].length, 2);
   await datastore.save({ key, data: { a: list(151), b: list(150) } });
   await datastore.delete(key);
-  strata('index', 'load', 'impossible.yaml', '--project', projectId);
+  strataSync('index', 'load', 'impossible.yaml', '--project', projectId);
   const ordered = datastore.createQuery('Shape').order('a').order('b', { descending: true });
   assert.strictEqual((await datastore.runQuery(ordered))[0].length, 1);
-  for (const row of indexes()) if (row[4] !== 'deleting') strata('index', 'delete', row[0], '--project', projectId);
+  for (const row of indexes()) if (row[4] !== 'deleting') strataSync('index', 'delete', row[0], '--project', projectId);
   await refuses(9, /no matching index found/, () => datastore.runQuery(ordered));
-  await eventually('no index left', () => indexes().length === 0);
+  await until('no index left', () => indexes().length === 0);
 }
 
 async function main() {
@@ -118,6 +110,5 @@ async function main() {
   await check('the next task of a queue, behind all that were deleted', queue);
   await check('a transaction goes on at another queryserver; lost with its own it is ABORTED', twoServers);
   await check('an entity makes an index impossible: the index says so, nothing else suffers; indexes are deleted', impossibleIndex);
-  finish();
 }
-isMainThread ? main() : read();
+isMainThread ? script(main) : read();

@@ -8,7 +8,7 @@ const path = require('path');
 const { promisify } = require('util');
 const { Datastore, PropertyFilter } = require('@google-cloud/datastore');
 const { Bigtable } = require('@google-cloud/bigtable');
-const { assert, check, finish } = require('./check');
+const { assert, check, script } = require('./check');
 
 const built = path.resolve(process.argv[2], 'bin'), released = path.join(__dirname, 'released');
 const run = (program, ...args) => execFileSync(program, args, { encoding: 'utf8' });
@@ -204,6 +204,5 @@ async function compare(folder, archive) {
 async function main() {
   if (process.argv[3] === '--write') await check('a cell is written and packed', () => inFolder(write));
   for (const archive of fs.readdirSync(released)) await check(`${archive} has what it had, and takes more`, () => inFolder(folder => compare(folder, archive)));
-  finish();
 }
-main();
+script(main);

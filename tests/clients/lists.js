@@ -2,8 +2,8 @@
 const { PropertyFilter } = require('@google-cloud/datastore');
 const { execFile } = require('child_process');
 const fs = require('fs');
-const { setTimeout: sleep } = require('timers/promises');
 const { promisify } = require('util');
+const { sleep } = require('./check');
 
 const LISTS = 6, LIST_MAX = 60, file = `${process.env.STRATA_DIR}/history.jsonl`;
 const begin = process.hrtime.bigint(), history = fs.createWriteStream(file), keysSeen = new Set();

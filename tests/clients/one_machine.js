@@ -1,13 +1,8 @@
 // A cell of one machine keeps everything on that machine's disk: what it acknowledged is there after kill -9 of all its processes. When
 // machines are added, what it holds gets its three copies, and `strata status` says when.
 const { Datastore } = require('@google-cloud/datastore');
-const { execFile } = require('child_process');
-const { promisify } = require('util');
-const { assert, check, finish, parallel } = require('./check');
+const { assert, check, parallel, script, sleep, strata } = require('./check');
 
-// Beside this program, which hears meanwhile that its connections end.
-const strata = async (...args) => (await promisify(execFile)(process.env.STRATA, args)).stdout;
-const sleep = ms => new Promise(resolve => setTimeout(resolve, ms));
 const datastore = new Datastore({ projectId: 'one-machine' });
 const COUNT = 300;
 
@@ -64,11 +59,6 @@ async function main() {
     await verify('Before', 'After');
     return now.text;
   });
-  finish();
 }
 
-main().catch(error => {
-  console.log(error);
-  console.log('0 passed, 1 failed');
-  process.exit(1);
-});
+script(main);

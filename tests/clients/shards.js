@@ -1,20 +1,13 @@
 // Google's client runs transactions over several shards, while their ranges split, merge and move, and processes are killed. ROUNDS=40 makes
 // it longer.
 const { Datastore, PropertyFilter } = require('@google-cloud/datastore');
-const { execFile } = require('child_process');
-const { setTimeout: sleep } = require('timers/promises');
-const { promisify } = require('util');
-const { assert, check, finish } = require('./check');
+const { assert, check, script, strata, until } = require('./check');
 const { appender, bad, commits, judge } = require('./lists');
 
 const rounds = Number(process.env.ROUNDS || 4), datastore = new Datastore({ projectId: 'cities' });
-const strata = async (...args) => (await promisify(execFile)(process.env.STRATA, args)).stdout;
 const groups = async (...args) => (await strata('groups', ...args, '--project', 'cities')).trim().split('\n').slice(1).map(row => row.trim().split(/ {2,}/));
 const below = bound => Math.floor(Math.random() * bound);
 
-async function until(what, holds) {
-  for (const end = Date.now() + 90000; !(await holds()); await sleep(100)) assert(Date.now() < end, `never happened: ${what}`);
-}
 const someCommits = (from = commits()) => until('transactions go on', () => commits() > from + 30);
 
 async function round(number) {
@@ -27,7 +20,7 @@ async function round(number) {
   await someCommits();
 }
 
-(async () => {
+script(async () => {
   let running = true;
   const workers = Array.from({ length: 4 }, () => appender(datastore, () => running, 5));
   await check('a busy database is spread, and merged when it is quiet', async () => {
@@ -81,5 +74,4 @@ async function round(number) {
     await strata('backup', 'restore', folder, '--database', name('cities'), '--as', name('before'));
     for (const projectId of ['clone', 'before']) assert.deepStrictEqual(await all(new Datastore({ projectId })), then);
   });
-  finish();
-})();
+});

@@ -3,22 +3,20 @@
 // acknowledged write is read back, none twice.
 const { Datastore } = require('@google-cloud/datastore');
 const { execFileSync } = require('child_process');
-const { assert, check, finish } = require('./check');
+const { assert, check, script, sleep, strataSync } = require('./check');
 
-const strata = (...args) => execFileSync(process.env.STRATA, args, { encoding: 'utf8' });
 // Those that are no tasks: a machine's own processes.
 const killProcess = pattern => execFileSync('pkill', ['-9', '-f', `${pattern}.*${process.env.STRATA_DIR}`]);
 // Who leads the clustermasters or blockmasters: the row's first word and its machine. Between two leaders there is none for a moment.
 async function leader(group) {
   for (const begin = Date.now();; await sleep(50)) {
-    const rows = strata('masters').split('\n').map(line => line.trim().split(/\s+/));
+    const rows = strataSync('masters').split('\n').map(line => line.trim().split(/\s+/));
     const start = rows.findIndex(row => row[0] === group);
     const row = rows.slice(start + 1).find(cells => cells[2] === 'leader' || cells[0] === '');
     if (row && row[2] === 'leader') return { task: row[0].split('/').slice(-2).join('/'), machine: row[1] };
     assert(Date.now() - begin < 10000, `somebody leads:\n${rows.map(cells => cells.join(' ')).join('\n')}`);
   }
 }
-const sleep = ms => new Promise(resolve => setTimeout(resolve, ms));
 const datastore = new Datastore({ projectId: 'survival' });
 const LISTS = 8, run = Date.now().toString(36); // a run has kinds of its own
 
@@ -127,44 +125,39 @@ async function main() {
   assert(acked.size >= 200, `the load runs: ${acked.size}`);
   const tasks = ['queryserver/0', 'txserver/0', 'txserver/1', 'txserver/2', 'tabletserver/0', 'tabletserver/1', 'tabletserver/2', 'tabletmaster/0',
     'blockserver/0', 'blockserver/1', 'blockserver/2'];
-  for (const task of tasks) await disturb(`kill -9 ${task}`, () => strata('kill', task, '-9'));
-  await disturb('kill -9 the leading blockmaster', async () => strata('kill', (await leader('BLOCKMASTER')).task, '-9'));
+  for (const task of tasks) await disturb(`kill -9 ${task}`, () => strataSync('kill', task, '-9'));
+  await disturb('kill -9 the leading blockmaster', async () => strataSync('kill', (await leader('BLOCKMASTER')).task, '-9'));
   const paused = (await leader('BLOCKMASTER')).task;
-  await disturb('the leading blockmaster is paused', () => strata('kill', paused, '-STOP'));
-  strata('kill', paused, '-CONT');
-  await disturb('kill -9 the leading clustermaster', async () => strata('kill', `master:${(await leader('CLUSTERMASTER')).machine}`, '-9'));
+  await disturb('the leading blockmaster is paused', () => strataSync('kill', paused, '-STOP'));
+  strataSync('kill', paused, '-CONT');
+  await disturb('kill -9 the leading clustermaster', async () => strataSync('kill', `master:${(await leader('CLUSTERMASTER')).machine}`, '-9'));
   const stopped = (await leader('CLUSTERMASTER')).machine;
-  await disturb('the leading clustermaster is paused', () => strata('kill', `master:${stopped}`, '-STOP'));
-  strata('kill', `master:${stopped}`, '-CONT');
+  await disturb('the leading clustermaster is paused', () => strataSync('kill', `master:${stopped}`, '-STOP'));
+  strataSync('kill', `master:${stopped}`, '-CONT');
   await disturb('kill -9 all clustermasters', () => killProcess('clustermaster'));
   await disturb('kill -9 a clusteragent', () => killProcess('clusteragent --machine=m2'));
   await sleep(1000);
-  strata('masters', 'move-lead', 'clustermaster', 'm2');
-  strata('masters', 'move-lead', 'blockmaster', 'm2');
-  await disturb('a whole machine is lost, which leads all masters', () => strata('machine', 'stop', 'm2', '-9'));
+  strataSync('masters', 'move-lead', 'clustermaster', 'm2');
+  strataSync('masters', 'move-lead', 'blockmaster', 'm2');
+  await disturb('a whole machine is lost, which leads all masters', () => strataSync('machine', 'stop', 'm2', '-9'));
   await check('the cell answers without it', async () => {
     const leaders = [(await leader('CLUSTERMASTER')).machine, (await leader('BLOCKMASTER')).machine];
     assert(!leaders.includes('m2'), `m2 is gone: ${leaders}`);
     return `led from ${leaders.join(' and ')}`;
   });
-  strata('machine', 'start', 'm2');
+  strataSync('machine', 'start', 'm2');
   await sleep(1000);
   running = false;
   await Promise.all(workers);
   await check('no write failed in a way it must not', async () => { if (failure) throw failure; });
   await check('every acknowledged write is there, none twice', verify);
   await check('the whole cell is killed and started again: all is there', async () => {
-    strata('down', '--kill');
+    strataSync('down', '--kill');
     const begin = Date.now();
-    strata('up');
+    strataSync('up');
     await verify();
     return `${acked.size} writes, ${Date.now() - begin} ms to be back`;
   });
-  finish();
 }
 
-main().catch(error => {
-  console.log(error);
-  console.log('0 passed, 1 failed');
-  process.exit(1);
-});
+script(main);

@@ -1,24 +1,17 @@
 // A trace has a span of every process that the client waited for, and its longest path is the client's time. Slow and failed requests are kept
 // without being asked for, and reach a collector.
-const { execFile } = require('child_process');
 const crypto = require('crypto');
 const http2 = require('http2');
-const { setTimeout: sleep } = require('timers/promises');
 const { promisify } = require('util');
 const grpc = require('@grpc/grpc-js');
 const loader = require('@grpc/proto-loader');
-const { assert, check, finish } = require('./check');
+const { assert, check, script, sleep, strata, until } = require('./check');
 
 const protos = loader.loadSync(
   ['google/datastore/v1/datastore.proto', 'google/bigtable/v2/bigtable.proto', 'google/bigtable/admin/v2/bigtable_table_admin.proto',
     'opentelemetry/proto/collector/trace/v1/trace_service.proto'], { includeDirs: [`${__dirname}/../../proto`], longs: String });
 const { Commit, Lookup } = protos['google.datastore.v1.Datastore'];
-const strata = async (...args) => (await promisify(execFile)(process.env.STRATA, args)).stdout;
 const json = async (...args) => JSON.parse(await strata(...args, '--json'));
-
-async function until(what, holds) {
-  for (const end = Date.now() + 60000; !(await holds()); await sleep(100)) assert(Date.now() < end, `never happened: ${what}`);
-}
 
 // One call over bare HTTP/2, so that `ns` is not the time of a client library.
 const sessions = {};
@@ -65,7 +58,7 @@ async function matches(method, request, complete) {
   return `the path is ${shares[4]} % of the client's time at the median, ${shares[8]} % at best`;
 }
 
-(async () => {
+script(async () => {
   const replicated = trace => processes(trace, 'queryserver') === 1 && processes(trace, 'txserver') >= 2;
   const fromDisk = trace => ['queryserver', 'txserver', 'tabletserver', 'blockserver'].every(job => processes(trace, job));
   for (let from = 0; from < 40000; from += 500) await call(Commit, commit(from, 500));
@@ -135,5 +128,4 @@ async function matches(method, request, complete) {
     await strata('setting', 'delete', 'trace-sample');
     await shows('trace-sample: 1000');
   });
-  finish();
-})();
+});

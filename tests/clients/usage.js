@@ -1,26 +1,14 @@
 // The bill must agree with measures that the cell has no part in: the kernel's CPU time of its processes, and the clients' own counts.
 // It must stay so over a kill and a restart. Quotas must hold for Google's clients at both front doors together.
-const { execFile } = require('child_process');
 const crypto = require('crypto');
 const fs = require('fs');
-const { promisify } = require('util');
 const { Datastore, PropertyFilter } = require('@google-cloud/datastore');
 const { Bigtable } = require('@google-cloud/bigtable');
-const { assert, check, finish, refuses, parallel } = require('./check');
+const { assert, check, parallel, range, refuses, script, sleep, strata, until } = require('./check');
 
-const strata = async (...args) => (await promisify(execFile)(process.env.STRATA, args)).stdout;
-const range = count => Array.from({ length: count }, (_, i) => i);
-const sleep = ms => new Promise(resolve => setTimeout(resolve, ms));
 const sum = numbers => numbers.reduce((all, n) => all + n, 0);
 const noise = bytes => crypto.randomBytes(bytes);
 const EXHAUSTED = 8, RETRY_INFO = /google\.rpc\.RetryInfo/, once = { gaxOptions: { retry: null } };
-async function until(condition) {
-  for (const end = Date.now() + 90000; ; await sleep(50)) {
-    const result = await condition();
-    if (result) return result;
-    assert(Date.now() < end, `never true: ${condition}`);
-  }
-}
 const refusal = fn => until(() => fn().then(() => null, error => error));
 const passes = fn => until(() => fn().then(() => true, () => false));
 const details = error => String(error.metadata.get('grpc-status-details-bin'));
@@ -207,7 +195,7 @@ async function failures() {
   });
 }
 
-(async () => {
+script(async () => {
   const blobs = store => range(4).map(i => store.key(['Blob', i + 1]));
   await conservation();
   await tenants();
@@ -218,5 +206,4 @@ async function failures() {
     storage('rows', ({ table }) => table.row('4').save({ f: { b: noise(2e6) } }), ({ table }) => table.row('4').delete()),
   ]);
   await failures();
-  finish();
-})();
+});

@@ -2,18 +2,13 @@
 // long writes stopped in the other two. What all clients did is a history, which check_history judges: strictly serializable, with
 // every acknowledged append in it once. ROUNDS=20 repeats each way; GAP_MS_MAX is what no gap may exceed.
 const { Datastore } = require('@google-cloud/datastore');
-const { execFile } = require('child_process');
-const { promisify } = require('util');
 const fs = require('fs');
-const { assert, check, finish } = require('./check');
+const { assert, check, script, sleep, strata } = require('./check');
 const { appender, bad, judge, retryable } = require('./lists');
 
 const rounds = Number(process.env.ROUNDS || 1), gapMax = Number(process.env.GAP_MS_MAX || 10000);
 const dir = process.env.STRATA_DIR, names = ['zone-a', 'zone-b', 'zone-c'];
 const WRITERS = 2, APPENDERS = 3;
-// Beside this program, whose clients go on meanwhile.
-const strata = async (...args) => (await promisify(execFile)(process.env.STRATA, args)).stdout;
-const sleep = ms => new Promise(resolve => setTimeout(resolve, ms));
 let running = true;
 
 async function zone(name) {
@@ -123,11 +118,6 @@ async function main() {
     await strata('quota', 'set', 'billed', '--stored-bytes', '1GiB');
     assert.match(await strata('quota', 'list', '--zone', 'zone-c'), /billed +stored_bytes +1.0 GiB/);
   });
-  finish();
 }
 
-main().catch(error => {
-  console.log(error);
-  console.log('0 passed, 1 failed');
-  process.exit(1);
-});
+script(main);

@@ -2,6 +2,7 @@
 const path = require('path');
 const grpc = require('@grpc/grpc-js');
 const loader = require('@grpc/proto-loader');
+const { sleep } = require('../check');
 
 const definition = loader.loadSync(['v2/bigtable', 'admin/v2/bigtable_table_admin', 'admin/v2/bigtable_instance_admin'].map(name => `google/bigtable/${name}.proto`),
   { includeDirs: [path.join(__dirname, '../../../proto')], keepCase: true, longs: String, enums: String, arrays: true });
@@ -27,7 +28,7 @@ async function operate(name, request) {
   let operation = await call(name, request);
   for (const deadline = Date.now() + 60000; !operation.done; operation = await call('GetOperation', { name: operation.name })) {
     if (Date.now() > deadline) throw new Error(`${operation.name} does not end`);
-    await new Promise(resolve => setTimeout(resolve, 20));
+    await sleep(20);
   }
   if (operation.error) throw new Error(operation.error.message);
   return definition[operation.response.type_url.split('/')[1]].deserialize(operation.response.value);

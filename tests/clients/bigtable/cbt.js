@@ -1,7 +1,7 @@
 // Google's command line tool cbt works in every command that it lists.
 const { spawnSync } = require('child_process');
 const fs = require('fs');
-const { assert, check, finish } = require('../check');
+const { assert, check, script } = require('../check');
 
 const csv = `${process.env.STRATA_DIR}/rows.csv`;
 // A command, and what it must print.
@@ -53,6 +53,5 @@ async function main() {
   for (const [line, wanted] of story) await check(`cbt ${line}`, () => assert.match(cbt(line), wanted || /^/));
   // A newer cbt may have more commands. That is no fault of the server's.
   console.log(`not tried: ${commands.filter(command => ![...tried, ...WITHOUT_SERVER].includes(command)).join(' ') || 'none'}`);
-  finish();
 }
-main();
+script(main);

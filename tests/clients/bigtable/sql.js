@@ -1,9 +1,8 @@
 // SQL through Google's unmodified client, on a table whose tablets lie on several servers. The client checks batches and checksums itself.
-const { execFileSync } = require('child_process');
 const { Bigtable, SqlTypes: T } = require('@google-cloud/bigtable');
 const { BigtableDate } = require('@google-cloud/bigtable/build/src/execute-query/values');
 const { PreciseDate } = require('@google-cloud/precise-date');
-const { assert, check, finish, refuses } = require('../check');
+const { assert, check, refuses, script, strataSync } = require('../check');
 const { call } = require('./api');
 
 const bigtable = new Bigtable({ projectId: 'sql', metricsEnabled: false }), instance = bigtable.instance('main'), table = instance.table('my-towns');
@@ -72,14 +71,14 @@ async function main() {
 
   await check('a query goes on from its token when all tabletservers are killed', async () => {
     const preparedStatement = await prepare("SELECT _key, REPEAT(f['text'], 10) FROM my-towns LIMIT 2900 OFFSET 50"), keys = [];
-    const strata = (...args) => execFileSync(process.env.STRATA, args, { encoding: 'utf8' }), request = bigtable.request.bind(bigtable);
+    const request = bigtable.request.bind(bigtable);
     const backoffSettings = { initialRetryDelayMillis: 100, retryDelayMultiplier: 1, maxRetryDelayMillis: 100, maxRetries: 1000, totalTimeoutMillis: 120000 };
     let resumed = false;
     bigtable.request = (config, ...rest) => { resumed ||= !!config.reqOpts.resumeToken; return request(config, ...rest); };
     for await (const row of instance.createExecuteQueryStream({ preparedStatement, retryOptions: { retry: { retryCodes: [14], backoffSettings } } }))
-      if (keys.push(String(row.get('_key'))) === 10) new Set(strata('ps').match(/tabletserver\/\d+/g)).forEach(task => strata('kill', task, '-9'));
+      if (keys.push(String(row.get('_key'))) === 10) new Set(strataSync('ps').match(/tabletserver\/\d+/g)).forEach(task => strataSync('kill', task, '-9'));
     assert.deepStrictEqual(keys, towns.slice(50, 2950).map(town => town.key));
     assert(resumed);
   });
 }
-main().catch(error => check('the table is made', () => { throw error; })).then(finish);
+script(main);

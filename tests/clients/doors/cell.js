@@ -6,16 +6,12 @@ const https = require('https');
 const path = require('path');
 const grpc = require('@grpc/grpc-js');
 const loader = require('@grpc/proto-loader');
+const { until } = require('../check');
 
 const host = process.env.DOORS_HOST, dir = process.env.STRATA_DIR, ca = fs.readFileSync(`${dir}/credentials/cell.pem`);
 const ports = { datastore: 443, bigtable: 8086, pages: 7339 };
 const run = (program, args, env) => execFileSync(program, args, { encoding: 'utf8', stdio: 'pipe', maxBuffer: 1 << 26, env: { ...process.env, ...env } });
 const strata = (...args) => run(process.env.STRATA, args);
-
-async function until(condition) {
-  for (const end = Date.now() + 60000; !await condition(); await new Promise(resolve => setTimeout(resolve, 50)))
-    if (Date.now() > end) throw new Error(`never true: ${condition}`);
-}
 
 const part = value => Buffer.from(JSON.stringify(value)).toString('base64url');
 // A token as Google's libraries sign it, but for what the second argument changes.

@@ -1,13 +1,10 @@
 // A cell's figures must say what its clients did, whether they come from the agents or from a real Prometheus. The rules and the dashboard
 // must fit the metrics that a cell really has.
 const { Datastore } = require('@google-cloud/datastore');
-const { execFile } = require('child_process');
 const fs = require('fs');
-const { promisify } = require('util');
-const { assert, check, finish } = require('../check');
+const { assert, check, script, strata } = require('../check');
 const { eventually, monitoring, start } = require('./prometheus');
 
-const strata = async (...args) => (await promisify(execFile)(process.env.STRATA, args)).stdout;
 const figures = async line => JSON.parse(await strata('figures', ...line.split(' '), '--json'));
 const edge = async (from, to) => JSON.parse(await strata('map', '--last', '1h', '--json')).edges.find(one => one.from === from && one.to === to);
 const near = (value, wanted, factor) => assert(value <= wanted * factor && value >= wanted / factor, `${value} is not near ${wanted}`);
@@ -125,10 +122,6 @@ async function main() {
   await check('the rules and the dashboard have data', () => eventually(() => expressions(prometheus)));
   await older(prometheus);
   await failures();
-  finish();
 }
 
-main().catch(error => {
-  console.log(error);
-  process.exit(1);
-});
+script(main);

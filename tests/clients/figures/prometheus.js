@@ -1,15 +1,15 @@
 // prometheus.js: a real Prometheus with Strata's rules. It ends with the test.
-const assert = require('assert');
 const { execFileSync, spawn } = require('child_process');
 const fs = require('fs');
 const os = require('os');
 const path = require('path');
+const { assert, sleep } = require('../check');
 
 const monitoring = path.join(__dirname, '../../../console/monitoring');
 
 // Repeats fn until it throws no more.
 async function eventually(fn) {
-  for (const begin = Date.now(); ; await new Promise(resolve => setTimeout(resolve, 300))) {
+  for (const begin = Date.now(); ; await sleep(300)) {
     try {
       return await fn();
     } catch (error) {
