@@ -2,20 +2,10 @@
  * the middle of a stream of appends, one after the other and all at once, they must come back with
  * every acknowledged byte, and the writer must not stop for long: the simulation shows this for
  * many more faults; this shows that it holds with real files, sockets and processes. */
-#include <arpa/inet.h>
-#include <fcntl.h>
-#include <signal.h>
-#include <stdio.h>
-#include <stdlib.h>
-#include <string.h>
-#include <sys/prctl.h>
-#include <sys/stat.h>
-#include <sys/wait.h>
-#include <unistd.h>
-
 #include "blockstore/blockstore.h"
 #include "chassis/env.h"
 #include "chassis/rpc_client.h"
+#include "programs.h"
 #include "strata/blockstore/v1/blockstore.strata.h"
 #include "strata/consensus/v1/consensus.strata.h"
 #include "test.h"
@@ -23,7 +13,7 @@
 enum { MASTERS = 3, SERVERS = 3, PROCESSES = MASTERS + SERVERS, BLOCK_BYTES = 4 << 20 };
 
 static struct {
-    char dir[128], bin[512], masters[100], listen[MASTERS][32];
+    char dir[128], masters[100], listen[MASTERS][32];
     pid_t pids[PROCESSES]; /* the masters first */
 } cell;
 
@@ -33,70 +23,40 @@ static struct {
         cr_assert(!base_failed(status_), "%s: %s", #expr, base_status_text(&status_)); \
     } while (0)
 
-/* A port that nobody has now on 127.0.0.`host`: members are told each other's addresses. */
-static int port_any(int host)
-{
-    struct sockaddr_in address = { .sin_family = AF_INET };
-    socklen_t len = sizeof address;
-    int fd = socket(AF_INET, SOCK_STREAM, 0);
-    address.sin_addr.s_addr = htonl(INADDR_LOOPBACK - 1 + (in_addr_t)host);
-    cr_assert(fd >= 0 && bind(fd, (struct sockaddr *)&address, len) == 0 &&
-              getsockname(fd, (struct sockaddr *)&address, &len) == 0);
-    close(fd);
-    return ntohs(address.sin_port);
-}
-
+/* The masters are told each other's addresses, so these are chosen before they start. */
 static void choose_addresses(void)
 {
     for (int i = 0; i < MASTERS; i++) {
-        snprintf(cell.listen[i], sizeof cell.listen[i], "127.0.0.%d:%d", i + 1, port_any(i + 1));
+        snprintf(cell.listen[i], sizeof cell.listen[i], "127.0.0.%d:%d", i + 1, port_unused(i + 1));
         snprintf(cell.masters + strlen(cell.masters), sizeof cell.masters - strlen(cell.masters),
                  "%s%s", i ? "," : "", cell.listen[i]);
     }
 }
 
-static void run_program(int i, const char *program, char **argv)
-{
-    char path[600], log[200];
-    snprintf(path, sizeof path, "%s/%s", cell.bin, program);
-    snprintf(log, sizeof log, "%s/%d.log", cell.dir, i);
-    cell.pids[i] = fork();
-    if (cell.pids[i] != 0)
-        return;
-    prctl(PR_SET_PDEATHSIG, SIGKILL);
-    int fd = open(log, O_CREAT | O_WRONLY | O_APPEND, 0644);
-    dup2(fd, 1);
-    dup2(fd, 2);
-    execv(path, argv);
-    _exit(127);
-}
-
 static void spawn(int i)
 {
-    char listen[100], data[200], masters[120], port_file[200], admin[] = "--admin=";
+    char listen[100], data[200], masters[120], port_file[200], log[200];
+    const char *master[] = { "blockmaster",
+                             listen,
+                             data,
+                             masters,
+                             port_file,
+                             "--admin=",
+                             "--dead-after=2s",
+                             "--block-bytes=4MiB",
+                             i == 0 ? "--found=true" : NULL,
+                             NULL };
+    const char *server[] = { "blockserver",       listen, data, masters, port_file, "--admin=",
+                             "--heartbeat=100ms", NULL };
     snprintf(data, sizeof data, "--data-dir=%s/%d", cell.dir, i);
     snprintf(port_file, sizeof port_file, "--port-file=%s/%d.port", cell.dir, i);
-    if (i < MASTERS) {
-        char dead[] = "--dead-after=2s", block[] = "--block-bytes=4MiB", found[] = "--found=true";
+    snprintf(log, sizeof log, "%s/%d.log", cell.dir, i);
+    snprintf(masters, sizeof masters, "--%s=%s", i < MASTERS ? "members" : "masters", cell.masters);
+    if (i < MASTERS)
         snprintf(listen, sizeof listen, "--listen=%s", cell.listen[i]);
-        snprintf(masters, sizeof masters, "--members=%s", cell.masters);
-        run_program(i, "blockmaster",
-                    (char *[]){ "blockmaster", listen, data, masters, port_file, admin, dead, block,
-                                i == 0 ? found : 0, 0 });
-        return;
-    }
-    char beat[] = "--heartbeat=100ms";
-    snprintf(listen, sizeof listen, "--listen=127.0.0.%d:0", i + 1);
-    snprintf(masters, sizeof masters, "--masters=%s", cell.masters);
-    run_program(i, "blockserver",
-                (char *[]){ "blockserver", listen, data, masters, port_file, admin, beat, 0 });
-}
-
-static void kill_hard(int i)
-{
-    kill(cell.pids[i], SIGKILL);
-    waitpid(cell.pids[i], 0, 0);
-    cell.pids[i] = 0;
+    else
+        snprintf(listen, sizeof listen, "--listen=127.0.0.%d:0", i + 1);
+    cell.pids[i] = program_start(i < MASTERS ? master : server, log);
 }
 
 /* Waits until the process serves: its port file is there. */
@@ -166,6 +126,14 @@ static CH_WAITS void wait_voters(struct ch_env *env)
             (void)ch_sleep_until(env, ch_in(env, 50 * CH_MS));
         }
     }
+}
+
+static CH_WAITS struct blk_client *cell_start(struct ch_env *env)
+{
+    choose_addresses();
+    start_again(env, 0, PROCESSES);
+    wait_voters(env);
+    return blk_client_new(env, &(struct blk_client_options){ .masters = cell.masters });
 }
 
 static CH_WAITS struct blk_writer *open_writer(struct ch_env *env, struct blk_client *client,
@@ -240,7 +208,7 @@ static CH_WAITS void check_file(struct ch_env *env, struct blk_client *client, c
  * server in the dead one's place, and a leading master for it. */
 static CH_WAITS void survive_one(struct ch_env *env, struct blk_writer *writer, int i, uint64_t *at)
 {
-    kill_hard(i);
+    program_signal(&cell.pids[i], SIGKILL);
     uint64_t from = *at;
     ch_time worst = append_until(env, writer, at, ch_in(env, 700 * CH_MS));
     while (*at - from < BLOCK_BYTES)
@@ -257,18 +225,16 @@ static CH_WAITS void survive_one(struct ch_env *env, struct blk_writer *writer, 
 static int survive(struct ch_env *env, void *arg)
 {
     CH_FIBER_ENTRY();
-    choose_addresses();
-    start_again(env, 0, PROCESSES);
-    wait_voters(env);
-    struct blk_client *client =
-        blk_client_new(env, &(struct blk_client_options){ .masters = cell.masters });
+    struct blk_client *client = cell_start(env);
     uint64_t at = 0, length;
     struct blk_writer *writer = open_writer(env, client, "/survivor", &length);
     append_until(env, writer, &at, ch_in(env, 500 * CH_MS));
     for (int i = 0; i < PROCESSES; i++)
         survive_one(env, writer, i, &at);
     for (int i = 0; i < MASTERS; i++)
-        kill_hard(i); /* appends need no master while the block, or its spare, has room */
+        program_signal(
+            &cell.pids[i],
+            SIGKILL); /* appends need no master while the block, or its spare, has room */
     for (int i = 0; i < 5; i++)
         append_one(env, writer, &at, 1000);
     start_again(env, 0, MASTERS);
@@ -277,7 +243,7 @@ static int survive(struct ch_env *env, void *arg)
 
     /* All at once, in the middle of it. */
     for (int i = 0; i < PROCESSES; i++)
-        kill_hard(i);
+        program_signal(&cell.pids[i], SIGKILL);
     blk_writer_close(writer);
     start_again(env, 0, PROCESSES);
     writer = open_writer(env, client, "/survivor", &length);
@@ -294,21 +260,15 @@ static int survive(struct ch_env *env, void *arg)
 
 static void setup(void)
 {
-    ssize_t n = readlink("/proc/self/exe", cell.bin, sizeof cell.bin - 1);
-    cr_assert(n > 0);
-    *strrchr(cell.bin, '/') = 0;
     snprintf(cell.dir, sizeof cell.dir, "/tmp/process_blockstore.XXXXXX");
     cr_assert(mkdtemp(cell.dir) != 0);
 }
 
 static void teardown(void)
 {
-    char command[200];
     for (int i = 0; i < PROCESSES; i++)
-        if (cell.pids[i] > 0)
-            kill_hard(i);
-    snprintf(command, sizeof command, "rm -rf '%s'", cell.dir);
-    cr_assert_eq(system(command), 0);
+        program_signal(&cell.pids[i], SIGKILL);
+    cr_assert(folder_remove(cell.dir));
 }
 
 Test(blockstore_process, survives_kill_nine, .init = setup, .fini = teardown)
@@ -366,12 +326,8 @@ static int lose_folder(struct ch_env *env, void *arg)
 {
     CH_FIBER_ENTRY();
     enum { VICTIM = MASTERS + 1 };
-    char command[200];
-    choose_addresses();
-    start_again(env, 0, PROCESSES);
-    wait_voters(env);
-    struct blk_client *client =
-        blk_client_new(env, &(struct blk_client_options){ .masters = cell.masters });
+    char folder[200];
+    struct blk_client *client = cell_start(env);
     uint64_t at = 0, length;
     struct blk_writer *writer = open_writer(env, client, "/kept", &length);
     while (at < BLOCK_BYTES)
@@ -380,8 +336,8 @@ static int lose_folder(struct ch_env *env, void *arg)
     blk_writer_close(writer);
     wait_copies(env);
 
-    snprintf(command, sizeof command, "rm -rf '%s/%d'", cell.dir, VICTIM);
-    cr_assert_eq(system(command), 0);
+    snprintf(folder, sizeof folder, "%s/%d", cell.dir, VICTIM);
+    cr_assert(folder_remove(folder));
     int value = 0;
     for (ch_time until = ch_in(env, 30 * CH_S); waitpid(cell.pids[VICTIM], &value, WNOHANG) == 0;) {
         cr_assert(ch_now(env) < until, "the server goes on without its folder");

@@ -6,21 +6,6 @@ strata=$(readlink -f "$1") dir=$(mktemp -d "${TMPDIR:-/tmp}/strata-backups-XXXXX
 export STRATA_DIR=$dir/cell STRATA_JOBS_DIR=$dir/jobs DATASTORE_PROJECT_ID=p
 . "$(dirname "$0")/expect.sh"
 vault=$dir/vault main='projects/p/databases/(default)'
-# comes PATTERN COMMAND…: sooner or later the command prints this.
-comes() {
-  local wanted=$1 end=$((SECONDS + 60)) text
-  shift
-  until text=$("$strata" "$@" 2>&1); grep -qE -e "$wanted" <<<"$text"; do
-    [ $SECONDS -lt $end ] || { fail "strata $*: never \"$wanted\" in: $text"; exit 1; }
-    sleep 0.2
-  done
-}
-refuses() { # TEXT COMMAND…
-  local wanted=$1 text
-  shift
-  text=$("$strata" "$@" 2>&1) && fail "strata $*: not refused"
-  grep -qF -e "$wanted" <<<"$text" || fail "strata $*: no \"$wanted\" in: $text"
-}
 tasks() { "$strata" gql 'SELECT * FROM Task ORDER BY n' "$@" 2>&1 | grep Task/; }
 same() { [ -n "$1" ] && [ "$1" = "$2" ] || fail "$3: \"$1\", not \"$2\""; }
 backups() { "$strata" backup list "$vault" | awk -v main="$main" '$2 == main { print $1, $5 }'; } # name and time
@@ -52,11 +37,11 @@ for ((n = 4; n < 300 && $(backups | wc -l) < 4; n++)); do
   shows '' put Task/$n "{\"n\": $n}"
   sleep 0.2
 done
-comes 'last good +2' backup schedule
+soon 'last good +2' backup schedule
 
 # The scheduler is gone: strata status notices by itself.
 shows '' job kill backupscheduler
-comes 'backups: no good one since' status
+soon 'backups: no good one since' status
 count=0
 while read -r name time; do
   count=$((count + 1))
@@ -69,7 +54,7 @@ done < <(backups)
 # Old ones expire, but not the one that a person made.
 old=$(backups | tail -n 1 | cut -d' ' -f1)
 shows "target $vault" backup schedule --every 1d --keep 1s
-comes "backup $old has expired" logs backupscheduler/0
+soon "backup $old has expired" logs backupscheduler/0
 same "$(backups | head -n 1)" "$by_hand" "the backup made by hand"
 shows restored backup restore "$vault" --database "$main" --as projects/p/databases/newest
 same "$(tasks --database newest)" "$(tasks)" "the last good backup"
@@ -79,9 +64,9 @@ same "$(tasks --database newest)" "$(tasks)" "the last good backup"
 mkdir "$dir/other"
 ln -s vault "$dir/mount"
 shows '' backup schedule "$dir/mount" --every 1s --keep 1h
-comes 'last good +2' backup schedule
+soon 'last good +2' backup schedule
 ln -sfn other "$dir/mount"
-comes 'backups: the last try failed.*on m1: .*lacks the last good backup' status
+soon 'backups: the last try failed.*on m1: .*lacks the last good backup' status
 ln -sfn vault "$dir/mount"
 for ((i = 0; i < 300; i++)); do
   grep -q 'try failed' <<<"$("$strata" backup schedule)" || break
@@ -92,7 +77,7 @@ shows 'no backups are scheduled' backup schedule off
 "$strata" job list | grep backupscheduler && fail "the job stays"
 
 # The mistake is undone, long after the usual retention.
-comes 'is too old' backup clone --database projects/p/databases/brief --at "$moment" --as projects/p/databases/no
+soon 'is too old' backup clone --database projects/p/databases/brief --at "$moment" --as projects/p/databases/no
 shows made backup clone --database "$main" --at "$moment" --as projects/p/databases/undone
 same "$(tasks --database undone)" "$before" "the clone"
 shows made backup create "$dir/past" --database "$main" --at "$moment"
@@ -102,7 +87,7 @@ refuses 'is there already' backup clone --database "$main" --at 1s --as projects
 refuses 'is too old' backup create "$dir/past" --database "$main" --at 1d
 refuses 'in the future' backup create "$dir/past" --database "$main" --at 2200-01-01T00:00:00+01:00
 refuses usage backup restore "$dir/past" --database "$main" --at 1s
-refuses 'loses its past' backup history off --database "$main" </dev/null
+refuses 'loses its past' backup history off --database "$main"
 shows 'for 3s' backup history off --database "$main" --yes
 refuses 'is too old' backup create "$dir/past" --database "$main" --at "$moment"
 

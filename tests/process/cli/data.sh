@@ -19,6 +19,7 @@ shows Marktgasse get City/Bern/Street/7
 shows 'City/Bern 134000' gql 'SELECT people FROM City ORDER BY people LIMIT 1'
 shows '"people": 178000' gql "SELECT * FROM City WHERE tags = 'Rhine'" --json
 shows 'shard-0 txserver/0 m1' shards
+shows '{"n": 2}' gql 'SELECT COUNT(*) AS n FROM City' --json
 shows 2 gql 'SELECT COUNT(*) FROM City'
 shows City/Basel gql "SELECT * FROM City WHERE tags = 'old' ORDER BY people DESC"
 "$strata" index yaml >"$dir/index.yaml"

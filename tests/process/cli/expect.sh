@@ -17,3 +17,12 @@ refuses() {
   text=$("$strata" "$@" 2>&1 </dev/null) && fail "strata $*: succeeded: $text"
   grep -qF -e "$wanted" <<<"$text" || fail "strata $*: no \"$wanted\" in: $text"
 }
+# soon 'PATTERN' COMMAND…: the command's output, with single spaces, comes to have the pattern. Else the test ends.
+soon() {
+  local wanted=$1 text end=$((SECONDS + 60))
+  shift
+  until text=$("$strata" "$@" 2>&1 | tr -s ' '); grep -E -m1 -e "$wanted" <<<"$text"; do
+    ((SECONDS < end)) || { fail "strata $*: never \"$wanted\" in: $text"; exit 1; }
+    sleep 0.2
+  done
+}

@@ -2,16 +2,11 @@
  * on their way, and is silent while one of the two zones is cut off. The test is client and server
  * at once, so it knows what was sent and what has arrived. */
 #include <poll.h>
-#include <signal.h>
-#include <stdio.h>
-#include <stdlib.h>
-#include <sys/prctl.h>
 #include <sys/socket.h>
 #include <sys/un.h>
-#include <sys/wait.h>
 #include <time.h>
-#include <unistd.h>
 
+#include "programs.h"
 #include "test.h"
 
 enum { DELAY_MS = 100, PIECES = 30, SERVER = 7001 };
@@ -44,23 +39,7 @@ static void plan(const char *state_a, const char *state_b)
     fprintf(out, "delay_us %d\na 127.0.0.1:%d %s\nb 127.0.0.1:%d %s\n", DELAY_MS * 1000, ports[0],
             state_a, ports[1], state_b);
     fclose(out);
-    if (relay_pid)
-        kill(relay_pid, SIGHUP);
-}
-
-static void relay_start(void)
-{
-    char program[4096] = "";
-
-    cr_assert(readlink("/proc/self/exe", program, sizeof(program) - 8) > 0);
-    strcpy(strrchr(program, '/'), "/strata");
-    relay_pid = fork();
-    if (relay_pid == 0) {
-        prctl(PR_SET_PDEATHSIG, SIGKILL);
-        setenv("STRATA_SOCKETS", folder, 1);
-        execl(program, program, "zone-relay", file, NULL);
-        _exit(1);
-    }
+    program_signal(&relay_pid, SIGHUP);
 }
 
 static bool arrives(int fd, int within_ms)
@@ -126,7 +105,8 @@ Test(relay, it_delays_and_cuts_as_a_long_line_does, .timeout = 60)
     cr_assert_eq(bind(listener, (struct sockaddr *)&at, sizeof(at)), 0);
     listen(listener, 5);
     plan("up", "up");
-    relay_start();
+    setenv("STRATA_SOCKETS", folder, 1);
+    relay_pid = program_start((const char *[]){ "strata", "zone-relay", file, NULL }, NULL);
 
     /* A new connection takes a round trip. */
     began = now_ms();
@@ -182,12 +162,6 @@ Test(relay, it_delays_and_cuts_as_a_long_line_does, .timeout = 60)
     cr_assert(!arrives(listener, 5 * DELAY_MS));
     plan("up", "up");
     cr_assert(arrives(listener, 10000));
-    kill(relay_pid, SIGKILL);
-    waitpid(relay_pid, NULL, 0);
-    unlink(file);
-    for (int i = 0; i < 3; i++) {
-        at = socket_of((int[]){ ports[0], ports[1], SERVER }[i]);
-        unlink(at.sun_path);
-    }
-    rmdir(folder);
+    program_signal(&relay_pid, SIGKILL);
+    cr_assert(folder_remove(folder));
 }

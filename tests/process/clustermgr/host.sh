@@ -7,15 +7,6 @@ export STRATA_DIR=$dir/cell
 . "$(dirname "$0")/../cli/expect.sh"
 address=127.$((1 + RANDOM % 250)).$((RANDOM % 250)).1 machine=$dir/cell/machines/m1
 tasks=$machine/agent/tasks
-# soon 'PATTERN' COMMAND…: the command's output comes to have the pattern.
-soon() {
-  local wanted=$1 text end=$((SECONDS + 60))
-  shift
-  until text=$("$strata" "$@" 2>&1 | tr -s ' '); grep -E -m1 -e "$wanted" <<<"$text"; do
-    ((SECONDS < end)) || { fail "strata $*: no \"$wanted\" in: $text"; exit 1; }
-    sleep 0.3
-  done
-}
 hog() { # NAME KEYS
   echo "{ name: $1, command: clu_hog, $2 }" >"$dir/job.yaml"
   "$strata" job submit "$dir/job.yaml" || fail "job $1"

@@ -1,17 +1,9 @@
 /* etcd_cluster.c: see etcd_cluster.h. */
 #include "etcd_cluster.h"
 
-#include <arpa/inet.h>
-#include <fcntl.h>
 #include <poll.h>
-#include <signal.h>
-#include <stdio.h>
-#include <stdlib.h>
-#include <string.h>
-#include <sys/prctl.h>
-#include <sys/socket.h>
-#include <sys/wait.h>
-#include <unistd.h>
+
+#include "programs.h"
 
 bool etcd_installed(void)
 {
@@ -62,39 +54,35 @@ void etcd_start(struct etcd_cluster *cluster, int member, const char *extra)
     snprintf(all, sizeof all,
              "e0=http://127.0.0.1:%d,e1=http://127.0.0.1:%d,e2=http://127.0.0.1:%d", port + 1,
              port + 3, port + 5);
-    const char *argv[] = { "etcd",   "--name",
-                           name,     "--data-dir",
-                           data,     "--listen-client-urls",
-                           client,   "--advertise-client-urls",
-                           client,   "--listen-peer-urls",
-                           peer,     "--initial-advertise-peer-urls",
-                           peer,     "--initial-cluster",
-                           all,      "--initial-cluster-state",
-                           "new",    "--logger",
-                           "zap",    "--log-outputs",
-                           "stderr", extra,
+    const char *argv[] = { "/usr/bin/etcd",
+                           "--name",
+                           name,
+                           "--data-dir",
+                           data,
+                           "--listen-client-urls",
+                           client,
+                           "--advertise-client-urls",
+                           client,
+                           "--listen-peer-urls",
+                           peer,
+                           "--initial-advertise-peer-urls",
+                           peer,
+                           "--initial-cluster",
+                           all,
+                           "--initial-cluster-state",
+                           "new",
+                           "--logger",
+                           "zap",
+                           "--log-outputs",
+                           "stderr",
+                           extra,
                            NULL };
-    pid_t pid = fork();
-    if (pid == 0) {
-        prctl(PR_SET_PDEATHSIG, SIGKILL);
-        int fd = open(log, O_CREAT | O_WRONLY | O_APPEND, 0644);
-        dup2(fd, 1);
-        dup2(fd, 2);
-        execv("/usr/bin/etcd", (char **)argv);
-        _exit(127);
-    }
-    cluster->pids[member] = pid;
+    cluster->pids[member] = program_start(argv, log);
 }
 
 void etcd_kill(struct etcd_cluster *cluster, int member, int signal)
 {
-    if (cluster->pids[member] <= 0)
-        return;
-    kill(cluster->pids[member], signal);
-    if (signal != SIGKILL)
-        return;
-    waitpid(cluster->pids[member], NULL, 0);
-    cluster->pids[member] = 0;
+    program_signal(&cluster->pids[member], signal);
 }
 
 void etcd_cluster_end(struct etcd_cluster *cluster)

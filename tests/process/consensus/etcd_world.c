@@ -1,11 +1,6 @@
 /* etcd_world.c: see etcd_world.h. */
 #include "etcd_world.h"
 
-#include <signal.h>
-#include <stdio.h>
-#include <sys/wait.h>
-#include <unistd.h>
-
 struct etcd_world t;
 
 void member_open(struct ch_env *env, struct member *member, const char *self, bool learner,
@@ -41,14 +36,9 @@ uint64_t member_lead(struct member *member)
 
 static void setup_with(const char *flag)
 {
-    ssize_t n = readlink("/proc/self/exe", t.bin, sizeof t.bin - 1);
-
-    cr_assert(n > 0);
-    *strrchr(t.bin, '/') = 0;
     snprintf(t.dir, sizeof t.dir, "/tmp/process_con_etcd.XXXXXX");
     cr_assert(mkdtemp(t.dir) != 0);
-    if (!etcd_installed())
-        return;
+    cr_assert(etcd_installed(), "etcd-server is not installed (tools/packages-test.txt)");
     etcd_cluster_init(&t.etcd, t.dir);
     for (int i = 0; i < ETCD_MEMBERS; i++)
         etcd_start(&t.etcd, i, flag);
@@ -71,25 +61,9 @@ void etcd_setup_patient(void)
 
 void etcd_teardown(void)
 {
-    char command[200];
-
     for (int i = 0; i < PROCESSES; i++)
-        if (t.pids[i] > 0) {
-            kill(t.pids[i], SIGKILL);
-            waitpid(t.pids[i], NULL, 0);
-        }
-    if (t.proxy > 0) {
-        kill(t.proxy, SIGKILL);
-        waitpid(t.proxy, NULL, 0);
-    }
+        program_signal(&t.pids[i], SIGKILL);
+    program_signal(&t.proxy, SIGKILL);
     etcd_cluster_end(&t.etcd);
-    snprintf(command, sizeof command, "rm -rf '%s'", t.dir);
-    cr_assert_eq(system(command), 0);
-}
-
-void etcd_run(ch_main_fn *fn)
-{
-    if (!etcd_installed())
-        cr_assert_fail("etcd-server is not installed (tools/packages-test.txt)");
-    cr_assert_eq(ch_env_run(fn, 0), 0);
+    cr_assert(folder_remove(t.dir));
 }

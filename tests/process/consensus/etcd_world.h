@@ -6,13 +6,14 @@
 #include "etcd/etcd.h"
 #include "etcd_cluster.h"
 #include "list_machine.h"
+#include "programs.h"
 #include "test.h"
 
 enum { PROCESSES = 2 };
 
 struct etcd_world {
     struct etcd_cluster etcd;
-    char dir[128], bin[512];
+    char dir[128];
     pid_t pids[PROCESSES], proxy;
     char state[64]; /* of process 0 when it is to have another than all */
 };
@@ -55,13 +56,17 @@ void member_close(struct member *member) CH_WAITS;
 /* Waits until it leads; returns the term. */
 uint64_t member_lead(struct member *member) CH_WAITS;
 
-/* For Test(…, .init, .fini). small: an etcd that is full after 16 MiB; patient: one whose members
- * miss their leader for 3 s before they elect another. */
+/* For ETCD_TEST. A small etcd is full after 16 MiB. The members of a patient one miss their leader
+ * for 3 s before they elect another. */
 void etcd_setup(void);
 void etcd_setup_small(void);
 void etcd_setup_patient(void);
 void etcd_teardown(void);
-/* Runs fn on the first fiber of an env; the test fails where etcd is not installed. */
-void etcd_run(ch_main_fn *fn);
+/* A test whose function `name` runs on the first fiber of an env. */
+#define ETCD_TEST(name, setup)                                 \
+    Test(log_etcd, name, .init = setup, .fini = etcd_teardown) \
+    {                                                          \
+        cr_assert_eq(ch_env_run(name, 0), 0);                  \
+    }
 
 #endif

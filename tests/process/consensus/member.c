@@ -3,12 +3,11 @@
  *   con_etcd_member STATE NUMBER FILE
  *
  * FILE gets a line for each proposal that was acknowledged ("a NUMBER"), and for each that was not
- * ("f CODE text"), and one for each change of leadership ("t TERM"). */
+ * ("f CODE text"), and one for each change of leadership ("t TERM"). While the process stands by
+ * and follows a leader, it says so every second ("s 0"). */
 #include <fcntl.h>
 #include <inttypes.h>
 #include <stdio.h>
-#include <sys/prctl.h>
-#include <signal.h>
 #include <unistd.h>
 
 #include "list_machine.h"
@@ -41,8 +40,11 @@ static void proposer(void *arg)
         struct list_item item = { m.who, 0, 0 };
         struct base_status status;
 
-        if (con_log_wait_lead(m.log, ch_in(m.env, CH_S), &item.term) != CH_OK)
+        if (con_log_wait_lead(m.log, ch_in(m.env, CH_S), &item.term) != CH_OK) {
+            if (con_log_applied(m.log) > 0)
+                say("s", 0, "");
             continue;
+        }
         if (item.term > m.told)
             say("t", m.told = item.term, "");
         item.number = ++m.number;
@@ -108,7 +110,6 @@ int main(int argc, char **argv)
 {
     if (argc != 4)
         return 2;
-    prctl(PR_SET_PDEATHSIG, SIGKILL);
     m.who = strtoull(argv[2], NULL, 10);
     m.out = open(argv[3], O_CREAT | O_WRONLY | O_APPEND, 0644);
     if (m.out < 0)

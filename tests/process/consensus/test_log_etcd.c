@@ -144,7 +144,7 @@ static int snapshots(struct ch_env *env, void *arg)
     member_close(&a);
     member_close(&b);
 
-    /* A batch that was tampered with is told, and who reads it gets no further. */
+    /* A batch that was tampered with is reported, and its reader gets no further. */
     struct base_arena arena = { 0 };
     OK(con__etcd_put(etcd, con__etcd_log_key(&arena, &keys, 201), BASE_BYTES_LIT("rubbish"),
                      ch_in(env, 5 * CH_S)));
@@ -245,19 +245,7 @@ static int unreachable(struct ch_env *env, void *arg)
     return 0;
 }
 
-Test(log_etcd, leader_and_standby, .init = etcd_setup, .fini = etcd_teardown)
-{
-    etcd_run(leader_and_standby);
-}
-Test(log_etcd, snapshots, .init = etcd_setup, .fini = etcd_teardown)
-{
-    etcd_run(snapshots);
-}
-Test(log_etcd, full, .init = etcd_setup_small, .fini = etcd_teardown)
-{
-    etcd_run(full);
-}
-Test(log_etcd, unreachable, .init = etcd_setup, .fini = etcd_teardown)
-{
-    etcd_run(unreachable);
-}
+ETCD_TEST(leader_and_standby, etcd_setup)
+ETCD_TEST(snapshots, etcd_setup)
+ETCD_TEST(full, etcd_setup_small)
+ETCD_TEST(unreachable, etcd_setup)

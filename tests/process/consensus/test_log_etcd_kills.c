@@ -1,13 +1,8 @@
 /* Logs that live in etcd, in processes of their own, against three members of Debian's etcd-server.
  * What must hold: what was acknowledged is there once and in order, whichever etcd member or
- * leading process is killed, cut short or paused; and who has lost the lead can write no more,
- * however it missed the news. */
-#include <fcntl.h>
+ * leading process is killed, cut short or paused; and a process that has lost the lead can write no
+ * more, however it missed the news. */
 #include <inttypes.h>
-#include <signal.h>
-#include <stdio.h>
-#include <sys/wait.h>
-#include <unistd.h>
 
 #include "etcd_world.h"
 
@@ -15,99 +10,85 @@
 
 static void process_start(int i)
 {
-    char path[600], number[8], file[200], log[200];
+    const char *state = i == 0 && *t.state ? t.state : t.etcd.state;
+    char number[12], file[200], log[200];
 
-    snprintf(path, sizeof path, "%s/con_etcd_member", t.bin);
     snprintf(number, sizeof number, "%d", i + 1);
     snprintf(file, sizeof file, "%s/acks%d", t.dir, i);
     snprintf(log, sizeof log, "%s/member%d.log", t.dir, i);
-    t.pids[i] = fork();
-    if (t.pids[i] == 0) {
-        int fd = open(log, O_CREAT | O_WRONLY | O_APPEND, 0644);
-        dup2(fd, 1);
-        dup2(fd, 2);
-        execl(path, path, i == 0 && *t.state ? t.state : t.etcd.state, number, file, NULL);
-        _exit(127);
-    }
+    t.pids[i] =
+        program_start((const char *[]){ "con_etcd_member", state, number, file, NULL }, log);
 }
 
 static void process_kill(int i, int signal)
 {
-    kill(t.pids[i], signal);
-    if (signal != SIGKILL && signal != SIGTERM)
-        return;
-    waitpid(t.pids[i], NULL, 0);
-    t.pids[i] = 0;
+    program_signal(&t.pids[i], signal);
 }
 
-/* What member i has said so far: all its acknowledged numbers, its failures, its last term. */
+/* The lines that a member has written so far, by their kinds (member.c), and its last term. */
 struct said {
-    uint64_t *acked;
-    size_t acked_count, failed_count;
+    size_t acked, failed, stood_by;
     uint64_t term;
 };
 
-static void said_free(struct said *said)
-{
-    free(said->acked);
-    *said = (struct said){ 0 };
-}
-
-static struct said said_read(int i)
+/* With `times`, each acknowledged number must be there once. */
+static struct said said_read(int i, const uint8_t *times)
 {
     struct said said = { 0 };
-    char path[200], line[500], what[2];
+    char path[200], line[500], what;
     uint64_t number;
-    size_t cap = 0;
     FILE *file;
 
     snprintf(path, sizeof path, "%s/acks%d", t.dir, i);
     file = fopen(path, "r");
     while (file && fgets(line, sizeof line, file)) {
-        if (sscanf(line, "%1s %" SCNu64, what, &number) != 2)
+        if (sscanf(line, "%c %" SCNu64, &what, &number) != 2)
             continue;
-        if (*what == 'a') {
-            if (said.acked_count == cap) {
-                cap = cap ? 2 * cap : 1024;
-                said.acked = realloc(said.acked, cap * sizeof(*said.acked));
-            }
-            said.acked[said.acked_count++] = number;
-        } else if (*what == 't') {
-            said.term = number;
-        } else {
-            said.failed_count++;
-        }
+        said.acked += what == 'a';
+        said.failed += what == 'f';
+        said.stood_by += what == 's';
+        said.term = what == 't' ? number : said.term;
+        if (times && what == 'a')
+            cr_assert(times[number] == 1,
+                      "member %d: number %" PRIu64 " was acknowledged and is there %d times", i,
+                      number, times[number]);
     }
     if (file)
         fclose(file);
     return said;
 }
 
-static size_t acked_count(int i)
+static struct said said(int i)
 {
-    struct said said = said_read(i);
-    size_t count = said.acked_count;
-
-    said_free(&said);
-    return count;
+    return said_read(i, NULL);
 }
 
-static size_t failed_count(int i)
+static CH_WAITS void standby_wait(struct ch_env *env, int i)
 {
-    struct said said = said_read(i);
-    size_t count = said.failed_count;
+    size_t before = said(i).stood_by;
 
-    said_free(&said);
-    return count;
+    UNTIL(env, 20, said(i).stood_by > before);
 }
 
-static uint64_t term_of(int i)
+/* Process 0 leads, and process 1 follows it. */
+static CH_WAITS void both_start(struct ch_env *env)
 {
-    struct said said = said_read(i);
-    uint64_t term = said.term;
+    size_t before = said(0).acked;
 
-    said_free(&said);
-    return term;
+    process_start(0);
+    UNTIL(env, 40, said(0).acked > before + 50);
+    process_start(1);
+    standby_wait(env, 1);
+}
+
+/* From now on process 0 reaches etcd through t.proxy. */
+static void proxy_start(void)
+{
+    int port = 0;
+
+    t.proxy = etcd_proxy(&t.etcd, 0, &port);
+    cr_assert(t.proxy > 0);
+    snprintf(t.state, sizeof t.state, "etcd://127.0.0.1:%d/test", port);
 }
 
 /* Waits until somebody's acknowledged proposals go on, for twenty more; returns how long it
@@ -115,18 +96,20 @@ static uint64_t term_of(int i)
 static CH_WAITS ch_time goes_on(struct ch_env *env)
 {
     ch_time begin = ch_now(env);
-    size_t before = acked_count(0) + acked_count(1);
+    size_t before = said(0).acked + said(1).acked;
 
-    UNTIL(env, 20, acked_count(0) + acked_count(1) >= before + 20);
+    UNTIL(env, 20, said(0).acked + said(1).acked >= before + 20);
     return ch_now(env) - begin;
 }
 
-/* All that was acknowledged is in the log, once; terms never go down. */
+/* Stops the processes. All that was acknowledged is in the log, once, and terms never go down. */
 static CH_WAITS void check_history(struct ch_env *env)
 {
     struct member reader;
     uint64_t term = 0;
 
+    process_kill(0, SIGTERM);
+    process_kill(1, SIGTERM);
     /* A reader that leads has read all there is. */
     member_open(env, &reader, "reader:1", false, 0);
     member_lead(&reader);
@@ -137,20 +120,15 @@ static CH_WAITS void check_history(struct ch_env *env)
         term = reader.list.items[i].term;
     }
     for (int who = 0; who < PROCESSES; who++) {
-        struct said said = said_read(who);
         uint8_t *times = calloc(1, 1 << 22);
 
         for (size_t i = 0; i < reader.list.count; i++)
             if (reader.list.items[i].who == (uint64_t)who + 1)
                 times[reader.list.items[i].number & ((1 << 22) - 1)]++;
-        for (size_t i = 0; i < said.acked_count; i++)
-            cr_assert(times[said.acked[i]] == 1,
-                      "member %d: number %" PRIu64 " was acknowledged and is there %d times", who,
-                      said.acked[i], times[said.acked[i]]);
-        fprintf(stderr, "member %d: %zu acknowledged, %zu failed\n", who, said.acked_count,
-                said.failed_count);
+        struct said all = said_read(who, times);
+
+        fprintf(stderr, "member %d: %zu acknowledged, %zu failed\n", who, all.acked, all.failed);
         free(times);
-        said_free(&said);
     }
     member_close(&reader);
 }
@@ -173,7 +151,7 @@ static CH_WAITS void etcd_up(struct ch_env *env, int i)
 /* How often the leadership has changed since `*seen`, the newest term known then. */
 static int lead_changed(uint64_t *seen)
 {
-    uint64_t term = term_of(0) > term_of(1) ? term_of(0) : term_of(1);
+    uint64_t term = said(0).term > said(1).term ? said(0).term : said(1).term;
     bool changed = term != *seen;
 
     *seen = term;
@@ -227,13 +205,11 @@ static int etcd_members_die(struct ch_env *env, void *arg)
     etcd_kill(&t.etcd, 0, SIGKILL);
     etcd_kill(&t.etcd, 1, SIGKILL);
     (void)ch_sleep_until(env, ch_in(env, 6 * CH_S)); /* longer than a lease */
-    size_t stuck = acked_count(0) + acked_count(1);
+    size_t stuck = said(0).acked + said(1).acked;
     (void)ch_sleep_until(env, ch_in(env, 500 * CH_MS));
-    cr_assert_eq(acked_count(0) + acked_count(1), stuck);
+    cr_assert_eq(said(0).acked + said(1).acked, stuck);
     etcd_start(&t.etcd, 0, NULL);
     goes_on(env);
-    process_kill(0, SIGTERM);
-    process_kill(1, SIGTERM);
     check_history(env);
     return 0;
 }
@@ -259,8 +235,6 @@ static int etcd_stands_still(struct ch_env *env, void *arg)
                 (long long)(took / CH_MS));
         (void)ch_sleep_until(env, ch_in(env, CH_S)); /* every member is there again */
     }
-    process_kill(0, SIGTERM);
-    process_kill(1, SIGTERM);
     check_history(env);
     return 0;
 }
@@ -269,25 +243,21 @@ static int leading_processes_die(struct ch_env *env, void *arg)
 {
     CH_FIBER_ENTRY();
 
-    process_start(0);
-    UNTIL(env, 20, acked_count(0) > 50);
-    process_start(1);
+    both_start(env);
     for (int round = 0; round < 2; round++) {
         int leader = round % 2, other = !leader;
-        uint64_t before = term_of(leader);
-        size_t acked = acked_count(other);
+        uint64_t before = said(leader).term;
+        size_t acked = said(other).acked;
         ch_time begin = ch_now(env);
 
         process_kill(leader, SIGKILL);
-        UNTIL(env, 15, acked_count(other) > acked + 20);
+        UNTIL(env, 15, said(other).acked > acked + 20);
         fprintf(stderr, "leading process killed: goes on after %lld ms\n",
                 (long long)((ch_now(env) - begin) / CH_MS));
-        cr_assert(term_of(other) > before);
+        cr_assert(said(other).term > before);
         process_start(leader);
         goes_on(env);
     }
-    process_kill(0, SIGTERM);
-    process_kill(1, SIGTERM);
     check_history(env);
     return 0;
 }
@@ -299,27 +269,23 @@ static int both_die(struct ch_env *env, void *arg)
     CH_FIBER_ENTRY();
     int leader = 0;
 
-    process_start(0);
-    UNTIL(env, 20, acked_count(0) > 50);
-    process_start(1);
+    both_start(env);
     for (int i = 0; i < ETCD_MEMBERS; i++, leader = !leader) {
-        size_t acked = acked_count(!leader);
+        size_t acked = said(!leader).acked;
         ch_time begin;
 
-        (void)ch_sleep_until(env, ch_in(env, CH_S)); /* the other is there and follows */
         begin = ch_now(env);
         etcd_kill(&t.etcd, i, SIGKILL);
         process_kill(leader, SIGKILL);
-        UNTIL(env, 20, acked_count(!leader) > acked + 20);
+        UNTIL(env, 20, said(!leader).acked > acked + 20);
         fprintf(stderr, "leading process and etcd member %d killed: goes on after %lld ms\n", i,
                 (long long)((ch_now(env) - begin) / CH_MS));
         etcd_start(&t.etcd, i, NULL);
         etcd_up(env, i);
         process_start(leader);
         goes_on(env);
+        standby_wait(env, leader);
     }
-    process_kill(0, SIGTERM);
-    process_kill(1, SIGTERM);
     check_history(env);
     return 0;
 }
@@ -332,21 +298,17 @@ static int patient_etcd(struct ch_env *env, void *arg)
     size_t acked;
     ch_time took;
 
-    process_start(0);
-    UNTIL(env, 40, acked_count(0) > 50);
-    process_start(1);
-    (void)ch_sleep_until(env, ch_in(env, CH_S)); /* the second is there and follows */
-    acked = acked_count(1);
+    both_start(env);
+    acked = said(1).acked;
     took = ch_now(env);
     process_kill(0, SIGKILL);
-    UNTIL(env, 20, acked_count(1) > acked + 20);
+    UNTIL(env, 20, said(1).acked > acked + 20);
     took = (ch_now(env) - took) / CH_MS;
     fprintf(stderr,
             "etcd's election timeout is 3 s; leading process killed: goes on after %lld "
             "ms\n",
             (long long)took);
     cr_assert(took > 3500, "%lld ms: the lease was to be 5 s", (long long)took);
-    process_kill(1, SIGTERM);
     check_history(env);
     return 0;
 }
@@ -358,22 +320,16 @@ static int deaf_leader(struct ch_env *env, void *arg)
     CH_FIBER_ENTRY();
     ch_time begin, told = 0, followed = 0;
     size_t failed, others;
-    int port = 0;
 
-    t.proxy = etcd_proxy(&t.etcd, 0, &port);
-    cr_assert(t.proxy > 0);
-    snprintf(t.state, sizeof t.state, "etcd://127.0.0.1:%d/test", port);
-    process_start(0);
-    UNTIL(env, 20, acked_count(0) > 50);
-    process_start(1);
-    (void)ch_sleep_until(env, ch_in(env, CH_S)); /* the second is there and follows */
-    failed = failed_count(0);
-    others = acked_count(1);
+    proxy_start();
+    both_start(env);
+    failed = said(0).failed;
+    others = said(1).acked;
     begin = ch_now(env);
     kill(t.proxy, SIGUSR1);
     UNTIL(env, 15,
-          (told = told || failed_count(0) <= failed ? told : ch_now(env),
-           followed = followed || acked_count(1) <= others ? followed : ch_now(env),
+          (told = told || said(0).failed <= failed ? told : ch_now(env),
+           followed = followed || said(1).acked <= others ? followed : ch_now(env),
            told && followed));
     fprintf(stderr,
             "leader cut off from etcd: it tells its proposers after %lld ms, another leads "
@@ -383,9 +339,7 @@ static int deaf_leader(struct ch_env *env, void *arg)
               (long long)((told - begin) / CH_MS));
     kill(t.proxy, SIGUSR1);
     goes_on(env);
-    cr_assert(term_of(1) > term_of(0));
-    process_kill(1, SIGTERM);
-    process_kill(0, SIGTERM);
+    cr_assert(said(1).term > said(0).term);
     check_history(env);
     return 0;
 }
@@ -396,26 +350,19 @@ static int paused_leader(struct ch_env *env, void *arg)
     CH_FIBER_ENTRY();
     struct said before, after;
 
-    process_start(0);
-    UNTIL(env, 20, acked_count(0) > 50);
-    process_start(1);
-    (void)ch_sleep_until(env, ch_in(env, CH_S)); /* the second is there and follows */
+    both_start(env);
     process_kill(0, SIGSTOP);
-    UNTIL(env, 15, acked_count(1) > 50);
-    before = said_read(0);
+    UNTIL(env, 15, said(1).acked > 50);
+    before = said(0);
     process_kill(0, SIGCONT);
     goes_on(env);
-    after = said_read(0);
+    after = said(0);
     /* At most the eight in flight when it was stopped, which etcd had before, were acknowledged. */
-    cr_assert(after.acked_count <= before.acked_count + 8, "%zu, then %zu", before.acked_count,
-              after.acked_count);
-    cr_assert(after.term == before.term && term_of(1) > before.term);
+    cr_assert(after.acked <= before.acked + 8, "%zu, then %zu", before.acked, after.acked);
+    cr_assert(after.term == before.term && said(1).term > before.term);
     process_kill(1, SIGTERM);
-    UNTIL(env, 15, acked_count(0) > after.acked_count + 8);
-    process_kill(0, SIGTERM);
+    UNTIL(env, 15, said(0).acked > after.acked + 8);
     check_history(env);
-    said_free(&before);
-    said_free(&after);
     return 0;
 }
 
@@ -425,36 +372,25 @@ static int late_writes(struct ch_env *env, void *arg)
 {
     CH_FIBER_ENTRY();
     struct said before, after;
-    int port = 0;
 
-    t.proxy = etcd_proxy(&t.etcd, 0, &port);
-    cr_assert(t.proxy > 0);
-    snprintf(t.state, sizeof t.state, "etcd://127.0.0.1:%d/test", port);
+    proxy_start();
     for (int round = 0; round < 3; round++) {
-        process_start(0);
-        before = said_read(0);
-        UNTIL(env, 20, acked_count(0) > before.acked_count + 50);
-        process_start(1);
-        (void)ch_sleep_until(env, ch_in(env, CH_S)); /* the second is there and follows */
-        size_t others = acked_count(1);
-        size_t failed = before.failed_count;
+        both_start(env);
+        size_t others = said(1).acked, failed = said(0).failed;
         kill(t.proxy, SIGUSR1);
-        said_free(&before);
         (void)ch_sleep_until(env, ch_in(env, 300 * CH_MS)); /* its next write is on its way */
         process_kill(0, SIGSTOP);                           /* and it cannot take it back */
-        UNTIL(env, 15, acked_count(1) > others + 50);
-        before = said_read(0);
+        UNTIL(env, 15, said(1).acked > others + 50);
+        before = said(0);
         kill(t.proxy, SIGUSR1);
         goes_on(env);
         process_kill(0, SIGCONT);
-        UNTIL(env, 15, failed_count(0) > failed); /* it tells its proposers */
-        after = said_read(0);
-        cr_assert(
-            after.acked_count == before.acked_count && term_of(1) > after.term,
-            "round %d: %zu then %zu acknowledged, terms %" PRIu64 " %" PRIu64 " then %" PRIu64,
-            round, before.acked_count, after.acked_count, before.term, after.term, term_of(1));
-        said_free(&before);
-        said_free(&after);
+        UNTIL(env, 15, said(0).failed > failed); /* it tells its proposers */
+        after = said(0);
+        cr_assert(after.acked == before.acked && said(1).term > after.term,
+                  "round %d: %zu then %zu acknowledged, terms %" PRIu64 " %" PRIu64
+                  " then %" PRIu64,
+                  round, before.acked, after.acked, before.term, after.term, said(1).term);
         process_kill(1, SIGTERM);
         process_kill(0, SIGTERM);
     }
@@ -462,35 +398,11 @@ static int late_writes(struct ch_env *env, void *arg)
     return 0;
 }
 
-Test(log_etcd, etcd_members_die, .init = etcd_setup, .fini = etcd_teardown)
-{
-    etcd_run(etcd_members_die);
-}
-Test(log_etcd, etcd_stands_still, .init = etcd_setup, .fini = etcd_teardown)
-{
-    etcd_run(etcd_stands_still);
-}
-Test(log_etcd, both_die, .init = etcd_setup, .fini = etcd_teardown)
-{
-    etcd_run(both_die);
-}
-Test(log_etcd, patient_etcd, .init = etcd_setup_patient, .fini = etcd_teardown)
-{
-    etcd_run(patient_etcd);
-}
-Test(log_etcd, deaf_leader, .init = etcd_setup, .fini = etcd_teardown)
-{
-    etcd_run(deaf_leader);
-}
-Test(log_etcd, leading_processes_die, .init = etcd_setup, .fini = etcd_teardown)
-{
-    etcd_run(leading_processes_die);
-}
-Test(log_etcd, paused_leader, .init = etcd_setup, .fini = etcd_teardown)
-{
-    etcd_run(paused_leader);
-}
-Test(log_etcd, late_writes, .init = etcd_setup, .fini = etcd_teardown)
-{
-    etcd_run(late_writes);
-}
+ETCD_TEST(etcd_members_die, etcd_setup)
+ETCD_TEST(etcd_stands_still, etcd_setup)
+ETCD_TEST(both_die, etcd_setup)
+ETCD_TEST(patient_etcd, etcd_setup_patient)
+ETCD_TEST(deaf_leader, etcd_setup)
+ETCD_TEST(leading_processes_die, etcd_setup)
+ETCD_TEST(paused_leader, etcd_setup)
+ETCD_TEST(late_writes, etcd_setup)

@@ -4,15 +4,10 @@
  * Money moves between accounts in transactions, notes are written and half of them deleted. Then
  * the txserver is killed, and the next one must know all of it, now and as it was. Exit value 77:
  * the emulator is not installed. */
-#include <arpa/inet.h>
-#include <signal.h>
-#include <stdio.h>
-#include <stdlib.h>
 #include <sys/mman.h>
-#include <sys/wait.h>
-#include <unistd.h>
 
 #include "names_double.h"
+#include "programs.h"
 #include "server/server.h"
 #include "txlayer/txlayer.h"
 
@@ -42,27 +37,17 @@ struct addresses {
 
 /* ---- the txserver's process ---- */
 
-static CH_WAITS struct base_status names_start(struct names_double *names, struct ch_env *env,
-                                               const struct addresses *at)
-{
-    struct base_status status = names_double_start(names, env, at->names);
-    names_double_publish(names, "/local/txserver/0", at->server, true);
-    return status;
-}
-
 static int serve(struct ch_env *env, void *arg)
 {
     CH_FIBER_ENTRY();
     char **given = arg;
-    struct addresses at;
-    snprintf(at.names, sizeof(at.names), "%s", given[3]);
-    snprintf(at.server, sizeof(at.server), "%s", given[4]);
-    char *argv[] = { "txserver", "--listen",   at.server,     "--names", at.names,
+    char *argv[] = { "txserver", "--listen",   given[4],      "--names", given[3],
                      "--task",   "txserver/0", "--log-level", "warn",    "--data-dir",
                      given[2],   "--tablet",   given[5] };
     struct ch_service_args args = { .def = &txn__service, .argc = 13, .argv = argv };
     struct names_double *names = names_double_new();
-    MUST(names_start(names, env, &at));
+    MUST(names_double_start(names, env, given[3]));
+    names_double_publish(names, "/local/txserver/0", given[4], true);
     int exit_value = ch_service_main(env, &args);
     names_double_stop(names);
     names_double_free(names);
@@ -228,36 +213,9 @@ static int clients(struct ch_env *env, void *arg)
 
 /* ---- processes ---- */
 
-static void address_free(char address[32])
-{
-    struct sockaddr_in at = { .sin_family = AF_INET, .sin_addr.s_addr = htonl(INADDR_LOOPBACK) };
-    socklen_t len = sizeof(at);
-    int fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
-    CHECK(bind(fd, (struct sockaddr *)&at, len) == 0 &&
-          getsockname(fd, (struct sockaddr *)&at, &len) == 0);
-    snprintf(address, 32, "127.0.0.1:%d", ntohs(at.sin_port));
-    close(fd);
-}
-
-static pid_t start(char *const argv[])
-{
-    pid_t pid = fork();
-    if (pid == 0) {
-        execv(argv[0], argv);
-        _exit(127);
-    }
-    return pid;
-}
-
-static void stop(pid_t pid)
-{
-    kill(pid, SIGKILL);
-    waitpid(pid, NULL, 0);
-}
-
 int main(int argc, char **argv)
 {
-    char dir[] = "/tmp/strata-emulator-XXXXXX", command[64];
+    char dir[] = "/tmp/strata-emulator-XXXXXX";
     struct addresses at;
     struct bank *bank; /* what the first clients know, the second ones check */
     int value = 0;
@@ -267,25 +225,26 @@ int main(int argc, char **argv)
         printf("skipped: there is no %s\n", EMULATOR);
         return NOT_INSTALLED;
     }
-    address_free(at.names);
-    address_free(at.server);
-    address_free(at.tablet);
+    snprintf(at.names, sizeof(at.names), "127.0.0.1:%d", port_unused(1));
+    snprintf(at.server, sizeof(at.server), "127.0.0.1:%d", port_unused(1));
+    snprintf(at.tablet, sizeof(at.tablet), "127.0.0.1:%d", port_unused(1));
     CHECK(mkdtemp(dir));
     bank = mmap(NULL, sizeof(*bank), PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
     CHECK(bank != MAP_FAILED);
     bank->at = &at;
-    pid_t emulator = start(
-        (char *[]){ EMULATOR, "-host", "127.0.0.1", "-port", strchr(at.tablet, ':') + 1, NULL });
+    pid_t emulator = program_start((const char *[]){ EMULATOR, "-host", "127.0.0.1", "-port",
+                                                     strchr(at.tablet, ':') + 1, NULL },
+                                   NULL);
     for (int run = 0; run < 2 && value == 0; run++) {
-        pid_t server =
-            start((char *[]){ argv[0], "serve", dir, at.names, at.server, at.tablet, NULL });
+        pid_t server = program_start((const char *[]){ "test_bigtable_emulator", "serve", dir,
+                                                       at.names, at.server, at.tablet, NULL },
+                                     NULL);
         pid_t client = fork();
         if (client == 0)
             _exit(ch_env_run(clients, bank));
         waitpid(client, &value, 0);
-        stop(server);
+        program_signal(&server, SIGKILL);
     }
-    stop(emulator);
-    snprintf(command, sizeof(command), "rm -rf %s", dir);
-    return system(command) != 0 || value != 0;
+    program_signal(&emulator, SIGKILL);
+    return !folder_remove(dir) || value != 0;
 }
