@@ -6,11 +6,10 @@
  * nodes. Or each machine is a zone, and the three are one system.
  *
  * Files: cell_world.c (machines, their power and init), cell_jobs.c (what runs on them, by which
- * limits), cell_process.c (processes), cell_api.c (google.datastore.v1 as functions),
- * cell_tablets.c (google.bigtable.v2 as functions), cell_clients.c (who calls what when),
- * cell_faults.c (what goes wrong), test_cell.c; and the loads, each with its model and its checks:
- * cell_bank.c, cell_items.c, cell_lists.c, cell_registers.c, cell_rows.c, cell_tasks.c,
- * cell_indexes.c, cell_wide.c. */
+ * limits), cell_process.c (processes), cell_api.c and cell_entities.c (both public APIs as
+ * functions), cell_clients.c (who calls what when), cell_faults.c (what goes wrong), the tests in
+ * test_*.c; and the loads, each with its model and its checks: cell_bank.c, cell_items.c,
+ * cell_lists.c, cell_registers.c, cell_rows.c, cell_tasks.c, cell_indexes.c, cell_wide.c. */
 #ifndef CELL_H
 #define CELL_H
 
@@ -222,7 +221,7 @@ bool bt_split(struct ds_api *api, struct base_arena *arena, const char *table) C
 
 /* In a world that lies: whether to take a write of this kind for done and not send it. */
 bool cell_loses(struct ch_env *env, const char *kind);
-/* Letters made of the key alone, so that who reads them knows what they must be. */
+/* Letters made of the key alone, so that a reader knows what they must be. */
 const char *cell_text(struct base_arena *arena, uint64_t key, size_t len);
 /* Mostly small, now and then up to the world's value_max. */
 size_t cell_text_len(uint64_t key);

@@ -1,9 +1,10 @@
 /* cell_items.c: entities with an indexed property and a note of any size, inserted, changed,
  * deleted, each by the one client that it belongs to; queries by the property, by everybody.
- * Whatever happens: 1. who an item belongs to finds it as its last acknowledged change left it, or
- * as one of those made of it since whose outcome is not known; 2. a query shows an item that nobody
- * is changing exactly when it has the value asked for; 3. in the end a scan of the kind, the
- * queries by each value and the model are the same.
+ * Whatever happens:
+ *  1. an item's client finds it as its last acknowledged change left it, or as a later change of
+ *     unknown outcome did;
+ *  2. a query shows an item that nobody is changing exactly when it has the value asked for;
+ *  3. in the end a scan of the kind, the queries by each value and the model are the same.
  *
  * Changes are read-modify-write transactions: when one is acknowledged, all earlier ones have
  * happened or never will. */

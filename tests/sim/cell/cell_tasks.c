@@ -4,7 +4,7 @@
  *  1. a task whose insertion was acknowledged is taken exactly once, or is there in the end, at the
  *     key that the server told;
  *  2. one that failed is never seen;
- *  3. who takes a task gets the first: none that was there before is due earlier. */
+ *  3. a client gets the first task: none that was there before is due earlier. */
 #include "cell.h"
 
 enum { TASKS_MAX = 20000, DUE_MAX = 1000 };
