@@ -1,4 +1,8 @@
-# Benchmarks: each prints throughput and p50/p99/p99.9 and the floor of the same run. `bench/run` runs them all.
+# The benchmarks (README.md). Each folder declares its own.
+add_library(bench_common STATIC common/common.c)
+target_include_directories(bench_common PUBLIC common ${CMAKE_SOURCE_DIR}/tests/support)
+target_link_libraries(bench_common PUBLIC chassis)
+
 file(GLOB declarations CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/*/*.cmake)
 foreach(declaration IN LISTS declarations)
   include(${declaration})

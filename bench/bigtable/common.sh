@@ -1,12 +1,8 @@
 # common.sh: what `beside` and `growth` share. Starts a cell of three machines, and builds load.go with Debian's Go and its client.
-build=$(readlink -f "${1:-build/release}") here=$(dirname "$(readlink -f "$0")")
+. "$(dirname "$0")/../common/cell.sh"
 [ -d /usr/share/gocode/src/cloud.google.com/go/bigtable ] || { echo "skipped: it needs the packages golang-go and golang-google-cloud-dev"; exit 0; }
-GO111MODULE=off GOPATH=/usr/share/gocode go build -o "$build/bin/bench_bigtable" "$here/load.go"
-export STRATA_DIR=$(mktemp -d "${TMPDIR:-/tmp}/strata-bigtable-XXXXXX")
-strata=$build/bin/strata peer=
-trap '[ $? = 0 ] || $strata status || true; $strata down --kill >/dev/null 2>&1 || true; [ -z "$peer" ] || kill -9 $peer; rm -rf "$STRATA_DIR"' EXIT
-$strata up --datastore-port 0 --bigtable-port 0 >/dev/null
-eval "$($strata env)"
+GO111MODULE=off GOPATH=/usr/share/gocode go build -o "$build/bin/bench_bigtable" "$(dirname "$0")/load.go"
+up
 
 # load LABEL ADDRESS FLAGS…: prints the lines, and keeps them for `ratios`.
 load() { "$build/bin/bench_bigtable" -at "$2" "${@:3}" | sed -u "s/^/$(printf '%-9s' "$1")/" | tee -a "$STRATA_DIR/lines"; }

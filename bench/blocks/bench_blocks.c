@@ -4,8 +4,6 @@
  * calls wait for it as they would on a core of its own. docs/scale.md has the results.
  *
  * With --test the cell is small, and CPU time does not count, so each run is the same. */
-#include <malloc.h>
-
 #include "chassis/version.h"
 #include "world.h"
 
@@ -37,9 +35,9 @@ static int master_main(struct ch_env *env, void *unused)
                                            .snapshot_bytes_min = SNAPSHOT_BYTES };
     ch_log_set(env, "blockmaster", CH_LOG_ERROR);
     ch_cell_level_learn(env, base_bytes_str("2"));
-    MUST(ch_server_new(env, &(struct ch_server_options){ .address = MASTER }, &server));
-    MUST(blk__master_open(env, &options, server, &master));
-    MUST(ch_server_start(server));
+    bench_must(ch_server_new(env, &(struct ch_server_options){ .address = MASTER }, &server));
+    bench_must(blk__master_open(env, &options, server, &master));
+    bench_must(ch_server_start(server));
     w.master_serves = true;
     (void)!ch_sleep_until(env, CH_NEVER);
     w.master_serves = false;
@@ -117,9 +115,8 @@ static void phase(const char *name, bool (*done)(void *), ch_time seconds)
     bool in_time = ch_sim_run(w.sim, done, NULL, begin + seconds * CH_S) || !done;
     printf("| %s | %.1f | %llu | %.2f | %.1f | %.1f | %.1f |\n", name,
            (double)(ch_sim_now(w.sim) - begin) / 1e9, (unsigned long long)w.copied,
-           (double)meter.cpu / 1e9, (double)meter.longest / 1e6,
-           (double)ch_histogram_quantile(w.calls, 0.5) / 1e6,
-           (double)ch_histogram_quantile(w.calls, 0.99) / 1e6);
+           (double)meter.cpu / 1e9, (double)meter.longest / 1e6, bench_ms(w.calls, 0.5),
+           bench_ms(w.calls, 0.99));
     fflush(stdout);
     BASE_ASSERT(in_time);
 }
@@ -204,12 +201,6 @@ static void lose_two_of_a_block(void)
     phase("their other blocks", is_safe, repair_seconds(2));
 }
 
-static size_t heap_bytes(void)
-{
-    struct mallinfo2 info = mallinfo2();
-    return info.uordblks + info.hblkhd;
-}
-
 static void story(bool test)
 {
     size_t sets = copysets();
@@ -219,7 +210,7 @@ static void story(bool test)
     phase("a new leader hears all reports", is_safe, 600);
     phase("nothing happens", NULL, 10);
     BASE_ASSERT(!is_saved(NULL));
-    MUST(ch_gate_spawn(&master->gate, "provoke", provoke_snapshot, NULL));
+    bench_must(ch_gate_spawn(&master->gate, "provoke", provoke_snapshot, NULL));
     phase("a snapshot", is_saved, 100);
     uint64_t disk = ch_sim_disk_used(master_node);
     lose("a machine dies", 0, 1);
@@ -234,9 +225,9 @@ static void story(bool test)
                 ((ch_sim_now(w.sim) - joined) / CH_S + 4) * BALANCE_BYTES_PER_S);
 
     ch_sim_kill(clients_node);
-    size_t memory = heap_bytes();
+    size_t memory = bench_heap_bytes();
     ch_sim_kill(master_node);
-    memory -= heap_bytes();
+    memory -= bench_heap_bytes();
     ch_sim_start(master_node, master_main, NULL);
     phase("a start: snapshot and log", serves, 600);
     ch_sim_start(clients_node, clients_main, NULL);

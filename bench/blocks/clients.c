@@ -16,10 +16,8 @@ static CH_WAITS void *call(struct visit *v, const struct ch_method *method, cons
     void *reply;
     struct base_status status =
         ch_client_call(v->master, method, request, &options, &v->arena, &reply);
-    if (base_failed(status) && !ch_cancelled()) {
-        fprintf(stderr, "%s\n", base_status_text(&status));
-        abort();
-    }
+    if (!ch_cancelled())
+        bench_must(status);
     ch_observe(w.calls, (uint64_t)(ch_sim_now(w.sim) - v->since));
     v->since = ch_sim_now(w.sim);
     return base_status_drop(status) == BASE_OK ? reply : NULL;
@@ -75,7 +73,7 @@ int clients_main(struct ch_env *env, void *unused)
     for (size_t number = 0; ch_sleep_until(env, due) == CH_TIMEOUT; number++) {
         struct visit *v = malloc(sizeof *v);
         *v = (struct visit){ master, number, due };
-        MUST(ch_gate_spawn(&gate, "visit", visit_main, v));
+        bench_must(ch_gate_spawn(&gate, "visit", visit_main, v));
         due += 2 * CH_S / (ch_time)w.machine_count;
     }
     ch_gate_stop(&gate);

@@ -200,9 +200,9 @@ int machine_main(struct ch_env *env, void *arg)
     struct ch_server *server;
     struct ch_client *master =
         ch_client_new(env, MASTER, &(struct ch_client_options){ .no_retry = true });
-    MUST(ch_server_new(env, &(struct ch_server_options){ .address = m->address }, &server));
+    bench_must(ch_server_new(env, &(struct ch_server_options){ .address = m->address }, &server));
     ch_server_handle(server, BLK_SERVER(COPY), serve_copy, m);
-    MUST(ch_server_start(server));
+    bench_must(ch_server_start(server));
     ch_time next = ch_in(env, (ch_time)ch_random_below(env, HEARTBEAT_MS * CH_MS));
     for (bool full = true; ch_sleep_until(env, next) == CH_TIMEOUT;) {
         next = ch_in(env, HEARTBEAT_MS * CH_MS);

@@ -3,17 +3,15 @@
 #ifndef BENCH_BLOCKS_WORLD_H
 #define BENCH_BLOCKS_WORLD_H
 
-#include <stdio.h>
-#include <stdlib.h>
 #include <sys/param.h>
 
 #include "chassis/sim.h"
+#include "common.h"
 #include "master/master_int.h"
 
 #define MASTER_HOST "10.9.0.1"
 #define MASTER MASTER_HOST ":7000"
 #define FILE_PATH "/tables/%04zu/tablet/%08zu.sst"
-#define MUST(call) BASE_ASSERT(base_status_drop(call) == BASE_OK)
 
 enum { BLOCK_BYTES = 64 << 20, BLOCKS_A_FILE = 10, COPY_BYTES_PER_S = 256 << 20, TABLES = 1000 };
 

@@ -5,24 +5,20 @@
 #ifndef BENCH_BLOCKSTORE_H
 #define BENCH_BLOCKSTORE_H
 
-#include <sys/types.h>
-
 #include "blockstore/blockstore.h"
-#include "chassis/env.h"
-#include "chassis/metrics.h"
+#include "common.h"
+#include "programs.h"
 
 enum { SERVERS = 3, FILES_MAX = 64 };
 
 struct bench {
-    char dir[256], bin[256];
+    char dir[256];
     int seconds, files;
     pid_t pids[SERVERS + 1];
     char masters[64];
 };
 extern struct bench bench;
 
-/* Says why, ends what was started and the program. */
-_Noreturn void die(const char *what, const struct base_status *status);
 /* One line: operations and MB a second, and the latencies that were observed in ns. */
 void print_line(const char *what, size_t bytes, int outstanding, uint64_t count, double seconds,
                 struct ch_histogram *latency);
@@ -37,7 +33,6 @@ double cell_cpu_s(void);
 bool cell_lives(void);
 
 /* ---- bare programs ---- */
-double now_s(void);
 double own_cpu_s(void); /* with children that were waited for */
 /* One process: write and fdatasync in a file that is there already. */
 void floor_run(size_t bytes);

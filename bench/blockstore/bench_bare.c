@@ -1,30 +1,12 @@
 /* bench_bare.c: what the same disk and the same loopback give to programs that do nothing else. */
 #include <errno.h>
-#include <fcntl.h>
-#include <netinet/in.h>
 #include <netinet/tcp.h>
 #include <poll.h>
-#include <signal.h>
-#include <stdio.h>
-#include <stdlib.h>
-#include <string.h>
-#include <sys/prctl.h>
 #include <sys/resource.h>
-#include <sys/socket.h>
-#include <sys/wait.h>
-#include <time.h>
-#include <unistd.h>
 
 #include "bench.h"
 
 enum { MIB = 1 << 20, FILE_MIB = 64 /* as much as a block */ };
-
-double now_s(void)
-{
-    struct timespec t;
-    clock_gettime(CLOCK_MONOTONIC, &t);
-    return (double)t.tv_sec + (double)t.tv_nsec / 1e9;
-}
 
 double own_cpu_s(void)
 {
@@ -42,31 +24,10 @@ double own_cpu_s(void)
 
 void floor_run(size_t bytes)
 {
-    char path[300];
-    snprintf(path, sizeof path, "%s/floor", bench.dir);
-    int fd = open(path, O_CREAT | O_RDWR | O_TRUNC, 0644);
-    size_t span = 64 << 20;
-    char *data = calloc(1, MIB);
-    for (size_t at = 0; at < span; at += MIB)
-        if (pwrite(fd, data, MIB, (off_t)at) < 0)
-            die("floor", 0);
-    fsync(fd);
-    memset(data, 'x', bytes);
     struct ch_histogram *h = ch_histogram_new();
-    double begin = now_s(), end = begin + bench.seconds, last = begin;
-    uint64_t n = 0;
-    for (size_t at = 0; last < end; n++, at = (at + bytes) % (span - bytes)) {
-        if (pwrite(fd, data, bytes, (off_t)at) < 0 || fdatasync(fd) < 0)
-            die("floor", 0);
-        double t = now_s();
-        ch_observe(h, (uint64_t)((t - last) * 1e9));
-        last = t;
-    }
-    print_line("bare write+fdatasync", bytes, 1, n, last - begin, h);
+    double took = bench_disk_floor(bench.dir, FILE_MIB * MIB, bytes, bench.seconds, h);
+    print_line("bare write+fdatasync", bytes, 1, ch_histogram_count(h), took, h);
     ch_histogram_free(h);
-    free(data);
-    close(fd);
-    unlink(path);
 }
 
 /* ---- a sender and three receivers ---- */
@@ -118,7 +79,7 @@ static void peer_start(struct peer *peer, int number)
     int listener = socket(AF_INET, SOCK_STREAM, 0), one = 1;
     if (bind(listener, (struct sockaddr *)&address, len) < 0 || listen(listener, 1) < 0 ||
         getsockname(listener, (struct sockaddr *)&address, &len) < 0)
-        die("bare receiver", 0);
+        bench_must(base_status_errno(errno, "bare receiver"));
     fflush(stdout);
     peer->pid = fork();
     if (peer->pid == 0) {
@@ -129,7 +90,7 @@ static void peer_start(struct peer *peer, int number)
     close(listener);
     peer->fd = socket(AF_INET, SOCK_STREAM, 0);
     if (connect(peer->fd, (struct sockaddr *)&address, len) < 0)
-        die("bare sender", 0);
+        bench_must(base_status_errno(errno, "bare sender"));
     setsockopt(peer->fd, IPPROTO_TCP, TCP_NODELAY, &one, sizeof one);
     fcntl(peer->fd, F_SETFL, O_NONBLOCK);
 }
@@ -156,9 +117,8 @@ static bool peer_step(struct peer *peer, const char *data, uint64_t limit)
 static void peers_stop(struct peer *peers)
 {
     for (int i = 0; i < SERVERS; i++) {
-        kill(peers[i].pid, SIGKILL);
+        program_signal(&peers[i].pid, SIGKILL);
         close(peers[i].fd);
-        waitpid(peers[i].pid, 0, 0);
         for (int n = 0;; n++) {
             char path[300];
             snprintf(path, sizeof path, "%s/peer-%d-%d", bench.dir, i, n);
@@ -175,18 +135,18 @@ double peers_run(int outstanding)
     memset(data, 'x', MIB);
     for (int i = 0; i < SERVERS; i++)
         peer_start(&peers[i], i);
-    double begin = now_s(), end = begin + bench.seconds, cpu = own_cpu_s();
+    double begin = bench_now_s(), end = begin + bench.seconds, cpu = own_cpu_s();
     uint64_t done = 0;
     for (bool stop = false; !stop;) {
         struct pollfd polls[SERVERS];
         done = UINT64_MAX;
         for (int i = 0; i < SERVERS; i++)
             done = peers[i].answered < done ? peers[i].answered : done;
-        stop = now_s() >= end;
+        stop = bench_now_s() >= end;
         uint64_t limit = (done + (uint64_t)outstanding) * MIB;
         for (int i = 0; i < SERVERS && !stop; i++) {
             if (!peer_step(&peers[i], data, limit))
-                die("a bare receiver has ended", 0);
+                bench_must(base_status_make(BASE_INTERNAL, "a bare receiver has ended"));
             polls[i] =
                 (struct pollfd){ .fd = peers[i].fd,
                                  .events = peers[i].sent < limit ? POLLIN | POLLOUT : POLLIN };
@@ -194,7 +154,7 @@ double peers_run(int outstanding)
         if (!stop)
             poll(polls, SERVERS, 100);
     }
-    double took = now_s() - begin;
+    double took = bench_now_s() - begin;
     peers_stop(peers);
     printf("%-22s %7d B x %3d out %8.0f/s %8.1f MB/s  cpu %.2f ms each\n", "bare TCP, 3 receivers",
            MIB, outstanding, (double)done / took, (double)done * MIB / took / 1e6,

@@ -13,40 +13,26 @@
  * Starts blockmaster and three blockservers (found beside itself) below DIR, and removes what it
  * made. Prints, a line each: operations a second, MB a second, p50/p99/p99.9 of an append in
  * microseconds; and reads. Exits with 1 when a promise of the matrix was broken. */
-#include <signal.h>
-#include <stdio.h>
-#include <stdlib.h>
-#include <string.h>
+#include <errno.h>
+#include <sys/param.h>
 #include <sys/stat.h>
-#include <unistd.h>
 
 #include "bench.h"
 #include "chassis/log.h"
 
-struct bench bench = { .seconds = 3, .files = 1 };
+struct bench bench;
 static struct {
     const char *mode;
     int rounds;
-} o = { .mode = "all", .rounds = 5 };
-
-_Noreturn void die(const char *what, const struct base_status *status)
-{
-    fprintf(stderr, "%s: %s\n", what, status ? base_status_text(status) : "failed");
-    for (int i = 0; i <= SERVERS; i++)
-        if (bench.pids[i] > 0)
-            kill(bench.pids[i], SIGKILL);
-    exit(1);
-}
+} o = { .mode = "all" };
 
 void print_line(const char *what, size_t bytes, int outstanding, uint64_t count, double seconds,
                 struct ch_histogram *latency)
 {
     printf("%-22s %7zu B x %3d out %8.0f/s %8.1f MB/s  p50 %6.0f  p99 %7.0f  p99.9 %7.0f us\n",
            what, bytes, outstanding, (double)count / seconds,
-           (double)count * (double)bytes / seconds / 1e6,
-           (double)ch_histogram_quantile(latency, 0.5) / 1e3,
-           (double)ch_histogram_quantile(latency, 0.99) / 1e3,
-           (double)ch_histogram_quantile(latency, 0.999) / 1e3);
+           (double)count * (double)bytes / seconds / 1e6, bench_us(latency, 0.5),
+           bench_us(latency, 0.99), bench_us(latency, 0.999));
     fflush(stdout);
 }
 
@@ -60,9 +46,7 @@ static void append_fiber(void *arg)
     while (ch_now(r->env) < r->end && (!r->bytes_max || r->next * r->bytes < r->bytes_max)) {
         struct blk_writer *writer = r->writers[r->next++ % (uint64_t)r->files];
         ch_time begin = ch_now(r->env);
-        struct base_status status = blk_append(writer, &part, 1, ch_in(r->env, 20 * CH_S), 0);
-        if (base_failed(status))
-            die("append", &status);
+        bench_must(blk_append(writer, &part, 1, ch_in(r->env, 20 * CH_S), 0));
         ch_time took = ch_now(r->env) - begin;
         ch_observe(r->latency, (uint64_t)took);
         r->slowest = took > r->slowest ? took : r->slowest;
@@ -75,14 +59,8 @@ void appends_run(struct appends *r)
     r->latency = ch_histogram_new();
     r->data = malloc(r->bytes);
     memset(r->data, 'x', r->bytes);
-    ch_time begin = ch_now(r->env);
-    r->end = begin + bench.seconds * CH_S;
-    struct ch_gather gather;
-    ch_gather_init(&gather, "appends");
-    for (int i = 0; i < r->outstanding; i++)
-        ch_gather_add(&gather, append_fiber, r);
-    ch_gather_wait(&gather);
-    r->seconds = (double)(ch_now(r->env) - begin) / 1e9;
+    r->end = ch_in(r->env, bench.seconds * CH_S);
+    r->seconds = bench_side_by_side(r->outstanding, append_fiber, r);
 }
 
 void appends_free(struct appends *r)
@@ -103,8 +81,7 @@ struct blk_writer *file_open(struct ch_env *env, struct blk_client *client, cons
         base_status_free(&status);
         (void)ch_sleep_until(env, ch_in(env, 200 * CH_MS));
     }
-    if (base_failed(status))
-        die("open", &status);
+    bench_must(status);
     return writer;
 }
 
@@ -131,21 +108,16 @@ static CH_WAITS void read_run(struct ch_env *env, struct blk_client *client, con
 {
     struct blk_reader *reader;
     uint64_t length, n = 0;
-    struct base_status status = blk_open_read(client, path, ch_in(env, 5 * CH_S), &reader);
-    if (!base_failed(status))
-        status = blk_reader_length(reader, ch_in(env, 5 * CH_S), &length);
-    if (base_failed(status))
-        die("open for reading", &status);
+    bench_must(blk_open_read(client, path, ch_in(env, 5 * CH_S), &reader));
+    bench_must(blk_reader_length(reader, ch_in(env, 5 * CH_S), &length));
     struct ch_histogram *h = ch_histogram_new();
     uint8_t *data = malloc(bytes);
     ch_time begin = ch_now(env), end = begin + bench.seconds * CH_S, last = begin;
     double cpu = cell_cpu_s();
     for (; last < end; n++) {
         size_t got;
-        status = blk_read(reader, ch_random_below(env, length / bytes) * bytes, data, bytes,
-                          ch_in(env, 5 * CH_S), &got);
-        if (base_failed(status))
-            die("read", &status);
+        bench_must(blk_read(reader, ch_random_below(env, length / bytes) * bytes, data, bytes,
+                            ch_in(env, 5 * CH_S), &got));
         ch_time t = ch_now(env);
         ch_observe(h, (uint64_t)(t - last));
         last = t;
@@ -159,12 +131,6 @@ static CH_WAITS void read_run(struct ch_env *env, struct blk_client *client, con
 
 /* ---- the runs ---- */
 
-static int descending(const void *a, const void *b)
-{
-    double x = *(const double *)a, y = *(const double *)b;
-    return (x < y) - (x > y);
-}
-
 /* In turn, so that both meet the same neighbours on the machine. */
 static CH_WAITS void large_run(struct ch_env *env, struct blk_writer **writers)
 {
@@ -173,9 +139,9 @@ static CH_WAITS void large_run(struct ch_env *env, struct blk_writer **writers)
         double bare = peers_run(16), ours = append_run(env, writers, 1 << 20, 16);
         ratios[i] = ours / bare;
     }
-    qsort(ratios, (size_t)o.rounds, sizeof ratios[0], descending);
+    bench_sort(ratios, (size_t)o.rounds);
     printf("1 MiB appends at %.2f of the bare program's rate (median of %d rounds; %.2f to %.2f)\n",
-           ratios[o.rounds / 2], o.rounds, ratios[o.rounds - 1], ratios[0]);
+           ratios[(o.rounds - 1) / 2], o.rounds, ratios[0], ratios[o.rounds - 1]);
 }
 
 /* The servers are killed when their journals are full of small appends and of notes of large ones,
@@ -189,9 +155,7 @@ static CH_WAITS void restart_run(struct ch_env *env, struct blk_client *client,
     cell_kill_servers();
     struct blk_writer *again = file_open(env, client, "/bench/0");
     struct base_bytes part = BASE_BYTES_LIT("x");
-    struct base_status status = blk_append(again, &part, 1, ch_in(env, 20 * CH_S), 0);
-    if (base_failed(status))
-        die("append after the restart", &status);
+    bench_must(blk_append(again, &part, 1, ch_in(env, 20 * CH_S), 0));
     printf("servers killed and started again: the first append after %.2f s\n",
            (double)(ch_now(env) - begin) / 1e9);
     blk_writer_close(again);
@@ -241,55 +205,36 @@ static int bench_main(struct ch_env *env, void *arg)
     return !cell_lives();
 }
 
-static int number(const char *text, int most)
+static void floors_run(void)
 {
-    int value = atoi(text);
-    return value < 1 ? 1 : value < most ? value : most;
-}
-
-static void take_options(int argc, char **argv)
-{
-    snprintf(bench.bin, sizeof bench.bin, "%s", argv[0]);
-    char *slash = strrchr(bench.bin, '/');
-    snprintf(slash ? slash : bench.bin, 2, slash ? "" : ".");
-    snprintf(bench.dir, sizeof bench.dir, "/tmp/bench_blockstore.%d", (int)getpid());
-    for (int i = 1; i + 1 < argc; i += 2) {
-        if (strcmp(argv[i], "--dir") == 0)
-            snprintf(bench.dir, sizeof bench.dir, "%s/bench_blockstore.%d", argv[i + 1],
-                     (int)getpid());
-        else if (strcmp(argv[i], "--seconds") == 0)
-            bench.seconds = number(argv[i + 1], 1000);
-        else if (strcmp(argv[i], "--files") == 0)
-            bench.files = number(argv[i + 1], FILES_MAX);
-        else if (strcmp(argv[i], "--rounds") == 0)
-            o.rounds = number(argv[i + 1], 100);
-        else if (strcmp(argv[i], "--mode") == 0)
-            o.mode = argv[i + 1];
-        else
-            die(argv[i], 0);
-    }
+    if (strcmp(o.mode, "all") != 0)
+        return;
+    floor_run(4096);
+    floor_run(1 << 20);
+    peers_run(16);
 }
 
 int main(int argc, char **argv)
 {
-    char command[400];
-    take_options(argc, argv);
-    bool floors = strcmp(o.mode, "all") == 0;
+    const char *dir = "/tmp";
+    long seconds = 3, files = 1, rounds = 5;
+    const struct bench_flag flags[] = {
+        { "--dir", .text = &dir }, { "--seconds", &seconds },     { "--files", &files },
+        { "--rounds", &rounds },   { "--mode", .text = &o.mode }, { NULL },
+    };
+    if (!bench_flags(argc, argv, flags, NULL) || seconds < 1 || files < 1 || rounds < 1)
+        return bench_usage("bench_blockstore [--dir DIR] [--seconds S] [--files N] [--rounds N] "
+                           "[--mode large|matrix|restart|read]");
+    bench.seconds = (int)MIN(seconds, 1000);
+    bench.files = (int)MIN(files, FILES_MAX);
+    o.rounds = (int)MIN(rounds, 100);
+    snprintf(bench.dir, sizeof bench.dir, "%s/bench_blockstore.%d", dir, (int)getpid());
     if (mkdir(bench.dir, 0755) < 0)
-        die(bench.dir, 0);
-    if (floors) {
-        floor_run(4096);
-        floor_run(1 << 20);
-        peers_run(16);
-    }
+        bench_must(base_status_errno(errno, bench.dir));
+    floors_run();
     cell_start();
     int code = ch_env_run(bench_main, 0);
     cell_stop();
-    if (floors) {
-        floor_run(4096);
-        floor_run(1 << 20);
-        peers_run(16);
-    }
-    snprintf(command, sizeof command, "rm -rf '%s'", bench.dir);
-    return system(command) || code;
+    floors_run();
+    return !folder_remove(bench.dir) || code;
 }

@@ -1,50 +1,16 @@
 /* bench_cell.c: a blockmaster and three blockservers as processes, found beside this program. */
-#include <fcntl.h>
-#include <signal.h>
-#include <stdio.h>
-#include <stdlib.h>
-#include <string.h>
-#include <sys/prctl.h>
-#include <sys/wait.h>
-#include <unistd.h>
-
 #include "bench.h"
-
-static pid_t spawn(const char *program, char *const *args, const char *log)
-{
-    char path[600];
-    snprintf(path, sizeof path, "%s/%s", bench.bin, program);
-    pid_t pid = fork();
-    if (pid == 0) {
-        prctl(PR_SET_PDEATHSIG, SIGKILL);
-        int fd = open(log, O_CREAT | O_WRONLY | O_APPEND, 0644);
-        dup2(fd, 1);
-        dup2(fd, 2);
-        execv(path, args);
-        _exit(127);
-    }
-    return pid;
-}
 
 static void start_one(int i)
 {
-    char args[8][300], log[300];
-    char *argv[9];
-    int n = 0, port = atoi(strrchr(bench.masters, ':') + 1);
-    const char *program = i == 0 ? "blockmaster" : "blockserver";
-    snprintf(args[n++], 300, "%s", program);
-    snprintf(args[n++], 300, "--listen=127.0.0.%d:%d", i == 0 ? 1 : i + 1, port);
-    snprintf(args[n++], 300, "--admin=");
-    snprintf(args[n++], 300, "--data-dir=%s/%d", bench.dir, i);
-    if (i > 0)
-        snprintf(args[n++], 300, "--masters=%s", bench.masters);
-    else
-        snprintf(args[n++], 300, "--trash-keep=1s");
-    for (int k = 0; k < n; k++)
-        argv[k] = args[k];
-    argv[n] = 0;
+    char listen[64], data[300], masters[100], log[300];
+    snprintf(listen, sizeof listen, "--listen=127.0.0.%d%s", i + 1, strrchr(bench.masters, ':'));
+    snprintf(data, sizeof data, "--data-dir=%s/%d", bench.dir, i);
+    snprintf(masters, sizeof masters, "--masters=%s", bench.masters);
     snprintf(log, sizeof log, "%s/%d.log", bench.dir, i);
-    bench.pids[i] = spawn(program, argv, log);
+    const char *argv[] = { i ? "blockserver" : "blockmaster", listen, "--admin=", data,
+                           i ? masters : "--trash-keep=1s",   NULL };
+    bench.pids[i] = program_start(argv, log);
 }
 
 void cell_start(void)
@@ -66,29 +32,15 @@ void cell_kill_servers(void)
 
 void cell_stop(void)
 {
-    for (int i = 0; i <= SERVERS; i++)
-        if (bench.pids[i] > 0)
-            kill(bench.pids[i], SIGTERM);
-    for (int i = 0; i <= SERVERS; i++)
-        if (bench.pids[i] > 0)
-            waitpid(bench.pids[i], 0, 0);
+    for (int i = SERVERS; i >= 0; i--)
+        program_signal(&bench.pids[i], SIGTERM);
 }
 
 double cell_cpu_s(void)
 {
     double sum = own_cpu_s();
-    for (int i = 0; i <= SERVERS; i++) {
-        char path[64];
-        unsigned long user = 0, sys = 0;
-        snprintf(path, sizeof path, "/proc/%d/stat", (int)bench.pids[i]);
-        FILE *stat = fopen(path, "r");
-        if (!stat)
-            continue;
-        if (fscanf(stat, "%*d (%*[^)]) %*c %*d %*d %*d %*d %*d %*u %*u %*u %*u %*u %lu %lu", &user,
-                   &sys) == 2)
-            sum += (double)(user + sys) / (double)sysconf(_SC_CLK_TCK);
-        fclose(stat);
-    }
+    for (int i = 0; i <= SERVERS; i++)
+        sum += bench.pids[i] > 0 ? bench_cpu_s(bench.pids[i]) : 0;
     return sum;
 }
 

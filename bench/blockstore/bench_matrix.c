@@ -3,8 +3,6 @@
  * It fails when a server has died by the end, or when an append took longer than a second.
  * (Where bare programs need more than a quarter of a second to store 32 MiB, it is four times what
  * they need: a machine that is busy with other things is no fault of ours.) */
-#include <stdio.h>
-
 #include "bench.h"
 
 enum {
@@ -46,9 +44,7 @@ static CH_WAITS int run_one(struct ch_env *env, struct blk_client *client, int f
     appends_free(&run);
     for (int i = 0; i < files; i++) {
         blk_writer_close(writers[i]);
-        struct base_status status = blk_delete(client, paths[i], ch_in(env, 10 * CH_S));
-        if (base_failed(status))
-            die("delete", &status);
+        bench_must(blk_delete(client, paths[i], ch_in(env, 10 * CH_S)));
     }
     return broken;
 }

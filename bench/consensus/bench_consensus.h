@@ -2,11 +2,7 @@
 #ifndef BENCH_CONSENSUS_H
 #define BENCH_CONSENSUS_H
 
-#include <stdint.h>
-#include <sys/types.h>
-
-#include "chassis/env.h"
-#include "chassis/metrics.h"
+#include "common.h"
 
 enum { BENCH_MEMBERS = 3, BENCH_COMMAND_BYTES = 128 };
 
@@ -15,18 +11,16 @@ struct bench_shared {
     int pids[BENCH_MEMBERS];
     uint64_t syncs[BENCH_MEMBERS]; /* durable writes so far; told every 100 ms */
     int ports[BENCH_MEMBERS];
-    double commits_64;  /* a second, at 64 outstanding */
-    int64_t longest_ms; /* a run's longest commit */
-    int done;           /* the leader has measured all */
+    double commits_64; /* a second, at 64 outstanding */
 };
 
 struct bench_options {
-    char dir[256];
+    const char *dir;
     double seconds;
-    int idle_groups;
-    int member; /* a member process: its number; -1: the one that starts them */
-    int only;   /* this number outstanding; 0: 1, 8, 64, 256 */
-    int no_etcd, journal;
+    long idle_groups;
+    long member; /* a member process: its number; -1: the one that starts them */
+    long only;   /* this number outstanding; 0: 1, 8, 64, 256 */
+    bool no_etcd, journal;
 };
 
 /* bench_member.c: the whole of a member process. */
@@ -36,8 +30,6 @@ int bench_journal(struct ch_env *env, void *options);
 /* bench_etcd.c: writes a second at 64 outstanding; 0: etcd is not installed. */
 double bench_etcd(const struct bench_options *options);
 
-/* CPU seconds of a process so far. */
-double bench_cpu_s(pid_t pid);
 void bench_line(const char *what, int outstanding, double per_s, const struct ch_histogram *h);
 
 #endif

@@ -1,9 +1,6 @@
 /* bench_etcd.c: three members of Debian's etcd on the same disk, one put of the same size an
  * operation, sent to the member that leads. */
 #include <inttypes.h>
-#include <stdio.h>
-#include <stdlib.h>
-#include <string.h>
 
 #include "bench_consensus.h"
 #include "etcd/etcd.h"
@@ -22,13 +19,6 @@ static struct {
     double best;
 } e;
 
-static void die(struct base_status *status)
-{
-    fprintf(stderr, "%s\n", base_status_text(status));
-    etcd_cluster_end(&e.cluster);
-    exit(1);
-}
-
 static void writer(void *arg)
 {
     CH_FIBER_ENTRY();
@@ -38,10 +28,8 @@ static void writer(void *arg)
     snprintf(key, sizeof key, "/bench/%" PRIu64, e.next++);
     while (ch_now(e.env) < e.end) {
         ch_time begin = ch_now(e.env);
-        struct base_status status =
-            con__etcd_put(e.etcd, key, base_bytes(value, sizeof value), ch_in(e.env, 20 * CH_S));
-        if (base_failed(status))
-            die(&status);
+        bench_must(
+            con__etcd_put(e.etcd, key, base_bytes(value, sizeof value), ch_in(e.env, 20 * CH_S)));
         ch_observe(e.latency, (uint64_t)(ch_now(e.env) - begin));
         e.done++;
     }
@@ -49,19 +37,13 @@ static void writer(void *arg)
 
 static CH_WAITS double load(double seconds, bool print)
 {
-    struct ch_gather gather;
     double cpu = 0;
     e.latency = ch_histogram_new();
     e.done = 0;
     for (int i = 0; i < ETCD_MEMBERS; i++)
         cpu -= bench_cpu_s(e.cluster.pids[i]);
-    ch_time begin = ch_now(e.env);
-    e.end = begin + (ch_time)(seconds * 1e9);
-    ch_gather_init(&gather, "writers");
-    for (int i = 0; i < OUTSTANDING; i++)
-        ch_gather_add(&gather, writer, 0);
-    ch_gather_wait(&gather);
-    double took = (double)(ch_now(e.env) - begin) / 1e9, per_s = (double)e.done / took;
+    e.end = ch_in(e.env, (ch_time)(seconds * 1e9));
+    double took = bench_side_by_side(OUTSTANDING, writer, NULL), per_s = (double)e.done / took;
     for (int i = 0; i < ETCD_MEMBERS; i++)
         cpu += bench_cpu_s(e.cluster.pids[i]);
     if (print) {
@@ -84,11 +66,9 @@ static int run(struct ch_env *env, void *arg)
         int member = i < ETCD_MEMBERS ? i : best;
         char state[64];
         snprintf(state, sizeof state, "etcd://127.0.0.1:%d", e.cluster.port + 2 * member);
-        struct base_status status = con__etcd_new(env, state, &e.etcd);
-        if (!base_failed(status)) /* until they have found each other */
-            status = con__etcd_put(e.etcd, "/bench", BASE_BYTES_LIT("x"), ch_in(env, 30 * CH_S));
-        if (base_failed(status))
-            die(&status);
+        bench_must(con__etcd_new(env, state, &e.etcd));
+        /* This waits until they have found each other. */
+        bench_must(con__etcd_put(e.etcd, "/bench", BASE_BYTES_LIT("x"), ch_in(env, 30 * CH_S)));
         double per_s = i < ETCD_MEMBERS ? load(1, false) : load(e.options->seconds, true);
         if (per_s > most) {
             most = per_s;

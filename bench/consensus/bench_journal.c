@@ -1,10 +1,6 @@
 /* bench_journal.c: many groups of one member each in one process, with a shared journal and
  * without. Each group has one command outstanding. All syncs of files count, those of checkpoints
  * too. */
-#include <stdio.h>
-#include <stdlib.h>
-#include <unistd.h>
-
 #include "bench_consensus.h"
 #include "chassis/log.h"
 #include "chassis/version.h"
@@ -18,14 +14,6 @@ struct run {
     ch_time until;
     struct ch_histogram *latency;
 };
-
-static void must(struct base_status status)
-{
-    if (!base_failed(status))
-        return;
-    fprintf(stderr, "bench_consensus: %s\n", base_status_text(&status));
-    exit(1);
-}
 
 static void apply(void *self, uint64_t index, struct base_bytes command, struct base_buf *reply)
 {
@@ -43,7 +31,7 @@ static void proposer(void *arg)
     struct con_log *log = run->logs[run->started++];
 
     for (ch_time begin; (begin = ch_now(ch_fiber_env())) < run->until;) {
-        must(con_log_propose(log, base_bytes(command, sizeof command), CH_NEVER, NULL));
+        bench_must(con_log_propose(log, base_bytes(command, sizeof command), CH_NEVER, NULL));
         ch_observe(run->latency, (uint64_t)(ch_now(ch_fiber_env()) - begin));
     }
 }
@@ -56,23 +44,19 @@ static CH_WAITS void measure(struct ch_env *env, const struct bench_options *opt
     struct run run = { .latency = ch_histogram_new() };
     struct con_log_options log = { 0 };
     struct base_arena arena = { 0 };
-    struct ch_gather gather;
     const char *dir = base_arena_printf(&arena, "%s/%d-%d", options->dir, groups, shared);
 
     if (shared)
-        must(con_journal_open(env, dir, 0, &log.journal));
+        bench_must(con_journal_open(env, dir, 0, &log.journal));
     for (int i = 0; i < groups; i++) {
         log.dir = base_arena_printf(&arena, "%s/group-%d", dir, i);
-        must(con_log_open(env, &log, &machine, &run.logs[i]));
+        bench_must(con_log_open(env, &log, &machine, &run.logs[i]));
     }
     uint64_t synced = ch_histogram_count(syncs);
-    double cpu = bench_cpu_s(getpid());
+    double cpu = bench_cpu_s(0);
 
     run.until = ch_in(env, (ch_time)(options->seconds * 1e9));
-    ch_gather_init(&gather, "proposers");
-    for (int i = 0; i < groups; i++)
-        ch_gather_add(&gather, proposer, &run);
-    ch_gather_wait(&gather);
+    bench_side_by_side(groups, proposer, &run);
     double entries = (double)ch_histogram_count(run.latency);
 
     bench_line(
@@ -80,7 +64,7 @@ static CH_WAITS void measure(struct ch_env *env, const struct bench_options *opt
         groups, entries / options->seconds, run.latency);
     printf("  %.3f syncs and %.1f us of CPU an entry\n",
            (double)(ch_histogram_count(syncs) - synced) / entries,
-           (bench_cpu_s(getpid()) - cpu) * 1e6 / entries);
+           (bench_cpu_s(0) - cpu) * 1e6 / entries);
     for (int i = 0; i < groups; i++)
         con_log_close(run.logs[i]);
     con_journal_close(log.journal);

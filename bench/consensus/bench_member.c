@@ -1,10 +1,5 @@
 /* bench_member.c: a member process: a server, a node, its groups. Member 0 founds the groups; when
  * all are in it leads them, proposes, and prints what it measured. */
-#include <stdio.h>
-#include <stdlib.h>
-#include <string.h>
-#include <sys/stat.h>
-
 #include "base/codec.h"
 #include "bench_consensus.h"
 #include "chassis/log.h"
@@ -24,12 +19,6 @@ static struct {
     struct ch_histogram *latency;
     uint64_t done;
 } m;
-
-static void die(const char *what, struct base_status *status)
-{
-    fprintf(stderr, "member %d: %s: %s\n", m.options->member, what, base_status_text(status));
-    exit(1);
-}
 
 /* ---- the machine: it counts ---- */
 
@@ -58,7 +47,7 @@ static CH_WAITS void group_open(int g)
     struct con_store store;
     char dir[300], name[32];
     snprintf(name, sizeof name, "bench-%d", g);
-    snprintf(dir, sizeof dir, "%s/%d", m.options->dir, m.options->member);
+    snprintf(dir, sizeof dir, "%s/%ld", m.options->dir, m.options->member);
     struct con_log_options options = {
         .dir = dir,
         .node = m.node,
@@ -72,9 +61,7 @@ static CH_WAITS void group_open(int g)
         con_memory_open(con_memory_new(ch_random(m.env)), 0, &store);
         options.store = &store;
     }
-    struct base_status status = con_log_open(m.env, &options, &machine, &m.logs[g]);
-    if (base_failed(status))
-        die("open", &status);
+    bench_must(con_log_open(m.env, &options, &machine, &m.logs[g]));
 }
 
 static bool all_in(struct con_log *log)
@@ -103,13 +90,9 @@ static CH_WAITS void wait_all_in(int groups)
 static CH_WAITS void setup(int groups)
 {
     struct ch_server_options options = { .address = m.targets[m.options->member] };
-    struct base_status status = ch_server_new(m.env, &options, &m.server);
-    if (!base_failed(status))
-        status = con_node_new(m.env, m.server, 0, &m.node);
-    if (!base_failed(status))
-        status = ch_server_start(m.server);
-    if (base_failed(status))
-        die("serve", &status);
+    bench_must(ch_server_new(m.env, &options, &m.server));
+    bench_must(con_node_new(m.env, m.server, 0, &m.node));
+    bench_must(ch_server_start(m.server));
     ch_server_set_serving(m.server, true);
     for (int g = 0; g < groups; g++)
         group_open(g);
@@ -124,10 +107,8 @@ static void proposer(void *arg)
     memset(command, 'x', sizeof command);
     while (ch_now(m.env) < m.end) {
         ch_time begin = ch_now(m.env);
-        struct base_status status = con_log_propose(m.logs[0], base_bytes(command, sizeof command),
-                                                    ch_in(m.env, 20 * CH_S), 0);
-        if (base_failed(status))
-            die("propose", &status);
+        bench_must(con_log_propose(m.logs[0], base_bytes(command, sizeof command),
+                                   ch_in(m.env, 20 * CH_S), 0));
         ch_observe(m.latency, (uint64_t)(ch_now(m.env) - begin));
         m.done++;
     }
@@ -140,7 +121,6 @@ static uint64_t syncs(void)
 
 static CH_WAITS void load(int outstanding, double seconds, bool print)
 {
-    struct ch_gather gather;
     uint64_t synced = 0, synced_before = 0;
     double cpu = 0, cpu_before = 0;
     m.latency = ch_histogram_new();
@@ -149,13 +129,8 @@ static CH_WAITS void load(int outstanding, double seconds, bool print)
         cpu_before += bench_cpu_s(m.shared->pids[i]);
         synced_before += i ? m.shared->syncs[i] : syncs();
     }
-    ch_time begin = ch_now(m.env);
-    m.end = begin + (ch_time)(seconds * 1e9);
-    ch_gather_init(&gather, "proposers");
-    for (int i = 0; i < outstanding; i++)
-        ch_gather_add(&gather, proposer, 0);
-    ch_gather_wait(&gather);
-    double took = (double)(ch_now(m.env) - begin) / 1e9, per_s = (double)m.done / took;
+    m.end = ch_in(m.env, (ch_time)(seconds * 1e9));
+    double took = bench_side_by_side(outstanding, proposer, NULL), per_s = (double)m.done / took;
     for (int i = 0; i < BENCH_MEMBERS; i++)
         cpu += bench_cpu_s(m.shared->pids[i]);
     (void)ch_sleep_until(m.env, ch_in(m.env, 150 * CH_MS)); /* the others tell their syncs */
@@ -191,7 +166,7 @@ static CH_WAITS void idle(int groups)
 static int run(struct ch_env *env, void *arg)
 {
     CH_FIBER_ENTRY();
-    int groups = m.options->idle_groups ? m.options->idle_groups : 1;
+    int groups = m.options->idle_groups ? (int)m.options->idle_groups : 1;
     m.env = env;
     ch_log_set(env, "bench", CH_LOG_WARN);
     m.logs = calloc((size_t)groups, sizeof *m.logs);

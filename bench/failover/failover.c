@@ -233,7 +233,7 @@ static void act(const struct bench *bench, const char *what, const char *way, si
 
 /* ---- rounds ---- */
 
-static CH_WAITS int64_t round_run(struct bench *bench, const char *way)
+static CH_WAITS double round_run(struct bench *bench, const char *way)
 {
     size_t leader = leader_wait(bench);
     ch_time lost, deadline, resumed;
@@ -255,22 +255,15 @@ static CH_WAITS int64_t round_run(struct bench *bench, const char *way)
     resumed = ch_now(bench->env);
     (void)ch_sleep_until(bench->env, ch_in(bench->env, 300 * CH_MS)); /* it wakes up deposed */
     act(bench, "restore", way, leader);
-    return (resumed - lost) / CH_MS;
+    return (double)(resumed - lost) / CH_MS;
 }
 
-static int by_size(const void *a, const void *b)
-{
-    return (*(const int64_t *)a > *(const int64_t *)b) -
-           (*(const int64_t *)a < *(const int64_t *)b);
-}
-
-static int64_t print(const char *group, const char *way, int64_t *gaps, size_t count)
+static double print(const char *group, const char *way, double *gaps, size_t count)
 {
     size_t p99 = (count * 99 + 99) / 100 - 1;
 
-    qsort(gaps, count, sizeof(*gaps), by_size);
-    printf("%-14s %-5s  %3zu rounds: writes resume in p50 %5" PRId64 " ms, p99 %5" PRId64
-           " ms, max %5" PRId64 " ms\n",
+    bench_sort(gaps, count);
+    printf("%-14s %-5s  %3zu rounds: writes resume in p50 %5.0f ms, p99 %5.0f ms, max %5.0f ms\n",
            group, way, count, gaps[count / 2], gaps[p99], gaps[count - 1]);
     fflush(stdout);
     return gaps[p99];
@@ -323,8 +316,8 @@ static int bench_main(struct ch_env *env, void *arg)
     struct bench *bench = arg;
     struct locker lockers[LOCKERS];
     struct asker askers[MEMBERS];
-    int64_t *gaps = calloc((size_t)(bench->rounds * WAYS_MAX), sizeof(*gaps)), worst = 0,
-            limit = getenv("FAILOVER_MS_MAX") ? atoi(getenv("FAILOVER_MS_MAX")) : GAP_MS_MAX;
+    double *gaps = calloc((size_t)(bench->rounds * WAYS_MAX), sizeof(*gaps)), worst = 0,
+           limit = getenv("FAILOVER_MS_MAX") ? atoi(getenv("FAILOVER_MS_MAX")) : GAP_MS_MAX;
     size_t done = 0;
 
     BASE_ASSERT(gaps);
@@ -374,51 +367,39 @@ static int bench_main(struct ch_env *env, void *arg)
     }
     free(gaps);
     if (worst >= limit)
-        printf("p99 is not under %" PRId64 " ms\n", limit);
+        printf("p99 is not under %.0f ms\n", limit);
     return worst >= limit;
 }
 
-/* Parts of *copy, which is to be freed. */
-static size_t split(const char *text, char **copy, char **out, size_t max)
+/* Cuts the text at its commas. */
+static size_t split(char *text, char **out, size_t max)
 {
-    char *item, *state = NULL;
     size_t count = 0;
 
-    *copy = strdup(text);
-
-    for (item = strtok_r(*copy, ",", &state); item && count < max;
-         item = strtok_r(NULL, ",", &state))
-        out[count++] = item;
+    while (text && count < max)
+        out[count++] = strsep(&text, ",");
     return count;
 }
 
 int main(int argc, char **argv)
 {
     struct bench bench = { .rounds = 20 };
-    char *members = NULL, *ways = NULL;
-    int value = 2;
+    const char *kind = "names", *ways = NULL;
+    const struct bench_flag flags[] = {
+        { "--members", .text = &bench.members },
+        { "--ways", .text = &ways },
+        { "--rounds", &bench.rounds },
+        { "--act", .text = &bench.act },
+        { NULL },
+    };
 
-    bench.blocks = argc > 1 && strcmp(argv[1], "blocks") == 0;
-    bench.etcd = argc > 1 && strcmp(argv[1], "etcd") == 0;
+    if (!bench_flags(argc, argv, flags, &kind) || !bench.members || !bench.act || !ways ||
+        bench.rounds < 1 || split(strdupa(bench.members), bench.addresses, MEMBERS) != MEMBERS)
+        return bench_usage("failover names|etcd|blocks --members A,B,C --ways kill,stop,cut "
+                           "--rounds N --act COMMAND");
+    bench.way_count = split(strdupa(ways), bench.ways, WAYS_MAX);
+    bench.blocks = strcmp(kind, "blocks") == 0;
+    bench.etcd = strcmp(kind, "etcd") == 0;
     bench.group = bench.blocks ? "blockmaster" : bench.etcd ? "master in etcd" : "clustermaster";
-    for (int i = 2; i + 1 < argc; i += 2) {
-        if (strcmp(argv[i], "--members") == 0)
-            bench.members = argv[i + 1];
-        else if (strcmp(argv[i], "--ways") == 0)
-            bench.way_count = split(argv[i + 1], &ways, bench.ways, WAYS_MAX);
-        else if (strcmp(argv[i], "--rounds") == 0)
-            bench.rounds = atoi(argv[i + 1]);
-        else if (strcmp(argv[i], "--act") == 0)
-            bench.act = argv[i + 1];
-    }
-    if (!bench.members || !bench.act || bench.way_count == 0 || bench.rounds < 1 ||
-        split(bench.members, &members, bench.addresses, MEMBERS) != MEMBERS)
-        fprintf(stderr,
-                "failover names|etcd|blocks --members A,B,C --ways kill,stop,cut --rounds N "
-                "--act COMMAND\n");
-    else
-        value = ch_env_run(bench_main, &bench);
-    free(members);
-    free(ways);
-    return value;
+    return ch_env_run(bench_main, &bench);
 }

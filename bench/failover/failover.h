@@ -4,13 +4,11 @@
 #define BENCH_FAILOVER_H
 
 #include <inttypes.h>
-#include <stdio.h>
-#include <stdlib.h>
-#include <string.h>
 
 #include "blockstore/blockstore.h"
 #include "chassis/leader.h"
 #include "chassis/naming.h"
+#include "common.h"
 
 #define MUST(cond, ...)                     \
     do {                                    \
@@ -40,7 +38,7 @@ struct bench {
     char *addresses[MEMBERS];
     char *ways[WAYS_MAX];
     size_t way_count;
-    int rounds;
+    long rounds;
     uint64_t run; /* names of this run's files */
     struct writer writers[WRITERS];
     struct ch_lock *locks[LOCKERS];

@@ -55,7 +55,7 @@ static CH_WAITS BASE_MUST_CHECK struct base_status list_ask(struct ch_client *cl
         &request, &options, arena, (void **)reply);
 }
 
-/* Of members whose state is in etcd: who leads answers, and the others know it. */
+/* Of members whose state is in etcd: the leader answers, and the others know it. */
 static CH_WAITS bool etcd_member_well(struct bench *bench, size_t i, bool *leads)
 {
     struct ch_client *client = ch_client_new(bench->env, bench->addresses[i], NULL);

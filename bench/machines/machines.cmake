@@ -1,6 +1,6 @@
 if(TARGET clustermaster)
   add_executable(bench_machines ${CMAKE_CURRENT_LIST_DIR}/bench_machines.c ${CMAKE_CURRENT_LIST_DIR}/agents.c ${CMAKE_CURRENT_LIST_DIR}/masters.c)
   target_include_directories(bench_machines PRIVATE ${CMAKE_SOURCE_DIR}/clustermgr/src)
-  target_link_libraries(bench_machines PRIVATE clustermgr_job chassis proto_strata_chassis m)
+  target_link_libraries(bench_machines PRIVATE bench_common clustermgr_job proto_strata_chassis m)
   add_dependencies(bench_machines clustermaster)
 endif()

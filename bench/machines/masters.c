@@ -1,13 +1,12 @@
 /* masters.c: three real clustermasters, found beside this program, and what they have used. */
 #include <libgen.h>
 #include <signal.h>
-#include <stdio.h>
 #include <sys/prctl.h>
 #include <sys/wait.h>
-#include <time.h>
 #include <unistd.h>
 
 #include "bench.h"
+#include "common.h"
 
 #define TEXT(...) base_arena_printf(&arena, __VA_ARGS__)
 #define METRICS "curl -s --noproxy '*' -m 20 %s:7341/metrics | "
@@ -88,12 +87,7 @@ double master_pass_ms(int member)
 
 double master_cpu_s(int member)
 {
-    struct timespec time = { 0 };
-    clockid_t clock;
-
-    if (clock_getcpuclockid(pids[member], &clock) == 0)
-        clock_gettime(clock, &time);
-    return (double)time.tv_sec + (double)time.tv_nsec / 1e9;
+    return bench_cpu_s(pids[member]);
 }
 
 double master_mib(int member, const char *field)

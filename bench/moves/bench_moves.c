@@ -1,14 +1,10 @@
 /* bench_moves.c: fills a table, then reads and writes its rows through the front door until it is
  * stopped. Five times a second it prints the slowest read and write, in milliseconds. See ./run. */
-#include <stdio.h>
-#include <stdlib.h>
 #include <sys/param.h>
 
-#include "chassis/proto.h"
-#include "tablet/tablet.h"
+#include "mutations.h"
 
 #define INSTANCE "projects/bench/instances/bench"
-#define BT(Type) Google__Bigtable__V2__##Type
 enum { CLIENTS = 8, WORDS = 500 };
 
 static struct ch_env *env;
@@ -16,21 +12,16 @@ static struct tab_client *client;
 static uint64_t rows, filled, done, failed;
 static ch_time slowest[2]; /* read, write */
 
-static CH_WAITS struct base_status write_row(ProtobufCBinaryData key)
+static CH_WAITS struct base_status write_row(ProtobufCBinaryData key, struct base_arena *arena)
 {
     BT(MutateRowRequest) request = GOOGLE__BIGTABLE__V2__MUTATE_ROW_REQUEST__INIT;
-    BT(Mutation) mutation = GOOGLE__BIGTABLE__V2__MUTATION__INIT, *mutations = &mutation;
-    BT(Mutation__SetCell) set = GOOGLE__BIGTABLE__V2__MUTATION__SET_CELL__INIT;
     uint64_t value[WORDS];
     for (size_t i = 0; i < WORDS; i++)
         value[i] = ch_random(env);
-    set.family_name = ch_data_str("f");
-    set.value = ch_data_of(base_bytes(value, sizeof(value)));
-    mutation.mutation_case = GOOGLE__BIGTABLE__V2__MUTATION__MUTATION_SET_CELL;
-    mutation.set_cell = &set;
+    BT(Mutation) *mutation = bt_set(arena, "", 0, base_bytes(value, sizeof(value)));
     request.table_name = ch_data_str(INSTANCE "/tables/moves");
     request.row_key = key;
-    request.mutations = &mutations;
+    request.mutations = &mutation;
     request.n_mutations = 1;
     return tab_mutate_row(client, &request, ch_in(env, 60 * CH_S));
 }
@@ -55,7 +46,7 @@ static CH_WAITS void request(uint64_t row, bool write)
     ProtobufCBinaryData key =
         ch_data_str(base_arena_printf(&arena, "%08x", (uint32_t)row * 2654435761u));
     ch_time begun = ch_now(env);
-    struct base_status status = write ? write_row(key) : read_row(key, &arena);
+    struct base_status status = write ? write_row(key, &arena) : read_row(key, &arena);
     if (base_failed(status) && !ch_cancelled() && failed++ == 0)
         fprintf(stderr, "%s\n", base_status_text(&status));
     slowest[write] = MAX(slowest[write], ch_now(env) - begun);
@@ -86,10 +77,7 @@ static int bench_main(struct ch_env *given, void *target)
     client = tab_client_new(env, &(struct tab_client_options){ .target = target });
     base_status_drop(tab_ensure_table(client, INSTANCE, "moves", &(struct tab_family_def){ "f", 1 },
                                       1, ch_in(env, 60 * CH_S)));
-    ch_gather_init(&clients, "fill");
-    for (int i = 0; i < 4 * CLIENTS; i++)
-        ch_gather_add(&clients, fill, NULL);
-    ch_gather_wait(&clients);
+    bench_side_by_side(4 * CLIENTS, fill, NULL);
     ch_gather_init(&clients, "work");
     for (int i = 0; i < CLIENTS; i++)
         ch_gather_add(&clients, work, i % 2 ? &clients : NULL);
@@ -106,10 +94,8 @@ static int bench_main(struct ch_env *given, void *target)
 
 int main(int argc, char **argv)
 {
-    if (argc != 3 || atoi(argv[2]) < 1) {
-        fprintf(stderr, "usage: bench_moves HOST:PORT MIB\n");
-        return 2;
-    }
+    if (argc != 3 || atoi(argv[2]) < 1)
+        return bench_usage("bench_moves HOST:PORT MIB");
     rows = ((uint64_t)atoi(argv[2]) << 20) / (WORDS * 8);
     return ch_env_run(bench_main, argv[1]);
 }

@@ -1,6 +1,6 @@
 if(TARGET chassis AND TARGET tablet_client)
   add_executable(bench_moves ${CMAKE_CURRENT_LIST_DIR}/bench_moves.c)
-  target_link_libraries(bench_moves PRIVATE chassis tablet_client)
+  target_link_libraries(bench_moves PRIVATE bench_common tablet_client)
 endif()
 # A small size of it: every verb of `strata table` works, and no request fails meanwhile.
 if(TARGET strata AND TARGET bench_moves)

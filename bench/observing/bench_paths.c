@@ -4,14 +4,9 @@
  *
  *   bench_paths HOST:PORT */
 #include <inttypes.h>
-#include <stdio.h>
 
-#include "chassis/rpc_client.h"
-#include "google/datastore/v1/datastore.strata.h"
+#include "entities.h"
 #include "grpc/health/v1/health.strata.h"
-
-#define METHOD(NAME) \
-    (&google__datastore__v1__datastore__service.methods[GOOGLE__DATASTORE__V1__DATASTORE__##NAME])
 
 enum { REQUESTS = 100, STRIDE = 200 }; /* so that no two keys share a block of a file */
 
@@ -23,17 +18,10 @@ static CH_WAITS ch_time timed(const struct ch_method *method, const char *json, 
     struct ch_metadata parent = { "traceparent", base_bytes_str(base_arena_printf(
                                                      &arena, "00-%s-0123456789abcdef-01", id)) };
     struct ch_call_options options = { .metadata = &parent, .metadata_count = 1 };
-    ProtobufCMessage *request = NULL;
-    void *reply;
-    struct base_status status =
-        ch_proto_from_json(method->request, base_bytes_str(json), &arena, &request);
+    void *request = ds_request(&arena, method, "%s", json), *reply;
     ch_time begin = ch_now(ch_fiber_env());
 
-    if (!base_failed(status))
-        status = ch_client_call(client, method, request, &options, &arena, &reply);
-    if (base_failed(status))
-        fprintf(stderr, "%s\n", base_status_text(&status));
-    BASE_ASSERT(!base_failed(status));
+    bench_must(ch_client_call(client, method, request, &options, &arena, &reply));
     return ch_now(ch_fiber_env()) - begin;
 }
 
@@ -43,9 +31,8 @@ static CH_WAITS void measure(const struct ch_method *method, const char *before,
     for (int i = 0; i < REQUESTS; i++) {
         const char *id = base_arena_printf(&arena, "%032" PRIx64, ch_random(ch_fiber_env()));
         const char *json = base_arena_printf(
-            &arena,
-            "{\"projectId\":\"bench\",%s{\"path\":[{\"kind\":\"Bench\",\"name\":\"e%08d\"}]}%s}",
-            before, i * STRIDE, after);
+            &arena, "{'projectId':'bench',%s{'path':[{'kind':'Bench','name':'e%08d'}]}%s}", before,
+            i * STRIDE, after);
         ch_time took = timed(method, json, id);
         ch_time empty = timed(
             &grpc__health__v1__health__service.methods[GRPC__HEALTH__V1__HEALTH__CHECK], "{}", id);
@@ -58,9 +45,8 @@ static int bench_main(struct ch_env *env, void *target)
 {
     CH_FIBER_ENTRY();
     client = ch_client_new(env, target, NULL);
-    measure(METHOD(LOOKUP), "\"keys\":[", "]");
-    measure(METHOD(COMMIT),
-            "\"mode\":\"NON_TRANSACTIONAL\",\"mutations\":[{\"upsert\":{\"key\":", "}}]");
+    measure(DS_METHOD(LOOKUP), "'keys':[", "]");
+    measure(DS_METHOD(COMMIT), "'mode':'NON_TRANSACTIONAL','mutations':[{'upsert':{'key':", "}}]");
     ch_client_free(client);
     base_arena_free(&arena);
     return 0;
@@ -68,8 +54,5 @@ static int bench_main(struct ch_env *env, void *target)
 
 int main(int argc, char **argv)
 {
-    if (argc == 2)
-        return ch_env_run(bench_main, argv[1]);
-    fprintf(stderr, "usage: bench_paths HOST:PORT\n");
-    return 2;
+    return argc == 2 ? ch_env_run(bench_main, argv[1]) : bench_usage("bench_paths HOST:PORT");
 }

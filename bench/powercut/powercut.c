@@ -4,18 +4,17 @@
  * acknowledged row is read and compared.
  *
  *   bench_powercut HOST:PORT SCRIPT MB TABLETS SECONDS_MAX */
-#include <stdio.h>
-#include <stdlib.h>
-#include <string.h>
-
 #include "base/codec.h"
 #include "chassis/rpc_client.h"
 #include "google/bigtable/admin/v2/bigtable_table_admin.strata.h"
-#include "tablet/tablet.h"
+#include "mutations.h"
 
 enum { WRITERS = 32, READERS = 16, BATCH = 40, VALUE = 5000 };
 #define INSTANCE "projects/bench/instances/powercut"
 #define TABLE INSTANCE "/tables/load"
+#define ADMIN(Type) Google__Bigtable__Admin__V2__##Type
+#define ADMIN_NEW(arena, Type, prefix) \
+    CH_MESSAGE(arena, ADMIN(Type), google__bigtable__admin__v2__##prefix)
 
 struct bench {
     struct ch_env *env;
@@ -57,41 +56,33 @@ static void value_of(uint8_t value[VALUE], uint64_t number)
 static CH_WAITS struct base_status make_table(struct bench *bench)
 {
     struct base_arena arena = { 0 };
-    Google__Bigtable__Admin__V2__CreateTableRequest request =
-        GOOGLE__BIGTABLE__ADMIN__V2__CREATE_TABLE_REQUEST__INIT;
-    Google__Bigtable__Admin__V2__Table table = GOOGLE__BIGTABLE__ADMIN__V2__TABLE__INIT;
-    Google__Bigtable__Admin__V2__Table__ColumnFamiliesEntry
-        family = GOOGLE__BIGTABLE__ADMIN__V2__TABLE__COLUMN_FAMILIES_ENTRY__INIT,
-        *families = &family;
-    Google__Bigtable__Admin__V2__ColumnFamily empty =
-        GOOGLE__BIGTABLE__ADMIN__V2__COLUMN_FAMILY__INIT;
+    const struct ch_method *method =
+        &google__bigtable__admin__v2__bigtable_table_admin__service
+             .methods[GOOGLE__BIGTABLE__ADMIN__V2__BIGTABLE_TABLE_ADMIN__CREATE_TABLE];
+    ADMIN(CreateTableRequest) request = GOOGLE__BIGTABLE__ADMIN__V2__CREATE_TABLE_REQUEST__INIT;
+    ADMIN(Table) table = GOOGLE__BIGTABLE__ADMIN__V2__TABLE__INIT;
+    ADMIN(Table__ColumnFamiliesEntry) *family =
+        ADMIN_NEW(&arena, Table__ColumnFamiliesEntry, table__column_families_entry);
     request.parent = ch_data_str(INSTANCE);
     request.table_id = ch_data_str("load");
     request.table = &table;
     table.n_column_families = 1;
-    table.column_families = &families;
-    family.key = ch_data_str("f");
-    family.value = &empty;
-    request.n_initial_splits = bench->tablets - 1;
+    table.column_families = &family;
+    family->key = ch_data_str("f");
+    family->value = ADMIN_NEW(&arena, ColumnFamily, column_family);
     request.initial_splits =
-        BASE_NEW_ARRAY(&arena, Google__Bigtable__Admin__V2__CreateTableRequest__Split *,
-                       request.n_initial_splits + 1);
+        BASE_NEW_ARRAY(&arena, ADMIN(CreateTableRequest__Split) *, bench->tablets);
     for (uint64_t i = 1; i < bench->tablets; i++) {
-        Google__Bigtable__Admin__V2__CreateTableRequest__Split *split =
-            CH_MESSAGE(&arena, Google__Bigtable__Admin__V2__CreateTableRequest__Split,
-                       google__bigtable__admin__v2__create_table_request__split);
+        ADMIN(CreateTableRequest__Split) *split =
+            ADMIN_NEW(&arena, CreateTableRequest__Split, create_table_request__split);
         split->key = ch_data_str(base_arena_printf(
             &arena, "%016llx", (unsigned long long)(UINT64_MAX / bench->tablets * i)));
-        request.initial_splits[i - 1] = split;
+        request.initial_splits[request.n_initial_splits++] = split;
     }
     struct ch_client *rpc = ch_client_new(bench->env, bench->target, NULL);
     struct ch_call_options options = { .deadline = ch_in(bench->env, 60 * CH_S) };
     void *reply;
-    struct base_status status = ch_client_call(
-        rpc,
-        &google__bigtable__admin__v2__bigtable_table_admin__service
-             .methods[GOOGLE__BIGTABLE__ADMIN__V2__BIGTABLE_TABLE_ADMIN__CREATE_TABLE],
-        &request, &options, &arena, &reply);
+    struct base_status status = ch_client_call(rpc, method, &request, &options, &arena, &reply);
     ch_client_free(rpc);
     base_arena_free(&arena);
     return status;
@@ -100,9 +91,8 @@ static CH_WAITS struct base_status make_table(struct bench *bench)
 static CH_WAITS struct base_status write_batch(struct bench *bench, uint64_t from,
                                                struct base_arena *arena)
 {
-    Google__Bigtable__V2__MutateRowsRequest request =
-        GOOGLE__BIGTABLE__V2__MUTATE_ROWS_REQUEST__INIT;
-    Google__Bigtable__V2__MutateRowsRequest__Entry *entries[BATCH];
+    BT(MutateRowsRequest) request = GOOGLE__BIGTABLE__V2__MUTATE_ROWS_REQUEST__INIT;
+    BT(MutateRowsRequest__Entry) * entries[BATCH];
     request.table_name = ch_data_str(TABLE);
     request.entries = entries;
     for (; request.n_entries < BATCH; request.n_entries++) {
@@ -111,25 +101,8 @@ static CH_WAITS struct base_status write_batch(struct bench *bench, uint64_t fro
         uint8_t *value = base_arena_alloc(arena, VALUE);
         key_of(key, number);
         value_of(value, number);
-        Google__Bigtable__V2__MutateRowsRequest__Entry *entry =
-            CH_MESSAGE(arena, Google__Bigtable__V2__MutateRowsRequest__Entry,
-                       google__bigtable__v2__mutate_rows_request__entry);
-        Google__Bigtable__V2__Mutation *mutation =
-            CH_MESSAGE(arena, Google__Bigtable__V2__Mutation, google__bigtable__v2__mutation);
-        Google__Bigtable__V2__Mutation__SetCell *set =
-            CH_MESSAGE(arena, Google__Bigtable__V2__Mutation__SetCell,
-                       google__bigtable__v2__mutation__set_cell);
-        mutation->mutation_case = GOOGLE__BIGTABLE__V2__MUTATION__MUTATION_SET_CELL;
-        mutation->set_cell = set;
-        set->family_name = ch_data_str("f");
-        set->column_qualifier = ch_data_str("v");
-        set->timestamp_micros = 1000;
-        set->value = ch_data_of(base_bytes(value, VALUE));
-        entry->row_key = ch_data_str(key);
-        entry->n_mutations = 1;
-        entry->mutations = BASE_NEW_ARRAY(arena, Google__Bigtable__V2__Mutation *, 1);
-        entry->mutations[0] = mutation;
-        entries[request.n_entries] = entry;
+        entries[request.n_entries] =
+            bt_entry(arena, key, bt_set(arena, "v", 1000, base_bytes(value, VALUE)));
     }
     return tab_mutate_rows(bench->client, &request, ch_in(bench->env, 60 * CH_S));
 }
@@ -207,9 +180,9 @@ static bool on_row(void *self, const struct tab_row *row)
 /* One tablet's rows; with `ask` only whether it answers. */
 static CH_WAITS struct base_status read_part(struct bench *bench, uint64_t part, bool ask)
 {
-    Google__Bigtable__V2__ReadRowsRequest request = GOOGLE__BIGTABLE__V2__READ_ROWS_REQUEST__INIT;
-    Google__Bigtable__V2__RowSet set = GOOGLE__BIGTABLE__V2__ROW_SET__INIT;
-    Google__Bigtable__V2__RowRange range = GOOGLE__BIGTABLE__V2__ROW_RANGE__INIT, *ranges = &range;
+    BT(ReadRowsRequest) request = GOOGLE__BIGTABLE__V2__READ_ROWS_REQUEST__INIT;
+    BT(RowSet) set = GOOGLE__BIGTABLE__V2__ROW_SET__INIT;
+    BT(RowRange) range = GOOGLE__BIGTABLE__V2__ROW_RANGE__INIT, *ranges = &range;
     char start[20], end[20];
     struct tab_row *rows;
     size_t count;
@@ -265,12 +238,8 @@ static void read_fiber(void *arg)
 
 static CH_WAITS void all_parts(struct bench *bench, ch_fiber_fn *fn)
 {
-    struct ch_gather gather;
     bench->part = 0;
-    ch_gather_init(&gather, "readers");
-    for (int i = 0; i < READERS; i++)
-        ch_gather_add(&gather, fn, bench);
-    ch_gather_wait(&gather);
+    bench_side_by_side(READERS, fn, bench);
 }
 
 static int bench_main(struct ch_env *env, void *arg)
@@ -283,11 +252,7 @@ static int bench_main(struct ch_env *env, void *arg)
     bench->rows_max = bench->bytes / VALUE * 2 + WRITERS * BATCH;
     bench->there = calloc(bench->rows_max, sizeof(*bench->there));
     BASE_ASSERT(bench->there != NULL);
-    struct base_status status = make_table(bench);
-    if (base_failed(status)) {
-        fprintf(stderr, "%s\n", base_status_text(&status));
-        return 2;
-    }
+    bench_must(make_table(bench));
     load_and_cut(bench);
     bench->up = ch_now(env);
     call_script(bench, "up &");
@@ -307,10 +272,8 @@ static int bench_main(struct ch_env *env, void *arg)
 
 int main(int argc, char **argv)
 {
-    if (argc != 6) {
-        fprintf(stderr, "usage: bench_powercut HOST:PORT SCRIPT MB TABLETS SECONDS_MAX\n");
-        return 2;
-    }
+    if (argc != 6)
+        return bench_usage("bench_powercut HOST:PORT SCRIPT MB TABLETS SECONDS_MAX");
     struct bench bench = { .target = argv[1],
                            .script = argv[2],
                            .bytes = strtoull(argv[3], NULL, 10) * 1000000,

@@ -1,7 +1,7 @@
 # Queries over the whole stack. The test is a small one: it judges that all are answered, not how fast.
 if(TARGET chassis AND TARGET proto_datastore_v1)
   add_executable(bench_queries ${CMAKE_CURRENT_LIST_DIR}/bench_queries.c)
-  target_link_libraries(bench_queries PRIVATE chassis proto_datastore_v1)
+  target_link_libraries(bench_queries PRIVATE bench_common proto_datastore_v1)
   if(TARGET strata)
     add_test(NAME process_queries COMMAND ${STRATA_TEST_PREFIX} ${CMAKE_CURRENT_LIST_DIR}/run ${CMAKE_BINARY_DIR} 2000)
     set_tests_properties(process_queries PROPERTIES LABELS process TIMEOUT 300)

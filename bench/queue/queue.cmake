@@ -1,7 +1,7 @@
 # A queue over the whole stack. The test is a small one: it judges that each task is taken once, not how fast.
 if(TARGET chassis AND TARGET proto_datastore_v1)
   add_executable(bench_queue ${CMAKE_CURRENT_LIST_DIR}/bench_queue.c)
-  target_link_libraries(bench_queue PRIVATE chassis proto_datastore_v1)
+  target_link_libraries(bench_queue PRIVATE bench_common proto_datastore_v1)
   if(TARGET strata)
     add_test(NAME process_queue COMMAND ${STRATA_TEST_PREFIX} ${CMAKE_CURRENT_LIST_DIR}/run ${CMAKE_BINARY_DIR} 1000 0 10000)
     set_tests_properties(process_queue PROPERTIES LABELS process TIMEOUT 300)

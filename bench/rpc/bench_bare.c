@@ -5,9 +5,6 @@
 #include <grpc/grpc.h>
 #include <grpc/grpc_security.h>
 #include <grpc/support/time.h>
-#include <stdio.h>
-#include <stdlib.h>
-#include <string.h>
 
 #include "bench_rpc.h"
 #include "chassis/proto.h"
@@ -134,7 +131,7 @@ struct client_call {
     grpc_byte_buffer *request, *reply;
     grpc_status_code status;
     grpc_slice details;
-    int64_t sent;
+    double sent;
 };
 
 static grpc_channel *channel;
@@ -144,7 +141,7 @@ static void call_start(struct client_call *call, const EchoRequest *request)
     grpc_op ops[6];
     memset(ops, 0, sizeof(ops));
     memset(call, 0, sizeof(*call));
-    call->sent = bench_now_ns();
+    call->sent = bench_now_s();
     call->request = buffer_of(request);
     call->call = grpc_channel_create_call(channel, NULL, GRPC_PROPAGATE_DEFAULTS, queue,
                                           grpc_slice_from_static_string("/strata.test.v1.Echo/Say"),
@@ -190,23 +187,13 @@ static void client_run(struct bench_run *run, grpc_channel_credentials *credenti
     struct client_call *calls = calloc((size_t)run->outstanding, sizeof(*calls));
     for (int i = 0; i < run->outstanding; i++)
         call_start(&calls[i], &request);
-    int64_t begin = bench_now_ns();
-    bool warm = false;
+    run->begin_s = bench_now_s();
     for (;;) {
         struct client_call *call =
             grpc_completion_queue_next(queue, gpr_inf_future(GPR_CLOCK_REALTIME), NULL).tag;
         call_end(call, run->payload);
-        int64_t now = bench_now_ns();
-        run->ops++;
-        if (warm)
-            ch_observe(run->latency, (uint64_t)(now - call->sent));
+        bench_answered(run, call->sent, bench_now_s());
         call_start(call, &request);
-        if (!warm && now - begin > (int64_t)(run->seconds * 0.2e9)) {
-            warm = true;
-            bench_mark_begin(run);
-        }
-        if (warm && now - begin > (int64_t)(run->seconds * 1.2e9))
-            bench_mark_end(run);
     }
 }
 

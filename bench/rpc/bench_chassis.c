@@ -1,9 +1,5 @@
 /* bench_chassis.c: the same through ch_server and ch_client: a fiber a call, deadlines, context,
  * metrics, spans. */
-#include <stdio.h>
-#include <stdlib.h>
-#include <string.h>
-
 #include "bench_rpc.h"
 #include "chassis/http.h"
 #include "chassis/rpc_client.h"
@@ -32,11 +28,9 @@ static int server_main(struct ch_env *env, void *arg)
 {
     CH_FIBER_ENTRY();
     struct ch_server *server;
-    if (base_failed(ch_server_new(env, arg, &server)))
-        abort();
+    bench_must(ch_server_new(env, arg, &server));
     ch_server_handle(server, say_method(), say, NULL);
-    if (base_failed(ch_server_start(server)))
-        abort();
+    bench_must(ch_server_start(server));
     bench_say_port(atoi(strrchr(ch_server_address(server), ':') + 1));
     (void)ch_sleep_until(env, CH_NEVER);
     ch_server_stop(server, 0);
@@ -72,19 +66,12 @@ void tls_server(void)
     ch_env_run(server_main, &options);
 }
 
-struct load {
-    struct bench_run *run;
-    struct ch_env *env;
-    struct ch_client *client;
-    int64_t begin;
-    bool warm;
-};
+static struct ch_client *client;
 
 static void caller(void *arg)
 {
     CH_FIBER_ENTRY();
-    struct load *load = arg;
-    struct bench_run *run = load->run;
+    struct bench_run *run = arg;
     struct base_arena arena;
     base_arena_init(&arena);
     EchoRequest request;
@@ -92,45 +79,29 @@ static void caller(void *arg)
     request.payload = ch_data_of(base_bytes(calloc(1, run->payload), run->payload));
     for (;;) {
         void *reply = NULL;
-        int64_t sent = bench_now_ns();
+        double sent = bench_now_s();
         struct base_status status =
-            ch_client_call(load->client, say_method(), &request, NULL, &arena, &reply);
+            ch_client_call(client, say_method(), &request, NULL, &arena, &reply);
         if (base_failed(status) || ((EchoReply *)reply)->payload.len != run->payload)
             abort();
         base_arena_reset(&arena);
-        int64_t now = bench_now_ns();
-        run->ops++;
-        if (load->warm)
-            ch_observe(run->latency, (uint64_t)(now - sent));
-        if (!load->warm && now - load->begin > (int64_t)(run->seconds * 0.2e9)) {
-            load->warm = true;
-            bench_mark_begin(run);
-        }
-        if (load->warm && now - load->begin > (int64_t)(run->seconds * 1.2e9))
-            bench_mark_end(run);
+        bench_answered(run, sent, bench_now_s());
     }
 }
 
 static int client_main(struct ch_env *env, void *arg)
 {
     CH_FIBER_ENTRY();
-    struct load *load = arg;
-    struct ch_gate gate;
+    struct bench_run *run = arg;
     char target[64];
-    snprintf(target, sizeof(target), "127.0.0.1:%d", load->run->port);
-    load->env = env;
-    load->client = ch_client_new(env, target, NULL);
-    load->begin = bench_now_ns();
-    ch_gate_init(&gate, env, "callers");
-    for (int i = 0; i < load->run->outstanding; i++)
-        if (base_failed(ch_gate_spawn(&gate, "caller", caller, load)))
-            abort();
-    ch_gate_join_always(&gate);
+    snprintf(target, sizeof(target), "127.0.0.1:%d", run->port);
+    client = ch_client_new(env, target, NULL);
+    run->begin_s = bench_now_s();
+    bench_side_by_side(run->outstanding, caller, run);
     return 0;
 }
 
 void chassis_client(struct bench_run *run)
 {
-    struct load load = { .run = run };
-    ch_env_run(client_main, &load);
+    ch_env_run(client_main, run);
 }

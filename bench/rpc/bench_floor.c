@@ -2,8 +2,6 @@
  * in them looked at. A client with n outstanding has n connections. */
 #include <arpa/inet.h>
 #include <netinet/tcp.h>
-#include <stdlib.h>
-#include <string.h>
 #include <sys/epoll.h>
 #include <unistd.h>
 
@@ -51,15 +49,14 @@ void floor_server(void)
 void floor_client(struct bench_run *run)
 {
     static char buf[BUF];
-    static int64_t sent[4096];
+    static double sent[4096];
     static size_t got_bytes[4096];
     struct sockaddr_in address = { .sin_family = AF_INET,
                                    .sin_addr.s_addr = htonl(INADDR_LOOPBACK),
                                    .sin_port = htons((uint16_t)run->port) };
     int poll = epoll_create1(0);
     struct epoll_event events[EVENTS];
-    int64_t begin = bench_now_ns();
-    bool warm = false;
+    run->begin_s = bench_now_s();
     for (int i = 0; i < run->outstanding; i++) {
         int fd = socket(AF_INET, SOCK_STREAM, 0);
         if (fd >= 4096 || connect(fd, (struct sockaddr *)&address, sizeof(address)) != 0)
@@ -67,13 +64,13 @@ void floor_client(struct bench_run *run)
         no_delay(fd);
         struct epoll_event event = { .events = EPOLLIN, .data.fd = fd };
         epoll_ctl(poll, EPOLL_CTL_ADD, fd, &event);
-        sent[fd] = bench_now_ns();
+        sent[fd] = bench_now_s();
         if (write(fd, buf, run->payload) != (ssize_t)run->payload)
             abort();
     }
     for (;;) {
         int count = epoll_wait(poll, events, EVENTS, -1);
-        int64_t now = bench_now_ns();
+        double now = bench_now_s();
         for (int i = 0; i < count; i++) {
             int fd = events[i].data.fd;
             ssize_t got = read(fd, buf, sizeof(buf));
@@ -83,18 +80,10 @@ void floor_client(struct bench_run *run)
             if (got_bytes[fd] < run->payload)
                 continue;
             got_bytes[fd] = 0;
-            run->ops++;
-            if (warm)
-                ch_observe(run->latency, (uint64_t)(now - sent[fd]));
+            bench_answered(run, sent[fd], now);
             sent[fd] = now;
             if (write(fd, buf, run->payload) != (ssize_t)run->payload)
                 abort();
         }
-        if (!warm && now - begin > (int64_t)(run->seconds * 0.2e9)) {
-            warm = true;
-            bench_mark_begin(run);
-        }
-        if (warm && now - begin > (int64_t)(run->seconds * 1.2e9))
-            bench_mark_end(run);
     }
 }

@@ -13,16 +13,10 @@
  * outstanding. */
 #include "bench_rpc.h"
 
-#include <dirent.h>
 #include <sched.h>
 #include <signal.h>
-#include <stdio.h>
-#include <stdlib.h>
-#include <string.h>
 #include <sys/prctl.h>
-#include <sys/resource.h>
 #include <sys/wait.h>
-#include <time.h>
 #include <unistd.h>
 
 enum { KINDS = 6, TLS_KINDS = 4, LEVELS = 3, ROUNDS_MAX = 50 };
@@ -41,67 +35,23 @@ struct result {
     double ops, p50, p99, p999, client_us, server_us;
 };
 
-static double cpu_begin[2];
-static int64_t time_begin;
-static int server_pid;
-
-int64_t bench_now_ns(void)
+void bench_answered(struct bench_run *run, double sent_s, double now_s)
 {
-    struct timespec now;
-    clock_gettime(CLOCK_MONOTONIC, &now);
-    return now.tv_sec * 1000000000LL + now.tv_nsec;
-}
-
-static double own_cpu_us(void)
-{
-    struct rusage usage;
-    getrusage(RUSAGE_SELF, &usage);
-    return (double)(usage.ru_utime.tv_sec + usage.ru_stime.tv_sec) * 1e6 +
-           (double)(usage.ru_utime.tv_usec + usage.ru_stime.tv_usec);
-}
-
-/* Of all threads of a process, to the nanosecond. */
-static double process_cpu_us(int pid)
-{
-    char path[64];
-    snprintf(path, sizeof(path), "/proc/%d/task", pid);
-    DIR *dir = opendir(path);
-    double total = 0;
-    for (struct dirent *entry; dir && (entry = readdir(dir));) {
-        char file[400];
-        unsigned long long ns = 0;
-        if (entry->d_name[0] == '.')
-            continue; /* "..": the first thread again */
-        snprintf(file, sizeof(file), "%s/%s/schedstat", path, entry->d_name);
-        FILE *in = fopen(file, "r");
-        if (in && fscanf(in, "%llu", &ns) == 1)
-            total += (double)ns / 1000;
-        if (in)
-            fclose(in);
+    if (run->latency) {
+        ch_observe(run->latency, (uint64_t)((now_s - sent_s) * 1e9));
+    } else if (now_s > run->begin_s + run->seconds / 5) {
+        run->latency = ch_histogram_new();
+        run->client_cpu_s = bench_cpu_s(0);
+        run->server_cpu_s = bench_cpu_s(run->server);
+        run->warm_s = bench_now_s();
     }
-    if (dir)
-        closedir(dir);
-    return total;
-}
-
-void bench_mark_begin(struct bench_run *run)
-{
-    run->ops = 0;
-    run->latency = ch_histogram_new();
-    cpu_begin[0] = own_cpu_us();
-    cpu_begin[1] = process_cpu_us(server_pid);
-    time_begin = bench_now_ns();
-}
-
-void bench_mark_end(struct bench_run *run)
-{
-    run->elapsed = (double)(bench_now_ns() - time_begin) / 1e9;
-    double client = own_cpu_us() - cpu_begin[0], server = process_cpu_us(server_pid) - cpu_begin[1];
-    printf("%f %f %f %f %f %f\n", (double)run->ops / run->elapsed,
-           (double)ch_histogram_quantile(run->latency, 0.5) / 1000,
-           (double)ch_histogram_quantile(run->latency, 0.99) / 1000,
-           (double)ch_histogram_quantile(run->latency, 0.999) / 1000, client / (double)run->ops,
-           server / (double)run->ops);
+    if (!run->latency || now_s < run->warm_s + run->seconds)
+        return;
+    double calls = (double)ch_histogram_count(run->latency);
+    printf("%f %f %f %f %f %f\n", calls / (now_s - run->warm_s), bench_us(run->latency, 0.5),
+           bench_us(run->latency, 0.99), bench_us(run->latency, 0.999),
+           (bench_cpu_s(0) - run->client_cpu_s) * 1e6 / calls,
+           (bench_cpu_s(run->server) - run->server_cpu_s) * 1e6 / calls);
     fflush(stdout);
     _exit(0);
 }
@@ -174,18 +124,12 @@ static struct result run_once(int kind, int outstanding, double seconds, size_t 
     return r;
 }
 
-static int by_value(const void *a, const void *b)
-{
-    double x = *(const double *)a, y = *(const double *)b;
-    return (x > y) - (x < y);
-}
-
-static double median(const struct result *results, int count, size_t offset)
+static double median(const struct result *results, long count, size_t offset)
 {
     double values[ROUNDS_MAX];
     for (int i = 0; i < count; i++)
         values[i] = *(const double *)((const char *)&results[i] + offset);
-    qsort(values, (size_t)count, sizeof(values[0]), by_value);
+    bench_sort(values, (size_t)count);
     return values[count / 2];
 }
 #define MEDIAN(results, field) median(results, rounds, offsetof(struct result, field))
@@ -202,8 +146,8 @@ static void role_main(char **argv)
     struct bench_run run = { .port = atoi(argv[3]),
                              .outstanding = atoi(argv[4]),
                              .seconds = atof(argv[5]),
-                             .payload = (size_t)atol(argv[6]) };
-    server_pid = atoi(argv[7]);
+                             .payload = (size_t)atol(argv[6]),
+                             .server = atoi(argv[7]) };
     kinds[kind].client(&run);
     exit(0);
 }
@@ -230,38 +174,34 @@ int main(int argc, char **argv)
 {
     static struct result results[LEVELS][KINDS][ROUNDS_MAX];
     double seconds = 1, most = 0, worst = 0;
-    int rounds = 5;
-    size_t payload = 100;
-    bool pinned = true;
-    int first = 0, end = TLS_KINDS, base = 1;
+    long rounds = 5, payload = 100;
+    bool unpinned = false, tls = false;
+    const struct bench_flag flags[] = {
+        { "--seconds", .real = &seconds },
+        { "--rounds", &rounds },
+        { "--payload", &payload },
+        { "--most", .real = &most },
+        { "--free", .on = &unpinned },
+        { "--tls", .on = &tls },
+        { NULL },
+    };
     if (argc > 2 && (strcmp(argv[1], "server") == 0 || strcmp(argv[1], "client") == 0))
         role_main(argv);
-    for (int i = 1; i < argc; i++) {
-        const char *value = i + 1 < argc ? argv[i + 1] : "0";
-        if (strcmp(argv[i], "--free") == 0)
-            pinned = false;
-        else if (strcmp(argv[i], "--tls") == 0)
-            first = base = TLS_KINDS, end = KINDS;
-        else if (strcmp(argv[i], "--seconds") == 0)
-            seconds = atof(value), i++;
-        else if (strcmp(argv[i], "--rounds") == 0)
-            rounds = atoi(value), i++;
-        else if (strcmp(argv[i], "--payload") == 0)
-            payload = (size_t)atol(value), i++;
-        else if (strcmp(argv[i], "--most") == 0)
-            most = atof(value), i++;
-    }
-    if (first == TLS_KINDS)
+    if (!bench_flags(argc, argv, flags, NULL))
+        return bench_usage("bench_rpc [--seconds S] [--rounds N] [--payload BYTES] [--free] "
+                           "[--most RATIO] [--tls]");
+    int first = tls ? TLS_KINDS : 0, end = tls ? KINDS : TLS_KINDS, base = tls ? TLS_KINDS : 1;
+    if (tls)
         certificate_make();
     rounds = rounds < 1 ? 1 : rounds > ROUNDS_MAX ? ROUNDS_MAX : rounds;
     for (int round = 0; round < rounds; round++)
         for (int level = 0; level < LEVELS; level++)
             for (int kind = first; kind < end; kind++)
                 results[level][kind][round] =
-                    run_once(kind, LEVEL_CALLS[level], seconds, payload, pinned);
-    printf("unary call, %zu B payload, server and client processes %s, medians of %d rounds of "
+                    run_once(kind, LEVEL_CALLS[level], seconds, (size_t)payload, !unpinned);
+    printf("unary call, %ld B payload, server and client processes %s, medians of %ld rounds of "
            "%.1f s\n",
-           payload, pinned ? "pinned to two CPUs" : "not pinned", rounds, seconds);
+           payload, unpinned ? "not pinned" : "pinned to two CPUs", rounds, seconds);
     printf("%-9s %11s %9s %9s %9s %9s %12s %12s vs %s\n", "", "outstanding", "ops/s", "p50 us",
            "p99 us", "p99.9 us", "client us/op", "server us/op", kinds[base].name);
     for (int level = 0; level < LEVELS; level++) {

@@ -1,28 +1,24 @@
 /* bench_rpc.h: the contenders: each has a server that prints its port and serves until
- * killed, and a client that keeps `outstanding` calls in flight for `seconds` and fills in what
- * it saw. */
+ * killed, and a client that keeps `outstanding` calls in flight until bench_answered ends it. */
 #ifndef BENCH_RPC_H
 #define BENCH_RPC_H
 
-#include <stddef.h>
-#include <stdint.h>
-
-#include "chassis/metrics.h"
+#include "common.h"
 
 struct bench_run {
     int port, outstanding;
     size_t payload;
     double seconds;
-    /* results */
-    uint64_t ops;
+    pid_t server;
+    double begin_s;
+    /* From the end of the warm-up on: */
     struct ch_histogram *latency; /* ns */
-    double elapsed;
+    double warm_s, client_cpu_s, server_cpu_s;
 };
 
-/* Called at the begin and the end of what is measured, after a warm-up of a fifth. */
-void bench_mark_begin(struct bench_run *run);
-void bench_mark_end(struct bench_run *run);
-int64_t bench_now_ns(void);
+/* A client tells of each answered call. After a warm-up of a fifth, and then `seconds`, this prints
+ * the results and ends the process. */
+void bench_answered(struct bench_run *run, double sent_s, double now_s);
 void bench_say_port(int port);
 
 void floor_server(void);

@@ -1,12 +1,9 @@
 # common.sh: what `latency` and `growth` share: a cell with 30,000 entities, whose thirds can be given to three shards.
-build=$(readlink -f "${1:-build/release}") seconds=${2:-3}
-export STRATA_DIR=$(mktemp -d "${TMPDIR:-/tmp}/strata-shards-XXXXXX")
-strata=$build/bin/strata
-trap '$strata down --kill >/dev/null 2>&1 || true; rm -rf "$STRATA_DIR"' EXIT
-$strata up --datastore-port 0 --bigtable-port 0 --console-port 0 "${@:3}" >/dev/null
-eval "$($strata env)"
+. "$(dirname "$0")/../common/cell.sh"
+seconds=${2:-3}
+up "${@:3}"
 $strata setting set spread-commits 0
-load() { "$build/bin/bench_stack" "$DATASTORE_EMULATOR_HOST" --seconds "$seconds" "$@"; }
+load() { stack --seconds "$seconds" "$@"; }
 load --phase insert --entities 30000 --together 100 --outstanding 4 >/dev/null
 sleep 12 # the txservers share out the shards
 read -r first leader _ < <($strata groups --project bench | tail -n 1)

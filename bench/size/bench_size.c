@@ -10,13 +10,7 @@
  * A failed write may have stored its rows or not: the checks accept both, for those rows alone.
  * With `--rest` seconds small rows are read again after so long, when what the load has left to do
  * in the background is done, and the two medians are compared. */
-#include <stdio.h>
-#include <stdlib.h>
-#include <string.h>
-
-#include "base/codec.h"
 #include "bench_size.h"
-#include "chassis/metrics.h"
 #include "chassis/rpc_client.h"
 #include "google/bigtable/v2/bigtable.strata.h"
 
@@ -50,58 +44,35 @@ struct worker {
     uint64_t stride, first;
 };
 
-static void note_error(struct bench *bench, struct base_status status)
-{
-    if (!bench->errors++)
-        snprintf(bench->first_error, sizeof(bench->first_error), "%s", base_status_text(&status));
-    base_status_free(&status);
-}
-
 static void note_call(struct bench *bench, ch_time begin, struct base_status status)
 {
     bench->calls++;
     ch_observe(bench->latency, (uint64_t)(ch_now(bench->env) - begin));
-    if (base_failed(status))
-        note_error(bench, status);
+    if (base_failed(status) && !bench->errors++)
+        snprintf(bench->first_error, sizeof(bench->first_error), "%s", base_status_text(&status));
+    base_status_free(&status);
 }
 
 /* ---- writing ---- */
 
-static Google__Bigtable__V2__MutateRowsRequest__Entry *entry(struct base_arena *arena,
-                                                             const struct size_rows *rows,
-                                                             uint64_t number, uint8_t generation)
+static BT(Mutation) * mutation_of(struct base_arena *arena, const struct size_kind *kind,
+                                  uint64_t number, uint8_t generation)
 {
-    Google__Bigtable__V2__MutateRowsRequest__Entry *entry =
-        CH_MESSAGE(arena, Google__Bigtable__V2__MutateRowsRequest__Entry,
-                   google__bigtable__v2__mutate_rows_request__entry);
-    Google__Bigtable__V2__Mutation *mutation =
-        CH_MESSAGE(arena, Google__Bigtable__V2__Mutation, google__bigtable__v2__mutation);
-    entry->row_key = ch_data_str(size_key(arena, rows->kind, number));
-    entry->mutations = BASE_NEW_ARRAY(arena, Google__Bigtable__V2__Mutation *, 1);
-    entry->mutations[0] = mutation;
-    entry->n_mutations = 1;
     if (generation == 0) {
+        BT(Mutation) *mutation = BT_NEW(arena, Mutation, mutation);
         mutation->mutation_case = GOOGLE__BIGTABLE__V2__MUTATION__MUTATION_DELETE_FROM_ROW;
-        mutation->delete_from_row = CH_MESSAGE(arena, Google__Bigtable__V2__Mutation__DeleteFromRow,
-                                               google__bigtable__v2__mutation__delete_from_row);
-        return entry;
+        mutation->delete_from_row =
+            BT_NEW(arena, Mutation__DeleteFromRow, mutation__delete_from_row);
+        return mutation;
     }
-    Google__Bigtable__V2__Mutation__SetCell *set = CH_MESSAGE(
-        arena, Google__Bigtable__V2__Mutation__SetCell, google__bigtable__v2__mutation__set_cell);
-    uint8_t *value = base_arena_alloc(arena, rows->kind->value_bytes);
-    size_value(value, rows->kind, number, generation);
-    mutation->mutation_case = GOOGLE__BIGTABLE__V2__MUTATION__MUTATION_SET_CELL;
-    mutation->set_cell = set;
-    set->family_name = ch_data_str("f");
-    set->column_qualifier = ch_data_str("v");
-    set->timestamp_micros = generation * 1000;
-    set->value = ch_data_of(base_bytes(value, rows->kind->value_bytes));
-    return entry;
+    uint8_t *value = base_arena_alloc(arena, kind->value_bytes);
+    size_value(value, kind, number, generation);
+    return bt_set(arena, "v", generation * 1000, base_bytes(value, kind->value_bytes));
 }
 
 /* One MutateRows call; every entry must succeed. */
 static CH_WAITS struct base_status mutate(struct bench *bench, struct base_arena *arena,
-                                          Google__Bigtable__V2__MutateRowsRequest *request)
+                                          BT(MutateRowsRequest) * request)
 {
     struct ch_call_options options = { .deadline = ch_in(bench->env, CALL_TIMEOUT_S * CH_S),
                                        .no_retry = true,
@@ -114,7 +85,7 @@ static CH_WAITS struct base_status mutate(struct bench *bench, struct base_arena
     if (!base_failed(status))
         status = ch_stream_close_send(stream);
     size_t answered = 0;
-    Google__Bigtable__V2__MutateRowsResponse *response;
+    BT(MutateRowsResponse) * response;
     while (!base_failed(status)) {
         status = ch_stream_recv(stream, arena, (void **)&response);
         if (base_failed(status) || !response)
@@ -144,16 +115,15 @@ static void write_fiber(void *arg)
     for (;;) {
         uint64_t from = bench->next;
         bench->next += rows->kind->batch;
-        Google__Bigtable__V2__MutateRowsRequest request =
-            GOOGLE__BIGTABLE__V2__MUTATE_ROWS_REQUEST__INIT;
+        BT(MutateRowsRequest) request = GOOGLE__BIGTABLE__V2__MUTATE_ROWS_REQUEST__INIT;
         request.table_name = ch_data_str(SIZE_TABLE);
-        request.entries = BASE_NEW_ARRAY(&arena, Google__Bigtable__V2__MutateRowsRequest__Entry *,
-                                         rows->kind->batch);
+        request.entries = BASE_NEW_ARRAY(&arena, BT(MutateRowsRequest__Entry) *, rows->kind->batch);
         for (uint64_t i = from; i < bench->next; i++) {
             uint64_t number = worker->first + i * worker->stride;
             if (number < rows->count)
                 request.entries[request.n_entries++] =
-                    entry(&arena, rows, number, worker->generation);
+                    bt_entry(&arena, size_key(&arena, rows->kind, number),
+                             mutation_of(&arena, rows->kind, number, worker->generation));
         }
         if (request.n_entries == 0)
             break;
@@ -191,10 +161,10 @@ static bool on_row(void *self, const struct tab_row *row)
     return !base_failed(found->wrong);
 }
 
-static CH_WAITS struct base_status read_rows(struct bench *bench, Google__Bigtable__V2__RowSet *set,
+static CH_WAITS struct base_status read_rows(struct bench *bench, BT(RowSet) * set,
                                              uint64_t expected)
 {
-    Google__Bigtable__V2__ReadRowsRequest request = GOOGLE__BIGTABLE__V2__READ_ROWS_REQUEST__INIT;
+    BT(ReadRowsRequest) request = GOOGLE__BIGTABLE__V2__READ_ROWS_REQUEST__INIT;
     struct found found = { .bench = bench };
     request.table_name = ch_data_str(SIZE_TABLE);
     request.rows = set;
@@ -219,7 +189,7 @@ static void read_fiber(void *arg)
     struct base_arena arena = { 0 };
     while (ch_now(bench->env) < bench->end) {
         uint64_t number = ch_random_below(bench->env, rows->count);
-        Google__Bigtable__V2__RowSet set = GOOGLE__BIGTABLE__V2__ROW_SET__INIT;
+        BT(RowSet) set = GOOGLE__BIGTABLE__V2__ROW_SET__INIT;
         ProtobufCBinaryData key = ch_data_str(size_key(&arena, rows->kind, number));
         set.n_row_keys = 1;
         set.row_keys = &key;
@@ -241,9 +211,8 @@ static void scan_fiber(void *arg)
         char letter = worker->rows->kind->letter;
         char start[3] = { letter, "0123456789abcdefg"[part] },
              end[3] = { letter, "0123456789abcdefg"[part + 1] };
-        Google__Bigtable__V2__RowSet set = GOOGLE__BIGTABLE__V2__ROW_SET__INIT;
-        Google__Bigtable__V2__RowRange range = GOOGLE__BIGTABLE__V2__ROW_RANGE__INIT,
-                                       *ranges = &range;
+        BT(RowSet) set = GOOGLE__BIGTABLE__V2__ROW_SET__INIT;
+        BT(RowRange) range = GOOGLE__BIGTABLE__V2__ROW_RANGE__INIT, *ranges = &range;
         range.start_key_case = GOOGLE__BIGTABLE__V2__ROW_RANGE__START_KEY_START_KEY_CLOSED;
         range.start_key_closed = ch_data_str(start);
         range.end_key_case = GOOGLE__BIGTABLE__V2__ROW_RANGE__END_KEY_END_KEY_OPEN;
@@ -258,15 +227,9 @@ static void scan_fiber(void *arg)
 
 /* ---- phases ---- */
 
-static double ms(struct ch_histogram *latency, double quantile)
-{
-    return (double)ch_histogram_quantile(latency, quantile) / 1e6;
-}
-
 static CH_WAITS void phase(struct bench *bench, const char *what, struct worker worker,
                            ch_fiber_fn *fn, long fibers)
 {
-    struct ch_gather workers;
     char name[40];
     if (worker.rows->count == 0)
         return;
@@ -274,24 +237,19 @@ static CH_WAITS void phase(struct bench *bench, const char *what, struct worker 
     worker.bench = bench;
     bench->latency = ch_histogram_new();
     bench->next = bench->calls = bench->row_count = bench->bytes = bench->errors = 0;
-    ch_time begin = ch_now(bench->env);
-    bench->end = begin + bench->seconds * CH_S;
-    ch_gather_init(&workers, what);
-    for (long i = 0; i < fibers; i++)
-        ch_gather_add(&workers, fn, &worker);
-    ch_gather_wait(&workers);
-    double seconds = (double)(ch_now(bench->env) - begin) / 1e9;
+    bench->end = ch_in(bench->env, bench->seconds * CH_S);
+    double seconds = bench_side_by_side(fibers, fn, &worker);
     printf("%-20s %8.1f MB/s %9.0f rows/s  p50 %8.1f  p99 %8.1f  p99.9 %8.1f  longest %8.1f ms  "
            "%llu calls  %llu errors\n",
            name, (double)bench->bytes / seconds / 1e6, (double)bench->row_count / seconds,
-           ms(bench->latency, 0.5), ms(bench->latency, 0.99), ms(bench->latency, 0.999),
-           ms(bench->latency, 1), (unsigned long long)bench->calls,
-           (unsigned long long)bench->errors);
+           bench_ms(bench->latency, 0.5), bench_ms(bench->latency, 0.99),
+           bench_ms(bench->latency, 0.999), bench_ms(bench->latency, 1),
+           (unsigned long long)bench->calls, (unsigned long long)bench->errors);
     if (bench->errors)
         printf("  first error: %s\n", bench->first_error);
     fflush(stdout);
     bench->all_errors += bench->errors;
-    bench->median_ms = ms(bench->latency, 0.5);
+    bench->median_ms = bench_ms(bench->latency, 0.5);
     ch_histogram_free(bench->latency);
 }
 
@@ -344,12 +302,9 @@ static int bench_main(struct ch_env *env, void *arg)
     uint64_t small = (uint64_t)bench->mb * 10000 * (uint64_t)bench->small_share;
     size_rows_init(&bench->rows[0], &kinds[0], (uint64_t)bench->mb * 1000000 - small);
     size_rows_init(&bench->rows[1], &kinds[1], small);
-    struct base_status status =
-        tab_ensure_table(bench->client, SIZE_INSTANCE, "size", &family, 1, ch_in(env, 30 * CH_S));
-    if (base_failed(status))
-        note_error(bench, status), bench->all_errors++, printf("%s\n", bench->first_error);
-    else
-        all_phases(bench);
+    bench_must(
+        tab_ensure_table(bench->client, SIZE_INSTANCE, "size", &family, 1, ch_in(env, 30 * CH_S)));
+    all_phases(bench);
     for (int i = 0; i < 2; i++)
         free(bench->rows[i].generations);
     tab_client_free(bench->client);
@@ -360,28 +315,14 @@ static int bench_main(struct ch_env *env, void *arg)
 int main(int argc, char **argv)
 {
     struct bench bench = { .mb = 1000, .writers = 32, .seconds = 10, .small_share = 10 };
-    struct {
-        const char *name;
-        long *value;
-    } options[] = { { "--mb", &bench.mb },
-                    { "--writers", &bench.writers },
-                    { "--seconds", &bench.seconds },
-                    { "--small-share", &bench.small_share },
-                    { "--rest", &bench.rest } };
-    for (int i = 1; i < argc; i++) {
-        size_t o = 0;
-        while (o < 5 && strcmp(argv[i], options[o].name) != 0)
-            o++;
-        if (o < 5 && i + 1 < argc)
-            *options[o].value = atol(argv[++i]);
-        else
-            bench.target = argv[i];
-    }
-    if (!bench.target || bench.writers < 1 || bench.mb < 1 || bench.small_share < 0 ||
-        bench.small_share > 100) {
-        fprintf(stderr, "usage: bench_size HOST:PORT [--mb N] [--writers N] [--seconds N] "
-                        "[--small-share PERCENT] [--rest N]\n");
-        return 2;
-    }
+    const struct bench_flag flags[] = {
+        { "--mb", &bench.mb },           { "--writers", &bench.writers },
+        { "--seconds", &bench.seconds }, { "--small-share", &bench.small_share },
+        { "--rest", &bench.rest },       { NULL },
+    };
+    if (!bench_flags(argc, argv, flags, &bench.target) || !bench.target || bench.writers < 1 ||
+        bench.mb < 1 || bench.small_share < 0 || bench.small_share > 100)
+        return bench_usage("bench_size HOST:PORT [--mb N] [--writers N] [--seconds N] "
+                           "[--small-share PERCENT] [--rest N]");
     return ch_env_run(bench_main, &bench);
 }

@@ -3,7 +3,7 @@
 #ifndef BENCH_SIZE_H
 #define BENCH_SIZE_H
 
-#include "tablet/tablet.h"
+#include "mutations.h"
 
 #define SIZE_INSTANCE "projects/bench/instances/size"
 #define SIZE_TABLE SIZE_INSTANCE "/tables/size"

@@ -1,8 +1,4 @@
 /* rows.c: see bench_size.h. */
-#include <stdio.h>
-#include <stdlib.h>
-#include <string.h>
-
 #include "base/codec.h"
 #include "bench_size.h"
 

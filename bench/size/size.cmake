@@ -1,6 +1,6 @@
 if(TARGET chassis AND TARGET tablet_client)
   add_executable(bench_size ${CMAKE_CURRENT_LIST_DIR}/bench_size.c ${CMAKE_CURRENT_LIST_DIR}/rows.c)
-  target_link_libraries(bench_size PRIVATE chassis tablet_client)
+  target_link_libraries(bench_size PRIVATE bench_common tablet_client)
 endif()
 # A small size of it: no call fails, every byte comes back, and memory stays within what the jobs ask for (not with a sanitizer's own).
 if(TARGET strata AND TARGET bench_size AND NOT STRATA_SANITIZE)

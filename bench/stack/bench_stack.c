@@ -12,18 +12,12 @@
  * properties (two indexed) each; lookups read one of those entities, chosen evenly. The entities
  * are numbered from --from on. A transfer is a transaction that reads and writes one of them, and
  * one of as many from --to on. A query asks an index for ten keys. */
-#include <stdio.h>
-#include <stdlib.h>
-#include <string.h>
+#include "entities.h"
 
-#include "chassis/env.h"
-#include "chassis/metrics.h"
-#include "chassis/rpc_client.h"
-#include "google/datastore/v1/datastore.pb-c.h"
-#include "google/datastore/v1/datastore.strata.h"
+#define PROJECT "bench"
 
 struct bench {
-    const char *target, *project, *phase;
+    const char *target, *phase;
     long outstanding, seconds, entities, value_bytes, together, from, to;
     struct ch_env *env;
     struct ch_client *client;
@@ -35,75 +29,38 @@ struct bench {
     char first_error[256];
 };
 
-typedef Google__Datastore__V1__Key Key;
-typedef Google__Datastore__V1__Value Value;
-typedef Google__Datastore__V1__Entity Entity;
-
-static CH_WAITS struct base_status call(struct bench *bench, int method, const void *request,
-                                        struct base_arena *arena, void **reply)
+static CH_WAITS struct base_status call(struct bench *bench, const struct ch_method *method,
+                                        const void *request, struct base_arena *arena, void **reply)
 {
     struct ch_metadata token = { "authorization", base_bytes_str(bench->bearer) };
     struct ch_call_options options = { .metadata = &token, .metadata_count = token.value.len > 0 };
-    return ch_client_call(bench->client, &google__datastore__v1__datastore__service.methods[method],
-                          request, &options, arena, reply);
+    return ch_client_call(bench->client, method, request, &options, arena, reply);
 }
 
-static Key *make_key(struct base_arena *arena, const char *project, uint64_t number)
+static DS(Key) * make_key(struct base_arena *arena, uint64_t number)
 {
-    Key *key = CH_MESSAGE(arena, Key, google__datastore__v1__key);
-    key->partition_id =
-        CH_MESSAGE(arena, Google__Datastore__V1__PartitionId, google__datastore__v1__partition_id);
-    key->partition_id->project_id = ch_data_str(project);
-    key->path = BASE_NEW_ARRAY(arena, Google__Datastore__V1__Key__PathElement *, 1);
-    key->path[0] = CH_MESSAGE(arena, Google__Datastore__V1__Key__PathElement,
-                              google__datastore__v1__key__path_element);
-    key->path[0]->kind = ch_data_str("Bench");
-    key->path[0]->id_type_case = GOOGLE__DATASTORE__V1__KEY__PATH_ELEMENT__ID_TYPE_NAME;
-    key->path[0]->name =
-        ch_data_str(base_arena_printf(arena, "e%08llu", (unsigned long long)number));
-    key->n_path = 1;
-    return key;
+    return ds_key(arena, PROJECT, "Bench",
+                  base_arena_printf(arena, "e%08llu", (unsigned long long)number), 0);
 }
 
-static Value *string_value(struct base_arena *arena, const char *text, bool indexed)
+static DS(Value) * string_value(struct base_arena *arena, const char *text, bool indexed)
 {
-    Value *value = CH_MESSAGE(arena, Value, google__datastore__v1__value);
-    value->value_type_case = GOOGLE__DATASTORE__V1__VALUE__VALUE_TYPE_STRING_VALUE;
+    DS(Value) *value = DS_NEW(arena, Value, value);
+    value->value_type_case = DS_IS(VALUE__VALUE_TYPE_STRING_VALUE);
     value->string_value = ch_data_str(text);
     value->exclude_from_indexes = !indexed;
     return value;
 }
 
-static void add_property(struct base_arena *arena, Entity *entity, const char *name, Value *value)
+static DS(Mutation) * make_upsert(struct bench *bench, struct base_arena *arena, uint64_t number)
 {
-    Google__Datastore__V1__Entity__PropertiesEntry *entry =
-        CH_MESSAGE(arena, Google__Datastore__V1__Entity__PropertiesEntry,
-                   google__datastore__v1__entity__properties_entry);
-    entry->key = ch_data_str(name);
-    entry->value = value;
-    entity->properties[entity->n_properties++] = entry;
-}
-
-static Google__Datastore__V1__Mutation *make_upsert(struct bench *bench, struct base_arena *arena,
-                                                    uint64_t number)
-{
-    Entity *entity = CH_MESSAGE(arena, Entity, google__datastore__v1__entity);
-    entity->key = make_key(arena, bench->project, number);
-    entity->properties = BASE_NEW_ARRAY(arena, Google__Datastore__V1__Entity__PropertiesEntry *, 3);
-    Value *count = CH_MESSAGE(arena, Value, google__datastore__v1__value);
-    count->value_type_case = GOOGLE__DATASTORE__V1__VALUE__VALUE_TYPE_INTEGER_VALUE;
-    count->integer_value = (int64_t)ch_random_below(bench->env, 1000000);
-    add_property(arena, entity, "count", count);
-    add_property(arena, entity, "group",
-                 string_value(arena,
-                              base_arena_printf(arena, "g%llu", (unsigned long long)number % 100),
-                              true));
-    add_property(arena, entity, "filler", string_value(arena, bench->filler, false));
-    Google__Datastore__V1__Mutation *mutation =
-        CH_MESSAGE(arena, Google__Datastore__V1__Mutation, google__datastore__v1__mutation);
-    mutation->operation_case = GOOGLE__DATASTORE__V1__MUTATION__OPERATION_UPSERT;
-    mutation->upsert = entity;
-    return mutation;
+    DS(Mutation) *upsert = ds_upsert(arena, make_key(arena, number), 3);
+    const char *group = base_arena_printf(arena, "g%d", (int)(number % 100));
+    ds_property(arena, upsert, "count",
+                ds_integer(arena, (int64_t)ch_random_below(bench->env, 1000000)));
+    ds_property(arena, upsert, "group", string_value(arena, group, true));
+    ds_property(arena, upsert, "filler", string_value(arena, bench->filler, false));
+    return upsert;
 }
 
 /* The number-th commit. */
@@ -111,79 +68,57 @@ static CH_WAITS struct base_status upsert(struct bench *bench, struct base_arena
                                           uint64_t number)
 {
     size_t together = (size_t)bench->together;
-    Google__Datastore__V1__CommitRequest *request = CH_MESSAGE(
-        arena, Google__Datastore__V1__CommitRequest, google__datastore__v1__commit_request);
-    request->project_id = ch_data_str(bench->project);
-    request->mode = GOOGLE__DATASTORE__V1__COMMIT_REQUEST__MODE__NON_TRANSACTIONAL;
-    request->mutations = BASE_NEW_ARRAY(arena, Google__Datastore__V1__Mutation *, together);
-    while (request->n_mutations < together) {
-        uint64_t entity = number * together + request->n_mutations;
-        request->mutations[request->n_mutations++] = make_upsert(bench, arena, entity);
-    }
+    DS(CommitRequest) *request = ds_commit(arena, PROJECT, together, NULL);
     void *reply;
-    return call(bench, GOOGLE__DATASTORE__V1__DATASTORE__COMMIT, request, arena, &reply);
+    for (size_t i = 0; i < together; i++)
+        request->mutations[request->n_mutations++] =
+            make_upsert(bench, arena, number * together + i);
+    return call(bench, DS_METHOD(COMMIT), request, arena, &reply);
 }
 
 static CH_WAITS struct base_status lookup(struct bench *bench, struct base_arena *arena,
                                           uint64_t number)
 {
-    Google__Datastore__V1__LookupRequest *request = CH_MESSAGE(
-        arena, Google__Datastore__V1__LookupRequest, google__datastore__v1__lookup_request);
-    Key *key = make_key(arena, bench->project, number);
-    request->project_id = ch_data_str(bench->project);
-    request->keys = &key;
-    request->n_keys = 1;
+    DS(Key) *key = make_key(arena, number);
     void *reply;
-    struct base_status status =
-        call(bench, GOOGLE__DATASTORE__V1__DATASTORE__LOOKUP, request, arena, &reply);
-    if (!base_failed(status) && ((Google__Datastore__V1__LookupResponse *)reply)->n_found != 1)
+    BASE_TRY(
+        call(bench, DS_METHOD(LOOKUP), ds_lookup(arena, PROJECT, &key, 1, false), arena, &reply));
+    if (((DS(LookupResponse) *)reply)->n_found != 1)
         return base_status_make(BASE_DATA_LOSS, "entity %llu is not found",
                                 (unsigned long long)number);
-    return status;
+    return BASE_STATUS_OK;
 }
 
 static CH_WAITS struct base_status transfer(struct bench *bench, struct base_arena *arena,
                                             uint64_t number)
 {
-    Google__Datastore__V1__TransactionOptions begin =
-        GOOGLE__DATASTORE__V1__TRANSACTION_OPTIONS__INIT;
-    Google__Datastore__V1__ReadOptions options = GOOGLE__DATASTORE__V1__READ_OPTIONS__INIT;
-    Google__Datastore__V1__LookupRequest read = GOOGLE__DATASTORE__V1__LOOKUP_REQUEST__INIT;
-    Google__Datastore__V1__CommitRequest commit = GOOGLE__DATASTORE__V1__COMMIT_REQUEST__INIT;
     uint64_t other =
         (uint64_t)bench->to + (number - (uint64_t)bench->from + 1) % (uint64_t)bench->entities;
-    Google__Datastore__V1__Mutation *writes[] = { make_upsert(bench, arena, number),
-                                                  make_upsert(bench, arena, other) };
+    DS(Mutation) *
+        writes[] = { make_upsert(bench, arena, number), make_upsert(bench, arena, other) };
+    DS(Key) * keys[] = { writes[0]->upsert->key, writes[1]->upsert->key };
     void *reply;
-    options.consistency_type_case =
-        GOOGLE__DATASTORE__V1__READ_OPTIONS__CONSISTENCY_TYPE_NEW_TRANSACTION;
-    options.new_transaction = &begin;
-    read.project_id = commit.project_id = ch_data_str(bench->project);
-    read.read_options = &options;
-    read.keys = (Key *[]){ writes[0]->upsert->key, writes[1]->upsert->key };
-    read.n_keys = commit.n_mutations = 2;
-    BASE_TRY(call(bench, GOOGLE__DATASTORE__V1__DATASTORE__LOOKUP, &read, arena, &reply));
-    commit.mode = GOOGLE__DATASTORE__V1__COMMIT_REQUEST__MODE__TRANSACTIONAL;
-    commit.transaction_selector_case =
-        GOOGLE__DATASTORE__V1__COMMIT_REQUEST__TRANSACTION_SELECTOR_TRANSACTION;
-    commit.transaction = ((Google__Datastore__V1__LookupResponse *)reply)->transaction;
-    commit.mutations = writes;
-    return call(bench, GOOGLE__DATASTORE__V1__DATASTORE__COMMIT, &commit, arena, &reply);
+    BASE_TRY(
+        call(bench, DS_METHOD(LOOKUP), ds_lookup(arena, PROJECT, keys, 2, true), arena, &reply));
+    DS(CommitRequest) *commit = ds_commit(arena, PROJECT, 2, reply);
+    for (size_t i = 0; i < 2; i++)
+        commit->mutations[commit->n_mutations++] = writes[i];
+    return call(bench, DS_METHOD(COMMIT), commit, arena, &reply);
 }
 
 static CH_WAITS struct base_status query(struct bench *bench, struct base_arena *arena,
                                          uint64_t number)
 {
-    Google__Datastore__V1__RunQueryRequest request = GOOGLE__DATASTORE__V1__RUN_QUERY_REQUEST__INIT;
-    Google__Datastore__V1__GqlQuery gql = GOOGLE__DATASTORE__V1__GQL_QUERY__INIT;
+    DS(RunQueryRequest) request = DS_IS(RUN_QUERY_REQUEST__INIT);
+    DS(GqlQuery) gql = DS_IS(GQL_QUERY__INIT);
     void *reply;
     gql.query_string = ch_data_str(base_arena_printf(
         arena, "SELECT __key__ FROM Bench WHERE `group` = 'g%d' LIMIT 10", (int)(number % 100)));
     gql.allow_literals = true;
-    request.project_id = ch_data_str(bench->project);
-    request.query_type_case = GOOGLE__DATASTORE__V1__RUN_QUERY_REQUEST__QUERY_TYPE_GQL_QUERY;
+    request.project_id = ch_data_str(PROJECT);
+    request.query_type_case = DS_IS(RUN_QUERY_REQUEST__QUERY_TYPE_GQL_QUERY);
     request.gql_query = &gql;
-    return call(bench, GOOGLE__DATASTORE__V1__DATASTORE__RUN_QUERY, &request, arena, &reply);
+    return call(bench, DS_METHOD(RUN_QUERY), &request, arena, &reply);
 }
 
 typedef struct base_status operation(struct bench *bench, struct base_arena *arena,
@@ -225,22 +160,14 @@ static void work(void *arg)
 static CH_WAITS void phase(struct bench *bench, const char *name, operation *run, bool chosen)
 {
     struct worker worker = { bench, run, chosen };
-    struct ch_gather workers;
     bench->latency = ch_histogram_new();
     bench->next = bench->done = bench->failed = 0;
-    ch_time begin = ch_now(bench->env);
-    bench->end = begin + bench->seconds * CH_S;
-    ch_gather_init(&workers, name);
-    for (long i = 0; i < bench->outstanding; i++)
-        ch_gather_add(&workers, work, &worker);
-    ch_gather_wait(&workers);
-    double seconds = (double)(ch_now(bench->env) - begin) / 1e9;
+    bench->end = ch_in(bench->env, bench->seconds * CH_S);
+    double seconds = bench_side_by_side(bench->outstanding, work, &worker);
     printf("%-18s %3ld outstanding %9.0f /s   p50 %7.0f us   p99 %7.0f us   p99.9 %7.0f us   %llu "
            "done, %llu failed\n",
-           name, bench->outstanding, (double)bench->done / seconds,
-           (double)ch_histogram_quantile(bench->latency, 0.5) / 1e3,
-           (double)ch_histogram_quantile(bench->latency, 0.99) / 1e3,
-           (double)ch_histogram_quantile(bench->latency, 0.999) / 1e3,
+           name, bench->outstanding, (double)bench->done / seconds, bench_us(bench->latency, 0.5),
+           bench_us(bench->latency, 0.99), bench_us(bench->latency, 0.999),
            (unsigned long long)bench->done, (unsigned long long)bench->failed);
     if (bench->failed)
         printf("  first failure: %s\n", bench->first_error);
@@ -274,41 +201,28 @@ static int bench_main(struct ch_env *env, void *arg)
 
 int main(int argc, char **argv)
 {
-    struct bench bench = { .project = "bench",
-                           .outstanding = 64,
-                           .seconds = 10,
-                           .entities = 20000,
-                           .value_bytes = 100,
-                           .together = 1 };
-    for (int i = 1; i < argc; i++) {
-        const char *value = i + 1 < argc ? argv[i + 1] : "";
-        if (strcmp(argv[i], "--outstanding") == 0)
-            bench.outstanding = atol(value), i++;
-        else if (strcmp(argv[i], "--seconds") == 0)
-            bench.seconds = atol(value), i++;
-        else if (strcmp(argv[i], "--entities") == 0)
-            bench.entities = atol(value), i++;
-        else if (strcmp(argv[i], "--value-bytes") == 0)
-            bench.value_bytes = atol(value), i++;
-        else if (strcmp(argv[i], "--together") == 0)
-            bench.together = atol(value), i++;
-        else if (strcmp(argv[i], "--from") == 0)
-            bench.from = atol(value), i++;
-        else if (strcmp(argv[i], "--to") == 0)
-            bench.to = atol(value), i++;
-        else if (strcmp(argv[i], "--phase") == 0)
-            bench.phase = value, i++;
-        else if (strcmp(argv[i], "--token") == 0)
-            snprintf(bench.bearer, sizeof(bench.bearer), "Bearer %s", value), i++;
-        else
-            bench.target = argv[i];
-    }
-    if (!bench.target || bench.outstanding < 1 || bench.together < 1 ||
-        bench.entities < bench.together) {
-        fprintf(stderr, "usage: bench_stack HOST:PORT [--outstanding N] [--seconds N] [--entities "
-                        "N] [--value-bytes N] [--together N] [--phase "
-                        "insert|upsert|lookup|transfer|query] [--from N] [--to N] [--token JWT]\n");
-        return 2;
-    }
+    struct bench bench = {
+        .outstanding = 64, .seconds = 10, .entities = 20000, .value_bytes = 100, .together = 1
+    };
+    const char *token = NULL;
+    const struct bench_flag flags[] = {
+        { "--outstanding", &bench.outstanding },
+        { "--seconds", &bench.seconds },
+        { "--entities", &bench.entities },
+        { "--value-bytes", &bench.value_bytes },
+        { "--together", &bench.together },
+        { "--from", &bench.from },
+        { "--to", &bench.to },
+        { "--phase", .text = &bench.phase },
+        { "--token", .text = &token },
+        { NULL },
+    };
+    if (!bench_flags(argc, argv, flags, &bench.target) || !bench.target || bench.outstanding < 1 ||
+        bench.together < 1 || bench.entities < bench.together)
+        return bench_usage("bench_stack HOST:PORT [--outstanding N] [--seconds N] [--entities N] "
+                           "[--value-bytes N] [--together N] [--from N] [--to N] [--token JWT] "
+                           "[--phase insert|upsert|lookup|transfer|query]");
+    if (token)
+        snprintf(bench.bearer, sizeof(bench.bearer), "Bearer %s", token);
     return ch_env_run(bench_main, &bench);
 }

@@ -2,9 +2,6 @@
  * prints a line for each event, and ends with 1 when one takes longer than its limit.
  *   bench_tablets [MACHINES]    1,000 unless told; each has 40 tablets
  *   bench_tablets --check       200 machines; CPU time does not count, so all runs are alike */
-#include <malloc.h>
-#include <stdio.h>
-#include <stdlib.h>
 #include <sys/param.h>
 
 #include "blk_double.h"
@@ -34,12 +31,6 @@ static CH_WAITS void pass_time(ch_time ns)
     ch_sleep_until(env, ch_in(env, ns));
 }
 
-static size_t heap(void)
-{
-    struct mallinfo2 info = mallinfo2();
-    return info.uordblks + info.hblkhd;
-}
-
 /* Repeats a call about the first table until it succeeds. */
 static CH_WAITS void ask(const struct ch_method *method, const char *more_json)
 {
@@ -48,7 +39,7 @@ static CH_WAITS void ask(const struct ch_method *method, const char *more_json)
         base_arena_printf(&arena, "{\"name\": \"" TABLE_FORMAT "\"%s}", (size_t)0, more_json);
     ProtobufCMessage *request;
     void *reply;
-    must(ch_proto_from_json(method->request, base_bytes_str(json), &arena, &request));
+    bench_must(ch_proto_from_json(method->request, base_bytes_str(json), &arena, &request));
     while (base_status_drop(ch_client_call(master, method, request, NULL, &arena, &reply)) !=
                BASE_OK &&
            !ch_cancelled())
@@ -83,8 +74,8 @@ static CH_WAITS void watch(const char *event, bool (*done)(void), double limit_s
         if (!ended && (done() || (double)(ch_now(env) - begun) > 2e9 * limit_s))
             ended = ch_now(env);
         if (tick % 2 == 0)
-            must(ch_gate_spawn(&callers, "GetTable", get_table, NULL));
-        size_t bytes = tick % 13 || !meter.cpu ? 0 : heap();
+            bench_must(ch_gate_spawn(&callers, "GetTable", get_table, NULL));
+        size_t bytes = tick % 13 || !meter.cpu ? 0 : bench_heap_bytes();
         heap_most = MAX(heap_most, bytes);
         pass_time(TICK_MS * CH_MS);
     }
@@ -92,8 +83,7 @@ static CH_WAITS void watch(const char *event, bool (*done)(void), double limit_s
     printf("%-36s %7.2f %7.2f %8.0f %7.0f %8d %8.1f%s\n", event, took_s, (double)meter.cpu / 1e9,
            (double)meter.longest / 1e6,
            ((double)heap_most - (double)heap_without_master) / (1 << 20), (int)servers.calls,
-           (double)ch_histogram_quantile(latency, 0.99) / 1e6,
-           took_s > limit_s ? "  TOO SLOW" : "");
+           bench_ms(latency, 0.99), took_s > limit_s ? "  TOO SLOW" : "");
     fflush(stdout);
     failed |= took_s > limit_s;
     BASE_ASSERT(ch_sim_running(cell->masters[0].node));
@@ -126,7 +116,7 @@ static CH_WAITS void replace_master(void)
 {
     ch_sim_crash(cell->masters[0].node);
     make_file(env, LOST_FILE);
-    heap_without_master = heap();
+    heap_without_master = bench_heap_bytes();
     cell_start(&cell->masters[0]);
 }
 
@@ -164,7 +154,7 @@ static void story(void *unused)
     replace_master();
     watch("a new master surveys and sweeps", is_swept, 6);
     watch("nothing happens", all_served, 1);
-    must(ch_gate_spawn(&callers, "add a family", add_family, NULL));
+    bench_must(ch_gate_spawn(&callers, "add a family", add_family, NULL));
     watch("all servers learn a new family", all_told, (double)machines * 2e-4 + 0.015);
     lose_machines();
     BASE_ASSERT(blk_double_names("/tablet/sst/") == machines * TABLETS_A_MACHINE * FILES_A_TABLET);
@@ -178,11 +168,8 @@ int main(int argc, char **argv)
     bool check = argc == 2 && strcmp(argv[1], "--check") == 0;
     if (argc == 2)
         machines = check ? 200 : strtoul(argv[1], NULL, 10);
-    if (argc > 2 || machines < 50 || machines > 1000 || machines % 50) {
-        fprintf(stderr,
-                "usage: bench_tablets [--check | MACHINES]   50, 100 and so on up to 1000\n");
-        return 2;
-    }
+    if (argc > 2 || machines < 50 || machines > 1000 || machines % 50)
+        return bench_usage("bench_tablets [--check | MACHINES]   50, 100 and so on up to 1000");
     cell = cell_new(ch_sim_seed(1), 0, 1, NULL);
     env = ch_sim_tester_env(cell->sim);
     ch_sim_crash(cell->masters[0].node);

@@ -1,8 +1,6 @@
 /* servers.c: see servers.h. METADATA is one array, which only the server of its tablet shows. */
 #include "servers.h"
 
-#include <stdio.h>
-#include <stdlib.h>
 #include <sys/param.h>
 
 #include "chassis/rpc_server.h"
@@ -33,21 +31,13 @@ static size_t row_count;
 static struct base_arena arena;
 static ch_time metadata_until;
 
-void must(struct base_status status)
-{
-    if (base_failed(status)) {
-        fprintf(stderr, "%s\n", base_status_text(&status));
-        abort();
-    }
-}
-
 void make_file(struct ch_env *env, const char *path)
 {
     struct blk_client *blk = blk_client_new(env, &(struct blk_client_options){ 0 });
     struct blk_writer *writer;
     uint64_t length;
-    must(blk_open_append(blk, path, &(struct blk_append_options){ .create = true }, CH_NEVER,
-                         &writer, &length));
+    bench_must(blk_open_append(blk, path, &(struct blk_append_options){ .create = true }, CH_NEVER,
+                               &writer, &length));
     blk_writer_close(writer);
     blk_client_free(blk);
 }
@@ -146,8 +136,8 @@ static CH_WAITS struct base_status on_write(void *self, struct ch_call *call, co
 static PB(TabletMeta) * record_of(const struct row *row, struct ch_call *call)
 {
     PB(TabletMeta) * meta;
-    must(tab_meta_decode(base_bytes_dup(ch_call_arena(call), base_buf_bytes(&row->value)),
-                         ch_call_arena(call), &meta));
+    bench_must(tab_meta_decode(base_bytes_dup(ch_call_arena(call), base_buf_bytes(&row->value)),
+                               ch_call_arena(call), &meta));
     return meta;
 }
 
@@ -279,7 +269,7 @@ static int server_main(struct ch_env *env, void *arg)
     struct ch_server *rpc;
     struct ch_lock *lock;
     server->env = env;
-    must(ch_server_new(env, &(struct ch_server_options){ .address = address }, &rpc));
+    bench_must(ch_server_new(env, &(struct ch_server_options){ .address = address }, &rpc));
     ch_server_add_service(rpc, &strata__tablet__v1__tabletserver__service);
     ch_server_handle(rpc, METHOD(META_SCAN), on_scan, server);
     ch_server_handle(rpc, METHOD(META_WRITE), on_write, server);
@@ -288,11 +278,11 @@ static int server_main(struct ch_env *env, void *arg)
     ch_server_handle(rpc, METHOD(SORT_LOG), on_sort, server);
     ch_server_handle(rpc, METHOD(REPORT), on_report, server);
     ch_server_handle(rpc, METHOD(SET_SCHEMA), on_schema, server);
-    must(ch_server_start(rpc));
+    bench_must(ch_server_start(rpc));
     ch_server_set_serving(rpc, true);
-    must(ch_lock_acquire(naming,
-                         base_arena_printf(&arena, "/local/locks/tabletserver/%s", server->name),
-                         base_bytes_str(address), ch_in(env, 30 * CH_S), &lock));
+    bench_must(ch_lock_acquire(
+        naming, base_arena_printf(&arena, "/local/locks/tabletserver/%s", server->name),
+        base_bytes_str(address), ch_in(env, 30 * CH_S), &lock));
     snprintf(server->incarnation, sizeof(server->incarnation), "%s@%d", server->name,
              (int)ch_lock_epoch(lock));
     for (int i = 1; i <= SEGMENTS; i++)

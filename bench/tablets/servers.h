@@ -8,6 +8,7 @@
 
 #include "blockstore/blockstore.h"
 #include "chassis/sim.h"
+#include "common.h"
 
 #define NAMES_ADDRESS "10.0.0.2:7000"
 #define TABLE_FORMAT "projects/p/instances/i/tables/t%04zu"
@@ -38,6 +39,5 @@ void server_die(struct server *server);
 void server_restart(struct server *server) CH_WAITS;
 
 void make_file(struct ch_env *env, const char *path) CH_WAITS;
-void must(struct base_status status);
 
 #endif

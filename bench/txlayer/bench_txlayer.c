@@ -3,11 +3,9 @@
  * txserver; `bench_txlayer ADDRESS SECONDS FIBERS KIND` drives it. KIND: get, miss (keys memory
  * does not hold), commit, ts (read timestamp), snap (ts and get at it), rmw (read timestamp,
  * get, commit). Prints operations a second and latencies. */
-#include <stdio.h>
-#include <stdlib.h>
-
-#include "chassis/metrics.h"
+#include "common.h"
 #include "names_double.h"
+#include "programs.h"
 #include "server/server.h"
 #include "tablet_double.h"
 #include "txlayer/txlayer.h"
@@ -15,28 +13,22 @@
 #define NAMES "127.0.0.1:17400"
 #define SERVER "127.0.0.1:17401"
 
-static CH_WAITS struct base_status publish_start(struct names_double *names, struct ch_env *env)
-{
-    struct base_status status = names_double_start(names, env, NAMES);
-    names_double_publish(names, "/local/txserver/0", SERVER, true);
-    return status;
-}
-
 static int serve(struct ch_env *env, void *arg)
 {
     CH_FIBER_ENTRY();
-    char dir[] = "/tmp/bench-txlayer-XXXXXX"; /* stays for the next boot to remove */
+    char dir[] = "/tmp/bench-txlayer-XXXXXX";
     char *argv[] = { "txserver",   "--listen",    SERVER, "--names",    NAMES,       "--task",
                      "txserver/0", "--log-level", "warn", "--data-dir", mkdtemp(dir) };
     struct names_double *names = names_double_new();
     struct tablet_double *tablet = tablet_double_new(env, "local");
     struct ch_service_args args = { .def = &txn__service, .argc = 11, .argv = argv };
-    BASE_ASSERT(!base_failed(publish_start(names, env)));
+    bench_must(names_double_start(names, env, NAMES));
+    names_double_publish(names, "/local/txserver/0", SERVER, true);
     int exit_value = ch_service_main(env, &args);
     names_double_stop(names);
     tablet_double_free(tablet);
     names_double_free(names);
-    return exit_value;
+    return !folder_remove(dir) || exit_value;
 }
 
 struct drive {
@@ -119,17 +111,12 @@ static int drive_main(struct ch_env *env, void *arg)
     struct drive drive = { .env = env, .kind = argv[4], .ns = ch_histogram_new() };
     struct ch_naming *naming = ch_naming_new(env, NAMES);
     struct txn_client_options options = { .naming = naming, .target = argv[1] };
-    struct ch_gather gather;
     drive.client = txn_client_new(env, &options);
     drive.until = ch_in(env, (ch_time)(seconds * 1e9));
-    ch_gather_init(&gather, "drive");
-    for (int i = 0; i < atoi(argv[3]); i++)
-        ch_gather_add(&gather, worker, &drive);
-    ch_gather_wait(&gather);
+    bench_side_by_side(atoi(argv[3]), worker, &drive);
     printf("%-7s %4s fibers: %9.0f /s  p50 %6.2f ms  p99 %6.2f ms  (%llu failed, %llu aborted)\n",
-           drive.kind, argv[3], (double)drive.done / seconds,
-           (double)ch_histogram_quantile(drive.ns, 0.5) / 1e6,
-           (double)ch_histogram_quantile(drive.ns, 0.99) / 1e6, (unsigned long long)drive.failed,
+           drive.kind, argv[3], (double)drive.done / seconds, bench_ms(drive.ns, 0.5),
+           bench_ms(drive.ns, 0.99), (unsigned long long)drive.failed,
            (unsigned long long)drive.aborted);
     txn_client_free(drive.client);
     ch_naming_free(naming);
@@ -143,7 +130,6 @@ int main(int argc, char **argv)
         return ch_env_run(serve, NULL);
     if (argc == 5)
         return ch_env_run(drive_main, argv);
-    fprintf(stderr, "usage: bench_txlayer serve | bench_txlayer ADDRESS SECONDS FIBERS "
-                    "get|miss|commit|ts|snap|rmw\n");
-    return 2;
+    return bench_usage("bench_txlayer serve | bench_txlayer ADDRESS SECONDS FIBERS "
+                       "get|miss|commit|ts|snap|rmw");
 }
