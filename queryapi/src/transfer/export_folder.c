@@ -48,6 +48,25 @@ static CH_WAITS struct base_status make_folders(struct ch_env *env, const char *
     return status;
 }
 
+static const char *overall_path(struct qry_export *export)
+{
+    return base_arena_printf(&export->arena, "%s/%s" QRY_OVERALL_METADATA, export->folder,
+                             export->name);
+}
+
+static const char *metadata_path(struct qry_export *export, const struct qry_export_part *part)
+{
+    return base_arena_printf(&export->arena, "%s/%s/%s.export_metadata", export->folder,
+                             part->folder, part->name);
+}
+
+static const char *output_path(struct qry_export *export, const struct qry_export_part *part,
+                               size_t number)
+{
+    return base_arena_printf(&export->arena, "%s/%s/output-%zu", export->folder, part->folder,
+                             number);
+}
+
 static const char *unfinished(struct qry_export *export, const char *path)
 {
     return base_arena_printf(&export->arena, "%s%s", path, QRY_UNFINISHED);
@@ -110,9 +129,8 @@ static CH_WAITS struct base_status write_part_metadata(struct qry_export *export
         qry_wire_put_bytes(&out, QRY_TAG(2, BYTES), base_bytes_str(name));
     }
     qry_wire_close(&out, start);
-    const char *path = base_arena_printf(&export->arena, "%s/%s/%s.export_metadata", export->folder,
-                                         part->folder, part->name);
-    struct base_status status = write_file(export, path, base_buf_bytes(&out));
+    struct base_status status =
+        write_file(export, metadata_path(export, part), base_buf_bytes(&out));
     base_buf_free(&out);
     return status;
 }
@@ -145,9 +163,7 @@ static CH_WAITS struct base_status write_overall_metadata(struct qry_export *exp
         put_part_summary(export, export->parts, &list);
     qry_log_put(&out, &offset, BASE_BYTES_LIT("3"));
     qry_log_put(&out, &offset, base_buf_bytes(&list));
-    const char *path = base_arena_printf(&export->arena, "%s/%s" QRY_OVERALL_METADATA,
-                                         export->folder, export->name);
-    struct base_status status = write_file(export, path, base_buf_bytes(&out));
+    struct base_status status = write_file(export, overall_path(export), base_buf_bytes(&out));
     base_buf_free(&list);
     base_buf_free(&out);
     return status;
@@ -167,10 +183,8 @@ static CH_WAITS void free_export(struct qry_export *export)
 /* The file that says that an export is under way; making it fails when there is one. */
 static CH_WAITS struct base_status mark(struct qry_export *export)
 {
-    const char *path = base_arena_printf(&export->arena, "%s/%s" QRY_OVERALL_METADATA,
-                                         export->folder, export->name);
     struct ch_file *file;
-    BASE_TRY(ch_file_open(export->env, unfinished(export, path),
+    BASE_TRY(ch_file_open(export->env, unfinished(export, overall_path(export)),
                           CH_FILE_WRITE | CH_FILE_CREATE | CH_FILE_EXCLUSIVE, &file));
     ch_file_close(file);
     return ch_dir_sync(export->env, export->folder);
@@ -248,8 +262,7 @@ struct base_status qry_export_put(struct qry_export *export, const qry_entity *e
     if (export->file && export->size >= export->file_bytes)
         BASE_TRY(close_file(export));
     if (!export->file) {
-        BASE_TRY(open_file(export, base_arena_printf(&export->arena, "%s/%s/output-%zu",
-                                                     export->folder, part->folder, part->files)));
+        BASE_TRY(open_file(export, output_path(export, part, part->files)));
         part->files++;
         before = 0;
     }
@@ -282,25 +295,27 @@ struct base_status qry_export_finish(struct qry_export *export)
     return status;
 }
 
-static bool is_mark(const char *path)
+/* Removes a file, finished or not. False: it may still be there. */
+static CH_WAITS bool remove_file(struct qry_export *export, const char *path)
 {
-    const char *end = strstr(path, QRY_OVERALL_METADATA QRY_UNFINISHED);
-    return end && strlen(end) == strlen(QRY_OVERALL_METADATA QRY_UNFINISHED);
+    enum base_code code = base_status_drop(ch_file_remove(export->env, path));
+    if (code == BASE_OK || code == BASE_NOT_FOUND)
+        code = base_status_drop(ch_file_remove(export->env, unfinished(export, path)));
+    return code == BASE_OK || code == BASE_NOT_FOUND;
 }
 
-/* All files below the folder are this export's: there were none when it began. */
+/* Removes files by their names, because another export may have begun in a folder below. */
 void qry_export_abandon(struct qry_export *export)
 {
-    const char **files;
-    size_t count = 0;
+    bool gone = true;
     ch_file_close(export->file);
     export->file = NULL;
-    struct base_status status =
-        qry_files_below(export->env, export->folder, &export->arena, &files, &count);
-    for (int mark = 0; mark < 2; mark++) /* the mark last: what is left is unfinished */
-        for (size_t i = 0; i < count && !base_failed(status); i++)
-            if (is_mark(files[i]) == (mark == 1))
-                status = ch_file_remove(export->env, files[i]);
-    base_status_free(&status);
+    for (const struct qry_export_part *part = export->parts; part; part = part->next) {
+        for (size_t i = 0; i < part->files; i++)
+            gone = gone && remove_file(export, output_path(export, part, i));
+        gone = gone && remove_file(export, metadata_path(export, part));
+    }
+    if (gone) /* the mark last: what is left is unfinished */
+        remove_file(export, overall_path(export));
     free_export(export);
 }

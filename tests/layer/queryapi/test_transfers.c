@@ -198,6 +198,23 @@ BED_TEST(cancelled)
     bed_fails(t, GET_OPERATION, BASE_NOT_FOUND, "no operation", "{'name':'%s'}", name_of(t, o));
 }
 
+/* A cancelled export removes only its own files, not those of an export in a folder below it. */
+BED_TEST(cancelled_above_another)
+{
+    switch_on(t);
+    put_some(t);
+    t->store.looks_max = 1;
+    t->store.scan_us = 10000000;
+    operation *o = bed_call(t, EXPORT, "{'outputUrlPrefix':'gs://b/x'}");
+    const char *below =
+        export(t, "{'outputUrlPrefix':'gs://b/x/y','entityFilter':{'kinds':['None'],"
+                  "'namespaceIds':['']}}");
+    bed_call(t, CANCEL_OPERATION, "{'name':'%s'}", name_of(t, o));
+    o = wait_for(t, o);
+    cr_assert(o->error && o->error->code == BASE_CANCELLED);
+    import(t, "q", below, "");
+}
+
 /* The operation of a server that has died is reported as failed, not as running for ever. */
 BED_TEST(server_dies)
 {
