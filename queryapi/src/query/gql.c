@@ -356,7 +356,8 @@ static bool at_aggregation(const struct qry__gql *g)
     struct base_bytes query = ch_bytes_of(g->in->query_string);
     bool named = qry__gql_is(g, "COUNT") || qry__gql_is(g, "COUNT_UP_TO") ||
                  qry__gql_is(g, "SUM") || qry__gql_is(g, "AVG");
-    return named && g->at < query.len && query.data[g->at] == '(';
+    size_t at = qry_token_skip_space(query, g->at);
+    return named && at < query.len && query.data[at] == '(';
 }
 
 static struct base_status take_count(struct qry__gql *g, bool up_to, aggregation *out)

@@ -104,11 +104,17 @@ static size_t skip_symbol(struct base_bytes query, size_t at)
     return strchr("(),*+=<>", c) ? at + 1 : at;
 }
 
+size_t qry_token_skip_space(struct base_bytes query, size_t at)
+{
+    while (at < query.len && query.data[at] && strchr(" \t\r\n", query.data[at]))
+        at++;
+    return at;
+}
+
 struct base_status qry_token_next(struct base_bytes query, size_t *at, struct base_arena *arena,
                                   struct qry_token *token)
 {
-    while (*at < query.len && query.data[*at] && strchr(" \t\r\n", query.data[*at]))
-        ++*at;
+    *at = qry_token_skip_space(query, *at);
     size_t from = *at, end = from;
     uint8_t c = byte_at(query, from), next = byte_at(query, from + 1);
     *token = (struct qry_token){ .at = from };

@@ -21,6 +21,8 @@ struct qry_token {
     struct base_bytes text;
     size_t at; /* in the query, for errors */
 };
+/* Where the next token begins. */
+size_t qry_token_skip_space(struct base_bytes query, size_t at);
 /* Takes the token at *at and moves behind it. INVALID_ARGUMENT tells the place. */
 struct base_status qry_token_next(struct base_bytes query, size_t *at, struct base_arena *arena,
                                   struct qry_token *token) BASE_MUST_CHECK;

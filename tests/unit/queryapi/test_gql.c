@@ -64,6 +64,8 @@ static const struct {
       "{'nestedQuery':{'kind':[{'name':'K'}],'filter':{'propertyFilter':{'property':{'name':'c'},'"
       "op':'EQUAL','value':{'integerValue':'1'}}}},'aggregations':[{'count':{},'alias':'n'},{'sum':"
       "{'property':{'name':'a'}}},{'avg':{'property':{'name':'b'}}}]}" },
+    { "SELECT COUNT (*) FROM K", "{}",
+      "{'nestedQuery':{'kind':[{'name':'K'}]},'aggregations':[{'count':{}}]}" },
     { "AGGREGATE COUNT_UP_TO(5) OVER (SELECT * FROM K LIMIT 9)", "{}",
       "{'nestedQuery':{'kind':[{'name':'K'}],'limit':9},'aggregations':[{'count':{'upTo':'5'}}]}" },
 };
