@@ -347,8 +347,13 @@ static int32_t machine_pick(struct pass *pass, const struct clu_view_job *job, c
         }
     }
     if (best != CLU_NONE) {
-        *reason = base_arena_printf(pass->arena, "the best of %zu machines that fit, out of %zu",
-                                    pass->against[OBSTACLE_NONE], count);
+        size_t fit = pass->against[OBSTACLE_NONE];
+
+        *reason =
+            fit == 1
+                ? base_arena_printf(pass->arena, "the only machine that fits, out of %zu", count)
+                : base_arena_printf(pass->arena, "the best of %zu machines that fit, out of %zu",
+                                    fit, count);
         return best;
     }
     if (count == 0)

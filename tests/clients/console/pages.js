@@ -159,7 +159,7 @@ async function actions() {
     assert.doesNotMatch(await strata('machine', 'list'), /cordoned/);
   });
   await at('/tasks/tabletmaster/0', 'a task says why it is there, has its log, and can be restarted', async () => {
-    await shows('Why it is there', /machines that fit.*it is here/);
+    await shows('Why it is there', /machines? that fit.*it is here/);
     await shows('Log', 'tabletmaster listens on');
     await act('Restart');
     await audit();
