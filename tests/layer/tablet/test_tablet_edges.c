@@ -1,4 +1,5 @@
 /* Requests at the edges of what google.bigtable.v2 allows, and at unlucky moments. */
+#include "google/longrunning/operations.strata.h"
 #include "model/ask.h"
 #include "placing/story.h"
 
@@ -145,6 +146,44 @@ Test(tablet_edges, a_long_key_with_many_mutations)
     story_run(long_keys, 1, FLAGS("--memory-bytes-max=4MiB"), NULL);
 }
 
+static void append_to(void *row)
+{
+    CH_FIBER_ENTRY();
+    struct tab_row reply;
+    const char *json =
+        TEXT(OF_TABLE "'rowKey':<%s>,'rules':[" APPEND("f", "a", "1") APPEND("f", "q", "2") "]}",
+             (const char *)row);
+    OK(tab_read_modify_write(client, ask_parse("ReadModifyWriteRow", json, &arena),
+                             ch_in(env, 60 * CH_S), &arena, &reply));
+    cr_assert(reply.cell_count == 2 && base_bytes_eq_str(reply.cells[0].value, "1"));
+    cr_assert_eq(reply.cells[1].value.len, 1100001);
+}
+
+static CH_WAITS void append_to_large_cells(void)
+{
+    enum { WRITERS = 6 };
+    struct base_bytes large = base_bytes_str(repeated("x", 1100000));
+    struct ch_gather gather;
+    for (int row = 0; row < WRITERS; row++)
+        OK(cell_set(client, key_of(row), "q", 1000, large, ch_in(env, 20 * CH_S)));
+    blk_double_faults(
+        &(struct blk_double_faults){ .slow = "/tablet/log/", .slow_by = 100 * CH_MS });
+    ch_time begun = ch_now(env);
+    ch_gather_init(&gather, "writers");
+    for (int row = 0; row < WRITERS; row++)
+        ch_gather_add(&gather, append_to, base_arena_strdup(&arena, key_of(row)));
+    ch_gather_wait(&gather);
+    cr_assert_geq(ch_now(env) - begun, WRITERS * 100 * CH_MS, "they were in the log together");
+    blk_double_faults(&(struct blk_double_faults){ 0 });
+}
+
+/* An append of one byte copies its cell, which may have 100 MiB. So those to large cells take
+ * turns: each waits until the one before it has left the log. */
+Test(tablet_edges, appends_to_large_cells_take_turns)
+{
+    story_run(append_to_large_cells, 1, NULL, NULL);
+}
+
 static CH_WAITS void ask_for_the_reserve(void)
 {
     struct tab_client_options options = { .target = "10.0.1.10:8086" };
@@ -227,6 +266,48 @@ static CH_WAITS void grow_the_schema(void)
 Test(tablet_edges, a_schema_fits_into_a_request)
 {
     story_run(grow_the_schema, 1, NULL, NULL);
+}
+
+/* Makes a table in an instance that was never created, and returns an operation on it. */
+static CH_WAITS const char *operate_in(const char *instance)
+{
+    expect(0, "CreateTable", TEXT("{'parent':'%s','tableId':'t','table':{}}", instance), BASE_OK);
+    struct answer answer =
+        ask(cell, 0, "UpdateTable",
+            TEXT("{'table':{'name':'%s/tables/t'},'updateMask':'deletionProtection'}", instance),
+            &arena);
+    cr_assert_eq(answer.code, BASE_OK, "%s", answer.error);
+    return base_bytes_cstr(
+        &arena, ch_bytes_of(((Google__Longrunning__Operation *)answer.replies[0])->name));
+}
+
+static CH_WAITS bool is_kept(const char *operation)
+{
+    Google__Longrunning__GetOperationRequest request =
+        GOOGLE__LONGRUNNING__GET_OPERATION_REQUEST__INIT;
+    request.name = ch_data_str(operation);
+    return base_status_drop(
+               ask_master(&google__longrunning__operations__service
+                               .methods[GOOGLE__LONGRUNNING__OPERATIONS__GET_OPERATION],
+                          &request, NULL)) == BASE_OK;
+}
+
+static CH_WAITS void many_operations(void)
+{
+    const char *other = operate_in("projects/p2/instances/i");
+    const char *first = operate_in("projects/p/instances/z");
+    const char *second = operate_in("projects/p/instances/a");
+    for (int i = 0; i < 99; i++)
+        expect(0, "UpdateTable",
+               "{'table':{'name':'" CELL_TABLE "'},'updateMask':'deletionProtection'}", BASE_OK);
+    cr_assert(!is_kept(first) && is_kept(second) && is_kept(other));
+}
+
+/* A project keeps its last 100 operations, whatever their instances. An instance need not be
+ * created, so a limit for each would be none. */
+Test(tablet_edges, old_operations_go_in_any_instance)
+{
+    story_run(many_operations, 1, NULL, NULL);
 }
 
 /* ---- stopping ---- */

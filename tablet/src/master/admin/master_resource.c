@@ -1,14 +1,17 @@
 /* master_resource.c: see master_resource.h. */
 #include "master_resource.h"
 
+#include <stdlib.h>
+
 #include "master/backup/backup.h"
 #include "chassis/proto.h"
 #include "google/longrunning/operations.strata.h"
 #include "master_quota.h"
 #include "metadata/times.h"
 
-/* For each instance. Older ones are deleted. */
+/* For each project, within TAB_PROJECT_BYTES_MAX. Older ones are deleted. */
 enum { OPERATIONS_KEPT = 100 };
+enum { OPERATION_ID_LEN = 20 }; /* the end of a name; it sorts by time */
 
 const struct tab_resource_kind tab_instances = {
     'i', "Instance", &google__bigtable__admin__v2__instance__descriptor
@@ -143,14 +146,27 @@ Google__Protobuf__Any *tab_any_of(const ProtobufCMessage *message, struct base_a
     return any;
 }
 
-static CH_WAITS struct base_status forget_old(struct tab_admin *admin, const char *prefix)
+static int newest_first(const void *a, const void *b)
 {
+    struct base_bytes x = ((const struct tab_resource *)a)->row.key,
+                      y = ((const struct tab_resource *)b)->row.key;
+    return memcmp(y.data + y.len - OPERATION_ID_LEN, x.data + x.len - OPERATION_ID_LEN,
+                  OPERATION_ID_LEN);
+}
+
+static CH_WAITS struct base_status forget_old(struct tab_admin *admin, struct base_bytes project)
+{
+    const char *prefix = base_arena_printf(admin->arena, "operations/%.*s/", BASE_FMT(project));
     struct tab_resource *records;
-    size_t count;
-    struct base_status status = tab_resource_list(admin, &tab_operations, prefix, &records, &count);
-    for (size_t i = 0; i + OPERATIONS_KEPT < count && !base_failed(status); i++)
-        status = tab_resource_delete(admin, &records[i]);
-    return status;
+    size_t count, bytes = 0;
+    BASE_TRY(tab_resource_list(admin, &tab_operations, prefix, &records, &count));
+    qsort(records, count, sizeof(*records), newest_first);
+    for (size_t i = 1; i < count; i++) {
+        bytes += records[i].row.value.len;
+        if (i >= OPERATIONS_KEPT || bytes > TAB_PROJECT_BYTES_MAX)
+            BASE_TRY(tab_resource_delete(admin, &records[i]));
+    }
+    return BASE_STATUS_OK;
 }
 
 struct base_status tab_operation_reply(struct tab_admin *admin, ProtobufCBinaryData resource,
@@ -162,7 +178,6 @@ struct base_status tab_operation_reply(struct tab_admin *admin, ProtobufCBinaryD
     struct base_bytes instance = tab_name_head(ch_bytes_of(resource), TAB_INSTANCE_PARTS);
     const char *prefix =
         base_arena_printf(admin->arena, "operations/%.*s/operations/", BASE_FMT(instance));
-    /* Names sort by time. */
     operation->name = ch_data_str(base_arena_printf(
         admin->arena, "%s%016llx%04x", prefix, (unsigned long long)ch_wall_us(admin->master->env),
         (unsigned)ch_random_below(admin->master->env, 1 << 16)));
@@ -172,7 +187,7 @@ struct base_status tab_operation_reply(struct tab_admin *admin, ProtobufCBinaryD
     operation->response = tab_any_of(response, admin->arena);
     *reply = operation;
     BASE_TRY(tab_resource_create(admin, &tab_operations, ch_bytes_of(operation->name), operation));
-    return forget_old(admin, prefix);
+    return forget_old(admin, tab_name_head(instance, TAB_PROJECT_PARTS));
 }
 
 static CH_WAITS struct base_status get_operation(struct tab_admin *admin, const void *message,

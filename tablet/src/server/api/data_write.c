@@ -250,6 +250,9 @@ CH_WAITS struct base_status tab_on_check_and_mutate(void *self, struct ch_call *
 typedef Google__Bigtable__V2__ReadModifyWriteRowRequest modify_request;
 typedef Google__Bigtable__V2__ReadModifyWriteRule modify_rule;
 
+/* A small request copies the old values. Those that copy more than this take turns. */
+enum { SMALL_VALUES_MAX = 1 << 20 };
+
 /* A rule in its column. Sorted, the steps are in the order of the row's cells. So one walk over
  * both does the work, however many rules there are. */
 struct step {
@@ -318,6 +321,7 @@ struct modifying {
     Google__Bigtable__V2__Row *row;         /* of the reply */
     Google__Bigtable__V2__Column **columns; /* room for those of all families */
     size_t bytes;                           /* of the new values */
+    size_t old_bytes, old_bytes_max;        /* of the old ones; beyond, the walk stops */
 };
 
 /* Adds a new cell to the edit and to the reply. */
@@ -370,6 +374,9 @@ static CH_WAITS struct base_status modify_row(struct tab_tablet *tablet, const m
         while (more && by_column(first, cell.family, cell.qualifier) > 0)
             more = tab_row_reader_next_cell(&cursor.reader, &cell);
         bool found = more && by_column(first, cell.family, cell.qualifier) == 0;
+        to->old_bytes += found ? cell.value.len : 0;
+        if (to->old_bytes > to->old_bytes_max)
+            break;
         base_buf_clear(&value);
         base_buf_put_bytes(&value, found ? cell.value : BASE_BYTES_EMPTY);
         for (; step < end && !base_failed(status) &&
@@ -384,6 +391,28 @@ static CH_WAITS struct base_status modify_row(struct tab_tablet *tablet, const m
     return tab_cursor_close(&cursor, status);
 }
 
+/* Tries once. With `turn` the write takes all the memory for edits that are much larger than their
+ * requests. Without it, *large says that the old values are too large, and nothing was written. */
+static CH_WAITS struct base_status modify_once(struct tab_tablet *tablet, const modify_request *rmw,
+                                               bool turn, ch_time deadline,
+                                               struct base_arena *arena,
+                                               Google__Bigtable__V2__Row *row, bool *large)
+{
+    struct base_bytes key = ch_bytes_of(rmw->row_key);
+    struct tab_write *write;
+    size_t entries = turn ? 2 * TAB_KEY_COPIES_MAX / key.len : rmw->n_rules;
+    BASE_TRY(tab_write_begin(tablet, key, entries, true, deadline, &write));
+    row->n_families = 0;
+    struct modifying to = { arena, &write->edit, row,
+                            BASE_NEW_ARRAY(arena, Google__Bigtable__V2__Column *, rmw->n_rules),
+                            .old_bytes_max = turn ? SIZE_MAX : SMALL_VALUES_MAX };
+    struct base_status status = modify_row(tablet, rmw, &to);
+    *large = to.old_bytes > to.old_bytes_max;
+    if (*large)
+        tab_edit_free(&write->edit);
+    return tab_write_finish(write, status, deadline);
+}
+
 static CH_WAITS struct base_status rmw_local(struct tab_server *server, struct tab_tablet *tablet,
                                              struct ch_call *call, const void *request,
                                              void **reply)
@@ -391,19 +420,17 @@ static CH_WAITS struct base_status rmw_local(struct tab_server *server, struct t
     const modify_request *rmw = request;
     struct base_arena *arena = ch_call_arena(call);
     ch_time deadline = tab_call_deadline(server, call);
-    struct tab_write *write;
+    bool large;
     Google__Bigtable__V2__ReadModifyWriteRowResponse *response = *reply =
         CH_MESSAGE(arena, Google__Bigtable__V2__ReadModifyWriteRowResponse,
                    google__bigtable__v2__read_modify_write_row_response);
     response->row = CH_MESSAGE(arena, Google__Bigtable__V2__Row, google__bigtable__v2__row);
     response->row->key = rmw->row_key;
     response->row->families = BASE_NEW_ARRAY(arena, Google__Bigtable__V2__Family *, rmw->n_rules);
-    BASE_TRY(
-        tab_write_begin(tablet, ch_bytes_of(rmw->row_key), rmw->n_rules, true, deadline, &write));
     tab_heat_count(server->env, tablet->schema, ch_bytes_of(rmw->row_key), true);
-    struct modifying to = { arena, &write->edit, response->row,
-                            BASE_NEW_ARRAY(arena, Google__Bigtable__V2__Column *, rmw->n_rules) };
-    BASE_TRY(tab_write_finish(write, modify_row(tablet, rmw, &to), deadline));
+    BASE_TRY(modify_once(tablet, rmw, false, deadline, arena, response->row, &large));
+    if (large)
+        BASE_TRY(modify_once(tablet, rmw, true, deadline, arena, response->row, &large));
     ch_count(server->store.rows_written, 1);
     return BASE_STATUS_OK;
 }

@@ -201,9 +201,9 @@ struct tab_write {
     struct tab_wait *wait;
     uint64_t room, keys; /* taken of its tablet's share, and of the store's key_copies */
 };
-/* Waits while the tablet is paused, and locks the row: `alone` for a write that reads it first. The
- * edit will have at most `entries`, which have passed tab_row_write_check. An empty `row` makes a
- * mark (changes/record.h). OUT_OF_RANGE: the tablet is gone, so look up the row again. */
+/* Waits while the tablet is paused, and locks the row: `alone` for a write that reads it first. It
+ * takes `entries` times the row's length of the store's key_copies, at most all. An empty `row`
+ * makes a mark (changes/record.h). OUT_OF_RANGE: the tablet is gone, so look up the row again. */
 struct base_status tab_write_begin(struct tab_tablet *tablet, struct base_bytes row, size_t entries,
                                    bool alone, ch_time deadline,
                                    struct tab_write **write) CH_WAITS BASE_MUST_CHECK;
