@@ -80,13 +80,15 @@ static CH_WAITS struct base_status write_page(struct build *b, uint64_t id, stru
     size_t count = 0;
     struct base_status status = BASE_STATUS_OK;
     BASE_TRY(keys_of(b, page, keys));
-    BASE_TRY(txn_get(request->server->txn, request->database, page->read_at, keys, page->count + 1,
-                     request->deadline, &b->page, values, &page->read_at));
+    BASE_TRY(qry_get_all(request, page->read_at, keys, page->count + 1, &b->page, values,
+                         &page->read_at));
     page->stale = qry_version_of(&values[page->count]) != b->definitions->version;
     for (size_t i = 0; i < page->count && !page->stale && !base_failed(status); i++) {
         if (i > 0 && b->page.bytes > PAGE_BYTES)
             return base_status_make(BASE_RESOURCE_EXHAUSTED, "a page of entries is too large");
         status = add_entries(b, id, page, &keys[i], &values[i], &writes, &count);
+        if (!base_failed(status))
+            status = qry_memory_count(request, b->page.bytes);
         ch_yield_if_long();
     }
     if (base_failed(status) || page->stale || count == 0)
@@ -135,6 +137,12 @@ static struct base_status judge(struct build *b, struct walk *walk, const struct
     return status;
 }
 
+static void free_page(struct build *b)
+{
+    base_arena_free(&b->page);
+    qry_memory_release(&b->request);
+}
+
 /* Builds the entries of one page of entities. */
 static CH_WAITS struct base_status build_page(struct build *b, struct walk *walk)
 {
@@ -147,7 +155,7 @@ static CH_WAITS struct base_status build_page(struct build *b, struct walk *walk
                                  .limit = walk->limit };
         const struct qry_index *index;
         struct txn_page rows = { 0 };
-        base_arena_reset(&b->page);
+        free_page(b);
         BASE_TRY(ch_fault(request->server->env, "queryapi.build"));
         struct base_status status = txn_scan(request->server->txn, request->database, 0, &scan,
                                              request->deadline, &b->page, &rows);
@@ -188,6 +196,7 @@ static CH_WAITS struct base_status build_kind(struct build *b, const struct qry_
     BASE_ASSERT(base_prefix_end(base_buf_bytes(&walk.at), &walk.end));
     while (!walk.over && !base_failed(status))
         status = build_page(b, &walk);
+    free_page(b);
     *failure = walk.failure;
     base_buf_free(&walk.at);
     base_buf_free(&walk.end);

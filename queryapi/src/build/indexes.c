@@ -25,6 +25,14 @@ static const struct qry_index *find(const struct qry_definitions *definitions,
     return found;
 }
 
+static size_t name_bytes(const struct qry_index *index)
+{
+    size_t bytes = index->kind.len;
+    for (size_t i = 0; i < index->property_count; i++)
+        bytes += index->properties[i].name.len;
+    return bytes;
+}
+
 /* Stores the wanted indexes that are missing. Tries once: ABORTED when another request changes the
  * definitions meanwhile. An index that has failed makes room for a new one. */
 static CH_WAITS struct base_status add_missing(struct qry_request *request,
@@ -35,10 +43,12 @@ static CH_WAITS struct base_status add_missing(struct qry_request *request,
     struct base_status status = BASE_STATUS_OK;
     BASE_TRY(qry_catalog_reload(request, &definitions));
     struct qry_index *stored = BASE_NEW_ARRAY(request->arena, struct qry_index, 2 * count + 1);
-    size_t stored_count = 0, added = 0;
+    size_t stored_count = 0, added = 0, bytes = 0;
     uint64_t next = 1;
-    for (size_t i = 0; i < definitions->count; i++)
+    for (size_t i = 0; i < definitions->count; i++) {
         next = definitions->indexes[i].id >= next ? definitions->indexes[i].id + 1 : next;
+        bytes += name_bytes(&definitions->indexes[i]);
+    }
     for (size_t i = 0; i < count; i++) {
         const struct qry_index *there = find(definitions, &wanted[i]);
         was_there[i] = there && there->state != QRY_INDEX_FAILED;
@@ -51,10 +61,14 @@ static CH_WAITS struct base_status add_missing(struct qry_request *request,
         stored[stored_count] = wanted[i];
         stored[stored_count].id = next++;
         stored[stored_count++].state = QRY_INDEX_BUILDING;
+        bytes += name_bytes(&wanted[i]);
         added++;
     }
     if (definitions->count + added > QRY_INDEXES_MAX)
         status = BAD("a database cannot have more than %d composite indexes", QRY_INDEXES_MAX);
+    else if (added > 0 && bytes > QRY_INDEX_NAMES_MAX)
+        status = BAD("the names in a database's composite indexes cannot have more than %d MiB",
+                     QRY_INDEX_NAMES_MAX >> 20);
     else if (added > 0)
         status = qry_definitions_store(request, definitions, stored, stored_count);
     qry_definitions_drop(definitions);

@@ -117,7 +117,7 @@ static struct base_status consider(struct search *s, const struct qry_stored *st
         return BAD("The results of find_nearest have more than %d MiB: lower its limit, or use a "
                    "property mask.",
                    RESULTS_BYTES_MAX >> 20);
-    return BASE_STATUS_OK;
+    return qry_memory_count(s->request, s->bytes);
 }
 
 /* Reads and considers the entities at these ranks. */
@@ -227,6 +227,7 @@ struct base_status qry_run_nearest(struct qry_request *request, struct qry_read 
             status = qry_result_full(&stored, NULL, request->arena,
                                      &batch->entity_results[batch->n_entity_results++]);
     }
+    qry_memory_release(request);
     batch->more_results = MORE(NO_MORE_RESULTS);
     return status;
 }

@@ -45,6 +45,7 @@ void qry_definitions_drop(struct qry_definitions *definitions)
 static void forget(struct qry_catalog *catalog, struct qry_catalog_entry *entry)
 {
     HASH_DEL(catalog->all, entry);
+    catalog->bytes -= entry->definitions->arena.bytes;
     qry_definitions_drop(entry->definitions);
     free(entry->database);
     free(entry);
@@ -101,7 +102,7 @@ static struct base_status take_row(struct qry_definitions *definitions, const st
     return BASE_STATUS_OK;
 }
 
-static CH_WAITS struct base_status load(struct qry_request *request,
+static CH_WAITS struct base_status load(struct qry_request *request, struct base_arena *pages,
                                         struct qry_definitions *definitions)
 {
     struct txn_scan scan = { .start = base_bytes_str(version_row),
@@ -111,7 +112,7 @@ static CH_WAITS struct base_status load(struct qry_request *request,
         CH_MESSAGE(&definitions->arena, qry_settings, strata__queryapi__v1__settings);
     while (page.more) {
         BASE_TRY(txn_scan(request->server->txn, request->database, definitions->read_at, &scan,
-                          request->deadline, request->arena, &page));
+                          request->deadline, pages, &page));
         for (size_t i = 0; i < page.count; i++)
             BASE_TRY(take_row(definitions, &page.rows[i]));
         definitions->read_at = page.read_at;
@@ -130,13 +131,12 @@ static struct qry_definitions *keep(struct qry_catalog *catalog, const char *dat
         qry_definitions_drop(loaded);
         return entry->definitions;
     }
-    if (entry) {
-        qry_definitions_drop(entry->definitions);
-        entry->definitions = loaded;
-        return loaded;
-    }
-    if (HASH_COUNT(catalog->all) >= QRY_CATALOG_MAX)
-        forget(catalog, catalog->all); /* the oldest */
+    if (entry)
+        forget(catalog, entry);
+    catalog->bytes += loaded->arena.bytes;
+    while (catalog->all &&
+           (HASH_COUNT(catalog->all) >= QRY_CATALOG_MAX || catalog->bytes > QRY_CATALOG_BYTES_MAX))
+        forget(catalog, catalog->all); /* the one that was loaded first */
     entry = calloc(1, sizeof(*entry));
     BASE_ASSERT(entry);
     entry->database = strdup(database);
@@ -151,7 +151,9 @@ struct base_status qry_catalog_reload(struct qry_request *request,
     struct qry_definitions *loaded = calloc(1, sizeof(*loaded));
     BASE_ASSERT(loaded);
     loaded->refs = 1;
-    struct base_status status = load(request, loaded);
+    struct base_arena pages = { 0 }; /* not the request's: one that waits loads again and again */
+    struct base_status status = load(request, &pages, loaded);
+    base_arena_free(&pages);
     if (base_failed(status)) {
         qry_definitions_drop(loaded);
         return base_status_wrap(status, "index definitions of %s", request->database);

@@ -27,10 +27,15 @@ struct qry_definitions {
     const qry_settings *settings; /* never NULL */
 };
 
-enum { QRY_CATALOG_MAX = 4096 }; /* databases cached */
+enum {
+    QRY_CATALOG_MAX = 4096,           /* databases cached */
+    QRY_CATALOG_BYTES_MAX = 64 << 20, /* their definitions' memory */
+    QRY_INDEX_NAMES_MAX = 1 << 20,    /* bytes of kinds and properties in a database's indexes */
+};
 struct qry_catalog_entry;
 struct qry_catalog {
     struct qry_catalog_entry *all;
+    size_t bytes;
 };
 void qry_catalog_free(struct qry_catalog *catalog);
 /* Names up to `max` cached databases with an index that is being built or has failed. */

@@ -6,6 +6,8 @@
 #define OPTION(type) GOOGLE__DATASTORE__V1__READ_OPTIONS__CONSISTENCY_TYPE_##type
 #define MODE(type) GOOGLE__DATASTORE__V1__TRANSACTION_OPTIONS__MODE_##type
 
+enum { AHEAD_US_MAX = 10000000 }; /* a token's timestamp, of the clock */
+
 static struct base_status check_read_time(struct qry_request *request, const qry_time *time,
                                           uint64_t *timestamp)
 {
@@ -39,6 +41,29 @@ static CH_WAITS struct base_status begin(struct qry_request *request,
                                  previous, request->arena, token);
 }
 
+/* A client can forge the timestamp in a token. A read at a time to come would push the shard's
+ * later commits ahead of the clock, for all projects. But an honest token can be ahead of this
+ * server's clock too. So a read waits until the clock or the store has reached its timestamp. */
+static CH_WAITS struct base_status wait_for_time(struct qry_request *request, uint64_t timestamp)
+{
+    struct ch_env *env = request->server->env;
+    uint64_t reached = (uint64_t)ch_wall_us(env);
+    if (timestamp > reached)
+        BASE_TRY(txn_read_timestamp(request->server->txn, request->database, request->deadline,
+                                    &reached));
+    uint64_t now = (uint64_t)ch_wall_us(env);
+    if (timestamp <= reached || timestamp <= now)
+        return BASE_STATUS_OK;
+    if (timestamp - now > AHEAD_US_MAX)
+        return BAD("Invalid transaction.");
+    ch_time then = ch_in(env, (ch_time)(timestamp - now) * CH_US);
+    enum ch_outcome outcome =
+        ch_sleep_until(env, then < request->deadline ? then : request->deadline);
+    if (outcome == CH_CANCELLED || then > request->deadline)
+        return ch_outcome_status(outcome, "wait for the transaction's time");
+    return BASE_STATUS_OK;
+}
+
 static CH_WAITS struct base_status open_transaction(struct qry_request *request,
                                                     struct base_bytes token, struct qry_read *read)
 {
@@ -46,8 +71,10 @@ static CH_WAITS struct base_status open_transaction(struct qry_request *request,
         qry_transaction_hold(&request->server->transactions, request->database, token, &read->hold);
     read->in_transaction = !base_failed(status);
     read->timestamp = read->hold.timestamp;
-    if (base_failed(status) || read->hold.read_only)
+    if (base_failed(status))
         return status;
+    if (read->hold.read_only) /* without a state, its timestamp is the token's */
+        return read->hold.state ? status : wait_for_time(request, read->timestamp);
     status = qry_is_pessimistic(request, &read->locks);
     if (base_failed(status))
         qry_read_close(request, read);

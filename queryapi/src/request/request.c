@@ -1,4 +1,5 @@
-/* request.c: the context of one request, its rows, and fresh ids. See server.h. */
+/* request.c: the context of one request, its memory, its rows, and fresh ids. See server.h. */
+#include "chassis/trace.h"
 #include "entity/rows.h"
 #include "server.h"
 
@@ -11,6 +12,51 @@ struct base_status qry_request_open(struct qry_request *request, ProtobufCBinary
         base_arena_printf(request->arena, "%.*s/%.*s", BASE_FMT(request->scope.project),
                           BASE_FMT(request->scope.database));
     return BASE_STATUS_OK;
+}
+
+struct base_status qry_memory_count(struct qry_request *request, size_t bytes)
+{
+    enum { RETRY_MS = 500 };
+    struct qry_server *server = request->server;
+    size_t others = server->memory - request->memory;
+    if (bytes > request->memory && bytes > QRY_COMMIT_SMALL && others + bytes > QRY_MEMORY_MAX)
+        return base_status_retry_in(
+            base_status_make(BASE_RESOURCE_EXHAUSTED,
+                             "Other large requests hold the memory of this server: try again."),
+            RETRY_MS);
+    server->memory = others + bytes;
+    request->memory = bytes;
+    return BASE_STATUS_OK;
+}
+
+void qry_memory_release(struct qry_request *request)
+{
+    request->server->memory -= request->memory;
+    request->memory = 0;
+}
+
+struct base_status qry_get_all(struct qry_request *request, uint64_t timestamp,
+                               const struct txn_key *keys, size_t count, struct base_arena *arena,
+                               struct txn_value *values, uint64_t *read_at)
+{
+    struct qry_server *server = request->server;
+    bool large = false;
+    BASE_TRY(txn_get_some(server->txn, request->database, timestamp, keys, count, QRY_COMMIT_SMALL,
+                          request->deadline, arena, values, read_at));
+    for (size_t i = 0; i < count; i++)
+        large = large || values[i].unread;
+    if (large) {
+        BASE_TRY(qry_memory_count(request, arena->bytes));
+        BASE_TRY(ch_outcome_status(
+            CH_TRACE_WAIT("other large reads",
+                          ch_sem_acquire(&server->large_reads, 1, request->deadline)),
+            "wait for other large reads"));
+        struct base_status status = txn_get(server->txn, request->database, timestamp, keys, count,
+                                            request->deadline, arena, values, read_at);
+        ch_sem_release(&server->large_reads, 1);
+        BASE_TRY(status);
+    }
+    return qry_memory_count(request, arena->bytes);
 }
 
 struct base_status qry_first_row(struct qry_request *request, uint64_t read_at, uint8_t rows,

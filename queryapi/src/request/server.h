@@ -20,6 +20,8 @@ enum {
     QRY_COMMITS_BYTES = 128 << 20,     /* memory that large commits take at once; others wait */
     QRY_COMMIT_SMALL = 2 << 20,        /* a commit that needs less does not wait */
     QRY_COMMIT_MEMORY_MAX = 512 << 20, /* a commit that needs more is refused (change.h) */
+    QRY_MEMORY_MAX = 640 << 20,        /* of all that call qry_memory_count */
+    QRY_LARGE_READS = 4,               /* of qry_get_all at once, each of up to TXN_GET_MAX */
     QRY_ADMITTED_MAX = 1024,
 };
 
@@ -46,6 +48,8 @@ struct qry_server {
     struct ch_naming *naming; /* NULL: none */
     struct ch_server *rpc;
     struct ch_sem commit_bytes;             /* QRY_COMMITS_BYTES */
+    struct ch_sem large_reads;              /* QRY_LARGE_READS */
+    size_t memory;                          /* the sum of the requests' */
     char cell[64], job[64];                 /* this task: /cell/job/number */
     struct ch_client *peers[QRY_TASKS_MAX]; /* the job's other tasks, as needed (pass.c) */
     struct build *builds;                   /* under way here (build.c) */
@@ -66,11 +70,25 @@ struct qry_request {
     ch_time deadline;
     struct qry_scope scope;
     const char *database; /* the txlayer's name for it */
+    size_t memory;        /* as last told to qry_memory_count */
 };
 
 /* Fills in scope and database, both checked. */
 struct base_status qry_request_open(struct qry_request *request, ProtobufCBinaryData project,
                                     ProtobufCBinaryData database) BASE_MUST_CHECK;
+
+/* The size of a request does not tell how much memory a commit, a search for vectors or a page of
+ * an index will take. So they tell between their steps how many bytes they hold, and release them
+ * at their end. RESOURCE_EXHAUSTED: this one has grown, holds more than QRY_COMMIT_SMALL, and all
+ * together hold more than QRY_MEMORY_MAX. It does not wait, for it would keep its memory meanwhile.
+ */
+struct base_status qry_memory_count(struct qry_request *request, size_t bytes) BASE_MUST_CHECK;
+void qry_memory_release(struct qry_request *request);
+/* Like txn_get, and counts the arena's memory afterwards. Reads that turn out large take turns. */
+struct base_status qry_get_all(struct qry_request *request, uint64_t timestamp,
+                               const struct txn_key *keys, size_t count, struct base_arena *arena,
+                               struct txn_value *values,
+                               uint64_t *read_at) CH_WAITS BASE_MUST_CHECK;
 
 /* ---- the methods. Requests are changed in place (completed); replies live in the arena. ---- */
 typedef Google__Datastore__V1__LookupRequest qry_lookup_request;

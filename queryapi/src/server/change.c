@@ -4,7 +4,6 @@
 #include <uthash.h>
 
 #include "entity/mask.h"
-#include "request/server.h"
 #include "entity/transform.h"
 
 #define STRATEGY(name) GOOGLE__DATASTORE__V1__MUTATION__CONFLICT_RESOLUTION_STRATEGY__##name
@@ -159,14 +158,15 @@ struct base_status qry_changes_lay_out(const struct qry_scope *scope, qry_mutati
 
 /* ---- applying ---- */
 
-struct base_status qry_commit_pause(const struct base_arena *arena)
+struct base_status qry_commit_pause(struct qry_request *request)
 {
+    if (request->arena->bytes > QRY_COMMIT_MEMORY_MAX)
+        return BAD("The commit needs more than %d MiB of memory for its entities and index "
+                   "entries: send fewer mutations at once.",
+                   QRY_COMMIT_MEMORY_MAX >> 20);
+    BASE_TRY(qry_memory_count(request, request->arena->bytes));
     ch_yield_if_long();
-    if (arena->bytes <= QRY_COMMIT_MEMORY_MAX)
-        return BASE_STATUS_OK;
-    return BAD("The commit needs more than %d MiB of memory for its entities and index entries: "
-               "send fewer mutations at once.",
-               QRY_COMMIT_MEMORY_MAX >> 20);
+    return BASE_STATUS_OK;
 }
 
 static bool is_conflict(const qry_mutation *mutation, const struct qry_stored *old)
@@ -195,17 +195,17 @@ static struct base_status check_existence(const qry_mutation *mutation,
     return BASE_STATUS_OK;
 }
 
-static CH_WAITS struct base_status transform(const qry_mutation *mutation, uint64_t now_us,
-                                             qry_entity *entity, struct base_arena *arena,
-                                             qry_value **results)
+static CH_WAITS struct base_status transform(struct qry_request *request,
+                                             const qry_mutation *mutation, uint64_t now_us,
+                                             qry_entity *entity, qry_value **results)
 {
-    struct qry_growth growth = { .arena = arena };
+    struct qry_growth growth = { .arena = request->arena };
     struct base_status status = BASE_STATUS_OK;
     for (size_t i = 0; i < mutation->n_property_transforms && !base_failed(status); i++) {
         status = qry_transform_apply(mutation->property_transforms[i], now_us, entity, &growth,
                                      &results[i]);
         if (!base_failed(status))
-            status = qry_commit_pause(arena);
+            status = qry_commit_pause(request);
     }
     qry_growth_end(&growth);
     return status;
@@ -213,28 +213,29 @@ static CH_WAITS struct base_status transform(const qry_mutation *mutation, uint6
 
 /* Applies masks and transforms. The entity to be stored is a copy where it differs from the
  * request's. */
-static CH_WAITS struct base_status make_entity(const struct qry_scope *scope,
+static CH_WAITS struct base_status make_entity(struct qry_request *request,
                                                const qry_mutation *mutation,
                                                const qry_entity *before, uint64_t now_us,
-                                               struct base_arena *arena, qry_value ***transformed,
-                                               qry_entity **out)
+                                               qry_value ***transformed, qry_entity **out)
 {
+    struct base_arena *arena = request->arena;
     *out = entity_of(mutation);
     if (mutation->property_mask)
         BASE_TRY(qry_mask_merge(mutation->property_mask, before, *out, arena, out));
     if (mutation->n_property_transforms > 0) {
         *out = (qry_entity *)ch_proto_copy(&(*out)->base, arena);
         *transformed = BASE_NEW_ARRAY(arena, qry_value *, mutation->n_property_transforms);
-        BASE_TRY(transform(mutation, now_us, *out, arena, *transformed));
+        BASE_TRY(transform(request, mutation, now_us, *out, *transformed));
     }
-    return *out == entity_of(mutation) ? BASE_STATUS_OK : qry_check_entity(scope, *out, arena);
+    return *out == entity_of(mutation) ? BASE_STATUS_OK
+                                       : qry_check_entity(&request->scope, *out, arena);
 }
 
-static CH_WAITS struct base_status apply_one(const struct qry_scope *scope,
+static CH_WAITS struct base_status apply_one(struct qry_request *request,
                                              struct qry_changes *changes, size_t i,
-                                             const qry_mutation *mutation, uint64_t now_us,
-                                             struct base_arena *arena)
+                                             const qry_mutation *mutation, uint64_t now_us)
 {
+    struct base_arena *arena = request->arena;
     struct qry_change *change = &changes->items[changes->of_mutation[i]];
     changes->transformed[i] = NULL; /* of an earlier try */
     changes->conflicts[i] = is_conflict(mutation, &change->old);
@@ -257,13 +258,12 @@ static CH_WAITS struct base_status apply_one(const struct qry_scope *scope,
         change->created = 0;
         return BASE_STATUS_OK;
     }
-    return make_entity(scope, mutation, change->entity, now_us, arena, &changes->transformed[i],
+    return make_entity(request, mutation, change->entity, now_us, &changes->transformed[i],
                        &change->entity);
 }
 
-struct base_status qry_changes_apply(const struct qry_scope *scope, struct qry_changes *changes,
-                                     qry_mutation **mutations, size_t count, uint64_t now_us,
-                                     struct base_arena *arena)
+struct base_status qry_changes_apply(struct qry_request *request, struct qry_changes *changes,
+                                     qry_mutation **mutations, size_t count, uint64_t now_us)
 {
     for (size_t i = 0; i < changes->count; i++) {
         struct qry_change *change = &changes->items[i];
@@ -272,8 +272,8 @@ struct base_status qry_changes_apply(const struct qry_scope *scope, struct qry_c
         change->written = change->changed = false;
     }
     for (size_t i = 0; i < count; i++) {
-        BASE_TRY(apply_one(scope, changes, i, mutations[i], now_us, arena));
-        BASE_TRY(qry_commit_pause(arena));
+        BASE_TRY(apply_one(request, changes, i, mutations[i], now_us));
+        BASE_TRY(qry_commit_pause(request));
     }
     return BASE_STATUS_OK;
 }

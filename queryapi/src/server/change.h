@@ -1,6 +1,6 @@
 /* change.h: what a commit does to its entities: it applies mutations, in order, to what is stored.
- * The functions depend on their arguments alone. They let other fibers run now and then, since a
- * commit may have a hundred thousand mutations.
+ * The functions read and write no rows. They let other fibers run now and then, since a commit may
+ * have a hundred thousand mutations.
  *
  * A change is one entity of a commit with all its mutations. First the mutations are laid out:
  * checked, keys completed, those of one entity joined. Then, for each try of the commit, the old
@@ -15,6 +15,7 @@
 #include "chassis/fiber.h"
 #include "entity/check.h"
 #include "entity/stored.h"
+#include "request/server.h"
 
 struct qry_change {
     struct txn_key row;
@@ -42,8 +43,9 @@ enum { QRY_SEED_LEN = 16 };
 
 /* A small request can take much memory: each mask and transform copies what it changes, and each
  * index row repeats the entity's key. So a commit calls this between its steps. It lets other
- * fibers run. INVALID_ARGUMENT: the arena holds more than QRY_COMMIT_MEMORY_MAX. */
-struct base_status qry_commit_pause(const struct base_arena *arena) CH_WAITS BASE_MUST_CHECK;
+ * fibers run. INVALID_ARGUMENT: the request's arena holds more than QRY_COMMIT_MEMORY_MAX.
+ * RESOURCE_EXHAUSTED: see qry_memory_count. */
+struct base_status qry_commit_pause(struct qry_request *request) CH_WAITS BASE_MUST_CHECK;
 
 /* Lays out mutations. `transactional`: an entity may have several, where the protocol allows it. */
 struct base_status qry_changes_lay_out(const struct qry_scope *scope, qry_mutation **mutations,
@@ -55,8 +57,8 @@ void qry_change_draw(struct qry_change *change, const uint8_t seed[QRY_SEED_LEN]
                      struct base_arena *arena);
 /* Applies all mutations. Each change's old and old_entity must be set. NOT_FOUND, ALREADY_EXISTS
  * and FAILED_PRECONDITION name the key. */
-struct base_status qry_changes_apply(const struct qry_scope *scope, struct qry_changes *changes,
-                                     qry_mutation **mutations, size_t count, uint64_t now_us,
-                                     struct base_arena *arena) CH_WAITS BASE_MUST_CHECK;
+struct base_status qry_changes_apply(struct qry_request *request, struct qry_changes *changes,
+                                     qry_mutation **mutations, size_t count,
+                                     uint64_t now_us) CH_WAITS BASE_MUST_CHECK;
 
 #endif

@@ -28,6 +28,10 @@
 #define SELECTOR(name) GOOGLE__DATASTORE__V1__COMMIT_REQUEST__TRANSACTION_SELECTOR_##name
 #define COMMIT_MODE(name) GOOGLE__DATASTORE__V1__COMMIT_REQUEST__MODE__##name
 
+/* An entity's rows do not grow beyond this, so that one commit can delete them. There each row also
+ * has its group, which is shorter than its key. Indexes that are built later add 2 MiB. */
+enum { ROWS_BYTES_MAX = TXN_COMMIT_MAX / 8 * 3 };
+
 struct committing {
     struct qry_request *request;
     qry_commit_request *in;
@@ -78,7 +82,7 @@ static CH_WAITS struct base_status take_old(struct committing *c, bool *again)
         }
         if (base_failed(status))
             return base_status_wrap(status, "entity %s", qry_key_show(request->arena, change->key));
-        BASE_TRY(qry_commit_pause(request->arena));
+        BASE_TRY(qry_commit_pause(request));
     }
     return BASE_STATUS_OK;
 }
@@ -109,9 +113,8 @@ static CH_WAITS struct base_status read_old(struct committing *c)
         for (size_t i = 0; i < c->changes.count; i++)
             c->keys[i] = c->changes.items[i].row;
         c->keys[c->changes.count] = qry_version_key();
-        struct base_status status = txn_get(request->server->txn, request->database, timestamp,
-                                            c->keys, c->changes.count + 1, request->deadline,
-                                            request->arena, c->values, &c->read_at);
+        struct base_status status = qry_get_all(request, timestamp, c->keys, c->changes.count + 1,
+                                                request->arena, c->values, &c->read_at);
         if (!base_failed(status))
             status = take_old(c, &again);
         if (first)
@@ -177,10 +180,13 @@ static struct base_status add_writes(struct committing *c, struct qry_change *ch
     if (change->old_entity && !c->happened_at)
         qry_entries_of_stored(change->old_entity, c->definitions->indexes, c->definitions->count,
                               arena, &old);
-    if (change->entity)
-        c->grown += bytes_of(row.key.key, row.value, &new);
-    if (change->old.found)
-        c->grown -= bytes_of(row.key.key, c->values[change - c->changes.items].value, &old);
+    struct base_bytes old_value = c->values[change - c->changes.items].value;
+    int64_t new_bytes = change->entity ? bytes_of(row.key.key, row.value, &new) : 0;
+    int64_t old_bytes = change->old.found ? bytes_of(row.key.key, old_value, &old) : 0;
+    if (new_bytes > ROWS_BYTES_MAX && new_bytes > old_bytes)
+        return BAD("entity %s and its index entries have more than %d MiB",
+                   qry_key_show(arena, change->key), ROWS_BYTES_MAX >> 20);
+    c->grown += new_bytes - old_bytes;
     reserve_writes(c, old.count + new.count + 1);
     size_t before = c->write_count + 1;
     c->writes[c->write_count++] = row;
@@ -275,14 +281,14 @@ static CH_WAITS struct base_status attempt(struct committing *c)
     if (!base_failed(status))
         status = read_old(c);
     if (!base_failed(status))
-        status = qry_changes_apply(&request->scope, &c->changes, c->in->mutations,
-                                   c->in->n_mutations, c->request_us, request->arena);
+        status = qry_changes_apply(request, &c->changes, c->in->mutations, c->in->n_mutations,
+                                   c->request_us);
     c->write_count = c->index_updates = 0;
     c->grown = 0;
     for (size_t i = 0; i < c->changes.count && !base_failed(status); i++) {
         status = add_writes(c, &c->changes.items[i]);
         if (!base_failed(status))
-            status = qry_commit_pause(request->arena);
+            status = qry_commit_pause(request);
     }
     c->committed_at = c->happened_at ? c->happened_at : c->read_at;
     if (base_failed(status) || c->write_count == 0 || c->happened_at)
@@ -436,9 +442,8 @@ static CH_WAITS struct base_status recall_request_time(struct committing *c)
 static CH_WAITS struct base_status compare_outcome(struct committing *c, bool *same)
 {
     struct qry_request *request = c->request;
-    struct base_status status =
-        txn_get(request->server->txn, request->database, c->happened_at, c->keys, c->changes.count,
-                request->deadline, request->arena, c->values, &c->read_at);
+    struct base_status status = qry_get_all(request, c->happened_at, c->keys, c->changes.count,
+                                            request->arena, c->values, &c->read_at);
     *same = true;
     for (size_t i = 0; i < c->changes.count && *same && !base_failed(status); i++) {
         const struct qry_change *change = &c->changes.items[i];
@@ -482,6 +487,8 @@ static CH_WAITS struct base_status recall(struct committing *c, struct base_stat
         status = compare_outcome(c, &same);
     if (!base_failed(status) && same) {
         *reply = make_reply(c);
+    } else if (status.code == BASE_RESOURCE_EXHAUSTED && status.retry_ms) {
+        status.code = BASE_UNAVAILABLE; /* others hold the memory: the outcome is still unknown */
     } else if (!is_unknown(status.code)) { /* what has happened was another commit */
         base_status_free(&status);
         status = BAD(QRY_OVER);
@@ -625,6 +632,7 @@ struct base_status qry_commit(struct qry_request *request, void *message, void *
         with ? commit_with(&c, ch_bytes_of(c.in->transaction), reply) : commit_without(&c, reply);
     if (bytes)
         ch_sem_release(&request->server->commit_bytes, bytes);
+    qry_memory_release(request);
     qry_definitions_drop(c.definitions);
     if (!base_failed(status) && !c.happened_at && !c.repeated)
         charge(&c);

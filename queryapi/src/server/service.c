@@ -267,6 +267,7 @@ static void init(struct qry_server *server, const struct ch_service_start *start
     qry_transactions_init(&server->transactions, start->env, task);
     ch_gate_init(&server->gate, start->env, "queryserver");
     ch_sem_init(&server->commit_bytes, QRY_COMMITS_BYTES);
+    ch_sem_init(&server->large_reads, QRY_LARGE_READS);
     server->entity_bytes = 4096;
     server->config = config;
     server->rpc = start->server;

@@ -117,6 +117,127 @@ BED_TEST(long_names_around_many_properties)
     cr_assert_lt(cost(t, COMMIT, BASE_OK, TEXT(AT_ONCE, mutation)), 2 * MIB);
 }
 
+/* The rows of an entity are deleted in one commit. So it must not grow, in steps that each fit into
+ * a commit, to more than one can delete. */
+BED_TEST(entity_that_grows_step_by_step)
+{
+    const char *key = TEXT("{'path':[{'kind':'%s','name':'%s'}]}", LETTERS(1400), LETTERS(1400));
+    const char *step = TEXT("{'upsert':{'key':%s,'properties':{'%%s':%s}},"
+                            "'propertyMask':{'paths':['%%s']}}",
+                            key, NUMBERS(3500));
+    bed_call(t, COMMIT, AT_ONCE, TEXT(step, "a", "a"));
+    bed_fails(t, COMMIT, BASE_INVALID_ARGUMENT, "more than 24 MiB", AT_ONCE, TEXT(step, "b", "b"));
+    bed_call(t, COMMIT, AT_ONCE, TEXT("{'delete':%s}", key));
+}
+
+/* ---- many at once ---- */
+
+struct writer {
+    struct bed *t;
+    int id;
+    size_t bytes; /* that its commit holds from the beginning; they are never touched */
+    enum base_code code;
+};
+
+static void write_one(void *arg)
+{
+    CH_FIBER_ENTRY();
+    struct writer *w = arg;
+    struct bed *t = w->t;
+    struct base_arena arena = { 0 };
+    struct qry_request request = { t->server, &arena, CH_NEVER, { BASE_BYTES_LIT("p") }, "p/" };
+    void *reply;
+    base_arena_alloc(&arena, 1);
+    base_arena_alloc(&arena, w->bytes);
+    void *commit = bed_request(t, COMMIT, AT_ONCE,
+                               TEXT("{'upsert':{'key':{'path':[{'kind':'A','id':'%d'}]}}}", w->id));
+    w->code = base_status_drop(qry_commit(&request, commit, &reply));
+    base_arena_free(&arena);
+}
+
+/* Each of these commits is within its own limit, but together they are not. Some are told to come
+ * again, and one at least comes through. */
+BED_TEST(commits_that_grow_together)
+{
+    struct writer writers[8];
+    struct ch_gather gather;
+    int done = 0;
+    start(t);
+    t->store.delay_us_max = 10000;
+    ch_gather_init(&gather, "writers");
+    for (int i = 0; i < 8; i++) {
+        writers[i] = (struct writer){ t, i + 1, 330 * MIB };
+        ch_gather_add(&gather, write_one, &writers[i]);
+    }
+    ch_gather_wait(&gather);
+    for (int i = 0; i < 8; i++) {
+        cr_assert(writers[i].code == BASE_OK || writers[i].code == BASE_RESOURCE_EXHAUSTED);
+        done += writers[i].code == BASE_OK;
+    }
+    cr_assert(done > 0 && done < 8, "%d", done);
+    cr_assert_eq(t->server->memory, 0);
+}
+
+static CH_WAITS void put_large(struct bed *t)
+{
+    for (int id = 1; id <= 6; id++)
+        put(t, id,
+            TEXT("'v':{'arrayValue':{'values':[{'doubleValue':1}]}},'w':%s", UNINDEXED(700000)));
+}
+
+/* When others hold all the memory, a search that keeps much is refused. Small work goes on, and the
+ * build of an index makes do with small pages. */
+BED_TEST(others_hold_all_the_memory)
+{
+    const char *nearest =
+        "{'query':{'kind':[{'name':'A'}],'findNearest':{'vectorProperty':{'name':'v'},"
+        "'queryVector':{'arrayValue':{'values':[{'doubleValue':0}]}},"
+        "'distanceMeasure':'EUCLIDEAN','limit':%d}}}";
+    put_large(t);
+    t->server->memory = QRY_MEMORY_MAX;
+    bed_fails(t, RUN_QUERY, BASE_RESOURCE_EXHAUSTED, "try again", nearest, 6);
+    bed_call(t, RUN_QUERY, nearest, 1);
+    put(t, 7, "");
+    uint64_t commits = t->store.commits_done;
+    bed_call(t, LOAD_INDEXES, "{'yaml':'%s'}",
+             bed_base64(t, ch_data_str("indexes:\n- kind: A\n  ancestor: yes\n  properties:\n"
+                                       "  - name: v\n")));
+    cr_assert_geq(t->store.commits_done - commits, 7, "the build wrote one large page");
+    cr_assert_eq(t->server->memory, QRY_MEMORY_MAX);
+}
+
+/* A commit of a few bytes can read 64 MiB before it knows. Only a few do so at once. */
+BED_TEST(large_reads_take_turns)
+{
+    put_large(t);
+    const char *deletes =
+        TEXT(AT_ONCE, "{'delete':" KEY "},{'delete':{'path':[{'kind':'A','id':'2'}]}},"
+                      "{'delete':{'path':[{'kind':'A','id':'3'}]}}");
+    cr_assert(ch_sem_try_acquire(&t->server->large_reads, QRY_LARGE_READS));
+    bed_call(t, COMMIT, AT_ONCE, "{'delete':{'path':[{'kind':'A','id':'4'}]}}");
+    cost(t, COMMIT, BASE_DEADLINE_EXCEEDED, deletes);
+    ch_sem_release(&t->server->large_reads, QRY_LARGE_READS);
+    bed_call(t, COMMIT, "%s", deletes);
+}
+
+/* ---- transactions ---- */
+
+/* A token is no secret. A read at a time to come would push the timestamps of the whole shard
+ * ahead of the clock. Then a read at the present `read_time` would miss acknowledged commits. */
+BED_TEST(token_that_names_a_time_to_come)
+{
+    const Google__Datastore__V1__BeginTransactionResponse *begun =
+        bed_call(t, BEGIN, "{'transactionOptions':{'readOnly':{}}}");
+    uint8_t *token = begun->transaction.data;
+    token[2]++;  /* of another server */
+    token[26]++; /* unknown here */
+    base_put_le64(token + 18, (uint64_t)ch_wall_us(t->server->env) + 9000000);
+    base_put_le64(token + 58, base_hash(token, 58, base_hash("p/", 2, 0x5354524154ULL)));
+    bed_call(t, LOOKUP, "{'readOptions':{'transaction':'%s'},'keys':[" KEY "]}",
+             bed_base64(t, begun->transaction));
+    cr_assert_leq(t->store.last, (uint64_t)ch_wall_us(t->server->env));
+}
+
 /* ---- queries ---- */
 
 #define GQL(text) "{'gqlQuery':{'allowLiterals':true,'queryString':'" text "'}}"
@@ -200,7 +321,24 @@ BED_TEST(index_that_no_definition_can_hold)
     put(t, 1, "");
 }
 
-/* The same for a name in a URL, which can be any bytes. */
+/* Servers keep definitions in memory. So those of a database are small, and the cache of all is. */
+BED_TEST(indexes_with_long_names)
+{
+    const char *wide = times(t, 100, "", TEXT("  - name: %s%%d\n", LETTERS(1400)));
+    const char *some = times(t, 4, "", TEXT("- kind: %%%%s%%d\n  properties:\n%s", wide));
+    bed_call(t, LOAD_INDEXES, "{'yaml':'%s'}",
+             bed_base64(t, ch_data_str(TEXT(TEXT("indexes:\n%s", some), "A", "A", "A", "A"))));
+    bed_fails(t, LOAD_INDEXES, BASE_INVALID_ARGUMENT, "more than 1 MiB", "{'yaml':'%s'}",
+              bed_base64(t, ch_data_str(TEXT(TEXT("indexes:\n%s", some), "B", "B", "B", "B"))));
+    put(t, 1, "");
+    t->server->catalog.bytes += QRY_CATALOG_BYTES_MAX; /* as if the cached ones were large */
+    bed_call(t, LIST_INDEXES, "{'projectId':'other'}");
+    uint64_t scans = t->store.scans;
+    put(t, 2, "");
+    cr_assert_gt(t->store.scans, scans, "the first database's definitions are still cached");
+}
+
+/* A name in a URL can be any bytes, and must not make a definition unreadable either. */
 BED_TEST(time_to_live_of_a_kind_that_is_no_text)
 {
     struct ch_http_request request = {
