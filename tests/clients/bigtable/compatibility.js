@@ -108,6 +108,17 @@ const sections = {
       await refuses(8, /more than 2000000 fields/, () => call('ReadRows', { table_name, rows: { row_keys: Array(2000000).fill(B('four')) } }));
       await call('DeleteTable', { name: table_name });
     }, 'takes cells of 100 MiB'],
+    ["The length of a row's key times the number of its mutations may be 16 MiB. So a key of 4 KiB allows 4,096 mutations at once.", () =>
+      refuses(3, /4096/, () => call('MutateRow', { table_name: table, row_key: Buffer.alloc(4096, 'k'), mutations: Array(4097).fill({ delete_from_row: {} }) })),
+    'allows 100,000 with any key'],
+    ['A regular expression that is too costly for a value gets RESOURCE_EXHAUSTED. `[ab]*a[ab]{1000}` takes a value of 130 KB, and `.*foo.*` any.', async () => {
+      const { name: table_name } = await create('costly');
+      const match = pattern => read({ table_name, filter: { value_regex_filter: B(pattern) } });
+      await write('a', set('x', 'b'.repeat(200000)), { table_name });
+      same(await match('.*foo.*'), '');
+      await refuses(8, null, () => match('[ab]*a[ab]{1000}'));
+      await call('DeleteTable', { name: table_name });
+    }],
     ['Reads keys and ranges, with filters, a limit and request stats.', async () => {
       same(await read({ rows: { row_keys: [B('a')], row_ranges: [{ start_key_open: B('b') }] } }), 'a=1 c=3');
       same(await read({ filter: { value_regex_filter: B('[23]') }, rows_limit: 1 }), 'b=2');

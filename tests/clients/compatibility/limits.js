@@ -27,6 +27,8 @@ limit('Bytes of an entity\'s entries in composite indexes', '2 MiB', async () =>
   await put(key('Wide', 'b'), wide(12));
   return badPut('', key('Wide', 'a'), wide(40));
 }, () => put(key('Wide', 'b'), wide(12)));
+const longKey = key('LimitLong', x(1400)), entries = n => ({ [x(1400)]: list(...many(n, int)) });
+limit('Bytes of an entity with all its index entries, each of which repeats the key and a property name', '24 MiB', async () => (await badPut('more than 24 MiB', longKey, entries(9000))).replace(/\[.*\]/, '[…]'), () => put(longKey, entries(100)), 'is not known to have this limit');
 limit('Keys of a Lookup', '1000', () => bad('more than 1000 keys', 'Lookup', { keys: many(1001, i => key('K', i + 1)) }), () => lookup(many(1000, i => key('K', i + 1))));
 limit('Keys of AllocateIds and ReserveIds', '10 000', () => bad('more than 10000 keys', 'AllocateIds', { keys: many(10001, () => key('K')) }), () => call('AllocateIds', { keys: many(10000, () => key('K')) }));
 const transforms = n => ({ property_transforms: many(n, () => ({ property: 'v', increment: int(1) })) });
@@ -35,6 +37,8 @@ limit('Paths of a property mask', '1000', () => bad('more than 1000 paths', 'Loo
 limit('Mutations of a commit', 'none but its size', undefined, () => commit(many(5000, i => upsert(key('Bulk', i + 1)))));
 const megabytes = n => ({ mode: 'NON_TRANSACTIONAL', mutations: many(n, i => upsert(key('Size', i + 1), { v: unindexed(str(x(1000000))) })) });
 limit('Bytes of a request', '10 MiB', () => refused('RESOURCE_EXHAUSTED', '', 'Commit', megabytes(11)), () => call('Commit', megabytes(10)));
+const equalTo = bytes => ({ kind: K, filter: where('v', 'EQUAL', unindexed(str(x(bytes)))) });
+limit('Bytes of a string or blob in a filter', '1500', () => bad('longer than 1500', 'RunQuery', { query: equalTo(1501) }), () => run(equalTo(1500)));
 limit('Values of `IN`', '30', () => bad('up to 30 values', 'RunQuery', { query: { kind: K, filter: where('v', 'IN', list(...many(31, int))) } }), () => run({ kind: K, filter: where('v', 'IN', list(...many(30, int))) }));
 limit('Values of `NOT_IN`', '10', () => bad('up to 10 values', 'RunQuery', { query: { kind: K, filter: where('v', 'NOT_IN', list(...many(11, int))) } }), () => run({ kind: K, filter: where('v', 'NOT_IN', list(...many(10, int))) }));
 limit('`NOT_EQUAL` and `NOT_IN` of a query', '1', () => bad("Only a single 'NOT_EQUAL' or 'NOT_IN'", 'RunQuery', { query: { kind: K, filter: and(where('v', 'NOT_EQUAL', int(1)), where('v', 'NOT_EQUAL', int(2))) } }), () => run({ kind: K, filter: where('v', 'NOT_EQUAL', int(1)) }));
