@@ -1,11 +1,11 @@
 # Tests of the RPC part. The Echo service (proto_echo) serves bench/rpc too.
 strata_proto(proto_echo ROOT ${CMAKE_CURRENT_LIST_DIR}/protos PROTOS strata/test/v1/echo.proto DEPS proto_wkt)
 if(TARGET chassis)
-  set(rpc_echo ${CMAKE_CURRENT_LIST_DIR}/rpc_echo.c)
+  set(rpc_echo ${CMAKE_CURRENT_LIST_DIR}/rpc/rpc_echo.c)
   foreach(part rpc rpc_mixed rpc_tls rpc_seen rpc_services rpc_load rpc_wire access trace)
-    strata_test(test_${part} SOURCES ${CMAKE_CURRENT_LIST_DIR}/test_${part}.c ${rpc_echo}
+    strata_test(test_${part} SOURCES ${CMAKE_CURRENT_LIST_DIR}/rpc/test_${part}.c ${rpc_echo}
                 DEPS chassis proto_echo proto_health proto_reflection proto_strata_chassis PkgConfig::GRPC PkgConfig::OPENSSL PRIVATE_OF chassis TIMEOUT 300)
   endforeach()
-  strata_test(test_admission SOURCES ${CMAKE_CURRENT_LIST_DIR}/test_admission.c DEPS chassis PRIVATE_OF chassis)
-  strata_test(test_rpc_parts SOURCES ${CMAKE_CURRENT_LIST_DIR}/test_rpc_parts.c DEPS chassis ZLIB::ZLIB PRIVATE_OF chassis)
+  strata_test(test_admission SOURCES ${CMAKE_CURRENT_LIST_DIR}/rpc/test_admission.c DEPS chassis PRIVATE_OF chassis)
+  strata_test(test_rpc_parts SOURCES ${CMAKE_CURRENT_LIST_DIR}/rpc/test_rpc_parts.c DEPS chassis ZLIB::ZLIB PRIVATE_OF chassis)
 endif()

@@ -1,6 +1,6 @@
 # What a service leans on beside RPC: metrics, logs, traces, configuration, HTTP, faults, naming, processes, its own life.
 if(TARGET chassis)
-  set(chassis_services ${CMAKE_CURRENT_LIST_DIR})
+  set(chassis_services ${CMAKE_CURRENT_LIST_DIR}/services)
   strata_test(test_metrics SOURCES ${chassis_services}/test_metrics.c DEPS chassis m PRIVATE_OF chassis)
   strata_test(test_config SOURCES ${chassis_services}/test_config.c DEPS chassis PRIVATE_OF chassis)
   strata_test(test_heat SOURCES ${chassis_services}/test_heat.c DEPS chassis m)

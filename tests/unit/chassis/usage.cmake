@@ -1,3 +1,3 @@
 if(TARGET chassis)
-  strata_test(test_usage SOURCES ${CMAKE_CURRENT_LIST_DIR}/test_usage.c DEPS chassis PRIVATE_OF chassis)
+  strata_test(test_usage SOURCES ${CMAKE_CURRENT_LIST_DIR}/services/test_usage.c DEPS chassis PRIVATE_OF chassis)
 endif()

@@ -3,7 +3,7 @@
 #include <zlib.h>
 
 #include "rpc/balancer.h"
-#include "loop_fixture.h"
+#include "../fiber/loop_fixture.h"
 #include "rpc/retry.h"
 #include "rpc/header_limit.h"
 #include "test.h"

@@ -1,7 +1,7 @@
 /* Admission on a loop whose clock the test owns: a call that computes moves it, one that waits for
  * others does not. */
 #include "rpc/admission.h"
-#include "loop_fixture.h"
+#include "../fiber/loop_fixture.h"
 #include "test.h"
 
 enum { BYTES_MAX = 1000 };
