@@ -228,13 +228,14 @@ size_t cell_text_len(uint64_t key);
 
 /* ---- clients and loads ---- */
 /* begin makes what it needs; step is one thing a client does, true when it succeeded; check is the
- * last word, after the clients have stopped. */
+ * last word, after the clients have stopped. The arena is freed after each call. */
 struct cell_load {
     const char *name;
     void (*begin)(struct ds_api *api) CH_WAITS_SLOT;
-    bool (*step)(struct ds_api *api, struct cell_client *client) CH_WAITS_SLOT;
-    void (*check)(struct ds_api *api) CH_WAITS_SLOT;
-    void (*free)(void);
+    bool (*step)(struct ds_api *api, struct base_arena *arena,
+                 struct cell_client *client) CH_WAITS_SLOT;
+    void (*check)(struct ds_api *api, struct base_arena *arena) CH_WAITS_SLOT;
+    void (*free)(void); /* may be NULL */
 };
 extern const struct cell_load bank_load, items_load, lists_load, registers_load, rows_load,
     tasks_load, indexes_load, wide_load;

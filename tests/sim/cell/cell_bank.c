@@ -113,21 +113,17 @@ static CH_WAITS bool total(struct ds_api *api, struct base_arena *arena, struct 
     return true;
 }
 
-static CH_WAITS bool step(struct ds_api *api, struct cell_client *client)
+static CH_WAITS bool step(struct ds_api *api, struct base_arena *arena, struct cell_client *client)
 {
     struct base_bytes token = BASE_BYTES_EMPTY;
-    struct base_arena arena;
     int64_t balances[CELL_ACCOUNTS];
     bool ok;
 
-    (void)client;
-    base_arena_init(&arena);
     if (ch_random_below(api->env, 4))
-        ok = transfer(api, &arena);
+        ok = transfer(api, arena);
     else
-        ok = (ch_random_below(api->env, 2) || ds_begin(api, &arena, DS_READ_ONLY, &token)) &&
-             total(api, &arena, token, ch_random_below(api->env, 2), balances);
-    base_arena_free(&arena);
+        ok = (ch_random_below(api->env, 2) || ds_begin(api, arena, DS_READ_ONLY, &token)) &&
+             total(api, arena, token, ch_random_below(api->env, 2), balances);
     return ok;
 }
 
@@ -212,14 +208,10 @@ static CH_WAITS bool check_once(struct ds_api *api, struct base_arena *arena)
     return true;
 }
 
-static CH_WAITS void check(struct ds_api *api)
+static CH_WAITS void check(struct ds_api *api, struct base_arena *arena)
 {
-    struct base_arena arena;
-
-    base_arena_init(&arena);
-    while (!check_once(api, &arena))
-        base_arena_reset(&arena);
-    base_arena_free(&arena);
+    while (!check_once(api, arena))
+        base_arena_reset(arena);
 }
 
 static void end(void)

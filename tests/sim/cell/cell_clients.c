@@ -21,15 +21,20 @@ void cell_loads_begin(struct ds_api *api)
 
 void cell_loads_check(struct ds_api *api)
 {
-    for (size_t i = 0; i < LOADS; i++)
+    for (size_t i = 0; i < LOADS; i++) {
+        struct base_arena arena = { 0 };
+
         if (is_on(i))
-            loads[i]->check(api);
+            loads[i]->check(api, &arena);
+        base_arena_free(&arena);
+    }
 }
 
 void cell_loads_free(void)
 {
     for (size_t i = 0; i < LOADS; i++)
-        loads[i]->free();
+        if (loads[i]->free)
+            loads[i]->free();
 }
 
 static uint64_t missing(const struct cell_client *client)
@@ -65,11 +70,13 @@ static int client_main(struct ch_env *env, void *arg)
         /* They think, or in some worlds they are in a hurry for a while, so that they meet. */
         bool hurry = cell.seed % 3 == 0 && cell.value_max < BIG && client->done < HURRY_STEPS;
         uint64_t think_ms = hurry ? HURRY_MS : THINK_MS;
+        struct base_arena arena = { 0 };
 
-        if (loads[load]->step(&api, client)) {
+        if (loads[load]->step(&api, &arena, client)) {
             client->done++;
             client->kinds_done |= UINT64_C(1) << load;
         }
+        base_arena_free(&arena);
         (void)!ch_sleep_until(env, ch_in(env, (ch_time)ch_random_below(env, think_ms) * CH_MS));
     }
     ds_close(&api);

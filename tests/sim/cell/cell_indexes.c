@@ -101,48 +101,36 @@ static CH_WAITS bool compare(struct ds_api *api, struct base_arena *arena, size_
     return true;
 }
 
-static CH_WAITS bool step(struct ds_api *api, struct cell_client *client)
+static CH_WAITS bool step(struct ds_api *api, struct base_arena *arena, struct cell_client *client)
 {
-    struct base_arena arena;
     size_t index = ch_random_below(api->env, INDEXES);
     bool ok;
 
-    (void)client;
-    base_arena_init(&arena);
     if (ch_random_below(api->env, 2)) {
-        ok = write_some(api, &arena);
+        ok = write_some(api, arena);
     } else if (cards.built[index]) {
-        ok = compare(api, &arena, index, (int64_t)ch_random_below(api->env, VALUES));
+        ok = compare(api, arena, index, (int64_t)ch_random_below(api->env, VALUES));
     } else {
-        ok = ds_load_indexes(api, &arena, indexes[index].yaml, BUILD_S * CH_S);
+        ok = ds_load_indexes(api, arena, indexes[index].yaml, BUILD_S * CH_S);
         cards.built[index] |= ok;
     }
-    base_arena_free(&arena);
     return ok;
 }
 
-static CH_WAITS void check(struct ds_api *api)
+static CH_WAITS void check(struct ds_api *api, struct base_arena *arena)
 {
-    struct base_arena arena;
-
-    base_arena_init(&arena);
     for (size_t i = 0; i < INDEXES; i++) {
         int tries = 0;
 
-        while (!cards.built[i] && !ds_load_indexes(api, &arena, indexes[i].yaml, BUILD_S * CH_S))
+        while (!cards.built[i] && !ds_load_indexes(api, arena, indexes[i].yaml, BUILD_S * CH_S))
             MUST(++tries < 5, "index %zu is not built after %d s of peace", i, tries * BUILD_S);
         for (int64_t value = 0; value < VALUES; value++)
-            while (!compare(api, &arena, i, value))
-                base_arena_reset(&arena);
+            while (!compare(api, arena, i, value))
+                base_arena_reset(arena);
     }
-    base_arena_free(&arena);
     if (getenv("STRATA_VERBOSE"))
         fprintf(stderr, "seed %" PRIu64 ": cards: %zu writes, %zu queries by index\n", cell.seed,
                 cards.writes, cards.queries);
 }
 
-static void end(void)
-{
-}
-
-const struct cell_load indexes_load = { "indexes", begin, step, check, end };
+const struct cell_load indexes_load = { "indexes", begin, step, check };

@@ -181,24 +181,21 @@ static CH_WAITS bool query(struct ds_api *api, struct base_arena *arena)
     return true;
 }
 
-static CH_WAITS bool step(struct ds_api *api, struct cell_client *client)
+static CH_WAITS bool step(struct ds_api *api, struct base_arena *arena, struct cell_client *client)
 {
-    struct base_arena arena;
     bool ok;
 
-    base_arena_init(&arena);
     if (ch_random_below(api->env, 3)) {
         size_t own = ch_random_below(api->env, CELL_ITEMS / CELL_CLIENTS);
         struct item *item = &the_items->items[own * CELL_CLIENTS + client->index];
 
         item->changing = true;
-        ok = change(api, &arena, item);
+        ok = change(api, arena, item);
         item->changing = false;
         the_items->changes += ok;
     } else {
-        ok = query(api, &arena);
+        ok = query(api, arena);
     }
-    base_arena_free(&arena);
     return ok;
 }
 
@@ -248,14 +245,10 @@ static CH_WAITS bool check_once(struct ds_api *api, struct base_arena *arena)
     return true;
 }
 
-static CH_WAITS void check(struct ds_api *api)
+static CH_WAITS void check(struct ds_api *api, struct base_arena *arena)
 {
-    struct base_arena arena;
-
-    base_arena_init(&arena);
-    while (!check_once(api, &arena))
-        base_arena_reset(&arena);
-    base_arena_free(&arena);
+    while (!check_once(api, arena))
+        base_arena_reset(arena);
     if (getenv("STRATA_VERBOSE"))
         fprintf(stderr, "seed %" PRIu64 ": items: %zu changes, %zu queries\n", cell.seed,
                 the_items->changes, the_items->queries);

@@ -118,29 +118,19 @@ static CH_WAITS bool list_txn(struct ds_api *api, struct base_arena *arena, bool
     return outcome == DS_DONE;
 }
 
-static CH_WAITS bool step(struct ds_api *api, struct cell_client *client)
+static CH_WAITS bool step(struct ds_api *api, struct base_arena *arena, struct cell_client *client)
 {
-    struct base_arena arena;
-    bool ok;
-
-    (void)client;
-    base_arena_init(&arena);
-    ok = list_txn(api, &arena, ch_random_below(api->env, 4) == 0);
-    base_arena_free(&arena);
-    return ok;
+    return list_txn(api, arena, ch_random_below(api->env, 4) == 0);
 }
 
-static CH_WAITS void check(struct ds_api *api)
+static CH_WAITS void check(struct ds_api *api, struct base_arena *arena)
 {
-    struct base_arena arena;
     struct check_result *result = calloc(1, sizeof(*result));
     struct base_buf report = { 0 };
 
     BASE_ASSERT(result);
-    base_arena_init(&arena);
-    while (!list_txn(api, &arena, true))
-        base_arena_reset(&arena);
-    base_arena_free(&arena);
+    while (!list_txn(api, arena, true))
+        base_arena_reset(arena);
     check_run(the_lists->history, &(struct check_options){ .final_reads = true }, result);
     check_report(result, &report);
     if (!result->valid && getenv("STRATA_CELL_HISTORY")) {

@@ -57,38 +57,24 @@ static CH_WAITS bool register_read(struct ds_api *api, struct base_arena *arena,
     return true;
 }
 
-static CH_WAITS bool step(struct ds_api *api, struct cell_client *client)
+static CH_WAITS bool step(struct ds_api *api, struct base_arena *arena, struct cell_client *client)
 {
-    struct base_arena arena;
     size_t r = ch_random_below(api->env, CELL_REGISTERS);
-    bool ok;
 
-    (void)client;
-    base_arena_init(&arena);
-    ok = ch_random_below(api->env, 2) ? register_write(api, &arena, r)
-                                      : register_read(api, &arena, r);
-    base_arena_free(&arena);
-    return ok;
+    return ch_random_below(api->env, 2) ? register_write(api, arena, r)
+                                        : register_read(api, arena, r);
 }
 
-static CH_WAITS void check(struct ds_api *api)
+static CH_WAITS void check(struct ds_api *api, struct base_arena *arena)
 {
-    struct base_arena arena;
-
-    base_arena_init(&arena);
     for (size_t r = 0; r < CELL_REGISTERS; r++) {
         const char *wrong;
 
-        while (!register_read(api, &arena, r))
-            base_arena_reset(&arena);
+        while (!register_read(api, arena, r))
+            base_arena_reset(arena);
         wrong = check_register(registers[r].ops, registers[r].count);
         MUST(!wrong, "register %zu is not linearizable: %s", r, wrong);
     }
-    base_arena_free(&arena);
 }
 
-static void end(void)
-{
-}
-
-const struct cell_load registers_load = { "registers", begin, step, check, end };
+const struct cell_load registers_load = { "registers", begin, step, check };

@@ -463,39 +463,32 @@ static CH_WAITS bool read_some(struct ds_api *api, struct base_arena *arena)
     return true;
 }
 
-static CH_WAITS bool step(struct ds_api *api, struct cell_client *client)
+static CH_WAITS bool step(struct ds_api *api, struct base_arena *arena, struct cell_client *client)
 {
-    struct base_arena arena;
     struct row *row =
         &the_rows
              ->rows[ch_random_below(api->env, ROWS / CELL_CLIENTS) * CELL_CLIENTS + client->index];
     uint64_t what = ch_random_below(api->env, 16);
     bool ok;
 
-    base_arena_init(&arena);
     if (what < 6 || row->count == VERSIONS_MAX)
-        ok = read_some(api, &arena);
+        ok = read_some(api, arena);
     else if (what < 9)
-        ok = write_batch(api, &arena, client->index);
+        ok = write_batch(api, arena, client->index);
     else if (what < 10)
-        ok = replace_row(api, &arena, row);
+        ok = replace_row(api, arena, row);
     else
-        ok = write_row(api, &arena, row);
+        ok = write_row(api, arena, row);
     the_rows->writes += ok && what >= 6;
-    base_arena_free(&arena);
     return ok;
 }
 
-static CH_WAITS void check(struct ds_api *api)
+static CH_WAITS void check(struct ds_api *api, struct base_arena *arena)
 {
-    struct base_arena arena;
-
-    base_arena_init(&arena);
     for (int i = 0; i < 4; i++)
-        while (!read_rows(api, &arena, 0, ROWS,
+        while (!read_rows(api, arena, 0, ROWS,
                           (struct view){ .before = i & 2 ? 5000 : INT64_MAX, .newest = i & 1 }))
-            base_arena_reset(&arena);
-    base_arena_free(&arena);
+            base_arena_reset(arena);
     if (getenv("STRATA_VERBOSE"))
         fprintf(stderr, "seed %" PRIu64 ": rows: %zu writes, %zu unknown, %zu reads, %zu scans\n",
                 cell.seed, the_rows->writes, the_rows->unknown, the_rows->reads, the_rows->scans);

@@ -117,16 +117,9 @@ static CH_WAITS bool take(struct ds_api *api, struct base_arena *arena)
     return outcome == DS_DONE;
 }
 
-static CH_WAITS bool step(struct ds_api *api, struct cell_client *client)
+static CH_WAITS bool step(struct ds_api *api, struct base_arena *arena, struct cell_client *client)
 {
-    struct base_arena arena;
-    bool ok;
-
-    (void)client;
-    base_arena_init(&arena);
-    ok = ch_random_below(api->env, 5) < 3 ? put(api, &arena) : take(api, &arena);
-    base_arena_free(&arena);
-    return ok;
+    return ch_random_below(api->env, 5) < 3 ? put(api, arena) : take(api, arena);
 }
 
 static CH_WAITS bool check_once(struct ds_api *api, struct base_arena *arena)
@@ -162,14 +155,10 @@ static CH_WAITS bool check_once(struct ds_api *api, struct base_arena *arena)
     return true;
 }
 
-static CH_WAITS void check(struct ds_api *api)
+static CH_WAITS void check(struct ds_api *api, struct base_arena *arena)
 {
-    struct base_arena arena;
-
-    base_arena_init(&arena);
-    while (!check_once(api, &arena))
-        base_arena_reset(&arena);
-    base_arena_free(&arena);
+    while (!check_once(api, arena))
+        base_arena_reset(arena);
     if (getenv("STRATA_VERBOSE"))
         fprintf(stderr, "seed %" PRIu64 ": tasks: %zu put in, %zu taken\n", cell.seed,
                 the_tasks->put, the_tasks->taken);

@@ -34,36 +34,25 @@ static CH_WAITS bool write_wide(struct ds_api *api, struct base_arena *arena, si
     return ds_commit(api, arena, BASE_BYTES_EMPTY, &mutation, 1, NULL) == DS_DONE;
 }
 
-static CH_WAITS bool step(struct ds_api *api, struct cell_client *client)
+static CH_WAITS bool step(struct ds_api *api, struct base_arena *arena, struct cell_client *client)
 {
-    struct base_arena arena;
     bool ok = true;
 
-    (void)client;
-    base_arena_init(&arena);
     if (!put)
-        ok = put = write_wide(api, &arena, WIDE);
+        ok = put = write_wide(api, arena, WIDE);
     else if (!asked)
-        asked = !ds_load_indexes(api, &arena, too_wide, LOAD_S * CH_S);
-    base_arena_free(&arena);
+        asked = !ds_load_indexes(api, arena, too_wide, LOAD_S * CH_S);
     return ok;
 }
 
-static CH_WAITS void check(struct ds_api *api)
+static CH_WAITS void check(struct ds_api *api, struct base_arena *arena)
 {
-    struct base_arena arena;
     int tries = 0;
 
-    base_arena_init(&arena);
-    while (!write_wide(api, &arena, 2))
+    while (!write_wide(api, arena, 2))
         MUST(++tries < TRIES_MAX, "an entity that an index cannot hold cannot be changed either");
-    for (tries = 0; !ds_load_indexes(api, &arena, narrow, 2 * LOAD_S * CH_S);)
+    for (tries = 0; !ds_load_indexes(api, arena, narrow, 2 * LOAD_S * CH_S);)
         MUST(++tries < TRIES_MAX, "no index is built after one that cannot be");
-    base_arena_free(&arena);
 }
 
-static void end(void)
-{
-}
-
-const struct cell_load wide_load = { "wide", begin, step, check, end };
+const struct cell_load wide_load = { "wide", begin, step, check };
