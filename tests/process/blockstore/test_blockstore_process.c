@@ -5,10 +5,10 @@
 #include "blockstore/blockstore.h"
 #include "chassis/env.h"
 #include "chassis/rpc_client.h"
+#include "ok.h"
 #include "programs.h"
 #include "strata/blockstore/v1/blockstore.strata.h"
 #include "strata/consensus/v1/consensus.strata.h"
-#include "test.h"
 
 enum { MASTERS = 3, SERVERS = 3, PROCESSES = MASTERS + SERVERS, BLOCK_BYTES = 4 << 20 };
 
@@ -16,12 +16,6 @@ static struct {
     char dir[128], masters[100], listen[MASTERS][32];
     pid_t pids[PROCESSES]; /* the masters first */
 } cell;
-
-#define OK(expr)                                                                       \
-    do {                                                                               \
-        struct base_status status_ = (expr);                                           \
-        cr_assert(!base_failed(status_), "%s: %s", #expr, base_status_text(&status_)); \
-    } while (0)
 
 /* The masters are told each other's addresses, so these are chosen before they start. */
 static void choose_addresses(void)

@@ -6,8 +6,8 @@
 #include "etcd/etcd.h"
 #include "etcd_cluster.h"
 #include "list_machine.h"
+#include "ok.h"
 #include "programs.h"
-#include "test.h"
 
 enum { PROCESSES = 2 };
 
@@ -18,21 +18,6 @@ struct etcd_world {
     char state[64]; /* of process 0 when it is to have another than all */
 };
 extern struct etcd_world t;
-
-#define OK(expr)                                                                       \
-    do {                                                                               \
-        struct base_status status_ = (expr);                                           \
-        cr_assert(!base_failed(status_), "%s: %s", #expr, base_status_text(&status_)); \
-    } while (0)
-
-/* Fails with this code and this in its text. */
-#define FAILS(expr, code_, part)                                                                 \
-    do {                                                                                         \
-        struct base_status status_ = (expr);                                                     \
-        cr_assert(status_.code == (code_) && strstr(base_status_text(&status_), (part)),         \
-                  "%s: %s %s", #expr, base_code_name(status_.code), base_status_text(&status_)); \
-        base_status_free(&status_);                                                              \
-    } while (0)
 
 /* Waits for a condition that others bring about. */
 #define UNTIL(env, seconds, cond)                                                     \

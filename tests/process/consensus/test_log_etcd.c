@@ -54,24 +54,24 @@ static int leader_and_standby(struct ch_env *env, void *arg)
         OK(member_propose(&a, i, 0));
     OK(member_propose(&a, 51, 1 << 20));
     OK(member_propose(&a, 52, 900000));
-    FAILS(member_propose(&a, 53, (1 << 20) + 1), BASE_INVALID_ARGUMENT, "1048576");
+    FAILS_WITH(BASE_INVALID_ARGUMENT, "1048576", member_propose(&a, 53, (1 << 20) + 1));
     OK(con_log_read_barrier(a.log, ch_in(env, 5 * CH_S)));
     UNTIL(env, 5, con_log_applied(b.log) == 52);
     lists_equal(&a.list, &b.list);
-    FAILS(member_propose(&b, 54, 0), BASE_FAILED_PRECONDITION, "not the leader; it is at a:1");
-    FAILS(con_log_read_barrier(b.log, ch_in(env, 5 * CH_S)), BASE_FAILED_PRECONDITION,
-          "not the leader; it is at a:1");
+    FAILS_WITH(BASE_FAILED_PRECONDITION, "not the leader; it is at a:1", member_propose(&b, 54, 0));
+    FAILS_WITH(BASE_FAILED_PRECONDITION, "not the leader; it is at a:1",
+               con_log_read_barrier(b.log, ch_in(env, 5 * CH_S)));
     cr_assert_str_eq(con_log_leader(b.log), "a:1");
 
     /* Membership is whoever runs. */
     con_log_look(a.log, &view);
     UNTIL(env, 5, (con_log_look(a.log, &view), view.count == 2));
     cr_assert(view.members[0].leads != view.members[1].leads && view.applied == 52);
-    FAILS(con_log_add(a.log, &view.members[0].member, ch_in(env, CH_S)), BASE_UNIMPLEMENTED,
-          "every process that runs");
-    FAILS(con_log_remove(a.log, 1, ch_in(env, CH_S)), BASE_UNIMPLEMENTED,
-          "every process that runs");
-    FAILS(con_log_transfer(a.log, 12345, ch_in(env, CH_S)), BASE_NOT_FOUND, "12345");
+    FAILS_WITH(BASE_UNIMPLEMENTED, "every process that runs",
+               con_log_add(a.log, &view.members[0].member, ch_in(env, CH_S)));
+    FAILS_WITH(BASE_UNIMPLEMENTED, "every process that runs",
+               con_log_remove(a.log, 1, ch_in(env, CH_S)));
+    FAILS_WITH(BASE_NOT_FOUND, "12345", con_log_transfer(a.log, 12345, ch_in(env, CH_S)));
     OK(con_log_transfer(a.log, 0, ch_in(env, 10 * CH_S)));
     cr_assert_eq(con_log_term(a.log), 0);
     cr_assert_eq(a.list.led, 0);
@@ -221,7 +221,7 @@ static int unreachable(struct ch_env *env, void *arg)
     snprintf(t.etcd.state, sizeof t.etcd.state, "etcd://127.0.0.1:1,127.0.0.1:2");
     member_open(env, &a, "a:1", false, 0);
     cr_assert(con_log_wait_lead(a.log, ch_in(env, 300 * CH_MS), &term) == CH_TIMEOUT);
-    FAILS(member_propose(&a, 1, 0), BASE_FAILED_PRECONDITION, "not the leader; none is known");
+    FAILS_WITH(BASE_FAILED_PRECONDITION, "not the leader; none is known", member_propose(&a, 1, 0));
     begin = ch_now(env);
     member_close(&a);
     cr_assert(ch_now(env) - begin < 3 * CH_S);
@@ -237,11 +237,11 @@ static int unreachable(struct ch_env *env, void *arg)
     };
     for (size_t i = 0; i < sizeof bad / sizeof bad[0]; i++) {
         options.state = bad[i][0];
-        FAILS(con_log_open(env, &options, &machine, &a.log), BASE_INVALID_ARGUMENT, bad[i][1]);
+        FAILS_WITH(BASE_INVALID_ARGUMENT, bad[i][1], con_log_open(env, &options, &machine, &a.log));
     }
     options.state = "etcd://127.0.0.1:1";
     options.group = NULL;
-    FAILS(con_log_open(env, &options, &machine, &a.log), BASE_INVALID_ARGUMENT, "group");
+    FAILS_WITH(BASE_INVALID_ARGUMENT, "group", con_log_open(env, &options, &machine, &a.log));
     return 0;
 }
 
