@@ -66,7 +66,7 @@ static void check_json(const ProtobufCMessage *message)
             if (!base_bytes_eq(base_buf_bytes(&first), base_buf_bytes(&second)))
                 fprintf(stderr, "%.*s\n%.*s\n", BASE_FMT(base_buf_bytes(&first)),
                         BASE_FMT(base_buf_bytes(&second)));
-            BASE_ASSERT(first.len == second.len);
+            BASE_ASSERT(base_bytes_eq(base_buf_bytes(&first), base_buf_bytes(&second)));
         }
     }
     base_status_free(&status);
