@@ -65,9 +65,6 @@ void ch_yield_if_long(void) CH_WAITS;
  * ready. When something always is, all such fibers share a quarter of the loop, in slices of a
  * quarter of a millisecond. */
 void ch_yield_background(void) CH_WAITS;
-/* Free stack bytes below the caller. */
-size_t ch_fiber_stack_left(void);
-
 /* Prints every live fiber of the calling thread's loop to stderr: its name, its gate, what it waits
  * on and since when. */
 void ch_fiber_dump(void);

@@ -37,11 +37,9 @@ void ch_observe(struct ch_histogram *histogram, uint64_t value);
 /* q in [0,1]; 0 when empty. */
 uint64_t ch_histogram_quantile(const struct ch_histogram *histogram, double q);
 uint64_t ch_histogram_count(const struct ch_histogram *histogram);
-double ch_histogram_mean(const struct ch_histogram *histogram);
 /* A histogram in no registry, for benchmarks. */
 struct ch_histogram *ch_histogram_new(void);
 void ch_histogram_free(struct ch_histogram *histogram);
-void ch_histogram_merge(struct ch_histogram *into, const struct ch_histogram *from);
 
 void ch_metrics_text(struct ch_env *env, struct base_buf *out);
 

@@ -1,7 +1,7 @@
 /* chassis/sync.h: what fibers of one loop wait on; not for use between threads. All are caller's
  * memory and cost nothing to initialise. Waiters are served in order, without barging. The side
  * that ends a wait writes its outcome, once, so a signal is never lost to a timeout in the same
- * turn (fibers.md rule 3). Destroying one that has waiters aborts. */
+ * turn (fibers.md rule 3). */
 #ifndef CHASSIS_SYNC_H
 #define CHASSIS_SYNC_H
 
@@ -23,7 +23,6 @@ enum ch_outcome ch_mutex_lock(struct ch_mutex *mutex, ch_time deadline) CH_WAITS
 void ch_mutex_lock_always(struct ch_mutex *mutex) CH_WAITS; /* no deadline, ignores cancellation */
 bool ch_mutex_try_lock(struct ch_mutex *mutex) BASE_MUST_CHECK;
 void ch_mutex_unlock(struct ch_mutex *mutex);
-bool ch_mutex_held(const struct ch_mutex *mutex); /* by this fiber */
 
 /* ---- condition: wait for "something changed", in a loop that checks your predicate. No mutex:
  * only fibers of this loop change the state, and only between waits. ---- */
@@ -50,7 +49,6 @@ void ch_done_wait_always(struct ch_done *done) CH_WAITS;
  * ---- */
 struct ch_sem {
     size_t units;
-    bool broken;
     struct ch_wait_list waiters;
 };
 void ch_sem_init(struct ch_sem *sem, size_t units);
@@ -58,25 +56,6 @@ enum ch_outcome ch_sem_acquire(struct ch_sem *sem, size_t units,
                                ch_time deadline) CH_WAITS BASE_MUST_CHECK;
 bool ch_sem_try_acquire(struct ch_sem *sem, size_t units) BASE_MUST_CHECK;
 void ch_sem_release(struct ch_sem *sem, size_t units);
-void ch_sem_break(struct ch_sem *sem); /* every waiter, now and later, gets CH_CLOSED */
-
-/* ---- channel: a bounded queue of pointers (never NULL). After close every put fails. Takes first
- * drain what is in it, then get CH_CLOSED. ---- */
-struct ch_chan {
-    void **items; /* ring, owned */
-    size_t cap, len, head;
-    bool closed;
-    struct ch_wait_list putters, takers;
-};
-void ch_chan_init(struct ch_chan *chan, size_t cap);
-void ch_chan_destroy(struct ch_chan *chan); /* must be empty */
-enum ch_outcome ch_chan_put(struct ch_chan *chan, void *item,
-                            ch_time deadline) CH_WAITS BASE_MUST_CHECK;
-bool ch_chan_try_put(struct ch_chan *chan, void *item) BASE_MUST_CHECK; /* false: full or closed */
-enum ch_outcome ch_chan_take(struct ch_chan *chan, void **item,
-                             ch_time deadline) CH_WAITS BASE_MUST_CHECK;
-bool ch_chan_try_take(struct ch_chan *chan, void **item) BASE_MUST_CHECK;
-void ch_chan_close(struct ch_chan *chan);
 
 /* ---- gather: runs functions side by side, each on its own fiber with the caller's context, and
  * waits for all of them. ---- */

@@ -394,12 +394,6 @@ void ch_yield_background(void)
     ch_loop_give_way(ch_loop_current());
 }
 
-size_t ch_fiber_stack_left(void)
-{
-    char here;
-    return (size_t)(&here - (char *)running()->stack);
-}
-
 void ch_no_wait_enter(void)
 {
     running()->no_wait++;

@@ -31,7 +31,7 @@ struct ch_wait_node {
     enum ch_outcome outcome;
     bool ended, always;
     size_t units;     /* semaphore: asked for */
-    void *item;       /* channel: given or taken */
+    void *item;       /* gate: the next joiner */
     const char *what; /* for dumps; borrowed literal */
     ch_time since;
 };

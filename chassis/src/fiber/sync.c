@@ -1,6 +1,6 @@
 /* sync.c: see sync.h. Each primitive is a wait list plus its state. The fiber that changes the
  * state ends the right waits. So a waiter that comes back with CH_OK already has what it asked for
- * (ownership, units, the item): no barging, no lost signal. */
+ * (ownership, units): no barging, no lost signal. */
 #include "chassis/sync.h"
 
 #include <stdlib.h>
@@ -64,7 +64,7 @@ void ch_mutex_lock_always(struct ch_mutex *mutex)
 
 void ch_mutex_unlock(struct ch_mutex *mutex)
 {
-    BASE_ASSERT(ch_mutex_held(mutex));
+    BASE_ASSERT(mutex->owner && mutex->owner == ch_fiber_current());
     mutex->owner->mutexes--;
     struct ch_wait_node *next = mutex->waiters.first;
     mutex->owner = next ? next->fiber : NULL;
@@ -72,11 +72,6 @@ void ch_mutex_unlock(struct ch_mutex *mutex)
         return;
     next->fiber->mutexes++;
     ch_wait_end(next, CH_OK);
-}
-
-bool ch_mutex_held(const struct ch_mutex *mutex)
-{
-    return mutex->owner && mutex->owner == ch_fiber_current();
 }
 
 /* ---- condition ---- */
@@ -104,15 +99,10 @@ void ch_cond_signal(struct ch_cond *cond)
         ch_wait_end(cond->waiters.first, CH_OK);
 }
 
-static void end_all(struct ch_wait_list *list, enum ch_outcome outcome)
-{
-    while (list->first)
-        ch_wait_end(list->first, outcome);
-}
-
 void ch_cond_broadcast(struct ch_cond *cond)
 {
-    end_all(&cond->waiters, CH_OK);
+    while (cond->waiters.first)
+        ch_wait_end(cond->waiters.first, CH_OK);
 }
 
 /* ---- done ---- */
@@ -125,7 +115,8 @@ void ch_done_init(struct ch_done *done)
 void ch_done_set(struct ch_done *done)
 {
     done->set = true;
-    end_all(&done->waiters, CH_OK);
+    while (done->waiters.first)
+        ch_wait_end(done->waiters.first, CH_OK);
 }
 
 enum ch_outcome ch_done_wait(struct ch_done *done, ch_time deadline)
@@ -152,7 +143,7 @@ void ch_sem_init(struct ch_sem *sem, size_t units)
 
 bool ch_sem_try_acquire(struct ch_sem *sem, size_t units)
 {
-    if (sem->broken || sem->waiters.first || sem->units < units)
+    if (sem->waiters.first || sem->units < units)
         return false;
     sem->units -= units;
     return true;
@@ -163,12 +154,10 @@ enum ch_outcome ch_sem_acquire(struct ch_sem *sem, size_t units, ch_time deadlin
     struct ch_wait_node node = { .units = units };
     if (ch_cancelled())
         return CH_CANCELLED;
-    if (sem->broken)
-        return CH_CLOSED;
     if (ch_sem_try_acquire(sem, units))
         return CH_OK;
     enum ch_outcome outcome = ch_wait_on(&sem->waiters, &node, deadline, false, "semaphore");
-    if (outcome != CH_OK && outcome != CH_CLOSED)
+    if (outcome != CH_OK)
         ch_sem_release(sem, 0); /* a smaller request may stand behind */
     return outcome;
 }
@@ -180,93 +169,6 @@ void ch_sem_release(struct ch_sem *sem, size_t units)
         sem->units -= sem->waiters.first->units;
         ch_wait_end(sem->waiters.first, CH_OK);
     }
-}
-
-void ch_sem_break(struct ch_sem *sem)
-{
-    sem->broken = true;
-    end_all(&sem->waiters, CH_CLOSED);
-}
-
-/* ---- channel ---- */
-
-void ch_chan_init(struct ch_chan *chan, size_t cap)
-{
-    BASE_ASSERT(cap > 0);
-    *chan = (struct ch_chan){ .cap = cap };
-    chan->items = calloc(cap, sizeof(void *));
-    BASE_ASSERT(chan->items != NULL);
-}
-
-void ch_chan_destroy(struct ch_chan *chan)
-{
-    BASE_ASSERT(chan->len == 0 && !chan->putters.first && !chan->takers.first);
-    free(chan->items);
-    *chan = (struct ch_chan){ 0 };
-}
-
-bool ch_chan_try_put(struct ch_chan *chan, void *item)
-{
-    BASE_ASSERT(item != NULL);
-    if (chan->closed)
-        return false;
-    if (chan->takers.first) {
-        chan->takers.first->item = item;
-        ch_wait_end(chan->takers.first, CH_OK);
-        return true;
-    }
-    if (chan->len == chan->cap)
-        return false;
-    chan->items[(chan->head + chan->len++) % chan->cap] = item;
-    return true;
-}
-
-enum ch_outcome ch_chan_put(struct ch_chan *chan, void *item, ch_time deadline)
-{
-    struct ch_wait_node node = { .item = item };
-    if (ch_cancelled())
-        return CH_CANCELLED;
-    if (chan->closed)
-        return CH_CLOSED;
-    if (ch_chan_try_put(chan, item))
-        return CH_OK;
-    return ch_wait_on(&chan->putters, &node, deadline, false, "channel put");
-}
-
-bool ch_chan_try_take(struct ch_chan *chan, void **item)
-{
-    if (chan->len == 0)
-        return false;
-    *item = chan->items[chan->head];
-    chan->head = (chan->head + 1) % chan->cap;
-    chan->len--;
-    if (chan->putters.first && !chan->closed) {
-        chan->items[(chan->head + chan->len++) % chan->cap] = chan->putters.first->item;
-        ch_wait_end(chan->putters.first, CH_OK);
-    }
-    return true;
-}
-
-enum ch_outcome ch_chan_take(struct ch_chan *chan, void **item, ch_time deadline)
-{
-    struct ch_wait_node node = { 0 };
-    if (ch_cancelled())
-        return CH_CANCELLED;
-    if (ch_chan_try_take(chan, item))
-        return CH_OK;
-    if (chan->closed)
-        return CH_CLOSED;
-    enum ch_outcome outcome = ch_wait_on(&chan->takers, &node, deadline, false, "channel take");
-    if (outcome == CH_OK)
-        *item = node.item;
-    return outcome;
-}
-
-void ch_chan_close(struct ch_chan *chan)
-{
-    chan->closed = true;
-    end_all(&chan->putters, CH_CLOSED);
-    end_all(&chan->takers, CH_CLOSED);
 }
 
 /* ---- gather ---- */

@@ -130,28 +130,6 @@ uint64_t ch__histogram_below(const struct ch_histogram *histogram, unsigned bits
     return count;
 }
 
-double ch_histogram_mean(const struct ch_histogram *histogram)
-{
-    return histogram->count ? histogram->sum / (double)histogram->count : 0;
-}
-
-void ch_histogram_merge(struct ch_histogram *into, const struct ch_histogram *from)
-{
-    for (size_t octave = 0; octave < OCTAVES; octave++) {
-        if (!from->octaves[octave])
-            continue;
-        uint64_t *cells = octave_of(into, octave);
-        for (size_t cell = 0; cell < CELLS; cell++)
-            cells[cell] += from->octaves[octave][cell];
-    }
-    into->count += from->count;
-    into->sum += from->sum;
-    if (from->least < into->least)
-        into->least = from->least;
-    if (from->greatest > into->greatest)
-        into->greatest = from->greatest;
-}
-
 /* ---- the coarser buckets of samples: the same scheme, so each cell lies in one bucket ---- */
 
 enum { BUCKET_BITS = 3, OCTAVE_BUCKETS = 1 << BUCKET_BITS };

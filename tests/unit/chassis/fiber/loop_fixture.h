@@ -17,7 +17,6 @@ struct fixture {
     struct ch_mutex mutex;
     struct ch_cond cond;
     struct ch_sem sem;
-    struct ch_chan chan;
     struct ch_done done;
     size_t count, traced;
     char trace[256];

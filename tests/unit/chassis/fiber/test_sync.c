@@ -124,41 +124,9 @@ Test(semaphore, a_large_request_is_not_overtaken_and_frees_the_line_when_it_give
     cr_assert_str_eq(f->trace, "x1");
     fixture_spawn(f, acquire, &two);
     ch_loop_run_ready(&f->loop);
-    ch_sem_break(&f->sem);
+    ch_gate_cancel(&f->gate);
     fixture_run(f);
     cr_assert_str_eq(f->trace, "x1x");
-    fixture_free(f);
-}
-
-static void producer(void *arg)
-{
-    CH_FIBER_ENTRY();
-    struct fixture *f = arg;
-    for (uintptr_t i = 1; i <= 100; i++)
-        if (ch_chan_put(&f->chan, (void *)i, CH_NEVER) != CH_OK)
-            abort();
-    ch_chan_close(&f->chan);
-}
-
-static void consumer(void *arg)
-{
-    CH_FIBER_ENTRY();
-    struct fixture *f = arg;
-    void *item;
-    uintptr_t expected = 1;
-    while (ch_chan_take(&f->chan, &item, CH_NEVER) == CH_OK)
-        f->count += (uintptr_t)item == expected++;
-}
-
-Test(channel, delivers_all_in_order_and_drains_after_close)
-{
-    struct fixture *f = fixture_new();
-    ch_chan_init(&f->chan, 3);
-    fixture_spawn(f, producer, f);
-    fixture_spawn(f, consumer, f);
-    fixture_run(f);
-    cr_assert_eq(f->count, 100u);
-    ch_chan_destroy(&f->chan);
     fixture_free(f);
 }
 

@@ -78,29 +78,10 @@ Test(metrics, every_single_value_is_answered_within_one_percent)
         }
 }
 
-Test(metrics, merging_is_as_if_all_was_observed_in_one)
-{
-    struct ch_histogram *a = ch_histogram_new(), *b = ch_histogram_new(), *all = ch_histogram_new();
-    for (size_t i = 0; i < 5000; i++) {
-        uint64_t value = rnd() >> (rnd() % 50);
-        ch_observe(i % 3 ? a : b, value);
-        ch_observe(all, value);
-    }
-    ch_histogram_merge(a, b);
-    for (double q = 0; q <= 1; q += 0.05)
-        cr_assert_eq(ch_histogram_quantile(a, q), ch_histogram_quantile(all, q));
-    cr_assert_eq(ch_histogram_count(a), 5000);
-    cr_assert(fabs(ch_histogram_mean(a) / ch_histogram_mean(all) - 1) < 1e-9);
-    ch_histogram_free(a);
-    ch_histogram_free(b);
-    ch_histogram_free(all);
-}
-
 Test(metrics, an_empty_histogram_answers_zero)
 {
     struct ch_histogram *histogram = ch_histogram_new();
     cr_assert_eq(ch_histogram_quantile(histogram, 0.5), 0);
-    cr_assert_eq(ch_histogram_mean(histogram), 0);
     ch_histogram_free(histogram);
 }
 

@@ -120,7 +120,6 @@ struct crowd {
     struct ch_done done;
     struct ch_sem sem;
     struct ch_cond cond;
-    struct ch_chan chan;
     int ended, cancelled;
 };
 
@@ -153,12 +152,11 @@ static void waits_cond(void *arg)
     note(crowd, ch_cond_wait(&crowd->cond, CH_NEVER));
 }
 
-static void waits_chan(void *arg)
+static void waits_and_sets_done(void *arg)
 {
     CH_FIBER_ENTRY();
     struct crowd *crowd = arg;
-    void *item;
-    note(crowd, ch_chan_take(&crowd->chan, &item, CH_NEVER));
+    note(crowd, ch_done_wait(&crowd->done, CH_NEVER));
     ch_done_set(&crowd->done);
 }
 
@@ -166,7 +164,7 @@ static void waits_done(void *arg)
 {
     CH_FIBER_ENTRY();
     struct crowd *crowd = arg;
-    ch_done_wait_always(&crowd->done); /* set by waits_chan as it unwinds */
+    ch_done_wait_always(&crowd->done); /* set by waits_and_sets_done as it unwinds */
     note(crowd, CH_CANCELLED);
 }
 
@@ -188,20 +186,18 @@ static int crowd_main(struct ch_env *env, void *arg)
     CH_FIBER_ENTRY();
     struct crowd *crowd = arg;
     crowd->env = env;
-    ch_fiber_fn *const all[] = { waits_mutex, waits_mutex, waits_sem,  waits_cond,
-                                 waits_chan,  waits_done,  waits_done, waits_file };
+    ch_fiber_fn *const all[] = { waits_mutex,         waits_mutex, waits_sem,  waits_cond,
+                                 waits_and_sets_done, waits_done,  waits_done, waits_file };
     ch_gate_init(&crowd->gate, env, "crowd");
     ch_mutex_init(&crowd->mutex);
     ch_done_init(&crowd->done);
     ch_sem_init(&crowd->sem, 0);
     ch_cond_init(&crowd->cond);
-    ch_chan_init(&crowd->chan, 1);
     for (size_t i = 0; i < sizeof(all) / sizeof(all[0]); i++)
         cr_assert_eq(base_status_drop(ch_gate_spawn(&crowd->gate, "one of a crowd", all[i], crowd)),
                      BASE_OK);
     (void)ch_sleep_until(env, CH_NEVER);
     ch_gate_stop(&crowd->gate);
-    ch_chan_destroy(&crowd->chan);
     return 0;
 }
 
