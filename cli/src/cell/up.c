@@ -41,8 +41,9 @@ struct up {
     int wanted_ports[CLI_FRONTS]; /* 0: not given; PORT_ANY */
     const char *jobs_dir;
     bool enforce_indexes, allow_reset;
-    bool founds; /* the cell is new, so it has no version to go back to */
-    bool grows;  /* machines join a cell, or make a new one */
+    uint64_t changed; /* the generation that queryservers must reach, because those two changed */
+    bool founds;      /* the cell is new, so it has no version to go back to */
+    bool grows;       /* machines join a cell, or make a new one */
 };
 
 /* ---- progress: silent at first, then a line now and then ---- */
@@ -344,6 +345,14 @@ static void add_arg(struct cli *cli, CLI_PB(JobSpec) * spec, const char *arg)
     spec->args = args;
 }
 
+static bool has_arg(const CLI_PB(JobSpec) * spec, const char *arg)
+{
+    for (size_t i = 0; i < spec->n_args; i++)
+        if (base_bytes_eq_str(ch_bytes_of(spec->args[i]), arg))
+            return true;
+    return false;
+}
+
 static bool runs(const CLI_PB(JobSpec) * spec, const char *program)
 {
     return base_bytes_eq_str(ch_bytes_of(spec->command), program);
@@ -416,6 +425,33 @@ static void queryserver_plan(struct up *up, CLI_PB(JobSpec) * spec)
             base_arena_printf(&up->cli->arena, "--export-dir=%s/exports", up->cli->dir));
 }
 
+/* The flags count also in a cell that is there. Without them its queryservers stay as they are. */
+static CH_WAITS struct base_status queryserver_change(struct up *up)
+{
+    CLI_PB(UpdateJobRequest) request = STRATA__CLUSTERMGR__V1__UPDATE_JOB_REQUEST__INIT;
+    CLI_PB(UpdateJobReply) * reply;
+    size_t kept = 0;
+
+    if (!up->enforce_indexes && !up->allow_reset) {
+        fputs("note: job queryserver keeps its settings; strata job kill queryserver, then strata "
+              "up, gives it the usual ones\n",
+              stderr);
+        return BASE_STATUS_OK;
+    }
+    BASE_TRY(cli_job_get(up->cli, "queryserver", &request.spec));
+    for (size_t i = 0; i < request.spec->n_args; i++)
+        if (!up->enforce_indexes ||
+            !base_bytes_eq_str(ch_bytes_of(request.spec->args[i]), CREATE_INDEXES))
+            request.spec->args[kept++] = request.spec->args[i];
+    request.spec->n_args = kept;
+    if (up->allow_reset && !has_arg(request.spec, ALLOW_RESET))
+        add_arg(up->cli, request.spec, ALLOW_RESET);
+    BASE_TRY(cli_cell_call(up->cli, STRATA__CLUSTERMGR__V1__CELL__UPDATE_JOB, &request, CLI_CALL_MS,
+                           &reply));
+    up->changed = reply->generation;
+    return BASE_STATUS_OK;
+}
+
 /* Gives a job that is there as many tasks as `wanted` has, unless it has more. */
 static CH_WAITS BASE_MUST_CHECK struct base_status job_grow(struct cli *cli,
                                                             const CLI_PB(JobSpec) * wanted)
@@ -473,18 +509,15 @@ static CH_WAITS struct base_status jobs_submit(struct up *up)
             base_status_free(&status);
         if (status.code != BASE_ALREADY_EXISTS)
             continue;
+        base_status_free(&status);
         if (runs(spec, "queryserver"))
-            fprintf(stderr,
-                    "note: job %s keeps its settings; to change them: strata job kill %s, then "
-                    "strata up with others\n",
-                    cli_str(cli, spec->name), cli_str(cli, spec->name));
-        else if (!spec->group)
+            status = queryserver_change(up);
+        else if (spec->group)
+            status = job_grow(cli, spec);
+        else
             fprintf(stderr,
                     "note: job %s differs from its job file; strata job update applies the file\n",
                     cli_str(cli, spec->name));
-        base_status_free(&status);
-        if (spec->group)
-            status = job_grow(cli, spec);
     }
     return status;
 }
@@ -531,7 +564,12 @@ static CH_WAITS const char *missing(struct up *up, struct base_status *status)
 
         if (task->for_later)
             continue;
-        if (task->state != CLI_TASK(RUNNING) || !task->healthy)
+        bool starts = task->state != CLI_TASK(PENDING) && task->restarts == 0;
+        if (text && starts) /* one of these is enough to name */
+            continue;
+        if (task->state != CLI_TASK(RUNNING) || !task->healthy ||
+            (task->generation < up->changed &&
+             base_bytes_eq_str(ch_bytes_of(task->job), "queryserver")))
             text = text ? base_arena_printf(&cli->arena, "%s; %s", text, task_text(cli, task))
                         : task_text(cli, task);
         else if (task->front.len > 0 && !cli_serving(cli, cli_str(cli, task->front)))
@@ -630,14 +668,6 @@ static bool up_flags(struct up *up, int *argc, char **argv)
     up->wanted_state = cli_take_flag(argc, argv, "--state");
     up->deadline = ch_in(up->cli->env, wait_s ? wait_s * CH_S : WAIT_MS * CH_MS);
     return good && cli_args_end(*argc, argv, 0, 0, NULL);
-}
-
-static bool has_arg(const CLI_PB(JobSpec) * spec, const char *arg)
-{
-    for (size_t i = 0; i < spec->n_args; i++)
-        if (base_bytes_eq_str(ch_bytes_of(spec->args[i]), arg))
-            return true;
-    return false;
 }
 
 /* Prints the queryserver's settings. They come from its job, because an earlier `strata up` may

@@ -71,6 +71,12 @@ line 2: 2024/01 is no key of kind Bad|__key__\n2024/01
 the file is empty|
 EOF
 shows '0 results in' gql 'SELECT * FROM Bad'
+# The flags of `up` count for a cell that runs, as soon as the command returns. Without them it keeps its settings.
+shows 'POST /reset deletes' up --enforce-indexes --allow-reset
+refuses 'index' gql "SELECT * FROM City WHERE tags = 'old' ORDER BY lat"
+shows 'are refused' up
+curl -sf --noproxy '*' -X POST "http://$(eval "$("$strata" env)" && echo "$DATASTORE_EMULATOR_HOST")/reset" >/dev/null || fail reset
+refuses 'there is no' get City/Basel
 "$strata" down --kill
 refuses 'is not running' events
 exit $failed
