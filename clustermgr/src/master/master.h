@@ -82,7 +82,8 @@ extern const struct ch_service_def clu_master_def;
 
 /* Proposes `request`, which is one of the messages that a Command can be, and waits until it is
  * applied. When the command itself fails, so does the status. *number is that of CommandReply.
- * `call` gives the deadline. It and `number` may be NULL. `request` is borrowed until the first wait. */
+ * `call` gives the deadline. It and `number` may be NULL. `request` is borrowed until the first
+ * wait. */
 struct base_status clu__propose(struct clu_master *master, struct ch_call *call,
                                 const void *request, uint64_t *number) CH_WAITS BASE_MUST_CHECK;
 /* The read barrier, before the state is read for an answer. OK: this member leads and has applied

@@ -191,7 +191,7 @@ const struct clu_pin *clu__task_pin(const struct clu_state *state, const struct 
  * scheduler and people never see such a task. */
 bool clu__task_vacant(const struct clu_state *state, const struct clu_task *task);
 
-/* ---- state_snapshot.c: what snapshots and replies both tell. Texts are as clu_data makes them ---- */
+/* ---- state_snapshot.c: records for snapshots and replies; texts as clu_data makes them ---- */
 void clu__node_record(const struct clu_node *node, struct base_arena *arena,
                       CLU_NAMES_PB(Node) * out);
 void clu__task_record(const struct clu_task *task, struct base_arena *arena, CLU_PB(Task) * out);
