@@ -211,6 +211,9 @@ static CH_WAITS struct base_status look_up(struct tab_metadata *metadata, uint64
         status = tab_meta_decode(rows[0].value, arena, &meta);
     const Strata__Tablet__V1__TabletMeta *found =
         base_failed(status) ? NULL : holder(meta, table, row);
+    /* Callers would take NOT_FOUND for "METADATA has no such row". */
+    if (!base_failed(status) && !found && table == TAB_TABLE_METADATA)
+        status = base_status_make(BASE_UNAVAILABLE, "the root tablet does not name its tablet yet");
     if (!base_failed(status) && !found)
         status = base_status_make(BASE_NOT_FOUND, "no tablet of table %llu holds the row",
                                   (unsigned long long)table);

@@ -416,3 +416,10 @@ Test(tablet_chaos, seeds)
     FOR_SEEDS (seed, 1000, CHAOS_SEEDS)
         one_seed(seed);
 }
+
+/* With the real blockstore, this seed makes its table when the root tablet is served and does not
+ * name METADATA's first tablet yet. That is a reason to wait, and no missing row. */
+Test(tablet_chaos, a_table_is_made_while_the_cell_begins)
+{
+    one_seed(511191184);
+}
