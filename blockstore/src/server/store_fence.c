@@ -2,7 +2,8 @@
  *
  * Invariants:
  * 1. A fence, seal or removal is durable before it is answered, and stands before every append that
- *    is accepted later.
+ *    is accepted later. After a restart a removed replica of a block that has ended may be back,
+ *    without its file. The master then removes it again.
  * 2. A fence outlives its replica. A replica that is removed before it was sealed stays as a tomb
  *    while its old writer could begin it anew. No block below the master's `open_from` can
  *    begin. */
@@ -136,6 +137,7 @@ static CH_WAITS BASE_MUST_CHECK struct base_status take_away(struct blk__store *
         blk__replica_drop(store, r);
     } else {
         blk__replica_bury(store, r);
+        r->oldest_seq = 1; /* the next checkpoint must note the tomb */
         blk__replica_unwritten(store, r); /* the keeper drops its bytes and closes the file */
     }
     struct base_status status = ch_file_remove(store->env, path);

@@ -290,7 +290,10 @@ static CH_WAITS BASE_MUST_CHECK struct base_status write_out(struct blk__store *
 
 struct base_status blk__store_checkpoint(struct blk__store *store)
 {
-    uint64_t seq = blk__journal_seq(store->journal);
+    uint64_t seq = blk__journal_seq(store->journal), needed = seq;
+    /* A removal that runs now may end after its replica's STATE is put, so its record must stay. */
+    for (struct blk__removal *at = LIST_FIRST(&store->removals); at; at = LIST_NEXT(at, link))
+        needed = at->seq < needed ? at->seq : needed;
     store->noted_bytes = 0;
     struct states states = { .store = store };
     ch_cond_init(&states.changed);
@@ -331,10 +334,7 @@ struct base_status blk__store_checkpoint(struct blk__store *store)
         status = judge(store, ch_dir_sync(store->env, store->blocks_dir));
     }
     if (!base_failed(status)) {
-        const struct blk__removal *removal;
-        LIST_FOREACH(removal, &store->removals, link)
-        seq = removal->seq < seq ? removal->seq : seq;
-        blk__journal_release(store->journal, seq);
+        blk__journal_release(store->journal, needed);
         ch_count(store->checkpoints, 1);
     }
     return status;

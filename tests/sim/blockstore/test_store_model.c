@@ -411,4 +411,5 @@ Test(store_model, keeps_what_it_has_told)
         pattern[i] = (uint8_t)base_hash(&i, sizeof i, 0);
     FOR_SEEDS (seed, 1, SEEDS)
         run(seed);
+    run(308135418); /* a removal ends while a checkpoint runs */
 }
