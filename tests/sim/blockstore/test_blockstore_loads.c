@@ -139,12 +139,11 @@ static void world(uint64_t seed)
     }
     for (size_t i = 0; i < WRITERS; i++) {
         struct writer *writer = &w.writers[i];
-        char name[32], host[32];
+        char host[32];
         snprintf(writer->path, sizeof writer->path, "/log/%zu", i);
-        snprintf(name, sizeof name, "writer-%zu", i);
         snprintf(host, sizeof host, "10.0.1.%zu", i + 1);
         writer->bytes = below(2) ? 2 << 20 : 1 + below(2 << 20);
-        ch_sim_start(ch_sim_node(w.sim, name, host), writer_main, writer);
+        ch_sim_start(ch_sim_node(w.sim, writer->path, host), writer_main, writer);
     }
     run_for((ch_time)below(2000) * CH_MS);
     for (ch_time until = ch_sim_now(w.sim) + TROUBLE_S * CH_S; ch_sim_now(w.sim) < until;) {

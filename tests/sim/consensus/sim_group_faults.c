@@ -203,7 +203,7 @@ static void run_seeds(uint64_t first, uint64_t seeds, int count, bool memory)
     printf("%" PRIu64 " acknowledged, %" PRIu64 " reads, %" PRIu64 " unknown, %" PRIu64
            " refused\n",
            totals[0], totals[1], totals[2], totals[3]);
-    cr_assert(totals[0] > 100 * (uint64_t)seeds && totals[1] > 50 * (uint64_t)seeds);
+    cr_assert(totals[0] > 100 * seeds_count(seeds) && totals[1] > 50 * seeds_count(seeds));
 }
 
 Test(sim_group_faults, three_on_disks, .timeout = 100000)
