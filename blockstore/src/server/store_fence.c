@@ -137,7 +137,7 @@ static CH_WAITS BASE_MUST_CHECK struct base_status take_away(struct blk__store *
         blk__replica_drop(store, r);
     } else {
         blk__replica_bury(store, r);
-        r->oldest_seq = 1; /* the next checkpoint must note the tomb */
+        r->oldest_seq = 1;                /* the next checkpoint must note the tomb */
         blk__replica_unwritten(store, r); /* the keeper drops its bytes and closes the file */
     }
     struct base_status status = ch_file_remove(store->env, path);
