@@ -60,6 +60,8 @@ static inline void shim_fail(const char *file, int line, const char *what, const
     } while (0)
 #define cr_assert(cond, ...) shim_check(cond, #cond, ##__VA_ARGS__)
 #define cr_expect cr_assert
+#define cr_expect_eq cr_assert_eq
+#define cr_expect_not cr_assert_not
 #define cr_assert_not(cond, ...) shim_check(!(cond), "not " #cond, ##__VA_ARGS__)
 #define cr_assert_eq(a, b, ...) shim_check((a) == (b), #a " == " #b, ##__VA_ARGS__)
 #define cr_assert_neq(a, b, ...) shim_check((a) != (b), #a " != " #b, ##__VA_ARGS__)
@@ -72,6 +74,8 @@ static inline void shim_fail(const char *file, int line, const char *what, const
 #define cr_assert_str_eq(a, b, ...) shim_check(strcmp(a, b) == 0, #a " is " #b, ##__VA_ARGS__)
 #define cr_assert_str_neq(a, b, ...) shim_check(strcmp(a, b) != 0, #a " is not " #b, ##__VA_ARGS__)
 #define cr_assert_arr_eq(a, b, n, ...) shim_check(memcmp(a, b, n) == 0, #a " is " #b, ##__VA_ARGS__)
+#define cr_assert_float_eq(a, b, most, ...) \
+    shim_check((a) - (b) <= (most) && (b) - (a) <= (most), #a " is near " #b, ##__VA_ARGS__)
 #define cr_assert_fail(...) shim_check(0, "fail", ##__VA_ARGS__)
 #define cr_fail(...) shim_check(0, "fail", ##__VA_ARGS__)
 #define cr_fatal(...) shim_check(0, "fatal", ##__VA_ARGS__)
