@@ -26,7 +26,7 @@ struct bed {
     struct ch_keys *keys;
 };
 
-static CH_WAITS void wait(struct bed *bed, ch_time time)
+static CH_WAITS void pass_time(struct bed *bed, ch_time time)
 {
     (void)ch_sleep_until(bed->env, ch_in(bed->env, time));
 }
@@ -62,7 +62,7 @@ static CH_WAITS void key_store(struct bed *bed, const struct client *client)
     OK(ch_name_set(bed->naming, client->path, base_buf_bytes(&text), 0, false,
                    ch_in(bed->env, CH_S), NULL));
     base_buf_free(&text);
-    wait(bed, 100 * CH_MS);
+    pass_time(bed, 100 * CH_MS);
 }
 
 /* A new token, good for `seconds`. */
@@ -107,7 +107,7 @@ static CH_WAITS void checking(struct bed *bed)
     sign(bed, &web, 3600);
     sign(bed, &job, 60);
     cr_assert_eq(called_by(bed, &web), BASE_UNAVAILABLE, "the keys are not known yet");
-    wait(bed, CH_S);
+    pass_time(bed, CH_S);
     cr_assert_eq(called_by(bed, &web), BASE_UNAUTHENTICATED, "no key is there yet");
     OK(ch_name_set(bed->naming, "/c/keys/0", BASE_BYTES_LIT("not a key"), 0, false,
                    ch_in(bed->env, CH_S), NULL));
@@ -124,12 +124,12 @@ static CH_WAITS void checking(struct bed *bed)
     FAILS(BASE_UNAUTHENTICATED, ch_keys_check(bed->keys, "Basic eDp5", &found));
     FAILS(BASE_UNAUTHENTICATED, ch_keys_check(bed->keys, "Bearer ", &found));
 
-    wait(bed, 121 * CH_S);
+    pass_time(bed, 121 * CH_S);
     cr_assert_eq(called_by(bed, &job), BASE_UNAUTHENTICATED, "a remembered token has expired");
     sign(bed, &job, 60);
     cr_assert_eq(called_by(bed, &job), BASE_OK);
     OK(ch_name_delete(bed->naming, web.path, CH_NAME_ANY, ch_in(bed->env, CH_S)));
-    wait(bed, 100 * CH_MS);
+    pass_time(bed, 100 * CH_MS);
     cr_assert_eq(called_by(bed, &web), BASE_UNAUTHENTICATED, "the key of the token is deleted");
     cr_assert_eq(called_by(bed, &job), BASE_OK);
     client_free(&web);
@@ -165,7 +165,7 @@ static CH_WAITS void exchanging(struct bed *bed)
     const char *token = (const char *)web.authorization.data + strlen("Bearer "),
                *form = base_arena_printf(&bed->arena, "assertion=%s&%s", token, grant);
     refused(bed, 503, form, "temporarily_unavailable");
-    wait(bed, CH_S);
+    pass_time(bed, CH_S);
     refused(bed, 400, form, "invalid_grant");
     key_store(bed, &web);
     json_t *json = post(bed, 200, form);
