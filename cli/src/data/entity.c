@@ -234,9 +234,11 @@ static void put_entity(struct base_arena *arena, struct base_buf *out, const qry
 static void put_by_json(struct base_buf *out, const qry_value *value, bool bare)
 {
     struct base_buf json = { 0 };
-    struct base_status status = ch_proto_to_json(&value->base, false, &json);
+    qry_value plain = *value;
     const char *from;
 
+    plain.meaning = 0; /* it would stand before a blob's bytes */
+    struct base_status status = ch_proto_to_json(&plain.base, false, &json);
     base_buf_put_u8(&json, 0);
     from = base_failed(status) ? NULL : strchr((const char *)json.data, ':');
     base_status_free(&status);

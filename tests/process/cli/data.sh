@@ -40,6 +40,10 @@ for name in 007 99999999999999999999 "'-5'" "'it''s/a'"; do
   "$strata" export "$dir/odd.csv" --kinds Odd && "$strata" import "$dir/odd.csv" --project copy
   shows "{\"__key__\": \"Odd/$name\", \"key\": [1], \"x\": 1.0, \"text\": \" 5\"}" get "Odd/$name" --project copy
 done
+# Python's ndb marks a compressed blob with a meaning, and the API writes that before the bytes.
+echo '{"key": {"path": [{"kind": "Blob", "id": "1"}]}, "properties": {"b": {"meaning": 22, "blobValue": "aGk="}}}' >"$dir/blob.jsonl"
+"$strata" import "$dir/blob.jsonl" || fail "import of a blob"
+shows '"b": "aGk="' get Blob/1
 
 # Tables as people save them: table FILE TEXT
 table() { printf "$2" >"$dir/$1"; }
