@@ -96,7 +96,8 @@ void tab_chunker_cell(struct tab_chunker *chunker, const struct tab_out_cell *ce
             put_names(chunker, chunk, cell);
         first = false;
         chunker->row_has_cells = true;
-        chunk->value = ch_data_of(base_bytes_dup(arena, base_bytes(rest.data, len)));
+        struct base_bytes part = base_bytes(rest.data, len);
+        chunk->value = ch_data_of(split ? part : base_bytes_dup(arena, part));
         rest = base_bytes(rest.data + len, rest.len - len);
         if (split && rest.len)
             chunk->value_size = (int32_t)cell->value.len;
@@ -180,7 +181,9 @@ const Google__Bigtable__V2__ReadRowsResponse *tab_chunker_take(struct tab_chunke
         chunker->bytes -= weight(message->chunks[i]);
     chunker->first += count;
     chunker->partly = !message->chunks[count - 1]->commit_row;
-    if (chunker->bytes <= TAB_CHUNK_MESSAGE * 2) /* more would be copied again and again */
+    /* More would be copied again and again. The last message that can be taken always leaves less,
+     * so then no chunk points into a lent value any more. */
+    if (chunker->bytes <= TAB_CHUNK_MESSAGE * 2)
         move_rest(chunker);
     return message;
 }

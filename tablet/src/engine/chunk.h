@@ -24,6 +24,8 @@ struct tab_chunker {
 void tab_chunker_init(struct tab_chunker *chunker);
 void tab_chunker_destroy(struct tab_chunker *chunker);
 void tab_chunker_begin_row(struct tab_chunker *chunker, struct base_bytes row);
+/* A value over TAB_CHUNK_VALUE is not copied. It is lent until tab_chunker_take has returned NULL,
+ * or the row is dropped. */
 void tab_chunker_cell(struct tab_chunker *chunker, const struct tab_out_cell *cell);
 /* True: the row had cells and is committed. */
 bool tab_chunker_end_row(struct tab_chunker *chunker);
