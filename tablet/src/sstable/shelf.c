@@ -8,14 +8,16 @@ void tab_shelf_init(struct tab_shelf *shelf, struct ch_env *env, struct blk_clie
         .env = env,
         .blk = blk,
         .limits = limits,
-        .cache = tab_bridge_cache_new(limits.cache_bytes),
-        .in_memory = tab_bridge_cache_new(limits.in_memory_bytes),
+        .cache = tab_bridge_cache_new(limits.cache_bytes, TAB_LARGE_BLOCK),
+        .in_memory = tab_bridge_cache_new(limits.in_memory_bytes, TAB_LARGE_BLOCK),
         .ahead.bytes_max = limits.cache_bytes / 4,
+        .large = { env, .bytes_max = limits.cache_bytes / 2 },
         .bytes_read = ch_counter(env, "strata_tablet_file_bytes_read_total", "",
                                  "Bytes of files fetched from the blockstore"),
         .index_loads = ch_counter(env, "strata_tablet_index_loads_total", "",
                                   "Times a file's index and row filter were fetched"),
     };
+    ch_sem_init(&shelf->large.turn, 1);
     ch_gate_init(&shelf->gate, env, "SSTables");
     TAILQ_INIT(&shelf->unused);
 }
@@ -23,6 +25,7 @@ void tab_shelf_init(struct tab_shelf *shelf, struct ch_env *env, struct blk_clie
 void tab_shelf_destroy(struct tab_shelf *shelf)
 {
     ch_gate_join_always(&shelf->gate);
+    BASE_ASSERT(shelf->large.bytes == 0);
     tab_bridge_cache_free(shelf->cache);
     tab_bridge_cache_free(shelf->in_memory);
 }

@@ -7,10 +7,11 @@
 #include "ahead.h"
 #include "blockstore/blockstore.h"
 #include "chassis/metrics.h"
+#include "claim.h"
 #include "sstable_bridge.h"
 
 struct tab_shelf_limits {
-    uint64_t cache_bytes;     /* blocks; a quarter of it more for reading ahead */
+    uint64_t cache_bytes;     /* blocks; a quarter more for reading ahead, half for claims */
     uint64_t in_memory_bytes; /* blocks of the families that are "in memory" */
     uint64_t index_bytes;     /* indexes and row filters */
 };
@@ -21,6 +22,7 @@ struct tab_shelf {
     struct tab_shelf_limits limits;
     struct tab_bridge_cache *cache, *in_memory;
     struct tab_ahead_budget ahead;
+    struct tab_large_blocks large;
     struct ch_gate gate; /* fibers that close files, or read them into memory */
     uint64_t index_bytes;
     TAILQ_HEAD(, tab_sstable) unused; /* have an index and no cursor; least recently used first */

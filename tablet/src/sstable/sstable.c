@@ -25,6 +25,8 @@ struct tab_sstable_cursor {
     struct tab_bridge_iter *bridge; /* NULL: it has not moved yet */
     struct tab_ahead ahead;
     bool fill_cache;
+    struct tab_claim *claim; /* may be NULL */
+    uint64_t claimed;        /* the size of the block that it fetched last */
 };
 typedef struct tab_sstable_cursor cursor_t;
 
@@ -141,13 +143,44 @@ static CH_WAITS bool read_block(cursor_t *cursor, uint64_t offset, void *data, s
     return is_block(base_bytes(data, len)) || fetch(cursor, offset, data, len, is_block);
 }
 
+/* The size to which LevelDB will unpack a block; 0: it is not compressed. A block's last five bytes
+ * are its kind and its checksum, and snappy's bytes begin with that size. */
+static uint64_t unpacked_size(struct base_bytes block)
+{
+    enum { TRAILER = 5, SNAPPY = 1 };
+    uint64_t size;
+    bool packed = block.len > TRAILER && block.data[block.len - TRAILER] == SNAPPY;
+    return packed && base_take_varint(&block, &size) ? size : 0;
+}
+
+/* LevelDB has allocated `data`, but pages that nobody has written to take no memory. It unpacks the
+ * block and lets go of the last one before another fiber runs. */
+static CH_WAITS bool read_claimed(cursor_t *cursor, uint64_t offset, void *data, size_t len)
+{
+    struct tab_claim *claim = cursor->claim;
+    if (!goes_on(cursor, tab_claim_take(claim, len)))
+        return false;
+    bool ok = read_block(cursor, offset, data, len);
+    uint64_t unpacked = ok ? unpacked_size(base_bytes(data, len)) : 0;
+    ok = ok && goes_on(cursor, tab_claim_take(claim, unpacked));
+    if (!ok || unpacked)
+        tab_claim_give(claim, len);
+    if (ok) {
+        tab_claim_give(claim, cursor->claimed);
+        cursor->claimed = unpacked ? unpacked : len;
+    }
+    return ok;
+}
+
 /* LevelDB does not say for which iterator it reads. After a failure it tries every further
  * block. */
 static CH_WAITS bool on_read(void *self, uint64_t offset, size_t len, void *data)
 {
     struct tab_sstable *file = self;
     cursor_t *cursor = file->moving;
-    bool ok = !base_failed(cursor->base.status) && read_block(cursor, offset, data, len);
+    bool ok = !base_failed(cursor->base.status) &&
+              (cursor->claim && file->table ? read_claimed(cursor, offset, data, len)
+                                            : read_block(cursor, offset, data, len));
     file->moving = cursor;
     return ok;
 }
@@ -359,6 +392,8 @@ static void iter_free(struct tab_iter *iter)
     cursor_t *cursor = (cursor_t *)iter;
     if (cursor->bridge)
         index_leave(cursor);
+    if (cursor->claim)
+        tab_claim_give(cursor->claim, cursor->claimed);
     tab_ahead_drop(&cursor->ahead);
     tab_sstable_unref(cursor->file);
     free(cursor);
@@ -375,6 +410,11 @@ struct tab_iter *tab_sstable_iter(struct tab_sstable *file, bool fill_cache)
                           .ahead.budget = &file->shelf->ahead,
                           .fill_cache = fill_cache };
     return &cursor->base;
+}
+
+void tab_sstable_limit(struct tab_iter *iter, struct tab_claim *claim)
+{
+    ((cursor_t *)iter)->claim = claim;
 }
 
 static void prefetch_fiber(void *cursor)

@@ -1,5 +1,5 @@
-// sstable_bridge.cc: see sstable_bridge.h. Thin on purpose: no policy here, no state beyond
-// LevelDB's and RE2's own objects.
+// sstable_bridge.cc: see sstable_bridge.h. Thin on purpose: no state beyond LevelDB's and RE2's own
+// objects, and no policy but the cache's limit.
 #include "sstable_bridge.h"
 
 #include <leveldb/cache.h>
@@ -72,6 +72,60 @@ class Source : public leveldb::RandomAccessFile
     void *self_;
 };
 
+// LevelDB's cache has sixteen parts, and each keeps its newest block whatever its size. It also
+// replaces a block that readers still hold, and then no longer counts it. This one leaves a large
+// block to its reader alone if there is no room, or if it has that block already.
+class Cache : public leveldb::Cache
+{
+  public:
+    Cache(size_t bytes, size_t large)
+        : lru_(leveldb::NewLRUCache(bytes)), bytes_(bytes), large_(large)
+    {
+    }
+    Handle *Insert(const leveldb::Slice &key, void *value, size_t charge,
+                   void (*deleter)(const leveldb::Slice &, void *)) override
+    {
+        if (charge <= large_)
+            return lru_->Insert(key, value, charge, deleter);
+        Handle *twin = lru_->Lookup(key);
+        leveldb::Slice name = twin ? leveldb::Slice() : key;
+        Handle *handle = lru_->Insert(name, value, twin ? 0 : charge, deleter);
+        if (twin || lru_->TotalCharge() > bytes_)
+            lru_->Erase(name);
+        if (twin)
+            lru_->Release(twin);
+        return handle;
+    }
+    Handle *Lookup(const leveldb::Slice &key) override
+    {
+        return lru_->Lookup(key);
+    }
+    void Release(Handle *handle) override
+    {
+        lru_->Release(handle);
+    }
+    void *Value(Handle *handle) override
+    {
+        return lru_->Value(handle);
+    }
+    void Erase(const leveldb::Slice &key) override
+    {
+        lru_->Erase(key);
+    }
+    uint64_t NewId() override
+    {
+        return lru_->NewId();
+    }
+    size_t TotalCharge() const override
+    {
+        return lru_->TotalCharge();
+    }
+
+  private:
+    std::unique_ptr<leveldb::Cache> lru_;
+    size_t bytes_, large_;
+};
+
 leveldb::Slice slice(const void *data, size_t len)
 {
     return leveldb::Slice(static_cast<const char *>(data), len);
@@ -106,9 +160,9 @@ struct tab_bridge_regex {
     std::unique_ptr<RE2> re;
 };
 
-tab_bridge_cache *tab_bridge_cache_new(size_t bytes)
+tab_bridge_cache *tab_bridge_cache_new(size_t bytes, size_t large)
 {
-    return new tab_bridge_cache{ std::unique_ptr<leveldb::Cache>(leveldb::NewLRUCache(bytes)) };
+    return new tab_bridge_cache{ std::make_unique<Cache>(bytes, large) };
 }
 
 void tab_bridge_cache_free(tab_bridge_cache *cache)

@@ -13,7 +13,8 @@ extern "C" {
 
 /* ---- block cache, shared by all tables of a server ---- */
 struct tab_bridge_cache;
-struct tab_bridge_cache *tab_bridge_cache_new(size_t bytes);
+/* The blocks over `large` that it keeps have at most `bytes` together, also while they are read. */
+struct tab_bridge_cache *tab_bridge_cache_new(size_t bytes, size_t large);
 void tab_bridge_cache_free(struct tab_bridge_cache *cache);
 size_t tab_bridge_cache_used(const struct tab_bridge_cache *cache);
 

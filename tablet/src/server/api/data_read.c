@@ -6,7 +6,8 @@
  *    row.
  * 2. A row that was begun but not committed is taken back before anything else is sent.
  * 3. A read uses the memory of one message (chunk.h), one large row (rowsend.h) and the blocks that
- *    LevelDB pins.
+ *    LevelDB pins (claim.h). It takes its row back before it waits for the turn at large blocks,
+ *    because the turn's holder may wait for that row's memory, here or at another server.
  * 4. Rows are read from one view at one snapshot, until the tablet has a newer view. */
 #include "data.h"
 
@@ -33,6 +34,7 @@ struct read {
     bool any_done;
     int64_t left; /* rows still wanted; -1: all */
     bool reversed, hop;
+    bool needs_turn; /* the last cursor was refused a large block */
     bool broken; /* a send failed and rows counted as done are missing: the client must resume */
     struct tab_chunker chunker;
     struct tab_row_sender sender;
@@ -60,6 +62,13 @@ static CH_WAITS struct base_status send(struct read *read, bool all)
     }
     read->broken = read->broken || base_failed(status);
     return status;
+}
+
+static CH_WAITS struct base_status take_row_back(struct read *read)
+{
+    tab_chunker_drop_row(&read->chunker);
+    BASE_TRY(send(read, true));
+    return tab_row_sender_reset(&read->sender);
 }
 
 /* Moves on when the current span is read as far as it lies in the tablet [start, end). */
@@ -134,8 +143,8 @@ static CH_WAITS struct base_status read_row(struct read *read, struct tab_cursor
     return send(read, false);
 }
 
-/* Reads one span within one tablet. *again: the tablet is no longer here or has a newer view, so
- * look up the row again. */
+/* Reads one span within one tablet. *again: the tablet is no longer here or has a newer view, or
+ * the read needs a new turn. So look up the row again. */
 static CH_WAITS struct base_status read_span_here(struct read *read, struct tab_tablet *tablet,
                                                   const struct tab_span *span, bool *again)
 {
@@ -147,7 +156,11 @@ static CH_WAITS struct base_status read_span_here(struct read *read, struct tab_
     if (read->left > 0 && !read->reversed && base_bytes_eq(span->end, base_buf_bytes(&tablet->end)))
         hint.rows = (uint64_t)read->left;
     tab_cursor_open(&cursor, tablet, span->point ? &span->start : NULL, hint);
-    if (!read->reversed)
+    cursor.claim.impatient = true;
+    read->sender.claim = &cursor.claim;
+    if (read->needs_turn)
+        status = tab_claim_turn(&cursor.claim);
+    if (!read->reversed && !base_failed(status))
         tab_row_reader_seek(&cursor.reader, span->start);
     for (bool first = true; read->left != 0 && !base_failed(status); first = false) {
         struct base_bytes before = first ? span->end : base_buf_bytes(&read->done);
@@ -157,7 +170,8 @@ static CH_WAITS struct base_status read_span_here(struct read *read, struct tab_
         if (!found || (span->end.len && base_bytes_cmp(row, span->end) >= 0) ||
             base_bytes_cmp(row, span->start) < 0)
             break;
-        if (tablet->state != TAB_SERVING || (!first && tab_cursor_stale(&cursor))) {
+        if (tablet->state != TAB_SERVING ||
+            (!first && (tab_cursor_stale(&cursor) || tab_claim_is_over(&cursor.claim)))) {
             *again = true;
             break;
         }
@@ -165,7 +179,14 @@ static CH_WAITS struct base_status read_span_here(struct read *read, struct tab_
         ch_yield_if_long();
     }
     tablet->reads++;
-    return tab_cursor_close(&cursor, status);
+    read->sender.claim = NULL;
+    read->needs_turn = cursor.claim.refused && !read->broken;
+    status = tab_cursor_close(&cursor, status);
+    if (!read->needs_turn)
+        return status;
+    base_status_free(&status);
+    *again = true;
+    return take_row_back(read);
 }
 
 /* ---- elsewhere ---- */
@@ -185,6 +206,9 @@ static void note_chunks(struct read *read, struct passing *passing,
             base_buf_put_bytes(&passing->row, ch_bytes_of(chunk->row_key));
         }
         passing->cells += chunk->value_size == 0;
+        if (chunk->row_status_case ==
+            GOOGLE__BIGTABLE__V2__READ_ROWS_RESPONSE__CELL_CHUNK__ROW_STATUS_RESET_ROW)
+            passing->cells = 0;
         if (chunk->row_status_case !=
             GOOGLE__BIGTABLE__V2__READ_ROWS_RESPONSE__CELL_CHUNK__ROW_STATUS_COMMIT_ROW)
             continue;
@@ -224,6 +248,9 @@ static CH_WAITS struct base_status pass_stream(struct read *read,
         Google__Bigtable__V2__ReadRowsResponse *message;
         base_arena_reset(&arena);
         status = ch_stream_recv(stream, &arena, (void **)&message);
+        /* That server cuts a reader that holds its turn while this one waits for memory. */
+        if (status.code == BASE_CANCELLED && !ch_cancelled())
+            status.code = BASE_UNAVAILABLE;
         if (base_failed(status) || !message)
             break;
         if (message->request_stats) /* they come in a message of their own */
@@ -365,9 +392,7 @@ static CH_WAITS struct base_status run(struct read *read)
             return status;
         }
         base_status_free(&status);
-        tab_chunker_drop_row(&read->chunker);
-        BASE_TRY(send(read, true));
-        BASE_TRY(tab_row_sender_reset(&read->sender));
+        BASE_TRY(take_row_back(read));
         BASE_TRY(look_again(read));
     }
     BASE_TRY(send(read, true));

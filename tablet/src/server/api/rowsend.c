@@ -88,26 +88,30 @@ static void send_fiber(void *arg)
     ch_done_set(&sending->done);
 }
 
-static bool others_wait(const struct tab_large_rows *rows)
+static bool others_wait(const struct tab_large_rows *rows, const struct tab_claim *claim)
 {
-    return rows->places.waiters.first || rows->larger.waiters.first;
+    return (rows && (rows->places.waiters.first || rows->larger.waiters.first)) ||
+           (claim && tab_claim_is_wanted(claim));
 }
 
-static CH_WAITS struct base_status send_row(struct tab_row_sender *sender)
+/* `rows` and `claim` are what the call holds meanwhile. Each may be NULL. */
+static CH_WAITS struct base_status send_or_cut(struct ch_call *call, struct base_buf *message,
+                                               ch_time since, const struct tab_large_rows *rows,
+                                               const struct tab_claim *claim)
 {
-    struct sending sending = { .call = sender->call, .row = &sender->row };
+    struct sending sending = { .call = call, .row = message };
     struct ch_gather gather;
     bool cut = false;
     ch_done_init(&sending.done);
     ch_gather_init(&gather, "large row");
     ch_gather_add(&gather, send_fiber, &sending);
-    while (!cut && ch_done_wait(&sending.done, ch_in(sender->rows->env, TAB_ROW_TAKEN_S * CH_S)) ==
-                       CH_TIMEOUT)
-        cut = others_wait(sender->rows);
+    for (ch_time until = since + TAB_ROW_TAKEN_S * CH_S;
+         !cut && ch_done_wait(&sending.done, until) == CH_TIMEOUT;
+         until = ch_in(ch_fiber_env(), CH_S))
+        cut = others_wait(rows, claim);
     if (cut)
         ch_gate_cancel(&gather.gate);
     ch_gather_wait(&gather);
-    let_go(sender);
     if (!cut || !base_failed(sending.status))
         return sending.status;
     base_status_free(&sending.status);
@@ -117,17 +121,36 @@ static CH_WAITS struct base_status send_row(struct tab_row_sender *sender)
         TAB_ROW_TAKEN_S);
 }
 
+struct base_status tab_send_in_turn(struct ch_call *call, const struct tab_claim *claim,
+                                    const ProtobufCMessage *message)
+{
+    struct base_buf encoded = { 0 };
+    ch_proto_encode(message, &encoded);
+    struct base_status status = send_or_cut(call, &encoded, claim->since, NULL, claim);
+    base_buf_free(&encoded);
+    return status;
+}
+
 struct base_status tab_row_sender_send(struct tab_row_sender *sender,
                                        const Google__Bigtable__V2__ReadRowsResponse *message)
 {
     if (message->n_chunks) {
         const cell_chunk *last = message->chunks[message->n_chunks - 1];
         sender->in_row = last->row_status_case != COMMIT && last->row_status_case != RESET;
+        if (last->row_status_case == RESET && !sender->parts) /* the client has seen no part */
+            return tab_row_sender_reset(sender);
     }
     if (sender->parts || (!sender->in_row && sender->row.len == 0))
-        return ch_call_send_lazily(sender->call, message);
+        return sender->claim && sender->claim->has_turn
+                   ? tab_send_in_turn(sender->call, sender->claim, &message->base)
+                   : ch_call_send_lazily(sender->call, message);
     struct base_status status = add_part(sender, message);
-    return base_failed(status) || sender->in_row ? status : send_row(sender);
+    if (base_failed(status) || sender->in_row)
+        return status;
+    status = send_or_cut(sender->call, &sender->row, ch_now(sender->rows->env), sender->rows,
+                         sender->claim);
+    let_go(sender);
+    return status;
 }
 
 struct base_status tab_row_sender_reset(struct tab_row_sender *sender)

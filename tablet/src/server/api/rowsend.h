@@ -8,13 +8,14 @@
  *    limited. One row at a time may be larger. A reader that waits to be that one keeps its place,
  *    and the reader that is it waits for nobody. So one can always go on.
  * 2. A client that does not take its row off the wire loses the call if others wait for the
- *    memory. */
+ *    memory, or for its reader's turn at large blocks (claim.h). */
 #ifndef TAB_ROWSEND_H
 #define TAB_ROWSEND_H
 
 #include "chassis/rpc_server.h"
 #include "chassis/sync.h"
 #include "google/bigtable/v2/bigtable.pb-c.h"
+#include "sstable/claim.h"
 
 enum {
     TAB_ROW_PLACE = 4 << 20,
@@ -37,6 +38,7 @@ struct tab_row_sender {
     bool in_row;         /* the last message ended inside a row */
     struct base_buf row; /* its parts, encoded */
     bool has_place, larger;
+    const struct tab_claim *claim; /* of the cursor that is open; NULL: there is none */
 };
 void tab_row_sender_init(struct tab_row_sender *sender, struct tab_large_rows *rows,
                          struct ch_call *call, bool parts);
@@ -47,5 +49,10 @@ struct base_status tab_row_sender_send(
     const Google__Bigtable__V2__ReadRowsResponse *message) CH_WAITS BASE_MUST_CHECK;
 /* Takes back the parts of an unfinished row, which will be read again. */
 struct base_status tab_row_sender_reset(struct tab_row_sender *sender) CH_WAITS BASE_MUST_CHECK;
+
+/* Sends a message while `claim` has the turn. When others wait, the client must have taken it
+ * TAB_ROW_TAKEN_S after the claim's `since`. So a row in many parts gets no more time. */
+struct base_status tab_send_in_turn(struct ch_call *call, const struct tab_claim *claim,
+                                    const ProtobufCMessage *message) CH_WAITS BASE_MUST_CHECK;
 
 #endif

@@ -38,7 +38,8 @@ struct base_status tab_changes_mark(struct tab_tablet *tablet, ch_time deadline)
     return tab_write_finish(write, BASE_STATUS_OK, deadline);
 }
 
-struct tab_merge *tab_changes_open(const struct tab_tablet *tablet, int64_t from_us)
+struct tab_merge *tab_changes_open(const struct tab_tablet *tablet, int64_t from_us,
+                                   struct tab_claim *claim)
 {
     const struct tab_view *view = tablet->view;
     struct tab_iter *sources[TAB_MEMTABLES_MAX + TAB_FILES_MAX];
@@ -46,8 +47,11 @@ struct tab_merge *tab_changes_open(const struct tab_tablet *tablet, int64_t from
     for (size_t i = 0; i < view->memtable_count; i++)
         sources[count++] = tab_memtable_iter(view->memtables[i]);
     for (size_t i = 0; i < view->file_count; i++)
-        if (view->files[i]->meta->group == TAB_CHANGES && view->files[i]->meta->last_us >= from_us)
-            sources[count++] = tab_sstable_iter(view->files[i], false);
+        if (view->files[i]->meta->group == TAB_CHANGES &&
+            view->files[i]->meta->last_us >= from_us) {
+            sources[count] = tab_sstable_iter(view->files[i], false);
+            tab_sstable_limit(sources[count++], claim);
+        }
     return tab_merge_new(sources, count);
 }
 
@@ -73,6 +77,7 @@ struct base_status tab_changes_drop_rows(struct tab_tablet *tablet, struct base_
     struct tab_cell_view cell;
     struct base_bytes row;
     tab_cursor_open(&cursor, tablet, NULL, (struct tab_read_hint){ 0 });
+    cursor.claim.all = NULL; /* it waits for rows whose writers may wait for the turn */
     tab_row_reader_seek(&cursor.reader, span.start);
     while (!base_failed(status) && tab_row_reader_next_row(&cursor.reader, &row) &&
            tab_range_holds(span.start, span.end, row)) {

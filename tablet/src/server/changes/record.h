@@ -19,7 +19,8 @@ void tab_changes_apply(struct tab_tablet *tablet, struct base_bytes key, struct 
 struct base_status tab_changes_mark(struct tab_tablet *tablet,
                                     ch_time deadline) CH_WAITS BASE_MUST_CHECK;
 /* The sources that may have changes from this time on. Memtables show their rows after them. */
-struct tab_merge *tab_changes_open(const struct tab_tablet *tablet, int64_t from_us);
+struct tab_merge *tab_changes_open(const struct tab_tablet *tablet, int64_t from_us,
+                                   struct tab_claim *claim);
 /* Deletes the rows in [start, end) one by one, so that the stream names each. */
 struct base_status tab_changes_drop_rows(struct tab_tablet *tablet, struct base_bytes start,
                                          struct base_bytes end,

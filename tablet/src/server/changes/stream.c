@@ -38,6 +38,7 @@ struct reader {
     int64_t end_us;
     ch_time heartbeat, next_heartbeat;
     uint64_t sent;
+    struct tab_claim claim;
     bool torn; /* the client has a part of a change, so only the client can resume */
 };
 
@@ -81,7 +82,9 @@ static struct base_status check_kept(const struct reader *reader, const struct t
 static CH_WAITS struct base_status send(struct reader *reader, const response_t *response)
 {
     reader->torn = true;
-    BASE_TRY(ch_call_send(reader->call, response));
+    BASE_TRY(reader->claim.has_turn
+                 ? tab_send_in_turn(reader->call, &reader->claim, &response->base)
+                 : ch_call_send(reader->call, response));
     reader->sent++;
     bool change = response->stream_record_case == RESPONSE(STREAM_RECORD_DATA_CHANGE);
     reader->torn = change && !response->data_change->done;
@@ -213,13 +216,14 @@ static CH_WAITS struct base_status send_close(struct reader *reader, const struc
 /* ---- a tablet of this server ---- */
 
 /* Sends the changes that are applied now. It ends early when the tablet has a new view, so that a
- * slow client does not keep old memtables and files. */
+ * slow client does not keep old memtables and files, and when its turn at large blocks is over. */
 static CH_WAITS struct base_status send_applied(struct reader *reader, struct tab_tablet *tablet)
 {
     struct tab_point point = tab_position_least(&reader->position);
     int64_t until_us = MIN(tablet->changes_us, reader->end_us);
     uint64_t generation = tablet->view->generation;
-    struct tab_merge *merge = tab_changes_open(tablet, point.time_us);
+    reader->claim = (struct tab_claim){ &tablet->store->shelf.large };
+    struct tab_merge *merge = tab_changes_open(tablet, point.time_us, &reader->claim);
     struct base_status status = BASE_STATUS_OK;
     struct base_buf scratch = { 0 };
     const struct tab_iter *at;
@@ -232,9 +236,11 @@ static CH_WAITS struct base_status send_applied(struct reader *reader, struct ta
         point = (struct tab_point){ key.timestamp_us, tab_key_plain(key.row, true, &scratch) };
         if (tab_position_wants(&reader->position, point)) {
             status = send_change(reader, point, at->value);
-            stale = tablet->view->generation != generation || tablet->state != TAB_SERVING;
+            stale = tablet->view->generation != generation || tablet->state != TAB_SERVING ||
+                    tab_claim_is_over(&reader->claim);
         }
-        tab_merge_next(merge);
+        if (!stale && !base_failed(status))
+            tab_merge_next(merge);
         ch_yield_if_long();
     }
     if (!base_failed(status))
@@ -242,6 +248,7 @@ static CH_WAITS struct base_status send_applied(struct reader *reader, struct ta
     if (!base_failed(status) && !stale)
         pass(reader, (struct tab_point){ until_us + 1 });
     tab_merge_free(merge);
+    tab_claim_end(&reader->claim);
     base_buf_free(&scratch);
     return status;
 }

@@ -322,6 +322,8 @@ void tab_cursor_open(struct tab_cursor *cursor, struct tab_tablet *tablet,
         base_buf_free(&encoded);
     }
     uint64_t rows = row || !hint.rows ? 0 : rows_of(view);
+    bool limited = tablet->table != TAB_TABLE_METADATA;
+    cursor->claim = (struct tab_claim){ limited ? &tablet->store->shelf.large : NULL };
     ch_count(tablet->store->cursors, 1);
     for (size_t i = 0; i < view->file_count; i++) {
         struct tab_sstable *file = view->files[i];
@@ -330,6 +332,7 @@ void tab_cursor_open(struct tab_cursor *cursor, struct tab_tablet *tablet,
         ch_count(tablet->store->cursor_files, 1);
         tab_sstable_prefetch(file);
         sources[count++] = tab_sstable_iter(file, true);
+        tab_sstable_limit(sources[count - 1], &cursor->claim);
         if (rows) /* the file's share of the rows, and parts of a first and a last block */
             tab_sstable_expect(sources[count - 1],
                                file->meta->length * MIN(hint.rows, rows) / rows +
@@ -369,6 +372,7 @@ struct base_status tab_cursor_close(struct tab_cursor *cursor, struct base_statu
     if (!base_failed(status))
         status = tab_row_reader_status(&cursor->reader);
     tab_row_reader_destroy(&cursor->reader);
+    tab_claim_end(&cursor->claim);
     tab_schema_unref(cursor->schema);
     tab__view_unref(cursor->view);
     tab_tablet_unref(cursor->tablet);

@@ -227,6 +227,7 @@ struct tab_cursor {
     struct tab_view *view;
     struct tab_schema *schema;
     struct tab_row_reader reader;
+    struct tab_claim claim; /* the caller may change its kind before the reader moves */
 };
 /* Opens a cursor on the tablet's current state, and stays with it. A cursor that stands in a row
  * has passed the place where later writes go, so with a later snapshot it would show half of them.
