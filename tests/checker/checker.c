@@ -1,5 +1,4 @@
-/* checker.c: the history, and what can be told of single reads and of the order of each list
- * (anchors F.5, 1 to 4). */
+/* checker.c: the history, and what can be told of single reads and of the order of each list. */
 #include "checker_int.h"
 
 #include <stdarg.h>
@@ -114,7 +113,6 @@ void check_end(struct check_history *history, size_t index, enum check_type type
 {
     struct txn *txn = &history->txns[index];
     txn->type = type;
-    txn->ended = true;
     txn->completed = type == CHECK_INFO ? INT64_MAX : completed_ns;
     txn->timestamp = timestamp;
 }
@@ -146,7 +144,7 @@ static const char *name_of(const struct check_history *history, size_t key)
     return history->key_list[key]->name;
 }
 
-/* ---- 1: who wrote what ---- */
+/* ---- who wrote what ---- */
 
 static void index_writers(struct check_history *history, struct check_result *result)
 {
@@ -167,16 +165,40 @@ static void index_writers(struct check_history *history, struct check_result *re
             writer->id.element = mop->element;
             writer->txn = t;
             writer->final = true;
-            for (size_t later = m + 1; later < history->txns[t].mop_count; later++)
-                if (history->txns[t].mops[later].kind == MOP_APPEND &&
-                    history->txns[t].mops[later].key == mop->key)
-                    writer->final = false;
+            for (const struct mop *before = history->txns[t].mops; before < mop; before++)
+                if (before->kind == MOP_APPEND && before->key == mop->key)
+                    writer->before = check__writer(history, mop->key, before->element);
+            if (writer->before)
+                writer->before->final = false;
             HASH_ADD(hh, history->writers, id, sizeof(writer->id), writer);
             history->writer_count++;
         }
 }
 
-/* ---- 2: single reads ---- */
+/* A transaction of unknown outcome has happened if one that has happened saw its append. Then its
+ * own reads count too, and may show the appends of further ones. */
+static void find_committed(struct check_history *history)
+{
+    size_t *queue = malloc((history->count + 1) * sizeof(*queue)), count = 0;
+    for (size_t t = 0; t < history->count; t++)
+        if ((history->txns[t].committed = history->txns[t].type == CHECK_OK))
+            queue[count++] = t;
+    for (size_t q = 0; q < count; q++)
+        for (size_t m = 0; m < history->txns[queue[q]].mop_count; m++) {
+            const struct mop *mop = &history->txns[queue[q]].mops[m];
+            for (size_t i = 0; i < mop->count; i++) {
+                const struct writer *writer = check__writer(history, mop->key, mop->elements[i]);
+                struct txn *by = writer ? &history->txns[writer->txn] : NULL;
+                if (by && by->type == CHECK_INFO && !by->committed) {
+                    by->committed = true;
+                    queue[count++] = writer->txn;
+                }
+            }
+        }
+    free(queue);
+}
+
+/* ---- single reads ---- */
 
 size_t check__external(const struct txn *txn, size_t m)
 {
@@ -222,9 +244,10 @@ static int order_int64(const void *a, const void *b)
     return (x > y) - (x < y);
 }
 
-static void check_elements(struct check_history *history, size_t t, const struct mop *read,
+static void check_elements(struct check_history *history, size_t t, size_t m,
                            struct check_result *result)
 {
+    const struct mop *read = &history->txns[t].mops[m];
     const char *name = name_of(history, read->key);
     for (size_t i = 0; i < read->count; i++) {
         const struct writer *writer = check__writer(history, read->key, read->elements[i]);
@@ -244,6 +267,9 @@ static void check_elements(struct check_history *history, size_t t, const struct
                 result, CHECK_FUTURE,
                 "T%zu reads element %lld of %s, appended by T%zu, which began after it ended", t,
                 element, name, writer->txn);
+        if (writer->txn == t && i < check__external(by, m))
+            check__found(result, CHECK_FUTURE, "T%zu reads element %lld of %s before it appends it",
+                         t, element, name);
         if (i + 1 == read->count && !writer->final && writer->txn != t)
             check__found(result, CHECK_G1B,
                          "T%zu reads %s up to element %lld, which T%zu overwrote itself", t, name,
@@ -263,22 +289,23 @@ static void check_elements(struct check_history *history, size_t t, const struct
 static void check_reads(struct check_history *history, struct check_result *result)
 {
     for (size_t t = 0; t < history->count; t++)
-        for (size_t m = 0; m < history->txns[t].mop_count && history->txns[t].type == CHECK_OK; m++)
+        for (size_t m = 0; m < history->txns[t].mop_count && history->txns[t].committed; m++)
             if (history->txns[t].mops[m].kind == MOP_READ) {
-                check_elements(history, t, &history->txns[t].mops[m], result);
+                check_elements(history, t, m, result);
                 check_internal(history, t, m, result);
             }
 }
 
-/* ---- 3 and 4: the order of each list ---- */
+/* ---- the order of each list ---- */
 
 static void find_orders(struct check_history *history)
 {
-    for (size_t k = 0; k < history->key_count; k++)
+    for (size_t k = 0; k < history->key_count; k++) {
         history->key_list[k]->order_count = 0;
+        history->key_list[k]->unseen = NULL;
+    }
     for (size_t t = 0; t < history->count; t++)
-        for (size_t m = 0; m < history->txns[t].mop_count && history->txns[t].type == CHECK_OK;
-             m++) {
+        for (size_t m = 0; m < history->txns[t].mop_count && history->txns[t].committed; m++) {
             const struct mop *mop = &history->txns[t].mops[m];
             struct key *key = history->key_list[mop->key];
             if (mop->kind == MOP_READ && mop->count > key->order_count) {
@@ -292,8 +319,7 @@ static void find_orders(struct check_history *history)
 static void check_prefixes(struct check_history *history, struct check_result *result)
 {
     for (size_t t = 0; t < history->count; t++)
-        for (size_t m = 0; m < history->txns[t].mop_count && history->txns[t].type == CHECK_OK;
-             m++) {
+        for (size_t m = 0; m < history->txns[t].mop_count && history->txns[t].committed; m++) {
             const struct mop *mop = &history->txns[t].mops[m];
             const struct key *key = history->key_list[mop->key];
             if (mop->kind == MOP_READ && mop->count &&
@@ -313,8 +339,10 @@ static void mark_seen(struct check_history *history, struct check_result *result
             if (!writer)
                 continue;
             writer->seen = true;
-            writer->position = i;
-            history->txns[writer->txn].committed |= history->txns[writer->txn].type == CHECK_INFO;
+            if (writer->before && !writer->before->seen)
+                check__found(result, CHECK_INTERNAL,
+                             "the appends of T%zu to %s are not all there in their order",
+                             writer->txn, key->name);
             if (history->txns[writer->txn].type == CHECK_FAIL)
                 failed = true;
             else if (failed && history->txns[writer->txn].type == CHECK_OK)
@@ -325,14 +353,19 @@ static void mark_seen(struct check_history *history, struct check_result *result
     }
 }
 
-static void check_lost(struct check_history *history, struct check_result *result)
+/* Notes the committed appends that no read shows. After a final read each of them is lost. */
+static void find_unseen(struct check_history *history, bool lost, struct check_result *result)
 {
-    struct writer *writer, *next;
-    HASH_ITER(hh, history->writers, writer, next)
-    if (!writer->seen && history->txns[writer->txn].type == CHECK_OK)
-        check__found(result, CHECK_LOST,
-                     "element %lld of %s, appended by T%zu and acknowledged, is gone",
-                     (long long)writer->id.element, name_of(history, writer->id.key), writer->txn);
+    for (struct writer *writer = history->writers; writer; writer = writer->hh.next) {
+        struct key *key = history->key_list[writer->id.key];
+        if (writer->seen || !history->txns[writer->txn].committed)
+            continue;
+        writer->next_unseen = key->unseen;
+        key->unseen = writer;
+        if (lost)
+            check__found(result, CHECK_LOST, "element %lld of %s is gone, though T%zu committed",
+                         (long long)writer->id.element, key->name, writer->txn);
+    }
 }
 
 void check_run(struct check_history *history, const struct check_options *options,
@@ -341,15 +374,13 @@ void check_run(struct check_history *history, const struct check_options *option
     memset(result, 0, sizeof(*result));
     result->valid = true;
     result->txns = history->count;
-    for (size_t t = 0; t < history->count; t++)
-        history->txns[t].committed = history->txns[t].type == CHECK_OK;
     index_writers(history, result);
+    find_committed(history);
     check_reads(history, result);
     find_orders(history);
     check_prefixes(history, result);
     mark_seen(history, result);
-    if (options->final_reads)
-        check_lost(history, result);
+    find_unseen(history, options->final_reads, result);
     for (size_t t = 0; t < history->count; t++)
         result->committed += history->txns[t].committed;
     result->elements = history->writer_count;

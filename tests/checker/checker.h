@@ -3,7 +3,8 @@
  * timestamps it was given (replay, as Jepsen's TigerBeetle analysis).
  *
  * A transaction appends elements to keys and reads whole lists. Elements are unique a key. `ok`
- * happened, `fail` did not, `info` may have. Build a history with check_begin / check_append /
+ * happened, `fail` did not, `info` may have. An `info` whose append was seen has happened, as a
+ * whole and with its reads. Build a history with check_begin / check_append /
  * check_read / check_end, or load JSON lines; then check_run. Everything is owned by the
  * history. Self-contained: base and jansson alone. */
 #ifndef TESTS_CHECKER_H
@@ -53,8 +54,7 @@ size_t check_begin(struct check_history *history, int process, int64_t invoked_n
 void check_append(struct check_history *history, size_t txn, const char *key, int64_t element);
 void check_read(struct check_history *history, size_t txn, const char *key, const int64_t *elements,
                 size_t count);
-/* timestamp 0: not known. read_timestamp: for transactions that only read: where their snapshot
- * was, 0: like timestamp. */
+/* `timestamp`: of the commit, or of the snapshot if the transaction only reads. 0: not known. */
 void check_end(struct check_history *history, size_t txn, enum check_type type,
                int64_t completed_ns, uint64_t timestamp);
 
@@ -72,9 +72,8 @@ struct check_result {
     bool valid;
 };
 struct check_options {
-    bool
-        final_reads; /* the last transaction reads every key: what was acknowledged must be in it */
-    bool timestamps; /* replay by commit timestamp */
+    bool final_reads; /* every key is read in the end, so each committed append must be seen */
+    bool timestamps;  /* replay by commit timestamp */
 };
 void check_run(struct check_history *history, const struct check_options *options,
                struct check_result *result);
@@ -91,8 +90,7 @@ struct check_register_op {
 const char *check_register(const struct check_register_op *ops, size_t count);
 
 /* A compare-and-set register: a search for an order (Wing and Gong; Lowe's memory of states). At
- * most 64 operations that overlap one another at a time; call it for each part between quiet
- * moments. */
+ * most 64 operations. */
 struct check_cas_op {
     enum { CHECK_CAS_READ, CHECK_CAS_WRITE, CHECK_CAS_CAS } kind;
     int64_t from, to; /* read: value in `to`; write: `to`; cas: from -> to */

@@ -17,7 +17,6 @@ struct mop {
 struct txn {
     int process;
     enum check_type type;
-    bool ended;
     int64_t invoked, completed; /* INT64_MAX: never */
     uint64_t timestamp;
     struct mop *mops;
@@ -30,6 +29,7 @@ struct key {
     size_t index;
     const int64_t *order; /* longest read */
     size_t order_count, order_reader;
+    struct writer *unseen; /* committed appends that no read shows */
     char name[];
 };
 struct element_id {
@@ -40,9 +40,10 @@ struct writer {
     UT_hash_handle hh;
     struct element_id id;
     size_t txn;
-    bool final; /* the transaction's last append to the key */
-    bool seen;  /* in some version order */
-    size_t position;
+    bool final;            /* the transaction's last append to the key */
+    bool seen;             /* in some version order */
+    struct writer *before; /* the transaction's previous append to the key */
+    struct writer *next_unseen;
 };
 
 struct check_history {

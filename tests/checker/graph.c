@@ -1,8 +1,9 @@
-/* graph.c: dependencies between transactions, and their cycles (anchors F.5, 5 and 6).
+/* graph.c: dependencies between transactions, and their cycles.
  *
  * Edges u -> v: ww: v appended right after u's; wr: v read what u appended last; rw: v appended
  * right after what u read; rt: u was acknowledged before v began. A cycle of ww is G0, of ww and
- * wr G1c, with one rw G-single, with more G2; when it needs rt, the same with "-realtime". */
+ * wr G1c, with one rw G-single, with more G2; when it needs rt, the same with "-realtime".
+ * An append that no read shows comes after all that were read. */
 #include "checker_int.h"
 
 #include <stdlib.h>
@@ -38,17 +39,26 @@ static void add_edge(struct graph *graph, size_t from, size_t to, int kind, size
     graph->out[from][graph->lens[from]++] = (struct edge){ to, kind, key };
 }
 
+static void add_edges_to_unseen(struct graph *graph, size_t from, int kind, size_t key)
+{
+    for (const struct writer *w = graph->history->key_list[key]->unseen; w; w = w->next_unseen)
+        add_edge(graph, from, w->txn, kind, key);
+}
+
 static void add_list_edges(struct graph *graph)
 {
     struct check_history *history = graph->history;
     for (size_t k = 0; k < history->key_count; k++) {
         const struct key *key = history->key_list[k];
-        for (size_t i = 1; i < key->order_count; i++) {
-            const struct writer *a = check__writer(history, k, key->order[i - 1]),
-                                *b = check__writer(history, k, key->order[i]);
-            if (a && b)
-                add_edge(graph, a->txn, b->txn, WW, k);
+        const struct writer *last = NULL;
+        for (size_t i = 0; i < key->order_count; i++) {
+            const struct writer *next = check__writer(history, k, key->order[i]);
+            if (last && next)
+                add_edge(graph, last->txn, next->txn, WW, k);
+            last = next;
         }
+        if (last)
+            add_edges_to_unseen(graph, last->txn, WW, k);
     }
 }
 
@@ -58,7 +68,7 @@ static void add_read_edges(struct graph *graph, size_t t)
     const struct txn *txn = &history->txns[t];
     for (size_t m = 0; m < txn->mop_count; m++) {
         const struct mop *mop = &txn->mops[m];
-        if (mop->kind != MOP_READ || txn->type != CHECK_OK)
+        if (mop->kind != MOP_READ || !txn->committed)
             continue;
         const struct key *key = history->key_list[mop->key];
         size_t external = check__external(txn, m);
@@ -70,6 +80,8 @@ static void add_read_edges(struct graph *graph, size_t t)
             const struct writer *after = check__writer(history, mop->key, key->order[external]);
             if (after)
                 add_edge(graph, t, after->txn, RW, mop->key);
+        } else {
+            add_edges_to_unseen(graph, t, RW, mop->key);
         }
     }
 }
@@ -247,7 +259,6 @@ static bool find_way(struct graph *graph, size_t from, size_t to, int mask, stru
 static bool find_cycles(struct graph *graph, int first, int rest, enum check_anomaly anomaly,
                         struct check_result *result)
 {
-    bool any = false;
     size_t searches = 0;
     for (size_t v = 0; v < graph->count; v++)
         for (size_t e = 0; e < graph->lens[v] && graph->sizes[graph->component[v]] > 1; e++) {
@@ -264,11 +275,10 @@ static bool find_cycles(struct graph *graph, int first, int rest, enum check_ano
             if (found)
                 check__found(result, anomaly, "%.*s", (int)text.len, (const char *)text.data);
             base_buf_free(&text);
-            any |= found;
             if (found)
                 return true; /* one witness is enough */
         }
-    return any;
+    return false;
 }
 
 static bool has_cycle(struct graph *graph, int mask)

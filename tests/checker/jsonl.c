@@ -21,7 +21,7 @@ static struct base_status bad(const struct loading *loading, const char *what)
     return base_status_make(BASE_INVALID_ARGUMENT, "line %zu: %s", loading->line, what);
 }
 
-static struct base_status load_mop(struct loading *loading, size_t txn, json_t *mop, bool completed)
+static struct base_status load_mop(struct loading *loading, size_t txn, json_t *mop, bool ok)
 {
     const char *kind = json_string_value(json_array_get(mop, 0)),
                *key = json_string_value(json_array_get(mop, 1));
@@ -32,9 +32,9 @@ static struct base_status load_mop(struct loading *loading, size_t txn, json_t *
         check_append(loading->history, txn, key, json_integer_value(value));
         return BASE_STATUS_OK;
     }
-    if (strcmp(kind, "r") != 0 || (completed && !json_is_array(value) && !json_is_null(value)))
+    if (strcmp(kind, "r") != 0 || (!json_is_array(value) && !json_is_null(value)))
         return bad(loading, "an operation is neither an append of a number nor a read of a list");
-    if (!completed)
+    if (!ok && json_is_null(value)) /* it never learnt the value */
         return BASE_STATUS_OK;
     size_t count = json_array_size(value);
     int64_t *elements = malloc((count + 1) * sizeof(*elements));
@@ -153,7 +153,7 @@ void check_dump(const struct check_history *history, struct base_buf *out)
                         types[txn->type],
                         (long long)(txn->completed == INT64_MAX ? txn->invoked : txn->completed),
                         (unsigned long long)txn->timestamp);
-        dump_mops(history, txn, txn->type == CHECK_OK, out);
+        dump_mops(history, txn, true, out);
         base_buf_put_str(out, "}\n");
     }
 }

@@ -18,14 +18,15 @@ int main(int argc, char **argv)
 {
     struct check_options options = { 0 };
     struct base_buf text = { 0 };
-    FILE *file = argc > 1 ? fopen(argv[1], "r") : NULL;
-    if (!file) {
-        fprintf(stderr, "usage: check_history FILE.jsonl [--final-reads] [--timestamps]\n");
-        return 2;
-    }
     for (int i = 2; i < argc; i++) {
         options.final_reads |= strcmp(argv[i], "--final-reads") == 0;
         options.timestamps |= strcmp(argv[i], "--timestamps") == 0;
+    }
+    /* A misspelt flag must not pass for a weaker check. */
+    FILE *file = argc == 2 + options.final_reads + options.timestamps ? fopen(argv[1], "r") : NULL;
+    if (!file) {
+        fprintf(stderr, "usage: check_history FILE.jsonl [--final-reads] [--timestamps]\n");
+        return 2;
     }
     read_all(file, &text);
     fclose(file);

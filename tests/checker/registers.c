@@ -1,5 +1,5 @@
-/* registers.c: single registers. With unique values: zones (Gibbons and Korach, 1997; anchors
- * F.5, 8), O(n log n). With compare-and-set: a search for an order (Wing and Gong, 1993) that
+/* registers.c: single registers. With unique values: zones (Gibbons and Korach, 1997),
+ * O(n log n). With compare-and-set: a search for an order (Wing and Gong, 1993) that
  * remembers where it has been (Lowe, 2017). */
 #include "checker.h"
 

@@ -1,7 +1,6 @@
-/* replay.c: by commit timestamp (anchors F.5, 7): the committed transactions in the order of
- * their timestamps, on a map; every read must be the map's state just before its transaction.
- * And timestamps agree with real time. Lists that a transaction of unknown timestamp appended to
- * are left out. */
+/* replay.c: runs the committed transactions in the order of their timestamps. Every read must be
+ * the state just before its transaction, and the timestamps must agree with real time. Elements
+ * whose transaction has no known timestamp are left out. */
 #include "checker_int.h"
 
 #include <stdlib.h>
@@ -9,7 +8,6 @@
 struct list {
     int64_t *elements;
     size_t count, cap;
-    bool unknown;
 };
 
 static bool writes(const struct txn *txn)
@@ -42,6 +40,20 @@ static void push(struct list *list, int64_t element)
     list->elements[list->count++] = element;
 }
 
+static bool is_read_of(struct check_history *history, const struct mop *read,
+                       const struct list *list)
+{
+    size_t at = 0;
+    for (size_t i = 0; i < read->count; i++) {
+        const struct writer *writer = check__writer(history, read->key, read->elements[i]);
+        if (writer && !history->txns[writer->txn].timestamp)
+            continue;
+        if (at == list->count || list->elements[at++] != read->elements[i])
+            return false;
+    }
+    return at == list->count;
+}
+
 static void replay(struct check_history *history, size_t t, struct list *lists,
                    struct check_result *result)
 {
@@ -49,14 +61,9 @@ static void replay(struct check_history *history, size_t t, struct list *lists,
     for (size_t m = 0; m < txn->mop_count; m++) {
         const struct mop *mop = &txn->mops[m];
         struct list *list = &lists[mop->key];
-        if (mop->kind == MOP_APPEND) {
+        if (mop->kind == MOP_APPEND)
             push(list, mop->element);
-            continue;
-        }
-        if (list->unknown || txn->type != CHECK_OK)
-            continue;
-        if (mop->count != list->count ||
-            (list->count && memcmp(mop->elements, list->elements, list->count * sizeof(int64_t))))
+        else if (!is_read_of(history, mop, list))
             check__found(result, CHECK_TS_REPLAY,
                          "T%zu at %llu reads %zu elements of %s; replayed there are %zu, or others",
                          t, (unsigned long long)txn->timestamp, mop->count,
@@ -78,8 +85,8 @@ static int order_moments(const void *a, const void *b)
     return (int)x->is_end - (int)y->is_end;
 }
 
-/* Whoever began after another's acknowledgement has the greater timestamp (for reads: not the
- * smaller). */
+/* A transaction that began after another's acknowledgement has the greater timestamp (a read: not
+ * the smaller). */
 static void check_real_time(struct check_history *history, const size_t *txns, size_t count,
                             struct check_result *result)
 {
@@ -114,14 +121,9 @@ void check__replay(struct check_history *history, struct check_result *result)
 {
     size_t *txns = malloc((history->count + 1) * sizeof(*txns)), count = 0;
     struct list *lists = calloc(history->key_count + 1, sizeof(*lists));
-    for (size_t t = 0; t < history->count; t++) {
-        const struct txn *txn = &history->txns[t];
-        if (txn->committed && txn->timestamp)
+    for (size_t t = 0; t < history->count; t++)
+        if (history->txns[t].committed && history->txns[t].timestamp)
             txns[count++] = t;
-        for (size_t m = 0; m < txn->mop_count && txn->committed && !txn->timestamp; m++)
-            if (txn->mops[m].kind == MOP_APPEND)
-                lists[txn->mops[m].key].unknown = true;
-    }
     qsort_r(txns, count, sizeof(*txns), order_txns, history);
     for (size_t i = 0; i < count; i++) {
         if (i && writes(&history->txns[txns[i]]) && writes(&history->txns[txns[i - 1]]) &&

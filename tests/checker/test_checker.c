@@ -32,8 +32,8 @@ static struct check_result verdict(const char *lines, bool final_reads, bool tim
 static void must_find(const char *lines, enum check_anomaly anomaly)
 {
     struct check_result result = verdict(lines, true, true);
-    cr_assert(result.counts[anomaly] > 0, "%s is not found in\n%s", check_anomaly_name(anomaly),
-              lines);
+    cr_assert(result.counts[anomaly] > 0, "%s is not found in this %s history:\n%s",
+              check_anomaly_name(anomaly), result.valid ? "valid" : "invalid", lines);
     cr_assert(!result.valid);
 }
 
@@ -92,6 +92,43 @@ Test(checker, each_anomaly_in_its_smallest_form)
               CHECK_TS_ORDER);
     must_find(INV(0, 1) INV(1, 1) OKTS(0, 9, 10, "['append','x',1]") OKTS(1, 9, 8, "['r','x',[1]]"),
               CHECK_TS_REPLAY);
+}
+
+Test(checker, half_of_a_commit_whose_outcome_is_unknown)
+{
+    /* Its client has died in the middle, which is just when a commit may tear. */
+    must_find(INV(0, 1) END(0, 2, "info", "['append','x',1],['append','y',1]") INV(1, 3)
+                  OK_(1, 4, "['r','x',[1]],['r','y',[]]"),
+              CHECK_LOST);
+}
+
+Test(checker, write_skew_with_a_commit_whose_outcome_is_unknown)
+{
+    /* Somebody saw its append, so it happened, and what it read counts. */
+    must_find(INV(0, 1) INV(1, 1) END(0, 2, "info", "['r','x',[]],['append','y',1]")
+                  OK_(1, 2, "['r','y',[]],['append','x',1]") INV(0, 3)
+                      OK_(0, 4, "['r','x',[1]],['r','y',[1]]"),
+              CHECK_G2);
+}
+
+Test(checker, timestamps_count_beside_a_commit_that_has_none)
+{
+    /* Under faults nearly every list has such a commit. */
+    must_find(INV(0, 1) END(0, 2, "info", "['append','x',1]") INV(0, 3) INV(1, 3)
+                  OKTS(0, 9, 10, "['append','x',2]") OKTS(1, 9, 8, "['r','x',[1,2]]"),
+              CHECK_TS_REPLAY);
+}
+
+Test(checker, a_read_of_its_own_later_append)
+{
+    must_find(INV(0, 1) OK_(0, 2, "['r','x',[1]],['append','x',1]"), CHECK_FUTURE);
+}
+
+Test(checker, appends_of_one_transaction_in_another_order)
+{
+    must_find(INV(0, 1) OK_(0, 2, "['append','x',1],['append','x',2]") INV(0, 3)
+                  OK_(0, 4, "['append','x',3]") INV(0, 5) OK_(0, 6, "['r','x',[2,1,3]]"),
+              CHECK_INTERNAL);
 }
 
 Test(checker, what_is_allowed)
