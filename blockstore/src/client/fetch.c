@@ -171,8 +171,15 @@ static void ask_main(void *arg)
         base_status_free(&status);
     } else {
         note_failure(source, status.code);
-        base_status_free(&race->error);
-        race->error = status;
+        /* The bytes are not lost while a server that may have them does not answer. */
+        bool away =
+            race->error.code == BASE_UNAVAILABLE || race->error.code == BASE_DEADLINE_EXCEEDED;
+        if (away && status.code == BASE_DATA_LOSS) {
+            base_status_free(&status);
+        } else {
+            base_status_free(&race->error);
+            race->error = status;
+        }
     }
     ch_cond_signal(&race->changed);
 }

@@ -122,7 +122,8 @@ static CH_WAITS void read_once(struct ch_env *env, struct blk_reader *reader, st
         }
         w.reads++;
     } else {
-        MUST(status.code != BASE_DATA_LOSS || true, "%s", base_status_text(&status));
+        /* Only one disk is bad, so each block has good bytes on another. */
+        MUST(status.code != BASE_DATA_LOSS, "%s", base_status_text(&status));
     }
     base_status_free(&status);
 }

@@ -112,7 +112,6 @@ struct bed_file *bed_write(size_t length)
 struct reading {
     struct bed_file *file;
     size_t offset, len;
-    bool failed;
 };
 
 static void read_main(void *arg)
@@ -121,9 +120,9 @@ static void read_main(void *arg)
     struct reading *r = arg;
     uint8_t *wanted = bytes_of(r->file, r->offset, r->len), *bytes = calloc(1, r->len);
     size_t got;
-    r->failed = base_status_drop(
-                    blk_read(r->file->reader, r->offset, bytes, r->len, soon(), &got)) != BASE_OK;
-    BASE_ASSERT(r->failed || (got == r->len && memcmp(bytes, wanted, got) == 0));
+    bed.read_code =
+        base_status_drop(blk_read(r->file->reader, r->offset, bytes, r->len, soon(), &got));
+    BASE_ASSERT(bed.read_code != BASE_OK || (got == r->len && memcmp(bytes, wanted, got) == 0));
     free(bytes);
     free(wanted);
 }
@@ -133,7 +132,7 @@ ch_time bed_read(struct bed_file *file, size_t offset, size_t len)
     struct reading reading = { file, offset, len };
     ch_time begin = ch_sim_now(bed.sim);
     bed_do(read_main, &reading);
-    return reading.failed ? CH_NEVER : ch_sim_now(bed.sim) - begin;
+    return bed.read_code != BASE_OK ? CH_NEVER : ch_sim_now(bed.sim) - begin;
 }
 
 uint64_t bed_counter(const char *name)

@@ -18,6 +18,7 @@ extern struct file_bed {
     struct blk_client *client; /* takes server 0 for the one on its host */
     struct bed_file files[32];
     size_t file_count;
+    enum base_code read_code; /* of the last read */
     struct base_arena arena;
 } bed;
 

@@ -1,4 +1,6 @@
 /* A slow or dead server may delay one read a little. After that the whole process knows of it. */
+#include <inttypes.h>
+
 #include "file_bed.h"
 
 enum { FILES = 8, LEN = 1000 };
@@ -59,6 +61,19 @@ Test(reads, are_hardly_hedged_when_all_servers_are_slow)
         slow_down(i, 50);
     cr_assert_eq(slower_than(55, 500), 0);
     cr_assert_leq(bed_counter("strata_blockstore_read_hedges_total"), 15);
+}
+
+Test(reads, report_no_loss_while_good_replicas_are_only_away)
+{
+    /* The damaged replica is so far away that it answers last. */
+    uint64_t block = bed_layout(&bed.files[0])->blocks[0]->id;
+    ch_sim_disk_flip(bed.cluster.servers[0].node,
+                     base_arena_printf(&bed.arena, "/data/blocks/%016" PRIx64 ".blk", block), 4, 1);
+    slow_down(0, 1200);
+    ch_sim_kill(bed.cluster.servers[1].node);
+    ch_sim_kill(bed.cluster.servers[2].node);
+    bed_read(&bed.files[0], 0, LEN);
+    cr_assert_eq(bed.read_code, BASE_UNAVAILABLE, "%s", base_code_name(bed.read_code));
 }
 
 static uint32_t replicas_of_a_new_file(void)
