@@ -2,7 +2,6 @@
 #include "nemesis.h"
 
 #define TESTER_HOST "10.255.255.1"
-#define NAMES_HOST "10.0.0.2"
 
 static struct ch_env *env_of(struct nemesis *nemesis)
 {
@@ -31,7 +30,7 @@ static CH_WAITS struct world_server *victim(struct nemesis *nemesis)
     return &world->servers[leader];
 }
 
-static CH_WAITS void bad_tablet(struct nemesis *nemesis)
+static CH_WAITS void bad_tablet(struct nemesis *nemesis, struct tablet_double *tablet)
 {
     struct tablet_double_faults faults = {
         .delay_min = 50 * CH_US,
@@ -43,9 +42,9 @@ static CH_WAITS void bad_tablet(struct nemesis *nemesis)
         .cut_reads = (uint32_t)below(nemesis, 100),
     };
     struct tablet_double_faults calm = { .delay_min = 50 * CH_US, .delay_max = 300 * CH_US };
-    tablet_double_faults(nemesis->world->tablet, &faults);
+    tablet_double_faults(tablet, &faults);
     rest(nemesis, CH_S, 6 * CH_S);
-    tablet_double_faults(nemesis->world->tablet, &calm);
+    tablet_double_faults(tablet, &calm);
 }
 
 static CH_WAITS void cut_net(struct nemesis *nemesis, const char *a, const char *b)
@@ -61,13 +60,25 @@ static CH_WAITS void cut_net(struct nemesis *nemesis, const char *a, const char 
     ch_sim_net_cut(sim, b, a, false);
 }
 
+/* As an agent does: it asks the server to stop, and kills one that takes too long. */
+static CH_WAITS void stop(struct nemesis *nemesis, struct world_server *server)
+{
+    ch_sim_stop_begin(server->node);
+    for (int i = 0; i < 100 && ch_sim_running(server->node); i++)
+        rest(nemesis, CH_MS, 100 * CH_MS);
+    if (ch_sim_running(server->node))
+        ch_sim_kill(server->node);
+}
+
 static CH_WAITS void restart(struct nemesis *nemesis, struct world_server *server, bool gently)
 {
     ch_sim_pause(server->node, false);
-    if (gently)
+    if (!gently)
+        ch_sim_crash(server->node);
+    else if (below(nemesis, 2))
         ch_sim_kill(server->node);
     else
-        ch_sim_crash(server->node);
+        stop(nemesis, server);
     rest(nemesis, 10 * CH_MS, 4 * CH_S);
     if (!ch_sim_running(server->node))
         world_start(nemesis->world, (size_t)(server - nemesis->world->servers));
@@ -76,6 +87,7 @@ static CH_WAITS void restart(struct nemesis *nemesis, struct world_server *serve
 static CH_WAITS void act(struct nemesis *nemesis, unsigned kind)
 {
     struct world_server *server = victim(nemesis);
+    struct world_zone *zone = &nemesis->world->zones[server->zone];
     switch (kind) {
     case NEMESIS_CRASH:
     case NEMESIS_STOP:
@@ -95,21 +107,21 @@ static CH_WAITS void act(struct nemesis *nemesis, unsigned kind)
                 nemesis->world->servers[below(nemesis, nemesis->world->server_count)].host);
         break;
     case NEMESIS_CUT_NAMES:
-        cut_net(nemesis, server->host, NAMES_HOST);
+        cut_net(nemesis, server->host, zone->host);
         break;
     case NEMESIS_CUT_CLIENTS:
         cut_net(nemesis, server->host, TESTER_HOST);
         break;
     case NEMESIS_CUT_TABLET:
-        tablet_double_cut(nemesis->world->tablet, server->node, true);
+        tablet_double_cut(zone->tablet, server->node, true);
         rest(nemesis, CH_S, 9 * CH_S);
-        tablet_double_cut(nemesis->world->tablet, server->node, false);
+        tablet_double_cut(zone->tablet, server->node, false);
         break;
     case NEMESIS_CLOCK:
         ch_sim_clock_jump(server->node, (int64_t)below(nemesis, 7200000000ULL) - 3600000000LL);
         break;
     case NEMESIS_TABLET:
-        bad_tablet(nemesis);
+        bad_tablet(nemesis, zone->tablet);
         break;
     case NEMESIS_NET:
         ch_sim_net_flaky(nemesis->world->sim, (uint32_t)below(nemesis, 20000));
@@ -147,14 +159,11 @@ void nemesis_start(struct nemesis *nemesis, struct world *world, unsigned kinds,
 
 void nemesis_join(struct nemesis *nemesis)
 {
-    struct tablet_double_faults calm = { .delay_min = 50 * CH_US, .delay_max = 300 * CH_US };
     ch_gate_close(&nemesis->gate);
     ch_gate_join_always(&nemesis->gate);
-    tablet_double_faults(nemesis->world->tablet, &calm);
     ch_sim_net_heal(nemesis->world->sim);
     for (size_t i = 0; i < nemesis->world->server_count; i++) {
         struct world_server *server = &nemesis->world->servers[i];
-        tablet_double_cut(nemesis->world->tablet, server->node, false);
         ch_sim_pause(server->node, false);
         if (!ch_sim_running(server->node))
             world_start(nemesis->world, i);

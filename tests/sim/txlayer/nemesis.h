@@ -14,7 +14,7 @@ enum {
     NEMESIS_CLOCK = 32,
     NEMESIS_TABLET = 64,
     NEMESIS_NET = 128,
-    NEMESIS_STOP = 256,
+    NEMESIS_STOP = 256,      /* the process is stopped or killed, but the power stays */
     NEMESIS_CUT_PEERS = 512, /* between two txservers */
     NEMESIS_ALL = 1023,
 };

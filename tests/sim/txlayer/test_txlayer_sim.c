@@ -9,7 +9,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-/* STRATA_SEEDS=n runs n times as many. */
 enum { SEEDS = 100 };
 
 static uint64_t gaps_skipped; /* of this test's process */

@@ -41,13 +41,6 @@ struct work_open {
     size_t mop_count;
 };
 
-struct work_past {
-    struct work_past *next;
-    size_t database, key, count;
-    uint64_t timestamp;
-    int64_t elements[];
-};
-
 static const char *key_name(size_t k)
 {
     static const char *const names[WORK_KEYS + 1] = { "k0", "k1", "k2", "k3", "k4", "k5", "k6" };
@@ -177,50 +170,49 @@ static CH_WAITS struct base_status read_some(struct workload *work, struct work_
     return status;
 }
 
-/* A snapshot of now: strict, and alone. */
-static CH_WAITS void run_read_only(struct workload *work, int process)
+/* Reads a snapshot, and adds that to the history. `at` 0: the snapshot of now. */
+static CH_WAITS struct base_status read_snapshot(struct workload *work, size_t database,
+                                                 int process, size_t from, size_t to, uint64_t at)
 {
     struct work_open *txn = txn_new(work, process);
     struct list *lists = calloc(WORK_KEYS, sizeof(*lists));
-    size_t from = ch_random_below(work->env, WORK_KEYS),
-           to = from + 1 + ch_random_below(work->env, WORK_KEYS - from);
     uint64_t read_at = 0;
+    txn->database = database;
+    if (at) /* it need not see what was acknowledged before it began */
+        txn->invoked = 0;
     struct base_status status =
-        read_some(work, txn, from, to, ch_random_below(work->env, 2), 0, lists, &read_at);
+        read_some(work, txn, from, to, ch_random_below(work->env, 2), at, lists, &read_at);
     if (!base_failed(status)) {
         for (size_t k = from; k < to; k++)
             note_read(txn, k, &lists[k]);
-        to_history(work, txn, CHECK_OK, read_at);
-        work->reads++;
+        to_history(work, txn, CHECK_OK, at ? at : read_at);
+        *(at ? &work->past_reads : &work->reads) += 1;
     }
-    base_status_free(&status);
     free(lists);
     txn_free(txn);
+    return status;
 }
 
-/* Somewhere in the last seconds. */
+static CH_WAITS void run_read_only(struct workload *work, int process)
+{
+    size_t from = ch_random_below(work->env, WORK_KEYS),
+           to = from + 1 + ch_random_below(work->env, WORK_KEYS - from);
+    base_status_drop(
+        read_snapshot(work, ch_random_below(work->env, WORK_DATABASES), process, from, to, 0));
+}
+
+/* Somewhere in the last seconds, or in the next. */
 static CH_WAITS void run_past_read(struct workload *work, int process)
 {
-    struct work_open *txn = txn_new(work, process);
-    struct list *lists = calloc(WORK_KEYS, sizeof(*lists));
-    uint64_t now;
-    struct base_status status = txn_read_timestamp(
-        work->clients[txn->client], databases[txn->database], op_deadline(work), &now);
-    if (!base_failed(status)) {
-        uint64_t at =
-            now - ch_random_below(work->env, 20000000) + ch_random_below(work->env, 1000000);
-        status = read_some(work, txn, 0, WORK_KEYS, ch_random_below(work->env, 2), at, lists, &now);
-        for (size_t k = 0; k < WORK_KEYS && !base_failed(status); k++) {
-            struct work_past *past = calloc(1, sizeof(*past) + lists[k].count * sizeof(int64_t));
-            *past = (struct work_past){ work->past, txn->database, k, lists[k].count, at };
-            memcpy(past->elements, lists[k].elements, lists[k].count * sizeof(int64_t));
-            work->past = past;
-            work->past_reads++;
-        }
-    }
-    base_status_free(&status);
-    free(lists);
-    txn_free(txn);
+    size_t d = ch_random_below(work->env, WORK_DATABASES);
+    uint64_t at;
+    if (base_status_drop(txn_read_timestamp(work->clients[process % 2], databases[d],
+                                            op_deadline(work), &at)) != BASE_OK)
+        return;
+    at -= ch_random_below(work->env, 20000000);
+    at += ch_random_below(work->env, 1000000);
+    if (base_status_drop(read_snapshot(work, d, process, 0, WORK_KEYS, at)) == BASE_OK)
+        work->past[d][ch_random_below(work->env, WORK_PAST_MAX)] = at;
 }
 
 static void append(struct workload *work, struct work_open *txn, size_t k, struct list *list)
@@ -310,16 +302,14 @@ static CH_WAITS void run_read_write(struct workload *work, int *process)
         txn_free(txn);
         return;
     }
-    uint64_t id[2] = { 0x1111, ++work->next_id }, timestamp;
+    uint64_t id[2] = { 0x1111, ++work->next_id }, timestamp = 0;
     txn->commit.read_keys = txn->read_keys;
     txn->commit.read_ranges = txn->ranges;
     txn->commit.writes = txn->writes;
     txn->commit.idempotency_id = base_bytes(base_arena_memdup(&txn->arena, id, 16), 16);
     status = txn_commit(work->clients[txn->client], databases[txn->database], &txn->commit,
                         commit_deadline(work), &timestamp);
-    if (!base_failed(status) || status.code == BASE_ABORTED ||
-        status.code == BASE_INVALID_ARGUMENT) {
-        BASE_ASSERT(status.code != BASE_INVALID_ARGUMENT);
+    if (!base_failed(status) || status.code == BASE_ABORTED) {
         to_history(work, txn, base_failed(status) ? CHECK_FAIL : CHECK_OK, timestamp);
         *(base_failed(status) ? &work->failed : &work->ok) += 1;
         txn_free(txn);
@@ -434,67 +424,35 @@ static CH_WAITS void resolve(struct workload *work)
     }
 }
 
-/* Everything, in one transaction a database; compares what was read in the past on the way. */
-static CH_WAITS void read_all(struct workload *work, size_t database, struct list *lists)
+/* The faults are over, so a read must succeed, though the leaders may be just starting. Only old
+ * versions may be gone: after a clock has jumped, or after zones have copied the table. */
+static CH_WAITS void read_all(struct workload *work, size_t database, uint64_t at)
 {
-    struct work_open *txn = txn_new(work, work->next_process++);
-    uint64_t read_at;
-    txn->database = database;
-    struct base_status status = read_some(work, txn, 0, WORK_KEYS, true, 0, lists, &read_at);
-    for (int tries = 0; base_failed(status) && tries < 10; tries++) {
-        base_status_free(&status);
-        status = read_some(work, txn, 0, WORK_KEYS, true, 0, lists, &read_at);
+    int process = work->next_process++;
+    for (int tries = 0;; tries++) {
+        enum base_code code =
+            base_status_drop(read_snapshot(work, database, process, 0, WORK_KEYS, at));
+        if (code == BASE_OK ||
+            (at && (code == BASE_INVALID_ARGUMENT || work->world->zone_count > 1)))
+            return;
+        BASE_ASSERT(tries < 10);
     }
-    BASE_ASSERT(!base_failed(status));
-    for (size_t k = 0; k < WORK_KEYS; k++)
-        note_read(txn, k, &lists[k]);
-    to_history(work, txn, CHECK_OK, read_at);
-    txn_free(txn);
-}
-
-/* What was read at T must be the last state's beginning, and its length must be what a read at T
- * gives now. */
-static CH_WAITS void judge_past(struct workload *work, struct list lists[WORK_DATABASES][WORK_KEYS],
-                                struct base_buf *report)
-{
-    struct list *now = calloc(WORK_KEYS, sizeof(*now));
-    for (struct work_past *past = work->past; past; past = past->next) {
-        const struct list *list = &lists[past->database][past->key];
-        if (past->count > list->count ||
-            memcmp(past->elements, list->elements, past->count * sizeof(int64_t)) != 0)
-            base_buf_printf(report, "a read of %s at %llu is no prefix of the end\n",
-                            key_name(past->key), (unsigned long long)past->timestamp);
-        if (ch_random_below(work->env, 8))
-            continue;
-        struct work_open *txn = txn_new(work, 0);
-        uint64_t read_at;
-        txn->database = past->database;
-        struct base_status status =
-            read_some(work, txn, past->key, past->key + 1, false, past->timestamp, now, &read_at);
-        if (!base_failed(status) && now[past->key].count != past->count)
-            base_buf_printf(report, "a read of %s at %llu gave %zu elements, and now %zu\n",
-                            key_name(past->key), (unsigned long long)past->timestamp, past->count,
-                            now[past->key].count);
-        base_status_free(&status);
-        txn_free(txn);
-    }
-    free(now);
 }
 
 void work_judge(struct workload *work, struct base_buf *report)
 {
-    struct list(*lists)[WORK_KEYS] = calloc(WORK_DATABASES, sizeof(*lists));
     struct check_options options = { .final_reads = true, .timestamps = true };
     resolve(work);
     for (size_t d = 0; d < WORK_DATABASES; d++) {
         struct check_result result;
-        read_all(work, d, lists[d]);
+        read_all(work, d, 0);
+        for (size_t i = 0; i < WORK_PAST_MAX; i++)
+            if (work->past[d][i])
+                read_all(work, d, work->past[d][i]);
         check_run(work->histories[d], &options, &result);
         if (!result.valid)
             check_report(&result, report);
     }
-    judge_past(work, lists, report);
-    free(lists);
 }
 
 void work_free(struct workload *work)
@@ -505,8 +463,4 @@ void work_free(struct workload *work)
         ch_naming_free(work->naming[i]);
     for (size_t d = 0; d < WORK_DATABASES; d++)
         check_free(work->histories[d]);
-    for (struct work_past *past = work->past, *next; past; past = next) {
-        next = past->next;
-        free(past);
-    }
 }

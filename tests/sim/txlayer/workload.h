@@ -5,7 +5,7 @@
 #include "checker.h"
 #include "world.h"
 
-enum { WORK_KEYS = 6, WORK_DATABASES = 2, WORK_LIST_MAX = 3000 };
+enum { WORK_KEYS = 6, WORK_DATABASES = 2, WORK_LIST_MAX = 3000, WORK_PAST_MAX = 8 };
 
 /* A commit whose outcome was not learnt: asked again at the end. */
 struct work_open;
@@ -17,7 +17,7 @@ struct workload {
     struct txn_client *clients[2];
     struct check_history *histories[WORK_DATABASES];
     struct work_open *open;
-    struct work_past *past; /* reads in the past, compared at the end */
+    uint64_t past[WORK_DATABASES][WORK_PAST_MAX]; /* read at once more in the end; 0: none */
     ch_time until, think;
     int next_process;
     int64_t next_element;
