@@ -20,6 +20,7 @@ static struct world {
     struct ch_lock *locks[CLIENTS]; /* what each client has in its hands */
     uint64_t epoch_max, acquisitions, seed;
     size_t epoch_owner;
+    bool keep; /* a holder does not give the lock back */
 } world;
 
 static char *master_argv[] = { "clustermaster", "--listen=10.0.0.100:7000", "--data-dir=data",
@@ -57,6 +58,8 @@ static int client_main(struct ch_env *env, void *arg)
         world.acquisitions++;
         world.locks[self] = lock;
         (void)!ch_lock_wait_lost(lock, ch_in(env, (ch_time)ch_random_below(env, 3000) * CH_MS));
+        if (world.keep)
+            (void)!ch_lock_wait_lost(lock, CH_NEVER);
         world.locks[self] = NULL;
         ch_lock_free(lock);
     }
@@ -183,22 +186,25 @@ Test(sim_locks, never_two_holders)
     }
 }
 
+static size_t holder_wait(void)
+{
+    for (int tries = 0; tries < 1000; tries++, run_ms(10))
+        for (size_t i = 0; i < CLIENTS; i++)
+            if (world.locks[i])
+                return i;
+    cr_assert_fail("seed %" PRIu64 ": nobody gets the lock", world.seed);
+    return 0;
+}
+
 Test(sim_locks, a_dead_holder_s_lock_is_free_after_its_lease)
 {
     /* When a holder dies, the lock goes to another within the lease, its margin and a little:
      * that is what bounds a failover. */
     FOR_SEEDS (seed, 1, 10) {
-        size_t holder = CLIENTS;
-        uint64_t before;
-
         world_run(seed, 0);
-        while (holder == CLIENTS) {
-            run_ms(10);
-            for (size_t i = 0; i < CLIENTS; i++)
-                if (world.locks[i])
-                    holder = i;
-        }
-        before = world.acquisitions;
+        size_t holder = holder_wait();
+        uint64_t before = world.acquisitions;
+
         client_crash(holder);
         run_ms(CH_SESSION_LEASE_MS + CH_SESSION_LEASE_MS / 8 + 200 + 1500);
         cr_assert(world.acquisitions > before, "seed %" PRIu64, seed);
@@ -211,26 +217,15 @@ Test(sim_locks, a_restarted_master_takes_no_lock_away)
     /* A quick restart of the master is no reason to lose a lock: the holder keeps its session
      * over it. */
     FOR_SEEDS (seed, 1, 5) {
-        struct ch_lock *lock;
-        size_t holder = CLIENTS;
-
         world_run(seed, 0);
-        for (;;) {
-            run_ms(5);
-            for (size_t i = 0; i < CLIENTS; i++)
-                if (world.locks[i])
-                    holder = i;
-            if (holder < CLIENTS)
-                break;
-        }
-        lock = world.locks[holder];
+        world.keep = true;
+        size_t holder = holder_wait();
+
         ch_sim_crash(world.master);
         run_ms(100);
         ch_sim_start(world.master, ch_service_main, &master_args);
-        /* It holds for up to 3 s by its own will; till then it must not lose it. */
-        while (world.locks[holder] == lock && ch_lock_held(lock))
-            run_ms(10);
-        cr_assert(world.locks[holder] != lock, "seed %" PRIu64 ": lost, not given back", seed);
+        run_ms(4 * CH_SESSION_LEASE_MS);
+        cr_assert(world.locks[holder] && world.acquisitions == 1, "seed %" PRIu64, seed);
         ch_sim_free(world.sim);
     }
 }
