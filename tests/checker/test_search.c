@@ -1,5 +1,6 @@
 /* test_search.c: on small histories, the checker must say what a search through all orders says.
- * The search is the definition of strict serializability, so it finds what the checker overlooks. */
+ * The search is the definition of strict serializability, so it finds what the checker
+ * overlooks. */
 #include "checker.h"
 #include "seeds.h"
 #include "test.h"

@@ -2,9 +2,9 @@
  * linearizable.
  *
  * Entries are in one order, so each operation has a place: a write or compare-and-set its entry, a
- * read the state it was served from. That order must be one that clients may have seen: who
- * begins after another's end has a later place (a read: not an earlier one). Besides, a part of
- * each history is judged by the search for an order that knows nothing of places (check_cas). */
+ * read the state it was served from. That order must be one that clients may have seen: an
+ * operation that begins after another's end has a later place (a read: not an earlier one).
+ * Besides, check_cas searches each register's history for an order, and knows nothing of places. */
 #include "raft_world.h"
 
 #include <inttypes.h>
@@ -15,10 +15,10 @@
 
 enum {
     OP_BYTES = 8 * 5,
-    SEARCHED = RW_OPS_A_KEY,
+    BATCH = 3 * RW_OPS_A_KEY, /* so many operations in a row share three keys */
     UNKNOWN_MAX = 8,
-    OPS_KEPT = 400
-}; /* for after the faults */
+    OPS_KEPT = 400, /* for after the faults */
+};
 #define TIMEOUT (2 * RW_S)
 
 /* ---- the machine ---- */
@@ -113,9 +113,9 @@ static struct rw_op *op_begin(struct rw_group *group, struct rw_client *client)
     struct rw_world *world = group->world;
     uint64_t number = group->op_count++;
     struct rw_op *op = memset(&group->ops[number], 0, sizeof(*op));
-    uint64_t batch = number / (3 * RW_OPS_A_KEY), within = rw_random(world) % 3;
+    uint64_t batch = number / BATCH, within = rw_random(world) % 3;
 
-    if (number % (3 * RW_OPS_A_KEY) == 0)
+    if (number % BATCH == 0)
         for (int i = 0; i < RW_CLIENTS; i++)
             memset(group->clients[i].known, 0, sizeof(group->clients[i].known));
     op->key = (uint32_t)(3 * batch + within);
@@ -299,14 +299,15 @@ void rw_clients_crash(struct rw_member *member)
     }
 }
 
-/* One key's history against a search for an order. What is known absent is left out. */
-void rw_clients_check(struct rw_group *group)
+/* One key's history against a search for an order. Operations that are known absent are left out.
+ * A history with many unknown outcomes is skipped, because its search would take too long. */
+static void key_check(struct rw_group *group, uint32_t key)
 {
-    struct check_cas_op ops[SEARCHED * 3];
+    struct check_cas_op ops[BATCH];
     size_t count = 0, unknown = 0;
-    uint32_t key = (uint32_t)(rw_random(group->world) % 3);
+    uint64_t first = key / 3 * BATCH;
 
-    for (uint64_t i = 0; i < group->op_count && i < 3 * RW_OPS_A_KEY; i++) {
+    for (uint64_t i = first; i < group->op_count && i < first + BATCH; i++) {
         const struct rw_op *op = &group->ops[i];
 
         if (op->key != key || op->state == RW_OP_ABSENT ||
@@ -327,4 +328,10 @@ void rw_clients_check(struct rw_group *group)
     if (count <= 64 && unknown <= UNKNOWN_MAX && !check_cas(ops, count, 0))
         rw_fail(group->world, "g%d: the history of register %u is not linearizable", group->number,
                 key);
+}
+
+void rw_clients_check(struct rw_group *group)
+{
+    for (uint32_t key = 0; key < RW_KEYS; key++)
+        key_check(group, key);
 }

@@ -178,11 +178,11 @@ Test(sim_journal, a_power_cut_at_every_step)
 {
     /* The steps include checkpoints, new segments, and stores that are closed and removed. A second
      * cut or kill hits the recovery. */
-    uint64_t shared = 0;
+    uint64_t shared = 0, seed = ch_sim_seed(seeds_first(1));
     int64_t step = 1;
 
     for (bool through = false; !through; step += 8 / (int64_t)rounds_count(8)) {
-        world_begin(1);
+        world_begin(seed);
         world.bytes_max = 100 << 10;
         world.entry_bytes = 3500;
         world.restless = true;

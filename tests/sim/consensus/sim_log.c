@@ -18,7 +18,8 @@ enum { PROPOSERS = 4, COMMANDS_MAX = 4000 };
 struct list {
     uint64_t items[COMMANDS_MAX];
     size_t count;
-    uint64_t led; /* the last term told */
+    size_t restored; /* so many came from a snapshot */
+    uint64_t led;    /* the last term told */
 };
 struct life {
     struct ch_env *env;
@@ -27,12 +28,16 @@ struct life {
     uint64_t snapshot_bytes;
     size_t command_len; /* padding, to fill segments */
     struct base_status opened;
-    bool open, stop_proposing;
+    bool open;
 };
 /* What the outside saw, over all lives. */
 struct history {
-    uint64_t next, acked[COMMANDS_MAX];
+    uint64_t next;
+    struct {
+        uint64_t id, place; /* in the list, from 1 */
+    } acked[COMMANDS_MAX];
     size_t acked_count;
+    enum base_code code; /* of the last proposal */
     uint64_t highest_term;
     int64_t rounds; /* proposals each proposer makes; -1: without end */
 };
@@ -62,6 +67,7 @@ static struct base_status restore(void *self, struct base_bytes from)
 
     for (list->count = 0; base_take_le64(&from, &list->items[list->count]);)
         list->count++;
+    list->restored = list->count;
     return from.len == 0 ? BASE_STATUS_OK : base_status_make(BASE_DATA_LOSS, "odd length");
 }
 
@@ -77,7 +83,7 @@ static void proposer(void *arg)
     CH_FIBER_ENTRY();
     uint8_t *command = calloc(1, life.command_len);
 
-    for (int64_t i = 0; i != history.rounds && !ch_cancelled() && !life.stop_proposing; i++) {
+    for (int64_t i = 0; i != history.rounds && !ch_cancelled(); i++) {
         uint64_t id = ++history.next;
         struct base_buf reply = { 0 };
         struct base_status status;
@@ -88,13 +94,13 @@ static void proposer(void *arg)
         if (!base_failed(status)) {
             cr_assert_eq(reply.len, 8);
             cr_assert(history.acked_count < COMMANDS_MAX);
-            history.acked[history.acked_count++] = id;
+            history.acked[history.acked_count].id = id;
+            history.acked[history.acked_count++].place = base_get_le64(reply.data);
         }
         base_buf_free(&reply);
-        if (base_failed(status)) {
-            base_status_free(&status);
+        history.code = base_status_drop(status);
+        if (history.code != BASE_OK && history.code != BASE_DEADLINE_EXCEEDED)
             break;
-        }
     }
     free(command);
 }
@@ -139,7 +145,8 @@ static bool opened(void *arg)
     return life.open || base_failed(life.opened);
 }
 
-/* The list holds every acknowledged command once; and nothing that was never proposed. */
+/* The list holds every acknowledged command once, in the place that its answer named. It holds
+ * nothing that was never proposed. */
 static void list_check(uint64_t seed, int64_t step)
 {
     static uint8_t seen[COMMANDS_MAX + 1];
@@ -154,9 +161,11 @@ static void list_check(uint64_t seed, int64_t step)
         seen[life.list.items[i]] = 1;
     }
     for (size_t i = 0; i < history.acked_count; i++)
-        cr_assert(seen[history.acked[i]],
-                  "seed %" PRIu64 " step %" PRId64 ": acknowledged command %" PRIu64 " is lost",
-                  seed, step, history.acked[i]);
+        cr_assert(history.acked[i].place <= life.list.count &&
+                      life.list.items[history.acked[i].place - 1] == history.acked[i].id,
+                  "seed %" PRIu64 " step %" PRId64 ": acknowledged command %" PRIu64
+                  " is lost or has moved",
+                  seed, step, history.acked[i].id);
     cr_assert(con_log_term(life.log) > history.highest_term,
               "seed %" PRIu64 " step %" PRId64 ": the term did not grow", seed, step);
     cr_assert_eq(con_log_term(life.log), life.list.led);
@@ -184,7 +193,7 @@ Test(sim_log, a_crash_at_every_step)
      * taking a snapshot), the next opening finds every acknowledged command; and so does the one
      * after a crash while that was recovering. */
     bool through = false;
-    uint64_t seed = ch_sim_seed(11);
+    uint64_t seed = ch_sim_seed(seeds_first(11));
 
     for (int64_t step = 1; !through; step += step < 400 ? 1 : 7) {
         struct ch_sim *sim = ch_sim_new(seed + (uint64_t)step);
@@ -292,36 +301,27 @@ Test(sim_log, a_flipped_bit_is_data_loss)
 
 Test(sim_log, snapshots_and_replay_agree)
 {
-    /* The state after a restart is the same whether it came from snapshots or from replaying
-     * everything. */
-    struct list lists[2];
-
-    for (int i = 0; i < 2; i++) {
+    /* The state after a restart is the one from before, whether it came from a snapshot or from
+     * replaying everything. */
+    for (int snapshots = 0; snapshots < 2; snapshots++) {
         struct ch_sim *sim = ch_sim_new(77);
-        struct ch_sim_node *node = filled(sim, i ? 4096 : 0, 50);
-        struct base_buf found = { 0 };
+        struct ch_sim_node *node = filled(sim, snapshots ? 4096 : 0, 50);
 
-        cr_assert_eq(ch_sim_disk_peek(node, "data/log/snapshot-00000000000000000001", &found),
-                     false);
         history.rounds = 0;
         life_begin(node);
         cr_assert(ch_sim_run(sim, opened, NULL, ch_sim_now(sim) + 10 * CH_S) &&
                   !base_failed(life.opened));
-        list_check(77, i);
-        lists[i] = life.list;
-        base_buf_free(&found);
+        cr_assert_eq(life.list.restored > 0, snapshots);
+        cr_assert_eq(life.list.count, history.acked_count);
+        list_check(77, snapshots);
         ch_sim_free(sim);
     }
-    cr_assert_eq(lists[0].count, lists[1].count);
-    for (size_t i = 0; i < lists[0].count; i++)
-        cr_assert_eq(lists[0].items[i] > 0, lists[1].items[i] > 0);
 }
 
 Test(sim_log, a_full_disk_is_no_damage)
 {
-    /* When a new segment finds no space, proposals fail with RESOURCE_EXHAUSTED and nothing is
-     * written; with space again the same log goes on, and a restart finds exactly what was
-     * acknowledged. */
+    /* When a new segment finds no space, the commands that the log has taken wait. Further ones
+     * fail with RESOURCE_EXHAUSTED. With space again a restart finds what was acknowledged. */
     struct ch_sim *sim = ch_sim_new(5);
     struct ch_sim_node *node = ch_sim_node(sim, "log", "10.0.0.1");
     size_t acked;
@@ -333,6 +333,7 @@ Test(sim_log, a_full_disk_is_no_damage)
     acked = history.acked_count;
     cr_assert(acked > 5 && acked < 25, "%zu commands of 200 KiB in the first segment of 4 MiB",
               acked);
+    cr_assert_eq(history.code, BASE_RESOURCE_EXHAUSTED);
     cr_assert(con_log_term(life.log) > 0, "still the leader");
     history.highest_term = con_log_term(life.log);
     ch_sim_disk_limit(node, 0);

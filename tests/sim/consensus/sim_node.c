@@ -7,6 +7,7 @@
 #include "chassis/rpc_client.h"
 #include "group_world.h"
 #include "group/message.h"
+#include "seeds.h"
 #include "test.h"
 
 struct stranger {
@@ -148,8 +149,8 @@ Test(sim_node, strangers_do_no_harm)
 {
     /* Messages that cannot be, of every kind, for this member and for others: none crashes a
      * member, none is taken for a leader's or a follower's word. */
-    for (uint64_t seed = 1; seed <= 5; seed++) {
-        struct world *world = world_new(ch_sim_seed(seed), 3, false);
+    FOR_SEEDS (seed, 1, 5) {
+        struct world *world = world_new(seed, 3, false);
         struct stranger stranger = { .world = world };
         struct con_log_view view;
 

@@ -444,7 +444,7 @@ Test(sim_store, a_crash_at_every_step)
      * segment, taking or receiving a snapshot, dropping segments), the next load finds what was
      * acknowledged; and so does one after a crash while that was recovering. */
     bool through = false;
-    uint64_t seed = ch_sim_seed(21);
+    uint64_t seed = ch_sim_seed(seeds_first(21));
 
     for (int64_t step = 1; !through; step += step < 300 ? 1 : 11) {
         world_begin(seed + (uint64_t)step, false, 120);

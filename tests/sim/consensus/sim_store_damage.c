@@ -271,35 +271,23 @@ Test(sim_store_damage, a_flipped_bit_is_data_loss)
 
 Test(sim_store_damage, a_missing_file_is_data_loss)
 {
-    /* A file that is gone (id, a segment with entries that the snapshot does not cover, the
-     * snapshot) is damage too. Only an unused segment at the end is nobody's loss. */
-    size_t tried = 0;
-
-    for (size_t which = 0;; which++) {
+    /* A file that is gone (the id, the snapshot, a segment after it) is damage too, except for the
+     * newest segment: nothing names it, so the log looks as it did before that one began. */
+    file_count = 1;
+    for (size_t which = 0; which < file_count; which++) {
         begin(3);
         files_take();
-        if (which == file_count) {
-            end();
-            break;
-        }
+        cr_assert(file_count >= 5, "%zu files", file_count);
         victim = files[which].path;
         on_node(victim_remove);
-        on_node(open_it);
-        if (used(&files[which]) == 0) {
-            cr_assert(all_there(), "%s: %s", victim, base_status_text(&opened.status));
-        } else if (which + 1 < file_count && strstr(victim, "/segment-") &&
-                   !strstr(files[which + 1].path, "/snapshot-") && used(&files[which + 1]) > 0) {
-            /* Entries up to the snapshot may go with the first segments. */
-            cr_assert(all_there() || opened.status.code == BASE_DATA_LOSS);
-            tried++;
-        } else if (!strstr(victim, "/segment-")) {
-            cr_assert(opened.status.code == BASE_DATA_LOSS, "%s: %s", victim,
-                      base_status_text(&opened.status));
-            tried++;
+        if (which == file_count - 2) { /* the snapshot's name sorts after it */
+            on_node(open_it);
+            cr_assert(!opened.found.wrong && opened.found.last < ENTRIES);
+        } else {
+            refused(victim);
         }
         end();
     }
-    cr_assert(tried >= 4);
     files_free();
 }
 

@@ -142,19 +142,19 @@ static void history_begin(struct rw_world *world, struct rw_result *result, stru
     world->result = result;
     group->world = world;
     group->ops = calloc(RW_OPS_MAX, sizeof(group->ops[0]));
+    group->op_count = RW_OPS_MAX - 2; /* the end of a history counts like its beginning */
 }
 
 static void history_add(struct rw_group *group, enum rw_op_kind kind, int64_t from, int64_t to,
                         int64_t start, int64_t end)
 {
-    for (uint32_t key = 0; key < 3; key++) /* one of three is looked at: all are the same */
-        group->ops[group->op_count++] = (struct rw_op){ .kind = kind,
-                                                        .state = RW_OP_OK,
-                                                        .key = key,
-                                                        .from = from,
-                                                        .to = to,
-                                                        .start = start,
-                                                        .end = end };
+    group->ops[group->op_count++] = (struct rw_op){ .kind = kind,
+                                                    .state = RW_OP_OK,
+                                                    .key = RW_KEYS - 1,
+                                                    .from = from,
+                                                    .to = to,
+                                                    .start = start,
+                                                    .end = end };
 }
 
 Test(raft_checkers, broken_histories)
