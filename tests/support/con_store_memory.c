@@ -180,11 +180,6 @@ void con_memory_lose(struct con_memory *memory, uint64_t member)
     kept_reset(&memory->kept, member);
 }
 
-void con_memory_set_aside(struct con_memory *memory, uint64_t member)
-{
-    con_memory_lose(memory, member);
-}
-
 bool con_memory_corrupt(struct con_memory *memory, uint64_t index)
 {
     const struct con_entry *entry = con_memory_entry(memory, index);

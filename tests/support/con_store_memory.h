@@ -27,8 +27,6 @@ void con_memory_crash(struct con_memory *memory, size_t keep);
 void con_memory_lose(struct con_memory *memory, uint64_t member);
 /* The kept entry is damaged: load gives DATA_LOSS, read too. False: there is no such entry. */
 bool con_memory_corrupt(struct con_memory *memory, uint64_t index);
-/* The empty store with which a member comes back whose damaged one was set aside. */
-void con_memory_set_aside(struct con_memory *memory, uint64_t member);
 /* Every call that is to be durable takes between these (uniform). 0, 0: none. */
 void con_memory_delay(struct con_memory *memory, ch_time min, ch_time max);
 /* The next write fails with `code` (once). RESOURCE_EXHAUSTED: without effect, the store goes on.

@@ -1,25 +1,16 @@
 # The blockstore on the simulated world.
 if(TARGET blockstore_core)
   set(here ${CMAKE_CURRENT_LIST_DIR})
-  strata_test(sim_blockstore_basic SOURCES ${here}/test_blockstore_basic.c ${here}/blk_cluster.c
-    DEPS blockstore_core blockstore_client chassis PRIVATE_OF blockstore LABEL sim)
-  strata_test(sim_blockstore_racks SOURCES ${here}/test_blockstore_racks.c ${here}/blk_cluster.c
-    DEPS blockstore_core blockstore_client chassis PRIVATE_OF blockstore LABEL sim)
-  strata_test(sim_blockstore_limits SOURCES ${here}/test_blockstore_limits.c ${here}/blk_cluster.c
-    DEPS blockstore_core blockstore_client chassis PRIVATE_OF blockstore LABEL sim)
-  strata_test(sim_blockstore_disks SOURCES ${here}/test_blockstore_disks.c ${here}/blk_cluster.c
-    DEPS blockstore_core blockstore_client chassis PRIVATE_OF blockstore LABEL sim)
-  strata_test(sim_blockstore_reads SOURCES ${here}/test_blockstore_reads.c ${here}/test_blockstore_frozen.c ${here}/file_bed.c ${here}/blk_cluster.c
-    DEPS blockstore_core blockstore_client chassis PRIVATE_OF blockstore LABEL sim)
-  strata_test(sim_blockstore_coding SOURCES ${here}/test_blockstore_coding.c ${here}/file_bed.c ${here}/blk_cluster.c
-    DEPS blockstore_core blockstore_client chassis names_double PRIVATE_OF blockstore LABEL sim)
-  strata_test(sim_blockstore_store SOURCES ${here}/test_store.c ${here}/test_store_index.c
-    DEPS blockstore_core blockstore_client chassis PRIVATE_OF blockstore LABEL sim)
-  strata_test(sim_blockstore_store_model SOURCES ${here}/test_store_model.c
-    DEPS blockstore_core blockstore_client chassis PRIVATE_OF blockstore LABEL sim)
-  strata_test(sim_blockstore_loads SOURCES ${here}/test_blockstore_loads.c ${here}/blk_cluster.c
-    DEPS blockstore_core blockstore_client chassis PRIVATE_OF blockstore LABEL sim)
+  add_library(blk_worlds STATIC ${here}/blk_cluster.c ${here}/file_bed.c)
+  target_include_directories(blk_worlds PUBLIC ${CMAKE_SOURCE_DIR}/blockstore/src PRIVATE ${CMAKE_SOURCE_DIR}/tests/support)
+  target_link_libraries(blk_worlds PUBLIC blockstore_core blockstore_client chassis)
+  foreach(name basic racks limits disks loads)
+    strata_test(sim_blockstore_${name} SOURCES ${here}/test_blockstore_${name}.c DEPS blk_worlds LABEL sim)
+  endforeach()
+  strata_test(sim_blockstore_reads SOURCES ${here}/test_blockstore_reads.c ${here}/test_blockstore_frozen.c DEPS blk_worlds LABEL sim)
+  strata_test(sim_blockstore_coding SOURCES ${here}/test_blockstore_coding.c DEPS blk_worlds names_double LABEL sim)
+  strata_test(sim_blockstore_store SOURCES ${here}/test_store.c ${here}/test_store_index.c DEPS blk_worlds LABEL sim)
+  strata_test(sim_blockstore_store_model SOURCES ${here}/test_store_model.c DEPS blk_worlds LABEL sim)
   strata_test(sim_blockstore_faults SOURCES ${here}/test_blockstore_faults.c ${here}/faults_world.c ${here}/faults_model.c
-    ${here}/faults_clients.c ${here}/faults_nemesis.c ${here}/blk_cluster.c
-    DEPS blockstore_core blockstore_client chassis PRIVATE_OF blockstore LABEL sim)
+    ${here}/faults_clients.c ${here}/faults_nemesis.c DEPS blk_worlds LABEL sim)
 endif()

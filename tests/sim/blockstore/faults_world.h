@@ -36,7 +36,6 @@ struct file {
     struct epoch epochs[EPOCHS_MAX];
     size_t epoch_count;
     uint64_t observed; /* the greatest length a reader was told */
-    bool sealed;
 };
 struct client {
     struct ch_sim_node *node;

@@ -5,13 +5,9 @@
 #include <stdlib.h>
 
 #include "client/client_int.h"
+#include "ok.h"
 
 struct file_bed bed;
-
-static void must(struct base_status status)
-{
-    cr_assert(!base_failed(status), "%s", base_status_text(&status));
-}
 
 static ch_time soon(void)
 {
@@ -92,11 +88,11 @@ static void write_main(void *arg)
     struct blk_append_options options = { .create = true };
     struct blk_writer *writer;
     uint64_t at;
-    must(blk_open_append(bed.client, file->path, &options, soon(), &writer, &at));
-    must(blk_append(writer, &part, 1, soon(), &at));
-    must(blk_writer_seal(writer, soon()));
+    OK(blk_open_append(bed.client, file->path, &options, soon(), &writer, &at));
+    OK(blk_append(writer, &part, 1, soon(), &at));
+    OK(blk_writer_seal(writer, soon()));
     blk_writer_close(writer);
-    must(blk_open_read(bed.client, file->path, soon(), &file->reader));
+    OK(blk_open_read(bed.client, file->path, soon(), &file->reader));
     free(bytes);
 }
 
@@ -149,8 +145,7 @@ static void call_main(void *arg)
 {
     CH_FIBER_ENTRY();
     struct call *call = arg;
-    must(blk__call_master(bed.client, call->method, call->request, soon(), &bed.arena,
-                          &call->reply));
+    OK(blk__call_master(bed.client, call->method, call->request, soon(), &bed.arena, &call->reply));
 }
 
 const BLK_PB(GetStatusReply) * bed_status(void)

@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "blk_cluster.h"
-#include "test.h"
+#include "ok.h"
 
 static struct ch_sim *sim;
 static struct blk_cluster cluster;
@@ -28,19 +28,6 @@ static void teardown(void)
     blk_cluster_free(&cluster);
 }
 
-#define OK(expr)                                                                       \
-    do {                                                                               \
-        struct base_status status_ = (expr);                                           \
-        cr_assert(!base_failed(status_), "%s: %s", #expr, base_status_text(&status_)); \
-    } while (0)
-#define CODE(expr, want)                                                                     \
-    do {                                                                                     \
-        struct base_status status_ = (expr);                                                 \
-        cr_assert_eq(status_.code, (want), "%s: %s %s", #expr, base_code_name(status_.code), \
-                     base_status_text(&status_));                                            \
-        base_status_free(&status_);                                                          \
-    } while (0)
-
 static ch_time soon(void)
 {
     return ch_in(ch_fiber_env(), 5 * CH_S);
@@ -62,9 +49,8 @@ static void append_and_read(void *arg)
     uint64_t length = 7, offset;
     size_t got;
     char bytes[32];
-    CODE(blk_open_append(client, "/a/log", &(struct blk_append_options){ 0 }, soon(), &writer,
-                         &length),
-         BASE_NOT_FOUND);
+    FAILS(BASE_NOT_FOUND, blk_open_append(client, "/a/log", &(struct blk_append_options){ 0 },
+                                          soon(), &writer, &length));
     OK(blk_open_append(client, "/a/log", &(struct blk_append_options){ .create = true }, soon(),
                        &writer, &length));
     cr_assert_eq(length, 0);
@@ -81,11 +67,11 @@ static void append_and_read(void *arg)
     OK(blk_read(reader, 6, bytes, sizeof bytes, soon(), &got));
     cr_assert(got == 6 && memcmp(bytes, "world!", 6) == 0, "%zu", got);
     OK(blk_writer_seal(writer, soon()));
-    CODE(append(writer, "?", 1, &offset), BASE_FAILED_PRECONDITION);
+    FAILS(BASE_FAILED_PRECONDITION, append(writer, "?", 1, &offset));
     blk_writer_close(writer);
-    CODE(blk_open_append(client, "/a/log", &(struct blk_append_options){ .create = true }, soon(),
-                         &writer, &length),
-         BASE_FAILED_PRECONDITION);
+    FAILS(BASE_FAILED_PRECONDITION,
+          blk_open_append(client, "/a/log", &(struct blk_append_options){ .create = true }, soon(),
+                          &writer, &length));
     OK(blk_read(reader, 0, bytes, sizeof bytes, soon(), &got));
     cr_assert_eq(got, 12);
     blk_reader_close(reader);
@@ -172,10 +158,10 @@ static void many_blocks(void *arg)
                   memcmp(data + o, back, got) == 0);
     }
     blk_reader_close(reader);
-    CODE(blk_open_append(client, "/big",
-                         &(struct blk_append_options){ .create = true, .exclusive = true }, soon(),
-                         &writer, &length),
-         BASE_ALREADY_EXISTS);
+    FAILS(BASE_ALREADY_EXISTS,
+          blk_open_append(client, "/big",
+                          &(struct blk_append_options){ .create = true, .exclusive = true }, soon(),
+                          &writer, &length));
     free(data);
     free(back);
     blk_client_free(client);
@@ -197,21 +183,21 @@ static void fencing(void *arg)
     OK(blk_open_append(client, "/f", &(struct blk_append_options){ .create = true, .fence = 5 },
                        soon(), &old, &length));
     OK(append(old, "0123456789", 10, &offset));
-    CODE(blk_open_append(client, "/f", &(struct blk_append_options){ .fence = 4 }, soon(), &new,
-                         &length),
-         BASE_FAILED_PRECONDITION);
+    FAILS(BASE_FAILED_PRECONDITION,
+          blk_open_append(client, "/f", &(struct blk_append_options){ .fence = 4 }, soon(), &new,
+                          &length));
     OK(blk_open_append(client, "/f", &(struct blk_append_options){ .fence = 6 }, soon(), &new,
                        &length));
     cr_assert_eq(length, 10);
     cr_assert(blk_writer_epoch(new) > blk_writer_epoch(old));
-    CODE(append(old, "x", 1, &offset), BASE_FAILED_PRECONDITION);
+    FAILS(BASE_FAILED_PRECONDITION, append(old, "x", 1, &offset));
     OK(append(new, "y", 1, &offset));
     cr_assert_eq(offset, 10);
-    CODE(append(old, "x", 1, &offset), BASE_FAILED_PRECONDITION);
+    FAILS(BASE_FAILED_PRECONDITION, append(old, "x", 1, &offset));
     blk_writer_close(old);
     OK(blk_seal(client, "/f", 7, soon(), &length));
     cr_assert_eq(length, 11);
-    CODE(append(new, "z", 1, &offset), BASE_FAILED_PRECONDITION);
+    FAILS(BASE_FAILED_PRECONDITION, append(new, "z", 1, &offset));
     blk_writer_close(new);
     OK(blk_seal(client, "/f", 7, soon(), &length));
     cr_assert_eq(length, 11);
@@ -260,13 +246,13 @@ static void names(void *arg)
     make(client, "/t/1", "one", true);
     make(client, "/t/2", "two", true);
     make(client, "/t/3", "three", false);
-    CODE(blk_rename(client, "/t/1", "/t/2", false, soon()), BASE_ALREADY_EXISTS);
+    FAILS(BASE_ALREADY_EXISTS, blk_rename(client, "/t/1", "/t/2", false, soon()));
     OK(blk_rename(client, "/t/1", "/t/9", false, soon()));
-    CODE(blk_rename(client, "/t/1", "/t/8", false, soon()), BASE_NOT_FOUND);
+    FAILS(BASE_NOT_FOUND, blk_rename(client, "/t/1", "/t/8", false, soon()));
     check_text(client, "/t/9", "one");
-    CODE(blk_link(client, "/t/3", "/s/3", soon()), BASE_FAILED_PRECONDITION);
+    FAILS(BASE_FAILED_PRECONDITION, blk_link(client, "/t/3", "/s/3", soon()));
     OK(blk_link(client, "/t/2", "/s/2", soon()));
-    CODE(blk_link(client, "/t/2", "/s/2", soon()), BASE_ALREADY_EXISTS);
+    FAILS(BASE_ALREADY_EXISTS, blk_link(client, "/t/2", "/s/2", soon()));
     OK(blk_rename(client, "/t/9", "/t/2", true, soon()));
     check_text(client, "/t/2", "one");
     check_text(client, "/s/2", "two");
@@ -282,11 +268,11 @@ static void names(void *arg)
     OK(blk_stat(client, "/t/2", soon(), &arena, &stat));
     cr_assert(stat.sealed && stat.length == 3 && stat.blocks == 1 && stat.replicas_least == 3);
     OK(blk_delete(client, "/t/2", soon()));
-    CODE(blk_delete(client, "/t/2", soon()), BASE_NOT_FOUND);
-    CODE(blk_stat(client, "/t/2", soon(), &arena, &stat), BASE_NOT_FOUND);
-    CODE(blk_stat(client, "t", soon(), &arena, &stat), BASE_INVALID_ARGUMENT);
-    CODE(blk_stat(client, "/a//b", soon(), &arena, &stat), BASE_INVALID_ARGUMENT);
-    CODE(blk_delete(client, "/a b", soon()), BASE_INVALID_ARGUMENT);
+    FAILS(BASE_NOT_FOUND, blk_delete(client, "/t/2", soon()));
+    FAILS(BASE_NOT_FOUND, blk_stat(client, "/t/2", soon(), &arena, &stat));
+    FAILS(BASE_INVALID_ARGUMENT, blk_stat(client, "t", soon(), &arena, &stat));
+    FAILS(BASE_INVALID_ARGUMENT, blk_stat(client, "/a//b", soon(), &arena, &stat));
+    FAILS(BASE_INVALID_ARGUMENT, blk_delete(client, "/a b", soon()));
     base_arena_free(&arena);
     blk_client_free(client);
 }

@@ -25,15 +25,6 @@ const char *ch_stamp(void)
     return CH_STAMP_MARK "2 test";
 }
 
-static int names_main(struct ch_env *env, void *arg)
-{
-    CH_FIBER_ENTRY();
-    BASE_ASSERT(!base_failed(names_double_start(names, env, "10.0.9.1:7000")));
-    ch_sleep_until(env, CH_NEVER);
-    names_double_stop(names);
-    return 0;
-}
-
 static struct blk_cluster_node *server(size_t i)
 {
     return &bed.cluster.servers[i];
@@ -55,7 +46,7 @@ static void prepare(uint64_t with_seed, size_t masters, size_t servers)
 {
     bed_begin(seed = with_seed, masters, servers);
     names = names_double_new();
-    ch_sim_start(ch_sim_node(bed.sim, "names", "10.0.9.1"), names_main, NULL);
+    names_double_node(names, bed.sim, "10.0.9.1:7000");
     for (size_t i = 0; i < masters; i++) {
         blk_cluster_node_set(&bed.cluster.masters[i], "names", "10.0.9.1:7000");
         blk_cluster_node_set(&bed.cluster.masters[i], "cold-after", "2s");

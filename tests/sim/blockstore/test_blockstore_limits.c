@@ -7,7 +7,7 @@
 #include "blk_int.h"
 #include "chassis/leader.h"
 #include "chassis/service.h"
-#include "test.h"
+#include "ok.h"
 
 enum { BLOCK = 64 << 10 };
 
@@ -36,12 +36,6 @@ static ch_time soon(void)
 {
     return ch_in(ch_fiber_env(), 5 * CH_S);
 }
-
-#define OK(expr)                                                                       \
-    do {                                                                               \
-        struct base_status status_ = (expr);                                           \
-        cr_assert(!base_failed(status_), "%s: %s", #expr, base_status_text(&status_)); \
-    } while (0)
 
 static CH_WAITS struct blk_writer *writer_of(struct blk_client *client, const char *path)
 {

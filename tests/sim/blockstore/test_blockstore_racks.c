@@ -6,10 +6,9 @@
 #include "blk_cluster.h"
 #include "chassis/service.h"
 #include "chassis/version.h"
-#include "test.h"
+#include "ok.h"
 
 enum { SERVERS = 8, IN_FIRST_RACK = 5, FILES = 300 }; /* a full report takes several parts */
-#define OK(call) BASE_ASSERT(base_status_drop(call) == BASE_OK)
 
 static struct blk_cluster cluster;
 

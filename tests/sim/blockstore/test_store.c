@@ -4,7 +4,7 @@
 #include "base/codec.h"
 #include "chassis/sim.h"
 #include "server/store_int.h"
-#include "test.h"
+#include "ok.h"
 
 enum { MIB = 1 << 20, BLOCK = 7 };
 
@@ -47,10 +47,9 @@ static CH_WAITS void append(struct blk__store *store, struct life *life, uint64_
         .block = block, .epoch = 1, .offset = offset, .data = base_bytes(data, len)
     };
     args.crc = base_crc32c(0, data, len);
-    cr_assert(!base_failed(blk__store_room(store, len, CH_NEVER)));
+    OK(blk__store_room(store, len, CH_NEVER));
     life->under_way++;
-    struct base_status status = blk__store_append(store, &args, on_durable, life);
-    cr_assert(!base_failed(status), "%s", base_status_text(&status));
+    OK(blk__store_append(store, &args, on_durable, life));
     free(data);
 }
 
@@ -67,8 +66,7 @@ static int live(struct ch_env *env, void *arg)
                                           .unwritten_bytes_max = 8 * MIB,
                                           .direct_bytes = 256 << 10 };
     ch_cond_init(&life->changed);
-    struct base_status status = blk__store_open(env, &options, &store);
-    cr_assert(!base_failed(status), "%s", base_status_text(&status));
+    OK(blk__store_open(env, &options, &store));
     life->loaded = store->unwritten_bytes;
     blk__store_open_from(store, 1);
     if (blk__store_info(store, BLOCK, &info))
@@ -153,7 +151,7 @@ Test(store, what_a_failed_sync_left_is_written_again, .init = setup, .fini = tea
 
 static CH_WAITS void seal_at_once(struct blk__store *store, struct life *life)
 {
-    cr_assert(!base_failed(blk__store_seal(store, BLOCK, 2 * life->bytes)));
+    OK(blk__store_seal(store, BLOCK, 2 * life->bytes));
 }
 
 static CH_WAITS void seal_when_written(struct blk__store *store, struct life *life)
@@ -165,7 +163,7 @@ static CH_WAITS void seal_when_written(struct blk__store *store, struct life *li
 static CH_WAITS void seal_after_a_checkpoint(struct blk__store *store, struct life *life)
 {
     (void)!ch_sleep_until(store->env, ch_in(store->env, CH_S));
-    cr_assert(!base_failed(blk__store_checkpoint(store)));
+    OK(blk__store_checkpoint(store));
     seal_at_once(store, life);
 }
 
@@ -279,11 +277,11 @@ Test(store, larger_segments_lose_nothing, .init = setup, .fini = teardown)
 static CH_WAITS void copy_and_remove(struct blk__store *store, struct life *life)
 {
     struct blk__copy *copy;
-    cr_assert(!base_failed(blk__copy_begin(store, BLOCK, 1, 0, 1, 5, &copy)));
-    cr_assert(!base_failed(blk__copy_put(copy, base_bytes_str("\1"))));
-    cr_assert(!base_failed(blk__copy_end(copy)));
-    cr_assert(!base_failed(blk__store_remove(store, BLOCK, 5)));
-    cr_assert(!base_failed(ch_dir_sync(store->env, store->blocks_dir)));
+    OK(blk__copy_begin(store, BLOCK, 1, 0, 1, 5, &copy));
+    OK(blk__copy_put(copy, base_bytes_str("\1")));
+    OK(blk__copy_end(copy));
+    OK(blk__store_remove(store, BLOCK, 5));
+    OK(ch_dir_sync(store->env, store->blocks_dir));
 }
 
 /* The journal still has the records of the replaced replica, but its file is gone. */
@@ -301,7 +299,7 @@ static CH_WAITS void lose_the_file(struct blk__store *store, struct life *life)
     seal_at_once(store, life);
     (void)!ch_sleep_until(store->env, ch_in(store->env, CH_S));
     blk__replica_file_close(store, r);
-    cr_assert(!base_failed(ch_file_remove(store->env, "/data/blocks/0000000000000007.blk")));
+    OK(ch_file_remove(store->env, "/data/blocks/0000000000000007.blk"));
     cr_assert_neq(base_status_drop(blk__store_read(store, BLOCK, 0, 1, &byte)), BASE_OK);
     cr_assert(blk__store_info(store, BLOCK, &info) && info.bad);
 }
@@ -314,14 +312,14 @@ Test(store, a_replica_whose_file_is_gone_is_reported_bad, .init = setup, .fini =
 
 static CH_WAITS void fence(struct blk__store *store, struct life *life)
 {
-    cr_assert(!base_failed(blk__store_fence(store, BLOCK, 2)));
+    OK(blk__store_fence(store, BLOCK, 2));
 }
 
 static CH_WAITS void remove_and_checkpoint(struct blk__store *store, struct life *life)
 {
-    cr_assert(!base_failed(blk__store_remove(store, BLOCK, 0)));
+    OK(blk__store_remove(store, BLOCK, 0));
     (void)!ch_sleep_until(store->env, ch_in(store->env, CH_S));
-    cr_assert(!base_failed(blk__store_checkpoint(store)));
+    OK(blk__store_checkpoint(store));
 }
 
 /* Without the tomb, a writer that slept could begin the block and get acknowledgements (R4). */
@@ -334,7 +332,7 @@ Test(store, a_tomb_survives_a_checkpoint_and_a_restart, .init = setup, .fini = t
 
 static CH_WAITS void fence_in_doubt(struct blk__store *store, struct life *life)
 {
-    cr_assert(!base_failed(blk__store_doubt(store, BLOCK + 1)));
+    OK(blk__store_doubt(store, BLOCK + 1));
     fence(store, life);
 }
 
@@ -404,8 +402,7 @@ static int many_blocks(struct ch_env *env, void *arg)
         .dir = "/data", .segment_bytes = 128 << 10, .segments = 3, .unwritten_bytes_max = 8 * MIB
     };
     ch_cond_init(&life->changed);
-    struct base_status status = blk__store_open(env, &options, &store);
-    cr_assert(!base_failed(status), "%s", base_status_text(&status));
+    OK(blk__store_open(env, &options, &store));
     blk__store_open_from(store, 1);
     for (uint64_t i = 0; i < BLOCKS * ROUNDS; i++) {
         append(store, life, 1 + i % BLOCKS, i / BLOCKS * life->bytes);

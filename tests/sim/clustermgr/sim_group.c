@@ -20,8 +20,8 @@ enum { MASTERS = 3, LOCKERS = 3, WRITERS = 3, SWITCH_MS_MAX = 3000 };
 struct writer {
     struct ch_sim_node *node;
     char name[16], host[16], path[32];
-    uint64_t tried, acked;         /* values: 1, 2, … */
-    uint64_t version, answered_at; /* of the last acknowledged */
+    uint64_t tried, acked; /* values: 1, 2, … */
+    uint64_t version;      /* of the last acknowledged */
 };
 static struct world {
     struct ch_sim *sim;
@@ -30,7 +30,7 @@ static struct world {
     struct ch_service_args args[MASTERS];
     struct clu_master *running[MASTERS]; /* NULL: it does not */
     char *argv[MASTERS][8];
-    char listen[MASTERS][32], data[MASTERS][32];
+    char listen[MASTERS][32];
     struct writer writers[WRITERS];
     struct ch_lock *locks[LOCKERS]; /* what each has in its hands */
     uint64_t epoch_max, acquisitions;
@@ -159,7 +159,6 @@ static CH_WAITS void write_one(struct writer *self, struct ch_naming *naming, st
     cr_assert(version > self->version, "seed %" PRIu64 ": versions grow", w.seed);
     self->acked = self->tried;
     self->version = version;
-    self->answered_at = (uint64_t)ch_now(env);
 }
 
 static int writer_main(struct ch_env *env, void *arg)
@@ -480,13 +479,14 @@ Test(sim_group, a_dead_leader_is_missed_for_less_than_three_seconds)
 
 Test(sim_group, a_master_that_lost_its_disk_comes_back_as_a_new_member)
 {
-    /* Who cannot remember must not vote; but the cell gets its third master back, and then bears
-     * the loss of another. */
+    /* A member that cannot remember must not vote. But the cell gets its third master back, and
+     * then bears the loss of another. */
     FOR_SEEDS (seed, 1, 5) {
         size_t lost;
         uint64_t acked;
 
         world_begin(seed);
+        cr_assert(leader() < MASTERS, "seed %" PRIu64 ": nobody leads in peace", seed);
         lost = seed % 2 ? leader() : (leader() + 1) % MASTERS;
         ch_sim_crash(w.masters[lost]);
         ch_sim_disk_lose(w.masters[lost]);

@@ -8,7 +8,7 @@
 #include "chassis/service.h"
 #include "chassis/sim.h"
 #include "master/master.h"
-#include "test.h"
+#include "ok.h"
 
 static struct ch_sim *sim;
 static struct ch_sim_node *master;
@@ -25,21 +25,6 @@ static void run(ch_fiber_fn *body)
     ch_sim_run(sim, NULL, NULL, ch_sim_now(sim) + 50 * CH_MS);
     ch_sim_do(sim, body, ch_sim_tester_env(sim), ch_sim_now(sim) + 600 * CH_S);
     ch_sim_free(sim);
-}
-
-static void ok(struct base_status status)
-{
-    cr_assert(!base_failed(status), "%s: %s", base_code_name(status.code),
-              base_status_text(&status));
-}
-
-static void fails(struct base_status status, enum base_code code, const char *text)
-{
-    cr_assert_eq(status.code, code, "%s: %s", base_code_name(status.code),
-                 base_status_text(&status));
-    cr_assert(strstr(base_status_text(&status), text) != NULL, "\"%s\" is not in \"%s\"", text,
-              base_status_text(&status));
-    base_status_free(&status);
 }
 
 struct client {
@@ -88,46 +73,47 @@ static void bad_input(void *arg)
     strata__chassis__v1__set_request__init(&set);
     for (size_t i = 0; i < sizeof(paths) / sizeof(paths[0]); i++) {
         set.path = ch_data_str(paths[i]);
-        fails(call(&client, CLU_NAMES_METHOD(SET), &set, &reply), BASE_INVALID_ARGUMENT, "path \"");
+        FAILS_WITH(BASE_INVALID_ARGUMENT, "path \"",
+                   call(&client, CLU_NAMES_METHOD(SET), &set, &reply));
     }
     memset(longest, 'a', sizeof(longest));
     longest[0] = '/';
     longest[CLU_PATH_MAX + 1] = '\0';
     set.path = ch_data_str(longest);
-    fails(call(&client, CLU_NAMES_METHOD(SET), &set, &reply), BASE_INVALID_ARGUMENT, "256");
+    FAILS_WITH(BASE_INVALID_ARGUMENT, "256", call(&client, CLU_NAMES_METHOD(SET), &set, &reply));
     set.path = ch_data_str("/a");
     set.value = ch_data_of(base_bytes(large, CLU_VALUE_MAX + 1));
-    fails(call(&client, CLU_NAMES_METHOD(SET), &set, &reply), BASE_INVALID_ARGUMENT,
-          "value: 65537 bytes");
+    FAILS_WITH(BASE_INVALID_ARGUMENT, "value: 65537 bytes",
+               call(&client, CLU_NAMES_METHOD(SET), &set, &reply));
     set.value = ch_data_str("");
     set.expected_version = -2;
-    fails(call(&client, CLU_NAMES_METHOD(SET), &set, &reply), BASE_INVALID_ARGUMENT,
-          "expected_version");
+    FAILS_WITH(BASE_INVALID_ARGUMENT, "expected_version",
+               call(&client, CLU_NAMES_METHOD(SET), &set, &reply));
     strata__chassis__v1__acquire_request__init(&acquire);
     acquire.path = ch_data_str("/lock");
     acquire.session = 4711;
-    fails(call(&client, CLU_NAMES_METHOD(ACQUIRE), &acquire, &reply), BASE_NOT_FOUND,
-          "session 4711 has ended");
+    FAILS_WITH(BASE_NOT_FOUND, "session 4711 has ended",
+               call(&client, CLU_NAMES_METHOD(ACQUIRE), &acquire, &reply));
     strata__chassis__v1__keep_alive_request__init(&alive);
     alive.session = 4711;
-    fails(call(&client, CLU_NAMES_METHOD(KEEP_ALIVE), &alive, &reply), BASE_NOT_FOUND,
-          "session 4711 has ended");
+    FAILS_WITH(BASE_NOT_FOUND, "session 4711 has ended",
+               call(&client, CLU_NAMES_METHOD(KEEP_ALIVE), &alive, &reply));
     strata__clustermgr__v1__submit_job_request__init(&submit);
-    fails(call(&client, CLU_METHOD(cell, CELL__SUBMIT_JOB), &submit, &reply), BASE_INVALID_ARGUMENT,
-          "spec: missing");
+    FAILS_WITH(BASE_INVALID_ARGUMENT, "spec: missing",
+               call(&client, CLU_METHOD(cell, CELL__SUBMIT_JOB), &submit, &reply));
     strata__clustermgr__v1__job_spec__init(&spec);
     submit.spec = &spec;
     spec.name = ch_data_str("web");
     spec.command = ch_data_str("web");
     spec.front = ch_data_str("gopher");
-    fails(call(&client, CLU_METHOD(cell, CELL__SUBMIT_JOB), &submit, &reply), BASE_INVALID_ARGUMENT,
-          "no front door \"gopher\"");
+    FAILS_WITH(BASE_INVALID_ARGUMENT, "no front door \"gopher\"",
+               call(&client, CLU_METHOD(cell, CELL__SUBMIT_JOB), &submit, &reply));
     strata__clustermgr__v1__report_request__init(&report);
-    fails(call(&client, CLU_METHOD(cell, CELL__REPORT), &report, &reply), BASE_INVALID_ARGUMENT,
-          "machine: ");
+    FAILS_WITH(BASE_INVALID_ARGUMENT,
+               "machine: ", call(&client, CLU_METHOD(cell, CELL__REPORT), &report, &reply));
     strata__clustermgr__v1__why_request__init(&why);
     why.job = ch_data_str("web");
-    fails(call(&client, CLU_METHOD(cell, CELL__WHY), &why, &reply), BASE_NOT_FOUND, "web/0");
+    FAILS_WITH(BASE_NOT_FOUND, "web/0", call(&client, CLU_METHOD(cell, CELL__WHY), &why, &reply));
     client_free(&client);
     free(large);
 }
@@ -144,7 +130,7 @@ static CH_WAITS void set_name(struct ch_naming *naming, struct ch_env *env, cons
 {
     uint64_t version;
 
-    ok(ch_name_set(naming, path, base_bytes_str(value), CH_NAME_ANY, false, ch_in(env, 30 * CH_S),
+    OK(ch_name_set(naming, path, base_bytes_str(value), CH_NAME_ANY, false, ch_in(env, 30 * CH_S),
                    &version));
 }
 
@@ -163,10 +149,10 @@ static void prefixes(void *arg)
     set_name(naming, env, "/a", "");
     set_name(naming, env, "/a/b/c", "");
     set_name(naming, env, "/ab", "");
-    ok(ch_name_list(naming, "/a", ch_in(env, CH_S), &arena, &entries, &count));
+    OK(ch_name_list(naming, "/a", ch_in(env, CH_S), &arena, &entries, &count));
     cr_assert_eq(count, 3, "/a, /a/b and /a/b/c; neither /a-b nor /ab");
     cr_assert_str_eq(entries[2].path, "/a/b/c");
-    ok(ch_name_list(naming, "/", ch_in(env, CH_S), &arena, &entries, &count));
+    OK(ch_name_list(naming, "/", ch_in(env, CH_S), &arena, &entries, &count));
     cr_assert_eq(count, 5);
     base_arena_free(&arena);
     ch_naming_free(naming);
@@ -215,7 +201,7 @@ static void watches(void *arg)
     began = ch_now(env);
     set_name(naming, env, "/w/0", "2");
     set_name(naming, env, "/w/0", "1");
-    ok(ch_name_delete(naming, "/w/19", CH_NAME_ANY, ch_in(env, CH_S)));
+    OK(ch_name_delete(naming, "/w/19", CH_NAME_ANY, ch_in(env, CH_S)));
     cr_assert(shows(watch, 19, "1", env));
     cr_assert(ch_now(env) - began < 100 * CH_MS,
               "changes come by themselves, not by asking now and then");
@@ -277,7 +263,7 @@ static CH_WAITS void machine_report(struct client *client, const char *name)
     report->machine->zone = ch_data_str(name);
     report->machine->capacity = CLU_NEW(&client->arena, Resources, resources);
     report->machine->capacity->cpu_millis = 1000;
-    ok(call(client, CLU_METHOD(cell, CELL__REPORT), report, &reply));
+    OK(call(client, CLU_METHOD(cell, CELL__REPORT), report, &reply));
 }
 
 static CH_WAITS const CLU_PB(Task) * task_of(struct client *client, const char *job)
@@ -286,7 +272,7 @@ static CH_WAITS const CLU_PB(Task) * task_of(struct client *client, const char *
     CLU_PB(ListTasksReply) *reply = NULL;
 
     list->job = ch_data_str(job);
-    ok(call(client, CLU_METHOD(cell, CELL__LIST_TASKS), list, &reply));
+    OK(call(client, CLU_METHOD(cell, CELL__LIST_TASKS), list, &reply));
     cr_assert_eq(reply->n_tasks, 1);
     return reply->tasks[0];
 }
@@ -302,7 +288,7 @@ static CH_WAITS void job_submit(struct client *client, const char *name, bool pi
     submit->spec->command = ch_data_str("x");
     submit->spec->tasks = 1;
     submit->spec->pinned = pinned;
-    ok(call(client, CLU_METHOD(cell, CELL__SUBMIT_JOB), submit, &reply));
+    OK(call(client, CLU_METHOD(cell, CELL__SUBMIT_JOB), submit, &reply));
 }
 
 static void dead_machines(void *arg)
@@ -348,7 +334,7 @@ static CH_WAITS uint64_t session_open(struct client *client, const char *owner)
 
     request->owner = ch_data_str(owner);
     request->lease_ms = 60000;
-    ok(call(client, CLU_NAMES_METHOD(OPEN_SESSION), request, &reply));
+    OK(call(client, CLU_NAMES_METHOD(OPEN_SESSION), request, &reply));
     return reply->session;
 }
 
@@ -377,9 +363,9 @@ static void ended_runs(void *arg)
     gone = session_open(&client, "server/0#m1-1");
     lives = session_open(&client, "server/0#m1-11");
     nameless = session_open(&client, "");
-    ok(lock_acquire(&client, gone, "/l1"));
-    ok(lock_acquire(&client, lives, "/l2"));
-    ok(lock_acquire(&client, nameless, "/l3"));
+    OK(lock_acquire(&client, gone, "/l1"));
+    OK(lock_acquire(&client, lives, "/l2"));
+    OK(lock_acquire(&client, nameless, "/l3"));
     next = session_open(&client, "server/1#m2-1");
     report = CLU_NEW(&client.arena, ReportRequest, report_request);
     report->machine = CLU_NEW(&client.arena, Machine, machine);
@@ -388,10 +374,10 @@ static void ended_runs(void *arg)
     report->machine->capacity = CLU_NEW(&client.arena, Resources, resources);
     report->ended_runs = runs;
     report->n_ended_runs = 2;
-    ok(call(&client, CLU_METHOD(cell, CELL__REPORT), report, &reply));
-    ok(lock_acquire(&client, next, "/l1"));
-    fails(lock_acquire(&client, next, "/l2"), BASE_DEADLINE_EXCEEDED, "Acquire");
-    fails(lock_acquire(&client, next, "/l3"), BASE_DEADLINE_EXCEEDED, "Acquire");
+    OK(call(&client, CLU_METHOD(cell, CELL__REPORT), report, &reply));
+    OK(lock_acquire(&client, next, "/l1"));
+    FAILS_WITH(BASE_DEADLINE_EXCEEDED, "Acquire", lock_acquire(&client, next, "/l2"));
+    FAILS_WITH(BASE_DEADLINE_EXCEEDED, "Acquire", lock_acquire(&client, next, "/l3"));
     client_free(&client);
 }
 

@@ -2,7 +2,7 @@
  * concerns. Each watch ends when its client leaves, and when the clustermaster stops or dies. */
 #include "chassis/sim.h"
 #include "master/master.h"
-#include "test.h"
+#include "ok.h"
 
 static struct ch_sim_node *node;
 static struct ch_env *master;
@@ -12,12 +12,6 @@ static size_t count;
 static void (*end)(struct ch_sim_node *node);
 static struct base_arena arena;
 
-static void ok(struct base_status status)
-{
-    if (base_failed(status))
-        cr_assert_fail("%s", base_status_text(&status));
-}
-
 static CH_WAITS void set(const char *path)
 {
     CLU_NAMES_PB(SetRequest) *request = CLU_NAMES_NEW(&arena, SetRequest, set_request);
@@ -25,7 +19,7 @@ static CH_WAITS void set(const char *path)
     void *reply;
 
     request->path = ch_data_str(path);
-    ok(ch_client_call(client, CLU_NAMES_METHOD(SET), request, &options, &arena, &reply));
+    OK(ch_client_call(client, CLU_NAMES_METHOD(SET), request, &options, &arena, &reply));
 }
 
 static CH_WAITS void expect(size_t stream, const char *path)
@@ -33,7 +27,7 @@ static CH_WAITS void expect(size_t stream, const char *path)
     CLU_NAMES_PB(WatchEvent) *event = NULL;
 
     do
-        ok(ch_stream_recv(streams[stream], &arena, (void **)&event));
+        OK(ch_stream_recv(streams[stream], &arena, (void **)&event));
     while (event->n_nodes == 0);
     BASE_ASSERT(!event->full && event->n_nodes == 1 && clu_str_same(path, event->nodes[0]->path));
 }
@@ -49,10 +43,10 @@ static void story(void *arg)
     set("/ready");
     for (size_t i = 0; i < count; i++) {
         request->prefix = ch_data_str(i ? "/many" : "/one");
-        ok(ch_client_open(client, CLU_NAMES_METHOD(WATCH), NULL, &streams[i]));
-        ok(ch_stream_send(streams[i], request));
-        ok(ch_stream_close_send(streams[i]));
-        ok(ch_stream_recv(streams[i], &arena, &event));
+        OK(ch_client_open(client, CLU_NAMES_METHOD(WATCH), NULL, &streams[i]));
+        OK(ch_stream_send(streams[i], request));
+        OK(ch_stream_close_send(streams[i]));
+        OK(ch_stream_recv(streams[i], &arena, &event));
     }
     set("/manyfold");
     set("/one/a/b");

@@ -260,7 +260,7 @@ static CH_WAITS struct base_status member_open(struct member *member, struct con
     if (status.code != BASE_DATA_LOSS)
         return status;
     base_status_free(&status); /* a caller's store is the caller's to set aside */
-    con_memory_set_aside(member->memory, ch_sim_random(world->sim) | 1);
+    con_memory_lose(member->memory, ch_sim_random(world->sim) | 1);
     con_memory_open(member->memory, member->env, &store);
     return con_log_open(member->env, &options, &machine, &member->log);
 }

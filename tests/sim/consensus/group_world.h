@@ -75,7 +75,7 @@ struct world {
     ch_time gap_max;        /* the longest time without */
 };
 
-/* `count` members, started, the first as founder; `memory` of them keep their log in memory. */
+/* `count` members, not yet started, the first as founder. `memory`: they keep their logs there. */
 struct world *world_new(uint64_t seed, int count, bool memory);
 void world_start(struct world *world); /* all that do not run */
 void member_start(struct member *member);

@@ -327,7 +327,6 @@ void rw_check_applied(struct rw_member *member, const struct con_entry *entry)
         ((struct rw_committed *)fact)->commit_term = con_raft_status(member->raft).term;
 }
 
-/* A snapshot on disk is that of what is committed. */
 /* Whether every member that runs has it as a voter with a state, whatever configuration it has. */
 static bool votes_for_all(const struct rw_group *group, uint64_t id)
 {
@@ -357,6 +356,7 @@ void rw_check_witness_drops(struct rw_member *member, uint64_t index)
     }
 }
 
+/* A snapshot on disk is that of what is committed. */
 void rw_check_snapshot(struct rw_member *member)
 {
     const struct rw_group *group = member->group;

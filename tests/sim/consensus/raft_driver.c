@@ -23,7 +23,6 @@ void rw_io_free(struct rw_io *io)
     free(io);
 }
 
-/* What is written becomes durable; nobody is told yet. */
 bool rw_io_do(struct rw_member *member, struct rw_io *io)
 {
     bool installed = false;
@@ -163,10 +162,10 @@ static void snapshot_begin(struct rw_member *member)
     io->term = con_raft_term_at(member->raft, io->index);
     io->config = *con_raft_config_at(member->raft, io->index);
     io->drop = io->index > world->swarm.keep_entries ? io->index - world->swarm.keep_entries : 0;
-    if (!member->witness)
-        machine_save(member, &io->state);
     if (member->witness)
         rw_check_witness_drops(member, index);
+    else
+        machine_save(member, &io->state);
     member->log_bytes = 0;
     io_begin(member, io);
 }

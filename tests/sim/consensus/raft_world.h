@@ -8,7 +8,6 @@
 #ifndef TESTS_RAFT_WORLD_H
 #define TESTS_RAFT_WORLD_H
 
-#include <setjmp.h>
 #include <stdio.h>
 
 #include "raft_model.h"
@@ -105,7 +104,7 @@ void rw_run(const struct rw_options *options, struct rw_result *result);
 
 /* ---- inside ---- */
 
-struct rw_map { /* of hashed keys; a key once put keeps its value unless set anew */
+struct rw_map { /* of hashed keys; a key once put keeps its value */
     uint64_t *keys, *values;
     size_t count, cap;
 };
@@ -177,9 +176,8 @@ struct rw_member {
     size_t read_count;
     int64_t timer; /* 0: none */
     uint64_t timer_turn;
-    bool pump_due, in_pump;
+    bool pump_due;
     uint64_t log_bytes; /* since the last snapshot */
-    uint64_t join_turn;
     /* what the checks saw last */
     enum con_role role;
     uint64_t term, last, last_term, transfer;
@@ -208,8 +206,7 @@ struct rw_group {
     struct rw_op *ops;
     uint64_t op_count;
     int64_t idle_till;
-    uint64_t completed; /* the last place in the log that a client knows of */
-    uint64_t leader_term;
+    uint64_t completed;    /* the last place in the log that a client knows of */
     int64_t healed_op_end; /* an operation begun after the faults ended, completed; 0: none yet */
     bool founded_by_one;
 };

@@ -48,7 +48,6 @@ static void isolate(struct world *world, struct member *member, uint64_t ways)
 static void lose_one(struct world *world)
 {
     struct member *member = any(world), *leader = world_leader(world);
-    struct con_log_view view;
 
     if (!world_whole(world))
         return;
@@ -62,10 +61,7 @@ static void lose_one(struct world *world)
         (void)member_flip(member);
         break;
     default:
-        con_log_look(leader->log, &view);
-        for (size_t i = 0; i < view.count; i++)
-            if (strcmp(view.members[i].member.address, member->target) == 0)
-                leader->wish_member = view.members[i].member.id;
+        leader->wish_member = member_id(world, member);
         leader->wish_done = false;
         leader->wish = WISH_REMOVE;
         for (int i = 0; i < 100 && !leader->wish_done; i++)
@@ -130,10 +126,10 @@ static void fault(struct world *world)
             ch_sim_disk_fail_sync(member->node, true);
         break;
     case 14:
-        if (leader)
+        if (leader) {
             leader->wish = WISH_TRANSFER;
-        if (leader)
             leader->wish_member = 0;
+        }
         break;
     case 15: /* the power of the whole room, while disks are slow */
         for (int i = 0; i < world->count; i++)

@@ -4,12 +4,7 @@
 #include <stdlib.h>
 
 #include "group_world.h"
-#include "test.h"
-
-static void ok(struct base_status status)
-{
-    cr_assert(!base_failed(status), "%s", base_status_text(&status));
-}
+#include "ok.h"
 
 Test(sim_group_members, who_was_removed_stays_away)
 {
@@ -18,7 +13,7 @@ Test(sim_group_members, who_was_removed_stays_away)
     struct member *follower = world_follower(world);
     struct con_log_view view;
 
-    ok(world_wish(world, WISH_REMOVE, member_id(world, follower)));
+    OK(world_wish(world, WISH_REMOVE, member_id(world, follower)));
     world_run(world, 3 * CH_S);
     con_log_look(world_leader(world)->log, &view);
     cr_assert_eq(view.count, (size_t)2);
@@ -58,7 +53,7 @@ Test(sim_group_members, a_removal_that_would_stop_the_group_is_refused)
     cr_assert(!strstr(base_status_text(&status), name), "%s", base_status_text(&status));
     base_status_free(&status);
     world_goes_on(world, CH_S);
-    ok(world_wish(world, WISH_REMOVE, dead_id));
+    OK(world_wish(world, WISH_REMOVE, dead_id));
     world_goes_on(world, CH_S);
     member_lose(dead);
     member_start(dead);
@@ -109,7 +104,7 @@ Test(sim_group_members, a_voter_that_is_not_caught_up_stays_a_learner)
     world_goes_on(world, CH_S);
     member_start(slow);
     world_run(world, CH_S);
-    ok(world_wish(world, WISH_VOTER, member_id(world, slow)));
+    OK(world_wish(world, WISH_VOTER, member_id(world, slow)));
     world_end(world);
     world_free(world);
 }
@@ -165,7 +160,7 @@ static void remove_unheard(struct world *world, struct member *gone, bool crash)
         member_crash(gone);
     else
         cut_off(world, gone);
-    ok(world_wish(world, WISH_REMOVE, id));
+    OK(world_wish(world, WISH_REMOVE, id));
     world_run(world, CH_S);
 }
 
@@ -184,7 +179,7 @@ Test(sim_group_members, who_was_removed_comes_to_know)
         world_start(world);
         cr_assert(world_until(world, world_whole, 10 * CH_S));
         if (world_leader(world) == gone)
-            ok(world_wish(world, WISH_TRANSFER, member_id(world, &world->members[0])));
+            OK(world_wish(world, WISH_TRANSFER, member_id(world, &world->members[0])));
         world_goes_on(world, CH_S);
         remove_unheard(world, gone, how % 2);
         term = con_log_term(world_leader(world)->log);
@@ -249,7 +244,7 @@ Test(sim_group_members, nobody_takes_itself_for_removed)
             away[count++] = &world->members[i];
     cut_off(world, away[0]);
     member_crash(away[1]);
-    ok(world_wish(world, WISH_REMOVE, member_id(world, away[1])));
+    OK(world_wish(world, WISH_REMOVE, member_id(world, away[1])));
     member_lose(away[1]);
     member_start(away[1]);
     world_run(world, 20 * world->election);
@@ -267,17 +262,15 @@ Test(sim_group_members, a_leader_removes_itself_and_hands_over)
     /* Transfer leads at once to another leader; a leader that is removed commits that and goes. */
     struct world *world = world_formed(10, 3);
     struct member *leader = world_leader(world);
-    uint64_t id = member_id(world, leader);
 
     world->gap_max = 0;
-    ok(world_wish(world, WISH_TRANSFER, member_id(world, world_follower(world))));
+    OK(world_wish(world, WISH_TRANSFER, member_id(world, world_follower(world))));
     cr_assert(world_leader(world) != leader || !leader->led);
     world_goes_on(world, CH_S);
     cr_assert(world->gap_max < world->election, "%" PRId64 " ms",
               (int64_t)(world->gap_max / CH_MS));
     leader = world_leader(world);
-    id = member_id(world, leader);
-    base_status_drop(world_wish(world, WISH_REMOVE, id));
+    base_status_drop(world_wish(world, WISH_REMOVE, member_id(world, leader)));
     world_run(world, 2 * world->election);
     world_goes_on(world, 2 * CH_S);
     cr_assert(world_leader(world) != leader);
@@ -443,7 +436,7 @@ Test(sim_group_members, a_quiet_learner_finds_out_that_it_was_removed)
     world_start(world);
     cr_assert(world_until(world, world_whole, 10 * CH_S));
     world_run(world, 10 * CH_S);
-    ok(world_wish(world, WISH_REMOVE, member_id(world, &world->members[2])));
+    OK(world_wish(world, WISH_REMOVE, member_id(world, &world->members[2])));
     world_run(world, 10 * CH_S);
     cr_assert(removed(&world->members[2]));
     world_free(world);

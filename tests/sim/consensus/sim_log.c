@@ -376,26 +376,16 @@ Test(sim_log, a_failed_sync_ends_the_log)
     ch_sim_free(sim);
 }
 
-static void open_second(void *arg)
-{
-    CH_FIBER_ENTRY();
-    struct con_log_options options = { .dir = "data/log" };
-    struct con_machine machine = { apply, snapshot, restore, lead, &life.list };
-    struct con_log *log = NULL;
-
-    life.opened = con_log_open(arg, &options, &machine, &log);
-}
-
 static int second_main(struct ch_env *env, void *arg)
 {
     CH_FIBER_ENTRY();
     struct con_log_options options = { .dir = "data/log" };
     struct list first = { .count = 0 };
     struct con_machine machine = { apply, snapshot, restore, lead, &first };
-    struct con_log *log = NULL;
+    struct con_log *log = NULL, *second = NULL;
 
     cr_assert(!base_failed(con_log_open(env, &options, &machine, &log)));
-    open_second(env);
+    life.opened = con_log_open(env, &options, &machine, &second);
     con_log_close(log);
     return 0;
 }

@@ -269,8 +269,8 @@ static void cut(struct ch_sim *sim, bool to, bool from, bool is)
 Test(sim_many_groups, a_leader_cut_off_is_noticed_at_both_ends)
 {
     /* In both directions, or in one: the others elect among themselves, and the old leader ceases
-     * to lead though nobody asks it anything. When the cut ends there is one leader, all is quiet
-     * again, and works. */
+     * to lead though nobody asks it anything. When the cut ends the others still lead, and all is
+     * quiet again. */
     for (int way = 1; way < 4; way++) {
         struct ch_sim *sim = world_begin(ch_sim_seed(10) + (uint64_t)way);
 

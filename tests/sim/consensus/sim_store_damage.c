@@ -7,7 +7,7 @@
 #include "chassis/sim.h"
 #include "store/segment.h"
 #include "store_model.h"
-#include "test.h"
+#include "ok.h"
 
 #define DIR "data/log"
 
@@ -38,11 +38,6 @@ static void on_node(void (*run)(struct ch_env *env))
     cr_assert(task.done && !ch_sim_running(node));
 }
 
-static void must(struct base_status status)
-{
-    cr_assert(!base_failed(status), "%s", base_status_text(&status));
-}
-
 /* ---- a store with entries 1 to ENTRIES, a vote, and a snapshot ---- */
 
 enum { ENTRIES = 1500, SNAPSHOT = 400, TERM = 4 };
@@ -62,7 +57,7 @@ static void entries_write(const struct con_store *store, uint64_t first, uint64_
         entries[i] = (struct con_entry){ first + i, TERM, (enum con_entry_kind)((first + i) % 3),
                                          base_buf_bytes(&data[i]) };
     }
-    must(store->write(store->self, &write));
+    OK(store->write(store->self, &write));
     for (uint64_t i = 0; i < count; i++)
         base_buf_free(&data[i]);
 }
@@ -75,8 +70,8 @@ static void fill(struct ch_env *env)
     struct con_config config;
     struct base_buf state = { 0 };
 
-    must(con_store_local_open(env, DIR, &store));
-    must(store.load(store.self, &visitor));
+    OK(con_store_local_open(env, DIR, &store));
+    OK(store.load(store.self, &visitor));
     cr_assert(found.first == 0 && found.term == 0 && found.snapshot_index == 0);
     member = store.member;
     for (uint64_t i = 1; i <= ENTRIES; i += 10) {
@@ -84,8 +79,8 @@ static void fill(struct ch_env *env)
         if (i + 9 == SNAPSHOT) {
             store_snapshot_config(SNAPSHOT, TERM, &config);
             store_snapshot_state(SNAPSHOT, TERM, &state);
-            must(store.snapshot_save(store.self, SNAPSHOT, TERM, &config, base_buf_bytes(&state),
-                                     SNAPSHOT - 50));
+            OK(store.snapshot_save(store.self, SNAPSHOT, TERM, &config, base_buf_bytes(&state),
+                                   SNAPSHOT - 50));
             base_buf_free(&state);
         }
     }
@@ -156,7 +151,7 @@ static void files_list(struct ch_env *env)
     size_t count;
 
     base_arena_init(&arena);
-    must(ch_dir_list(env, DIR, &arena, &names, &count));
+    OK(ch_dir_list(env, DIR, &arena, &names, &count));
     file_count = 0;
     for (size_t i = 0; i < count; i++) {
         if (strcmp(names[i], "LOCK") == 0 || strncmp(names[i], "damaged-", 8) == 0)
@@ -211,7 +206,7 @@ static size_t used(const struct file *file)
 static const char *victim;
 static void victim_remove(struct ch_env *env)
 {
-    must(ch_file_remove(env, victim));
+    OK(ch_file_remove(env, victim));
 }
 
 static void refused(const char *what)
@@ -296,9 +291,9 @@ static void victim_cut(struct ch_env *env)
 {
     struct ch_file *file;
 
-    must(ch_file_open(env, victim, CH_FILE_READ | CH_FILE_WRITE, &file));
-    must(ch_file_truncate(file, cut_to));
-    must(ch_file_sync(file));
+    OK(ch_file_open(env, victim, CH_FILE_READ | CH_FILE_WRITE, &file));
+    OK(ch_file_truncate(file, cut_to));
+    OK(ch_file_sync(file));
     ch_file_close(file);
 }
 
@@ -325,8 +320,8 @@ static void victim_replace(struct ch_env *env)
 {
     struct base_buf bytes = { 0 };
 
-    must(ch_file_read_all(env, from, SIZE_MAX, &bytes));
-    must(ch_file_write_all(env, victim, base_buf_bytes(&bytes)));
+    OK(ch_file_read_all(env, from, SIZE_MAX, &bytes));
+    OK(ch_file_write_all(env, victim, base_buf_bytes(&bytes)));
     base_buf_free(&bytes);
 }
 
@@ -363,9 +358,9 @@ Test(sim_store_damage, a_file_from_elsewhere_is_data_loss)
 
 static void old_format_make(struct ch_env *env)
 {
-    must(ch_dir_make(env, DIR));
-    must(ch_file_write_all(env, DIR "/journal-00000000000000000001",
-                           base_bytes_str("as an earlier version wrote it")));
+    OK(ch_dir_make(env, DIR));
+    OK(ch_file_write_all(env, DIR "/journal-00000000000000000001",
+                         base_bytes_str("as an earlier version wrote it")));
 }
 
 Test(sim_store_damage, an_earlier_format_is_refused)
@@ -389,15 +384,10 @@ Test(sim_store_damage, an_earlier_format_is_refused)
 static void two_openers(struct ch_env *env)
 {
     struct con_store first, second;
-    struct base_status status;
 
-    must(con_store_local_open(env, DIR, &first));
-    status = con_store_local_open(env, DIR, &second);
-    cr_assert_eq(status.code, BASE_FAILED_PRECONDITION, "%s", base_status_text(&status));
-    base_status_free(&status);
-    status = con_store_local_set_aside(env, DIR);
-    cr_assert_eq(status.code, BASE_FAILED_PRECONDITION, "%s", base_status_text(&status));
-    base_status_free(&status);
+    OK(con_store_local_open(env, DIR, &first));
+    FAILS(BASE_FAILED_PRECONDITION, con_store_local_open(env, DIR, &second));
+    FAILS(BASE_FAILED_PRECONDITION, con_store_local_set_aside(env, DIR));
     first.close(first.self);
 }
 
@@ -416,7 +406,7 @@ Test(sim_store_damage, one_opener_at_a_time)
 
 static void set_aside(struct ch_env *env)
 {
-    must(con_store_local_set_aside(env, DIR));
+    OK(con_store_local_set_aside(env, DIR));
 }
 
 Test(sim_store_damage, set_aside_keeps_the_evidence_and_begins_anew)
