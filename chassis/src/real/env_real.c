@@ -450,7 +450,7 @@ int ch_env_run(ch_main_fn *main_fn, void *arg)
     pthread_sigmask(SIG_BLOCK, &blocked, &before);
     signal(SIGPIPE, SIG_IGN);
     mallopt(M_ARENA_MAX, 2); /* few heaps, so that threads can use what others have freed */
-    ch__grpc_locks_plain();
+    ch__grpc_mend();
     grpc_init();
     ch_loop_init(&self->loop, monotonic, self);
     self->env.ops = &real_ops;

@@ -90,8 +90,8 @@ struct ch__grpc {
     struct ch__credentials credentials;
 };
 
-/* transport_grpc_locks.cc: call it before any other use of gRPC. */
-void ch__grpc_locks_plain(void);
+/* grpc_mends.cc: call it before any other use of gRPC. */
+void ch__grpc_mend(void);
 struct ch__grpc *ch__grpc_of(struct ch_env *env);
 struct ch_tcall *ch__tcall_new(struct ch__grpc *grpc, bool server);
 void ch__tcall_ref(struct ch_tcall *call);

@@ -26,16 +26,15 @@
 #include <stdlib.h>
 #include <sys/epoll.h>
 #include <sys/eventfd.h>
-#include <sys/resource.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
 #include "chassis/log.h"
 #include "chassis/trouble.h"
-#include "client_shares.h"
 #include "env/env_int.h"
 #include "http/http_int.h"
 #include "http/listen.h"
+#include "real/client_shares.h"
 #include "real/socket_peer.h"
 #include "real/transport_grpc_int.h"
 #include "tls_door.h"
@@ -45,6 +44,7 @@ enum {
     EVENTS = 64,
     PREFACE_BYTES = 4,
     TLS_HANDSHAKE = 0x16,     /* the first byte of a TLS client */
+    CONNECTIONS_MAX = 8192,   /* at a server's ports, all clients together */
     FILES_PER_CONNECTION = 4, /* of a TLS client three, and some to spare */
     PAUSE_MS = 100,
     RENEW_MS = 1000,      /* the certificate's files are looked at so often at most */
@@ -288,7 +288,7 @@ static bool greet(struct ch_mux *mux, struct conn *conn)
     enum kind kind = kind_of(first.data, first.len);
     if (first.len == 0 || kind == NOT_YET)
         return true;
-    int server = ch__tls_pipe_open(conn->pipe, kind == GRPC);
+    int server = ch__tls_pipe_open(conn->pipe);
     if (server < 0)
         return false;
     give_to_server(mux, server, kind);
@@ -344,7 +344,7 @@ static bool admit(struct ch_mux *mux, int fd, const struct sockaddr_storage *cli
         ch__socket_peer(fd, text, sizeof(text));
         ch_warn(mux->env, "a connection from %s is refused: %s has %zu already", text,
                 room == CH__FULL ? "this port" : "that address",
-                room == CH__FULL ? mux->shares.max : mux->shares.max / CH__SHARE);
+                room == CH__FULL ? mux->shares.max : mux->shares.share);
     }
     return room == CH__ROOM;
 }
@@ -530,19 +530,6 @@ static CH_WAITS struct base_status bind_all(struct ch_mux *mux, const char *addr
     return status;
 }
 
-/* As many as there can be descriptors for. */
-static size_t connections_max(void)
-{
-    const rlim_t wanted = (rlim_t)CH__CONNECTIONS_MAX * FILES_PER_CONNECTION;
-    struct rlimit files;
-    getrlimit(RLIMIT_NOFILE, &files);
-    if (files.rlim_cur < wanted) {
-        files.rlim_cur = files.rlim_max < wanted ? files.rlim_max : wanted;
-        setrlimit(RLIMIT_NOFILE, &files);
-    }
-    return files.rlim_cur < wanted ? files.rlim_cur / FILES_PER_CONNECTION : CH__CONNECTIONS_MAX;
-}
-
 struct tls_job {
     const struct ch_server_options *options;
     struct ch__tls_door *tls;
@@ -574,7 +561,7 @@ struct base_status ch__mux_start(struct ch_env *env, const struct ch_server_opti
     list_init(&mux->waited_for);
     list_init(&mux->open);
     list_init(&mux->over);
-    ch__shares_init(&mux->shares, connections_max());
+    ch__shares_init(&mux->shares, CONNECTIONS_MAX, FILES_PER_CONNECTION);
     mux->poll = epoll_create1(EPOLL_CLOEXEC);
     mux->wake = eventfd(0, EFD_CLOEXEC);
     BASE_ASSERT(mux->poll >= 0 && mux->wake >= 0);

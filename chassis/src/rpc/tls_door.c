@@ -21,7 +21,6 @@
 
 #include "base/codec.h"
 #include "chassis/company.h"
-#include "header_limit.h"
 #include "real/socket_peer.h"
 
 enum { TURNS = 16 /* buffers carried before other clients have their turn */ };
@@ -49,8 +48,7 @@ struct ch__tls_pipe {
     SSL *ssl;
     int client, server, poll; /* server: our end of the pair, -1 before it is opened */
     void *tag;
-    bool asks_room, http2;
-    struct ch__header_limit headers; /* with http2 */
+    bool asks_room;
     uint64_t taken;
     struct way in, out;
 };
@@ -260,9 +258,6 @@ static ssize_t from_server(struct ch__tls_pipe *pipe, void *data, size_t len)
 static ssize_t to_server(struct ch__tls_pipe *pipe, const void *data, size_t len)
 {
     ssize_t given = send(pipe->server, data, len, MSG_NOSIGNAL);
-    if (given > 0 && pipe->http2 &&
-        !ch__header_limit_holds(&pipe->headers, base_bytes(data, (size_t)given)))
-        return BROKEN;
     return given >= 0 ? given : errno == EAGAIN || errno == EINTR ? BLOCKED : (ssize_t)len;
 }
 
@@ -348,13 +343,12 @@ bool ch__tls_pipe_greet(struct ch__tls_pipe *pipe, struct base_bytes *first)
     return got > 0 || got == BLOCKED;
 }
 
-int ch__tls_pipe_open(struct ch__tls_pipe *pipe, bool http2)
+int ch__tls_pipe_open(struct ch__tls_pipe *pipe)
 {
     int ends[2];
     if (!ch__socket_pair_for(pipe->client, ends))
         return -1;
     pipe->server = ends[0];
-    pipe->http2 = http2;
     watch(pipe, EPOLL_CTL_ADD, pipe->server, EPOLLIN);
     return ends[1];
 }

@@ -33,8 +33,8 @@ struct ch__tls_pipe *ch__tls_pipe_new(struct ch__tls_door *door, int client, int
 enum { CH__TLS_GREETING = 4 };
 bool ch__tls_pipe_greet(struct ch__tls_pipe *pipe, struct base_bytes *first);
 /* Makes the socket for the server, which owns it. What the client said first will come there too.
- * With `http2` the pipe ends at endless headers (header_limit.h). -1: no descriptors left. */
-int ch__tls_pipe_open(struct ch__tls_pipe *pipe, bool http2);
+ * -1: no descriptors left. */
+int ch__tls_pipe_open(struct ch__tls_pipe *pipe);
 /* Carries what there is, both ways. It holds at most CH__TLS_HELD_MAX bytes each way: a side that
  * does not read makes the other wait. An end (shutdown, close_notify) is passed on after the bytes
  * before it. False: both sides have ended, or the client is gone. */

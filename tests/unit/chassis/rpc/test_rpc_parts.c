@@ -5,7 +5,6 @@
 #include "rpc/balancer.h"
 #include "../fiber/loop_fixture.h"
 #include "rpc/retry.h"
-#include "rpc/header_limit.h"
 #include "test.h"
 #include "real/transport_grpc_int.h"
 
@@ -239,38 +238,4 @@ Test(inflate, limit_and_damage)
         base_buf_free(&packed);
         base_buf_free(&out);
     }
-}
-
-static void frame_put(struct base_buf *out, uint8_t type, size_t len)
-{
-    base_buf_put(out, (uint8_t[9]){ (uint8_t)(len >> 16), (uint8_t)(len >> 8), (uint8_t)len, type },
-                 9);
-    memset(base_buf_extend(out, len), 9, len); /* looks like long continuations */
-}
-
-/* However the bytes are cut, any number of calls pass, and the first endless header does not. */
-Test(header_limit, counts_the_headers_of_one_call)
-{
-    struct base_buf sent = { 0 };
-    base_buf_put_str(&sent, "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n");
-    for (size_t i = 0; i < 100; i++) {
-        frame_put(&sent, 1, i);
-        frame_put(&sent, 9, 100);
-        frame_put(&sent, 0, i == 50 ? 300000 : 0);
-    }
-    size_t good = sent.len;
-    frame_put(&sent, 1, 0);
-    for (size_t i = 0; i < 17; i++)
-        frame_put(&sent, 9, 16384);
-    for (size_t step = 1; step < 100000; step = step * 3 + 1) {
-        struct ch__header_limit limit = { 0 };
-        size_t at = 0;
-        while (at + step <= sent.len &&
-               ch__header_limit_holds(&limit, base_bytes(sent.data + at, step)))
-            at += step;
-        cr_assert(at + step > good + 15 * 16384, "cut at %zu in steps of %zu", at, step);
-        cr_assert(at + step <= sent.len ||
-                  !ch__header_limit_holds(&limit, base_bytes(sent.data + at, sent.len - at)));
-    }
-    base_buf_free(&sent);
 }

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/random.h>
+#include <sys/resource.h>
 #include <time.h>
 
 #include "base/codec.h"
@@ -12,9 +13,18 @@
 
 static const int64_t LOOK_EVERY_MS = 100; /* so refusing costs little */
 
-void ch__shares_init(struct ch__shares *shares, size_t max)
+void ch__shares_init(struct ch__shares *shares, size_t wanted, size_t files_each)
 {
-    *shares = (struct ch__shares){ .max = max };
+    const rlim_t needed = (rlim_t)wanted * files_each;
+    struct rlimit files;
+    getrlimit(RLIMIT_NOFILE, &files);
+    if (files.rlim_cur < needed) {
+        files.rlim_cur = files.rlim_max < needed ? files.rlim_max : needed;
+        setrlimit(RLIMIT_NOFILE, &files);
+    }
+    size_t max = files.rlim_cur < needed ? files.rlim_cur / files_each : wanted;
+    size_t share = max / CH__SHARE < CH__SHARE_MAX ? max / CH__SHARE : CH__SHARE_MAX;
+    *shares = (struct ch__shares){ .max = max, .share = share };
     BASE_ASSERT(getrandom(&shares->seed, sizeof(shares->seed), 0) == sizeof(shares->seed));
 }
 
@@ -80,7 +90,7 @@ static void look(struct ch__shares *shares)
 
 static enum ch__room room(const struct ch__shares *shares, uint32_t group)
 {
-    if (shares->held[group] >= shares->max / CH__SHARE)
+    if (shares->held[group] >= shares->share)
         return CH__NO_SHARE;
     return shares->total >= shares->max ? CH__FULL : CH__ROOM;
 }

@@ -13,13 +13,13 @@
 #include <sys/socket.h>
 
 enum {
-    CH__CONNECTIONS_MAX = 8192, /* at a server's ports, all clients together */
-    CH__SHARE = 4,              /* one client address gets a fourth of them */
-    CH__ADDRESS_GROUPS = 4096,  /* addresses are counted by hash: few share a number */
+    CH__SHARE = 4,             /* one client address gets a fourth of the connections */
+    CH__SHARE_MAX = 2048,      /* and no more than these */
+    CH__ADDRESS_GROUPS = 4096, /* addresses are counted by hash: few share a number */
 };
 
 struct ch__shares {
-    size_t max, total;
+    size_t max, share, total;
     uint64_t seed; /* of the hash: nobody can choose whose number to use up */
     int64_t looked_ms;
     struct ch__place {
@@ -32,7 +32,9 @@ struct ch__shares {
 
 enum ch__room { CH__ROOM, CH__NO_SHARE, CH__FULL };
 
-void ch__shares_init(struct ch__shares *shares, size_t max);
+/* Makes room for `wanted` connections, each of which may cost `files_each` descriptors. It raises
+ * the process's limit of descriptors for them. Where the system refuses, there is less room. */
+void ch__shares_init(struct ch__shares *shares, size_t wanted, size_t files_each);
 void ch__shares_free(struct ch__shares *shares);
 /* Counts a connection, unless its client has its share (CH__NO_SHARE) or there is no room for
  * anybody (CH__FULL). An IPv6 client counts by the first half of its address, because the second is
