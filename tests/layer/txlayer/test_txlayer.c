@@ -515,3 +515,26 @@ Test(txlayer, gets_of_much_come_in_parts)
      * asked for: that is what keeps a Lookup of a thousand large entities from filling a server. */
     run(large_gets, 1, NULL);
 }
+
+static void get_some_of_eight(void *arg)
+{
+    CH_FIBER_ENTRY();
+    cr_assert_gt(some_of(8, 9 << 20, 1 << 20), 0);
+}
+
+static void crowded_gets(void *arg)
+{
+    CH_FIBER_ENTRY();
+    struct ch_gather gather;
+    OK(put_big(0, 8, 1 << 20));
+    ch_gather_init(&gather, "readers");
+    for (int i = 0; i < 16; i++)
+        ch_gather_add(&gather, get_some_of_eight, NULL);
+    ch_gather_wait(&gather);
+}
+
+Test(txlayer, a_get_does_not_fail_for_the_size_of_others)
+{
+    /* Gets share a message, whose values have a limit. Their callers know nothing of that. */
+    run(crowded_gets, 1, NULL);
+}

@@ -6,10 +6,13 @@
  * that are `unread`, and the client asks for them again.
  * 1. A get that returns OK has read at least one value, so a client that asks again comes to an
  *    end.
- * 2. A get without `bytes_max` (from an older client) is answered whole, or RESOURCE_EXHAUSTED. */
+ * 2. A get without `bytes_max` (from an older client) is answered whole, or RESOURCE_EXHAUSTED.
+ * 3. A get for which the others of its message left no room is told to come again. */
 #include "server/lanes.h"
 
 #include <stdlib.h>
+
+enum { CROWDED_RETRY_MS = 10 };
 
 /* A key that memory does not know. */
 struct missing {
@@ -279,8 +282,10 @@ void txn__read_get(struct txn__lead *lead, struct txn__get *gets, size_t count, 
         if (lead->closed)
             gets[i].status = txn__lead_gone(lead);
         else if (gets[i].read != gets[i].op->n_keys && (!gets[i].read || !gets[i].op->bytes_max))
-            gets[i].status = base_status_make(BASE_RESOURCE_EXHAUSTED,
-                                              "the values have more than %d bytes: ask for fewer",
-                                              TXN__GET_BYTES_MAX);
+            gets[i].status = base_status_retry_in(
+                base_status_make(BASE_RESOURCE_EXHAUSTED,
+                                 "the values have more than %d bytes: ask for fewer",
+                                 TXN__GET_BYTES_MAX),
+                count > 1 && gets[i].op->bytes_max ? CROWDED_RETRY_MS : 0);
     }
 }
