@@ -6,8 +6,8 @@
  * 1. An exchange belongs to MHD's thread, but to the loop between the post and the resume.
  * 2. MHD aborts when it is stopped with suspended connections. So none is suspended once `stopping`
  *    is set (both under the mutex), and MHD is stopped only after `suspended` came down to 0.
- * 3. Bodies are bounded one by one and in sum, also after gzip decoding. MHD bounds connections and
- *    header sizes.
+ * 3. Bodies are bounded one by one and in sum, also after gzip decoding. Replies that wait for
+ *    their clients are bounded in sum. MHD bounds connections and header sizes.
  * Stop: no new connections; running handlers are answered, or cancelled after CH__HTTP_DRAIN_MS;
  * replies go out; the daemon ends. */
 #include <errno.h>
@@ -63,6 +63,8 @@ struct base_status ch_http_start(struct ch_env *env, const char *address,
     BASE_ASSERT(server);
     server->env = env;
     server->handler = *handler;
+    server->bodies.max = CH__HTTP_HELD_BYTES_MAX;
+    server->replies.max = CH__HTTP_UNREAD_BYTES_MAX;
     if (server->handler.body_bytes_max == 0)
         server->handler.body_bytes_max = CH__HTTP_BODY_DEFAULT;
     memcpy(server->address, bound, sizeof(server->address));

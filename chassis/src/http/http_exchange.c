@@ -9,7 +9,6 @@
 #include <strings.h>
 #include <zlib.h>
 
-#include "base/codec.h"
 #include "obs/trace_int.h"
 #include "http_int.h"
 #include "env/env_int.h"
@@ -25,8 +24,8 @@ struct exchange {
     char *uri; /* raw, in arena */
     struct base_arena arena;
     struct base_buf body;
-    size_t held;     /* of server->held_bytes */
-    size_t *held_by; /* by its client's address */
+    size_t held, unread; /* of server->bodies, and of server->replies */
+    size_t group;        /* of its client's address */
     size_t discarded;
     int refusal; /* HTTP code to answer with instead of handling */
     const char *refusal_text;
@@ -38,27 +37,43 @@ struct exchange {
 /* A body is read before its token is checked, so bodies are counted by address. */
 static size_t address_group(struct MHD_Connection *connection)
 {
-    char peer[CH__PEER_TEXT_MAX] = "";
-    ch__socket_peer(
-        MHD_get_connection_info(connection, MHD_CONNECTION_INFO_CONNECTION_FD)->connect_fd, peer,
-        sizeof(peer));
-    const char *port = strrchr(peer, ':');
-    return base_hash(peer, port ? (size_t)(port - peer) : 0, 0) % CH__HTTP_ADDRESS_GROUPS;
+    int fd = MHD_get_connection_info(connection, MHD_CONNECTION_INFO_CONNECTION_FD)->connect_fd;
+    return ch__socket_peer_hash(fd) % CH__HTTP_ADDRESS_GROUPS;
+}
+
+/* Whether `more` bytes stay within the limit, and within the share of the client's address. */
+static bool fits(const struct exchange *exchange, const struct ch__http_held *held, size_t more)
+{
+    size_t share = held->max / (exchange->server->handler.any_host ? CH__HTTP_SHARE : 1);
+    return held->all + more <= held->max && held->by[exchange->group] + more <= share;
+}
+
+static void count(const struct exchange *exchange, struct ch__http_held *held, size_t *own,
+                  size_t bytes)
+{
+    held->all += bytes - *own;
+    held->by[exchange->group] += bytes - *own;
+    *own = bytes;
 }
 
 /* Counts the exchange's body as `bytes` long. False: there is no room, and nothing has changed. */
 static bool hold(struct exchange *exchange, size_t bytes)
 {
-    struct ch_http_server *server = exchange->server;
-    size_t all = server->held_bytes - exchange->held + bytes;
-    size_t own = *exchange->held_by - exchange->held + bytes;
-    size_t share = CH__HTTP_HELD_BYTES_MAX / (server->handler.any_host ? CH__HTTP_SHARE : 1);
-    if (bytes > CH__HTTP_SMALL_BODY && (all > CH__HTTP_HELD_BYTES_MAX || own > share))
+    struct ch__http_held *bodies = &exchange->server->bodies;
+    if (bytes > CH__HTTP_SMALL_BODY && bytes > exchange->held &&
+        !fits(exchange, bodies, bytes - exchange->held))
         return false;
-    server->held_bytes = all;
-    *exchange->held_by = own;
-    exchange->held = bytes;
+    count(exchange, bodies, &exchange->held, bytes);
     return true;
+}
+
+/* Frees all but what MHD has taken. */
+static void let_go(struct exchange *exchange)
+{
+    hold(exchange, 0);
+    base_buf_free(&exchange->body);
+    base_buf_free(&exchange->reply.body);
+    base_arena_free(&exchange->arena);
 }
 
 void *ch__http_begin(void *arg, const char *uri, struct MHD_Connection *connection)
@@ -68,7 +83,7 @@ void *ch__http_begin(void *arg, const char *uri, struct MHD_Connection *connecti
     BASE_ASSERT(exchange);
     exchange->server = server;
     exchange->connection = connection;
-    exchange->held_by = &server->held_by[address_group(connection)];
+    exchange->group = address_group(connection);
     exchange->uri = base_arena_strdup(&exchange->arena, uri);
     pthread_mutex_lock(&server->mutex);
     server->exchanges++;
@@ -83,10 +98,8 @@ void ch__http_end(void *arg, struct MHD_Connection *connection, void **state,
     struct exchange *exchange = *state;
     if (!exchange)
         return;
-    hold(exchange, 0);
-    base_buf_free(&exchange->body);
-    base_buf_free(&exchange->reply.body);
-    base_arena_free(&exchange->arena);
+    let_go(exchange);
+    count(exchange, &server->replies, &exchange->unread, 0);
     free(exchange);
     *state = NULL;
     pthread_mutex_lock(&server->mutex);
@@ -331,9 +344,17 @@ bool ch__http_gzip(const struct base_buf *body, struct base_buf *out)
     return rc == Z_STREAM_END;
 }
 
+/* The new reply's own length does not matter, so one that is larger than a share gets out too. */
 static enum MHD_Result send_reply(struct exchange *exchange)
 {
     struct ch_http_reply *reply = &exchange->reply;
+    struct ch__http_held *replies = &exchange->server->replies;
+    if (reply->body.len > CH__HTTP_SMALL_BODY && !fits(exchange, replies, 0)) {
+        refuse(exchange, 503,
+               "the request was served, but its reply was dropped: too many replies wait to be "
+               "read\n");
+        return send_refusal(exchange);
+    }
     struct base_buf packed = { 0 };
     bool gzip = reply->body.len >= CH__HTTP_GZIP_FROM &&
                 ch__http_takes_gzip(header(exchange, "Accept-Encoding")) &&
@@ -345,6 +366,7 @@ static enum MHD_Result send_reply(struct exchange *exchange)
         base_buf_free(&packed);
         return MHD_NO;
     }
+    count(exchange, replies, &exchange->unread, body->len);
     *body = (struct base_buf){ 0 }; /* MHD's now */
     if (gzip)
         MHD_add_response_header(response, "Content-Encoding", "gzip");
@@ -374,8 +396,11 @@ enum MHD_Result ch__http_access(void *server, struct MHD_Connection *connection,
             return body_piece(exchange, data, data_len);
         body_decode(exchange);
         return exchange->refusal ? send_refusal(exchange) : hand_over(exchange);
-    case ANSWERED:
-        return send_reply(exchange);
+    case ANSWERED: {
+        enum MHD_Result result = send_reply(exchange);
+        let_go(exchange); /* the client decides how long the exchange lasts from here */
+        return result;
+    }
     case WITH_LOOP: /* woken without a resume of ours */
     case REFUSED:
         *data_len = 0;

@@ -11,6 +11,8 @@
 #include <sys/un.h>
 #include <unistd.h>
 
+#include "base/codec.h"
+
 static bool name_read(const struct sockaddr_un *name, char *text, size_t size)
 {
     size_t len = strcspn(name->sun_path + 1, " ");
@@ -34,6 +36,14 @@ bool ch__socket_peer(int fd, char *text, size_t size)
         return false;
     snprintf(text, size, name.ss_family == AF_INET6 ? "[%s]:%s" : "%s:%s", host, port);
     return true;
+}
+
+uint64_t ch__socket_peer_hash(int fd)
+{
+    char peer[CH__PEER_TEXT_MAX] = "";
+    ch__socket_peer(fd, peer, sizeof(peer));
+    const char *port = strrchr(peer, ':');
+    return base_hash(peer, port ? (size_t)(port - peer) : 0, 0);
 }
 
 bool ch__socket_pair_for(int client, int ends[2])

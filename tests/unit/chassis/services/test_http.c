@@ -11,7 +11,7 @@
 #include "http/http_int.h"
 #include "ok.h"
 
-enum { BODY_MAX = 100000 };
+enum { BODY_MAX = 100000, HUGE_BYTES = 32 << 20 };
 
 /* ---- the client ---- */
 
@@ -64,7 +64,9 @@ static void echo(void *self, const struct ch_http_request *request, struct ch_ht
     }
     if (strcmp(request->path, "/nothing") == 0)
         return;
-    if (strcmp(request->path, "/large") == 0) {
+    if (strcmp(request->path, "/huge") == 0) { /* more than sockets take */
+        memset(base_buf_extend(&reply->body, HUGE_BYTES), 'x', HUGE_BYTES);
+    } else if (strcmp(request->path, "/large") == 0) {
         for (int i = 0; i < 5000; i++)
             base_buf_printf(&reply->body, "line %d\n", i % 10);
     } else {
@@ -277,6 +279,35 @@ static CH_WAITS void gzip_out(struct session *session)
 Test(http, large_replies_are_gzipped_for_those_who_take_it, .timeout = 60)
 {
     run(gzip_out);
+}
+
+/* Asks for a huge reply, and reads only its first byte. */
+static void leave_unread(void *arg)
+{
+    static const char request[] = "GET /huge HTTP/1.1\r\nHost: h\r\n\r\n";
+    char first;
+    int fd = *(int *)arg;
+    if (write(fd, request, strlen(request)) < 0 || read(fd, &first, 1) != 1)
+        abort();
+}
+
+static CH_WAITS void unread(struct session *session)
+{
+    static const char large[] = "GET /large HTTP/1.1\r\nHost: h\r\nConnection: close\r\n\r\n";
+    session->server->replies.max = HUGE_BYTES / 2;
+    int fd = dial(ch_http_address(session->server));
+    ch_offload(session->env, leave_unread, &fd);
+    answers(session, large, "HTTP/1.1 503");
+    answers(session, "GET /small HTTP/1.1\r\nHost: h\r\nConnection: close\r\n\r\n", "HTTP/1.1 200");
+    close(fd);
+    while (!strstr(ask(session, base_bytes_str(large)), "HTTP/1.1 200"))
+        continue;
+}
+
+/* A reply stays in memory until its client has read it, so such replies need a limit. */
+Test(http, large_replies_are_dropped_while_too_many_are_unread, .timeout = 60)
+{
+    run(unread);
 }
 
 Test(http, accept_encoding_is_understood)
