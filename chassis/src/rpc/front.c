@@ -11,7 +11,9 @@
  *    up only its own share.
  * 2. The server counts a party's bytes only up to the party's share, so they keep no other out.
  * 3. At most STRANGERS_MAX calls are answered without a project's place. More are cut.
- * 4. A party exists while it has calls. */
+ * 4. A party exists while it has calls.
+ * 5. Large replies that wait for a party's clients take no more than the overdraft, and one reply.
+ *    They keep no call from entering, because a client may pause a scan until it has written. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <uthash.h>
@@ -32,9 +34,12 @@ enum {
     PARTY_NAME_MAX = 80
 };
 
+static const ch_time UNREAD_WAIT = 30 * CH_S; /* for a client, while memory is short */
+
 struct ch__party {
     char name[PARTY_NAME_MAX]; /* "project shop", "address 10.0.0.7" */
     size_t calls;              /* running or waiting */
+    size_t unread_bytes;       /* of large replies that wait for their clients */
     struct ch_admission admission;
     UT_hash_handle hh;
 };
@@ -50,6 +55,13 @@ void ch_server_reserve(struct ch_server *server, const char *resource)
 }
 
 /* ---- parties ---- */
+
+static void over_share_count(struct ch_server *server)
+{
+    ch_count(ch_counter(server->env, "strata_rpc_server_over_share_total", "",
+                        "Calls refused or cut because their project or address has its share."),
+             1);
+}
 
 static void party_unref(struct ch_server *server, struct ch__party *party)
 {
@@ -85,9 +97,7 @@ static CH_WAITS struct base_status party_enter(struct ch_server *server, const c
     if (status.code != BASE_RESOURCE_EXHAUSTED)
         return status;
     base_status_free(&status);
-    ch_count(ch_counter(server->env, "strata_rpc_server_over_share_total", "",
-                        "Calls refused because their project or address has its share."),
-             1);
+    over_share_count(server);
     return base_status_retry_in(
         base_status_make(BASE_RESOURCE_EXHAUSTED,
                          "%s uses its whole share of this server: send less at once", name),
@@ -232,6 +242,59 @@ void ch__front_leave(struct ch_call *call)
 bool ch_call_is_front(const struct ch_call *call)
 {
     return call->front;
+}
+
+/* ---- replies that wait for their client ---- */
+
+struct unread {
+    struct ch_timer timer; /* first */
+    struct ch_call *call;
+};
+
+static size_t *unread_bytes(const struct ch_call *call)
+{
+    return call->party ? &call->party->unread_bytes : &call->server->unread_bytes;
+}
+
+static size_t unread_bytes_max(const struct ch_call *call)
+{
+    return OVERDRAFT * call->server->admission.bytes_max;
+}
+
+/* The client gets UNAVAILABLE. A refusal would be wrong, because the call may have written. */
+static void cut(struct ch_call *call)
+{
+    over_share_count(call->server);
+    call->server->transport->cancel(call->tcall);
+}
+
+/* So a client that hangs does not keep the memory from the other clients of its project. */
+static void unread_for_long(struct ch_timer *timer)
+{
+    struct ch_call *call = ((struct unread *)timer)->call;
+    if (*unread_bytes(call) > unread_bytes_max(call) / 2)
+        cut(call);
+    else
+        ch_timer_set(timer, ch_in(call->server->env, UNREAD_WAIT), unread_for_long);
+}
+
+/* A call that was cut counts until gRPC lets it go. That takes long when its socket is full. */
+struct base_status ch__front_send(struct ch_call *call, struct base_buf *message)
+{
+    struct unread unread = { .call = call };
+    size_t len = message->len, *all = unread_bytes(call);
+    if (*all >= unread_bytes_max(call)) {
+        cut(call);
+        base_buf_free(message);
+        return base_status_make(BASE_CANCELLED, "clients have not read %zu MiB of replies",
+                                *all >> 20);
+    }
+    *all += len;
+    ch_timer_set(&unread.timer, ch_in(call->server->env, UNREAD_WAIT), unread_for_long);
+    struct base_status status = ch__call_transmit(call, message);
+    ch_timer_clear(&unread.timer);
+    *all -= len;
+    return status;
 }
 
 /* ---- HTTP ---- */

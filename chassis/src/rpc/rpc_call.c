@@ -272,16 +272,27 @@ struct base_status ch_call_send(struct ch_call *call, const void *message)
     return send_held(call);
 }
 
-struct base_status ch_call_send_encoded(struct ch_call *call, struct base_buf *message)
+struct base_status ch__call_transmit(struct ch_call *call, struct base_buf *message)
 {
     const struct ch_transport *transport = call->server->transport;
+    return transport->send_given ? transport->send_given(call->tcall, message)
+                                 : transport->send(call->tcall, base_buf_bytes(message));
+}
+
+static bool counts_as_unread(const struct ch_call *call, const struct base_buf *message)
+{
+    return call->front && message->len > CH__KEPT_BUF_BYTES;
+}
+
+struct base_status ch_call_send_encoded(struct ch_call *call, struct base_buf *message)
+{
     size_t len = message->len;
     BASE_TRY(send_held(call));
     reply_begin(call);
-    struct base_status status = CH_TRACE_WAIT(
-        "the caller to take the answer",
-        transport->send_given ? transport->send_given(call->tcall, message)
-                              : transport->send(call->tcall, base_buf_bytes(message)));
+    struct base_status status =
+        CH_TRACE_WAIT("the caller to take the answer", counts_as_unread(call, message)
+                                                           ? ch__front_send(call, message)
+                                                           : ch__call_transmit(call, message));
     if (!base_failed(status) && call->endpoint->sent)
         ch_count(call->endpoint->sent, 1);
     call->sent_bytes += base_failed(status) ? 0 : len;
@@ -382,6 +393,27 @@ static void trace_end(struct ch_call *call, enum base_code code)
     base_buf_free(&back);
 }
 
+/* A client decides how long its reply waits. Meanwhile the call needs only its trailers. */
+static void arena_shrink(struct ch_call *call)
+{
+    struct base_arena old = call->arena;
+    size_t count = call->trailer_count;
+    base_arena_init(&call->arena);
+    call->key = NULL;
+    call->trailer_count = 0;
+    for (size_t i = 0; i < count; i++)
+        ch_call_add_trailer(call, call->trailers[i].key, call->trailers[i].value);
+    base_arena_free(&old);
+}
+
+/* Sends a large last message before the status, so that it is counted, and not copied. */
+static CH_WAITS void send_ahead(struct ch_call *call)
+{
+    call->holding = false;
+    if (base_status_drop(ch__front_send(call, &call->out)) != BASE_OK)
+        call->server->transport->cancel(call->tcall); /* the status must not go alone */
+}
+
 static CH_WAITS void send_reply(struct ch_call *call, struct base_status *status, void *reply)
 {
     reply_begin(call);
@@ -402,6 +434,10 @@ static CH_WAITS void send_reply(struct ch_call *call, struct base_status *status
     }
     if (ch_spans() && call->trailer_count < CH__TRAILERS_MAX)
         trace_end(call, status->code);
+    if (call->front && call->arena.bytes > CH__KEPT_BUF_BYTES)
+        arena_shrink(call);
+    if (call->holding && counts_as_unread(call, &call->out))
+        send_ahead(call);
     call->server->transport->reply(call->tcall, call->holding ? &message : NULL, status,
                                    call->trailers, call->trailer_count);
 }

@@ -84,6 +84,7 @@ struct ch_server {
     struct ch_admission admission;
     struct ch__party *parties; /* of the front door, by name */
     size_t strangers;          /* calls without a project's place or a line on the roster */
+    size_t unread_bytes;       /* of large replies that wait for clients without a party */
     bool serving, stopping;
     struct ch_method reflection_alpha;
     uint64_t health_generation, turned_away; /* turned_away: calls that came while it stopped */
@@ -127,6 +128,9 @@ void ch__call_accept(void *door, struct ch_tcall *tcall);
 void ch__call_pool_free(struct ch_server *server);
 void ch__endpoint_count(struct ch_server *server, struct ch__endpoint *endpoint, bool front,
                         enum base_code code, ch_time took);
+/* Hands a message to the transport, which may take its memory. */
+struct base_status ch__call_transmit(struct ch_call *call,
+                                     struct base_buf *message) CH_WAITS BASE_MUST_CHECK;
 /* The handler has returned: ends the call, unless the handler parked it. */
 void ch__call_handled(struct ch_call *call, struct base_status status, void *reply) CH_WAITS;
 /* ---- rpc_park.c ---- */
@@ -150,6 +154,9 @@ struct base_status ch__front_allows(const struct ch_server *server, const struct
 struct base_status ch__front_room(const struct ch_call *call, size_t len) BASE_MUST_CHECK;
 /* ch_admission_hold, for the server and the party (or NULL). */
 void ch__party_hold(struct ch_server *server, struct ch__party *party, size_t before, size_t now);
+/* ch__call_transmit for a large message. Cuts the call if its party leaves too much unread. */
+struct base_status ch__front_send(struct ch_call *call,
+                                  struct base_buf *message) CH_WAITS BASE_MUST_CHECK;
 /* Every call passes these two, before and after its reply is sent. */
 void ch__front_reply(struct ch_call *call);
 void ch__front_leave(struct ch_call *call);

@@ -327,6 +327,115 @@ RPC_TEST(requests_count_as_decoded_and_are_refused_far_beyond_the_limit)
     ch_stream_free(second);
 }
 
+/* ---- what a client leaves unread or unfinished ---- */
+
+enum { LARGE = 12 << 20 }; /* more than flow control lets through to a client that does not read */
+
+static struct base_status let_in_by_name(void *self, const char *authorization, struct ch_key *key)
+{
+    *key = (struct ch_key){ .role = CH_KEY_ADMIN };
+    snprintf(key->project, sizeof(key->project), "%s", authorization);
+    return BASE_STATUS_OK;
+}
+
+static CH_WAITS struct base_status send_without_end(void *self, struct ch_call *call)
+{
+    struct echo *t = self;
+    struct base_status status = BASE_STATUS_OK;
+    EchoReply reply = STRATA__TEST__V1__ECHO_REPLY__INIT;
+    reply.payload = ch_data_of(base_bytes(base_arena_calloc(ch_call_arena(call), 1, LARGE), LARGE));
+    for (t->calls++; !base_failed(status); t->sent += !base_failed(status))
+        status = ch_call_send(call, &reply);
+    t->ended++;
+    return status;
+}
+
+static CH_WAITS struct ch_client_stream *open_for(struct echo *t, const struct ch_method *method,
+                                                  const char *project)
+{
+    struct ch_client_stream *stream;
+    const struct ch_metadata token = { "authorization", base_bytes_str(project) };
+    struct ch_call_options options = { .metadata = &token, .metadata_count = 1 };
+    size_t calls = t->calls;
+    OK(ch_client_open(t->client, method, &options, &stream));
+    OK(ch_stream_send(stream, echo_request(t, "x")));
+    ECHO_AWAIT(t, t->calls > calls);
+    /* The simulator lets one message through, however large. */
+    ECHO_AWAIT(t, !t->simulated || t->sent + t->ended >= t->calls);
+    return stream;
+}
+
+/* A client that does not read must not fill the server, nor cost another project its replies. */
+RPC_TEST(unread_replies_have_a_limit_for_each_project)
+{
+    const char *address = t->simulated ? "10.0.0.1:0" : "127.0.0.1:0";
+    static struct ch_method method;
+    void *reply;
+    OK(ch_server_new(t->env, &(struct ch_server_options){ address, address }, &t->server));
+    method = *ECHO_METHOD(WATCH);
+    method.path = "/google.bigtable.v2.Bigtable/ReadRows";
+    ch_server_guard(t->server, &(struct ch_guard){ let_in_by_name });
+    ch_server_handle_stream(t->server, &method, send_without_end, t);
+    OK(ch_server_start(t->server));
+    t->server->admission.bytes_max = LARGE / 4; /* so one reply is the whole overdraft */
+    t->client = ch_client_new(t->env, ch_server_front(t->server), NULL);
+    struct ch_client_stream *hung = open_for(t, &method, "rival"),
+                            *more = open_for(t, &method, "rival");
+    FAILS(BASE_UNAVAILABLE, ch_stream_recv(more, &t->arena, &reply));
+    struct ch_client_stream *other = open_for(t, &method, "shop");
+    OK(ch_stream_recv(other, &t->arena, &reply));
+    if (t->simulated) { /* after half a minute the hung calls make way */
+        (void)ch_sleep_until(t->env, ch_in(t->env, 31 * CH_S));
+        cr_assert_eq(t->ended, 3);
+    }
+    ch_stream_free(hung);
+    ch_stream_free(more);
+    ch_stream_free(other);
+}
+
+static CH_WAITS struct base_status answer_large(void *self, struct ch_call *call,
+                                                const void *request, void **reply)
+{
+    struct base_arena *arena = ch_call_arena(call);
+    EchoReply *large = *reply = CH_MESSAGE(arena, EchoReply, strata__test__v1__echo_reply);
+    large->payload = ch_data_of(base_bytes(base_arena_calloc(arena, 1, LARGE), LARGE));
+    ch_call_add_trailer(call, "x-test", BASE_BYTES_LIT("outlives the arena"));
+    return BASE_STATUS_OK;
+}
+
+/* Serves the method that it returns at a front door, whose sections have twice `bytes_max`. */
+static CH_WAITS const struct ch_method *large_serve(struct echo *t, size_t bytes_max)
+{
+    static struct ch_method method;
+    const struct ch_server_options options = { "127.0.0.1:0", "127.0.0.1:0",
+                                               .message_bytes_max = 100 << 20 };
+    method = *ECHO_METHOD(ACT);
+    method.path = "/google.datastore.v1.Datastore/Lookup";
+    OK(ch_server_new(t->env, &options, &t->server));
+    ch_server_handle(t->server, &method, answer_large, t);
+    t->server->admission.bytes_max = bytes_max;
+    OK(ch_server_start(t->server));
+    t->client = ch_client_new(t->env, ch_server_front(t->server), NULL);
+    return &method;
+}
+
+RPC_TEST_REAL(a_unary_reply_waits_without_its_arena_and_is_counted)
+{
+    struct ch_client_stream *stream;
+    EchoReply *reply;
+    struct ch_method method = *large_serve(t, CH__HELD_BYTES_MAX);
+    method.server_streaming = true; /* so the client need not read at once */
+    OK(ch_client_open(t->client, &method, NULL, &stream));
+    OK(ch_stream_send(stream, echo_request(t, "x")));
+    ECHO_AWAIT(t, t->server->unread_bytes > LARGE);
+    cr_assert_lt(t->server->calls->arena.bytes + t->server->calls->out.cap, CH__KEPT_BUF_BYTES);
+    OK(ch_stream_recv(stream, &t->arena, (void **)&reply));
+    cr_assert_eq(reply->payload.len, LARGE);
+    OK(ch_stream_recv(stream, &t->arena, (void **)&reply));
+    cr_assert_eq(t->server->unread_bytes, 0);
+    ch_stream_free(stream);
+}
+
 RPC_TEST(a_visit_counts_its_request_as_decoded)
 {
     struct ch_http_request http = { .authorization = "", .arena = &t->arena };
