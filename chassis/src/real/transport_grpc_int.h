@@ -25,7 +25,8 @@
 
 enum {
     CH__POOLED_CALLS_MAX = 4096,
-    CH__ARMED_REQUESTS = 32,          /* request_call outstanding on a listener */
+    CH__ARMED_REQUESTS = 32,          /* request_call outstanding on a section */
+    CH__SECTIONS = 8,                 /* of a listener for clients */
     CH__METADATA_OUT_MAX = 24,        /* pairs we send with one call, one way */
     CH__HEADERS_OUT_MAX = 4,          /* before a server's first message */
     CH__STREAMS_MAX = 4096,           /* calls at once on a connection: more wait at the client */
@@ -143,8 +144,10 @@ struct base_status ch__grpc_listen(struct ch_env *env, const char *address,
                                    char bound[128],
                                    struct ch_tlistener **listener) CH_WAITS BASE_MUST_CHECK;
 /* A listener without a port of its own. ch__grpc_listener_adopt gives it connected, non-blocking
- * sockets, which it owns in any case. */
+ * sockets, which it owns in any case. A client's address chooses one of its CH__SECTIONS. gRPC
+ * holds at most `section_bytes_max` of what the clients of a section have sent. */
 struct ch_tlistener *ch__grpc_listen_nowhere(struct ch_env *env, size_t message_bytes_max,
+                                             size_t section_bytes_max,
                                              void (*accept)(void *self, struct ch_tcall *call),
                                              void *self);
 void ch__grpc_listener_adopt(struct ch_tlistener *listener, int fd);

@@ -4,9 +4,10 @@
  * starts a fiber) -> RECV_MESSAGE -> one batch {initial metadata, message, status, RECV_CLOSE}.
  * RECV_CLOSE tells that the client is gone. Only streams, and handlers that have not replied by the
  * time every ready fiber has run, need an extra batch for it. Invariants:
- * 1. CH__ARMED_REQUESTS are armed until shutdown. Each is armed again before its call is handed up.
- * 2. A listener is destroyed only after its shutdown tag and every armed request have come back and
- *    every call was freed.
+ * 1. A section has CH__ARMED_REQUESTS armed until shutdown. Each is armed again before its call is
+ *    handed up.
+ * 2. A listener is destroyed only after its shutdown tags and every armed request have come back
+ *    and every call was freed.
  * Shutdown (another order aborts): shutdown_and_notify -> [calls finish, clients leave; after
  * GOAWAY_MS cancel_all_calls] -> tag -> destroy. */
 #include <stdio.h>
@@ -18,6 +19,7 @@
 
 #include "chassis/log.h"
 #include "doors.h"
+#include "socket_peer.h"
 #include "transport_grpc_int.h"
 
 enum {
@@ -33,26 +35,38 @@ enum {
 struct ch__armed {
     struct ch_tag tag; /* first */
     struct ch_tlistener *listener;
+    grpc_server *server;
     struct ch_tcall *call;
+};
+
+/* One gRPC server of a listener (docs/adr/0033). gRPC holds a message until it is whole, however
+ * long it claims to be. Only a server's resource quota limits that, and beyond it gRPC ends calls
+ * at random. So a listener for clients has several sections, each for a part of the addresses. */
+struct section {
+    grpc_server *server;
+    struct ch__armed armed[CH__ARMED_REQUESTS];
 };
 
 struct ch_tlistener {
     struct ch_tag down; /* first: the shutdown tag */
     struct ch__grpc *grpc;
-    grpc_server *server;
     void (*accept)(void *self, struct ch_tcall *call);
     void *self;
-    size_t bytes_max, armed_count;
-    bool draining, is_down;
+    size_t bytes_max, armed_count, section_count, sections_down;
+    bool draining;
     struct ch_wait_node *closer;
     int reserved; /* the port that its socket stands for; -1: none */
-    struct ch__armed armed[CH__ARMED_REQUESTS];
+    struct section sections[];
 };
+
+static bool is_down(const struct ch_tlistener *listener)
+{
+    return listener->sections_down == listener->section_count && listener->armed_count == 0;
+}
 
 static void wake_closer(struct ch_tlistener *listener)
 {
-    if (listener->closer && !listener->closer->ended && listener->is_down &&
-        listener->armed_count == 0)
+    if (listener->closer && !listener->closer->ended && is_down(listener))
         ch_wait_end(listener->closer, CH_OK);
 }
 
@@ -66,7 +80,7 @@ static void arm(struct ch__armed *armed)
     armed->call = call;
     listener->armed_count++;
     grpc_call_error error =
-        grpc_server_request_call(listener->server, &call->call, &call->request, &call->initial,
+        grpc_server_request_call(armed->server, &call->call, &call->request, &call->initial,
                                  listener->grpc->cq, listener->grpc->cq, &armed->tag);
     BASE_ASSERT(error == GRPC_CALL_OK);
 }
@@ -111,7 +125,7 @@ static void armed_run(struct ch_tag *tag, bool ok)
 static void down_run(struct ch_tag *tag, bool ok)
 {
     struct ch_tlistener *listener = (struct ch_tlistener *)tag;
-    listener->is_down = true;
+    listener->sections_down++;
     wake_closer(listener);
 }
 
@@ -120,9 +134,15 @@ static grpc_arg arg_int(const char *key, int value)
     return (grpc_arg){ .type = GRPC_ARG_INTEGER, .key = (char *)key, .value.integer = value };
 }
 
-static grpc_server *server_new(size_t message_bytes_max)
+static grpc_server *server_new(size_t message_bytes_max, size_t buffer_bytes_max)
 {
+    grpc_resource_quota *quota = grpc_resource_quota_create(NULL);
+    if (buffer_bytes_max)
+        grpc_resource_quota_resize(quota, buffer_bytes_max);
     grpc_arg args[] = {
+        { .type = GRPC_ARG_POINTER,
+          .key = (char *)GRPC_ARG_RESOURCE_QUOTA,
+          .value.pointer = { quota, grpc_resource_quota_arg_vtable() } },
         arg_int(GRPC_ARG_MAX_RECEIVE_MESSAGE_LENGTH,
                 message_bytes_max < INT32_MAX ? (int)message_bytes_max : -1),
         arg_int(GRPC_ARG_ALLOW_REUSEPORT, 0),
@@ -138,7 +158,9 @@ static grpc_server *server_new(size_t message_bytes_max)
         arg_int(GRPC_ARG_ENABLE_CHANNELZ, 0),
     };
     grpc_channel_args all = { sizeof(args) / sizeof(args[0]), args };
-    return grpc_server_create(&all, NULL);
+    grpc_server *server = grpc_server_create(&all, NULL);
+    grpc_resource_quota_unref(quota);
+    return server;
 }
 
 /* "127.0.0.1:0" with port 4711 becomes "127.0.0.1:4711"; a unix address stays as it is. */
@@ -151,11 +173,15 @@ static void bound_text(const char *address, int port, char bound[128])
         snprintf(bound, 128, "%.*s:%d", (int)(colon - address), address, port);
 }
 
+/* `section_bytes_max` 0: one section without a limit, for the cell's own processes. */
 static struct ch_tlistener *listener_new(struct ch_env *env, size_t message_bytes_max,
+                                         size_t section_bytes_max,
                                          void (*accept)(void *self, struct ch_tcall *call),
                                          void *self)
 {
-    struct ch_tlistener *listener = calloc(1, sizeof(*listener));
+    size_t sections = section_bytes_max ? CH__SECTIONS : 1;
+    struct ch_tlistener *listener =
+        calloc(1, sizeof(*listener) + sections * sizeof(struct section));
     BASE_ASSERT(listener != NULL);
     listener->grpc = ch__grpc_of(env);
     listener->accept = accept;
@@ -163,17 +189,27 @@ static struct ch_tlistener *listener_new(struct ch_env *env, size_t message_byte
     listener->bytes_max = message_bytes_max;
     listener->down.run = down_run;
     listener->reserved = -1;
-    listener->server = server_new(message_bytes_max);
-    grpc_server_register_completion_queue(listener->server, listener->grpc->cq, NULL);
+    listener->section_count = sections;
+    for (struct section *section = listener->sections; section < listener->sections + sections;
+         section++) {
+        section->server = server_new(message_bytes_max, section_bytes_max);
+        grpc_server_register_completion_queue(section->server, listener->grpc->cq, NULL);
+    }
     ch_env_hold(env);
     return listener;
 }
 
 static void listener_begin(struct ch_tlistener *listener)
 {
-    for (size_t i = 0; i < CH__ARMED_REQUESTS; i++) {
-        listener->armed[i] = (struct ch__armed){ .tag.run = armed_run, .listener = listener };
-        arm(&listener->armed[i]);
+    for (struct section *section = listener->sections;
+         section < listener->sections + listener->section_count; section++) {
+        grpc_server_start(section->server);
+        for (size_t i = 0; i < CH__ARMED_REQUESTS; i++) {
+            section->armed[i] = (struct ch__armed){ .tag.run = armed_run,
+                                                    .listener = listener,
+                                                    .server = section->server };
+            arm(&section->armed[i]);
+        }
     }
 }
 
@@ -182,7 +218,7 @@ static int add_port(struct ch_tlistener *listener, const char *address,
                     grpc_server_credentials *tls)
 {
     grpc_server_credentials *credentials = tls ? tls : grpc_insecure_server_credentials_create();
-    int port = grpc_server_add_http2_port(listener->server, address, credentials);
+    int port = grpc_server_add_http2_port(listener->sections[0].server, address, credentials);
     grpc_server_credentials_release(credentials);
     return port;
 }
@@ -204,10 +240,9 @@ struct ch_tlistener *ch__grpc_listen_socket(struct ch_env *env, const char *addr
     char path[CH__SOCKET_PATH_MAX];
     if (!ch__door_socket(address, path))
         return NULL;
-    struct ch_tlistener *listener = listener_new(env, message_bytes_max, accept, self);
+    struct ch_tlistener *listener = listener_new(env, message_bytes_max, 0, accept, self);
     if (!add_socket(listener, address))
         ch_warn(env, "cannot make the socket %s", path);
-    grpc_server_start(listener->server);
     listener_begin(listener);
     return listener;
 }
@@ -245,11 +280,11 @@ struct base_status ch__grpc_listen(struct ch_env *env, const char *address,
                                    void (*accept)(void *self, struct ch_tcall *call), void *self,
                                    char bound[128], struct ch_tlistener **out)
 {
-    struct ch_tlistener *listener = listener_new(env, message_bytes_max, accept, self);
+    struct ch_tlistener *listener = listener_new(env, message_bytes_max, 0, accept, self);
     struct base_status status = listen_inside(listener, address, bound);
-    grpc_server_start(listener->server);
     *out = listener;
     if (base_failed(status)) {
+        grpc_server_start(listener->sections[0].server);
         ch__grpc_listener_close(listener);
         *out = NULL;
         return status;
@@ -259,11 +294,12 @@ struct base_status ch__grpc_listen(struct ch_env *env, const char *address,
 }
 
 struct ch_tlistener *ch__grpc_listen_nowhere(struct ch_env *env, size_t message_bytes_max,
+                                             size_t section_bytes_max,
                                              void (*accept)(void *self, struct ch_tcall *call),
                                              void *self)
 {
-    struct ch_tlistener *listener = listener_new(env, message_bytes_max, accept, self);
-    grpc_server_start(listener->server);
+    struct ch_tlistener *listener =
+        listener_new(env, message_bytes_max, section_bytes_max, accept, self);
     listener_begin(listener);
     return listener;
 }
@@ -275,7 +311,9 @@ void ch__grpc_listener_adopt(struct ch_tlistener *listener, int fd)
         return;
     }
     grpc_server_credentials *plain = grpc_insecure_server_credentials_create();
-    grpc_server_add_channel_from_fd(listener->server, fd, plain);
+    struct section *section =
+        &listener->sections[ch__socket_peer_hash(fd) % listener->section_count];
+    grpc_server_add_channel_from_fd(section->server, fd, plain);
     grpc_server_credentials_release(plain);
 }
 
@@ -284,13 +322,15 @@ void ch__grpc_listener_drain(struct ch_tlistener *listener)
     if (listener->draining)
         return;
     listener->draining = true;
-    grpc_server_shutdown_and_notify(listener->server, listener->grpc->cq, &listener->down);
+    for (size_t i = 0; i < listener->section_count; i++)
+        grpc_server_shutdown_and_notify(listener->sections[i].server, listener->grpc->cq,
+                                        &listener->down);
 }
 
 /* Waits until gRPC is down and every armed request is back. False: the deadline passed. */
 static CH_WAITS bool wait_down(struct ch_tlistener *listener, ch_time deadline)
 {
-    while (!listener->is_down || listener->armed_count > 0) {
+    while (!is_down(listener)) {
         struct ch_wait_node node = { 0 };
         listener->closer = &node;
         enum ch_outcome outcome = ch_wait_on(NULL, &node, deadline, true, "rpc server shutdown");
@@ -307,10 +347,12 @@ void ch__grpc_listener_close(struct ch_tlistener *listener)
     /* Connections end by themselves once the peer has the GOAWAY. Cutting them sooner would turn
      * calls that were just being sent from "refused, send again" into "broken, outcome unknown". */
     if (!wait_down(listener, ch_in(listener->grpc->env, GOAWAY_MS * CH_MS))) {
-        grpc_server_cancel_all_calls(listener->server);
+        for (size_t i = 0; i < listener->section_count; i++)
+            grpc_server_cancel_all_calls(listener->sections[i].server);
         wait_down(listener, CH_NEVER);
     }
-    grpc_server_destroy(listener->server);
+    for (size_t i = 0; i < listener->section_count; i++)
+        grpc_server_destroy(listener->sections[i].server);
     if (listener->reserved >= 0)
         close(listener->reserved);
     ch_env_release(listener->grpc->env);

@@ -19,7 +19,10 @@
 #include "rpc_server_int.h"
 #include "real/transport_grpc_int.h"
 
-enum { CALLS_MAX_DEFAULT = 4096 };
+enum {
+    CALLS_MAX_DEFAULT = 4096,
+    SECTION_ROOM = 2, /* for gRPC's buffers: times the server's limit of held bytes */
+};
 static const ch_time LINGER_QUIET = 50 * CH_MS, LINGER_MOST = CH_S;
 static const ch_time CUT_AFTER =
     500 * CH_MS; /* from cancelling the fibers to cutting the calls that are left */
@@ -240,7 +243,8 @@ static CH_WAITS struct base_status listen_mixed(struct ch_server *server, const 
     if (server->http_handler)
         BASE_TRY(ch_http_start(server->env, NULL, server->http_handler, &server->http));
     door->listener =
-        ch__grpc_listen_nowhere(server->env, server->message_bytes_max, ch__call_accept, door);
+        ch__grpc_listen_nowhere(server->env, server->message_bytes_max,
+                                SECTION_ROOM * server->admission.bytes_max, ch__call_accept, door);
     server->door_count++;
     return ch__mux_start(server->env, &options, door->listener, server->http, bound, bound_size,
                          &server->mux);

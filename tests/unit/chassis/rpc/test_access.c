@@ -436,6 +436,17 @@ RPC_TEST_REAL(a_unary_reply_waits_without_its_arena_and_is_counted)
     ch_stream_free(stream);
 }
 
+/* gRPC looks at a message's length only when it has all of it. It must not get that far. */
+RPC_TEST_REAL(a_message_that_outgrows_its_section_is_cut_on_its_way_in)
+{
+    EchoRequest *request = echo_request(t, "x");
+    void *reply;
+    const struct ch_method *method = large_serve(t, 4 << 20);
+    request->payload = ch_data_of(base_bytes(base_arena_calloc(&t->arena, 1, 64 << 20), 64 << 20));
+    FAILS(BASE_RESOURCE_EXHAUSTED,
+          ch_client_call(t->client, method, request, NULL, &t->arena, &reply));
+}
+
 RPC_TEST(a_visit_counts_its_request_as_decoded)
 {
     struct ch_http_request http = { .authorization = "", .arena = &t->arena };
