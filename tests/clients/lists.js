@@ -44,7 +44,7 @@ async function appender(datastore, running, pauseMs) {
       await sleep(pauseMs);
     }
     lists.forEach(list => keysSeen.add(list));
-    note(id, type, [...(type === 'ok' ? reads : []), ...appends]);
+    note(id, type, [...(type === 'fail' ? [] : reads), ...appends]);
     for (const [, list, ids] of reads) if (ids.length >= LIST_MAX) turns[list[1]]++;
     await sleep(pauseMs);
   }

@@ -252,6 +252,17 @@ static void put_by_json(struct base_buf *out, const qry_value *value, bool bare)
     base_buf_free(&json);
 }
 
+/* With as many digits as it takes to get the same number back. */
+static void put_degrees(struct base_buf *out, const char *before, double degrees)
+{
+    qry_value number = GOOGLE__DATASTORE__V1__VALUE__INIT;
+
+    number.value_type_case = VALUE(DOUBLE_VALUE);
+    number.double_value = degrees;
+    base_buf_put_str(out, before);
+    put_by_json(out, &number, true);
+}
+
 const char *cli_value_show(struct base_arena *arena, const qry_value *value, bool bare)
 {
     struct base_buf out = { 0 };
@@ -268,8 +279,9 @@ const char *cli_value_show(struct base_arena *arena, const qry_value *value, boo
         put_string(&out, base_bytes_str(cli_key_show(arena, value->key_value)), bare);
         break;
     case VALUE(GEO_POINT_VALUE):
-        base_buf_printf(&out, "[%.15g, %.15g]", value->geo_point_value->latitude,
-                        value->geo_point_value->longitude);
+        put_degrees(&out, "[", value->geo_point_value->latitude);
+        put_degrees(&out, ", ", value->geo_point_value->longitude);
+        base_buf_put_str(&out, "]");
         break;
     case VALUE(ENTITY_VALUE):
         put_entity(arena, &out, value->entity_value);

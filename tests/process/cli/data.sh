@@ -44,6 +44,9 @@ done
 echo '{"key": {"path": [{"kind": "Blob", "id": "1"}]}, "properties": {"b": {"meaning": 22, "blobValue": "aGk="}}}' >"$dir/blob.jsonl"
 "$strata" import "$dir/blob.jsonl" || fail "import of a blob"
 shows '"b": "aGk="' get Blob/1
+echo '{"key": {"path": [{"kind": "Place", "id": "1"}]}, "properties": {"at": {"geoPointValue": {"latitude": 0.30000000000000004, "longitude": 0}}}}' >"$dir/place.jsonl"
+"$strata" import "$dir/place.jsonl" || fail "import of a place"
+shows '"at": [0.30000000000000004, 0]' get Place/1
 
 # Tables as people save them: table FILE TEXT
 table() { printf "$2" >"$dir/$1"; }
