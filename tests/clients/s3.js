@@ -11,7 +11,7 @@ const PAGE = 3; // names in a list's reply: lists must go on
 function signature(request, secret) {
   const [, scope, names] = request.headers.authorization.match(/^AWS4-HMAC-SHA256 Credential=[^/]+\/([^,]+), *SignedHeaders=([^,]+), *Signature=/);
   const [path, query = ''] = request.url.split('?');
-  const headers = names.split(';').map(name => `${name}:${(request.headers[name] || '').trim().replace(/ +/g, ' ')}\n`).join('');
+  const headers = names.split(';').map(name => `${name}:${(request.headers[name] ?? 'signed, but not sent').trim().replace(/ +/g, ' ')}\n`).join('');
   const canonical = [request.method, path, query.split('&').sort().join('&'), headers, names, request.headers['x-amz-content-sha256']].join('\n');
   const key = scope.split('/').reduce(hmac, `AWS4${secret}`);
   return hmac(key, ['AWS4-HMAC-SHA256', request.headers['x-amz-date'], scope, sha256(canonical)].join('\n')).toString('hex');

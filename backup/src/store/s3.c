@@ -76,8 +76,8 @@ static struct curl_slist *headers_of(const struct s3 *s3, const struct request *
     for (size_t i = 0; i < BAK__DIGEST; i++)
         at += (size_t)snprintf(line + at, sizeof(line) - at, "%02x", digest[i]);
     struct curl_slist *headers = curl_slist_append(NULL, line);
-    headers = curl_slist_append(headers, "Content-Type:");
-    headers = curl_slist_append(headers, "Expect:");
+    /* No header may be empty here: libcurl 7.88 would sign it, and not send it. */
+    headers = curl_slist_append(headers, "Content-Type: application/octet-stream");
     return s3->token_header ? curl_slist_append(headers, s3->token_header) : headers;
 }
 
