@@ -102,7 +102,7 @@ async function main() {
     await strata('backup', 'delete', 's3://vault/cells/one', gone.backup);
     await strata('backup', 'verify', 's3://vault/cells/one');
     process.env.AWS_SECRET_ACCESS_KEY = 'wrong';
-    await assert.rejects(strata('backup', 'list', 's3://vault/cells/one'), /SignatureDoesNotMatch/);
+    await assert.rejects(strata('backup', 'list', 's3://vault/cells/one'), /: SignatureDoesNotMatch: Check your key/);
     process.env.AWS_SECRET_ACCESS_KEY = 'secret/+';
     return `${s3.objects.size} objects, ${s3.requests} requests`;
   });

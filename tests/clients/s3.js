@@ -33,7 +33,7 @@ module.exports = async function serve(bucket, secret) {
     for await (const part of request) parts.push(part);
     const body = Buffer.concat(parts), url = new URL(request.url, 'http://s3'), answer = (code, text = '') => response.writeHead(code).end(text);
     const name = decodeURIComponent(url.pathname).slice(bucket.length + 2);
-    if (!request.headers.authorization || !request.headers.authorization.endsWith(`Signature=${signature(request, secret)}`)) return answer(403, '<Code>SignatureDoesNotMatch</Code>');
+    if (!request.headers.authorization || !request.headers.authorization.endsWith(`Signature=${signature(request, secret)}`)) return answer(403, '<Error><Code>SignatureDoesNotMatch</Code><Message>Check your key.</Message></Error>');
     if (sha256(body) !== request.headers['x-amz-content-sha256']) return answer(400, '<Code>XAmzContentSHA256Mismatch</Code>');
     if (!url.pathname.startsWith(`/${bucket}`)) return answer(404, '<Code>NoSuchBucket</Code>');
     if (++s3.requests % 11 === 0) return answer(503, '<Code>SlowDown</Code>');

@@ -16,7 +16,7 @@ enum {
     STALL_S = 30, /* a request that moves no byte for so long has failed */
     TRIES = 6,
     PAUSE_MS = 100, /* after the first failure; then twice as long */
-    ERROR_SHOWN = 300,
+    ERROR_SHOWN = 500,
 };
 
 struct connection {
@@ -133,18 +133,37 @@ static CH_WAITS struct base_status run_once(struct s3 *s3, struct request *reque
                : base_status_make(BASE_UNAVAILABLE, "%s", curl_easy_strerror(result));
 }
 
-static struct base_status judge(const struct request *request)
+/* The text between <tag> and </tag> from *at on, which moves behind it. False: there is none. */
+static bool take_tag(const char **at, const char *tag, struct base_bytes *text)
 {
-    struct base_bytes text = base_buf_bytes(&request->reply);
+    char open[64], close[64];
+    snprintf(open, sizeof(open), "<%s>", tag);
+    snprintf(close, sizeof(close), "</%s>", tag);
+    const char *from = strstr(*at, open), *to = from ? strstr(from, close) : NULL;
+    if (!to)
+        return false;
+    from += strlen(open);
+    *text = base_bytes(from, (size_t)(to - from));
+    *at = to + strlen(close);
+    return true;
+}
+
+/* An error's XML has a code and a sentence. Whatever else has answered is shown as it is. */
+static struct base_status judge(struct request *request)
+{
     enum base_code code = request->code == 404                           ? BASE_NOT_FOUND
-                          : request->code == 401 || request->code == 403 ? BASE_PERMISSION_DENIED
                           : request->code == 429 || request->code >= 500 ? BASE_UNAVAILABLE
-                                                                         : BASE_INTERNAL;
+                                                                         : BASE_FAILED_PRECONDITION;
     if (request->code / 100 == 2)
         return BASE_STATUS_OK;
-    return base_status_make(code, "HTTP status %ld: %.*s", request->code,
-                            text.len < ERROR_SHOWN ? (int)text.len : ERROR_SHOWN,
-                            text.len ? (const char *)text.data : "");
+    if (request->reply.len > ERROR_SHOWN)
+        request->reply.len = ERROR_SHOWN;
+    base_buf_put_u8(&request->reply, 0);
+    const char *xml = (const char *)request->reply.data;
+    struct base_bytes name, text = base_bytes_str(xml);
+    if (take_tag(&xml, "Code", &name) && take_tag(&xml, "Message", &text))
+        return base_status_make(code, "%.*s: %.*s", BASE_FMT(name), BASE_FMT(text));
+    return base_status_make(code, "HTTP status %ld %.*s", request->code, BASE_FMT(text));
 }
 
 static CH_WAITS struct base_status run(struct s3 *s3, struct request *request)
@@ -153,7 +172,9 @@ static CH_WAITS struct base_status run(struct s3 *s3, struct request *request)
         struct base_status status = run_once(s3, request);
         if (!base_failed(status))
             status = judge(request);
-        if (status.code != BASE_UNAVAILABLE || tries == TRIES ||
+        if (status.code == BASE_UNAVAILABLE && tries == TRIES)
+            status.code = BASE_ABORTED; /* callers take UNAVAILABLE for a fault of the cell */
+        if (status.code != BASE_UNAVAILABLE ||
             ch_sleep_until(s3->store.env, ch_in(s3->store.env, (PAUSE_MS << tries) * CH_MS)) ==
                 CH_CANCELLED)
             return base_status_wrap(status, "%s %s", request->method, request->url);
@@ -210,21 +231,6 @@ static CH_WAITS struct base_status remove_object(struct bak_store *store, const 
 }
 
 /* ---- lists ---- */
-
-/* The text between <tag> and </tag> from *at on, which moves behind it. False: there is none. */
-static bool take_tag(const char **at, const char *tag, struct base_bytes *text)
-{
-    char open[64], close[64];
-    snprintf(open, sizeof(open), "<%s>", tag);
-    snprintf(close, sizeof(close), "</%s>", tag);
-    const char *from = strstr(*at, open), *to = from ? strstr(from, close) : NULL;
-    if (!to)
-        return false;
-    from += strlen(open);
-    *text = base_bytes(from, (size_t)(to - from));
-    *at = to + strlen(close);
-    return true;
-}
 
 static int by_name(const void *a, const void *b)
 {

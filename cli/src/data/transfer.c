@@ -20,6 +20,11 @@ int cli_transfer_open(struct cli_transfer *t, struct cli *cli, int argc, char **
     if (failed)
         return failed;
     t->path = argv[1];
+    if (strstr(t->path, "://"))
+        return cli_db_close(&t->db, base_status_make(BASE_INVALID_ARGUMENT,
+                                                     "%s is no file or folder of this computer; "
+                                                     "only strata backup reaches an object store",
+                                                     t->path));
     t->separator = ends_with(t->path, ".tsv") ? '\t' : ',';
     t->format = ends_with(t->path, ".jsonl") || ends_with(t->path, ".json") ? CLI_JSONL
                 : ends_with(t->path, ".csv") || ends_with(t->path, ".tsv")  ? CLI_CSV

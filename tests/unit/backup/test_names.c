@@ -71,6 +71,7 @@ static void paths(void *env)
     bak_manifest *manifest;
     bool kept, there;
     FAILS(BASE_INVALID_ARGUMENT, bak_store_open(env, "s3://vault/../other", NULL, &store));
+    FAILS(BASE_INVALID_ARGUMENT, bak_store_open(env, "gs://vault/one", NULL, &store));
     OK(bak_store_open(env, "/t", NULL, &store));
     for (size_t i = 0; i < 4; i++)
         OK(store->kind->put(store, others[i], LIT("precious")));
