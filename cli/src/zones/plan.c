@@ -43,17 +43,21 @@ static CH_WAITS struct base_status plan_write(struct change *change)
 }
 
 /* Counts the shards. Fails unless each has a leader. */
-static CH_WAITS struct base_status led_check(struct cli *cli, unsigned *count)
+static CH_WAITS struct base_status led_check(struct change *change)
 {
+    static const char added[] = ". If a disk was lost seconds after this shard was added, it never "
+                                "gets one: docs/operations.md says what to do";
+    const struct txn_plan *plan = &change->plan;
     struct cli_group *shards;
 
-    *count = (unsigned)cli_shards_ask(cli, &shards);
-    for (unsigned i = 0; i < *count; i++)
+    change->shards = (unsigned)cli_shards_ask(change->cli, &shards);
+    for (unsigned i = 0; i < change->shards; i++)
         if (!cli_group_leader(&shards[i]))
-            return base_status_make(BASE_FAILED_PRECONDITION,
-                                    "%s has no leader; strata shards shows its members",
-                                    shards[i].name);
-    return *count ? BASE_STATUS_OK : base_status_make(BASE_UNAVAILABLE, "no txserver answers");
+            return base_status_make(
+                BASE_FAILED_PRECONDITION, "%s has no leader; strata shards shows its members%s",
+                shards[i].name, i >= plan->first_added && i < plan->shards ? added : "");
+    return change->shards ? BASE_STATUS_OK
+                          : base_status_make(BASE_UNAVAILABLE, "no txserver answers");
 }
 
 static CH_WAITS struct base_status change_begin(struct cli *cli, struct change *change)
@@ -66,7 +70,7 @@ static CH_WAITS struct base_status change_begin(struct cli *cli, struct change *
         return base_status_make(BASE_FAILED_PRECONDITION,
                                 "this needs feature level 2; strata upgrade finish raises it");
     BASE_TRY(cli_job_get(cli, "txserver", &change->job));
-    BASE_TRY(led_check(cli, &change->shards));
+    BASE_TRY(led_check(change));
     if (change->shards < change->plan.shards)
         change->shards = change->plan.shards;
     return BASE_STATUS_OK;
