@@ -8,6 +8,7 @@
 #include "chassis/log.h"
 #include "chassis/version.h"
 #include "fleet/fleet.h"
+#include "fleet/machine_settings.h"
 #include "usage/usage.h"
 
 #define INSTALLED_DIR "/var/lib/strata"
@@ -101,7 +102,7 @@ static const struct command commands[] = {
       cli_console, .live = true },
     { "events", "[--limit N] [--json]", "show what has happened lately", cli_events, .live = true },
     { "ps", "[JOB[/INDEX]]", "show tasks with their processes", cli_ps, .live = true },
-    { "why", "JOB/INDEX", "say why a task runs where it does, or why it waits", cli_why,
+    { "why", "JOB[/INDEX]", "say why a task runs where it does, or why it waits", cli_why,
       .live = true },
     { "logs", "JOB/INDEX|master[:MACHINE]|agent:MACHINE [-f]",
       "show the log of a task, clustermaster or agent (-f: follow it)", cli_logs },
@@ -140,7 +141,10 @@ static const struct command commands[] = {
       "[10m]|forget NAME|replace NAME|stop NAME [-9]|start NAME",
       "show the machines; invite a computer, or join from one; give one no more tasks, empty it, "
       "or let it be away for a while; give up a lost one; switch one off or on",
-      cli_machine, "forget and replace also take [--lose-data] [--yes].\n",
+      cli_machine,
+      "  join ADDRESS TOKEN --machine NAME --advertise ITS_ADDRESS\n      "
+      " " CLI_MACHINE_SETTINGS_USAGE "\n"
+      "forget and replace also take [--lose-data] [--yes].\n",
       .heading = "Changing a cell" },
     { "masters", "[add|remove|move-lead|count …]",
       "show the clustermasters and blockmasters and who leads them; add or remove some",
@@ -179,6 +183,7 @@ static const struct command commands[] = {
     { "cell",
       "init --advertise ADDRESS [--name CELL] [--machine NAME] [--zone-of FIRST_CELL [--witness]]",
       "begin a cell on several computers: this one is its first machine", cli_cell,
+      "Also: [--datastore-port P] [--bigtable-port P]\n      " CLI_MACHINE_SETTINGS_USAGE "\n",
       .heading = "Several computers" },
     { "admin", "list|token NAME|delete NAME [--yes]|recover NAME [--yes]",
       "list, invite or lock out the administrators of such a cell; make one on a clustermaster's "
