@@ -144,7 +144,7 @@ static CH_WAITS int quota_delete(struct cli *cli, int argc, char **argv)
             cli, base_status_make(BASE_NOT_FOUND,
                                   "project %s has no such quota; strata quota list shows all",
                                   change.project));
-    printf("the quota of project %s is deleted\n", change.project);
+    printf("%s of project %s is deleted\n", argc == 3 ? "the quota" : argv[3], change.project);
     return CLI_OK;
 }
 
