@@ -333,6 +333,7 @@ static void turn(struct real_env *self)
 {
     gpr_timespec until = block_until(self);
     for (int i = 0; i < EVENTS_A_TURN; i++) {
+        ch__grpc_turn_begins();
         grpc_event event = grpc_completion_queue_next(self->cq, until, NULL);
         if (event.type != GRPC_OP_COMPLETE)
             break;

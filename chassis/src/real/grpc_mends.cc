@@ -1,4 +1,4 @@
-/* grpc_mends.cc: what we change in Debian 12's gRPC (1.51) from outside (docs/adr/0033).
+/* grpc_mends.cc: see grpc_mends.h.
  *
  * gRPC calls its own functions through the dynamic linker, which prefers a program's function of
  * the same name. So the functions here stand in for gRPC's. They know its private types, and are
@@ -11,6 +11,8 @@
 #include <grpc/support/log.h>
 #include <unistd.h>
 
+#include <algorithm>
+#include <atomic>
 #include <cerrno>
 #include <ctime>
 #include <mutex>
@@ -18,6 +20,7 @@
 
 extern "C" {
 #include "client_shares.h"
+#include "grpc_mends.h"
 #include "socket_peer.h"
 }
 
@@ -28,8 +31,47 @@ extern "C" void ch__grpc_mend(void)
     absl::SetMutexDeadlockDetectionMode(absl::OnDeadlockCycle::kIgnore);
 }
 
+/* Heads and bodies of frames that gRPC may still read before the loop gets its turn again. gRPC's
+ * own threads hold nobody up. */
+static thread_local int64_t pieces_left = INT64_MAX;
+
+extern "C" void ch__grpc_turn_begins(void)
+{
+    enum {
+        PIECES_A_TURN = 256 << 10
+    }; /* sixteen frames for each call that a connection may have */
+    pieces_left = PIECES_A_TURN;
+}
+
 #if CH__GRPC_ABI == 29
 #pragma GCC visibility push(default)
+
+template <typename Function> static Function *original(const char *symbol)
+{
+    void *found = dlsym(RTLD_NEXT, symbol);
+    GPR_ASSERT(found != nullptr);
+    return reinterpret_cast<Function *>(found);
+}
+
+/* A stranger must not fill the log. */
+static bool may_complain()
+{
+    enum { QUIET_S = 10 };
+    static std::atomic<time_t> next;
+    time_t now = time(nullptr);
+    if (now < next)
+        return false;
+    next = now + QUIET_S;
+    return true;
+}
+
+/* An error from its parsers makes gRPC close the connection. */
+static absl::Status cut(const char *why)
+{
+    if (may_complain())
+        gpr_log(GPR_ERROR, "a connection is cut: %s", why);
+    return absl::ResourceExhaustedError(why);
+}
 
 /* ---- headers that do not end ----
  * gRPC limits only a header that is complete, and only within one frame. It copies an unfinished
@@ -66,16 +108,8 @@ struct unfinished {
 std::mutex unfinished_lock;
 auto &unfinished_of = *new std::unordered_map<const void *, unfinished>; /* outlives exit() */
 
-template <typename Function> Function *original(const char *symbol)
-{
-    void *found = dlsym(RTLD_NEXT, symbol);
-    GPR_ASSERT(found != nullptr);
-    return reinterpret_cast<Function *>(found);
-}
-
 } // namespace
 
-/* An error makes gRPC close the connection. */
 absl::Status grpc_core::HPackParser::Parse(const grpc_slice &piece, bool ends_frame)
 {
     static auto *parse = original<absl::Status(HPackParser *, const grpc_slice &, bool)>(
@@ -91,7 +125,7 @@ absl::Status grpc_core::HPackParser::Parse(const grpc_slice &piece, bool ends_fr
     }
     unfinished &so_far = unfinished_of[this];
     if (so_far.frames >= HEADERS_FRAMES_MAX || so_far.decoded + decoded + held > HEADERS_BYTES_MAX)
-        return absl::ResourceExhaustedError("the headers of a call do not end");
+        return cut("the headers of a call do not end");
     if (ends_frame)
         so_far = { so_far.frames + 1, so_far.decoded + decoded };
     return status;
@@ -103,6 +137,76 @@ grpc_core::HPackParser::~HPackParser()
     destroy(this);
     std::lock_guard<std::mutex> locked(unfinished_lock);
     unfinished_of.erase(this);
+}
+
+/* ---- floods ----
+ * gRPC reads a connection for as long as bytes come, and our loop waits meanwhile. It makes a call
+ * of 10 KiB for each header, however many wait for us already. Its limit of calls counts neither
+ * those that were cancelled nor those of a client that ignores its settings. */
+
+struct grpc_chttp2_transport;
+
+/* The first members of gRPC's class. A call has one. */
+struct grpc_chttp2_stream {
+    void *context;
+    grpc_chttp2_transport *connection;
+
+    ~grpc_chttp2_stream();
+};
+
+/* The rest of the frame's head or of its body, whichever is being read. */
+uint32_t grpc_chttp2_min_read_progress_size(grpc_chttp2_transport *connection);
+
+namespace
+{
+
+std::mutex calls_lock;
+auto &calls_of = *new std::unordered_map<const void *, size_t>; /* by connection; none has 0 */
+thread_local bool too_many_calls;                               /* for the read that is running */
+
+} // namespace
+
+grpc_chttp2_stream *grpc_chttp2_parsing_accept_stream(grpc_chttp2_transport *connection,
+                                                      uint32_t id)
+{
+    static auto *accept = original<decltype(grpc_chttp2_parsing_accept_stream)>(
+        "_Z33grpc_chttp2_parsing_accept_streamP21grpc_chttp2_transportj");
+    grpc_chttp2_stream *call = accept(connection, id);
+    std::lock_guard<std::mutex> locked(calls_lock);
+    too_many_calls = call && ++calls_of[connection] > 2 * CH__STREAMS_MAX;
+    return call;
+}
+
+grpc_chttp2_stream::~grpc_chttp2_stream()
+{
+    static auto *destroy = original<void(grpc_chttp2_stream *)>("_ZN18grpc_chttp2_streamD1Ev");
+    {
+        std::lock_guard<std::mutex> locked(calls_lock);
+        auto found = calls_of.find(connection); /* a client's connection is not there */
+        if (found != calls_of.end() && --found->second == 0)
+            calls_of.erase(found);
+    }
+    destroy(this); /* last, because it may free the connection */
+}
+
+/* Hands the bytes over piece by piece, to count them. */
+absl::Status grpc_chttp2_perform_read(grpc_chttp2_transport *connection, const grpc_slice &bytes)
+{
+    static auto *read = original<decltype(grpc_chttp2_perform_read)>(
+        "_Z24grpc_chttp2_perform_readP21grpc_chttp2_transportRK10grpc_slice");
+    absl::Status status;
+    too_many_calls = false;
+    for (size_t at = 0, len = GRPC_SLICE_LENGTH(bytes), end; at < len && status.ok(); at = end) {
+        end = at + std::clamp<size_t>(grpc_chttp2_min_read_progress_size(connection), 1, len - at);
+        status = read(connection, grpc_slice_sub_no_ref(bytes, at, end));
+        if (too_many_calls)
+            return cut("it has far more calls than it may");
+        if (--pieces_left < 0) {
+            ch__grpc_turn_begins(); /* the next connection is not to blame */
+            return cut("its frames leave no time for other work");
+        }
+    }
+    return status;
 }
 
 /* ---- connections without end ----
@@ -120,20 +224,9 @@ namespace
 enum {
     INNER_CONNECTIONS_MAX = 65536, /* a clustermaster has several of each machine */
     FILES_PER_CONNECTION = 2,      /* half of the descriptors stay for the process's own work */
-    COMPLAINT_S = 10,              /* a log line comes so often at most */
 };
 
 std::mutex accept_lock;
-
-bool may_complain()
-{
-    static time_t next;
-    time_t now = time(nullptr);
-    if (now < next)
-        return false;
-    next = now + COMPLAINT_S;
-    return true;
-}
 
 bool has_room(int fd, const sockaddr_storage &client)
 {

@@ -20,6 +20,7 @@
 #include <grpc/support/time.h>
 
 #include "real/credentials.h"
+#include "real/grpc_mends.h"
 #include "chassis/transport.h"
 #include "env/env_int.h"
 
@@ -29,7 +30,6 @@ enum {
     CH__SECTIONS = 8,                 /* of a listener for clients */
     CH__METADATA_OUT_MAX = 24,        /* pairs we send with one call, one way */
     CH__HEADERS_OUT_MAX = 4,          /* before a server's first message */
-    CH__STREAMS_MAX = 4096,           /* calls at once on a connection: more wait at the client */
     CH__HEADER_BYTES_MAX = 64 * 1024, /* of one call's metadata */
     CH__STATUS_TEXT_MAX = 4096,       /* bytes of status text put on the wire */
 };
@@ -91,8 +91,6 @@ struct ch__grpc {
     struct ch__credentials credentials;
 };
 
-/* grpc_mends.cc: call it before any other use of gRPC. */
-void ch__grpc_mend(void);
 struct ch__grpc *ch__grpc_of(struct ch_env *env);
 struct ch_tcall *ch__tcall_new(struct ch__grpc *grpc, bool server);
 void ch__tcall_ref(struct ch_tcall *call);

@@ -31,6 +31,8 @@ enum {
     FRAME_BYTES_MAX = 1 << 20,
     DEADLINE_S_MAX = 365 * 86400, /* a later one is none, and might not fit into nanoseconds */
 };
+/* Of gRPC's buffers at a port between hosts. A stranger may begin a message of any length there. */
+static const size_t INNER_BYTES_MAX = (size_t)2 << 30;
 
 struct ch__armed {
     struct ch_tag tag; /* first */
@@ -173,13 +175,12 @@ static void bound_text(const char *address, int port, char bound[128])
         snprintf(bound, 128, "%.*s:%d", (int)(colon - address), address, port);
 }
 
-/* `section_bytes_max` 0: one section without a limit, for the cell's own processes. */
+/* `section_bytes_max` 0: no limit. */
 static struct ch_tlistener *listener_new(struct ch_env *env, size_t message_bytes_max,
-                                         size_t section_bytes_max,
+                                         size_t sections, size_t section_bytes_max,
                                          void (*accept)(void *self, struct ch_tcall *call),
                                          void *self)
 {
-    size_t sections = section_bytes_max ? CH__SECTIONS : 1;
     struct ch_tlistener *listener =
         calloc(1, sizeof(*listener) + sections * sizeof(struct section));
     BASE_ASSERT(listener != NULL);
@@ -240,7 +241,7 @@ struct ch_tlistener *ch__grpc_listen_socket(struct ch_env *env, const char *addr
     char path[CH__SOCKET_PATH_MAX];
     if (!ch__door_socket(address, path))
         return NULL;
-    struct ch_tlistener *listener = listener_new(env, message_bytes_max, 0, accept, self);
+    struct ch_tlistener *listener = listener_new(env, message_bytes_max, 1, 0, accept, self);
     if (!add_socket(listener, address))
         ch_warn(env, "cannot make the socket %s", path);
     listener_begin(listener);
@@ -249,11 +250,10 @@ struct ch_tlistener *ch__grpc_listen_socket(struct ch_env *env, const char *addr
 
 /* Listens for processes of this host, and with certificates for other hosts. */
 static struct base_status listen_inside(struct ch_tlistener *listener, const char *address,
-                                        char bound[128])
+                                        grpc_server_credentials *tls, char bound[128])
 {
     char path[CH__SOCKET_PATH_MAX];
     bool sockets = ch__door_socket(address, path);
-    grpc_server_credentials *tls = ch__credentials_server(&listener->grpc->credentials);
     if (!tls && !sockets && !ch__door_is_loopback(address))
         return base_status_make(BASE_FAILED_PRECONDITION,
                                 "listen %s: other hosts could command this cell; that needs "
@@ -280,8 +280,10 @@ struct base_status ch__grpc_listen(struct ch_env *env, const char *address,
                                    void (*accept)(void *self, struct ch_tcall *call), void *self,
                                    char bound[128], struct ch_tlistener **out)
 {
-    struct ch_tlistener *listener = listener_new(env, message_bytes_max, 0, accept, self);
-    struct base_status status = listen_inside(listener, address, bound);
+    grpc_server_credentials *tls = ch__credentials_server(&ch__grpc_of(env)->credentials);
+    struct ch_tlistener *listener =
+        listener_new(env, message_bytes_max, 1, tls ? INNER_BYTES_MAX : 0, accept, self);
+    struct base_status status = listen_inside(listener, address, tls, bound);
     *out = listener;
     if (base_failed(status)) {
         grpc_server_start(listener->sections[0].server);
@@ -299,7 +301,7 @@ struct ch_tlistener *ch__grpc_listen_nowhere(struct ch_env *env, size_t message_
                                              void *self)
 {
     struct ch_tlistener *listener =
-        listener_new(env, message_bytes_max, section_bytes_max, accept, self);
+        listener_new(env, message_bytes_max, CH__SECTIONS, section_bytes_max, accept, self);
     listener_begin(listener);
     return listener;
 }

@@ -8,12 +8,14 @@
 #include <unistd.h>
 
 #include "base/codec.h"
+#include "real/transport_grpc_int.h"
 #include "rpc_echo.h"
 #include "seeds.h"
 
 enum { DATA, HEADERS, PRIORITY, RST_STREAM, SETTINGS, PUSH, PING, GOAWAY, WINDOW, CONTINUATION };
 enum { END_STREAM = 1, ACK = 1, END_HEADERS = 4 };
-enum { FRAME_HEAD = 9, FRAME_MAX = 16384 };
+enum { FRAME_MAX = 16384, USUAL = 6 };
+static const char HEALTH_WATCH[] = "/grpc.health.v1.Health/Watch";
 
 /* ---- writing ---- */
 
@@ -61,6 +63,15 @@ static void put_header(struct base_buf *out, bool indexed, const char *name, con
 {
     put_name(out, indexed, name, strlen(value));
     base_buf_put_str(out, value);
+}
+
+/* One of the headers that every call has. */
+static void put_usual_header(struct base_buf *out, bool indexed, size_t which, const char *path)
+{
+    const char *usual[USUAL][2] = { { ":method", "POST" }, { ":scheme", "http" },
+                                    { ":path", path },     { ":authority", "a" },
+                                    { "te", "trailers" },  { "content-type", "application/grpc" } };
+    put_header(out, indexed, usual[which][0], usual[which][1]);
 }
 
 static void put_filler(struct base_buf *out, int byte, size_t len)
@@ -201,6 +212,54 @@ RPC_TEST_REAL(headers_that_end_do_not_add_up)
     cr_assert(endures(t, &out));
 }
 
+/* ---- floods ---- */
+
+static void put_watches(struct base_buf *out, uint32_t count)
+{
+    struct base_buf block = { 0 };
+    for (uint32_t i = 0; i < count; i++) {
+        for (size_t k = 0; k < USUAL; k++)
+            put_usual_header(&block, false, k, HEALTH_WATCH);
+        put_block(out, 1 + 2 * i, END_HEADERS, &block, FRAME_MAX);
+    }
+}
+
+/* This client does not acknowledge the server's settings, so gRPC's own limit does not count. */
+RPC_TEST_REAL(a_connection_has_a_limit_of_calls)
+{
+    struct base_buf out = { 0 };
+    echo_connect(t);
+    put_watches(&out, CH__STREAMS_MAX);
+    cr_assert(endures(t, &out));
+    put_watches(&out, CH__STREAMS_MAX * 2 + 1);
+    cr_assert(!endures(t, &out));
+    check_served(t);
+}
+
+/* To send them is far quicker than to parse them, so the server's socket is hardly ever empty. */
+static void send_useless_frames(void *arg)
+{
+    struct visit *visit = arg;
+    int fd = connect_from("127.0.0.1", visit->address);
+    put_greeting(&visit->bytes);
+    visit->heard = still_heard(fd, &visit->bytes);
+    for (int i = 0; i < 1000000; i++)
+        put_frame(&visit->bytes, 77, 0, 0, BASE_BYTES_EMPTY);
+    for (int i = 0; i < 100 && visit->heard; i++)
+        visit->heard = send(fd, visit->bytes.data, visit->bytes.len, MSG_NOSIGNAL) > 0;
+    base_buf_free(&visit->bytes);
+    close(fd);
+}
+
+RPC_TEST_REAL(a_connection_that_holds_the_loop_is_cut)
+{
+    echo_connect(t);
+    struct visit visit = { .address = ch_server_address(t->server) };
+    ch_offload(t->env, send_useless_frames, &visit);
+    cr_assert(!visit.heard);
+    check_served(t);
+}
+
 /* ---- connections without end ---- */
 
 enum { FILES = 400, SHARE = FILES / 2 / 4 }; /* client_shares.h */
@@ -311,15 +370,12 @@ static void put_odd_header(struct base_buf *out)
 
 static void put_call(struct base_buf *out, uint32_t stream)
 {
-    const char *path = below(8) ? strata__test__v1__echo__service.methods[below(6)].path
-                                : "/grpc.health.v1.Health/Watch";
-    const char *usual[][2] = { { ":method", "POST" }, { ":scheme", "http" },
-                               { ":path", path },     { ":authority", "a" },
-                               { "te", "trailers" },  { "content-type", "application/grpc" } };
+    const char *path =
+        below(8) ? strata__test__v1__echo__service.methods[below(6)].path : HEALTH_WATCH;
     struct base_buf block = { 0 };
-    for (size_t i = 0; i < 6; i++)
+    for (size_t i = 0; i < USUAL; i++)
         if (below(40))
-            put_header(&block, below(2), usual[i][0], usual[i][1]);
+            put_usual_header(&block, below(2), i, path);
     while (below(2))
         put_odd_header(&block);
     put_block(out, stream, END_HEADERS | (below(8) ? 0 : END_STREAM), &block,

@@ -1,0 +1,13 @@
+/* grpc_mends.h (private to chassis): what we change in Debian 12's gRPC (1.51) from outside,
+ * against clients that attack HTTP/2 itself (docs/adr/0033). */
+#ifndef CHASSIS_GRPC_MENDS_H
+#define CHASSIS_GRPC_MENDS_H
+
+enum { CH__STREAMS_MAX = 4096 }; /* calls at once on a connection: more wait at the client */
+
+/* Call it before any other use of gRPC. */
+void ch__grpc_mend(void);
+/* The loop of this thread asks gRPC for an event. gRPC may read only so much before it returns. */
+void ch__grpc_turn_begins(void);
+
+#endif
