@@ -4,6 +4,7 @@
 #define CHASSIS_ENV_INT_H
 
 #include "chassis/env.h"
+#include "chassis/offload.h"
 #include "chassis/transport.h"
 #include "fiber/loop.h"
 
@@ -94,9 +95,6 @@ struct ch_post {
     void (*fn)(struct ch_post *post);
 };
 void ch_env_post(struct ch_env *env, struct ch_post *post);
-/* Runs fn(arg), which may block, on a helper thread while the fiber is parked. Never cancelled.
- * (Simulated: runs inline.) */
-void ch_offload(struct ch_env *env, void (*fn)(void *arg), void *arg) CH_WAITS;
 /* inflate.c: inflates gzip or zlib data. RESOURCE_EXHAUSTED beyond bytes_max, INVALID_ARGUMENT for
  * data that does not inflate. */
 struct base_status ch__inflate(struct base_bytes in, size_t bytes_max,

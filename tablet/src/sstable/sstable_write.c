@@ -3,16 +3,19 @@
 #include <stdlib.h>
 
 #include "bloom.h"
+#include "chassis/offload.h"
 #include "key.h"
 #include "log/outbox.h"
 #include "sstable.h"
 #include "sstable_int.h"
 
 struct tab_sstable_writer {
+    struct ch_env *env;
     struct blk_writer *file;
     struct tab_outbox *out;
     char *path;
     struct tab_bridge_builder *builder;
+    const struct tab_iter *adding;
     struct base_buf rows;     /* uint64_t hashes */
     struct base_buf last_row; /* encoded */
     struct base_buf first_row_plain, scratch;
@@ -40,6 +43,7 @@ struct base_status tab_sstable_create(struct ch_env *env, struct blk_client *blk
         return base_status_wrap(status, "new SSTable %s", path);
     struct tab_sstable_writer *made = calloc(1, sizeof(*made));
     BASE_ASSERT(made != NULL);
+    made->env = env;
     made->file = file;
     made->out = tab_outbox_new(env, file);
     made->path = strdup(path);
@@ -87,6 +91,14 @@ static void note_family(struct tab_sstable_writer *writer, uint32_t id)
     base_buf_put(&writer->families, &id, sizeof(id));
 }
 
+static void add_entry(void *self)
+{
+    struct tab_sstable_writer *writer = self;
+    const struct tab_iter *at = writer->adding;
+    tab_bridge_builder_add(writer->builder, at->key.data, at->key.len, at->value.data,
+                           at->value.len);
+}
+
 struct base_status tab_sstable_add(struct tab_sstable_writer *writer, const struct tab_iter *at,
                                    const struct tab_key *key, ch_time deadline)
 {
@@ -101,8 +113,13 @@ struct base_status tab_sstable_add(struct tab_sstable_writer *writer, const stru
         writer->seq_max = key->seq;
     writer->entries++;
     writer->deletions += key->kind != TAB_CELL;
-    tab_bridge_builder_add(writer->builder, at->key.data, at->key.len, at->value.data,
-                           at->value.len);
+    writer->adding = at;
+    /* LevelDB copies and packs a block in one step. For the largest cells that takes so long that
+     * a busy machine's server would lose its lock. */
+    if (at->value.len > TAB_LARGE_BLOCK)
+        ch_offload(writer->env, add_entry, writer);
+    else
+        add_entry(writer);
     return base_status_wrap(tab_outbox_send(writer->out, false, deadline), "SSTable %s",
                             writer->path);
 }
