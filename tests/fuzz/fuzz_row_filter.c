@@ -74,6 +74,7 @@ static void on_cell(void *count, const struct tab_out_cell *cell)
 static size_t cells_of(struct tab_filter *filter, const struct tab_row *row, uint64_t random,
                        bool skips)
 {
+    CH_FIBER_ENTRY(); /* a filter without a claim never waits */
     size_t count = 0;
     bool done = !tab_filter_begin(filter, row->key, random, on_cell, &count);
     for (const struct tab_cell *cell = row->cells;

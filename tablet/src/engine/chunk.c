@@ -117,14 +117,6 @@ bool tab_chunker_end_row(struct tab_chunker *chunker)
     return true;
 }
 
-void tab_chunker_drop_row(struct tab_chunker *chunker)
-{
-    while (chunker->in_row && chunker->count > chunker->first &&
-           !chunker->chunks[chunker->count - 1]->commit_row)
-        chunker->bytes -= weight(chunker->chunks[--chunker->count]);
-    chunker->in_row = chunker->row_has_cells = chunker->partly = false;
-}
-
 /* How many chunks go into the next message; 0: too few to send. */
 static size_t next_message(const struct tab_chunker *chunker, bool all)
 {
@@ -165,9 +157,19 @@ static void move_rest(struct tab_chunker *chunker)
     chunker->count = left;
 }
 
+void tab_chunker_drop_row(struct tab_chunker *chunker)
+{
+    while (chunker->in_row && chunker->count > chunker->first &&
+           !chunker->chunks[chunker->count - 1]->commit_row)
+        chunker->bytes -= weight(chunker->chunks[--chunker->count]);
+    chunker->in_row = chunker->row_has_cells = chunker->partly = false;
+    move_rest(chunker);
+}
+
 const Google__Bigtable__V2__ReadRowsResponse *tab_chunker_take(struct tab_chunker *chunker,
                                                                bool all)
 {
+    base_arena_reset(&chunker->arenas[!chunker->arena]); /* it may hold all copies of a filter */
     size_t count = next_message(chunker, all);
     if (count == 0)
         return NULL;

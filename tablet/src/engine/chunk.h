@@ -30,7 +30,7 @@ void tab_chunker_cell(struct tab_chunker *chunker, const struct tab_out_cell *ce
 /* True: the row had cells and is committed. */
 bool tab_chunker_end_row(struct tab_chunker *chunker);
 /* Forgets the chunks of an unfinished row that were not taken yet. For those that were, the client
- * needs a reset_row. */
+ * needs a reset_row. The next tab_chunker_take frees their memory. */
 void tab_chunker_drop_row(struct tab_chunker *chunker);
 /* A message, if there is one worth sending (`all`: whatever there is), else NULL. Valid until the
  * next call. */

@@ -1,6 +1,8 @@
 /* filter.c: running a compiled filter: see filter.h. */
 #include "filter.h"
 
+#include <sys/param.h>
+
 #include "filter_int.h"
 
 /* Interleaves in a chain multiply a cell: forty of them would make 2^40 copies. So a row may cost
@@ -18,7 +20,8 @@ enum {
 enum { EFFORT_MAX = 1 << 27, TINY_INSTRUCTIONS = 14 };
 static const char TOO_MANY[] = "interleave filter: it makes too many copies of a row's cells";
 
-static void push(struct tab_filter *filter, struct tab_node *node, const struct tab_out_cell *cell);
+static CH_WAITS void push(struct tab_filter *filter, struct tab_node *node,
+                          const struct tab_out_cell *cell);
 
 static bool text_matches(struct tab_filter *filter, const struct tab_node *node,
                          struct base_bytes text)
@@ -75,7 +78,24 @@ static bool within_column(struct tab_node *node, const struct tab_out_cell *cell
     return ++node->seen <= node->count;
 }
 
-static void hold(struct tab_filter *filter, struct tab_node *node, const struct tab_out_cell *cell)
+/* Claims the memory that is counted, before it is taken. False: the row has failed. */
+static CH_WAITS bool claim_memory(struct tab_filter *filter)
+{
+    int64_t bytes = (int64_t)filter->held_bytes + MAX(filter->copied, 0);
+    if (!filter->claim || filter->failure || bytes <= MAX(filter->claimed, TAB_LARGE_BLOCK))
+        return !filter->failure;
+    filter->refusal = tab_claim_take(filter->claim, (uint64_t)bytes);
+    if (base_failed(filter->refusal)) {
+        filter->failure = "no memory";
+        return false;
+    }
+    tab_claim_give(filter->claim, (uint64_t)filter->claimed);
+    filter->claimed = bytes;
+    return true;
+}
+
+static CH_WAITS void hold(struct tab_filter *filter, struct tab_node *node,
+                          const struct tab_out_cell *cell)
 {
     size_t bytes = cell->family.len + cell->qualifier.len + cell->value.len + cell->label.len +
                    sizeof(struct tab_held);
@@ -85,6 +105,8 @@ static void hold(struct tab_filter *filter, struct tab_node *node, const struct 
         return;
     }
     filter->held_bytes += bytes;
+    if (!claim_memory(filter))
+        return;
     struct base_arena *arena = &filter->row_arena;
     struct tab_held *held = BASE_NEW(arena, struct tab_held);
     held->cell = *cell;
@@ -94,7 +116,8 @@ static void hold(struct tab_filter *filter, struct tab_node *node, const struct 
     node->held_end = &held->next;
 }
 
-static void release(struct tab_filter *filter, struct tab_node *node, struct tab_node *branch)
+static CH_WAITS void release(struct tab_filter *filter, struct tab_node *node,
+                             struct tab_node *branch)
 {
     for (struct tab_held *held = node->held; held && branch && !filter->failure;
          held = held->next) {
@@ -106,8 +129,8 @@ static void release(struct tab_filter *filter, struct tab_node *node, struct tab
     node->held_end = &node->held;
 }
 
-static void push_condition(struct tab_filter *filter, struct tab_node *node,
-                           const struct tab_out_cell *cell)
+static CH_WAITS void push_condition(struct tab_filter *filter, struct tab_node *node,
+                                    const struct tab_out_cell *cell)
 {
     if (!node->matched) {
         push(filter, node->branches[0], cell);
@@ -161,18 +184,19 @@ static int64_t bytes_of(const struct tab_out_cell *cell)
     return (int64_t)(2 * sizeof(*cell) + cell->qualifier.len + cell->value.len);
 }
 
-static void emit(struct tab_filter *filter, const struct tab_out_cell *cell)
+static CH_WAITS void emit(struct tab_filter *filter, const struct tab_out_cell *cell)
 {
     filter->bytes_left -= bytes_of(cell);
+    filter->copied += bytes_of(cell);
     if (filter->bytes_left < 0)
         filter->failure = TOO_MANY;
-    else
+    else if (claim_memory(filter))
         filter->out(filter->self, cell);
 }
 
 /* A branch goes on behind its fork, so each fork of a chain takes more of the stack. */
-static void push_fork(struct tab_filter *filter, struct tab_node *node,
-                      const struct tab_out_cell *cell)
+static CH_WAITS void push_fork(struct tab_filter *filter, struct tab_node *node,
+                               const struct tab_out_cell *cell)
 {
     if (++filter->forks > FORKS_MAX)
         filter->failure = "chain filter: a cell passes more than 200 interleaves and conditions";
@@ -224,6 +248,15 @@ static void push(struct tab_filter *filter, struct tab_node *node, const struct 
     emit(filter, cell);
 }
 
+void tab_filter_limit(struct tab_filter *filter, struct tab_claim *claim)
+{
+    base_arena_reset(&filter->row_arena);
+    if (filter->claimed)
+        tab_claim_give(filter->claim, (uint64_t)filter->claimed);
+    filter->claimed = 0;
+    filter->claim = claim;
+}
+
 bool tab_filter_begin(struct tab_filter *filter, struct base_bytes row, uint64_t random,
                       tab_out_fn *out, void *self)
 {
@@ -234,7 +267,7 @@ bool tab_filter_begin(struct tab_filter *filter, struct base_bytes row, uint64_t
     filter->failure = NULL;
     filter->steps_left = STEPS_START;
     filter->bytes_left = BYTES_START;
-    base_arena_reset(&filter->row_arena);
+    tab_filter_limit(filter, filter->claim);
     for (struct tab_node *node = filter->all; node; node = node->all_next) {
         node->seen = 0;
         node->matched = false;
@@ -255,8 +288,11 @@ bool tab_filter_begin(struct tab_filter *filter, struct base_bytes row, uint64_t
     return true;
 }
 
-static struct base_status check(const struct tab_filter *filter)
+static struct base_status check(struct tab_filter *filter)
 {
+    struct base_status refusal = filter->refusal;
+    filter->refusal = BASE_STATUS_OK;
+    BASE_TRY(refusal);
     return filter->failure ? base_status_make(BASE_RESOURCE_EXHAUSTED, "%s", filter->failure)
                            : BASE_STATUS_OK;
 }
@@ -271,6 +307,7 @@ struct base_status tab_filter_push(struct tab_filter *filter, const struct tab_c
     filter->effort = 0;
     filter->steps_left += STEPS_A_NODE * filter->node_count;
     filter->bytes_left += COPIES * bytes_of(&out);
+    filter->copied = -bytes_of(&out);
     push(filter, filter->first, &out);
     /* With a plain row limit at the top, the rest of the row need not be read. */
     struct tab_node *first = filter->first;

@@ -1,14 +1,15 @@
 /* filter.h: evaluates a google.bigtable.v2.RowFilter over the cells of one row. A filter is a tree.
- * Each cell is pushed in at the top, and each node passes it on, changes it or drops it. No
- * function here waits.
+ * Each cell is pushed in at the top, and each node passes it on, changes it or drops it.
  *
  * Only a condition holds cells back, because the last cell may decide its predicate. It holds at
- * most TAB_CONDITION_BYTES a row. */
+ * most TAB_CONDITION_BYTES a row. These cells, and the copies that one push puts out, count as a
+ * large block of the reader (claim.h). The filter waits for nothing else. */
 #ifndef TAB_FILTER_H
 #define TAB_FILTER_H
 
 #include "google/bigtable/v2/data.pb-c.h"
 #include "rowread.h"
+#include "sstable/claim.h"
 
 enum {
     TAB_FILTER_BYTES_MAX = 20480,
@@ -33,14 +34,18 @@ struct base_status tab_filter_compile(const Google__Bigtable__V2__RowFilter *fil
 void tab_filter_destroy(struct tab_filter *filter);
 /* What a reader may skip, because this filter drops it anyway. */
 struct tab_read_hint tab_filter_hint(const struct tab_filter *filter);
+/* Frees the last row's memory. That of later rows comes out of `claim`, which is lent until the
+ * next call. NULL: it is not counted. */
+void tab_filter_limit(struct tab_filter *filter, struct tab_claim *claim);
 /* Begins a row. Push its cells in order, then call end. `out` is called for each cell that passes.
  * `random` decides row_sample. False: no cell of this row can pass. */
 bool tab_filter_begin(struct tab_filter *filter, struct base_bytes row, uint64_t random,
                       tab_out_fn *out, void *self);
 /* RESOURCE_EXHAUSTED: a condition would hold back too much, interleaves would make too many
- * copies, or regular expressions could take seconds. *done: no later cell can pass. */
+ * copies, or regular expressions could take seconds. Also the errors of tab_claim_take. *done: no
+ * later cell can pass. */
 struct base_status tab_filter_push(struct tab_filter *filter, const struct tab_cell_view *cell,
-                                   bool *done) BASE_MUST_CHECK;
-struct base_status tab_filter_end(struct tab_filter *filter) BASE_MUST_CHECK;
+                                   bool *done) CH_WAITS BASE_MUST_CHECK;
+struct base_status tab_filter_end(struct tab_filter *filter) CH_WAITS BASE_MUST_CHECK;
 
 #endif

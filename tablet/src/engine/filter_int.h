@@ -68,6 +68,9 @@ struct tab_filter {
     struct tab_node *all;
     struct base_arena row_arena;
     size_t held_bytes;
+    struct tab_claim *claim;
+    int64_t claimed, copied;    /* bytes: the row's most so far; put out beyond the cell pushed */
+    struct base_status refusal; /* of the claim, until it is returned */
     int64_t node_count, forks, steps_left, bytes_left, effort;
     const char *failure; /* of this row; NULL: none */
     tab_out_fn *out;

@@ -1,4 +1,4 @@
-/* Many readers of large cells at a tabletserver: their memory is limited, and all come through. */
+/* Many large or idle reads at a tabletserver: their memory is limited, and others come through. */
 #include <malloc.h>
 #include <stdlib.h>
 
@@ -70,10 +70,9 @@ static bool add_bytes(void *bytes, const struct tab_row *row)
     return true;
 }
 
-/* Returns the bytes of the row's values. */
-static CH_WAITS size_t read_row(int server, int row)
+/* Returns the bytes of the rows' values. */
+static CH_WAITS size_t read_to_end(struct ch_client_stream *stream)
 {
-    struct ch_client_stream *stream = begin(server, DATA(READ_ROWS), row_request(row));
     Google__Bigtable__V2__ReadRowsResponse *message;
     struct base_arena memory = { 0 };
     struct tab_chunk_reader chunks;
@@ -88,6 +87,11 @@ static CH_WAITS size_t read_row(int server, int row)
     base_arena_free(&memory);
     ch_stream_free(stream);
     return bytes;
+}
+
+static CH_WAITS size_t read_row(int server, int row)
+{
+    return read_to_end(begin(server, DATA(READ_ROWS), row_request(row)));
 }
 
 /* ---- clients that do not read ---- */
@@ -136,13 +140,18 @@ static void *all_changes(int row)
                       "{" TABLE ",'partition':{'rowRange':{}},'startTime':'1970-01-02T00:00:00Z'}");
 }
 
-static CH_WAITS void stall_streams(void)
+static CH_WAITS void keep_changes(void)
 {
     OK(ask_master(ADMIN(UPDATE_TABLE),
                   request_of(ADMIN(UPDATE_TABLE),
                              "{'table':{'name':'" CELL_TABLE "','changeStreamConfig':"
                              "{'retentionPeriod':'86400s'}},'updateMask':'changeStreamConfig'}"),
                   NULL));
+}
+
+static CH_WAITS void stall_streams(void)
+{
+    keep_changes();
     stall(DATA(READ_CHANGE_STREAM), all_changes);
 }
 
@@ -174,7 +183,96 @@ Test(tablet_large, readers_share_a_value_in_memory)
     story_run_on(2, stall_at_memtable, 1, FLAGS("--memtable-bytes=64MiB"), NULL);
 }
 
-/* ---- clients that do ---- */
+/* ---- filters ---- */
+
+enum { PART_BYTES = 512 << 10, PARTS = 24 };
+#define HOLDS_BACK                                                                                 \
+    "{'condition':{'predicateFilter':{'blockAllFilter':true},'falseFilter':{'passAllFilter':true}" \
+    "}}"
+
+/* The filter makes 1.5 MiB of row 0, which fills what a connection takes unread, and PARTS cells of
+ * row 1. */
+static CH_WAITS void stall_filters(const char *filter)
+{
+    struct ch_client_stream *idle[READERS];
+    const char *json = base_arena_printf(&arena, "{" TABLE ",'filter':%s}", filter);
+    void *request = ask_parse("ReadRows", json, &arena);
+    pass_time(CH_S);
+    int64_t before = heap_bytes();
+    for (int i = 0; i < READERS; i++)
+        idle[i] = begin(0, DATA(READ_ROWS), request);
+    pass_time(5 * CH_S);
+    int64_t taken = heap_bytes() - before;
+    cr_assert_lt(taken, READERS * PARTS * PART_BYTES, "they hold %d MiB", (int)(taken >> 20));
+    for (int i = 0; i < READERS; i++)
+        ch_stream_free(idle[i]);
+    cr_assert_eq(read_to_end(begin(1, DATA(READ_ROWS), request)), (3 + PARTS) * PART_BYTES);
+}
+
+static CH_WAITS void stall_conditions(void)
+{
+    flush_and_connect();
+    set_zeros(0, "q", 3 * PART_BYTES);
+    for (int i = 0; i < PARTS; i++)
+        set_zeros(1, key_of(i), PART_BYTES);
+    stall_filters(HOLDS_BACK);
+    disconnect(NULL, 0);
+}
+
+/* A condition holds a row back until its predicate is decided. Many calls must not hold one
+ * each. */
+Test(tablet_large, conditions_do_not_hold_a_row_each)
+{
+    story_run_on(2, stall_conditions, 1, FLAGS("--block-cache-bytes=24MiB"), NULL);
+}
+
+static CH_WAITS void stall_interleaves(void)
+{
+    const char *branches = "{'passAllFilter':true}";
+    for (int i = 1; i < PARTS; i++)
+        branches = base_arena_printf(&arena, "%s,{'passAllFilter':true}", branches);
+    flush_and_connect();
+    set_zeros(0, "q", 3 * PART_BYTES / PARTS);
+    set_zeros(1, "q", PART_BYTES);
+    stall_filters(base_arena_printf(&arena, "{'interleave':{'filters':[%s]}}", branches));
+    disconnect(NULL, 0);
+}
+
+/* The same holds for the copies that an interleave makes of one cell. */
+Test(tablet_large, interleaves_do_not_hold_copies_each)
+{
+    story_run_on(2, stall_interleaves, 1, FLAGS("--block-cache-bytes=24MiB"), NULL);
+}
+
+static CH_WAITS void check_behind_reader(void)
+{
+    const char *json = "{" TABLE ",'rowKey':<%s>,'predicateFilter':" HOLDS_BACK
+                       ",'falseMutations':[{'deleteFromRow':{}}]}";
+    Google__Bigtable__V2__CheckAndMutateRowResponse *reply;
+    for (int row = 0; row < 2; row++)
+        set_zeros(row, "q", CELL_BYTES);
+    flush_and_connect();
+    for (int i = 0; i < PARTS; i++)
+        set_zeros(SMALL_ROW, key_of(i), PART_BYTES);
+    write_row(client, 2);
+    struct ch_client_stream *idle = begin(0, DATA(READ_ROWS), rows_from(0));
+    pass_time(CH_S);
+    ch_time begun = ch_now(env);
+    json = base_arena_printf(&arena, json, key_of(SMALL_ROW));
+    OK(ch_client_call(servers[0], DATA(CHECK_AND_MUTATE_ROW),
+                      ask_parse("CheckAndMutateRow", json, &arena), NULL, &arena, (void **)&reply));
+    cr_assert(reply->predicate_matched);
+    cr_assert_gt(ch_now(env) - begun, 10 * CH_S, "it has not waited for the turn");
+    disconnect(&idle, 1);
+}
+
+/* The predicate of a write needs the turn too, and goes on where it has waited. */
+Test(tablet_large, a_predicate_that_holds_a_row_waits_for_its_turn)
+{
+    story_run_on(2, check_behind_reader, 1, NO_CACHE, NULL);
+}
+
+/* ---- clients that do read ---- */
 
 enum { FIRST_BYTES = 3 << 20, LAST_BYTES = 5 << 20 };
 

@@ -89,6 +89,7 @@ static void on_cell(void *self, const struct tab_out_cell *cell)
 
 static void read_row(struct reading *reading, struct tab_filter *filter, const struct tab_row *row)
 {
+    CH_FIBER_ENTRY(); /* a filter without a claim never waits */
     bool done = !tab_filter_begin(filter, row->key, 0, on_cell, reading);
     reading->bed->rows_seen++;
     reading->row = (struct tab_row){ row->key };

@@ -147,6 +147,7 @@ static void show(void *self, const struct tab_out_cell *cell)
 
 static const char *through(F *proto)
 {
+    CH_FIBER_ENTRY(); /* a filter without a claim never waits */
     struct tab_filter *filter;
     struct base_status status = tab_filter_compile(proto, NULL, &arena, &filter);
     cr_assert(!base_failed(status), "%s", base_status_text(&status));
@@ -302,6 +303,7 @@ Test(filter, refusals)
 /* What a filter makes of a row with one cell of so many bytes. */
 static enum base_code verdict_on(F *proto, size_t key_bytes, size_t value_bytes)
 {
+    CH_FIBER_ENTRY(); /* a filter without a claim never waits */
     struct tab_filter *filter;
     struct tab_cell_view cell = {
         &families[0], .value = { base_arena_calloc(&arena, value_bytes, 1), value_bytes }

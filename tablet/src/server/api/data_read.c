@@ -5,9 +5,9 @@
  * 1. A committed row is never sent again. After a move, the read resumes after the last committed
  *    row.
  * 2. A row that was begun but not committed is taken back before anything else is sent.
- * 3. A read uses the memory of one message (chunk.h), one large row (rowsend.h) and the blocks that
- *    LevelDB pins (claim.h). It takes its row back before it waits for the turn at large blocks,
- *    because the turn's holder may wait for that row's memory, here or at another server.
+ * 3. A read uses the memory of one message (chunk.h), one large row (rowsend.h), and its blocks and
+ *    its filter's cells (claim.h). It takes its row back before it waits for the turn, because the
+ *    turn's holder may wait for that row's memory, here or at another server.
  * 4. Rows are read from one view at one snapshot, until the tablet has a newer view. */
 #include "data.h"
 
@@ -34,7 +34,7 @@ struct read {
     bool any_done;
     int64_t left; /* rows still wanted; -1: all */
     bool reversed, hop;
-    bool needs_turn; /* the last cursor was refused a large block */
+    bool needs_turn; /* the last cursor was refused memory */
     bool broken; /* a send failed and rows counted as done are missing: the client must resume */
     struct tab_chunker chunker;
     struct tab_row_sender sender;
@@ -158,6 +158,7 @@ static CH_WAITS struct base_status read_span_here(struct read *read, struct tab_
     tab_cursor_open(&cursor, tablet, span->point ? &span->start : NULL, hint);
     cursor.claim.impatient = true;
     read->sender.claim = &cursor.claim;
+    tab_filter_limit(read->filter, &cursor.claim);
     if (read->needs_turn)
         status = tab_claim_turn(&cursor.claim);
     if (!read->reversed && !base_failed(status))
@@ -180,6 +181,7 @@ static CH_WAITS struct base_status read_span_here(struct read *read, struct tab_
     }
     tablet->reads++;
     read->sender.claim = NULL;
+    tab_filter_limit(read->filter, NULL);
     read->needs_turn = cursor.claim.refused && !read->broken;
     status = tab_cursor_close(&cursor, status);
     if (!read->needs_turn)

@@ -155,12 +155,14 @@ static CH_WAITS struct base_status row_matches(struct tab_tablet *tablet, struct
         tab_filter_begin(filter, row, ch_random(tablet->store->env), note_match, matched)) {
         struct tab_cell_view cell;
         bool done = false;
+        tab_filter_limit(filter, &cursor.claim);
         while (!*matched && !done && !base_failed(status) &&
                tab_row_reader_next_cell(&cursor.reader, &cell))
             if (tab_subset_has_column(subset, cell.family->name, &cell.qualifier))
                 status = tab_filter_push(filter, &cell, &done);
         if (!base_failed(status) && !*matched)
             status = tab_filter_end(filter);
+        tab_filter_limit(filter, NULL);
     }
     return tab_cursor_close(&cursor, status);
 }
