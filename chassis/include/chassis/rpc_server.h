@@ -74,6 +74,8 @@ struct base_status ch_call_send_lazily(struct ch_call *call,
  * copying it. The caller frees `message` all the same. */
 struct base_status ch_call_send_encoded(struct ch_call *call,
                                         struct base_buf *message) CH_WAITS BASE_MUST_CHECK;
+/* Ends the call, from any fiber. The client gets UNAVAILABLE, and the handler is cancelled. */
+void ch_call_cut(struct ch_call *call);
 
 /* ---- a server ---- */
 struct ch_http_handler; /* http.h */

@@ -299,6 +299,11 @@ struct base_status ch_call_send_encoded(struct ch_call *call, struct base_buf *m
     return status;
 }
 
+void ch_call_cut(struct ch_call *call)
+{
+    call->server->transport->cancel(call->tcall);
+}
+
 /* ---- run ---- */
 
 static void request_late(struct ch_timer *timer)

@@ -19,7 +19,7 @@ struct tab_memtable {
     struct node *head;
     int height;
     uint32_t refs;
-    uint64_t entries, seq_max, segment;
+    uint64_t entries, seq_max, segment, round;
 };
 
 static struct base_bytes node_key(const struct node *node)
@@ -128,6 +128,13 @@ void tab_memtable_note(struct tab_memtable *memtable, uint64_t seq, uint64_t seg
 size_t tab_memtable_bytes(const struct tab_memtable *memtable)
 {
     return memtable->arena.bytes;
+}
+
+size_t tab_memtable_bytes_once(struct tab_memtable *memtable, uint64_t round)
+{
+    bool counted = memtable->round == round;
+    memtable->round = round;
+    return counted ? 0 : memtable->arena.bytes;
 }
 
 size_t tab_memtable_used(const struct tab_memtable *memtable)

@@ -20,6 +20,8 @@ void tab_memtable_note(struct tab_memtable *memtable, uint64_t seq, uint64_t seg
 
 size_t tab_memtable_bytes(const struct tab_memtable *memtable);
 size_t tab_memtable_used(const struct tab_memtable *memtable); /* of those bytes */
+/* The same bytes, but 0 if the last call had this round too. */
+size_t tab_memtable_bytes_once(struct tab_memtable *memtable, uint64_t round);
 uint64_t tab_memtable_entries(const struct tab_memtable *memtable);
 bool tab_memtable_empty(const struct tab_memtable *memtable); /* nothing put, nothing noted */
 uint64_t tab_memtable_seq_max(const struct tab_memtable *memtable);

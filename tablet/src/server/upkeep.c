@@ -7,6 +7,7 @@
 #include <stdlib.h>
 
 #include "server/api/billing.h"
+#include "server/store/loan.h"
 #include "chassis/log.h"
 #include "chassis/trouble.h"
 #include "engine/compaction.h"
@@ -372,6 +373,7 @@ static void keeper(void *arg)
     CH_FIBER_ENTRY();
     struct tab_server *server = arg;
     for (uint64_t second = 1; going_on(server); second++) {
+        tab_loans_limit(&server->store, server->config->memory_bytes_max / 2, second);
         limit_log(server);
         if (second % QUOTA_S == 0 && ch_quota_any(server->env))
             reclaim_quotas(server);

@@ -272,6 +272,72 @@ Test(tablet_large, a_predicate_that_holds_a_row_waits_for_its_turn)
     story_run_on(2, check_behind_reader, 1, NO_CACHE, NULL);
 }
 
+/* ---- flushed memtables ---- */
+
+static CH_WAITS void fill_memtable(void)
+{
+    for (int row = 0; row < PARTS; row++)
+        set_zeros(row, "q", PART_BYTES);
+}
+
+/* Each call begins with another memtable, which is then filled and flushed. */
+static CH_WAITS void stall_across_flushes(const struct ch_method *method, void *(*request)(int row),
+                                          struct ch_client_stream *idle[READERS])
+{
+    fill_memtable();
+    flush_and_connect();
+    pass_time(100 * CH_S); /* the log goes */
+    int64_t before = heap_bytes();
+    for (int i = 0; i < READERS; i++) {
+        idle[i] = begin(0, method, request(0));
+        pass_time(CH_S);
+        fill_memtable();
+        pass_time(2 * CH_S);
+    }
+    pass_time(100 * CH_S);
+    int64_t taken = heap_bytes() - before;
+    cr_assert_lt(taken, READERS * CELL_BYTES, "they hold %d MiB", (int)(taken >> 20));
+}
+
+#define SMALL_MEMORY                                                                        \
+    FLAGS("--memtable-bytes=12MiB", "--memory-bytes-max=40MiB", "--log-segment-bytes=1MiB", \
+          "--block-cache-bytes=1MiB")
+
+static CH_WAITS void scans_across_flushes(void)
+{
+    struct ch_client_stream *idle[READERS];
+    struct base_status status;
+    void *message;
+    stall_across_flushes(DATA(READ_ROWS), rows_from, idle);
+    do
+        status = ch_stream_recv(idle[0], &arena, &message);
+    while (!base_failed(status) && message);
+    cr_assert_eq(base_status_drop(status), BASE_UNAVAILABLE);
+    cr_assert_eq(read_to_end(idle[READERS - 1]), PARTS * PART_BYTES);
+    disconnect(idle, READERS - 1);
+}
+
+/* Scans that wait for their clients must not keep a flushed memtable each. The oldest are told to
+ * resume. Those whose memtables fit may wait as long as they like. */
+Test(tablet_large, idle_scans_do_not_keep_a_memtable_each)
+{
+    story_run_on(2, scans_across_flushes, 1, SMALL_MEMORY, NULL);
+}
+
+static CH_WAITS void streams_across_flushes(void)
+{
+    struct ch_client_stream *idle[READERS];
+    keep_changes();
+    stall_across_flushes(DATA(READ_CHANGE_STREAM), all_changes, idle);
+    disconnect(idle, READERS);
+}
+
+/* The same holds for the readers of a change stream. */
+Test(tablet_large, idle_change_streams_do_not_keep_a_memtable_each)
+{
+    story_run_on(2, streams_across_flushes, 1, SMALL_MEMORY, NULL);
+}
+
 /* ---- clients that do read ---- */
 
 enum { FIRST_BYTES = 3 << 20, LAST_BYTES = 5 << 20 };

@@ -17,6 +17,7 @@
 #include "client/client_chunks.h"
 #include "google/bigtable/v2/bigtable.strata.h"
 #include "rowsend.h"
+#include "server/store/loan.h"
 
 enum { SPANS_A_CALL = 2000 };
 
@@ -149,6 +150,7 @@ static CH_WAITS struct base_status read_span_here(struct read *read, struct tab_
                                                   const struct tab_span *span, bool *again)
 {
     struct tab_cursor cursor;
+    struct tab_loan loan;
     struct base_status status = BASE_STATUS_OK;
     struct base_bytes row;
     *again = false;
@@ -156,6 +158,7 @@ static CH_WAITS struct base_status read_span_here(struct read *read, struct tab_
     if (read->left > 0 && !read->reversed && base_bytes_eq(span->end, base_buf_bytes(&tablet->end)))
         hint.rows = (uint64_t)read->left;
     tab_cursor_open(&cursor, tablet, span->point ? &span->start : NULL, hint);
+    tab_loan_begin(&loan, tablet, read->call);
     cursor.claim.impatient = true;
     read->sender.claim = &cursor.claim;
     tab_filter_limit(read->filter, &cursor.claim);
@@ -184,6 +187,7 @@ static CH_WAITS struct base_status read_span_here(struct read *read, struct tab_
     tab_filter_limit(read->filter, NULL);
     read->needs_turn = cursor.claim.refused && !read->broken;
     status = tab_cursor_close(&cursor, status);
+    tab_loan_end(&loan);
     if (!read->needs_turn)
         return status;
     base_status_free(&status);

@@ -9,6 +9,7 @@
 #include "position.h"
 #include "record.h"
 #include "server/api/data.h"
+#include "server/store/loan.h"
 
 #define METHOD(NAME) \
     (&google__bigtable__v2__bigtable__service.methods[GOOGLE__BIGTABLE__V2__BIGTABLE__##NAME])
@@ -221,7 +222,8 @@ static CH_WAITS struct base_status send_applied(struct reader *reader, struct ta
 {
     struct tab_point point = tab_position_least(&reader->position);
     int64_t until_us = MIN(tablet->changes_us, reader->end_us);
-    uint64_t generation = tablet->view->generation;
+    struct tab_loan loan;
+    tab_loan_begin(&loan, tablet, reader->call);
     reader->claim = (struct tab_claim){ &tablet->store->shelf.large };
     struct tab_merge *merge = tab_changes_open(tablet, point.time_us, &reader->claim);
     struct base_status status = BASE_STATUS_OK;
@@ -236,7 +238,7 @@ static CH_WAITS struct base_status send_applied(struct reader *reader, struct ta
         point = (struct tab_point){ key.timestamp_us, tab_key_plain(key.row, true, &scratch) };
         if (tab_position_wants(&reader->position, point)) {
             status = send_change(reader, point, at->value);
-            stale = tablet->view->generation != generation || tablet->state != TAB_SERVING ||
+            stale = tablet->view != loan.view || tablet->state != TAB_SERVING ||
                     tab_claim_is_over(&reader->claim);
         }
         if (!stale && !base_failed(status))
@@ -249,6 +251,7 @@ static CH_WAITS struct base_status send_applied(struct reader *reader, struct ta
         pass(reader, (struct tab_point){ until_us + 1 });
     tab_merge_free(merge);
     tab_claim_end(&reader->claim);
+    tab_loan_end(&loan);
     base_buf_free(&scratch);
     return status;
 }

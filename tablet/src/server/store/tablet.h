@@ -72,10 +72,11 @@ struct tab_store {
     uint64_t next_file;
     uint64_t memtable_bytes; /* size at which a memtable is frozen */
     struct tab_room rooms[TAB_LEVELS];
-    struct ch_sem key_copies; /* bytes, for edits that are much larger than their requests */
-    struct tab_space space;   /* on the disks */
-    uint64_t served;          /* counts requests; background work rests while it grows */
-    struct ch_cond work;      /* something to flush or compact */
+    LIST_HEAD(, tab_loan) loans; /* newest first */
+    struct ch_sem key_copies;    /* bytes, for edits that are much larger than their requests */
+    struct tab_space space;      /* on the disks */
+    uint64_t served;             /* counts requests; background work rests while it grows */
+    struct ch_cond work;         /* something to flush or compact */
     struct ch_counter *rows_read, *rows_written, *flushes, *bytes_flushed, *bytes_rewritten,
         *bytes_compacted, *cursors, *cursor_files, *passed_on;
 };
