@@ -43,6 +43,29 @@ __attribute__((weak)) struct shim_test *shim_tests;
     }                                                                                       \
     static void suite_##_##name_(void)
 
+/* A suite is kept as a test without a name, which does not run. */
+#define TestSuite(suite_, ...)                                                      \
+    static const struct shim_options suite_##_options = { __VA_ARGS__ };            \
+    __attribute__((constructor)) static void suite_##_add(void)                     \
+    {                                                                               \
+        static struct shim_test entry = { #suite_, NULL, NULL, &suite_##_options }; \
+        entry.next = shim_tests;                                                    \
+        shim_tests = &entry;                                                        \
+    }
+
+static inline void shim_run(const struct shim_test *test)
+{
+    struct shim_options of_suite = { 0 };
+    for (const struct shim_test *suite = shim_tests; suite; suite = suite->next)
+        if (!suite->name && strcmp(suite->suite, test->suite) == 0)
+            of_suite = *suite->options;
+    void (*steps[])(void) = { of_suite.init, test->options->init, test->run, test->options->fini,
+                              of_suite.fini };
+    for (size_t i = 0; i < sizeof(steps) / sizeof(steps[0]); i++)
+        if (steps[i])
+            steps[i]();
+}
+
 static inline void shim_fail(const char *file, int line, const char *what, const char *fmt, ...)
 {
     va_list args;
@@ -87,14 +110,12 @@ __attribute__((weak)) int main(int argc, char **argv)
     int passed = 0, failed = 0;
     for (struct shim_test *test = shim_tests; test; test = test->next) {
         char id[256];
+        if (!test->name)
+            continue;
         snprintf(id, sizeof(id), "%s/%s", test->suite, test->name);
         if (argc == 3 && strcmp(argv[1], "--run") == 0) {
             if (strcmp(argv[2], id) == 0) {
-                if (test->options->init)
-                    test->options->init();
-                test->run();
-                if (test->options->fini)
-                    test->options->fini();
+                shim_run(test);
                 return 0;
             }
             continue;
