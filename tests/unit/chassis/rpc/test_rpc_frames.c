@@ -9,6 +9,7 @@
 
 #include "base/codec.h"
 #include "real/transport_grpc_int.h"
+#include "rpc/rpc_server_int.h"
 #include "rpc_echo.h"
 #include "seeds.h"
 
@@ -233,6 +234,7 @@ RPC_TEST_REAL(a_connection_has_a_limit_of_calls)
     cr_assert(endures(t, &out));
     put_watches(&out, CH__STREAMS_MAX * 2 + 1);
     cr_assert(!endures(t, &out));
+    ECHO_AWAIT(t, t->server->call_count == 0);
     check_served(t);
 }
 
@@ -457,7 +459,7 @@ RPC_TEST_REAL(random_frames)
         luck = seed << 32;
         for (int i = 0; i < 100; i++)
             ch_offload(t->env, rave, (void *)ch_server_address(t->server));
-        ECHO_AWAIT(t, t->inside == 0);
+        ECHO_AWAIT(t, t->server->call_count == 0);
         check_served(t);
     }
     cr_assert(t->calls > 100, "only %zu calls reached a handler", t->calls);
