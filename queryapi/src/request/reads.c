@@ -8,15 +8,30 @@
 
 enum { AHEAD_US_MAX = 10000000 }; /* a token's timestamp, of the clock */
 
-static struct base_status check_read_time(struct qry_request *request, const qry_time *time,
-                                          uint64_t *timestamp)
+/* Whether this server's clock or the store has come to the timestamp. The store may be ahead, for
+ * seconds after an election or because of another machine's clock. */
+static CH_WAITS struct base_status is_reached(struct qry_request *request, uint64_t timestamp,
+                                              bool *reached)
 {
+    uint64_t latest = (uint64_t)ch_wall_us(request->server->env);
+    if (timestamp > latest)
+        BASE_TRY(txn_read_timestamp(request->server->txn, request->database, request->deadline,
+                                    &latest));
+    *reached = timestamp <= latest;
+    return BASE_STATUS_OK;
+}
+
+static CH_WAITS struct base_status check_read_time(struct qry_request *request,
+                                                   const qry_time *time, uint64_t *timestamp)
+{
+    bool reached;
     int64_t at = qry_time_us(time);
     if (time->nanos < 0 || time->nanos > 999999999 || at <= 0)
         return BAD("read_time is out of range");
     if (time->nanos % 1000 != 0)
         return BAD("read_time must be in whole microseconds");
-    if (at > ch_wall_us(request->server->env))
+    BASE_TRY(is_reached(request, (uint64_t)at, &reached));
+    if (!reached)
         return BAD("read_time cannot be in the future");
     *timestamp = (uint64_t)at;
     return BASE_STATUS_OK;
@@ -47,12 +62,10 @@ static CH_WAITS struct base_status begin(struct qry_request *request,
 static CH_WAITS struct base_status wait_for_time(struct qry_request *request, uint64_t timestamp)
 {
     struct ch_env *env = request->server->env;
-    uint64_t reached = (uint64_t)ch_wall_us(env);
-    if (timestamp > reached)
-        BASE_TRY(txn_read_timestamp(request->server->txn, request->database, request->deadline,
-                                    &reached));
+    bool reached;
+    BASE_TRY(is_reached(request, timestamp, &reached));
     uint64_t now = (uint64_t)ch_wall_us(env);
-    if (timestamp <= reached || timestamp <= now)
+    if (reached || timestamp <= now)
         return BASE_STATUS_OK;
     if (timestamp - now > AHEAD_US_MAX)
         return BAD("Invalid transaction.");

@@ -141,6 +141,20 @@ BED_TEST(reader_and_a_wrong_clock)
     cr_assert_eq(get(t, bed_base64(t, reader->transaction)), 1);
 }
 
+/* The store's time is ahead of a server's clock for seconds after an election, and on a machine
+ * whose clock is late. A client may still read again at the time that a reply has told it. */
+BED_TEST(a_time_that_was_told_is_not_in_the_future)
+{
+    put(t, 1);
+    ch_sim_clock_jump(t->node, -2000000);
+    Google__Datastore__V1__LookupResponse *first =
+        bed_call(t, LOOKUP, "{'keys':[{'path':[{'kind':'K','name':'none'}]}]}");
+    const char *time = bed_json(t, first->read_time);
+    bed_call(t, LOOKUP, "{'readOptions':{'readTime':%s},'keys':[{'path':[{'kind':'K','id':1}]}]}",
+             time);
+    bed_call(t, BEGIN, "{'transactionOptions':{'readOnly':{'readTime':%s}}}", time);
+}
+
 static CH_WAITS void tells(struct bed *t, int method, const char *request, enum base_code code,
                            const char *text)
 {
