@@ -37,9 +37,8 @@ static thread_local int64_t pieces_left = INT64_MAX;
 
 extern "C" void ch__grpc_turn_begins(void)
 {
-    enum {
-        PIECES_A_TURN = 256 << 10
-    }; /* sixteen frames for each call that a connection may have */
+    /* Sixteen frames for each call that a connection may have. */
+    enum { PIECES_A_TURN = 256 << 10 };
     pieces_left = PIECES_A_TURN;
 }
 

@@ -20,5 +20,5 @@ add_library(chassis INTERFACE)
 target_include_directories(chassis INTERFACE ${CMAKE_SOURCE_DIR}/chassis/include ${TREE}/proto-gen)
 target_link_libraries(chassis INTERFACE base -Wl,--start-group ${archives} -Wl,--end-group
   PkgConfig::PROTOBUF_C PkgConfig::GRPC PkgConfig::ISAL PkgConfig::JANSSON PkgConfig::YAML PkgConfig::MICROHTTPD
-  ZLIB::ZLIB Threads::Threads boost_context m)
+  ZLIB::ZLIB Threads::Threads boost_context m stdc++)
 add_subdirectory(${SERVICE} service)
