@@ -1,6 +1,7 @@
 // Google's client runs transactions over several shards, while their ranges split, merge and move, and processes are killed. ROUNDS=40 makes
 // it longer.
 const { Datastore, PropertyFilter } = require('@google-cloud/datastore');
+const { isDeepStrictEqual } = require('util');
 const { assert, check, script, strata, until } = require('./check');
 const { appender, bad, commits, judge } = require('./lists');
 
@@ -62,7 +63,13 @@ script(async () => {
     const name = project => `projects/${project}/databases/(default)`, folder = `${process.env.STRATA_DIR}/backup`;
     const all = async (from, options) => (await from.runQuery(from.createQuery('List'), options))[0].map(list => [list.name, list.ids]);
     await strata('backup', 'history', 'on', '--database', name('cities'));
-    const readTime = Date.now(), at = new Date(readTime).toISOString(), then = await all(datastore, { readTime }), key = datastore.key(['List', then[0][0]]);
+    // Node's client cuts a readTime to whole seconds. And after an election, commits have timestamps some seconds ahead of the clock.
+    const then = await all(datastore), key = datastore.key(['List', then[0][0]]);
+    const readTime = await until('a whole second has all commits', async () => {
+      const readTime = Math.floor(Date.now() / 1000) * 1000;
+      return isDeepStrictEqual(await all(datastore, { readTime }), then) && readTime;
+    });
+    const at = new Date(readTime).toISOString();
     await datastore.delete(key);
     await groups('move', '-', 'List/l3', '3');
     await groups('move', 'List/l3', '-', '1');
