@@ -1,6 +1,6 @@
 /* claim.h: one reader's part of the memory for large blocks. A block holds at least one whole cell,
- * so it may have 100 MiB, and a reader stands at a block in each of its files. What its filter
- * holds back or copies of a row counts as one more block.
+ * so it may have 100 MiB, and a reader stands at a block in each of its files. A reader's filter
+ * may hold back or copy the cells of a row. Those count as one more block.
  *
  * Invariants:
  * 1. The large blocks that readers have fetched fit into a common budget, except those of the one
