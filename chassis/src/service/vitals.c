@@ -1,11 +1,10 @@
 /* vitals.c: the metrics that every real process has, and strata.chassis.v1.Metrics. */
-#include <stdio.h>
 #include <sys/statvfs.h>
 #include <time.h>
-#include <unistd.h>
 
 #include "chassis/sample.h"
 #include "chassis/trouble.h"
+#include "real/proc.h"
 #include "rpc/rpc_server_int.h"
 #include "sampler.h"
 #include "service_int.h"
@@ -17,24 +16,11 @@ static uint64_t cpu_ns(clockid_t clock)
     return (uint64_t)(used.tv_sec * CH_S + used.tv_nsec);
 }
 
-/* Of a file in /proc. 0: this kernel has none. */
-static int64_t second_number(const char *path)
-{
-    long long first, second = 0;
-    FILE *file = fopen(path, "re");
-    if (file && fscanf(file, "%lld %lld", &first, &second) != 2)
-        second = 0;
-    if (file)
-        fclose(file);
-    return second;
-}
-
 struct ch_loop_times ch_loop_times(struct ch_env *env)
 {
     if (env->simulated)
         return (struct ch_loop_times){ 0 };
-    return (struct ch_loop_times){ cpu_ns(CLOCK_THREAD_CPUTIME_ID),
-                                   (uint64_t)second_number("/proc/thread-self/schedstat") };
+    return (struct ch_loop_times){ cpu_ns(CLOCK_THREAD_CPUTIME_ID), ch__starved_ns() };
 }
 
 static void admission_gauges(struct ch_env *env, const struct ch_admission *admission)
@@ -69,7 +55,7 @@ static void process_gauges(struct ch_env *env, void *self)
         ch_gauge(env, "strata_chassis_disk_free_bytes", "", "Free on the disk of --data-dir.")
             ->value = (int64_t)(disk.f_bavail * disk.f_frsize);
     ch_gauge(env, "process_resident_memory_bytes", "", "Resident memory.")->value =
-        second_number("/proc/self/statm") * sysconf(_SC_PAGESIZE);
+        (int64_t)ch__resident_bytes();
     ch_counter(env, "strata_process_cpu_ns_total", "", "CPU time of all threads.")->value =
         cpu_ns(CLOCK_PROCESS_CPUTIME_ID);
     ch_counter(env, "strata_chassis_loop_busy_ns_total", "", "CPU time of the loop's thread.")
