@@ -4,11 +4,14 @@
 
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "fiber_int.h"
 
 enum { BACKGROUND_PARTS = 4 }; /* background work gets one of these parts of a busy loop */
 static const ch_time BACKGROUND_SLICE = CH_MS / 4;
+enum { REST_PARTS = 16 }; /* the loop rests for one such part of the time that a fiber overdrew */
+static const ch_time REST_MAX = 20 * CH_MS;
 
 static __thread struct ch_loop *loop_of_thread;
 
@@ -74,20 +77,42 @@ static uint64_t next_shuffle(struct ch_loop *loop)
     return loop->shuffle = x;
 }
 
+static struct ch_fiber **ready_at(struct ch_loop *loop, size_t index)
+{
+    return &loop->ready[(loop->ready_head + index) & (loop->ready_cap - 1)];
+}
+
+static void ready_swap(struct ch_loop *loop, size_t a, size_t b)
+{
+    struct ch_fiber *other = *ready_at(loop, a);
+    *ready_at(loop, a) = *ready_at(loop, b);
+    *ready_at(loop, b) = other;
+}
+
 static struct ch_fiber *take_ready(struct ch_loop *loop, size_t among)
 {
-    size_t mask = loop->ready_cap - 1;
-    if (loop->shuffle && among > 1) {
-        size_t a = loop->ready_head & mask,
-               b = (loop->ready_head + next_shuffle(loop) % among) & mask;
-        struct ch_fiber *other = loop->ready[a];
-        loop->ready[a] = loop->ready[b];
-        loop->ready[b] = other;
-    }
-    struct ch_fiber *fiber = loop->ready[loop->ready_head & mask];
-    loop->ready_head = (loop->ready_head + 1) & mask;
+    if (loop->shuffle && among > 1)
+        ready_swap(loop, 0, next_shuffle(loop) % among);
+    struct ch_fiber *fiber = *ready_at(loop, 0);
+    loop->ready_head = (loop->ready_head + 1) & (loop->ready_cap - 1);
     loop->ready_len--;
     return fiber;
+}
+
+static bool is_urgent(const struct ch_fiber *fiber)
+{
+    return !fiber->context || fiber->context->criticality == CH_CRITICAL;
+}
+
+/* Runs the urgent fibers that wait for the next turn. The others keep their order. */
+static void run_urgent(struct ch_loop *loop)
+{
+    size_t urgent = loop->ready_len; /* the others are moved behind this index */
+    for (size_t i = loop->ready_len; i-- > 0;)
+        if (i < loop->turn_left || !is_urgent(*ready_at(loop, i)))
+            ready_swap(loop, i, --urgent);
+    while (urgent > 0)
+        ch_fiber_enter(loop, take_ready(loop, urgent--));
 }
 
 /* Lets one fiber that gave way go on, at the end of the ring, when nothing else is ready or it has
@@ -114,11 +139,11 @@ void ch_loop_give_way(struct ch_loop *loop)
 }
 
 /* Records how long a turn of the ready fibers took. */
-static void note_turn(struct ch_loop *loop, ch_time begin)
+static void note_turn(struct ch_loop *loop)
 {
     ch_time now = ch_loop_now(loop);
-    if (now - begin < loop->turn_least)
-        loop->turn_least = now - begin;
+    if (now - loop->turn_began < loop->turn_least)
+        loop->turn_least = now - loop->turn_began;
     if (now - loop->delay_since < CH__DELAY_OVER)
         return;
     loop->delay = loop->turn_least;
@@ -131,19 +156,38 @@ ch_time ch_loop_delay(const struct ch_loop *loop)
     return loop->delay;
 }
 
-size_t ch_loop_run_ready(struct ch_loop *loop)
+static void turn_begin(struct ch_loop *loop, ch_time now)
 {
-    size_t batch = loop->ready_len;
-    ch_time begin = ch_loop_now(loop);
     loop->turned = true;
-    if (begin - loop->delay_since > 2 * CH__DELAY_OVER) /* it was idle */
+    loop->turn_left = loop->ready_len;
+    loop->turn_began = now;
+    if (now - loop->delay_since > 2 * CH__DELAY_OVER) /* it was idle */
         loop->delay = loop->turn_least = 0;
-    loop->slice_start = begin;
-    for (size_t left = batch; left > 0; left--)
-        ch_fiber_enter(loop, take_ready(loop, left));
-    note_turn(loop, begin);
-    let_background_in(loop);
-    return batch;
+}
+
+static void run_part(struct ch_loop *loop)
+{
+    ch_time until = loop->slice_start + CH__TURN_PART;
+    if (loop->turn_left == 0)
+        turn_begin(loop, loop->slice_start);
+    while (loop->turn_left > 0 && loop->slice_start < until)
+        ch_fiber_enter(loop, take_ready(loop, loop->turn_left--));
+    if (loop->slice_start > until)
+        loop->rest_until =
+            loop->slice_start + MIN((loop->slice_start - until) / REST_PARTS, REST_MAX);
+    if (loop->turn_left == 0)
+        note_turn(loop);
+}
+
+void ch_loop_run_ready(struct ch_loop *loop)
+{
+    loop->slice_start = ch_loop_now(loop);
+    if (loop->turn_left > 0 || loop->slice_start < loop->rest_until)
+        run_urgent(loop);
+    if (loop->slice_start >= loop->rest_until)
+        run_part(loop);
+    if (loop->turn_left == 0)
+        let_background_in(loop);
 }
 
 /* ---- timers: a binary heap; pos makes removal O(log n) ---- */

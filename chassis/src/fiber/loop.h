@@ -16,6 +16,7 @@
 #include "chassis/sync.h"
 
 static const ch_time CH__DELAY_OVER = 100 * CH_MS;
+static const ch_time CH__TURN_PART = 10 * CH_MS;
 
 struct ch_timer {
     ch_time deadline;
@@ -78,6 +79,8 @@ struct ch_loop {
     struct ch_wait_list background; /* fibers that gave way (ch_yield_background) */
     ch_time background_due;         /* then one of them runs, whatever else is ready */
     bool turned;                    /* by ch_loop_run_ready; the simulator has its own way */
+    size_t turn_left;               /* fibers of this turn, at the head of the ring */
+    ch_time turn_began, rest_until;
     ch_time turn_least, delay, delay_since; /* see ch_loop_delay */
     ch_time (*clock)(void *clock_self);
     void *clock_self;
@@ -100,9 +103,13 @@ ch_time ch_loop_now(struct ch_loop *loop);
 /* Appends a line for each live fiber. */
 void ch_loop_fibers_text(struct ch_loop *loop, struct base_buf *out);
 
-/* Runs the fibers that are ready now, each until it waits. Fibers made ready meanwhile are left to
- * the next call. Returns how many ran. */
-size_t ch_loop_run_ready(struct ch_loop *loop);
+/* A *turn* runs the fibers that are ready at its start, each until it waits. Fibers made ready
+ * meanwhile are left to the next turn. A long turn returns after each CH__TURN_PART, so that the
+ * driver takes events and fires timers, and the next call goes on with it. Between two parts the
+ * *urgent* fibers run: those that serve no request, or a critical one. After a fiber has held the
+ * loop for long, the loop *rests*: only they run, for about a round trip. So busy calls cost the
+ * process no lease (docs/adr/0035). */
+void ch_loop_run_ready(struct ch_loop *loop);
 /* How long a fiber that becomes ready waits for its turn: the least delay during the last
  * CH__DELAY_OVER. So a burst that passes does not count, but a standing queue does (CoDel, RFC
  * 8289). 0 while idle, and in the simulator. */

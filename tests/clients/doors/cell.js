@@ -58,7 +58,7 @@ const restLookup = ({ token }, project, options) => http(`/v1/projects/${project
 const table = (project, tableId, more) => ({ parent: `projects/${project}/instances/main`, tableId, table: { columnFamilies: { f: {} } }, ...more });
 
 module.exports = {
-  host, dir, ca, ports, run, strata, until, tokenOf, keyMake, http, lookup, commit, restLookup, table, ...grpc.status,
+  host, dir, ca, ports, services, run, strata, until, tokenOf, keyMake, http, lookup, commit, restLookup, table, ...grpc.status,
   datastore: door(ports.datastore), bigtable: door(ports.bigtable),
   shop: keyMake('shop', 'admin', 'shop'), rival: keyMake('rival', 'admin', 'rival'), all: keyMake('*', 'admin', 'all'),
 };

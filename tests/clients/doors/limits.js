@@ -3,7 +3,7 @@ const { once } = require('events');
 const http2 = require('http2');
 const net = require('net');
 const tls = require('tls');
-const { assert, check, refuses, parallel } = require('../check');
+const { assert, check, refuses, parallel, sleep } = require('../check');
 const c = require('./cell');
 
 const { shop, rival } = c, times = (count, make) => Array.from({ length: count }, (_, i) => make(i));
@@ -60,6 +60,21 @@ async function calls() {
     await shopIsServed();
   });
 }
+
+// Each scan takes 20 ms or more. In one line with them, the server's keep-alive would come after its lease.
+const busy = () => attack('a thousand costly scans at once', async () => {
+  const { name: tableName } = await c.bigtable(c.all, 'CreateTable', c.table('third', 'costly'));
+  const mutations = [{ setCell: { familyName: 'f', value: Buffer.alloc(100000) } }];
+  await parallel(times(100, i => Buffer.from(`${i}`)), 10, rowKey => c.bigtable(c.all, 'MutateRow', { tableName, rowKey, mutations }));
+  const { path, requestSerialize } = c.services['google.bigtable.v2.Bigtable'].ReadRows, codes = new Set();
+  const request = requestSerialize({ tableName, filter: { valueRegexFilter: Buffer.from('\\C*a\\C{20}z') } });
+  const session = hold(http2.connect(`https://${c.host}:${c.ports.bigtable}`, { ca: c.ca, maxSessionMemory: 1000 }));
+  const note = headers => 'grpc-status' in headers && codes.add(Number(headers['grpc-status']));
+  times(1000, () => session.request({ ':method': 'POST', ':path': path, 'content-type': 'application/grpc', te: 'trailers', authorization: `Bearer ${c.all.token}` })
+    .on('error', () => {}).on('response', note).on('trailers', note).resume().end(Buffer.concat([Buffer.from([0, 0, 0, 0, request.length]), request])));
+  await sleep(6000);
+  assert(!codes.has(c.UNAVAILABLE));
+});
 
 async function connections() {
   await attack('a thousand silent connections', async () => {
@@ -131,6 +146,7 @@ async function memory() {
 
 module.exports = async () => {
   await calls();
+  await busy();
   await connections();
   await memory();
 };

@@ -66,7 +66,9 @@ static inline void fixture_run(struct fixture *f)
 {
     for (;;) {
         ch_loop_fire(&f->loop, f->now); /* as the real env does, each turn */
-        if (ch_loop_run_ready(&f->loop) > 0)
+        size_t ready = f->loop.ready_len;
+        ch_loop_run_ready(&f->loop);
+        if (ready > 0)
             continue;
         ch_time next = ch_loop_next_timer(&f->loop);
         if (next == CH_NEVER)

@@ -23,6 +23,81 @@ Test(fiber, spawn_and_wake_never_run_the_target_at_once_and_keep_order)
     fixture_free(f);
 }
 
+/* Serves a request, and holds the loop for n milliseconds. */
+static void busy(void *arg)
+{
+    CH_FIBER_ENTRY();
+    struct numbered *n = arg;
+    ch_context_set(ch_context_new());
+    ch_context_current()->criticality = n->n == 0 ? CH_CRITICAL : CH_DEFAULT;
+    cr_assert_eq(ch_cond_wait(&n->f->cond, CH_NEVER), CH_OK);
+    n->f->now += n->n * CH_MS;
+    n->f->trace[n->f->traced++] = '0' + (char)(n->n % 10);
+}
+
+Test(fiber, urgent_fibers_do_not_wait_for_the_end_of_a_long_turn)
+{
+    struct fixture *f = fixture_new();
+    struct numbered calls[] = { { f, 4 }, { f, 6 }, { f, 3 }, { f, 7 },
+                                { f, 1 }, { f, 2 }, { f, 0 }, { f, 5 } };
+    for (int i = 0; i < 8; i++)
+        fixture_spawn(f, busy, &calls[i]);
+    ch_loop_run_ready(&f->loop);
+    for (int i = 0; i < 5; i++)
+        ch_cond_signal(&f->cond);
+    ch_loop_run_ready(&f->loop);
+    cr_assert_str_eq(f->trace, "46", "the driver gets the loop back after a part");
+    ch_cond_broadcast(&f->cond);
+    ch_loop_run_ready(&f->loop);
+    cr_assert_str_eq(f->trace, "46037", "a critical call goes first");
+    fixture_spawn(f, append, f);
+    fixture_run(f);
+    cr_assert_str_eq(f->trace, "46037a125", "so does a fiber without a request");
+    fixture_free(f);
+}
+
+Test(fiber, only_urgent_fibers_run_just_after_the_loop_was_held)
+{
+    struct fixture *f = fixture_new();
+    struct numbered calls[] = { { f, 1001 }, { f, 2 } };
+    for (int i = 0; i < 2; i++)
+        fixture_spawn(f, busy, &calls[i]);
+    ch_loop_run_ready(&f->loop);
+    ch_cond_broadcast(&f->cond);
+    for (int i = 0; i < 3; i++) {
+        ch_loop_run_ready(&f->loop);
+        fixture_spawn(f, append, f);
+        f->now += 9 * CH_MS;
+    }
+    cr_assert_str_eq(f->trace, "1ab");
+    ch_loop_run_ready(&f->loop);
+    cr_assert_str_eq(f->trace, "1abc2");
+    fixture_free(f);
+}
+
+static void give_way(void *arg)
+{
+    CH_FIBER_ENTRY();
+    struct fixture *f = arg;
+    f->now += CH_MS;
+    ch_yield_background();
+}
+
+/* The driver sleeps when no fiber is ready. */
+Test(fiber, background_work_is_not_forgotten_while_the_loop_rests)
+{
+    struct fixture *f = fixture_new();
+    struct numbered call = { f, 1000 };
+    fixture_spawn(f, busy, &call);
+    ch_loop_run_ready(&f->loop);
+    ch_cond_signal(&f->cond);
+    ch_loop_run_ready(&f->loop);
+    fixture_spawn(f, give_way, f);
+    fixture_run(f);
+    cr_assert_eq(f->loop.live, 0u);
+    fixture_free(f);
+}
+
 static void sleeper(void *arg)
 {
     CH_FIBER_ENTRY();
