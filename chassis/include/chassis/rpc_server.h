@@ -101,6 +101,9 @@ struct ch_server_options {
      * TLS. */
     const char *tls_certificate, *tls_key;
     const char *program; /* "txserver": some rules of access hold for one program; borrowed */
+    /* Resident bytes at which the process would be killed. Near that, the server cuts the calls of
+     * clients. 0: unknown, as in a simulated env. */
+    uint64_t memory_limit;
 };
 struct base_status ch_server_new(struct ch_env *env, const struct ch_server_options *options,
                                  struct ch_server **server) BASE_MUST_CHECK;

@@ -76,8 +76,15 @@ struct ch_env {
     /* How long a fault point delays now, for the parts below fault.c. NULL: no point is set. */
     ch_time (*fault_delay)(struct ch_env *env, const char *name);
     int exit_value;
-    uint32_t cell_level; /* version.h; 0: not heard yet */
+    uint32_t cell_level;          /* version.h; 0: not heard yet */
+    _Atomic bool memory_is_short; /* rpc/pressure.c sets it; any thread reads it */
 };
+
+/* How much memory clients may hold up now, if `usual` is the limit otherwise. */
+static inline size_t ch__client_room(const struct ch_env *env, size_t usual)
+{
+    return env->memory_is_short ? usual / 16 : usual;
+}
 
 /* Implementations embed these as their first member. */
 struct ch_file {

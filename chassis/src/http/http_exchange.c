@@ -44,8 +44,9 @@ static size_t address_group(struct MHD_Connection *connection)
 /* Whether `more` bytes stay within the limit, and within the share of the client's address. */
 static bool fits(const struct exchange *exchange, const struct ch__http_held *held, size_t more)
 {
-    size_t share = held->max / (exchange->server->handler.any_host ? CH__HTTP_SHARE : 1);
-    return held->all + more <= held->max && held->by[exchange->group] + more <= share;
+    size_t max = ch__client_room(exchange->server->env, held->max),
+           share = max / (exchange->server->handler.any_host ? CH__HTTP_SHARE : 1);
+    return held->all + more <= max && held->by[exchange->group] + more <= share;
 }
 
 static void count(const struct exchange *exchange, struct ch__http_held *held, size_t *own,

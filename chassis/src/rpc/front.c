@@ -210,6 +210,8 @@ struct base_status ch__front_room(const struct ch_call *call, size_t len)
 {
     const struct ch_admission *all = &call->server->admission;
     size_t held = call->party ? call->party->admission.bytes : all->bytes;
+    if (call->gone)
+        return base_status_make(BASE_CANCELLED, "the call has ended");
     if (call->stranger && len > STRANGER_BYTES_MAX)
         return base_status_make(BASE_RESOURCE_EXHAUSTED,
                                 "the message has %zu bytes; the limit for this caller is %d", len,
@@ -258,7 +260,7 @@ static size_t *unread_bytes(const struct ch_call *call)
 
 static size_t unread_bytes_max(const struct ch_call *call)
 {
-    return OVERDRAFT * call->server->admission.bytes_max;
+    return ch__client_room(call->server->env, OVERDRAFT * call->server->admission.bytes_max);
 }
 
 /* The client gets UNAVAILABLE. A refusal would be wrong, because the call may have written. */

@@ -17,7 +17,8 @@
 #include "proto/proto_wire.h"
 #include "rpc_server_int.h"
 
-/* Of a client's request beyond the default size. Decoding gives a field of two bytes a hundred. */
+/* Of a client's request to a server that takes more than the default size. Decoding gives a field
+ * of two bytes a hundred, and holds the loop. */
 enum { LARGE_FIELDS_MAX = 2000000 };
 
 static void call_main(void *arg);
@@ -146,6 +147,8 @@ static struct ch_context *context_of(struct ch_call *call, struct ch__endpoint *
                         &endpoint->sample_due);
     if (call->front) /* clients choose neither their tenant nor their priority */
         return context;
+    if (endpoint->internal) /* a busy server must not look dead to its agent */
+        context->criticality = CH_CRITICAL;
     ch_work_for_tenant(metadata_of(pairs, count, "x-strata-tenant"));
     struct base_bytes criticality = metadata_of(pairs, count, "x-strata-criticality");
     if (criticality.len == 1 && criticality.data[0] >= '0' && criticality.data[0] <= '3')
@@ -185,7 +188,8 @@ static CH_WAITS struct base_status recv_bytes(struct ch_call *call, struct base_
         ch_count(call->endpoint->received, 1);
     if (call->front || call->stranger)
         status = ch__front_room(call, bytes->len);
-    if (call->front && bytes->len > CH__REQUEST_BYTES_DEFAULT && !base_failed(status))
+    if (call->front && call->server->message_bytes_max > CH__REQUEST_BYTES_DEFAULT &&
+        bytes->len > LARGE_FIELDS_MAX && !base_failed(status))
         status = ch__proto_check(method->request, base_buf_bytes(bytes), LARGE_FIELDS_MAX);
     *end = base_failed(status);
     hold_bytes(call, *end ? 0 : bytes->len);
@@ -289,10 +293,12 @@ struct base_status ch_call_send_encoded(struct ch_call *call, struct base_buf *m
     size_t len = message->len;
     BASE_TRY(send_held(call));
     reply_begin(call);
+    call->sending = true;
     struct base_status status =
         CH_TRACE_WAIT("the caller to take the answer", counts_as_unread(call, message)
                                                            ? ch__front_send(call, message)
                                                            : ch__call_transmit(call, message));
+    call->sending = false;
     if (!base_failed(status) && call->endpoint->sent)
         ch_count(call->endpoint->sent, 1);
     call->sent_bytes += base_failed(status) ? 0 : len;
@@ -302,6 +308,7 @@ struct base_status ch_call_send_encoded(struct ch_call *call, struct base_buf *m
 void ch_call_cut(struct ch_call *call)
 {
     call->server->transport->cancel(call->tcall);
+    call_gone(call); /* the transport's word may wait behind many other events */
 }
 
 /* ---- run ---- */

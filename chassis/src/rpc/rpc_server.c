@@ -52,6 +52,7 @@ struct base_status ch_server_new(struct ch_env *env, const struct ch_server_opti
         options->message_bytes_max ? options->message_bytes_max : CH__REQUEST_BYTES_DEFAULT;
     server->http_handler = options->http;
     server->program = options->program ? options->program : "";
+    server->pressure.limit = options->memory_limit;
     ch_gate_init(&server->gate, env, "rpc calls");
     ch_cond_init(&server->health_changed);
     ch_admission_init(&server->admission, env,
@@ -302,6 +303,8 @@ struct base_status ch_server_start(struct ch_server *server)
         status = listen_front(server);
     if (base_failed(status))
         close_listeners(server);
+    else
+        ch__pressure_start(server);
     return status;
 }
 
@@ -386,6 +389,7 @@ void ch_server_stop(struct ch_server *server, ch_time deadline)
         server->transport->cancel(call->tcall);
     ch_gate_join_always(&server->gate);
     ch__park_stop(server);
+    ch_timer_clear(&server->pressure.timer);
     close_listeners(server);
     ch__access_stop(server);
     ch_admission_end(&server->admission);

@@ -51,6 +51,12 @@ struct ch__door {
     bool front; /* for clients outside the cell */
 };
 
+struct ch__pressure {
+    uint64_t limit, mark; /* of resident bytes; limit 0: there is none */
+    ch_time freeing_until;
+    struct ch_timer timer;
+};
+
 struct ch_server {
     struct ch_env *env;
     const struct ch_transport *transport;
@@ -82,6 +88,7 @@ struct ch_server {
     struct ch_call *pool;
     size_t pooled;
     struct ch_admission admission;
+    struct ch__pressure pressure;
     struct ch__party *parties; /* of the front door, by name */
     size_t strangers;          /* calls without a project's place or a line on the roster */
     size_t unread_bytes;       /* of large replies that wait for clients without a party */
@@ -112,6 +119,7 @@ struct ch_call {
     bool late;                     /* it did not come in time */
     bool received, gone, replying; /* replying: the first byte is sent */
     bool holding;                  /* `out` is a message that is not sent yet */
+    bool sending;                  /* it waits for its caller to take a message */
     bool no_retry;                 /* the caller said so */
     /* ---- rpc_park.c ---- */
     ch_resume_fn *resume; /* NULL: not parked */
@@ -160,6 +168,8 @@ struct base_status ch__front_send(struct ch_call *call,
 /* Every call passes these two, before and after its reply is sent. */
 void ch__front_reply(struct ch_call *call);
 void ch__front_leave(struct ch_call *call);
+/* ---- pressure.c ---- */
+void ch__pressure_start(struct ch_server *server);
 /* ---- front_stats.c ---- */
 void ch__front_count(struct ch_server *server, struct ch__endpoint *endpoint, enum base_code code,
                      ch_time took);

@@ -241,6 +241,7 @@ static CH_WAITS void http_handle(void *self, const struct ch_http_request *reque
 static struct base_status server_make(struct ch__service *service)
 {
     const struct ch_service_config *common = &service->common;
+    const char *limit = service->env->simulated ? NULL : getenv("STRATA_MEMORY_LIMIT");
     BASE_TRY(front_check(common));
     struct ch_server_options options = {
         .program = service->def->name,
@@ -250,6 +251,7 @@ static struct base_status server_make(struct ch__service *service)
         .http = service->def->http_handler ? &service->http : NULL,
         .tls_certificate = *common->tls_certificate ? common->tls_certificate : NULL,
         .tls_key = *common->tls_key ? common->tls_key : NULL,
+        .memory_limit = limit ? strtoull(limit, NULL, 10) : 0,
     };
     if (*common->names) {
         service->naming = ch_naming_new(service->env, common->names);

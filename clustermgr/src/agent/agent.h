@@ -167,6 +167,8 @@ struct clu_agent_process *clu__agent_processes(struct clu_agent *agent, struct b
 /* The address of the clustermaster on that host. NULL: it has none. */
 const char *clu__agent_master_at(struct clu_agent *agent, const char *host,
                                  struct base_arena *arena);
+/* The most memory that the task can get, or that its job allows it. */
+uint64_t clu__agent_memory_limit(const struct clu_agent_task *task);
 /* Makes the task's cgroup. Returns `cgroups` for its ch_process_spec. */
 const char **clu__agent_limits_prepare(struct clu_agent_task *task, struct base_arena *arena);
 /* Makes sure that the task's process is in its cgroup, also one that was adopted. */

@@ -146,6 +146,14 @@ static struct clu_limits limits_of(const struct clu_agent_task *task)
     return limits;
 }
 
+uint64_t clu__agent_memory_limit(const struct clu_agent_task *task)
+{
+    const struct clu_agent *agent = task->agent;
+    bool has_own = agent->host.limited || task->assignment->spec->memory_limit;
+
+    return MIN(has_own ? limits_of(task).memory_max : UINT64_MAX, agent->host.memory_bytes);
+}
+
 const char **clu__agent_limits_prepare(struct clu_agent_task *task, struct base_arena *arena)
 {
     const struct clu_agent_host *host = &task->agent->host;

@@ -100,12 +100,12 @@ const sections = {
       const codes = async some => (await call('MutateRows', { table_name: table, entries: some })).flatMap(reply => reply.entries).map(entry => entry.status.code || 0);
       same([await codes(entries), await codes(entries.slice(0, 2))], [[5, 5, 5], [0, 0]]);
     }],
-    ["A request may have 32 MiB, which holds a full batch of Google's batchers. Beyond 10 MiB it may have two million fields.", async () => {
+    ["A request may have 32 MiB, which holds a full batch of Google's batchers, and two million fields.", async () => {
       const { name: table_name } = await create('large');
       const send = (count, mutation) => call('MutateRows', { table_name, entries: [{ row_key: B('a'), mutations: [set('x', Buffer.alloc(11 << 20)), ...Array(count).fill(mutation)] }] });
       same((await send(20, set('y', Buffer.alloc(1 << 20))))[0].entries[0].status.code || 0, 0);
       await refuses(8, /larger than max/, () => send(21, set('y', Buffer.alloc(1 << 20))));
-      await refuses(8, /more than 2000000 fields/, () => call('ReadRows', { table_name, rows: { row_keys: Array(2000000).fill(B('four')) } }));
+      await refuses(8, /more than 2000000 fields/, () => call('ReadRows', { table_name, rows: { row_keys: Array(2000000).fill(B('a')) } }));
       await call('DeleteTable', { name: table_name });
     }, 'takes cells of 100 MiB'],
     ["The length of a row's key times the number of its mutations may be 16 MiB. So a key of 4 KiB allows 4,096 mutations at once.", () =>
@@ -119,6 +119,11 @@ const sections = {
       await refuses(8, null, () => match('[ab]*a[ab]{1000}'));
       await call('DeleteTable', { name: table_name });
     }],
+    ['A request may name 200,000 keys and ranges.', async () => {
+      const some = count => read({ rows: { row_keys: Array(count).fill(B('a')) } });
+      same(await some(200000), 'a=1');
+      await refuses(3, /200001 keys/, () => some(200001));
+    }, 'takes requests of 512 KiB'],
     ['Reads keys and ranges, with filters, a limit and request stats.', async () => {
       same(await read({ rows: { row_keys: [B('a')], row_ranges: [{ start_key_open: B('b') }] } }), 'a=1 c=3');
       same(await read({ filter: { value_regex_filter: B('[23]') }, rows_limit: 1 }), 'b=2');

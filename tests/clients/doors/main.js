@@ -11,4 +11,5 @@ script(async () => {
     assert(before.length >= 6);
     assert.deepStrictEqual(pids(), before);
   });
+  await require('./small')();
 });

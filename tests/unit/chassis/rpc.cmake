@@ -2,7 +2,7 @@
 strata_proto(proto_echo ROOT ${CMAKE_CURRENT_LIST_DIR}/protos PROTOS strata/test/v1/echo.proto DEPS proto_wkt)
 if(TARGET chassis)
   set(rpc_echo ${CMAKE_CURRENT_LIST_DIR}/rpc/rpc_echo.c)
-  foreach(part rpc rpc_mixed rpc_tls rpc_seen rpc_services rpc_load rpc_wire rpc_frames access trace)
+  foreach(part rpc rpc_mixed rpc_tls rpc_seen rpc_services rpc_load rpc_wire rpc_frames access pressure trace)
     strata_test(test_${part} SOURCES ${CMAKE_CURRENT_LIST_DIR}/rpc/test_${part}.c ${rpc_echo}
                 DEPS chassis proto_echo proto_health proto_reflection proto_strata_chassis PkgConfig::GRPC PkgConfig::OPENSSL PRIVATE_OF chassis TIMEOUT 300)
   endforeach()

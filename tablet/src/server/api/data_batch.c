@@ -200,7 +200,7 @@ static CH_WAITS struct base_status one_round(struct batch *batch, struct base_ar
     struct peer_batch *peers = BASE_NEW_ARRAY(arena, struct peer_batch, PEERS_A_ROUND);
     size_t peer_count = 0;
     struct base_status first = BASE_STATUS_OK;
-    for (size_t i = 0; i < batch->count; i++) {
+    for (size_t i = 0; i < batch->count && !ch_cancelled(); i++) {
         struct entry *entry = &batch->entries[i];
         if (entry->decided)
             continue;

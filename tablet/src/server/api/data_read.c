@@ -19,7 +19,10 @@
 #include "rowsend.h"
 #include "server/store/loan.h"
 
-enum { SPANS_A_CALL = 2000 };
+enum {
+    SPANS_A_CALL = 2000,
+    CLIENT_SPANS_MAX = 200000 /* sorting them holds the loop */
+};
 
 struct read {
     struct tab_server *server;
@@ -144,8 +147,8 @@ static CH_WAITS struct base_status read_row(struct read *read, struct tab_cursor
     return send(read, false);
 }
 
-/* Reads one span within one tablet. *again: the tablet is no longer here or has a newer view, or
- * the read needs a new turn. So look up the row again. */
+/* Reads one span within one tablet. *again: the tablet is no longer here or has a newer view, the
+ * read needs a new turn, or it was cancelled. So look up the row again. */
 static CH_WAITS struct base_status read_span_here(struct read *read, struct tab_tablet *tablet,
                                                   const struct tab_span *span, bool *again)
 {
@@ -174,7 +177,7 @@ static CH_WAITS struct base_status read_span_here(struct read *read, struct tab_
         if (!found || (span->end.len && base_bytes_cmp(row, span->end) >= 0) ||
             base_bytes_cmp(row, span->start) < 0)
             break;
-        if (tablet->state != TAB_SERVING ||
+        if (tablet->state != TAB_SERVING || ch_cancelled() ||
             (!first && (tab_cursor_stale(&cursor) || tab_claim_is_over(&cursor.claim)))) {
             *again = true;
             break;
@@ -384,6 +387,8 @@ static CH_WAITS struct base_status run(struct read *read)
         int64_t returned = read->rows_returned;
         if (read->span_count > 1) /* rows that are missing may cost no wait */
             ch_yield_if_long();
+        if (ch_cancelled()) /* only a wait would notice */
+            return ch_outcome_status(CH_CANCELLED, "reading rows");
         struct base_status status = read_piece(read);
         if (!base_failed(status) || at != read->at || returned != read->rows_returned) {
             attempt = 0;
@@ -450,6 +455,11 @@ static struct base_status prepare(struct read *read)
     if (request->rows_limit < 0)
         return base_status_make(BASE_INVALID_ARGUMENT,
                                 "Error in field 'rows_limit' : must be non-negative");
+    size_t spans = request->rows ? request->rows->n_row_keys + request->rows->n_row_ranges : 0;
+    if (spans > CLIENT_SPANS_MAX && ch_call_is_front(read->call))
+        return base_status_make(BASE_INVALID_ARGUMENT,
+                                "Error in field 'rows' : %zu keys and ranges; the limit is %d",
+                                spans, CLIENT_SPANS_MAX);
     read->left = request->rows_limit ? request->rows_limit : -1;
     read->reversed = request->reversed;
     BASE_TRY(tab_read_target(request->table_name, request->authorized_view_name,
