@@ -196,6 +196,7 @@ static CH_WAITS struct base_status relay_apply(struct system *system)
         return base_status_errno(errno, file);
     if (cli_signal(cli, NULL, "relay", SIGHUP) > 0)
         return BASE_STATUS_OK;
+    BASE_TRY(cli_sockets_make(cli));
     BASE_TRY(ch_process_start(cli->env, &spec, &process));
     ch_process_free(process);
     return BASE_STATUS_OK;

@@ -40,6 +40,10 @@ answers zone-b /zone-a/echo/0 "it was started again"
 shows '2 zones are up' up
 "$strata" zone remove zone-a 2>/dev/null && fail "the first zone is given up"
 shows '2 zones are down' down
+rm -r "$STRATA_SOCKETS" # as after a reboot, when it is in /tmp
+shows '2 zones are up' up
+answers zone-a /zone-b/echo/0 "the relay needs the sockets' folder"
+shows '2 zones are down' down
 left=$(grep -laz "STRATA_CELL_DIR=$STRATA_DIR" /proc/[0-9]*/environ 2>/dev/null)
 [ -z "$left" ] || fail "processes are left: $left"
 exit $failed
