@@ -99,6 +99,7 @@ script(async () => {
     await strata('up');
     await shows('trace-sample: 0');
   });
+  await call(Lookup, lookup(39000, 1)); // the first may need several tries, and a try that was given up returns no spans
   await check('an uncached lookup goes down to a disk', () => matches(Lookup, i => lookup(1000 + 2000 * i, 1), fromDisk));
   await check('an uncached lookup of 500 keys has the same spans', () => matches(Lookup, i => lookup(36000 - 2000 * i, 500), fromDisk));
 
