@@ -88,21 +88,15 @@ void blk__replay_segment(struct blk__replay *replay, const struct blk__segment_h
             }
             return;
         }
-        if (here) {
+        if (here)
             visit_batch(&batch, UINT64_MAX, true, head->seq, visitor);
-        } else {
+        if (later_here)
+            BASE_ASSERT(blk__batch_at(segment, head->seq, found, &batch, &after));
+        replay->next_batch = later_here ? batch.number : next->first_batch;
+        if (!here || replay->next_batch > expected + 1)
             visitor->damage(visitor->self, 0, "the head of a journal batch");
-        }
-        if (!later_here) {
-            replay->next_batch = next->first_batch;
+        if (!later_here)
             return;
-        }
-        size_t ignored;
-        BASE_ASSERT(blk__batch_at(segment, head->seq, found, &batch, &ignored));
-        if (batch.number > expected + 1 && here) {
-            visitor->damage(visitor->self, 0, "journal batches that are missing");
-        }
-        replay->next_batch = batch.number;
         at = found;
     }
 }

@@ -412,4 +412,5 @@ Test(store_model, keeps_what_it_has_told)
     FOR_SEEDS (seed, 1, SEEDS)
         run(seed);
     run(308135418); /* a removal ends while a checkpoint runs */
+    run(905839430); /* a segment ends with a damaged record and a damaged batch */
 }

@@ -210,6 +210,30 @@ Test(journal, a_segment_after_proves_the_last_batch)
     base_buf_free(&bytes);
 }
 
+/* A damaged record, which names its block, must not hide a damaged head, which names none. */
+Test(journal, damage_hides_no_other)
+{
+    struct blk__segment_head head, next = { .seq = SEQ + 1, .first_batch = 15 };
+    size_t ends[BATCHES], begins[BATCHES];
+    struct base_buf bytes = segment(&head, ends, begins);
+    struct seen seen;
+    for (unsigned heads = 1; heads < 1 << BATCHES; heads++) {
+        for (unsigned records = 0; records < 1 << BATCHES; records++) {
+            struct base_buf damaged = { 0 };
+            base_buf_put(&damaged, bytes.data, bytes.len);
+            for (int i = 0; i < BATCHES; i++) {
+                damaged.data[begins[i]] ^= heads >> i & 1;
+                damaged.data[ends[i] - 1] ^= records >> i & 1;
+            }
+            struct blk__replay r = replay(&head, &damaged, &seen, &next);
+            cr_assert(seen.any_damages > 0 && r.next_batch == 15, "heads %x, records %x", heads,
+                      records);
+            base_buf_free(&damaged);
+        }
+    }
+    base_buf_free(&bytes);
+}
+
 /* What is left of a segment's former life is not taken for its present one. */
 Test(journal, former_life)
 {
