@@ -99,7 +99,7 @@ struct base_status clu_credentials_store(struct ch_env *env, const char *folder,
 /* Asks for a new certificate when one is due. Otherwise lets the call wait no longer than until
  * then. */
 static CH_WAITS struct base_status renewal_plan(struct ch_env *env, const char *folder,
-                                                struct base_arena *arena, bool *expired,
+                                                struct base_arena *arena, int64_t *until,
                                                 CLU_PB(RefreshRequest) * request)
 {
     struct ch_certificate_facts facts;
@@ -110,7 +110,7 @@ static CH_WAITS struct base_status renewal_plan(struct ch_env *env, const char *
     BASE_TRY(ch_certificate_read(pem, &facts));
     int64_t due_ms = (facts.until - facts.lifetime_s * 2 / 3) * 1000 - ch_wall_us(env) / 1000;
 
-    *expired = facts.until < ch_wall_us(env) / 1000000;
+    *until = facts.until;
     if (due_ms < request->wait_ms)
         request->wait_ms = due_ms > 0 ? (uint32_t)due_ms : 0;
     if (due_ms > 0)
@@ -129,18 +129,19 @@ struct base_status clu_credentials_refresh(struct ch_env *env, const char *folde
     CLU_PB(RefreshRequest) request = STRATA__CLUSTERMGR__V1__REFRESH_REQUEST__INIT;
     CLU_PB(Credentials) *reply = NULL;
     struct base_arena arena = { 0 };
-    bool expired = false;
+    int64_t until = INT64_MAX;
 
     request.known_version = *version;
     request.wait_ms = wait_ms;
-    struct base_status status = renewal_plan(env, folder, &arena, &expired, &request);
+    struct base_status status = renewal_plan(env, folder, &arena, &until, &request);
     struct ch_leader_options options = { .deadline =
                                              ch_in(env, (request.wait_ms + CALL_MS) * CH_MS) };
 
     if (!base_failed(status))
         status = ch_leader_call(master, CLU_METHOD(roster, ROSTER__REFRESH), &request, &options,
                                 &arena, (void **)&reply);
-    if (base_failed(status) && expired) { /* TLS only says that the connection has failed */
+    /* TLS only says that the connection has failed. It refuses in the second `until` already. */
+    if (base_failed(status) && until <= ch_wall_us(env) / 1000000) {
         base_status_free(&status);
         status =
             base_status_make(BASE_UNAUTHENTICATED, "the certificate in %s has expired", folder);
