@@ -5,6 +5,11 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+int base_bytes_order(const void *a, const void *b)
+{
+    return base_bytes_cmp(*(const struct base_bytes *)a, *(const struct base_bytes *)b);
+}
+
 struct base_bytes base_bytes_dup(struct base_arena *arena, struct base_bytes bytes)
 {
     return base_bytes(base_arena_memdup(arena, bytes.data, bytes.len), bytes.len);
@@ -17,6 +22,13 @@ char *base_bytes_cstr(struct base_arena *arena, struct base_bytes bytes)
         memcpy(text, bytes.data, bytes.len);
     text[bytes.len] = 0;
     return text;
+}
+
+char *base_bytes_strdup(struct base_bytes bytes)
+{
+    char *text = calloc(1, bytes.len + 1);
+    BASE_ASSERT(text);
+    return bytes.len ? memcpy(text, bytes.data, bytes.len) : text;
 }
 
 const char *base_bytes_show(struct base_arena *arena, struct base_bytes bytes, size_t max)

@@ -45,6 +45,15 @@ bool base_take_bytes(struct base_bytes *in, size_t len, struct base_bytes *out)
     return true;
 }
 
+bool base_take_u8(struct base_bytes *in, uint8_t *v)
+{
+    struct base_bytes raw;
+    if (!base_take_bytes(in, 1, &raw))
+        return false;
+    *v = raw.data[0];
+    return true;
+}
+
 bool base_take_le32(struct base_bytes *in, uint32_t *v)
 {
     struct base_bytes raw;

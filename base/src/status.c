@@ -131,6 +131,13 @@ enum base_code base_status_drop(struct base_status status)
     return code;
 }
 
+struct base_status base_status_unless(struct base_status status, enum base_code code)
+{
+    if (status.code == code)
+        base_status_free(&status);
+    return status;
+}
+
 const char *base_status_text(const struct base_status *status)
 {
     return status->text ? status->text : base_code_name(status->code);

@@ -88,7 +88,7 @@ static struct node *node_at(struct names_double *names, struct base_bytes path, 
     if (!make)
         return NULL;
     struct node *fresh = calloc(1, sizeof(*fresh));
-    fresh->path = strndup((const char *)path.data, path.len);
+    fresh->path = base_bytes_strdup(path);
     if (node)
         TAILQ_INSERT_BEFORE(node, fresh, link);
     else

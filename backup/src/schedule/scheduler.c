@@ -49,9 +49,7 @@ static CH_WAITS struct base_status value_of(struct scheduler *s, const char *pat
     struct base_status status =
         ch_name_get(s->naming, path, ch_in(s->env, NAMES_S * CH_S), &s->arena, &entry);
     *value = base_failed(status) ? BASE_BYTES_EMPTY : entry.value;
-    if (status.code == BASE_NOT_FOUND)
-        base_status_free(&status);
-    return status;
+    return base_status_unless(status, BASE_NOT_FOUND);
 }
 
 static CH_WAITS struct base_status load_plan(struct scheduler *s)

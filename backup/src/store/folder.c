@@ -88,9 +88,8 @@ static CH_WAITS struct base_status has(struct bak_store *store, const char *name
 static CH_WAITS struct base_status remove_file(struct bak_store *store, const char *name)
 {
     struct base_arena arena = { 0 };
-    struct base_status status = ch_file_remove(store->env, path_of(store, &arena, name));
-    if (status.code == BASE_NOT_FOUND)
-        base_status_free(&status);
+    struct base_status status = base_status_unless(
+        ch_file_remove(store->env, path_of(store, &arena, name)), BASE_NOT_FOUND);
     base_arena_free(&arena);
     return status;
 }
@@ -99,11 +98,9 @@ static CH_WAITS struct base_status list(struct bak_store *store, const char *fol
                                         struct base_arena *arena, char ***names, size_t *count)
 {
     *count = 0;
-    struct base_status status =
-        ch_dir_list(store->env, path_of(store, arena, folder), arena, names, count);
-    if (status.code == BASE_NOT_FOUND)
-        base_status_free(&status);
-    return status;
+    return base_status_unless(
+        ch_dir_list(store->env, path_of(store, arena, folder), arena, names, count),
+        BASE_NOT_FOUND);
 }
 
 /* Each file's content was synced before the file got its name. This syncs the names: the folders,
@@ -122,9 +119,7 @@ static CH_WAITS struct base_status settle(struct bak_store *store)
     const char *const folders[] = { path_of(store, &arena, "chunks"),
                                     path_of(store, &arena, "backups"), store->where };
     for (size_t i = 0; i < 3 && !base_failed(status); i++) {
-        status = ch_dir_sync(store->env, folders[i]);
-        if (status.code == BASE_NOT_FOUND)
-            base_status_free(&status);
+        status = base_status_unless(ch_dir_sync(store->env, folders[i]), BASE_NOT_FOUND);
     }
     base_arena_free(&arena);
     return status;

@@ -217,17 +217,12 @@ static CH_WAITS struct base_status has(struct bak_store *store, const char *name
 {
     struct base_status status = about(store, "HEAD", name, BASE_BYTES_EMPTY, NULL);
     *has = !base_failed(status);
-    if (status.code == BASE_NOT_FOUND)
-        base_status_free(&status);
-    return status;
+    return base_status_unless(status, BASE_NOT_FOUND);
 }
 
 static CH_WAITS struct base_status remove_object(struct bak_store *store, const char *name)
 {
-    struct base_status status = about(store, "DELETE", name, BASE_BYTES_EMPTY, NULL);
-    if (status.code == BASE_NOT_FOUND)
-        base_status_free(&status);
-    return status;
+    return base_status_unless(about(store, "DELETE", name, BASE_BYTES_EMPTY, NULL), BASE_NOT_FOUND);
 }
 
 /* ---- lists ---- */

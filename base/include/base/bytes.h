@@ -36,6 +36,8 @@ static inline int base_bytes_cmp(struct base_bytes a, struct base_bytes b)
     int order = len ? memcmp(a.data, b.data, len) : 0;
     return order ? order : (a.len > b.len) - (a.len < b.len);
 }
+/* The same for qsort and bsearch. */
+int base_bytes_order(const void *a, const void *b);
 static inline bool base_bytes_eq(struct base_bytes a, struct base_bytes b)
 {
     return a.len == b.len && (a.len == 0 || memcmp(a.data, b.data, a.len) == 0);
@@ -51,6 +53,8 @@ static inline bool base_bytes_starts_with(struct base_bytes a, struct base_bytes
 struct base_bytes base_bytes_dup(struct base_arena *arena, struct base_bytes bytes);
 /* A NUL-terminated copy. NULs inside are copied too, and hide the rest from C. */
 char *base_bytes_cstr(struct base_arena *arena, struct base_bytes bytes);
+/* The same on the heap. The caller frees it. */
+char *base_bytes_strdup(struct base_bytes bytes);
 /* For messages: at most `max` bytes, with \xNN for all but printable ASCII and "…" where it was
  * cut. */
 const char *base_bytes_show(struct base_arena *arena, struct base_bytes bytes, size_t max);

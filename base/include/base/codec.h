@@ -47,6 +47,7 @@ void base_buf_put_lenbytes(struct base_buf *buf,
 
 /* Reading advances `in` on success and leaves it as it was on failure (too short, or a varint over
  * 64 bits). */
+bool base_take_u8(struct base_bytes *in, uint8_t *v) BASE_MUST_CHECK;
 bool base_take_le32(struct base_bytes *in, uint32_t *v) BASE_MUST_CHECK;
 bool base_take_le64(struct base_bytes *in, uint64_t *v) BASE_MUST_CHECK;
 bool base_take_be64(struct base_bytes *in, uint64_t *v) BASE_MUST_CHECK;

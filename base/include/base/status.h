@@ -101,6 +101,10 @@ void base_status_free(struct base_status *status);
 
 /* Frees the status and returns its code. For places that ignore an error on purpose. */
 enum base_code base_status_drop(struct base_status status);
+/* The status, or OK if it has this code. For an error that is none here, such as NOT_FOUND for a
+ * removal. */
+struct base_status base_status_unless(struct base_status status,
+                                      enum base_code code) BASE_MUST_CHECK;
 
 /* Never NULL; valid till the status is freed. */
 const char *base_status_text(const struct base_status *status);

@@ -45,10 +45,7 @@ struct ch_client *blk__peer(struct blk__peers *peers, struct base_bytes address)
         return peer->client;
     peer = calloc(1, sizeof *peer);
     BASE_ASSERT(peer);
-    peer->address = malloc(address.len + 1);
-    BASE_ASSERT(peer->address);
-    memcpy(peer->address, address.data, address.len);
-    peer->address[address.len] = 0;
+    peer->address = base_bytes_strdup(address);
     peer->len = address.len;
     peer->client =
         ch_client_new(peers->env, peer->address, &(struct ch_client_options){ .no_retry = true });

@@ -49,13 +49,11 @@ void blk__state_put(const struct blk__replica *r, struct base_buf *out)
 static bool state_take(struct base_bytes in, struct blk__replica *r)
 {
     uint64_t written, sealed_length;
-    if (in.len == 0)
-        return false;
-    uint8_t flags = in.data[0];
-    in = base_bytes(in.data + 1, in.len - 1);
-    if (!base_take_le64(&in, &r->epoch) || !base_take_le64(&in, &r->start) ||
-        !base_take_le64(&in, &r->generation) || !base_take_le64(&in, &written) ||
-        !base_take_le64(&in, &sealed_length) || !blk__sums_take(&r->sums, written, &in))
+    uint8_t flags;
+    if (!base_take_u8(&in, &flags) || !base_take_le64(&in, &r->epoch) ||
+        !base_take_le64(&in, &r->start) || !base_take_le64(&in, &r->generation) ||
+        !base_take_le64(&in, &written) || !base_take_le64(&in, &sealed_length) ||
+        !blk__sums_take(&r->sums, written, &in))
         return false;
     r->phase = phase_of(flags);
     /* The replica grew and was sealed during the checkpoint. Its last appends and its seal are

@@ -278,16 +278,6 @@ void blk__state_add_name(struct blk__state *state, struct blk__file *file, struc
     file->name_count++;
 }
 
-static char *text_of(struct base_bytes bytes)
-{
-    char *text = malloc(bytes.len + 1);
-    BASE_ASSERT(text);
-    if (bytes.len)
-        memcpy(text, bytes.data, bytes.len);
-    text[bytes.len] = 0;
-    return text;
-}
-
 void blk__state_set_server(struct blk__state *state, uint64_t id, struct base_bytes address,
                            struct base_bytes machine, struct base_bytes rack,
                            struct base_bytes zone)
@@ -301,10 +291,10 @@ void blk__state_set_server(struct blk__state *state, uint64_t id, struct base_by
         HASH_ADD_BYHASHVALUE(hh, state->servers, id, sizeof id, (unsigned)id, server);
     }
     server_free_texts(server);
-    server->address = text_of(address);
-    server->machine = text_of(machine);
-    server->rack = text_of(rack);
-    server->zone = text_of(zone);
+    server->address = base_bytes_strdup(address);
+    server->machine = base_bytes_strdup(machine);
+    server->rack = base_bytes_strdup(rack);
+    server->zone = base_bytes_strdup(zone);
 }
 
 /* ---- replicas ---- */

@@ -156,7 +156,7 @@ struct base_status ch_disk_space(struct ch_env *env, const char *path, uint64_t 
     return env->files->disk_space(env, path, total, available);
 }
 
-static char *parent_of(const char *path)
+char *ch__path_parent(const char *path)
 {
     const char *slash = strrchr(path, '/');
     char *parent = slash == path ? strdup("/")
@@ -221,7 +221,7 @@ struct base_status ch_file_write_all(struct ch_env *env, const char *path, struc
     if (!base_failed(status))
         status = ch_file_rename(env, name, path);
     if (!base_failed(status)) {
-        char *parent = parent_of(path);
+        char *parent = ch__path_parent(path);
         status = ch_dir_sync(env, parent);
         free(parent);
     }
@@ -231,7 +231,7 @@ struct base_status ch_file_write_all(struct ch_env *env, const char *path, struc
 
 struct base_status ch_dir_make_durable(struct ch_env *env, const char *path)
 {
-    char *parent = parent_of(path);
+    char *parent = ch__path_parent(path);
     struct base_status status = ch_dir_make(env, path);
     /* Also when the directory existed: an earlier start may have ended before it was durable. */
     if (!base_failed(status))

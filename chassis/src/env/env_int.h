@@ -117,6 +117,9 @@ struct grpc_completion_queue *ch_env_cq(struct ch_env *env);
 void ch_env_hold(struct ch_env *env);
 void ch_env_release(struct ch_env *env);
 
+/* The folder of a path, on the heap. */
+char *ch__path_parent(const char *path);
+
 /* One thread of a real env takes SIGTERM, SIGINT and SIGHUP; all others block them. A child process
  * must unblock them. */
 /* Cancels the main fiber, as SIGTERM does. */

@@ -17,10 +17,10 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <time.h>
 #include <unistd.h>
 
 #include "base/bytes.h"
+#include "clock.h"
 
 enum { FRAMES_MAX = 24, NAME_MAX_BYTES = 64 };
 static const ch_time LOOK_EVERY = 500 * CH_MS, ANSWER_WITHIN = CH_S;
@@ -45,16 +45,9 @@ struct ch__guard {
     int depth;
 };
 
-static ch_time clock_read(clockid_t clock)
-{
-    struct timespec now = { 0 };
-    clock_gettime(clock, &now);
-    return now.tv_sec * CH_S + now.tv_nsec;
-}
-
 static struct timespec clock_in(clockid_t clock, ch_time wait)
 {
-    ch_time until = clock_read(clock) + wait;
+    ch_time until = ch__clock_read(clock) + wait;
     return (struct timespec){ until / CH_S, until % CH_S };
 }
 
@@ -137,7 +130,7 @@ static void look(struct ch__guard *guard)
 {
     uint64_t slice = __atomic_load_n(&guard->loop->switches, __ATOMIC_RELAXED);
     bool inside = __atomic_load_n(&guard->loop->current, __ATOMIC_RELAXED) != NULL;
-    ch_time now = clock_read(CLOCK_MONOTONIC), cpu = clock_read(guard->cpu_clock);
+    ch_time now = ch__clock_read(CLOCK_MONOTONIC), cpu = ch__clock_read(guard->cpu_clock);
     if (!inside || slice != guard->slice) {
         if (guard->said)
             say_over(guard, now - guard->since);

@@ -42,19 +42,14 @@ static void entry_free(struct ch_name_entry *entry)
 static struct ch_name_entry entry_make(const CH__PB(Node) * node)
 {
     struct base_bytes path = ch_bytes_of(node->path), value = ch_bytes_of(node->value);
-    struct ch_name_entry entry = {
-        .path = strndup(path.len ? (const char *)path.data : "", path.len),
-        .value = { malloc(value.len + 1), value.len },
+    return (struct ch_name_entry){
+        .path = base_bytes_strdup(path),
+        .value = base_bytes(base_bytes_strdup(value), value.len),
         .version = node->version,
         .epoch = node->lock_epoch,
         .locked = node->lock_session != 0,
         .healthy = !node->unhealthy,
     };
-    BASE_ASSERT(entry.path && entry.value.data);
-    if (value.len)
-        memcpy((void *)entry.value.data, value.data, value.len);
-    ((char *)entry.value.data)[value.len] = '\0';
-    return entry;
 }
 
 static bool entry_same(const struct ch_name_entry *a, const struct ch_name_entry *b)
@@ -109,8 +104,7 @@ static bool entry_put(struct ch_name_watch *watch, struct ch_name_entry entry)
 static bool entry_drop(struct ch_name_watch *watch, struct base_bytes path_bytes)
 {
     bool found;
-    char *path = strndup(path_bytes.len ? (const char *)path_bytes.data : "", path_bytes.len);
-    BASE_ASSERT(path);
+    char *path = base_bytes_strdup(path_bytes);
     size_t at = position(watch, path, &found);
     free(path);
     if (!found)

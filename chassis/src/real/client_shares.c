@@ -6,10 +6,10 @@
 #include <string.h>
 #include <sys/random.h>
 #include <sys/resource.h>
-#include <time.h>
 
 #include "base/codec.h"
 #include "base/status.h"
+#include "fiber/clock.h"
 
 static const int64_t LOOK_EVERY_MS = 100; /* so refusing costs little */
 
@@ -77,9 +77,7 @@ void ch__shares_give_back(struct ch__shares *shares, int fd)
 /* Finds the connections that others have closed. */
 static void look(struct ch__shares *shares)
 {
-    struct timespec now;
-    clock_gettime(CLOCK_MONOTONIC, &now);
-    int64_t now_ms = now.tv_sec * 1000 + now.tv_nsec / 1000000;
+    int64_t now_ms = ch__clock_read(CLOCK_MONOTONIC) / CH_MS;
     if (now_ms - shares->looked_ms < LOOK_EVERY_MS)
         return;
     shares->looked_ms = now_ms;

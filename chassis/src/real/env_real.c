@@ -23,10 +23,10 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/random.h>
-#include <time.h>
 #include <unistd.h>
 
 #include "chassis/trace.h"
+#include "fiber/clock.h"
 #include "fiber/guard.h"
 #include "obs/log_int.h"
 #include "transport_grpc_int.h"
@@ -85,18 +85,11 @@ static struct real_env *real(struct ch_env *env)
 
 /* ---- clock, random ---- */
 
-static ch_time clock_now(clockid_t clock)
-{
-    struct timespec now;
-    clock_gettime(clock, &now);
-    return now.tv_sec * CH_S + now.tv_nsec;
-}
-
 /* This clock goes on while the machine is suspended. Otherwise leases that ended meanwhile would
  * still seem to hold when it wakes. */
 static ch_time monotonic(void *self)
 {
-    return clock_now(CLOCK_BOOTTIME);
+    return ch__clock_read(CLOCK_BOOTTIME);
 }
 
 static ch_time real_now(struct ch_env *env)
@@ -106,9 +99,7 @@ static ch_time real_now(struct ch_env *env)
 
 static int64_t real_wall_us(struct ch_env *env)
 {
-    struct timespec now;
-    clock_gettime(CLOCK_REALTIME, &now);
-    return (int64_t)now.tv_sec * 1000000 + now.tv_nsec / 1000;
+    return ch__clock_read(CLOCK_REALTIME) / CH_US;
 }
 
 static uint64_t real_random(
@@ -223,7 +214,7 @@ static void *timer_thread(void *arg)
             continue;
         }
         /* Conditions know only the clock that stops with the machine. */
-        ch_time at = clock_now(CLOCK_MONOTONIC) + self->timer_armed - monotonic(self);
+        ch_time at = ch__clock_read(CLOCK_MONOTONIC) + self->timer_armed - monotonic(self);
         struct timespec until = { at / CH_S, at % CH_S };
         if (pthread_cond_timedwait(&self->timer_wake, &self->timer_lock, &until) != ETIMEDOUT)
             continue;

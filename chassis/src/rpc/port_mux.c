@@ -32,6 +32,7 @@
 #include "chassis/log.h"
 #include "chassis/trouble.h"
 #include "env/env_int.h"
+#include "fiber/clock.h"
 #include "http/http_int.h"
 #include "http/listen.h"
 #include "real/client_shares.h"
@@ -147,9 +148,7 @@ static void tell(struct ch_post *post)
 
 static int64_t now_ms(void)
 {
-    struct timespec now;
-    clock_gettime(CLOCK_MONOTONIC, &now);
-    return now.tv_sec * 1000 + now.tv_nsec / 1000000;
+    return ch__clock_read(CLOCK_MONOTONIC) / CH_MS;
 }
 
 static void watch_fd(struct ch_mux *mux, int op, int fd, uint32_t events, void *ptr)

@@ -1,26 +1,20 @@
 /* vitals.c: the metrics that every real process has, and strata.chassis.v1.Metrics. */
 #include <sys/statvfs.h>
-#include <time.h>
 
 #include "chassis/sample.h"
 #include "chassis/trouble.h"
+#include "fiber/clock.h"
 #include "real/proc.h"
 #include "rpc/rpc_server_int.h"
 #include "sampler.h"
 #include "service_int.h"
 
-static uint64_t cpu_ns(clockid_t clock)
-{
-    struct timespec used = { 0 };
-    clock_gettime(clock, &used);
-    return (uint64_t)(used.tv_sec * CH_S + used.tv_nsec);
-}
-
 struct ch_loop_times ch_loop_times(struct ch_env *env)
 {
     if (env->simulated)
         return (struct ch_loop_times){ 0 };
-    return (struct ch_loop_times){ cpu_ns(CLOCK_THREAD_CPUTIME_ID), ch__starved_ns() };
+    return (struct ch_loop_times){ (uint64_t)ch__clock_read(CLOCK_THREAD_CPUTIME_ID),
+                                   ch__starved_ns() };
 }
 
 static void admission_gauges(struct ch_env *env, const struct ch_admission *admission)
@@ -57,7 +51,7 @@ static void process_gauges(struct ch_env *env, void *self)
     ch_gauge(env, "process_resident_memory_bytes", "", "Resident memory.")->value =
         (int64_t)ch__resident_bytes();
     ch_counter(env, "strata_process_cpu_ns_total", "", "CPU time of all threads.")->value =
-        cpu_ns(CLOCK_PROCESS_CPUTIME_ID);
+        (uint64_t)ch__clock_read(CLOCK_PROCESS_CPUTIME_ID);
     ch_counter(env, "strata_chassis_loop_busy_ns_total", "", "CPU time of the loop's thread.")
         ->value = loop.busy_ns;
     ch_counter(env, "strata_chassis_loop_starved_ns_total", "", "Time it waited for a core.")

@@ -107,8 +107,6 @@ struct ch__disk {
 };
 /* "/a/b" of a path with doubled slashes, dots, or no leading slash. On the heap. */
 char *ch__path_clean(const char *path);
-/* "/a" of "/a/b". On the heap. */
-char *ch__path_parent(const char *path);
 /* from NULL: the name `to` is now `inode`. to NULL: the name `from` is gone. Both: renamed. */
 void ch__disk_name(struct ch__disk *disk, const char *from, const char *to,
                    struct ch__inode *inode);

@@ -99,14 +99,6 @@ char *ch__path_clean(const char *path)
     return clean;
 }
 
-char *ch__path_parent(const char *path)
-{
-    const char *slash = strrchr(path, '/');
-    char *parent = slash == path ? strdup("/") : strndup(path, (size_t)(slash - path));
-    BASE_ASSERT(parent != NULL);
-    return parent;
-}
-
 static bool is_in(const char *path, const char *dir)
 {
     char *parent = ch__path_parent(path);

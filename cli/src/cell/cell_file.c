@@ -283,9 +283,5 @@ struct base_status cli_put_aside(struct cli *cli, const char *folder)
 {
     const char *to = base_arena_printf(&cli->arena, "%s.removed-%" PRId64, folder,
                                        ch_wall_us(cli->env) / 1000000);
-    struct base_status status = ch_file_rename(cli->env, folder, to);
-
-    if (status.code == BASE_NOT_FOUND)
-        base_status_free(&status);
-    return status;
+    return base_status_unless(ch_file_rename(cli->env, folder, to), BASE_NOT_FOUND);
 }

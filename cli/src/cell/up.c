@@ -734,9 +734,7 @@ int cli_up(struct cli *cli, int argc, char **argv)
     if (!base_failed(status))
         status = cli_lock(cli, &lock);
     if (!base_failed(status)) {
-        status = cli_cell_load(cli);
-        if (status.code == BASE_NOT_FOUND)
-            base_status_free(&status);
+        status = base_status_unless(cli_cell_load(cli), BASE_NOT_FOUND);
     }
     bool one_machine = !base_failed(status) && cli_is_fleet(cli) && !*cli->cell.first_zone;
 

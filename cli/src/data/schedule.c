@@ -168,13 +168,6 @@ static CH_WAITS struct base_status start_job(struct cli *cli, const bak_schedule
     return cli_job_submit(cli, spec);
 }
 
-static struct base_status unless_missing(struct base_status status)
-{
-    if (status.code == BASE_NOT_FOUND)
-        base_status_free(&status);
-    return status;
-}
-
 /* The job begins anew. That ends a backup of the old schedule, and places the task again. */
 static CH_WAITS struct base_status set(struct cli *cli, const struct wanted *wanted)
 {
@@ -194,7 +187,7 @@ static CH_WAITS struct base_status set(struct cli *cli, const struct wanted *wan
     schedule->owner = cell->cell_id;
     schedule->set_s = now_s(cli);
     schedule->id = ch_random(cli->env);
-    BASE_TRY(unless_missing(cli_job_kill(cli, BAK_SCHEDULER)));
+    BASE_TRY(base_status_unless(cli_job_kill(cli, BAK_SCHEDULER), BASE_NOT_FOUND));
     BASE_TRY(save(cli, schedule));
     return start_job(cli, schedule);
 }
@@ -202,8 +195,8 @@ static CH_WAITS struct base_status set(struct cli *cli, const struct wanted *wan
 /* The backups stay, and no longer expire. */
 static CH_WAITS struct base_status turn_off(struct cli *cli)
 {
-    BASE_TRY(unless_missing(cli_job_kill(cli, BAK_SCHEDULER)));
-    return unless_missing(cli_name_delete(cli, schedule_name(cli)));
+    BASE_TRY(base_status_unless(cli_job_kill(cli, BAK_SCHEDULER), BASE_NOT_FOUND));
+    return base_status_unless(cli_name_delete(cli, schedule_name(cli)), BASE_NOT_FOUND);
 }
 
 int cli_backup_schedule(struct cli *cli, int argc, char **argv)

@@ -384,10 +384,7 @@ static CH_WAITS struct base_status system_plan(struct cli *cli, struct system *s
                                                const struct cli_zones_wanted *wanted)
 {
     const char *delay = wanted->delay;
-    struct base_status status = system_load(cli, system);
-
-    if (status.code == BASE_NOT_FOUND)
-        base_status_free(&status);
+    struct base_status status = base_status_unless(system_load(cli, system), BASE_NOT_FOUND);
     if (!base_failed(status) && delay && !delay_parse(delay, &system->relay.delay_us))
         status = base_status_make(BASE_INVALID_ARGUMENT,
                                   "--zone-delay %s: must be a time such as 30ms, at most %d ms",

@@ -133,10 +133,9 @@ static CH_WAITS struct base_status stale_put_aside(struct ch_env *env, const cha
     if (same || (base_failed(status) && status.code != BASE_NOT_FOUND))
         return status;
     base_status_free(&status);
-    status =
-        ch_file_rename(env, folder, base_arena_printf(arena, "%s.before-%" PRIu64, folder, data));
-    if (status.code == BASE_NOT_FOUND)
-        base_status_free(&status);
+    status = base_status_unless(
+        ch_file_rename(env, folder, base_arena_printf(arena, "%s.before-%" PRIu64, folder, data)),
+        BASE_NOT_FOUND);
     if (!base_failed(status))
         status = ch_dir_make(env, folder);
     return base_failed(status) ? status : ch_file_write_all(env, path, base_bytes_str(wanted));
@@ -155,9 +154,7 @@ static CH_WAITS struct base_status folders_make(struct clu_agent *agent,
     struct base_status status =
         ch_file_remove(agent->env, places->port_file); /* the last process's */
 
-    if (status.code == BASE_NOT_FOUND)
-        base_status_free(&status);
-    return status;
+    return base_status_unless(status, BASE_NOT_FOUND);
 }
 
 struct base_status clu__agent_spawn(struct clu_agent_task *task, struct clu_agent_run *run)

@@ -118,9 +118,7 @@ static CH_WAITS struct base_status level_ask(struct clu_agent *agent, struct bas
 
     if (!base_failed(status))
         ch_cell_level_learn(agent->env, entry.value);
-    if (status.code == BASE_NOT_FOUND)
-        base_status_free(&status);
-    return status;
+    return base_status_unless(status, BASE_NOT_FOUND);
 }
 
 static CH_WAITS struct base_status install(struct clu_agent *agent,

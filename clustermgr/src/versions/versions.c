@@ -20,13 +20,6 @@ static const char *part_of(const struct clu_versions *versions, const char *vers
     return base_arena_printf(versions->arena, "%s/" PART "%s", versions->folder, version);
 }
 
-static struct base_status unless_missing(struct base_status status)
-{
-    if (status.code == BASE_NOT_FOUND)
-        base_status_free(&status);
-    return status;
-}
-
 struct clu_versions clu_versions_of(struct ch_env *env, const char *agent_dir,
                                     struct base_arena *arena)
 {
@@ -166,8 +159,9 @@ struct base_status clu_versions_prune(const struct clu_versions *versions, const
     char **names;
     size_t count = 0;
 
-    BASE_TRY(unless_missing(
-        ch_dir_list(versions->env, versions->folder, versions->arena, &names, &count)));
+    BASE_TRY(base_status_unless(
+        ch_dir_list(versions->env, versions->folder, versions->arena, &names, &count),
+        BASE_NOT_FOUND));
     for (size_t i = 0; i < count; i++)
         if (strncmp(names[i], PART, strlen(PART)) == 0)
             BASE_TRY(folder_remove(versions, below(versions, versions->folder, names[i])));
@@ -197,7 +191,7 @@ struct base_status clu_versions_read(const struct clu_versions *versions, const 
 
     *text = strsep(&lines, "\n");
     base_buf_free(&bytes);
-    return unless_missing(status);
+    return base_status_unless(status, BASE_NOT_FOUND);
 }
 
 struct base_status clu_versions_write(const struct clu_versions *versions, const char *note,
@@ -206,7 +200,7 @@ struct base_status clu_versions_write(const struct clu_versions *versions, const
     const char *path = below(versions, versions->folder, note);
 
     if (!*text)
-        return unless_missing(ch_file_remove(versions->env, path));
+        return base_status_unless(ch_file_remove(versions->env, path), BASE_NOT_FOUND);
     return ch_file_write_all(versions->env, path,
                              base_bytes_str(base_arena_printf(versions->arena, "%s\n", text)));
 }

@@ -21,22 +21,12 @@ void con_config_encode(const struct con_config *config, struct base_buf *out)
     }
 }
 
-static bool take_u8(struct base_bytes *in, uint8_t *value)
-{
-    struct base_bytes one;
-
-    if (!base_take_bytes(in, 1, &one))
-        return false;
-    *value = one.data[0];
-    return true;
-}
-
 static bool take_member(struct base_bytes *in, struct con_member *member)
 {
     struct base_bytes address;
     uint8_t flags;
 
-    if (!base_take_le64(in, &member->id) || !take_u8(in, &flags) ||
+    if (!base_take_le64(in, &member->id) || !base_take_u8(in, &flags) ||
         !base_take_lenbytes(in, &address) || address.len >= CON_ADDRESS_MAX ||
         (address.len && memchr(address.data, 0, address.len)) ||
         (flags & ~(VOTER | VOTER_OLD | WITNESS)))
@@ -55,9 +45,9 @@ struct base_status con_config_decode(struct base_bytes data, struct con_config *
     uint64_t count;
 
     memset(config, 0, sizeof(*config));
-    if (!take_u8(&data, &format) || format != FORMAT || !base_take_varint(&data, &config->index) ||
-        !take_u8(&data, &joint) || joint > 1 || !base_take_varint(&data, &count) ||
-        count > CON_MEMBERS_MAX)
+    if (!base_take_u8(&data, &format) || format != FORMAT ||
+        !base_take_varint(&data, &config->index) || !base_take_u8(&data, &joint) || joint > 1 ||
+        !base_take_varint(&data, &count) || count > CON_MEMBERS_MAX)
         return base_status_make(BASE_INVALID_ARGUMENT, "not a configuration of a group");
     config->joint = joint;
     for (; config->count < count; config->count++) {

@@ -51,27 +51,17 @@ void con__record_put(struct base_buf *out, const struct con_record *record)
     }
 }
 
-static bool take_u8(struct base_bytes *in, uint8_t *value)
-{
-    struct base_bytes one;
-
-    if (!base_take_bytes(in, 1, &one))
-        return false;
-    *value = one.data[0];
-    return true;
-}
-
 bool con__record_take(struct base_bytes *in, struct con_record *record)
 {
     struct base_bytes rest = *in;
     uint8_t kind, entry_kind;
 
-    if (!take_u8(&rest, &kind))
+    if (!base_take_u8(&rest, &kind))
         return false;
     *record = (struct con_record){ .kind = (enum con_record_kind)kind };
     switch (kind) {
     case CON_RECORD_ENTRY:
-        if (!take_u8(&rest, &entry_kind) || entry_kind > CON_ENTRY_CONFIG ||
+        if (!base_take_u8(&rest, &entry_kind) || entry_kind > CON_ENTRY_CONFIG ||
             !base_take_varint(&rest, &record->entry.index) ||
             !base_take_varint(&rest, &record->entry.term) ||
             !base_take_lenbytes(&rest, &record->entry.data) || record->entry.index == 0)

@@ -13,11 +13,6 @@ struct qry_value_seen {
 
 static void put_form(struct base_buf *out, const qry_value *value);
 
-static int compare_forms(const void *a, const void *b)
-{
-    return base_bytes_cmp(*(const struct base_bytes *)a, *(const struct base_bytes *)b);
-}
-
 /* Properties have no order. The path of an inner entity's key counts too; it may be incomplete. */
 static void put_entity(struct base_buf *out, const qry_entity *entity)
 {
@@ -30,7 +25,7 @@ static void put_entity(struct base_buf *out, const qry_entity *entity)
         put_form(&form, entity->properties[i]->value);
         forms[i] = base_bytes_dup(&arena, base_buf_bytes(&form));
     }
-    qsort(forms, entity->n_properties, sizeof(*forms), compare_forms);
+    qsort(forms, entity->n_properties, sizeof(*forms), base_bytes_order);
     for (size_t i = 0; i < entity->n_properties; i++)
         base_buf_put_lenbytes(out, forms[i]);
     for (size_t i = 0; entity->key && i < entity->key->n_path; i++)

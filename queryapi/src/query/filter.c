@@ -258,11 +258,6 @@ static int compare_ranges(const void *a, const void *b)
                           ((const struct qry_range *)b)->property);
 }
 
-static int compare_gaps(const void *a, const void *b)
-{
-    return base_bytes_cmp(*(const struct base_bytes *)a, *(const struct base_bytes *)b);
-}
-
 static void sort_parts(struct qry_conjunction *c)
 {
     size_t kept = 0;
@@ -277,7 +272,7 @@ static void sort_parts(struct qry_conjunction *c)
     for (size_t i = 0; i < c->range_count; i++)
         if (c->ranges[i].gap_count > 1)
             qsort(c->ranges[i].gaps, c->ranges[i].gap_count, sizeof(struct base_bytes),
-                  compare_gaps);
+                  base_bytes_order);
 }
 
 static struct base_status make_conjunction(struct expansion *x, const struct condition **conditions,

@@ -85,11 +85,6 @@ static struct base_status add_sort_order(struct making *m,
     return BASE_STATUS_OK;
 }
 
-static int compare_names(const void *a, const void *b)
-{
-    return base_bytes_cmp(*(const struct base_bytes *)a, *(const struct base_bytes *)b);
-}
-
 /* Results are ordered by all properties with an inequality, in the order of their names. */
 static struct base_status add_ranged(struct making *m)
 {
@@ -103,7 +98,7 @@ static struct base_status add_ranged(struct making *m)
             if (!qry_is_key(q->conjunctions[i].ranges[k].property))
                 names[count++] = q->conjunctions[i].ranges[k].property;
     if (count > 1)
-        qsort(names, count, sizeof(*names), compare_names);
+        qsort(names, count, sizeof(*names), base_bytes_order);
     for (size_t i = 0; i < count; i++)
         BASE_TRY(add_order(m, names[i], m->last));
     return BASE_STATUS_OK;

@@ -463,10 +463,9 @@ struct base_status tab_ensure_table(struct tab_client *client, const char *insta
             made.column_families[i] = entry;
         }
         /* Repeatable here: if an earlier attempt created the table, that is as good. */
-        status =
-            call(client, ADMIN_METHOD(CREATE_TABLE), NULL, &create, true, deadline, &arena, &reply);
-        if (status.code == BASE_ALREADY_EXISTS)
-            base_status_free(&status);
+        status = base_status_unless(
+            call(client, ADMIN_METHOD(CREATE_TABLE), NULL, &create, true, deadline, &arena, &reply),
+            BASE_ALREADY_EXISTS);
     }
     base_arena_free(&arena);
     return status;

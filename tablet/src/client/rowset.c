@@ -5,11 +5,7 @@
 
 struct base_bytes tab_key_after(struct base_arena *arena, struct base_bytes key)
 {
-    uint8_t *after = base_arena_alloc(arena, key.len + 1);
-    if (key.len)
-        memcpy(after, key.data, key.len);
-    after[key.len] = 0;
-    return base_bytes(after, key.len + 1);
+    return base_bytes(base_bytes_cstr(arena, key), key.len + 1); /* with the NUL */
 }
 
 static struct base_status span_of(const Google__Bigtable__V2__RowRange *range,

@@ -124,7 +124,5 @@ struct base_status tab_meta_ensure_tablet(struct tab_metadata *metadata, const t
     struct base_status status = tab_meta_put_tablet(metadata, meta, version, true, deadline);
     if (made)
         *made = !base_failed(status);
-    if (status.code == BASE_FAILED_PRECONDITION)
-        base_status_free(&status);
-    return status;
+    return base_status_unless(status, BASE_FAILED_PRECONDITION);
 }

@@ -52,7 +52,7 @@ struct store_table *store_table(struct store_tables *tables, struct base_bytes n
     if (!make)
         return NULL;
     table = calloc(1, sizeof(*table));
-    table->name = strndup((const char *)name.data, name.len);
+    table->name = base_bytes_strdup(name);
     RB_INIT(&table->rows);
     TAILQ_INSERT_TAIL(tables, table, link);
     return table;

@@ -78,7 +78,7 @@ static struct txn__leader *leader_at(struct txn__leaders *leaders, struct base_b
                                          .no_retry = true };
     leader = calloc(1, sizeof(*leader));
     BASE_ASSERT(leader);
-    leader->address = strndup((const char *)address.data, address.len);
+    leader->address = base_bytes_strdup(address);
     leader->client = ch_client_new(leaders->env, leader->address, &options);
     TAILQ_INSERT_HEAD(&leaders->list, leader, link);
     return leader;

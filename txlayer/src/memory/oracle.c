@@ -1,12 +1,9 @@
 /* oracle.c: see oracle.h. */
 #include "oracle.h"
 
-#include "base/status.h"
+#include <sys/param.h>
 
-static uint64_t max(uint64_t a, uint64_t b)
-{
-    return a > b ? a : b;
-}
+#include "base/status.h"
 
 void txn__oracle_init(struct txn__oracle *oracle, uint64_t limit, int64_t wall_us, int64_t mono_ns)
 {
@@ -34,29 +31,29 @@ uint64_t txn__oracle_now(struct txn__oracle *oracle, int64_t wall_us, int64_t mo
 
 uint64_t txn__oracle_commit(struct txn__oracle *oracle, uint64_t now)
 {
-    oracle->last = max(oracle->last + 1, now);
+    oracle->last = MAX(oracle->last + 1, now);
     return oracle->last;
 }
 
 void txn__oracle_learn(struct txn__oracle *oracle, uint64_t timestamp)
 {
-    oracle->last = max(oracle->last, timestamp);
+    oracle->last = MAX(oracle->last, timestamp);
 }
 
 uint64_t txn__oracle_entry_limit(const struct txn__oracle *oracle, uint64_t now)
 {
-    return max(oracle->limit, max(oracle->last + TXN__LIMIT_SPARE_US, now + TXN__LIMIT_AHEAD_US));
+    return MAX(oracle->limit, MAX(oracle->last + TXN__LIMIT_SPARE_US, now + TXN__LIMIT_AHEAD_US));
 }
 
 void txn__oracle_decided(struct txn__oracle *oracle, uint64_t limit)
 {
-    oracle->limit = max(oracle->limit, limit);
+    oracle->limit = MAX(oracle->limit, limit);
 }
 
 bool txn__oracle_promise(struct txn__oracle *oracle, uint64_t timestamp)
 {
     if (timestamp > oracle->limit)
         return false;
-    oracle->last = max(oracle->last, timestamp);
+    oracle->last = MAX(oracle->last, timestamp);
     return true;
 }

@@ -3,6 +3,7 @@
 
 #include <stdint.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "txlayer/plan.h"
 
@@ -31,18 +32,13 @@ static bool is_first(const struct txn__seat *seats, size_t i)
     return tally(seats, i, seats[i].zone).members == 0;
 }
 
-static size_t min(size_t a, size_t b)
-{
-    return a < b ? a : b;
-}
-
 /* Whether no zone would have half of the votes if each had at most `limit`. */
 static bool is_level(const struct txn__seat *seats, size_t count, size_t limit)
 {
     size_t most = 0, all = 0;
     for (size_t i = 0; i < count; i++) {
         size_t votes =
-            is_first(seats, i) ? min(tally(seats, count, seats[i].zone).members, limit) : 0;
+            is_first(seats, i) ? MIN(tally(seats, count, seats[i].zone).members, limit) : 0;
         all += votes;
         most = votes > most ? votes : most;
     }

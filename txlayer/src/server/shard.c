@@ -6,6 +6,7 @@
 
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/param.h>
 
 #include "chassis/log.h"
 #include "chassis/sample.h"
@@ -26,11 +27,6 @@ struct txn__arrival {
     size_t len;
     uint8_t bytes[];
 };
-
-static uint64_t max(uint64_t a, uint64_t b)
-{
-    return a > b ? a : b;
-}
 
 /* ---- batches ---- */
 
@@ -127,7 +123,7 @@ static struct base_status take_ids(struct txn__shard *shard, struct txn__batch *
                                     batch->body.len - in.len);
         if (id.len == TXN__ID_BYTES)
             txn__ids_add(shard->ids, id, timestamp);
-        batch->timestamp = shard->newest = max(shard->newest, timestamp);
+        batch->timestamp = shard->newest = MAX(shard->newest, timestamp);
         batch->least = timestamp < batch->least ? timestamp : batch->least;
     }
     return BASE_STATUS_OK;
@@ -207,7 +203,7 @@ static CH_WAITS struct base_status take_entry(struct txn__shard *shard,
         batch_free(shard->part);
         shard->part = NULL;
     }
-    shard->limit = max(shard->limit, entry.limit);
+    shard->limit = MAX(shard->limit, entry.limit);
     if (entry.more || entry.body.len) {
         if (!shard->part)
             shard->part = part_begin(arrival, entry.term);
@@ -222,7 +218,7 @@ static CH_WAITS struct base_status take_entry(struct txn__shard *shard,
         BASE_TRY(entry.steps ? take_with_steps(shard, batch) : take_commits(shard, batch));
     }
     shard->whole = arrival->index;
-    shard->closed = max(shard->closed, entry.closed);
+    shard->closed = MAX(shard->closed, entry.closed);
     take_zones(shard, &zones);
     if (shard->lead)
         txn__log_taken(shard->lead, arrival->index);
@@ -249,7 +245,7 @@ static struct base_status take_image(struct txn__shard *shard, const struct txn_
     txn__ids_free(shard->ids);
     shard->ids = txn__ids_new(TXN__IDS_MAX);
     txn__ids_load(shard->ids, image.ids);
-    shard->limit = max(shard->limit, image.limit);
+    shard->limit = MAX(shard->limit, image.limit);
     shard->whole = shard->batched = image.index;
     shard->newest = shard->written_timestamp = shard->forgotten_timestamp = image.timestamp;
     ch_cond_broadcast(&shard->turn);

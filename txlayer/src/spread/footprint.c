@@ -5,11 +5,6 @@
 
 #include "base/codec.h"
 
-static int order_keys(const void *a, const void *b)
-{
-    return base_bytes_cmp(*(const struct base_bytes *)a, *(const struct base_bytes *)b);
-}
-
 static void add(struct txn__key_set *set, struct base_bytes key)
 {
     uint64_t hash = base_hash(key.data, key.len, 0);
@@ -35,8 +30,8 @@ void txn__footprint_init(struct txn__footprint *print, const txn__commit_op *op,
         add(&print->reads, key);
     for (size_t i = 0; i < txn->write_count; i++)
         add(&print->writes, txn->writes[i].key);
-    qsort(print->reads.keys, reads, sizeof(key), order_keys);
-    qsort(print->writes.keys, txn->write_count, sizeof(key), order_keys);
+    qsort(print->reads.keys, reads, sizeof(key), base_bytes_order);
+    qsort(print->writes.keys, txn->write_count, sizeof(key), base_bytes_order);
 }
 
 /* The first key at or above `from`. NULL: there is none. */

@@ -71,8 +71,7 @@ struct tab_tablet *tab_tablet_open(struct tab_store *store,
     tablet->redo = calloc(meta->n_redo + 1, sizeof(*tablet->redo));
     BASE_ASSERT(tablet->redo != NULL);
     for (size_t i = 0; i < meta->n_redo; i++)
-        tablet->redo[tablet->redo_count++] =
-            strndup((const char *)meta->redo[i].data, meta->redo[i].len);
+        tablet->redo[tablet->redo_count++] = base_bytes_strdup(ch_bytes_of(meta->redo[i]));
     for (size_t i = 0; i < meta->n_files; i++)
         view->files[view->file_count++] = tab_sstable_new(&store->shelf, meta->files[i]);
     return tablet;
