@@ -118,9 +118,8 @@ static CH_WAITS struct base_status settle(struct bak_store *store)
                              base_arena_printf(&arena, "%s/chunks/%s", store->where, names[i]));
     const char *const folders[] = { path_of(store, &arena, "chunks"),
                                     path_of(store, &arena, "backups"), store->where };
-    for (size_t i = 0; i < 3 && !base_failed(status); i++) {
+    for (size_t i = 0; i < 3 && !base_failed(status); i++)
         status = base_status_unless(ch_dir_sync(store->env, folders[i]), BASE_NOT_FOUND);
-    }
     base_arena_free(&arena);
     return status;
 }

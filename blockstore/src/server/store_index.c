@@ -83,9 +83,7 @@ struct base_status blk__index_make_way(struct blk__store *store, uint64_t block)
     index->lacking++;
     if (!index->unknown && !blk__index_find(index, block, &trailer))
         return BASE_STATUS_OK;
-    struct base_status status =
-        base_status_unless(ch_file_remove(store->env, index->path), BASE_NOT_FOUND);
-    BASE_TRY(status);
+    BASE_TRY(base_status_unless(ch_file_remove(store->env, index->path), BASE_NOT_FOUND));
     BASE_TRY(ch_dir_sync(store->env, store->dir));
     base_buf_clear(&index->bytes);
     index->unknown = false;
