@@ -38,7 +38,9 @@ struct up {
     size_t spec_count;
     int wanted_machines, wanted_masters; /* 0: not given */
     const char *wanted_state;
-    int wanted_ports[CLI_FRONTS]; /* 0: not given; PORT_ANY */
+    int wanted_ports[CLI_FRONTS];     /* 0: not given; PORT_ANY */
+    int chosen_ports[CLI_FRONTS + 1]; /* nobody listens there yet, so they still look free */
+    size_t chosen_count;
     const char *jobs_dir;
     bool enforce_indexes, allow_reset;
     uint64_t changed; /* the generation that queryservers must reach, because those two changed */
@@ -154,24 +156,30 @@ static struct base_status masters_plan(struct up *up)
     return BASE_STATUS_OK;
 }
 
-static bool port_free_everywhere(const char *const *hosts, size_t count, int port)
+/* Takes the port for this cell, unless it is in use on one of the hosts, or the cell has it for
+ * something else. */
+static bool port_take(struct up *up, const char *const *hosts, size_t count, int port)
 {
+    for (size_t i = 0; i < up->chosen_count; i++)
+        if (up->chosen_ports[i] == port)
+            return false;
     for (size_t i = 0; i < count; i++)
         if (!cli_port_free(hosts[i], port))
             return false;
+    up->chosen_ports[up->chosen_count++] = port;
     return true;
 }
 
 /* Chooses *port. A taken default port is replaced; one that was asked for by number is not.
  * PORT_ANY keeps the port that the cell had, while it is free, so that earlier clients still find
  * it. */
-static struct base_status port_plan(struct cli *cli, const char *what, int asked,
+static struct base_status port_plan(struct up *up, const char *what, int asked,
                                     const char *const *hosts, size_t host_count, int *port)
 {
     bool any = asked == PORT_ANY;
-    int wanted = any ? (cli->cell_there ? *port : 0) : asked ? asked : *port;
+    int wanted = any ? (up->cli->cell_there ? *port : 0) : asked ? asked : *port;
 
-    if (wanted && port_free_everywhere(hosts, host_count, wanted)) {
+    if (wanted && port_take(up, hosts, host_count, wanted)) {
         *port = wanted;
         return BASE_STATUS_OK;
     }
@@ -179,10 +187,11 @@ static struct base_status port_plan(struct cli *cli, const char *what, int asked
     if (asked && !any)
         return base_status_make(
             BASE_FAILED_PRECONDITION,
-            "port %d for %s is taken by another program or cell; stop that one first", asked, what);
+            "port %d for %s is taken by another program, cell or door; free it, or name another",
+            asked, what);
     for (int tries = 0; tries < PORT_TRIES; tries++) {
         *port = cli_port_any(hosts[0]);
-        if (*port && port_free_everywhere(hosts + 1, host_count - 1, *port))
+        if (*port && port_take(up, hosts, host_count, *port))
             break;
         *port = 0;
     }
@@ -195,8 +204,9 @@ static struct base_status port_plan(struct cli *cli, const char *what, int asked
 
 /* The members of a group know each other by their addresses, so a founded one keeps its port. A new
  * cell therefore takes a port of its own, and not the one that a stopped cell may need again. */
-static struct base_status master_port_plan(struct cli *cli)
+static struct base_status master_port_plan(struct up *up)
 {
+    struct cli *cli = up->cli;
     bool fixed = cli->cell.founded && cli->cell.master_count > 1 && !*cli->cell.state;
     bool fresh = !cli_is_fleet(cli) && access(cli_path(cli, "cell.json"), F_OK) != 0;
     const char *hosts[CLI_MASTERS_MAX];
@@ -211,7 +221,7 @@ static struct base_status master_port_plan(struct cli *cli)
     if (count == 0)
         return base_status_make(BASE_DATA_LOSS,
                                 "%s/cell.json has no machine for its clustermasters", cli->dir);
-    return port_plan(cli, "the clustermaster",
+    return port_plan(up, "the clustermaster",
                      fixed   ? cli->cell.master_port
                      : fresh ? PORT_ANY
                              : 0,
@@ -229,14 +239,14 @@ static CH_WAITS struct base_status cell_plan(struct up *up)
     if (!base_failed(status))
         status = masters_plan(up);
     if (!base_failed(status) && !running)
-        status = master_port_plan(cli);
+        status = master_port_plan(up);
     for (size_t i = 0; i < fronts && !base_failed(status); i++) {
         struct cli_front *front = &cli->cell.fronts[i];
 
         if (!running && !front->port && !up->wanted_ports[i])
             front->port = CONSOLE_PORT;
         if (!running)
-            status = port_plan(cli, front->name, up->wanted_ports[i],
+            status = port_plan(up, front->name, up->wanted_ports[i],
                                (const char *const *)&cli->cell.host, 1, &front->port);
         else if (up->wanted_ports[i] > 0 && up->wanted_ports[i] != front->port)
             status =
@@ -733,9 +743,8 @@ int cli_up(struct cli *cli, int argc, char **argv)
                  : ch_dir_make(cli->env, cli->dir);
     if (!base_failed(status))
         status = cli_lock(cli, &lock);
-    if (!base_failed(status)) {
+    if (!base_failed(status))
         status = base_status_unless(cli_cell_load(cli), BASE_NOT_FOUND);
-    }
     bool one_machine = !base_failed(status) && cli_is_fleet(cli) && !*cli->cell.first_zone;
 
     if (!base_failed(status))

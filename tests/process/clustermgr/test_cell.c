@@ -373,6 +373,9 @@ CELL_TEST(taken_ports)
     cr_assert_eq(getsockname(fd, (struct sockaddr *)&address, &len), 0);
     cr_assert_eq(STRATA("up --jobs " JOBS_DIR " --bigtable-port %d", ntohs(address.sin_port)), 1);
     cr_assert(strstr(output, "is taken by another program"), "%s", output);
+    cr_assert_eq(
+        STRATA("up --wait 5 --jobs " JOBS_DIR " --datastore-port 9981 --bigtable-port 9981"), 1);
+    cr_assert(strstr(output, "port 9981 for bigtable is taken"), "%s", output);
     address.sin_port = htons(8086); /* taken by us now, or by somebody before */
     int other = socket(AF_INET, SOCK_STREAM, 0);
     cr_assert(bind(other, (struct sockaddr *)&address, sizeof(address)) == 0 ||
