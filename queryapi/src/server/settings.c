@@ -271,21 +271,16 @@ struct base_status qry_databases_list(struct qry_request *request, void *message
     const char *project = base_arena_printf(arena, "%.*s/", BASE_FMT(request->scope.project));
     databases *out =
         CH_MESSAGE(arena, databases, google__firestore__admin__v1__list_databases_response);
-    struct base_buf from = { 0 };
+    const char **names;
+    size_t count;
     (void)message; /* its parent is the request's scope */
-    struct base_status status = add_database(request, project, out);
-    do {
-        const char **names;
-        size_t count = 0;
-        if (!base_failed(status))
-            status = qry_databases(request->server, &from, arena, &names, &count);
-        for (size_t i = 0; i < count && !base_failed(status); i++)
-            if (strncmp(names[i], project, strlen(project)) == 0 && names[i][strlen(project)])
-                status = add_database(request, names[i], out);
-    } while (!base_failed(status) && from.len > 0);
-    base_buf_free(&from);
+    BASE_TRY(add_database(request, project, out));
+    BASE_TRY(txn_databases(request->server->txn, request->deadline, arena, &names, &count));
+    for (size_t i = 0; i < count; i++)
+        if (strncmp(names[i], project, strlen(project)) == 0 && names[i][strlen(project)])
+            BASE_TRY(add_database(request, names[i], out));
     *reply = out;
-    return status;
+    return BASE_STATUS_OK;
 }
 
 static struct base_status set_mode(qry_settings *settings, const void *wanted,

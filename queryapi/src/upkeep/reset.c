@@ -58,22 +58,19 @@ static CH_WAITS struct base_status empty(struct qry_server *server, const char *
 
 struct base_status qry_reset(struct qry_server *server)
 {
-    struct base_buf from = { 0 };
-    struct base_status status;
+    struct base_arena arena = { 0 };
+    const char **names;
+    size_t count = 0;
     if (!server->config->allow_reset)
         return base_status_make(BASE_PERMISSION_DENIED,
                                 "POST /reset would delete all entities. This server does not allow "
                                 "it: start queryserver with --allow-reset=true, or the cell with "
                                 "strata up --allow-reset.");
-    do {
-        struct base_arena arena = { 0 };
-        const char **names;
-        size_t count = 0;
-        status = qry_databases(server, &from, &arena, &names, &count);
-        for (size_t i = 0; i < count && !base_failed(status); i++)
+    struct base_status status =
+        txn_databases(server->txn, ch_in(server->env, DEADLINE_S * CH_S), &arena, &names, &count);
+    for (size_t i = 0; i < count && !base_failed(status); i++)
+        if (strchr(names[i], '/')) /* the others are the queryservers' own */
             status = empty(server, names[i]);
-        base_arena_free(&arena);
-    } while (!base_failed(status) && from.len > 0);
-    base_buf_free(&from);
+    base_arena_free(&arena);
     return status;
 }

@@ -376,21 +376,6 @@ static CH_WAITS struct base_status look(struct qry_server *server, const struct 
     return status;
 }
 
-struct base_status qry_databases(struct qry_server *server, struct base_buf *from,
-                                 struct base_arena *arena, const char ***names, size_t *count)
-{
-    struct txn_page page;
-    if (from->len == 0)
-        BASE_TRY(list_changed(server));
-    BASE_TRY(list_page(server, &works[STATISTICS], from, arena, &page));
-    *names = BASE_NEW_ARRAY(arena, const char *, page.count + 1);
-    *count = page.count;
-    for (size_t i = 0; i < page.count; i++)
-        (*names)[i] =
-            base_bytes_cstr(arena, base_bytes(page.rows[i].key.data + 1, page.rows[i].key.len - 1));
-    return BASE_STATUS_OK;
-}
-
 /* Waits until it is time to look again. The setting may change meanwhile. False: the server
  * stops. */
 static CH_WAITS bool wait_to_look(struct qry_server *server, const struct work *work)

@@ -45,12 +45,6 @@ void qry_upkeep_changed(struct qry_request *request);
 struct base_status qry_upkeep_start(struct qry_server *server) BASE_MUST_CHECK;
 void qry_upkeep_free(struct qry_server *server);
 
-/* A page of the databases that have been written to, as far as the servers have said so: this one
- * until now, others until a minute ago. *from is empty at the beginning, and again after the last
- * page. The names are in `arena`. */
-struct base_status qry_databases(struct qry_server *server, struct base_buf *from,
-                                 struct base_arena *arena, const char ***names,
-                                 size_t *count) CH_WAITS BASE_MUST_CHECK;
 /* Begins a round without end. `database` is borrowed. */
 void qry_round_open(struct qry_round *round, struct qry_server *server, const char *database);
 void qry_round_close(struct qry_round *round);

@@ -167,7 +167,7 @@ row('Database.point_in_time_recovery_enablement Database.version_retention_perio
   }
   await refused('INVALID_ARGUMENT', 'is none of', 'UpdateDatabase', update(0));
 });
-row('FirestoreAdmin.ListDatabases ListDatabasesRequest.parent ListDatabasesRequest.show_deleted ListDatabasesResponse.databases', 'The default database, and those that were written to. None is ever deleted.', async () => {
+row('FirestoreAdmin.ListDatabases ListDatabasesRequest.parent ListDatabasesRequest.show_deleted ListDatabasesResponse.databases', 'The default database, and those that have entities or settings, in no order. One that is emptied may leave the list.', async () => {
   const { databases } = await call('ListDatabases', { parent: `projects/${PROJECT}`, show_deleted: true });
   assert(databases.some(database => database.name === DATABASE));
 });

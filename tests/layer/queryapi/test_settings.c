@@ -43,14 +43,14 @@ BED_TEST(concurrency_mode)
     cr_assert_eq(mode_of(t, OTHER), PESSIMISTIC);
     cr_assert_eq(mode_of(t, DEFAULT), OPTIMISTIC);
     databases *all = CALL(qry_databases_list, "{'parent':'projects/p'}");
-    cr_assert_eq(all->n_databases, 1u, "the default one needs no creating");
+    cr_assert_eq(all->n_databases, 2u, "the default one needs no creating");
     for (const char *id = "abc"; *id; id++)
         bed_call(t, COMMIT,
                  "{'projectId':'%s','databaseId':'%c','mode':'NON_TRANSACTIONAL','mutations':[{"
                  "'insert':{'key':{'path':[{'kind':'A','id':'1'}]}}}]}",
                  *id == 'b' ? "p2" : "p", *id);
     all = CALL(qry_databases_list, "{'parent':'projects/p'}");
-    cr_assert_eq(all->n_databases, 3u);
+    cr_assert_eq(all->n_databases, 4u);
     cr_assert(base_bytes_eq_str(ch_bytes_of(all->databases[2]->name), "projects/p/databases/c"));
     REFUSED(qry_database_update, BASE_UNIMPLEMENTED, "delete_protection_state",
             "{'database':{'name':'" OTHER "'},'updateMask':'deleteProtectionState'}");

@@ -4,6 +4,7 @@
 #include "google/longrunning/operations.strata.h"
 #include "chassis/metrics.h"
 #include "google/firestore/admin/v1/firestore_admin.strata.h"
+#include "upkeep/upkeep.h"
 
 #define FIELD "projects/p/databases/(default)/collectionGroups/A/fields/at"
 #define PUT(op) "{'mode':'NON_TRANSACTIONAL','mutations':[{'" op "':%s}]}"
@@ -308,5 +309,15 @@ BED_TEST(reset_empties_everything)
     put(t, "", "x", "{'integerValue':'1'}");
     cr_assert_eq(count(t, "C"), 1u);
     reset(t, 200); /* again, at once */
+    cr_assert_eq(count(t, "E"), 0u);
+}
+
+/* The server that is asked need not have heard of a database. */
+BED_TEST(reset_empties_what_another_server_wrote)
+{
+    put(t, "", "x", "{'integerValue':'1'}");
+    qry_upkeep_free(t->server); /* it forgets its own writes */
+    config_of(t)->allow_reset = true;
+    reset(t, 200);
     cr_assert_eq(count(t, "E"), 0u);
 }

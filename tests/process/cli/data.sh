@@ -84,7 +84,7 @@ shows 'POST /reset deletes' up --enforce-indexes --allow-reset
 refuses 'index' gql "SELECT * FROM City WHERE tags = 'old' ORDER BY lat"
 shows 'are refused' up
 curl -sf --noproxy '*' -X POST "http://$(eval "$("$strata" env)" && echo "$DATASTORE_EMULATOR_HOST")/reset" >/dev/null || fail reset
-refuses 'there is no' get City/Basel
+refuses 'there is no' get City/Bern/Street/7
 "$strata" down --kill
 refuses 'is not running' events
 exit $failed
