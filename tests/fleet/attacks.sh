@@ -8,6 +8,7 @@ refused 'without a port' on 1 "$strata" cell init --advertise 0.0.0.0
 on 1 "$strata" cell init --advertise "$net.1" --name prod --certificate-lifetime 30s
 cp -r h1/credentials expired
 first_master=$(pgrep -f "clustermaster --listen=$net.1:")
+grep -qz '^STRATA_MEMORY_LIMIT=[1-9]' "/proc/$first_master/environ" || fail "the clustermaster has no memory limit"
 admin() { on 1 "$strata" "$@"; }
 export STRATA_DIR=$dir/h1
 

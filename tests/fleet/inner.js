@@ -10,6 +10,7 @@ const path = require('path');
 const grpc = require('@grpc/grpc-js');
 const loader = require('@grpc/proto-loader');
 const { assert, check, finish } = require('../clients/check');
+const endless = require('../clients/endless');
 
 const [mode, program, dir, ...guests] = process.argv.slice(2);
 const strata = (...args) => execFileSync(program, ['--dir', dir, ...args], { encoding: 'utf8' });
@@ -117,6 +118,12 @@ async function strangers(servers, leader) {
     strata('job', 'list');
     calls.forEach(each => each.cancel());
     idle.forEach(socket => socket.destroy());
+  });
+  await check('a message that never ends is refused early, by a clustermaster and by the pages of an agent', async () => {
+    const pages = leader.replace(/\d+$/, port => port - 1);
+    for (const [address, method] of [[leader, named(JOIN).path], [pages, '/grpc.health.v1.Health/Check']])
+      for (const sent of await Promise.all([1, 2, 3, 4].map(() => endless(address, method, { rejectUnauthorized: false }))))
+        assert(sent < 50, `${address} took ${sent} MiB`);
   });
 }
 

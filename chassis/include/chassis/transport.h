@@ -77,6 +77,8 @@ struct ch_transport {
     /* Whom the client's certificate names (CH_NOBODY: it has none). False: the client is on this
      * host, and no certificate was asked for. NULL: all are. */
     bool (*identity)(const struct ch_tcall *call, struct ch_identity *identity);
+    /* Ends the call as soon as the client announces a large message. May be NULL. */
+    void (*refuse_large)(struct ch_tcall *call);
     ch_time (*deadline)(const struct ch_tcall *call);
     size_t (*metadata)(const struct ch_tcall *call, const struct ch_metadata **pairs);
     /* `cancelled(self)` is called once, on the loop, when the client leaves or the deadline passes

@@ -6,7 +6,9 @@
  * This is C++ because those functions are. */
 #include <absl/status/status.h>
 #include <absl/synchronization/mutex.h>
+#include <absl/types/variant.h>
 #include <dlfcn.h>
+#include <grpc/grpc.h>
 #include <grpc/slice.h>
 #include <grpc/support/log.h>
 #include <unistd.h>
@@ -40,6 +42,14 @@ extern "C" void ch__grpc_turn_begins(void)
     /* Sixteen frames for each call that a connection may have. */
     enum { PIECES_A_TURN = 256 << 10 };
     pieces_left = PIECES_A_TURN;
+}
+
+/* Its address marks a call. Nothing else uses a call's place for gRPC's own tracing. */
+static char stranger_mark;
+
+extern "C" void ch__grpc_mark_stranger(grpc_call *call)
+{
+    grpc_census_call_set_context(call, reinterpret_cast<census_context *>(&stranger_mark));
 }
 
 #if CH__GRPC_ABI == 29
@@ -138,20 +148,53 @@ grpc_core::HPackParser::~HPackParser()
     unfinished_of.erase(this);
 }
 
-/* ---- floods ----
- * gRPC reads a connection for as long as bytes come, and our loop waits meanwhile. It makes a call
- * of 10 KiB for each header, however many wait for us already. Its limit of calls counts neither
- * those that were cancelled nor those of a client that ignores its settings. */
+/* ---- messages that do not end ----
+ * gRPC compares a message with its limit only when it has all of it. Until then the bytes count for
+ * the quota of the whole port. So a stranger could make gRPC end the calls that renew leases. */
 
 struct grpc_chttp2_transport;
 
 /* The first members of gRPC's class. A call has one. */
 struct grpc_chttp2_stream {
-    void *context;
+    struct places {
+        void *security, *security_free, *tracing;
+    } * context;
     grpc_chttp2_transport *connection;
 
     ~grpc_chttp2_stream();
 };
+
+namespace grpc_core
+{
+struct Pending {
+};
+class SliceBuffer;
+} // namespace grpc_core
+
+void grpc_chttp2_cancel_stream(grpc_chttp2_transport *connection, grpc_chttp2_stream *call,
+                               absl::Status why);
+
+/* The call whose bytes gRPC has just read, if it is to end. gRPC cannot end it while it parses. */
+static thread_local grpc_chttp2_stream *too_large;
+
+absl::variant<grpc_core::Pending, absl::Status> grpc_deframe_unprocessed_incoming_frames(
+    grpc_chttp2_stream *call, int64_t *missing, grpc_core::SliceBuffer *message, uint32_t *flags)
+{
+    enum { MISSING_BYTES_MAX = 64 << 10 };
+    static auto *take = original<decltype(grpc_deframe_unprocessed_incoming_frames)>(
+        "_Z40grpc_deframe_unprocessed_incoming_framesP18grpc_chttp2_streamPlPN9grpc_"
+        "core11SliceBufferEPj");
+    auto taken = take(call, missing, message, flags);
+    if (absl::holds_alternative<grpc_core::Pending>(taken) && missing &&
+        *missing > MISSING_BYTES_MAX && call->context && call->context->tracing == &stranger_mark)
+        too_large = call;
+    return taken;
+}
+
+/* ---- floods ----
+ * gRPC reads a connection for as long as bytes come, and our loop waits meanwhile. It makes a call
+ * of 10 KiB for each header, however many wait for us already. Its limit of calls counts neither
+ * those that were cancelled nor those of a client that ignores its settings. */
 
 /* The rest of the frame's head or of its body, whichever is being read. */
 uint32_t grpc_chttp2_min_read_progress_size(grpc_chttp2_transport *connection);
@@ -197,7 +240,11 @@ absl::Status grpc_chttp2_perform_read(grpc_chttp2_transport *connection, const g
     too_many_calls = false;
     for (size_t at = 0, len = GRPC_SLICE_LENGTH(bytes), end; at < len && status.ok(); at = end) {
         end = at + std::clamp<size_t>(grpc_chttp2_min_read_progress_size(connection), 1, len - at);
+        too_large = nullptr;
         status = read(connection, grpc_slice_sub_no_ref(bytes, at, end));
+        if (too_large && too_large->connection == connection)
+            grpc_chttp2_cancel_stream(connection, too_large,
+                                      absl::ResourceExhaustedError("the message is too large"));
         if (too_many_calls)
             return cut("it has far more calls than it may");
         if (--pieces_left < 0) {

@@ -3,11 +3,15 @@
 #ifndef CHASSIS_GRPC_MENDS_H
 #define CHASSIS_GRPC_MENDS_H
 
+#include <grpc/grpc.h>
+
 enum { CH__STREAMS_MAX = 4096 }; /* calls at once on a connection: more wait at the client */
 
 /* Call it before any other use of gRPC. */
 void ch__grpc_mend(void);
 /* The loop of this thread asks gRPC for an event. gRPC may read only so much before it returns. */
 void ch__grpc_turn_begins(void);
+/* gRPC will end this call rather than wait for more than 64 KiB of a message. */
+void ch__grpc_mark_stranger(grpc_call *call);
 
 #endif

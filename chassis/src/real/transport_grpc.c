@@ -379,6 +379,7 @@ const struct ch_transport ch_transport_grpc = {
     .path = ch__grpc_path,
     .peer = ch__grpc_peer,
     .identity = ch__grpc_identity,
+    .refuse_large = ch__grpc_refuse_large,
     .deadline = ch__grpc_deadline,
     .metadata = ch__grpc_metadata,
     .on_cancel = ch__grpc_on_cancel,

@@ -160,6 +160,7 @@ void ch__grpc_listener_close(struct ch_tlistener *listener) CH_WAITS;
 const char *ch__grpc_path(const struct ch_tcall *call);
 const char *ch__grpc_peer(const struct ch_tcall *call);
 bool ch__grpc_identity(const struct ch_tcall *call, struct ch_identity *identity);
+void ch__grpc_refuse_large(struct ch_tcall *call);
 ch_time ch__grpc_deadline(const struct ch_tcall *call);
 size_t ch__grpc_metadata(const struct ch_tcall *call, const struct ch_metadata **pairs);
 void ch__grpc_on_cancel(struct ch_tcall *call, void (*cancelled)(void *self), void *self);

@@ -31,7 +31,8 @@ enum {
     FRAME_BYTES_MAX = 1 << 20,
     DEADLINE_S_MAX = 365 * 86400, /* a later one is none, and might not fit into nanoseconds */
 };
-/* Of gRPC's buffers at a port between hosts. A stranger may begin a message of any length there. */
+/* Of gRPC's buffers at a port between hosts. Beyond it gRPC ends the cell's own calls too, so a
+ * stranger must not get there (grpc_mends.cc). */
 static const size_t INNER_BYTES_MAX = (size_t)2 << 30;
 
 struct ch__armed {
@@ -383,6 +384,11 @@ const char *ch__grpc_peer(const struct ch_tcall *call)
 bool ch__grpc_identity(const struct ch_tcall *call, struct ch_identity *identity)
 {
     return ch__credentials_caller(&call->grpc->credentials, call->call, identity);
+}
+
+void ch__grpc_refuse_large(struct ch_tcall *call)
+{
+    ch__grpc_mark_stranger(call->call);
 }
 
 ch_time ch__grpc_deadline(const struct ch_tcall *call)

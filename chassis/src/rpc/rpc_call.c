@@ -175,6 +175,8 @@ static CH_WAITS struct base_status recv_bytes(struct ch_call *call, struct base_
     if (*end)
         return BASE_STATUS_OK;
     base_buf_clear(bytes);
+    if (call->stranger && call->server->transport->refuse_large)
+        call->server->transport->refuse_large(call->tcall);
     struct base_status status = call->server->transport->recv(call->tcall, bytes, end);
     *end = *end || base_failed(status);
     if (base_failed(status) || (*end && call->received) || (*end && method->client_streaming))

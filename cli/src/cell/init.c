@@ -18,6 +18,7 @@
 #include "chassis/log.h"
 #include "chassis/process.h"
 #include "cli.h"
+#include "clustermgr/host.h"
 #include "upgrade/trial.h"
 #include "fleet/machine_settings.h"
 
@@ -27,6 +28,8 @@ enum {
     SETTLED_MS = 10000,
     STOP_MS = 15000,
     RENEW_MS = 20000,
+    MEMORY_SHARE =
+        8,        /* near one part in so many of the host's memory, a child cuts strangers' calls */
     LOOK_MS = 250 /* at the roster, and for a cell that the service may run */
 };
 
@@ -112,9 +115,11 @@ struct base_status cli_machine_renew(struct cli *cli, const struct cli_machine *
 
 static CH_WAITS struct base_status child_start(struct child *child)
 {
-    const char *environment[] = {
-        base_arena_printf(&child->cli->arena, "STRATA_ROLE=%s", child->role), NULL
-    };
+    struct base_arena *arena = &child->cli->arena;
+    uint64_t memory = clu_host_detect("/proc/self", arena).memory_bytes / MEMORY_SHARE;
+    const char *environment[] = { base_arena_printf(arena, "STRATA_ROLE=%s", child->role),
+                                  base_arena_printf(arena, "STRATA_MEMORY_LIMIT=%" PRIu64, memory),
+                                  NULL };
     struct ch_process_spec spec = { NULL, environment, child->cli->dir, NULL, true };
     struct base_status status = cli_cell_load(child->cli);
 
