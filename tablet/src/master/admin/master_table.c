@@ -357,9 +357,11 @@ static CH_WAITS struct base_status drop_row_range(struct tab_admin *admin, const
                                 "row_key_prefix is %zu bytes; the limit is %d", prefix.len,
                                 TAB_SPLIT_KEY_MAX);
     table_meta *table;
-    struct base_status status = tab_admin_table(admin, ch_bytes_of(request->name), &table);
-    if (base_failed(status))
-        return status;
+    BASE_TRY(tab_admin_table(admin, ch_bytes_of(request->name), &table));
+    if (table->restore && table->restore->source)
+        return base_status_make(BASE_FAILED_PRECONDITION, "Table %.*s is still being restored",
+                                BASE_FMT(ch_bytes_of(request->name)));
+    struct base_status status;
     struct base_buf end = { 0 };
     bool bounded = prefix.len && base_prefix_end(prefix, &end);
     struct base_bytes stop = bounded ? base_buf_bytes(&end) : BASE_BYTES_EMPTY, at = prefix,

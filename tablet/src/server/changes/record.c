@@ -78,6 +78,8 @@ struct base_status tab_changes_drop_rows(struct tab_tablet *tablet, struct base_
     struct base_bytes row;
     tab_cursor_open(&cursor, tablet, NULL, (struct tab_read_hint){ 0 });
     cursor.claim.all = NULL; /* it waits for rows whose writers may wait for the turn */
+    cursor.reader.now_us =
+        0; /* rows that are hidden by their age would return with a longer rule */
     tab_row_reader_seek(&cursor.reader, span.start);
     while (!base_failed(status) && tab_row_reader_next_row(&cursor.reader, &row) &&
            tab_range_holds(span.start, span.end, row)) {

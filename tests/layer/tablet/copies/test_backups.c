@@ -82,6 +82,24 @@ Test(backups, tablets_split_merge_and_move_between_the_flush_and_the_link)
     story_run(reshape_story, 1, NULL, FLAGS("--balance=false"));
 }
 
+static CH_WAITS void early_drop_story(void)
+{
+    const char *drop = "{'name':'" CELL_INSTANCE "/tables/u','deleteAllDataFromTable':true}";
+    three_tablets();
+    begin_backup("b");
+    await_backup("b");
+    set_fault("backup_restore", "delay:3000");
+    operation *restore = begin_restore("b", "u");
+    cr_assert_eq(code_of(ADMIN(DROP_ROW_RANGE), drop), BASE_FAILED_PRECONDITION);
+    await_operation(restore);
+    cr_assert_eq(code_of(ADMIN(DROP_ROW_RANGE), drop), BASE_OK);
+}
+
+Test(backups, rows_are_dropped_only_when_they_are_restored)
+{
+    story_run(early_drop_story, 1, NULL, NULL);
+}
+
 static CH_WAITS void expiry_story(void)
 {
     three_tablets();

@@ -64,6 +64,36 @@ Test(changes, are_kept_for_the_retention_period)
     story_run(retention_story, 1, FLAGS("--memtable-bytes=16KiB"), NULL);
 }
 
+static CH_WAITS size_t rows_with_age(int days)
+{
+    struct tab_row *rows;
+    size_t count;
+    ASK(ADMIN(MODIFY_COLUMN_FAMILIES),
+        "{'name':'" CELL_TABLE
+        "','modifications':[{'id':'f','update':{'gcRule':{'maxAge':'%ds'}}}]}",
+        days * 86400);
+    OK(cell_read_all(client, true, ch_in(env, 60 * CH_S), &arena, &rows, &count));
+    return count;
+}
+
+static CH_WAITS void drop_story(void)
+{
+    keep_changes(1);
+    ASK(DATA(MUTATE_ROW),
+        "{'tableName':'" CELL_TABLE "','rowKey':'YQ==','mutations':[{'setCell':{'familyName':'f','"
+        "timestampMicros':'%lld000'}}]}",
+        (long long)(ch_wall_us(env) - 10 * TAB_DAY_US) / 1000);
+    cr_assert_eq(rows_with_age(30), 1);
+    cr_assert_eq(rows_with_age(7), 0);
+    ASK(ADMIN(DROP_ROW_RANGE), "{'name':'" CELL_TABLE "','deleteAllDataFromTable':true}");
+    cr_assert_eq(rows_with_age(30), 0);
+}
+
+Test(changes, dropped_rows_do_not_return_with_a_longer_rule)
+{
+    story_run(drop_story, 1, NULL, NULL);
+}
+
 static CH_WAITS void tail_story(void)
 {
     struct tab_row *rows;
