@@ -206,18 +206,38 @@ static CH_WAITS BASE_MUST_CHECK struct base_status drain_round(struct cli *cli, 
     return BASE_STATUS_OK;
 }
 
-/* Refuses when a task there keeps what nobody else has. */
-static CH_WAITS BASE_MUST_CHECK struct base_status own_data_check(struct cli *cli,
-                                                                  const char *machine)
+static bool is_bound(const CLI_PB(JobSpec) * spec, const char *machine)
+{
+    for (size_t i = 0; i < spec->n_constraints; i++) {
+        const CLI_PB(Constraint) *constraint = spec->constraints[i];
+
+        if (!constraint->negated && !constraint->soft &&
+            base_bytes_eq_str(ch_bytes_of(constraint->attribute), "machine") &&
+            base_bytes_eq_str(ch_bytes_of(constraint->value), machine))
+            return true;
+    }
+    return false;
+}
+
+/* Refuses when a task there keeps what nobody else has, or may run nowhere else. */
+static CH_WAITS BASE_MUST_CHECK struct base_status tasks_check(struct cli *cli, const char *machine)
 {
     CLI_PB(ListTasksReply) *tasks = NULL;
 
     BASE_TRY(cli_tasks_list(cli, "", &tasks));
     for (size_t i = 0; i < tasks->n_tasks; i++) {
         const CLI_PB(Task) *task = tasks->tasks[i];
+        CLI_PB(JobSpec) *spec = NULL;
 
-        if (base_bytes_eq_str(ch_bytes_of(task->machine), machine) && task->pinned &&
-            !has_copies(task))
+        if (!base_bytes_eq_str(ch_bytes_of(task->machine), machine))
+            continue;
+        BASE_TRY(cli_job_get(cli, cli_str(cli, task->job), &spec));
+        if (is_bound(spec, machine) && !spec->every)
+            return base_status_make(BASE_FAILED_PRECONDITION,
+                                    "job %s may run only on machine %s; change that first (for "
+                                    "backups: strata backup schedule --machine OTHER)",
+                                    cli_str(cli, task->job), machine);
+        if (task->pinned && !has_copies(task))
             return base_status_make(BASE_FAILED_PRECONDITION,
                                     "%s/%" PRIu32
                                     " keeps data on machine %s that no other task has; kill its "
@@ -231,7 +251,7 @@ static CH_WAITS BASE_MUST_CHECK struct base_status drain(struct cli *cli, const 
 {
     ch_time told = 0;
 
-    BASE_TRY(own_data_check(cli, name));
+    BASE_TRY(tasks_check(cli, name));
     BASE_TRY(cli_shards_drain_check(cli, name));
     BASE_TRY(mode_set(cli, name, CLI_MACHINE(DRAINING), 0));
     BASE_TRY(cli_master_replace(cli, name));

@@ -38,6 +38,7 @@ for ((n = 4; n < 300 && $(backups | wc -l) < 4; n++)); do
   sleep 0.2
 done
 soon 'last good +2' backup schedule
+refuses 'job backupscheduler may run only on machine m1' machine drain m1
 
 # The scheduler is gone: strata status notices by itself.
 shows '' job kill backupscheduler
