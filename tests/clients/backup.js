@@ -2,6 +2,7 @@
 // clients read then is compared with what they read before.
 const { spawn } = require('child_process');
 const crypto = require('crypto');
+const { once } = require('events');
 const fs = require('fs');
 const os = require('os');
 const path = require('path');
@@ -138,6 +139,7 @@ async function main() {
   });
   await check('nothing is overwritten; a restore that was ended is gone on with', async () => {
     await assert.rejects(strata('backup', 'restore', target), /is there already/);
+    await assert.rejects(strata('backup', 'restore', target, '--resume'), /no such restore is unfinished/);
     const name = 'projects/shop/databases/(default)', as = 'projects/copy/databases/it';
     const killed = spawn(process.env.STRATA, ['backup', 'restore', target, '--database', name, '--as', as, '--rate', '6MiB'], { stdio: 'ignore' });
     const copy = new Datastore({ projectId: 'copy', databaseId: 'it' });
@@ -168,6 +170,20 @@ async function main() {
     await strata('backup', 'restore', 's3://vault/cells/one', '--table', 'projects/shop/instances/things/tables/events', '--as', 'projects/shop/instances/things/tables/again');
     const [rows] = await new Bigtable({ projectId: 'shop', metricsEnabled: false }).instance('things').table('again').getRows();
     assert.deepStrictEqual(rows.map(row => [row.id, row.data]), before.rows);
+  });
+  await check('a family is added and a table is deleted while a backup runs', async () => {
+    const busy = path.join(folder, 'busy'), instance = new Bigtable({ projectId: 'shop', metricsEnabled: false }).instance('things');
+    const running = spawn(process.env.STRATA, ['backup', 'create', busy, '--rate', '6MiB'], { stdio: 'inherit' }), ended = once(running, 'exit');
+    await until(() => fs.existsSync(`${busy}/chunks`));
+    running.kill('SIGSTOP'); // its four workers are still at the databases
+    await table.createFamily('late');
+    await table.insert({ key: 'z', data: { late: { a: 'b' } } });
+    await instance.table('again').delete();
+    running.kill('SIGCONT');
+    assert.strictEqual((await ended)[0], 0);
+    await strata('backup', 'restore', busy, '--table', table.name, '--as', `${table.name}-later`);
+    assert.deepStrictEqual((await instance.table('events-later').getRows())[0].map(row => [row.id, row.data]), before.rows);
+    return (await strata('backup', 'list', busy)).includes('tables/again') ? 'the tables were read first' : 'the table is left out';
   });
 }
 

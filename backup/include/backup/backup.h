@@ -83,11 +83,15 @@ struct base_status bak_verify(struct bak_store *store, const char *name,
 struct bak_restore {
     struct bak_options options;
     const char *as; /* another name, for the one part that `options` name; else NULL */
-    bool resume;    /* goes on with a restore that was ended: what is there stays */
+    /* Goes on with the same restore, which was ended. A chunk whose last row is there counts as
+     * written, so the caller must know that nothing else has filled the parts. */
+    bool resume;
     /* Changes a database's row before it is written; the new value may be in `arena`. NULL: none
      * does. */
     struct base_status (*change)(void *self, const char *database, struct base_bytes key,
                                  struct base_bytes *value, struct base_arena *arena);
+    /* Called when all parts were found free, before anything is written. May be NULL. */
+    struct base_status (*begins)(void *self) CH_WAITS_SLOT;
     void *self;
 };
 /* Writes a backup's parts into a cell. FAILED_PRECONDITION: one of them is there and not empty;

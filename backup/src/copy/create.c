@@ -29,6 +29,7 @@ struct pieces {
     struct piece *all;
     size_t count;
     uint64_t rows, bytes;
+    bool deleted; /* the table was, while the backup ran */
 };
 
 struct span {
@@ -158,6 +159,13 @@ static CH_WAITS void read_span(struct span *span)
         base_buf_free(&start);
     } while (status.code == BASE_DEADLINE_EXCEEDED && span->seen > seen &&
              (base_status_free(&status), true));
+    if (status.code == BASE_NOT_FOUND && part->table) {
+        bool deleted = false;
+        base_status_drop(bak__part_is_free(c->work.env, c->cell, part, &deleted));
+        c->pieces[span->part].deleted |= deleted;
+        if (deleted)
+            base_status_free(&status);
+    }
     if (!base_failed(status))
         status = bak__hold_check(c->hold);
     if (!base_failed(status) && !base_failed(c->work.status))
@@ -314,7 +322,7 @@ static CH_WAITS struct base_status write_manifest(struct creating *c, struct bas
         part->chunks = ch_data_of(base_bytes(digests, pieces->count * BAK__DIGEST));
         part->rows = pieces->rows;
         part->bytes = pieces->bytes;
-        if (part->table || part->rows) /* a database without rows is none */
+        if (part->table ? !pieces->deleted : part->rows > 0) /* a database without rows is none */
             manifest.parts[manifest.n_parts++] = part;
     }
     if (!manifest.n_parts)

@@ -12,6 +12,7 @@
           .methods[GOOGLE__BIGTABLE__ADMIN__V2__BIGTABLE_TABLE_ADMIN__##NAME])
 
 typedef Google__Bigtable__Admin__V2__Table bt_table;
+typedef Google__Bigtable__Admin__V2__Table__ColumnFamiliesEntry bt_family;
 typedef Google__Bigtable__V2__MutateRowsRequest__Entry bt_entry;
 typedef Google__Bigtable__V2__Mutation bt_mutation;
 
@@ -189,12 +190,13 @@ static bool is_aggregate(const Google__Bigtable__Admin__V2__ColumnFamily *family
            type->aggregate_type->state_type;
 }
 
-static bool has_aggregate(const bt_table *schema, struct base_bytes family)
+/* NULL: it has none of that name. */
+static const bt_family *family_of(const bt_table *schema, struct base_bytes name)
 {
     for (size_t i = 0; i < schema->n_column_families; i++)
-        if (base_bytes_eq(ch_bytes_of(schema->column_families[i]->key), family))
-            return is_aggregate(schema->column_families[i]->value);
-    return false;
+        if (base_bytes_eq(ch_bytes_of(schema->column_families[i]->key), name))
+            return schema->column_families[i];
+    return NULL;
 }
 
 static Google__Bigtable__V2__Value *raw_value(struct base_arena *arena, struct base_bytes bytes)
@@ -262,6 +264,9 @@ static bt_mutation *set_of(struct base_arena *arena, const struct tab_cell *cell
 static CH_WAITS struct base_status add_cell(struct table_write *write, struct base_arena *arena,
                                             struct base_bytes key, const struct tab_cell *cell)
 {
+    const bt_family *family = family_of(write->schema, cell->family);
+    if (!family) /* it was added after the backup had begun */
+        return BASE_STATUS_OK;
     bt_entry *entry =
         write->request.n_entries ? write->entries[write->request.n_entries - 1] : NULL;
     if (!entry || !base_bytes_eq(ch_bytes_of(entry->row_key), key)) {
@@ -270,7 +275,7 @@ static CH_WAITS struct base_status add_cell(struct table_write *write, struct ba
         entry->mutations = write->mutations + write->cells;
         write->entries[write->request.n_entries++] = entry;
     }
-    bool aggregate = has_aggregate(write->schema, cell->family);
+    bool aggregate = is_aggregate(family->value);
     if (aggregate) /* a chunk may be written twice, and must not count twice */
         entry->mutations[entry->n_mutations++] = deletion_of(arena, write->schema, cell);
     entry->mutations[entry->n_mutations++] =

@@ -135,12 +135,14 @@ static CH_WAITS struct base_status prepare(struct reading *r)
         bool free;
         BASE_TRY(bak__part_is_free(r->work.env, r->cell, r->parts[i], &free));
         if (!free)
-            return base_status_make(
-                BASE_FAILED_PRECONDITION,
-                "%.*s is there already. Nothing was written. Delete it, restore "
-                "under another name, or resume the restore that it is from",
-                BASE_FMT(name));
+            return base_status_make(BASE_FAILED_PRECONDITION,
+                                    "%.*s is there already. Nothing was written. %s under another "
+                                    "name, or resume the restore that it is from",
+                                    BASE_FMT(name),
+                                    r->parts[i]->table ? "Delete it, restore" : "Restore");
     }
+    if (r->restore->begins && !r->restore->resume)
+        BASE_TRY(r->restore->begins(r->restore->self));
     for (size_t i = 0; i < r->count; i++)
         BASE_TRY(bak__part_make(r->work.env, r->cell, r->parts[i]));
     return BASE_STATUS_OK;

@@ -7,6 +7,7 @@
 
 #include "backup/backup.h"
 #include "backups.h"
+#include "base/codec.h"
 #include "console/cell.h"
 #include "transfer/restored.h"
 
@@ -19,6 +20,7 @@ struct backing {
     struct bak_cell cell;
     const char *target, *name; /* name: of the backup */
     const char *at, *turn;     /* as they were typed; turn: "on" or "off" */
+    const char *mark;          /* in the names: this restore or clone has begun, and is not over */
     struct bak_restore options;
     struct bak_progress progress;
     ch_time begun, told;
@@ -284,6 +286,38 @@ static struct base_status check_part(struct backing *b, const char *name)
     return qry_check_scope(&scope);
 }
 
+static CH_WAITS struct base_status mark_set(void *self)
+{
+    struct backing *b = self;
+
+    return cli_name_set(b->cli, b->mark, BASE_BYTES_LIT("begun"));
+}
+
+/* Only what the same command has begun can be resumed. Over other rows it would skip chunks, and
+ * leave indexes that do not fit the entities. */
+static CH_WAITS struct base_status run_marked(struct backing *b, const struct verb *verb)
+{
+    const struct bak_options *options = &b->options.options;
+    const char *part = options->table ? options->table : options->database;
+    const char *what =
+        base_arena_printf(b->arena, "%s %s %s %" PRIu64, b->name ? b->name : "", part ? part : "",
+                          b->options.as ? b->options.as : "", options->at);
+    struct base_bytes begun;
+
+    b->mark = base_arena_printf(b->arena, "/%s/restores/%016" PRIx64, b->cli->cell.cell,
+                                base_hash(what, strlen(what), 0));
+    b->options.begins = mark_set;
+    b->options.self = b;
+    BASE_TRY(cli_name_get(b->cli, b->mark, &begun));
+    if (b->options.resume && begun.len == 0)
+        return base_status_make(BASE_FAILED_PRECONDITION,
+                                "--resume: no such %s is unfinished in this cell. Name the same "
+                                "backup and flags as the first time",
+                                verb->name);
+    BASE_TRY(verb->run(b));
+    return base_status_unless(cli_name_delete(b->cli, b->mark), BASE_NOT_FOUND);
+}
+
 static CH_WAITS struct base_status run(struct backing *b, const struct verb *verb)
 {
     BASE_TRY(check_part(b, b->options.options.database));
@@ -297,7 +331,7 @@ static CH_WAITS struct base_status run(struct backing *b, const struct verb *ver
         bak_cell_open(&b->cell, b->cli->env, cli_observed(b->cli)->naming, b->cli->cell.cell);
     if (b->at)
         BASE_TRY(take_time(b));
-    return verb->run(b);
+    return (verb->needs | verb->may_have) & AS ? run_marked(b, verb) : verb->run(b);
 }
 
 int cli_backup(struct cli *cli, int argc, char **argv)
