@@ -242,6 +242,10 @@ static struct base_status check_nested(struct checking *at, struct base_bytes na
     if (++inside.nesting > QRY_NESTING_MAX)
         return BAD("The entity value of property \"%.*s\" is nested deeper than %d.",
                    BASE_FMT(name), QRY_NESTING_MAX);
+    /* Go's client sends no key with a project, and Python's cannot read one without. */
+    qry_key *key = value->entity_value->key;
+    if (key && key->n_path > 0 && (!key->partition_id || key->partition_id->project_id.len == 0))
+        BASE_TRY(qry_check_partition(at->scope, key->partition_id, at->arena, &key->partition_id));
     return check_properties(&inside, value->entity_value);
 }
 

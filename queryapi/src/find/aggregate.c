@@ -4,6 +4,7 @@
  * end in time fails shortly before the deadline, and the client hears why. */
 #include "explain.h"
 #include "gql_request.h"
+#include "kinds.h"
 #include "results.h"
 
 #include "entity/rows.h"
@@ -95,8 +96,11 @@ static struct base_status make_query(struct aggregating *a, const qry_partition 
         if (a->totals[i].property.len > 0)
             properties[needs.count++] = a->totals[i].property;
     a->adds = needs.count > 0;
-    return qry_query_make(&a->request->scope, partition, nested, &needs, a->request->arena,
-                          &a->query);
+    BASE_TRY(qry_query_make(&a->request->scope, partition, nested, &needs, a->request->arena,
+                            &a->query));
+    if (qry_is_about_kinds(a->query.kind)) /* no index has them */
+        return BAD("Aggregations are not supported for the kind: %.*s", BASE_FMT(a->query.kind));
+    return BASE_STATUS_OK;
 }
 
 /* Finds where in a rank each property is. One that is not there is the same in all results. */

@@ -19,7 +19,7 @@ struct base_status qry_missing_make(struct qry_request *request, struct qry_read
     BASE_TRY(qry_index_ensure(request, index));
     if (read->in_transaction)
         return base_status_make(BASE_ABORTED, "An index was made for a query of this transaction; "
-                                              "begin it again.");
+                                              "begin it again, and not at an earlier read_time.");
     read->timestamp = 0;
     return BASE_STATUS_OK;
 }

@@ -47,8 +47,11 @@ struct base_status qry_lock_range(struct qry_request *request, const struct qry_
 void qry_unlock(struct qry_request *request, const struct qry_hold *hold)
 {
     struct txn_locker locker = qry_locker_of(hold->id, hold->since);
+    bool locks = false;
     struct base_status status =
-        txn_unlock(request->server->txn, request->database, &locker, request->deadline);
+        hold->read_only ? BASE_STATUS_OK : qry_is_pessimistic(request, &locks);
+    if (locks)
+        status = txn_unlock(request->server->txn, request->database, &locker, request->deadline);
     if (base_failed(status))
         ch_info(request->server->env, "a transaction's locks in %s stay for a while: %s",
                 request->database, base_status_text(&status));

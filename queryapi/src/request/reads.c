@@ -84,6 +84,8 @@ static CH_WAITS struct base_status open_transaction(struct qry_request *request,
         qry_transaction_hold(&request->server->transactions, request->database, token, &read->hold);
     read->in_transaction = !base_failed(status);
     read->timestamp = read->hold.timestamp;
+    if (status.code == BASE_ABORTED)
+        qry_unlock(request, &read->hold);
     if (base_failed(status))
         return status;
     if (read->hold.read_only) /* without a state, its timestamp is the token's */
@@ -235,18 +237,11 @@ struct base_status qry_rollback(struct qry_request *request, void *message, void
     *reply = DS_NEW(request->arena, RollbackResponse, rollback_response);
     struct base_status status = qry_transaction_hold(
         &request->server->transactions, request->database, ch_bytes_of(in->transaction), &hold);
-    if (base_failed(status)) {
-        bool garbage = strstr(base_status_text(&status), "Invalid transaction.") != NULL;
-        if (garbage)
-            return status;
-        base_status_free(&status);
+    if (strstr(base_status_text(&status), "Invalid transaction."))
+        return status;
+    qry_unlock(request, &hold);
+    if (base_status_drop(status) != BASE_OK)
         return BASE_STATUS_OK;
-    }
-    bool pessimistic = false;
-    status = hold.read_only ? BASE_STATUS_OK : qry_is_pessimistic(request, &pessimistic);
-    if (pessimistic)
-        qry_unlock(request, &hold);
-    base_status_free(&status);
     qry_transaction_over(&hold);
     qry_transaction_release(&request->server->transactions, &hold);
     return BASE_STATUS_OK;

@@ -125,7 +125,8 @@ static CH_WAITS struct base_status read_old(struct committing *c)
          * row. */
         if (c->hold && c->hold->timestamp &&
             c->values[c->changes.count].timestamp < c->definitions->version)
-            break;
+            return base_status_make(BASE_ABORTED, "an index or a setting of %s has changed",
+                                    request->database);
     }
     return base_status_make(BASE_ABORTED, "the index definitions of %s keep changing",
                             request->database);
@@ -250,7 +251,8 @@ static CH_WAITS struct base_status send(struct committing *c)
     }
     if (!c->hold)
         commit.idempotency_id = qry_commit_id(request->server->env, request->arena);
-    if (c->definitions->settings->pessimistic) {
+    /* A reset does not wait for a transaction that a failed test has left open. */
+    if (c->definitions->settings->pessimistic && !request->scope.own) {
         BASE_TRY(lock_writes(c));
         commit.locker = &c->locker;
         c->sent = true;
@@ -568,8 +570,9 @@ static CH_WAITS struct base_status commit_with(struct committing *c, struct base
 {
     struct qry_transactions *all = &c->request->server->transactions;
     struct qry_hold hold;
-    bool locks = false;
     struct base_status held = qry_transaction_hold(all, c->request->database, token, &hold);
+    if (held.code == BASE_ABORTED) /* its reads are lost, but the txlayer still has its locks */
+        qry_unlock(c->request, &hold);
     if (base_failed(held) && !hold.may_have_committed)
         return held;
     memcpy(c->seed, hold.id, sizeof(c->seed));
@@ -586,10 +589,8 @@ static CH_WAITS struct base_status commit_with(struct committing *c, struct base
         qry_transaction_over(&hold); /* a refused commit ends its transaction too */
     else
         status = commit_transaction(c, reply);
-    struct base_status known = c->sent ? BASE_STATUS_OK : qry_is_pessimistic(c->request, &locks);
-    if (locks)
+    if (!c->sent)
         qry_unlock(c->request, &hold);
-    base_status_free(&known);
     qry_transaction_release(all, &hold);
     c->hold = NULL;
     return status;

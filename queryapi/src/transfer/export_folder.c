@@ -2,7 +2,7 @@
  *
  * The metadata have no published description. These are the fields of exports that the public tools
  * have written. What they say of the chosen namespace and kind is known for "all" only, and that is
- * what stands here for every part. Imports here do not read them. */
+ * what stands here for every part. Imports here read only the names of files in them. */
 #include "export_folder.h"
 
 #include <stdio.h>

@@ -3,8 +3,14 @@
 
 #include "entity_proto.h"
 #include "export_folder.h"
+#include "wire.h"
 
-enum { CHUNK = 32 * QRY_LOG_BLOCK, DEPTH_MAX = 8, FILES_MAX = 100000 };
+enum {
+    CHUNK = 32 * QRY_LOG_BLOCK,
+    DEPTH_MAX = 8,
+    FILES_MAX = 100000,
+    METADATA_BYTES_MAX = 16 << 20
+};
 
 static bool ends_with(const char *text, const char *end)
 {
@@ -31,8 +37,17 @@ static struct base_status add_file(struct walk *walk, const char *path)
     return BASE_STATUS_OK;
 }
 
-/* What cannot be listed is taken for a file. */
-static CH_WAITS struct base_status list(struct walk *walk, const char *folder, int depth)
+static bool is_export(char **names, size_t count)
+{
+    for (size_t i = 0; i < count; i++)
+        if (strstr(names[i], QRY_OVERALL_METADATA))
+            return true;
+    return false;
+}
+
+/* What cannot be listed is taken for a file. An export inside another is no part of it. */
+static CH_WAITS struct base_status list(struct walk *walk, const char *folder, int depth,
+                                        bool inside)
 {
     char **names;
     size_t count;
@@ -42,8 +57,12 @@ static CH_WAITS struct base_status list(struct walk *walk, const char *folder, i
         base_status_free(&status);
         return add_file(walk, folder);
     }
+    bool export = !base_failed(status) && is_export(names, count);
+    if (export && inside)
+        return status;
     for (size_t i = 0; i < count && depth < DEPTH_MAX && !base_failed(status); i++)
-        status = list(walk, base_arena_printf(walk->arena, "%s/%s", folder, names[i]), depth + 1);
+        status = list(walk, base_arena_printf(walk->arena, "%s/%s", folder, names[i]), depth + 1,
+                      inside || export);
     return status;
 }
 
@@ -51,7 +70,7 @@ struct base_status qry_files_below(struct ch_env *env, const char *folder, struc
                                    const char ***files, size_t *count)
 {
     struct walk walk = { env, arena, NULL, 0 };
-    struct base_status status = list(&walk, folder, 0);
+    struct base_status status = list(&walk, folder, 0, false);
     *files = walk.files;
     *count = walk.count;
     return status;
@@ -75,13 +94,57 @@ static CH_WAITS struct base_status size_of(struct ch_env *env, const char *path,
     return status;
 }
 
+/* Both kinds of metadata name their files in field 2 of an inner message: that of field `number`.
+ * Their format is not published, so what looks different is passed over. */
+static CH_WAITS struct base_status check_named(struct ch_env *env, const char *path,
+                                               struct base_bytes in, uint32_t number,
+                                               struct base_arena *arena)
+{
+    struct qry_wire_field outer, inner;
+    uint64_t unused = 0;
+    while (qry_wire_take(&in, &outer))
+        while (outer.tag == QRY_TAG(number, BYTES) && qry_wire_take(&outer.bytes, &inner)) {
+            const char *name =
+                inner.tag == QRY_TAG(2, BYTES) ? base_bytes_cstr(arena, inner.bytes) : "";
+            if (strstr(name, "../") || !(has_entities(name) || ends_with(name, ".export_metadata")))
+                continue;
+            name =
+                base_arena_printf(arena, "%.*s/%s", (int)(strrchr(path, '/') - path), path, name);
+            if (base_status_drop(size_of(env, name, &unused)) == BASE_NOT_FOUND)
+                return base_status_make(BASE_FAILED_PRECONDITION,
+                                        "the export is not whole: %s is missing", name);
+        }
+    return BASE_STATUS_OK;
+}
+
+/* Checks that the files are there that a file of metadata names. */
+static CH_WAITS struct base_status check_whole(struct ch_env *env, const char *path)
+{
+    struct base_arena arena = { 0 };
+    struct base_buf file = { 0 };
+    struct qry_log_reader log = { 0 };
+    struct base_bytes record;
+    bool overall = ends_with(path, QRY_OVERALL_METADATA), found;
+    struct base_status status = ch_file_read_all(env, path, METADATA_BYTES_MAX, &file);
+    if (!base_failed(status) && !overall)
+        status = check_named(env, path, base_buf_bytes(&file), 2, &arena);
+    qry_log_give(&log, base_buf_bytes(&file));
+    while (overall && !base_failed(status) &&
+           base_status_drop(qry_log_next(&log, &found, &record)) == BASE_OK && found)
+        status = check_named(env, path, record, 1, &arena);
+    qry_log_reader_free(&log);
+    base_buf_free(&file);
+    base_arena_free(&arena);
+    return status;
+}
+
 struct base_status qry_import_find(struct ch_env *env, const char *path, struct base_arena *arena,
                                    const char ***files, size_t *count, uint64_t *bytes)
 {
     char *folder = base_arena_strdup(arena, path), *slash = strrchr(folder, '/');
     bool metadata = ends_with(path, "export_metadata"), found = metadata;
     const char **all;
-    size_t all_count;
+    size_t all_count, exports = 0;
     *count = 0;
     *bytes = 0;
     if (metadata) {
@@ -103,7 +166,13 @@ struct base_status qry_import_find(struct ch_env *env, const char *path, struct 
             return base_status_make(BASE_FAILED_PRECONDITION,
                                     "%s is there: the export is under way, or was interrupted",
                                     all[i]);
-        found = found || ends_with(all[i], QRY_OVERALL_METADATA) || has_entities(all[i]);
+        exports += ends_with(all[i], QRY_OVERALL_METADATA);
+        if (exports > 1)
+            return base_status_make(BASE_FAILED_PRECONDITION, "%s holds several exports: name one",
+                                    folder);
+        if (ends_with(all[i], "export_metadata"))
+            BASE_TRY(check_whole(env, all[i]));
+        found = found || exports > 0 || has_entities(all[i]);
         if (!has_entities(all[i]))
             continue;
         status = size_of(env, all[i], bytes);

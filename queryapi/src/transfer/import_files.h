@@ -6,13 +6,14 @@
 #include "entity/ds.h"
 #include "record_log.h"
 
-/* The files in a folder and in those below it, sorted; in `arena`. */
+/* The files in a folder and in those below it, sorted; in `arena`. Those of an export that lies
+ * inside another one are left out. */
 struct base_status qry_files_below(struct ch_env *env, const char *folder, struct base_arena *arena,
                                    const char ***files, size_t *count) CH_WAITS BASE_MUST_CHECK;
 
 /* Finds the files with entities. `path` is an export's folder, a folder in it, a metadata file
- * (which is not read: it stands for its folder), or one file with entities. NOT_FOUND: there is no
- * export. FAILED_PRECONDITION: the export is unfinished. */
+ * (which stands for its folder), or one file with entities. NOT_FOUND: there is no export.
+ * FAILED_PRECONDITION: the export is unfinished or lacks files, or there are several. */
 struct base_status qry_import_find(struct ch_env *env, const char *path, struct base_arena *arena,
                                    const char ***files, size_t *count,
                                    uint64_t *bytes) CH_WAITS BASE_MUST_CHECK;

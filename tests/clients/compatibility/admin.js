@@ -119,7 +119,7 @@ row('DatastoreAdmin.ExportEntities ExportEntitiesRequest.output_url_prefix Expor
   assert.strictEqual(unpack(done.response).output_url, 'gs://b/all/all.overall_export_metadata');
   await refused('ALREADY_EXISTS', 'has files already', 'ExportEntities', { output_url_prefix: 'gs://b/all' });
 }, 'writes to Cloud Storage');
-row('DatastoreAdmin.ImportEntities ImportEntitiesRequest.input_url ImportEntitiesMetadata.input_url ImportEntitiesMetadata.common ImportEntitiesMetadata.progress_entities ImportEntitiesMetadata.progress_bytes', 'Entities with the same keys are replaced, others stay. One that fails keeps what it has stored, and can be repeated.', async () => {
+row('DatastoreAdmin.ImportEntities ImportEntitiesRequest.input_url ImportEntitiesMetadata.input_url ImportEntitiesMetadata.common ImportEntitiesMetadata.progress_entities ImportEntitiesMetadata.progress_bytes', 'Entities with the same keys are replaced, others stay. An export that lacks files is refused. One that fails keeps what it has stored, and can be repeated.', async () => {
   await commit({ delete: key('Exported', 1) });
   const done = await transfer('ImportEntities', { input_url: 'gs://b/all/all.overall_export_metadata' });
   assert.strictEqual(unpack(done.metadata).input_url, 'gs://b/all/all.overall_export_metadata');
@@ -143,7 +143,7 @@ row('ExportEntitiesRequest.labels ImportEntitiesRequest.labels CommonMetadata.la
 section('Settings of databases');
 const DATABASE = `projects/${PROJECT}/databases/(default)`;
 const setMode = concurrency_mode => call('UpdateDatabase', { database: { name: DATABASE, concurrency_mode }, update_mask: { paths: ['concurrency_mode'] } });
-row('FirestoreAdmin.GetDatabase GetDatabaseRequest.name FirestoreAdmin.UpdateDatabase UpdateDatabaseRequest.database UpdateDatabaseRequest.update_mask Database.name Database.type Database.concurrency_mode', '`OPTIMISTIC`, unless set otherwise: a transaction is ABORTED when something that it read has changed. `PESSIMISTIC`: others wait for it, and are ABORTED after a second and a half.', async () => {
+row('FirestoreAdmin.GetDatabase GetDatabaseRequest.name FirestoreAdmin.UpdateDatabase UpdateDatabaseRequest.database UpdateDatabaseRequest.update_mask Database.name Database.type Database.concurrency_mode', '`OPTIMISTIC`, unless set otherwise: a transaction is ABORTED when something that it read has changed. `PESSIMISTIC`: writers wait for it, and are ABORTED after a second and a half. Transactions that read and write the same entity do not queue: the oldest commits. The others are ABORTED, perhaps at a read.', async () => {
   assert.strictEqual((await call('GetDatabase', { name: DATABASE })).concurrency_mode, 'OPTIMISTIC');
   assert((await setMode('PESSIMISTIC')).done);
   await put(key('Locked', 'a'), { v: int(1) });
@@ -172,7 +172,7 @@ row('FirestoreAdmin.ListDatabases ListDatabasesRequest.parent ListDatabasesReque
   assert(databases.some(database => database.name === DATABASE));
 });
 const FIELD = `${DATABASE}/collectionGroups/Expiring/fields/until`;
-row('FirestoreAdmin.GetField GetFieldRequest.name FirestoreAdmin.UpdateField UpdateFieldRequest.field UpdateFieldRequest.update_mask Field.name Field.ttl_config Field.TtlConfig.state Field.TtlConfig.expiration_offset FieldOperationMetadata.field FieldOperationMetadata.state FieldOperationMetadata.ttl_config_delta FieldOperationMetadata.TtlConfigDelta.change_type FieldOperationMetadata.TtlConfigDelta.expiration_offset', 'Entities of the kind are deleted some minutes after the timestamp in this property, which need not be indexed, and the offset.', async () => {
+row('FirestoreAdmin.GetField GetFieldRequest.name FirestoreAdmin.UpdateField UpdateFieldRequest.field UpdateFieldRequest.update_mask Field.name Field.ttl_config Field.TtlConfig.state Field.TtlConfig.expiration_offset FieldOperationMetadata.field FieldOperationMetadata.state FieldOperationMetadata.ttl_config_delta FieldOperationMetadata.TtlConfigDelta.change_type FieldOperationMetadata.TtlConfigDelta.expiration_offset', 'Entities of the kind are deleted some minutes after the timestamp in this property and the offset. If the property is not indexed, that may take an hour.', async () => {
   const set = ttl_config => call('UpdateField', { field: { name: FIELD, ttl_config }, update_mask: { paths: ['ttl_config'] } });
   const { field, ttl_config_delta: delta } = unpack((await set({ expiration_offset: { seconds: 3600 } })).metadata);
   assert.deepStrictEqual([field, delta.change_type, delta.expiration_offset.seconds], [FIELD, 'ADD', '3600']);

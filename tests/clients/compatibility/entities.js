@@ -66,18 +66,21 @@ row('Value.null_value Value.boolean_value Value.integer_value Value.double_value
 row('Value.timestamp_value', 'Cut to microseconds. Sorts among the integers, as microseconds since 1970.', async () => {
   assert.strictEqual((await keeps('time', { timestamp_value: { seconds: 5, nanos: 1999 } })).timestamp_value.nanos, 1000);
 });
-row('Value.blob_value Value.geo_point_value Value.key_value', 'Stored as sent. Blobs sort among the strings; points and keys come last. A key can lie in another project.', async () => {
+row('Value.blob_value Value.geo_point_value Value.key_value', 'Stored as sent. Blobs sort among the strings; points and keys come last. A key can lie in another project or database. **Indexes keep only its namespace and path**, so filters ignore the rest, and projections show the project and database of the query.', async () => {
   assert.deepStrictEqual((await keeps('blob', { blob_value: Buffer.from([0, 255]) })).blob_value, Buffer.from([0, 255]));
   assert.strictEqual((await keeps('point', { geo_point_value: { latitude: 1, longitude: 2 } })).geo_point_value.longitude, 2);
   const other = { key_value: { partition_id: { project_id: 'other' }, ...key('K', 'a') } };
   assert.strictEqual((await keeps('key', other)).key_value.partition_id.project_id, 'other');
 });
-row('Value.entity_value', 'Its properties are indexed as `outer.inner`. It cannot be compared as a whole.', async () => {
+row('Value.entity_value', 'Its properties are indexed as `outer.inner`. It cannot be compared as a whole. Its key, if it has no project, gets that of the request.', async () => {
   await put(key('Nested', 'a'), { v: ent({ q: int(1) }) });
+  await put(key('Nested', 'b'), { v: { entity_value: { key: { path: [{ kind: 'Inner', name: 'i' }] } } } });
+  const { found } = await call('Lookup', { keys: [key('Nested', 'b')] });
+  assert.strictEqual(found[0].entity.properties.v.entity_value.key.partition_id.project_id, found[0].entity.key.partition_id.project_id);
   assert.strictEqual(await names({ kind: kind('Nested'), filter: where('v.q', 'EQUAL', int(1)) }), 'a');
   await refused('INVALID_ARGUMENT', 'An entity value is not allowed', 'RunQuery', { query: { kind: kind('Nested'), filter: where('v', 'EQUAL', ent({})) } });
 });
-row('Value.array_value ArrayValue.values', 'Each element is indexed. An entity is found by any of them, and once. An array cannot hold arrays.', async () => {
+row('Value.array_value ArrayValue.values', 'Each element is indexed. An entity is found by any of them, and once. An array cannot hold arrays. An empty one is indexed as null.', async () => {
   await put(key('Array', 'a'), { v: list(int(1), int(9)) });
   await put(key('Array', 'b'), { v: list(int(5)) });
   assert.strictEqual(await names({ kind: kind('Array'), order: [{ property: { name: 'v' } }] }), 'a b');
@@ -137,7 +140,7 @@ row('LookupRequest.read_options RunQueryRequest.read_options RunAggregationQuery
   }
   await refused('INVALID_ARGUMENT', 'ReadConsistency must be specified.', 'Lookup', { keys: [key('K', 'a')], read_options: { read_consistency: 0 } });
 }, 'may answer `EVENTUAL` reads from an older state');
-row('ReadOptions.read_time', 'A time of the last hour, or of the last seven days with point-in-time recovery, in whole microseconds: reads what was there.', async () => {
+row('ReadOptions.read_time', 'A time of the last hour, or of the last seven days with point-in-time recovery, in whole microseconds: reads what was there, with the indexes of that time.', async () => {
   const old = (await put(key('Past', 'a'), { v: int(1) })).mutation_results[0].update_time;
   await put(key('Past', 'a'), { v: int(2) });
   assert.strictEqual((await get(key('Past', 'a'), { read_options: { read_time: old } })).v.integer_value, '1');
@@ -173,7 +176,7 @@ row('Datastore.BeginTransaction BeginTransactionRequest.transaction_options Begi
     await commit(upsert(key('Begin', 'a')), { transaction });
   }
 });
-row('TransactionOptions.ReadWrite.previous_transaction', 'The transaction is as old as that one. In a pessimistic database the older of two rivals wins, so whoever tries again gets through.', async () => {
+row('TransactionOptions.ReadWrite.previous_transaction', 'The transaction is as old as that one. In a pessimistic database the older of two rivals wins, so whoever tries again gets through, after at most as many tries as there are rivals.', async () => {
   const first = await begin();
   await call('Rollback', { transaction: first });
   const transaction = await begin({ read_write: { previous_transaction: first } });

@@ -105,11 +105,12 @@ row('FindNearest.distance_result_property FindNearest.distance_threshold', 'The 
 
 section('Aggregations');
 row('Datastore.RunAggregationQuery RunAggregationQueryRequest.aggregation_query AggregationQuery.nested_query AggregationQuery.aggregations RunAggregationQueryResponse.batch AggregationResultBatch.aggregation_results AggregationResultBatch.more_results AggregationResultBatch.read_time',
-  '1 to 5 aggregations of one query. Its offset and limit count.', async () => {
+  '1 to 5 aggregations of one query. Its offset and limit count. The properties of sums and averages sort its results too, before the key. `__kind__`, `__namespace__` and `__property__` are refused.', async () => {
     await prepare();
     assert.strictEqual((await aggregate({ kind: K, offset: 1, limit: { value: 3 } }, { alias: 'n', count: {} })).n.integer_value, '3');
     const { batch: got } = await call('RunAggregationQuery', { aggregation_query: { nested_query: { kind: K }, aggregations: [{ count: {} }] } });
     assert(got.more_results === 'NO_MORE_RESULTS' && got.read_time.seconds > 0);
+    await refused('INVALID_ARGUMENT', 'for the kind: __kind__', 'RunAggregationQuery', { aggregation_query: { nested_query: { kind: [{ name: '__kind__' }] }, aggregations: [{ count: {} }] } });
     await refused('INVALID_ARGUMENT', 'at least one aggregation', 'RunAggregationQuery', { aggregation_query: { nested_query: { kind: K } } });
   });
 row('AggregationQuery.Aggregation.count AggregationQuery.Aggregation.Count.up_to', 'Counting ends at `up_to`.', async () => {
@@ -118,7 +119,7 @@ row('AggregationQuery.Aggregation.count AggregationQuery.Aggregation.Count.up_to
   await refused('INVALID_ARGUMENT', 'greater than zero', 'RunAggregationQuery', { aggregation_query: { nested_query: { kind: K }, aggregations: [{ count: { up_to: { value: 0 } } }] } });
 });
 row('AggregationQuery.Aggregation.sum AggregationQuery.Aggregation.Sum.property AggregationQuery.Aggregation.avg AggregationQuery.Aggregation.Avg.property',
-  'Entities that lack an indexed value for one of the properties are no results, and other aggregations of the same query do not count them. Values that are no numbers are left out. An array of one number counts as that number. A sum of integers is an integer if it fits, of nothing 0; an average of nothing is null.', async () => {
+  'Entities that lack an indexed value for one of the properties are no results, and other aggregations of the same query do not count them. Values that are no numbers are left out. An array of one number counts as that number. An array that an equality filter has found counts as the value in that filter. A sum of integers is an integer if it fits, of nothing 0; an average of nothing is null.', async () => {
     await commit([upsert(key('Sum', 'a'), { v: int(2) }), upsert(key('Sum', 'b'), { v: list(int(4)) }), upsert(key('Sum', 'c'), { v: str('x') }), upsert(key('Sum', 'd'))]);
     const all = [{ alias: 's', sum: prop('v') }, { alias: 'a', avg: prop('v') }, { alias: 'n', count: {} }];
     const { s, a, n } = await aggregate({ kind: kind('Sum') }, all);

@@ -684,6 +684,40 @@ BED_TEST(pessimistic)
     put(t, "x", 7);
 }
 
+/* The locks outlive the server that had the transaction. They go when the client hears of that. */
+BED_TEST(pessimistic_restart)
+{
+    struct base_status status;
+    make_pessimistic(t);
+    for (int commits = 0; commits < 2; commits++) {
+        put(t, "x", 1);
+        const char *transaction = begin(t, "{}");
+        cr_assert_eq(get(t, transaction, "x"), 1);
+        bed_restart(t);
+        ch_sleep_until(t->env, ch_in(t->env, CH_S)); /* until the new server runs */
+        if (commits) {
+            cr_assert(!commit(t, transaction, "x", 5, &status));
+            cr_assert_eq(base_status_drop(status), BASE_ABORTED);
+        } else {
+            bed_call(t, ROLLBACK, "{'transaction':'%s'}", transaction);
+        }
+        OK(try_put(t, "x", 2));
+    }
+}
+
+BED_TEST(pessimistic_reset)
+{
+    struct base_status status;
+    make_pessimistic(t);
+    put(t, "x", 1);
+    const char *transaction = begin(t, "{}");
+    cr_assert_eq(get(t, transaction, "x"), 1);
+    ((struct qry_config *)t->server->config)->allow_reset = true;
+    bed_rest(t, "POST", "/reset", "", "", BASE_BYTES_EMPTY, 200);
+    cr_assert(!commit(t, transaction, "x", 5, &status));
+    cr_assert_eq(base_status_drop(status), BASE_ABORTED);
+}
+
 /* A query locks what it has looked at: no entity comes in between. */
 BED_TEST(pessimistic_query)
 {

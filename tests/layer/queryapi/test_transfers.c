@@ -139,6 +139,25 @@ BED_TEST(chosen_entities)
     cr_assert(import(t, "q", url, "") == 0);
 }
 
+/* An import takes one export, and all of it. */
+BED_TEST(one_whole_export)
+{
+    switch_on(t);
+    put_some(t);
+    const char *url = export(t, "{'outputUrlPrefix':'gs://b/x'}");
+    export(t, "{'outputUrlPrefix':'gs://b/x/below'}");
+    cr_assert(import(t, "q", url, "") == 60);
+    export(t, "{'outputUrlPrefix':'gs://b/y'}");
+    bed_fails(t, IMPORT, BASE_FAILED_PRECONDITION, "several exports", "{'inputUrl':'gs://b'}");
+    static const char *const lost[] = { "output-0", "all_namespaces_all_kinds.export_metadata" };
+    for (size_t i = 0; i < 2; i++) {
+        const char *path =
+            base_arena_printf(&t->arena, "/exports/b/y/all_namespaces/all_kinds/%s", lost[i]);
+        OK(ch_file_remove(t->server->env, path));
+        bed_fails(t, IMPORT, BASE_FAILED_PRECONDITION, lost[i], "{'inputUrl':'gs://b/y'}");
+    }
+}
+
 /* An export is one snapshot: what changes while it runs is exported as it was. Meanwhile the
  * operation says so, to any server. */
 BED_TEST(one_snapshot)
