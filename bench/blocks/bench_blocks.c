@@ -57,6 +57,9 @@ static void populate(void)
                               base_bytes_str(m->rack), BASE_BYTES_EMPTY);
     }
     blk__master_look(master);
+    for (size_t i = 0; i < w.machine_count; i++) /* as after their first heartbeats */
+        master->upkeep.placement.all[i]->usable = true;
+    blk__placement_count(&master->upkeep.placement);
     for (size_t i = 0; i < w.blocks; i++) {
         if (i % BLOCKS_A_FILE == 0) {
             char path[80];

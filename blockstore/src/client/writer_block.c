@@ -133,6 +133,7 @@ static CH_WAITS BASE_MUST_CHECK struct base_status open_stream(struct blk__wrepl
     strata__blockstore__v1__append_request__init(&first);
     first.block = r->block->id;
     first.epoch = r->block->epoch;
+    first.server = r->server;
     struct base_status status = ch_stream_send(r->stream, &first);
     if (!base_failed(status))
         status = ch_gate_spawn(&r->block->gate, "append receiver", receiver_main, r);

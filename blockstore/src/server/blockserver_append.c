@@ -43,6 +43,8 @@ static CH_WAITS BASE_MUST_CHECK struct base_status take(struct stream *s,
 {
     if (s->appender.block == 0 && m->block == 0)
         return base_status_make(BASE_INVALID_ARGUMENT, "the first message names no block");
+    if (m->server && m->server != s->self->id) /* W5 */
+        return base_status_make(BASE_UNAVAILABLE, "another server has this address now");
     if (m->block) {
         s->appender.block = m->block;
         s->epoch = m->epoch;

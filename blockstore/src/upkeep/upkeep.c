@@ -121,8 +121,10 @@ static void describe(struct blk__site *site, ch_time now)
     const struct blk__heard *heard = site->heard;
     blk__candidate_locate(c, site->server->machine, site->server->rack, site->server->zone);
     /* A new leader has not heard from every server yet. Writers do not wait for that: they find out
-     * by themselves which servers do not answer. */
-    c->usable = site->mode == BLK_MACHINE_OPEN && site->health != BLK_DEAD;
+     * by themselves which servers do not answer. But one without blocks may be long gone, and
+     * recovery would wait for it for ever. */
+    c->usable = site->mode == BLK_MACHINE_OPEN && site->health != BLK_DEAD &&
+                (heard || site->server->block_count > 0);
     if (!heard)
         return;
     c->bytes_free = heard->bytes_free;

@@ -5,6 +5,7 @@
 
 static struct ch_sim *sim;
 static struct blk_cluster cluster;
+static uint64_t seed = 1;
 static struct {
     enum base_code code;
     uint64_t length, copies;
@@ -23,7 +24,7 @@ static void step(ch_fiber_fn *fn)
 /* A server for each letter, which names its machine. */
 static void start(const char *machines)
 {
-    sim = ch_sim_new(ch_sim_seed(1));
+    sim = ch_sim_new(ch_sim_seed(seed));
     blk_cluster_start(&cluster, sim, 1, strlen(machines), "256KiB");
     pass(1);
     for (size_t i = 0; machines[i]; i++) {
@@ -129,6 +130,59 @@ Test(blockstore_disks, a_new_disk_does_not_answer_for_the_lost_one, .fini = tear
     step(seal);
     cr_assert(last.code == BASE_OK && last.length == 5);
     cr_assert_eq(copies_after_repair(), 3);
+}
+
+/* For some seconds the master still gives blocks to the lost ones. */
+Test(blockstore_disks, a_new_disk_takes_no_block_of_the_lost_one)
+{
+    for (; seed <= 12; seed++) {
+        start("abc");
+        for (size_t i = 0; i < 2; i++) {
+            ch_sim_crash(cluster.servers[i].node);
+            ch_sim_disk_lose(cluster.servers[i].node);
+            blk_cluster_node_start(&cluster.servers[i]);
+        }
+        pass(1);
+        ch_sim_crash(writer_start(cluster.servers[2].host));
+        pass(6);
+        step(seal);
+        cr_assert(last.code == BASE_OK && last.length == 5);
+        teardown();
+    }
+}
+
+static int opener_main(struct ch_env *env, void *opened)
+{
+    CH_FIBER_ENTRY();
+    struct blk_client *client = blk_cluster_client(&cluster);
+    struct blk_writer *writer;
+    cr_assert(!base_failed(blk_open_append(
+        client, "/f", &(struct blk_append_options){ .create = true }, soon(), &writer, NULL)));
+    *(bool *)opened = true;
+    ch_sleep_until(env, CH_NEVER);
+    blk_writer_close(writer);
+    blk_client_free(client);
+    return 0;
+}
+
+/* If the writer died with such a block, nobody could ever say that it is empty. */
+Test(blockstore_disks, a_new_master_gives_no_block_to_servers_that_are_long_gone, .fini = teardown)
+{
+    start("abcdefghi");
+    for (size_t i = 3; i < 9; i++)
+        ch_sim_crash(cluster.servers[i].node);
+    pass(6);
+    struct ch_sim_node *opener = ch_sim_node(sim, "opener", "10.0.1.1");
+    for (int i = 0; i < 5; i++) {
+        bool opened = false;
+        ch_sim_crash(cluster.masters[0].node);
+        blk_cluster_node_start(&cluster.masters[0]);
+        ch_sim_start(opener, opener_main, &opened);
+        cr_assert(ch_sim_run(sim, is_set, &opened, ch_sim_now(sim) + 10 * CH_S));
+        ch_sim_crash(opener);
+    }
+    step(seal);
+    cr_assert_eq(last.code, BASE_OK);
 }
 
 Test(blockstore_disks, a_machine_holds_one_copy_on_any_of_its_disks, .fini = teardown)
