@@ -55,18 +55,26 @@ struct base_status console_start_backup(struct console_cell *cell,
     struct ch_name_entry name;
     struct bak_plan plan = { 0 };
     struct base_buf value = { 0 };
+    const char *agent;
 
     BASE_TRY(plan_read(cell, arena, &plan, &name));
     if (!plan.schedule)
         return base_status_make(BASE_FAILED_PRECONDITION,
                                 "backups have no target yet; strata backup schedule names one");
+    struct base_status status = console_task_agent(cell, BAK_SCHEDULER, 0, arena, &agent);
+    if (status.code == BASE_NOT_FOUND) {
+        base_status_free(&status);
+        return base_status_make(BASE_FAILED_PRECONDITION,
+                                "the job " BAK_SCHEDULER
+                                " does not run; strata backup schedule with a target starts it");
+    }
+    BASE_TRY(status);
     if (plan.record->running)
         return base_status_make(BASE_FAILED_PRECONDITION, "a backup is running already");
     plan.schedule->extra = plan.record->extra + 1;
     ch_proto_encode(&plan.schedule->base, &value);
-    struct base_status status =
-        ch_name_set(cell->naming, name.path, base_buf_bytes(&value), (int64_t)name.version, false,
-                    ch_in(cell->env, CONSOLE_MASTER_PATIENCE), NULL);
+    status = ch_name_set(cell->naming, name.path, base_buf_bytes(&value), (int64_t)name.version,
+                         false, ch_in(cell->env, CONSOLE_MASTER_PATIENCE), NULL);
     base_buf_free(&value);
     *reply = CONSOLE_NEW(arena, ActionReply, action_reply);
     return status;

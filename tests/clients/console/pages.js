@@ -4,7 +4,7 @@ const fs = require('fs');
 const { setTimeout: sleep } = require('timers/promises');
 const axe = require('axe-core');
 const { assert, check, finish } = require('../check');
-const { open, visit, close, strata } = require('./browser');
+const { address, open, visit, close, strata } = require('./browser');
 const links = require('./links');
 const load = require('./load');
 const checkServer = require('./server');
@@ -54,6 +54,73 @@ const at = (route, what, work, expected = /^$/) => check(what, async () => {
   assert.deepStrictEqual(page.errors.filter(error => !expected.test(error)), []);
 });
 
+// Runs `work` in a tab of its own. `change` may alter or hold back the replies of one method.
+async function withReplies(method, change, work) {
+  const tab = await open('nothing');
+  await tab.route(`**/${method}`, async route => {
+    const json = await (await route.fetch()).json();
+    await change(json, route.request().postData());
+    await route.fulfill({ json });
+  });
+  try {
+    await work(tab);
+  } finally {
+    await tab.unrouteAll({ behavior: 'ignoreErrors' });
+    await tab.close();
+  }
+}
+
+async function oddData() {
+  const key = (kind, name, namespaceId) => ({ partitionId: { projectId: 'odd', namespaceId }, path: [{ kind, name }] });
+  const properties = {
+    blank: { stringValue: 'x ' },
+    lines: { stringValue: 'x\n  y' },
+    near: { keyValue: key('U', 'z') },
+    far: { keyValue: key('U', 'z', 'tenant') },
+    list: { arrayValue: { values: [{ integerValue: 1, excludeFromIndexes: true }] } },
+    inner: { entityValue: { key: key('U', 'i') } },
+    blob: { blobValue: '' },
+  };
+  const entities = [{ key: key('-k', 'Ann  Lee'), properties }, { key: key('-k', 'Ann Lee') }, { key: key('T', 'a', 'tenant') }];
+  const reply = await fetch(`${address('datastore')}/v1/projects/odd:commit`, { method: 'POST', headers: { 'content-type': 'application/json' },
+    body: JSON.stringify({ mode: 'NON_TRANSACTIONAL', mutations: entities.map(upsert => ({ upsert })) }) });
+  assert(reply.ok, await reply.text());
+
+  await at('/data?database=odd/', 'keys and values are shown as they are, and the command that is shown deletes that entity', async () => {
+    const keys = panel('Results').locator('tbody button'), dialog = page.getByRole('dialog');
+    await keys.first().click();
+    await dialog.locator('.command').waitFor();
+    assert.deepStrictEqual(await keys.allInnerTexts(), ["'-k'/Ann  Lee", "'-k'/Ann Lee"]);
+    assert.deepStrictEqual((await dialog.locator('tbody tr').allInnerTexts()).sort(), ['blank\t"x "\tstring', 'blob\tempty blob\tblob',
+      'far\tU/z (in namespace tenant)\tkey', 'inner\t{__key__: U/i}\tentity', 'lines\tx\n  y\tstring', 'list\t[1]\tarray, not indexed', 'near\tU/z\tkey']);
+    execSync((await dialog.locator('.command code').innerText()).replace('strata', '"$STRATA"'));
+    await assert.rejects(strata('get', "'-k'/Ann  Lee", '--project', 'odd'), /there is no/);
+    await strata('get', "'-k'/Ann Lee", '--project', 'odd');
+    await button('Close').click();
+    await dialog.waitFor({ state: 'hidden' });
+  });
+  await check('the database of a link stays on the next tab', () => withReplies('none', () => {}, async tab => {
+    await visit(tab, '/data?database=odd/');
+    await tab.getByRole('link', { name: 'Indexes', exact: true }).click();
+    await tab.locator('section[aria-label^="Composite indexes"]').waitFor();
+    assert.strictEqual(await tab.getByLabel('Project and database').inputValue(), 'odd/');
+  }));
+  await at('/data?database=odd/&namespace=gone', 'the menu names the namespace of a link, also an empty one', async () => {
+    await shows('Kinds', 'There are no entities here.');
+    assert.strictEqual(await page.getByLabel('Namespace').inputValue(), 'gone');
+  });
+  const asked = [];
+  await check('kinds wait for the list of namespaces, which says when it is cut short', () => withReplies('RunQuery', ({ batch }, request) => {
+    if (request.includes('__kind__')) asked.push(JSON.parse(request).partitionId.namespaceId);
+    if (request.includes('__namespace__')) Object.assign(batch, { entityResults: batch.entityResults.slice(1), moreResults: 'NOT_FINISHED' });
+  }, async tab => {
+    await visit(tab, '/data?database=odd/');
+    await button('T/a', tab).waitFor();
+    assert.deepStrictEqual([...new Set(asked)], ['tenant']);
+    await tab.getByText('only the first namespaces').waitFor();
+  }));
+}
+
 async function data() {
   await at('/data?database=atlas/', 'the pages of a query have each result once, within its LIMIT and OFFSET', async () => {
     const text = 'SELECT * FROM City ORDER BY population DESC LIMIT 60 OFFSET 3';
@@ -84,6 +151,7 @@ async function data() {
     execSync((await page.getByRole('dialog').locator('.command code').textContent()).replace('strata', '"$STRATA"'));
     await assert.rejects(strata('get', 'a`<b>/1', '--project', 'evil'), /there is no/);
   });
+  await oddData();
   await at('/data/tables', 'tablets have their servers', async () => {
     await shows('strata / strata / txdata', /tabletserver\/\dm\d/);
     await audit();
@@ -143,6 +211,14 @@ async function figures() {
     await shows('Quotas', /atlas.* of 5,000/);
     await audit();
   });
+  await check('the usage of a Bigtable instance leads to the tables', () => withReplies('GetUsage', ({ rows }) => {
+    rows.push({ ...rows[0], database: 'instance' });
+  }, async tab => {
+    await visit(tab, '/usage/atlas');
+    await tab.locator('a[href="/data/tables"]', { hasText: 'instance' }).waitFor();
+    await tab.locator('a[href="/data?database=atlas%2F"]', { hasText: '(default)' }).waitFor();
+  }));
+  await at('/usage/a%3Ab%25', "a project's name in an address may have any sign", () => title('Usage of a:b%'));
 }
 
 async function actions() {
@@ -177,6 +253,16 @@ async function actions() {
     await audit();
     await until(async () => await newest() !== before);
   });
+  await at('/operations', 'without a scheduler, a backup is refused', async () => {
+    await strata('job', 'kill', 'backupscheduler', '--yes');
+    await until(async () => !(await strata('ps')).includes('backupscheduler'));
+    await button('Back up now…').click();
+    await button('Back up now').click();
+    await page.getByRole('alert').filter({ hasText: 'backupscheduler does not run' }).waitFor();
+    await button('Cancel').click();
+    await page.getByRole('dialog').waitFor({ state: 'hidden' });
+    await strata('backup', 'schedule', `${dir}/backups`);
+  }, /400.*StartBackup/);
 }
 
 async function ways() {

@@ -3,7 +3,10 @@ import type { Method } from './client';
 
 export type Database = { projectId: string; databaseId?: string };
 export type Partition = Database & { partitionId?: { namespaceId: string } };
-export type Key = { path: { kind: string; id?: string; name?: string }[] };
+export type Key = {
+  partitionId?: Partial<Database> & { namespaceId?: string };
+  path: { kind: string; id?: string; name?: string }[];
+};
 export type Properties = Record<string, Value>;
 export type Entity = { key?: Key; properties?: Properties };
 export type Value = {

@@ -29,6 +29,9 @@ export const SECTIONS = [
   { name: 'Operations', path: '/operations', has: /^\/operations/, Icon: Wrench },
 ];
 
+/** The router has decoded all but signs such as : and /. A % that is left may stand for itself. */
+const decodeRest = (part: string) => part.replace(/%[2-4][\dA-F]/gi, decodeURIComponent);
+
 export function Routes() {
   return (
     <Boundary>
@@ -51,9 +54,7 @@ export function Routes() {
         <Route path="/data" component={EntitiesPage} />
         <Route path="/data/tables" component={TablesPage} />
         <Route path="/data/indexes" component={IndexesPage} />
-        <Route path="/usage/:project?">
-          {({ project }) => <UsagePage project={project && decodeURIComponent(project)} />}
-        </Route>
+        <Route path="/usage/:project?">{({ project }) => <UsagePage project={project && decodeRest(project)} />}</Route>
         <Route path="/operations" component={OperationsPage} />
         <Route>
           <Page title="No such page" about="The menu lists all that there are." />

@@ -1,7 +1,7 @@
 // The frame of the pages about data, with the choice of a database.
 import { NativeSelect } from '@mantine/core';
 import { useSessionStorage } from '@mantine/hooks';
-import { Fragment, type ReactNode } from 'react';
+import { Fragment, type ReactNode, useEffect } from 'react';
 import { useAsk } from '@/api/client';
 import { ListDatabases } from '@/api/console';
 import type { Database } from '@/api/datastore';
@@ -26,17 +26,16 @@ export function DataPage({ children }: { children: (database: Database) => React
   const list = useAsk(ListDatabases, {}, 30);
   const all = list.data?.databases?.toSorted() ?? [];
   const chosen = database ?? (all.includes(last) ? last : all.at(0));
-
-  function choose(name: string) {
-    setLast(name);
-    set({ database: name, namespace: '', kind: '' });
-  }
+  // However it was chosen, the database stays: on the other tabs, and when a new one sorts before it.
+  useEffect(() => {
+    if (chosen) setLast(chosen);
+  }, [chosen]);
 
   const choice = chosen && (
     <NativeSelect
       aria-label="Project and database"
       value={chosen}
-      onChange={event => choose(event.target.value)}
+      onChange={event => set({ database: event.target.value, namespace: '', kind: '' })}
       data={distinct([...all, chosen]).map(value => ({ value, label: databaseName(databaseOf(value)) }))}
     />
   );

@@ -4,7 +4,8 @@ import { getHotkeyHandler } from '@mantine/hooks';
 import { useState } from 'react';
 import { useAsk } from '@/api/client';
 import { type Batch, type Database, gql, gqlName, type Partition, RunQuery } from '@/api/datastore';
-import { Answer, Empty } from '@/parts/Answer';
+import { distinct } from '@/format';
+import { Answer, Caveat, Empty } from '@/parts/Answer';
 import { Panel } from '@/parts/Page';
 import { useParameters } from '@/paths';
 import { DataPage } from './DataPage';
@@ -16,10 +17,12 @@ export const EntitiesPage = () => <DataPage>{database => <Kinds {...database} />
 
 function Kinds(database: Database) {
   const [parameters, set] = useParameters();
-  const spaces = namesOf(useAsk(RunQuery, { ...database, ...gql('SELECT __key__ FROM __namespace__') }, 0).data?.batch);
-  const namespaceId = parameters.namespace ?? spaces[0] ?? '';
+  const namespaces = useAsk(RunQuery, { ...database, ...gql('SELECT __key__ FROM __namespace__') }, 0);
+  const listed = namesOf(namespaces.data?.batch);
+  const namespaceId = parameters.namespace ?? listed[0] ?? '';
+  const spaces = distinct([...listed, namespaceId]); // a link may name one that is not listed
   const partition = { ...database, partitionId: { namespaceId } };
-  const list = useAsk(RunQuery, { ...partition, ...gql('SELECT __key__ FROM __kind__') }, 0);
+  const list = useAsk(RunQuery, namespaces.data ? { ...partition, ...gql('SELECT __key__ FROM __kind__') } : null, 0);
   const kinds = namesOf(list.data?.batch).filter(name => !name.startsWith('__'));
   const kind = kinds.find(name => name === parameters.kind) ?? kinds.at(0);
   const choice = spaces.some(Boolean) && (
@@ -34,7 +37,10 @@ function Kinds(database: Database) {
   return (
     <>
       <Panel title="Kinds" tools={choice}>
-        <Answer to={list} height={28}>
+        {namespaces.data?.batch.moreResults === 'NOT_FINISHED' && (
+          <Caveat text="The menu has only the first namespaces. For another, put namespace=NAME into this page's address." />
+        )}
+        <Answer to={namespaces.data ? list : namespaces} height={28}>
           {() =>
             kind ? (
               <Group gap="xs" mah={150} p={3} className="scrolls" data-plain="data">
@@ -46,7 +52,7 @@ function Kinds(database: Database) {
                     checked={name === kind}
                     onChange={() => set({ kind: name })}
                   >
-                    {name}
+                    <span className="verbatim">{name}</span>
                   </Chip>
                 ))}
               </Group>

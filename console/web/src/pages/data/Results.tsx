@@ -18,7 +18,7 @@ import { Answer } from '@/parts/Answer';
 import { Command } from '@/parts/marks';
 import { Panel } from '@/parts/Page';
 import { type Column, Pager, Rows } from '@/parts/Rows';
-import { keyText, typeOf, valueText } from './values';
+import { indexingText, keyText, typeOf, valueText } from './values';
 
 type Props = { partition: Partition; text: string };
 
@@ -27,15 +27,15 @@ const PROPERTIES_MAX = 30;
 const AGGREGATES = /^\s*(aggregate\s|select\s+(count|count_up_to|sum|avg)\s*\()/i;
 const cut = (text: string) => (text.length > 60 ? `${text.slice(0, 60)}…` : text);
 
-const PROPERTY_COLUMNS: Column<[string, Value]>[] = [
+const propertyColumns = (partition: Partition): Column<[string, Value]>[] => [
   { head: 'Property', show: ([name]) => name, plain: 'data' },
-  { head: 'Value', show: ([, value]) => valueText(value), wraps: true, plain: 'data' },
+  { head: 'Value', show: ([, value]) => valueText(value, partition), wraps: true, plain: 'data' },
   {
     head: 'Type',
     show: ([, value]) => (
       <span className="quiet">
         {typeOf(value)}
-        {value.excludeFromIndexes && ', not indexed'}
+        {indexingText(value)}
       </span>
     ),
   },
@@ -51,7 +51,7 @@ function Aggregates({ partition, text }: Props) {
         {({ batch }) => (
           <Rows
             rows={Object.entries(batch.aggregationResults[0].aggregateProperties)}
-            columns={PROPERTY_COLUMNS}
+            columns={propertyColumns(partition)}
             empty="None."
           />
         )}
@@ -108,7 +108,7 @@ function Entities({ partition, text }: Props) {
       head: cut(name),
       plain: 'data' as const,
       show: ({ entity: { properties = {} } }: Found) =>
-        Object.hasOwn(properties, name) && cut(valueText(properties[name])),
+        Object.hasOwn(properties, name) && cut(valueText(properties[name], partition)),
     })),
   ];
   return (
@@ -135,11 +135,15 @@ function Entities({ partition, text }: Props) {
         onClose={() => setOpen(undefined)}
         position="right"
         size="lg"
-        title={<b>{keyText(open?.entity.key)}</b>}
+        title={<b className="verbatim">{keyText(open?.entity.key)}</b>}
         closeButtonProps={{ 'aria-label': 'Close' }}
       >
         {open?.updateTime && <p className="quiet">Last written {clock(Date.parse(open.updateTime) / 1000)}</p>}
-        <Rows rows={Object.entries(open?.entity.properties ?? {})} columns={PROPERTY_COLUMNS} empty="No properties." />
+        <Rows
+          rows={Object.entries(open?.entity.properties ?? {})}
+          columns={propertyColumns(partition)}
+          empty="No properties."
+        />
         <Stack gap="xs" mt="md" align="start">
           <small className="quiet">
             The console changes no entities. In a terminal, strata put replaces this one, and this deletes it:

@@ -1,30 +1,52 @@
 // Keys and values as text.
-import type { Key, Value } from '@/api/datastore';
+import type { Key, Partition, Value } from '@/api/datastore';
 import { bytes } from '@/format';
 
-const partText = (name: string) => (/^(0|-?[1-9]\d*)$|^'|\//.test(name) ? `'${name.replaceAll("'", "''")}'` : name);
+const quoted = (name: string) => `'${name.replaceAll("'", "''")}'`;
+const partText = (name: string) => (/^(0|-?[1-9]\d*)$|^['\s]|\s$|\//.test(name) ? quoted(name) : name);
+const kindText = (kind: string) => (kind.startsWith('-') ? quoted(kind) : partText(kind)); // or it reads as a flag
 
 /** As the strata command takes it. A name of digits gets quotes, because it is another key than that id. */
 export const keyText = (key?: Key) =>
-  key?.path.map(({ kind, id, name = '' }) => `${partText(kind)}/${id ?? partText(name)}`).join('/') ?? '';
+  key?.path.map(({ kind, id, name = '' }) => `${kindText(kind)}/${id ?? partText(name)}`).join('/') ?? '';
 
 export const typeOf = (value: Value) =>
   Object.keys(value)
     .find(field => field.endsWith('Value'))
     ?.replace('Value', '') ?? 'null';
 
-const inner = (value: Value) =>
-  value.stringValue === undefined ? valueText(value) : JSON.stringify(value.stringValue);
+/** An array has the flag on its elements. */
+export function indexingText({ excludeFromIndexes, arrayValue }: Value) {
+  const flags = arrayValue?.values?.map(one => one.excludeFromIndexes) ?? [excludeFromIndexes];
+  if (!flags.some(Boolean)) return '';
+  return flags.every(Boolean) ? ', not indexed' : ', partly indexed';
+}
 
-export function valueText(value: Value): string {
+/** Says where the key lies, unless that is `home`. */
+function referenceText(key: Key, home: Partition) {
+  const { projectId, databaseId = '', namespaceId = '' } = key.partitionId ?? {};
+  const others = [
+    projectId && projectId !== home.projectId && `project ${projectId}`,
+    projectId && databaseId !== (home.databaseId ?? '') && `database ${databaseId || '(default)'}`,
+    namespaceId !== (home.partitionId?.namespaceId ?? '') && `namespace ${namespaceId || '(default)'}`,
+  ].filter(Boolean);
+  return others.length ? `${keyText(key)} (in ${others.join(', ')})` : keyText(key);
+}
+
+export function valueText(value: Value, home: Partition): string {
+  const inner = (one: Value) =>
+    one.stringValue === undefined ? valueText(one, home) : JSON.stringify(one.stringValue);
   const { keyValue, geoPointValue: point, arrayValue, entityValue, blobValue } = value;
-  if (keyValue) return keyText(keyValue);
+  if (keyValue) return referenceText(keyValue, home);
   if (point) return `${point.latitude ?? 0}°, ${point.longitude ?? 0}°`;
   if (arrayValue) return `[${(arrayValue.values ?? []).map(inner).join(', ')}]`;
-  if (entityValue)
-    return `{${Object.entries(entityValue.properties ?? {})
-      .map(([name, one]) => `${name}: ${inner(one)}`)
-      .join(', ')}}`;
+  if (entityValue) {
+    const parts = Object.entries(entityValue.properties ?? {}).map(([name, one]) => `${name}: ${inner(one)}`);
+    if (entityValue.key?.path) parts.unshift(`__key__: ${referenceText(entityValue.key, home)}`);
+    return `{${parts.join(', ')}}`;
+  }
+  if (/^["\s]|\s$/.test(value.stringValue ?? '')) return inner(value); // only quotes show a blank at an end
+  if (blobValue === '') return 'empty blob';
   if (blobValue !== undefined) return `blob of ${bytes(atob(blobValue).length)}`;
   return String(
     value.stringValue ?? value.integerValue ?? value.doubleValue ?? value.booleanValue ?? value.timestampValue ?? null,

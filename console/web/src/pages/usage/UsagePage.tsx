@@ -2,7 +2,7 @@
 import { NativeSelect } from '@mantine/core';
 import { Link } from 'wouter';
 import { useAsk } from '@/api/client';
-import { GetUsage, type Price, type Quota, type Usage } from '@/api/console';
+import { GetUsage, ListDatabases, type Price, type Quota, type Usage } from '@/api/console';
 import { bytes, count, shellWord } from '@/format';
 import { Answer, Caveat, Empty } from '@/parts/Answer';
 import { Figure } from '@/parts/Figure';
@@ -61,6 +61,12 @@ function Bill({
   const part = project ? 'database' : 'project';
   const parts = `#by-${part}`;
   const cost = (amount: number | null) => money(amount, currency);
+  const databases = useAsk(ListDatabases, project ? {} : null, 30).data;
+  // Bigtable instances are billed beside databases, and have tables instead of entities.
+  const dataPath = ({ name }: Account) =>
+    name && name !== DEFAULT && databases && !databases.databases?.includes(`${project}/${name}`)
+      ? '/data/tables'
+      : withQuery('/data', { database: `${project}/${name === DEFAULT ? '' : name}` });
   const columnsOf = (
     head: string,
     unnamed: string,
@@ -79,11 +85,8 @@ function Bill({
     ),
   ];
   const partColumns = project
-    ? columnsOf(
-        'Database',
-        DEFAULT,
-        ({ name }) => withQuery('/data', { database: `${project}/${name === DEFAULT ? '' : name}` }),
-        ({ name }) => (database ? '#by-day' : withQuery(projectPath(project), { month, day, database: name })),
+    ? columnsOf('Database', DEFAULT, dataPath, ({ name }) =>
+        database ? '#by-day' : withQuery(projectPath(project), { month, day, database: name }),
       )
     : columnsOf('Project', '(the system)', ({ name }) =>
         name ? withQuery(projectPath(name), { month, day }) : '/machines',
