@@ -102,7 +102,9 @@ static struct base_status read_operation(struct base_arena *arena, struct base_b
                                 GOOGLE__DATASTORE__ADMIN__V1__OPERATION_TYPE__IMPORT_ENTITIES;
     set_metadata(arena, operation, metadata, is_import);
     fail(arena, operation, BASE_UNAVAILABLE,
-         "The queryserver that did this has stopped. Begin the operation again.");
+         is_import ? "The queryserver that did this has stopped. Begin the operation again."
+                   : "The queryserver that did this has stopped. Begin the export again, in "
+                     "another folder.");
     return BASE_STATUS_OK;
 }
 

@@ -243,9 +243,13 @@ BED_TEST(server_dies)
     t->store.scan_us = 1000000;
     operation *o = bed_call(t, EXPORT, "{'outputUrlPrefix':'gs://b/x'}");
     ch_sleep_until(t->env, ch_in(t->env, 7 * CH_S));
+    t->store.down = "down"; /* or the dying server records its failure in the double */
     bed_restart(t);
+    ch_sleep_until(t->env, ch_in(t->env, 2 * CH_S));
+    t->store.down = NULL;
     o = wait_for(t, o);
     cr_assert(o->error && o->error->code == BASE_UNAVAILABLE, "%s", bed_json(t, o));
+    cr_assert(strstr(bed_json(t, o), "in another folder"), "%s", bed_json(t, o));
     cr_assert(metadata_of(t, o)->common->state == STATE(FAILED));
     switch_on(t);
     bed_fails(t, IMPORT, BASE_FAILED_PRECONDITION, "interrupted", "{'inputUrl':'gs://b/x'}");
