@@ -76,8 +76,13 @@ static void put_name(struct base_bytes name)
         return;
     }
     putchar('"');
-    for (size_t i = 0; i < name.len; i++)
-        printf(name.data[i] == '"' || name.data[i] == '\\' ? "\\%c" : "%c", name.data[i]);
+    for (size_t i = 0; i < name.len; i++) {
+        uint8_t c = name.data[i];
+        if (c < 0x20 || c == 0x7f) /* YAML reads a line end as a blank */
+            printf("\\x%02x", c);
+        else
+            printf(c == '"' || c == '\\' ? "\\%c" : "%c", c);
+    }
     putchar('"');
 }
 

@@ -25,6 +25,9 @@ shows City/Basel gql "SELECT * FROM City WHERE tags = 'old' ORDER BY people DESC
 "$strata" index yaml >"$dir/index.yaml"
 grep -q 'direction: desc' "$dir/index.yaml" || fail "the index that a query got is not in $(cat "$dir/index.yaml")"
 shows existed index load "$dir/index.yaml"
+printf '%s\n' 'indexes:' '- kind: K' '  properties:' '  - name: "a\x0ab"' '  - name: c' >"$dir/lines.yaml"
+shows added index load "$dir/lines.yaml" --project lines
+"$strata" index yaml --project lines | diff - "$dir/lines.yaml" || fail "a line end in a name does not come back"
 "$strata" delete City/Bern City/Basel || fail delete
 refuses City/Bern get City/Bern
 shows Marktgasse get City/Bern/Street/7
