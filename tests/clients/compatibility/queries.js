@@ -170,7 +170,7 @@ row('ExplainMetrics.execution_stats ExecutionStats.results_returned ExecutionSta
 });
 
 section('Names of kinds, properties and namespaces');
-row('__namespace__ __kind__ __property__', 'Queries of these kinds list what there is: in the order of the names, with filters on `__key__`. `property_representation` tells the types of a property\'s values.', async () => {
+row('__namespace__ __kind__ __property__', 'Queries of these kinds list what there is: in the order of the names, with filters on `__key__`. Kinds that begin with `__` are left out. `property_representation` tells the types of a property\'s values.', async () => {
   await put(key('Listed', 'a'), { v: int(1) });
   await put({ partition_id: { namespace_id: 'listed' }, ...key('Listed', 'a') });
   assert((await names({ kind: kind('__kind__') })).split(' ').includes('Listed'));
@@ -179,6 +179,6 @@ row('__namespace__ __kind__ __property__', 'Queries of these kinds list what the
   const [found] = results(await run({ kind: kind('__property__'), filter }));
   assert.strictEqual(found.entity.properties.property_representation.array_value.values[0].string_value, 'INT64');
 });
-row('__Stat_Total__ __Stat_Kind__ __Stat_Ns_Total__ __Stat_Ns_Kind__', 'How many entities there are, and how large, with the names of the public service. They are counted in the background, first some minutes after the first write. Until then such a query finds nothing.', async () => {
+row('__Stat_Total__ __Stat_Kind__ __Stat_Ns_Total__ __Stat_Ns_Kind__', 'How many entities there are, and how large, with the names of the public service. They are counted in the background, first some minutes after the first write. Until then such a query finds nothing. If a queryserver stops within a minute after a write, the count may wait for the next write to that database.', async () => {
   assert.strictEqual(await names({ kind: kind('__Stat_Kind__') }), '');
 }, 'has many more of them');
