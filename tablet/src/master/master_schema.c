@@ -86,11 +86,38 @@ static CH_WAITS struct base_status new_number(struct tab_master *master, ch_time
     return base_status_wrap(status, "table number");
 }
 
+static struct base_status name_is_taken(const table_meta *table)
+{
+    return base_status_make(BASE_ALREADY_EXISTS, "Table already exists: %.*s",
+                            BASE_FMT(ch_bytes_of(table->name)));
+}
+
+/* A DeleteTable may have ended before it told the servers. One that still knew the old table would
+ * send it the new one's writes. So all forget the name: after the old record is gone, or they could
+ * read it again, and before the new one is written, because this call may be cut off too. */
+static CH_WAITS struct base_status free_name(struct tab_master *master, const table_meta *table,
+                                             ch_time deadline)
+{
+    struct base_arena arena = { 0 };
+    table_meta *present, earlier = STRATA__TABLET__V1__TABLE_META__INIT;
+    struct base_status status = tab_meta_get_table(master->metadata, ch_bytes_of(table->name),
+                                                   deadline, &arena, &present, NULL);
+    base_arena_free(&arena);
+    if (!base_failed(status))
+        return name_is_taken(table);
+    BASE_TRY(base_status_unless(status, BASE_NOT_FOUND));
+    earlier.name = table->name;
+    earlier.id = table->id - 1; /* a server forgets any number up to this one */
+    earlier.deleted = true;
+    return tab_master_tell_servers(master, &earlier, deadline);
+}
+
 struct base_status tab_master_put_table(struct tab_master *master, table_meta *table,
                                         ch_time deadline)
 {
     struct base_buf key = { 0 };
     BASE_TRY(new_number(master, deadline, &table->id));
+    BASE_TRY(free_name(master, table, deadline));
     tab_meta_schema_key(&key, 't', ch_bytes_of(table->name));
     struct tab_meta_row row = { .key = base_buf_bytes(&key) };
     struct base_status status = write_table(master, table, &row, true, deadline);
@@ -99,8 +126,7 @@ struct base_status tab_master_put_table(struct tab_master *master, table_meta *t
     if (status.code != BASE_FAILED_PRECONDITION)
         return status;
     base_status_free(&status);
-    return base_status_make(BASE_ALREADY_EXISTS, "Table already exists: %.*s",
-                            BASE_FMT(ch_bytes_of(table->name)));
+    return name_is_taken(table);
 }
 
 struct base_status tab_master_change_table(struct tab_master *master, struct base_bytes name,

@@ -268,6 +268,45 @@ Test(tablet_edges, a_schema_fits_into_a_request)
     story_run(grow_the_schema, 1, NULL, NULL);
 }
 
+#define CREATE "{'parent':'" CELL_INSTANCE "','tableId':'t','table':{'columnFamilies':{'f':{}}}}"
+#define NAMED "{'name':'" CELL_TABLE "'}"
+
+static CH_WAITS void reuse_the_name(void)
+{
+    int cut_off = 0;
+    for (ch_time patience = CH_MS / 2; patience < 6 * CH_MS; patience += CH_MS / 4) {
+        void *reply;
+        for (size_t i = 0; i < SERVERS; i++)
+            expect(i, "MutateRow",
+                   OF_TABLE "'rowKey':<old>,'mutations':[{'setCell':{'familyName':'f'}}]}",
+                   BASE_OK);
+        enum base_code code = base_status_drop(cell_call(cell, 0, ADMIN(DELETE_TABLE),
+                                                         ask_parse("DeleteTable", NAMED, &arena),
+                                                         ch_in(env, patience), &arena, &reply));
+        pass_time(20 * CH_MS);
+        cut_off += ask(cell, 0, "DeleteTable", NAMED, &arena).code == BASE_NOT_FOUND && code;
+        expect(0, "CreateTable", CREATE, BASE_OK);
+        for (size_t i = 0; i < SERVERS; i++)
+            expect(i, "MutateRow",
+                   TEXT(OF_TABLE "'rowKey':<%zu>,'mutations':[{'setCell':{'familyName':'f'}}]}", i),
+                   BASE_OK);
+        for (int turn = 0; turn < 2; turn++) {
+            for (size_t i = 0; i < SERVERS; i++)
+                cr_assert_str_eq(expect(i, "ReadRows", OF_TABLE "}", BASE_OK),
+                                 "0 f:@0=;1 f:@0=;2 f:@0=;");
+            pass_time(8 * CH_S); /* servers that doubt read their schemas again */
+        }
+    }
+    cr_assert_gt(cut_off, 0);
+}
+
+/* A DeleteTable may end between its commit and telling the servers. A new table of that name must
+ * not show the old rows through any server, nor lose writes to the old tablets. */
+Test(tablet_edges, a_new_table_is_not_taken_for_one_whose_deletion_was_cut_off)
+{
+    story_run(reuse_the_name, 1, NULL, NULL);
+}
+
 /* Makes a table in an instance that was never created, and returns an operation on it. */
 static CH_WAITS const char *operate_in(const char *instance)
 {
