@@ -60,7 +60,7 @@ const sections = {
     ['UNIMPLEMENTED.', () => allRefuse(/(Logical|Materialized)View/, /views are not supported/, { parent: instance, name: instance }), 'has views that SQL defines'],
   ],
   Tables: [
-    ['Tables have families, initial splits, and protection from deletion.', async () => {
+    ['Tables have families, initial splits, and protection from deletion, which covers their families too.', async () => {
       await create('t', {}, ['b', 'c']);
       const { name } = await create('u', { deletion_protection: true });
       same(ids((await call('ListTables', { parent: instance })).tables), ['t', 'u']);

@@ -336,3 +336,48 @@ Test(tablet_admin, access_policies)
 {
     run(1, policies);
 }
+
+#define MODIFY(change) \
+    TABLE(MODIFY_COLUMN_FAMILIES), "{'name':'" I "/tables/t','modifications':[{" change "}]}"
+
+static void protected_families(void *arg)
+{
+    CH_FIBER_ENTRY();
+    static const struct step steps[] = {
+        { TABLE(CREATE_TABLE),
+          "{'parent':'" I "','tableId':'t','table':{'deletionProtection':true}}", BASE_OK, NULL },
+        { MODIFY("'id':'f','create':{}"), BASE_OK, NULL },
+        { MODIFY("'id':'f','drop':true"), BASE_FAILED_PRECONDITION, "deletion_protection" },
+        { TABLE(UPDATE_TABLE),
+          "{'table':{'name':'" I "/tables/t'},'updateMask':'deletionProtection'}", BASE_OK, NULL },
+        { MODIFY("'id':'f','drop':true"), BASE_OK, "!columnFamilies" },
+    };
+    STEPS(steps);
+}
+
+/* To drop a table's families loses as much as to delete it. */
+Test(tablet_admin, deletion_protection_covers_families)
+{
+    run(1, protected_families);
+}
+
+#define ONE_VERSION "'id':'f','update':{'gcRule':{'maxNumVersions':1}},'updateMask':"
+
+static void family_masks(void *arg)
+{
+    CH_FIBER_ENTRY();
+    static const struct step steps[] = {
+        { TABLE(CREATE_TABLE), "{'parent':'" I "','tableId':'t'}", BASE_OK, NULL },
+        { MODIFY("'id':'f','create':{}"), BASE_OK, NULL },
+        { MODIFY(ONE_VERSION "'gcRule.maxNumVersions'"), BASE_INVALID_ARGUMENT, "update_mask" },
+        { MODIFY(ONE_VERSION "'gcRule,rule'"), BASE_INVALID_ARGUMENT, "update_mask" },
+        { MODIFY(ONE_VERSION "'gcRule'"), BASE_OK, "'maxNumVersions':1" },
+    };
+    STEPS(steps);
+}
+
+/* Else the caller believes that a rule is set, and nothing has changed. */
+Test(tablet_admin, an_unknown_path_in_the_mask_of_a_family_is_refused)
+{
+    run(1, family_masks);
+}

@@ -16,15 +16,20 @@ struct base_status tab_check_view_unprotected(const Strata__Tablet__V1__TableMet
         BASE_FMT(ch_bytes_of(table->views[at]->name)), BASE_FMT(ch_bytes_of(table->name)));
 }
 
-struct base_status tab_check_unprotected(const Strata__Tablet__V1__TableMeta *table)
+static struct base_status check_own_protection(const Strata__Tablet__V1__TableMeta *table)
 {
-    for (size_t i = 0; i < table->n_views; i++)
-        BASE_TRY(tab_check_view_unprotected(table, i));
     if (!table->deletion_protection)
         return BASE_STATUS_OK;
     return base_status_make(BASE_FAILED_PRECONDITION,
                             "The table %.*s is protected against deletion (deletion_protection)",
                             BASE_FMT(ch_bytes_of(table->name)));
+}
+
+struct base_status tab_check_unprotected(const Strata__Tablet__V1__TableMeta *table)
+{
+    for (size_t i = 0; i < table->n_views; i++)
+        BASE_TRY(tab_check_view_unprotected(table, i));
+    return check_own_protection(table);
 }
 
 static struct base_status check_gc(const Google__Bigtable__Admin__V2__GcRule *rule, int depth)
@@ -163,8 +168,14 @@ static struct base_status update_family(
     bool gc = !change->update_mask || change->update_mask->n_paths == 0, type = false;
     for (size_t i = 0; change->update_mask && i < change->update_mask->n_paths; i++) {
         struct base_bytes path = ch_bytes_of(change->update_mask->paths[i]);
-        gc |= base_bytes_eq_str(path, "gc_rule") || base_bytes_eq_str(path, "gcRule");
-        type |= base_bytes_eq_str(path, "value_type") || base_bytes_eq_str(path, "valueType");
+        if (base_bytes_eq_str(path, "gc_rule") || base_bytes_eq_str(path, "gcRule"))
+            gc = true;
+        else if (base_bytes_eq_str(path, "value_type") || base_bytes_eq_str(path, "valueType"))
+            type = true;
+        else
+            return base_status_make(
+                BASE_INVALID_ARGUMENT,
+                "Error in field 'update_mask' : a path must be gc_rule or value_type");
     }
     if (type && (present->aggregate || is_aggregate(change->update->value_type)))
         return base_status_make(BASE_INVALID_ARGUMENT,
@@ -196,6 +207,7 @@ struct base_status tab_modify_family(
         if (!change->drop)
             return base_status_make(BASE_INVALID_ARGUMENT, "drop must be true if set");
         if (present) {
+            BASE_TRY(check_own_protection(table));
             memmove(&table->families[at], &table->families[at + 1],
                     (table->n_families - at - 1) * sizeof(*table->families));
             table->n_families--;
