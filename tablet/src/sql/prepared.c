@@ -120,7 +120,7 @@ void sql_token_take(struct sql_query *query)
             good = base_take_varint(&in, &query->stages[i]->seen);
     if (!good || in.len)
         sql_fail(&query->work, BASE_INVALID_ARGUMENT,
-                 "resume_token does not belong to this query with these parameters");
+                 "resume_token does not belong to this query with these parameters and columns");
     query->work.now_us = (int64_t)now_us;
     query->over = key.len == 0;
     base_buf_put_bytes(&query->scan.last_key, key);

@@ -123,7 +123,7 @@ struct sql_query {
     const struct sql_type *row_type;
 
     struct sql_options options;
-    uint32_t fingerprint; /* of the text and the parameters' values */
+    uint32_t fingerprint; /* of the text, the parameters' values, and columns if unprepared */
     struct sql_value *slots;
     size_t first, at; /* stages before `first` are finished; `at` is asked next */
     bool over, sent;

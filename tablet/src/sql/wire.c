@@ -153,6 +153,11 @@ void sql_bind_parameters(struct sql_query *query)
         sql_put_key(&bytes, query->parameters[i].value);
         query->fingerprint += base_crc32c(0, bytes.data, bytes.len);
     }
+    if (!query->prepare && !sql_failed(&query->work)) { /* a new family changes what * means */
+        base_buf_clear(&bytes);
+        ch_proto_encode(&sql_metadata(query, &query->arena)->base, &bytes);
+        query->fingerprint += base_crc32c(0, bytes.data, bytes.len);
+    }
     base_buf_free(&bytes);
 }
 

@@ -59,6 +59,30 @@ Test(sql_plans, a_prepared_query_expires_when_families_change)
     bed_destroy(&bed);
 }
 
+/* Such a client reads the columns once, so rows of another shape would be misread. */
+Test(sql_plans, an_unprepared_query_is_resumed_only_with_the_same_columns)
+{
+    const char *texts[] = { "SELECT f FROM t", "SELECT * FROM t" };
+    bed_init(&bed);
+    bed_query(&bed, B("SELECT 1 FROM t"));
+    bed.request->prepared_query.len = bed.request->n_params = 0;
+    for (size_t i = 0; i < 2; i++) {
+        bed.table.family_count = 2;
+#pragma GCC diagnostic push
+#pragma GCC diagnostic ignored "-Wdeprecated-declarations"
+        bed.request->query = ch_data_str(texts[i]);
+#pragma GCC diagnostic pop
+        bed.request->resume_token.len = 0;
+        bed_execute(&bed);
+        cr_assert(bed.code == BASE_OK && bed.token_count);
+        bed.request->resume_token = bed.tokens[0].token;
+        bed.table.family_count = 3;
+        bed_execute(&bed);
+        cr_assert_eq(bed.code, i ? BASE_INVALID_ARGUMENT : BASE_OK, "%s", texts[i]);
+    }
+    bed_destroy(&bed);
+}
+
 /* ---- random queries on random tables ---- */
 
 /* $X stands for one of the alternatives of rule X. */
