@@ -185,6 +185,58 @@ async function main() {
     assert.deepStrictEqual((await instance.table('events-later').getRows())[0].map(row => [row.id, row.data]), before.rows);
     return (await strata('backup', 'list', busy)).includes('tables/again') ? 'the tables were read first' : 'the table is left out';
   });
+  const { call } = require('./bigtable/api'); // only now: it connects to the new cell
+  const B = Buffer.from, parent = 'projects/shop/instances/things';
+  const make = async (table_id, column_families) => (await call('CreateTable', { parent, table_id, table: { column_families } })).name;
+  const put = (table_name, key, family_name, value) =>
+    call('MutateRow', { table_name, row_key: B(key), mutations: [{ set_cell: { family_name, column_qualifier: B('q'), timestamp_micros: 1000, value } }] });
+  const lengthsOf = async name => (await table.instance.table(path.basename(name)).getRows({ decode: false }))[0].map(row => Object.values(row.data)[0].q[0].value.length);
+  // --resume skips a chunk whose last row is there. Of one request, any rows may have been written when a server or the restore died.
+  await check('the last row of a chunk is written after the others', async () => {
+    const place = path.join(folder, 'half'), name = await make('half', { a: {}, b: {} }), as = `${name}-again`;
+    for (const key of ['a', 'b']) await put(name, key, key, B(key));
+    const manifest = fs.readFileSync(`${place}/backups/${(await backup('create', place, '--table', name)).backup}`, 'utf8');
+    const filesOf = two => fs.readdirSync(`${place}/chunks/${two}`).map(file => `${place}/chunks/${two}/${file}`);
+    const rows = fs.readdirSync(`${place}/chunks`).flatMap(filesOf).find(file => !file.endsWith(manifest));
+    const restore = (...flags) => strata('backup', 'restore', place, '--table', name, '--as', as, ...flags);
+    fs.renameSync(rows, `${place}/away`);
+    await assert.rejects(restore()); // it has made the table
+    fs.renameSync(`${place}/away`, rows);
+    await call('ModifyColumnFamilies', { name: as, modifications: [{ id: 'b', drop: true }] });
+    await assert.rejects(restore('--resume'), /family not found/); // that fails all rows of a request
+    assert.deepStrictEqual(await lengthsOf(as), [1]);
+    await call('ModifyColumnFamilies', { name: as, modifications: [{ id: 'b', create: {} }] });
+    await restore('--resume');
+    assert.deepStrictEqual(await lengthsOf(as), [1, 1]);
+  });
+  await check('the largest cell is restored, and no append makes it larger', async () => {
+    const place = path.join(folder, 'large'), name = await make('large', { f: {} }), LARGEST = (32 << 20) - (64 << 10);
+    const append = value => call('ReadModifyWriteRow', { table_name: name, row_key: B('b'), rules: [{ family_name: 'f', column_qualifier: B('q'), append_value: value }] });
+    await put(name, 'a', 'f', Buffer.alloc(100 << 10)); // it would fill the same request
+    await put(name, 'b', 'f', Buffer.alloc(LARGEST));
+    await put(name, 'c', 'f', B('c'));
+    await assert.rejects(append(B('x')), /INVALID_ARGUMENT.*the limit is/);
+    await strata('backup', 'create', place, '--table', name);
+    await strata('backup', 'restore', place, '--table', name, '--as', `${name}-again`);
+    assert.deepStrictEqual(await lengthsOf(`${name}-again`), [100 << 10, LARGEST, 1]);
+  });
+  await check('a restored family has its type', async () => {
+    const place = path.join(folder, 'typed'), name = await make('typed', { f: { value_type: { int64_type: { encoding: { big_endian_bytes: {} } } } } });
+    await strata('backup', 'create', place, '--table', name);
+    await strata('backup', 'restore', place, '--table', name, '--as', `${name}-again`);
+    const [was, is] = await Promise.all([name, `${name}-again`].map(one => call('GetTable', { name: one })));
+    assert(was.column_families.f.value_type);
+    assert.deepStrictEqual(is.column_families, was.column_families);
+  });
+  await check('a stray file or a damaged backup hides no other', async () => {
+    const place = path.join(folder, 'damaged'), good = (await backup('create', place, '--table', table.name)).backup;
+    fs.writeFileSync(`${place}/backups/.DS_Store`, '');
+    assert((await strata('backup', 'list', place)).includes(good));
+    fs.writeFileSync(`${place}/backups/2000-damaged`, '');
+    await assert.rejects(strata('backup', 'list', place), error => error.stdout.includes(good) && /2000-damaged is damaged/.test(error.stderr));
+    await assert.rejects(strata('backup', 'delete', place, good), /is deleted, but.*2000-damaged/);
+    await strata('backup', 'delete', place, '2000-damaged');
+  });
 }
 
 script(() => main().finally(() => fs.rmSync(folder, { recursive: true })));

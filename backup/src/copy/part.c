@@ -22,6 +22,7 @@ enum {
     WRITE_S = 300,
     WRITE_BYTES = 1 << 20, /* of one request that writes to a table; plus a cell */
     WRITE_CELLS = 10000,
+    CELL_BYTES_MAX = (32 << 20) - (64 << 10), /* what a tabletserver takes: its TAB_CELL_MAX */
 };
 
 void bak_cell_open(struct bak_cell *cell, struct ch_env *env, struct ch_naming *naming,
@@ -129,11 +130,30 @@ struct table_read {
     bak__row_fn *fn;
     void *self;
     struct base_buf value;
+    struct base_status status;
 };
+
+/* Appends could make larger cells before version 1.0.0. No restore could write them. */
+static struct base_status check_cells(const struct tab_row *row)
+{
+    struct base_arena arena = { 0 };
+    struct base_status status = BASE_STATUS_OK;
+    for (size_t i = 0; i < row->cell_count && !base_failed(status); i++)
+        if (row->cells[i].value.len > CELL_BYTES_MAX)
+            status = base_status_make(
+                BASE_FAILED_PRECONDITION,
+                "row %s has a cell of %zu bytes, and at most %d can be restored. Delete that cell",
+                base_bytes_show(&arena, row->key, 200), row->cells[i].value.len, CELL_BYTES_MAX);
+    base_arena_free(&arena);
+    return status;
+}
 
 static bool on_row(void *self, const struct tab_row *row)
 {
     struct table_read *read = self;
+    read->status = check_cells(row);
+    if (base_failed(read->status))
+        return false;
     base_buf_clear(&read->value);
     cells_put(&read->value, row);
     return read->fn(read->self, row->key, base_buf_bytes(&read->value));
@@ -158,7 +178,10 @@ static CH_WAITS struct base_status read_table(struct ch_env *env, const struct b
     struct base_status status =
         tab_read_rows(cell->tablet, &request, ch_in(env, STREAM_S * CH_S), on_row, &read);
     base_buf_free(&read.value);
-    return status;
+    if (!base_failed(read.status))
+        return status;
+    base_status_free(&status);
+    return read.status;
 }
 
 /* A request in the making. */
@@ -182,12 +205,16 @@ static CH_WAITS struct base_status flush(struct table_write *write)
     return status;
 }
 
+static bool has_aggregate_type(const Google__Bigtable__Admin__V2__ColumnFamily *family)
+{
+    const Google__Bigtable__Admin__V2__Type *type = family ? family->value_type : NULL;
+    return type && type->kind_case == GOOGLE__BIGTABLE__ADMIN__V2__TYPE__KIND_AGGREGATE_TYPE;
+}
+
 /* Version 0.2.0 kept an aggregate type without filling in its state, and wrote plain cells. */
 static bool is_aggregate(const Google__Bigtable__Admin__V2__ColumnFamily *family)
 {
-    const Google__Bigtable__Admin__V2__Type *type = family ? family->value_type : NULL;
-    return type && type->kind_case == GOOGLE__BIGTABLE__ADMIN__V2__TYPE__KIND_AGGREGATE_TYPE &&
-           type->aggregate_type->state_type;
+    return has_aggregate_type(family) && family->value_type->aggregate_type->state_type;
 }
 
 /* NULL: it has none of that name. */
@@ -267,6 +294,8 @@ static CH_WAITS struct base_status add_cell(struct table_write *write, struct ba
     const bt_family *family = family_of(write->schema, cell->family);
     if (!family) /* it was added after the backup had begun */
         return BASE_STATUS_OK;
+    if (cell->value.len >= WRITE_BYTES) /* it may need a whole request */
+        BASE_TRY(flush(write));
     bt_entry *entry =
         write->request.n_entries ? write->entries[write->request.n_entries - 1] : NULL;
     if (!entry || !base_bytes_eq(ch_bytes_of(entry->row_key), key)) {
@@ -301,6 +330,8 @@ static CH_WAITS struct base_status write_table(struct ch_env *env, const struct 
     for (size_t i = 0; i < count; i++) {
         struct base_bytes cells = rows[i].value;
         struct tab_cell one;
+        if (i == count - 1) /* a request's rows are written in any order; see bak__part_has */
+            BASE_TRY(flush(&write));
         while (cells.len) {
             if (!cell_take(&cells, &one))
                 return base_status_make(BASE_DATA_LOSS, "row %s does not decode",
@@ -483,7 +514,8 @@ struct base_status bak__part_make(struct ch_env *env, const struct bak_cell *cel
                *id = strrchr(name, '/') + 1;
     bt_table schema = *(bt_table *)ch_proto_copy(&part->table->base, &arena);
     for (size_t i = 0; i < schema.n_column_families; i++)
-        if (schema.column_families[i]->value && !is_aggregate(schema.column_families[i]->value))
+        if (has_aggregate_type(schema.column_families[i]->value) &&
+            !is_aggregate(schema.column_families[i]->value))
             schema.column_families[i]->value->value_type = NULL;
     schema.name = (ProtobufCBinaryData){ 0 };
     request.parent = ch_data_of(base_bytes(name, (size_t)(id - name) - strlen("/tables/")));

@@ -35,8 +35,8 @@ struct base_status bak__part_make(struct ch_env *env, const struct bak_cell *cel
 struct bak__row {
     struct base_bytes key, value;
 };
-/* Writes the rows of a chunk. A database gets them in one commit, a table in their order.
- * DATA_LOSS: a value does not decode. */
+/* Writes the rows of a chunk. A database gets them in one commit. A table gets the last one after
+ * all others. DATA_LOSS: a value does not decode. */
 struct base_status bak__part_write(struct ch_env *env, const struct bak_cell *cell,
                                    const bak_part *part, const struct bak__row *rows, size_t count,
                                    struct base_arena *arena) CH_WAITS BASE_MUST_CHECK;

@@ -39,7 +39,13 @@ struct base_status bak__manifest_write(struct bak_store *store, const char *name
 struct base_status bak_list(struct bak_store *store, struct base_arena *arena, char ***names,
                             size_t *count)
 {
-    return store->kind->list(store, BACKUPS, arena, names, count);
+    size_t kept = 0;
+    BASE_TRY(store->kind->list(store, BACKUPS, arena, names, count));
+    for (size_t i = 0; i < *count; i++) /* other programs leave files such as .DS_Store */
+        if (base_status_drop(bak__name_check((*names)[i])) == BASE_OK)
+            (*names)[kept++] = (*names)[i];
+    *count = kept;
+    return BASE_STATUS_OK;
 }
 
 static CH_WAITS struct base_status read_manifest(struct bak_store *store, const char *name,
@@ -170,7 +176,7 @@ struct base_status bak_delete(struct bak_store *store, const char *name, bool *k
     if (!base_failed(status)) {
         status = bak__lease_others(store, "backup", false, kept);
         if (!base_failed(status) && !*kept)
-            status = clean(store, &lease);
+            status = base_status_wrap(clean(store, &lease), "it is deleted, but chunks stay");
         bak__lease_free(&lease);
     }
     base_arena_free(&arena);

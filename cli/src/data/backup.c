@@ -137,14 +137,20 @@ static CH_WAITS struct base_status list(struct backing *b)
     static const char *const heads[] = { "BACKUP", "PART", "ROWS", "MIB", "AS OF" };
     struct cli_table table;
     char **names;
-    size_t count;
+    size_t count, unread = 0;
 
     BASE_TRY(bak_list(b->store, b->arena, &names, &count));
     cli_table_init(&table, b->arena, 5, heads);
     for (size_t i = 0; i < count; i++) {
         bak_manifest *manifest;
+        struct base_status status = bak_manifest_read(b->store, names[i], b->arena, &manifest);
 
-        BASE_TRY(bak_manifest_read(b->store, names[i], b->arena, &manifest));
+        if (base_failed(status)) { /* the others are needed all the more */
+            fprintf(stderr, "strata: %s\n", base_status_text(&status));
+            base_status_free(&status);
+            unread++;
+            continue;
+        }
         for (size_t k = 0; k < manifest->n_parts; k++) {
             const bak_part *part = manifest->parts[k];
             const char *cells[] = { names[i],
@@ -157,7 +163,9 @@ static CH_WAITS struct base_status list(struct backing *b)
         }
     }
     cli_table_print(&table, stdout);
-    return BASE_STATUS_OK;
+    return unread ? base_status_make(BASE_DATA_LOSS, "%zu of %zu backups cannot be read", unread,
+                                     count)
+                  : BASE_STATUS_OK;
 }
 
 /* ---- the past ---- */

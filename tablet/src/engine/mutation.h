@@ -9,7 +9,8 @@
 enum {
     TAB_ROW_KEY_MAX = 4 << 10,
     TAB_QUALIFIER_MAX = 16 << 10,
-    TAB_CELL_MAX = 100 << 20,
+    TAB_CELL_MAX = (32 << 20) - (64 << 10), /* with its names it fits the request of a restore */
+    TAB_NEW_VALUES_MAX = 100 << 20,         /* bytes, of one ReadModifyWriteRow */
     TAB_MUTATIONS_MAX = 100000,
     TAB_KEY_COPIES_MAX = 16 << 20, /* bytes; each entry of an edit has the row's key */
 };

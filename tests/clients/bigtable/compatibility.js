@@ -100,7 +100,7 @@ const sections = {
       const codes = async some => (await call('MutateRows', { table_name: table, entries: some })).flatMap(reply => reply.entries).map(entry => entry.status.code || 0);
       same([await codes(entries), await codes(entries.slice(0, 2))], [[5, 5, 5], [0, 0]]);
     }],
-    ["A request may have 32 MiB, which holds a full batch of Google's batchers, and two million fields.", async () => {
+    ["A request may have 32 MiB, which holds a full batch of Google's batchers, and two million fields. A cell may have 64 KiB less, also after appends.", async () => {
       const { name: table_name } = await create('large');
       const send = (count, mutation) => call('MutateRows', { table_name, entries: [{ row_key: B('a'), mutations: [set('x', Buffer.alloc(11 << 20)), ...Array(count).fill(mutation)] }] });
       same((await send(20, set('y', Buffer.alloc(1 << 20))))[0].entries[0].status.code || 0, 0);

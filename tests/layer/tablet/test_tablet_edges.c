@@ -177,7 +177,7 @@ static CH_WAITS void append_to_large_cells(void)
     blk_double_faults(&(struct blk_double_faults){ 0 });
 }
 
-/* An append of one byte copies its cell, which may have 100 MiB. So those to large cells take
+/* An append of one byte copies its cell, which may have 32 MiB. So those to large cells take
  * turns: each waits until the one before it has left the log. */
 Test(tablet_edges, appends_to_large_cells_take_turns)
 {

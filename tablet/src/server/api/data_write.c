@@ -331,10 +331,14 @@ static struct base_status put_modified(struct modifying *to, const struct step *
                                        int64_t timestamp_us, struct base_bytes value)
 {
     Google__Bigtable__V2__Row *row = to->row;
-    to->bytes += value.len;
-    if (to->bytes > TAB_CELL_MAX)
-        return base_status_make(BASE_INVALID_ARGUMENT, "The new values have more than %d bytes",
+    if (value.len > TAB_CELL_MAX)
+        return base_status_make(BASE_INVALID_ARGUMENT,
+                                "Cell value would be %zu bytes; the limit is %d", value.len,
                                 TAB_CELL_MAX);
+    to->bytes += value.len;
+    if (to->bytes > TAB_NEW_VALUES_MAX)
+        return base_status_make(BASE_INVALID_ARGUMENT, "The new values have more than %d bytes",
+                                TAB_NEW_VALUES_MAX);
     tab_edit_set_cell(to->edit, ch_bytes_of(row->key), step->family, step->qualifier, timestamp_us,
                       value);
     if (!row->n_families ||
