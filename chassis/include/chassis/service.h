@@ -65,7 +65,7 @@ struct ch_service_def {
      * to other processes, so that they need not find out that it is gone. Must limit its own time.
      * Only called when serve() returned OK. May be NULL. */
     void (*retire)(void *self) CH_WAITS_SLOT;
-    /* Stops and frees everything. The RPC server has drained. */
+    /* Stops and frees everything. The RPC server has drained, and is freed afterwards. */
     void (*stop)(void *self) CH_WAITS_SLOT;
     /* A live key has a new value, already in the config struct. On the loop; may not wait. A failed
      * status restores the old one. May be NULL. */

@@ -369,7 +369,7 @@ void ch_call_wake_at_stop(struct ch_call *call, struct ch_cond *cond)
     call->at_stop = cond;
 }
 
-void ch_server_stop(struct ch_server *server, ch_time deadline)
+void ch__server_halt(struct ch_server *server, ch_time deadline)
 {
     server->stopping = true;
     ch_server_set_serving(server, false);
@@ -394,6 +394,10 @@ void ch_server_stop(struct ch_server *server, ch_time deadline)
     ch__access_stop(server);
     ch_admission_end(&server->admission);
     ch__call_pool_free(server);
+}
+
+void ch__server_free(struct ch_server *server)
+{
     free(server->endpoints);
     free(server->services);
     free(server->addresses);
@@ -401,4 +405,10 @@ void ch_server_stop(struct ch_server *server, ch_time deadline)
     free(server->tls_certificate);
     free(server->tls_key);
     free(server);
+}
+
+void ch_server_stop(struct ch_server *server, ch_time deadline)
+{
+    ch__server_halt(server, deadline);
+    ch__server_free(server);
 }

@@ -176,6 +176,9 @@ void ch__front_count(struct ch_server *server, struct ch__endpoint *endpoint, en
 /* ---- health.c, reflection.c ---- */
 void ch__health_register(struct ch_server *server);
 void ch__reflection_register(struct ch_server *server);
+/* ---- rpc_server.c: the two halves of ch_server_stop ---- */
+void ch__server_halt(struct ch_server *server, ch_time deadline) CH_WAITS;
+void ch__server_free(struct ch_server *server);
 /* ---- rpc_process.c ---- */
 void ch__process_register(struct ch_server *server);
 /* Registers a method that is not subject to admission. */

@@ -11,6 +11,7 @@
  * 3. All that a service needs is in struct ch__service in its env. So many can run in one process
  *    in the simulator, without signals, admin port or stderr. */
 #include "real/doors.h"
+#include "rpc/rpc_server_int.h"
 #include "sampler.h"
 #include "service_int.h"
 
@@ -354,16 +355,19 @@ static void down_fiber(void *arg)
     CH_FIBER_ENTRY();
     struct ch__service *service = arg;
     struct ch_env *env = service->env;
-    if (service->server) {
-        ch_server_set_serving(service->server, false);
+    struct ch_server *server = service->server;
+    if (server) {
+        ch_server_set_serving(server, false);
         if (service->up && service->def->retire)
             service->def->retire(service->self);
-        ch_server_stop(service->server, ch_in(env, CH_SERVICE_DRAIN_MS * CH_MS));
+        ch__server_halt(server, ch_in(env, CH_SERVICE_DRAIN_MS * CH_MS));
         service->server = NULL;
     }
     if (service->started && service->def->stop)
         service->def->stop(service->self);
     service->started = false;
+    if (server) /* only now, because the service's fibers use it until they have stopped */
+        ch__server_free(server);
     if (service->admin)
         ch_http_stop(service->admin);
     service->admin = NULL;

@@ -87,6 +87,7 @@ static CH_WAITS void demo_stop(void *self)
 {
     struct demo *demo = self;
     seen.stops++;
+    cr_assert(ch_server_stopping(demo->server), "its fibers may still ask the server");
     seen.stop_was_cancelled =
         ch_cancelled() || ch_sleep_until(demo->env, ch_in(demo->env, CH_MS)) != CH_TIMEOUT;
     ch_gate_stop(&demo->gate);
