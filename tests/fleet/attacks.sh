@@ -2,7 +2,7 @@
 # Attacks on the inner doors of a real cell: by strangers, by its own machines, and by those that it has locked out. Certificates last only
 # seconds here, so the cell works only if they renew themselves.   attacks.sh STRATA
 . "$(dirname "$0")/story.sh"
-story_begin 4
+story_begin 5
 refused 'unknown flag --nmae' on 1 "$strata" cell init --advertise "$net.1" --nmae prod # and leaves no cell
 refused 'without a port' on 1 "$strata" cell init --advertise 0.0.0.0
 on 1 "$strata" cell init --advertise "$net.1" --name prod --certificate-lifetime 30s
@@ -62,3 +62,13 @@ cp expired/own.* config/strata/contexts/old/admin
 refused 'certificate .* has expired' "$strata" --context old job list
 node "$here/inner.js" cell "$strata" h1
 kill -0 "$first_master" || fail "a new certificate needed a restart"
+
+step "a machine is replaced while it runs: its successor gets in, and it gets no more data"
+eventually whole
+eventually admin put S/1 '{"v":"before"}' --project shop
+invitation=$(admin machine replace m3 --yes)
+on 5 "$strata" machine join $(awk '/^strata /{print $4, $5}' <<<"$invitation") --machine m3 --advertise "$net.5"
+eventually whole
+eventually admin put S/1 '{"v":"AFTER-THE-LOCK-OUT"}' --project shop
+eventually grep -rqs AFTER-THE-LOCK-OUT h5
+! grep -rls AFTER-THE-LOCK-OUT h3 || fail "the machine that is locked out has got new data"

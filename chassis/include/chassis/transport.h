@@ -12,6 +12,7 @@
 
 #include "chassis/certificate.h"
 #include "chassis/env.h"
+#include "chassis/roster.h"
 #include "chassis/rpc_client.h"
 
 struct ch_tcall;    /* one call, either side */
@@ -39,6 +40,9 @@ struct ch_transport {
     struct ch_tchannel *(*channel_new)(struct ch_env *env, const char *address, const char *via,
                                        bool outside, size_t message_bytes_max);
     void (*channel_free)(struct ch_tchannel *channel);
+    /* Calls to the hosts that have left end with UNAVAILABLE, and so do later ones. May be NULL. */
+    void (*roster_changed)(struct ch_env *env, const struct ch_roster *before,
+                           const struct ch_roster *now);
     /* Makes a unary call in as few trips as the transport can. `reply` is appended to. */
     struct ch_tfinish (*unary)(struct ch_tchannel *channel, const char *path,
                                const struct ch_metadata *metadata, size_t metadata_count,

@@ -184,7 +184,10 @@ bool ch__roster_file_look(struct ch__roster_file *file)
         return false;
     bool good = base_status_drop(file_read(file->path, &text)) == BASE_OK;
     if (good) {
-        base_arena_free(&file->arena);
+        base_arena_free(&file->before_arena);
+        file->before_arena = file->arena;
+        file->before = file->roster;
+        file->arena = (struct base_arena){ 0 };
         file->roster = ch_roster_parse(base_buf_bytes(&text), &file->arena);
     }
     /* A file that cannot be read lets nobody new in, and is tried again. */
@@ -196,5 +199,6 @@ bool ch__roster_file_look(struct ch__roster_file *file)
 void ch__roster_file_close(struct ch__roster_file *file)
 {
     base_arena_free(&file->arena);
+    base_arena_free(&file->before_arena);
     free(file->path);
 }

@@ -36,8 +36,8 @@ struct base_status ch__credentials_own(struct ch_identity *own) BASE_MUST_CHECK;
 struct ch__roster_file {
     char *path;
     struct stat seen; /* st_ino 0: there has never been a file */
-    struct base_arena arena;
-    struct ch_roster roster;
+    struct base_arena arena, before_arena;
+    struct ch_roster roster, before; /* before: until the last change */
 };
 /* Needs STRATA_CREDENTIALS. */
 void ch__roster_file_open(struct ch__roster_file *file);

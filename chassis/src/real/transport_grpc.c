@@ -28,6 +28,7 @@ static void grpc_state_free(void *ext)
         free(call);
     }
     ch__credentials_free(&grpc->credentials);
+    free(grpc->gone);
     free(grpc);
 }
 
@@ -363,6 +364,7 @@ static void grpc_free(struct ch_tcall *call)
 const struct ch_transport ch_transport_grpc = {
     .channel_new = ch__grpc_channel_new,
     .channel_free = ch__grpc_channel_free,
+    .roster_changed = ch__grpc_roster_changed,
     .unary = ch__grpc_unary,
     .open = ch__grpc_open,
     .send = ch__grpc_send,

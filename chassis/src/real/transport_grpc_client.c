@@ -5,6 +5,8 @@
  *    a queue that the channel knows is polled. (Measured: 0.16 s to reconnect, 2-7 s without the
  *    watch.)
  * 2. Its memory lives until it was freed, its watch has come back and its last call is gone.
+ * 3. No data goes to a host that this process has seen leave the roster, until a machine with that
+ *    address joins. A machine that is locked out may still run, and would answer as before.
  * Happy path of a unary call: one batch with all six operations, one tag. */
 #include <stdio.h>
 #include <stdlib.h>
@@ -23,16 +25,19 @@ enum {
     RESOLVE_MS = 1000, /* a host that does not answer may have another address by now */
     FRAME_BYTES_MAX = 1 << 20,
     TARGET_BYTES_MAX = 512,
+    GONE_HOSTS_MAX = 1024, /* beyond that, the host that left first is no longer barred */
 };
 
 struct ch_tchannel {
     struct ch_tag watch; /* first */
     struct ch__grpc *grpc;
+    struct ch_tchannel *next, *prev; /* the env's channels, until they are freed */
+    char *address, *via;
     grpc_channel *channel;
     struct ch_tcall *calls;
     size_t bytes_max;
     grpc_connectivity_state state;
-    bool freed, watch_gone;
+    bool outside, tls, barred, freed, watch_gone;
 };
 
 static void channel_end_if_unused(struct ch_tchannel *channel)
@@ -40,6 +45,8 @@ static void channel_end_if_unused(struct ch_tchannel *channel)
     if (!channel->freed || !channel->watch_gone || channel->calls)
         return;
     ch_env_release(channel->grpc->env);
+    free(channel->address);
+    free(channel->via);
     free(channel);
 }
 
@@ -89,14 +96,10 @@ static bool target_text(const char *address, bool outside, char target[TARGET_BY
     return outside;
 }
 
-struct ch_tchannel *ch__grpc_channel_new(struct ch_env *env, const char *address, const char *via,
-                                         bool outside, size_t message_bytes_max)
+/* Makes gRPC's channel, which connects at its first call. */
+static void channel_create(struct ch_tchannel *channel)
 {
-    struct ch_tchannel *channel = calloc(1, sizeof(*channel));
-    BASE_ASSERT(channel != NULL);
-    channel->grpc = ch__grpc_of(env);
-    channel->bytes_max = message_bytes_max;
-    channel->watch.run = watch_run;
+    const char *address = channel->address, *via = channel->via;
     char target[TARGET_BYTES_MAX], proxy[128] = "", header[160];
     snprintf(proxy, sizeof(proxy), "%s", via ? via : "");
     char *name = proxy + strcspn(proxy, " ");
@@ -104,7 +107,7 @@ struct ch_tchannel *ch__grpc_channel_new(struct ch_env *env, const char *address
     *name = '\0';
     grpc_arg args[] = {
         arg_int(GRPC_ARG_MAX_RECEIVE_MESSAGE_LENGTH,
-                message_bytes_max < INT32_MAX ? (int)message_bytes_max : -1),
+                channel->bytes_max < INT32_MAX ? (int)channel->bytes_max : -1),
         arg_int(GRPC_ARG_INITIAL_RECONNECT_BACKOFF_MS, BACKOFF_FIRST_MS),
         arg_int(GRPC_ARG_MIN_RECONNECT_BACKOFF_MS, CONNECT_MS),
         arg_int(GRPC_ARG_MAX_RECONNECT_BACKOFF_MS, BACKOFF_MAX_MS),
@@ -126,15 +129,44 @@ struct ch_tchannel *ch__grpc_channel_new(struct ch_env *env, const char *address
         arg_text("grpc.http_connect_headers", header),
     };
     size_t count = sizeof(args) / sizeof(args[0]);
-    bool near = target_text(via ? proxy : address, outside, target);
+    bool near = target_text(via ? proxy : address, channel->outside, target);
     grpc_channel_args all = { via ? count : count - 2, args };
     grpc_channel_credentials *credentials =
         near ? NULL : ch__credentials_client(&channel->grpc->credentials);
+    channel->tls = credentials != NULL;
     if (!credentials)
         credentials = grpc_insecure_credentials_create();
     channel->channel = grpc_channel_create(target, credentials, &all);
     grpc_channel_credentials_release(credentials);
     channel->state = GRPC_CHANNEL_IDLE;
+}
+
+static bool leads_to(const struct ch_tchannel *channel, const char *host)
+{
+    size_t len = strlen(host);
+    return channel->tls && strncmp(channel->address, host, len) == 0 &&
+           channel->address[len] == ':';
+}
+
+struct ch_tchannel *ch__grpc_channel_new(struct ch_env *env, const char *address, const char *via,
+                                         bool outside, size_t message_bytes_max)
+{
+    struct ch_tchannel *channel = calloc(1, sizeof(*channel));
+    BASE_ASSERT(channel != NULL);
+    struct ch__grpc *grpc = channel->grpc = ch__grpc_of(env);
+    channel->address = strdup(address);
+    channel->via = via ? strdup(via) : NULL;
+    BASE_ASSERT(channel->address && (channel->via || !via));
+    channel->outside = outside;
+    channel->bytes_max = message_bytes_max;
+    channel->watch.run = watch_run;
+    channel_create(channel);
+    for (size_t i = 0; i < grpc->gone_count; i++)
+        channel->barred |= leads_to(channel, grpc->gone[i]);
+    channel->next = grpc->channels;
+    if (channel->next)
+        channel->next->prev = channel;
+    grpc->channels = channel;
     ch_env_hold(env);
     watch_start(channel);
     return channel;
@@ -143,11 +175,87 @@ struct ch_tchannel *ch__grpc_channel_new(struct ch_env *env, const char *address
 void ch__grpc_channel_free(struct ch_tchannel *channel)
 {
     channel->freed = true;
+    if (channel->prev)
+        channel->prev->next = channel->next;
+    else
+        channel->grpc->channels = channel->next;
+    if (channel->next)
+        channel->next->prev = channel->prev;
     for (struct ch_tcall *call = channel->calls; call; call = call->channel_next)
         ch__tcall_cut(call);
     grpc_channel_destroy(channel->channel); /* ends the watch */
     channel_end_if_unused(channel);
 }
+
+/* ---- hosts that leave the roster ---- */
+
+static void call_bar(struct ch_tcall *call)
+{
+    grpc_call_cancel_with_status(call->call, GRPC_STATUS_UNAVAILABLE,
+                                 "the server's machine is no longer on the roster", NULL);
+}
+
+/* Ends the calls to a host, and its connections too: a successor may have the same DNS name. */
+static void host_reset(struct ch__grpc *grpc, const char *host, bool barred)
+{
+    for (struct ch_tchannel *channel = grpc->channels; channel; channel = channel->next) {
+        if (!leads_to(channel, host))
+            continue;
+        for (struct ch_tcall *call = channel->calls; call; call = call->channel_next)
+            call_bar(call);
+        grpc_channel_destroy(channel->channel); /* the watch comes back, and goes to the new one */
+        channel_create(channel);
+        channel->barred = barred;
+    }
+}
+
+static void gone_remove(struct ch__grpc *grpc, size_t at)
+{
+    host_reset(grpc, grpc->gone[at], false);
+    memmove(grpc->gone + at, grpc->gone + at + 1, (--grpc->gone_count - at) * CH_HOST_MAX);
+}
+
+static void gone_add(struct ch__grpc *grpc, const char *host)
+{
+    if (grpc->gone_count == GONE_HOSTS_MAX)
+        gone_remove(grpc, 0);
+    grpc->gone = realloc(grpc->gone, (grpc->gone_count + 1) * CH_HOST_MAX);
+    BASE_ASSERT(grpc->gone != NULL);
+    snprintf(grpc->gone[grpc->gone_count++], CH_HOST_MAX, "%s", host);
+    host_reset(grpc, host, true);
+}
+
+static bool has_host(const struct ch_roster *roster, const char *host)
+{
+    for (size_t i = 0; i < roster->count; i++)
+        if (strcmp(roster->holders[i].host, host) == 0)
+            return true;
+    return false;
+}
+
+void ch__grpc_roster_changed(struct ch_env *env, const struct ch_roster *before,
+                             const struct ch_roster *now)
+{
+    struct ch__grpc *grpc = ch__grpc_of(env);
+    for (size_t i = 0; i < before->count; i++)
+        if (*before->holders[i].host && !ch_roster_find(now, &before->holders[i].identity))
+            gone_add(grpc, before->holders[i].host);
+    for (size_t i = grpc->gone_count; i-- > 0;)
+        if (has_host(now, grpc->gone[i]))
+            gone_remove(grpc, i);
+}
+
+/* The calls that fetch a roster may go anywhere, and carry no client's data. This machine may have
+ * missed that a successor has joined at the same address. Only a leading clustermaster can say so,
+ * and that may be the successor. */
+static bool is_barred(const struct ch_tchannel *channel, const char *path)
+{
+    return channel->barred && strcmp(path, "/strata.clustermgr.v1.Roster/Refresh") != 0 &&
+           strcmp(path, "/strata.chassis.v1.Names/List") != 0 && /* another zone's roster */
+           strcmp(path, "/grpc.health.v1.Health/Check") != 0;    /* before either */
+}
+
+/* ---- calls ---- */
 
 static void channel_enter(struct ch_tchannel *channel, struct ch_tcall *call)
 {
@@ -185,6 +293,9 @@ static struct ch_tcall *call_new(struct ch_tchannel *channel, const char *path,
     call->call = grpc_channel_create_call(channel->channel, NULL, GRPC_PROPAGATE_DEFAULTS, grpc->cq,
                                           grpc_slice_from_static_string(path), NULL,
                                           ch__gpr_deadline(grpc->env, deadline), NULL);
+    call->barred = is_barred(channel, path);
+    if (call->barred)
+        call_bar(call);
     return call;
 }
 
@@ -215,6 +326,8 @@ static bool never_seen(const struct ch_tcall *call)
 {
     static const char *const texts[] = { "failed to connect to all addresses",
                                          "DNS resolution failed" };
+    if (call->barred)
+        return true;
     if (call->code != GRPC_STATUS_UNAVAILABLE)
         return false;
     for (size_t i = 0; i < sizeof(texts) / sizeof(texts[0]); i++) {

@@ -57,6 +57,7 @@ struct ch_tcall {
     /* client */
     struct ch_tchannel *channel;
     struct ch_tcall *channel_next, *channel_prev; /* its open calls */
+    bool barred; /* it was ended before it began, because its host has left the roster */
     grpc_status_code code;
     grpc_slice details;
     grpc_metadata out[CH__METADATA_OUT_MAX];
@@ -89,6 +90,9 @@ struct ch__grpc {
     struct ch_tcall arm;
     bool armer_running;
     struct ch__credentials credentials;
+    struct ch_tchannel *channels;
+    char (*gone)[CH_HOST_MAX]; /* hosts that have left the roster, oldest first */
+    size_t gone_count;
 };
 
 struct ch__grpc *ch__grpc_of(struct ch_env *env);
@@ -124,6 +128,8 @@ struct base_status ch__grpc_recv(struct ch_tcall *call, struct base_buf *message
 struct ch_tchannel *ch__grpc_channel_new(struct ch_env *env, const char *address, const char *via,
                                          bool outside, size_t message_bytes_max);
 void ch__grpc_channel_free(struct ch_tchannel *channel);
+void ch__grpc_roster_changed(struct ch_env *env, const struct ch_roster *before,
+                             const struct ch_roster *now);
 struct ch_tfinish ch__grpc_unary(struct ch_tchannel *channel, const char *path,
                                  const struct ch_metadata *metadata, size_t metadata_count,
                                  ch_time deadline, bool wait_for_ready, struct base_bytes request,

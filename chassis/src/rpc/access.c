@@ -144,11 +144,15 @@ static struct base_status inner_check(const struct ch_call *call, struct ch_iden
                             path, callers_text[rule.callers], caller.name);
 }
 
-/* When the roster has changed, cuts the open calls that would now be refused. */
+/* When the roster has changed, cuts the open calls that would now be refused, and this process's
+ * own calls to the machines that have left. */
 static void roster_follow(struct ch_server *server, const struct ch_call *except)
 {
     if (!ch__roster_file_look(&server->roster))
         return;
+    if (server->transport->roster_changed)
+        server->transport->roster_changed(server->env, &server->roster.before,
+                                          &server->roster.roster);
     for (struct ch_call *call = server->calls; call; call = call->next)
         if (call != except && call->endpoint && !call->front &&
             base_status_drop(inner_check(call, ch_call_identity(call))) != BASE_OK)

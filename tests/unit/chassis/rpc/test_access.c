@@ -143,14 +143,112 @@ static CH_WAITS void each_caller(struct echo *t)
     ch_server_stop(server, ch_in(t->env, CH_S));
 }
 
-Test(access, depends_on_the_certificate, .timeout = 120)
+static void folders_remove(void)
 {
     char command[100];
-    folders_make();
-    echo_run_real(each_caller);
     base_buf_free(&authorities);
     snprintf(command, sizeof(command), "rm -r %s", root);
     cr_expect_eq(system(command), 0);
+}
+
+Test(access, depends_on_the_certificate, .timeout = 120)
+{
+    folders_make();
+    echo_run_real(each_caller);
+    folders_remove();
+}
+
+/* ---- calls to a machine that has left ---- */
+
+/* Gives "machine" a roster with one line, and waits until its server has read that. */
+static CH_WAITS void roster_set(struct echo *t, const struct ch_server *own, const char *cell,
+                                int key, const char *host)
+{
+    struct base_buf text = { 0 };
+    base_buf_printf(&text, "spiffe://%s/machine/m1 %064d %s\n", cell, key, host);
+    const char *path = base_arena_printf(&t->arena, "%s/machine/roster", root);
+    struct ch_roster roster = ch_roster_parse(base_buf_bytes(&text), &t->arena);
+    OK(ch_file_write_all(t->env, path, base_buf_bytes(&text)));
+    base_buf_free(&text);
+    ECHO_AWAIT(t, ch_roster_find(&own->roster.roster, &roster.holders[0].identity));
+}
+
+static CH_WAITS struct base_status answer_each(void *self, struct ch_call *call)
+{
+    EchoReply reply = STRATA__TEST__V1__ECHO_REPLY__INIT;
+    for (void *request;;) {
+        BASE_TRY(ch_call_recv(call, NULL, &request));
+        if (!request)
+            return BASE_STATUS_OK;
+        BASE_TRY(ch_call_send(call, &reply));
+    }
+}
+
+static CH_WAITS enum base_code exchange(struct echo *t, struct ch_client_stream *stream)
+{
+    void *reply;
+    struct base_status status = ch_stream_send(stream, echo_request(t, "secret"));
+    return base_status_drop(base_failed(status) ? status
+                                                : ch_stream_recv(stream, &t->arena, &reply));
+}
+
+static CH_WAITS void host_leaves(struct echo *t)
+{
+    struct ch_server_options options = { .address = "127.0.0.1:0" };
+    struct ch_method chat = *ECHO_METHOD(CHAT), say = *ECHO_METHOD(SAY), refresh = say;
+    struct ch_server *other, *own;
+    struct ch_client_stream *stream;
+    chat.path = "/strata.blockstore.v1.BlockServer/Append";
+    say.path = "/strata.blockstore.v1.BlockServer/Read";
+    refresh.path = "/strata.clustermgr.v1.Roster/Refresh";
+    be("server"); /* it never hears of a change, as a machine that is locked out */
+    OK(ch_server_new(t->env, &options, &other));
+    ch_server_handle_stream(other, &chat, answer_each, NULL);
+    ch_server_handle(other, &say, serve, NULL);
+    ch_server_handle(other, &refresh, serve, NULL);
+    OK(ch_server_start(other));
+    be("machine");
+    OK(ch_server_new(t->env, &options, &own));
+    OK(ch_server_start(own));
+    const char *address = ch_server_address(other);
+    struct ch_client *client = ch_client_new(t->env, address, NULL);
+
+    roster_set(t, own, "prod", 1, "127.0.0.10");
+    OK(ch_client_open(client, &chat, NULL, &stream));
+    cr_assert_eq(exchange(t, stream), ALLOWED, "a host may be newer than the roster");
+    roster_set(t, own, "prod", 2, "127.0.0.1");
+    cr_assert_eq(exchange(t, stream), ALLOWED, "another host has left");
+    roster_set(t, own, "other", 3, "127.0.0.1");
+    cr_assert_eq(exchange(t, stream), BASE_UNAVAILABLE, "a successor has the address");
+    ch_stream_free(stream);
+    OK(ch_client_open(client, &chat, NULL, &stream));
+    cr_assert_eq(exchange(t, stream), ALLOWED, "the successor is called");
+
+    roster_set(t, own, "other", 4, "127.0.0.2");
+    cr_assert_eq(exchange(t, stream), BASE_UNAVAILABLE, "another zone's machine has left");
+    ch_stream_free(stream);
+    OK(ch_client_open(client, &chat, NULL, &stream));
+    cr_assert_eq(exchange(t, stream), BASE_UNAVAILABLE, "a new call");
+    ch_stream_free(stream);
+    cr_assert_eq(try(t, address, &say), BASE_UNAVAILABLE, "a new client");
+    cr_assert_eq(try(t, address, &refresh), ALLOWED, "the roster may be out of date");
+
+    roster_set(t, own, "other", 5, "127.0.0.1");
+    OK(ch_client_open(client, &chat, NULL, &stream));
+    cr_assert_eq(exchange(t, stream), ALLOWED, "a successor has come later");
+    ch_stream_free(stream);
+    ch_client_free(client);
+    ch_server_stop(own, ch_in(t->env, CH_S));
+    ch_server_stop(other, ch_in(t->env, CH_S));
+}
+
+/* A machine that is locked out may still run. It must get no more data, and its answers must not
+ * count. */
+Test(access, no_call_goes_to_a_host_that_has_left_the_roster, .timeout = 120)
+{
+    folders_make();
+    echo_run_real(host_leaves);
+    folders_remove();
 }
 
 /* ---- the front door ---- */
