@@ -41,7 +41,15 @@ refused 'for administrators' on 2 "$strata" machine forget m3 --yes
 step "an administrator is deleted; another is made on a clustermaster's machine"
 context_join 1 bob
 "$strata" --context prod job list >/dev/null
-admin admin delete bob
+spare=$(admin admin token bob | sed -n 's/^strata //p')
+by_bob=$("$strata" --context prod machine token)
+refused 'there is no administrator bib' admin admin delete bib
+says 'tokens are withdrawn' admin admin delete bob
+XDG_CONFIG_HOME=$dir/elsewhere refused 'token is not valid' "$strata" $spare
+refused 'token is not valid' host_join 5 "$by_bob"
+invitation=$(admin admin token eve | sed -n 's/^strata //p')
+admin admin delete eve
+XDG_CONFIG_HOME=$dir/elsewhere refused 'token is not valid' "$strata" $invitation
 eventually refused 'bob is not on the roster' "$strata" --context prod job list
 on 2 "$strata" admin recover carol
 says carol on 2 "$strata" admin list

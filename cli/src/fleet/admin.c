@@ -98,19 +98,49 @@ static CH_WAITS struct base_status admins_list(struct cli *cli)
     return BASE_STATUS_OK;
 }
 
-static CH_WAITS struct base_status admin_delete(struct cli *cli, const char *name)
+/* An invitation's value is its last second, and then the name of an administrator, if any. */
+static bool is_invited(struct cli *cli, const CLI_NAMES_PB(ListReply) * joins, const char *name)
 {
-    const char *cell = cli->cell.cell;
-    struct base_status status = cli_name_delete(
-        cli, base_arena_printf(&cli->arena, "/%s/trust/%s/admin/%s", cell, cell, name));
+    for (size_t i = 0; i < joins->n_nodes; i++) {
+        const char *space = strchr(cli_str(cli, joins->nodes[i]->value), ' ');
 
-    if (!base_failed(status))
-        printf("administrator %s is locked out\n", name);
+        if (space && strcmp(space + 1, name) == 0)
+            return true;
+    }
+    return false;
+}
+
+/* A node that is not there counts as deleted. */
+static CH_WAITS struct base_status node_delete(struct cli *cli, const char *path)
+{
+    struct base_status status = cli_name_delete(cli, path);
+
     if (status.code != BASE_NOT_FOUND)
         return status;
     base_status_free(&status);
-    return base_status_make(BASE_NOT_FOUND,
-                            "there is no administrator %s; strata admin list shows all", name);
+    return BASE_STATUS_OK;
+}
+
+/* All invitations go, because the cell does not know which of them this administrator has seen.
+ * They go first, because administrators may delete themselves. */
+static CH_WAITS struct base_status admin_delete(struct cli *cli, const char *name)
+{
+    CLI_NAMES_PB(ListReply) *joins = NULL;
+    const char *cell = cli->cell.cell;
+
+    BASE_TRY(cli_names_list(cli, base_arena_printf(&cli->arena, "/%s/joins", cell), &joins));
+    if (!admins(cli, name, false) && !is_invited(cli, joins, name))
+        return base_status_make(BASE_NOT_FOUND,
+                                "there is no administrator %s; strata admin list shows all", name);
+    for (size_t i = 0; i < joins->n_nodes; i++)
+        BASE_TRY(node_delete(cli, cli_str(cli, joins->nodes[i]->path)));
+    BASE_TRY(node_delete(
+        cli, base_arena_printf(&cli->arena, "/%s/trust/%s/admin/%s", cell, cell, name)));
+    printf("administrator %s is locked out\n", name);
+    if (joins->n_nodes > 0)
+        printf("All unused tokens are withdrawn; strata admin token and strata machine token make "
+               "new ones.\n");
+    return BASE_STATUS_OK;
 }
 
 int cli_admin(struct cli *cli, int argc, char **argv)
@@ -125,7 +155,8 @@ int cli_admin(struct cli *cli, int argc, char **argv)
     } else if (argc == 3 && strcmp(argv[1], "token") == 0) {
         status = cli_invite(cli, argv[2], NULL);
     } else if (argc == 3 && strcmp(argv[1], "delete") == 0) {
-        if (!cli_agreed(yes || admins(cli, NULL, false) > 1, "the cell has only one administrator"))
+        if (!cli_agreed(yes || admins(cli, NULL, false) > 1 || !admins(cli, argv[2], false),
+                        "the cell has only one administrator"))
             return CLI_FAILED;
         status = admin_delete(cli, argv[2]);
     } else if (argc == 3 && strcmp(argv[1], "recover") == 0) {
