@@ -75,6 +75,7 @@ step "a machine is replaced while it runs: its successor gets in, and it gets no
 eventually whole
 eventually admin put S/1 '{"v":"before"}' --project shop
 invitation=$(admin machine replace m3 --yes)
+says 'strata admin delete' echo "$invitation"
 on 5 "$strata" machine join $(awk '/^strata /{print $4, $5}' <<<"$invitation") --machine m3 --advertise "$net.5"
 eventually whole
 eventually admin put S/1 '{"v":"AFTER-THE-LOCK-OUT"}' --project shop

@@ -339,7 +339,10 @@ static CH_WAITS BASE_MUST_CHECK struct base_status forget(struct cli *cli, const
     BASE_TRY(cli_cell_call(cli, STRATA__CLUSTERMGR__V1__CELL__FORGET_MACHINE, &request, CLI_CALL_MS,
                            &reply));
     if (cli_is_fleet(cli)) {
-        printf("machine %s is forgotten and locked out\n", name);
+        printf("machine %s is forgotten and locked out\n"
+               "An administrator whose key is on it is not. The cell's first machine has the key "
+               "of admin.\nIf %s was stolen, see strata admin list, and use strata admin delete.\n",
+               name, name);
         return BASE_STATUS_OK;
     }
     BASE_TRY(cli_master_replace(cli, name));
