@@ -110,15 +110,9 @@ static bool is_invited(struct cli *cli, const CLI_NAMES_PB(ListReply) * joins, c
     return false;
 }
 
-/* A node that is not there counts as deleted. */
 static CH_WAITS struct base_status node_delete(struct cli *cli, const char *path)
 {
-    struct base_status status = cli_name_delete(cli, path);
-
-    if (status.code != BASE_NOT_FOUND)
-        return status;
-    base_status_free(&status);
-    return BASE_STATUS_OK;
+    return base_status_unless(cli_name_delete(cli, path), BASE_NOT_FOUND);
 }
 
 /* All invitations go, because the cell does not know which of them this administrator has seen.
