@@ -163,7 +163,8 @@ async function zones(servers, leader) {
 }
 
 (async () => {
-  const leader = /(\S+:\d+) +\S+ +leader/.exec(strata('masters'))[1], servers = await serversFind(leader);
-  for (const part of mode === 'cell' ? [strangers, machines] : [zones]) await part(servers, leader);
+  // On a busy computer, the strangers' flood may cost a clustermaster its lead.
+  const leader = () => /(\S+:\d+) +\S+ +leader/.exec(strata('masters'))[1];
+  for (const part of mode === 'cell' ? [strangers, machines] : [zones]) await part(await serversFind(leader()), leader());
   finish();
 })();
