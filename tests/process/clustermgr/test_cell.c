@@ -376,11 +376,16 @@ CELL_TEST(taken_ports)
     cr_assert_eq(
         STRATA("up --wait 5 --jobs " JOBS_DIR " --datastore-port 9981 --bigtable-port 9981"), 1);
     cr_assert(strstr(output, "port 9981 for bigtable is taken"), "%s", output);
-    address.sin_port = htons(8086); /* taken by us now, or by somebody before */
-    int other = socket(AF_INET, SOCK_STREAM, 0);
-    cr_assert(bind(other, (struct sockaddr *)&address, sizeof(address)) == 0 ||
-              errno == EADDRINUSE);
-    (void)!listen(other, 1);
+    /* Another test's cell may have the port, and would give it up too early. So we wait for it. */
+    address.sin_port = htons(8086);
+    int other = socket(AF_INET, SOCK_STREAM, 0), one = 1;
+    bool bound = false;
+    setsockopt(other, SOL_SOCKET, SO_REUSEADDR, &one, sizeof(one));
+    for (int tries = 0; tries < 300; tries++, usleep(100000)) {
+        bound = bound || bind(other, (struct sockaddr *)&address, sizeof(address)) == 0;
+        if (bound && listen(other, 1) == 0)
+            break;
+    }
     began = true;
     cell_up();
     cr_assert(strstr(output, "port 8086 is taken: bigtable is at "), "%s", output);

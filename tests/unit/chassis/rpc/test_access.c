@@ -215,14 +215,14 @@ static CH_WAITS void host_leaves(struct echo *t)
 
     roster_set(t, own, "prod", 1, "127.0.0.10");
     OK(ch_client_open(client, &chat, NULL, &stream));
-    cr_assert_eq(exchange(t, stream), ALLOWED, "a host may be newer than the roster");
+    cr_assert_eq((int)exchange(t, stream), ALLOWED, "a host may be newer than the roster");
     roster_set(t, own, "prod", 2, "127.0.0.1");
-    cr_assert_eq(exchange(t, stream), ALLOWED, "another host has left");
+    cr_assert_eq((int)exchange(t, stream), ALLOWED, "another host has left");
     roster_set(t, own, "other", 3, "127.0.0.1");
     cr_assert_eq(exchange(t, stream), BASE_UNAVAILABLE, "a successor has the address");
     ch_stream_free(stream);
     OK(ch_client_open(client, &chat, NULL, &stream));
-    cr_assert_eq(exchange(t, stream), ALLOWED, "the successor is called");
+    cr_assert_eq((int)exchange(t, stream), ALLOWED, "the successor is called");
 
     roster_set(t, own, "other", 4, "127.0.0.2");
     cr_assert_eq(exchange(t, stream), BASE_UNAVAILABLE, "another zone's machine has left");
@@ -231,11 +231,11 @@ static CH_WAITS void host_leaves(struct echo *t)
     cr_assert_eq(exchange(t, stream), BASE_UNAVAILABLE, "a new call");
     ch_stream_free(stream);
     cr_assert_eq(try(t, address, &say), BASE_UNAVAILABLE, "a new client");
-    cr_assert_eq(try(t, address, &refresh), ALLOWED, "the roster may be out of date");
+    cr_assert_eq((int)try(t, address, &refresh), ALLOWED, "the roster may be out of date");
 
     roster_set(t, own, "other", 5, "127.0.0.1");
     OK(ch_client_open(client, &chat, NULL, &stream));
-    cr_assert_eq(exchange(t, stream), ALLOWED, "a successor has come later");
+    cr_assert_eq((int)exchange(t, stream), ALLOWED, "a successor has come later");
     ch_stream_free(stream);
     ch_client_free(client);
     ch_server_stop(own, ch_in(t->env, CH_S));
