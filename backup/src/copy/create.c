@@ -29,7 +29,7 @@ struct pieces {
     struct piece *all;
     size_t count;
     uint64_t rows, bytes;
-    bool deleted; /* the table was, while the backup ran */
+    bool deleted; /* somebody deleted the table while the backup ran */
 };
 
 struct span {

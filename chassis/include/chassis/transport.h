@@ -40,7 +40,8 @@ struct ch_transport {
     struct ch_tchannel *(*channel_new)(struct ch_env *env, const char *address, const char *via,
                                        bool outside, size_t message_bytes_max);
     void (*channel_free)(struct ch_tchannel *channel);
-    /* Calls to the hosts that have left end with UNAVAILABLE, and so do later ones. May be NULL. */
+    /* Ends the calls to hosts that have left, with UNAVAILABLE. Later calls end too, except health
+     * checks and those that fetch a roster. May be NULL. */
     void (*roster_changed)(struct ch_env *env, const struct ch_roster *before,
                            const struct ch_roster *now);
     /* Makes a unary call in as few trips as the transport can. `reply` is appended to. */

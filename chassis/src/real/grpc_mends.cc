@@ -44,7 +44,7 @@ extern "C" void ch__grpc_turn_begins(void)
     pieces_left = PIECES_A_TURN;
 }
 
-/* Its address marks a call. Nothing else uses a call's place for gRPC's own tracing. */
+/* A stranger's call has this address as its tracing context. Strata uses that for nothing else. */
 static char stranger_mark;
 
 extern "C" void ch__grpc_mark_stranger(grpc_call *call)

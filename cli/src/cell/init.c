@@ -28,9 +28,8 @@ enum {
     SETTLED_MS = 10000,
     STOP_MS = 15000,
     RENEW_MS = 20000,
-    MEMORY_SHARE =
-        8,        /* near one part in so many of the host's memory, a child cuts strangers' calls */
-    LOOK_MS = 250 /* at the roster, and for a cell that the service may run */
+    MEMORY_SHARE = 8, /* a child's memory limit is the host's memory divided by this */
+    LOOK_MS = 250     /* at the roster, and for a cell that the service may run */
 };
 
 struct child {

@@ -45,7 +45,8 @@ static bool is_export(char **names, size_t count)
     return false;
 }
 
-/* What cannot be listed is taken for a file. An export inside another is no part of it. */
+/* The walk takes a path that it cannot list for a file. It skips an export that lies in the folder
+ * of another one. `inside`: a folder above this one is an export. */
 static CH_WAITS struct base_status list(struct walk *walk, const char *folder, int depth,
                                         bool inside)
 {
@@ -94,8 +95,8 @@ static CH_WAITS struct base_status size_of(struct ch_env *env, const char *path,
     return status;
 }
 
-/* Both kinds of metadata name their files in field 2 of an inner message: that of field `number`.
- * Their format is not published, so what looks different is passed over. */
+/* Field `number` of the metadata holds a message, whose field 2 names a file. The format is not
+ * published, so this function ignores other fields and other names. */
 static CH_WAITS struct base_status check_named(struct ch_env *env, const char *path,
                                                struct base_bytes in, uint32_t number,
                                                struct base_arena *arena)
@@ -117,7 +118,7 @@ static CH_WAITS struct base_status check_named(struct ch_env *env, const char *p
     return BASE_STATUS_OK;
 }
 
-/* Checks that the files are there that a file of metadata names. */
+/* Checks that every file exists which the metadata at `path` name. */
 static CH_WAITS struct base_status check_whole(struct ch_env *env, const char *path)
 {
     struct base_arena arena = { 0 };
