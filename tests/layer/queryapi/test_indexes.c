@@ -71,6 +71,22 @@ BED_TEST(query_beside_the_first_read)
     cr_assert_eq(reply->batch->n_entity_results, 10u);
 }
 
+/* Either index can serve the projection, each in its own order. The cursor decides. */
+BED_TEST(an_end_cursor_holds_after_a_new_index)
+{
+    static const char query[] = "{'query':{'kind':[{'name':'A'}],'projection':[{'property':{'name':"
+                                "'v'}},{'property':{'name':'w'}}],%s}}";
+    for (int i = 1; i <= 6; i++)
+        put(t, i);
+    load(t, YAML("A", "w", "v"));
+    qry_run_query_reply *reply = bed_call(t, RUN_QUERY, query, "'limit':3");
+    const char *end =
+        base_arena_printf(&t->arena, "'endCursor':'%s'", bed_base64(t, reply->batch->end_cursor));
+    load(t, YAML("A", "v", "w"));
+    reply = bed_call(t, RUN_QUERY, query, end);
+    cr_assert_eq(reply->batch->n_entity_results, 3u);
+}
+
 /* An entity with two arrays of `size` elements. */
 static const char *with_arrays(struct bed *t, int size)
 {

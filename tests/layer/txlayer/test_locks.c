@@ -63,7 +63,9 @@ static void waits(void *arg)
     /* The same again; now the reader goes away without a commit. */
     at = 0;
     OK(lock(&older, false, "k", &at));
+    ch_time latest = ch_in(env(), 2 * CH_S);
     FAILS(BASE_ABORTED, lock(&younger, true, "k", &none));
+    cr_assert(ch_now(env()) < latest, "it waits a second and a half");
     OK(txn_unlock(client, "db", &older, soon()));
     OK(lock(&younger, true, "k", &none));
 }
