@@ -55,13 +55,52 @@ struct base_status qry__gql_name(struct qry__gql *g, struct base_bytes *name)
     return qry__gql_advance(g);
 }
 
+/* A property as it was written. Its first name may be that of the kind, which can come later. */
+struct qry__gql_path {
+    property_reference property;
+    struct base_bytes first;
+    struct qry__gql_path *next;
+};
+
+static struct base_status take_names(struct qry__gql *g, struct base_buf *joined)
+{
+    for (bool more = true; more;) {
+        struct base_bytes name = BASE_BYTES_EMPTY;
+        BASE_TRY(qry__gql_name(g, &name));
+        BASE_TRY(qry__gql_accept(g, ".", &more));
+        base_buf_put_bytes(joined, name);
+        base_buf_put_str(joined, more ? "." : "");
+    }
+    return BASE_STATUS_OK;
+}
+
+/* name . name . … */
 static struct base_status take_property(struct qry__gql *g, property_reference **out)
 {
-    struct base_bytes name = BASE_BYTES_EMPTY;
-    BASE_TRY(qry__gql_name(g, &name));
-    *out = DS_NEW(g->arena, PropertyReference, property_reference);
-    (*out)->name = ch_data_of(name);
-    return BASE_STATUS_OK;
+    struct qry__gql_path *path = BASE_NEW(g->arena, struct qry__gql_path);
+    struct base_bytes first = g->token.text;
+    const uint8_t *dot =
+        g->token.type == QRY_TOKEN_WORD ? memchr(first.data, '.', first.len) : NULL;
+    struct base_buf joined = { 0 };
+    struct base_status status = take_names(g, &joined);
+    first.len = dot ? (size_t)(dot - first.data) : first.len;
+    *path =
+        (struct qry__gql_path){ GOOGLE__DATASTORE__V1__PROPERTY_REFERENCE__INIT, first, g->paths };
+    path->property.name = ch_data_of(base_bytes_dup(g->arena, base_buf_bytes(&joined)));
+    base_buf_free(&joined);
+    g->paths = path;
+    *out = &path->property;
+    return status;
+}
+
+/* In a query of the kind K, K.a is the property a. */
+static void drop_kind(const struct qry__gql *g, struct base_bytes kind)
+{
+    for (struct qry__gql_path *path = g->paths; path; path = path->next)
+        if (path->property.name.len > kind.len && base_bytes_eq(path->first, kind)) {
+            path->property.name.data += kind.len + 1;
+            path->property.name.len -= kind.len + 1;
+        }
 }
 
 /* property, property, … */
@@ -472,6 +511,8 @@ struct base_status qry_gql_parse(const qry_gql *in, const qry_partition *partiti
     BASE_TRY(take_statement(&g, *query, aggregation));
     if (g.token.type != QRY_TOKEN_END)
         return qry__gql_expected(&g, "the end");
+    if ((*query)->n_kind > 0)
+        drop_kind(&g, ch_bytes_of((*query)->kind[0]->name));
     if (*aggregation)
         *query = NULL;
     return qry__gql_check_used(&g);

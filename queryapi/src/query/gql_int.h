@@ -13,7 +13,8 @@ struct qry__gql {
     struct qry_token token;
     uint64_t used; /* positional bindings, a bit each */
     int depth;
-    int parts; /* of WHERE: comparisons and brackets */
+    int parts;                   /* of WHERE: comparisons and brackets */
+    struct qry__gql_path *paths; /* all that were taken */
 };
 
 /* INVALID_ARGUMENT "GQL: expected <what> at character 7, found "x"." */

@@ -101,7 +101,7 @@ static size_t skip_symbol(struct base_bytes query, size_t at)
     uint8_t c = query.data[at], next = byte_at(query, at + 1);
     if ((c == '<' || c == '>' || c == '!') && next == '=')
         return at + 2;
-    return strchr("(),*+=<>", c) ? at + 1 : at;
+    return strchr("().,*+=<>", c) ? at + 1 : at;
 }
 
 size_t qry_token_skip_space(struct base_bytes query, size_t at)

@@ -8,13 +8,13 @@
 
 enum qry_token_type {
     QRY_TOKEN_END,
-    QRY_TOKEN_WORD,    /* a keyword or a name */
+    QRY_TOKEN_WORD,    /* a keyword, or names with dots between them */
     QRY_TOKEN_NAME,    /* in backquotes: never a keyword */
     QRY_TOKEN_STRING,  /* text: without quotes and escapes */
     QRY_TOKEN_INTEGER, /* with its sign, if it has one */
     QRY_TOKEN_DOUBLE,
     QRY_TOKEN_BINDING, /* text: without the @ */
-    QRY_TOKEN_SYMBOL,  /* ( ) , * + = < <= > >= != */
+    QRY_TOKEN_SYMBOL,  /* ( ) . , * + = < <= > >= != */
 };
 struct qry_token {
     enum qry_token_type type;

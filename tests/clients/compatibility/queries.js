@@ -119,14 +119,14 @@ row('AggregationQuery.Aggregation.count AggregationQuery.Aggregation.Count.up_to
   await refused('INVALID_ARGUMENT', 'greater than zero', 'RunAggregationQuery', { aggregation_query: { nested_query: { kind: K }, aggregations: [{ count: { up_to: { value: 0 } } }] } });
 });
 row('AggregationQuery.Aggregation.sum AggregationQuery.Aggregation.Sum.property AggregationQuery.Aggregation.avg AggregationQuery.Aggregation.Avg.property',
-  'Entities that lack an indexed value for one of the properties are no results, and other aggregations of the same query do not count them. Values that are no numbers are left out, but a timestamp counts as its microseconds. An array of one number, however often, counts as that number. An array that an equality filter has found counts as the value in that filter. A sum of integers is an integer if it fits, of nothing 0; an average of nothing is null.', async () => {
+  'Entities that lack an indexed value for one of the properties are no results, and other aggregations of the same query do not count them. Values that are no numbers are left out, but a timestamp counts as its microseconds, as in the emulator of Firestore. An array of one number, however often, counts as that number. An array that an equality filter has found counts as the value in that filter. A sum of integers is an integer if it fits, of nothing 0; an average of nothing is null.', async () => {
     await commit([upsert(key('Sum', 'a'), { v: int(2) }), upsert(key('Sum', 'b'), { v: list(int(4)) }), upsert(key('Sum', 'c'), { v: str('x') }), upsert(key('Sum', 'd'))]);
     const all = [{ alias: 's', sum: prop('v') }, { alias: 'a', avg: prop('v') }, { alias: 'n', count: {} }];
     const { s, a, n } = await aggregate({ kind: kind('Sum') }, all);
     assert.deepStrictEqual([s.integer_value, a.double_value, n.integer_value], ['6', 3, '3']);
     const none = await aggregate({ kind: kind('SumOfNothing') }, all);
     assert.deepStrictEqual([none.s.integer_value, none.a.null_value], ['0', 'NULL_VALUE']);
-  }, 'leaves out all arrays and timestamps');
+  }, 'leaves out all arrays');
 row('AggregationQuery.Aggregation.alias AggregationResult.aggregate_properties', 'Without an alias, a result is called `property_1` and so on.', async () => {
   await prepare();
   assert.deepStrictEqual(Object.keys(await aggregate({ kind: K }, [{ count: {} }, { alias: 'x', count: {} }, { count: {} }])).sort(), ['property_1', 'property_2', 'x']);
@@ -135,8 +135,8 @@ row('AggregationQuery.Aggregation.alias AggregationResult.aggregate_properties',
 
 section('GQL');
 const gql = async (query_string, more) => (await prepare(), call('RunQuery', { gql_query: { query_string, allow_literals: true, ...more } }));
-row('RunQueryRequest.gql_query RunAggregationQueryRequest.gql_query GqlQuery.query_string RunQueryResponse.query RunAggregationQueryResponse.query', 'With `OR`, `IN`, `!=` and aggregations. A name with a dot is always that of an inner property, also if it begins with the kind. The answer has the query as a message.', async () => {
-  const reply = await gql("SELECT * FROM Query WHERE v > 1 AND v != 3 ORDER BY v DESC LIMIT 2");
+row('RunQueryRequest.gql_query RunAggregationQueryRequest.gql_query GqlQuery.query_string RunQueryResponse.query RunAggregationQueryResponse.query', 'With `OR`, `IN`, `!=` and aggregations. A property may have its kind before it: `Task.done`. The answer has the query as a message.', async () => {
+  const reply = await gql("SELECT * FROM Query WHERE v > 1 AND Query.v != 3 ORDER BY v DESC LIMIT 2");
   assert.strictEqual(results(reply).map(r => r.entity.key.path[0].name).join(' '), 'e d');
   assert.strictEqual(reply.query.kind[0].name, 'Query');
   const counted = await call('RunAggregationQuery', { gql_query: { query_string: 'SELECT COUNT(*) AS n, SUM(v) FROM Query', allow_literals: true } });

@@ -64,6 +64,15 @@ static const struct {
       "{'nestedQuery':{'kind':[{'name':'K'}],'filter':{'propertyFilter':{'property':{'name':'c'},'"
       "op':'EQUAL','value':{'integerValue':'1'}}}},'aggregations':[{'count':{},'alias':'n'},{'sum':"
       "{'property':{'name':'a'}}},{'avg':{'property':{'name':'b'}}}]}" },
+    { "SELECT K.a, `K`.b, K.K.c, `K.d`, K, Ka.e, f.`g h`.i FROM K ORDER BY K.a", "{}",
+      "{'projection':[{'property':{'name':'a'}},{'property':{'name':'b'}},{'property':{'name':'K.c'"
+      "}},{'property':{'name':'K.d'}},{'property':{'name':'K'}},{'property':{'name':'Ka.e'}},{'"
+      "property':{'name':'f.g h.i'}}],'kind':[{'name':'K'}],'order':[{'property':{'name':'a'},'"
+      "direction':'ASCENDING'}]}" },
+    { "AGGREGATE SUM(K.a) OVER (SELECT * FROM K WHERE K.c = 1)", "{}",
+      "{'nestedQuery':{'kind':[{'name':'K'}],'filter':{'propertyFilter':{'property':{'name':'c'},'"
+      "op':'EQUAL','value':{'integerValue':'1'}}}},'aggregations':[{'sum':{'property':{'name':'a'}}"
+      "}]}" },
     { "SELECT COUNT (*) FROM K", "{}",
       "{'nestedQuery':{'kind':[{'name':'K'}]},'aggregations':[{'count':{}}]}" },
     { "AGGREGATE COUNT_UP_TO(5) OVER (SELECT * FROM K LIMIT 9)", "{}",
@@ -143,6 +152,7 @@ Test(gql, long_texts_cost_little)
         const char *head, *part, *error;
     } texts[] = {
         { "SELECT * FROM K WHERE a IN ARRAY(", "'x',", "expected a value at the end" },
+        { "SELECT * FROM K WHERE ", "`a`.", "expected a name at the end" },
         { "SELECT * FROM K WHERE ", "a = 1 OR ", "fewer conditions" },
         { "SELECT * FROM K WHERE ", "(a = 1 AND b = 2) OR ", "fewer conditions" },
     };
