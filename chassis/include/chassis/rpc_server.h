@@ -31,6 +31,11 @@ struct ch_identity ch_call_identity(const struct ch_call *call);
 bool ch_call_is_admin(const struct ch_call *call);
 /* Whether the call came through the front door. */
 bool ch_call_is_front(const struct ch_call *call);
+/* What the client hears of a status, which is given. A handler's own result passes through here.
+ * CANCELLED becomes UNAVAILABLE if the client has not cancelled, because clients repeat only the
+ * latter. At a front door, the inner reason of an outage goes to the log instead. */
+struct base_status ch_call_for_client(const struct ch_call *call,
+                                      struct base_status status) BASE_MUST_CHECK;
 /* Whether the caller may report in the name of this machine. */
 bool ch_call_speaks_for(const struct ch_call *call, struct base_bytes machine);
 /* The first value of a metadata key (in lower case), or empty. Lives as long as the call.

@@ -12,6 +12,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "chassis/log.h"
 #include "chassis/usage.h"
 #include "obs/trace_int.h"
 #include "proto/proto_wire.h"
@@ -456,15 +457,22 @@ static CH_WAITS void send_reply(struct ch_call *call, struct base_status *status
                                    call->trailers, call->trailer_count);
 }
 
-/* CANCELLED is the client's word for a call that it ended itself, and clients repeat no such call.
- * Here it comes from this server, which is stopping, or from a call further down. So it becomes
- * UNAVAILABLE. */
-static struct base_status not_cancelled(const struct ch_call *call, struct base_status status)
+struct base_status ch_call_for_client(const struct ch_call *call, struct base_status status)
 {
-    if (status.code != BASE_CANCELLED || call->gone)
+    if (status.code == BASE_CANCELLED && !call->gone) {
+        status.code = BASE_UNAVAILABLE;
+        status = base_status_wrap(status, "the server cancelled the call");
+    }
+    if (status.code != BASE_UNAVAILABLE || !status.inner || !call->front)
         return status;
-    status.code = BASE_UNAVAILABLE;
-    return base_status_wrap(status, "the server cancelled the call");
+    uint32_t retry_ms = status.retry_ms;
+    ch_warn(call->server->env, "%s: %s", call->endpoint->method->name, base_status_text(&status));
+    base_status_free(&status);
+    return base_status_retry_in(
+        base_status_make(BASE_UNAVAILABLE,
+                         "The data cannot be reached at the moment: try again. What was to be "
+                         "written may have been written all the same."),
+        retry_ms);
 }
 
 /* When a handler fails because its own calls gave up retrying, its caller must not start over. */
@@ -492,7 +500,7 @@ void ch__call_handled(struct ch_call *call, struct base_status status, void *rep
         ch__park_begin(call);
         return;
     }
-    status = not_cancelled(call, status);
+    status = ch_call_for_client(call, status);
     if (!call->resumed)
         forbid_retry_above(call, status.code);
     call->endpoint->in_flight->value--;

@@ -168,6 +168,7 @@ static CH_WAITS struct ch_tfinish attempt(struct ch__unary *unary)
     if (!unary->options || !unary->options->forwards)
         finish.status = base_status_inner(
             base_status_wrap(finish.status, "%s to %s", unary->method->name, endpoint->address));
+    finish.status.inner |= finish.status.code == BASE_UNAVAILABLE;
     ch__client_done(client, endpoint, finish.status.code);
     return finish;
 }

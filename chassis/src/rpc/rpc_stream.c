@@ -71,6 +71,7 @@ static CH_WAITS struct base_status end_of(struct ch_client_stream *stream)
         if (!stream->forwards)
             finish.status = base_status_wrap(finish.status, "%s to %s", stream->method->name,
                                              stream->endpoint->address);
+        finish.status.inner |= finish.status.code == BASE_UNAVAILABLE;
         if (stream->over) { /* another fiber was first */
             base_status_free(&finish.status);
             base_buf_free(&finish.spans);

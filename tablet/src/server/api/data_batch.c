@@ -144,8 +144,8 @@ static struct base_status status_of(const Google__Rpc__Status *result)
 {
     if (result->code == BASE_OK)
         return BASE_STATUS_OK;
-    return base_status_make((enum base_code)result->code, "%.*s",
-                            BASE_FMT(ch_bytes_of(result->message)));
+    return base_status_inner(base_status_make((enum base_code)result->code, "%.*s",
+                                              BASE_FMT(ch_bytes_of(result->message))));
 }
 
 static void peer_fiber(void *arg)
@@ -286,16 +286,15 @@ static CH_WAITS struct base_status reply_all(struct batch *batch)
             GOOGLE__BIGTABLE__V2__MUTATE_ROWS_RESPONSE___RATE_LIMIT_INFO_RATE_LIMIT_INFO;
         response.rate_limit_info = &rate;
         for (size_t i = 0; i < count; i++, at++) {
-            const struct base_status *result = &batch->entries[at].status;
+            struct base_status *result = &batch->entries[at].status;
+            *result = ch_call_for_client(batch->call, *result);
             response.entries[i] =
                 CH_MESSAGE(&arena, Google__Bigtable__V2__MutateRowsResponse__Entry,
                            google__bigtable__v2__mutate_rows_response__entry);
             response.entries[i]->index = (int64_t)at;
             response.entries[i]->status =
                 CH_MESSAGE(&arena, Google__Rpc__Status, google__rpc__status);
-            /* The client has cancelled nothing, and would not repeat such an entry. */
-            response.entries[i]->status->code =
-                result->code == BASE_CANCELLED ? BASE_UNAVAILABLE : result->code;
+            response.entries[i]->status->code = result->code;
             if (base_failed(*result))
                 response.entries[i]->status->message = ch_data_str(base_status_text(result));
         }

@@ -332,6 +332,50 @@ static CH_WAITS void claims(struct echo *t)
     ch_server_stop(server, ch_in(t->env, CH_S));
 }
 
+/* Passes the call on to a server that is not there. */
+static CH_WAITS struct base_status forward(void *self, struct ch_call *call, const void *request,
+                                           void **reply)
+{
+    struct echo *t = self;
+    struct ch_call_options options = { .forwards = true, .no_retry = true };
+    struct ch_client *nobody = ch_client_new(t->env, "127.0.0.1:1", NULL);
+    struct base_status status =
+        ch_client_call(nobody, ECHO_METHOD(SAY), request, &options, ch_call_arena(call), reply);
+    ch_client_free(nobody);
+    return base_status_wrap(status, "tabletserver/7");
+}
+
+static CH_WAITS void inner_failures(struct echo *t)
+{
+    struct ch_server_options options = { .address = "127.0.0.1:0", .front = "127.0.0.1:0" };
+    struct ch_method method = *ECHO_METHOD(SAY);
+    struct ch_server *server;
+    method.path = "/google.bigtable.v2.Bigtable/MutateRow";
+    OK(ch_server_new(t->env, &options, &server));
+    ch_server_handle(server, &method, forward, t);
+    OK(ch_server_start(server));
+    for (int front = 0; front < 2; front++) {
+        struct ch_call_options call = { .no_retry = true };
+        struct base_status status;
+        t->client = ch_client_new(
+            t->env, front ? ch_server_front(server) : ch_server_address(server), NULL);
+        echo_call(t, &method, echo_request(t, "a"), &call, &status);
+        cr_expect_eq(status.code, BASE_UNAVAILABLE);
+        cr_expect_eq(!strstr(base_status_text(&status), "tabletserver/7"), front, "%s",
+                     base_status_text(&status));
+        base_status_free(&status);
+        ch_client_free(t->client);
+        t->client = NULL;
+    }
+    ch_server_stop(server, ch_in(t->env, CH_S));
+}
+
+/* A client can do nothing with the addresses and folders of the cell. */
+Test(access, an_outage_names_no_inner_server_at_a_front_door)
+{
+    echo_run_real(inner_failures);
+}
+
 /* Otherwise a client could pass others in the queue, or work on their account. */
 Test(access, clients_choose_neither_tenant_nor_priority)
 {
