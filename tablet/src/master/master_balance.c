@@ -237,13 +237,14 @@ struct base_status tab_list_hot_tablets(struct tab_admin *admin, const void *mes
 {
     const Google__Bigtable__Admin__V2__ListHotTabletsRequest *request = message;
     struct base_bytes cluster = ch_bytes_of(request->parent);
-    const uint8_t *end = cluster.len ? memmem(cluster.data, cluster.len, "/clusters/", 10) : NULL;
-    if (!end || cluster.len > 2 * TAB_PARENT_MAX)
+    struct base_bytes instance = tab_name_head(cluster, TAB_INSTANCE_PARTS);
+    if (!tab_name_has(cluster, TAB_INSTANCE_PARTS, "/clusters/") ||
+        cluster.len > 2 * TAB_PARENT_MAX)
         return base_status_make(
             BASE_INVALID_ARGUMENT,
             "Invalid parent: expected projects/<project>/instances/<instance>/clusters/<cluster>");
-    BASE_TRY(tab_check_parent(base_bytes(cluster.data, (size_t)(end - cluster.data))));
-    struct base_bytes prefix = base_bytes(cluster.data, (size_t)(end - cluster.data) + 1);
+    BASE_TRY(tab_check_parent(instance));
+    struct base_bytes prefix = base_bytes(cluster.data, instance.len + 1);
     Google__Bigtable__Admin__V2__ListHotTabletsResponse *list = *reply =
         CH_MESSAGE(admin->arena, Google__Bigtable__Admin__V2__ListHotTabletsResponse,
                    google__bigtable__admin__v2__list_hot_tablets_response);

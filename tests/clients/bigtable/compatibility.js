@@ -4,7 +4,8 @@ const { assert, check, refuses } = require('../check');
 const { call, called, methods, operate } = require('./api');
 
 const same = assert.deepStrictEqual, B = Buffer.from;
-const project = 'projects/compat', instance = `${project}/instances/compat`, cluster = `${instance}/clusters/cluster-a`;
+// The project is called like a part of a table's name, which must not confuse the server.
+const project = 'projects/tables', instance = `${project}/instances/compat`, cluster = `${instance}/clusters/cluster-a`;
 const tableOf = id => `${instance}/tables/${id}`, table = tableOf('t');
 const nodes = { location: `${project}/locations/zone-a`, serve_nodes: 1 };
 const mask = (...paths) => ({ update_mask: { paths } });
@@ -56,7 +57,7 @@ const sections = {
       same((await call('ListAppProfiles', { parent: instance })).app_profiles.map(one => one.description), ['new']);
       await deletes('AppProfile', name);
     }, 'routes requests by them'],
-    ['Lists the busiest tablets of the instance. An instance without tables has none.', async () => same((await call('ListHotTablets', { parent: cluster })).hot_tablets, [])],
+    ['Lists the busiest tablets of the instance. An instance without tables has none.', async () => same((await call('ListHotTablets', { parent: 'projects/clusters/instances/compat/clusters/c' })).hot_tablets, [])],
     ['UNIMPLEMENTED.', () => allRefuse(/(Logical|Materialized)View/, /views are not supported/, { parent: instance, name: instance }), 'has views that SQL defines'],
   ],
   Tables: [

@@ -145,6 +145,13 @@ struct base_bytes tab_name_head(struct base_bytes name, int parts)
     return base_bytes(name.data, len);
 }
 
+bool tab_name_has(struct base_bytes name, int parts, const char *kind)
+{
+    size_t at = tab_name_head(name, parts).len;
+    return at < name.len &&
+           base_bytes_starts_with(base_bytes(name.data + at, name.len - at), base_bytes_str(kind));
+}
+
 const char *tab_list_prefix(struct base_bytes parent, const char *kind, struct base_arena *arena)
 {
     bool every = parent.len > 2 && memcmp(parent.data + parent.len - 2, "/-", 2) == 0;

@@ -48,6 +48,8 @@ struct base_status tab_check_parent(struct base_bytes parent) BASE_MUST_CHECK;
 /* The first parts of a resource's name, or all if it has fewer. */
 enum { TAB_PROJECT_PARTS = 2, TAB_INSTANCE_PARTS = 4, TAB_CLUSTER_PARTS = 6 };
 struct base_bytes tab_name_head(struct base_bytes name, int parts);
+/* Whether `kind`, such as "/tables/", follows those parts. */
+bool tab_name_has(struct base_bytes name, int parts, const char *kind);
 /* The prefix of the names in a list: "INSTANCE/kind/". For the instance "-" it covers all instances
  * of the project, and for "projects/-/instances/-" all there are. */
 const char *tab_list_prefix(struct base_bytes parent, const char *kind, struct base_arena *arena);

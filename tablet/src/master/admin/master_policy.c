@@ -19,11 +19,11 @@ static CH_WAITS struct base_status check_resource(struct tab_admin *admin, struc
     Strata__Tablet__V1__TableMeta *table;
     Google__Bigtable__Admin__V2__GetAuthorizedViewRequest view = { .name = ch_data_of(name) };
     void *found;
-    if (name.len && memmem(name.data, name.len, TAB_VIEWS_PART, strlen(TAB_VIEWS_PART)))
+    if (tab_name_has(name, TAB_CLUSTER_PARTS, TAB_VIEWS_PART))
         return tab_get_view(admin, &view, &found);
     if (name.len > tab_name_head(name, TAB_CLUSTER_PARTS).len)
         return tab_resource_get(admin, &tab_backups, name, &instance);
-    return name.len && memmem(name.data, name.len, "/tables/", 8)
+    return tab_name_has(name, TAB_INSTANCE_PARTS, "/tables/")
                ? tab_admin_table(admin, name, &table)
                : tab_resource_get(admin, &tab_instances, name, &instance);
 }

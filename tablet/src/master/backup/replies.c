@@ -13,20 +13,12 @@ typedef Google__Longrunning__Operation operation_t;
 
 /* ---- names ---- */
 
-/* Whether `kind` follows the first parts of the name. */
-static bool has_kind(struct base_bytes name, int parts, const char *kind)
-{
-    size_t at = tab_name_head(name, parts).len;
-    return at < name.len &&
-           base_bytes_starts_with(base_bytes(name.data + at, name.len - at), base_bytes_str(kind));
-}
-
 static struct base_bytes with_kind(struct base_bytes name, const char *from, const char *to,
                                    struct base_arena *arena)
 {
     struct base_bytes cluster = tab_name_head(name, TAB_CLUSTER_PARTS);
     size_t id = cluster.len + strlen(from);
-    if (!has_kind(name, TAB_CLUSTER_PARTS, from) || memchr(name.data, 0, name.len))
+    if (!tab_name_has(name, TAB_CLUSTER_PARTS, from) || memchr(name.data, 0, name.len))
         return name;
     return base_bytes_str(base_arena_printf(arena, "%.*s%s%.*s", BASE_FMT(cluster), to,
                                             BASE_FMT(base_bytes(name.data + id, name.len - id))));
@@ -153,11 +145,11 @@ struct base_status tab_backup_get_operation(struct tab_admin *admin, struct base
     if (!base_bytes_starts_with(name, head))
         return BASE_STATUS_OK;
     struct base_bytes rest = base_bytes(name.data + head.len, name.len - head.len);
-    bool of_table = has_kind(rest, TAB_INSTANCE_PARTS, "/tables/");
+    bool of_table = tab_name_has(rest, TAB_INSTANCE_PARTS, "/tables/");
     struct tab_resource record;
     Strata__Tablet__V1__TableMeta *table;
     operation_t *operation;
-    if (!of_table && !has_kind(rest, TAB_CLUSTER_PARTS, "/backups/"))
+    if (!of_table && !tab_name_has(rest, TAB_CLUSTER_PARTS, "/backups/"))
         return BASE_STATUS_OK;
     /* Most take milliseconds, and clients let seconds pass before they ask again. */
     tab_backup_worker_wait(admin->master, ch_in(admin->master->env, CH_S));
