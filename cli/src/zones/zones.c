@@ -538,7 +538,7 @@ static CH_WAITS int zone_run(struct system *system, size_t i, int argc, const ch
 
 /* Gives a zone up. Its folder is put aside: its Bigtable tables are nowhere else. The first zone
  * stays, because a system begins where its file begins (chassis/zones.h). */
-static CH_WAITS int zone_remove(struct system *system, size_t at)
+static CH_WAITS int zone_remove(struct system *system, size_t at, bool yes)
 {
     struct cli *cli = system->cli;
     const char *name = system->zones[at].name;
@@ -547,6 +547,8 @@ static CH_WAITS int zone_remove(struct system *system, size_t at)
     if (at == 0)
         return cli_fail(cli, base_status_make(BASE_FAILED_PRECONDITION,
                                               "%s is the first zone, and stays", name));
+    if (!cli_agreed(yes, "zone %s is given up for good, with its Bigtable tables", name))
+        return CLI_FAILED;
     status = cli_shards_leave(cli, name); /* while it runs: of two zones both must agree */
     if (base_failed(status))
         return cli_fail(cli, status);
@@ -597,7 +599,7 @@ int cli_zone(struct cli *cli, int argc, char **argv)
     if (strcmp(what, "start") == 0)
         return zone_run(&system, at, 1, (const char *const[]){ "up" }, "up");
     if (strcmp(what, "remove") == 0)
-        return zone_remove(&system, at);
+        return zone_remove(&system, at, yes);
     if (is_cut || strcmp(what, "mend") == 0)
         return cut(&system, at, in, out, is_cut);
     return cli_usage(NULL);

@@ -22,7 +22,8 @@ for zone in zone-a zone-c; do
     fail "the console of $zone lists no database"
 done
 
-"$strata" zone remove zone-b || fail "zone-b cannot be removed"
+"$strata" zone remove zone-b </dev/null 2>/dev/null && fail "zone-b is removed without a question"
+"$strata" zone remove zone-b --yes || fail "zone-b cannot be removed"
 "$ask" "$STRATA_DIR/zones" zone-a $name 10000 || fail "zone-a does not reach zone-c without zone-b"
 shows 'zone zone-c: cut' zone cut zone-c
 "$ask" "$STRATA_DIR/zones" zone-a $name 1000 2>/dev/null && fail "zone-a reaches zone-c, which is cut off"
