@@ -192,13 +192,15 @@ void cli_csv_put_text(struct base_buf *out, struct base_bytes text)
         base_buf_put_bytes(out, text);
 }
 
-void cli_csv_put(struct base_arena *arena, const qry_value *value, struct base_buf *out)
+void cli_csv_put(struct base_arena *arena, const qry_value *value, const qry_key *home,
+                 struct base_buf *out)
 {
     if (!value)
         return;
     bool is_text = value->value_type_case == VALUE(STRING_VALUE);
-    struct cli_csv_cell bare = { is_text ? ch_bytes_of(value->string_value)
-                                         : base_bytes_str(cli_value_show(arena, value, true)) };
+    struct cli_csv_cell bare = { is_text
+                                     ? ch_bytes_of(value->string_value)
+                                     : base_bytes_str(cli_value_show(arena, value, home, true)) };
     const qry_value *read = cli_csv_value(arena, &bare);
 
     if (!read ||

@@ -11,7 +11,8 @@
 #include "entity.h"
 
 /* Appends a cell; NULL: an empty one. */
-void cli_csv_put(struct base_arena *arena, const qry_value *value, struct base_buf *out);
+void cli_csv_put(struct base_arena *arena, const qry_value *value, const qry_key *home,
+                 struct base_buf *out);
 void cli_csv_put_text(struct base_buf *out, struct base_bytes text);
 
 /* Reads a file in UTF-8, with any kind of line ends. Zero all but `file`, and free both buffers in

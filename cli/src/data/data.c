@@ -24,7 +24,7 @@ static void table_print(struct base_arena *arena, const qry_batch *batch)
         for (size_t k = 0; k < columns.count; k++) {
             const qry_value *value = cli_entity_get(entity, columns.names[k]);
 
-            cells[1 + k] = value ? cli_value_show(arena, value, true) : "";
+            cells[1 + k] = value ? cli_value_show(arena, value, entity->key, true) : "";
         }
         cli_table_row(&table, cells);
     }
@@ -70,7 +70,7 @@ static CH_WAITS struct base_status aggregate(struct cli_db *db, const char *text
         puts(cli_entity_show(&db->page, numbers));
     for (size_t i = 0; !db->json && i < numbers->n_properties; i++)
         printf("%s: %s\n", cli_str(db->cli, numbers->properties[i]->key),
-               cli_value_show(&db->page, numbers->properties[i]->value, false));
+               cli_value_show(&db->page, numbers->properties[i]->value, NULL, false));
     return BASE_STATUS_OK;
 }
 

@@ -13,7 +13,7 @@ enum { PATIENCE_S = 60 };
 const char *cli_project(const char *flag)
 {
     const char *names[] = { "DATASTORE_PROJECT_ID", "GOOGLE_CLOUD_PROJECT" };
-    for (size_t i = 0; i < 2 && !flag; i++)
+    for (size_t i = 0; i < 2 && !(flag && *flag); i++)
         flag = getenv(names[i]);
     return flag && *flag ? flag : "strata";
 }

@@ -121,18 +121,43 @@ static void put_string(struct base_buf *out, struct base_bytes text, bool bare)
     json_decref(json);
 }
 
-static void put_entity(struct base_arena *arena, struct base_buf *out, const qry_entity *entity)
+static const char *differs(struct base_arena *arena, const char *so_far, const char *what,
+                           ProtobufCBinaryData id, ProtobufCBinaryData at_home)
+{
+    if (base_bytes_eq(ch_bytes_of(id), ch_bytes_of(at_home)))
+        return so_far;
+    return base_arena_printf(arena, "%s%s%s %s", so_far, *so_far ? ", " : " (in ", what,
+                             id.len ? base_bytes_cstr(arena, ch_bytes_of(id)) : "(default)");
+}
+
+static struct base_bytes key_show(struct base_arena *arena, const qry_key *key, const qry_key *home)
+{
+    const qry_partition *its = key->partition_id, *own = home ? home->partition_id : NULL;
+    const char *where = "";
+
+    if (its && own) {
+        where = differs(arena, where, "project", its->project_id, own->project_id);
+        where = differs(arena, where, "database", its->database_id, own->database_id);
+        where = differs(arena, where, "namespace", its->namespace_id, own->namespace_id);
+    }
+    return base_bytes_str(
+        base_arena_printf(arena, "%s%s%s", qry_key_to_text(arena, key), where, *where ? ")" : ""));
+}
+
+static void put_entity(struct base_arena *arena, struct base_buf *out, const qry_entity *entity,
+                       const qry_key *home)
 {
     base_buf_put_str(out, "{");
     if (entity->key) {
         base_buf_put_str(out, cli_entity_get(entity, BASE_BYTES_LIT("key")) ? "\"__key__\": "
                                                                             : "\"key\": ");
-        put_string(out, base_bytes_str(qry_key_to_text(arena, entity->key)), false);
+        put_string(out, key_show(arena, entity->key, home), false);
     }
     for (size_t i = 0; i < entity->n_properties; i++) {
         base_buf_put_str(out, i > 0 || entity->key ? ", " : "");
         put_string(out, ch_bytes_of(entity->properties[i]->key), false);
-        base_buf_printf(out, ": %s", cli_value_show(arena, entity->properties[i]->value, false));
+        base_buf_printf(out, ": %s",
+                        cli_value_show(arena, entity->properties[i]->value, home, false));
     }
     base_buf_put_str(out, "}");
 }
@@ -171,7 +196,8 @@ static void put_degrees(struct base_buf *out, const char *before, double degrees
     put_by_json(out, &number, true);
 }
 
-const char *cli_value_show(struct base_arena *arena, const qry_value *value, bool bare)
+const char *cli_value_show(struct base_arena *arena, const qry_value *value, const qry_key *home,
+                           bool bare)
 {
     struct base_buf out = { 0 };
     const char *text;
@@ -184,7 +210,7 @@ const char *cli_value_show(struct base_arena *arena, const qry_value *value, boo
         put_string(&out, ch_bytes_of(value->string_value), bare);
         break;
     case VALUE(KEY_VALUE):
-        put_string(&out, base_bytes_str(qry_key_to_text(arena, value->key_value)), bare);
+        put_string(&out, key_show(arena, value->key_value, home), bare);
         break;
     case VALUE(GEO_POINT_VALUE):
         put_degrees(&out, "[", value->geo_point_value->latitude);
@@ -192,12 +218,12 @@ const char *cli_value_show(struct base_arena *arena, const qry_value *value, boo
         base_buf_put_str(&out, "]");
         break;
     case VALUE(ENTITY_VALUE):
-        put_entity(arena, &out, value->entity_value);
+        put_entity(arena, &out, value->entity_value, home);
         break;
     case VALUE(ARRAY_VALUE):
         for (size_t i = 0; i < value->array_value->n_values; i++)
             base_buf_printf(&out, "%s%s", i ? ", " : "[",
-                            cli_value_show(arena, value->array_value->values[i], false));
+                            cli_value_show(arena, value->array_value->values[i], home, false));
         base_buf_put_str(&out, value->array_value->n_values ? "]" : "[]");
         break;
     default:
@@ -215,7 +241,7 @@ const char *cli_entity_show(struct base_arena *arena, const qry_entity *entity)
     qry_value whole = { .value_type_case = VALUE(ENTITY_VALUE),
                         .entity_value = (qry_entity *)entity };
 
-    return cli_value_show(arena, &whole, false);
+    return cli_value_show(arena, &whole, entity->key, false);
 }
 
 const qry_value *cli_entity_get(const qry_entity *entity, struct base_bytes name)

@@ -23,8 +23,10 @@ void cli_entity_add(struct base_arena *arena, qry_entity *entity, struct base_by
 qry_mutation *cli_upsert(struct base_arena *arena, qry_entity *entity);
 
 /* ---- showing ---- */
-/* A value as JSON; text and times without quotes when `bare`. */
-const char *cli_value_show(struct base_arena *arena, const qry_value *value, bool bare);
+/* A value as JSON; text and times without quotes when `bare`. A key says where it lies, unless
+ * that is beside `home`, the key of the entity that has the value. That may be NULL. */
+const char *cli_value_show(struct base_arena *arena, const qry_value *value, const qry_key *home,
+                           bool bare);
 /* {"key": "City/5", "name": "Bern", …}. With a property "key", the key is "__key__". */
 const char *cli_entity_show(struct base_arena *arena, const qry_entity *entity);
 /* NULL: it has no such property. */

@@ -161,7 +161,8 @@ static CH_WAITS struct base_status put_row(struct exporting *e, const qry_entity
     cli_csv_put_text(&e->pending, base_bytes_str(qry_key_to_text(&e->t.db.page, entity->key)));
     for (size_t i = 0; i < e->columns.count; i++) {
         base_buf_put_u8(&e->pending, (uint8_t)e->t.separator);
-        cli_csv_put(&e->t.db.page, cli_entity_get(entity, e->columns.names[i]), &e->pending);
+        cli_csv_put(&e->t.db.page, cli_entity_get(entity, e->columns.names[i]), entity->key,
+                    &e->pending);
     }
     base_buf_put_str(&e->pending, "\r\n");
     e->t.entities++;

@@ -193,7 +193,7 @@ static void value_count(struct importing *im, struct column *column, const qry_v
 
     if (column->counts[type]++ > 0)
         return;
-    const char *shown = cli_value_show(&im->batch, value, false);
+    const char *shown = cli_value_show(&im->batch, value, NULL, false);
     column->examples[type] =
         strlen(shown) > EXAMPLE_BYTES ? "…" : base_arena_strdup(&im->t.db.cli->arena, shown);
 }

@@ -65,10 +65,14 @@ static CH_WAITS struct base_status load(struct cli_db *db, const char *path)
     return status;
 }
 
-/* A name as YAML takes it. */
+/* A name as YAML takes it. Without quotes, some would be numbers, truth values or null. */
 static void put_name(struct base_bytes name)
 {
-    bool plain = name.len > 0;
+    static const char *const words[] = { "yes", "no", "on", "off", "true", "false", "null" };
+    bool plain = name.len > 0 && !isdigit(name.data[0]);
+    for (size_t i = 0; i < sizeof(words) / sizeof(words[0]); i++)
+        plain = plain && (name.len != strlen(words[i]) ||
+                          strncasecmp((const char *)name.data, words[i], name.len) != 0);
     for (size_t i = 0; i < name.len; i++)
         plain = plain && (isalnum(name.data[i]) || name.data[i] == '_');
     if (plain) {

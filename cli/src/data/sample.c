@@ -136,7 +136,7 @@ static void entity_put(struct base_arena *arena, const qry_entity *entity, const
                               entity->n_properties ? "" : qry_key_to_text(arena, entity->key));
     for (size_t k = 0; k < entity->n_properties; k++)
         *line = base_arena_printf(arena, "%s%s%s", *line, k ? " " : "",
-                                  cli_value_show(arena, entity->properties[k]->value, true));
+                                  cli_value_show(arena, entity->properties[k]->value, NULL, true));
 }
 
 /* The first answers to a query, in one line. */
@@ -159,7 +159,7 @@ static CH_WAITS struct base_status ask(struct cli_db *db, const char *gql, const
     for (size_t i = 0; i < numbers->n_properties; i++)
         *line = base_arena_printf(arena, "%s%s%s %s", *line, i ? ", " : "",
                                   cli_str(db->cli, numbers->properties[i]->key),
-                                  cli_value_show(arena, numbers->properties[i]->value, true));
+                                  cli_value_show(arena, numbers->properties[i]->value, NULL, true));
     return BASE_STATUS_OK;
 }
 

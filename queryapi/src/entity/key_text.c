@@ -92,9 +92,10 @@ const char *qry_key_to_text(struct base_arena *arena, const qry_key *key)
 
     for (size_t i = 0; i < key->n_path; i++) {
         const qry_path_element *element = key->path[i];
-        const char *id = element->id_type_case == ELEMENT(NAME)
-                             ? name_show(arena, element->name)
-                             : base_arena_printf(arena, "%" PRId64, element->id);
+        const char *id = element->id_type_case == ELEMENT(ID)
+                             ? base_arena_printf(arena, "%" PRId64, element->id)
+                         : element->id_type_case == ELEMENT(NAME) ? name_show(arena, element->name)
+                                                                  : "";
 
         text = base_arena_printf(arena, "%s%s%s/%s", text, i ? "/" : "",
                                  name_show(arena, element->kind), id);

@@ -11,7 +11,7 @@
 /* INVALID_ARGUMENT: the text is no key. */
 struct base_status qry_key_from_text(struct base_arena *arena, const char *text,
                                      const char *name_space, qry_key **key) BASE_MUST_CHECK;
-/* Without the namespace. */
+/* Without the namespace. An incomplete key ends with the slash. */
 const char *qry_key_to_text(struct base_arena *arena, const qry_key *key);
 
 #endif

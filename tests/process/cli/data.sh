@@ -16,6 +16,7 @@ refuses 'is not a task' why txserver/4294967296
 "$strata" put City/Bern/Street/7 '{"name": "Marktgasse"}' || fail "put with an ancestor"
 shows 178000 get City/Basel
 shows Marktgasse get City/Bern/Street/7
+DATASTORE_PROJECT_ID= GOOGLE_CLOUD_PROJECT=p shows 178000 get City/Basel
 shows 'City/Bern 134000' gql 'SELECT people FROM City ORDER BY people LIMIT 1'
 shows '"people": 178000' gql "SELECT * FROM City WHERE tags = 'Rhine'" --json
 shows 'shard-0 txserver/0 m1' shards
@@ -25,9 +26,9 @@ shows City/Basel gql "SELECT * FROM City WHERE tags = 'old' ORDER BY people DESC
 "$strata" index yaml >"$dir/index.yaml"
 grep -q 'direction: desc' "$dir/index.yaml" || fail "the index that a query got is not in $(cat "$dir/index.yaml")"
 shows existed index load "$dir/index.yaml"
-printf '%s\n' 'indexes:' '- kind: K' '  properties:' '  - name: "a\x0ab"' '  - name: c' >"$dir/lines.yaml"
+printf '%s\n' 'indexes:' '- kind: K' '  properties:' '  - name: "a\x0ab"' '  - name: c' '  - name: "No"' '  - name: "1"' >"$dir/lines.yaml"
 shows added index load "$dir/lines.yaml" --project lines
-"$strata" index yaml --project lines | diff - "$dir/lines.yaml" || fail "a line end in a name does not come back"
+"$strata" index yaml --project lines | diff - "$dir/lines.yaml" || fail "a name does not come back as a string"
 "$strata" delete City/Bern City/Basel || fail delete
 refuses City/Bern get City/Bern
 shows Marktgasse get City/Bern/Street/7
@@ -58,6 +59,12 @@ shows '"b": "aGk="' get Blob/1
 echo '{"key": {"path": [{"kind": "Place", "id": "1"}]}, "properties": {"at": {"geoPointValue": {"latitude": 0.30000000000000004, "longitude": 0}}}}' >"$dir/place.jsonl"
 "$strata" import "$dir/place.jsonl" || fail "import of a place"
 shows '"at": [0.30000000000000004, 0]' get Place/1
+key() { echo "{\"partitionId\": {\"projectId\": \"$1\", \"namespaceId\": \"$2\"}, \"path\": [{\"kind\": \"U\"$3}]}"; }
+echo "{\"key\": $(key p '' ', "id": 1'), \"properties\": {\"near\": {\"keyValue\": $(key p '' ', "id": 2')},
+  \"far\": {\"keyValue\": $(key p tenant ', "id": 2')}, \"inner\": {\"entityValue\": {\"key\": $(key p '' '')}}}}" | tr -d '\n' >"$dir/keys.jsonl"
+"$strata" import "$dir/keys.jsonl" || fail "import of keys"
+for text in '"near": "U/2"' '"far": "U/2 (in namespace tenant)"' '"inner": {"key": "U/"}'; do shows "$text" get U/1; done
+shows 'U/2 (in namespace tenant)' gql 'SELECT * FROM U'
 
 # Tables as people save them: table FILE TEXT
 table() { printf "$2" >"$dir/$1"; }
