@@ -165,15 +165,21 @@ struct base_status cli_agent_call(struct cli *cli, const char *address, int meth
                 timeout_ms, false, reply);
 }
 
-bool cli_serving(struct cli *cli, const char *address)
+static CH_WAITS struct base_status health_ask(struct cli *cli, const char *address,
+                                              Grpc__Health__V1__HealthCheckResponse **response)
 {
     Grpc__Health__V1__HealthCheckRequest request = GRPC__HEALTH__V1__HEALTH_CHECK_REQUEST__INIT;
-    Grpc__Health__V1__HealthCheckResponse *response = NULL;
-    struct base_status status = cli_call(
-        cli, address, &grpc__health__v1__health__service.methods[GRPC__HEALTH__V1__HEALTH__CHECK],
-        &request, 1000, &response);
 
-    return base_status_drop(status) == BASE_OK &&
+    return cli_call(cli, address,
+                    &grpc__health__v1__health__service.methods[GRPC__HEALTH__V1__HEALTH__CHECK],
+                    &request, 1000, response);
+}
+
+bool cli_serving(struct cli *cli, const char *address)
+{
+    Grpc__Health__V1__HealthCheckResponse *response = NULL;
+
+    return base_status_drop(health_ask(cli, address, &response)) == BASE_OK &&
            response->status == GRPC__HEALTH__V1__HEALTH_CHECK_RESPONSE__SERVING_STATUS__SERVING;
 }
 
@@ -247,6 +253,27 @@ bool cli_stopped_say(struct cli *cli)
     return stopped;
 }
 
+bool cli_forgotten_say(struct cli *cli)
+{
+    bool forgotten = false;
+
+    for (size_t i = 0;
+         cli_is_fleet(cli) && !cli_is_admin(cli) && i < cli->cell.master_count && !forgotten; i++) {
+        Grpc__Health__V1__HealthCheckResponse *response;
+        struct base_status status =
+            health_ask(cli, cli_master_address(cli, cli->cell.masters[i]), &response);
+
+        forgotten = strstr(base_status_text(&status), "not on the roster");
+        base_status_free(&status);
+    }
+    if (forgotten)
+        fprintf(stderr,
+                "strata: machine %s is not on the roster: the cell has forgotten or replaced it.\n"
+                "        The cell itself may be healthy; ask on another machine.\n",
+                cli->cell.self);
+    return forgotten;
+}
+
 /* Without a majority, a clustermaster that runs keeps a call until its deadline. */
 static bool master_is_late(struct cli *cli, const struct base_status *status)
 {
@@ -264,7 +291,7 @@ int cli_fail(struct cli *cli, struct base_status status)
     if (cli->cell_there &&
         (status.code == BASE_UNAVAILABLE || strstr(text, "no leader answered") ||
          master_is_late(cli, &status)) &&
-        !cli_stopped_say(cli))
+        !cli_stopped_say(cli) && !cli_forgotten_say(cli))
         fprintf(stderr,
                 "        see strata status and strata masters; most clustermasters (%s) must run\n",
                 cli_master_addresses(cli));

@@ -60,6 +60,7 @@ step "m$leader, which leads, is drained and forgotten"
 says "m$leader is empty" "$strata" machine drain "m$leader"
 eventually test ! -e "h$leader/credentials/authority.key"
 says 'locked out' "$strata" machine forget "m$leader" --yes
+eventually refused "m$leader is not on the roster" on "$leader" "$strata" status
 host_kill "$leader"
 eventually whole
 writes_go_on

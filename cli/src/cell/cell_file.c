@@ -106,7 +106,7 @@ static struct base_status cell_read(struct cli *cli, const json_t *root)
     }
     if (cell->roster.count > 0)
         roster_apply(cell);
-    if (cell->master_count == 0 && cell->machine_count > 0) /* written when a cell had but one */
+    if (cell->master_count == 0 && cell->machine_count > 0) /* a new cell names none */
         cell->masters[cell->master_count++] = cell->machines[0].name;
     if (!*cell->cell || !*cell->host || cell->master_port <= 0)
         return base_status_make(BASE_DATA_LOSS, "%s is incomplete", cli_path(cli, "cell.json"));

@@ -286,7 +286,10 @@ static CH_WAITS BASE_MUST_CHECK struct base_status tasks_check(struct cli *cli, 
 
 static CH_WAITS BASE_MUST_CHECK struct base_status drain(struct cli *cli, const char *name)
 {
+    enum { STANDING_TOLD = 6 };
+    const char *before = "";
     ch_time told = 0;
+    int unchanged = 0;
 
     BASE_TRY(tasks_check(cli, name));
     BASE_TRY(cli_shards_drain_check(cli, name));
@@ -304,7 +307,12 @@ static CH_WAITS BASE_MUST_CHECK struct base_status drain(struct cli *cli, const 
         if (left > 0 && ch_now(cli->env) >= told) {
             printf("  %zu task%s left on %s%s%s\n", left, left == 1 ? "" : "s", name,
                    *text ? ": " : "", text);
+            unchanged = strcmp(text, before) == 0 ? unchanged + 1 : 0;
+            if (unchanged == STANDING_TOLD && strstr(text, "blocks to copy"))
+                puts("  if their writer has died, they go with the tabletmaster's next sweep, in "
+                     "some minutes");
             fflush(stdout);
+            before = text;
             told = ch_in(cli->env, TOLD_MS * CH_MS);
         }
         if (left > 0 && ch_sleep_until(cli->env, ch_in(cli->env, POLL_MS * CH_MS)) == CH_CANCELLED)

@@ -94,6 +94,9 @@ int cli_status(struct cli *cli, int argc, char **argv)
     if (zones)
         printf("%.*s\n", BASE_FMT(whole->summary));
     cli_each_cell(cli, verdict_print, &verdicts);
+    fflush(stdout);
+    if (!whole->healthy)
+        cli_forgotten_say(cli);
     return whole->healthy ? CLI_OK : CLI_FAILED;
 }
 
