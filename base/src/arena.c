@@ -16,11 +16,6 @@ struct base_arena_chunk {
     _Alignas(ALIGN) uint8_t data[];
 };
 
-void base_arena_init(struct base_arena *arena)
-{
-    *arena = (struct base_arena){ 0 };
-}
-
 static void free_chunks(struct base_arena_chunk *chunk)
 {
     while (chunk) {
@@ -50,8 +45,7 @@ void base_arena_reset(struct base_arena *arena)
 
 static struct base_arena_chunk *new_chunk(struct base_arena *arena, size_t size)
 {
-    struct base_arena_chunk *chunk = malloc(sizeof(*chunk) + size);
-    BASE_ASSERT(chunk != NULL);
+    struct base_arena_chunk *chunk = base_malloc(sizeof(*chunk) + size);
     chunk->size = size;
     chunk->next = NULL;
     arena->bytes += size;
@@ -96,6 +90,14 @@ void *base_arena_calloc(struct base_arena *arena, size_t count, size_t size)
     void *result = base_arena_alloc(arena, total);
     memset(result, 0, total);
     return result;
+}
+
+void *base_arena_grow(struct base_arena *arena, void *items, size_t count, size_t size)
+{
+    if (count & (count - 1))
+        return items;
+    void *larger = base_arena_calloc(arena, count ? 2 * count : 1, size);
+    return count ? memcpy(larger, items, count * size) : larger;
 }
 
 void *base_arena_memdup(struct base_arena *arena, const void *data, size_t size)

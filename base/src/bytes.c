@@ -26,8 +26,7 @@ char *base_bytes_cstr(struct base_arena *arena, struct base_bytes bytes)
 
 char *base_bytes_strdup(struct base_bytes bytes)
 {
-    char *text = calloc(1, bytes.len + 1);
-    BASE_ASSERT(text);
+    char *text = base_calloc(1, bytes.len + 1);
     return bytes.len ? memcpy(text, bytes.data, bytes.len) : text;
 }
 
@@ -66,6 +65,26 @@ void base_buf_clear(struct base_buf *buf)
     buf->len = 0;
 }
 
+void base_buf_set(struct base_buf *buf, struct base_bytes bytes)
+{
+    base_buf_clear(buf);
+    base_buf_put_bytes(buf, bytes);
+}
+
+struct base_bytes base_buf_keep(struct base_arena *arena, struct base_buf *buf)
+{
+    struct base_bytes kept = base_bytes_dup(arena, base_buf_bytes(buf));
+    base_buf_free(buf);
+    return kept;
+}
+
+char *base_buf_keep_str(struct base_arena *arena, struct base_buf *buf)
+{
+    char *kept = base_bytes_cstr(arena, base_buf_bytes(buf));
+    base_buf_free(buf);
+    return kept;
+}
+
 void base_buf_reserve(struct base_buf *buf, size_t more)
 {
     if (buf->cap - buf->len >= more)
@@ -74,8 +93,7 @@ void base_buf_reserve(struct base_buf *buf, size_t more)
     size_t cap = buf->cap ? buf->cap : more > 64 ? more : 64; /* often the only append */
     while (cap - buf->len < more)
         cap *= 2;
-    buf->data = realloc(buf->data, cap);
-    BASE_ASSERT(buf->data != NULL);
+    buf->data = base_realloc(buf->data, cap);
     buf->cap = cap;
 }
 

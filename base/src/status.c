@@ -1,5 +1,6 @@
 /* status.c: see status.h. The text is heap memory of its own because an error outlives the arena of
  * the request in which it arose. */
+#include "base/heap.h"
 #include "base/status.h"
 
 #include <errno.h>
@@ -56,7 +57,7 @@ struct base_status base_status_led_by(struct base_status status, const char *lea
 {
     if (base_failed(status)) {
         free(status.leader);
-        status.leader = strdup(leader);
+        status.leader = base_strdup(leader);
     }
     return status;
 }
@@ -111,9 +112,9 @@ struct base_status base_status_copy(const struct base_status *status)
                                 .retry_ms = status->retry_ms,
                                 .inner = status->inner };
     if (status->text)
-        copy.text = strdup(status->text);
+        copy.text = base_strdup(status->text);
     if (status->leader)
-        copy.leader = strdup(status->leader);
+        copy.leader = base_strdup(status->leader);
     return copy;
 }
 

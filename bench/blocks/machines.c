@@ -60,7 +60,7 @@ void machine_init(struct machine *m)
     snprintf(m->address, sizeof m->address, "%s:7001", m->name);
     snprintf(m->rack, sizeof m->rack, "r%zu", i % w.machine_count / w.rack_size);
     m->node = ch_sim_node(w.sim, m->name, m->name);
-    ch_cond_init(&m->news);
+    m->news = (struct ch_cond){ 0 };
 }
 
 void machine_write(struct machine *m, uint32_t block)

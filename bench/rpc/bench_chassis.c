@@ -72,8 +72,7 @@ static void caller(void *arg)
 {
     CH_FIBER_ENTRY();
     struct bench_run *run = arg;
-    struct base_arena arena;
-    base_arena_init(&arena);
+    struct base_arena arena = { 0 };
     EchoRequest request;
     strata__test__v1__echo_request__init(&request);
     request.payload = ch_data_of(base_bytes(calloc(1, run->payload), run->payload));

@@ -86,8 +86,7 @@ static void worker(void *arg)
 {
     CH_FIBER_ENTRY();
     struct drive *drive = arg;
-    struct base_arena arena;
-    base_arena_init(&arena);
+    struct base_arena arena = { 0 };
     while (ch_now(drive->env) < drive->until) {
         ch_time began = ch_now(drive->env);
         struct base_status status = one(drive, &arena);

@@ -369,7 +369,6 @@ struct cli_table {
     struct base_arena *arena;
     size_t columns, rows;
     const char **text; /* rows x columns */
-    size_t cap;
 };
 void cli_table_init(struct cli_table *table, struct base_arena *arena, size_t columns,
                     const char *const *heads);

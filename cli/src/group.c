@@ -115,7 +115,8 @@ const struct cli_member *cli_group_leader(const struct cli_group *group)
     return leader;
 }
 
-const char *cli_group_role(const struct cli_group *group, const struct cli_member *member)
+/* "leader", "voter", "learner", "not a member", … */
+static const char *role_of(const struct cli_group *group, const struct cli_member *member)
 {
     const CON_PB(GetGroupReply__MemberState) *state = cli_group_state(group, member->target);
 
@@ -145,7 +146,7 @@ static void row_put(struct cli *cli, struct cli_table *table, const struct cli_g
     const char *cells[] = {
         member->target,
         *member->machine ? member->machine : "-",
-        cli_group_role(group, member),
+        role_of(group, member),
         own ? number(cli, own->term) : "-",
         own ? number(cli, own->applied) : "-",
         own && own->last >= own->applied ? number(cli, own->last - own->applied) : "-",
@@ -185,8 +186,9 @@ void cli_group_print(struct cli *cli, const char *title, const struct cli_group 
 
 /* ---- changing ---- */
 
-struct base_status cli_group_call(struct cli *cli, const struct cli_group *group, int method,
-                                  const void *request)
+/* Calls the group's leader. */
+static CH_WAITS struct base_status leader_call(struct cli *cli, const struct cli_group *group,
+                                               int method, const void *request)
 {
     struct ch_leader_options options = { .deadline = ch_in(cli->env, CHANGE_MS * CH_MS) };
     struct ch_leader *leader;
@@ -218,8 +220,7 @@ struct base_status cli_group_move_lead(struct cli *cli, const struct cli_group *
         return base_status_make(BASE_NOT_FOUND, "%s is not a member of %s", target, group->name);
     request.group = ch_data_str(group->name);
     request.id = state ? state->member->id : 0;
-    return cli_group_call(cli, group, STRATA__CONSENSUS__V1__CONSENSUS__TRANSFER_LEADERSHIP,
-                          &request);
+    return leader_call(cli, group, STRATA__CONSENSUS__V1__CONSENSUS__TRANSFER_LEADERSHIP, &request);
 }
 
 struct base_status cli_group_remove(struct cli *cli, const struct cli_group *group,
@@ -232,5 +233,5 @@ struct base_status cli_group_remove(struct cli *cli, const struct cli_group *gro
         return BASE_STATUS_OK;
     request.group = ch_data_str(group->name);
     request.id = state->member->id;
-    return cli_group_call(cli, group, STRATA__CONSENSUS__V1__CONSENSUS__REMOVE_MEMBER, &request);
+    return leader_call(cli, group, STRATA__CONSENSUS__V1__CONSENSUS__REMOVE_MEMBER, &request);
 }

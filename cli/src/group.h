@@ -38,14 +38,9 @@ const CON_PB(GetGroupReply__MemberState) *
     cli_group_state(const struct cli_group *group, const char *target);
 /* The member that leads, by its own word. NULL: none is known. */
 const struct cli_member *cli_group_leader(const struct cli_group *group);
-/* "leader", "voter", "learner", "not a member", … */
-const char *cli_group_role(const struct cli_group *group, const struct cli_member *member);
 /* Prints a row for each member, also for those of whom only the group knows. */
 void cli_group_print(struct cli *cli, const char *title, const struct cli_group *group);
 
-/* Calls the group's leader. */
-struct base_status cli_group_call(struct cli *cli, const struct cli_group *group, int method,
-                                  const void *request) CH_WAITS BASE_MUST_CHECK;
 /* Hands leadership to a member, by its target. NULL: to the one that has most of the log. */
 struct base_status cli_group_move_lead(struct cli *cli, const struct cli_group *group,
                                        const char *target) CH_WAITS BASE_MUST_CHECK;

@@ -256,7 +256,7 @@ static char *whole_path(const char *path)
     char *cwd, *whole = NULL;
 
     if (path[0] == '/')
-        return strdup(path);
+        return base_strdup(path);
     cwd = getcwd(NULL, 0);
     if (!cwd ||
         asprintf(&whole, "%s/%s", cwd, path[0] == '.' && path[1] == '/' ? path + 2 : path) < 0)
@@ -305,7 +305,6 @@ static int run(struct ch_env *env, void *arg)
     umask(077); /* the cell's processes inherit it, so all its files are private */
     ch_log_set(env, "strata", CH_LOG_ERROR);
     ch_env_unguard(env);
-    base_arena_init(&cli.arena);
     const char *dir = dir_choose(&cli, invocation);
 
     if (!dir) {
@@ -315,9 +314,9 @@ static int run(struct ch_env *env, void *arg)
         return CLI_USAGE;
     }
     self[len > 0 ? len : 0] = '\0';
-    cli.bin_dir = strdup(dirname(self));
+    cli.bin_dir = base_strdup(dirname(self));
     cli.dir = whole_path(dir);
-    cli.given_dir = strdup(cli.dir);
+    cli.given_dir = base_strdup(cli.dir);
     if ((invocation->zone || !running->all_zones) && !cli_zone_choose(&cli, invocation->zone))
         value = CLI_USAGE;
     else if (running->live && base_status_drop(cli_cell_load(&cli)) == BASE_OK &&
@@ -364,7 +363,7 @@ int main(int argc, char **argv)
     }
     if (!running->plain)
         return ch_env_run(run, &(struct invocation){ dir, context, zone, argc - 1, argv + 1 });
-    if (dir && asprintf(&argv[argc++], "--dir=%s", dir) < 0) /* it reads that itself */
-        abort();
+    if (dir) /* it reads that itself */
+        argv[argc++] = base_printf("--dir=%s", dir);
     return running->plain(argc - 1, argv + 1);
 }

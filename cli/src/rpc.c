@@ -230,10 +230,8 @@ struct base_status cli_task_find(struct cli *cli, const char *job, uint32_t inde
                                  CLI_PB(Task) * *task)
 {
     CLI_PB(ListTasksReply) *reply = NULL;
-    struct base_status status = cli_tasks_list(cli, job, &reply);
 
-    if (base_failed(status))
-        return status;
+    BASE_TRY(cli_tasks_list(cli, job, &reply));
     for (size_t i = 0; i < reply->n_tasks; i++) {
         if (reply->tasks[i]->index != index)
             continue;

@@ -12,15 +12,8 @@ void cli_table_init(struct cli_table *table, struct base_arena *arena, size_t co
 
 void cli_table_row(struct cli_table *table, const char *const *cells)
 {
-    if (table->rows == table->cap) {
-        const char **text =
-            BASE_NEW_ARRAY(table->arena, const char *, (2 * table->cap + 8) * table->columns);
-
-        if (table->rows > 0)
-            memcpy(text, table->text, table->rows * table->columns * sizeof(*text));
-        table->text = text;
-        table->cap = 2 * table->cap + 8;
-    }
+    table->text = base_arena_grow(table->arena, table->text, table->rows,
+                                  table->columns * sizeof(*table->text));
     for (size_t i = 0; i < table->columns; i++)
         table->text[table->rows * table->columns + i] = base_arena_strdup(table->arena, cells[i]);
     table->rows++;

@@ -69,12 +69,8 @@ static inline bool clu_str_same(const char *text, ProtobufCBinaryData data)
 /* Replaces the heap string *to by a copy of `from`. */
 static inline void clu__str_set(char **to, struct base_bytes from)
 {
-    char *copy = malloc(from.len + 1);
+    char *copy = base_bytes_strdup(from);
 
-    BASE_ASSERT(copy);
-    if (from.len > 0)
-        memcpy(copy, from.data, from.len);
-    copy[from.len] = '\0';
     free(*to);
     *to = copy;
 }

@@ -98,11 +98,6 @@ bool con_log_is_full(const struct con_log *log)
     return log->ops->is_full && log->ops->is_full(log);
 }
 
-uint64_t con_log_applied(const struct con_log *log)
-{
-    return log->ops->applied(log);
-}
-
 void con_log_spread(struct con_log *log)
 {
     if (log->ops->spread)

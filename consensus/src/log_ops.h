@@ -19,7 +19,6 @@ struct con_log_ops {
     bool (*is_full)(const struct con_log *log);                              /* NULL: never */
     void (*trace)(const struct con_log *log, uint64_t index, ch_time since); /* may be NULL */
     uint64_t (*term)(const struct con_log *log);
-    uint64_t (*applied)(const struct con_log *log);
     void (*spread)(struct con_log *log); /* NULL: the members need no telling */
     const char *(*leader)(const struct con_log *log);
     enum ch_outcome (*wait_lead)(struct con_log *log, ch_time deadline,

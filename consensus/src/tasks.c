@@ -171,7 +171,6 @@ struct base_status con_tasks_find(struct ch_env *env, struct ch_naming *naming, 
     int job_len = slash ? (int)(slash - task) : 0;
 
     *tasks = (struct con_tasks){ .self = "" };
-    base_arena_init(&tasks->arena);
     if (!slash)
         return base_status_make(BASE_INVALID_ARGUMENT, "--task %s: is not JOB/INDEX", task);
     tasks->self = base_arena_printf(&tasks->arena, "/%s/%s", cell, task);

@@ -19,7 +19,6 @@ const char *check_anomaly_name(enum check_anomaly anomaly)
 struct check_history *check_new(void)
 {
     struct check_history *history = calloc(1, sizeof(*history));
-    base_arena_init(&history->arena);
     return history;
 }
 

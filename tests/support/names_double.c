@@ -52,7 +52,6 @@ struct names_double *names_double_new(void)
     struct names_double *names = calloc(1, sizeof(*names));
     TAILQ_INIT(&names->sessions);
     TAILQ_INIT(&names->nodes);
-    ch_cond_init(&names->changed);
     for (int i = 0; i < NAMES_DOUBLE_MEMBERS; i++)
         names->members[i].names = names;
     return names;

@@ -26,7 +26,7 @@ struct piece {
 };
 struct pieces {
     struct piece *all;
-    size_t count;
+    size_t count, cap;
     uint64_t rows, bytes;
     bool deleted; /* somebody deleted the table while the backup ran */
 };
@@ -62,8 +62,7 @@ struct creating {
 static struct span *span_new(struct creating *c, size_t part, struct base_bytes start,
                              struct base_bytes end)
 {
-    struct span *span = calloc(1, sizeof(*span));
-    BASE_ASSERT(span);
+    struct span *span = base_calloc(1, sizeof(*span));
     span->creating = c;
     span->part = part;
     base_buf_put_bytes(&span->at, start);
@@ -86,11 +85,7 @@ static void span_free(struct span *span)
 static void add_piece(struct pieces *pieces, struct base_buf *first,
                       const uint8_t digest[BAK__DIGEST])
 {
-    if ((pieces->count & (pieces->count - 1)) == 0) {
-        pieces->all =
-            realloc(pieces->all, (pieces->count ? pieces->count * 2 : 1) * sizeof(*pieces->all));
-        BASE_ASSERT(pieces->all);
-    }
+    BASE_RESERVE(pieces->all, pieces->cap, pieces->count + 1);
     struct piece *piece = &pieces->all[pieces->count++];
     *piece = (struct piece){ .first = *first };
     *first = (struct base_buf){ 0 };
@@ -225,8 +220,7 @@ static CH_WAITS struct span *divide(struct creating *c, struct span *span)
     if (border.found &&
         base_bytes_cmp(base_buf_bytes(&span->at), base_buf_bytes(&border.key)) < 0) {
         half = span_new(c, span->part, base_buf_bytes(&border.key), base_buf_bytes(&span->end));
-        base_buf_clear(&span->end);
-        base_buf_put_bytes(&span->end, base_buf_bytes(&border.key));
+        base_buf_set(&span->end, base_buf_bytes(&border.key));
     }
     span->chunks = 0;
     span->dividing = false;
@@ -363,7 +357,6 @@ struct base_status bak_create(struct bak_store *store, const struct bak_cell *ce
     int64_t begun_us = ch_wall_us(store->env);
     bool others;
     TAILQ_INIT(&c.spans);
-    ch_cond_init(&c.changed);
     *name = new_name(store->env, arena, begun_us);
     BASE_TRY(bak__lease_take(&lease, store, "backup"));
     struct base_status status = bak__lease_others(store, "delete", true, &others);

@@ -365,8 +365,7 @@ struct base_status bak__part_read(struct ch_env *env, const struct bak_cell *cel
 
 static bool keep_key(void *self, struct base_bytes key, struct base_bytes value)
 {
-    base_buf_clear(self);
-    base_buf_put_bytes(self, key);
+    base_buf_set(self, key);
     return false;
 }
 
@@ -431,12 +430,7 @@ static bool is_wanted(const char *one, const char *other, struct base_bytes name
 static void add_part(struct base_arena *arena, bak_part ***parts, size_t *count,
                      struct base_bytes name, bt_table *table)
 {
-    if ((*count & (*count - 1)) == 0) { /* it grows to the next power of two */
-        bak_part **more = BASE_NEW_ARRAY(arena, bak_part *, *count ? *count * 2 : 1);
-        if (*count)
-            memcpy(more, *parts, *count * sizeof(*more));
-        *parts = more;
-    }
+    BASE_GROW(arena, *parts, *count);
     bak_part *part = CH_MESSAGE(arena, bak_part, strata__backup__v1__part);
     part->name = ch_data_of(name);
     part->table = table;

@@ -3,11 +3,7 @@
 
 struct base_status bak__work_run(struct bak__work *work, ch_fiber_fn *fn, void *arg)
 {
-    struct ch_gather gather;
-    ch_gather_init(&gather, "backup");
-    for (int i = 0; i < BAK__WORKERS; i++)
-        ch_gather_add(&gather, fn, arg);
-    ch_gather_wait(&gather);
+    ch_gather_many("backup", BAK__WORKERS, fn, arg);
     return work->status;
 }
 

@@ -65,13 +65,9 @@ static CH_WAITS struct base_status load_plan(struct scheduler *s)
 
 static CH_WAITS struct base_status save_record(struct scheduler *s)
 {
-    struct base_buf value = { 0 };
-    ch_proto_encode(&s->plan.record->base, &value);
-    struct base_status status = ch_name_set(
-        s->naming, base_arena_printf(&s->arena, BAK_RECORD_NAME, s->common->cell),
-        base_buf_bytes(&value), CH_NAME_ANY, false, ch_in(s->env, NAMES_S * CH_S), NULL);
-    base_buf_free(&value);
-    return status;
+    return ch_name_set(s->naming, base_arena_printf(&s->arena, BAK_RECORD_NAME, s->common->cell),
+                       ch_proto_bytes(&s->arena, &s->plan.record->base), CH_NAME_ANY, false,
+                       ch_in(s->env, NAMES_S * CH_S), NULL);
 }
 
 /* ---- one try ---- */
@@ -245,8 +241,7 @@ static CH_WAITS struct base_status start(const struct ch_service_start *how, voi
 {
     if (!how->naming)
         return base_status_make(BASE_INVALID_ARGUMENT, "--names is missing: the schedule is there");
-    struct scheduler *s = calloc(1, sizeof(*s));
-    BASE_ASSERT(s);
+    struct scheduler *s = base_calloc(1, sizeof(*s));
     *s = (struct scheduler){ .env = how->env, .common = how->common, .naming = how->naming };
     s->good = ch_gauge(s->env, "strata_backup_last_good_seconds", "",
                        "when the last good backup began, since 1970");

@@ -30,10 +30,8 @@ static CH_WAITS struct base_status put_once(struct bak_store *store, const char 
 {
     const char *unfinished = base_arena_printf(arena, "%s/" UNFINISHED "/%016" PRIx64, store->where,
                                                ch_random(store->env));
-    struct base_status status = write_file(store, unfinished, bytes);
-    if (base_failed(status))
-        return status;
-    status = ch_file_rename(store->env, unfinished, path);
+    BASE_TRY(write_file(store, unfinished, bytes));
+    struct base_status status = ch_file_rename(store->env, unfinished, path);
     if (status.code == BASE_NOT_FOUND) { /* the folder is missing */
         base_status_free(&status);
         status = ch_dir_make(store->env, parent);
@@ -141,9 +139,8 @@ struct base_status bak__folder_open(struct ch_env *env, const char *path, struct
         status = ch_dir_make(env, base_arena_printf(&arena, "%s/" UNFINISHED, path));
     base_arena_free(&arena);
     BASE_TRY(status);
-    struct bak_store *store = calloc(1, sizeof(*store));
-    BASE_ASSERT(store);
-    *store = (struct bak_store){ .kind = &folder, .env = env, .where = strdup(path) };
+    struct bak_store *store = base_calloc(1, sizeof(*store));
+    *store = (struct bak_store){ .kind = &folder, .env = env, .where = base_strdup(path) };
     *out = store;
     return BASE_STATUS_OK;
 }

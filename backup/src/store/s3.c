@@ -58,8 +58,7 @@ static struct connection *connection_take(struct s3 *s3)
         s3->idle = connection->next;
         return connection;
     }
-    connection = calloc(1, sizeof(*connection));
-    BASE_ASSERT(connection);
+    connection = base_calloc(1, sizeof(*connection));
     connection->multi = curl_multi_init();
     connection->easy = curl_easy_init();
     BASE_ASSERT(connection->multi && connection->easy);
@@ -346,8 +345,7 @@ struct base_status bak__s3_open(struct ch_env *env, const char *url, const bak_s
     if (!access->key_id.len || !access->secret.len)
         return base_status_make(BASE_UNAUTHENTICATED,
                                 "set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY");
-    struct s3 *s3 = calloc(1, sizeof(*s3));
-    BASE_ASSERT(s3);
+    struct s3 *s3 = base_calloc(1, sizeof(*s3));
     curl_global_init(CURL_GLOBAL_DEFAULT);
     struct base_arena *arena = &s3->arena;
     s3->store =

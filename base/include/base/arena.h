@@ -9,16 +9,15 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "base/status.h"
+#include "base/heap.h"
 
+/* A zeroed struct is an empty arena. The first allocation takes memory. */
 struct base_arena {
     struct base_arena_chunk *chunks; /* newest first */
     uint8_t *at, *end;               /* the free part of the newest */
     size_t bytes;                    /* held from the system, all chunks */
 };
 
-/* An empty arena; the first allocation takes memory. A zeroed struct is one too. */
-void base_arena_init(struct base_arena *arena);
 /* Gives all memory back. The arena is empty and may be used again. */
 void base_arena_free(struct base_arena *arena);
 /* Forgets all allocations, keeps one chunk for reuse. */
@@ -41,5 +40,11 @@ char *base_arena_printf(struct base_arena *arena, const char *fmt, ...) BASE_PRI
 #define BASE_NEW(arena, type) ((type *)base_arena_calloc((arena), 1, sizeof(type)))
 #define BASE_NEW_ARRAY(arena, type, count) \
     ((type *)base_arena_calloc((arena), (count), sizeof(type)))
+
+/* Makes room for one more item in an array of `count`. The array doubles when `count` is a power of
+ * two, so nothing else may have allocated it. Room that was never used is zeroed. */
+#define BASE_GROW(arena, items, count) \
+    ((items) = base_arena_grow((arena), (items), (count), sizeof(*(items))))
+void *base_arena_grow(struct base_arena *arena, void *items, size_t count, size_t size);
 
 #endif

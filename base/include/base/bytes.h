@@ -66,6 +66,11 @@ struct base_buf {
 };
 void base_buf_free(struct base_buf *buf);
 void base_buf_clear(struct base_buf *buf); /* keeps its memory */
+/* Replaces what it holds. `bytes` must not lie in it. */
+void base_buf_set(struct base_buf *buf, struct base_bytes bytes);
+/* Both copy what it holds into an arena, and free it. */
+struct base_bytes base_buf_keep(struct base_arena *arena, struct base_buf *buf);
+char *base_buf_keep_str(struct base_arena *arena, struct base_buf *buf);
 void base_buf_reserve(struct base_buf *buf, size_t more);
 /* Appends `len` undefined bytes and returns where they are (valid till the next append). */
 uint8_t *base_buf_extend(struct base_buf *buf, size_t len);

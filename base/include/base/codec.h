@@ -75,4 +75,7 @@ uint32_t base_crc32c(uint32_t crc, const void *data, size_t len);
 /* 64-bit hash (XXH3). It must not be kept on disk. */
 uint64_t base_hash(const void *data, size_t len, uint64_t seed);
 
+/* Well-formed UTF-8: no overlong forms, no surrogates, nothing above U+10FFFF. */
+bool base_is_utf8(struct base_bytes text);
+
 #endif

@@ -32,13 +32,10 @@ enum { BLK_APPEND_MAX = 8 << 20 }; /* bytes of one append */
 
 /* ---- writing ---- */
 struct blk_append_options {
-    bool create;       /* make the file when there is none */
-    bool exclusive;    /* with create: ALREADY_EXISTS when there is one */
-    uint64_t fence;    /* the caller's own growing token, such as a lock's epoch; 0: none.
+    bool create;    /* make the file when there is none */
+    bool exclusive; /* with create: ALREADY_EXISTS when there is one */
+    uint64_t fence; /* the caller's own growing token, such as a lock's epoch; 0: none.
                           FAILED_PRECONDITION when the file has seen a greater one */
-    uint32_t replicas; /* 0: 3, or 1 in a cell of one machine. A block may begin with fewer, down to
-                          quorum */
-    uint32_t quorum;   /* 0: 2, or 1 in a cell of one machine */
 };
 /* Takes the file's next epoch and seals the blocks that an earlier writer left. They keep every
  * acknowledged byte, and maybe some that were not. *length: the file's length then. NOT_FOUND;
@@ -63,7 +60,6 @@ struct base_status blk_append(struct blk_writer *writer, const struct base_bytes
  * `arena`. */
 ch_time blk_writer_stalled(const struct blk_writer *writer, struct base_arena *arena,
                            const char **why);
-uint64_t blk_writer_length(const struct blk_writer *writer); /* acknowledged */
 uint64_t blk_writer_epoch(const struct blk_writer *writer);
 /* Right after an append that began at `since` and ended at `length`: adds a span for each replica
  * that has it (chassis/trace.h). */

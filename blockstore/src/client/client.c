@@ -5,10 +5,8 @@
 
 struct blk_client *blk_client_new(struct ch_env *env, const struct blk_client_options *options)
 {
-    struct blk_client *client = calloc(1, sizeof *client);
-    struct base_arena arena;
-    BASE_ASSERT(client);
-    base_arena_init(&arena);
+    struct blk_client *client = base_calloc(1, sizeof *client);
+    struct base_arena arena = { 0 };
     const char *target = options->masters
                              ? options->masters
                              : base_arena_printf(&arena, "/%s/blockmaster", options->cell);
@@ -58,16 +56,13 @@ struct base_status blk_space(struct blk_client *client, ch_time deadline, struct
     BLK_PB(GetSpaceRequest) request;
     void *reply;
     strata__blockstore__v1__get_space_request__init(&request);
-    struct base_status status =
-        blk__call_master(client, BLK_MASTER(GET_SPACE), &request, deadline, arena, &reply);
-    if (base_failed(status))
-        return status;
+    BASE_TRY(blk__call_master(client, BLK_MASTER(GET_SPACE), &request, deadline, arena, &reply));
     const BLK_PB(GetSpaceReply) *got = reply;
     *space =
         (struct blk_space){ .full = got->full.len ? base_bytes_cstr(arena, ch_bytes_of(got->full))
                                                   : NULL,
                             .bytes_free = got->bytes_free };
-    return status;
+    return BASE_STATUS_OK;
 }
 
 static void stat_of(struct blk_stat *out, const BLK_PB(FileStat) * in, struct base_arena *arena)
@@ -101,7 +96,6 @@ struct base_status blk_list(struct blk_client *client, const char *prefix, const
                             struct blk_stat **stats, size_t *count)
 {
     struct base_status status = BASE_STATUS_OK;
-    size_t cap = 0;
     *stats = 0;
     *count = 0;
     while (*count < limit && !base_failed(status)) {
@@ -116,15 +110,10 @@ struct base_status blk_list(struct blk_client *client, const char *prefix, const
         if (base_failed(status))
             break;
         const BLK_PB(ListReply) *list = reply;
-        if (*count + list->n_stats > cap) {
-            cap = 2 * (*count + list->n_stats);
-            struct blk_stat *more = BASE_NEW_ARRAY(arena, struct blk_stat, cap);
-            if (*count)
-                memcpy(more, *stats, *count * sizeof *more);
-            *stats = more;
-        }
-        for (size_t i = 0; i < list->n_stats; i++)
+        for (size_t i = 0; i < list->n_stats; i++) {
+            BASE_GROW(arena, *stats, *count);
             stat_of(&(*stats)[(*count)++], list->stats[i], arena);
+        }
         if (list->n_stats < want)
             break;
     }
@@ -134,10 +123,9 @@ struct base_status blk_list(struct blk_client *client, const char *prefix, const
 struct base_status blk_seal(struct blk_client *client, const char *path, uint64_t fence,
                             ch_time deadline, uint64_t *length)
 {
-    struct base_arena arena;
+    struct base_arena arena = { 0 };
     BLK_PB(SealRequest) request;
     void *reply;
-    base_arena_init(&arena);
     strata__blockstore__v1__seal_request__init(&request);
     request.path = ch_data_str(path);
     request.fence = fence;

@@ -306,7 +306,6 @@ static CH_WAITS BASE_MUST_CHECK struct base_status race_for(struct blk__fetch *f
     ch_time begin = ch_now(fetch->fetcher->env);
     race.hedge = len <= BLK_CHUNK_BYTES ? &fetch->fetcher->small : &fetch->fetcher->large;
     ch_gather_init(&race.calls, "read a replica");
-    ch_cond_init(&race.changed);
     add_sources(&race, block, part ? part * part_bytes(block) + offset : offset, DIRECT);
     for (uint32_t i = 0; i < block->n_parts; i++)
         add_sources(&race, block->parts[i], offset, i == part ? DIRECT : i);
@@ -363,8 +362,7 @@ struct base_status blk__fetch_part(struct blk__fetch *fetch, uint32_t part, uint
     /* The block is being coded, so there may be too few parts yet. */
     const uint8_t *parts[BLK_PARTS_MAX] = { 0 };
     struct base_status status = BASE_STATUS_OK;
-    uint8_t *bytes = malloc(data * len);
-    BASE_ASSERT(bytes);
+    uint8_t *bytes = base_malloc(data * len);
     for (uint32_t i = 0; i < data && !base_failed(status); i++) {
         parts[i] = bytes + i * len;
         status = fetch_data(fetch, i, offset, len, bytes + i * len);

@@ -28,8 +28,7 @@ static struct blk__server_health *find_or_add(struct blk__healths *healths, uint
 {
     struct blk__server_health *health = find(healths, server);
     if (!health) {
-        health = calloc(1, sizeof *health);
-        BASE_ASSERT(health);
+        health = base_calloc(1, sizeof *health);
         health->server = server;
         HASH_ADD(hh, healths->servers, server, sizeof server, health);
     }

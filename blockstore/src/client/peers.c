@@ -18,8 +18,7 @@ struct blk__peers {
 
 struct blk__peers *blk__peers_new(struct ch_env *env)
 {
-    struct blk__peers *peers = calloc(1, sizeof *peers);
-    BASE_ASSERT(peers);
+    struct blk__peers *peers = base_calloc(1, sizeof *peers);
     peers->env = env;
     return peers;
 }
@@ -43,8 +42,7 @@ struct ch_client *blk__peer(struct blk__peers *peers, struct base_bytes address)
     HASH_FIND(hh, peers->table, address.data, address.len, peer);
     if (peer)
         return peer->client;
-    peer = calloc(1, sizeof *peer);
-    BASE_ASSERT(peer);
+    peer = base_calloc(1, sizeof *peer);
     peer->address = base_bytes_strdup(address);
     peer->len = address.len;
     peer->client =

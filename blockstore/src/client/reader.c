@@ -86,8 +86,7 @@ static CH_WAITS BASE_MUST_CHECK struct base_status fetch_layout(struct blk_reade
                                                                 ch_time deadline,
                                                                 struct layout **out)
 {
-    struct layout *layout = calloc(1, sizeof *layout);
-    BASE_ASSERT(layout);
+    struct layout *layout = base_calloc(1, sizeof *layout);
     layout->refs = 1;
     BLK_PB(GetLayoutRequest) request;
     void *reply = NULL;
@@ -133,8 +132,7 @@ static void ask_main(void *arg)
 {
     CH_FIBER_ENTRY();
     struct ask *ask = arg;
-    struct base_arena arena;
-    base_arena_init(&arena);
+    struct base_arena arena = { 0 };
     BLK_PB(GetReplicasRequest) request;
     void *reply;
     strata__blockstore__v1__get_replicas_request__init(&request);
@@ -503,12 +501,10 @@ struct base_status blk_reader_length(struct blk_reader *reader, ch_time deadline
 struct base_status blk_open_read(struct blk_client *client, const char *path, ch_time deadline,
                                  struct blk_reader **out)
 {
-    struct blk_reader *reader = calloc(1, sizeof *reader);
-    BASE_ASSERT(reader);
+    struct blk_reader *reader = base_calloc(1, sizeof *reader);
     reader->client = client;
     reader->env = client->env;
-    reader->path = strdup(path);
-    ch_mutex_init(&reader->looking);
+    reader->path = base_strdup(path);
     reader->spread = (uint32_t)ch_random(client->env);
     struct base_status status = fetch_layout(reader, deadline, &reader->layout);
     if (base_failed(status))

@@ -43,8 +43,7 @@ static struct blk__piece *add_piece(struct blk__window *w, size_t len)
     if (piece && piece->cap >= cap) {
         w->kept = 0;
     } else {
-        piece = malloc(sizeof *piece + cap);
-        BASE_ASSERT(piece);
+        piece = base_malloc(sizeof *piece + cap);
         piece->cap = cap;
     }
     piece->start = w->end;

@@ -148,7 +148,6 @@ struct base_status blk_append(struct blk_writer *w, const struct base_bytes *par
             *offset = w->appended;
         take_parts(w, parts, part_count);
         waiter.end = w->appended;
-        ch_done_init(&waiter.done);
         if (waiter.end <= w->acked)
             ch_done_set(&waiter.done);
         else
@@ -166,11 +165,6 @@ struct base_status blk_append(struct blk_writer *w, const struct base_bytes *par
     return waiter.end <= w->acked ? BASE_STATUS_OK : base_status_copy(&w->broken);
 }
 
-uint64_t blk_writer_length(const struct blk_writer *w)
-{
-    return w->acked;
-}
-
 uint64_t blk_writer_epoch(const struct blk_writer *w)
 {
     return w->epoch;
@@ -181,11 +175,10 @@ uint64_t blk_writer_epoch(const struct blk_writer *w)
 static struct blk_writer *writer_new(struct blk_client *client, const char *path,
                                      const BLK_PB(OpenAppendReply) * opened)
 {
-    struct blk_writer *w = calloc(1, sizeof *w);
-    BASE_ASSERT(w);
+    struct blk_writer *w = base_calloc(1, sizeof *w);
     w->client = client;
     w->env = client->env;
-    w->path = strdup(path);
+    w->path = base_strdup(path);
     w->file = opened->file;
     w->epoch = opened->epoch;
     w->block_bytes = opened->block_bytes;
@@ -195,10 +188,6 @@ static struct blk_writer *writer_new(struct blk_client *client, const char *path
     w->ack_ns = BLK_ACK_MS_FIRST * CH_MS;
     STAILQ_INIT(&w->waiters);
     TAILQ_INIT(&w->blocks);
-    ch_mutex_init(&w->entry);
-    ch_cond_init(&w->room);
-    ch_cond_init(&w->data);
-    ch_cond_init(&w->changed);
     ch_gate_init(&w->gate, w->env, "writer");
     return w;
 }
@@ -220,8 +209,7 @@ struct base_status blk_open_append(struct blk_client *client, const char *path,
                                    const struct blk_append_options *options, ch_time deadline,
                                    struct blk_writer **writer, uint64_t *length)
 {
-    struct base_arena arena;
-    base_arena_init(&arena);
+    struct base_arena arena = { 0 };
     BLK_PB(OpenAppendRequest) request;
     void *reply;
     strata__blockstore__v1__open_append_request__init(&request);
@@ -229,8 +217,6 @@ struct base_status blk_open_append(struct blk_client *client, const char *path,
     request.create = options->create;
     request.exclusive = options->exclusive;
     request.fence = options->fence;
-    request.replicas = options->replicas;
-    request.quorum = options->quorum;
     struct base_status status =
         blk__call_master(client, BLK_MASTER(OPEN_APPEND), &request, deadline, &arena, &reply);
     if (!base_failed(status)) {

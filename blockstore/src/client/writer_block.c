@@ -16,8 +16,7 @@ static void receiver_main(void *arg);
 
 struct blk__wblock *blk__wblock_new(struct blk_writer *writer, const BLK_PB(Block) * in)
 {
-    struct blk__wblock *block = calloc(1, sizeof *block);
-    BASE_ASSERT(block);
+    struct blk__wblock *block = base_calloc(1, sizeof *block);
     block->writer = writer;
     block->id = in->id;
     block->epoch = in->epoch;
@@ -265,8 +264,7 @@ static void receiver_main(void *arg)
     CH_FIBER_ENTRY();
     ch_work_for_writers();
     struct blk__wreplica *r = arg;
-    struct base_arena arena;
-    base_arena_init(&arena);
+    struct base_arena arena = { 0 };
     struct base_status status = BASE_STATUS_OK;
     while (!base_failed(status)) {
         void *message;

@@ -92,8 +92,7 @@ static size_t suspects_of(const struct blk_writer *w, uint64_t *servers)
 struct base_status blk__writer_extend(struct blk_writer *w, bool want, bool seal_file,
                                       ch_time deadline, struct blk__wblock **block)
 {
-    struct base_arena arena;
-    base_arena_init(&arena);
+    struct base_arena arena = { 0 };
     BLK_PB(ExtendRequest) *request = BLK_NEW(&arena, ExtendRequest, extend_request);
     request->file = w->file;
     request->epoch = w->epoch;
@@ -172,8 +171,7 @@ static void break_late(struct blk_writer *w, ch_time now)
     STAILQ_FOREACH(waiter, &w->waiters, link)
     {
         if (waiter->deadline <= now) {
-            struct base_arena arena;
-            base_arena_init(&arena);
+            struct base_arena arena = { 0 };
             blk__writer_break(
                 w, base_status_make(
                        BASE_UNAVAILABLE,

@@ -103,8 +103,7 @@ void blk__writer_tell(struct blk_writer *w, ch_time now)
         }
         w->told = 0;
     } else if (time >= w->told * 2) {
-        struct base_arena arena;
-        base_arena_init(&arena);
+        struct base_arena arena = { 0 };
         ch_warn(w->env, "%s: %s", w->path, blk__writer_why(w, &arena));
         base_arena_free(&arena);
         if (!w->told)

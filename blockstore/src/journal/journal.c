@@ -153,9 +153,8 @@ static CH_WAITS struct base_status write_batch(struct blk__journal *j, struct ba
 {
     size_t n = batch->entries.count, k = 0;
     uint8_t head[BLK_BATCH_HEAD];
-    uint8_t(*record_heads)[BLK_RECORD_HEAD] = malloc((n ? n : 1) * sizeof *record_heads);
-    struct base_bytes *parts = malloc((2 * n + 2) * sizeof *parts);
-    BASE_ASSERT(record_heads && parts);
+    uint8_t(*record_heads)[BLK_RECORD_HEAD] = base_malloc(n * sizeof *record_heads);
+    struct base_bytes *parts = base_malloc((2 * n + 2) * sizeof *parts);
     blk__batch_head_put(j->active->seq, j->next_batch, (uint32_t)(batch->bytes - BLK_BATCH_HEAD),
                         (uint32_t)n, head);
     parts[k++] = base_bytes(head, sizeof head);

@@ -11,14 +11,12 @@ static CH_WAITS BASE_MUST_CHECK struct base_status segment_open(struct blk__jour
                                                                 const char *name, bool create)
 {
     size_t active = j->active ? (size_t)(j->active - j->segments) : 0;
-    j->segments = realloc(j->segments, (j->segment_count + 1) * sizeof *j->segments);
-    BASE_ASSERT(j->segments);
+    j->segments = base_realloc(j->segments, (j->segment_count + 1) * sizeof *j->segments);
     if (j->active)
         j->active = &j->segments[active];
     struct blk__segment *s = &j->segments[j->segment_count];
     *s = (struct blk__segment){ 0 };
-    if (asprintf(&s->path, "%s/%s", j->dir, name) < 0)
-        abort();
+    s->path = base_printf("%s/%s", j->dir, name);
     struct base_status status = ch_file_open(
         j->env, s->path, CH_FILE_READ | CH_FILE_WRITE | (create ? CH_FILE_CREATE : 0), &s->file);
     if (base_failed(status)) {
@@ -66,15 +64,13 @@ static CH_WAITS BASE_MUST_CHECK struct base_status segment_head(struct blk__segm
 {
     uint8_t page[BLK_PAGE] = { 0 };
     size_t got;
-    struct base_status status = ch_file_read(s->file, 0, page, sizeof page, &got);
-    if (base_failed(status))
-        return status;
+    BASE_TRY(ch_file_read(s->file, 0, page, sizeof page, &got));
     if (blk__segment_head_take(page, &s->head))
         s->seq = s->head.seq;
     else
         for (size_t i = 0; i < sizeof page; i++)
             s->damaged = s->damaged || page[i];
-    return status;
+    return BASE_STATUS_OK;
 }
 
 static int by_seq(const void *a, const void *b)
@@ -95,8 +91,8 @@ static CH_WAITS BASE_MUST_CHECK struct base_status replay_all(
         if (s->seq == 0)
             continue;
         size_t got = 0;
-        uint8_t *bytes = malloc(s->size); /* it may be from a start with a larger segment_bytes */
-        BASE_ASSERT(bytes);
+        uint8_t *bytes =
+            base_malloc(s->size); /* it may be from a start with a larger segment_bytes */
         status = ch_file_read(s->file, 0, bytes, s->size, &got);
         if (!base_failed(status))
             blk__replay_segment(&j->replay, &s->head, base_bytes(bytes, got),
@@ -118,8 +114,7 @@ static void keep_damaged(struct blk__journal *j)
 
 static CH_WAITS BASE_MUST_CHECK struct base_status find_segments(struct blk__journal *j)
 {
-    struct base_arena arena;
-    base_arena_init(&arena);
+    struct base_arena arena = { 0 };
     char **names;
     size_t count;
     uint64_t oldest = 0;
@@ -181,8 +176,7 @@ static CH_WAITS BASE_MUST_CHECK struct base_status rewrite_last(struct blk__jour
     if (!last)
         return BASE_STATUS_OK;
     size_t got = 0;
-    uint8_t *bytes = malloc(last->size);
-    BASE_ASSERT(bytes);
+    uint8_t *bytes = base_malloc(last->size);
     struct base_status status = ch_file_read(last->file, 0, bytes, last->size, &got);
     struct base_bytes part = base_bytes(bytes, got);
     if (!base_failed(status))
@@ -206,15 +200,13 @@ struct base_status blk__journal_open(struct ch_env *env, const struct blk__journ
                                      struct blk__journal **journal)
 {
     BASE_ASSERT(options->segments >= 3);
-    struct blk__journal *j = calloc(1, sizeof *j);
-    BASE_ASSERT(j);
+    struct blk__journal *j = base_calloc(1, sizeof *j);
     j->env = env;
-    j->dir = strdup(options->dir);
+    j->dir = base_strdup(options->dir);
     j->segment_bytes = options->segment_bytes / BLK_PAGE * BLK_PAGE;
     j->segments_wanted = options->segments;
     j->ordinary.last = &j->ordinary.first;
     j->urgent.last = &j->urgent.first;
-    ch_cond_init(&j->changed);
     j->sync_ns = ch_histogram(env, "strata_blockserver_journal_sync_ns", "",
                               "time of one journal write with its sync");
     j->batch_records = ch_histogram(env, "strata_blockserver_journal_batch_records", "",

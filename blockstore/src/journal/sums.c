@@ -19,11 +19,7 @@ size_t blk__sums_count(uint64_t length)
 
 static void reserve(struct blk__sums *sums, size_t count)
 {
-    if (count <= sums->cap)
-        return;
-    sums->cap = count > 2 * sums->cap ? count : 2 * sums->cap;
-    sums->crc = realloc(sums->crc, sums->cap * sizeof *sums->crc);
-    BASE_ASSERT(sums->crc);
+    BASE_RESERVE(sums->crc, sums->cap, count);
 }
 
 void blk__sums_extend(struct blk__sums *sums, const void *data, size_t len)

@@ -337,14 +337,11 @@ static void master_free(struct blk__master *master)
 struct base_status blk__master_open(struct ch_env *env, const struct blk__master_options *options,
                                     struct ch_server *server, struct blk__master **out)
 {
-    struct blk__master *master = calloc(1, sizeof *master);
-    BASE_ASSERT(master);
+    struct blk__master *master = base_calloc(1, sizeof *master);
     master->env = env;
     master->options = *options;
     master->server = server;
     blk__state_init(&master->state);
-    ch_cond_init(&master->tick_soon);
-    ch_cond_init(&master->work);
     master->commands =
         ch_counter(env, "strata_blockmaster_commands_total", "", "changes proposed to the log");
     master->copies =

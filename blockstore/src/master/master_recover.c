@@ -113,8 +113,7 @@ static void fence_one(void *arg)
     CH_FIBER_ENTRY();
     struct fence_call *call = arg;
     struct recover *r = call->recover;
-    struct base_arena arena;
-    base_arena_init(&arena);
+    struct base_arena arena = { 0 };
     BLK_PB(FenceRequest) *request = BLK_NEW(&arena, FenceRequest, fence_request);
     request->epoch = r->epoch;
     request->server = call->server;
@@ -223,8 +222,7 @@ static CH_WAITS BASE_MUST_CHECK struct base_status fill_one(struct recover *r, s
                                                             size_t to,
                                                             const struct blk__tail_block *planned)
 {
-    struct base_arena arena;
-    base_arena_init(&arena);
+    struct base_arena arena = { 0 };
     BLK_PB(FillRequest) *request = BLK_NEW(&arena, FillRequest, fill_request);
     request->block = t->block;
     request->epoch = r->epoch;
@@ -294,13 +292,11 @@ static CH_WAITS BASE_MUST_CHECK struct base_status seal_tail(struct recover *r,
 struct base_status blk__master_recover(struct blk__master *master, uint64_t file, uint64_t epoch,
                                        bool seal_file, ch_time deadline, uint64_t *length)
 {
-    struct recover *r = calloc(1, sizeof *r);
-    BASE_ASSERT(r);
+    struct recover *r = base_calloc(1, sizeof *r);
     r->master = master;
     r->file = file;
     r->epoch = epoch;
     r->deadline = deadline;
-    ch_cond_init(&r->changed);
     struct blk__tail_block blocks[BLK_TAIL_MAX];
     struct base_status status = read_tail(r, length);
     if (!base_failed(status) && (r->tail_count > 0 || seal_file)) {

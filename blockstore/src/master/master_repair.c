@@ -49,7 +49,7 @@ static CH_WAITS BASE_MUST_CHECK struct base_status call_while_alive(struct run *
     struct blk__master *master = run->master;
     struct ch_gate gate;
     ch_gate_init(&gate, master->env, "copy call");
-    ch_done_init(&run->answered);
+    run->answered = (struct ch_done){ 0 };
     BASE_TRY(ch_gate_spawn(&gate, "copy call", call_main, run));
     while (ch_done_wait(&run->answered, ch_in(master->env, master->options.repair_every)) ==
            CH_TIMEOUT)
@@ -146,8 +146,7 @@ static void run_main(void *arg)
 
 static void run_begin(struct blk__master *master, const struct blk__job *job)
 {
-    struct run *run = malloc(sizeof *run);
-    BASE_ASSERT(run);
+    struct run *run = base_malloc(sizeof *run);
     *run = (struct run){ .master = master, .job = *job, .term = master->term };
     if (base_status_drop(ch_gate_spawn(&master->gate, "copy", run_main, run)) != BASE_OK)
         run_end(run, false);

@@ -89,9 +89,8 @@ static CH_WAITS BASE_MUST_CHECK struct base_status start(const struct ch_service
     struct base_status status = ch_dir_make_durable(s->env, s->common->data_dir);
     if (!base_failed(status))
         status = ch_dir_make_durable(s->env, dir);
-    struct service *service = calloc(1, sizeof *service);
+    struct service *service = base_calloc(1, sizeof *service);
     struct con_tasks group = { .self = "" };
-    BASE_ASSERT(service);
     if (base_failed(status))
         goto out;
     if (config->members[0])

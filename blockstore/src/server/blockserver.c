@@ -125,13 +125,11 @@ struct base_status blk__blockserver_open(struct ch_env *env,
                                          const struct blk__blockserver_options *options,
                                          struct ch_server *server, struct blk__blockserver **out)
 {
-    struct blk__blockserver *self = calloc(1, sizeof *self);
-    BASE_ASSERT(self);
+    struct blk__blockserver *self = base_calloc(1, sizeof *self);
     self->env = env;
     self->server = server;
     self->report_all = true;
     copy_options(self, options);
-    ch_cond_init(&self->heartbeat_soon);
     struct base_status status = ch_dir_make(env, options->store.dir);
     if (!base_failed(status))
         status = server_id(env, options->store.dir, &self->id);

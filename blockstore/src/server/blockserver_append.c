@@ -80,8 +80,7 @@ static void receive(void *arg)
 {
     CH_FIBER_ENTRY();
     struct stream *s = arg;
-    struct base_arena arena;
-    base_arena_init(&arena);
+    struct base_arena arena = { 0 };
     struct base_status status = BASE_STATUS_OK;
     while (!base_failed(status)) {
         void *message;
@@ -115,7 +114,6 @@ struct base_status blk__serve_append(void *self, struct ch_call *call)
 {
     struct stream s = { .self = self, .call = call };
     struct ch_gate gate;
-    ch_cond_init(&s.appender.changed);
     ch_gate_init(&gate, s.self->env, "append receiver");
     struct base_status status = ch_gate_spawn_inherit(&gate, "append receiver", receive, &s);
     if (base_failed(status))

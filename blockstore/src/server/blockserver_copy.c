@@ -54,7 +54,6 @@ static CH_WAITS BASE_MUST_CHECK struct base_status fill_piece(
     BASE_TRY(blk__fetch_block(&fetch, info->length, len, piece));
     BASE_TRY(blk__store_room(self->store, len, fetch.deadline));
     struct filled filled = { .ok = false };
-    ch_done_init(&filled.done);
     struct blk__append_args args = { .block = fill->block,
                                      .epoch = fill->epoch,
                                      .start = fill->start,

@@ -116,8 +116,7 @@ static CH_WAITS void obey(struct blk__blockserver *self, const BLK_PB(HeartbeatR
     size_t count = reply->n_seal + reply->n_remove;
     if (count == 0 || self->obeying) /* the master repeats orders until it sees them done */
         return;
-    struct orders *orders = malloc(sizeof *orders + count * sizeof orders->all[0]);
-    BASE_ASSERT(orders);
+    struct orders *orders = base_malloc(sizeof *orders + count * sizeof orders->all[0]);
     *orders = (struct orders){ .self = self };
     for (size_t i = 0; i < reply->n_seal; i++)
         orders->all[orders->count++] = (struct order){ .self = self,
@@ -161,8 +160,7 @@ static CH_WAITS BASE_MUST_CHECK struct base_status beat(struct blk__blockserver 
     if (full)
         blk__store_report_all(self->store);
     for (uint32_t part = 1; more && !base_failed(status); part++) {
-        struct base_arena arena;
-        base_arena_init(&arena);
+        struct base_arena arena = { 0 };
         BLK_PB(HeartbeatRequest) *request = build(self, &arena, full, slow);
         request->part = full ? part : 0;
         ch_time patience = 2 * self->options.heartbeat > CALL_MS_MIN * CH_MS

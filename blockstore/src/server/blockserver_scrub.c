@@ -28,13 +28,11 @@ void blk__scrub_main(void *arg)
 {
     CH_FIBER_ENTRY();
     struct blk__blockserver *self = arg;
-    uint8_t *bytes = malloc(BLK_MESSAGE_BYTES);
-    BASE_ASSERT(bytes);
+    uint8_t *bytes = base_malloc(BLK_MESSAGE_BYTES);
     while (ch_sleep_until(self->env, ch_in(self->env, ROUND_MS_MIN * CH_MS)) != CH_CANCELLED) {
-        struct base_arena arena;
+        struct base_arena arena = { 0 };
         uint64_t *ids;
         size_t count;
-        base_arena_init(&arena);
         blk__store_ids(self->store, &arena, &ids, &count);
         for (size_t i = 0; i < count && !ch_cancelled(); i++)
             scrub_block(self, ids[i], bytes);

@@ -31,13 +31,11 @@ struct blk__replica *blk__replica_find(const struct blk__store *store, uint64_t 
 
 struct blk__replica *blk__replica_add(struct blk__store *store, uint64_t block)
 {
-    struct blk__replica *r = calloc(1, sizeof *r);
-    BASE_ASSERT(r);
+    struct blk__replica *r = base_calloc(1, sizeof *r);
     r->block = block;
     r->refs = 1;
     STAILQ_INIT(&r->extents);
     STAILQ_INIT(&r->held);
-    ch_cond_init(&r->direct_over);
     HASH_ADD(hh, store->table, block, sizeof r->block, r);
     return r;
 }
@@ -88,8 +86,7 @@ struct blk__extent *blk__extent_new(struct blk__store *store, struct blk__replic
                                     const uint8_t *data)
 {
     bool take = message && len >= TAKEN_BYTES_MIN;
-    struct blk__extent *extent = malloc(sizeof *extent + (take ? 0 : len));
-    BASE_ASSERT(extent);
+    struct blk__extent *extent = base_malloc(sizeof *extent + (take ? 0 : len));
     *extent = (struct blk__extent){ .store = store, .replica = r, .offset = offset, .len = len };
     extent->data = extent->inside;
     if (take) {
@@ -173,9 +170,7 @@ void blk__replica_bury(struct blk__store *store, struct blk__replica *r)
 char *blk__replica_path(const struct blk__store *store, uint64_t block, bool finished)
 {
     char *path;
-    if (asprintf(&path, "%s/%016" PRIx64 ".%s", store->blocks_dir, block,
-                 finished ? "blk" : "open") < 0)
-        abort();
+    path = base_printf("%s/%016" PRIx64 ".%s", store->blocks_dir, block, finished ? "blk" : "open");
     return path;
 }
 
@@ -498,25 +493,18 @@ static CH_WAITS BASE_MUST_CHECK struct base_status open_dirs(struct blk__store *
 struct base_status blk__store_open(struct ch_env *env, const struct blk__store_options *options,
                                    struct blk__store **out)
 {
-    struct blk__store *store = calloc(1, sizeof *store);
-    BASE_ASSERT(store);
+    struct blk__store *store = base_calloc(1, sizeof *store);
     store->env = env;
     store->options = *options;
-    store->dir = strdup(options->dir);
+    store->dir = base_strdup(options->dir);
     store->options.dir = store->dir;
-    if (asprintf(&store->blocks_dir, "%s/blocks", store->dir) < 0 ||
-        asprintf(&store->index.path, "%s/index", store->dir) < 0)
-        abort();
+    store->blocks_dir = base_printf("%s/blocks", store->dir);
+    store->index.path = base_printf("%s/index", store->dir);
     TAILQ_INIT(&store->unwritten);
     TAILQ_INIT(&store->reports);
     TAILQ_INIT(&store->files);
     TAILQ_INIT(&store->under_way);
-    ch_cond_init(&store->closed);
     LIST_INIT(&store->removals);
-    ch_cond_init(&store->room);
-    ch_cond_init(&store->work);
-    ch_cond_init(&store->told);
-    ch_mutex_init(&store->names);
     store->appended_bytes =
         ch_counter(env, "strata_blockserver_appended_bytes_total", "", "bytes accepted for append");
     store->read_bytes =

@@ -31,13 +31,11 @@ struct base_status blk__copy_begin(struct blk__store *store, uint64_t block, uin
 {
     BASE_TRY(blk__store_check(store));
     BASE_TRY(blk__store_fits(store, length));
-    struct blk__copy *copy = calloc(1, sizeof *copy);
-    BASE_ASSERT(copy);
+    struct blk__copy *copy = base_calloc(1, sizeof *copy);
     copy->store = store;
     copy->trailer = (struct blk__trailer){ block, epoch, start, length, generation, 0 };
-    if (asprintf(&copy->path, "%s/%016" PRIx64 ".%" PRIx64 ".tmp", store->blocks_dir, block,
-                 generation) < 0)
-        abort();
+    copy->path =
+        base_printf("%s/%016" PRIx64 ".%" PRIx64 ".tmp", store->blocks_dir, block, generation);
     struct base_status status =
         ch_file_open(store->env, copy->path,
                      CH_FILE_WRITE | CH_FILE_READ | CH_FILE_CREATE | CH_FILE_TRUNCATE, &copy->file);

@@ -15,11 +15,7 @@
 
 static void report_gone(struct blk__store *store, uint64_t block)
 {
-    if (store->gone_count == store->gone_cap) {
-        store->gone_cap = store->gone_cap ? 2 * store->gone_cap : 64;
-        store->gone = realloc(store->gone, store->gone_cap * sizeof *store->gone);
-        BASE_ASSERT(store->gone);
-    }
+    BASE_RESERVE(store->gone, store->gone_cap, store->gone_count + 1);
     store->gone[store->gone_count++] = block;
 }
 
@@ -45,7 +41,6 @@ struct base_status blk__store_record(struct blk__store *store, const struct blk_
                                      uint64_t *seq)
 {
     struct waited w = { .entry = { .record = *record, .done = waited_done }, .seq = seq };
-    ch_done_init(&w.done);
     w.entry.record.payload_crc = base_crc32c(0, record->payload.data, record->payload.len);
     blk__journal_put(store->journal, &w.entry, false);
     ch_done_wait_always(&w.done);

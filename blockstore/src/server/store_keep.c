@@ -67,8 +67,7 @@ static void state_done(struct blk__entry *entry, bool ok)
 
 static void put_state(struct states *states, const struct blk__replica *r)
 {
-    struct state *state = calloc(1, sizeof *state);
-    BASE_ASSERT(state);
+    struct state *state = base_calloc(1, sizeof *state);
     state->states = states;
     blk__state_put(r, &state->payload);
     struct base_bytes payload = base_buf_bytes(&state->payload);
@@ -184,8 +183,7 @@ static CH_WAITS BASE_MUST_CHECK struct base_status cut(struct blk__store *store,
     struct base_status status = BASE_STATUS_OK;
     if (keep) {
         size_t len = blk__sums_chunk_len(&r->sums, chunk);
-        uint8_t *bytes = malloc(len);
-        BASE_ASSERT(bytes);
+        uint8_t *bytes = base_malloc(len);
         status =
             judge(store, ch_file_read(file, (uint64_t)chunk * BLK_CHUNK_BYTES, bytes, len, &got));
         if (!base_failed(status) && (got < len || !blk__sums_match(&r->sums, chunk, bytes, len)))
@@ -213,7 +211,6 @@ static CH_WAITS BASE_MUST_CHECK struct base_status finish(struct blk__store *sto
         return status;
     if (r->cuts) { /* invariant 4 */
         struct states states = { .store = store };
-        ch_cond_init(&states.changed);
         BASE_TRY(settle(&states, r));
         BASE_TRY(states_put(&states));
     }
@@ -294,9 +291,7 @@ struct base_status blk__store_checkpoint(struct blk__store *store)
         needed = at->seq < needed ? at->seq : needed;
     store->noted_bytes = 0;
     struct states states = { .store = store };
-    ch_cond_init(&states.changed);
-    struct base_arena arena;
-    base_arena_init(&arena);
+    struct base_arena arena = { 0 };
     uint64_t *ids;
     size_t count;
     blk__store_ids(store, &arena, &ids, &count);

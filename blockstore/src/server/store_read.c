@@ -32,8 +32,7 @@ struct base_status blk__replica_sums(struct blk__store *store, struct blk__repli
     struct ch_file *file;
     BASE_TRY(blk__replica_file(store, r, false, &file));
     size_t len = 4 * blk__sums_count(r->length), got = 0;
-    uint8_t *bytes = malloc(len + BLK_TRAILER);
-    BASE_ASSERT(bytes);
+    uint8_t *bytes = base_malloc(len + BLK_TRAILER);
     struct blk__trailer trailer;
     struct blk__sums sums = { 0 };
     struct base_status status = ch_file_read(file, r->length, bytes, len + BLK_TRAILER, &got);
@@ -73,8 +72,7 @@ static void span_init(struct span *span, const struct blk__replica *r, uint64_t 
     if (span->end > r->written)
         span->end = r->written;
     span->chunks = blk__sums_count(span->end - span->begin);
-    span->crcs = malloc(span->chunks * sizeof *span->crcs);
-    BASE_ASSERT(span->crcs);
+    span->crcs = base_malloc(span->chunks * sizeof *span->crcs);
     memcpy(span->crcs, r->sums.crc + span->begin / BLK_CHUNK_BYTES,
            span->chunks * sizeof *span->crcs);
 }
@@ -102,8 +100,7 @@ static CH_WAITS BASE_MUST_CHECK struct base_status read_file(struct blk__store *
     struct ch_file *file;
     uint32_t cuts = r->cuts;
     span_init(&span, r, offset, offset + len);
-    uint8_t *bytes = malloc(span.end - span.begin);
-    BASE_ASSERT(bytes);
+    uint8_t *bytes = base_malloc(span.end - span.begin);
     size_t got = 0;
     struct base_status status = blk__replica_file(store, r, false, &file);
     if (!base_failed(status)) {

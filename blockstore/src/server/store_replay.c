@@ -331,8 +331,7 @@ static void queue_replayed(struct blk__store *store)
 
 struct base_status blk__store_replay(struct blk__store *store)
 {
-    struct base_arena arena;
-    base_arena_init(&arena);
+    struct base_arena arena = { 0 };
     ch_time begin = ch_now(store->env);
     char **names = 0;
     size_t count = 0;

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/heap.h"
 #include "base/status.h"
 
 enum { BITS = 6, FAN = 1 << BITS };
@@ -36,8 +37,7 @@ static bool covers(const struct blk__ids *ids, uint64_t id)
 
 static struct node *resize(struct node *node, size_t room)
 {
-    node = realloc(node, sizeof *node + room * sizeof node->children[0]);
-    BASE_ASSERT(node);
+    node = base_realloc(node, sizeof *node + room * sizeof node->children[0]);
     return node;
 }
 

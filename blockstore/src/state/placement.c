@@ -38,8 +38,7 @@ void blk__candidate_locate(struct blk__candidate *c, const char *machine, const 
 
 void blk__placement_add(struct blk__placement *p, struct blk__candidate *candidate)
 {
-    p->all = realloc(p->all, (p->count + 1) * sizeof *p->all);
-    BASE_ASSERT(p->all);
+    p->all = base_realloc(p->all, (p->count + 1) * sizeof *p->all);
     p->all[p->count++] = candidate;
 }
 
@@ -83,8 +82,7 @@ static void arrange(struct blk__placement *p)
     if (p->arranged == p->count)
         return;
     p->arranged = p->count;
-    p->rings = realloc(p->rings, BLK_RINGS * p->count * sizeof *p->rings);
-    BASE_ASSERT(p->rings);
+    p->rings = base_realloc(p->rings, BLK_RINGS * p->count * sizeof *p->rings);
     for (size_t r = 0; r < BLK_RINGS; r++) {
         struct blk__candidate **ring = p->rings + r * p->count;
         uint64_t salt = blk__mix(r + 1);

@@ -40,8 +40,7 @@ void blk__reports_forget(struct blk__reports *reports, struct blk__heard *heard)
 
 static void keep(struct blk__heard *heard, uint64_t id, struct blk__report report)
 {
-    struct blk__report *kept = realloc(blk__ids_get(&heard->reports, id), sizeof *kept);
-    BASE_ASSERT(kept);
+    struct blk__report *kept = base_realloc(blk__ids_get(&heard->reports, id), sizeof *kept);
     *kept = report;
     blk__ids_put(&heard->reports, id, kept);
     blk__ids_add(&heard->due, id);
@@ -154,8 +153,7 @@ struct blk__heard *blk__reports_begin(struct blk__reports *reports, ch_time now,
 {
     struct blk__heard *heard = blk__reports_find(reports, in->server);
     if (!heard) {
-        heard = calloc(1, sizeof *heard);
-        BASE_ASSERT(heard);
+        heard = base_calloc(1, sizeof *heard);
         heard->server = in->server;
         HASH_ADD_BYHASHVALUE(hh, reports->servers, server, sizeof heard->server,
                              (unsigned)heard->server, heard);

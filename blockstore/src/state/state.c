@@ -207,8 +207,7 @@ static bool path_char(uint8_t c)
 
 struct base_status blk__path_check(struct base_bytes path)
 {
-    struct base_arena arena;
-    base_arena_init(&arena);
+    struct base_arena arena = { 0 };
     const char *shown = base_bytes_show(&arena, path, 80), *wrong = 0;
     size_t name = 0;
     if (path.len == 0 || path.data[0] != '/')
@@ -237,8 +236,7 @@ struct base_status blk__path_check(struct base_bytes path)
 
 struct blk__file *blk__state_add_file(struct blk__state *state, uint64_t id)
 {
-    struct blk__file *file = calloc(1, sizeof *file);
-    BASE_ASSERT(file);
+    struct blk__file *file = base_calloc(1, sizeof *file);
     file->id = id;
     TAILQ_INIT(&file->names);
     blk__ids_put(&state->files, id, file);
@@ -248,25 +246,19 @@ struct blk__file *blk__state_add_file(struct blk__state *state, uint64_t id)
 struct blk__block *blk__state_add_block(struct blk__state *state, struct blk__file *file,
                                         uint64_t id)
 {
-    struct blk__block *block = calloc(1, sizeof *block);
-    BASE_ASSERT(block);
+    struct blk__block *block = base_calloc(1, sizeof *block);
     block->id = id;
     block->file = file;
     blk__ids_put(&state->blocks, id, block);
     blk__ids_put(&state->growing, id, block);
-    if (file->block_count == file->block_cap) {
-        file->block_cap = file->block_cap ? 2 * file->block_cap : 4;
-        file->blocks = realloc(file->blocks, file->block_cap * sizeof *file->blocks);
-        BASE_ASSERT(file->blocks);
-    }
+    BASE_RESERVE(file->blocks, file->block_cap, file->block_count + 1);
     file->blocks[file->block_count++] = block;
     return block;
 }
 
 void blk__state_add_name(struct blk__state *state, struct blk__file *file, struct base_bytes path)
 {
-    struct blk__name *name = malloc(sizeof *name + path.len + 1);
-    BASE_ASSERT(name);
+    struct blk__name *name = base_malloc(sizeof *name + path.len + 1);
     blk__state_touch(state, file);
     name->file = file;
     name->len = path.len;
@@ -284,8 +276,7 @@ void blk__state_set_server(struct blk__state *state, uint64_t id, struct base_by
 {
     struct blk__server *server = blk__state_server(state, id);
     if (!server) {
-        server = calloc(1, sizeof *server);
-        BASE_ASSERT(server);
+        server = base_calloc(1, sizeof *server);
         server->id = id;
         server->number = HASH_COUNT(state->servers);
         HASH_ADD_BYHASHVALUE(hh, state->servers, id, sizeof id, (unsigned)id, server);
@@ -316,12 +307,11 @@ void blk__state_list(struct blk__state *state, struct blk__block *block, uint64_
     }
     if (server->block_count == server->block_cap) {
         server->block_cap += server->block_cap / 2 + 16;
-        server->blocks = realloc(server->blocks, server->block_cap * sizeof *server->blocks);
+        server->blocks = base_realloc(server->blocks, server->block_cap * sizeof *server->blocks);
     }
     size_t room = MAX(block->replica_count + 1, BLK_REPLICAS_WANTED);
     if (!block->replicas || room > BLK_REPLICAS_WANTED)
-        block->replicas = realloc(block->replicas, room * sizeof *block->replicas);
-    BASE_ASSERT(server->blocks && block->replicas);
+        block->replicas = base_realloc(block->replicas, room * sizeof *block->replicas);
     block->replicas[block->replica_count++] = (struct blk__block_replica){
         .server = id, .generation = generation, .slot = (uint32_t)server->block_count
     };

@@ -391,8 +391,7 @@ static BASE_MUST_CHECK struct base_status apply_command(struct blk__state *state
 
 void blk__state_apply(struct blk__state *state, struct base_bytes command, struct base_buf *reply)
 {
-    struct base_arena arena;
-    base_arena_init(&arena);
+    struct base_arena arena = { 0 };
     ProtobufCMessage *message;
     result_t result;
     strata__blockstore__v1__result__init(&result);

@@ -60,11 +60,8 @@ static BLK_PB(FileState) * save_file(const struct blk__file *file, struct base_a
 static void put_file(struct base_buf *out, const struct blk__file *file)
 {
     struct base_arena arena = { 0 };
-    struct base_buf bytes = { 0 };
-    ch_proto_encode(&save_file(file, &arena)->base, &bytes);
     base_buf_put_varint(out, FILES_TAG);
-    base_buf_put_lenbytes(out, base_buf_bytes(&bytes));
-    base_buf_free(&bytes);
+    base_buf_put_lenbytes(out, ch_proto_bytes(&arena, &save_file(file, &arena)->base));
     base_arena_free(&arena);
 }
 
@@ -102,8 +99,7 @@ bool blk__state_save_more(struct blk__state *state)
 
 void blk__state_save(struct blk__state *state, struct base_buf *buf)
 {
-    struct base_arena arena;
-    base_arena_init(&arena);
+    struct base_arena arena = { 0 };
     BLK_PB(State) *out = BLK_NEW(&arena, State, state);
     out->next_file = state->next_file;
     out->next_block = state->next_block;

@@ -17,8 +17,7 @@ bool blk__state_add_stripe(struct blk__state *state, struct blk__block *block, u
     for (size_t i = 0; i < count; i++)
         if (blk__state_block(state, first_id + i))
             return false;
-    struct blk__stripe *stripe = malloc(sizeof *stripe + count * sizeof stripe->parts[0]);
-    BASE_ASSERT(stripe);
+    struct blk__stripe *stripe = base_malloc(sizeof *stripe + count * sizeof stripe->parts[0]);
     *stripe = (struct blk__stripe){ block, data, (uint32_t)count };
     for (size_t i = 0; i < count; i++) {
         stripe->parts[i] = (struct blk__block){ .id = first_id + i,

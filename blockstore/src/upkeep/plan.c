@@ -48,8 +48,8 @@ void blk__lane_wake(struct blk__upkeep *upkeep, struct blk__lane *lane)
 
 const struct blk__job *blk__job_begin(struct blk__upkeep *upkeep, const struct blk__job *planned)
 {
-    struct blk__job *job = malloc(sizeof *job);
-    BASE_ASSERT(job && !blk__ids_get(&upkeep->jobs, planned->block));
+    struct blk__job *job = base_malloc(sizeof *job);
+    BASE_ASSERT(!blk__ids_get(&upkeep->jobs, planned->block));
     *job = *planned;
     blk__ids_put(&upkeep->jobs, job->block, job);
     upkeep->running[job->kind]++;

@@ -78,8 +78,7 @@ static struct blk__site *site_make(struct blk__upkeep *upkeep, const struct blk_
     struct blk__site *site = blk__ids_get(&upkeep->sites, server->number);
     if (site)
         return site;
-    site = malloc(sizeof *site);
-    BASE_ASSERT(site);
+    site = base_malloc(sizeof *site);
     *site = (struct blk__site){ .candidate.server = server->id,
                                 .server = server,
                                 .health = BLK_UNHEARD,

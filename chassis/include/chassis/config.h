@@ -7,7 +7,7 @@
  *
  * A live key may change while the process runs: by POST /configz?key=value, by SIGHUP, which reads
  * the file again, or in all tasks of a cell by a name below CH_SETTINGS_NAME. Code that uses one
- * reads the struct's field each time, or is told of changes (service.h: reconfigured). */
+ * reads the struct's field each time. */
 #ifndef CHASSIS_CONFIG_H
 #define CHASSIS_CONFIG_H
 

@@ -2,7 +2,7 @@
  *
  * A fiber is a function with a small stack of its own (CH_FIBER_STACK bytes and a guard page). It
  * runs on its env's one loop thread until it waits. Spawning or waking never runs the target at
- * once: it joins the end of the ready queue (FIFO; shuffled from a seed in tests).
+ * once: it joins the end of the ready queue (FIFO; shuffled from a seed in the simulator).
  *
  * Every fiber is owned by a gate. To stop a layer, close its gate, cancel the fibers inside, join
  * them, and only then stop the layer below (fibers.md rule 11). Keep no pointers to fibers: a

@@ -66,6 +66,9 @@ struct base_status ch_proto_decode(const ProtobufCMessageDescriptor *descriptor,
  * a bug. A plain double (neither optional nor in a oneof) of -0.0 is left out like 0, as protobuf-c
  * does. */
 void ch_proto_encode(const ProtobufCMessage *message, struct base_buf *out);
+struct base_bytes ch_proto_bytes(struct base_arena *arena, const ProtobufCMessage *message);
+/* The message as a google.protobuf.Any. It is in the part env, which links that type. */
+struct Google__Protobuf__Any *ch_any_of(struct base_arena *arena, const ProtobufCMessage *message);
 size_t ch_proto_size(const ProtobufCMessage *message);
 /* A deep copy in `arena`. */
 ProtobufCMessage *ch_proto_copy(const ProtobufCMessage *message, struct base_arena *arena);

@@ -91,7 +91,7 @@ struct ch_guard {
     void *self;
 };
 struct ch_server_options {
-    /* "127.0.0.2:0": 0 picks a port; several, separated by commas, are all served. */
+    /* "127.0.0.2:0": 0 picks a port. */
     const char *address;
     /* The front door's address, for clients outside the cell; NULL: none. Our own interfaces
      * (package strata) are not served there. */

@@ -67,9 +67,6 @@ struct ch_service_def {
     void (*retire)(void *self) CH_WAITS_SLOT;
     /* Stops and frees everything. The RPC server has drained, and is freed afterwards. */
     void (*stop)(void *self) CH_WAITS_SLOT;
-    /* A live key has a new value, already in the config struct. On the loop; may not wait. A failed
-     * status restores the old one. May be NULL. */
-    struct base_status (*reconfigured)(void *self, const char *key);
     size_t message_bytes_max; /* received by its RPC server; 0: the server's default */
     /* HTTP/1.1 for the front door; without one, for the port of --listen. NULL: none. */
     struct ch_http_handler (*http_handler)(void *self);

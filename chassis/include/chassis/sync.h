@@ -1,7 +1,7 @@
 /* chassis/sync.h: what fibers of one loop wait on; not for use between threads. All are caller's
- * memory and cost nothing to initialise. Waiters are served in order, without barging. The side
- * that ends a wait writes its outcome, once, so a signal is never lost to a timeout in the same
- * turn (fibers.md rule 3). */
+ * memory. A zeroed mutex, condition or done is ready for use. Waiters are served in order,
+ * without barging. The side that ends a wait writes its outcome, once, so a signal is never lost to
+ * a timeout in the same turn (fibers.md rule 3). */
 #ifndef CHASSIS_SYNC_H
 #define CHASSIS_SYNC_H
 
@@ -18,7 +18,6 @@ struct ch_mutex {
     struct ch_fiber *owner;
     struct ch_wait_list waiters;
 };
-void ch_mutex_init(struct ch_mutex *mutex);
 enum ch_outcome ch_mutex_lock(struct ch_mutex *mutex, ch_time deadline) CH_WAITS BASE_MUST_CHECK;
 void ch_mutex_lock_always(struct ch_mutex *mutex) CH_WAITS; /* no deadline, ignores cancellation */
 bool ch_mutex_try_lock(struct ch_mutex *mutex) BASE_MUST_CHECK;
@@ -29,7 +28,6 @@ void ch_mutex_unlock(struct ch_mutex *mutex);
 struct ch_cond {
     struct ch_wait_list waiters;
 };
-void ch_cond_init(struct ch_cond *cond);
 enum ch_outcome ch_cond_wait(struct ch_cond *cond, ch_time deadline) CH_WAITS BASE_MUST_CHECK;
 void ch_cond_wait_always(struct ch_cond *cond) CH_WAITS;
 void ch_cond_signal(struct ch_cond *cond);
@@ -40,7 +38,6 @@ struct ch_done {
     bool set;
     struct ch_wait_list waiters;
 };
-void ch_done_init(struct ch_done *done);
 void ch_done_set(struct ch_done *done);
 enum ch_outcome ch_done_wait(struct ch_done *done, ch_time deadline) CH_WAITS BASE_MUST_CHECK;
 void ch_done_wait_always(struct ch_done *done) CH_WAITS;
@@ -68,5 +65,7 @@ void ch_gather_add(struct ch_gather *gather, ch_fiber_fn *fn, void *arg) CH_WAIT
 /* Waits for all of them. When the caller is cancelled, cancels them too, and still waits for their
  * end. */
 void ch_gather_wait(struct ch_gather *gather) CH_WAITS;
+/* All three, for `count` fibers that share their work through `arg`. */
+void ch_gather_many(const char *name, size_t count, ch_fiber_fn *fn, void *arg) CH_WAITS;
 
 #endif

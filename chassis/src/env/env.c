@@ -49,8 +49,7 @@ void ch_offload(struct ch_env *env, void (*fn)(void *arg), void *arg)
 void *ch__env_ext(struct ch_env *env, enum ch_ext slot, size_t size, void (*free_fn)(void *ext))
 {
     if (!env->ext[slot]) {
-        env->ext[slot] = calloc(1, size);
-        BASE_ASSERT(env->ext[slot] != NULL);
+        env->ext[slot] = base_calloc(1, size);
         env->ext_free[slot] = free_fn;
     }
     return env->ext[slot];
@@ -159,17 +158,13 @@ struct base_status ch_disk_space(struct ch_env *env, const char *path, uint64_t 
 char *ch__path_parent(const char *path)
 {
     const char *slash = strrchr(path, '/');
-    char *parent = slash == path ? strdup("/")
-                   : slash       ? strndup(path, (size_t)(slash - path))
-                                 : strdup(".");
-    BASE_ASSERT(parent != NULL);
-    return parent;
+    return slash ? base_printf("%.*s", slash == path ? 1 : (int)(slash - path), path)
+                 : base_strdup(".");
 }
 
 struct base_status ch_dir_make(struct ch_env *env, const char *path)
 {
-    char *part = strdup(path);
-    BASE_ASSERT(part != NULL);
+    char *part = base_strdup(path);
     struct base_status status = BASE_STATUS_OK;
     for (char *at = part + 1; !base_failed(status); at++) {
         bool last = *at == 0;

@@ -6,7 +6,7 @@
  * RetryInfo is there. */
 #include "google/rpc/error_details.pb-c.h"
 #include "google/rpc/status.pb-c.h"
-#include "proto/proto_wire.h"
+#include "base/codec.h"
 #include "chassis/rpc_server.h"
 #include "chassis/transport.h"
 
@@ -23,21 +23,17 @@ static struct base_bytes text_of(const struct base_status *status)
     struct base_bytes text = base_bytes_str(base_status_text(status));
     if (text.len > TEXT_MAX)
         text.len = TEXT_MAX;
-    while (text.len > 0 && !ch__utf8_valid(text)) /* cut inside a character, or not text at all */
+    while (text.len > 0 && !base_is_utf8(text)) /* cut inside a character, or not text at all */
         text.len--;
     return text;
 }
 
-static Google__Protobuf__Any *detail(const char *type, const ProtobufCMessage *message,
-                                     struct base_arena *arena)
+Google__Protobuf__Any *ch_any_of(struct base_arena *arena, const ProtobufCMessage *message)
 {
-    struct base_buf value = { 0 };
-    Google__Protobuf__Any *any = base_arena_alloc(arena, sizeof(*any));
-    google__protobuf__any__init(any);
-    ch_proto_encode(message, &value);
-    any->type_url = ch_data_str(type);
-    any->value = ch_data_of(base_bytes_dup(arena, base_buf_bytes(&value)));
-    base_buf_free(&value);
+    Google__Protobuf__Any *any = CH_MESSAGE(arena, Google__Protobuf__Any, google__protobuf__any);
+    any->type_url =
+        ch_data_str(base_arena_printf(arena, "type.googleapis.com/%s", message->descriptor->name));
+    any->value = ch_data_of(ch_proto_bytes(arena, message));
     return any;
 }
 
@@ -48,7 +44,7 @@ static Google__Protobuf__Any *retry_info(uint32_t ms, struct base_arena *arena)
     delay.seconds = ms / 1000;
     delay.nanos = (int32_t)(ms % 1000 * 1000000);
     info.retry_delay = &delay;
-    return detail(RETRY_INFO, &info.base, arena);
+    return ch_any_of(arena, &info.base);
 }
 
 static Google__Protobuf__Any *leader_info(const char *leader, struct base_arena *arena)
@@ -62,7 +58,7 @@ static Google__Protobuf__Any *leader_info(const char *leader, struct base_arena 
     entry.value = ch_data_str(leader);
     info.metadata = metadata;
     info.n_metadata = 1;
-    return detail(ERROR_INFO, &info.base, arena);
+    return ch_any_of(arena, &info.base);
 }
 
 void ch_status_encode(const struct base_status *status, struct base_buf *out)

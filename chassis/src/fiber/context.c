@@ -9,8 +9,7 @@
 
 struct ch_context *ch_context_new(void)
 {
-    struct ch_context *context = calloc(1, sizeof(*context));
-    BASE_ASSERT(context != NULL);
+    struct ch_context *context = base_calloc(1, sizeof(*context));
     context->deadline = CH_NEVER;
     context->criticality = CH_DEFAULT;
     context->refs = 1;

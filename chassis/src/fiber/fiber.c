@@ -230,8 +230,7 @@ static struct ch_fiber *take_fiber(struct ch_loop *loop)
         munmap(map, CH_FIBER_STACK + GUARD_BYTES);
         return NULL;
     }
-    fiber = calloc(1, sizeof(*fiber));
-    BASE_ASSERT(fiber != NULL);
+    fiber = base_calloc(1, sizeof(*fiber));
     fiber->stack = map + GUARD_BYTES;
     return fiber;
 }

@@ -168,11 +168,10 @@ static void *guard_main(void *arg)
 
 struct ch__guard *ch__guard_start(struct ch_loop *loop, const struct ch__guard_options *options)
 {
-    struct ch__guard *guard = calloc(1, sizeof(*guard));
+    struct ch__guard *guard = base_calloc(1, sizeof(*guard));
     struct sigaction action = { .sa_sigaction = note, .sa_flags = SA_SIGINFO | SA_RESTART };
     pthread_condattr_t monotonic;
     void *frame;
-    BASE_ASSERT(guard != NULL);
     guard->loop = loop;
     guard->options = *options;
     guard->watched = pthread_self();

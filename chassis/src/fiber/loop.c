@@ -22,9 +22,6 @@ struct ch_loop *ch_loop_current(void)
 void ch_loop_init(struct ch_loop *loop, ch_time (*clock)(void *clock_self), void *clock_self)
 {
     *loop = (struct ch_loop){ .clock = clock, .clock_self = clock_self };
-    const char *seed = getenv("STRATA_SHUFFLE");
-    if (seed)
-        loop->shuffle = strtoull(seed, NULL, 0);
     ch_loop_enter(loop);
 }
 
@@ -55,8 +52,7 @@ void ch_loop_make_ready(struct ch_loop *loop, struct ch_fiber *fiber)
 {
     if (loop->ready_len == loop->ready_cap) {
         size_t cap = loop->ready_cap ? loop->ready_cap * 2 : 64;
-        struct ch_fiber **ring = malloc(cap * sizeof(struct ch_fiber *));
-        BASE_ASSERT(ring != NULL);
+        struct ch_fiber **ring = base_malloc(cap * sizeof(struct ch_fiber *));
         for (size_t i = 0; i < loop->ready_len; i++)
             ring[i] = loop->ready[(loop->ready_head + i) & (loop->ready_cap - 1)];
         free(loop->ready);
@@ -65,15 +61,6 @@ void ch_loop_make_ready(struct ch_loop *loop, struct ch_fiber *fiber)
         loop->ready_head = 0;
     }
     loop->ready[(loop->ready_head + loop->ready_len++) & (loop->ready_cap - 1)] = fiber;
-}
-
-static uint64_t next_shuffle(struct ch_loop *loop)
-{
-    uint64_t x = loop->shuffle;
-    x ^= x << 13;
-    x ^= x >> 7;
-    x ^= x << 17;
-    return loop->shuffle = x;
 }
 
 static struct ch_fiber **ready_at(struct ch_loop *loop, size_t index)
@@ -88,10 +75,8 @@ static void ready_swap(struct ch_loop *loop, size_t a, size_t b)
     *ready_at(loop, b) = other;
 }
 
-static struct ch_fiber *take_ready(struct ch_loop *loop, size_t among)
+static struct ch_fiber *take_ready(struct ch_loop *loop)
 {
-    if (loop->shuffle && among > 1)
-        ready_swap(loop, 0, next_shuffle(loop) % among);
     struct ch_fiber *fiber = *ready_at(loop, 0);
     loop->ready_head = (loop->ready_head + 1) & (loop->ready_cap - 1);
     loop->ready_len--;
@@ -110,8 +95,8 @@ static void run_urgent(struct ch_loop *loop)
     for (size_t i = loop->ready_len; i-- > 0;)
         if (i < loop->turn_left || !is_urgent(*ready_at(loop, i)))
             ready_swap(loop, i, --urgent);
-    while (urgent > 0)
-        ch_fiber_enter(loop, take_ready(loop, urgent--));
+    while (urgent-- > 0)
+        ch_fiber_enter(loop, take_ready(loop));
 }
 
 /* Lets one fiber that gave way go on, at the end of the ring, when nothing else is ready or it has
@@ -169,8 +154,10 @@ static void run_part(struct ch_loop *loop)
     ch_time until = loop->slice_start + CH__TURN_PART;
     if (loop->turn_left == 0)
         turn_begin(loop, loop->slice_start);
-    while (loop->turn_left > 0 && loop->slice_start < until)
-        ch_fiber_enter(loop, take_ready(loop, loop->turn_left--));
+    while (loop->turn_left > 0 && loop->slice_start < until) {
+        loop->turn_left--;
+        ch_fiber_enter(loop, take_ready(loop));
+    }
     if (loop->slice_start > until)
         loop->rest_until =
             loop->slice_start + MIN((loop->slice_start - until) / REST_PARTS, REST_MAX);
@@ -230,11 +217,7 @@ void ch_timer_set(struct ch_timer *timer, ch_time deadline, void (*fire)(struct 
     timer->deadline = deadline;
     if (deadline == CH_NEVER)
         return;
-    if (loop->heap_len == loop->heap_cap) {
-        loop->heap_cap = loop->heap_cap ? loop->heap_cap * 2 : 64;
-        loop->heap = realloc(loop->heap, loop->heap_cap * sizeof(struct ch_timer *));
-        BASE_ASSERT(loop->heap != NULL);
-    }
+    BASE_RESERVE(loop->heap, loop->heap_cap, loop->heap_len + 1);
     loop->heap_len++;
     heap_up(loop, timer, loop->heap_len);
 }

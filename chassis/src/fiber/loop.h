@@ -72,7 +72,6 @@ struct ch_loop {
     size_t heap_len, heap_cap;
     struct ch_fiber *pool, *all;
     size_t pooled, live;
-    uint64_t shuffle; /* xorshift state; 0: FIFO */
     uint64_t switches;
     ch_time slice_start;
     struct ch__payer system;
@@ -92,8 +91,7 @@ struct ch_loop {
 
 /* The calling thread's loop; NULL outside one. */
 struct ch_loop *ch_loop_current(void);
-/* Makes it the thread's loop. `clock` tells its time. STRATA_SHUFFLE=seed in the environment
- * shuffles its ready ring. */
+/* Makes it the thread's loop. `clock` tells its time. */
 void ch_loop_init(struct ch_loop *loop, ch_time (*clock)(void *clock_self), void *clock_self);
 /* No fiber may be live. */
 void ch_loop_destroy(struct ch_loop *loop);

@@ -23,11 +23,6 @@ struct base_status ch_outcome_status(enum ch_outcome outcome, const char *what)
 
 /* ---- mutex ---- */
 
-void ch_mutex_init(struct ch_mutex *mutex)
-{
-    *mutex = (struct ch_mutex){ 0 };
-}
-
 bool ch_mutex_try_lock(struct ch_mutex *mutex)
 {
     struct ch_fiber *self = ch_fiber_current();
@@ -74,11 +69,6 @@ void ch_mutex_unlock(struct ch_mutex *mutex)
 
 /* ---- condition ---- */
 
-void ch_cond_init(struct ch_cond *cond)
-{
-    *cond = (struct ch_cond){ 0 };
-}
-
 enum ch_outcome ch_cond_wait(struct ch_cond *cond, ch_time deadline)
 {
     struct ch_wait_node node = { 0 };
@@ -104,11 +94,6 @@ void ch_cond_broadcast(struct ch_cond *cond)
 }
 
 /* ---- done ---- */
-
-void ch_done_init(struct ch_done *done)
-{
-    *done = (struct ch_done){ 0 };
-}
 
 void ch_done_set(struct ch_done *done)
 {
@@ -189,4 +174,13 @@ void ch_gather_wait(struct ch_gather *gather)
         return;
     ch_gate_cancel(&gather->gate);
     ch_gate_join_always(&gather->gate);
+}
+
+void ch_gather_many(const char *name, size_t count, ch_fiber_fn *fn, void *arg)
+{
+    struct ch_gather gather;
+    ch_gather_init(&gather, name);
+    for (size_t i = 0; i < count; i++)
+        ch_gather_add(&gather, fn, arg);
+    ch_gather_wait(&gather);
 }

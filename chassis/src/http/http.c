@@ -57,9 +57,8 @@ struct base_status ch_http_start(struct ch_env *env, const char *address,
         return base_status_make(BASE_UNIMPLEMENTED, "there is no HTTP in a simulated env");
     if (address)
         BASE_TRY(ch__listen(env, address, bound, &listen_fd));
-    struct ch_http_server *server = calloc(1, sizeof(*server));
+    struct ch_http_server *server = base_calloc(1, sizeof(*server));
     pthread_condattr_t monotonic;
-    BASE_ASSERT(server);
     server->env = env;
     server->handler = *handler;
     server->bodies.max = CH__HTTP_HELD_BYTES_MAX;

@@ -81,8 +81,7 @@ static void let_go(struct exchange *exchange)
 void *ch__http_begin(void *arg, const char *uri, struct MHD_Connection *connection)
 {
     struct ch_http_server *server = arg;
-    struct exchange *exchange = calloc(1, sizeof(*exchange));
-    BASE_ASSERT(exchange);
+    struct exchange *exchange = base_calloc(1, sizeof(*exchange));
     exchange->server = server;
     exchange->connection = connection;
     exchange->group = address_group(connection);

@@ -77,8 +77,7 @@ static struct ch_counter *counter(struct ch_env *env, const char *outcome)
 
 struct ch_keys *ch_keys_new(struct ch_env *env, struct ch_naming *naming, const char *cell)
 {
-    struct ch_keys *keys = calloc(1, sizeof(*keys));
-    BASE_ASSERT(keys);
+    struct ch_keys *keys = base_calloc(1, sizeof(*keys));
     keys->env = env;
     keys->remembered = counter(env, "outcome=\"remembered\"");
     keys->checked = counter(env, "outcome=\"checked\"");

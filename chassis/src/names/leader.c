@@ -31,26 +31,21 @@ struct ch_leader_stream {
 
 struct ch_leader *ch_leader_new(struct ch_env *env, const char *target, struct ch_naming *naming)
 {
-    struct ch_leader *leader = calloc(1, sizeof(*leader));
+    struct ch_leader *leader = base_calloc(1, sizeof(*leader));
 
-    BASE_ASSERT(leader);
     leader->env = env;
     leader->slack = 1;
     leader->naming = naming;
-    leader->target = strdup(target);
-    BASE_ASSERT(leader->target);
+    leader->target = base_strdup(target);
     ch_gate_init(&leader->gate, env, "leader");
     ch_gate_init(&leader->reapers, env, "leader reapers");
-    ch_cond_init(&leader->changed);
-    ch_cond_init(&leader->watch);
     if (*target == '/') {
         if (naming)
             base_status_drop(
                 ch_gate_spawn(&leader->gate, "leader names", ch__leader_follow_fiber, leader));
     } else {
-        char *text = strdup(target), *state = NULL;
+        char *text = base_strdup(target), *state = NULL;
 
-        BASE_ASSERT(text);
         for (char *address = strtok_r(text, ", ", &state); address;
              address = strtok_r(NULL, ", ", &state))
             (void)ch__leader_member_add(leader, address, address);
@@ -301,8 +296,7 @@ struct base_status ch_leader_open(struct ch_leader *leader, const struct ch_meth
     at = leader->at;
     member = &leader->members[at];
     member->uses++;
-    stream = calloc(1, sizeof(*stream));
-    BASE_ASSERT(stream);
+    stream = base_calloc(1, sizeof(*stream));
     stream->leader = leader;
     ch__leader_owe(leader, &stream->owing, at, CH__LEADER_OWING_MS);
     if (member->suspect && !ch__leader_ping(leader, member, CH__LEADER_PING_SUSPECT_MS, latest))

@@ -67,8 +67,7 @@ struct ch__member *ch__leader_member_add(struct ch_leader *leader, const char *n
 
         if (member->name)
             continue;
-        *member = (struct ch__member){ .name = strdup(name), .address = strdup(address) };
-        BASE_ASSERT(member->name && member->address);
+        *member = (struct ch__member){ .name = base_strdup(name), .address = base_strdup(address) };
         ch_cond_broadcast(&leader->changed);
         return member;
     }
@@ -339,8 +338,7 @@ static void take_entry(struct ch_leader *leader, const char *path, const char *a
             return;
     } else if (strcmp(member->address, address) != 0) {
         free(member->address);
-        member->address = strdup(address);
-        BASE_ASSERT(member->address);
+        member->address = base_strdup(address);
         member_break(leader, member);
         member->suspect = false;
     }

@@ -8,14 +8,12 @@
 
 struct ch_naming *ch_naming_new(struct ch_env *env, const char *masters)
 {
-    struct ch_naming *naming = calloc(1, sizeof(*naming));
-    BASE_ASSERT(naming);
+    struct ch_naming *naming = base_calloc(1, sizeof(*naming));
     naming->resolver = (struct ch_resolver){ .follow = ch__naming_follow };
     naming->env = env;
     naming->masters = ch_leader_new(env, masters, NULL);
     ch_gate_init(&naming->gate, env, "naming");
     ch_gate_init(&naming->farewells, env, "naming farewells");
-    ch_cond_init(&naming->changed);
     naming->lost = ch_counter(env, "strata_chassis_naming_sessions_lost_total", "",
                               "Sessions that could not be kept alive.");
     naming->calls_failed =
@@ -27,8 +25,7 @@ struct ch_naming *ch_naming_new(struct ch_env *env, const char *masters)
 void ch_naming_set_owner(struct ch_naming *naming, const char *owner)
 {
     free(naming->owner);
-    naming->owner = strdup(owner);
-    BASE_ASSERT(naming->owner);
+    naming->owner = base_strdup(owner);
 }
 
 struct ch_resolver *ch_naming_resolver(struct ch_naming *naming)

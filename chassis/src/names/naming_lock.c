@@ -30,14 +30,10 @@ struct ch_lock {
 
 static struct ch_lock *lock_new(struct ch_naming *naming, const char *path, struct base_bytes value)
 {
-    struct ch_lock *lock = calloc(1, sizeof(*lock));
-    BASE_ASSERT(lock);
+    struct ch_lock *lock = base_calloc(1, sizeof(*lock));
     lock->naming = naming;
-    lock->path = strdup(path);
-    BASE_ASSERT(lock->path);
+    lock->path = base_strdup(path);
     base_buf_put_bytes(&lock->value, value);
-    ch_cond_init(&lock->changed);
-    ch_done_init(&lock->released);
     lock->next = naming->locks;
     if (naming->locks)
         naming->locks->prev = lock;

@@ -12,6 +12,8 @@
 
 #include <stdlib.h>
 
+#include "base/search.h"
+
 /* Another zone that was not there in so many rounds is asked less often, by this factor. */
 enum { FAR_ROUNDS = 10, FAR_PAUSES = 10 };
 
@@ -67,14 +69,7 @@ static int by_path(const void *a, const void *b)
 /* Where `path` is, or where it belongs. */
 static size_t position(const struct ch_name_watch *watch, const char *path, bool *found)
 {
-    size_t low = 0, high = watch->count;
-    while (low < high) {
-        size_t mid = (low + high) / 2;
-        if (strcmp(watch->entries[mid].path, path) < 0)
-            low = mid + 1;
-        else
-            high = mid;
-    }
+    size_t low = BASE_SEARCH(i, watch->count, strcmp(watch->entries[i].path, path) < 0);
     *found = low < watch->count && strcmp(watch->entries[low].path, path) == 0;
     return low;
 }
@@ -89,11 +84,7 @@ static bool entry_put(struct ch_name_watch *watch, struct ch_name_entry entry)
         watch->entries[at] = entry;
         return !same;
     }
-    if (watch->count == watch->cap) {
-        watch->cap = watch->cap ? watch->cap * 2 : 16;
-        watch->entries = reallocarray(watch->entries, watch->cap, sizeof(*watch->entries));
-        BASE_ASSERT(watch->entries);
-    }
+    BASE_RESERVE(watch->entries, watch->cap, watch->count + 1);
     memmove(&watch->entries[at + 1], &watch->entries[at],
             (watch->count - at) * sizeof(*watch->entries));
     watch->entries[at] = entry;
@@ -119,8 +110,7 @@ static bool entry_drop(struct ch_name_watch *watch, struct base_bytes path_bytes
 static bool entries_replace(struct ch_name_watch *watch, const CH__PB(WatchEvent) * event)
 {
     size_t count = event->n_nodes;
-    struct ch_name_entry *fresh = calloc(count + 1, sizeof(*fresh));
-    BASE_ASSERT(fresh);
+    struct ch_name_entry *fresh = base_calloc(count + 1, sizeof(*fresh));
     for (size_t i = 0; i < count; i++)
         fresh[i] = entry_make(event->nodes[i]);
     qsort(fresh, count, sizeof(*fresh), by_path);
@@ -248,14 +238,10 @@ static void watch_fiber(void *arg)
 
 struct ch_name_watch *ch_name_watch(struct ch_naming *naming, const char *prefix)
 {
-    struct ch_name_watch *watch = calloc(1, sizeof(*watch));
-    BASE_ASSERT(watch);
+    struct ch_name_watch *watch = base_calloc(1, sizeof(*watch));
     watch->naming = naming;
-    watch->prefix = strdup(prefix);
-    BASE_ASSERT(watch->prefix);
+    watch->prefix = base_strdup(prefix);
     ch_gate_init(&watch->gate, naming->env, "naming watch");
-    ch_cond_init(&watch->changed);
-    ch_cond_init(&watch->activity);
     watch->next = naming->watches;
     if (naming->watches)
         naming->watches->prev = watch;

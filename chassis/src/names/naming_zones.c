@@ -38,14 +38,12 @@ struct ch__zones {
 
 void ch_naming_set_zones(struct ch_naming *naming, const char *own_cell, const char *file)
 {
-    struct ch__zones *zones = calloc(1, sizeof(*zones));
+    struct ch__zones *zones = base_calloc(1, sizeof(*zones));
 
-    BASE_ASSERT(zones && !naming->zones);
+    BASE_ASSERT(!naming->zones);
     zones->env = naming->env;
-    zones->own = strdup(own_cell);
-    zones->file = strdup(file);
-    BASE_ASSERT(zones->own && zones->file);
-    ch_mutex_init(&zones->reading);
+    zones->own = base_strdup(own_cell);
+    zones->file = base_strdup(file);
     naming->zones = zones;
 }
 
@@ -88,14 +86,11 @@ static struct zone *zone_get(struct ch__zones *zones, const char *name)
     if (!line || strcmp(line->masters, "-") == 0)
         return NULL;
 
-    struct zone *zone = calloc(1, sizeof(*zone));
+    struct zone *zone = base_calloc(1, sizeof(*zone));
 
-    BASE_ASSERT(zone);
-    zone->name = strdup(name);
-    zone->masters = strdup(line->masters);
-    BASE_ASSERT(zone->name && zone->masters);
-    if (line->via && asprintf(&zone->via, "%s %s", line->via, zones->own) < 0)
-        abort();
+    zone->name = base_strdup(name);
+    zone->masters = base_strdup(line->masters);
+    zone->via = line->via ? base_printf("%s %s", line->via, zones->own) : NULL;
     zone->naming = ch_naming_new(zones->env, zone->masters);
     zone->naming->masters->via = zone->via;
     zone->naming->far = true;

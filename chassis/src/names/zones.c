@@ -35,8 +35,7 @@ struct base_status ch_zones_read(struct ch_env *env, const char *file, struct ba
 
     *count = 0;
     BASE_TRY(ch_file_read_all(env, file, FILE_BYTES_MAX, &bytes));
-    text = base_bytes_cstr(arena, base_buf_bytes(&bytes));
-    base_buf_free(&bytes);
+    text = base_buf_keep_str(arena, &bytes);
     for (const char *c = text; *c; c++)
         lines += *c == '\n';
     *zones = BASE_NEW_ARRAY(arena, struct ch_zone, lines);

@@ -31,8 +31,7 @@ void ch_event_at(struct ch_env *env, enum ch_log_level level, const char *file, 
     struct events *events = events_of(env);
     struct ch_kept_event **place = &events->ring[events->count++ % CH_EVENTS_MAX];
     if (!*place)
-        *place = malloc(sizeof(**place) + CH_EVENT_TEXT_MAX);
-    BASE_ASSERT(*place != NULL);
+        *place = base_malloc(sizeof(**place) + CH_EVENT_TEXT_MAX);
     (*place)->wall_us = ch_wall_us(env);
     (*place)->level = level;
     va_list args;

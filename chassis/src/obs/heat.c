@@ -54,8 +54,7 @@ static struct slot *slot_begin(struct heat *heat, size_t ring, ch_time now)
     int64_t number = now / shapes[ring].step;
     struct slot **slot = &heat->slots[ring][number % shapes[ring].slots];
     if (!*slot)
-        *slot = calloc(1, sizeof(**slot));
-    BASE_ASSERT(*slot != NULL);
+        *slot = base_calloc(1, sizeof(**slot));
     (*slot)->end = (number + 1) * shapes[ring].step;
     (*slot)->uses = 0;
     return heat->current[ring] = *slot;
@@ -83,8 +82,7 @@ static struct ch_heat_sample *sample_new(const char *space, struct base_bytes ke
            shown_len = strnlen(shown, CH_HEAT_TEXT_MAX),
            key_len = key.len < KEY_MAX ? key.len : KEY_MAX;
     struct ch_heat_sample *sample =
-        calloc(1, sizeof(*sample) + key_len + space_len + 1 + shown_len + 1);
-    BASE_ASSERT(sample != NULL);
+        base_calloc(1, sizeof(*sample) + key_len + space_len + 1 + shown_len + 1);
     uint8_t *rest = (uint8_t *)(sample + 1);
     if (key_len)
         sample->key = base_bytes(memcpy(rest, key.data, key_len), key_len);

@@ -19,8 +19,7 @@ struct ch_histogram {
 
 struct ch_histogram *ch_histogram_new(void)
 {
-    struct ch_histogram *histogram = calloc(1, sizeof(*histogram));
-    BASE_ASSERT(histogram);
+    struct ch_histogram *histogram = base_calloc(1, sizeof(*histogram));
     histogram->least = UINT64_MAX;
     return histogram;
 }
@@ -59,8 +58,7 @@ static uint64_t middle(size_t octave, size_t cell)
 static uint64_t *octave_of(struct ch_histogram *histogram, size_t octave)
 {
     if (__builtin_expect(!histogram->octaves[octave], 0)) {
-        histogram->octaves[octave] = calloc(CELLS, sizeof(uint64_t));
-        BASE_ASSERT(histogram->octaves[octave]);
+        histogram->octaves[octave] = base_calloc(CELLS, sizeof(uint64_t));
     }
     return histogram->octaves[octave];
 }

@@ -21,7 +21,7 @@
 
 #include "chassis/metrics.h"
 #include "env/env_int.h"
-#include "proto/proto_wire.h"
+#include "base/codec.h"
 
 enum {
     QUEUE_BYTES = 1 << 20,
@@ -169,8 +169,7 @@ static struct logger *logger_of(struct ch_env *env)
     if (logger)
         return logger;
     logger = ch__env_ext(env, CH_EXT_LOG, sizeof(*logger), logger_free);
-    struct queue *queue = calloc(1, sizeof(*queue));
-    BASE_ASSERT(queue);
+    struct queue *queue = base_calloc(1, sizeof(*queue));
     pthread_condattr_t monotonic;
     pthread_condattr_init(&monotonic);
     pthread_condattr_setclock(&monotonic, CLOCK_MONOTONIC);
@@ -244,7 +243,7 @@ static bool site_admit(struct logger *logger, const char *file, int line, ch_tim
 static size_t utf8_len(const unsigned char *text, size_t len)
 {
     size_t n = *text < 0x80 ? 1 : *text < 0xE0 ? 2 : *text < 0xF0 ? 3 : 4;
-    return n <= len && ch__utf8_valid(base_bytes(text, n)) ? n : 0;
+    return n <= len && base_is_utf8(base_bytes(text, n)) ? n : 0;
 }
 
 void ch__json_escape(struct base_buf *out, const char *text)
@@ -348,9 +347,7 @@ void ch_log_at(struct ch_env *env, enum ch_log_level level, const char *file, in
     struct logger *logger = logger_of(env);
     if (level < logger->least)
         return;
-    char *message = malloc(MESSAGE_MAX); /* not on the fiber's stack */
-    if (!message)
-        return;
+    char *message = base_malloc(MESSAGE_MAX); /* not on the fiber's stack */
     va_list args;
     va_start(args, fmt);
     vsnprintf(message, MESSAGE_MAX, fmt, args);

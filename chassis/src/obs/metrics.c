@@ -88,8 +88,7 @@ static char *key_make(const char *name, const char *labels, size_t *len)
     size_t name_len = strlen(name), labels_len = strlen(labels);
     while (labels_len > 0 && labels[labels_len - 1] == ',')
         labels_len--;
-    char *key = malloc(name_len + 1 + 2 * labels_len + 1);
-    BASE_ASSERT(key);
+    char *key = base_malloc(name_len + 1 + 2 * labels_len + 1);
     memcpy(key, name, name_len);
     size_t at = name_len;
     key[at++] = '\1';
@@ -124,8 +123,7 @@ static struct metric *metric_get(struct ch_env *env, enum kind kind, const char 
         registry->refused_count->value++;
         return &registry->refused[kind];
     }
-    metric = calloc(1, sizeof(*metric));
-    BASE_ASSERT(metric);
+    metric = base_calloc(1, sizeof(*metric));
     metric->key = key;
     metric->name = name;
     metric->help = help;
@@ -189,8 +187,7 @@ static int by_name(const void *a, const void *b)
 void ch_gauges_on_read(struct ch_env *env, ch_gauges_fn *fn, void *self)
 {
     struct registry *registry = registry_of(env);
-    struct updater *updater = malloc(sizeof(*updater));
-    BASE_ASSERT(updater);
+    struct updater *updater = base_malloc(sizeof(*updater));
     *updater = (struct updater){ fn, self, registry->updaters };
     registry->updaters = updater;
 }
@@ -210,8 +207,7 @@ struct ch__metric *ch__metrics_read(struct ch_env *env, size_t *count)
     struct registry *registry = registry_of(env);
     for (const struct updater *updater = registry->updaters; updater; updater = updater->next)
         updater->fn(env, updater->self);
-    struct ch__metric *all = calloc(HASH_COUNT(registry->metrics) + 1, sizeof(*all));
-    BASE_ASSERT(all);
+    struct ch__metric *all = base_calloc(HASH_COUNT(registry->metrics) + 1, sizeof(*all));
     size_t n = 0;
     for (const struct metric *metric = registry->metrics; metric; metric = metric->hh.next)
         all[n++] = (struct ch__metric){

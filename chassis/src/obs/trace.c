@@ -39,7 +39,6 @@ void ch__trace_setup(struct ch_env *env, const char *process,
     BASE_ASSERT(!env->ext[CH_EXT_TRACE]);
     struct tracer *tracer = ch__env_ext(env, CH_EXT_TRACE, sizeof(*tracer), tracer_free);
     *tracer = (struct tracer){ process, settings, ch_random(env) };
-    ch_cond_init(&tracer->kept.grown);
 }
 
 const char *ch_trace_process(struct ch_env *env)
@@ -175,10 +174,9 @@ static void keep(struct ch_env *env, struct ch__kept_ring *ring, const struct ch
     struct base_buf spans = { 0 };
     size_t tenant_size = strlen(ch_tenant()) + 1;
     ch_spans_add(&spans, span);
-    struct ch__kept_trace *trace = malloc(sizeof(*trace) + tenant_size + spans.len);
+    struct ch__kept_trace *trace = base_malloc(sizeof(*trace) + tenant_size + spans.len);
     if (!ring->traces)
-        ring->traces = calloc(CH__KEPT_MAX, sizeof(struct ch__kept_trace *));
-    BASE_ASSERT(trace && ring->traces);
+        ring->traces = base_calloc(CH__KEPT_MAX, sizeof(struct ch__kept_trace *));
     char *rest = (char *)(trace + 1);
     *trace = (struct ch__kept_trace){
         .parent = context->trace.parent,

@@ -48,9 +48,8 @@ static size_t find(const struct troubles *troubles, const char *what)
 
 static struct trouble *begin(struct ch_env *env, struct troubles *troubles, const char *what)
 {
-    struct trouble *trouble = calloc(1, sizeof(*trouble));
-    char *copy = strdup(what);
-    BASE_ASSERT(trouble && copy);
+    struct trouble *trouble = base_calloc(1, sizeof(*trouble));
+    char *copy = base_strdup(what);
     *trouble = (struct trouble){ .what = copy, .since = ch_now(env) };
     return troubles->all[troubles->count++] = trouble;
 }

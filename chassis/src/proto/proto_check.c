@@ -11,6 +11,8 @@
 
 #include "proto_wire.h"
 
+#include "base/codec.h"
+
 struct frame {
     const ProtobufCMessageDescriptor *descriptor; /* NULL inside a group */
     const ProtobufCFieldDescriptor *field;        /* in the frame below: this is its value */
@@ -101,7 +103,7 @@ static struct base_status check_len(struct check *c, const ProtobufCFieldDescrip
     c->at += len;
     if (fit == CH__FIT_PACKED)
         return check_packed(c, field, body);
-    if (fit == CH__FIT_ONE && (field->reserved_flags & CH_FIELD_STRING) && !ch__utf8_valid(body))
+    if (fit == CH__FIT_ONE && (field->reserved_flags & CH_FIELD_STRING) && !base_is_utf8(body))
         return fail(c, field, "not valid UTF-8");
     return BASE_STATUS_OK;
 }

@@ -39,3 +39,10 @@ bool ch_proto_equal(const ProtobufCMessage *a, const ProtobufCMessage *b)
     base_buf_free(&right);
     return equal;
 }
+
+struct base_bytes ch_proto_bytes(struct base_arena *arena, const ProtobufCMessage *message)
+{
+    struct base_buf bytes = { 0 };
+    ch_proto_encode(message, &bytes);
+    return base_buf_keep(arena, &bytes);
+}

@@ -194,8 +194,7 @@ static struct base_status read_mask(struct reader *r, ProtobufCMessage *message,
         bool fits = ch__mask_from_json(base_bytes(text.data + from, i - from), &snake);
         ProtobufCBinaryData *slot =
             ch__slot_add(message, &message->descriptor->fields[0], r->arena);
-        *slot = ch_data_of(base_bytes_dup(r->arena, base_buf_bytes(&snake)));
-        base_buf_free(&snake);
+        *slot = ch_data_of(base_buf_keep(r->arena, &snake));
         if (!fits)
             return ch__json_fail(path, "a path with an underscore");
         from = i + 1;

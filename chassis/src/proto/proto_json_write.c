@@ -9,6 +9,8 @@
 #include "proto_json.h"
 #include "proto_wire.h"
 
+#include "base/codec.h"
+
 struct writer {
     struct base_buf *out;
     bool enum_numbers;
@@ -99,7 +101,7 @@ static struct base_status put_text(struct writer *w, const ProtobufCFieldDescrip
         base_buf_put_u8(w->out, '"');
         return BASE_STATUS_OK;
     }
-    if (!ch__utf8_valid(bytes))
+    if (!base_is_utf8(bytes))
         return base_status_make(BASE_INVALID_ARGUMENT, "%s: not valid UTF-8", field->name);
     put_escaped(w->out, bytes);
     return BASE_STATUS_OK;
@@ -247,7 +249,7 @@ static struct base_status write_mask(struct writer *w, const ProtobufCMessage *m
         fits = ch__mask_to_json(
                    ch_bytes_of(*(const ProtobufCBinaryData *)ch__slot_get(message, paths, i)),
                    &text) &&
-               ch__utf8_valid(base_buf_bytes(&text));
+               base_is_utf8(base_buf_bytes(&text));
     }
     if (fits)
         put_escaped(w->out, base_buf_bytes(&text));

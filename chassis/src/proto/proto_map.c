@@ -35,8 +35,9 @@ void ch__map_dedup(ProtobufCMessage *message, const ProtobufCFieldDescriptor *fi
     size_t slots = SMALL;
     while (slots < *count * 2)
         slots *= 2;
-    uint32_t small[SMALL] = { 0 }, *table = slots == SMALL ? small : calloc(slots, sizeof(*table));
-    BASE_ASSERT(table && *count < UINT32_MAX);
+    uint32_t small[SMALL] = { 0 },
+             *table = slots == SMALL ? small : base_calloc(slots, sizeof(*table));
+    BASE_ASSERT(*count < UINT32_MAX);
     for (size_t i = 0; i < *count; i++) {
         uint32_t *slot = find(table, slots - 1, entries, key_of(entries[i]));
         if (*slot) {

@@ -94,7 +94,4 @@ struct base_status ch__proto_check(const ProtobufCMessageDescriptor *descriptor,
 ProtobufCMessage *ch__proto_build(const ProtobufCMessageDescriptor *descriptor,
                                   struct base_bytes bytes, struct base_arena *arena);
 
-/* proto_utf8.c. Well-formed UTF-8: no overlong forms, no surrogates, nothing above U+10FFFF. */
-bool ch__utf8_valid(struct base_bytes text);
-
 #endif

@@ -108,8 +108,7 @@ enum ch__room ch__shares_take(struct ch__shares *shares, int fd,
         return answer;
     if ((size_t)fd >= shares->place_count) {
         size_t count = (size_t)fd * 2 + 64;
-        shares->places = realloc(shares->places, count * sizeof(shares->places[0]));
-        BASE_ASSERT(shares->places != NULL);
+        shares->places = base_realloc(shares->places, count * sizeof(shares->places[0]));
         memset(shares->places + shares->place_count, 0,
                (count - shares->place_count) * sizeof(shares->places[0]));
         shares->place_count = count;

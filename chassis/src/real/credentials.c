@@ -70,7 +70,7 @@ static grpc_tls_credentials_options *tls_options(struct ch__credentials *credent
     const char *watched = joined ? certificate : authorities;
     if (!credentials->watched || strcmp(credentials->watched, watched) != 0) {
         ch__credentials_free(credentials);
-        credentials->watched = strdup(watched);
+        credentials->watched = base_strdup(watched);
         credentials->provider = grpc_tls_certificate_provider_file_watcher_create(
             joined ? key : NULL, joined ? certificate : NULL, authorities, WATCH_S);
     }
@@ -112,8 +112,7 @@ static struct ch_identity identity_of(struct ch__credentials *credentials, struc
         return (struct ch_identity){ 0 };
     if (HASH_COUNT(credentials->known) == KNOWN_MAX)
         known_clear(credentials);
-    known = malloc(sizeof(*known) + pem.len);
-    BASE_ASSERT(known);
+    known = base_malloc(sizeof(*known) + pem.len);
     known->identity = facts.identity;
     memcpy(known->pem, pem.data, pem.len);
     HASH_ADD_KEYPTR(hh, credentials->known, known->pem, pem.len, known);
@@ -169,8 +168,7 @@ void ch__roster_file_open(struct ch__roster_file *file)
 {
     char path[PATH_MAX];
     BASE_ASSERT(path_of("roster", path));
-    *file = (struct ch__roster_file){ .path = strdup(path) };
-    BASE_ASSERT(file->path);
+    *file = (struct ch__roster_file){ .path = base_strdup(path) };
     ch__roster_file_look(file);
 }
 

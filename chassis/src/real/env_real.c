@@ -461,9 +461,8 @@ static void queue_close(struct real_env *self)
 
 int ch_env_run(ch_main_fn *main_fn, void *arg)
 {
-    struct real_env *self = calloc(1, sizeof(*self));
+    struct real_env *self = base_calloc(1, sizeof(*self));
     sigset_t blocked, before;
-    BASE_ASSERT(self != NULL);
     signal_set(&blocked);
     pthread_sigmask(SIG_BLOCK, &blocked, &before);
     signal(SIGPIPE, SIG_IGN);

@@ -198,12 +198,8 @@ static void do_list(void *arg)
     while ((entry = readdir(dir))) {
         if (strcmp(entry->d_name, ".") == 0 || strcmp(entry->d_name, "..") == 0)
             continue;
-        if (r->name_count == cap) {
-            cap = cap ? cap * 2 : 32;
-            r->names = realloc(r->names, cap * sizeof(char *));
-            BASE_ASSERT(r->names != NULL);
-        }
-        r->names[r->name_count++] = strdup(entry->d_name);
+        BASE_RESERVE(r->names, cap, r->name_count + 1);
+        r->names[r->name_count++] = base_strdup(entry->d_name);
     }
     closedir(dir);
     if (r->name_count)
@@ -251,11 +247,10 @@ static CH_WAITS struct base_status file_open(struct ch_env *env, const char *pat
     ch_offload(env, do_open, &r);
     if (r.err)
         return outcome(&r, "open", path);
-    struct real_file *opened = calloc(1, sizeof(*opened));
-    BASE_ASSERT(opened != NULL);
+    struct real_file *opened = base_calloc(1, sizeof(*opened));
     opened->file.env = env;
     opened->fd = r.fd;
-    opened->path = strdup(path);
+    opened->path = base_strdup(path);
     *file = &opened->file;
     return BASE_STATUS_OK;
 }

@@ -138,8 +138,7 @@ static struct base_status watcher_of(struct ch_env *env, struct watcher **out)
     *out = env->ext[CH_EXT_PROCESS];
     if (*out)
         return BASE_STATUS_OK;
-    struct watcher *watcher = calloc(1, sizeof(*watcher));
-    BASE_ASSERT(watcher);
+    struct watcher *watcher = base_calloc(1, sizeof(*watcher));
     watcher->env = env;
     watcher->epoll = epoll_create1(EPOLL_CLOEXEC);
     watcher->wake = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
@@ -204,16 +203,14 @@ static struct base_status process_take(struct ch_env *env, int64_t pid, bool chi
         return errno == ESRCH || errno == EINVAL
                    ? base_status_make(BASE_NOT_FOUND, "there is no process %lld", (long long)pid)
                    : base_status_errno(errno, "pidfd");
-    struct ch_process *process = calloc(1, sizeof(*process));
+    struct ch_process *process = base_calloc(1, sizeof(*process));
     char state;
-    BASE_ASSERT(process);
     *process = (struct ch_process){ .env = env,
                                     .watcher = watcher,
                                     .pidfd = pidfd,
                                     .pid = pid,
                                     .child = child,
                                     .exit_status = -1 };
-    ch_done_init(&process->ended);
     if (!stat_read(pid, &state, &process->start_time) ||
         (!child && (state == 'Z' || state == 'X'))) {
         process_destroy(process);
@@ -299,8 +296,7 @@ static char **environment_make(const char *const *added)
         count++;
     while (added && added[more])
         more++;
-    char **all = calloc(count + more + 1, sizeof(*all));
-    BASE_ASSERT(all);
+    char **all = base_calloc(count + more + 1, sizeof(*all));
     size_t n = 0;
     for (size_t i = 0; i < count; i++) {
         bool replaced = false;

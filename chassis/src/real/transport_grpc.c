@@ -62,8 +62,7 @@ struct ch_tcall *ch__tcall_new(struct ch__grpc *grpc, bool server)
         grpc->pool = call->next;
         grpc->pooled--;
     } else {
-        call = calloc(1, sizeof(*call));
-        BASE_ASSERT(call != NULL);
+        call = base_calloc(1, sizeof(*call));
         grpc_metadata_array_init(&call->initial);
         grpc_metadata_array_init(&call->trailing);
     }

@@ -69,11 +69,6 @@ static void watch_run(struct ch_tag *tag, bool ok)
     watch_start(channel);
 }
 
-static grpc_arg arg_int(const char *key, int value)
-{
-    return (grpc_arg){ .type = GRPC_ARG_INTEGER, .key = (char *)key, .value.integer = value };
-}
-
 static grpc_arg arg_text(const char *key, const char *value)
 {
     return (grpc_arg){ .type = GRPC_ARG_STRING, .key = (char *)key, .value.string = (char *)value };
@@ -106,23 +101,23 @@ static void channel_create(struct ch_tchannel *channel)
     snprintf(header, sizeof(header), "x-strata-cell:%s", *name ? name + 1 : "");
     *name = '\0';
     grpc_arg args[] = {
-        arg_int(GRPC_ARG_MAX_RECEIVE_MESSAGE_LENGTH,
-                channel->bytes_max < INT32_MAX ? (int)channel->bytes_max : -1),
-        arg_int(GRPC_ARG_INITIAL_RECONNECT_BACKOFF_MS, BACKOFF_FIRST_MS),
-        arg_int(GRPC_ARG_MIN_RECONNECT_BACKOFF_MS, CONNECT_MS),
-        arg_int(GRPC_ARG_MAX_RECONNECT_BACKOFF_MS, BACKOFF_MAX_MS),
-        arg_int(GRPC_ARG_DNS_MIN_TIME_BETWEEN_RESOLUTIONS_MS, RESOLVE_MS),
-        arg_int(GRPC_ARG_CLIENT_IDLE_TIMEOUT_MS, IDLE_MS),
-        arg_int(GRPC_ARG_KEEPALIVE_TIME_MS, KEEPALIVE_MS),
-        arg_int(GRPC_ARG_KEEPALIVE_TIMEOUT_MS, KEEPALIVE_TIMEOUT_MS),
-        arg_int(GRPC_ARG_HTTP2_MAX_PINGS_WITHOUT_DATA, 0),
-        arg_int(GRPC_ARG_HTTP2_MAX_FRAME_SIZE, FRAME_BYTES_MAX),
-        arg_int(GRPC_ARG_USE_LOCAL_SUBCHANNEL_POOL, 1),
-        arg_int(GRPC_ARG_ENABLE_PER_MESSAGE_DECOMPRESSION, 0),
-        arg_int(GRPC_ARG_MAX_METADATA_SIZE, CH__HEADER_BYTES_MAX),
-        arg_int(GRPC_ARG_ENABLE_HTTP_PROXY, 0),
-        arg_int(GRPC_ARG_SERVICE_CONFIG_DISABLE_RESOLUTION, 1),
-        arg_int(GRPC_ARG_ENABLE_CHANNELZ, 0),
+        ch__grpc_arg(GRPC_ARG_MAX_RECEIVE_MESSAGE_LENGTH,
+                     channel->bytes_max < INT32_MAX ? (int)channel->bytes_max : -1),
+        ch__grpc_arg(GRPC_ARG_INITIAL_RECONNECT_BACKOFF_MS, BACKOFF_FIRST_MS),
+        ch__grpc_arg(GRPC_ARG_MIN_RECONNECT_BACKOFF_MS, CONNECT_MS),
+        ch__grpc_arg(GRPC_ARG_MAX_RECONNECT_BACKOFF_MS, BACKOFF_MAX_MS),
+        ch__grpc_arg(GRPC_ARG_DNS_MIN_TIME_BETWEEN_RESOLUTIONS_MS, RESOLVE_MS),
+        ch__grpc_arg(GRPC_ARG_CLIENT_IDLE_TIMEOUT_MS, IDLE_MS),
+        ch__grpc_arg(GRPC_ARG_KEEPALIVE_TIME_MS, KEEPALIVE_MS),
+        ch__grpc_arg(GRPC_ARG_KEEPALIVE_TIMEOUT_MS, KEEPALIVE_TIMEOUT_MS),
+        ch__grpc_arg(GRPC_ARG_HTTP2_MAX_PINGS_WITHOUT_DATA, 0),
+        ch__grpc_arg(GRPC_ARG_HTTP2_MAX_FRAME_SIZE, FRAME_BYTES_MAX),
+        ch__grpc_arg(GRPC_ARG_USE_LOCAL_SUBCHANNEL_POOL, 1),
+        ch__grpc_arg(GRPC_ARG_ENABLE_PER_MESSAGE_DECOMPRESSION, 0),
+        ch__grpc_arg(GRPC_ARG_MAX_METADATA_SIZE, CH__HEADER_BYTES_MAX),
+        ch__grpc_arg(GRPC_ARG_ENABLE_HTTP_PROXY, 0),
+        ch__grpc_arg(GRPC_ARG_SERVICE_CONFIG_DISABLE_RESOLUTION, 1),
+        ch__grpc_arg(GRPC_ARG_ENABLE_CHANNELZ, 0),
         arg_text(GRPC_SSL_TARGET_NAME_OVERRIDE_ARG, CH_CERTIFICATE_HOST),
         /* The rest is for `via`: gRPC connects to the proxy, and asks it to CONNECT. */
         arg_text("grpc.http_connect_server", address),
@@ -151,12 +146,10 @@ static bool leads_to(const struct ch_tchannel *channel, const char *host)
 struct ch_tchannel *ch__grpc_channel_new(struct ch_env *env, const char *address, const char *via,
                                          bool outside, size_t message_bytes_max)
 {
-    struct ch_tchannel *channel = calloc(1, sizeof(*channel));
-    BASE_ASSERT(channel != NULL);
+    struct ch_tchannel *channel = base_calloc(1, sizeof(*channel));
     struct ch__grpc *grpc = channel->grpc = ch__grpc_of(env);
-    channel->address = strdup(address);
-    channel->via = via ? strdup(via) : NULL;
-    BASE_ASSERT(channel->address && (channel->via || !via));
+    channel->address = base_strdup(address);
+    channel->via = via ? base_strdup(via) : NULL;
     channel->outside = outside;
     channel->bytes_max = message_bytes_max;
     channel->watch.run = watch_run;
@@ -219,8 +212,7 @@ static void gone_add(struct ch__grpc *grpc, const char *host)
 {
     if (grpc->gone_count == GONE_HOSTS_MAX)
         gone_remove(grpc, 0);
-    grpc->gone = realloc(grpc->gone, (grpc->gone_count + 1) * CH_HOST_MAX);
-    BASE_ASSERT(grpc->gone != NULL);
+    grpc->gone = base_realloc(grpc->gone, (grpc->gone_count + 1) * CH_HOST_MAX);
     snprintf(grpc->gone[grpc->gone_count++], CH_HOST_MAX, "%s", host);
     host_reset(grpc, host, true);
 }

@@ -66,7 +66,6 @@ struct ch_tcall {
     size_t header_count;
     ch_time deadline;
     /* server */
-    struct ch_tlistener *listener;
     grpc_call_details request;
     int cancel_flag;
     void (*on_cancel)(void *self);
@@ -178,5 +177,10 @@ void ch__grpc_reply(struct ch_tcall *call, const struct base_bytes *message,
  * run, unless the call has replied. */
 void ch__grpc_arm_close_soon(struct ch_tcall *call);
 void ch__grpc_unlist_arm(struct ch_tcall *call);
+
+static inline grpc_arg ch__grpc_arg(const char *key, int value)
+{
+    return (grpc_arg){ .type = GRPC_ARG_INTEGER, .key = (char *)key, .value.integer = value };
+}
 
 #endif

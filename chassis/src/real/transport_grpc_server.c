@@ -78,7 +78,6 @@ static void arm(struct ch__armed *armed)
 {
     struct ch_tlistener *listener = armed->listener;
     struct ch_tcall *call = ch__tcall_new(listener->grpc, true);
-    call->listener = listener;
     call->bytes_max = listener->bytes_max;
     grpc_call_details_init(&call->request);
     armed->call = call;
@@ -133,11 +132,6 @@ static void down_run(struct ch_tag *tag, bool ok)
     wake_closer(listener);
 }
 
-static grpc_arg arg_int(const char *key, int value)
-{
-    return (grpc_arg){ .type = GRPC_ARG_INTEGER, .key = (char *)key, .value.integer = value };
-}
-
 static grpc_server *server_new(size_t message_bytes_max, size_t buffer_bytes_max)
 {
     grpc_resource_quota *quota = grpc_resource_quota_create(NULL);
@@ -147,19 +141,19 @@ static grpc_server *server_new(size_t message_bytes_max, size_t buffer_bytes_max
         { .type = GRPC_ARG_POINTER,
           .key = (char *)GRPC_ARG_RESOURCE_QUOTA,
           .value.pointer = { quota, grpc_resource_quota_arg_vtable() } },
-        arg_int(GRPC_ARG_MAX_RECEIVE_MESSAGE_LENGTH,
-                message_bytes_max < INT32_MAX ? (int)message_bytes_max : -1),
-        arg_int(GRPC_ARG_ALLOW_REUSEPORT, 0),
-        arg_int(GRPC_ARG_HTTP2_MIN_RECV_PING_INTERVAL_WITHOUT_DATA_MS, PING_INTERVAL_LEAST_MS),
-        arg_int(GRPC_ARG_KEEPALIVE_PERMIT_WITHOUT_CALLS, 1),
-        arg_int(GRPC_ARG_KEEPALIVE_TIME_MS, KEEPALIVE_MS),
-        arg_int(GRPC_ARG_KEEPALIVE_TIMEOUT_MS, KEEPALIVE_TIMEOUT_MS),
-        arg_int(GRPC_ARG_SERVER_HANDSHAKE_TIMEOUT_MS, HANDSHAKE_MS),
-        arg_int(GRPC_ARG_HTTP2_MAX_FRAME_SIZE, FRAME_BYTES_MAX),
-        arg_int(GRPC_ARG_ENABLE_PER_MESSAGE_DECOMPRESSION, 0),
-        arg_int(GRPC_ARG_MAX_METADATA_SIZE, CH__HEADER_BYTES_MAX),
-        arg_int(GRPC_ARG_MAX_CONCURRENT_STREAMS, CH__STREAMS_MAX),
-        arg_int(GRPC_ARG_ENABLE_CHANNELZ, 0),
+        ch__grpc_arg(GRPC_ARG_MAX_RECEIVE_MESSAGE_LENGTH,
+                     message_bytes_max < INT32_MAX ? (int)message_bytes_max : -1),
+        ch__grpc_arg(GRPC_ARG_ALLOW_REUSEPORT, 0),
+        ch__grpc_arg(GRPC_ARG_HTTP2_MIN_RECV_PING_INTERVAL_WITHOUT_DATA_MS, PING_INTERVAL_LEAST_MS),
+        ch__grpc_arg(GRPC_ARG_KEEPALIVE_PERMIT_WITHOUT_CALLS, 1),
+        ch__grpc_arg(GRPC_ARG_KEEPALIVE_TIME_MS, KEEPALIVE_MS),
+        ch__grpc_arg(GRPC_ARG_KEEPALIVE_TIMEOUT_MS, KEEPALIVE_TIMEOUT_MS),
+        ch__grpc_arg(GRPC_ARG_SERVER_HANDSHAKE_TIMEOUT_MS, HANDSHAKE_MS),
+        ch__grpc_arg(GRPC_ARG_HTTP2_MAX_FRAME_SIZE, FRAME_BYTES_MAX),
+        ch__grpc_arg(GRPC_ARG_ENABLE_PER_MESSAGE_DECOMPRESSION, 0),
+        ch__grpc_arg(GRPC_ARG_MAX_METADATA_SIZE, CH__HEADER_BYTES_MAX),
+        ch__grpc_arg(GRPC_ARG_MAX_CONCURRENT_STREAMS, CH__STREAMS_MAX),
+        ch__grpc_arg(GRPC_ARG_ENABLE_CHANNELZ, 0),
     };
     grpc_channel_args all = { sizeof(args) / sizeof(args[0]), args };
     grpc_server *server = grpc_server_create(&all, NULL);
@@ -184,8 +178,7 @@ static struct ch_tlistener *listener_new(struct ch_env *env, size_t message_byte
                                          void *self)
 {
     struct ch_tlistener *listener =
-        calloc(1, sizeof(*listener) + sections * sizeof(struct section));
-    BASE_ASSERT(listener != NULL);
+        base_calloc(1, sizeof(*listener) + sections * sizeof(struct section));
     listener->grpc = ch__grpc_of(env);
     listener->accept = accept;
     listener->self = self;

@@ -79,8 +79,7 @@ static CH_WAITS struct base_status party_enter(struct ch_server *server, const c
     struct ch__party *party;
     HASH_FIND_STR(server->parties, name, party);
     if (!party) {
-        party = calloc(1, sizeof(*party));
-        BASE_ASSERT(party != NULL);
+        party = base_calloc(1, sizeof(*party));
         snprintf(party->name, sizeof(party->name), "%s", name);
         ch_admission_init(&party->admission, server->env, calls_max, BYTES_SHARE);
         party->admission.queued_max = queued_max;

@@ -41,11 +41,10 @@
 #include "tls_door.h"
 
 enum {
-    PORTS_MAX = 8,
     EVENTS = 64,
     PREFACE_BYTES = 4,
     TLS_HANDSHAKE = 0x16,     /* the first byte of a TLS client */
-    CONNECTIONS_MAX = 8192,   /* at a server's ports, all clients together */
+    CONNECTIONS_MAX = 8192,   /* at a server's port, all clients together */
     FILES_PER_CONNECTION = 4, /* of a TLS client three, and some to spare */
     PAUSE_MS = 100,
     RENEW_MS = 1000,      /* the certificate's files are looked at so often at most */
@@ -64,10 +63,6 @@ struct conn {
     struct conn *next, *prev;
 };
 
-struct port {
-    int fd; /* -1: closed */
-};
-
 struct ch_mux {
     struct ch_env *env;
     struct ch_tlistener *grpc;
@@ -75,8 +70,8 @@ struct ch_mux {
     struct ch__tls_door *tls;    /* NULL: plain */
     pthread_t thread;
     int poll, wake;
-    struct port ports[PORTS_MAX];
-    size_t port_count, posts;
+    int port; /* -1: closed */
+    size_t posts;
     enum { SERVING, CLOSING, ENDING } order; /* the loop's to the thread */
     bool stopped;                            /* the loop's */
     /* The thread's: */
@@ -232,8 +227,7 @@ static enum kind kind_of(const void *first, size_t len)
 
 static void give_to_server(struct ch_mux *mux, int fd, enum kind kind)
 {
-    struct handover *handover = calloc(1, sizeof(*handover));
-    BASE_ASSERT(handover != NULL);
+    struct handover *handover = base_calloc(1, sizeof(*handover));
     *handover =
         (struct handover){ .post.fn = hand_over, .mux = mux, .fd = fd, .grpc = kind == GRPC };
     post(mux, &handover->post);
@@ -356,26 +350,25 @@ static void certificate_renew(struct ch_mux *mux)
     mux->renew_ms = now_ms() + RENEW_MS;
     if (!ch__tls_door_renew(mux->tls, &status))
         return;
-    struct news *news = calloc(1, sizeof(*news));
-    BASE_ASSERT(news != NULL);
+    struct news *news = base_calloc(1, sizeof(*news));
     *news = (struct news){ .post.fn = tell, .mux = mux, .status = status };
     post(mux, &news->post);
 }
 
-static void ports_watch(struct ch_mux *mux, uint32_t events)
+static void port_watch(struct ch_mux *mux, uint32_t events)
 {
-    for (size_t i = 0; i < mux->port_count; i++)
-        watch_fd(mux, EPOLL_CTL_MOD, mux->ports[i].fd, events, &mux->ports[i]);
+    if (mux->port >= 0)
+        watch_fd(mux, EPOLL_CTL_MOD, mux->port, events, &mux->port);
 }
 
-static void accept_one(struct ch_mux *mux, int listener)
+static void accept_one(struct ch_mux *mux)
 {
     struct sockaddr_storage client = { 0 };
     socklen_t len = sizeof(client);
-    int fd = accept4(listener, (struct sockaddr *)&client, &len, SOCK_NONBLOCK | SOCK_CLOEXEC);
+    int fd = accept4(mux->port, (struct sockaddr *)&client, &len, SOCK_NONBLOCK | SOCK_CLOEXEC);
     if (fd < 0) {
         if (errno == EMFILE || errno == ENFILE || errno == ENOMEM || errno == ENOBUFS) {
-            ports_watch(mux, 0);
+            port_watch(mux, 0);
             mux->resume_ms = now_ms() + PAUSE_MS;
         }
         return;
@@ -387,8 +380,7 @@ static void accept_one(struct ch_mux *mux, int listener)
     certificate_renew(mux);
     set_option(fd, IPPROTO_TCP, TCP_NODELAY, 1);
     set_option(fd, SOL_SOCKET, SO_RCVLOWAT, PREFACE_BYTES); /* less does not wake the thread */
-    struct conn *conn = calloc(1, sizeof(*conn));
-    BASE_ASSERT(conn != NULL);
+    struct conn *conn = base_calloc(1, sizeof(*conn));
     conn->fd = fd;
     conn_wait_for(mux, conn);
     watch_fd(mux, EPOLL_CTL_ADD, fd, EPOLLIN | EPOLLRDHUP, conn);
@@ -397,13 +389,11 @@ static void accept_one(struct ch_mux *mux, int listener)
 
 /* ---- the thread ---- */
 
-static void ports_close(struct ch_mux *mux)
+static void port_close(struct ch_mux *mux)
 {
-    for (size_t i = 0; i < mux->port_count; i++) {
-        if (mux->ports[i].fd >= 0)
-            close(mux->ports[i].fd);
-        mux->ports[i].fd = -1;
-    }
+    if (mux->port >= 0)
+        close(mux->port);
+    mux->port = -1;
 }
 
 static void obey(struct ch_mux *mux)
@@ -412,7 +402,7 @@ static void obey(struct ch_mux *mux)
     (void)!read(mux->wake, &count, sizeof(count));
     if (__atomic_load_n(&mux->order, __ATOMIC_ACQUIRE) == ENDING)
         mux->end_ms = now_ms() + LAST_BYTES_MS;
-    ports_close(mux);
+    port_close(mux);
     for (struct conn *conn = mux->waited_for.next, *next; conn != &mux->waited_for; conn = next) {
         next = conn->next;
         if (conn->state == SILENT)
@@ -429,12 +419,6 @@ static void expire(struct ch_mux *mux)
         else
             conn_end(mux, conn);
     }
-}
-
-static bool is_port(const struct ch_mux *mux, const void *ptr)
-{
-    return (const struct port *)ptr >= mux->ports &&
-           (const struct port *)ptr < mux->ports + PORTS_MAX;
 }
 
 static int wait_ms(const struct ch_mux *mux)
@@ -467,14 +451,14 @@ static void *mux_thread(void *arg)
         int count = epoll_wait(mux->poll, events, EVENTS, wait_ms(mux));
         if (mux->resume_ms && now_ms() >= mux->resume_ms) {
             mux->resume_ms = 0;
-            ports_watch(mux, EPOLLIN);
+            port_watch(mux, EPOLLIN);
         }
         for (int i = 0; i < count; i++) {
             void *ptr = events[i].data.ptr;
             if (!ptr)
                 obey(mux);
-            else if (is_port(mux, ptr))
-                accept_one(mux, ((struct port *)ptr)->fd);
+            else if (ptr == &mux->port)
+                accept_one(mux);
             else if (((struct conn *)ptr)->fd >= 0)
                 conn_event(mux, ptr, events[i].events);
         }
@@ -492,41 +476,12 @@ static void *mux_thread(void *arg)
 /* After the thread, or before there was one. */
 static void mux_end(struct ch_mux *mux)
 {
-    ports_close(mux);
+    port_close(mux);
     close(mux->poll);
     close(mux->wake);
     ch__tls_door_free(mux->tls);
     ch__shares_free(&mux->shares);
     mux_unref(mux);
-}
-
-static CH_WAITS struct base_status bind_all(struct ch_mux *mux, const char *addresses, char *bound,
-                                            size_t bound_size)
-{
-    char *copy = strdup(addresses), *rest = copy, *address;
-    struct base_status status = BASE_STATUS_OK;
-    BASE_ASSERT(copy != NULL);
-    *bound = '\0';
-    while (!base_failed(status) && (address = strsep(&rest, ","))) {
-        struct port *port = &mux->ports[mux->port_count];
-        char one[128] = "?";
-        if (!*address)
-            continue;
-        if (mux->port_count == PORTS_MAX) {
-            status = base_status_make(BASE_INVALID_ARGUMENT, "listen: more than %d addresses",
-                                      PORTS_MAX);
-            break;
-        }
-        status = ch__listen(mux->env, address, one, &port->fd);
-        if (base_failed(status))
-            break;
-        watch_fd(mux, EPOLL_CTL_ADD, port->fd, EPOLLIN, port);
-        mux->port_count++;
-        size_t at = strlen(bound);
-        snprintf(bound + at, bound_size - at, "%s%s", at ? "," : "", one);
-    }
-    free(copy);
-    return status;
 }
 
 struct tls_job {
@@ -543,15 +498,14 @@ static void tls_open(void *arg)
 
 struct base_status ch__mux_start(struct ch_env *env, const struct ch_server_options *options,
                                  struct ch_tlistener *grpc, struct ch_http_server *http,
-                                 char *bound, size_t bound_size, struct ch_mux **out)
+                                 char bound[128], struct ch_mux **out)
 {
     struct tls_job tls = { .options = options };
     if (options->tls_certificate)
         ch_offload(env, tls_open, &tls);
     if (base_failed(tls.status))
         return tls.status;
-    struct ch_mux *mux = calloc(1, sizeof(*mux));
-    BASE_ASSERT(mux != NULL);
+    struct ch_mux *mux = base_calloc(1, sizeof(*mux));
     mux->env = env;
     mux->grpc = grpc;
     mux->http = http;
@@ -565,11 +519,12 @@ struct base_status ch__mux_start(struct ch_env *env, const struct ch_server_opti
     mux->wake = eventfd(0, EFD_CLOEXEC);
     BASE_ASSERT(mux->poll >= 0 && mux->wake >= 0);
     watch_fd(mux, EPOLL_CTL_ADD, mux->wake, EPOLLIN, NULL);
-    struct base_status status = bind_all(mux, options->address, bound, bound_size);
+    struct base_status status = ch__listen(env, options->address, bound, &mux->port);
     if (base_failed(status)) {
         mux_end(mux);
         return status;
     }
+    watch_fd(mux, EPOLL_CTL_ADD, mux->port, EPOLLIN, &mux->port);
     BASE_ASSERT(pthread_create(&mux->thread, NULL, mux_thread, mux) == 0);
     *out = mux;
     return status;

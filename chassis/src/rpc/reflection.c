@@ -154,10 +154,9 @@ static void answer(const struct ch_server *server, struct base_arena *arena, Req
 static CH_WAITS struct base_status reflect(void *self, struct ch_call *call)
 {
     struct ch_server *server = self;
-    struct base_arena arena;
+    struct base_arena arena = { 0 };
     void *message = NULL;
     struct base_status status;
-    base_arena_init(&arena);
     while (!base_failed(status = ch_call_recv(call, &arena, &message)) && message) {
         Response response;
         answer(server, &arena, message, &response);

@@ -33,8 +33,7 @@ static struct ch_call *call_new(struct ch_server *server)
         server->pool = call->next;
         server->pooled--;
     } else {
-        call = calloc(1, sizeof(*call));
-        BASE_ASSERT(call != NULL);
+        call = base_calloc(1, sizeof(*call));
     }
     call->server = server;
     call->prev = NULL;
@@ -413,7 +412,7 @@ static void arena_shrink(struct ch_call *call)
 {
     struct base_arena old = call->arena;
     size_t count = call->trailer_count;
-    base_arena_init(&call->arena);
+    call->arena = (struct base_arena){ 0 };
     call->key = NULL;
     call->trailer_count = 0;
     for (size_t i = 0; i < count; i++)

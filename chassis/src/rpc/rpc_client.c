@@ -24,12 +24,10 @@ static const ch_time DEADLINE_DEFAULT = 60 * CH_S;
 struct ch_client *ch_client_new(struct ch_env *env, const char *target,
                                 const struct ch_client_options *options)
 {
-    struct ch_client *client = calloc(1, sizeof(*client));
-    BASE_ASSERT(client != NULL);
+    struct ch_client *client = base_calloc(1, sizeof(*client));
     client->env = env;
     client->transport = ch_env_transport(env);
-    client->target = strdup(target);
-    BASE_ASSERT(client->target != NULL);
+    client->target = base_strdup(target);
     client->message_bytes_max =
         options && options->message_bytes_max ? options->message_bytes_max : MESSAGE_BYTES_DEFAULT;
     client->no_retry = options && options->no_retry;
@@ -38,7 +36,6 @@ struct ch_client *ch_client_new(struct ch_env *env, const char *target,
     client->outside = options && options->outside;
     ch_retry_budget_init(&client->budget);
     ch_gate_init(&client->gate, env, "rpc client");
-    ch_cond_init(&client->changed);
     ch__target_start(client);
     return client;
 }

@@ -4,7 +4,7 @@
 #include "chassis/heat.h"
 #include "chassis/trouble.h"
 #include "chassis/version.h"
-#include "proto/proto_wire.h"
+#include "base/codec.h"
 #include "rpc_server_int.h"
 #include "strata/chassis/v1/process.strata.h"
 
@@ -18,8 +18,8 @@ struct listing {
 static ProtobufCBinaryData string_of(struct base_arena *arena, const char *text)
 {
     struct base_bytes bytes = base_bytes_str(text);
-    return ch_data_str(ch__utf8_valid(bytes) ? base_arena_strdup(arena, text)
-                                             : base_bytes_show(arena, bytes, bytes.len));
+    return ch_data_str(base_is_utf8(bytes) ? base_arena_strdup(arena, text)
+                                           : base_bytes_show(arena, bytes, bytes.len));
 }
 
 static void add(void *self, const char *what, const char *why, ch_time since, bool ahead)

@@ -36,17 +36,14 @@ struct base_status ch_server_new(struct ch_env *env, const struct ch_server_opti
     if (!options->tls_certificate != !options->tls_key)
         return base_status_make(BASE_INVALID_ARGUMENT,
                                 "server: a TLS certificate and its key are given together");
-    struct ch_server *server = calloc(1, sizeof(*server));
-    BASE_ASSERT(server != NULL);
+    struct ch_server *server = base_calloc(1, sizeof(*server));
     server->env = env;
     server->transport = ch_env_transport(env);
-    server->addresses = strdup(options->address);
-    server->front = strdup(options->front ? options->front : "");
-    BASE_ASSERT(server->addresses != NULL && server->front != NULL);
+    server->address = base_strdup(options->address);
+    server->front = base_strdup(options->front ? options->front : "");
     if (options->tls_certificate) {
-        server->tls_certificate = strdup(options->tls_certificate);
-        server->tls_key = strdup(options->tls_key);
-        BASE_ASSERT(server->tls_certificate && server->tls_key);
+        server->tls_certificate = base_strdup(options->tls_certificate);
+        server->tls_key = base_strdup(options->tls_key);
     }
     server->message_bytes_max =
         options->message_bytes_max ? options->message_bytes_max : CH__REQUEST_BYTES_DEFAULT;
@@ -54,7 +51,6 @@ struct base_status ch_server_new(struct ch_env *env, const struct ch_server_opti
     server->program = options->program ? options->program : "";
     server->pressure.limit = options->memory_limit;
     ch_gate_init(&server->gate, env, "rpc calls");
-    ch_cond_init(&server->health_changed);
     ch_admission_init(&server->admission, env,
                       options->calls_max ? options->calls_max : CALLS_MAX_DEFAULT,
                       CH__HELD_BYTES_MAX);
@@ -86,8 +82,7 @@ static void endpoints_grow(struct ch_server *server)
     struct ch__endpoint *old = server->endpoints;
     size_t old_cap = server->endpoint_cap;
     server->endpoint_cap = old_cap ? old_cap * 2 : 64;
-    server->endpoints = calloc(server->endpoint_cap, sizeof(*server->endpoints));
-    BASE_ASSERT(server->endpoints != NULL);
+    server->endpoints = base_calloc(server->endpoint_cap, sizeof(*server->endpoints));
     for (size_t i = 0; i < old_cap; i++)
         if (old[i].method)
             server->endpoints[slot_of(server, old[i].method->path)] = old[i];
@@ -157,8 +152,7 @@ void ch_server_add_service(struct ch_server *server, const struct ch_service *se
         if (server->services[i] == service)
             return;
     server->services =
-        realloc(server->services, (server->service_count + 1) * sizeof(server->services[0]));
-    BASE_ASSERT(server->services != NULL);
+        base_realloc(server->services, (server->service_count + 1) * sizeof(server->services[0]));
     server->services[server->service_count++] = service;
 }
 
@@ -211,33 +205,11 @@ static CH_WAITS struct base_status listen_at(struct ch_server *server, const cha
     return BASE_STATUS_OK;
 }
 
-static CH_WAITS struct base_status listen_all(struct ch_server *server)
-{
-    char *copy = strdup(server->addresses), *rest = copy, *address;
-    struct base_status status = BASE_STATUS_OK;
-    BASE_ASSERT(copy != NULL);
-    while (!base_failed(status) && (address = strsep(&rest, ","))) {
-        char bound[128] = "";
-        if (!*address)
-            continue;
-        if (server->door_count == CH__ADDRESSES_MAX) {
-            status = base_status_make(BASE_INVALID_ARGUMENT, "listen: more than %d addresses",
-                                      CH__ADDRESSES_MAX);
-            break;
-        }
-        status = listen_at(server, address, false, bound);
-        size_t at = strlen(server->bound);
-        snprintf(server->bound + at, sizeof(server->bound) - at, "%s%s", at ? "," : "", bound);
-    }
-    free(copy);
-    return status;
-}
-
 /* A mux accepts connections for gRPC, and for HTTP on the same ports, and speaks TLS for both. */
-static CH_WAITS struct base_status listen_mixed(struct ch_server *server, const char *addresses,
-                                                bool front, char *bound, size_t bound_size)
+static CH_WAITS struct base_status listen_mixed(struct ch_server *server, const char *address,
+                                                bool front, char bound[128])
 {
-    const struct ch_server_options options = { .address = addresses,
+    const struct ch_server_options options = { .address = address,
                                                .tls_certificate = server->tls_certificate,
                                                .tls_key = server->tls_key };
     struct ch__door *door = door_new(server, front);
@@ -247,8 +219,7 @@ static CH_WAITS struct base_status listen_mixed(struct ch_server *server, const 
         ch__grpc_listen_nowhere(server->env, server->message_bytes_max,
                                 SECTION_ROOM * server->admission.bytes_max, ch__call_accept, door);
     server->door_count++;
-    return ch__mux_start(server->env, &options, door->listener, server->http, bound, bound_size,
-                         &server->mux);
+    return ch__mux_start(server->env, &options, door->listener, server->http, bound, &server->mux);
 }
 
 /* The cell's own processes reach the front door by a socket, as any other address, and may call
@@ -257,8 +228,7 @@ static CH_WAITS struct base_status listen_front(struct ch_server *server)
 {
     if (server->env->simulated)
         return listen_at(server, server->front, true, server->front_bound);
-    BASE_TRY(listen_mixed(server, server->front, true, server->front_bound,
-                          sizeof(server->front_bound)));
+    BASE_TRY(listen_mixed(server, server->front, true, server->front_bound));
     struct ch__door *door = door_new(server, false);
     door->listener = ch__grpc_listen_socket(server->env, server->front_bound,
                                             server->message_bytes_max, ch__call_accept, door);
@@ -295,10 +265,9 @@ struct base_status ch_server_start(struct ch_server *server)
         BASE_TRY(ch__access_start(server));
     bool mixed = (server->http_handler || server->tls_certificate) && !*server->front &&
                  !server->env->simulated && server->own.kind == CH_NOBODY &&
-                 !ch__door_socket(server->addresses, path);
-    struct base_status status =
-        mixed ? listen_mixed(server, server->addresses, false, server->bound, sizeof(server->bound))
-              : listen_all(server);
+                 !ch__door_socket(server->address, path);
+    struct base_status status = mixed ? listen_mixed(server, server->address, false, server->bound)
+                                      : listen_at(server, server->address, false, server->bound);
     if (!base_failed(status) && *server->front)
         status = listen_front(server);
     if (base_failed(status))
@@ -400,7 +369,7 @@ void ch__server_free(struct ch_server *server)
 {
     free(server->endpoints);
     free(server->services);
-    free(server->addresses);
+    free(server->address);
     free(server->front);
     free(server->tls_certificate);
     free(server->tls_key);

@@ -10,7 +10,6 @@
 #include "real/credentials.h"
 
 enum {
-    CH__ADDRESSES_MAX = 8,
     CH__TRAILERS_MAX = 16,
     CH__HEADERS_MAX = 4,
     CH__CODES = 17,
@@ -60,9 +59,9 @@ struct ch__pressure {
 struct ch_server {
     struct ch_env *env;
     const struct ch_transport *transport;
-    char *addresses, *front;         /* as given */
+    char *address, *front;           /* as given */
     char *tls_certificate, *tls_key; /* or NULL */
-    char bound[CH__ADDRESSES_MAX * 130], front_bound[128];
+    char bound[128], front_bound[128];
     size_t message_bytes_max;
     const struct ch_http_handler *http_handler;
     struct ch_http_server *http; /* with http_handler, in a real env: HTTP/1.1 on the same ports */
@@ -73,7 +72,7 @@ struct ch_server {
     const char *program;
     struct ch__roster_file roster;
     struct ch_timer roster_look;
-    struct ch__door doors[CH__ADDRESSES_MAX + 2];
+    struct ch__door doors[3]; /* its address, the front door, and a socket to that */
     size_t door_count;
     struct ch__endpoint *endpoints; /* open addressing by path; power of two */
     size_t endpoint_cap, endpoint_count;

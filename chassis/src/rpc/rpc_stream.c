@@ -40,8 +40,7 @@ struct base_status ch_client_open(struct ch_client *client, const struct ch_meth
         ch__client_leave(client);
         return base_status_wrap(status, "%s", method->name);
     }
-    struct ch_client_stream *stream = calloc(1, sizeof(*stream));
-    BASE_ASSERT(stream != NULL);
+    struct ch_client_stream *stream = base_calloc(1, sizeof(*stream));
     stream->stats = stats;
     stream->begun = begun;
     struct ch__client_out metadata;

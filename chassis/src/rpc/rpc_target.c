@@ -14,8 +14,7 @@
 
 static struct ch_endpoint *endpoint_new(const struct ch_resolved *resolved)
 {
-    struct ch_endpoint *endpoint = calloc(1, sizeof(*endpoint));
-    BASE_ASSERT(endpoint != NULL);
+    struct ch_endpoint *endpoint = base_calloc(1, sizeof(*endpoint));
     snprintf(endpoint->address, sizeof(endpoint->address), "%s", resolved->address);
     snprintf(endpoint->via, sizeof(endpoint->via), "%s", resolved->via ? resolved->via : "");
     endpoint->refs = 1;
@@ -72,8 +71,7 @@ static void set_fixed(struct ch_client *client)
 {
     struct ch_resolved all[CH__ENDPOINTS_MAX];
     size_t count = 0;
-    char *text = strdup(client->target), *rest = text, *address;
-    BASE_ASSERT(text != NULL);
+    char *text = base_strdup(client->target), *rest = text, *address;
     while (count < CH__ENDPOINTS_MAX && (address = strsep(&rest, ",")))
         all[count++] = (struct ch_resolved){ address, true, client->via };
     ch__target_set(client, all, count);

@@ -162,14 +162,12 @@ static struct base_status load(struct ch__tls_door *door)
 struct base_status ch__tls_door_new(const char *certificate, const char *key,
                                     struct ch__tls_door **out)
 {
-    struct ch__tls_door *door = calloc(1, sizeof(*door));
-    BASE_ASSERT(door != NULL);
-    door->certificate = strdup(certificate);
-    door->key = strdup(key);
-    BASE_ASSERT(door->certificate && door->key);
+    struct ch__tls_door *door = base_calloc(1, sizeof(*door));
+    door->certificate = base_strdup(certificate);
+    door->key = base_strdup(key);
     const char *slash = strrchr(certificate, '/');
-    BASE_ASSERT(asprintf(&door->company_file, "%.*s" CH_COMPANY_FILE,
-                         slash ? (int)(slash + 1 - certificate) : 0, certificate) > 0);
+    door->company_file = base_printf("%.*s" CH_COMPANY_FILE,
+                                     slash ? (int)(slash + 1 - certificate) : 0, certificate);
     struct base_status status = load(door);
     /* A bad certificate of the company must not keep the agent from starting, because the agent
      * replaces it. The first renewal reports it. */
@@ -277,8 +275,7 @@ static void watch(struct ch__tls_pipe *pipe, int op, int fd, uint32_t events)
 
 struct ch__tls_pipe *ch__tls_pipe_new(struct ch__tls_door *door, int client, int poll, void *tag)
 {
-    struct ch__tls_pipe *pipe = calloc(1, sizeof(*pipe));
-    BASE_ASSERT(pipe != NULL);
+    struct ch__tls_pipe *pipe = base_calloc(1, sizeof(*pipe));
     *pipe = (struct ch__tls_pipe){
         .door = door,
         .ssl = SSL_new(door->context),
@@ -310,8 +307,7 @@ static void buffer_get(struct ch__tls_door *door, struct way *way)
 {
     if (way->data)
         return;
-    way->data = door->spare ? door->spare : malloc(CH__TLS_HELD_MAX);
-    BASE_ASSERT(way->data != NULL);
+    way->data = door->spare ? door->spare : base_malloc(CH__TLS_HELD_MAX);
     door->spare = NULL;
 }
 

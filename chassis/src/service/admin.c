@@ -119,8 +119,7 @@ static void page_peers(struct ch__service *service, const struct ch_http_request
 {
     size_t count, lines = 0;
     struct ch__metric *all = ch__metrics_all(service->env, &count);
-    struct peer_line *peers = calloc(count + 1, sizeof(*peers));
-    BASE_ASSERT(peers);
+    struct peer_line *peers = base_calloc(count + 1, sizeof(*peers));
     for (size_t i = 0; i < count; i++)
         if (ch_label_value(all[i].labels, "peer", peers[lines].peer, sizeof(peers[lines].peer)))
             peers[lines++].metric = &all[i];
@@ -225,8 +224,7 @@ static struct base_status page_call(void *self, struct ch_call *call, const void
     admin_handle(self, &request, &reply);
     page->code = (uint32_t)reply.code;
     page->content_type = ch_data_str(reply.content_type);
-    page->body = ch_data_of(base_bytes_dup(arena, base_buf_bytes(&reply.body)));
-    base_buf_free(&reply.body);
+    page->body = ch_data_of(base_buf_keep(arena, &reply.body));
     *answer = page;
     return BASE_STATUS_OK;
 }

@@ -24,8 +24,7 @@ struct ch__sampler {
 
 struct ch__sampler *ch__sampler_new(struct ch_env *env)
 {
-    struct ch__sampler *sampler = malloc(sizeof(*sampler));
-    BASE_ASSERT(sampler);
+    struct ch__sampler *sampler = base_malloc(sizeof(*sampler));
     *sampler = (struct ch__sampler){ .env = env, .begin_us = ch_wall_us(env) };
     return sampler;
 }
@@ -52,9 +51,7 @@ static struct base_bytes buckets_read(const struct ch_histogram *histogram, uint
     }
     if (close)
         memcpy(before, now, sizeof(now));
-    struct base_bytes copy = base_bytes_dup(arena, base_buf_bytes(&pairs));
-    base_buf_free(&pairs);
-    return copy;
+    return base_buf_keep(arena, &pairs);
 }
 
 /* NULL: there is nothing to tell. */

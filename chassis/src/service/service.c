@@ -142,8 +142,6 @@ static struct base_status config_changed(void *self, const struct ch_config_key 
         status = ch__export_start(service);
     else if (common)
         status = log_level_set(service);
-    else if (service->def->reconfigured && service->started)
-        status = service->def->reconfigured(service->self, key->name);
     ch__config_value(key, service->configs[!common], &value);
     if (!base_failed(status))
         ch_info(service->env, "--%s is now %.*s", key->name, BASE_FMT(base_buf_bytes(&value)));

@@ -187,8 +187,7 @@ struct base_status ch_fault_set(struct ch_env *env, const char *name, const char
 struct base_status ch__fault_set_all(struct ch_env *env, const char *list)
 {
     struct base_status status = BASE_STATUS_OK;
-    char *copy = strdup(list), *state = NULL;
-    BASE_ASSERT(copy);
+    char *copy = base_strdup(list), *state = NULL;
     for (char *item = strtok_r(copy, ", ", &state); item && !base_failed(status);
          item = strtok_r(NULL, ", ", &state)) {
         char *equals = strchr(item, '=');

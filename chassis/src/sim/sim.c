@@ -102,8 +102,7 @@ static void say_held(void *self, const char *text)
 
 struct ch_sim *ch_sim_new(uint64_t seed)
 {
-    struct ch_sim *sim = calloc(1, sizeof(*sim));
-    BASE_ASSERT(sim != NULL);
+    struct ch_sim *sim = base_calloc(1, sizeof(*sim));
     struct ch__rng seeds = { seed };
     sim->seed = seed;
     sim->now = CH_S;
@@ -178,12 +177,11 @@ void ch_sim_free(struct ch_sim *sim)
 
 struct ch_sim_node *ch_sim_node(struct ch_sim *sim, const char *name, const char *address)
 {
-    struct ch_sim_node *node = calloc(1, sizeof(*node));
-    BASE_ASSERT(node != NULL);
+    struct ch_sim_node *node = base_calloc(1, sizeof(*node));
     *node = (struct ch_sim_node){
-        .sim = sim, .next = sim->nodes, .name = name, .host = strdup(address)
+        .sim = sim, .next = sim->nodes, .name = name, .host = base_strdup(address)
     };
-    BASE_ASSERT(node->host != NULL && !strchr(address, ':'));
+    BASE_ASSERT(!strchr(address, ':'));
     node->id = ++sim->node_count;
     node->wall_offset_us = (int64_t)ch__rng_below(&sim->schedule, 100000) - 50000;
     ch__disk_init(&node->disk, node);
@@ -214,8 +212,8 @@ void ch_sim_clock_jump(struct ch_sim_node *node, int64_t delta_us)
 static struct ch__sim_inc *inc_new(struct ch_sim_node *node)
 {
     struct ch_sim *sim = node->sim;
-    struct ch__sim_inc *inc = calloc(1, sizeof(*inc));
-    BASE_ASSERT(inc != NULL && !node->inc);
+    struct ch__sim_inc *inc = base_calloc(1, sizeof(*inc));
+    BASE_ASSERT(!node->inc);
     inc->env = (struct ch_env){
         .ops = &sim_ops, .files = &ch__sim_files, .loop = &sim->loop, .simulated = true
     };
@@ -470,11 +468,7 @@ void ch_sim_pause(struct ch_sim_node *node, bool paused)
 
 static void hold(struct ch_sim_node *node, struct ch_fiber *fiber)
 {
-    if (node->held_len == node->held_cap) {
-        node->held_cap = node->held_cap ? node->held_cap * 2 : 16;
-        node->held = realloc(node->held, node->held_cap * sizeof(node->held[0]));
-        BASE_ASSERT(node->held != NULL);
-    }
+    BASE_RESERVE(node->held, node->held_cap, node->held_len + 1);
     node->held[node->held_len++] = fiber;
 }
 

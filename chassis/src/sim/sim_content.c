@@ -35,8 +35,7 @@ void ch__content_resize(struct ch__content *content, uint64_t size)
     for (size_t i = pages; i < content->page_count; i++)
         free(content->pages[i]);
     if (pages > content->page_count) {
-        content->pages = realloc(content->pages, pages * sizeof(uint8_t *));
-        BASE_ASSERT(content->pages != NULL);
+        content->pages = base_realloc(content->pages, pages * sizeof(uint8_t *));
         memset(content->pages + content->page_count, 0,
                (pages - content->page_count) * sizeof(uint8_t *));
     }
@@ -55,8 +54,7 @@ static void write_page(struct ch__content *content, size_t page, size_t at, cons
     if (!*slot) {
         if (!data)
             return;
-        *slot = calloc(1, PAGE_BYTES);
-        BASE_ASSERT(*slot != NULL);
+        *slot = base_calloc(1, PAGE_BYTES);
     }
     if (data)
         memcpy(*slot + at, data, len);
@@ -111,8 +109,7 @@ void ch__content_copy(struct ch__content *to, const struct ch__content *from)
 
 struct ch__inode *ch__inode_new(struct ch__disk *disk, bool dir)
 {
-    struct ch__inode *inode = calloc(1, sizeof(*inode));
-    BASE_ASSERT(inode != NULL);
+    struct ch__inode *inode = base_calloc(1, sizeof(*inode));
     inode->disk = disk;
     inode->dir = dir;
     inode->refs = 1;
@@ -163,8 +160,7 @@ static void used_changes(struct ch__inode *inode, uint64_t before)
 static struct ch__change *add_change(struct ch__inode *inode, int kind, uint64_t offset,
                                      uint64_t len, const void *data)
 {
-    struct ch__change *change = malloc(sizeof(*change) + (data ? (size_t)len : 0));
-    BASE_ASSERT(change != NULL);
+    struct ch__change *change = base_malloc(sizeof(*change) + (data ? (size_t)len : 0));
     *change = (struct ch__change){
         .kind = kind, .seq = ++inode->change_seq, .offset = offset, .len = len
     };
@@ -259,8 +255,7 @@ void ch__inode_lose(struct ch__inode *inode, uint64_t seq, struct ch__rng *rng, 
     if (inode->changes) {
         static const uint32_t ways[] = { 0, 100, 50, 90, 10 };
         loss.keep_per_cent = ways[ch__rng_below(rng, 5)];
-        loss.frozen = calloc(1, (size_t)(loss.sectors / 8 + 1));
-        BASE_ASSERT(loss.frozen != NULL);
+        loss.frozen = base_calloc(1, (size_t)(loss.sectors / 8 + 1));
         for (; inode->changes && inode->changes->seq <= seq; pop_change(inode))
             keep_some(&loss, inode->changes);
         free(loss.frozen);

@@ -123,8 +123,7 @@ static CH_WAITS struct base_status file_open(struct ch_env *env, const char *pat
         return status;
     }
     struct ch__sim_inc *inc = ch__inc_of(env);
-    struct ch__sim_file *opened = calloc(1, sizeof(*opened));
-    BASE_ASSERT(opened != NULL);
+    struct ch__sim_file *opened = base_calloc(1, sizeof(*opened));
     *opened = (struct ch__sim_file){
         .file = { env }, .inode = inode, .path = clean, .flags = flags, .next = inc->files
     };

@@ -38,8 +38,7 @@ static void probe_add(struct ch_sim *sim, const char *name, uint64_t count)
 {
     struct ch__probe *probe = probe_of(sim, name);
     if (!probe) {
-        probe = calloc(1, sizeof(*probe));
-        BASE_ASSERT(probe != NULL);
+        probe = base_calloc(1, sizeof(*probe));
         *probe = (struct ch__probe){ .next = sim->probes, .name = name };
         sim->probes = probe;
     }

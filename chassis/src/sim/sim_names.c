@@ -9,6 +9,8 @@
  * 2. `now` is `stored` with all changes made. */
 #include "sim_int.h"
 
+#include "base/search.h"
+
 struct ch__name_change {
     struct ch__name_change *next;
     uint64_t seq;
@@ -20,15 +22,7 @@ struct ch__name_change {
 
 static size_t lower_bound(const struct ch__names *names, const char *path)
 {
-    size_t low = 0, high = names->count;
-    while (low < high) {
-        size_t mid = (low + high) / 2;
-        if (strcmp(names->all[mid].path, path) < 0)
-            low = mid + 1;
-        else
-            high = mid;
-    }
-    return low;
+    return BASE_SEARCH(i, names->count, strcmp(names->all[i].path, path) < 0);
 }
 
 struct ch__name *ch__names_find(const struct ch__names *names, const char *path)
@@ -48,14 +42,9 @@ static void remove_at(struct ch__names *names, size_t at)
 
 static void insert_at(struct ch__names *names, size_t at, const char *path, struct ch__inode *inode)
 {
-    if (names->count == names->cap) {
-        names->cap = names->cap ? names->cap * 2 : 16;
-        names->all = realloc(names->all, names->cap * sizeof(names->all[0]));
-        BASE_ASSERT(names->all != NULL);
-    }
+    BASE_RESERVE(names->all, names->cap, names->count + 1);
     memmove(names->all + at + 1, names->all + at, (names->count++ - at) * sizeof(names->all[0]));
-    names->all[at] = (struct ch__name){ .path = strdup(path), .inode = ch__inode_ref(inode) };
-    BASE_ASSERT(names->all[at].path != NULL);
+    names->all[at] = (struct ch__name){ .path = base_strdup(path), .inode = ch__inode_ref(inode) };
     if (names->live)
         ch__inode_live(inode, true);
 }
@@ -81,8 +70,7 @@ void ch__names_clear(struct ch__names *names)
 
 char *ch__path_clean(const char *path)
 {
-    char *clean = malloc(strlen(path) + 2);
-    BASE_ASSERT(clean != NULL);
+    char *clean = base_malloc(strlen(path) + 2);
     size_t len = 0;
     while (*path) {
         size_t part = strcspn(path, "/");
@@ -128,10 +116,9 @@ static void make_change(struct ch__names *names, const char *from, const char *t
 
 void ch__disk_name(struct ch__disk *disk, const char *from, const char *to, struct ch__inode *inode)
 {
-    struct ch__name_change *change = calloc(1, sizeof(*change));
-    BASE_ASSERT(change != NULL);
-    change->from = from ? strdup(from) : NULL;
-    change->to = to ? strdup(to) : NULL;
+    struct ch__name_change *change = base_calloc(1, sizeof(*change));
+    change->from = from ? base_strdup(from) : NULL;
+    change->to = to ? base_strdup(to) : NULL;
     change->inode = ch__inode_ref(inode);
     change->seq = ++disk->change_seq;
     *disk->changes_end = change;

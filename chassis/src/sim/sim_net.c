@@ -22,8 +22,7 @@ static void conn_changed(struct ch__conn *conn);
 
 struct ch__frame *ch__frame_new(enum ch__frame_kind kind, struct ch__rpc *rpc)
 {
-    struct ch__frame *frame = calloc(1, sizeof(*frame));
-    BASE_ASSERT(frame != NULL);
+    struct ch__frame *frame = base_calloc(1, sizeof(*frame));
     frame->kind = kind;
     frame->rpc = rpc;
     if (rpc)
@@ -197,13 +196,6 @@ static void hurry_all(struct ch_sim *sim)
 
 /* ---- connections ---- */
 
-static char *copy(const char *text)
-{
-    char *same = strdup(text);
-    BASE_ASSERT(same != NULL);
-    return same;
-}
-
 static void conn_timed_out(struct ch_timer *timer)
 {
     struct ch__conn *conn = (struct ch__conn *)((char *)timer - offsetof(struct ch__conn, timer));
@@ -219,8 +211,7 @@ struct ch__conn *ch__conn_new(struct ch_tchannel *channel, struct ch__sim_inc *c
                               const char *host, uint32_t port)
 {
     struct ch_sim *sim = client->node->sim;
-    struct ch__conn *conn = calloc(1, sizeof(*conn));
-    BASE_ASSERT(conn != NULL);
+    struct ch__conn *conn = base_calloc(1, sizeof(*conn));
     *conn = (struct ch__conn){ .next = sim->net.conns,
                                .sim = sim,
                                .id = ++sim->net.conn_count,
@@ -229,9 +220,9 @@ struct ch__conn *ch__conn_new(struct ch_tchannel *channel, struct ch__sim_inc *c
     if (conn->next)
         conn->next->prev = conn;
     sim->net.conns = conn;
-    conn->side[CH__CLIENT].host = copy(client->node->host);
+    conn->side[CH__CLIENT].host = base_strdup(client->node->host);
     conn->side[CH__CLIENT].inc = client;
-    conn->side[CH__SERVER].host = copy(host);
+    conn->side[CH__SERVER].host = base_strdup(host);
     conn->port = port;
     conn->client_port = 32768 + (uint32_t)(++sim->net.port_count % 28000);
     for (int i = 0; i < 2; i++) {
@@ -423,10 +414,9 @@ static struct ch__net_rule *rule_of(struct ch_sim *sim, const char *from, const 
     for (struct ch__net_rule *rule = sim->net.rules; rule; rule = rule->next)
         if (rule->cut == cut && strcmp(rule->from, from) == 0 && strcmp(rule->to, to) == 0)
             return rule;
-    struct ch__net_rule *rule = calloc(1, sizeof(*rule));
-    BASE_ASSERT(rule != NULL);
+    struct ch__net_rule *rule = base_calloc(1, sizeof(*rule));
     *rule = (struct ch__net_rule){
-        .next = sim->net.rules, .from = copy(from), .to = copy(to), .cut = cut
+        .next = sim->net.rules, .from = base_strdup(from), .to = base_strdup(to), .cut = cut
     };
     return sim->net.rules = rule;
 }

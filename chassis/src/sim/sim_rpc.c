@@ -16,8 +16,7 @@ struct ch__pairs *ch__pairs_copy(const struct ch_metadata *pairs, size_t count)
     size_t bytes = 0;
     for (size_t i = 0; i < count; i++)
         bytes += strlen(pairs[i].key) + 1 + pairs[i].value.len;
-    struct ch__pairs *copy = malloc(sizeof(*copy) + count * sizeof(copy->pairs[0]) + bytes);
-    BASE_ASSERT(copy != NULL);
+    struct ch__pairs *copy = base_malloc(sizeof(*copy) + count * sizeof(copy->pairs[0]) + bytes);
     copy->count = count;
     char *at = (char *)&copy->pairs[count];
     for (size_t i = 0; i < count; i++) {
@@ -53,11 +52,9 @@ static void drop_queued(struct ch__rpc *rpc)
 
 struct ch__rpc *ch__rpc_new(struct ch_sim *sim, const char *path)
 {
-    struct ch__rpc *rpc = calloc(1, sizeof(*rpc));
-    BASE_ASSERT(rpc != NULL);
+    struct ch__rpc *rpc = base_calloc(1, sizeof(*rpc));
     rpc->sim = sim;
-    rpc->path = strdup(path);
-    BASE_ASSERT(rpc->path != NULL);
+    rpc->path = base_strdup(path);
     rpc->queued_end = &rpc->queued;
     for (int side = 0; side < 2; side++) {
         struct ch_tcall *half = &rpc->half[side];

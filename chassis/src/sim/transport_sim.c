@@ -67,8 +67,7 @@ static struct ch_tchannel *t_channel_new(struct ch_env *env, const char *address
                                          bool outside, size_t message_bytes_max)
 {
     struct ch__sim_inc *inc = ch__inc_of(env);
-    struct ch_tchannel *channel = calloc(1, sizeof(*channel));
-    BASE_ASSERT(channel != NULL);
+    struct ch_tchannel *channel = base_calloc(1, sizeof(*channel));
     *channel = (struct ch_tchannel){
         .inc = inc, .next = inc->channels, .bytes_max = message_bytes_max, .gone = inc->dead
     };
@@ -307,8 +306,7 @@ static struct base_status t_listen(struct ch_env *env, const char *address,
     if (port_taken(sim, host, port))
         return base_status_make(BASE_UNAVAILABLE, "cannot listen on %s: the address is in use",
                                 address);
-    struct ch_tlistener *made = calloc(1, sizeof(*made));
-    BASE_ASSERT(made != NULL);
+    struct ch_tlistener *made = base_calloc(1, sizeof(*made));
     *made = (struct ch_tlistener){ .next = sim->net.listeners,
                                    .inc = inc,
                                    .host = inc->node->host,

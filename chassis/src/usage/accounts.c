@@ -28,8 +28,7 @@ static struct ch_account *account_ensure(struct ch__usage *usage, struct base_by
     struct ch_account *account = account_find(usage, base_bytes_str(name));
     if (account)
         return account;
-    account = calloc(1, sizeof(*account));
-    BASE_ASSERT(account != NULL);
+    account = base_calloc(1, sizeof(*account));
     memcpy(account->name, name, strlen(name));
     memcpy(account->project, name, project.len);
     account->payer.name = account->name;
@@ -227,8 +226,7 @@ static bool is_shown(struct ch__usage *usage, const struct ch_account *account)
 {
     for (size_t i = 0; i < CH_ACCOUNTS_SHOWN && *account->project; i++) {
         if (!usage->shown[i])
-            usage->shown[i] = strdup(account->name);
-        BASE_ASSERT(usage->shown[i] != NULL);
+            usage->shown[i] = base_strdup(account->name);
         if (strcmp(usage->shown[i], account->name) == 0)
             return true;
     }

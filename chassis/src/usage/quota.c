@@ -219,8 +219,7 @@ static void set(struct ch__usage *usage, const struct ch_quota_setting *setting)
     struct ch__project *project = project_find(usage, setting->project);
     char labels[2 * CH__TENANT_BYTES] = "";
     if (!project) {
-        project = calloc(1, sizeof(*project));
-        BASE_ASSERT(project != NULL);
+        project = base_calloc(1, sizeof(*project));
         ch__tenant_part(project->name, setting->project);
         HASH_ADD_STR(usage->quotas, name, project);
     }

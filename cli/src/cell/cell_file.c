@@ -193,8 +193,7 @@ struct base_status cli_cell_save(struct cli *cli)
 struct base_status cli_cell_enter(struct cli *cli, const char *dir)
 {
     free(cli->dir);
-    cli->dir = strdup(dir);
-    BASE_ASSERT(cli->dir);
+    cli->dir = base_strdup(dir);
     cli_disconnect(cli);
     return cli_cell_load(cli);
 }

@@ -139,12 +139,9 @@ bool cli_end(struct cli *cli, const char *machine, bool at_once)
 
 struct base_status cli_lock(struct cli *cli, struct ch_file **lock)
 {
-    struct base_status status = ch_file_open(cli->env, cli_path(cli, "lock"),
-                                             CH_FILE_READ | CH_FILE_WRITE | CH_FILE_CREATE, lock);
-
-    if (base_failed(status))
-        return status;
-    status = ch_file_lock(*lock);
+    BASE_TRY(ch_file_open(cli->env, cli_path(cli, "lock"),
+                          CH_FILE_READ | CH_FILE_WRITE | CH_FILE_CREATE, lock));
+    struct base_status status = ch_file_lock(*lock);
     if (base_failed(status)) {
         ch_file_close(*lock);
         *lock = NULL;

@@ -120,10 +120,8 @@ static CH_WAITS struct base_status child_start(struct child *child)
                                   base_arena_printf(arena, "STRATA_MEMORY_LIMIT=%" PRIu64, memory),
                                   NULL };
     struct ch_process_spec spec = { NULL, environment, child->cli->dir, NULL, true };
-    struct base_status status = cli_cell_load(child->cli);
 
-    if (base_failed(status))
-        return status;
+    BASE_TRY(cli_cell_load(child->cli));
     if (!cli_machine_find(child->cli, child->machine))
         return base_status_make(BASE_NOT_FOUND, "the cell no longer has machine %s",
                                 child->machine);

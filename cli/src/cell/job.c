@@ -136,10 +136,8 @@ static CH_WAITS struct base_status list(struct cli *cli)
                                          "COMMAND", "FRONT", "" };
     CLI_PB(ListJobsReply) *reply = NULL;
     struct cli_table table;
-    struct base_status status = jobs_get(cli, &reply);
 
-    if (base_failed(status))
-        return status;
+    BASE_TRY(jobs_get(cli, &reply));
     cli_table_init(&table, &cli->arena, 7, heads);
     for (size_t i = 0; i < reply->n_jobs; i++) {
         const CLI_PB(Job) *job = reply->jobs[i];
@@ -154,7 +152,7 @@ static CH_WAITS struct base_status list(struct cli *cli)
         cli_table_row(&table, cells);
     }
     cli_table_print(&table, stdout);
-    return status;
+    return BASE_STATUS_OK;
 }
 
 int cli_job(struct cli *cli, int argc, char **argv)

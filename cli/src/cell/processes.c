@@ -68,11 +68,10 @@ struct cli_process *cli_processes(struct cli *cli, const char *machine, size_t *
     DIR *proc = opendir("/proc");
     struct dirent *entry;
     struct cli_process *all = NULL;
-    size_t cap = 0;
-    char *text = malloc(ENVIRON_MAX);
+    char *text = base_malloc(ENVIRON_MAX);
 
     *count = 0;
-    while (proc && text && (entry = readdir(proc))) {
+    while (proc && (entry = readdir(proc))) {
         struct cli_process process = { .pid = atoi(entry->d_name) };
         size_t len;
 
@@ -90,15 +89,7 @@ struct cli_process *cli_processes(struct cli *cli, const char *machine, size_t *
             snprintf(process.role, sizeof(process.role), "task");
         if (!*process.role || (machine && strcmp(machine, process.machine) != 0))
             continue;
-        if (*count == cap) {
-            struct cli_process *more =
-                BASE_NEW_ARRAY(&cli->arena, struct cli_process, 2 * cap + 32);
-
-            if (all)
-                memcpy(more, all, cap * sizeof(*more));
-            all = more;
-            cap = 2 * cap + 32;
-        }
+        BASE_GROW(&cli->arena, all, *count);
         all[(*count)++] = process;
     }
     if (proc)

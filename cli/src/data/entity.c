@@ -229,8 +229,7 @@ const char *cli_value_show(struct base_arena *arena, const qry_value *value, con
     default:
         put_by_json(&out, value, bare);
     }
-    text = base_bytes_cstr(arena, base_buf_bytes(&out));
-    base_buf_free(&out);
+    text = base_buf_keep_str(arena, &out);
     if (value->value_type_case == VALUE(DOUBLE_VALUE) && !text[strspn(text, "-0123456789")])
         return base_arena_printf(arena, "%s.0", text); /* or it would come back as an integer */
     return text;
@@ -263,11 +262,7 @@ void cli_columns_note(struct cli_columns *columns, struct base_arena *arena,
             k++;
         if (k < columns->count)
             continue;
-        if ((k & (k - 1)) == 0) { /* it grows to the next power of two */
-            struct base_bytes *more = BASE_NEW_ARRAY(arena, struct base_bytes, k ? k * 2 : 1);
-
-            columns->names = k > 0 ? memcpy(more, columns->names, k * sizeof(*more)) : more;
-        }
+        BASE_GROW(arena, columns->names, k);
         columns->names[columns->count++] = base_bytes_dup(arena, name);
     }
 }

@@ -30,8 +30,7 @@ static struct base_status bound_parse(const struct order *order, const char *tex
         return base_status_make(BASE_INVALID_ARGUMENT,
                                 "%s names no entity group: give one kind and its id or name", text);
     qry_put_group(&out, key);
-    *group = base_bytes_dup(&order->cli->arena, base_buf_bytes(&out));
-    base_buf_free(&out);
+    *group = base_buf_keep(&order->cli->arena, &out);
     return BASE_STATUS_OK;
 }
 

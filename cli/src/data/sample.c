@@ -95,12 +95,8 @@ static void write_batches(void *arg)
 
 static CH_WAITS struct base_status store(struct sample *s)
 {
-    struct ch_gather writers;
     ch_time begin = ch_now(s->db.cli->env);
-    ch_gather_init(&writers, "sample");
-    for (int i = 0; i < WRITERS; i++)
-        ch_gather_add(&writers, write_batches, s);
-    ch_gather_wait(&writers);
+    ch_gather_many("sample", WRITERS, write_batches, s);
     double seconds = (double)(ch_now(s->db.cli->env) - begin) / 1e9;
     if (!base_failed(s->failure))
         printf("stored %zu cities in %.1f s (%.0f a second)\n", s->count, seconds,

@@ -2,12 +2,12 @@
  * them the company's certificate. strata monitor makes the tokens that read admin pages. */
 #include <openssl/rand.h>
 #include <string.h>
-#include <time.h>
 
 #include "chassis/company.h"
 #include "chassis/naming.h"
 #include "cli.h"
 #include "clustermgr/doors.h"
+#include "data/backups.h"
 
 enum { PEM_MAX = 30 << 10, SECRET_BYTES = 32 };
 #define PATH(cli, format) base_arena_printf(&(cli)->arena, format, (cli)->cell.cell)
@@ -65,8 +65,6 @@ static CH_WAITS struct base_status door_show(struct cli *cli)
 {
     struct ch_certificate_facts facts;
     const char *name, *pem;
-    char day[16];
-    struct tm parts;
 
     BASE_TRY(name_get(cli, PATH(cli, CLU_DOORS_NAME), &name));
     BASE_TRY(name_get(cli, PATH(cli, CLU_DOORS_CERTIFICATE), &pem));
@@ -75,8 +73,8 @@ static CH_WAITS struct base_status door_show(struct cli *cli)
         return BASE_STATUS_OK;
     }
     BASE_TRY(ch_certificate_read(base_bytes_str(pem), &facts));
-    strftime(day, sizeof(day), "%Y-%m-%d", gmtime_r(&(time_t){ facts.until }, &parts));
-    printf("clients that dial %s get certificate %s, valid until %s\n", name, facts.serial, day);
+    printf("clients that dial %s get certificate %s, valid until %.10s\n", name, facts.serial,
+           cli_time_text(cli, (uint64_t)facts.until * 1000000));
     return BASE_STATUS_OK;
 }
 
@@ -85,8 +83,7 @@ static CH_WAITS struct base_status pem_read(struct cli *cli, const char *path, c
     struct base_buf read = { 0 };
     struct base_status status = ch_file_read_all(cli->env, path, PEM_MAX, &read);
 
-    *text = base_bytes_cstr(&cli->arena, base_buf_bytes(&read));
-    base_buf_free(&read);
+    *text = base_buf_keep_str(&cli->arena, &read);
     return status;
 }
 

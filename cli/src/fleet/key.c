@@ -1,11 +1,11 @@
 /* key.c: strata key makes, lists and deletes the keys by which clients say who they are
  * (chassis/token.h). */
 #include <string.h>
-#include <time.h>
 #include <unistd.h>
 
 #include "chassis/token.h"
 #include "cli.h"
+#include "data/backups.h"
 
 static const char *key_path(struct cli *cli, const char *id)
 {
@@ -122,12 +122,7 @@ static CH_WAITS int create(struct cli *cli, int argc, char **argv)
 
 static const char *day_text(struct cli *cli, int64_t seconds)
 {
-    char text[16];
-    time_t time = seconds;
-    struct tm parts;
-
-    strftime(text, sizeof(text), "%Y-%m-%d", gmtime_r(&time, &parts));
-    return base_arena_strdup(&cli->arena, text);
+    return base_arena_printf(&cli->arena, "%.10s", cli_time_text(cli, (uint64_t)seconds * 1000000));
 }
 
 static CH_WAITS struct base_status keys_list(struct cli *cli, CLI_NAMES_PB(ListReply) * *reply)

@@ -204,7 +204,7 @@ struct base_status cli_survey_take(struct cli *caller, struct cli_survey *survey
 
     cli_survey_free(survey);
     *survey = (struct cli_survey){ *caller, .ill = "no clustermaster answers" };
-    base_arena_init(&cli->arena);
+    cli->arena = (struct base_arena){ 0 };
     cli->observed = cli_observed(caller);
     struct base_status status = cli_tasks_list(cli, "", &survey->tasks);
     caller->master = cli->master; /* the first call makes it */

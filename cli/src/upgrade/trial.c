@@ -37,7 +37,8 @@ static void programs_choose(struct cli *cli, const struct clu_versions *versions
                             const char *version)
 {
     free(cli->bin_dir);
-    cli->bin_dir = strdup(base_arena_printf(versions->arena, "%s/%s", versions->folder, version));
+    cli->bin_dir =
+        base_strdup(base_arena_printf(versions->arena, "%s/%s", versions->folder, version));
 }
 
 /* ---- a trial ---- */

@@ -68,8 +68,7 @@ static CH_WAITS int prices_load(struct cli *cli, const char *file)
     struct base_buf text = { 0 };
     CONSOLE_PB(PriceList) * list;
     struct base_status status = ch_file_read_all(cli->env, file, PRICES_BYTES_MAX, &text);
-    struct change change = { base_bytes_dup(&cli->arena, base_buf_bytes(&text)) };
-    base_buf_free(&text);
+    struct change change = { base_buf_keep(&cli->arena, &text) };
     if (!base_failed(status))
         status =
             base_status_wrap(console_prices_parse(change.prices, &cli->arena, &list), "%s", file);

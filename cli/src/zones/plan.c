@@ -153,7 +153,7 @@ static CH_WAITS struct base_status await(struct change *change, unsigned tasks)
     do {
         struct base_arena kept = cli->arena; /* the wait may be long, and each look is large */
 
-        base_arena_init(&cli->arena);
+        cli->arena = (struct base_arena){ 0 };
         const char *missing = tasks ? tasks_missing(cli, tasks) : moves_missing(cli, &change->plan);
         bool done = !missing;
 
@@ -298,7 +298,7 @@ struct base_status cli_shards_loss_check(struct cli *cli, const char *machine)
         return BASE_STATUS_OK;
     struct base_arena kept = cli->arena; /* a drain asks again and again */
 
-    base_arena_init(&cli->arena);
+    cli->arena = (struct base_arena){ 0 };
     size_t count = cli_shards_ask(cli, &shards), safe = 0;
 
     while (safe < count && survives(cli, &shards[safe], machine))

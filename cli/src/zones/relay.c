@@ -139,9 +139,8 @@ static bool back_cut(const struct tunnel *tunnel)
 
 static void piece_put(struct way *way, const char *bytes, size_t len, int64_t due)
 {
-    struct piece *piece = malloc(sizeof(*piece) + len);
+    struct piece *piece = base_malloc(sizeof(*piece) + len);
 
-    BASE_ASSERT(piece);
     *piece = (struct piece){ .due = due, .len = len };
     memcpy(piece->bytes, bytes, len);
     *way->last = piece;
@@ -227,8 +226,7 @@ static void tunnel_accept(int zone)
 
     if (client < 0)
         return;
-    tunnel = calloc(1, sizeof(*tunnel));
-    BASE_ASSERT(tunnel);
+    tunnel = base_calloc(1, sizeof(*tunnel));
     *tunnel = (struct tunnel){ .next = tunnels, .client = client, .server = -1, .from = -1 };
     tunnel->to = zone;
     tunnel->there.last = &tunnel->there.first;
@@ -326,11 +324,7 @@ static struct pollfd *wait_for_work(const sigset_t *signals)
 
     for (struct tunnel *tunnel = tunnels; tunnel; tunnel = tunnel->next)
         count += 2;
-    if (count > cap) {
-        cap = 2 * count;
-        all = reallocarray(all, cap, sizeof(*all));
-    }
-    BASE_ASSERT(all);
+    BASE_RESERVE(all, cap, count);
     for (size_t i = 0; i < listener_count; i++)
         all[i] = (struct pollfd){ plan.zones[i].cut_in || plan.zones[i].cut_out ? -1 : listeners[i],
                                   POLLIN, 0 };

@@ -52,9 +52,8 @@ static CH_WAITS struct base_status system_load(struct cli *cli, struct system *s
 
 static void dir_set(char **dir, const char *to)
 {
-    char *copy = strdup(to);
+    char *copy = base_strdup(to);
 
-    BASE_ASSERT(copy);
     free(*dir);
     *dir = copy;
 }

@@ -76,14 +76,11 @@ void clu__agent_task_assign(struct clu_agent_task *task, const CLU_PB(Assignment
 struct clu_agent_task *clu__agent_task_new(struct clu_agent *agent,
                                            const CLU_PB(Assignment) * assignment)
 {
-    struct clu_agent_task *task = calloc(1, sizeof(*task));
+    struct clu_agent_task *task = base_calloc(1, sizeof(*task));
 
-    if (!task)
-        abort();
     task->agent = agent;
     task->wanted = true;
     task->state = CLU_TASK(STARTING);
-    ch_cond_init(&task->changed);
     clu__str_set(&task->endpoint, BASE_BYTES_EMPTY);
     clu__str_set(&task->admin, BASE_BYTES_EMPTY);
     clu__str_set(&task->last_exit, BASE_BYTES_EMPTY);
@@ -124,7 +121,7 @@ void clu__agent_run_ended(struct clu_agent_task *task)
                 --agent->ended_count * sizeof(agent->ended_runs[0]));
         agent->ended_dropped++;
     }
-    agent->ended_runs[agent->ended_count++] = strdup(task->run_name);
+    agent->ended_runs[agent->ended_count++] = base_strdup(task->run_name);
     clu__str_set(&task->run_name, BASE_BYTES_EMPTY);
     clu__agent_dirty(agent);
 }
@@ -486,11 +483,9 @@ static CH_WAITS void agent_stop(void *self)
 
 static CH_WAITS struct base_status agent_start(const struct ch_service_start *start, void **self)
 {
-    struct clu_agent *agent = calloc(1, sizeof(*agent));
+    struct clu_agent *agent = base_calloc(1, sizeof(*agent));
 
     ch_usage_covers_parent(start->env); /* the machine's init */
-    if (!agent)
-        abort();
     agent->env = start->env;
     agent->config = start->config;
     agent->common = start->common;
@@ -502,8 +497,6 @@ static CH_WAITS struct base_status agent_start(const struct ch_service_start *st
     clu__str_set(&agent->masters, base_bytes_str(start->common->names));
     TAILQ_INIT(&agent->tasks);
     ch_gate_init(&agent->gate, agent->env, "clusteragent");
-    ch_cond_init(&agent->report);
-    ch_mutex_init(&agent->saving);
     metrics_init(agent);
     *self = agent;
     if (!*start->common->names || !*start->common->machine || !*start->common->data_dir ||

@@ -100,8 +100,7 @@ static struct source *source_of(struct clu_agent_figures *figures,
     for (source = LIST_FIRST(&figures->sources); source; source = LIST_NEXT(source, entry))
         if (strcmp(source->name, process->name) == 0)
             return source;
-    source = malloc(sizeof(*source));
-    BASE_ASSERT(source);
+    source = base_malloc(sizeof(*source));
     *source = (struct source){ .figures = figures,
                                .request = STRATA__CHASSIS__V1__TAKE_SAMPLE_REQUEST__INIT };
     clu__str_set(&source->job, base_bytes_str(process->job));
@@ -244,7 +243,6 @@ void clu__agent_figures_open(struct clu_agent *agent)
     struct clu_agent_figures *figures = agent->figures = BASE_NEW(arena, struct clu_agent_figures);
     figures->agent = agent;
     figures->host = clu_host_detect("/proc/self", arena);
-    ch_mutex_init(&figures->sampling);
     clu_history_init(&figures->history, agent->env,
                      base_arena_printf(arena, "%s/figures", agent->dir),
                      agent->config->history_bytes);

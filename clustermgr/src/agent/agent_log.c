@@ -58,11 +58,9 @@ static CH_WAITS struct base_status rotate(struct clu_agent *agent, const char *p
     struct ch_file *file = NULL;
     struct base_buf older = { 0 };
     uint64_t size = 0;
-    struct base_status status = ch_file_open(agent->env, path, CH_FILE_READ | CH_FILE_WRITE, &file);
 
-    if (base_failed(status))
-        return status;
-    status = ch_file_size(file, &size);
+    BASE_TRY(ch_file_open(agent->env, path, CH_FILE_READ | CH_FILE_WRITE, &file));
+    struct base_status status = ch_file_size(file, &size);
     if (!base_failed(status) && size > most && cut_of(size) > 0) {
         base_buf_printf(&older, "%s.1", path);
         base_buf_put_u8(&older, 0);

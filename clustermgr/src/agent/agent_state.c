@@ -52,16 +52,14 @@ static CLU_PB(AgentState) * state_message(struct clu_agent *agent, struct base_a
 void clu__agent_save(struct clu_agent *agent)
 {
     struct base_arena arena = { 0 };
-    struct base_buf bytes = { 0 };
     struct base_status status;
 
     ch_mutex_lock_always(&agent->saving);
-    ch_proto_encode(&state_message(agent, &arena)->base, &bytes);
-    status = ch_file_write_all(agent->env, state_path(agent, &arena), base_buf_bytes(&bytes));
+    status = ch_file_write_all(agent->env, state_path(agent, &arena),
+                               ch_proto_bytes(&arena, &state_message(agent, &arena)->base));
     if (base_failed(status))
         ch_warn(agent->env, "state file: %s", base_status_text(&status));
     base_status_free(&status);
-    base_buf_free(&bytes);
     base_arena_free(&arena);
     ch_mutex_unlock(&agent->saving);
 }

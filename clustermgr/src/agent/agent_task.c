@@ -74,11 +74,9 @@ static CH_WAITS struct base_status run_begin(struct life *life, bool adopt)
 {
     struct clu_agent_task *task = life->task;
     struct clu_agent *agent = task->agent;
-    struct clu_agent_run *run = calloc(1, sizeof(*run));
+    struct clu_agent_run *run = base_calloc(1, sizeof(*run));
     struct base_status status;
 
-    if (!run)
-        abort();
     run->task = task;
     life->began = ch_now(life->env); /* a start that fails must lengthen the backoff too */
     if (adopt) {

@@ -246,7 +246,6 @@ void clu__agent_versions_serve(struct clu_agent *agent, const struct ch_service_
     const struct ch_service *service = &strata__clustermgr__v1__versions__service;
 
     agent->naming = start->naming;
-    ch_mutex_init(&agent->installing);
     ch_server_add_service(start->server, service);
     for (size_t i = 0; i < service->method_count; i++)
         ch_server_handle(

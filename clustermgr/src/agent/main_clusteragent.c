@@ -11,7 +11,7 @@ int main(int argc, char **argv)
 {
     char self[4096], flag[4200];
     ssize_t len = readlink("/proc/self/exe", self, sizeof(self) - 1);
-    char **args = calloc((size_t)argc + 2, sizeof(*args));
+    char **args = base_calloc((size_t)argc + 2, sizeof(*args));
     int exit_value;
 
     if (len <= 0 || !args) {

@@ -45,10 +45,9 @@ static const char *metric_put(const char *line, const char *labels, bool with_he
 
 void clu_metrics_merge(const struct clu_metrics_page *pages, size_t count, struct base_buf *out)
 {
-    const char **at = calloc(count + 1, sizeof(*at));
+    const char **at = base_calloc(count + 1, sizeof(*at));
     struct base_bytes last = BASE_BYTES_EMPTY;
 
-    BASE_ASSERT(at);
     for (size_t i = 0; i < count; i++)
         at[i] = pages[i].text;
     for (;;) {

@@ -15,10 +15,8 @@ enum {
 void clu_history_init(struct clu_history *history, struct ch_env *env, const char *dir,
                       uint64_t bytes_max)
 {
-    *history = (struct clu_history){ .env = env, .dir = strdup(dir), .bytes_max = bytes_max };
-    BASE_ASSERT(history->dir);
+    *history = (struct clu_history){ .env = env, .dir = base_strdup(dir), .bytes_max = bytes_max };
     history->newest_us = history->previous_us = ch_wall_us(env);
-    ch_mutex_init(&history->reading);
 }
 
 void clu_history_end(struct clu_history *history)

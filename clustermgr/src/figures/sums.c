@@ -5,6 +5,7 @@
 #include <math.h>
 #include <sys/param.h>
 
+#include "base/search.h"
 #include "chassis/sample.h"
 #include "pb.h"
 
@@ -95,19 +96,11 @@ static int row_order(const clu_sum_row *row, const ProtobufCBinaryData *labels)
 clu_sum_row *clu_sums_row(struct clu_sums *sums, const ProtobufCBinaryData *labels)
 {
     CLU_PB(Sums) *table = sums->table;
-    size_t count = table->n_rows, low = 0, high = count;
+    size_t count = table->n_rows,
+           low = BASE_SEARCH(i, count, row_order(table->rows[i], labels) < 0);
 
-    while (low < high) {
-        size_t middle = (low + high) / 2;
-        int order = row_order(table->rows[middle], labels);
-
-        if (order == 0)
-            return table->rows[middle];
-        if (order < 0)
-            low = middle + 1;
-        else
-            high = middle;
-    }
+    if (low < count && row_order(table->rows[low], labels) == 0)
+        return table->rows[low];
     if (is_full(sums))
         return NULL;
     if (powerof2(count)) { /* or 0: the array is full */

@@ -19,8 +19,7 @@ char *clu__host_read(const char *folder, const char *name, struct base_arena *ar
         base_buf_put_u8(&bytes, (uint8_t)(c ? c : '\n'));
     if (file)
         fclose(file);
-    text = base_bytes_cstr(arena, base_buf_bytes(&bytes));
-    base_buf_free(&bytes);
+    text = base_buf_keep_str(arena, &bytes);
     return text;
 }
 

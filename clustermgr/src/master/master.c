@@ -115,7 +115,7 @@ static void metrics_init(struct clu_master *master)
 /* "a=host:port,b=host:port" */
 static struct base_status fronts_parse(struct clu_master *master)
 {
-    char *text = strdup(master->config->fronts), *at = text, *item;
+    char *text = base_strdup(master->config->fronts), *at = text, *item;
     struct base_status status = BASE_STATUS_OK;
 
     while (!base_failed(status) && (item = strsep(&at, ","))) {
@@ -133,7 +133,7 @@ static struct base_status fronts_parse(struct clu_master *master)
             break;
         *equals = '\0';
         master->fronts[master->front_count++] =
-            (struct clu_front){ strdup(item), strdup(equals + 1) };
+            (struct clu_front){ base_strdup(item), base_strdup(equals + 1) };
     }
     free(text);
     return status;
@@ -241,18 +241,15 @@ static struct base_status fibers_start(struct clu_master *master)
 
 static CH_WAITS struct base_status master_start(const struct ch_service_start *start, void **self)
 {
-    struct clu_master *master = calloc(1, sizeof(*master));
+    struct clu_master *master = base_calloc(1, sizeof(*master));
     struct base_status status;
 
-    if (!master)
-        abort();
     master->env = start->env;
     master->config = start->config;
-    master->cell = strdup(start->common->cell);
+    master->cell = base_strdup(start->common->cell);
     master->server = start->server;
     master->listen = start->common->listen;
     ch_gate_init(&master->gate, master->env, "clustermaster");
-    ch_cond_init(&master->changed);
     metrics_init(master);
     master->state = clu__state_new();
     master->state->changed = state_changed;

@@ -41,15 +41,6 @@ RB_GENERATE(clu_sessions, clu_session, entry, session_cmp)
 RB_GENERATE(clu_machines, clu_machine, entry, machine_cmp)
 RB_GENERATE(clu_jobs, clu_job, entry, job_cmp)
 
-static void *zeroed(size_t size)
-{
-    void *memory = calloc(1, size);
-
-    if (!memory)
-        abort();
-    return memory;
-}
-
 /* ---- the machine ---- */
 
 static void state_apply(void *self, uint64_t index, struct base_bytes bytes, struct base_buf *out)
@@ -108,7 +99,7 @@ struct con_machine clu__state_machine(struct clu_state *state)
 
 struct clu_state *clu__state_new(void)
 {
-    struct clu_state *state = zeroed(sizeof(*state));
+    struct clu_state *state = base_calloc(1, sizeof(*state));
 
     clu__str_set(&state->cell, BASE_BYTES_EMPTY);
     clu__str_set(&state->cell_id, BASE_BYTES_EMPTY);
@@ -220,7 +211,7 @@ bool clu__path_below(const char *path, const char *prefix)
 
 struct clu_node *clu__node_make(struct clu_state *state, const char *path)
 {
-    struct clu_node *node = zeroed(sizeof(*node));
+    struct clu_node *node = base_calloc(1, sizeof(*node));
 
     node->saved = state->saving.number;
     clu__str_set(&node->path, base_bytes_str(path));
@@ -253,7 +244,7 @@ struct clu_session *clu__session_find(const struct clu_state *state, uint64_t id
 struct clu_session *clu__session_make(struct clu_state *state, uint64_t id, uint32_t lease_ms,
                                       struct base_bytes owner)
 {
-    struct clu_session *session = zeroed(sizeof(*session));
+    struct clu_session *session = base_calloc(1, sizeof(*session));
 
     session->id = id;
     session->lease_ms = lease_ms;
@@ -276,7 +267,7 @@ struct clu_machine *clu__machine_find(const struct clu_state *state, const char 
 
 struct clu_machine *clu__machine_make(struct clu_state *state, struct base_bytes name)
 {
-    struct clu_machine *machine = zeroed(sizeof(*machine));
+    struct clu_machine *machine = base_calloc(1, sizeof(*machine));
 
     clu__str_set(&machine->name, name);
     BASE_ASSERT(!RB_INSERT(clu_machines, &state->machines, machine));
@@ -336,7 +327,7 @@ struct clu_task *clu__task_find(const struct clu_state *state, const char *job_n
 struct clu_job *clu__job_make(struct clu_state *state, const CLU_PB(JobSpec) * spec,
                               uint64_t generation)
 {
-    struct clu_job *job = zeroed(sizeof(*job));
+    struct clu_job *job = base_calloc(1, sizeof(*job));
 
     clu__str_set(&job->name, ch_bytes_of(spec->name));
     job->generation = generation;
@@ -365,7 +356,7 @@ void clu__job_remove(struct clu_state *state, struct clu_job *job)
 
 struct clu_task *clu__task_new(struct clu_state *state, struct clu_job *job, uint32_t index)
 {
-    struct clu_task *task = zeroed(sizeof(*task));
+    struct clu_task *task = base_calloc(1, sizeof(*task));
 
     task->saved = state->saving.number;
     task->job = job;

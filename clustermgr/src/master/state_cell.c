@@ -11,7 +11,6 @@
 
 #include <inttypes.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <sys/param.h>
 
 /* ---- endpoints as names ---- */
@@ -57,8 +56,7 @@ static void endpoint_publish(struct clu_state *state, const struct clu_task *tas
     clu__node_keep(state, node);
     node->task = true;
     node->unhealthy = unhealthy;
-    base_buf_clear(&node->value);
-    base_buf_put_bytes(&node->value, value);
+    base_buf_set(&node->value, value);
     node->version = state->version;
     clu__path_changed(state, path);
 }
@@ -83,9 +81,7 @@ void clu__job_resize(struct clu_state *state, struct clu_job *job, uint32_t coun
         assignments_changed(state, job->tasks[i]->machine);
         clu__task_free(state, job->tasks[i]);
     }
-    job->tasks = realloc(job->tasks, (count + 1) * sizeof(*job->tasks));
-    if (!job->tasks)
-        abort();
+    job->tasks = base_realloc(job->tasks, (count + 1) * sizeof(*job->tasks));
     for (uint32_t i = before; i < count; i++) {
         struct clu_task *task = job->tasks[i] = clu__task_new(state, job, i);
 

@@ -110,8 +110,7 @@ struct clu_pin *clu__pin_set(struct clu_state *state, const char *job, uint32_t 
     if (pin) {
         RB_REMOVE(clu_places, &state->places, pin);
     } else {
-        pin = malloc(sizeof(*pin));
-        BASE_ASSERT(pin);
+        pin = base_malloc(sizeof(*pin));
         *pin = (struct clu_pin){ .data = data, .index = index };
         clu__str_set(&pin->job, base_bytes_str(job));
         clu__str_set(&pin->disk, BASE_BYTES_EMPTY);

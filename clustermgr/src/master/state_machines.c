@@ -37,8 +37,7 @@ void clu__machine_publish(struct clu_state *state, const struct clu_machine *mac
         clu__node_keep(state, node);
         node->task = true; /* so that nobody else writes it */
         node->version = state->version;
-        base_buf_clear(&node->value);
-        base_buf_put_bytes(&node->value, base_bytes_str(value));
+        base_buf_set(&node->value, base_bytes_str(value));
     }
     clu__path_changed(state, path);
 }

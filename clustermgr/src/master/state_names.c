@@ -32,8 +32,7 @@ static void set(struct clu_state *state, const CLU_NAMES_PB(SetRequest) * reques
         if (!node)
             node = clu__node_make(state, path);
         clu__node_hold(state, node, request->session, node->lock_session);
-        base_buf_clear(&node->value);
-        base_buf_put_bytes(&node->value, ch_bytes_of(request->value));
+        base_buf_set(&node->value, ch_bytes_of(request->value));
         result->number = node->version = clu__change(state);
         clu__path_changed(state, path);
     }
@@ -133,8 +132,7 @@ static void acquire(struct clu_state *state, const CLU_NAMES_PB(AcquireRequest) 
             node = clu__node_make(state, path);
         clu__node_hold(state, node, node->session, request->session);
         node->lock_epoch = node->version = result->number = clu__change(state);
-        base_buf_clear(&node->value);
-        base_buf_put_bytes(&node->value, ch_bytes_of(request->value));
+        base_buf_set(&node->value, ch_bytes_of(request->value));
         clu__path_changed(state, path);
     }
 }

@@ -6,8 +6,6 @@
  * command in between, equal states give equal bytes. */
 #include "state.h"
 
-#include <stdlib.h>
-
 #include "chassis/version.h"
 
 /* ---- records ---- */
@@ -289,9 +287,7 @@ static bool jobs_restore(struct clu_state *state, const CLU_PB(CellState) * from
         const CLU_PB(Job) *record = from->jobs[i];
         struct clu_job *job = clu__job_make(state, record->spec, record->generation);
 
-        job->tasks = calloc(record->spec->tasks + 1, sizeof(*job->tasks));
-        if (!job->tasks)
-            abort();
+        job->tasks = base_calloc(record->spec->tasks + 1, sizeof(*job->tasks));
         for (size_t k = 0; k < record->n_peaks; k++)
             clu_history_note(&job->history, record->peaks[k]->slot, record->peaks[k]->cpu_millis);
         expected += record->spec->tasks;

@@ -16,8 +16,7 @@ struct base_status clu_credentials_read(struct ch_env *env, const char *folder, 
     struct base_status status = ch_file_read_all(
         env, base_arena_printf(arena, "%s/%s", folder, name), FILE_BYTES_MAX, &bytes);
 
-    *data = base_bytes_dup(arena, base_buf_bytes(&bytes));
-    base_buf_free(&bytes);
+    *data = base_buf_keep(arena, &bytes);
     return status;
 }
 
@@ -53,8 +52,7 @@ struct base_status clu_credentials_sign(struct ch_env *env, const char *folder,
         status = ch_authority_sign(&authority, request, &holder->identity, holder->host,
                                    ch_wall_us(env) / 1000000, lifetime_s, &made);
     base_buf_put_bytes(&made, base_buf_bytes(&authority.certificate));
-    *certificate = base_bytes_dup(arena, base_buf_bytes(&made));
-    base_buf_free(&made);
+    *certificate = base_buf_keep(arena, &made);
     ch_credential_free(&authority);
     return status;
 }
@@ -117,8 +115,7 @@ static CH_WAITS struct base_status renewal_plan(struct ch_env *env, const char *
         return BASE_STATUS_OK;
     BASE_TRY(clu_credentials_read(env, folder, "own.key", arena, &pem));
     BASE_TRY(ch_request_again(pem, &asked));
-    request->request = ch_data_of(base_bytes_dup(arena, base_buf_bytes(&asked)));
-    base_buf_free(&asked);
+    request->request = ch_data_of(base_buf_keep(arena, &asked));
     return BASE_STATUS_OK;
 }
 

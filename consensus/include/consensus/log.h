@@ -127,7 +127,6 @@ bool con_log_is_full(const struct con_log *log);
 /* For a leader, right after an entry was applied: adds each member's write of it to the running
  * request's trace. `since`: when it was submitted. */
 void con_log_trace(const struct con_log *log, uint64_t index, ch_time since);
-uint64_t con_log_applied(const struct con_log *log);
 /* For a leader: tells the other members at once how far the log is committed. Otherwise they learn
  * it with the next entry or heartbeat. */
 void con_log_spread(struct con_log *log);

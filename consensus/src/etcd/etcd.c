@@ -82,8 +82,7 @@ struct base_status con__etcd_new(struct ch_env *env, const char *state, struct c
     *out = NULL;
     if (base_failed(status))
         return status;
-    etcd = calloc(1, sizeof(*etcd));
-    BASE_ASSERT(etcd != NULL);
+    etcd = base_calloc(1, sizeof(*etcd));
     etcd->env = env;
     snprintf(etcd->prefix, sizeof(etcd->prefix), prefix.len ? "/strata/%.*s" : "/strata",
              BASE_FMT(prefix));
@@ -401,15 +400,13 @@ static CH_WAITS struct base_status keep_once(struct con_etcd *etcd, size_t which
     struct base_arena arena = { 0 };
     Etcdserverpb__LeaseKeepAliveRequest request;
     void *message = NULL;
-    struct base_status status =
-        ch_client_open(etcd->clients[which], lease_method(ETCDSERVERPB__LEASE__LEASE_KEEP_ALIVE),
-                       &options, &stream);
 
-    if (base_failed(status))
-        return status;
+    BASE_TRY(ch_client_open(etcd->clients[which],
+                            lease_method(ETCDSERVERPB__LEASE__LEASE_KEEP_ALIVE), &options,
+                            &stream));
     etcdserverpb__lease_keep_alive_request__init(&request);
     request.id = lease;
-    status = ch_stream_send(stream, &request);
+    struct base_status status = ch_stream_send(stream, &request);
     if (!base_failed(status))
         status = ch_stream_recv(stream, &arena, &message);
     if (!base_failed(status) && !message)

@@ -117,10 +117,7 @@ void con__etcd_manifest_encode(const struct con_etcd_manifest *manifest, struct 
 struct base_status con__etcd_manifest_decode(struct base_bytes value,
                                              struct con_etcd_manifest *manifest)
 {
-    struct base_status status = frame_open(&value, "snapshot's manifest");
-
-    if (base_failed(status))
-        return status;
+    BASE_TRY(frame_open(&value, "snapshot's manifest"));
     if (!base_take_varint(&value, &manifest->index) ||
         !base_take_varint(&value, &manifest->bytes) ||
         !base_take_varint(&value, &manifest->pieces) || !base_take_le32(&value, &manifest->crc) ||

@@ -37,9 +37,8 @@ static struct base_status options_check(const struct con_log_options *options)
 static struct con_etcd_log *log_new(struct ch_env *env, const struct con_log_options *options,
                                     const struct con_machine *machine)
 {
-    struct con_etcd_log *log = calloc(1, sizeof(*log));
+    struct con_etcd_log *log = base_calloc(1, sizeof(*log));
 
-    BASE_ASSERT(log != NULL);
     log->base.ops = &ops;
     log->env = env;
     log->machine = *machine;
@@ -51,10 +50,6 @@ static struct con_etcd_log *log_new(struct ch_env *env, const struct con_log_opt
     TAILQ_INIT(&log->queue);
     TAILQ_INIT(&log->flying);
     LIST_INIT(&log->barriers);
-    ch_cond_init(&log->work);
-    ch_cond_init(&log->changed);
-    ch_cond_init(&log->barrier_work);
-    ch_cond_init(&log->lease_work);
     log->lease_s = CON_ETCD_LEASE_S;
     ch_gate_init(&log->gate, env, "etcd log");
     return log;
@@ -224,7 +219,6 @@ static CH_WAITS struct base_status etcd_propose(struct con_log *self, struct bas
         return base_status_make(BASE_RESOURCE_EXHAUSTED,
                                 "%zu commands (%zu bytes) wait for the log already", log->queued,
                                 log->queued_bytes);
-    ch_done_init(&waiter.done);
     TAILQ_INSERT_TAIL(&log->queue, &waiter, link);
     log->queued++;
     log->queued_bytes += command.len;
@@ -255,7 +249,6 @@ static CH_WAITS struct base_status etcd_read_barrier(struct con_log *self, ch_ti
 
     if (!log->term)
         return con__etcd_not_leader(log);
-    ch_done_init(&barrier.done);
     LIST_INSERT_HEAD(&log->barriers, &barrier, link);
     ch_cond_signal(&log->barrier_work);
     outcome = ch_done_wait(&barrier.done, deadline);
@@ -269,11 +262,6 @@ static CH_WAITS struct base_status etcd_read_barrier(struct con_log *self, ch_ti
 static uint64_t etcd_term(const struct con_log *self)
 {
     return ((const struct con_etcd_log *)self)->term;
-}
-
-static uint64_t etcd_applied(const struct con_log *self)
-{
-    return ((const struct con_etcd_log *)self)->applied;
 }
 
 static const char *etcd_leader(const struct con_log *self)
@@ -348,9 +336,7 @@ static CH_WAITS struct base_status etcd_transfer(struct con_log *self, uint64_t 
     if (base_failed(status))
         return status;
     log->abstain_until = ch_in(log->env, ABSTAIN_MS * CH_MS);
-    status = con__etcd_resign(log, log->term, member, deadline);
-    if (base_failed(status))
-        return status;
+    BASE_TRY(con__etcd_resign(log, log->term, member, deadline));
     log->lost = true;
     ch_cond_broadcast(&log->work);
     while (outcome == CH_OK && (log->leader_id == 0 || log->leader_id == log->id))
@@ -362,7 +348,6 @@ static const struct con_log_ops ops = {
     .propose = etcd_propose,
     .read_barrier = etcd_read_barrier,
     .term = etcd_term,
-    .applied = etcd_applied,
     .leader = etcd_leader,
     .wait_lead = etcd_wait_lead,
     .close = etcd_close,

@@ -120,8 +120,7 @@ void con__etcd_snapshot_maybe(struct con_etcd_log *log)
 
     if (log->snapshotting || log->bytes <= least || log->bytes < log->snapshot_retry_bytes)
         return;
-    task = calloc(1, sizeof(*task));
-    BASE_ASSERT(task != NULL);
+    task = base_calloc(1, sizeof(*task));
     *task = (struct snapshot_task){
         .log = log, .index = log->applied, .term = log->term, .bytes = log->bytes
     };

@@ -204,7 +204,6 @@ extern const struct con_log_ops con__group_ops;
  * durable on return. The algorithm starts anew from it. */
 struct base_status con__group_begin(struct con__group *group) CH_WAITS BASE_MUST_CHECK;
 uint64_t con__group_lead_term(const struct con_log *log);
-uint64_t con__group_applied(const struct con_log *log);
 void con__group_spread(struct con_log *log);
 const char *con__group_failure(const struct con_log *log);
 void con__group_close(struct con_log *log) CH_WAITS;

@@ -41,12 +41,11 @@ static CH_WAITS enum answer peer_ask(struct con__group *group, const char *targe
     CON_PB(GetGroupRequest) request;
     CON_PB(GetGroupReply) *reply = NULL;
     enum answer answer = NO_ANSWER;
-    struct base_arena arena;
+    struct base_arena arena = { 0 };
     enum base_code code;
 
     if (!way)
         return NO_ANSWER;
-    base_arena_init(&arena);
     strata__consensus__v1__get_group_request__init(&request);
     request.group = ch_data_str(group->name);
     code = base_status_drop(ch_client_call(way->client, METHOD(GET_GROUP), &request, &options,
@@ -169,13 +168,12 @@ static CH_WAITS bool join_ask(struct con__group *group, const char *target)
                                        .no_retry = true };
     CON_PB(JoinRequest) request;
     CON_PB(JoinReply) *reply = NULL;
-    struct base_arena arena;
+    struct base_arena arena = { 0 };
     struct base_status status;
     bool taken;
 
     if (!way)
         return false;
-    base_arena_init(&arena);
     strata__consensus__v1__join_request__init(&request);
     request.group = ch_data_str(group->name);
     request.id = group->store.member;

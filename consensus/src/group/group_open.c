@@ -36,7 +36,6 @@ const struct con_log_ops con__group_ops = {
     .remove = con__group_remove,
     .transfer = con__group_transfer,
     .term = con__group_lead_term,
-    .applied = con__group_applied,
     .spread = con__group_spread,
     .failure = con__group_failure,
 };
@@ -44,11 +43,6 @@ const struct con_log_ops con__group_ops = {
 uint64_t con__group_lead_term(const struct con_log *log)
 {
     return con__group_of(log)->lead_term;
-}
-
-uint64_t con__group_applied(const struct con_log *log)
-{
-    return con__group_of(log)->applied;
 }
 
 void con__group_spread(struct con_log *log)
@@ -270,10 +264,8 @@ static void metrics_init(struct con__group *group)
 static struct con__group *group_new(struct ch_env *env, const struct con_log_options *options,
                                     const struct con_machine *machine)
 {
-    struct con__group *group = calloc(1, sizeof(*group));
+    struct con__group *group = base_calloc(1, sizeof(*group));
 
-    if (!group)
-        abort();
     group->base.ops = &con__group_ops;
     group->env = env;
     group->machine = *machine;
@@ -289,15 +281,10 @@ static struct con__group *group_new(struct ch_env *env, const struct con_log_opt
     snprintf(group->name, sizeof(group->name), "%s", options->group ? options->group : "local");
     snprintf(group->self, sizeof(group->self), "%s", options->self ? options->self : "");
     for (size_t i = 0; options->node && i < options->peer_count; i++)
-        group->peers[group->peer_count++] = strdup(options->peers[i]);
+        group->peers[group->peer_count++] = base_strdup(options->peers[i]);
     TAILQ_INIT(&group->waiters);
     TAILQ_INIT(&group->readers);
-    ch_cond_init(&group->work);
-    ch_cond_init(&group->fed);
-    ch_cond_init(&group->changed);
-    ch_mutex_init(&group->snapshot_lock);
     ch_gate_init(&group->gate, env, "log");
-    base_arena_init(&group->job.arena);
     metrics_init(group);
     return group;
 }

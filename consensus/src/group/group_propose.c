@@ -181,7 +181,6 @@ struct base_status con__group_propose(struct con_log *log, struct base_bytes com
                                 group->waiter_count);
     BASE_TRY(take(group, command, &waiter.index, &waiter.term));
     waiter.begin = ch_now(group->env);
-    ch_done_init(&waiter.done);
     TAILQ_INSERT_TAIL(&group->waiters, &waiter, entry);
     group->metrics.waiting->value = (int64_t)++group->waiter_count;
     waiter_wait(group, &waiter);
@@ -232,7 +231,6 @@ struct base_status con__group_read_barrier(struct con_log *log, ch_time deadline
         return base_status_make(BASE_RESOURCE_EXHAUSTED,
                                 "%zu reads are already waiting for the log", group->reader_count);
     ch_count(group->metrics.reads, 1);
-    ch_done_init(&reader.done);
     TAILQ_INSERT_TAIL(&group->readers, &reader, entry);
     group->reader_count++;
     con_raft_read(group->raft, reader.id);

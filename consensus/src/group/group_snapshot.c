@@ -92,9 +92,7 @@ void con__snapshot_maybe(struct con__group *group)
         index = group->machine.covered(group->machine.self);
     if (index <= group->snapshot_index)
         return;
-    task = calloc(1, sizeof(*task));
-    if (!task)
-        abort();
+    task = base_calloc(1, sizeof(*task));
     task->group = group;
     task->index = index;
     task->term = con_raft_term_at(group->raft, task->index);
@@ -221,10 +219,9 @@ static void fetch_fiber(void *arg)
     CH_FIBER_ENTRY();
     struct fetch_task *task = arg;
     struct con__group *group = task->group;
-    struct base_arena arena;
+    struct base_arena arena = { 0 };
     struct base_status status;
 
-    base_arena_init(&arena);
     status = task->fetch.snapshot ? chunk_fetch(group, &task->fetch, &arena)
                                   : entries_fetch(group, &task->fetch, &arena);
     if (base_failed(status)) {
@@ -241,11 +238,9 @@ static void fetch_fiber(void *arg)
 
 void con__fetch(struct con__group *group, const struct con_raft_fetch *fetch)
 {
-    struct fetch_task *task = malloc(sizeof(*task));
+    struct fetch_task *task = base_malloc(sizeof(*task));
     struct base_status status;
 
-    if (!task)
-        abort();
     *task = (struct fetch_task){ group, *fetch };
     status = ch_gate_spawn(&group->gate, "log fetch", fetch_fiber, task);
     if (base_failed(status)) {
@@ -261,8 +256,7 @@ void con__fetch(struct con__group *group, const struct con_raft_fetch *fetch)
 void con__chunk_take(struct con__group *group, const struct con_raft_chunk *chunk)
 {
     BASE_ASSERT(!group->incoming.here);
-    base_buf_clear(&group->incoming.data);
-    base_buf_put_bytes(&group->incoming.data, chunk->data);
+    base_buf_set(&group->incoming.data, chunk->data);
     group->incoming.chunk = (struct con_store_chunk){
         .index = chunk->index,
         .term = chunk->term,

@@ -24,20 +24,16 @@ static ch_fiber_fn ticker_fiber;
 struct base_status con_node_new(struct ch_env *env, struct ch_server *server,
                                 struct ch_naming *naming, struct con_node **out)
 {
-    struct con_node *node = calloc(1, sizeof(*node));
+    struct con_node *node = base_calloc(1, sizeof(*node));
     struct base_status status;
 
-    if (!node)
-        abort();
     *out = NULL;
     node->env = env;
     node->server = server;
     node->naming = naming;
     node->tick = CON_TICK_MS_MAX * CH_MS;
     node->look_at = CH_NEVER;
-    ch_cond_init(&node->earlier);
     ch_gate_init(&node->gate, env, "consensus node");
-    ch_cond_init(&node->retired);
     node->metrics.received = ch_counter(env, "strata_consensus_messages_received_total", "",
                                         "Messages from other members.");
     node->metrics.refused = ch_counter(env, "strata_consensus_messages_refused_total", "",
@@ -85,12 +81,7 @@ struct base_status con__node_add(struct con_node *node, struct con__group *group
         tick = CON_TICK_MS_MIN * CH_MS;
     if (tick < node->tick)
         node->tick = tick;
-    if (node->group_count == node->group_cap) {
-        node->group_cap = node->group_cap ? 2 * node->group_cap : 8;
-        node->groups = realloc(node->groups, node->group_cap * sizeof(node->groups[0]));
-        if (!node->groups)
-            abort();
-    }
+    BASE_RESERVE(node->groups, node->group_cap, node->group_count + 1);
     group->slot = node->group_count++;
     node->groups[group->slot] = (struct con__node_group){ 0, group->store.member, group };
     con__node_look(node, ch_in(node->env, node->tick));
@@ -160,9 +151,7 @@ struct con__peer_way *con__node_peer(struct con_node *node, const char *target)
 
     if (peer || len == 0 || len >= CON_ADDRESS_MAX || HASH_COUNT(node->peers) >= CON_PEERS_MAX)
         return peer;
-    peer = calloc(1, sizeof(*peer));
-    if (!peer)
-        abort();
+    peer = base_calloc(1, sizeof(*peer));
     status = ch_gate_spawn(&node->gate, "consensus peer", con__peer_fiber, peer);
     if (base_failed(status)) { /* no fiber left now: the next message tries again */
         base_status_free(&status);

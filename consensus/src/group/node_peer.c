@@ -30,7 +30,7 @@ void con__peer_init(struct con__peer_way *peer, struct con_node *node, const cha
 
     peer->node = node;
     snprintf(peer->target, sizeof(peer->target), "%s", target);
-    ch_cond_init(&peer->work);
+    peer->work = (struct ch_cond){ 0 };
     peer->heard = peer->sent = ch_now(node->env);
     peer->client = ch_client_new(node->env, target, &options);
     ch_label(labels, sizeof(labels), "peer", target);
@@ -71,10 +71,8 @@ static size_t outbox_count(const struct con__outbox *box)
 static void beats_grow(struct con__beat_rows *rows)
 {
     size_t cap = rows->cap ? 2 * rows->cap : 64;
-    uint64_t *block = malloc(7 * cap * sizeof(*block)), *old = rows->to;
+    uint64_t *block = base_malloc(7 * cap * sizeof(*block)), *old = rows->to;
 
-    if (!block)
-        abort();
     for (int column = 0; column < 7 && rows->count > 0; column++)
         memcpy(block + (size_t)column * cap, old + (size_t)column * rows->cap,
                rows->count * sizeof(*block));
@@ -130,10 +128,8 @@ static bool message_put(struct con__outbox *box, const char *group,
         return false;
     if (box->count == box->cap) {
         box->cap = box->cap ? 2 * box->cap : 64;
-        box->messages = realloc(box->messages, box->cap * sizeof(box->messages[0]));
-        box->sizes = realloc(box->sizes, box->cap * sizeof(box->sizes[0]));
-        if (!box->messages || !box->sizes)
-            abort();
+        box->messages = base_realloc(box->messages, box->cap * sizeof(box->messages[0]));
+        box->sizes = base_realloc(box->sizes, box->cap * sizeof(box->sizes[0]));
     }
     box->messages[box->count] = con__message_encode(&box->arena, group, message);
     box->sizes[box->count++] = size;
@@ -215,11 +211,10 @@ static void reader_fiber(void *arg)
 {
     CH_FIBER_ENTRY();
     struct reading *reading = arg;
-    struct base_arena arena;
+    struct base_arena arena = { 0 };
     struct base_status status;
     void *message = NULL;
 
-    base_arena_init(&arena);
     do {
         base_arena_reset(&arena);
         status = ch_stream_recv(reading->stream, &arena, &message);
@@ -237,19 +232,17 @@ static CH_WAITS struct base_status stream_run(struct con__peer_way *peer, bool *
     ch_time begin = ch_now(peer->node->env);
     struct reading reading = { .peer = peer };
     struct ch_gate gate;
-    struct base_status status =
-        ch_client_open(peer->client,
-                       &strata__consensus__v1__consensus__service
-                            .methods[STRATA__CONSENSUS__V1__CONSENSUS__DELIVER],
-                       NULL, &reading.stream);
 
-    if (base_failed(status))
-        return status;
+    BASE_TRY(ch_client_open(peer->client,
+                            &strata__consensus__v1__consensus__service
+                                 .methods[STRATA__CONSENSUS__V1__CONSENSUS__DELIVER],
+                            NULL, &reading.stream));
     ch_count(peer->metrics.streams, 1);
     peer->broken = false;
     peer->up = true;
     ch_gate_init(&gate, peer->node->env, "consensus peer reader");
-    status = ch_gate_spawn(&gate, "consensus peer reader", reader_fiber, &reading);
+    struct base_status status =
+        ch_gate_spawn(&gate, "consensus peer reader", reader_fiber, &reading);
     while (!base_failed(status) && !peer->broken) {
         if (!peer->unsent && !peer->knock && outbox_count(&peer->open) == 0) {
             if (ch_cond_wait(&peer->work, CH_NEVER) != CH_OK)

@@ -124,9 +124,8 @@ static void receiver_fiber(void *arg)
 {
     CH_FIBER_ENTRY();
     struct incoming *incoming = arg;
-    struct base_arena arena;
+    struct base_arena arena = { 0 };
 
-    base_arena_init(&arena);
     for (;;) {
         void *message = NULL;
 
@@ -170,7 +169,6 @@ static CH_WAITS struct base_status serve_deliver(void *self, struct ch_call *cal
     struct ch_gate gate;
     struct base_status status;
 
-    ch_cond_init(&incoming.changed);
     ch_gate_init(&gate, node->env, "consensus receiver");
     status = ch_gate_spawn_inherit(&gate, "consensus receiver", receiver_fiber, &incoming);
     if (base_failed(status))
@@ -229,10 +227,8 @@ static CH_WAITS struct base_status serve_join(void *self, struct ch_call *call, 
     CON_PB(JoinReply) * out;
     struct con_member member = { .id = request->id, .witness = request->witness };
     struct con__group *group;
-    struct base_status status = group_enter(node, request->group, call, &group);
 
-    if (base_failed(status))
-        return status;
+    BASE_TRY(group_enter(node, request->group, call, &group));
     if (request->id == 0 || request->target.len == 0 || request->target.len >= CON_ADDRESS_MAX ||
         memchr(request->target.data, 0, request->target.len))
         return group_leave(group, base_status_make(BASE_INVALID_ARGUMENT,
@@ -240,8 +236,9 @@ static CH_WAITS struct base_status serve_join(void *self, struct ch_call *call, 
     memcpy(member.address, request->target.data, request->target.len);
     out = CON_NEW(ch_call_arena(call), JoinReply, join_reply);
     *reply = out;
-    status = con__group_let_in(group, &member, request->stay_learner, request->member_since,
-                               deadline_of(node, call), &out->removed_at);
+    struct base_status status =
+        con__group_let_in(group, &member, request->stay_learner, request->member_since,
+                          deadline_of(node, call), &out->removed_at);
     return group_leave(group, base_status_wrap(status, "join group %s", group->name));
 }
 
@@ -285,10 +282,8 @@ static CH_WAITS struct base_status serve_remove(void *self, struct ch_call *call
     struct con_node *node = self;
     const CON_PB(RemoveMemberRequest) *request = message;
     struct con__group *group;
-    struct base_status status = group_enter(node, request->group, call, &group);
 
-    if (base_failed(status))
-        return status;
+    BASE_TRY(group_enter(node, request->group, call, &group));
     *reply = CON_NEW(ch_call_arena(call), RemoveMemberReply, remove_member_reply);
     return group_leave(group,
                        con__group_remove(&group->base, request->id, deadline_of(node, call)));
@@ -300,10 +295,8 @@ static CH_WAITS struct base_status serve_transfer(void *self, struct ch_call *ca
     struct con_node *node = self;
     const CON_PB(TransferLeadershipRequest) *request = message;
     struct con__group *group;
-    struct base_status status = group_enter(node, request->group, call, &group);
 
-    if (base_failed(status))
-        return status;
+    BASE_TRY(group_enter(node, request->group, call, &group));
     *reply = CON_NEW(ch_call_arena(call), TransferLeadershipReply, transfer_leadership_reply);
     return group_leave(group,
                        con__group_transfer(&group->base, request->id, deadline_of(node, call)));

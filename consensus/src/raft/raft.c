@@ -44,11 +44,9 @@ static uint64_t random_next(struct con_raft *raft) /* splitmix64 */
 struct con_raft *con_raft_new(const struct con_raft_options *options,
                               const struct con_raft_start *start, int64_t now)
 {
-    struct con_raft *raft = calloc(1, sizeof(*raft));
+    struct con_raft *raft = base_calloc(1, sizeof(*raft));
     struct con_raft_options *o;
 
-    if (!raft)
-        abort();
     raft->options = *options;
     o = &raft->options;
     BASE_ASSERT(o->id != 0 && o->heartbeat_ns > 0 && o->heartbeat_ns * 3 < o->election_ns);
@@ -133,12 +131,7 @@ struct base_status con_raft_load(struct con_raft *raft, const struct con_entry *
 
 struct con_message *con__message_add(struct con__messages *queue)
 {
-    if (queue->count == queue->cap) {
-        queue->cap = queue->cap ? queue->cap * 2 : 8;
-        queue->at = realloc(queue->at, queue->cap * sizeof(*queue->at));
-        if (!queue->at)
-            abort();
-    }
+    BASE_RESERVE(queue->at, queue->cap, queue->count + 1);
     memset(&queue->at[queue->count], 0, sizeof(*queue->at));
     return &queue->at[queue->count++];
 }
@@ -158,12 +151,7 @@ struct con_message *con__say(struct con_raft *raft, enum con_message_kind kind, 
 
 void con__answer(struct con_raft *raft, uint64_t id, uint64_t index)
 {
-    if (raft->answer_count == raft->answer_cap) {
-        raft->answer_cap = raft->answer_cap ? raft->answer_cap * 2 : 16;
-        raft->answers = realloc(raft->answers, raft->answer_cap * sizeof(*raft->answers));
-        if (!raft->answers)
-            abort();
-    }
+    BASE_RESERVE(raft->answers, raft->answer_cap, raft->answer_count + 1);
     raft->answers[raft->answer_count++] = (struct con_raft_read){ id, index };
 }
 
@@ -454,12 +442,7 @@ void con_raft_read(struct con_raft *raft, uint64_t id)
         return;
     }
     con__wake(raft, raft->now);
-    if (raft->read_count == raft->read_cap) {
-        raft->read_cap = raft->read_cap ? raft->read_cap * 2 : 16;
-        raft->reads = realloc(raft->reads, raft->read_cap * sizeof(*raft->reads));
-        if (!raft->reads)
-            abort();
-    }
+    BASE_RESERVE(raft->reads, raft->read_cap, raft->read_count + 1);
     /* Earlier leaders may have committed more than this one knows. It knows all of that when
      * its own first entry is committed (6.4). */
     raft->reads[raft->read_count++] =

@@ -135,8 +135,7 @@ void con__snapshot_receive(struct con_raft *raft, const struct con_message *mess
         return;
     }
     raft->receiving.from = message->from;
-    base_buf_clear(&raft->chunk_data);
-    base_buf_put_bytes(&raft->chunk_data, message->data);
+    base_buf_set(&raft->chunk_data, message->data);
     raft->chunk_waiting = true;
 }
 

@@ -37,11 +37,9 @@ void con__peer_install(struct con__peer *peer)
 void con__peers_follow_config(struct con_raft *raft)
 {
     const struct con_config *config = con__log_config(&raft->log);
-    struct con__peer *peers = calloc(config->count + 1, sizeof(*peers));
+    struct con__peer *peers = base_calloc(config->count + 1, sizeof(*peers));
     size_t count = 0;
 
-    if (!peers)
-        abort();
     for (uint32_t i = 0; i < config->count; i++) {
         const struct con_member *member = &config->members[i];
         const struct con__peer *known = con__peer_of(raft, member->id);

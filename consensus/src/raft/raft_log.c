@@ -8,20 +8,7 @@
 
 #include "raft_int.h"
 
-static void *grown(void *at, size_t *cap, size_t wanted, size_t size)
-{
-    size_t next = *cap ? *cap : 4;
-
-    if (wanted <= *cap)
-        return at;
-    while (next < wanted)
-        next *= 2;
-    at = realloc(at, next * size);
-    if (!at)
-        abort();
-    *cap = next;
-    return at;
-}
+#include "base/search.h"
 
 static void slot_free(struct con__log *log, struct con_entry *slot)
 {
@@ -31,8 +18,7 @@ static void slot_free(struct con__log *log, struct con_entry *slot)
 
 static void config_push(struct con__log *log, const struct con_config *config)
 {
-    log->configs =
-        grown(log->configs, &log->config_cap, log->config_count + 1, sizeof(*log->configs));
+    BASE_RESERVE(log->configs, log->config_cap, log->config_count + 1);
     log->configs[log->config_count++] = *config;
 }
 
@@ -58,17 +44,7 @@ void con__log_free(struct con__log *log)
 /* The number of runs that begin at or before `index`. */
 static size_t runs_until(const struct con__log *log, uint64_t index)
 {
-    size_t low = 0, high = log->run_count;
-
-    while (low < high) {
-        size_t middle = (low + high) / 2;
-
-        if (log->runs[middle].first <= index)
-            low = middle + 1;
-        else
-            high = middle;
-    }
-    return low;
+    return BASE_SEARCH(i, log->run_count, log->runs[i].first <= index);
 }
 
 uint64_t con__log_term(const struct con__log *log, uint64_t index)
@@ -116,23 +92,21 @@ bool con__log_append(struct con__log *log, const struct con_entry *entry)
         config_push(log, &config);
     }
     if (log->run_count == 0 || log->runs[log->run_count - 1].term != entry->term) {
-        log->runs = grown(log->runs, &log->run_cap, log->run_count + 1, sizeof(*log->runs));
+        BASE_RESERVE(log->runs, log->run_cap, log->run_count + 1);
         log->runs[log->run_count++] = (struct con__run){ entry->index, entry->term };
     }
     if (log->head + held == log->cap && log->head > log->cap / 2) {
         memmove(log->slots, log->slots + log->head, held * sizeof(*log->slots));
         log->head = 0;
     }
-    log->slots = grown(log->slots, &log->cap, log->head + held + 1, sizeof(*log->slots));
+    BASE_RESERVE(log->slots, log->cap, log->head + held + 1);
     log->last = entry->index;
     slot = con__log_entry(log, log->last);
     *slot = *entry;
     slot->data.data = NULL;
     if (entry->data.len > 0) {
-        uint8_t *copy = malloc(entry->data.len);
+        uint8_t *copy = base_malloc(entry->data.len);
 
-        if (!copy)
-            abort();
         memcpy(copy, entry->data.data, entry->data.len);
         slot->data.data = copy;
     }

@@ -263,22 +263,19 @@ static void journal_free(struct con_journal *journal)
 struct base_status con_journal_open(struct ch_env *env, const char *dir, uint64_t bytes_max,
                                     struct con_journal **opened)
 {
-    struct con_journal *journal = malloc(sizeof(*journal));
+    struct con_journal *journal = base_malloc(sizeof(*journal));
     struct base_arena arena = { 0 };
     const char *path = base_arena_printf(&arena, "%s/journal", dir);
 
-    BASE_ASSERT(journal != NULL);
     *journal = (struct con_journal){
         .env = env,
-        .dir = strdup(dir),
+        .dir = base_strdup(dir),
         .bytes_max = bytes_max ? bytes_max : BYTES_MAX,
         .syncs = ch_counter(env, "strata_consensus_journal_syncs_total", "",
                             "Syncs that several groups shared."),
         .writes = ch_counter(env, "strata_consensus_journal_writes_total", "",
                              "Writes of groups that shared a sync."),
     };
-    ch_mutex_init(&journal->turn);
-    ch_mutex_init(&journal->walk);
     ch_gate_init(&journal->gate, env, "log journal");
     struct base_status status = log_open(journal, path);
 

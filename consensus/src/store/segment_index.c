@@ -54,11 +54,7 @@ static void append(struct con_index *index, struct con_span span)
         index->end -= index->begin;
         index->begin = 0;
     }
-    if (index->end == index->cap) {
-        index->cap = index->cap ? 2 * index->cap : 16;
-        index->spans = realloc(index->spans, index->cap * sizeof(*index->spans));
-        BASE_ASSERT(index->spans != NULL);
-    }
+    BASE_RESERVE(index->spans, index->cap, index->end + 1);
     index->spans[index->end++] = span;
 }
 

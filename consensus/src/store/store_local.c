@@ -31,8 +31,7 @@ char *con__store_path(const struct con__store_local *store, const char *prefix, 
 {
     char *path = NULL;
 
-    if (asprintf(&path, "%s/%s%020" PRIu64 "%s", store->dir, prefix, number, suffix) < 0)
-        abort();
+    path = base_printf("%s/%s%020" PRIu64 "%s", store->dir, prefix, number, suffix);
     return path;
 }
 
@@ -84,8 +83,7 @@ static CH_WAITS struct base_status folder_take(struct ch_env *env, const char *d
 
     if (base_failed(status))
         return status;
-    if (asprintf(&path, "%s/LOCK", dir) < 0)
-        abort();
+    path = base_printf("%s/LOCK", dir);
     status = ch_file_open(env, path, CH_FILE_READ | CH_FILE_WRITE | CH_FILE_CREATE, lock);
     if (!base_failed(status)) {
         status = base_status_wrap(ch_file_lock(*lock), "another process uses it");
@@ -99,7 +97,7 @@ static CH_WAITS struct base_status folder_take(struct ch_env *env, const char *d
         return status;
     /* The folder's own name must survive a crash. Otherwise all that is synced inside is lost
      * with it. */
-    path = strdup(dir);
+    path = base_strdup(dir);
     slash = strrchr(path, '/');
     if (slash && slash != path) {
         *slash = '\0';
@@ -146,13 +144,12 @@ struct folder {
 static CH_WAITS struct base_status folder_look(struct con__store_local *store,
                                                struct folder *folder)
 {
-    struct base_arena arena;
+    struct base_arena arena = { 0 };
     char **names = NULL;
     size_t count = 0;
     uint64_t number;
     struct base_status status;
 
-    base_arena_init(&arena);
     status = ch_dir_list(store->env, store->dir, &arena, &names, &count);
     for (size_t i = 0; !base_failed(status) && i < count; i++) {
         if (strcmp(names[i], CON_ID_NAME) == 0)
@@ -178,8 +175,7 @@ struct base_status con__store_id_read(struct con__store_local *store)
     char *path = NULL;
     struct base_status status;
 
-    if (asprintf(&path, "%s/" CON_ID_NAME, store->dir) < 0)
-        abort();
+    path = base_printf("%s/" CON_ID_NAME, store->dir);
     status = ch_file_read_all(store->env, path, 4096, &file);
     if (!base_failed(status)) {
         if (file.len != ID_BYTES || memcmp(file.data, id_magic, sizeof(id_magic)) != 0 ||
@@ -206,8 +202,7 @@ static CH_WAITS struct base_status log_create(struct con__store_local *store)
     } while (store->member == 0);
     head.member = store->member;
     BASE_TRY(con__segment_make(store, 1, CON_SEGMENT_BYTES_MIN, &head));
-    if (asprintf(&path, "%s/" CON_ID_NAME, store->dir) < 0)
-        abort();
+    path = base_printf("%s/" CON_ID_NAME, store->dir);
     memcpy(id, id_magic, sizeof(id_magic));
     base_put_le64(id + 8, store->member);
     base_put_le32(id + 16, base_crc32c(0, id, 16));
@@ -275,15 +270,11 @@ static CH_WAITS struct base_status member_take(struct con__store_local *store, u
 struct base_status con__store_open(struct ch_env *env, const char *dir, uint64_t journal,
                                    struct con_store *opened)
 {
-    struct con__store_local *store = calloc(1, sizeof(*store));
+    struct con__store_local *store = base_calloc(1, sizeof(*store));
     struct base_status status;
 
-    BASE_ASSERT(store != NULL);
-    *store = (struct con__store_local){ .env = env, .dir = strdup(dir) };
+    *store = (struct con__store_local){ .env = env, .dir = base_strdup(dir) };
     ch_gate_init(&store->gate, env, "log store");
-    ch_cond_init(&store->made);
-    ch_mutex_init(&store->install);
-    ch_mutex_init(&store->image_lock);
     status = folder_take(env, dir, &store->lock);
     if (!base_failed(status))
         status = member_take(store, journal);
@@ -336,14 +327,13 @@ static CH_WAITS struct base_status names_move(struct ch_env *env, const char *di
 
 struct base_status con_store_local_set_aside(struct ch_env *env, const char *dir)
 {
-    struct base_arena arena;
+    struct base_arena arena = { 0 };
     char **names = NULL, *aside = NULL;
     size_t count = 0;
     unsigned long number = 1;
     struct ch_file *lock = NULL;
     struct base_status status;
 
-    base_arena_init(&arena);
     status = folder_take(env, dir, &lock);
     if (!base_failed(status))
         status = ch_dir_list(env, dir, &arena, &names, &count);

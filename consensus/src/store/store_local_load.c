@@ -224,13 +224,12 @@ static CH_WAITS struct base_status anchor(struct loading *loading)
 static CH_WAITS struct base_status torn_erase(struct loading *loading)
 {
     struct con__store_local *store = loading->store;
-    uint8_t *zeros = calloc(1, (size_t)loading->torn_len);
+    uint8_t *zeros = base_calloc(1, (size_t)loading->torn_len);
     struct base_bytes part = { zeros, (size_t)loading->torn_len };
     struct ch_file *file = NULL;
     char *path = con__store_path(store, CON_SEGMENT_PREFIX, loading->torn_segment, "");
     struct base_status status;
 
-    BASE_ASSERT(zeros != NULL);
     ch_info(store->env,
             "%s: dropping %" PRIu64 " bytes at offset %" PRIu64
             ": a crash interrupted this write before it was acknowledged",
@@ -293,11 +292,10 @@ static CH_WAITS struct base_status entries_visit(struct loading *loading,
     struct base_status status = BASE_STATUS_OK;
 
     while (next <= store->index.last && !base_failed(status)) {
-        struct base_arena arena;
+        struct base_arena arena = { 0 };
         struct con_entry *entries;
         size_t count;
 
-        base_arena_init(&arena);
         status = con__store_read(store, next, ENTRIES_BYTES, &arena, &entries, &count);
         for (size_t i = 0; i < count && !base_failed(status); i++)
             status = visitor->entry(visitor->self, &entries[i]);
@@ -331,7 +329,6 @@ struct base_status con__store_load(void *self, const struct con_store_visitor *v
     struct base_status status;
 
     BASE_ASSERT(!store->loaded && !store->active);
-    base_arena_init(&loading.arena);
     status = folder_scan(&loading);
     if (!base_failed(status) && store->snapshot.index > 0)
         status = con__snapshot_load(store, store->snapshot.index, &store->snapshot, &loading.state);

@@ -33,11 +33,7 @@ static void batch_end(struct cutter *cutter)
 {
     if (cutter->record_count == 0)
         return;
-    if (cutter->count == cutter->cap) {
-        cutter->cap = cutter->cap ? 2 * cutter->cap : 4;
-        cutter->batches = realloc(cutter->batches, cutter->cap * sizeof(*cutter->batches));
-        BASE_ASSERT(cutter->batches != NULL);
-    }
+    BASE_RESERVE(cutter->batches, cutter->cap, cutter->count + 1);
     /* The address of the records is filled in later, because the buffer may still move. */
     cutter->batches[cutter->count] = (struct con_batch){
         .sequence = cutter->store->sequence + cutter->count,

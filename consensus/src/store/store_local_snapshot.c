@@ -102,11 +102,11 @@ static CH_WAITS struct base_status maker_begin(struct con__store_local *store,
                                                const struct con__snapshot_meta *meta,
                                                const char *kind)
 {
-    uint8_t *head = malloc(HEAD);
+    uint8_t *head = base_malloc(HEAD);
     struct base_bytes part = { head, HEAD };
     struct base_status status;
 
-    BASE_ASSERT(head != NULL && !maker->file);
+    BASE_ASSERT(!maker->file);
     head_put(meta, head);
     *maker = (struct con__snapshot_maker){
         .path = con__store_path(store, CON_SNAPSHOT_PREFIX, meta->index, kind),
@@ -297,10 +297,8 @@ static CH_WAITS struct base_status received_install(struct con__store_local *sto
     uint64_t index = store->receiving.meta.index;
     struct con__snapshot_meta meta;
     bool installed = false;
-    struct base_status status = maker_install(store, &store->receiving, &installed);
 
-    if (base_failed(status))
-        return status;
+    BASE_TRY(maker_install(store, &store->receiving, &installed));
     if (!installed)
         return base_status_make(BASE_FAILED_PRECONDITION,
                                 "a newer one, of index %" PRIu64 ", is here",
@@ -351,11 +349,10 @@ struct base_status con__store_snapshot_receive(void *self, const struct con_stor
 static CH_WAITS struct base_status head_read(struct ch_file *file, uint64_t index,
                                              struct con__snapshot_meta *meta, uint32_t *seed)
 {
-    uint8_t *head = malloc(HEAD);
+    uint8_t *head = base_malloc(HEAD);
     uint64_t size = 0;
     size_t got = 0;
 
-    BASE_ASSERT(head);
     struct base_status status = ch_file_read(file, 0, head, HEAD, &got);
 
     if (!base_failed(status))

@@ -1,6 +1,7 @@
 /* cell.c: calls to the processes of a cell (see console/cell.h). */
 #include "console/cell.h"
 
+#include <sys/param.h>
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
@@ -22,11 +23,9 @@ struct console__peer {
 
 struct console_cell *console_cell_new(struct ch_env *env, const char *name, const char *masters)
 {
-    struct console_cell *cell = malloc(sizeof(*cell));
-    BASE_ASSERT(cell);
-    *cell = (struct console_cell){ env, strdup(name), strdup(masters),
+    struct console_cell *cell = base_malloc(sizeof(*cell));
+    *cell = (struct console_cell){ env, base_strdup(name), base_strdup(masters),
                                    ch_leader_new(env, masters, NULL), ch_naming_new(env, masters) };
-    BASE_ASSERT(cell->name && cell->masters);
     return cell;
 }
 
@@ -61,10 +60,8 @@ static struct console__peer *peer_use(struct console_cell *cell, const char *tar
     if (peer) {
         HASH_DEL(cell->peers, peer);
     } else {
-        peer = calloc(1, sizeof(*peer));
-        BASE_ASSERT(peer);
-        peer->target = strdup(target);
-        BASE_ASSERT(peer->target);
+        peer = base_calloc(1, sizeof(*peer));
+        peer->target = base_strdup(target);
         peer->client = ch_client_new(cell->env, target, &options);
     }
     HASH_ADD_STR(cell->peers, target, peer);
@@ -238,11 +235,8 @@ void **console_ask_all(struct console_cell *cell, const struct console_census *c
     struct round round = {
         cell, census, job, method, request, arena, BASE_NEW_ARRAY(arena, void *, census->count)
     };
-    struct ch_gather gather;
 
-    ch_gather_init(&gather, "ask all processes");
-    for (size_t i = 0; i < census->count && i < SIDE_BY_SIDE; i++)
-        ch_gather_add(&gather, asker_run, &round);
-    ch_gather_wait(&gather);
+    ch_gather_many("ask all processes", MIN(census->count, (size_t)SIDE_BY_SIDE), asker_run,
+                   &round);
     return round.replies;
 }

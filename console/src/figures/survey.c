@@ -2,6 +2,8 @@
  * memory does not grow with the number of machines. */
 #include "figures_int.h"
 
+#include <sys/param.h>
+
 enum { SIDE_BY_SIDE = 32 };
 
 struct round {
@@ -83,16 +85,13 @@ struct base_status console__survey_sum(struct console__survey *survey,
                                        const clu_sum_request *request, struct clu_sums *sums)
 {
     struct round round = { survey, *request, sums };
-    struct ch_gather gather;
 
     BASE_TRY(clu_sums_init(sums, request, survey->arena));
     round.request.steps -= older_steps_fill(survey, sums);
     if (round.request.steps == 0)
         return clu_sums_check(sums);
-    ch_gather_init(&gather, "ask agents");
-    for (size_t i = 0; i < survey->machines->n_machines && i < SIDE_BY_SIDE; i++)
-        ch_gather_add(&gather, asker_run, &round);
-    ch_gather_wait(&gather);
+    ch_gather_many("ask agents", MIN(survey->machines->n_machines, (size_t)SIDE_BY_SIDE), asker_run,
+                   &round);
     return base_failed(round.refusal) ? round.refusal : clu_sums_check(sums);
 }
 

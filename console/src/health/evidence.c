@@ -163,7 +163,6 @@ static CH_WAITS void shards_ask(struct inquiry *q)
     Strata__Txlayer__V1__ListShardsRequest request = STRATA__TXLAYER__V1__LIST_SHARDS_REQUEST__INIT;
     struct shards shards = { q, alive_of(q, "txserver"),
                              .groups = q->seen.groups + q->seen.group_count };
-    struct ch_gather gather;
     bool absent = false;
 
     shards.lists = (void *)console_ask_all(q->cell, &shards.servers, NULL,
@@ -174,10 +173,7 @@ static CH_WAITS void shards_ask(struct inquiry *q)
             shards.lists[i]->shards > shards.count)
             shards.count = shards.lists[i]->shards;
     shards.end = ch_in(q->cell->env, CONSOLE_PROCESS_PATIENCE);
-    ch_gather_init(&gather, "ask shards");
-    for (size_t i = 0; i < (shards.count ? SHARDS_AT_ONCE : 1); i++)
-        ch_gather_add(&gather, shards_run, &shards);
-    ch_gather_wait(&gather);
+    ch_gather_many("ask shards", shards.count ? SHARDS_AT_ONCE : 1, shards_run, &shards);
     for (size_t i = 0; i < shards.servers.count; i++)
         absent |= shards.lists[i] && shards.lists[i]->servers > shards.servers.count;
     /* If all txservers of the plan answer, a shard without members is only being founded. */

@@ -15,7 +15,8 @@ static const char *const storage_jobs[] = {
     "blockmaster", "blockserver", "tabletmaster", "tabletserver", "txserver", "queryserver", NULL
 };
 
-bool console__is_storage(struct base_bytes name)
+/* Whether clients' requests depend on this job, or this task. */
+static bool is_storage(struct base_bytes name)
 {
     for (const char *const *job = storage_jobs; *job; job++)
         if (base_bytes_starts_with(name, base_bytes_str(*job)))
@@ -30,7 +31,7 @@ console__finding *console__outage(const struct verdict *v)
 
         if ((is(finding->name, "machine_down") && finding->n_consequences) ||
             is(finding->name, "machine_silent") ||
-            (is(finding->name, "task_down") && console__is_storage(ch_bytes_of(finding->subject))))
+            (is(finding->name, "task_down") && is_storage(ch_bytes_of(finding->subject))))
             return finding;
     }
     return NULL;

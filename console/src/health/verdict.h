@@ -42,7 +42,5 @@ void console__judge_load(struct verdict *v);  /* load.c: slow disks, keys, proje
 
 /* The message about a machine or a storage task that is missing. NULL: none is. */
 console__finding *console__outage(const struct verdict *v);
-/* Whether clients' requests depend on this job, or this task. */
-bool console__is_storage(struct base_bytes name);
 
 #endif

@@ -54,7 +54,6 @@ struct base_status console_start_backup(struct console_cell *cell,
 {
     struct ch_name_entry name;
     struct bak_plan plan = { 0 };
-    struct base_buf value = { 0 };
     const char *agent;
 
     BASE_TRY(plan_read(cell, arena, &plan, &name));
@@ -72,10 +71,9 @@ struct base_status console_start_backup(struct console_cell *cell,
     if (plan.record->running)
         return base_status_make(BASE_FAILED_PRECONDITION, "a backup is running already");
     plan.schedule->extra = plan.record->extra + 1;
-    ch_proto_encode(&plan.schedule->base, &value);
-    status = ch_name_set(cell->naming, name.path, base_buf_bytes(&value), (int64_t)name.version,
-                         false, ch_in(cell->env, CONSOLE_MASTER_PATIENCE), NULL);
-    base_buf_free(&value);
+    status =
+        ch_name_set(cell->naming, name.path, ch_proto_bytes(arena, &plan.schedule->base),
+                    (int64_t)name.version, false, ch_in(cell->env, CONSOLE_MASTER_PATIENCE), NULL);
     *reply = CONSOLE_NEW(arena, ActionReply, action_reply);
     return status;
 }

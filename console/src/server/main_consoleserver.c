@@ -13,8 +13,7 @@ static struct base_status start(const struct ch_service_start *how, void **self)
     if (credentials && *credentials) /* it would lend its machine's rights to every visitor */
         return base_status_make(BASE_FAILED_PRECONDITION,
                                 "a secured cell has no console job; use strata console");
-    struct console_server *server = *self = calloc(1, sizeof(*server));
-    BASE_ASSERT(server);
+    struct console_server *server = *self = base_calloc(1, sizeof(*server));
     server->cell = console_cell_new(how->env, how->common->cell, how->common->names);
     if (*how->common->zones) /* a shard may be led from another zone */
         ch_naming_set_zones(server->cell->naming, how->common->cell, how->common->zones);

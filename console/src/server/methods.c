@@ -65,8 +65,7 @@ static CH_WAITS struct base_status by_all(struct console_cell *cell, const char 
         answered |= replies[i] != NULL;
         ch_proto_encode(replies[i], &all);
     }
-    struct base_bytes merged = base_bytes_dup(arena, base_buf_bytes(&all));
-    base_buf_free(&all);
+    struct base_bytes merged = base_buf_keep(arena, &all);
     return answered ? ch_proto_decode(method->reply, merged, arena, reply)
                     : base_status_make(BASE_UNAVAILABLE, "no %s answers", job);
 }

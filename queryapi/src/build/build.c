@@ -50,7 +50,7 @@ static struct base_status add_entries(struct build *b, uint64_t id, struct page 
     if (base_failed(status))
         return status;
     for (size_t i = 0; i < entries.count; i++) {
-        *writes = qry_grow(arena, *writes, *count, sizeof(**writes));
+        BASE_GROW(arena, *writes, *count);
         (*writes)[(*count)++] = (struct txn_write){ .key = { key->group, entries.items[i].key },
                                                     .value = entries.items[i].value };
     }
@@ -169,8 +169,7 @@ static CH_WAITS struct base_status build_page(struct build *b, struct walk *walk
             walk->over = !base_failed(status) && !index;
         } else if (!base_failed(status)) {
             walk->over = !rows.more;
-            base_buf_clear(&walk->at);
-            base_buf_put_bytes(&walk->at, rows.next);
+            base_buf_set(&walk->at, rows.next);
             walk->limit = PAGE;
             qry_build_advance(b, page.count);
             return status;
@@ -295,8 +294,7 @@ static CH_WAITS struct base_status remove_page(struct build *b, const struct qry
         BASE_TRY(remove_rows(b, index, &page));
     *done = !page.more;
     qry_build_advance(b, 0);
-    base_buf_clear(at);
-    base_buf_put_bytes(at, page.next);
+    base_buf_set(at, page.next);
     return BASE_STATUS_OK;
 }
 

@@ -223,10 +223,8 @@ struct base_status qry_builds_begin(struct qry_server *server, const char *datab
     for (b = server->builds; b; b = b->next)
         if (strcmp(b->database, database) == 0)
             return BASE_STATUS_OK;
-    b = calloc(1, sizeof(*b));
-    BASE_ASSERT(b);
-    b->database = strdup(database);
-    BASE_ASSERT(b->database);
+    b = base_calloc(1, sizeof(*b));
+    b->database = base_strdup(database);
     b->progress.at = ch_now(server->env);
     b->request = (struct qry_request){ .server = server,
                                        .arena = &b->arena,

@@ -88,9 +88,7 @@ const char *qry_key_show(struct base_arena *arena, const qry_key *key)
                             base_bytes_show(arena, ch_bytes_of(element->name), 100));
     }
     base_buf_put_str(&text, "]");
-    const char *shown = base_bytes_cstr(arena, base_buf_bytes(&text));
-    base_buf_free(&text);
-    return shown;
+    return base_buf_keep_str(arena, &text);
 }
 
 bool qry_key_is_incomplete(const qry_key *key)

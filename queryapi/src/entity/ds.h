@@ -63,34 +63,6 @@ static inline qry_value *qry_value_new(struct base_arena *arena, int type)
     return value;
 }
 
-/* Moves a buffer's bytes into an arena. The buffer is empty afterwards, and needs no freeing. */
-static inline struct base_bytes qry_keep(struct base_arena *arena, struct base_buf *buf)
-{
-    struct base_bytes kept = base_bytes_dup(arena, base_buf_bytes(buf));
-    base_buf_free(buf);
-    return kept;
-}
-
-static inline struct base_bytes qry_encode(struct base_arena *arena,
-                                           const ProtobufCMessage *message)
-{
-    struct base_buf bytes = { 0 };
-    ch_proto_encode(message, &bytes);
-    return qry_keep(arena, &bytes);
-}
-
-/* Returns the array with room for one more item. It doubles when `count` is a power of two, so
- * only this function may allocate it. */
-static inline void *qry_grow(struct base_arena *arena, void *items, size_t count, size_t size)
-{
-    enum { FIRST = 16 };
-    if (count == 0)
-        return base_arena_alloc(arena, FIRST * size);
-    if (count < FIRST || (count & (count - 1)))
-        return items;
-    return memcpy(base_arena_alloc(arena, 2 * count * size), items, count * size);
-}
-
 /* These append to an entity or a key that began empty. The value and the element are to be filled
  * in. */
 static inline qry_value *qry_property_add(struct base_arena *arena, qry_entity *entity,
@@ -98,14 +70,14 @@ static inline qry_value *qry_property_add(struct base_arena *arena, qry_entity *
 {
     qry_property *property = DS_NEW(arena, Entity__PropertiesEntry, entity__properties_entry);
     property->key = ch_data_of(name);
-    entity->properties = qry_grow(arena, entity->properties, entity->n_properties, sizeof(void *));
+    BASE_GROW(arena, entity->properties, entity->n_properties);
     entity->properties[entity->n_properties++] = property;
     return property->value = qry_value_new(arena, type);
 }
 
 static inline qry_path_element *qry_element_add(struct base_arena *arena, qry_key *key)
 {
-    key->path = qry_grow(arena, key->path, key->n_path, sizeof(void *));
+    BASE_GROW(arena, key->path, key->n_path);
     return key->path[key->n_path++] = DS_NEW(arena, Key__PathElement, key__path_element);
 }
 

@@ -37,7 +37,7 @@ static bool take_string(struct base_bytes *in, struct base_arena *arena, Protobu
 {
     struct base_buf plain = { 0 };
     bool good = base_take_ordered(in, &plain);
-    *out = ch_data_of(qry_keep(arena, &plain));
+    *out = ch_data_of(base_buf_keep(arena, &plain));
     return good;
 }
 
@@ -277,37 +277,12 @@ bool qry_take_value(struct base_bytes *in, bool descending, struct base_buf *pla
     return good;
 }
 
-bool qry_is_utf8(struct base_bytes text)
-{
-    for (size_t i = 0; i < text.len;) {
-        uint8_t lead = text.data[i];
-        size_t more = lead < 0x80                   ? 0
-                      : lead >= 0xc2 && lead < 0xe0 ? 1
-                      : (lead & 0xf0) == 0xe0       ? 2
-                      : lead >= 0xf0 && lead < 0xf5 ? 3
-                                                    : 9;
-        if (more == 9 || text.len - i <= more)
-            return false;
-        uint32_t point = more ? lead & (0x3fu >> more) : lead;
-        for (size_t k = 1; k <= more; k++) {
-            if ((text.data[i + k] & 0xc0) != 0x80)
-                return false;
-            point = point << 6 | (text.data[i + k] & 0x3f);
-        }
-        if ((more == 2 && point < 0x800) || (more == 3 && (point < 0x10000 || point > 0x10ffff)) ||
-            (point >= 0xd800 && point < 0xe000))
-            return false;
-        i += more + 1;
-    }
-    return true;
-}
-
 static bool decode_text(struct base_bytes *in, struct base_arena *arena, qry_value *value)
 {
     ProtobufCBinaryData data;
     if (!take_string(in, arena, &data))
         return false;
-    bool text = qry_is_utf8(ch_bytes_of(data));
+    bool text = base_is_utf8(ch_bytes_of(data));
     value->value_type_case = text ? VALUE(STRING_VALUE) : VALUE(BLOB_VALUE);
     if (text)
         value->string_value = data;
@@ -413,5 +388,5 @@ struct base_bytes qry_prefix_end(struct base_arena *arena, struct base_bytes pre
 {
     struct base_buf end = { 0 };
     BASE_ASSERT(base_prefix_end(prefix, &end));
-    return qry_keep(arena, &end);
+    return base_buf_keep(arena, &end);
 }

@@ -79,8 +79,6 @@ bool qry_take_value(struct base_bytes *in, bool descending, struct base_buf *pla
  * blobs told apart by UTF-8. */
 bool qry_value_decode(struct base_bytes plain, struct base_arena *arena,
                       qry_value **value) BASE_MUST_CHECK;
-/* Well-formed UTF-8, as protobuf wants it in strings. */
-bool qry_is_utf8(struct base_bytes text);
 
 /* ---- row keys ---- */
 void qry_put_entity_row(struct base_buf *out, const qry_key *key);

@@ -29,7 +29,7 @@ static void put_entity(struct base_buf *out, const qry_entity *entity)
     for (size_t i = 0; i < entity->n_properties; i++)
         base_buf_put_lenbytes(out, forms[i]);
     for (size_t i = 0; entity->key && i < entity->key->n_path; i++)
-        base_buf_put_lenbytes(out, qry_encode(&arena, &entity->key->path[i]->base));
+        base_buf_put_lenbytes(out, ch_proto_bytes(&arena, &entity->key->path[i]->base));
     base_buf_free(&form);
     base_arena_free(&arena);
 }

@@ -33,7 +33,7 @@ struct base_bytes qry_stored_encode(uint64_t created, const qry_entity *entity,
     base_buf_put_varint(&out, created);
     base_buf_put_varint(&out, size);
     ch_proto_encode(&entity->base, &out);
-    return qry_keep(arena, &out);
+    return base_buf_keep(arena, &out);
 }
 
 struct base_status qry_stored_entity(const struct qry_stored *stored, struct base_arena *arena,

@@ -60,9 +60,7 @@ static const char *properties_of(const struct qry_scan *scan, struct base_arena 
         base_buf_printf(&out, "%.*s ASC, ", BASE_FMT(scan->property));
     base_buf_printf(&out, "__name__ %s)",
                     scan->index && scan->index->key_descending ? "DESC" : "ASC");
-    const char *text = base_bytes_cstr(arena, base_buf_bytes(&out));
-    base_buf_free(&out);
-    return text;
+    return base_buf_keep_str(arena, &out);
 }
 
 static bool is_known(const struct qry_explained *e, const char *properties)

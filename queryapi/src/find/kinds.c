@@ -228,8 +228,7 @@ static void begin_at(struct listing *l, struct base_bytes path)
     qry_key *key;
     if (path.len == 0 || !qry_take_path(path, l->query->partition, l->request->arena, &key))
         return;
-    base_buf_clear(&l->from);
-    base_buf_put_bytes(&l->from, base_buf_bytes(&l->prefix));
+    base_buf_set(&l->from, base_buf_bytes(&l->prefix));
     for (size_t i = 0; i < key->n_path && i < l->about->names; i++)
         base_buf_put_ordered(&l->from, key->path[i]->id_type_case == ELEMENT(NAME)
                                            ? ch_bytes_of(key->path[i]->name)

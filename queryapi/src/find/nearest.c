@@ -218,7 +218,7 @@ struct base_status qry_run_nearest(struct qry_request *request, struct qry_read 
     qry_results_close(&results);
     batch->entity_results = BASE_NEW_ARRAY(request->arena, qry_result *, s.count + 1);
     for (size_t i = 0; i < s.count; i++) {
-        struct txn_value row = { true, qry_keep(request->arena, &s.best[i].row),
+        struct txn_value row = { true, base_buf_keep(request->arena, &s.best[i].row),
                                  s.best[i].version };
         struct qry_stored stored;
         if (!base_failed(status))

@@ -58,8 +58,7 @@ struct base_status qry_results_open(struct qry_results *r, struct qry_request *r
         BASE_TRY(qry_cursor_decode(query, query->start_cursor, &start));
     if (query->end_cursor.len > 0)
         BASE_TRY(qry_cursor_decode(query, query->end_cursor, &end));
-    r->parts = calloc(query->conjunction_count, sizeof(*r->parts));
-    BASE_ASSERT(r->parts);
+    r->parts = base_calloc(query->conjunction_count, sizeof(*r->parts));
     for (size_t i = 0; i < query->conjunction_count; i++) {
         qry_walk_open(&r->parts[i].walk, request, read, &r->plans[i], &start,
                       query->end_cursor.len > 0 ? &end : NULL, page);
@@ -171,8 +170,7 @@ static bool take_least(struct qry_results *r, enum qry_first *first)
         if (r->parts[i].ready && (least.len == 0 || base_bytes_cmp(rank, least) < 0))
             least = rank;
     }
-    base_buf_clear(&r->rank);
-    base_buf_put_bytes(&r->rank, least);
+    base_buf_set(&r->rank, least);
     *first = QRY_MAYBE_FIRST;
     for (size_t i = 0; least.len > 0 && i < r->query->conjunction_count; i++) {
         struct qry_part *part = &r->parts[i];

@@ -50,8 +50,7 @@ static CH_WAITS struct base_status skip_offset(struct running *r)
         status = qry_results_next(&r->results, &rank, &found);
         if (base_failed(status) || !found)
             break;
-        base_buf_clear(&last);
-        base_buf_put_bytes(&last, rank);
+        base_buf_set(&last, rank);
         r->batch->skipped_results++;
     }
     if (!base_failed(status) && r->batch->skipped_results > 0)

@@ -50,7 +50,7 @@ static void set_end(struct qry_walk *walk, const struct qry_edge *edge)
     base_buf_put_bytes(&suffix, base_buf_bytes(&edge->suffix));
     if (plan->reverse != edge->after)
         base_buf_put_u8(&suffix, 0);
-    struct base_bytes end = qry_keep(walk->request->arena, &suffix);
+    struct base_bytes end = base_buf_keep(walk->request->arena, &suffix);
     if (plan->reverse && base_bytes_cmp(end, plan->lower) > 0)
         plan->lower = end;
     if (!plan->reverse && (plan->unbounded || base_bytes_cmp(end, plan->upper) < 0)) {
@@ -71,8 +71,7 @@ void qry_walk_open(struct qry_walk *walk, struct qry_request *request, struct qr
         set_end(walk, &edge);
         base_buf_free(&edge.suffix);
     }
-    walk->streams = calloc(plan->scan_count, sizeof(*walk->streams));
-    BASE_ASSERT(walk->streams);
+    walk->streams = base_calloc(plan->scan_count, sizeof(*walk->streams));
     bool jumps = plan->scan_count > 1 || plan->checked || plan->query->distinct;
     for (size_t i = 0; i < plan->scan_count; i++) {
         walk->streams[i].prefix = plan->scans[i].prefix;
@@ -161,8 +160,7 @@ static CH_WAITS struct base_status fetch(struct qry_walk *walk, struct qry_strea
     stream->rows = page.rows;
     stream->count = page.count;
     stream->more = page.more;
-    base_buf_clear(&stream->next);
-    base_buf_put_bytes(&stream->next, page.next);
+    base_buf_set(&stream->next, page.next);
     return status;
 }
 
@@ -193,8 +191,7 @@ static void choose_page(const struct qry_walk *walk, struct qry_stream *stream)
 
 static void move_to(struct qry_walk *walk, struct base_bytes suffix, bool after)
 {
-    base_buf_clear(&walk->at.suffix);
-    base_buf_put_bytes(&walk->at.suffix, suffix);
+    base_buf_set(&walk->at.suffix, suffix);
     walk->at.kind = QRY_EDGE_AT;
     walk->at.after = after;
 }

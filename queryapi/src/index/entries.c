@@ -13,6 +13,8 @@
 #include "entity/check.h"
 #include "entity/rows.h"
 
+#include "base/search.h"
+
 struct maker {
     struct base_arena *arena;
     const qry_entity *entity;
@@ -68,7 +70,7 @@ static struct base_status add_item(struct maker *maker, struct name *name, const
             return too_long(maker);
         name->whole = base_bytes_dup(maker->arena, base_buf_bytes(&maker->scratch));
     }
-    maker->items = qry_grow(maker->arena, maker->items, maker->item_count, sizeof(*maker->items));
+    BASE_GROW(maker->arena, maker->items, maker->item_count);
     if (maker->item_count >= QRY_ENTRIES_MAX && !maker->stored)
         return too_many(maker);
     base_buf_clear(&maker->scratch);
@@ -145,14 +147,7 @@ static void sort_items(struct maker *maker)
 
 struct qry_values qry_values_find(const struct qry_values *all, struct base_bytes property)
 {
-    size_t low = 0, high = all->count;
-    while (low < high) {
-        size_t middle = (low + high) / 2;
-        if (base_bytes_cmp(all->items[middle].property, property) < 0)
-            low = middle + 1;
-        else
-            high = middle;
-    }
+    size_t low = BASE_SEARCH(i, all->count, base_bytes_cmp(all->items[i].property, property) < 0);
     struct qry_values found = { all->items + low, 0 };
     while (low + found.count < all->count &&
            base_bytes_eq(found.items[found.count].property, property))
@@ -172,8 +167,7 @@ static struct base_status add_entry(struct maker *maker, struct base_bytes value
 {
     if (maker->scratch.len > TXN_KEY_MAX)
         return too_long(maker);
-    maker->entries =
-        qry_grow(maker->arena, maker->entries, maker->entry_count, sizeof(*maker->entries));
+    BASE_GROW(maker->arena, maker->entries, maker->entry_count);
     maker->entries[maker->entry_count++] =
         (struct qry_entry){ base_bytes_dup(maker->arena, base_buf_bytes(&maker->scratch)), value };
     return BASE_STATUS_OK;
@@ -198,7 +192,7 @@ static struct base_bytes neighbours_of(struct maker *maker, const struct qry_val
         several = several || groups[i].count > 1;
     for (size_t i = 0; several && i < count; i++)
         put_neighbours(&out, groups[i], at[i]);
-    return several ? qry_keep(maker->arena, &out) : BASE_BYTES_EMPTY;
+    return several ? base_buf_keep(maker->arena, &out) : BASE_BYTES_EMPTY;
 }
 
 static struct base_status make_property_rows(struct maker *maker)
@@ -422,7 +416,7 @@ bool qry_entry_of_index(const struct qry_index *index, struct base_bytes key,
         qry_put_flipped(&scratch, base_bytes(rest.data, rest.len - END));
     else
         base_buf_put_bytes(&scratch, rest);
-    *path = qry_keep(arena, &scratch);
+    *path = base_buf_keep(arena, &scratch);
     return good && qry_is_path(*path);
 }
 

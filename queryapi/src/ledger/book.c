@@ -104,7 +104,7 @@ static CH_WAITS struct base_status commit(struct qry_book *book)
         if (row->state == QRY_ROW_CHANGED)
             writes[commit.write_count++] =
                 (struct txn_write){ .key = key_of(row->key),
-                                    .value = qry_encode(&book->arena, &row->entry->base) };
+                                    .value = ch_proto_bytes(&book->arena, &row->entry->base) };
         else if (row->state == QRY_ROW_DELETED)
             writes[commit.write_count++] =
                 (struct txn_write){ .key = key_of(row->key), .is_delete = true };

@@ -278,12 +278,9 @@ struct base_status qry_ledger_start(struct qry_server *server,
     const struct ch_service *service = &strata__queryapi__v1__ledger__service;
     if (!server->naming || !ch_usage_is_reported(server->env))
         return BASE_STATUS_OK;
-    struct qry_ledger *ledger = server->ledger = calloc(1, sizeof(*ledger));
-    BASE_ASSERT(ledger);
+    struct qry_ledger *ledger = server->ledger = base_calloc(1, sizeof(*ledger));
     ledger->server = server;
     ledger->master = ch_naming_masters(server->naming);
-    ch_mutex_init(&ledger->collecting);
-    ch_cond_init(&ledger->collected);
     ch_server_add_service(server->rpc, service);
     ch_server_handle(server->rpc, &service->methods[STRATA__QUERYAPI__V1__LEDGER__READ], on_read,
                      ledger);

@@ -1,6 +1,8 @@
 /* meters.c: see meters.h. */
 #include "meters.h"
 
+#include <sys/param.h>
+
 #include "strata/clustermgr/v1/cell.strata.h"
 
 enum { SIDE_BY_SIDE = 64, MASTERS_MAX = 16, MASTER_PATIENCE_S = 5, PATIENCE_S = 2 };
@@ -89,10 +91,6 @@ size_t qry_meters_ask(struct qry_meters *meters, int method, void **messages,
 {
     struct asking asking = { meters, &strata__chassis__v1__meter__service.methods[method], messages,
                              arena };
-    struct ch_gather gather;
-    ch_gather_init(&gather, "ask meters");
-    for (size_t i = 0; i < meters->count && i < SIDE_BY_SIDE; i++)
-        ch_gather_add(&gather, ask_fiber, &asking);
-    ch_gather_wait(&gather);
+    ch_gather_many("ask meters", MIN(meters->count, (size_t)SIDE_BY_SIDE), ask_fiber, &asking);
     return asking.failed;
 }

@@ -44,8 +44,7 @@ static CH_WAITS struct base_status count(struct qry_server *server, const char *
         if (!base_failed(status) && page.count > 0)
             *bytes += bytes_of(&page);
         if (!base_failed(status) && page.more) {
-            base_buf_clear(from);
-            base_buf_put_bytes(from, page.next);
+            base_buf_set(from, page.next);
         }
         base_arena_free(&arena);
         if (status.code == BASE_INVALID_ARGUMENT && read_at) {

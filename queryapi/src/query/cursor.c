@@ -33,7 +33,7 @@ static struct base_bytes take_path(struct base_bytes rank, bool descending,
     if (rank.len <= 2 || rank.data[rank.len - 1] != 0xff || rank.data[rank.len - 2] != 0xff)
         return BASE_BYTES_EMPTY;
     qry_put_flipped(&plain, base_bytes(rank.data, rank.len - 2));
-    return qry_keep(arena, &plain);
+    return base_buf_keep(arena, &plain);
 }
 
 bool qry_rank_take(const struct qry_query *query, struct base_bytes rank, struct base_arena *arena,

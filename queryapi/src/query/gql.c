@@ -86,8 +86,7 @@ static struct base_status take_property(struct qry__gql *g, property_reference *
     first.len = dot ? (size_t)(dot - first.data) : first.len;
     *path =
         (struct qry__gql_path){ GOOGLE__DATASTORE__V1__PROPERTY_REFERENCE__INIT, first, g->paths };
-    path->property.name = ch_data_of(base_bytes_dup(g->arena, base_buf_bytes(&joined)));
-    base_buf_free(&joined);
+    path->property.name = ch_data_of(base_buf_keep(g->arena, &joined));
     g->paths = path;
     *out = &path->property;
     return status;

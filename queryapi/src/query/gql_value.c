@@ -166,7 +166,7 @@ static struct base_status take_array(struct qry__gql *g, qry_value *value)
     bool more = true;
     BASE_TRY(qry__gql_expect(g, "("));
     while (more) {
-        array->values = qry_grow(g->arena, array->values, array->n_values, sizeof(qry_value *));
+        BASE_GROW(g->arena, array->values, array->n_values);
         BASE_TRY(qry__gql_value(g, &array->values[array->n_values]));
         array->n_values++;
         BASE_TRY(qry__gql_accept(g, ",", &more));

@@ -28,7 +28,7 @@ static void add_scan(struct planning *p, struct base_buf *prefix, const struct q
 {
     BASE_ASSERT(p->plan->scan_count < QRY_SCANS_MAX);
     p->plan->scans[p->plan->scan_count++] =
-        (struct qry_scan){ qry_keep(p->arena, prefix), index, property };
+        (struct qry_scan){ base_buf_keep(p->arena, prefix), index, property };
 }
 
 static void scan_entities(struct planning *p)
@@ -290,7 +290,7 @@ static void bound_values(struct planning *p, const struct qry_component *first)
         if (!bound->set)
             continue;
         qry_rank_put(&stored, bound->value, first->stored_descending);
-        struct base_bytes value = qry_keep(p->arena, &stored);
+        struct base_bytes value = base_buf_keep(p->arena, &stored);
         if (!end)
             raise_lower(p->plan, bound->inclusive ? value : qry_prefix_end(p->arena, value));
         else

@@ -59,8 +59,7 @@ static void to_group(const struct qry_plan *plan, bool past, struct qry_edge *ed
         return;
     struct base_buf end = { 0 };
     BASE_ASSERT(base_prefix_end(base_buf_bytes(&edge->suffix), &end)); /* no value is all FF */
-    base_buf_clear(&edge->suffix);
-    base_buf_put_bytes(&edge->suffix, base_buf_bytes(&end));
+    base_buf_set(&edge->suffix, base_buf_bytes(&end));
     base_buf_free(&end);
 }
 

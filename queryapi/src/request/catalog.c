@@ -90,8 +90,7 @@ static struct base_status take_row(struct qry_definitions *definitions, const st
     }
     if (definitions->count == QRY_INDEXES_MAX)
         return base_status_make(BASE_DATA_LOSS, "more than %d indexes are stored", QRY_INDEXES_MAX);
-    definitions->indexes = qry_grow(&definitions->arena, definitions->indexes, definitions->count,
-                                    sizeof(*definitions->indexes));
+    BASE_GROW(&definitions->arena, definitions->indexes, definitions->count);
     struct qry_index *index = &definitions->indexes[definitions->count++];
     BASE_TRY(ch_proto_decode(&strata__queryapi__v1__index__descriptor,
                              base_bytes_dup(&definitions->arena, row->value), &definitions->arena,
@@ -136,9 +135,8 @@ static struct qry_definitions *keep(struct qry_catalog *catalog, const char *dat
     while (catalog->all &&
            (HASH_COUNT(catalog->all) >= QRY_CATALOG_MAX || catalog->bytes > QRY_CATALOG_BYTES_MAX))
         forget(catalog, catalog->all); /* the one that was loaded first */
-    entry = calloc(1, sizeof(*entry));
-    BASE_ASSERT(entry);
-    entry->database = strdup(database);
+    entry = base_calloc(1, sizeof(*entry));
+    entry->database = base_strdup(database);
     entry->definitions = loaded;
     HASH_ADD_KEYPTR(hh, catalog->all, entry->database, strlen(entry->database), entry);
     return loaded;
@@ -147,8 +145,7 @@ static struct qry_definitions *keep(struct qry_catalog *catalog, const char *dat
 struct base_status qry_catalog_reload(struct qry_request *request,
                                       struct qry_definitions **definitions)
 {
-    struct qry_definitions *loaded = calloc(1, sizeof(*loaded));
-    BASE_ASSERT(loaded);
+    struct qry_definitions *loaded = base_calloc(1, sizeof(*loaded));
     loaded->refs = 1;
     struct base_arena pages = { 0 }; /* not the request's: one that waits loads again and again */
     struct base_status status = load(request, &pages, loaded);
@@ -213,7 +210,7 @@ struct base_status qry_definitions_store(struct qry_request *request,
     for (size_t i = 0; i < count; i++)
         writes[i] = (struct txn_write){
             .key = index_key(indexes[i].id, arena),
-            .value = qry_encode(arena, &qry_index_to_proto(&indexes[i], arena)->base),
+            .value = ch_proto_bytes(arena, &qry_index_to_proto(&indexes[i], arena)->base),
             .is_delete = indexes[i].state == QRY_INDEX_GONE,
         };
     return store(request, definitions, writes, count);
@@ -224,6 +221,6 @@ struct base_status qry_settings_store(struct qry_request *request,
                                       const qry_settings *settings)
 {
     struct txn_write writes[2] = { { .key = { .key = base_bytes_str(settings_row) },
-                                     .value = qry_encode(request->arena, &settings->base) } };
+                                     .value = ch_proto_bytes(request->arena, &settings->base) } };
     return store(request, definitions, writes, 1);
 }

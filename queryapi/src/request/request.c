@@ -102,7 +102,7 @@ struct txn_key qry_row_of(struct base_arena *arena, const qry_key *key)
     struct txn_key row = { .key = base_bytes_dup(arena, base_buf_bytes(&out)) };
     base_buf_clear(&out);
     qry_put_group(&out, key);
-    row.group = qry_keep(arena, &out);
+    row.group = base_buf_keep(arena, &out);
     return row;
 }
 
@@ -115,7 +115,7 @@ struct txn_key qry_row_of_path(struct base_arena *arena, struct base_bytes name_
     struct txn_key row = { .key = base_bytes_dup(arena, base_buf_bytes(&out)) };
     base_buf_clear(&out);
     qry_put_group_of_path(&out, name_space, path);
-    row.group = qry_keep(arena, &out);
+    row.group = base_buf_keep(arena, &out);
     return row;
 }
 

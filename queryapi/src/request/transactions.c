@@ -149,15 +149,13 @@ struct base_status qry_transaction_begin(struct qry_transactions *all, const cha
         return base_status_make(
             BASE_RESOURCE_EXHAUSTED,
             "%zu transactions of the project are open: commit or roll back some.", project->count);
-    struct qry_transaction *state = calloc(1, sizeof(*state));
-    BASE_ASSERT(state);
+    struct qry_transaction *state = base_calloc(1, sizeof(*state));
     base_put_le64(state->id, ch_random(all->env));
     base_put_le64(state->id + 8, ch_random(all->env));
     state->read_only = read_only;
     state->timestamp = timestamp;
     state->since = repeats ? base_get_le64(previous.data + 50) : (uint64_t)ch_wall_us(all->env);
     state->begun = state->used = ch_now(all->env);
-    ch_cond_init(&state->changed);
     HASH_ADD(hh, all->all, id, sizeof(state->id), state);
     all->count++;
     state->project = project;
@@ -335,7 +333,7 @@ struct base_status qry_transaction_read_key(struct qry_hold *hold, const struct 
         return BASE_STATUS_OK;
     struct qry_reads *reads = &hold->state->reads;
     BASE_TRY(may_record(hold, key->key.len + key->group.len));
-    reads->keys = qry_grow(&reads->arena, reads->keys, reads->key_count, sizeof(*reads->keys));
+    BASE_GROW(&reads->arena, reads->keys, reads->key_count);
     reads->keys[reads->key_count++] = (struct txn_key){ base_bytes_dup(&reads->arena, key->group),
                                                         base_bytes_dup(&reads->arena, key->key) };
     return BASE_STATUS_OK;
@@ -347,8 +345,7 @@ struct base_status qry_transaction_read_range(struct qry_hold *hold, const struc
         return BASE_STATUS_OK;
     struct qry_reads *reads = &hold->state->reads;
     BASE_TRY(may_record(hold, range->start.len + range->end.len + range->group.len));
-    reads->ranges =
-        qry_grow(&reads->arena, reads->ranges, reads->range_count, sizeof(*reads->ranges));
+    BASE_GROW(&reads->arena, reads->ranges, reads->range_count);
     reads->ranges[reads->range_count++] =
         (struct txn_range){ base_bytes_dup(&reads->arena, range->start),
                             base_bytes_dup(&reads->arena, range->end),

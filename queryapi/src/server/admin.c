@@ -119,7 +119,7 @@ static qry_operation *operation_of(struct qry_request *request, bool creates, ui
     metadata->common->state = failed      ? PROGRESS(FAILED)
                               : out->done ? PROGRESS(SUCCESSFUL)
                                           : PROGRESS(PROCESSING);
-    out->metadata = qry_any_of(arena, &metadata->base);
+    out->metadata = ch_any_of(arena, &metadata->base);
     if (failed) {
         out->result_case = RESULT(ERROR);
         out->error = CH_MESSAGE(arena, Google__Rpc__Status, google__rpc__status);
@@ -130,7 +130,7 @@ static qry_operation *operation_of(struct qry_request *request, bool creates, ui
     } else if (out->done) {
         struct qry_index gone = { .id = id, .state = QRY_INDEX_GONE };
         out->result_case = RESULT(RESPONSE);
-        out->response = qry_any_of(arena, &index_message(request, creates ? index : &gone)->base);
+        out->response = ch_any_of(arena, &index_message(request, creates ? index : &gone)->base);
     }
     return out;
 }

@@ -171,7 +171,6 @@ struct base_status qry_commit_pause(struct qry_request *request)
 
 static bool is_conflict(const qry_mutation *mutation, const struct qry_stored *old, uint64_t now_us)
 {
-    const int64_t DELETES_KEPT_US = 3600 * 1000000LL;
     int64_t wanted;
     if (mutation->conflict_detection_strategy_case == DETECTION(BASE_VERSION))
         wanted = mutation->base_version;
@@ -184,7 +183,7 @@ static bool is_conflict(const qry_mutation *mutation, const struct qry_stored *o
     /* A missing entity has no update time. Its version is that of the snapshot that missed it:
      * anything at or after its deletion. But the store forgets when that was. */
     if (wanted > 0 && (mutation->conflict_detection_strategy_case == DETECTION(UPDATE_TIME) ||
-                       wanted < (int64_t)now_us - DELETES_KEPT_US))
+                       wanted < (int64_t)now_us - TXN_RETENTION_S * 1000000LL))
         return true;
     return (int64_t)old->version > wanted;
 }

@@ -117,8 +117,7 @@ static CH_WAITS struct base_status export_kind(struct exporting *e, struct base_
         status = scan_page(e, scan, &page);
         if (base_failed(status))
             break;
-        base_buf_clear(&start);
-        base_buf_put_bytes(&start, page.next);
+        base_buf_set(&start, page.next);
         struct txn_key *keys = BASE_NEW_ARRAY(&e->t->page, struct txn_key, page.count + 1);
         for (size_t i = 0; i < page.count; i++)
             keys[i] = qry_row_of_path(

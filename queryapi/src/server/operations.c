@@ -5,19 +5,10 @@
 
 enum { WAIT_MS = 100 /* between two looks */, PAGE_MAX = 1000 };
 
-Google__Protobuf__Any *qry_any_of(struct base_arena *arena, const ProtobufCMessage *message)
-{
-    Google__Protobuf__Any *any = CH_MESSAGE(arena, Google__Protobuf__Any, google__protobuf__any);
-    any->type_url =
-        ch_data_str(base_arena_printf(arena, "type.googleapis.com/%s", message->descriptor->name));
-    any->value = ch_data_of(qry_encode(arena, message));
-    return any;
-}
-
 void qry_operation_add(struct base_arena *arena, struct qry_operation_list *list,
                        qry_operation *operation)
 {
-    list->all = qry_grow(arena, list->all, list->count, sizeof(*list->all));
+    BASE_GROW(arena, list->all, list->count);
     list->all[list->count++] = operation;
 }
 

@@ -18,7 +18,6 @@ struct qry_operation_list {
 };
 void qry_operation_add(struct base_arena *arena, struct qry_operation_list *list,
                        qry_operation *operation);
-Google__Protobuf__Any *qry_any_of(struct base_arena *arena, const ProtobufCMessage *message);
 
 /* ---- admin.c ---- */
 /* *out: NULL when the id is none of an index's operation. */

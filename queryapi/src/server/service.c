@@ -289,8 +289,7 @@ static void init(struct qry_server *server, const struct ch_service_start *start
 static CH_WAITS struct base_status start_server(const struct ch_service_start *start, void **self)
 {
     struct qry_routes *routes =
-        calloc(1, sizeof(*routes) + qry_method_count * sizeof(routes->routes[0]));
-    BASE_ASSERT(routes);
+        base_calloc(1, sizeof(*routes) + qry_method_count * sizeof(routes->routes[0]));
     struct qry_server *server = &routes->server;
     init(server, start);
     ch_server_add_service(start->server, &google__datastore__v1__datastore__service);

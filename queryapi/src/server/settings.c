@@ -201,9 +201,9 @@ static operation *done(struct qry_request *request, const char *id,
     out->name = ch_data_str(
         base_arena_printf(request->arena, "%s/operations/%s", database_name(request), id));
     out->done = true;
-    out->metadata = qry_any_of(request->arena, metadata);
+    out->metadata = ch_any_of(request->arena, metadata);
     out->result_case = GOOGLE__LONGRUNNING__OPERATION__RESULT_RESPONSE;
-    out->response = qry_any_of(request->arena, response);
+    out->response = ch_any_of(request->arena, response);
     return out;
 }
 
@@ -259,7 +259,7 @@ static CH_WAITS struct base_status add_database(struct qry_request *request, con
     about.database = name;
     about.scope.database = base_bytes_str(name + request->scope.project.len + 1);
     BASE_TRY(qry_database_get(&about, NULL, &database));
-    out->databases = qry_grow(request->arena, out->databases, out->n_databases, sizeof(void *));
+    BASE_GROW(request->arena, out->databases, out->n_databases);
     out->databases[out->n_databases++] = database;
     return BASE_STATUS_OK;
 }

@@ -26,7 +26,7 @@ static struct txn_key key_of(struct base_arena *arena, char space, struct base_b
     base_buf_put_u8(&key, (uint8_t)space);
     base_buf_put_ordered(&key, project);
     base_buf_put_str(&key, id);
-    return (struct txn_key){ base_bytes_str(group), qry_keep(arena, &key) };
+    return (struct txn_key){ base_bytes_str(group), base_buf_keep(arena, &key) };
 }
 
 static CH_WAITS struct base_status write_rows(struct qry_request *request,
@@ -45,7 +45,7 @@ static void fail(struct base_arena *arena, qry_operation *operation, int code, c
     operation->result_case = RESULT(ERROR);
     operation->error = CH_MESSAGE(arena, Google__Rpc__Status, google__rpc__status);
     operation->error->code = code;
-    if (!qry_is_utf8(base_bytes_str(text))) /* a file's name: the row must stay readable */
+    if (!base_is_utf8(base_bytes_str(text))) /* a file's name: the row must stay readable */
         text = base_bytes_show(arena, base_bytes_str(text), 2000);
     operation->error->message = ch_data_str(text);
 }
@@ -53,7 +53,7 @@ static void fail(struct base_arena *arena, qry_operation *operation, int code, c
 static void set_metadata(struct base_arena *arena, qry_operation *operation,
                          const qry_transfer_metadata *metadata, bool is_import)
 {
-    operation->metadata = qry_any_of(arena, &metadata->base);
+    operation->metadata = ch_any_of(arena, &metadata->base);
     if (is_import)
         operation->metadata->type_url =
             ch_data_str("type.googleapis.com/google.datastore.admin.v1.ImportEntitiesMetadata");
@@ -76,7 +76,7 @@ static void succeed(struct qry_transfer *t, struct base_arena *arena, qry_operat
     operation->done = true;
     operation->result_case = RESULT(RESPONSE);
     response.output_url = ch_data_str(t->output_url ? t->output_url : "");
-    operation->response = qry_any_of(arena, t->is_import ? &nothing.base : &response.base);
+    operation->response = ch_any_of(arena, t->is_import ? &nothing.base : &response.base);
 }
 
 /* A stored operation as it stands at `read_at`. */
@@ -117,7 +117,7 @@ static CH_WAITS struct base_status write_operation(struct qry_transfer *t,
     struct qry_request *request = &t->request;
     ch_time now = ch_now(request->server->env);
     struct txn_write write = { .key = key_of(arena, OPERATION, request->scope.project, t->id),
-                               .value = qry_encode(arena, &operation->base) };
+                               .value = ch_proto_bytes(arena, &operation->base) };
     struct base_status status = write_rows(request, &write, 1);
     if (!base_failed(status)) {
         t->written_at = now;
@@ -207,8 +207,7 @@ struct base_status qry_transfer_new(struct qry_request *request, bool is_import,
                    QRY_TRANSFER_FILTER_MAX);
     if (labels > QRY_TRANSFER_LABELS_MAX)
         return BAD("There are more than %d labels.", QRY_TRANSFER_LABELS_MAX);
-    struct qry_transfer *t = *out = calloc(1, sizeof(*t));
-    BASE_ASSERT(t);
+    struct qry_transfer *t = *out = base_calloc(1, sizeof(*t));
     struct base_arena *arena = &t->arena;
     t->is_import = is_import;
     t->buckets = request->server->config->export_dir;
@@ -244,7 +243,7 @@ void qry_transfer_label(struct qry_transfer *t, ProtobufCBinaryData key, Protobu
 {
     typedef ADMIN(CommonMetadata__LabelsEntry) label;
     ADMIN(CommonMetadata) *common = t->metadata->common;
-    common->labels = qry_grow(&t->arena, common->labels, common->n_labels, sizeof(label *));
+    BASE_GROW(&t->arena, common->labels, common->n_labels);
     label *added = common->labels[common->n_labels++] =
         CH_MESSAGE(&t->arena, label, google__datastore__admin__v1__common_metadata__labels_entry);
     added->key = ch_data_of(base_bytes_dup(&t->arena, ch_bytes_of(key)));

@@ -276,7 +276,7 @@ static bool take_user(struct reading *r, struct base_bytes in, qry_value *value)
         bool number = (user_fields[i].tag & 7) == QRY_WIRE_VARINT;
         if (found[i].tag == 0 || (number && found[i].value == 0))
             continue;
-        if (!number && !qry_is_utf8(found[i].bytes))
+        if (!number && !base_is_utf8(found[i].bytes))
             return fails(r, "a user has text that is not UTF-8");
         qry_value *part = qry_property_add(r->arena, user, base_bytes_str(user_fields[i].name),
                                            number ? VALUE(INTEGER_VALUE) : VALUE(STRING_VALUE));
@@ -304,7 +304,7 @@ static bool take_text(struct reading *r, const struct property *in, struct base_
         value->meaning = AS_COMPRESSED;
     else if (in->meaning == IS_SHORT_BLOB && !in->indexed)
         value->meaning = IS_SHORT_BLOB;
-    if (blob || !qry_is_utf8(text)) {
+    if (blob || !base_is_utf8(text)) {
         value->value_type_case = VALUE(BLOB_VALUE);
         value->blob_value = ch_data_of(text);
     } else {
@@ -368,7 +368,7 @@ static bool take_value(struct reading *r, const struct property *in, qry_value *
 
 static qry_value *add_element(struct reading *r, qry_array *array)
 {
-    array->values = qry_grow(r->arena, array->values, array->n_values, sizeof(qry_value *));
+    BASE_GROW(r->arena, array->values, array->n_values);
     return array->values[array->n_values++] = DS_NEW(r->arena, Value, value);
 }
 
@@ -389,7 +389,7 @@ static bool take_property(struct reading *r, struct base_bytes in, struct proper
     }
     if (in.len > 0)
         return fails(r, "a property is damaged");
-    if (out->name.len == 0 || !qry_is_utf8(out->name))
+    if (out->name.len == 0 || !base_is_utf8(out->name))
         return fails(r, "a property has no name, or one that is not UTF-8");
     return true;
 }

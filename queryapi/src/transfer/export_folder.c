@@ -228,9 +228,7 @@ static const char *name_of(struct qry_export *export, const char *what, struct b
             number++;
         base_buf_printf(&out, "~%zu", number);
     }
-    const char *name = base_bytes_cstr(&export->arena, base_buf_bytes(&out));
-    base_buf_free(&out);
-    return name;
+    return base_buf_keep_str(&export->arena, &out);
 }
 
 struct base_status qry_export_part(struct qry_export *export, const struct base_bytes *name_space,

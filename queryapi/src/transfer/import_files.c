@@ -32,7 +32,7 @@ static struct base_status add_file(struct walk *walk, const char *path)
     if (walk->count == FILES_MAX)
         return base_status_make(BASE_RESOURCE_EXHAUSTED, "%s and others: more than %d files", path,
                                 FILES_MAX);
-    walk->files = qry_grow(walk->arena, walk->files, walk->count, sizeof(*walk->files));
+    BASE_GROW(walk->arena, walk->files, walk->count);
     walk->files[walk->count++] = path;
     return BASE_STATUS_OK;
 }

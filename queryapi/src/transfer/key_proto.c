@@ -63,7 +63,7 @@ void qry_key_proto_put_root(struct base_buf *out, const qry_key *key)
 static bool take_text(struct base_bytes bytes, ProtobufCBinaryData *text)
 {
     *text = ch_data_of(bytes);
-    return qry_is_utf8(bytes);
+    return base_is_utf8(bytes);
 }
 
 /* An id of 0 and an empty name are what old writers have for none. */

@@ -82,8 +82,7 @@ static CH_WAITS struct base_status find_kind(struct expiry *x)
 
 static void leave_kind(struct expiry *x)
 {
-    base_buf_clear(&x->at);
-    base_buf_put_bytes(&x->at, base_buf_bytes(&x->end));
+    base_buf_set(&x->at, base_buf_bytes(&x->end));
 }
 
 /* ---- entities ---- */
@@ -272,8 +271,7 @@ static CH_WAITS struct base_status walk(struct expiry *x)
         began = now;
         state = BASE_BYTES_LIT("K");
     }
-    base_buf_clear(&x->at);
-    base_buf_put_bytes(&x->at, state);
+    base_buf_set(&x->at, state);
     do {
         bool more;
         status = find_kind(x);

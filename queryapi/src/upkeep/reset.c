@@ -12,7 +12,7 @@ static struct base_status deletion(struct base_arena *arena, struct base_bytes r
     struct base_bytes rest = base_bytes(row.data + 1, row.len - 1);
     struct base_buf name_space = { 0 };
     bool good = base_take_ordered(&rest, &name_space);
-    return qry_deletion(qry_keep(arena, &name_space), good ? rest : BASE_BYTES_EMPTY, arena,
+    return qry_deletion(base_buf_keep(arena, &name_space), good ? rest : BASE_BYTES_EMPTY, arena,
                         mutation);
 }
 

@@ -74,9 +74,8 @@ static void remember(struct qry_server *server, const char *database)
     HASH_FIND_STR(server->changed, database, changed);
     if (changed || HASH_COUNT(server->changed) >= CHANGED_MAX)
         return;
-    changed = calloc(1, sizeof(*changed));
-    BASE_ASSERT(changed);
-    changed->database = strdup(database);
+    changed = base_calloc(1, sizeof(*changed));
+    changed->database = base_strdup(database);
     HASH_ADD_KEYPTR(hh, server->changed, changed->database, strlen(changed->database), changed);
 }
 
@@ -419,8 +418,7 @@ struct base_status qry_upkeep_start(struct qry_server *server)
 {
     struct base_status status = BASE_STATUS_OK;
     for (size_t i = 0; i < WORKS && !base_failed(status); i++) {
-        struct looking *looking = malloc(sizeof(*looking));
-        BASE_ASSERT(looking);
+        struct looking *looking = base_malloc(sizeof(*looking));
         *looking = (struct looking){ server, &works[i] };
         status = ch_gate_spawn(&server->gate, works[i].name, run, looking);
         if (base_failed(status))

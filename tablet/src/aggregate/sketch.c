@@ -60,8 +60,7 @@ static size_t put_sparse(const struct tab_sketch *sketch, struct base_buf *out)
 {
     unsigned p = sketch->precision, sp = sketch->sparse_precision;
     size_t count = sketch->hashes.len / 8, entries = 0;
-    uint32_t *numbers = calloc(count + 1, sizeof(*numbers)), flag = flag_of(p, sp), last = 0;
-    BASE_ASSERT(numbers != NULL);
+    uint32_t *numbers = base_calloc(count + 1, sizeof(*numbers)), flag = flag_of(p, sp), last = 0;
     for (size_t i = 0; i < count; i++) {
         uint64_t hash = base_get_le64(sketch->hashes.data + 8 * i);
         numbers[i] = (uint32_t)(rank_after(hash, p) <= sp - p

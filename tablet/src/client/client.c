@@ -32,8 +32,7 @@ struct tab_client {
 
 struct tab_client *tab_client_new(struct ch_env *env, const struct tab_client_options *options)
 {
-    struct tab_client *client = calloc(1, sizeof(*client));
-    BASE_ASSERT(client != NULL);
+    struct tab_client *client = base_calloc(1, sizeof(*client));
     struct ch_client_options rpc = { .resolver = ch_naming_resolver(options->naming),
                                      .no_retry = true,
                                      .outside = options->outside };
@@ -238,20 +237,13 @@ struct base_status tab_read_rows(struct tab_client *client,
 struct collecting {
     struct base_arena *arena;
     struct tab_row *rows;
-    size_t count, cap;
+    size_t count;
 };
 
 static bool collect(void *self, const struct tab_row *row)
 {
     struct collecting *all = self;
-    if (all->count == all->cap) {
-        size_t cap = all->cap ? all->cap * 2 : 8;
-        struct tab_row *more = BASE_NEW_ARRAY(all->arena, struct tab_row, cap);
-        if (all->count)
-            memcpy(more, all->rows, all->count * sizeof(*more));
-        all->rows = more;
-        all->cap = cap;
-    }
+    BASE_GROW(all->arena, all->rows, all->count);
     struct tab_row *copy = &all->rows[all->count++];
     copy->key = base_bytes_dup(all->arena, row->key);
     copy->cell_count = row->cell_count;
@@ -342,8 +334,7 @@ struct base_status tab_mutate_rows(struct tab_client *client,
                                    ch_time deadline)
 {
     struct mutating mutating = { .left_count = request->n_entries };
-    mutating.left = calloc(request->n_entries + 1, sizeof(*mutating.left));
-    BASE_ASSERT(mutating.left != NULL);
+    mutating.left = base_calloc(request->n_entries + 1, sizeof(*mutating.left));
     for (size_t i = 0; i < request->n_entries; i++)
         mutating.left[i] = i;
     struct base_status status = BASE_STATUS_OK;

@@ -24,7 +24,7 @@ void tab_chunk_reader_destroy(struct tab_chunk_reader *reader)
 void tab_chunk_reader_restart(struct tab_chunk_reader *reader)
 {
     reader->in_row = reader->in_cell = false;
-    reader->cell_count = reader->cell_cap = 0;
+    reader->cell_count = 0;
     reader->cells = NULL;
     base_arena_reset(&reader->arena);
 }
@@ -54,14 +54,7 @@ static struct base_status begin_row(struct tab_chunk_reader *reader, const cell_
 
 static struct tab_cell *add_cell(struct tab_chunk_reader *reader)
 {
-    if (reader->cell_count == reader->cell_cap) {
-        size_t cap = reader->cell_cap ? reader->cell_cap * 2 : 16;
-        struct tab_cell *more = BASE_NEW_ARRAY(&reader->arena, struct tab_cell, cap);
-        if (reader->cell_count)
-            memcpy(more, reader->cells, reader->cell_count * sizeof(*more));
-        reader->cells = more;
-        reader->cell_cap = cap;
-    }
+    BASE_GROW(&reader->arena, reader->cells, reader->cell_count);
     return &reader->cells[reader->cell_count++];
 }
 
@@ -130,8 +123,7 @@ static CH_WAITS struct base_status take_chunk(struct tab_chunk_reader *reader,
     if (base_failed(status) || chunk->row_status_case != COMMIT || !chunk->commit_row)
         return status;
     struct tab_row row = { reader->key, reader->cells, reader->cell_count };
-    base_buf_clear(&reader->last_row);
-    base_buf_put_bytes(&reader->last_row, reader->key);
+    base_buf_set(&reader->last_row, reader->key);
     reader->any_row = true;
     *wanted = fn(self, &row);
     tab_chunk_reader_restart(reader);

@@ -17,7 +17,7 @@ struct tab_chunk_reader {
     bool in_row, in_cell; /* in_cell: more pieces of a value must follow */
     struct base_bytes key, family, qualifier;
     struct tab_cell *cells;
-    size_t cell_count, cell_cap;
+    size_t cell_count;
     struct base_buf value;
     size_t value_size;
 };

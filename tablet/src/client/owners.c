@@ -26,8 +26,7 @@ struct tab_owners {
 
 struct tab_owners *tab_owners_new(struct ch_env *env, struct ch_client *rpc)
 {
-    struct tab_owners *owners = calloc(1, sizeof(*owners));
-    BASE_ASSERT(owners != NULL);
+    struct tab_owners *owners = base_calloc(1, sizeof(*owners));
     owners->env = env;
     owners->rpc = rpc;
     ch_gate_init(&owners->gate, env, "tablet owners");
@@ -108,8 +107,7 @@ const char *tab_owners_find(struct tab_owners *owners, struct base_bytes table,
     if (!fresh && !owners->asking && now >= owners->next) {
         owners->table = number;
         snprintf(owners->owner, sizeof(owners->owner), "%s", place ? address : "");
-        base_buf_clear(&owners->row);
-        base_buf_put_bytes(&owners->row, row);
+        base_buf_set(&owners->row, row);
         owners->asking = true;
         struct base_status status = ch_gate_spawn(&owners->gate, "tablet owner", ask, owners);
         owners->asking = !base_failed(status);

@@ -3,6 +3,8 @@
 
 #include <stdlib.h>
 
+#include "base/search.h"
+
 static int order(const struct tab_place *place, uint64_t table, struct base_bytes end)
 {
     if (place->table != table)
@@ -17,23 +19,13 @@ static int order(const struct tab_place *place, uint64_t table, struct base_byte
 static size_t find_at(const struct tab_places *places, uint64_t table, struct base_bytes row,
                       bool exact)
 {
-    size_t low = 0, high = places->count;
-    while (low < high) {
-        size_t middle = (low + high) / 2;
-        const struct tab_place *place = &places->all[middle];
-        bool before;
-        if (exact)
-            before = order(place, table, row) < 0;
-        else
-            before =
-                place->table < table || (place->table == table && place->end.len > 0 &&
-                                         base_bytes_cmp(base_buf_bytes(&place->end), row) <= 0);
-        if (before)
-            low = middle + 1;
-        else
-            high = middle;
-    }
-    return low;
+    const struct tab_place *all = places->all;
+    if (exact)
+        return BASE_SEARCH(i, places->count, order(&all[i], table, row) < 0);
+    return BASE_SEARCH(i, places->count,
+                       all[i].table < table ||
+                           (all[i].table == table && all[i].end.len > 0 &&
+                            base_bytes_cmp(base_buf_bytes(&all[i].end), row) <= 0));
 }
 
 struct tab_place *tab_places_find(const struct tab_places *places, uint64_t table,
@@ -70,11 +62,7 @@ struct tab_place *tab_places_put(struct tab_places *places, uint64_t table, stru
         tab_places_drop(places, &places->all[random % places->count]);
         at = find_at(places, table, end, true);
     }
-    if (places->count == places->cap) {
-        places->cap = places->cap ? places->cap * 2 : 64;
-        places->all = realloc(places->all, places->cap * sizeof(*places->all));
-        BASE_ASSERT(places->all != NULL);
-    }
+    BASE_RESERVE(places->all, places->cap, places->count + 1);
     struct tab_place *place = &places->all[at];
     memmove(place + 1, place, (places->count - at) * sizeof(*place));
     places->count++;

@@ -60,8 +60,7 @@ static struct base_status start(const struct ch_service_start *how, void **self)
     struct blk_client_options blk = { how->naming, how->common->cell, .near = how->common->listen };
     if (!how->naming)
         return base_status_make(BASE_INVALID_ARGUMENT, "compactor needs --names");
-    struct compactor *compactor = *self = calloc(1, sizeof(*compactor));
-    BASE_ASSERT(compactor);
+    struct compactor *compactor = *self = base_calloc(1, sizeof(*compactor));
     tab_shelf_init(&compactor->shelf, how->env, blk_client_new(how->env, &blk),
                    (struct tab_shelf_limits){ 0 });
     compactor->shelf.ahead.bytes_max = AHEAD_BYTES;

@@ -25,8 +25,7 @@ void tab_chunker_destroy(struct tab_chunker *chunker)
 
 void tab_chunker_begin_row(struct tab_chunker *chunker, struct base_bytes row)
 {
-    base_buf_clear(&chunker->row);
-    base_buf_put_bytes(&chunker->row, row);
+    base_buf_set(&chunker->row, row);
     chunker->in_row = true;
     chunker->row_has_cells = false;
 }
@@ -41,11 +40,7 @@ static size_t weight(const cell_chunk *chunk)
 static cell_chunk *add_chunk(struct tab_chunker *chunker)
 {
     struct base_arena *arena = &chunker->arenas[chunker->arena];
-    if (chunker->count == chunker->cap) {
-        chunker->cap = chunker->cap ? chunker->cap * 2 : 64;
-        chunker->chunks = realloc(chunker->chunks, chunker->cap * sizeof(*chunker->chunks));
-        BASE_ASSERT(chunker->chunks != NULL);
-    }
+    BASE_RESERVE(chunker->chunks, chunker->cap, chunker->count + 1);
     cell_chunk *chunk =
         CH_MESSAGE(arena, cell_chunk, google__bigtable__v2__read_rows_response__cell_chunk);
     chunker->chunks[chunker->count++] = chunk;
@@ -66,15 +61,13 @@ static void put_names(struct tab_chunker *chunker, cell_chunk *chunk,
         chunk->family_name =
             CH_MESSAGE(arena, Google__Protobuf__StringValue, google__protobuf__string_value);
         chunk->family_name->value = ch_data_of(base_bytes_dup(arena, cell->family));
-        base_buf_clear(&chunker->family);
-        base_buf_put_bytes(&chunker->family, cell->family);
+        base_buf_set(&chunker->family, cell->family);
     }
     if (new_qualifier) {
         chunk->qualifier =
             CH_MESSAGE(arena, Google__Protobuf__BytesValue, google__protobuf__bytes_value);
         chunk->qualifier->value = ch_data_of(base_bytes_dup(arena, cell->qualifier));
-        base_buf_clear(&chunker->qualifier);
-        base_buf_put_bytes(&chunker->qualifier, cell->qualifier);
+        base_buf_set(&chunker->qualifier, cell->qualifier);
     }
     chunk->timestamp_micros = cell->timestamp_us;
     if (cell->label.len) {

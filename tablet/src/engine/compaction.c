@@ -78,9 +78,7 @@ struct tab_pick tab_compaction_pick(const struct tab_pick_file *files, size_t co
     struct tab_pick pick = { 0 };
     if (count == 0)
         return pick;
-    struct sized *sorted = malloc(count * sizeof(*sorted));
-    if (!sorted)
-        abort();
+    struct sized *sorted = base_malloc(count * sizeof(*sorted));
     for (size_t i = 0; i < count; i++)
         sorted[i] = (struct sized){ files[i].bytes, i, files[i].group };
     qsort(sorted, count, sizeof(*sorted), by_size);

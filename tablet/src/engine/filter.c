@@ -69,8 +69,7 @@ static bool within_column(struct tab_node *node, const struct tab_out_cell *cell
         (cell->qualifier.len == 0 || memcmp(column->data + cell->family.len + 1,
                                             cell->qualifier.data, cell->qualifier.len) == 0);
     if (!same) {
-        base_buf_clear(column);
-        base_buf_put_bytes(column, cell->family);
+        base_buf_set(column, cell->family);
         base_buf_put_u8(column, 0);
         base_buf_put_bytes(column, cell->qualifier);
         node->seen = 0;

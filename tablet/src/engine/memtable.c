@@ -39,11 +39,8 @@ static struct node *node_new(struct base_arena *arena, int height)
 
 struct tab_memtable *tab_memtable_new(void)
 {
-    struct tab_memtable *memtable = calloc(1, sizeof(*memtable));
-    BASE_ASSERT(memtable != NULL);
-    base_arena_init(&memtable->arena);
-    memtable->head = calloc(1, node_size(HEIGHT_MAX));
-    BASE_ASSERT(memtable->head != NULL);
+    struct tab_memtable *memtable = base_calloc(1, sizeof(*memtable));
+    memtable->head = base_calloc(1, node_size(HEIGHT_MAX));
     memtable->height = 1;
     memtable->refs = 1;
     memtable->segment = UINT64_MAX;
@@ -219,8 +216,7 @@ struct tab_iter *tab_memtable_iter(struct tab_memtable *memtable)
 {
     static const struct tab_iter_ops ops = { iter_seek, iter_seek_before, iter_seek_last, iter_next,
                                              iter_free };
-    struct memtable_iter *iter = calloc(1, sizeof(*iter));
-    BASE_ASSERT(iter != NULL);
+    struct memtable_iter *iter = base_calloc(1, sizeof(*iter));
     iter->base.ops = &ops;
     iter->base.seq_max = UINT64_MAX;
     iter->memtable = tab_memtable_ref(memtable);

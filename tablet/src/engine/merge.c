@@ -16,8 +16,7 @@ struct tab_merge {
 
 struct tab_merge *tab_merge_new(struct tab_iter **sources, size_t count)
 {
-    struct tab_merge *merge = calloc(1, sizeof(*merge) + count * sizeof(*sources));
-    BASE_ASSERT(merge != NULL);
+    struct tab_merge *merge = base_calloc(1, sizeof(*merge) + count * sizeof(*sources));
     merge->count = count;
     if (count)
         memcpy(merge->sources, sources, count * sizeof(*sources));
@@ -102,8 +101,7 @@ bool tab_merge_before(struct tab_merge *merge, struct base_bytes key, bool from_
             merge->failed = true;
         if (!source->valid || (any && base_bytes_cmp(source->key, base_buf_bytes(found)) <= 0))
             continue;
-        base_buf_clear(found);
-        base_buf_put_bytes(found, source->key);
+        base_buf_set(found, source->key);
         any = true;
     }
     merge->best = merge->second = NULL;

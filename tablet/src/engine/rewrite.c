@@ -112,9 +112,7 @@ static struct base_bytes row_key(struct base_arena *arena, ProtobufCBinaryData r
     struct base_buf key = { 0 };
     if (row.len)
         tab_key_put_row(&key, ch_bytes_of(row));
-    struct base_bytes bytes = base_bytes_dup(arena, base_buf_bytes(&key));
-    base_buf_free(&key);
-    return bytes;
+    return base_buf_keep(arena, &key);
 }
 
 /* Copies the merge's entry if it stays, and moves on. The parts of an aggregate become one,

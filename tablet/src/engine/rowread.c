@@ -61,8 +61,7 @@ void tab_row_reader_destroy(struct tab_row_reader *reader)
 
 static void enter_row(struct tab_row_reader *reader, struct base_bytes row)
 {
-    base_buf_clear(&reader->row);
-    base_buf_put_bytes(&reader->row, row);
+    base_buf_set(&reader->row, row);
     base_buf_clear(&reader->column);
     base_buf_clear(&reader->family_prefix);
     reader->row_deleted = reader->family_deleted = 0;
@@ -75,8 +74,7 @@ static void enter_row(struct tab_row_reader *reader, struct base_bytes row)
 
 static void enter_family(struct tab_row_reader *reader, const struct tab_key *key)
 {
-    base_buf_clear(&reader->family_prefix);
-    base_buf_put_bytes(&reader->family_prefix, key->family);
+    base_buf_set(&reader->family_prefix, key->family);
     base_buf_put_le32(&reader->family_prefix, key->family_id);
     reader->family_deleted = 0;
     reader->family = tab_schema_family(reader->schema, key->family);
@@ -93,8 +91,7 @@ static bool same_family(const struct tab_row_reader *reader, const struct tab_ke
 
 static void enter_column(struct tab_row_reader *reader, const struct tab_key *key)
 {
-    base_buf_clear(&reader->column);
-    base_buf_put_bytes(&reader->column, key->column);
+    base_buf_set(&reader->column, key->column);
     reader->time_count = 0;
     reader->version_index = reader->emitted = 0;
     reader->any_in_column = false;
@@ -104,11 +101,7 @@ static void add_time_range(struct tab_row_reader *reader, uint64_t seq, struct b
 {
     if (value.len != 16)
         return;
-    if (reader->time_count == reader->time_cap) {
-        reader->time_cap = reader->time_cap ? reader->time_cap * 2 : 8;
-        reader->times = realloc(reader->times, reader->time_cap * sizeof(*reader->times));
-        BASE_ASSERT(reader->times != NULL);
-    }
+    BASE_RESERVE(reader->times, reader->time_cap, reader->time_count + 1);
     reader->times[reader->time_count++] =
         (struct tab_time_range){ (int64_t)base_get_le64(value.data),
                                  (int64_t)base_get_le64(value.data + 8), seq };
@@ -177,8 +170,7 @@ struct tab_iter tab_row_reader_fold(struct tab_row_reader *reader, struct tab_me
     struct base_buf *newest = &reader->fold_key;
     struct tab_key part = *key;
     uint64_t parts = 0;
-    base_buf_clear(newest);
-    base_buf_put_bytes(newest, at->key);
+    base_buf_set(newest, at->key);
     reader->malformed |= !tab_key_parse(base_buf_bytes(newest), key);
     struct base_bytes cell = base_bytes(newest->data, newest->len - sizeof(key->seq));
     tab_fold_begin(&reader->fold, reader->family->aggregate);
@@ -239,8 +231,7 @@ static CH_WAITS void leave_row(struct tab_row_reader *reader)
         if (!base_bytes_starts_with(at->key, base_buf_bytes(&reader->row)))
             return;
         if (step == STEPS) {
-            base_buf_clear(&reader->scratch);
-            base_buf_put_bytes(&reader->scratch, base_buf_bytes(&reader->row));
+            base_buf_set(&reader->scratch, base_buf_bytes(&reader->row));
             base_buf_put_u8(&reader->scratch, 0xff);
             tab_merge_seek(reader->merge, base_buf_bytes(&reader->scratch));
             return;
@@ -325,8 +316,7 @@ static CH_WAITS bool jump(struct tab_row_reader *reader, const struct tab_key *k
                   reader->family->gc.kind != TAB_GC_AGE;
     if (!enough && (counts || !too_new(reader, key)))
         return false;
-    base_buf_clear(&reader->qualifier);
-    base_buf_put_bytes(&reader->qualifier, key->column);
+    base_buf_set(&reader->qualifier, key->column);
     base_buf_put_u8(&reader->qualifier, enough ? 3 : 2); /* 3: after every entry of the column */
     if (!enough)
         base_buf_put_be64(&reader->qualifier,

@@ -89,8 +89,7 @@ static CH_WAITS struct base_status segment_open(struct tab_log *log, uint64_t nu
     char path[PATH_MAX_BYTES];
     tab_log_path(path, sizeof(path), log->directory, number);
     struct blk_append_options options = { .create = true, .fence = log->options.fence };
-    struct segment *segment = calloc(1, sizeof(*segment));
-    BASE_ASSERT(segment != NULL);
+    struct segment *segment = base_calloc(1, sizeof(*segment));
     *segment = (struct segment){ .log = log, .number = number, .refs = 1 };
     struct base_status status =
         blk_open_append(log->blk, path, &options, deadline, &segment->writer, &segment->tail);
@@ -232,8 +231,7 @@ static void end_log(struct tab_log *log, struct base_status why)
 
 static struct batch *take_batch(struct tab_log *log)
 {
-    struct batch *batch = calloc(1, sizeof(*batch));
-    BASE_ASSERT(batch != NULL);
+    struct batch *batch = base_calloc(1, sizeof(*batch));
     batch->refs = 2;
     batch->number = log->next_batch++;
     batch->segment = log->segment->number;
@@ -400,8 +398,7 @@ struct base_status tab_log_open(struct ch_env *env, struct blk_client *blk,
                                 const struct tab_log_options *options, ch_time deadline,
                                 struct tab_log **result)
 {
-    struct tab_log *log = calloc(1, sizeof(*log));
-    BASE_ASSERT(log != NULL);
+    struct tab_log *log = base_calloc(1, sizeof(*log));
     log->env = env;
     log->blk = blk;
     log->options = *options;
@@ -411,8 +408,6 @@ struct base_status tab_log_open(struct ch_env *env, struct blk_client *blk,
     log->first_segment = 1;
     log->queue_end = &log->queue;
     log->flying_end = &log->flying;
-    ch_cond_init(&log->changed);
-    ch_cond_init(&log->work);
     ch_gate_init(&log->gate, env, "commit log");
     log->append_ns =
         ch_histogram(env, "strata_tablet_log_append_ns", "", "Time of one commit log append");
@@ -455,8 +450,7 @@ static void drop_note(struct tab_op *op, uint64_t segment, const struct base_sta
 
 void tab_log_note_flushed(struct tab_log *log, uint64_t tablet, uint64_t seq)
 {
-    struct tab_op *op = calloc(1, sizeof(*op));
-    BASE_ASSERT(op != NULL);
+    struct tab_op *op = base_calloc(1, sizeof(*op));
     *op = (struct tab_op){ .record = { .tablet = tablet, .seq = seq, .kind = TAB_RECORD_FLUSHED },
                            .apply = drop_note };
     if (base_status_drop(tab_log_queue(log, op)) != BASE_OK)

@@ -25,13 +25,11 @@ struct tab_outbox {
 
 struct tab_outbox *tab_outbox_new(struct ch_env *env, struct blk_writer *file)
 {
-    struct tab_outbox *outbox = calloc(1, sizeof(*outbox));
-    BASE_ASSERT(outbox != NULL);
+    struct tab_outbox *outbox = base_calloc(1, sizeof(*outbox));
     outbox->env = env;
     outbox->file = file;
     outbox->end = &outbox->first;
     ch_gate_init(&outbox->gate, env, "SSTable appends");
-    ch_cond_init(&outbox->changed);
     return outbox;
 }
 
@@ -98,8 +96,7 @@ struct base_status tab_outbox_send(struct tab_outbox *outbox, bool all, ch_time 
     /* A piece too large for one append goes alone, because nothing may come between its parts. */
     bool alone = outbox->filling.len > BLK_APPEND_MAX;
     BASE_TRY(wait_for(outbox, alone ? 0 : TAB_OUTBOX_PIECES - 2, deadline));
-    struct piece *piece = calloc(1, sizeof(*piece));
-    BASE_ASSERT(piece != NULL);
+    struct piece *piece = base_calloc(1, sizeof(*piece));
     *piece = (struct piece){ .bytes = outbox->filling, .deadline = deadline };
     outbox->filling = (struct base_buf){ 0 };
     *outbox->end = piece;

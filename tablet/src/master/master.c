@@ -7,6 +7,7 @@
  * compare-and-set, and a dead incarnation of a server stays dead. */
 #include "master.h"
 
+#include <sys/param.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -130,11 +131,7 @@ struct base_status tab_master_each(const char *what, size_t count, size_t width,
                                    void *self)
 {
     struct each each = { fn, self, count };
-    struct ch_gather gather;
-    ch_gather_init(&gather, what);
-    for (size_t i = 0; i < count && i < width; i++)
-        ch_gather_add(&gather, each_fiber, &each);
-    ch_gather_wait(&gather);
+    ch_gather_many(what, MIN(count, width), each_fiber, &each);
     return each.status;
 }
 
@@ -144,8 +141,7 @@ static struct base_status master_start(const struct ch_service_start *start, voi
 {
     if (!start->naming)
         return base_status_make(BASE_INVALID_ARGUMENT, "tabletmaster needs --names");
-    struct tab_master *master = calloc(1, sizeof(*master));
-    BASE_ASSERT(master != NULL);
+    struct tab_master *master = base_calloc(1, sizeof(*master));
     master->env = start->env;
     master->config = start->config;
     master->naming = start->naming;
@@ -156,8 +152,6 @@ static struct base_status master_start(const struct ch_service_start *start, voi
     master->blk = blk_client_new(start->env, &blk);
     master->metadata = tab_metadata_new(start->env, start->naming, master->cell);
     ch_gate_init(&master->gate, start->env, "tabletmaster");
-    ch_cond_init(&master->wake);
-    ch_mutex_init(&master->schema);
     tab_register_table_admin(master);
     tab_register_instance_admin(master);
     tab_register_backups(master);

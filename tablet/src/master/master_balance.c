@@ -109,8 +109,7 @@ static void round_fiber(void *arg)
 static struct tab_plan plan_next(struct tab_master *master)
 {
     const struct tab_master_config *config = master->config;
-    uint64_t *kept = calloc(master->tables.count + 1, sizeof(*kept));
-    BASE_ASSERT(kept);
+    uint64_t *kept = base_calloc(master->tables.count + 1, sizeof(*kept));
     struct tab_plan_rules rules = { .now = ch_now(master->env),
                                     .measured = ch_now(master->env) >= master->measured,
                                     .may_reshape = ch_cell_level(master->env) >= 2,
@@ -151,8 +150,7 @@ void tab_master_balance(struct tab_master *master)
 {
     if (!master->config->balance || master->balancing)
         return;
-    struct round *round = calloc(1, sizeof(*round));
-    BASE_ASSERT(round);
+    struct round *round = base_calloc(1, sizeof(*round));
     round->master = master;
     master->balancing = true;
     for (struct tab_host *host = master->atlas.hosts; host; host = host->next)

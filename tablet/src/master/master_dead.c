@@ -19,7 +19,6 @@
 #include "strata/tablet/v1/tablet.strata.h"
 
 enum {
-    LIST_PAGE = 1000,
     STEP_TIMEOUT_S = 10,
     SORT_TIMEOUT_S = 600, /* ends earlier if the sorting server dies */
     SEALS_AT_ONCE = 8,
@@ -50,31 +49,9 @@ static CH_WAITS struct base_status list_all(struct tab_master *master, const cha
                                             ch_time deadline, struct base_arena *arena,
                                             struct blk_stat **all, size_t *count)
 {
-    size_t cap = 0;
-    const char *after = "";
-    *count = 0;
-    *all = NULL;
-    for (;;) {
-        struct blk_stat *page;
-        size_t page_count;
-        struct base_status status =
-            blk_list(master->blk, prefix, after, LIST_PAGE, deadline, arena, &page, &page_count);
-        if (base_failed(status))
-            return base_status_wrap(status, "list %s", prefix);
-        if (*count + page_count > cap) {
-            cap = (*count + page_count) * 2;
-            struct blk_stat *more = BASE_NEW_ARRAY(arena, struct blk_stat, cap);
-            if (*count)
-                memcpy(more, *all, *count * sizeof(**all));
-            *all = more;
-        }
-        if (page_count)
-            memcpy(*all + *count, page, page_count * sizeof(*page));
-        *count += page_count;
-        if (page_count < LIST_PAGE)
-            return BASE_STATUS_OK;
-        after = page[page_count - 1].path;
-    }
+    return base_status_wrap(
+        blk_list(master->blk, prefix, "", SIZE_MAX, deadline, arena, all, count), "list %s",
+        prefix);
 }
 
 /* ---- ending a log ---- */
@@ -317,8 +294,7 @@ struct base_status tab_master_find_dead(struct tab_master *master, struct tab_li
             tab_master_dead(master, base_bytes_str(server)) ||
             tab_incarnation_of(live, live_count, base_bytes_str(server)) != TAB_DEAD)
             continue;
-        struct tab_dead *dead = calloc(1, sizeof(*dead));
-        BASE_ASSERT(dead != NULL);
+        struct tab_dead *dead = base_calloc(1, sizeof(*dead));
         *dead = (struct tab_dead){ .next = master->dead, .master = master };
         memcpy(dead->server, server, sizeof(server));
         ch_gate_init(&dead->gate, master->env, "dead log");

@@ -257,7 +257,6 @@ static CH_WAITS struct base_status pass_rows(struct pass *pass, struct tab_meta_
         ch_yield_if_long();
     }
     struct jobs all = { .pass = pass, .list = jobs, .count = job_count };
-    ch_cond_init(&all.all_done);
     ch_gather_init(&all.gather, "tablets");
     for (size_t i = 0, most = loads_at_once(pass); i < job_count && i < most; i++)
         ch_gather_add(&all.gather, job_fiber, &all);

@@ -35,16 +35,10 @@ static ch_time step(const struct sweep *sweep)
     return ch_in(sweep->master->env, STEP);
 }
 
-static void set(struct base_buf *buf, struct base_bytes bytes)
-{
-    base_buf_clear(buf);
-    base_buf_put_bytes(buf, bytes);
-}
-
 /* Frees the last page. The next one begins after `last`, which is also a C string then. */
 static void turn_page(struct sweep *sweep, struct base_bytes last)
 {
-    set(&sweep->from, last);
+    base_buf_set(&sweep->from, last);
     base_buf_put_u8(&sweep->from, 0);
     base_arena_reset(&sweep->page);
 }
@@ -71,7 +65,7 @@ static bool is_named(const struct sweep *sweep, const char *path)
 static void name_files(struct sweep *sweep, const Strata__Tablet__V1__TabletMeta *meta)
 {
     sweep->table = meta->table;
-    set(&sweep->covered, ch_bytes_of(meta->end));
+    base_buf_set(&sweep->covered, ch_bytes_of(meta->end));
     for (; meta; meta = meta->left) {
         for (size_t i = 0; i < meta->n_files; i++)
             name_file(sweep, ch_bytes_of(meta->files[i]->path));
@@ -240,8 +234,7 @@ void tab_master_sweep(struct tab_master *master, struct tab_live *live, size_t c
         remove_redo(master, live, count);
     if (master->sweeping || ch_now(master->env) < master->next_sweep)
         return;
-    struct sweep *sweep = calloc(1, sizeof(*sweep));
-    BASE_ASSERT(sweep);
+    struct sweep *sweep = base_calloc(1, sizeof(*sweep));
     sweep->master = master;
     sweep->live = base_arena_memdup(&sweep->arena, live, count * sizeof(*live));
     sweep->live_count = count;

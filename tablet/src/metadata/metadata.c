@@ -11,6 +11,8 @@
 
 #include "strata/tablet/v1/tablet.strata.h"
 
+#include "base/search.h"
+
 enum { PEERS_MAX = 65536, SCAN_PAGE = 500 };
 
 struct peer {
@@ -21,8 +23,7 @@ struct peer {
 struct tab_metadata *tab_metadata_new(struct ch_env *env, struct ch_naming *naming,
                                       const char *cell)
 {
-    struct tab_metadata *metadata = calloc(1, sizeof(*metadata));
-    BASE_ASSERT(metadata != NULL);
+    struct tab_metadata *metadata = base_calloc(1, sizeof(*metadata));
     metadata->env = env;
     metadata->naming = naming;
     metadata->ends = CH_NEVER;
@@ -52,23 +53,12 @@ void tab_metadata_free(struct tab_metadata *metadata)
 
 struct ch_client *tab_metadata_peer(struct tab_metadata *metadata, const char *address)
 {
-    size_t low = 0;
-    for (size_t high = metadata->peer_count; low < high;) {
-        size_t middle = (low + high) / 2;
-        int order = strcmp(metadata->peers[middle].address, address);
-        if (order == 0)
-            return metadata->peers[middle].client;
-        if (order < 0)
-            low = middle + 1;
-        else
-            high = middle;
-    }
+    size_t low =
+        BASE_SEARCH(i, metadata->peer_count, strcmp(metadata->peers[i].address, address) < 0);
+    if (low < metadata->peer_count && strcmp(metadata->peers[low].address, address) == 0)
+        return metadata->peers[low].client;
     BASE_ASSERT(metadata->peer_count < PEERS_MAX);
-    if (metadata->peer_count == metadata->peer_cap) {
-        metadata->peer_cap = metadata->peer_cap ? metadata->peer_cap * 2 : 16;
-        metadata->peers = realloc(metadata->peers, metadata->peer_cap * sizeof(*metadata->peers));
-        BASE_ASSERT(metadata->peers != NULL);
-    }
+    BASE_RESERVE(metadata->peers, metadata->peer_cap, metadata->peer_count + 1);
     struct ch_client_options options = { .no_retry = true };
     struct peer *peer = &metadata->peers[low];
     memmove(peer + 1, peer, (metadata->peer_count++ - low) * sizeof(*peer));
@@ -326,7 +316,6 @@ struct base_status tab_metadata_scan(struct tab_metadata *metadata, struct base_
                                      struct base_arena *arena, struct tab_meta_row **rows,
                                      size_t *count)
 {
-    size_t cap = 0;
     *rows = NULL;
     *count = 0;
     for (;;) {
@@ -340,15 +329,10 @@ struct base_status tab_metadata_scan(struct tab_metadata *metadata, struct base_
                                               .methods[STRATA__TABLET__V1__TABLETSERVER__META_SCAN];
         BASE_TRY(call_holder(metadata, start, method, &request, deadline, arena, (void **)&reply));
         ch_count(metadata->bytes_read, protobuf_c_message_get_packed_size(&reply->base));
-        if (*count + reply->n_rows > cap) {
-            cap = (*count + reply->n_rows) * 2;
-            struct tab_meta_row *more = BASE_NEW_ARRAY(arena, struct tab_meta_row, cap);
-            if (*count)
-                memcpy(more, *rows, *count * sizeof(**rows));
-            *rows = more;
-        }
-        for (size_t i = 0; i < reply->n_rows; i++)
+        for (size_t i = 0; i < reply->n_rows; i++) {
+            BASE_GROW(arena, *rows, *count);
             take_row(reply->rows[i], &(*rows)[(*count)++]);
+        }
         if (reply->covered.len == 0 || (limit && *count >= limit))
             return BASE_STATUS_OK;
         start = ch_bytes_of(reply->covered);

@@ -64,7 +64,7 @@ static void write_fiber(void *arg)
 static CH_WAITS struct base_status write_until_known(struct writing *writing)
 {
     struct tab_metadata *metadata = writing->metadata;
-    ch_done_init(&writing->done);
+    writing->done = (struct ch_done){ 0 };
     if (metadata->lock) {
         struct base_status status =
             ch_gate_spawn(&metadata->writes, "METADATA write", write_fiber, writing);

@@ -6,6 +6,8 @@
 #include "metadata_key.h"
 #include "times.h"
 
+#include "base/search.h"
+
 bool tab_gc_drops(const struct tab_gc *gc, uint64_t index, int64_t timestamp_us, int64_t now_us)
 {
     switch (gc->kind) {
@@ -110,10 +112,8 @@ static int by_name(const void *a, const void *b)
 
 static struct tab_schema *schema_alloc(size_t family_count)
 {
-    struct tab_schema *schema = calloc(1, sizeof(*schema));
-    BASE_ASSERT(schema != NULL);
+    struct tab_schema *schema = base_calloc(1, sizeof(*schema));
     schema->refs = 1;
-    base_arena_init(&schema->arena);
     schema->family_count = family_count;
     schema->families = BASE_NEW_ARRAY(&schema->arena, struct tab_family, family_count);
     return schema;
@@ -159,18 +159,9 @@ void tab_schema_unref(struct tab_schema *schema)
 
 const struct tab_family *tab_schema_family(const struct tab_schema *schema, struct base_bytes name)
 {
-    size_t low = 0, high = schema->family_count;
-    while (low < high) {
-        size_t middle = (low + high) / 2;
-        int order = base_bytes_cmp(schema->families[middle].name, name);
-        if (order == 0)
-            return &schema->families[middle];
-        if (order < 0)
-            low = middle + 1;
-        else
-            high = middle;
-    }
-    return NULL;
+    const struct tab_family *all = schema->families;
+    size_t at = BASE_SEARCH(i, schema->family_count, base_bytes_cmp(all[i].name, name) < 0);
+    return at < schema->family_count && base_bytes_eq(all[at].name, name) ? &all[at] : NULL;
 }
 
 struct tab_schema *tab_schema_of_metadata(void)

@@ -3,6 +3,7 @@
 
 #include <sys/param.h>
 
+#include "base/search.h"
 #include "base/codec.h"
 
 enum { NAME_SHOWN = 400 };
@@ -39,18 +40,10 @@ struct base_status tab_authorized_view_find(const Strata__Tablet__V1__TableMeta 
                                             ProtobufCBinaryData view_name, size_t *at)
 {
     struct base_bytes id = last_part(view_name);
-    size_t low = 0, high = table->n_views;
-    while (low < high) {
-        *at = (low + high) / 2;
-        int order = base_bytes_cmp(ch_bytes_of(table->views[*at]->name), id);
-        if (order == 0)
-            return BASE_STATUS_OK;
-        if (order < 0)
-            low = *at + 1;
-        else
-            high = *at;
-    }
-    *at = low;
+    *at =
+        BASE_SEARCH(i, table->n_views, base_bytes_cmp(ch_bytes_of(table->views[i]->name), id) < 0);
+    if (*at < table->n_views && base_bytes_eq(ch_bytes_of(table->views[*at]->name), id))
+        return BASE_STATUS_OK;
     return base_status_make(BASE_NOT_FOUND, "Authorized view not found: %.*s",
                             (int)MIN(view_name.len, NAME_SHOWN), (const char *)view_name.data);
 }

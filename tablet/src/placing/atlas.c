@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "base/search.h"
 #include "base/codec.h"
 
 typedef Strata__Tablet__V1__TabletReport tablet_report;
@@ -16,8 +17,7 @@ struct tab_host *tab_atlas_host(struct tab_atlas *atlas, const char *server, con
     for (; *link; link = &(*link)->next)
         if (strcmp((*link)->server, server) == 0)
             return *link;
-    struct tab_host *host = *link = calloc(1, sizeof(*host));
-    BASE_ASSERT(host);
+    struct tab_host *host = *link = base_calloc(1, sizeof(*host));
     atlas->host_count++;
     snprintf(host->server, sizeof(host->server), "%s", server);
     snprintf(host->address, sizeof(host->address), "%s", address);
@@ -71,8 +71,7 @@ struct tab_seen *tab_host_find(const struct tab_host *host, uint64_t tablet)
 
 static struct tab_seen *seen_new(const tablet_report *report, ch_time now)
 {
-    struct tab_seen *seen = calloc(1, sizeof(*seen) + report->start.len + report->end.len);
-    BASE_ASSERT(seen);
+    struct tab_seen *seen = base_calloc(1, sizeof(*seen) + report->start.len + report->end.len);
     seen->warm = now;
     if (report->start.len)
         memcpy(seen->rows, report->start.data, report->start.len);
@@ -130,8 +129,8 @@ void tab_atlas_learn(struct tab_atlas *atlas, struct tab_host *host,
     host->starved = report->starved;
     if (report->partial && report->n_tablets + report->n_gone == 0)
         return;
-    host->tablets = realloc(host->tablets, (host->count + report->n_tablets + 1) * sizeof(seen));
-    BASE_ASSERT(host->tablets);
+    host->tablets =
+        base_realloc(host->tablets, (host->count + report->n_tablets + 1) * sizeof(seen));
     for (size_t i = 0; i < host->count && !report->partial; i++)
         host->tablets[i]->host = NULL;
     for (size_t i = 0; i < report->n_gone; i++)
@@ -170,8 +169,7 @@ static void index_tablets(struct tab_atlas *atlas)
 {
     qsort(atlas->tablets, atlas->count, sizeof(*atlas->tablets), by_start);
     free(atlas->by_id);
-    atlas->by_id = calloc(2 * atlas->count + 1, sizeof(*atlas->by_id));
-    BASE_ASSERT(atlas->by_id);
+    atlas->by_id = base_calloc(2 * atlas->count + 1, sizeof(*atlas->by_id));
     for (size_t i = 0; i < atlas->count; i++)
         *slot_of(atlas, atlas->tablets[i]->report.id) = atlas->tablets[i];
 }
@@ -179,9 +177,8 @@ static void index_tablets(struct tab_atlas *atlas)
 void tab_atlas_order(struct tab_atlas *atlas)
 {
     for (struct tab_host *host = atlas->hosts; host && atlas->changed; host = host->next) {
-        atlas->tablets =
-            realloc(atlas->tablets, (atlas->count + host->count + 1) * sizeof(*atlas->tablets));
-        BASE_ASSERT(atlas->tablets);
+        atlas->tablets = base_realloc(atlas->tablets,
+                                      (atlas->count + host->count + 1) * sizeof(*atlas->tablets));
         for (size_t i = 0; i < host->count; i++)
             if (host->tablets[i]->report.serving)
                 atlas->tablets[atlas->count++] = host->tablets[i];
@@ -208,15 +205,7 @@ void tab_atlas_learn_doors(struct tab_atlas *atlas, struct tab_host *host,
 
 static size_t first_of(const struct tab_atlas *atlas, uint64_t table)
 {
-    size_t low = 0, high = atlas->count;
-    while (low < high) {
-        size_t middle = (low + high) / 2;
-        if (atlas->tablets[middle]->report.table < table)
-            low = middle + 1;
-        else
-            high = middle;
-    }
-    return low;
+    return BASE_SEARCH(i, atlas->count, atlas->tablets[i]->report.table < table);
 }
 
 static struct tab_gap *gap_new(struct tab_gap gap, struct base_arena *arena)

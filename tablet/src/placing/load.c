@@ -23,8 +23,7 @@ void tab_load_count(struct tab_load *load, struct base_bytes row, bool direct)
     if (slot >= SAMPLE)
         return;
     if (!load->sample)
-        load->sample = calloc(SAMPLE, sizeof(*load->sample));
-    BASE_ASSERT(load->sample);
+        load->sample = base_calloc(SAMPLE, sizeof(*load->sample));
     base_buf_clear(&load->sample[slot]);
     base_buf_put_bytes(&load->sample[slot],
                        base_bytes(row.data, row.len < ROW_BYTES_MAX ? row.len : ROW_BYTES_MAX));

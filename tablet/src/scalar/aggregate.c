@@ -35,8 +35,7 @@ static void keep(struct sql_work *work, struct sql_total *total, struct sql_valu
     size_t size = sizeof(struct sql_kept) + value.weight;
     if (!sql_afford(work, 1, size) || !sql_spend(work, size))
         return;
-    struct sql_kept *kept = malloc(size);
-    BASE_ASSERT(kept != NULL);
+    struct sql_kept *kept = base_malloc(size);
     kept->next = total->kept;
     kept->value = sql_copy(value, kept->memory);
     total->kept = kept;

@@ -7,6 +7,8 @@
 
 #include "calendar.h"
 
+#include "base/codec.h"
+
 enum { EFFORT_PRINT = 512 };
 
 /* As few digits as give the same number when they are read. */
@@ -28,7 +30,7 @@ static struct sql_value to_string(struct sql_work *work, struct sql_value value)
     if (value.kind == SQL_TIMESTAMP || value.kind == SQL_DATE)
         return sql_moment_text(work, value);
     if (value.kind == SQL_BYTES)
-        return sql_is_utf8(value.text)
+        return base_is_utf8(value.text)
                    ? sql_text(SQL_STRING, value.text)
                    : SQL_ERROR(work, "Invalid cast of bytes to UTF-8 string: \"%s\"",
                                sql_show(work, value.text));

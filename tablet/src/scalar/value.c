@@ -263,14 +263,6 @@ bool sql_put_char(struct base_buf *out, int64_t code)
     return true;
 }
 
-bool sql_is_utf8(struct base_bytes text)
-{
-    for (size_t at = 0; at < text.len;)
-        if (sql_take_char(text, &at) < 0)
-            return false;
-    return true;
-}
-
 bool sql_same_name(struct base_bytes a, struct base_bytes b)
 {
     return a.len == b.len &&

@@ -146,7 +146,6 @@ static inline struct base_bytes sql_slice(struct base_bytes text, size_t from, s
 int32_t sql_take_char(struct base_bytes text, size_t *at);
 /* False: Unicode has no such character. */
 bool sql_put_char(struct base_buf *out, int64_t code);
-bool sql_is_utf8(struct base_bytes text);
 /* Names are compared without regard to case. */
 bool sql_same_name(struct base_bytes a, struct base_bytes b);
 bool sql_is_word(struct base_bytes name, const char *word);

@@ -211,8 +211,7 @@ static CH_WAITS struct base_status on_split(void *self, struct ch_call *call, co
         status =
             tab_server_split(server, tablet, base_buf_bytes(&row), tab_call_deadline(server, call),
                              &response->left, &response->right);
-    response->row = ch_data_of(base_bytes_dup(ch_call_arena(call), base_buf_bytes(&row)));
-    base_buf_free(&row);
+    response->row = ch_data_of(base_buf_keep(ch_call_arena(call), &row));
     tab_tablet_unref(tablet);
     return status;
 }

@@ -9,6 +9,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "base/search.h"
 #include "chassis/fault.h"
 #include "internal.h"
 #include "log/log_format.h"
@@ -42,22 +43,11 @@ static struct pile *pile_of(struct sort *sort, uint64_t tablet)
 {
     if (sort->last < sort->count && sort->piles[sort->last].tablet == tablet)
         return &sort->piles[sort->last];
-    size_t low = 0, high = sort->count;
-    while (low < high) {
-        size_t middle = (low + high) / 2;
-        if (sort->piles[middle].tablet < tablet)
-            low = middle + 1;
-        else
-            high = middle;
-    }
+    size_t low = BASE_SEARCH(i, sort->count, sort->piles[i].tablet < tablet);
     sort->last = low;
     if (low < sort->count && sort->piles[low].tablet == tablet)
         return &sort->piles[low];
-    if (sort->count == sort->cap) {
-        sort->cap = sort->cap ? sort->cap * 2 : 64;
-        sort->piles = realloc(sort->piles, sort->cap * sizeof(*sort->piles));
-        BASE_ASSERT(sort->piles != NULL);
-    }
+    BASE_RESERVE(sort->piles, sort->cap, sort->count + 1);
     memmove(&sort->piles[low + 1], &sort->piles[low], (sort->count - low) * sizeof(*sort->piles));
     sort->count++;
     sort->piles[low] = (struct pile){ .tablet = tablet };
@@ -197,12 +187,7 @@ CH_WAITS struct base_status tab_on_sort_log(void *self, struct ch_call *call, co
     struct sort sort = { .server = server, .request = request, .left = request->n_segments };
     snprintf(sort.path, sizeof(sort.path), "%.*s/sorted",
              BASE_FMT(ch_bytes_of(request->directory)));
-    ch_cond_init(&sort.written);
-    struct ch_gather gather;
-    ch_gather_init(&gather, "sort log");
-    for (int i = 0; i < READERS; i++)
-        ch_gather_add(&gather, read_fiber, &sort);
-    ch_gather_wait(&gather);
+    ch_gather_many("sort log", READERS, read_fiber, &sort);
     struct base_status status = sort.status;
     if (!base_failed(status))
         status = write_piles(&sort);

@@ -133,9 +133,8 @@ static void keep_changes(struct tab_reports *reports, report_reply *report,
 {
     size_t all = report->n_tablets, count = 0, at = 0,
            known = report->partial ? reports->told_count : 0;
-    struct tab_told *told = calloc(all + 1, sizeof(*told));
+    struct tab_told *told = base_calloc(all + 1, sizeof(*told));
     struct base_buf bytes = { 0 };
-    BASE_ASSERT(told);
     qsort(report->tablets, all, sizeof(*report->tablets), by_id);
     report->gone = BASE_NEW_ARRAY(arena, uint64_t, known);
     report->n_tablets = 0;

@@ -139,9 +139,8 @@ static CH_WAITS void give_up_level(struct retire *retire, enum tab_level level)
 {
     struct tab_server *server = retire->server;
     struct ch_gather gather;
-    struct giving *list = calloc(server->tablet_count + 1, sizeof(*list));
+    struct giving *list = base_calloc(server->tablet_count + 1, sizeof(*list));
     size_t count = 0;
-    BASE_ASSERT(list != NULL);
     for (size_t i = 0; i < server->tablet_count; i++) {
         struct tab_tablet *tablet = server->tablets[i];
         if (tab_level_of(tablet->table, base_buf_bytes(&tablet->start)) == level)

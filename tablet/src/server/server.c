@@ -13,6 +13,7 @@
 #include <stdlib.h>
 
 #include "server/api/billing.h"
+#include "base/search.h"
 #include "chassis/log.h"
 #include "chassis/sample.h"
 #include "internal.h"
@@ -34,15 +35,7 @@ static int order(const struct tab_tablet *tablet, uint64_t table, struct base_by
 /* How many tablets begin at or before (table, row). */
 static size_t tablets_upto(const struct tab_server *server, uint64_t table, struct base_bytes row)
 {
-    size_t low = 0, high = server->tablet_count;
-    while (low < high) {
-        size_t middle = (low + high) / 2;
-        if (order(server->tablets[middle], table, row) <= 0)
-            low = middle + 1;
-        else
-            high = middle;
-    }
-    return low;
+    return BASE_SEARCH(i, server->tablet_count, order(server->tablets[i], table, row) <= 0);
 }
 
 struct tab_tablet *tab_server_find(struct tab_server *server, uint64_t table, struct base_bytes row)
@@ -66,11 +59,7 @@ struct tab_tablet *tab_server_find_id(struct tab_server *server, uint64_t id)
 
 void tab_server_add(struct tab_server *server, struct tab_tablet *tablet)
 {
-    if (server->tablet_count == server->tablet_cap) {
-        server->tablet_cap = server->tablet_cap ? server->tablet_cap * 2 : 64;
-        server->tablets = realloc(server->tablets, server->tablet_cap * sizeof(*server->tablets));
-        BASE_ASSERT(server->tablets != NULL);
-    }
+    BASE_RESERVE(server->tablets, server->tablet_cap, server->tablet_count + 1);
     size_t at = tablets_upto(server, tablet->table, base_buf_bytes(&tablet->start));
     memmove(&server->tablets[at + 1], &server->tablets[at],
             (server->tablet_count - at) * sizeof(*server->tablets));
@@ -141,21 +130,10 @@ struct base_status tab_server_split(struct tab_server *server, struct tab_tablet
 
 static size_t schema_at(const struct tab_server *server, struct base_bytes name, bool *found)
 {
-    size_t low = 0, high = server->schema_count;
-    *found = false;
-    while (low < high) {
-        size_t middle = (low + high) / 2;
-        int cmp = base_bytes_cmp(base_bytes_str(server->schemas[middle]->name), name);
-        if (cmp == 0) {
-            *found = true;
-            return middle;
-        }
-        if (cmp < 0)
-            low = middle + 1;
-        else
-            high = middle;
-    }
-    return low;
+    size_t at = BASE_SEARCH(i, server->schema_count,
+                            base_bytes_cmp(base_bytes_str(server->schemas[i]->name), name) < 0);
+    *found = at < server->schema_count && base_bytes_eq_str(name, server->schemas[at]->name);
+    return at;
 }
 
 static void forget_schema(struct tab_server *server, size_t at)
@@ -181,11 +159,7 @@ static void keep_schema(struct tab_server *server, struct tab_schema *schema)
         forget_schema(server, ch_random_below(server->env, server->schema_count));
         at = schema_at(server, base_bytes_str(schema->name), &found);
     }
-    if (server->schema_count == server->schema_cap) {
-        server->schema_cap = server->schema_cap ? server->schema_cap * 2 : 32;
-        server->schemas = realloc(server->schemas, server->schema_cap * sizeof(*server->schemas));
-        BASE_ASSERT(server->schemas != NULL);
-    }
+    BASE_RESERVE(server->schemas, server->schema_cap, server->schema_count + 1);
     memmove(&server->schemas[at + 1], &server->schemas[at],
             (server->schema_count - at) * sizeof(*server->schemas));
     server->schemas[at] = tab_schema_ref(schema);
@@ -293,7 +267,6 @@ static void init_store(struct tab_server *server)
     store->memtable_bytes = config->memtable_bytes;
     tab_store_rooms_init(store, config->memory_bytes_max);
     tab_rowlocks_init(&store->rowlocks);
-    ch_cond_init(&store->work);
     store->rows_read = ch_counter(server->env, "strata_tablet_rows_read_total", "", "Rows read");
     store->rows_written = ch_counter(server->env, "strata_tablet_rows_written_total", "",
                                      "Row operations that were acknowledged");
@@ -319,8 +292,7 @@ static struct base_status server_start(const struct ch_service_start *start, voi
     ch_usage_serves_writers(start->env);
     if (!start->naming)
         return base_status_make(BASE_INVALID_ARGUMENT, "tabletserver needs --names");
-    struct tab_server *server = calloc(1, sizeof(*server));
-    BASE_ASSERT(server != NULL);
+    struct tab_server *server = base_calloc(1, sizeof(*server));
     server->env = start->env;
     server->config = start->config;
     server->naming = start->naming;

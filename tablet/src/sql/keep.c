@@ -28,8 +28,8 @@ struct sql_entry *sql_keep_add(struct sql_work *work, struct sql_keep *keep, str
         size_of(&(struct sql_entry){ .key = key, .row = row, .total_count = total_count });
     if (!sql_afford(work, 1, size) || !sql_spend(work, SQL_EFFORT_SORT + size))
         return NULL;
-    struct sql_entry *entry = calloc(1, size);
-    BASE_ASSERT(entry != NULL && key.len > 0);
+    struct sql_entry *entry = base_calloc(1, size);
+    BASE_ASSERT(key.len > 0);
     entry->total_count = total_count;
     entry->row = sql_copy(row, entry->totals + total_count);
     entry->key = base_bytes(memcpy((uint8_t *)entry + size - key.len, key.data, key.len), key.len);

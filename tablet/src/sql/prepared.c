@@ -42,9 +42,7 @@ struct base_bytes sql_prepared(const struct sql_query *query, struct base_arena 
     for (size_t i = 0; i < query->scan.table.family_count; i++)
         put_family(&buf, &query->scan.table.families[i]);
     seal(&buf);
-    struct base_bytes prepared = base_bytes_dup(arena, base_buf_bytes(&buf));
-    base_buf_free(&buf);
-    return prepared;
+    return base_buf_keep(arena, &buf);
 }
 
 void sql_prepared_take(struct sql_query *query)

@@ -14,8 +14,7 @@ enum {
 
 static struct sql_query *query_new(void)
 {
-    struct sql_query *query = calloc(1, sizeof(*query));
-    BASE_ASSERT(query != NULL);
+    struct sql_query *query = base_calloc(1, sizeof(*query));
     query->work.arena = &query->arena;
     query->source.work = &query->work;
     return query;
@@ -131,8 +130,7 @@ void sql_feed(struct sql_query *query, const struct tab_row *row)
     query->scan.ended = !row;
     if (!row)
         return;
-    base_buf_clear(&query->scan.last_key);
-    base_buf_put_bytes(&query->scan.last_key, row->key);
+    base_buf_set(&query->scan.last_key, row->key);
     for (size_t i = 0; i < row->cell_count; i++)
         query->progress += (sizeof(row->cells[i]) + row->cells[i].value.len) / READ_SHARE;
 }

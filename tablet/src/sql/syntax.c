@@ -77,14 +77,6 @@ void sql_unexpected(struct sql_parser *parser)
 
 /* ---- nodes ---- */
 
-void *sql_grow(struct base_arena *arena, void *array, size_t count, size_t size)
-{
-    if (count & (count - 1))
-        return array;
-    void *larger = base_arena_alloc(arena, (count ? 2 * count : 1) * size);
-    return count ? memcpy(larger, array, count * size) : larger;
-}
-
 struct sql_node *sql_adopt(struct sql_parser *parser, struct sql_node *parent, struct sql_node *kid)
 {
     SQL_PUSH(parser->source->work->arena, parent->kids, parent->count, kid);

@@ -69,14 +69,13 @@ void sql_fail_at(struct sql_source *source, uint32_t at, enum base_code code, co
 #define sql_wrong(source, at, ...) sql_fail_at(source, at, BASE_INVALID_ARGUMENT, __VA_ARGS__)
 #define sql_refuse(source, at, ...) sql_fail_at(source, at, BASE_UNIMPLEMENTED, __VA_ARGS__)
 
-/* Appends to an array in an arena. It doubles whenever its count is a power of two. */
-#define SQL_PUSH(arena, array, count, ...)                        \
-    do {                                                          \
-        __typeof__(*(array)) pushed_ = __VA_ARGS__;               \
-        (array) = sql_grow(arena, array, count, sizeof(pushed_)); \
-        (array)[(count)++] = pushed_;                             \
+/* Appends to an array in an arena. */
+#define SQL_PUSH(arena, array, count, ...)          \
+    do {                                            \
+        __typeof__(*(array)) pushed_ = __VA_ARGS__; \
+        BASE_GROW(arena, array, count);             \
+        (array)[(count)++] = pushed_;               \
     } while (0)
-void *sql_grow(struct base_arena *arena, void *array, size_t count, size_t size);
 
 /* ---- for tokens.l and grammar.y ---- */
 struct sql_place {

@@ -5,6 +5,7 @@
 %{
 #include <math.h>
 
+#include "base/codec.h"
 #include "grammar.h"
 
 #define YY_DECL static int scan(SQL_YYSTYPE *value, yyscan_t yyscanner)
@@ -106,7 +107,7 @@ void sql_parse(struct sql_source *source)
     struct base_bytes text = source->text;
     if (text.len == 0 || text.len > SQL_TEXT_BYTES_MAX)
         sql_wrong(source, 0, "A query must have 1 to %d bytes", SQL_TEXT_BYTES_MAX);
-    else if (memchr(text.data, 0, text.len) || !sql_is_utf8(text))
+    else if (memchr(text.data, 0, text.len) || !base_is_utf8(text))
         sql_wrong(source, 0, "A query must be UTF-8 without NUL. Write other bytes as b'\\x00'");
     if (sql_failed(source->work))
         return;

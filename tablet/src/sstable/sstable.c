@@ -112,8 +112,6 @@ static CH_WAITS bool fetch(cursor_t *cursor, uint64_t offset, void *data, size_t
 {
     struct tab_sstable *file = cursor->file;
     struct tab_fetch mine = { .offset = offset, .len = len };
-    ch_done_init(&mine.done);
-    ch_done_init(&mine.released);
     LIST_INSERT_HEAD(&file->fetches, &mine, link);
     ch_count(file->shelf->bytes_read, len);
     if (goes_on(cursor, blk_read_record(file->reader, offset, data, len, is_whole, patience(file))))
@@ -201,8 +199,7 @@ static CH_WAITS bool filter_read(cursor_t *cursor)
                 file->table_length + file->filter_length + sizeof(trailer) == length;
     if (!is_sound(cursor, fits, "bad trailer"))
         return false;
-    file->filter = realloc(file->filter, file->filter_length + 1);
-    BASE_ASSERT(file->filter);
+    file->filter = base_realloc(file->filter, file->filter_length + 1);
     if (!read_range(cursor, file->table_length, file->filter, file->filter_length))
         return false;
     uint32_t crc = base_crc32c(base_crc32c(0, file->filter, file->filter_length), trailer, 16);
@@ -300,13 +297,11 @@ static void index_leave(cursor_t *cursor)
 struct tab_sstable *tab_sstable_new(struct tab_shelf *shelf,
                                     const Strata__Tablet__V1__SstableMeta *meta)
 {
-    struct tab_sstable *file = calloc(1, sizeof(*file));
-    BASE_ASSERT(file != NULL);
+    struct tab_sstable *file = base_calloc(1, sizeof(*file));
     file->refs = 1;
     file->shelf = shelf;
     file->meta = (Strata__Tablet__V1__SstableMeta *)ch_proto_copy(&meta->base, &file->arena);
     file->path = base_bytes_cstr(&file->arena, ch_bytes_of(meta->path));
-    ch_mutex_init(&file->loading);
     return file;
 }
 
@@ -403,8 +398,7 @@ struct tab_iter *tab_sstable_iter(struct tab_sstable *file, bool fill_cache)
 {
     static const struct tab_iter_ops ops = { iter_seek, iter_seek_before, iter_seek_last, iter_next,
                                              iter_free };
-    cursor_t *cursor = malloc(sizeof(*cursor));
-    BASE_ASSERT(cursor != NULL);
+    cursor_t *cursor = base_malloc(sizeof(*cursor));
     *cursor = (cursor_t){ .base = { .ops = &ops, .seq_max = file->meta->seq_max },
                           .file = tab_sstable_ref(file),
                           .ahead.budget = &file->shelf->ahead,

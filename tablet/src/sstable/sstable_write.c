@@ -41,12 +41,11 @@ struct base_status tab_sstable_create(struct ch_env *env, struct blk_client *blk
     struct base_status status = blk_open_append(blk, path, &options, deadline, &file, &length);
     if (base_failed(status))
         return base_status_wrap(status, "new SSTable %s", path);
-    struct tab_sstable_writer *made = calloc(1, sizeof(*made));
-    BASE_ASSERT(made != NULL);
+    struct tab_sstable_writer *made = base_calloc(1, sizeof(*made));
     made->env = env;
     made->file = file;
     made->out = tab_outbox_new(env, file);
-    made->path = strdup(path);
+    made->path = base_strdup(path);
     made->builder = tab_bridge_builder_new(TAB_SSTABLE_BLOCK, on_table_bytes, made);
     made->seq_min = UINT64_MAX;
     *writer = made;
@@ -59,8 +58,7 @@ static void note_row(struct tab_sstable_writer *writer, struct base_bytes row)
         return;
     if (writer->entries == 0)
         base_buf_put_bytes(&writer->first_row_plain, tab_key_plain(row, true, &writer->scratch));
-    base_buf_clear(&writer->last_row);
-    base_buf_put_bytes(&writer->last_row, row);
+    base_buf_set(&writer->last_row, row);
     uint64_t hash = tab_bloom_hash(row);
     base_buf_put(&writer->rows, &hash, sizeof(hash));
 }
@@ -71,12 +69,10 @@ static void note_change(struct tab_sstable_writer *writer, const struct tab_key 
 {
     struct base_bytes row = tab_key_plain(key->row, true, &writer->scratch);
     if (writer->entries == 0 || base_bytes_cmp(row, base_buf_bytes(&writer->first_row_plain)) < 0) {
-        base_buf_clear(&writer->first_row_plain);
-        base_buf_put_bytes(&writer->first_row_plain, row);
+        base_buf_set(&writer->first_row_plain, row);
     }
     if (base_bytes_cmp(key->row, base_buf_bytes(&writer->last_row)) > 0) {
-        base_buf_clear(&writer->last_row);
-        base_buf_put_bytes(&writer->last_row, key->row);
+        base_buf_set(&writer->last_row, key->row);
     }
     if (writer->entries == 0)
         writer->first_us = key->timestamp_us;

@@ -17,7 +17,7 @@ static const char *times(struct bed *t, int count, const char *between, const ch
         base_buf_printf(&out, format, i, i, i);
     }
     base_buf_put_u8(&out, 0);
-    return (const char *)qry_keep(&t->arena, &out).data;
+    return (const char *)base_buf_keep(&t->arena, &out).data;
 }
 
 #define TEXT(...) base_arena_printf(&t->arena, __VA_ARGS__)
@@ -260,7 +260,7 @@ BED_TEST(long_parts_of_a_filter)
     base_buf_put_ordered_i64(&cursor, 1);
     bed_fails(t, RUN_QUERY, BASE_INVALID_ARGUMENT, "cursor",
               "{'query':{'kind':[{'name':'A'}],'startCursor':'%s'}}",
-              bed_base64(t, ch_data_of(qry_keep(&t->arena, &cursor))));
+              bed_base64(t, ch_data_of(base_buf_keep(&t->arena, &cursor))));
 }
 
 /* A query with OR reads an entity for each of its rows, to find the first. */

@@ -326,8 +326,8 @@ static CH_WAITS void append(struct bed *t, struct ch_env *env, const char *path,
     struct ch_file *file;
     uint64_t at = *size;
     qry_entity_proto_put(&record, commit->mutations[0]->upsert);
-    qry_log_put(&out, size, qry_keep(&t->arena, &record));
-    struct base_bytes bytes = qry_keep(&t->arena, &out);
+    qry_log_put(&out, size, base_buf_keep(&t->arena, &record));
+    struct base_bytes bytes = base_buf_keep(&t->arena, &out);
     OK(ch_file_open(env, path, CH_FILE_WRITE | CH_FILE_CREATE, &file));
     OK(ch_file_write(file, at, &bytes, 1, true));
     ch_file_close(file);

@@ -246,11 +246,6 @@ struct base_status blk_append(struct blk_writer *writer, const struct base_bytes
     return BASE_STATUS_OK;
 }
 
-uint64_t blk_writer_length(const struct blk_writer *writer)
-{
-    return writer->inode->bytes.len;
-}
-
 void blk_writer_trace(const struct blk_writer *writer, uint64_t length, ch_time since,
                       struct base_buf *spans)
 {
@@ -387,7 +382,7 @@ struct base_status blk_list(struct blk_client *client, const char *prefix, const
     *count = 0;
     if (base_failed(status))
         return status;
-    *stats = BASE_NEW_ARRAY(arena, struct blk_stat, limit);
+    *stats = BASE_NEW_ARRAY(arena, struct blk_stat, limit < store.count ? limit : store.count);
     for (size_t i = lower_bound(strcmp(after, prefix) > 0 ? after : prefix);
          i < store.count && *count < limit; i++) {
         if (strncmp(store.names[i].path, prefix, strlen(prefix)) != 0)

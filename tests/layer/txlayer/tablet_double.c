@@ -147,7 +147,6 @@ static CH_WAITS struct base_status effect(
     if (lost && chance(client, tablet->faults.late ? 500 : 0)) {
         struct late *late = calloc(1, sizeof(*late));
         late->tablet = tablet;
-        base_arena_init(&late->arena);
         late->request = ch_proto_copy(request, &late->arena);
         late->run = run;
         late->when =
@@ -195,9 +194,8 @@ static void run_check(struct tablet_double *tablet, const void *message, uint64_
     struct store_table *table =
         store_table(&tablet->tables, ch_bytes_of(request->table_name), false);
     struct store_row *row = store_row(table, ch_bytes_of(request->row_key), false);
-    struct base_arena arena;
+    struct base_arena arena = { 0 };
     struct tab_row shown;
-    base_arena_init(&arena);
     *matched = row && store_show(row, request->predicate_filter, &arena, &shown);
     base_arena_free(&arena);
     tablet->counts.refused += *matched;
@@ -280,9 +278,8 @@ struct reader {
 
 static CH_WAITS bool give(struct reader *reader, const struct store_row *row, bool *go_on)
 {
-    struct base_arena arena;
+    struct base_arena arena = { 0 };
     struct tab_row shown;
-    base_arena_init(&arena);
     if (store_show(row, reader->request->filter, &arena, &shown)) {
         reader->shown++;
         reader->client->tablet->counts.rows_read++;

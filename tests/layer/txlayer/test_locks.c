@@ -50,7 +50,6 @@ static void waits(void *arg)
     OK(put("k", "0", &t));
     OK(lock(&older, false, "k", &at));
     cr_assert_geq(at, t, "the snapshot has all that was written before the lock");
-    ch_done_init(&writer.done);
     ch_gate_init(&gate, env(), "writers");
     OK(ch_gate_spawn(&gate, "writer", write_k, &writer));
     OK(put("elsewhere", "1", &t)); /* who locks nothing waits for nobody */

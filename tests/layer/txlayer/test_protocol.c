@@ -117,7 +117,9 @@ static void half_batch(void *arg)
     cr_assert(holds(lead, "kept") && holds(lead, "kept too"));
     cr_assert(!holds(lead, "half") && !holds(lead, "half again"));
     /* Its last piece may still come: a snapshot must not cover it. */
-    cr_assert_lt(bench.shard.whole, con_log_applied(bench.shard.log) - 1);
+    struct con_log_view view;
+    con_log_look(bench.shard.log, &view);
+    cr_assert_lt(bench.shard.whole, view.applied - 1);
     /* No timestamp that somebody may have been promised is given again. */
     cr_assert_eq(lead->oracle.limit, 3000);
     txn__lead_close(lead, base_status_make(BASE_CANCELLED, "the test is over"));
@@ -310,7 +312,7 @@ static void sleeper(void *arg)
     cr_assert(world_leader(world, 0) != old);
     for (size_t i = 0; i < 8; i++) {
         askers[i] = (struct asker){ .address = world->servers[old].address };
-        ch_done_init(&askers[i].done);
+        askers[i].done = (struct ch_done){ 0 };
         OK(ch_gate_spawn(&gate, "asker", ask_sleeper, &askers[i]));
     }
     rest(50 * CH_MS);

@@ -172,9 +172,8 @@ static CH_WAITS bool says_it_leads(struct world_server *server, const char *grou
     struct ch_call_options options = { .deadline = ch_in(env, 300 * CH_MS), .no_retry = true };
     Strata__Consensus__V1__GetGroupRequest request = STRATA__CONSENSUS__V1__GET_GROUP_REQUEST__INIT;
     Strata__Consensus__V1__GetGroupReply *reply;
-    struct base_arena arena;
+    struct base_arena arena = { 0 };
     bool leads = false;
-    base_arena_init(&arena);
     request.group = ch_data_str(group);
     enum base_code code =
         base_status_drop(ch_client_call(client,

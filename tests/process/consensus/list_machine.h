@@ -88,4 +88,12 @@ static inline struct con_machine list_machine_of(struct list_machine *list)
     return (struct con_machine){ list_apply, list_snapshot, list_restore, list_lead, list };
 }
 
+static inline uint64_t applied_of(struct con_log *log)
+{
+    struct con_log_view view;
+
+    con_log_look(log, &view);
+    return view.applied;
+}
+
 #endif

@@ -41,7 +41,7 @@ static void proposer(void *arg)
         struct base_status status;
 
         if (con_log_wait_lead(m.log, ch_in(m.env, CH_S), &item.term) != CH_OK) {
-            if (con_log_applied(m.log) > 0)
+            if (applied_of(m.log) > 0)
                 say("s", 0, "");
             continue;
         }

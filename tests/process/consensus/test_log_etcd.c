@@ -56,7 +56,7 @@ static int leader_and_standby(struct ch_env *env, void *arg)
     OK(member_propose(&a, 52, 900000));
     FAILS_WITH(BASE_INVALID_ARGUMENT, "1048576", member_propose(&a, 53, (1 << 20) + 1));
     OK(con_log_read_barrier(a.log, ch_in(env, 5 * CH_S)));
-    UNTIL(env, 5, con_log_applied(b.log) == 52);
+    UNTIL(env, 5, applied_of(b.log) == 52);
     lists_equal(&a.list, &b.list);
     FAILS_WITH(BASE_FAILED_PRECONDITION, "not the leader; it is at a:1", member_propose(&b, 54, 0));
     FAILS_WITH(BASE_FAILED_PRECONDITION, "not the leader; it is at a:1",
@@ -78,7 +78,7 @@ static int leader_and_standby(struct ch_env *env, void *arg)
     later = member_lead(&b);
     cr_assert(later > term);
     OK(member_propose(&b, 55, 0));
-    UNTIL(env, 5, con_log_applied(a.log) == 53);
+    UNTIL(env, 5, applied_of(a.log) == 53);
     lists_equal(&a.list, &b.list);
 
     /* A close hands over at once: no lease is waited for. */
@@ -88,7 +88,7 @@ static int leader_and_standby(struct ch_env *env, void *arg)
     cr_assert(ch_now(env) - begin < 2 * CH_S, "%lld ms",
               (long long)((ch_now(env) - begin) / CH_MS));
     member_open(env, &c, "c:1", true, 0);
-    UNTIL(env, 5, con_log_applied(c.log) == 53);
+    UNTIL(env, 5, applied_of(c.log) == 53);
     lists_equal(&a.list, &c.list);
     member_close(&a);
     member_close(&c);
@@ -132,14 +132,14 @@ static int snapshots(struct ch_env *env, void *arg)
     OK(member_propose(&a, 121, 0));
     member_open(env, &b, "b:1", false, 1 << 20);
     b.list.state_bytes = a.list.state_bytes;
-    UNTIL(env, 10, con_log_applied(b.log) == 121);
+    UNTIL(env, 10, applied_of(b.log) == 121);
     lists_equal(&a.list, &b.list);
     member_close(&a);
     member_lead(&b);
     for (uint64_t i = 122; i <= 200; i++)
         OK(member_propose(&b, i, 64 << 10));
     member_open(env, &a, "a:1", true, 0);
-    UNTIL(env, 10, con_log_applied(a.log) == 200);
+    UNTIL(env, 10, applied_of(a.log) == 200);
     lists_equal(&a.list, &b.list);
     member_close(&a);
     member_close(&b);
@@ -149,9 +149,9 @@ static int snapshots(struct ch_env *env, void *arg)
     OK(con__etcd_put(etcd, con__etcd_log_key(&arena, &keys, 201), BASE_BYTES_LIT("rubbish"),
                      ch_in(env, 5 * CH_S)));
     member_open(env, &a, "a:1", false, 0);
-    UNTIL(env, 10, con_log_applied(a.log) == 200);
+    UNTIL(env, 10, applied_of(a.log) == 200);
     (void)ch_sleep_until(env, ch_in(env, 500 * CH_MS)); /* it must not come to lead */
-    cr_assert(con_log_term(a.log) == 0 && con_log_applied(a.log) == 200);
+    cr_assert(con_log_term(a.log) == 0 && applied_of(a.log) == 200);
     member_close(&a);
     base_arena_free(&arena);
     con__etcd_free(etcd);
@@ -201,9 +201,9 @@ static int full(struct ch_env *env, void *arg)
     base_status_free(&status);
     /* What was acknowledged can be read, and it still leads. */
     OK(con_log_read_barrier(a.log, ch_in(env, 5 * CH_S)));
-    cr_assert_eq(con_log_applied(a.log), number - 1);
+    cr_assert_eq(applied_of(a.log), number - 1);
     member_open(env, &b, "b:1", true, 0);
-    UNTIL(env, 10, con_log_applied(b.log) >= number - 1);
+    UNTIL(env, 10, applied_of(b.log) >= number - 1);
     (void)ch_sleep_until(env, ch_in(env, 200 * CH_MS)); /* there must not be more */
     lists_equal(&a.list, &b.list);
     member_close(&a);

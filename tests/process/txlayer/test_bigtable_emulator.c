@@ -112,8 +112,7 @@ static CH_WAITS void move_once(struct bank *bank, struct base_arena *arena)
 static void mover(void *arg)
 {
     CH_FIBER_ENTRY();
-    struct base_arena arena;
-    base_arena_init(&arena);
+    struct base_arena arena = { 0 };
     for (int i = 0; i < MOVES; i++) {
         move_once(arg, &arena);
         base_arena_reset(&arena);
@@ -189,8 +188,7 @@ static int clients(struct ch_env *env, void *arg)
     struct bank *bank = arg;
     struct ch_naming *naming = ch_naming_new(env, bank->at->names);
     struct txn_client_options options = { .naming = naming, .target = bank->at->server };
-    struct base_arena arena;
-    base_arena_init(&arena);
+    struct base_arena arena = { 0 };
     bank->env = env;
     bank->client = txn_client_new(env, &options);
     if (!bank->before) {

@@ -52,8 +52,7 @@ static void ask_status(void *arg)
 {
     CH_FIBER_ENTRY();
     struct settled *s = arg;
-    struct base_arena arena;
-    base_arena_init(&arena);
+    struct base_arena arena = { 0 };
     struct ch_leader *master = ch_leader_new(ch_fiber_env(), w.cluster.targets, 0);
     struct ch_leader_options options = { .deadline = ch_in(ch_fiber_env(), 20 * CH_S) };
     BLK_PB(GetStatusRequest) request;

@@ -146,7 +146,6 @@ static void many_blocks(void *arg)
         cr_assert_eq(offset, at);
         at += len;
     }
-    cr_assert_eq(blk_writer_length(writer), BYTES);
     OK(blk_open_read(client, "/big", soon(), &reader));
     OK(blk_read(reader, 0, back, BYTES, soon(), &got));
     cr_assert_eq(got, BYTES);
@@ -239,10 +238,9 @@ static void names(void *arg)
 {
     CH_FIBER_ENTRY();
     struct blk_client *client = blk_cluster_client(&cluster);
-    struct base_arena arena;
+    struct base_arena arena = { 0 };
     struct blk_stat stat, *stats;
     size_t count;
-    base_arena_init(&arena);
     make(client, "/t/1", "one", true);
     make(client, "/t/2", "two", true);
     make(client, "/t/3", "three", false);
@@ -357,9 +355,8 @@ static void setup_alone(void)
 static CH_WAITS void check_copies(const char *path, uint32_t wanted)
 {
     struct blk_client *client = blk_cluster_client(&cluster);
-    struct base_arena arena;
+    struct base_arena arena = { 0 };
     struct blk_stat stat;
-    base_arena_init(&arena);
     OK(blk_stat(client, path, soon(), &arena, &stat));
     cr_assert(stat.replicas_wanted == wanted && stat.replicas_least == wanted,
               "%s: %u of %u copies, not %u", path, stat.replicas_least, stat.replicas_wanted,

@@ -224,10 +224,9 @@ static void stand_still(void *arg)
     struct ch_env *env = ch_fiber_env();
     struct blk_client *client = blk_cluster_client(&cluster);
     struct blk_writer *writer = writer_of(client, "/still");
-    struct base_arena arena;
+    struct base_arena arena = { 0 };
     struct ch_gate gate;
     const char *why = 0;
-    base_arena_init(&arena);
     append(writer, 1);
     cr_assert_eq(blk_writer_stalled(writer, &arena, &why), 0);
     for (size_t i = 0; i < cluster.server_count; i++)
@@ -308,8 +307,7 @@ static CH_WAITS const BLK_PB(GetStatusReply) * status_get(struct base_arena *are
 
 static CH_WAITS size_t servers_with_a_disk(void)
 {
-    struct base_arena arena;
-    base_arena_init(&arena);
+    struct base_arena arena = { 0 };
     const BLK_PB(GetStatusReply) *status = status_get(&arena);
     size_t count = 0;
     for (size_t i = 0; i < status->n_servers; i++)
@@ -390,8 +388,7 @@ static void fill_and_free(void *arg)
     wait_for_servers();
     struct blk_writer *writer = writer_of(client, "/fill");
     struct blk_space space;
-    struct base_arena arena;
-    base_arena_init(&arena);
+    struct base_arena arena = { 0 };
     for (size_t i = 0; i < cluster.server_count; i++)
         leave_room(i, ROOM);
     cr_assert_not(is_full(client, false, &arena, &space), "%s", space.full);
@@ -426,8 +423,7 @@ static void one_is_full(void *arg)
     CH_FIBER_ENTRY();
     struct blk_client *client = blk_cluster_client(&cluster);
     struct blk_space space;
-    struct base_arena arena;
-    base_arena_init(&arena);
+    struct base_arena arena = { 0 };
     ch_sim_disk_limit(cluster.servers[0].node,
                       ch_sim_disk_used(cluster.servers[0].node) + RESERVE - (64 << 10));
     (void)!ch_sleep_until(ch_fiber_env(), ch_in(ch_fiber_env(), CH_S));
@@ -464,8 +460,7 @@ static void sync_fails(void *arg)
     struct blk_client *client = blk_cluster_client(&cluster);
     wait_for_servers();
     struct blk_writer *writer = writer_of(client, "/sync");
-    struct base_arena arena;
-    base_arena_init(&arena);
+    struct base_arena arena = { 0 };
     append(writer, 100);
     ch_sim_disk_fail_sync(node, true);
     append(writer, 100);

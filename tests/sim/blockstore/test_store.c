@@ -65,7 +65,7 @@ static int live(struct ch_env *env, void *arg)
                                           .segments = 8,
                                           .unwritten_bytes_max = 8 * MIB,
                                           .direct_bytes = 256 << 10 };
-    ch_cond_init(&life->changed);
+    life->changed = (struct ch_cond){ 0 };
     OK(blk__store_open(env, &options, &store));
     life->loaded = store->unwritten_bytes;
     blk__store_open_from(store, 1);
@@ -401,7 +401,7 @@ static int many_blocks(struct ch_env *env, void *arg)
     struct blk__store_options options = {
         .dir = "/data", .segment_bytes = 128 << 10, .segments = 3, .unwritten_bytes_max = 8 * MIB
     };
-    ch_cond_init(&life->changed);
+    life->changed = (struct ch_cond){ 0 };
     OK(blk__store_open(env, &options, &store));
     blk__store_open_from(store, 1);
     for (uint64_t i = 0; i < BLOCKS * ROUNDS; i++) {

@@ -36,12 +36,11 @@ static ds_mutation *account_put(struct base_arena *arena, size_t i, int64_t bala
 
 static CH_WAITS void begin(struct ds_api *api)
 {
-    struct base_arena arena;
+    struct base_arena arena = { 0 };
     ds_mutation *mutations[CELL_ACCOUNTS];
 
     the_bank = calloc(1, sizeof(*the_bank));
     BASE_ASSERT(the_bank);
-    base_arena_init(&arena);
     for (size_t i = 0; i < CELL_ACCOUNTS; i++)
         mutations[i] = account_put(&arena, i, BALANCE);
     while (ds_commit(api, &arena, BASE_BYTES_EMPTY, mutations, CELL_ACCOUNTS, NULL) != DS_DONE)

@@ -198,9 +198,8 @@ static CH_WAITS void tablets_move(struct faults *faults)
     say("move", "tablets");
     for (size_t count = 1 + cell_below(12); count > 0; count--) {
         const char *table = tables[cell_below(sizeof(tables) / sizeof(tables[0]))];
-        struct base_arena arena;
+        struct base_arena arena = { 0 };
 
-        base_arena_init(&arena);
         if (cell_below(4) == 0) /* the first two; of METADATA, those behind the root */
             bt_merge(&faults->api, &arena, table, base_bytes("\0\0\0\0\0\0\0\1", *table ? 0 : 8));
         else if (cell_below(2) || !*table)

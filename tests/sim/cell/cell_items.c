@@ -51,12 +51,11 @@ static const char *note_of(struct base_arena *arena, struct base_bytes name, int
 static struct version version_of(const ds_entity *entity)
 {
     struct version version = { 0, 0 };
-    struct base_arena arena;
+    struct base_arena arena = { 0 };
 
     if (!entity)
         return version;
     version = (struct version){ ds_int(entity, "rev"), ds_int(entity, "color") };
-    base_arena_init(&arena);
     MUST(base_bytes_eq_str(ds_text(entity, "note"), note_of(&arena, ds_name(entity), version.rev)),
          "the note of %.*s at rev %" PRId64 " is another's", BASE_FMT(ds_name(entity)),
          version.rev);

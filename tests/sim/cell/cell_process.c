@@ -128,11 +128,10 @@ static CH_WAITS void proc_add(struct ch_env *env, const struct cell_program *pro
 /* /proc on the agent's disk as it is: of those that run. */
 static CH_WAITS void proc_make(struct ch_env *env, size_t machine)
 {
-    struct base_arena arena;
+    struct base_arena arena = { 0 };
     char **names = NULL;
     size_t count = 0;
 
-    base_arena_init(&arena);
     base_status_drop(ch_dir_make(env, "/proc"));
     base_status_drop(ch_dir_list(env, "/proc", &arena, &names, &count));
     for (size_t i = 0; i < count; i++) {

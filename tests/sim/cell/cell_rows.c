@@ -106,7 +106,7 @@ static Google__Bigtable__Admin__V2__CreateTableRequest *table_new(struct base_ar
 static CH_WAITS void begin(struct ds_api *api)
 {
     static const size_t tablets[] = { 1, 3, 20, 200 };
-    struct base_arena arena;
+    struct base_arena arena = { 0 };
     const struct ch_method *method =
         &google__bigtable__admin__v2__bigtable_table_admin__service
              .methods[GOOGLE__BIGTABLE__ADMIN__V2__BIGTABLE_TABLE_ADMIN__CREATE_TABLE];
@@ -119,7 +119,6 @@ static CH_WAITS void begin(struct ds_api *api)
     for (size_t i = 0; i < ROWS; i++)
         snprintf(the_rows->rows[i].key, sizeof(the_rows->rows[i].key), "r%04zx",
                  i * KEY_SPAN / ROWS);
-    base_arena_init(&arena);
     while (!bt_call(api, method, table_new(&arena, count), &arena, &reply, &unknown) && !maybe) {
         maybe = unknown;
         cell_rest(50 * CH_MS, 100 * CH_MS);
@@ -311,7 +310,7 @@ static void cell_check(const struct row *row, size_t column, const struct tab_ce
                        const struct view *view)
 {
     size_t number = (size_t)(found->timestamp_us / 1000);
-    struct base_arena arena;
+    struct base_arena arena = { 0 };
 
     MUST(number > 0 && number <= row->count && found->timestamp_us % 1000 == 0 &&
              found->timestamp_us < view->before,
@@ -319,7 +318,6 @@ static void cell_check(const struct row *row, size_t column, const struct tab_ce
          found->timestamp_us);
     MUST(!row->versions[number - 1].cut_at || row->versions[number - 1].cut_at > view->begun,
          "row %s has version %zu, which was deleted", row->key, number);
-    base_arena_init(&arena);
     MUST(base_bytes_eq_str(found->value, value_of(&arena, row, column, found->timestamp_us)),
          "row %s, column %zu, version %zu: the value is another's", row->key, column, number);
     base_arena_free(&arena);

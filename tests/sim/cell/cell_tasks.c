@@ -29,7 +29,6 @@ static void begin(struct ds_api *api)
     (void)api;
     the_tasks = calloc(1, sizeof(*the_tasks));
     BASE_ASSERT(the_tasks);
-    base_arena_init(&the_tasks->keys);
 }
 
 /* Of what a query or lookup shows; counted from 0. */

@@ -164,11 +164,10 @@ static CH_WAITS void unwell(struct ch_leader *leader, char text[512])
     Strata__Clustermgr__V1__ListTasksRequest request;
     Strata__Clustermgr__V1__ListTasksReply *reply = NULL;
     struct ch_leader_options options = { .deadline = ch_in(cell_env(), CALL_S * CH_S) };
-    struct base_arena arena;
+    struct base_arena arena = { 0 };
     struct base_status status;
     size_t wanted = cell_tasks_wanted(), used = 0;
 
-    base_arena_init(&arena);
     strata__clustermgr__v1__list_tasks_request__init(&request);
     status = ch_leader_call(leader, CELL_METHOD(LIST_TASKS), &request, &options, &arena,
                             (void **)&reply);
@@ -215,7 +214,7 @@ void cell_wait_healthy(ch_time bound)
 void cell_begin(uint64_t seed, const struct cell_options *options)
 {
     memset(&cell, 0, sizeof(cell));
-    base_arena_init(&cell.arena);
+    cell.arena = (struct base_arena){ 0 };
     cell.seed = seed;
     cell.options = *options;
     cell.sim = ch_sim_new(seed);

@@ -19,8 +19,7 @@ static void limit_disks(void)
 
 static CH_WAITS enum ds_outcome write_one(struct ds_api *api, int64_t number, bool delete)
 {
-    struct base_arena arena;
-    base_arena_init(&arena);
+    struct base_arena arena = { 0 };
     const char *name = base_arena_printf(&arena, "n%" PRId64, number);
     char *text = base_arena_alloc(&arena, VALUE_BYTES + 1);
     for (size_t i = 0; i < VALUE_BYTES; i++)

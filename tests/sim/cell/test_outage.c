@@ -37,8 +37,7 @@ static void probe_main(void *arg)
     ds_open(&api, cell_env(), probe->index);
     probe->last = ch_now(cell_env());
     for (int64_t i = 0; !stop; i++) {
-        struct base_arena arena;
-        base_arena_init(&arena);
+        struct base_arena arena = { 0 };
         if (write_and_read(&api, &arena, probe->index, i)) {
             ch_time now = ch_now(cell_env());
             probe->worst = now - probe->last > probe->worst ? now - probe->last : probe->worst;

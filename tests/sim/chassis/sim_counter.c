@@ -149,7 +149,7 @@ static int replica_main(struct ch_env *env, void *arg)
     r->env = env;
     r->log = NULL;
     r->broken = false;
-    ch_mutex_init(&r->writing);
+    r->writing = (struct ch_mutex){ 0 };
     ch_gate_init(&gate, env, "pings");
     struct ch_server_options options = { .address = r->address };
     struct base_status status = recover(r);

@@ -35,7 +35,6 @@ struct client {
 static void client_init(struct client *client, struct ch_env *env)
 {
     *client = (struct client){ .env = env, .rpc = ch_client_new(env, "10.0.0.100:7000", NULL) };
-    base_arena_init(&client->arena);
 }
 
 static CH_WAITS void client_free(struct client *client)
@@ -139,10 +138,9 @@ static void prefixes(void *arg)
     struct ch_env *env = arg;
     struct ch_naming *naming = ch_naming_new(env, "10.0.0.100:7000");
     struct ch_name_entry *entries;
-    struct base_arena arena;
+    struct base_arena arena = { 0 };
     size_t count = 0;
 
-    base_arena_init(&arena);
     set_name(naming, env, "/a/b", "");
     set_name(naming, env, "/a-b", "");
     set_name(naming, env, "/a", "");

@@ -116,7 +116,7 @@ static void talk(void *arg)
     struct ch_env *env = ch_sim_tester_env(s->world->sim);
     struct ch_client_stream *stream = NULL;
 
-    base_arena_init(&s->arena);
+    s->arena = (struct base_arena){ 0 };
     s->client = ch_client_new(env, "10.0.0.1:7000", NULL);
     join_badly(s);
     cr_assert(!base_failed(ch_client_open(s->client,

@@ -233,7 +233,7 @@ static CH_WAITS void entries_read(void)
 {
     static struct store_model then;
     uint64_t first = world.model.snapshot_index > 20 ? world.model.snapshot_index - 20 : 1;
-    struct base_arena arena;
+    struct base_arena arena = { 0 };
     struct con_entry *entries;
     size_t count, receives = world.receives;
     uint64_t rewritten = world.pending.writing ? world.pending.first : UINT64_MAX;
@@ -243,7 +243,6 @@ static CH_WAITS void entries_read(void)
     if (then.last < first)
         return;
     first += below(then.last - first + 1);
-    base_arena_init(&arena);
     status = life.store.read(life.store.self, first, below(20000), &arena, &entries, &count);
     if (status.code == BASE_NOT_FOUND) {
         /* Gone by what is under way, or was when it began and is done now. */
@@ -273,11 +272,10 @@ static CH_WAITS void snapshot_piece_read(void)
 {
     struct base_buf whole = { 0 };
     struct con_store_chunk chunk;
-    struct base_arena arena;
+    struct base_arena arena = { 0 };
     uint64_t offset = below(2) ? 0 : below(200000);
     struct base_status status;
 
-    base_arena_init(&arena);
     status = life.store.snapshot_read(life.store.self, 0, offset, below(100000), &arena, &chunk);
     if (!base_failed(status)) {
         store_snapshot_state(chunk.index, chunk.term, &whole);

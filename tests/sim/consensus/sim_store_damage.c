@@ -145,11 +145,10 @@ static size_t file_count;
 
 static void files_list(struct ch_env *env)
 {
-    struct base_arena arena;
+    struct base_arena arena = { 0 };
     char **names;
     size_t count;
 
-    base_arena_init(&arena);
     OK(ch_dir_list(env, DIR, &arena, &names, &count));
     file_count = 0;
     for (size_t i = 0; i < count; i++) {

@@ -108,7 +108,6 @@ static void to_history(struct workload *work, struct work_open *txn, enum check_
 static struct work_open *txn_new(struct workload *work, int process)
 {
     struct work_open *txn = calloc(1, sizeof(*txn));
-    base_arena_init(&txn->arena);
     txn->process = process;
     txn->database = ch_random_below(work->env, WORK_DATABASES);
     txn->client = (size_t)process % 2;

@@ -5,12 +5,12 @@
 
 #include "base/arena.h"
 #include "base/bytes.h"
+#include "base/search.h"
 #include "test.h"
 
 Test(arena, allocations_of_any_size_are_aligned_and_disjoint)
 {
-    struct base_arena arena;
-    base_arena_init(&arena);
+    struct base_arena arena = { 0 };
     enum { N = 2000 };
     static uint8_t *at[N];
     static size_t size[N];
@@ -36,6 +36,34 @@ Test(arena, reset_keeps_no_more_than_one_chunk)
     cr_assert_leq(arena.bytes, 1u << 20);
     cr_assert_str_eq(base_arena_printf(&arena, "%s-%d", "x", 7), "x-7");
     base_arena_free(&arena);
+}
+
+/* The sanitizer knows no bounds inside an arena, so a neighbour shows what was overrun. */
+Test(arena, arrays_keep_their_items_while_they_grow)
+{
+    struct base_arena arena = { 0 };
+    size_t *in_arena = NULL, *on_heap = NULL, *neighbours[100], cap = 0;
+    for (size_t i = 0; i < 100; i++) {
+        BASE_GROW(&arena, in_arena, i);
+        neighbours[i] = BASE_NEW(&arena, size_t);
+        BASE_RESERVE(on_heap, cap, i + 1);
+        in_arena[i] = on_heap[i] = i + 1;
+    }
+    BASE_RESERVE(on_heap, cap, 5000u);
+    cr_assert_geq(cap, 5000u);
+    for (size_t i = 0; i < 100; i++)
+        cr_assert(in_arena[i] == i + 1 && on_heap[i] == i + 1 && *neighbours[i] == 0, "%zu", i);
+    free(on_heap);
+    base_arena_free(&arena);
+}
+
+Test(search, finds_every_place_in_every_array)
+{
+    for (size_t count = 0; count < 20; count++)
+        for (size_t place = 0; place <= count; place++) {
+            size_t found = BASE_SEARCH(i, count, i < place || i >= count);
+            cr_assert_eq(found, place);
+        }
 }
 
 Test(bytes, show_escapes_what_is_not_printable_and_cuts)

@@ -11,7 +11,7 @@ static struct base_arena arena;
 static void setup(void)
 {
     blk__state_init(&state);
-    base_arena_init(&arena);
+    arena = (struct base_arena){ 0 };
 }
 
 static void teardown(void)

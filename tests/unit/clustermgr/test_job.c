@@ -14,11 +14,10 @@ static struct base_status parse(const char *yaml, struct base_arena *arena, CLU_
 Test(job, every_key)
 {
     /* Each key of a job file arrives in its field, with its unit. */
-    struct base_arena arena;
+    struct base_arena arena = { 0 };
     CLU_PB(JobSpec) *spec = NULL;
     struct base_status status;
 
-    base_arena_init(&arena);
     status = parse(
         "name: web\nowner: me\ncommand: webserver\nargs: [--a, \"--b=1\"]\nenvironment: { A: b "
         "}\ntasks: 3\n"
@@ -82,11 +81,10 @@ Test(job, mistakes_name_the_line)
     };
 
     for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
-        struct base_arena arena;
+        struct base_arena arena = { 0 };
         CLU_PB(JobSpec) *spec = NULL;
         struct base_status status;
 
-        base_arena_init(&arena);
         status = parse(cases[i].yaml, &arena, &spec);
         cr_assert_eq(status.code, BASE_INVALID_ARGUMENT, "case %zu", i);
         cr_assert(strstr(base_status_text(&status), cases[i].text) != NULL,

@@ -28,7 +28,6 @@ static struct cell *cell_new(void)
     cell->view = (struct clu_view){
         .machines = cell->machines, .jobs = cell->jobs, .tasks = cell->tasks, .moves_max = 1000
     };
-    base_arena_init(&cell->arena);
     return cell;
 }
 

@@ -19,7 +19,6 @@ static void world_init(struct world *world)
 {
     *world = (struct world){ .state = clu__state_new() };
     world->machine = clu__state_machine(world->state);
-    base_arena_init(&world->arena);
 }
 
 static void world_free(struct world *world)

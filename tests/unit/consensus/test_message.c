@@ -68,7 +68,7 @@ Test(message, comes_back_as_it_was)
                                    .data = BASE_BYTES_LIT("data"),
                                    .config = &config };
 
-    base_arena_init(&arena);
+    arena = (struct base_arena){ 0 };
     for (int kind = CON_PRE_VOTE; kind <= CON_TIMEOUT_NOW; kind++) {
         struct con_message got;
 
@@ -108,7 +108,7 @@ Test(message, what_cannot_be_is_refused)
                                 .entry_count = 1 };
     struct con_message bad;
 
-    base_arena_init(&arena);
+    arena = (struct base_arena){ 0 };
     cr_assert(base_status_drop(con__message_decode(sent(&good), &arena, &bad)) == BASE_OK);
     entry.index = 9;
     refused(&good, "entry 0 (index 9");

@@ -52,7 +52,7 @@ static void put_descending(struct base_buf *out, const qry_value *value)
 {
     struct base_buf plain = { 0 };
     qry_put_value(&plain, value);
-    qry_put_flipped(out, qry_keep(&arena, &plain));
+    qry_put_flipped(out, base_buf_keep(&arena, &plain));
 }
 enum { ORDERED = sizeof(ordered) / sizeof(ordered[0]) };
 

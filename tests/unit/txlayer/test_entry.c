@@ -30,10 +30,9 @@ Test(entry, what_is_encoded_is_decoded)
     /* A batch comes back whole: timestamps, ids, writes, deletes. */
     struct dice dice = { 5 };
     struct base_buf body = { 0 }, again = { 0 }, bytes = { 0 };
-    struct base_arena arena;
+    struct base_arena arena = { 0 };
     struct txn__logged *txns;
     size_t count;
-    base_arena_init(&arena);
     make_body(&dice, &body, 40);
     struct txn__zones zones = { 2,
                                 { { "zone-a", "/zone-a/txserver/0", 1ULL << 40, true, 0 },
@@ -93,8 +92,7 @@ Test(entry, random_bodies_do_not_crash)
     /* The log has checked the bytes, but a decoder trusts nothing: counts and lengths beyond
      * the bytes are refused. */
     struct dice dice = { 11 };
-    struct base_arena arena;
-    base_arena_init(&arena);
+    struct base_arena arena = { 0 };
     for (int round = 0; round < 3000; round++) {
         struct base_buf body = { 0 };
         struct txn__logged *txns;

@@ -94,10 +94,9 @@ static void check_scan(struct txn__rows *rows, const struct model *model, size_t
                        struct dice *dice, uint64_t ts)
 {
     struct txn__table_row table[KEYS], want[KEYS];
-    struct base_arena arena;
+    struct base_arena arena = { 0 };
     bool down = roll(dice, 2);
     struct base_bytes from = key_at(roll(dice, KEYS)), to = key_at(roll(dice, KEYS));
-    base_arena_init(&arena);
     struct txn__page page = { .arena = &arena,
                               .row_max = 1 + roll(dice, KEYS),
                               .byte_max = SIZE_MAX };

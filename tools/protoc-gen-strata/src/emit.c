@@ -7,9 +7,7 @@ typedef Google__Protobuf__MethodDescriptorProto gen_method;
 
 static char *take_text(struct base_arena *arena, struct base_buf *out)
 {
-    char *text = base_bytes_cstr(arena, base_buf_bytes(out));
-    base_buf_free(out);
-    return text;
+    return base_buf_keep_str(arena, out);
 }
 
 static void emit_method_enum(struct base_arena *arena, struct base_buf *out, const char *full,

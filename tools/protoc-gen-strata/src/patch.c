@@ -136,7 +136,5 @@ char *gen_patch(struct base_arena *arena, const gen_file *file, const char *text
     if (p.fields_patched != expected)
         gen_fail("%s: %zu fields, and protoc-gen-c wrote %zu that could be marked", file->name,
                  expected, p.fields_patched);
-    char *patched = base_bytes_cstr(arena, base_buf_bytes(&p.out));
-    base_buf_free(&p.out);
-    return patched;
+    return base_buf_keep_str(arena, &p.out);
 }

@@ -108,7 +108,7 @@ struct base_status txn_history(struct txn_client *client, const char *database, 
 /* Sets the database's own retention; 0: none. After each change the history begins an hour ago, and
  * grows from there. Setting the same again changes nothing. The retention is a row of the database,
  * so scans see it: its key is a NUL and "retention". ABORTED: somebody else has just changed it. */
-enum { TXN_RETENTION_WEEK_S = 7 * 86400 };
+enum { TXN_RETENTION_S = 3600, TXN_RETENTION_WEEK_S = 7 * 86400 };
 struct base_status txn_retention_set(struct txn_client *client, const char *database,
                                      uint32_t retention_s,
                                      ch_time deadline) CH_WAITS BASE_MUST_CHECK;

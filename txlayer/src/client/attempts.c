@@ -110,8 +110,7 @@ static void run_telling(void *arg)
 static CH_WAITS void tell(const struct txn__share *share, uint64_t timestamp)
 {
     struct txn_client *client = share->tries.client;
-    struct telling *telling = calloc(1, sizeof(*telling) + share->op.database.len + 1);
-    BASE_ASSERT(telling);
+    struct telling *telling = base_calloc(1, sizeof(*telling) + share->op.database.len + 1);
     *telling = (struct telling){ .client = client, .to = *share->op.to, .timestamp = timestamp };
     memcpy(telling->attempt, share->op.attempt->id.data, TXN__ID_BYTES);
     memcpy(telling->database, share->op.database.data, share->op.database.len);

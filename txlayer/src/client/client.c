@@ -12,8 +12,7 @@ struct txn__known_map {
 
 struct txn_client *txn_client_new(struct ch_env *env, const struct txn_client_options *options)
 {
-    struct txn_client *client = calloc(1, sizeof(*client));
-    BASE_ASSERT(client);
+    struct txn_client *client = base_calloc(1, sizeof(*client));
     client->env = env;
     client->leaders = txn__leaders_new(env, options);
     ch_gate_init(&client->telling, env, "txn decisions");
@@ -55,8 +54,7 @@ void txn__maps_learn(struct txn_client *client, const char *database, const txn_
         forget(client, known ? known : client->maps);
     if (!map)
         return;
-    known = calloc(1, sizeof(*known));
-    BASE_ASSERT(known);
+    known = base_calloc(1, sizeof(*known));
     known->map = txn__map_copy(&known->arena, map);
     const char *name = base_arena_strdup(&known->arena, database);
     HASH_ADD_KEYPTR(hh, client->maps, name, strlen(name), known);

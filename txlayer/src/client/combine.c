@@ -217,7 +217,7 @@ struct base_status txn__combine(struct txn__combiner *combiner, struct txn__call
                                                      "%d operations wait for the leader",
                                                      TXN__WAITING_MAX),
                                     TXN__CLIENT_RETRY_MS_MAX);
-    ch_cond_init(&call->changed);
+    call->changed = (struct ch_cond){ 0 };
     call->context = ch_context_current();
     call->spans = ch_spans();
     call->account = ch_account_current();

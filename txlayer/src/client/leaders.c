@@ -20,8 +20,7 @@ struct txn__leaders {
 
 struct txn__leaders *txn__leaders_new(struct ch_env *env, const struct txn_client_options *options)
 {
-    struct txn__leaders *leaders = calloc(1, sizeof(*leaders));
-    BASE_ASSERT(leaders);
+    struct txn__leaders *leaders = base_calloc(1, sizeof(*leaders));
     struct ch_client_options client = { .resolver = ch_naming_resolver(options->naming) };
     leaders->env = env;
     leaders->naming = options->naming;
@@ -76,8 +75,7 @@ static struct txn__leader *leader_at(struct txn__leaders *leaders, struct base_b
         return leader;
     struct ch_client_options options = { .resolver = ch_naming_resolver(leaders->naming),
                                          .no_retry = true };
-    leader = calloc(1, sizeof(*leader));
-    BASE_ASSERT(leader);
+    leader = base_calloc(1, sizeof(*leader));
     leader->address = base_bytes_strdup(address);
     leader->client = ch_client_new(leaders->env, leader->address, &options);
     TAILQ_INSERT_HEAD(&leaders->list, leader, link);
@@ -103,8 +101,7 @@ static struct txn__route *remember(struct txn__leaders *leaders, const char *key
     HASH_FIND_STR(leaders->routes, key, old);
     if (old && old->leader == leader)
         return old;
-    route = calloc(1, sizeof(*route) + strlen(key) + 1);
-    BASE_ASSERT(route);
+    route = base_calloc(1, sizeof(*route) + strlen(key) + 1);
     memcpy(route->key, key, strlen(key) + 1);
     route->leader = leader;
     route->gate = &leaders->gate;

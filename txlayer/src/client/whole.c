@@ -7,7 +7,6 @@
 
 #include "base/codec.h"
 #include "client_int.h"
-#include "memory/array.h"
 
 enum { PAUSE_MS = 100, PAGE_MS = 10000 };
 
@@ -46,7 +45,7 @@ static void add_names(struct base_arena *arena, const char ***names, size_t *cou
                       const Strata__Txlayer__V1__ListDatabasesReply *page)
 {
     for (size_t i = 0; i < page->n_databases; i++) {
-        *names = txn__array_room(arena, *names, *count, sizeof(**names));
+        BASE_GROW(arena, *names, *count);
         (*names)[(*count)++] = base_bytes_cstr(arena, ch_bytes_of(page->databases[i]));
     }
 }
@@ -146,9 +145,8 @@ struct base_status txn_hold_new(struct txn_client *client, ch_time deadline, str
     deadline = in_time < deadline ? in_time : deadline;
     BASE_TRY(latest_present(client, deadline, &timestamp));
     const char *zone;
-    struct txn_hold *hold = calloc(1, sizeof(*hold));
+    struct txn_hold *hold = base_calloc(1, sizeof(*hold));
     char value[24];
-    BASE_ASSERT(hold);
     hold->env = client->env;
     hold->naming = txn__naming_of(client->leaders, &zone);
     BASE_ASSERT(hold->naming && *zone);

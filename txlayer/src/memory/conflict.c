@@ -17,8 +17,7 @@ struct txn__conflict {
 
 struct txn__conflict *txn__conflict_new(size_t bytes_max, uint64_t floor, uint64_t seed)
 {
-    struct txn__conflict *conflict = calloc(1, sizeof(*conflict));
-    BASE_ASSERT(conflict);
+    struct txn__conflict *conflict = base_calloc(1, sizeof(*conflict));
     txn__written_init(&conflict->keys, seed);
     txn__written_init(&conflict->ranges, seed);
     conflict->ranges_max = bytes_max / RANGES_SHARE;

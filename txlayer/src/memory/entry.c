@@ -1,7 +1,6 @@
 /* entry.c: see entry.h. */
 #include "entry.h"
 
-#include "array.h"
 #include "base/codec.h"
 
 enum { WRITE_DELETE = 1 };
@@ -176,7 +175,7 @@ struct base_status txn__body_decode(struct base_bytes body, struct base_arena *a
     size_t n = 0, whole = body.len;
     struct txn__logged *all = NULL;
     while (body.len) {
-        all = txn__array_room(arena, all, n, sizeof(*all));
+        BASE_GROW(arena, all, n);
         if (!take_logged(&body, arena, &all[n]))
             return base_status_make(
                 BASE_DATA_LOSS, "batch of %zu bytes: transaction %zu, at byte %zu, does not decode",

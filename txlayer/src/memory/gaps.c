@@ -49,8 +49,7 @@ RB_GENERATE_INTERNAL(gap_tree, gap, tree, gap_cmp, __attribute__((unused)) stati
 
 struct txn__gaps *txn__gaps_new(size_t bytes_max)
 {
-    struct txn__gaps *gaps = calloc(1, sizeof(*gaps));
-    BASE_ASSERT(gaps);
+    struct txn__gaps *gaps = base_calloc(1, sizeof(*gaps));
     RB_INIT(&gaps->tree);
     gaps->bytes_max = bytes_max;
     return gaps;
@@ -89,8 +88,7 @@ static void put(struct txn__gaps *gaps, struct base_bytes start, struct base_byt
 {
     if (base_bytes_cmp(start, end) >= 0)
         return;
-    struct gap *gap = malloc(sizeof(*gap) + start.len + end.len);
-    BASE_ASSERT(gap);
+    struct gap *gap = base_malloc(sizeof(*gap) + start.len + end.len);
     *gap = (struct gap){ .claim = claim, .start_len = start.len, .end_len = end.len };
     if (start.len)
         memcpy(gap->bytes, start.data, start.len);
@@ -204,8 +202,7 @@ void txn__gaps_add(struct txn__gaps *gaps, struct base_bytes start, struct base_
     while ((gap = first_within(gaps, base_buf_bytes(&at), end))) {
         if (gap->claim.since <= since) { /* it serves more reads */
             put(gaps, base_buf_bytes(&at), start_of(gap), claim);
-            base_buf_clear(&at);
-            base_buf_put_bytes(&at, end_of(gap));
+            base_buf_set(&at, end_of(gap));
             continue;
         }
         take_out(gaps, gap);

@@ -40,10 +40,9 @@ static void resize(struct txn__ids *ids, size_t cap)
 {
     struct item *old = ids->items;
     uint64_t old_mask = ids->mask;
-    ids->items = malloc(cap * sizeof(*ids->items));
+    ids->items = base_malloc(cap * sizeof(*ids->items));
     free(ids->buckets);
-    ids->buckets = malloc(cap * sizeof(*ids->buckets));
-    BASE_ASSERT(ids->items && ids->buckets);
+    ids->buckets = base_malloc(cap * sizeof(*ids->buckets));
     ids->mask = cap - 1;
     for (size_t i = 0; i < cap; i++)
         ids->buckets[i] = NONE;
@@ -56,8 +55,7 @@ static void resize(struct txn__ids *ids, size_t cap)
 
 struct txn__ids *txn__ids_new(size_t count_max)
 {
-    struct txn__ids *ids = calloc(1, sizeof(*ids));
-    BASE_ASSERT(ids);
+    struct txn__ids *ids = base_calloc(1, sizeof(*ids));
     ids->count_max = count_max;
     resize(ids, FIRST_CAP);
     return ids;

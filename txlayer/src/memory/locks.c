@@ -48,8 +48,7 @@ struct txn__locks {
 
 struct txn__locks *txn__locks_new(size_t bytes_max)
 {
-    struct txn__locks *locks = calloc(1, sizeof(*locks));
-    BASE_ASSERT(locks);
+    struct txn__locks *locks = base_calloc(1, sizeof(*locks));
     locks->bytes_max = bytes_max;
     TAILQ_INIT(&locks->by_use);
     return locks;
@@ -135,8 +134,7 @@ static void add(struct txn__locks *locks, struct locker *locker, const struct tx
                 bool write, bool wish)
 {
     size_t start_len = span->start.len, end_len = span->end.len;
-    struct lock *lock = malloc(sizeof(*lock) + start_len + end_len), *before, *rest;
-    BASE_ASSERT(lock);
+    struct lock *lock = base_malloc(sizeof(*lock) + start_len + end_len), *before, *rest;
     *lock = (struct lock){ .locker = locker,
                            .next = locker->locks,
                            .serial = ++locks->serial,
@@ -204,8 +202,7 @@ static struct locker *find_or_make(struct txn__locks *locks, const struct txn__w
     if (locker) {
         TAILQ_REMOVE(&locks->by_use, locker, link);
     } else {
-        locker = calloc(1, sizeof(*locker));
-        BASE_ASSERT(locker);
+        locker = base_calloc(1, sizeof(*locker));
         memcpy(locker->id, wish->id, TXN__LOCKER_ID);
         locker->since = wish->since;
         HASH_ADD(hh, locks->lockers, id, TXN__LOCKER_ID, locker);

@@ -3,8 +3,6 @@
 
 #include <stdlib.h>
 
-#include "array.h"
-
 enum { ROW_OVERHEAD = 32 };
 
 bool txn__page_full(const struct txn__page *page)
@@ -14,7 +12,7 @@ bool txn__page_full(const struct txn__page *page)
 
 static void add(struct txn__page *page, struct base_bytes key, const struct txn__seen *seen)
 {
-    page->rows = txn__array_room(page->arena, page->rows, page->count, sizeof(*page->rows));
+    BASE_GROW(page->arena, page->rows, page->count);
     struct base_bytes bare = base_bytes(key.data + page->prefix, key.len - page->prefix);
     struct txn__page_row *row = &page->rows[page->count++];
     row->key = base_bytes_dup(page->arena, bare);
@@ -44,7 +42,7 @@ static void add_run(struct txn__part *part, struct base_bytes live, struct base_
 {
     if (!dead)
         return;
-    part->runs = txn__array_room(part->arena, part->runs, part->run_count, sizeof(*part->runs));
+    BASE_GROW(part->arena, part->runs, part->run_count);
     struct base_bytes from = live.len ? place(part, live, true) : part->from;
     part->runs[part->run_count++] = (struct txn__run){ .low = part->descending ? to : from,
                                                        .high = part->descending ? from : to,

@@ -79,8 +79,7 @@ static void buckets_make(struct txn__rows *rows, size_t count)
 {
     struct row **old = rows->buckets;
     size_t old_count = rows->bucket_count;
-    rows->buckets = calloc(count, sizeof(*rows->buckets));
-    BASE_ASSERT(rows->buckets);
+    rows->buckets = base_calloc(count, sizeof(*rows->buckets));
     rows->bucket_count = count;
     for (size_t i = 0; i < old_count; i++)
         for (struct row *row = old[i], *next; row; row = next) {
@@ -102,8 +101,7 @@ static struct row *find(const struct txn__rows *rows, struct base_bytes key)
 
 struct txn__rows *txn__rows_new(size_t bytes_max, uint64_t evicted, uint64_t seed)
 {
-    struct txn__rows *rows = calloc(1, sizeof(*rows));
-    BASE_ASSERT(rows);
+    struct txn__rows *rows = base_calloc(1, sizeof(*rows));
     RB_INIT(&rows->tree);
     TAILQ_INIT(&rows->uses);
     rows->pins.before = rows->pins.after = &rows->pins;
@@ -151,8 +149,7 @@ void txn__rows_free(struct txn__rows *rows)
 
 static struct row *row_new(struct txn__rows *rows, struct base_bytes key)
 {
-    struct row *row = malloc(sizeof(*row) + key.len);
-    BASE_ASSERT(row);
+    struct row *row = base_malloc(sizeof(*row) + key.len);
     *row =
         (struct row){ .len = (uint32_t)key.len, .hash = base_hash(key.data, key.len, rows->seed) };
     if (key.len)
@@ -168,8 +165,7 @@ static struct row *row_new(struct txn__rows *rows, struct base_bytes key)
 static struct txn__version *version_new(struct txn__rows *rows, struct row *row, uint64_t timestamp,
                                         bool is_delete, struct base_bytes value)
 {
-    struct txn__version *version = malloc(sizeof(*version) + value.len);
-    BASE_ASSERT(version);
+    struct txn__version *version = base_malloc(sizeof(*version) + value.len);
     *version = (struct txn__version){ .older = row->newest,
                                       .row = row,
                                       .timestamp = timestamp,

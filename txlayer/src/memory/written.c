@@ -149,8 +149,7 @@ static void raise_to(struct txn__written *written, struct txn__span *node, uint6
 static struct txn__span *add(struct txn__written *written, struct base_bytes first,
                              struct base_bytes last, uint64_t timestamp)
 {
-    struct txn__span *span = malloc(sizeof(*span) + first.len + last.len);
-    BASE_ASSERT(span);
+    struct txn__span *span = base_malloc(sizeof(*span) + first.len + last.len);
     *span = (struct txn__span){ .timestamp = timestamp,
                                 .priority = base_hash(first.data, first.len, written->seed),
                                 .first_len = (uint32_t)first.len,
@@ -227,8 +226,7 @@ void txn__written_coarsen(struct txn__written *written, struct base_buf *hand)
             best = i;
         }
     }
-    base_buf_clear(hand);
-    base_buf_put_bytes(hand, txn__span_first(spans[count - 1]));
+    base_buf_set(hand, txn__span_first(spans[count - 1]));
     struct txn__span *a = spans[best], *b = spans[best + 1],
                      *newer = a->timestamp > b->timestamp ? a : b;
     written->root = erase(written->root, a); /* two spans must not begin with the same key */

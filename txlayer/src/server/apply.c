@@ -207,8 +207,8 @@ static void run_applier(void *arg)
     CH_FIBER_ENTRY();
     ch_work_for_writers();
     struct txn__lead *lead = arg;
-    struct chunk chunk = { .writes = calloc(TXN__MUTATIONS_MAX, sizeof(struct txn__cell_write)) };
-    BASE_ASSERT(chunk.writes);
+    struct chunk chunk = { .writes =
+                               base_calloc(TXN__MUTATIONS_MAX, sizeof(struct txn__cell_write)) };
     while (!lead->closed && !ch_cancelled()) {
         if (txn__apply_is_stale(lead))
             skip_stale(lead);

@@ -334,7 +334,7 @@ static CH_WAITS struct base_status submit(struct txn__lead *lead, struct txn__op
 
 void txn__commit_submit(struct txn__lead *lead, struct txn__op *op, ch_time deadline)
 {
-    ch_done_init(&op->done);
+    op->done = (struct ch_done){ 0 };
     struct base_status status = submit(lead, op, deadline);
     if (op->state != TXN__OP_QUEUED)
         txn__op_finish(op, 0, status);

@@ -22,15 +22,13 @@ struct txn__lane *txn__lane_of(struct txn__lead *lead, struct base_bytes databas
     struct txn__lane *lane = find(lead, database);
     if (lane)
         return lane;
-    lane = calloc(1, sizeof(*lane) + database.len + 1);
-    BASE_ASSERT(lane);
+    lane = base_calloc(1, sizeof(*lane) + database.len + 1);
     memcpy(lane->name, database.data, database.len);
     lane->lead = lead;
     lane->database = lane->following.database = base_bytes(lane->name, database.len);
     lane->first = txn__shard_is_first(lead->shard, database);
     TAILQ_INIT(&lane->queue);
     TAILQ_INIT(&lane->claims);
-    ch_mutex_init(&lane->catching_up);
     HASH_ADD_KEYPTR(hh, lead->lanes, lane->name, database.len, lane);
     return lane;
 }

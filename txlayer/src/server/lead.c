@@ -47,8 +47,7 @@ void txn__metrics_init(struct ch_env *env, struct txn__metrics *metrics)
 
 struct txn__lead *txn__lead_new(struct txn__shard *shard)
 {
-    struct txn__lead *lead = calloc(1, sizeof(*lead));
-    BASE_ASSERT(lead);
+    struct txn__lead *lead = base_calloc(1, sizeof(*lead));
     lead->env = shard->env;
     lead->shard = shard;
     shard->users++;
@@ -64,11 +63,6 @@ struct txn__lead *txn__lead_new(struct txn__shard *shard)
     snprintf(lead->applying, sizeof(lead->applying), "applying of shard %u", shard->index);
     snprintf(lead->copying, sizeof(lead->copying), "copying of shard %u", shard->index);
     snprintf(lead->resolving, sizeof(lead->resolving), "deciding in shard %u", shard->index);
-    ch_cond_init(&lead->changed);
-    ch_cond_init(&lead->over);
-    ch_cond_init(&lead->apply_cond);
-    ch_cond_init(&lead->commit_cond);
-    ch_cond_init(&lead->unlocked);
     ch_sem_init(&lead->passing, 1);
     ch_gate_init(&lead->gate, lead->env, "txn lead");
     TAILQ_INIT(&lead->flights);

@@ -20,8 +20,7 @@ void txn__op_finish(struct txn__op *op, uint64_t timestamp, struct base_status s
 
 struct txn__flight *txn__flight_begin(struct txn__lead *lead)
 {
-    struct txn__flight *flight = calloc(1, sizeof(*flight));
-    BASE_ASSERT(flight);
+    struct txn__flight *flight = base_calloc(1, sizeof(*flight));
     flight->number = ++lead->flights_begun;
     flight->least = flight->least_own = UINT64_MAX;
     TAILQ_INIT(&flight->ops);

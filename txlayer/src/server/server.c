@@ -85,13 +85,11 @@ static CH_WAITS struct base_status start(const struct ch_service_start *how, voi
             "%s is missing: a txserver finds the others by the cell's names, and "
             "keeps the shards' logs in its folder",
             how->naming ? "--data-dir" : "--names");
-    struct txn__server *server = calloc(1, sizeof(*server));
-    BASE_ASSERT(server);
+    struct txn__server *server = base_calloc(1, sizeof(*server));
     server->env = how->env;
     server->config = config;
     server->rpc = how->server;
     server->data_dir = base_arena_strdup(&server->arena, how->common->data_dir);
-    ch_done_init(&server->may_serve);
     txn__metrics_init(how->env, &server->metrics);
     ch_gate_init(&server->gate, how->env, "txn server");
     struct tab_client_options tablet = {

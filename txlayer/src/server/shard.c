@@ -102,8 +102,7 @@ void txn__shard_batch_written(struct txn__shard *shard)
 
 static struct txn__batch *part_begin(const struct txn__arrival *arrival, uint64_t term)
 {
-    struct txn__batch *batch = calloc(1, sizeof(*batch));
-    BASE_ASSERT(batch);
+    struct txn__batch *batch = base_calloc(1, sizeof(*batch));
     batch->term = term;
     batch->least = UINT64_MAX;
     batch->first = arrival->index;
@@ -288,8 +287,7 @@ static void run_taker(void *arg)
 
 static void arrive(struct txn__shard *shard, uint64_t index, bool is_image, struct base_bytes bytes)
 {
-    struct txn__arrival *arrival = malloc(sizeof(*arrival) + bytes.len);
-    BASE_ASSERT(arrival);
+    struct txn__arrival *arrival = base_malloc(sizeof(*arrival) + bytes.len);
     *arrival = (struct txn__arrival){ .index = index, .is_image = is_image, .len = bytes.len };
     if (bytes.len)
         memcpy(arrival->bytes, bytes.data, bytes.len);
@@ -408,9 +406,9 @@ struct base_status txn__shard_open(struct txn__shard *shard, const struct con_lo
     own.group = shard->name;
     own.snapshot_bytes_min = shard->config->log_bytes;
     TAILQ_INIT(&shard->arrivals);
-    ch_cond_init(&shard->arrived);
-    ch_cond_init(&shard->taken);
-    ch_cond_init(&shard->turn);
+    shard->arrived = (struct ch_cond){ 0 };
+    shard->taken = (struct ch_cond){ 0 };
+    shard->turn = (struct ch_cond){ 0 };
     ch_gate_init(&shard->gate, shard->env, "txn shard");
     TAILQ_INIT(&shard->batches);
     shard->ids = txn__ids_new(TXN__IDS_MAX);

@@ -36,8 +36,7 @@ struct txn__mapped *txn__agreed_mapped(const struct txn__agreed *agreed, struct 
 
 static void add_prepared(struct txn__agreed *agreed, const prepared_t *step)
 {
-    struct txn__prepared *prepared = calloc(1, sizeof(*prepared));
-    BASE_ASSERT(prepared);
+    struct txn__prepared *prepared = base_calloc(1, sizeof(*prepared));
     prepared->step = (prepared_t *)ch_proto_copy(&step->base, &prepared->arena);
     HASH_ADD_KEYPTR(hh, agreed->prepared, prepared->step->op->attempt->id.data, TXN__ID_BYTES,
                     prepared);
@@ -53,8 +52,7 @@ static void drop_prepared(struct txn__agreed *agreed, struct txn__prepared *prep
 static void add_committed(struct txn__agreed *agreed, const txn__decided *decided,
                           const uint32_t *shards, size_t count)
 {
-    struct txn__committed *committed = calloc(1, sizeof(*committed) + count * sizeof(*shards));
-    BASE_ASSERT(committed);
+    struct txn__committed *committed = base_calloc(1, sizeof(*committed) + count * sizeof(*shards));
     memcpy(committed->attempt, decided->attempt.data, TXN__ID_BYTES);
     memcpy(committed->shards, shards, count * sizeof(*shards));
     committed->shard_count = count;
@@ -81,8 +79,7 @@ static void drop_mapped(struct txn__agreed *agreed, struct txn__mapped *mapped)
 
 static void put_mapped(struct txn__agreed *agreed, const database_t *database)
 {
-    struct txn__mapped *mapped = calloc(1, sizeof(*mapped));
-    BASE_ASSERT(mapped);
+    struct txn__mapped *mapped = base_calloc(1, sizeof(*mapped));
     drop_mapped(agreed, txn__agreed_mapped(agreed, ch_bytes_of(database->name)));
     mapped->database = (database_t *)ch_proto_copy(&database->base, &mapped->arena);
     HASH_ADD_KEYPTR(hh, agreed->mapped, mapped->database->name.data, database->name.len, mapped);

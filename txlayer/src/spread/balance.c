@@ -187,8 +187,7 @@ void txn__sample_add(struct txn__sample *sample, struct base_bytes group)
     if (sample->seen++ % ((uint64_t)1 << sample->halvings))
         return;
     if (!sample->groups)
-        sample->groups = calloc(TXN__SAMPLE_MAX, sizeof(*sample->groups));
-    BASE_ASSERT(sample->groups);
+        sample->groups = base_calloc(TXN__SAMPLE_MAX, sizeof(*sample->groups));
     if (sample->count == TXN__SAMPLE_MAX) {
         sample->count /= 2;
         sample->halvings++;

@@ -3,6 +3,7 @@
 
 #include <stdlib.h>
 
+#include "base/search.h"
 #include "base/codec.h"
 
 static void add(struct txn__key_set *set, struct base_bytes key)
@@ -37,14 +38,7 @@ void txn__footprint_init(struct txn__footprint *print, const txn__commit_op *op,
 /* The first key at or above `from`. NULL: there is none. */
 static const struct base_bytes *first_from(const struct txn__key_set *set, struct base_bytes from)
 {
-    size_t low = 0, high = set->count;
-    while (low < high) {
-        size_t middle = (low + high) / 2;
-        if (base_bytes_cmp(set->keys[middle], from) < 0)
-            low = middle + 1;
-        else
-            high = middle;
-    }
+    size_t low = BASE_SEARCH(i, set->count, base_bytes_cmp(set->keys[i], from) < 0);
     return low < set->count ? &set->keys[low] : NULL;
 }
 

@@ -5,6 +5,8 @@
 #include "txlayer/plan.h"
 #include "txlayer/txlayer.h"
 
+#include "base/search.h"
+
 #define WITH_THIS_MAP UINT64_MAX
 
 typedef Strata__Txlayer__V1__Map__Range range_t;
@@ -73,15 +75,8 @@ struct base_status txn__map_check(const txn__map *map)
 
 uint32_t txn__map_shard(const txn__map *map, struct base_bytes group)
 {
-    size_t low = 0, high = map->n_ranges;
-    while (high - low > 1) {
-        size_t middle = (low + high) / 2;
-        if (base_bytes_cmp(start_of(map, middle), group) <= 0)
-            low = middle;
-        else
-            high = middle;
-    }
-    return map->ranges[low]->shard;
+    size_t at = BASE_SEARCH(i, map->n_ranges - 1, base_bytes_cmp(start_of(map, i + 1), group) <= 0);
+    return map->ranges[at]->shard;
 }
 
 size_t txn__map_place(const txn__map *map, uint32_t shard)

@@ -10,12 +10,6 @@ void txn__skips_free(struct txn__skips *skips)
     *skips = (struct txn__skips){ 0 };
 }
 
-static void set(struct base_buf *place, struct base_bytes to)
-{
-    base_buf_clear(place);
-    base_buf_put_bytes(place, to);
-}
-
 void txn__skips_add(struct txn__skips *skips, bool descending, struct base_bytes from,
                     struct base_bytes to, uint64_t timestamp)
 {
@@ -23,7 +17,7 @@ void txn__skips_add(struct txn__skips *skips, bool descending, struct base_bytes
     for (struct txn__skip *skip = slot; skip < skips->at + TXN__SKIPS_MAX; skip++) {
         bool alike = skip->descending == descending;
         if (alike && base_bytes_eq(base_buf_bytes(&skip->to), from)) { /* the scan's next page */
-            set(&skip->to, to);
+            base_buf_set(&skip->to, to);
             skip->timestamp = timestamp < skip->timestamp ? timestamp : skip->timestamp;
             return;
         }
@@ -38,8 +32,8 @@ void txn__skips_add(struct txn__skips *skips, bool descending, struct base_bytes
         return;
     slot->descending = descending;
     slot->timestamp = timestamp;
-    set(&slot->from, from);
-    set(&slot->to, to);
+    base_buf_set(&slot->from, from);
+    base_buf_set(&slot->to, to);
 }
 
 const struct txn__skip *txn__skips_find(const struct txn__skips *skips, bool descending,

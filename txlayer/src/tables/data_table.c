@@ -4,7 +4,6 @@
  *   KiB, its qualifiers at 16 KiB. Cells are in the order of full keys.
  *   Cell timestamp: the commit timestamp x TXN__TIMESTAMP_SCALE.
  *   Cell value: 00 for a delete; 01 and the value otherwise. */
-#include "memory/array.h"
 #include "request.h"
 #include "tables.h"
 
@@ -148,8 +147,7 @@ static void scanned(struct scanner *scanner, const struct tab_row *row, const st
     if (base_bytes_cmp(full, scanner->range->from) < 0 ||
         base_bytes_cmp(full, scanner->range->to) >= 0)
         return;
-    scanner->rows =
-        txn__array_room(scanner->arena, scanner->rows, scanner->count, sizeof(*scanner->rows));
+    BASE_GROW(scanner->arena, scanner->rows, scanner->count);
     struct txn__table_row *out = &scanner->rows[scanner->count++];
     out->key = full;
     out->seen = seen_of(cell);
@@ -224,8 +222,7 @@ struct garbage_finder {
 
 static void found_garbage(struct garbage_finder *finder, struct base_bytes key, uint64_t below)
 {
-    finder->garbage =
-        txn__array_room(finder->arena, finder->garbage, finder->count, sizeof(*finder->garbage));
+    BASE_GROW(finder->arena, finder->garbage, finder->count);
     finder->garbage[finder->count++] = (struct txn__garbage){ key, below };
 }
 

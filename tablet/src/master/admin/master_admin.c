@@ -53,8 +53,7 @@ void tab_admin_handle(struct tab_master *master, const struct ch_service *servic
                       const struct tab_admin_method *methods, size_t count)
 {
     for (size_t i = 0; i < count; i++) {
-        struct tab_admin_entry *entry = malloc(sizeof(*entry));
-        BASE_ASSERT(entry != NULL);
+        struct tab_admin_entry *entry = base_malloc(sizeof(*entry));
         *entry = (struct tab_admin_entry){ master->admin_entries, master, &methods[i] };
         master->admin_entries = entry;
         ch_server_handle(master->rpc, &service->methods[methods[i].method], on_call, entry);
@@ -163,10 +162,8 @@ const char *tab_list_prefix(struct base_bytes parent, const char *kind, struct b
 
 const char *tab_digest(const ProtobufCMessage *message, struct base_arena *arena)
 {
-    struct base_buf bytes = { 0 };
-    ch_proto_encode(message, &bytes);
+    struct base_bytes bytes = ch_proto_bytes(arena, message);
     uint64_t hash = base_hash(bytes.data, bytes.len, 0);
-    base_buf_free(&bytes);
     return base_arena_printf(arena, "%016llx", (unsigned long long)hash);
 }
 

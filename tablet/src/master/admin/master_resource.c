@@ -134,18 +134,6 @@ Google__Protobuf__Timestamp *tab_admin_now(struct tab_admin *admin)
     return tab_timestamp(ch_wall_us(admin->master->env), admin->arena);
 }
 
-Google__Protobuf__Any *tab_any_of(const ProtobufCMessage *message, struct base_arena *arena)
-{
-    struct base_buf value = { 0 };
-    Google__Protobuf__Any *any = CH_MESSAGE(arena, Google__Protobuf__Any, google__protobuf__any);
-    ch_proto_encode(message, &value);
-    any->type_url =
-        ch_data_str(base_arena_printf(arena, "type.googleapis.com/%s", message->descriptor->name));
-    any->value = ch_data_of(base_bytes_dup(arena, base_buf_bytes(&value)));
-    base_buf_free(&value);
-    return any;
-}
-
 static int newest_first(const void *a, const void *b)
 {
     struct base_bytes x = ((const struct tab_resource *)a)->row.key,
@@ -182,9 +170,9 @@ struct base_status tab_operation_reply(struct tab_admin *admin, ProtobufCBinaryD
         admin->arena, "%s%016llx%04x", prefix, (unsigned long long)ch_wall_us(admin->master->env),
         (unsigned)ch_random_below(admin->master->env, 1 << 16)));
     operation->done = true;
-    operation->metadata = tab_any_of(metadata, admin->arena);
+    operation->metadata = ch_any_of(admin->arena, metadata);
     operation->result_case = GOOGLE__LONGRUNNING__OPERATION__RESULT_RESPONSE;
-    operation->response = tab_any_of(response, admin->arena);
+    operation->response = ch_any_of(admin->arena, response);
     *reply = operation;
     BASE_TRY(tab_resource_create(admin, &tab_operations, ch_bytes_of(operation->name), operation));
     return forget_old(admin, tab_name_head(instance, TAB_PROJECT_PARTS));

@@ -57,7 +57,6 @@ bool tab_profile_names(const Google__Bigtable__Admin__V2__AppProfile *profile,
 /* ---- operations ---- The public service does some changes in long-running operations. Here they
  * are done at once: the operation comes back done, and can be asked for again. */
 Google__Protobuf__Timestamp *tab_admin_now(struct tab_admin *admin);
-Google__Protobuf__Any *tab_any_of(const ProtobufCMessage *message, struct base_arena *arena);
 /* It is kept under the instance of `resource`, which is a name, until its project has too many. */
 struct base_status tab_operation_reply(struct tab_admin *admin, ProtobufCBinaryData resource,
                                        const ProtobufCMessage *metadata,

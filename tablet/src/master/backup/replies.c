@@ -77,11 +77,11 @@ static operation_t *operation_of(struct tab_admin *admin, ProtobufCBinaryData re
     operation_t *operation = CH_MESSAGE(admin->arena, operation_t, google__longrunning__operation);
     operation->name = ch_data_str(base_arena_printf(
         admin->arena, "operations/%.*s/operations/%" PRIu64, BASE_FMT(ch_bytes_of(resource)), id));
-    operation->metadata = tab_any_of(metadata, admin->arena);
+    operation->metadata = ch_any_of(admin->arena, metadata);
     operation->done = response != NULL;
     if (response) {
         operation->result_case = GOOGLE__LONGRUNNING__OPERATION__RESULT_RESPONSE;
-        operation->response = tab_any_of(response, admin->arena);
+        operation->response = ch_any_of(admin->arena, response);
     }
     return operation;
 }

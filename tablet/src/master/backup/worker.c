@@ -305,9 +305,7 @@ static void bill_stored(void *self, struct ch_stored *stored)
 
 void tab_backup_worker_new(struct tab_master *master)
 {
-    master->backup_worker = calloc(1, sizeof(*master->backup_worker));
-    BASE_ASSERT(master->backup_worker != NULL);
-    ch_cond_init(&master->backup_worker->changed);
+    master->backup_worker = base_calloc(1, sizeof(*master->backup_worker));
     ch_usage_stores(master->env, bill_stored, master->backup_worker);
 }
 

@@ -2,7 +2,6 @@
  * tabletmaster that leads, whose address is the value of its lock in naming. While there is no
  * leader, they wait for one until their deadline. */
 #include <stdio.h>
-#include <stdlib.h>
 
 #include "google/bigtable/admin/v2/bigtable_instance_admin.strata.h"
 #include "google/bigtable/admin/v2/bigtable_table_admin.strata.h"
@@ -79,8 +78,7 @@ void tab_register_forwarded(struct tab_server *server)
     size_t total = 0;
     for (size_t s = 0; s < sizeof(services) / sizeof(services[0]); s++)
         total += services[s]->method_count;
-    server->forwarded = calloc(total, sizeof(*server->forwarded));
-    BASE_ASSERT(server->forwarded != NULL);
+    server->forwarded = base_calloc(total, sizeof(*server->forwarded));
     for (size_t s = 0, at = 0; s < sizeof(services) / sizeof(services[0]); s++) {
         ch_server_add_service(server->rpc, services[s]);
         for (size_t m = 0; m < services[s]->method_count; m++) {

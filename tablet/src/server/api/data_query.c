@@ -111,23 +111,17 @@ static void add_expiry(struct ch_call *call, const struct base_status *status)
         violation = GOOGLE__RPC__PRECONDITION_FAILURE__VIOLATION__INIT,
         *violations = &violation;
     Google__Rpc__PreconditionFailure failure = GOOGLE__RPC__PRECONDITION_FAILURE__INIT;
-    Google__Protobuf__Any detail = GOOGLE__PROTOBUF__ANY__INIT, *details = &detail;
     Google__Rpc__Status whole = GOOGLE__RPC__STATUS__INIT;
-    struct base_buf inner = { 0 }, outer = { 0 };
+    struct base_arena *arena = ch_call_arena(call);
     violation.type = ch_data_str("PREPARED_QUERY_EXPIRED");
     violation.description = whole.message = ch_data_str(base_status_text(status));
     failure.violations = &violations;
     failure.n_violations = 1;
-    ch_proto_encode(&failure.base, &inner);
-    detail.type_url = ch_data_str("type.googleapis.com/google.rpc.PreconditionFailure");
-    detail.value = ch_data_of(base_buf_bytes(&inner));
+    Google__Protobuf__Any *details = ch_any_of(arena, &failure.base);
     whole.code = status->code;
     whole.details = &details;
     whole.n_details = 1;
-    ch_proto_encode(&whole.base, &outer);
-    ch_call_add_trailer(call, "grpc-status-details-bin", base_buf_bytes(&outer));
-    base_buf_free(&inner);
-    base_buf_free(&outer);
+    ch_call_add_trailer(call, "grpc-status-details-bin", ch_proto_bytes(arena, &whole.base));
 }
 
 /* The query's own error comes before `status`. */

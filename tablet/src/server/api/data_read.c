@@ -49,8 +49,7 @@ struct read {
 
 static void note_done(struct read *read, struct base_bytes row)
 {
-    base_buf_clear(&read->done);
-    base_buf_put_bytes(&read->done, row);
+    base_buf_set(&read->done, row);
     read->any_done = true;
 }
 
@@ -210,8 +209,7 @@ static void note_chunks(struct read *read, struct passing *passing,
     for (size_t i = 0; i < message->n_chunks; i++) {
         const Google__Bigtable__V2__ReadRowsResponse__CellChunk *chunk = message->chunks[i];
         if (chunk->row_key.len) {
-            base_buf_clear(&passing->row);
-            base_buf_put_bytes(&passing->row, ch_bytes_of(chunk->row_key));
+            base_buf_set(&passing->row, ch_bytes_of(chunk->row_key));
         }
         passing->cells += chunk->value_size == 0;
         if (chunk->row_status_case ==

@@ -383,8 +383,7 @@ static CH_WAITS struct base_status modify_row(struct tab_tablet *tablet, const m
         to->old_bytes += found ? cell.value.len : 0;
         if (to->old_bytes > to->old_bytes_max)
             break;
-        base_buf_clear(&value);
-        base_buf_put_bytes(&value, found ? cell.value : BASE_BYTES_EMPTY);
+        base_buf_set(&value, found ? cell.value : BASE_BYTES_EMPTY);
         for (; step < end && !base_failed(status) &&
                by_column(first, step->family, step->qualifier) == 0;
              step++)

@@ -102,7 +102,6 @@ static CH_WAITS struct base_status send_or_cut(struct ch_call *call, struct base
     struct sending sending = { .call = call, .row = message };
     struct ch_gather gather;
     bool cut = false;
-    ch_done_init(&sending.done);
     ch_gather_init(&gather, "large row");
     ch_gather_add(&gather, send_fiber, &sending);
     for (ch_time until = since + TAB_ROW_TAKEN_S * CH_S;

@@ -134,7 +134,6 @@ struct base_status tab_room_take(struct tab_room_share *share, uint64_t bytes, c
     if (room->waiting >= TAB_ROOM_WAITING_MAX)
         return refusal(room, "too many writers wait for room in memory");
     struct tab_room_waiter waiter = { .bytes = bytes };
-    ch_done_init(&waiter.let_in);
     if (!share->first)
         join_ring(share);
     *share->end = &waiter;

@@ -27,8 +27,7 @@ struct tab_rowlock {
 void tab_rowlocks_init(struct tab_rowlocks *locks)
 {
     *locks = (struct tab_rowlocks){ .bucket_count = BUCKETS };
-    locks->buckets = calloc(BUCKETS, sizeof(*locks->buckets));
-    BASE_ASSERT(locks->buckets != NULL);
+    locks->buckets = base_calloc(BUCKETS, sizeof(*locks->buckets));
 }
 
 void tab_rowlocks_destroy(struct tab_rowlocks *locks)
@@ -46,8 +45,7 @@ static struct tab_rowlock *find(struct tab_rowlocks *locks, uint64_t tablet, str
         if (lock->hash == hash && lock->tablet == tablet &&
             base_bytes_eq(base_bytes(lock->row, lock->row_len), row))
             return lock;
-    struct tab_rowlock *lock = calloc(1, sizeof(*lock) + row.len);
-    BASE_ASSERT(lock != NULL);
+    struct tab_rowlock *lock = base_calloc(1, sizeof(*lock) + row.len);
     lock->hash = hash;
     lock->tablet = tablet;
     lock->row_len = row.len;
@@ -108,7 +106,6 @@ enum ch_outcome tab_rowlock_take(struct tab_rowlocks *locks, uint64_t tablet, st
         return CH_OK;
     }
     struct waiter waiter = { .alone = alone };
-    ch_done_init(&waiter.done);
     *lock->end = &waiter;
     lock->end = &waiter.next;
     enum ch_outcome outcome = CH_TRACE_WAIT("a row's lock", ch_done_wait(&waiter.done, deadline));

@@ -12,7 +12,6 @@ void tab_space_init(struct tab_space *space, struct ch_env *env, struct blk_clie
                     struct ch_gate *gate)
 {
     *space = (struct tab_space){ .env = env, .blk = blk, .gate = gate, .bytes_free = UINT64_MAX };
-    ch_cond_init(&space->told);
 }
 
 void tab_space_free(struct tab_space *space)
@@ -28,7 +27,7 @@ static void ask(void *arg)
     struct blk_space answer = { .bytes_free = UINT64_MAX };
     base_status_drop(blk_space(space->blk, ch_in(space->env, ANSWER_MS * CH_MS), &arena, &answer));
     free(space->full);
-    space->full = answer.full ? strdup(answer.full) : NULL;
+    space->full = answer.full ? base_strdup(answer.full) : NULL;
     space->bytes_free = answer.bytes_free;
     space->asked = ch_now(space->env);
     space->asking = false;

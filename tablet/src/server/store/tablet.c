@@ -34,8 +34,7 @@ struct tab_ranges *tab__ranges_new(const struct tab_range_delete *list, size_t c
     size_t bytes = 0;
     for (size_t i = 0; i < count; i++)
         bytes += list[i].start.len + list[i].end.len;
-    struct tab_ranges *ranges = calloc(1, sizeof(*ranges) + count * sizeof(*list) + bytes);
-    BASE_ASSERT(ranges != NULL);
+    struct tab_ranges *ranges = base_calloc(1, sizeof(*ranges) + count * sizeof(*list) + bytes);
     ranges->refs = 1;
     ranges->count = count;
     uint8_t *at = (uint8_t *)&ranges->list[count];
@@ -74,8 +73,7 @@ void tab__view_unref(struct tab_view *view)
 
 struct tab_view *tab__view_copy(const struct tab_view *view)
 {
-    struct tab_view *copy = malloc(sizeof(*copy));
-    BASE_ASSERT(copy != NULL);
+    struct tab_view *copy = base_malloc(sizeof(*copy));
     *copy = *view;
     copy->refs = 1;
     copy->generation++;

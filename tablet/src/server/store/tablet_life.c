@@ -15,7 +15,6 @@
  *    commit point.
  * 4. Write the left half's own row, and remove its record from the right half's.
  * Writers wait for the second flush and three writes to METADATA. */
-#include <stdlib.h>
 
 #include "chassis/fault.h"
 #include "chassis/log.h"
@@ -35,9 +34,8 @@ struct tab_tablet *tab_tablet_open(struct tab_store *store,
                                    const Strata__Tablet__V1__TabletMeta *meta,
                                    const uint8_t *version, struct tab_schema *schema)
 {
-    struct tab_tablet *tablet = calloc(1, sizeof(*tablet));
-    struct tab_view *view = calloc(1, sizeof(*view));
-    BASE_ASSERT(tablet != NULL && view != NULL);
+    struct tab_tablet *tablet = base_calloc(1, sizeof(*tablet));
+    struct tab_view *view = base_calloc(1, sizeof(*view));
     BASE_ASSERT(meta->n_files <= TAB_FILES_MAX && meta->n_ranges <= TAB_RANGES_MAX);
     *tablet = (struct tab_tablet){ .store = store,
                                    .refs = 1,
@@ -52,8 +50,6 @@ struct tab_tablet *tab_tablet_open(struct tab_store *store,
     memcpy(tablet->version, version, sizeof(tablet->version));
     base_buf_put_bytes(&tablet->start, ch_bytes_of(meta->start));
     base_buf_put_bytes(&tablet->end, ch_bytes_of(meta->end));
-    ch_cond_init(&tablet->changed);
-    ch_mutex_init(&tablet->commit);
     tab_room_share_init(&tablet->share,
                         &store->rooms[tab_level_of(meta->table, ch_bytes_of(meta->start))],
                         TAB_MEMTABLES_MAX * store->memtable_bytes);
@@ -67,8 +63,7 @@ struct tab_tablet *tab_tablet_open(struct tab_store *store,
             (struct tab_range_delete){ ch_bytes_of(meta->ranges[i]->start),
                                        ch_bytes_of(meta->ranges[i]->end), meta->ranges[i]->seq };
     view->ranges = tab__ranges_new(ranges, meta->n_ranges);
-    tablet->redo = calloc(meta->n_redo + 1, sizeof(*tablet->redo));
-    BASE_ASSERT(tablet->redo != NULL);
+    tablet->redo = base_calloc(meta->n_redo + 1, sizeof(*tablet->redo));
     for (size_t i = 0; i < meta->n_redo; i++)
         tablet->redo[tablet->redo_count++] = base_bytes_strdup(ch_bytes_of(meta->redo[i]));
     for (size_t i = 0; i < meta->n_files; i++)

@@ -42,10 +42,8 @@ void tab_store_rooms_init(struct tab_store *store, uint64_t memory_bytes_max)
 
 struct tab_wait *tab_wait_new(void)
 {
-    struct tab_wait *wait = calloc(1, sizeof(*wait));
-    BASE_ASSERT(wait != NULL);
+    struct tab_wait *wait = base_calloc(1, sizeof(*wait));
     wait->refs = 1;
-    ch_cond_init(&wait->changed);
     return wait;
 }
 
@@ -189,8 +187,7 @@ static struct base_status check_serving(const struct tab_tablet *tablet)
 
 static struct tab_write *write_new(struct tab_tablet *tablet, uint8_t kind, bool alone)
 {
-    struct tab_write *write = malloc(sizeof(*write));
-    BASE_ASSERT(write != NULL);
+    struct tab_write *write = base_malloc(sizeof(*write));
     *write =
         (struct tab_write){ .op = { .record = { tablet->id, .kind = kind }, .apply = on_applied },
                             .tablet = tab_tablet_ref(tablet),

@@ -302,22 +302,3 @@ Test(fiber, beyond_the_cap_spawn_says_resource_exhausted)
 }
 
 #endif
-
-Test(fiber, shuffle_gives_other_orders_from_other_seeds_and_the_same_from_the_same)
-{
-    char orders[3][64];
-    for (int run = 0; run < 3; run++) {
-        struct fixture *f = fixture_new();
-        f->loop.shuffle = run < 2 ? 42 : 43;
-        static struct numbered n[10];
-        for (int i = 0; i < 10; i++) {
-            n[i] = (struct numbered){ f, i };
-            fixture_spawn(f, fixture_trace_number, &n[i]);
-        }
-        fixture_run(f);
-        strcpy(orders[run], f->trace);
-        fixture_free(f);
-    }
-    cr_assert_str_eq(orders[0], orders[1]);
-    cr_assert_str_neq(orders[0], orders[2]);
-}

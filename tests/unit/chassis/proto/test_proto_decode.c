@@ -6,6 +6,8 @@
 #include "proto/proto_wire.h"
 #include "strata/test/v1/everything.strata.h"
 
+#include "base/codec.h"
+
 #define EVERYTHING (&strata__test__v1__everything__descriptor)
 #define B(lit) BASE_BYTES_LIT(lit)
 
@@ -314,5 +316,5 @@ Test(proto_decode, utf8)
         { B("12345678\xff"), false },
     };
     for (size_t i = 0; i < sizeof(cases) / sizeof(*cases); i++)
-        cr_assert_eq(ch__utf8_valid(cases[i].text), cases[i].valid, "case %zu", i);
+        cr_assert_eq(base_is_utf8(cases[i].text), cases[i].valid, "case %zu", i);
 }

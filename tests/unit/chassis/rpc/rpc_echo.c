@@ -188,7 +188,7 @@ static int run_main(struct ch_env *env, void *arg)
     CH_FIBER_ENTRY();
     struct run *run = arg;
     run->t.env = env;
-    base_arena_init(&run->t.arena);
+    run->t.arena = (struct base_arena){ 0 };
     run->body(&run->t);
     if (run->t.client)
         ch_client_free(run->t.client);

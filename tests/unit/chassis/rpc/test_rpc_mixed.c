@@ -137,17 +137,3 @@ RPC_TEST_REAL(out_of_descriptors)
     ch_offload(t->env, get_without_descriptors, &job);
     cr_assert(!job.early && strstr(job.answer, "200 OK"), "%s", job.answer);
 }
-
-/* Two addresses of one server: each serves both; the text names both. */
-RPC_TEST_REAL(two_addresses)
-{
-    struct base_status status;
-    t->server_options.http = &hello_handler;
-    echo_serve(t, "127.0.0.1:0,127.0.0.1:0");
-    const char *second = strchr(ch_server_address(t->server), ',');
-    cr_assert(second != NULL);
-    t->client = ch_client_new(t->env, second + 1, NULL);
-    cr_assert(echo_call(t, ECHO_METHOD(SAY), echo_request(t, "hi"), NULL, &status), "%s",
-              base_status_text(&status));
-    check_http(t, false);
-}

@@ -37,7 +37,7 @@ static struct {
     int starts, serves, retires, stops, cancelled_serves;
     bool retired_in_time;
     bool stop_was_cancelled;
-    int64_t answer, answer_told;
+    int64_t answer;
 } seen;
 
 static void later(void *arg)
@@ -102,15 +102,6 @@ static CH_WAITS void demo_retire(void *self)
                            ch_sleep_until(demo->env, ch_in(demo->env, CH_MS)) == CH_TIMEOUT;
 }
 
-static struct base_status demo_reconfigured(void *self, const char *key)
-{
-    struct demo *demo = self;
-    if (strcmp(key, "answer") == 0 && demo->config->answer < 0)
-        return base_status_make(BASE_INVALID_ARGUMENT, "answers are not negative");
-    seen.answer_told = demo->config->answer;
-    return BASE_STATUS_OK;
-}
-
 /* The analysis wants slots to be read in a fiber; a constant table is filled outside of one. */
 static struct ch_service_def demo_def(void)
 {
@@ -123,7 +114,6 @@ static struct ch_service_def demo_def(void)
     def.serve = demo_serve;
     def.stop = demo_stop;
     def.retire = demo_retire;
-    def.reconfigured = demo_reconfigured;
     return def;
 }
 
@@ -313,10 +303,9 @@ Test(service, faults_can_be_set_in_a_test_cell, .init = setup, .fini = cleanup, 
 
 Test(service, live_settings_change_while_it_runs, .init = setup, .fini = cleanup, .timeout = 60)
 {
-    /* By hand through the admin port, or by the file and SIGHUP; the service is told and may
-     * refuse; what is not live, unknown or wrong is refused in words. */
+    /* By hand through the admin port, or by the file and SIGHUP. What is not live, unknown or
+     * wrong is refused in words. */
     static const char *const requests[] = { "POST /configz?answer=8",
-                                            "POST /configz?answer=-1",
                                             "POST /configz?answer=many",
                                             "POST /configz?fail-at=x",
                                             "POST /configz?color=red",
@@ -327,7 +316,6 @@ Test(service, live_settings_change_while_it_runs, .init = setup, .fini = cleanup
                                             "HUP answer: 9",
                                             NULL };
     static const char *const wanted[] = { "answer: 8   # set here, live: what it answers",
-                                          "answers are not negative",
                                           "answer is \"many\", must be a whole number",
                                           "fail-at is read at the start only",
                                           "HTTP/1.1 404",
@@ -345,9 +333,8 @@ Test(service, live_settings_change_while_it_runs, .init = setup, .fini = cleanup
     for (size_t i = 0; requests[i]; i++)
         cr_assert_not_null(strstr(visitor.replies[i], wanted[i]), "%s gave\n%s", requests[i],
                            visitor.replies[i]);
-    cr_assert_not_null(strstr(visitor.replies[9], "log-level: error   # flag, live"));
+    cr_assert_not_null(strstr(visitor.replies[8], "log-level: error   # flag, live"));
     cr_assert_eq(seen.answer, 7);
-    cr_assert_eq(seen.answer_told, 9);
     replies_free(&visitor);
 }
 

@@ -189,10 +189,10 @@ static int crowd_main(struct ch_env *env, void *arg)
     ch_fiber_fn *const all[] = { waits_mutex,         waits_mutex, waits_sem,  waits_cond,
                                  waits_and_sets_done, waits_done,  waits_done, waits_file };
     ch_gate_init(&crowd->gate, env, "crowd");
-    ch_mutex_init(&crowd->mutex);
-    ch_done_init(&crowd->done);
+    crowd->mutex = (struct ch_mutex){ 0 };
+    crowd->done = (struct ch_done){ 0 };
     ch_sem_init(&crowd->sem, 0);
-    ch_cond_init(&crowd->cond);
+    crowd->cond = (struct ch_cond){ 0 };
     for (size_t i = 0; i < sizeof(all) / sizeof(all[0]); i++)
         cr_assert_eq(base_status_drop(ch_gate_spawn(&crowd->gate, "one of a crowd", all[i], crowd)),
                      BASE_OK);
@@ -256,8 +256,7 @@ Test(sim, a_node_may_crash_itself_and_has_no_effect_afterwards)
 static int deaf_main(struct ch_env *env, void *arg)
 {
     CH_FIBER_ENTRY();
-    struct ch_done never;
-    ch_done_init(&never);
+    struct ch_done never = { 0 };
     ch_done_wait_always(&never);
     return 0;
 }

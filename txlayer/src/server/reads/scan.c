@@ -199,10 +199,8 @@ static CH_WAITS struct base_status scan_part(struct scan *scan, struct base_aren
         .until = scan->until
     };
     struct txn__table_row *rows;
-    struct base_status status = txn__data_scan(scan->lead->shard->tables, &range, scan->deadline,
-                                               scratch, &rows, &count, &complete);
-    if (base_failed(status))
-        return status;
+    BASE_TRY(txn__data_scan(scan->lead->shard->tables, &range, scan->deadline, scratch, &rows,
+                            &count, &complete));
     if (scan->lead->closed)
         return txn__lead_gone(scan->lead);
     struct txn__part part = { .descending = down,
@@ -225,7 +223,7 @@ static CH_WAITS struct base_status scan_part(struct scan *scan, struct base_aren
     scan->spare = scan->spare ? more(scan->spare) : SPARE_ROWS;
     if (table_is_behind(scan, &range, rows, count))
         scan->found_spare = scan->found_spare ? more(scan->found_spare) : SPARE_ROWS;
-    return status;
+    return BASE_STATUS_OK;
 }
 
 /* A page takes a part of the time that is left, so that its rows still reach the client. */

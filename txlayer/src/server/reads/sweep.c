@@ -32,8 +32,7 @@ static CH_WAITS struct base_status next_database(struct sweep *sweep, struct bas
     struct base_bytes name;
     BASE_TRY(txn__data_next_database(shard->tables, base_buf_bytes(&sweep->database),
                                      ch_in(shard->env, TXN__TABLE_CALL_MS * CH_MS), arena, &name));
-    base_buf_clear(&sweep->database);
-    base_buf_put_bytes(&sweep->database, name);
+    base_buf_set(&sweep->database, name);
     if (name.len && txn__shard_is_first(shard, name))
         txn__full_key(name, BASE_BYTES_EMPTY, &sweep->cursor);
     sweep->much = false;

@@ -27,8 +27,7 @@ static size_t bytes_of(const txn__commit_op *op)
 
 static struct txn__claim *claim_new(struct txn__lane *lane, const txn__commit_op *op)
 {
-    struct txn__claim *claim = calloc(1, sizeof(*claim));
-    BASE_ASSERT(claim);
+    struct txn__claim *claim = base_calloc(1, sizeof(*claim));
     claim->lane = lane;
     claim->made = ch_now(lane->lead->env);
     claim->state = TXN__CLAIM_WAITING;

@@ -124,8 +124,7 @@ static CH_WAITS struct base_status next_database(struct copy *copy, struct base_
                 (unsigned long long)copy->rows);
         return save_mark(copy, true);
     }
-    base_buf_clear(&copy->database);
-    base_buf_put_bytes(&copy->database, name);
+    base_buf_set(&copy->database, name);
     base_buf_clear(&copy->start);
     copy->inside = true;
     return BASE_STATUS_OK;
@@ -207,8 +206,7 @@ static CH_WAITS struct base_status copy_page(struct copy *copy, struct base_aren
     BASE_TRY(put(copy->lead, cells, page.count));
     copy->rows += page.count;
     copy->inside = page.more;
-    base_buf_clear(&copy->start);
-    base_buf_put_bytes(&copy->start, page.next);
+    base_buf_set(&copy->start, page.next);
     return save_mark(copy, false);
 }
 

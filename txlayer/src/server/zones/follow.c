@@ -159,8 +159,7 @@ struct txn__peers {
 
 struct txn__peers *txn__peers_new(struct ch_env *env, struct ch_naming *naming)
 {
-    struct txn__peers *peers = calloc(1, sizeof(*peers));
-    BASE_ASSERT(peers);
+    struct txn__peers *peers = base_calloc(1, sizeof(*peers));
     peers->env = env;
     peers->naming = naming;
     return peers;
@@ -172,8 +171,7 @@ struct ch_client *txn__peer(struct txn__peers *peers, const char *target)
     for (size_t i = 0; i < peers->count; i++)
         if (strcmp(peers->all[i].target, target) == 0)
             return peers->all[i].client;
-    peers->all = realloc(peers->all, (peers->count + 1) * sizeof(*peers->all));
-    BASE_ASSERT(peers->all);
+    peers->all = base_realloc(peers->all, (peers->count + 1) * sizeof(*peers->all));
     snprintf(peers->all[peers->count].target, TXN__TARGET_MAX, "%s", target);
     peers->all[peers->count].client = ch_client_new(peers->env, target, &options);
     return peers->all[peers->count++].client;
