@@ -35,7 +35,7 @@ struct blk_append_options {
     bool create;    /* make the file when there is none */
     bool exclusive; /* with create: ALREADY_EXISTS when there is one */
     uint64_t fence; /* the caller's own growing token, such as a lock's epoch; 0: none.
-                          FAILED_PRECONDITION when the file has seen a greater one */
+                       FAILED_PRECONDITION when the file has seen a greater one */
 };
 /* Takes the file's next epoch and seals the blocks that an earlier writer left. They keep every
  * acknowledged byte, and maybe some that were not. *length: the file's length then. NOT_FOUND;

@@ -169,9 +169,7 @@ void blk__replica_bury(struct blk__store *store, struct blk__replica *r)
 
 char *blk__replica_path(const struct blk__store *store, uint64_t block, bool finished)
 {
-    char *path;
-    path = base_printf("%s/%016" PRIx64 ".%s", store->blocks_dir, block, finished ? "blk" : "open");
-    return path;
+    return base_printf("%s/%016" PRIx64 ".%s", store->blocks_dir, block, finished ? "blk" : "open");
 }
 
 /* ---- failing ---- */

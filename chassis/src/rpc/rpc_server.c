@@ -205,7 +205,7 @@ static CH_WAITS struct base_status listen_at(struct ch_server *server, const cha
     return BASE_STATUS_OK;
 }
 
-/* A mux accepts connections for gRPC, and for HTTP on the same ports, and speaks TLS for both. */
+/* A mux accepts connections for gRPC, and for HTTP on the same port, and speaks TLS for both. */
 static CH_WAITS struct base_status listen_mixed(struct ch_server *server, const char *address,
                                                 bool front, char bound[128])
 {

@@ -29,10 +29,7 @@ static const char id_magic[8] = "STRATID1";
 char *con__store_path(const struct con__store_local *store, const char *prefix, uint64_t number,
                       const char *suffix)
 {
-    char *path = NULL;
-
-    path = base_printf("%s/%s%020" PRIu64 "%s", store->dir, prefix, number, suffix);
-    return path;
+    return base_printf("%s/%s%020" PRIu64 "%s", store->dir, prefix, number, suffix);
 }
 
 bool con__store_name_parse(const char *name, const char *prefix, uint64_t *number)
