@@ -168,11 +168,11 @@ struct base_status cli_tasks_list(struct cli *cli, const char *job,
 struct base_status cli_task_find(struct cli *cli, const char *job, uint32_t index,
                                  CLI_PB(Task) * *task) CH_WAITS BASE_MUST_CHECK;
 /* Prints "strata: <text>", with a hint where one helps. Frees the status, returns CLI_FAILED. */
-int cli_fail(struct cli *cli, struct base_status status) CH_WAITS;
+int cli_fail(struct cli *cli, struct base_status status);
 /* Whether a cell on this computer has no process. Says so on stderr. */
 bool cli_stopped_say(struct cli *cli);
-/* Whether a clustermaster refuses this machine, to which the cell then looks dead. Says so too. */
-bool cli_forgotten_say(struct cli *cli) CH_WAITS;
+/* Says so if a clustermaster refuses this machine, to which the cell then looks dead. */
+void cli_forgotten_say(struct cli *cli) CH_WAITS;
 /* Prints the usage of one verb; with NULL, the command's own of main.c. Returns CLI_USAGE. */
 int cli_usage(const char *text);
 const char *cli_str(struct cli *cli, ProtobufCBinaryData data);

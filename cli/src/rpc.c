@@ -251,7 +251,7 @@ bool cli_stopped_say(struct cli *cli)
     return stopped;
 }
 
-bool cli_forgotten_say(struct cli *cli)
+void cli_forgotten_say(struct cli *cli)
 {
     bool forgotten = false;
 
@@ -269,7 +269,6 @@ bool cli_forgotten_say(struct cli *cli)
                 "strata: machine %s is not on the roster: the cell has forgotten or replaced it.\n"
                 "        The cell itself may be healthy; ask on another machine.\n",
                 cli->cell.self);
-    return forgotten;
 }
 
 /* Without a majority, a clustermaster that runs keeps a call until its deadline. */
@@ -289,7 +288,7 @@ int cli_fail(struct cli *cli, struct base_status status)
     if (cli->cell_there &&
         (status.code == BASE_UNAVAILABLE || strstr(text, "no leader answered") ||
          master_is_late(cli, &status)) &&
-        !cli_stopped_say(cli) && !cli_forgotten_say(cli))
+        !cli_stopped_say(cli))
         fprintf(stderr,
                 "        see strata status and strata masters; most clustermasters (%s) must run\n",
                 cli_master_addresses(cli));
