@@ -29,11 +29,14 @@ function call(method, request, headers) {
 }
 const traceparent = id => `00-${id}-0123456789abcdef-01`;
 const pathNs = trace => trace.path.reduce((sum, part) => sum + part.ns, 0);
-async function traced(method, request) {
+async function sampled(method, request) {
   const id = crypto.randomBytes(16).toString('hex'), answer = await call(method, request, { traceparent: traceparent(id) });
   assert.deepStrictEqual([answer.code, answer.id], [0, id]);
-  const trace = await json('trace', id);
-  return { ...trace, id, share: pathNs(trace) / answer.ns };
+  return answer;
+}
+async function traced(method, request) {
+  const { id, ns } = await sampled(method, request), trace = await json('trace', id);
+  return { ...trace, id, share: pathNs(trace) / ns };
 }
 
 const keys = (from, count) => Array.from({ length: count }, (_, i) => ({ path: [{ kind: 'Thing', id: from + i + 1 }] }));
@@ -66,8 +69,8 @@ script(async () => {
   await check('a commit has the leader and a follower', () => matches(Commit, i => commit(i, 1), replicated));
   await check('a commit of 500 entities has the same spans', () => matches(Commit, () => commit(0, 500), replicated));
   await check('commits that share messages and log entries each have all spans', async () => {
-    const traces = await Promise.all(Array.from({ length: 24 }, (_, i) => traced(Commit, commit(i, 1))));
-    assert(traces.every(replicated));
+    const answers = await Promise.all(Array.from({ length: 24 }, (_, i) => sampled(Commit, commit(i, 1))));
+    for (const { id } of answers) assert(replicated(await json('trace', id))); // 24 commands at once would starve each other
   });
   await check("a write of Bigtable's has two blockservers at least", async () => {
     const parent = 'projects/shop/instances/one';
@@ -108,6 +111,10 @@ script(async () => {
     assert.strictEqual(code, grpc.status.INVALID_ARGUMENT);
     assert.match(await strata('slow', '--failed'), new RegExp(`${id} .* Datastore/Lookup: INVALID_ARGUMENT`));
     await assert.rejects(strata('trace', 'cd'.repeat(16)), /no process keeps/);
+  });
+  await check('a trace that a silent process may keep is not said to be gone', async () => {
+    await strata('kill', 'compactor/0', '-STOP');
+    await assert.rejects(strata('trace', 'cd'.repeat(16)), /compactor\/0 did not answer/).finally(() => strata('kill', 'compactor/0', '-CONT'));
   });
   await check('a slow request is kept, names its cause, and reaches the collector as a tree', async () => {
     const signal = name => Promise.all([0, 1, 2].map(task => strata('kill', `tabletserver/${task}`, name)));

@@ -262,6 +262,9 @@ struct base_status console_get_trace(struct console_cell *cell,
         else
             *reply = rows;
     }
+    if (!*reply && found.silent_count > 0)
+        return base_status_make(BASE_NOT_FOUND, "trace %s was not found, but %.*s did not answer",
+                                text, BASE_FMT(found.silent[0]));
     if (!*reply)
         return base_status_make(BASE_NOT_FOUND,
                                 "no process keeps trace %s: the request was not slow, failed or "
