@@ -31,7 +31,7 @@ struct ch_identity ch_call_identity(const struct ch_call *call);
 bool ch_call_is_admin(const struct ch_call *call);
 /* Whether the call came through the front door. */
 bool ch_call_is_front(const struct ch_call *call);
-/* What the client hears of a status, which is given. A handler's own result passes through here.
+/* Takes a status, and returns the one for the client. The server does this to a handler's result.
  * CANCELLED becomes UNAVAILABLE if the client has not cancelled, because clients repeat only the
  * latter. At a front door, the inner reason of an outage goes to the log instead. */
 struct base_status ch_call_for_client(const struct ch_call *call,

@@ -303,8 +303,8 @@ Test(service, faults_can_be_set_in_a_test_cell, .init = setup, .fini = cleanup, 
 
 Test(service, live_settings_change_while_it_runs, .init = setup, .fini = cleanup, .timeout = 60)
 {
-    /* By hand through the admin port, or by the file and SIGHUP. What is not live, unknown or
-     * wrong is refused in words. */
+    /* The admin port changes a setting, and so do the file and SIGHUP. The service refuses an
+     * unknown key, a key that is not live, and a wrong value. */
     static const char *const requests[] = { "POST /configz?answer=8",
                                             "POST /configz?answer=many",
                                             "POST /configz?fail-at=x",
