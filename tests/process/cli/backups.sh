@@ -64,6 +64,15 @@ shows restored backup restore "$vault" --database "$main" --as projects/p/databa
 same "$(tasks --database newest)" "$(tasks)" "the last good backup"
 "$strata" status | grep '^warning: backups:' && fail "a warning without a reason"
 
+# A damaged manifest may name any chunk, so nothing expires until somebody deletes it.
+old=$(backups | tail -n 1 | cut -d' ' -f1)
+touch "$vault/backups/2000-damaged"
+shows '' backup schedule --every 1s
+soon 'backups: the last try failed.*old ones stay.*2000-damaged' status
+shows '' backup verify "$vault" "$old"
+shows '' backup delete "$vault" 2000-damaged
+soon "backup $old has expired" logs backupscheduler/0
+
 # The path means another disk, as it does when the task moves. Then the right one is back.
 mkdir "$dir/other"
 ln -s vault "$dir/mount"
