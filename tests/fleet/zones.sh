@@ -21,6 +21,8 @@ refused 'north too' "$strata" zones connect south tower
 "$strata" zones connect north south tower
 voting() { "$strata" shards | tail -n +2 | tee shards && [ -s shards ] && ! grep -qvE '\(voter.*\(witness|\(witness.*\(voter' shards; }
 eventually voting
+eventually "$strata" --context tower status
+[[ $("$strata" --context tower status) != *blockmaster* ]] || fail "the witness misses a blockmaster, though it needs none"
 writes_go_on
 load_stop
 cp h2/credentials/cell.pem roots.pem

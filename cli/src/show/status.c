@@ -45,6 +45,14 @@ static void message_print(const CONSOLE_PB(Finding) * message)
            BASE_FMT(message->page));
 }
 
+/* A witness has none. */
+static CH_WAITS bool has_blockstore(struct cli *cell)
+{
+    CLI_PB(JobSpec) *spec = NULL;
+
+    return base_status_drop(cli_job_get(cell, "blockmaster", &spec)) != BASE_NOT_FOUND;
+}
+
 static CH_WAITS void verdict_print(struct cli *cell, void *arg)
 {
     struct verdicts *verdicts = arg;
@@ -68,7 +76,7 @@ static CH_WAITS void verdict_print(struct cli *cell, void *arg)
                "halt\nblocks: %.*s\n",
                durability->disks_may_fail, durability->machines_may_fail,
                BASE_FMT(durability->text));
-    else
+    else if (has_blockstore(cell))
         puts("may fail now: not known, because the blockmaster did not answer");
     printf("\n");
     fflush(stdout);
