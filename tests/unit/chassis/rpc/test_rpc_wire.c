@@ -259,10 +259,10 @@ Test(rpc_grpc, killed_client)
 
 /* ---- many connections ---- */
 
-enum { SILENT = 1500, CLIENTS = 200 };
+enum { SILENT = 1500, SILENT_ADDRESSES = 30, CLIENTS = 200 };
 
 /* Thousands of connections, most of them silent or half begun, do not keep the server from serving
- * the rest. */
+ * the rest. They have addresses of their own, because the server cuts one that opens so many. */
 RPC_TEST_REAL(many_connections)
 {
     static int fds[SILENT];
@@ -277,7 +277,10 @@ RPC_TEST_REAL(many_connections)
                                   (uint16_t)atoi(strrchr(ch_server_address(t->server), ':') + 1)),
                               .sin_addr.s_addr = htonl(INADDR_LOOPBACK) };
     for (int i = 0; i < SILENT; i++) {
+        struct sockaddr_in from = { .sin_family = AF_INET };
+        from.sin_addr.s_addr = htonl(INADDR_LOOPBACK + 1 + (uint32_t)i % SILENT_ADDRESSES);
         fds[i] = socket(AF_INET, SOCK_STREAM | SOCK_NONBLOCK, 0);
+        cr_assert_eq(bind(fds[i], (struct sockaddr *)&from, sizeof(from)), 0);
         (void)!connect(fds[i], (struct sockaddr *)&to, sizeof(to));
         if (i % 100 == 0)
             (void)ch_sleep_until(t->env, ch_in(t->env, CH_MS));
