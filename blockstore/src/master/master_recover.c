@@ -6,18 +6,20 @@
  *    quorum q, n-q+1 must answer. Then no append of the old writer can be acknowledged any more,
  *    and one of the replicas that answered has every acknowledged byte.
  * 2. blk__recovery_plan decides where the file ends, and how much of each block that takes.
- * 3. Fill replicas that answered up to that length, until q of them (or all) have it.
- * 4. SealTail goes through the log, under the epoch. The first one decides; one of an older epoch
+ * 3. If fewer than q servers of a narrow block have answered, list another one, and go back to 1.
+ * 4. Fill replicas that answered up to that length, until q of them (or all) have it.
+ * 5. SealTail goes through the log, under the epoch. The first one decides; one of an older epoch
  *    changes nothing.
  * Failure: when too few answer, the status is UNAVAILABLE. The fences stay, and the next open goes
  * on from there. */
 #include <inttypes.h>
 #include <stdlib.h>
 
+#include "chassis/version.h"
 #include "master_int.h"
 #include "state/recovery.h"
 
-enum { GRACE_MS = 20, FILL_MS = 8000 };
+enum { GRACE_MS = 20, PROBE_MS = 400, FILL_MS = 8000 };
 
 struct tail_replica {
     uint64_t server;
@@ -27,6 +29,7 @@ struct tail_replica {
 };
 struct tail {
     uint64_t block;
+    bool narrow, damaged; /* damaged: a server doubts its replica */
     size_t count, quorum, answered;
     size_t replaced; /* replicas at whose address another server answered */
     struct tail_replica replicas[BLK_REPLICAS_MAX];
@@ -72,6 +75,7 @@ static BASE_MUST_CHECK struct base_status read_tail(struct recover *r, uint64_t 
         struct tail *t = &r->tails[r->tail_count++];
         const struct blk__block *block = file->blocks[i];
         t->block = block->id;
+        t->narrow = blk__is_narrow(block);
         t->count = block->replica_count;
         t->quorum = file->quorum < t->count ? file->quorum : t->count;
         for (size_t k = 0; k < t->count; k++) {
@@ -98,6 +102,7 @@ static void take_answer(struct recover *r, uint64_t server, const BLK_PB(Replica
                 t->replaced++;
                 continue;
             }
+            t->damaged |= info->doubtful;
             if (info->doubtful || !info->fenced)
                 continue;
             t->replicas[k].answered = true;
@@ -216,7 +221,75 @@ static BASE_MUST_CHECK struct base_status plan(struct recover *r, uint64_t start
     return BASE_STATUS_OK;
 }
 
-/* ---- 3: filling ---- */
+/* ---- 3: widening ---- */
+
+/* Bytes that were never acknowledged may be on one disk only, and the file is about to keep them.
+ * But beside a replaced disk or a damaged replica, acknowledged bytes are no better off. */
+static bool must_widen(const struct recover *r, const struct tail *t, uint64_t length)
+{
+    return t->narrow && length > 0 && t->answered < t->quorum && t->replaced == 0 && !t->damaged &&
+           ch_cell_level(r->master->env) >= 3;
+}
+
+/* 0: there is none. It may share a machine with a silent server, whose disk alone may be dead. */
+static uint64_t further_server(struct recover *r, const struct tail *t)
+{
+    uint64_t silent[BLK_REPLICAS_MAX], chosen = 0;
+    struct blk__wish wish = {
+        .wanted = 1, .least = 1, .avoid = silent, .random = ch_random(r->master->env)
+    };
+    for (size_t k = 0; k < t->count; k++) {
+        uint64_t server = t->replicas[k].server;
+        if (t->replicas[k].answered)
+            wish.kept[wish.kept_count++] = &blk__upkeep_site(&r->master->upkeep, server)->candidate;
+        else
+            silent[wish.avoid_count++] = server;
+    }
+    blk__placement_choose(&r->master->upkeep.placement, &wish, &chosen);
+    for (size_t k = 0; k < wish.avoid_count; k++)
+        if (silent[k] == chosen)
+            return 0;
+    return chosen;
+}
+
+/* A wider block needs one more answer to its fence. So a server must show that it can give one. */
+static CH_WAITS bool would_answer(struct recover *r, uint64_t server, uint64_t block)
+{
+    BLK_PB(GetReplicasRequest) request = STRATA__BLOCKSTORE__V1__GET_REPLICAS_REQUEST__INIT;
+    struct ch_call_options options = { .deadline = ch_in(r->master->env, PROBE_MS * CH_MS) };
+    const char *address = blk__state_server(&r->master->state, server)->address;
+    void *reply;
+    request.blocks = &block;
+    request.n_blocks = 1;
+    if (base_status_drop(ch_client_call(blk__peer(r->master->peers, base_bytes_str(address)),
+                                        BLK_SERVER(GET_REPLICAS), &request, &options, &r->arena,
+                                        &reply)) != BASE_OK)
+        return false;
+    const BLK_PB(GetReplicasReply) *got = reply;
+    return got->n_replicas == 1 && got->replicas[0]->server == server &&
+           !got->replicas[0]->doubtful;
+}
+
+static CH_WAITS BASE_MUST_CHECK struct base_status widen(struct recover *r, const struct tail *t)
+{
+    BLK_PB(WidenBlock) change = STRATA__BLOCKSTORE__V1__WIDEN_BLOCK__INIT;
+    if (r->master->term == 0)
+        return con_log_not_leader(r->master->log);
+    change.file = r->file;
+    change.epoch = r->epoch;
+    change.block = t->block;
+    change.server = further_server(r, t);
+    if (!change.server || !would_answer(r, change.server, t->block))
+        return base_status_make(BASE_UNAVAILABLE,
+                                "block %" PRIu64 ": %zu of its %zu servers answer, and no other "
+                                "server takes a copy",
+                                t->block, t->answered, t->count);
+    ch_info(r->master->env, "recovery adds server %016" PRIx64 " to block %" PRIu64, change.server,
+            t->block);
+    return blk__master_propose(r->master, BLK_COMMAND(WIDEN, widen, &change), r->deadline, NULL);
+}
+
+/* ---- 4: filling ---- */
 
 static CH_WAITS BASE_MUST_CHECK struct base_status fill_one(struct recover *r, struct tail *t,
                                                             size_t to,
@@ -265,7 +338,7 @@ static CH_WAITS BASE_MUST_CHECK struct base_status fill(struct recover *r, struc
     return last;
 }
 
-/* ---- 4: the decision ---- */
+/* ---- 5: the decision ---- */
 
 static CH_WAITS BASE_MUST_CHECK struct base_status seal_tail(struct recover *r,
                                                              const struct blk__tail_block *blocks,
@@ -289,27 +362,41 @@ static CH_WAITS BASE_MUST_CHECK struct base_status seal_tail(struct recover *r,
     return BASE_STATUS_OK;
 }
 
+/* *widened: a block has got another server, and nothing is decided yet. */
+static CH_WAITS BASE_MUST_CHECK struct base_status recover_once(struct recover *r, bool seal_file,
+                                                                uint64_t *length, bool *widened)
+{
+    struct blk__tail_block blocks[BLK_TAIL_MAX];
+    BASE_TRY(read_tail(r, length));
+    if (r->tail_count == 0 && !seal_file)
+        return BASE_STATUS_OK;
+    BASE_TRY(fence_all(r));
+    BASE_TRY(plan(r, *length, blocks));
+    for (size_t i = 0; i < r->tail_count; i++) {
+        *widened = must_widen(r, &r->tails[i], blocks[i].length);
+        if (*widened)
+            return widen(r, &r->tails[i]);
+    }
+    for (size_t i = 0; i < r->tail_count; i++)
+        if (blocks[i].length > 0)
+            BASE_TRY(fill(r, &r->tails[i], &blocks[i]));
+    return seal_tail(r, blocks, seal_file, length);
+}
+
 struct base_status blk__master_recover(struct blk__master *master, uint64_t file, uint64_t epoch,
                                        bool seal_file, ch_time deadline, uint64_t *length)
 {
-    struct recover *r = base_calloc(1, sizeof *r);
-    r->master = master;
-    r->file = file;
-    r->epoch = epoch;
-    r->deadline = deadline;
-    struct blk__tail_block blocks[BLK_TAIL_MAX];
-    struct base_status status = read_tail(r, length);
-    if (!base_failed(status) && (r->tail_count > 0 || seal_file)) {
-        status = fence_all(r);
-        if (!base_failed(status))
-            status = plan(r, *length, blocks);
-        for (size_t i = 0; i < r->tail_count && !base_failed(status); i++)
-            if (blocks[i].length > 0)
-                status = fill(r, &r->tails[i], &blocks[i]);
-        if (!base_failed(status))
-            status = seal_tail(r, blocks, seal_file, length);
-    }
-    base_arena_free(&r->arena);
+    struct recover *r = base_malloc(sizeof *r);
+    struct base_status status;
+    bool widened;
+    do {
+        *r = (struct recover){
+            .master = master, .file = file, .epoch = epoch, .deadline = deadline
+        };
+        widened = false;
+        status = recover_once(r, seal_file, length, &widened);
+        base_arena_free(&r->arena);
+    } while (widened && !base_failed(status));
     free(r);
     return status;
 }

@@ -134,6 +134,12 @@ static inline struct blk__block *blk__whole(struct blk__block *block)
 {
     return block->stripe ? block->stripe->whole : block;
 }
+/* An unsealed block that began with a quorum of servers, but with fewer than its file wants. */
+static inline bool blk__is_narrow(const struct blk__block *block)
+{
+    return !block->sealed && block->replica_count >= block->file->quorum &&
+           block->replica_count < block->file->replicas;
+}
 /* The number of replicas that survive as many losses as so many parts do. */
 static inline size_t blk__parts_worth(const struct blk__stripe *stripe, size_t parts)
 {

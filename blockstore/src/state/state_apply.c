@@ -1,7 +1,7 @@
 /* state_apply.c: applies the commands of the blockmaster's log.
  *
  * Invariants:
- * 1. A file's epoch only grows. Extend and SealTail of an older epoch change nothing.
+ * 1. A file's epoch only grows. Extend, SealTail and WidenBlock of an older epoch change nothing.
  * 2. A block is sealed once, in the file's order, and its length never changes. A block that ended
  *    with length 0 leaves the file. The bytes below a file's sealed length never change.
  * 3. A command is checked whole before it changes anything. A repeated Extend gets the same answer
@@ -240,6 +240,23 @@ static BASE_MUST_CHECK struct base_status apply_seal_tail(struct blk__state *sta
     return BASE_STATUS_OK;
 }
 
+static BASE_MUST_CHECK struct base_status apply_widen(struct blk__state *state,
+                                                      const BLK_PB(WidenBlock) * widen)
+{
+    struct blk__file *file;
+    BASE_TRY(find_writer(state, widen->file, widen->epoch, &file));
+    struct blk__block *block = blk__state_block(state, widen->block);
+    if (!block || block->file != file || !blk__is_narrow(block) ||
+        blk__replica_of(block, widen->server) >= 0)
+        return base_status_make(BASE_FAILED_PRECONDITION, "block %llu cannot take server %016llx",
+                                (unsigned long long)widen->block,
+                                (unsigned long long)widen->server);
+    blk__state_touch(state, file);
+    blk__state_list(state, block, widen->server, 0);
+    blk__state_changed(state, block);
+    return BASE_STATUS_OK;
+}
+
 /* ---- names ---- */
 
 static void unname(struct blk__state *state, struct blk__name *name, int64_t now_us)
@@ -364,6 +381,8 @@ static BASE_MUST_CHECK struct base_status apply_command(struct blk__state *state
         return apply_extend(state, c->extend, result);
     case STRATA__BLOCKSTORE__V1__COMMAND__CHANGE_SEAL_TAIL:
         return apply_seal_tail(state, c->seal_tail, result);
+    case STRATA__BLOCKSTORE__V1__COMMAND__CHANGE_WIDEN:
+        return apply_widen(state, c->widen);
     case STRATA__BLOCKSTORE__V1__COMMAND__CHANGE_RENAME:
         return apply_rename(state, c->now_us, c->rename);
     case STRATA__BLOCKSTORE__V1__COMMAND__CHANGE_LINK:

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "chassis/service.h"
+#include "chassis/version.h"
 #include "services.h"
 
 static void node_init(struct blk_cluster_node *node, struct ch_sim *sim,
@@ -45,7 +46,17 @@ void blk_cluster_node_set(struct blk_cluster_node *node, const char *key, const 
 
 void blk_cluster_node_start(struct blk_cluster_node *node)
 {
-    ch_sim_start(node->node, ch_service_main, node->args);
+    node->env = ch_sim_start(node->node, ch_service_main, node->args);
+    if (node->level)
+        ch_cell_level_learn(node->env, base_bytes_str(node->level));
+}
+
+void blk_cluster_level_set(struct blk_cluster *cluster, const char *level)
+{
+    for (size_t i = 0; i < cluster->master_count; i++) {
+        cluster->masters[i].level = level;
+        ch_cell_level_learn(cluster->masters[i].env, base_bytes_str(level));
+    }
 }
 
 static void master_start(struct blk_cluster *cluster, size_t i, const char *block_bytes, bool alone)

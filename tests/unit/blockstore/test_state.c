@@ -211,6 +211,41 @@ Test(state, epochs_and_fences, .init = setup, .fini = teardown)
     cr_assert_eq(seal_tail(1, 2, (struct end[]){ { 1, 5 } }, 1)->code, BASE_FAILED_PRECONDITION);
 }
 
+static uint32_t widen(uint64_t epoch, uint64_t block, uint64_t server)
+{
+    BLK_PB(Command) *c = CHANGE(WIDEN);
+    c->widen = BLK_NEW(&arena, WidenBlock, widen_block);
+    c->widen->file = 1;
+    c->widen->epoch = epoch;
+    c->widen->block = block;
+    c->widen->server = server;
+    return apply(c, 3)->code;
+}
+
+Test(state, only_a_narrow_block_takes_another_server, .init = setup, .fini = teardown)
+{
+    take("/f", true, true, 0);
+    for (uint32_t i = 0; i < 2; i++) {
+        BLK_PB(Command) *c = CHANGE(EXTEND);
+        c->extend = BLK_NEW(&arena, ExtendFile, extend_file);
+        c->extend->file = c->extend->epoch = 1;
+        c->extend->allocated = i;
+        c->extend->want_block = true;
+        c->extend->servers = (uint64_t[]){ 1, 2 };
+        c->extend->n_servers = 2;
+        cr_assert_eq(apply(c, 2)->block, i + 1);
+    }
+    take("/f", false, false, 0);
+    cr_assert_eq(widen(1, 1, 3), BASE_FAILED_PRECONDITION, "an older epoch");
+    cr_assert_eq(widen(2, 9, 3), BASE_FAILED_PRECONDITION, "no such block");
+    cr_assert_eq(widen(2, 1, 2), BASE_FAILED_PRECONDITION, "a server that it has");
+    cr_assert_eq(widen(2, 1, 3), BASE_OK);
+    cr_assert_eq(blk__state_block(&state, 1)->replica_count, 3);
+    cr_assert_eq(widen(2, 1, 4), BASE_FAILED_PRECONDITION, "it has enough");
+    cr_assert_eq(seal_tail(1, 2, (struct end[]){ { 1, 5 }, { 2, 5 } }, 2)->code, BASE_OK);
+    cr_assert_eq(widen(2, 2, 3), BASE_FAILED_PRECONDITION, "it is sealed");
+}
+
 Test(state, blocks_end_in_order_and_once, .init = setup, .fini = teardown)
 {
     take("/f", true, false, 0);
