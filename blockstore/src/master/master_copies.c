@@ -2,7 +2,7 @@
  *
  * A cell of one machine (--one-machine) has one disk and keeps one replica. Any other keeps three
  * and acknowledges by two. When a second machine's blockserver joins, the cell goes from one to
- * three: new blocks at once, sealed ones when repair has copied them.
+ * three: new blocks from the next tick, sealed ones when repair has copied them.
  *
  * Invariants:
  * 1. The number only grows once there is a block, so a machine that is away never lowers it. The
