@@ -2,7 +2,7 @@
  *
  * A cell of one machine (--one-machine) has one disk and keeps one replica. Any other keeps three
  * and acknowledges by two. When a second machine's blockserver joins, the cell goes from one to
- * three: new blocks from the next tick, sealed ones when repair has copied them.
+ * three: new blocks at once, sealed ones when repair has copied them.
  *
  * Invariants:
  * 1. The number only grows once there is a block, so a machine that is away never lowers it. The
@@ -28,7 +28,7 @@ static int machines(const struct blk__master *master, bool live)
     return first ? 1 : 0;
 }
 
-void blk__master_copies_follow(struct blk__master *master)
+struct base_status blk__master_copies_follow(struct blk__master *master)
 {
     uint32_t now = master->state.replicas,
              wanted =
@@ -36,16 +36,14 @@ void blk__master_copies_follow(struct blk__master *master)
                                     machines(master, false), machines(master, true));
     BLK_PB(SetCopies) set = STRATA__BLOCKSTORE__V1__SET_COPIES__INIT;
     if (wanted == now)
-        return;
+        return BASE_STATUS_OK;
     set.replicas = wanted;
     set.quorum = wanted / 2 + 1;
     struct base_status status =
         blk__master_propose(master, BLK_COMMAND(SET_COPIES, set_copies, &set),
                             ch_in(master->env, CHANGE_MS * CH_MS), NULL);
-    if (base_failed(status)) /* the next tick tries again */
-        ch_warn(master->env, "%u replicas of each block: %s", wanted, base_status_text(&status));
-    else
+    if (!base_failed(status))
         ch_event(master->env, CH_LOG_INFO, "%u replica%s of each block from now on", wanted,
                  wanted == 1 ? "" : "s");
-    base_status_free(&status);
+    return base_status_wrap(status, "%u replicas of each block", wanted);
 }

@@ -85,7 +85,7 @@ void blk__master_tell_disks(struct blk__master *master);
 enum blk__machine_mode blk__master_mode(const struct blk__master *master,
                                         const struct blk__server *server);
 /* master_copies.c: fits the number of replicas to the cell's machines */
-void blk__master_copies_follow(struct blk__master *master) CH_WAITS;
+struct base_status blk__master_copies_follow(struct blk__master *master) CH_WAITS BASE_MUST_CHECK;
 /* master_repair.c */
 ch_fiber_fn blk__repair_main;
 /* Call it after anything that upkeep has seen. */

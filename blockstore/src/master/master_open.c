@@ -100,6 +100,9 @@ struct base_status blk__serve_extend(void *self, struct ch_call *call, const voi
     struct base_arena *arena = ch_call_arena(call);
     if (!blk__state_file(&master->state, request->file)) /* or this member does not know it yet */
         BASE_TRY(blk__master_barrier(master, blk__master_deadline(master, call)));
+    /* A second machine may have joined since the last tick. */
+    if (request->want_block && master->term > 0 && master->state.replicas == 1)
+        BASE_TRY(blk__master_copies_follow(master));
     const struct blk__file *file = blk__state_file(&master->state, request->file);
     if (!file)
         return base_status_make(BASE_NOT_FOUND, "no file %" PRIu64, request->file);

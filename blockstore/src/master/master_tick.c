@@ -38,7 +38,10 @@ static CH_WAITS bool purge(struct blk__master *master)
 
 static CH_WAITS void tick(struct blk__master *master)
 {
-    blk__master_copies_follow(master);
+    struct base_status status = blk__master_copies_follow(master);
+    if (base_failed(status)) /* the next tick tries again */
+        ch_warn(master->env, "%s", base_status_text(&status));
+    base_status_free(&status);
     if (master->term == 0)
         return;
     blk__master_look(master);

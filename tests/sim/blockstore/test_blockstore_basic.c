@@ -416,6 +416,33 @@ Test(blockstore_basic, one_machine_and_then_three, .init = setup_alone, .fini = 
     ch_sim_do(sim, read_after, 0, ch_sim_now(sim) + 60 * CH_S);
 }
 
+static void write_at_once(void *arg)
+{
+    CH_FIBER_ENTRY();
+    struct blk_client *client = blk_cluster_client(&cluster);
+    struct base_arena arena = { 0 };
+    struct blk_stat stat;
+    make(client, "/r/at-once", "of two machines", true);
+    OK(blk_stat(client, "/r/at-once", soon(), &arena, &stat));
+    cr_assert_eq(stat.replicas_least, 2);
+    base_arena_free(&arena);
+    blk_client_free(client);
+}
+
+/* The master ticks too seldom here to be the first that notices the second machine. */
+Test(blockstore_basic, no_block_begins_with_one_copy_once_a_second_machine_lives,
+     .init = setup_alone, .fini = teardown)
+{
+    ch_sim_do(sim, write_before, 0, ch_sim_now(sim) + 60 * CH_S);
+    ch_sim_crash(cluster.masters[0].node);
+    blk_cluster_node_set(&cluster.masters[0], "repair-every", "20s");
+    blk_cluster_node_start(&cluster.masters[0]);
+    ch_sim_run(sim, 0, 0, ch_sim_now(sim) + 10 * CH_S);
+    blk_cluster_node_start(&cluster.servers[1]);
+    ch_sim_run(sim, 0, 0, ch_sim_now(sim) + CH_S);
+    ch_sim_do(sim, write_at_once, 0, ch_sim_now(sim) + 60 * CH_S);
+}
+
 /* ---- killed, and then the power goes ---- */
 
 static char kept_path[32];
