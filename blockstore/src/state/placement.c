@@ -131,12 +131,13 @@ static bool can_take(const struct blk__candidate *c, const struct blk__wish *wis
     return wish->bytes ? c->room > wish->bytes : c->usable;
 }
 
+/* A server that the caller avoids may not answer at all. That is worse than a full disk. */
 static uint64_t avoidance(const struct blk__candidate *c, const struct blk__wish *wish)
 {
     size_t i = 0;
     while (i < wish->avoid_count && wish->avoid[i] != c->server)
         i++;
-    return wish->avoid_count - i + (wish->bytes ? c->troubled : c->full);
+    return 2 * (wish->avoid_count - i) + (wish->bytes ? c->troubled : c->full);
 }
 
 /* The first server that keeps the set evenly spread, or else the best of the whole ring. */

@@ -4,6 +4,7 @@
 #include "chassis/version.h"
 #include "file_bed.h"
 #include "ok.h"
+#include "seeds.h"
 
 static const char BYTES[] = "acknowledged, and not";
 enum { ACKNOWLEDGED = 12, ALL = sizeof(BYTES) - 1 };
@@ -76,9 +77,9 @@ static void start(size_t server)
     bed_pass(CH_S);
 }
 
-static void begin(const char *level)
+static void begin(uint64_t seed, const char *level)
 {
-    bed_begin(ch_sim_seed(1), 1, 3);
+    bed_begin(seed, 1, 3);
     blk_cluster_level_set(&bed.cluster, level);
     bed_connect();
     crash(2);
@@ -92,7 +93,7 @@ static void begin(const char *level)
 
 Test(narrow, what_recovery_keeps_survives_a_lost_disk)
 {
-    begin("3");
+    begin(ch_sim_seed(1), "3");
     bed_do(seal, NULL);
     crash(0);
     start(1);
@@ -104,7 +105,7 @@ Test(narrow, what_recovery_keeps_survives_a_lost_disk)
  * and the block would be worse off than before. */
 Test(narrow, recovery_waits_for_a_second_server_and_lists_no_dead_one)
 {
-    begin("3");
+    begin(ch_sim_seed(1), "3");
     crash(2);
     bed_do(seal_in_vain, NULL);
     cr_assert_eq(bed_layout(&(struct bed_file){ .path = "/log" })->blocks[0]->n_replicas, 2u);
@@ -121,7 +122,7 @@ Test(narrow, recovery_does_not_wait_where_the_other_replica_is_damaged)
 {
     static const char JOURNAL[] = "/data/journal/0000.journal";
     struct base_buf bytes = { 0 };
-    begin("3");
+    begin(ch_sim_seed(1), "3");
     crash(2);
     cr_assert(ch_sim_disk_peek(bed.cluster.servers[1].node, JOURNAL, &bytes));
     const uint8_t *record = memmem(bytes.data, bytes.len, BYTES, ACKNOWLEDGED);
@@ -134,9 +135,44 @@ Test(narrow, recovery_does_not_wait_where_the_other_replica_is_damaged)
     bed_end();
 }
 
+Test(narrow, nor_where_the_other_disk_was_replaced)
+{
+    begin(ch_sim_seed(1), "3");
+    crash(2);
+    ch_sim_disk_lose(bed.cluster.servers[1].node);
+    start(1);
+    bed_do(seal, NULL);
+    bed_do(read_all, NULL);
+    bed_end();
+}
+
+/* Leaves 6 MiB of a disk of 14, whose reserve is 7. */
+static void fill_up(size_t server)
+{
+    struct blk_cluster_node *s = &bed.cluster.servers[server];
+    crash(server);
+    blk_cluster_node_set(s, "space-reserve-percent", "50");
+    ch_sim_disk_limit(s->node, ch_sim_disk_used(s->node) + (6 << 20));
+    start(server);
+}
+
+/* Placement avoids both the full server and the silent one. It must prefer the full one, because
+ * only tablets that are loaded can free space. */
+Test(narrow, the_second_copy_may_lie_in_the_reserve_of_a_full_disk)
+{
+    FOR_SEEDS (seed, 1, 8) {
+        begin(seed, "3");
+        fill_up(2);
+        bed_do(seal, NULL);
+        crash(0);
+        bed_do(read_all, NULL);
+        bed_end();
+    }
+}
+
 Test(narrow, an_older_cell_recovers_from_one_copy)
 {
-    begin("2");
+    begin(ch_sim_seed(1), "2");
     bed_do(seal, NULL);
     bed_do(read_all, NULL);
     bed_end();
