@@ -30,6 +30,7 @@ refused 'token is not valid' host_join 3 "$invitation"
 host_join 3 "$(admin machine token)"
 eventually whole
 host_join 4 "$(admin machine token)"
+admin machine cordon m4 # it plays the thief, and a machine has more rights over its own tasks
 
 step "a machine's own user"
 refused 'for administrators' on 4 "$strata" job kill queryserver --yes
