@@ -16,6 +16,7 @@ static uint64_t gaps_skipped; /* of this test's process */
 struct run {
     struct world *world;
     unsigned kinds;
+    bool brief;
     struct base_buf report;
     struct workload work;
     struct nemesis nemesis;
@@ -29,6 +30,7 @@ static void run_world(void *arg)
     /* A few who think, or many in a hurry, so that several batches are always on their way. */
     bool busy = ch_random_below(env, 4) == 0;
     ch_time length = busy ? 15 * CH_S : 60 * CH_S;
+    run->brief = busy;
     work_start(&run->work, run->world, (busy ? 10 : 3) + ch_random_below(env, 5), length,
                busy ? 30 * CH_MS : 300 * CH_MS);
     nemesis_start(&run->nemesis, run->world, run->kinds, length - 5 * CH_S);
@@ -64,8 +66,9 @@ static void run_seed(uint64_t seed, size_t zones, unsigned kinds)
                 (double)ch_sim_now(run.world->sim) / 1e9);
     cr_assert(run.report.len == 0, "STRATA_SEED=%llu: %.*s", (unsigned long long)seed,
               (int)run.report.len, (char *)run.report.data);
-    /* A lone server that is paused, and then meets faulty tablets, has hardly any time. */
-    size_t least = run.world->server_count == 1 && (kinds & NEMESIS_PAUSE) ? 0 : 20;
+    /* A lone server that is paused, and then meets faulty tablets, has hardly any time. Nor has a
+     * brief run whose founder is paused before the others vote. */
+    size_t least = (run.world->server_count == 1 || run.brief) && (kinds & NEMESIS_PAUSE) ? 0 : 20;
     cr_assert(run.work.ok > least, "STRATA_SEED=%llu: only %zu commits", (unsigned long long)seed,
               run.work.ok);
     base_buf_free(&run.report);
