@@ -44,7 +44,7 @@ spec:
             - { topologyKey: kubernetes.io/hostname, labelSelector: { matchLabels: { app: strata } } }
       containers:
         - name: machine
-          image: strata:1.0.2
+          image: strata:1.1.0
           ports:
             - { name: datastore, containerPort: 8081 }
             - { name: bigtable, containerPort: 8086 }
