@@ -31,8 +31,13 @@ endif()
 
 find_program(CCACHE ccache)
 if(CCACHE)
-  set(CMAKE_C_COMPILER_LAUNCHER ${CCACHE})
-  set(CMAKE_CXX_COMPILER_LAUNCHER ${CCACHE})
+  # No object names the directory of its checkout, so all clones share the cache. A debugger finds
+  # the sources from the top of the checkout.
+  file(RELATIVE_PATH build_from_top ${CMAKE_SOURCE_DIR} ${CMAKE_BINARY_DIR})
+  string(APPEND CMAKE_C_FLAGS " \"-fdebug-prefix-map=${CMAKE_BINARY_DIR}=${build_from_top}\"")
+  string(APPEND CMAKE_CXX_FLAGS " \"-fdebug-prefix-map=${CMAKE_BINARY_DIR}=${build_from_top}\"")
+  set(CMAKE_C_COMPILER_LAUNCHER env CCACHE_BASEDIR=${CMAKE_SOURCE_DIR} ${CCACHE})
+  set(CMAKE_CXX_COMPILER_LAUNCHER ${CMAKE_C_COMPILER_LAUNCHER})
 endif()
 
 find_package(PkgConfig REQUIRED)
