@@ -3,7 +3,7 @@
 const { Bigtable, v2 } = require('@google-cloud/bigtable');
 const { assert, check, refuses, script } = require('./check');
 
-const bigtable = new Bigtable({ projectId: 'admin' });
+const bigtable = new Bigtable({ projectId: 'admin', metricsEnabled: false });
 const instance = bigtable.instance(`instance-${Date.now() % 1e9}`);
 const table = instance.table('t');
 const location = 'us-east1-b';

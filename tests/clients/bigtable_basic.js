@@ -4,7 +4,7 @@ const { Bigtable, v2 } = require('@google-cloud/bigtable');
 const { grpc } = require('google-gax');
 const { assert, check, refuses, script } = require('./check');
 
-const bigtable = new Bigtable({ projectId: 'tables' });
+const bigtable = new Bigtable({ projectId: 'tables', metricsEnabled: false });
 const instance = bigtable.instance('local-1');
 const table = instance.table(`t-${Date.now() % 1e9}`);
 const keys = Array.from({ length: 2000 }, (_, i) => `row-${String(i).padStart(5, '0')}`);

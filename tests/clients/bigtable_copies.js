@@ -3,7 +3,7 @@ const crypto = require('crypto');
 const { Bigtable, v2 } = require('@google-cloud/bigtable');
 const { assert, check, refuses, script, strataSync } = require('./check');
 
-const bigtable = new Bigtable({ projectId: 'copies' });
+const bigtable = new Bigtable({ projectId: 'copies', metricsEnabled: false });
 const admin = new v2.BigtableTableAdminClient(bigtable.options.BigtableTableAdminClient);
 const data = new v2.BigtableClient(bigtable.options.BigtableClient);
 const instance = bigtable.instance('copies'), cluster = instance.cluster('cluster-a'), table = instance.table('t');

@@ -26,7 +26,7 @@ async function burst(count, call) {
 }
 
 async function main() {
-  const instance = new Bigtable({ projectId: 'burst' }).instance('burst-test');
+  const instance = new Bigtable({ projectId: 'burst', metricsEnabled: false }).instance('burst-test');
   const [exists] = await instance.exists().catch(() => [false]);
   if (!exists) {
     const [, operation] = await instance.create({ clusters: [{ id: 'burst-local-c1', location: 'zone-a', nodes: 1 }], displayName: 'Local' });
