@@ -2,11 +2,15 @@
 // whole machine that leads everything goes, then everything: after each, service comes back by itself within 10 s, and every
 // acknowledged write is read back, none twice.
 const { Datastore } = require('@google-cloud/datastore');
-const { execFileSync } = require('child_process');
 const { assert, check, script, sleep, strataSync } = require('./check');
+const { processes } = require('./processes');
 
 // Those that are no tasks: a machine's own processes.
-const killProcess = pattern => execFileSync('pkill', ['-9', '-f', `${pattern}.*${process.env.STRATA_DIR}`]);
+function killProcesses(...names) {
+  const victims = processes().filter(({ name }) => names.includes(name));
+  assert.deepStrictEqual(victims.map(({ name }) => name).sort(), names);
+  for (const { pid } of victims) process.kill(pid, 'SIGKILL');
+}
 // Who leads the clustermasters or blockmasters: the row's first word and its machine. Between two leaders there is none for a moment.
 async function leader(group) {
   for (const begin = Date.now();; await sleep(50)) {
@@ -134,8 +138,8 @@ async function main() {
   const stopped = (await leader('CLUSTERMASTER')).machine;
   await disturb('the leading clustermaster is paused', () => strataSync('kill', `master:${stopped}`, '-STOP'));
   strataSync('kill', `master:${stopped}`, '-CONT');
-  await disturb('kill -9 all clustermasters', () => killProcess('clustermaster'));
-  await disturb('kill -9 a clusteragent', () => killProcess('clusteragent --machine=m2'));
+  await disturb('kill -9 all clustermasters', () => killProcesses('master:m1', 'master:m2', 'master:m3'));
+  await disturb('kill -9 a clusteragent', () => killProcesses('agent:m2'));
   await sleep(1000);
   strataSync('masters', 'move-lead', 'clustermaster', 'm2');
   strataSync('masters', 'move-lead', 'blockmaster', 'm2');

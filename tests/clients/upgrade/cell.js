@@ -1,11 +1,11 @@
 // What the tests of upgrades share: the command, the cell's processes, and a writer at each of the two front doors.
 const { execFile, execFileSync } = require('child_process');
-const fs = require('fs');
 const { Datastore } = require('@google-cloud/datastore');
 const { Bigtable } = require('@google-cloud/bigtable');
 const { assert, check } = require('../check');
+const { processes } = require('../processes');
 
-const { STRATA, STRATA_DIR } = process.env;
+const { STRATA } = process.env;
 const sleep = ms => new Promise(resolve => setTimeout(resolve, ms));
 let program = STRATA;
 const commandBy = other => program = other;
@@ -26,20 +26,10 @@ async function until(what, holds) {
   for (const begin = Date.now(); !await holds(); await sleep(100)) assert(Date.now() - begin < 60000, `never: ${what}`);
 }
 
-// The cell's processes as the kernel knows them, so that the test need not believe `strata`.
 const versionOf = strata => execFileSync(strata, ['--version'], { encoding: 'utf8' }).trim().split(' ')[1], OLD = versionOf(STRATA);
-const processes = () => fs.readdirSync('/proc').flatMap(pid => {
-  try {
-    const env = Object.fromEntries(fs.readFileSync(`/proc/${pid}/environ`, 'utf8').split('\0').map(item => item.split('=')));
-    if (env.STRATA_CELL_DIR !== STRATA_DIR) return [];
-    const version = (fs.readlinkSync(`/proc/${pid}/exe`).match(/versions\/([^/]+)/) || [0, OLD])[1];
-    return [{ pid: +pid, version, machine: env.STRATA_MACHINE, name: env.STRATA_TASK || `${env.STRATA_ROLE}:${env.STRATA_MACHINE}` }];
-  } catch {
-    return []; // it has ended, or is no process
-  }
-});
-const named = name => processes().find(one => one.name === name) || {};
-const allRun = version => assert.deepStrictEqual([...new Set(processes().map(one => one.version))], [version]);
+const versioned = () => processes().map(one => ({ ...one, version: one.binary.match(/versions\/([^/]+)/)?.[1] ?? OLD }));
+const named = name => versioned().find(one => one.name === name) || {};
+const allRun = version => assert.deepStrictEqual([...new Set(versioned().map(one => one.version))], [version]);
 
 const datastore = new Datastore({ projectId: 'upgrade' }), table = new Bigtable({ projectId: 'upgrade', metricsEnabled: false }).instance('things').table('events');
 const written = [];
