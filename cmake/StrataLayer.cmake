@@ -35,50 +35,6 @@ function(strata_daemon name)
   target_link_libraries(${name} PRIVATE ${A_DEPS})
 endfunction()
 
-# What an add_test of another kind puts before its command, so that a sanitizer's report in any process fails the test.
-set(STRATA_TEST_PREFIX)
-if(STRATA_SANITIZE)
-  set(STRATA_TEST_PREFIX ${CMAKE_SOURCE_DIR}/tests/support/sanitized)
-endif()
-
-# strata_test(NAME SOURCES … DEPS … [LABEL unit|layer|sim|process|client] [TIMEOUT s] [PRIVATE_OF dir…]):
-# one criterion program, run by ctest. PRIVATE_OF names layer folders whose src/ the test may see.
-function(strata_test name)
-  cmake_parse_arguments(A "" "LABEL;TIMEOUT" "SOURCES;DEPS;PRIVATE_OF" ${ARGN})
-  if(NOT A_LABEL)
-    set(A_LABEL unit)
-  endif()
-  if(NOT A_TIMEOUT)
-    set(A_TIMEOUT 120)
-  endif()
-  if(STRATA_SANITIZE) # programs run about four times as long
-    math(EXPR A_TIMEOUT "${A_TIMEOUT} * 4")
-  endif()
-  add_executable(${name} ${A_SOURCES})
-  target_include_directories(${name} PRIVATE ${CMAKE_SOURCE_DIR}/tests/support)
-  foreach(dir IN LISTS A_PRIVATE_OF)
-    target_include_directories(${name} PRIVATE ${CMAKE_SOURCE_DIR}/${dir}/src)
-  endforeach()
-  target_link_libraries(${name} PRIVATE ${A_DEPS})
-  if(NOT STRATA_SANITIZE STREQUAL "thread")
-    target_link_libraries(${name} PRIVATE PkgConfig::CRITERION)
-    add_test(NAME ${name} COMMAND ${STRATA_TEST_PREFIX} $<TARGET_FILE:${name}> -j1)
-  else()
-    add_test(NAME ${name} COMMAND ${STRATA_TEST_PREFIX} $<TARGET_FILE:${name}>)
-  endif()
-  set_tests_properties(${name} PROPERTIES LABELS ${A_LABEL} TIMEOUT ${A_TIMEOUT})
-endfunction()
-
-# strata_fuzzer(NAME ROUNDS n DEPS …): tests/fuzz/NAME.c, which ctest runs for a few seconds; more by `NAME ROUNDS SEED`.
-function(strata_fuzzer name)
-  cmake_parse_arguments(A "" "ROUNDS" "DEPS" ${ARGN})
-  add_executable(${name} ${CMAKE_SOURCE_DIR}/tests/fuzz/${name}.c ${CMAKE_SOURCE_DIR}/tests/fuzz/fuzz.c)
-  target_include_directories(${name} PRIVATE ${CMAKE_SOURCE_DIR}/tests/fuzz ${CMAKE_SOURCE_DIR}/tests/support)
-  target_link_libraries(${name} PRIVATE ${A_DEPS})
-  add_test(NAME ${name} COMMAND ${STRATA_TEST_PREFIX} $<TARGET_FILE:${name}> ${A_ROUNDS})
-  set_tests_properties(${name} PROPERTIES LABELS unit TIMEOUT 120)
-endfunction()
-
 # strata_part(NAME PUBLIC_DEPS … DEPS … [INCLUDE dir]): the archive <layer>_<NAME> of all in src/NAME but the programs' main files.
 # tools/layers.txt says which parts it may use.
 function(strata_part name)
@@ -93,3 +49,5 @@ function(strata_whole name)
   add_library(${name} INTERFACE)
   target_link_libraries(${name} INTERFACE ${ARGN})
 endfunction()
+
+include(${CMAKE_CURRENT_LIST_DIR}/StrataTest.cmake)

@@ -66,6 +66,5 @@ endforeach()
 # The restated protocols against the public ones, where Google's Node.js clients are installed.
 find_program(NODE node)
 if(NODE)
-  add_test(NAME proto_parity COMMAND ${NODE} ${CMAKE_SOURCE_DIR}/tools/check-proto-parity)
-  set_tests_properties(proto_parity PROPERTIES LABELS client SKIP_RETURN_CODE 77)
+  strata_check(proto_parity COMMAND ${NODE} ${CMAKE_SOURCE_DIR}/tools/check-proto-parity LABEL client WAITS)
 endif()

@@ -1,7 +1,17 @@
 # Every tests/<kind>/<layer>/*.cmake declares tests of that layer. Kinds: unit (mirrors src), layer (one layer on a simulated
 # one below), sim (the stack from a seed), process (real programs on loopback), clients (Google's own), fuzz.
+# A directory that is named after no layer has tests of the whole cluster, unless its declaration sets STRATA_TESTED_LAYER.
 set_property(DIRECTORY PROPERTY TEST_INCLUDE_FILES)
+find_program(MOLD mold) # links the hundreds of test programs several times as fast as ld
+if(MOLD)
+  add_link_options(-fuse-ld=mold)
+endif()
 file(GLOB declarations CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/*/*.cmake ${CMAKE_CURRENT_SOURCE_DIR}/*/*/*.cmake)
 foreach(declaration IN LISTS declarations)
+  cmake_path(GET declaration PARENT_PATH directory)
+  cmake_path(GET directory FILENAME STRATA_TESTED_LAYER)
+  if(NOT EXISTS ${CMAKE_SOURCE_DIR}/${STRATA_TESTED_LAYER}/CMakeLists.txt)
+    set(STRATA_TESTED_LAYER cluster)
+  endif()
   include(${declaration})
 endforeach()

@@ -4,6 +4,6 @@ if(TARGET blockstore_master)
   add_executable(bench_blocks ${here}/bench_blocks.c ${here}/machines.c ${here}/clients.c)
   target_include_directories(bench_blocks PRIVATE ${CMAKE_SOURCE_DIR}/blockstore/src)
   target_link_libraries(bench_blocks PRIVATE bench_common blockstore_master)
-  add_test(NAME sim_blockstore_scale COMMAND ${STRATA_TEST_PREFIX} $<TARGET_FILE:bench_blocks> --test)
-  set_tests_properties(sim_blockstore_scale PROPERTIES LABELS sim TIMEOUT 480)
+  strata_check(sim_blockstore_scale COMMAND $<TARGET_FILE:bench_blocks> --test
+    LABEL sim LAYER blockstore SLOW TIMEOUT 480)
 endif()

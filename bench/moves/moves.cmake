@@ -4,6 +4,6 @@ if(TARGET chassis AND TARGET tablet_client)
 endif()
 # A small size of it: every verb of `strata table` works, and no request fails meanwhile.
 if(TARGET strata AND TARGET bench_moves)
-  add_test(NAME process_moves COMMAND ${CMAKE_CURRENT_LIST_DIR}/run ${CMAKE_BINARY_DIR} 2 1)
-  set_tests_properties(process_moves PROPERTIES LABELS process TIMEOUT 200)
+  strata_check(process_moves COMMAND ${CMAKE_CURRENT_LIST_DIR}/run ${CMAKE_BINARY_DIR} 2 1
+    NEEDS programs bench_moves LABEL process LAYER tablet TIMEOUT 200)
 endif()

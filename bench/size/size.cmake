@@ -4,6 +4,6 @@ if(TARGET chassis AND TARGET tablet_client)
 endif()
 # A small size of it: no call fails, every byte comes back, and memory stays within what the jobs ask for (not with a sanitizer's own).
 if(TARGET strata AND TARGET bench_size AND NOT STRATA_SANITIZE)
-  add_test(NAME process_size COMMAND ${CMAKE_CURRENT_LIST_DIR}/run ${CMAKE_BINARY_DIR} 200 2)
-  set_tests_properties(process_size PROPERTIES LABELS process TIMEOUT 300)
+  strata_check(process_size COMMAND ${CMAKE_CURRENT_LIST_DIR}/run ${CMAKE_BINARY_DIR} 200 2
+    LABEL process LAYER tablet SLOW TIMEOUT 300)
 endif()

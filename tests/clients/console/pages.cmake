@@ -1,8 +1,6 @@
 # The console in Chromium. ./dev test builds its pages first.
 if(TARGET strata)
-  add_test(NAME client_console COMMAND ${STRATA_TEST_PREFIX} ${CMAKE_CURRENT_LIST_DIR}/pages ${CMAKE_BINARY_DIR})
-  set_tests_properties(client_console PROPERTIES LABELS client TIMEOUT 900 RUN_SERIAL TRUE)
-  add_test(NAME client_console_secured COMMAND ${STRATA_TEST_PREFIX} node ${CMAKE_CURRENT_LIST_DIR}/secured.js $<TARGET_FILE:strata>)
-  add_test(NAME console_types COMMAND npm run --silent check WORKING_DIRECTORY ${CMAKE_SOURCE_DIR}/console/web)
-  set_tests_properties(client_console_secured console_types PROPERTIES LABELS client TIMEOUT 300)
+  strata_check(client_console COMMAND ${CMAKE_CURRENT_LIST_DIR}/pages ${CMAKE_BINARY_DIR} LABEL client SLOW TIMEOUT 1200)
+  strata_check(client_console_secured COMMAND node ${CMAKE_CURRENT_LIST_DIR}/secured.js $<TARGET_FILE:strata> LABEL client SLOW TIMEOUT 300)
+  strata_check(console_types COMMAND npm --prefix ${CMAKE_SOURCE_DIR}/console/web run --silent check LABEL client TIMEOUT 300)
 endif()

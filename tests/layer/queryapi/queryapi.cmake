@@ -12,7 +12,8 @@ if(TARGET queryapi_core)
   endforeach()
   strata_test(test_qry_admin SOURCES ${CMAKE_CURRENT_LIST_DIR}/test_admin.c
     DEPS qry_bed proto_datastore_admin_v1 proto_longrunning LABEL layer)
-  strata_test(test_qry_model SOURCES ${CMAKE_CURRENT_LIST_DIR}/test_model.c ${CMAKE_CURRENT_LIST_DIR}/model.c DEPS qry_bed LABEL layer TIMEOUT 300)
+  strata_test(test_qry_model SOURCES ${CMAKE_CURRENT_LIST_DIR}/test_model.c ${CMAKE_CURRENT_LIST_DIR}/model.c DEPS qry_bed LABEL layer TIMEOUT 300
+    SEEDED * FEW_SEEDS 4)
   if(NOT STRATA_SANITIZE STREQUAL "thread") # which criterion, part of the bed, does not know
     strata_fuzzer(fuzz_requests ROUNDS 1000 DEPS qry_bed PkgConfig::CRITERION)
   endif()

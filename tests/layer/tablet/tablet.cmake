@@ -17,11 +17,12 @@ if(TARGET tablet_core AND TARGET chassis)
   endforeach()
   strata_test(test_tablet_cells SOURCES ${here}/model/test_tablet_cells.c DEPS ${doubles} LABEL layer)
   strata_test(test_tablet_placing SOURCES ${here}/placing/test_merge.c ${here}/placing/test_survey.c ${here}/placing/test_balance.c
-    ${here}/placing/test_many.c DEPS ${doubles} LABEL layer PRIVATE_OF tablet)
+    ${here}/placing/test_many.c DEPS ${doubles} LABEL layer PRIVATE_OF tablet SLOW_CASES the_masters_work_grows_with_what_changes)
   file(GLOB sources CONFIGURE_DEPENDS ${here}/copies/*.c) # backups of tables, and change streams
   strata_test(test_tablet_copies SOURCES ${sources} DEPS ${doubles} LABEL layer PRIVATE_OF tablet TIMEOUT 180)
   strata_test(test_tablet_model SOURCES ${here}/model/test_tablet_model.c ${here}/model/model.c ${here}/model/dice.c
-    ${here}/model/trouble.c ${CMAKE_SOURCE_DIR}/tests/support/swarm.c DEPS ${doubles} LABEL sim TIMEOUT 300 PRIVATE_OF tablet)
+    ${here}/model/trouble.c ${CMAKE_SOURCE_DIR}/tests/support/swarm.c DEPS ${doubles} LABEL sim TIMEOUT 300 PRIVATE_OF tablet
+    SEEDED seeds FEW_SEEDS 20)
   strata_test(test_tablet_chaos SOURCES ${here}/test_tablet_chaos.c DEPS ${doubles} LABEL sim TIMEOUT 180)
 
   strata_fuzzer(fuzz_copies ROUNDS 20000 DEPS tablet_core)

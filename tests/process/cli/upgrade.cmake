@@ -1,10 +1,11 @@
 if(TARGET strata AND TARGET queryserver)
   set(clients ${CMAKE_SOURCE_DIR}/tests/clients)
-  add_test(NAME process_cli_upgrade COMMAND ${STRATA_TEST_PREFIX} ${CMAKE_CURRENT_LIST_DIR}/upgrade.sh $<TARGET_FILE:strata>)
-  add_test(NAME client_upgrade COMMAND ${STRATA_TEST_PREFIX} ${clients}/run ${CMAKE_BINARY_DIR} upgrade/trials.js --datastore-port 0 --bigtable-port 0)
-  add_test(NAME client_formats COMMAND ${STRATA_TEST_PREFIX} node ${clients}/formats.js ${CMAKE_BINARY_DIR})
-  add_test(NAME client_upgrade_released COMMAND ${STRATA_TEST_PREFIX} ${clients}/upgrade/released ${CMAKE_BINARY_DIR})
-  set_tests_properties(client_upgrade_released PROPERTIES LABELS client TIMEOUT 2400 SKIP_RETURN_CODE 77)
-  set_tests_properties(process_cli_upgrade PROPERTIES LABELS process TIMEOUT 300)
-  set_tests_properties(client_upgrade client_formats PROPERTIES LABELS client TIMEOUT 600)
+  strata_check(process_cli_upgrade COMMAND ${CMAKE_CURRENT_LIST_DIR}/upgrade.sh $<TARGET_FILE:strata>
+    LABEL process WAITS SLOW TIMEOUT 300)
+  strata_check(client_upgrade COMMAND ${clients}/run ${CMAKE_BINARY_DIR} upgrade/trials.js
+    LABEL client SLOW TIMEOUT 600)
+  strata_check(client_formats COMMAND node ${clients}/formats.js ${CMAKE_BINARY_DIR}
+    LABEL client SLOW TIMEOUT 600)
+  strata_check(client_upgrade_released COMMAND ${clients}/upgrade/released ${CMAKE_BINARY_DIR}
+    LABEL client SLOW TIMEOUT 2400)
 endif()

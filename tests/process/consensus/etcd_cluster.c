@@ -27,8 +27,9 @@ void etcd_cluster_init(struct etcd_cluster *cluster, const char *dir)
 {
     memset(cluster, 0, sizeof *cluster);
     snprintf(cluster->dir, sizeof cluster->dir, "%s", dir);
-    /* Below the range the kernel hands out for outgoing connections. */
-    for (int port = 20000 + getpid() % 10000 / 6 * 6;; port = port >= 32000 ? 20000 : port + 6) {
+    /* Below the range the kernel hands out for outgoing connections. Tests that start together
+     * begin at different ports. */
+    for (int port = 20000 + getpid() % 2000 * 6;; port = port >= 32000 ? 20000 : port + 6) {
         int free_ports = 0;
         while (free_ports < 2 * ETCD_MEMBERS && port_free(port + free_ports))
             free_ports++;

@@ -1,4 +1,4 @@
 if(TARGET strata AND TARGET queryserver)
-  add_test(NAME process_packages COMMAND ${STRATA_TEST_PREFIX} ${CMAKE_CURRENT_LIST_DIR}/install.sh ${CMAKE_BINARY_DIR})
-  set_tests_properties(process_packages PROPERTIES LABELS process TIMEOUT 120)
+  strata_check(process_packages COMMAND ${CMAKE_CURRENT_LIST_DIR}/install.sh ${CMAKE_BINARY_DIR}
+    LABEL process SLOW)
 endif()

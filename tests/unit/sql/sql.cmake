@@ -1,4 +1,5 @@
 # tablet/src/sql and tablet/src/scalar, on a table in memory.
+set(STRATA_TESTED_LAYER tablet)
 if(TARGET tablet_core)
   add_library(sql_bed STATIC ${CMAKE_CURRENT_LIST_DIR}/bed.c)
   target_include_directories(sql_bed PUBLIC ${CMAKE_CURRENT_LIST_DIR} ${CMAKE_SOURCE_DIR}/tablet/src)

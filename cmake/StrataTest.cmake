@@ -1,0 +1,128 @@
+# Declaring tests. Each test has three labels, by which `./dev test` chooses:
+#   its kind     unit, layer, sim, process or client
+#   its layer    such as TABLET. ctest matches labels as patterns, and the capitals keep `-L layer`
+#                from matching txlayer
+#   its speed    QUICK, or SLOW for one that only `./dev test --all` runs
+# The target quick_tests_<layer> builds what a layer's quick tests need, and quick_tests_all does so
+# for all layers.
+add_custom_target(quick_tests_all)
+
+# strata_check(NAME COMMAND … [NEEDS targets…] [LABEL kind] [LAYER name] [SLOW] [WAITS] [TIMEOUT s]):
+# a test that is any command. It is skipped when it exits with 77.
+#   LAYER   by default STRATA_TESTED_LAYER (tests/CMakeLists.txt), or else the directory at the top
+#   WAITS   a test with real daemons that mostly waits
+#
+# `./dev test` gives ctest four slots for each core. A test with real daemons takes three, and starts
+# early; any other takes two. So two cores run two clusters and one further test. Simulations have no
+# deadlines in real time, so they run at a lower priority, on the CPU that the clusters leave.
+function(strata_check name)
+  cmake_parse_arguments(PARSE_ARGV 1 A "SLOW;WAITS" "LABEL;LAYER;TIMEOUT" "COMMAND;NEEDS")
+  file(RELATIVE_PATH directory ${CMAKE_SOURCE_DIR} ${CMAKE_CURRENT_SOURCE_DIR})
+  string(REGEX MATCH "[a-z]+" top "${directory}")
+  set(label ${A_LABEL} unit)
+  set(layer ${A_LAYER} ${STRATA_TESTED_LAYER} ${top} services)
+  set(timeout ${A_TIMEOUT} 120)
+  foreach(setting label layer timeout)
+    list(GET ${setting} 0 ${setting})
+  endforeach()
+
+  set(slots 2)
+  if(label MATCHES "layer|sim")
+    list(PREPEND A_COMMAND nice -n 5)
+    math(EXPR timeout "${timeout} * 2")
+  elseif(label MATCHES "process|client" AND NOT A_WAITS)
+    set(slots 3)
+  endif()
+  if(STRATA_SANITIZE) # A report in any process fails the test. Programs run about four times as long.
+    list(PREPEND A_COMMAND ${CMAKE_SOURCE_DIR}/tests/support/sanitized)
+    math(EXPR timeout "${timeout} * 4")
+    set(slots 4)
+  endif()
+  set(speed SLOW)
+  if(NOT A_SLOW)
+    set(speed QUICK)
+    if(NOT TARGET quick_tests_${layer})
+      add_custom_target(quick_tests_${layer})
+      add_dependencies(quick_tests_all quick_tests_${layer})
+    endif()
+    if(A_NEEDS)
+      add_dependencies(quick_tests_${layer} ${A_NEEDS})
+    endif()
+  endif()
+  math(EXPR cost "${slots} * 100000 + ${timeout}") # ctest starts the costliest test that fits
+  string(TOUPPER ${layer} layer)
+  add_test(NAME ${name} COMMAND ${A_COMMAND})
+  set_tests_properties(${name} PROPERTIES LABELS "${label};${layer};${speed}" TIMEOUT ${timeout} SKIP_RETURN_CODE 77
+                       PROCESSORS ${slots} COST ${cost})
+endfunction()
+
+# strata_test(NAME SOURCES … DEPS … [PRIVATE_OF dir…] [SLOW_CASES case…] [SEEDED case… [FEW_SEEDS n]] …):
+# one criterion program. The other arguments are those of strata_check.
+#   PRIVATE_OF  layers whose src/ the test may see
+#   SLOW_CASES  each becomes the slow test NAME.case, which ctest can run beside the others
+#   SEEDED      the same, for cases that loop over many seeds (tests/support/seeds.h); * names all cases.
+#               The quick test NAME.few_seeds runs them with FEW_SEEDS other seeds, by default 2
+function(strata_test name)
+  cmake_parse_arguments(A "SLOW;WAITS" "LABEL;LAYER;TIMEOUT;FEW_SEEDS" "SOURCES;DEPS;NEEDS;PRIVATE_OF;SLOW_CASES;SEEDED" ${ARGN})
+  add_executable(${name} ${A_SOURCES})
+  target_include_directories(${name} PRIVATE ${CMAKE_SOURCE_DIR}/tests/support)
+  foreach(dir IN LISTS A_PRIVATE_OF)
+    target_include_directories(${name} PRIVATE ${CMAKE_SOURCE_DIR}/${dir}/src)
+  endforeach()
+  target_link_libraries(${name} PRIVATE ${A_DEPS})
+  if(A_NEEDS)
+    add_dependencies(${name} ${A_NEEDS})
+  endif()
+
+  set(check NEEDS ${name} COMMAND $<TARGET_FILE:${name}>)
+  foreach(setting LABEL LAYER TIMEOUT)
+    if(A_${setting})
+      list(PREPEND check ${setting} ${A_${setting}})
+    endif()
+  endforeach()
+  foreach(flag SLOW WAITS)
+    if(A_${flag})
+      list(PREPEND check ${flag})
+    endif()
+  endforeach()
+  if(STRATA_SANITIZE STREQUAL "thread") # criterion does not run there, and tests/support/test.h has no filter
+    strata_check(${name} ${check})
+    return()
+  endif()
+  target_link_libraries(${name} PRIVATE PkgConfig::CRITERION)
+
+  if(A_SEEDED STREQUAL "*")
+    strata_cases(${name} "*" SLOW ${check})
+  else()
+    string(JOIN "|" apart ${A_SLOW_CASES} ${A_SEEDED})
+    strata_cases(${name} "!(${apart})" ${check})
+    foreach(case IN LISTS A_SLOW_CASES A_SEEDED)
+      strata_cases(${name}.${case} ${case} SLOW ${check})
+    endforeach()
+  endif()
+  if(A_SEEDED AND NOT STRATA_SANITIZE) # which takes few seeds anyway
+    string(JOIN "|" seeded ${A_SEEDED})
+    list(APPEND A_FEW_SEEDS 2)
+    list(GET A_FEW_SEEDS 0 seeds)
+    strata_cases(${name}.few_seeds "@(${seeded})" ${check})
+    set_tests_properties(${name}.few_seeds PROPERTIES ENVIRONMENT "STRATA_SEEDS_FROM=900000;STRATA_SEEDS=${seeds}")
+  endif()
+endfunction()
+
+# The cases of a criterion program that match the pattern. The test fails if none does.
+function(strata_cases name pattern)
+  if(pattern STREQUAL "!()")
+    set(pattern "*")
+  endif()
+  strata_check(${name} ${ARGN} -j1 --filter "*/${pattern}")
+  set_tests_properties(${name} PROPERTIES FAIL_REGULAR_EXPRESSION "Synthesis: Tested: 0 ")
+endfunction()
+
+# strata_fuzzer(NAME ROUNDS n DEPS …): tests/fuzz/NAME.c, which ctest runs for a few seconds; more by `NAME ROUNDS SEED`.
+function(strata_fuzzer name)
+  cmake_parse_arguments(A "" "ROUNDS" "DEPS" ${ARGN})
+  add_executable(${name} ${CMAKE_SOURCE_DIR}/tests/fuzz/${name}.c ${CMAKE_SOURCE_DIR}/tests/fuzz/fuzz.c)
+  target_include_directories(${name} PRIVATE ${CMAKE_SOURCE_DIR}/tests/fuzz ${CMAKE_SOURCE_DIR}/tests/support)
+  target_link_libraries(${name} PRIVATE ${A_DEPS})
+  strata_check(${name} COMMAND $<TARGET_FILE:${name}> ${A_ROUNDS} NEEDS ${name})
+endfunction()
