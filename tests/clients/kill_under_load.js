@@ -23,11 +23,13 @@ async function rowWriter() {
   }
 }
 
-const writesGoOnAfter = (what, fault) => check(`writes go on after ${what}`, async () => {
+// A failure ends the script, because the clients would repeat their calls for many minutes.
+async function writesGoOnAfter(what, fault) {
   await fault();
   const commitsBefore = commits(), rowsBefore = rows;
-  await until('both clients write', () => commits() > commitsBefore + 30 && rows > rowsBefore + 30);
-});
+  await until(`writes go on after ${what}`, () => commits() > commitsBefore + 30 && rows > rowsBefore + 30);
+  console.log(`writes go on after ${what}`);
+}
 
 script(async () => {
   await table.create({ families: ['f'] });
