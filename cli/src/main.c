@@ -5,6 +5,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "chassis/clock.h"
 #include "chassis/log.h"
 #include "chassis/version.h"
 #include "fleet/fleet.h"
@@ -21,6 +22,7 @@ struct command {
     int (*plain)(int argc, char **argv); /* instead of fn: it needs no env */
     bool all_zones;                      /* it is about all zones, unless one is named */
     bool live;                           /* it can do nothing while the cell is stopped */
+    bool timed;                          /* it reads the time, which must be the cluster's */
 };
 #define DATA_FLAGS                                         \
     "Also: [--project P] [--database D] [--namespace N]\n" \
@@ -54,7 +56,7 @@ static const struct command commands[] = {
       cli_export,
       DATA_FLAGS
       "Without --namespace a table has the default namespace, and the other forms have all.\n",
-      .live = true },
+      .live = true, .timed = true },
     { "import", "DIR|FILE.jsonl|FILE.csv [--kinds A,B] [--kind K] [--json]",
       "store the entities of such files (--kind: of a table's rows without whole keys)", cli_import,
       DATA_FLAGS "A table's first line names the properties. Rows get new ids, unless a column "
@@ -91,17 +93,20 @@ static const struct command commands[] = {
       "  history [on|off] --database D [--yes]\n"
       "  clone --database D --at TIME --as NAME [--resume]\n"
       "TARGET: a folder or s3://BUCKET/PREFIX. TIME: 2026-12-24T18:30:00Z, or an age such as 90m.\n"
-      "D: projects/P/databases/D. T: projects/P/instances/I/tables/T.\n" },
+      "D: projects/P/databases/D. T: projects/P/instances/I/tables/T.\n",
+      .timed = true },
 
     { "status", "[--json]",
       "say whether the cell is healthy, what limits it, and why; show machines and tasks",
-      cli_status, .heading = "Health and speed", .all_zones = true },
+      cli_status, .heading = "Health and speed", .all_zones = true, .timed = true },
     { "console", "[--port P | --where]",
       "serve the web console on this computer, with your rights (--where: only print the "
       "address of the cell's own)",
-      cli_console, .live = true },
-    { "events", "[--limit N] [--json]", "show what has happened lately", cli_events, .live = true },
-    { "ps", "[JOB[/INDEX]]", "show tasks with their processes", cli_ps, .live = true },
+      cli_console, .live = true, .timed = true },
+    { "events", "[--limit N] [--json]", "show what has happened lately", cli_events, .live = true,
+      .timed = true },
+    { "ps", "[JOB[/INDEX]]", "show tasks with their processes", cli_ps, .live = true,
+      .timed = true },
     { "why", "JOB[/INDEX]", "say why a task runs where it does, or why it waits", cli_why,
       .live = true },
     { "logs", "JOB/INDEX|master[:MACHINE]|agent:MACHINE [-f]",
@@ -116,25 +121,26 @@ static const struct command commands[] = {
       .live = true },
     { "figures", "METRIC [--by A,B] [--where A=VALUE,B=VALUE] [--last 1m] [--points N] [--json]",
       "show a metric of the whole cell: its value or rate, and its percentiles", cli_figures,
-      "For example: strata figures strata_front_latency_ns --by method\n", .live = true },
+      "For example: strata figures strata_front_latency_ns --by method\n", .live = true,
+      .timed = true },
     { "prometheus", "[set URL | unset]",
       "show or set the Prometheus that has the cell's older figures", cli_prometheus },
 
     { "usage", "[--from DAY|MONTH] [--to DAY|MONTH] [--by day|month] [--project P] [--csv|--json]",
       "show what each project has used this month, and what that costs", cli_bill,
-      .heading = "Projects", .live = true },
+      .heading = "Projects", .live = true, .timed = true },
     { "prices", "[load FILE.json]", "print the price list, or replace it", cli_prices,
       .all_zones = true },
     { "quota",
       "set PROJECT [--reads-per-second N] [--writes-per-second N] [--stored-bytes 10GiB] | list "
       "[--json] | delete PROJECT [QUOTA]",
       "limit what a project may use; show the limits and their use; lift them", cli_quota,
-      .all_zones = true },
+      .all_zones = true, .timed = true },
     { "key",
       "create --project P [--role reader|writer|admin] [--expires 90d] [--token-uri URI] [NAME|-] "
       "| list | delete ID",
       "make a key file for clients (NAME.json; -: print it), list the keys, or lock one out",
-      cli_keys },
+      cli_keys, .timed = true },
 
     { "machine",
       "list|token|join ADDRESS TOKEN|cordon NAME|uncordon NAME|drain NAME|maintenance NAME "
@@ -145,7 +151,7 @@ static const struct command commands[] = {
       "  join ADDRESS TOKEN --machine NAME --advertise ITS_ADDRESS\n      "
       " " CLI_MACHINE_SETTINGS_USAGE "\n"
       "forget and replace also take [--lose-data] [--yes], and maintenance [--yes].\n",
-      .heading = "Changing a cell" },
+      .heading = "Changing a cell", .timed = true },
     { "masters", "[add|remove|move-lead|count …]",
       "show the clustermasters and blockmasters and who leads them; add or remove some",
       cli_masters,
@@ -188,12 +194,12 @@ static const struct command commands[] = {
     { "admin", "list|token NAME|delete NAME [--yes]|recover NAME [--yes]",
       "list, invite or lock out the administrators of such a cell; make one on a clustermaster's "
       "machine",
-      cli_admin },
+      cli_admin, .timed = true },
     { "context", "[list|join ADDRESS TOKEN [--as NAME]|use NAME|delete NAME]",
       "command such a cell from a computer that is none of its machines", cli_context },
     { "door", "[set DNS_NAME CERTIFICATE.pem KEY.pem | unset]",
-      "show or replace the company's certificate, which clients get that dial this name",
-      cli_door },
+      "show or replace the company's certificate, which clients get that dial this name", cli_door,
+      .timed = true },
     { "monitor", "create NAME | list | delete NAME",
       "print a new token that reads metrics and admin pages, list the monitors, or lock one out",
       cli_monitor },
@@ -293,6 +299,27 @@ static const char *dir_choose(struct cli *cli, const struct invocation *call)
                : ".strata";
 }
 
+/* If no clustermaster tells the time at once, the command goes by this host's clock. */
+static CH_WAITS void time_learn(struct cli *cli)
+{
+    enum { TIMEOUT_MS = 1000 };
+    Strata__Chassis__V1__GetTimeRequest request = STRATA__CHASSIS__V1__GET_TIME_REQUEST__INIT;
+    Strata__Chassis__V1__GetTimeReply *reply;
+
+    if (base_status_drop(cli_cell_load(cli)) == BASE_OK &&
+        base_status_drop(cli_names_call(cli, STRATA__CHASSIS__V1__NAMES__GET_TIME, &request,
+                                        TIMEOUT_MS, &reply)) == BASE_OK &&
+        reply->time_us)
+        ch_clock_set(cli->env, reply->time_us - ch_boot_us(cli->env), reply->expiry_lag_us);
+}
+
+static CH_WAITS int command_run(struct cli *cli, const struct invocation *invocation)
+{
+    if (running->timed)
+        time_learn(cli);
+    return running->fn(cli, invocation->argc, invocation->argv);
+}
+
 static int run(struct ch_env *env, void *arg)
 {
     CH_FIBER_ENTRY();
@@ -323,7 +350,7 @@ static int run(struct ch_env *env, void *arg)
              cli_stopped_say(&cli))
         value = CLI_FAILED;
     else
-        value = running->fn(&cli, invocation->argc, invocation->argv);
+        value = command_run(&cli, invocation);
     cli_disconnect(&cli);
     base_arena_free(&cli.arena);
     free(cli.bin_dir);

@@ -131,6 +131,11 @@ groups:
         for: 30m
         labels: { severity: page }
         annotations: { summary: "Blocks of cell {{ $labels.cell }} have lacked copies for half an hour. See strata status." }
+      - alert: StrataClockWrong
+        expr: abs(strata_machine_clock_offset_ms) > 60e3
+        for: 5m
+        labels: { severity: ticket }
+        annotations: { summary: "The clock of {{ $labels.machine }} is over a minute from the cluster's time. Check NTP there." }
       - alert: StrataDamagedData
         expr: increase(strata_blockserver_bad_chunks_total[1h]) > 0
         labels: { severity: ticket }

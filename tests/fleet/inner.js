@@ -153,7 +153,7 @@ async function machines(servers, leader) {
 }
 
 async function zones(servers, leader) {
-  const shared = [JOIN, 'Names/(List|Watch)', 'TxLayer/.*', 'Placement/.*', 'txserver Consensus/(Deliver|Join|GetGroup)'];
+  const shared = [JOIN, 'Names/(List|Watch|GetTime)', 'TxLayer/.*', 'Placement/.*', 'txserver Consensus/(Deliver|Join|GetGroup)'];
   await check("another zone's machine", () => sweep(servers, guests[0], 'PERMISSION_DENIED', anyOf(...shared)));
   await check('its administrator', () => sweep(servers, guests[1], 'PERMISSION_DENIED', anyOf(...shared, 'txserver Consensus/.*')));
   await check('they see only the names that they need', async () => {

@@ -2,6 +2,7 @@
  * trash. A tick looks at each server, and at no block. */
 #include <inttypes.h>
 
+#include "chassis/clock.h"
 #include "chassis/version.h"
 #include "master_int.h"
 
@@ -30,7 +31,7 @@ void blk__master_look(struct blk__master *master)
 static CH_WAITS bool purge(struct blk__master *master)
 {
     BLK_PB(PurgeFiles) files = STRATA__BLOCKSTORE__V1__PURGE_FILES__INIT;
-    files.before_us = ch_wall_us(master->env) - master->options.trash_keep / CH_US;
+    files.before_us = ch_expiry_us(master->env) - master->options.trash_keep / CH_US;
     return blk__state_trash_due(&master->state, PURGE_BLOCKS, &files.before_us) &&
            base_status_drop(blk__master_propose(master, BLK_COMMAND(PURGE, purge, &files), CH_NEVER,
                                                 NULL)) == BASE_OK;

@@ -26,7 +26,7 @@ void ch_env_unguard(struct ch_env *env);
 /* ---- clock, timers, random ---- */
 ch_time ch_now(struct ch_env *env); /* monotonic, ns */
 int64_t ch_wall_us(
-    struct ch_env *env); /* microseconds since 1970; it may jump, so never rely on it for safety */
+    struct ch_env *env); /* microseconds since 1970, by the cluster's time (clock.h); it may jump */
 static inline ch_time ch_in(struct ch_env *env, ch_time ns)
 {
     return ch_now(env) + ns;

@@ -70,6 +70,9 @@ struct ch_service_def {
     size_t message_bytes_max; /* received by its RPC server; 0: the server's default */
     /* HTTP/1.1 for the front door; without one, for the port of --listen. NULL: none. */
     struct ch_http_handler (*http_handler)(void *self);
+    /* The clusteragent: it tells the clustermaster its machine's clock (clock.h), and so does not
+     * wait for the cluster's time before it starts. */
+    bool reports_clock;
 };
 
 /* The whole of main(). Exit values: 0 stopped as asked, 1 failed (stderr and the log say why), 2

@@ -9,11 +9,6 @@ ch_time ch_now(struct ch_env *env)
     return env->ops->now(env);
 }
 
-int64_t ch_wall_us(struct ch_env *env)
-{
-    return env->ops->wall_us(env);
-}
-
 uint64_t ch_random(struct ch_env *env)
 {
     return env->ops->random(env);

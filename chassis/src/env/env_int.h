@@ -28,6 +28,7 @@ struct ch_post;
 struct ch_env_ops {
     ch_time (*now)(struct ch_env *env);
     int64_t (*wall_us)(struct ch_env *env);
+    int64_t (*boot_us)(struct ch_env *env);
     uint64_t (*random)(struct ch_env *env);
     const struct ch_transport *transport;
     void (*post)(struct ch_env *env, struct ch_post *post);
@@ -78,6 +79,11 @@ struct ch_env {
     int exit_value;
     uint32_t cell_level;          /* version.h; 0: not heard yet */
     _Atomic bool memory_is_short; /* rpc/pressure.c sets it; any thread reads it */
+    struct {
+        _Atomic int64_t offset_us; /* any thread that logs reads it; 0: not known */
+        int64_t expiry_lag_us;
+        bool awaited;
+    } clock; /* clock.h */
 };
 
 /* How much memory clients may hold up now, if `usual` is the limit otherwise. */

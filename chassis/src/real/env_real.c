@@ -103,6 +103,11 @@ static int64_t real_wall_us(struct ch_env *env)
     return ch__clock_read(CLOCK_REALTIME) / CH_US;
 }
 
+static int64_t real_boot_us(struct ch_env *env)
+{
+    return ch__clock_read(CLOCK_BOOTTIME) / CH_US;
+}
+
 static uint64_t real_random(
     struct ch_env *env) /* xoroshiro128+ (Blackman, Vigna), seeded by the kernel */
 {
@@ -362,6 +367,7 @@ static void main_fiber(void *arg)
 static const struct ch_env_ops real_ops = {
     .now = real_now,
     .wall_us = real_wall_us,
+    .boot_us = real_boot_us,
     .random = real_random,
     .transport = &ch_transport_grpc,
     .post = real_post,

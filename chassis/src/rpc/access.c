@@ -53,6 +53,7 @@ static const struct rule rules[] = {
     /* Names. Their handlers keep some paths for administrators. */
     { "/strata.chassis.v1.Names/List", MACHINES, true },
     { "/strata.chassis.v1.Names/Watch", MACHINES, true },
+    { "/strata.chassis.v1.Names/GetTime", MACHINES, true },
     { "/strata.chassis.v1.Names/", MACHINES },
     /* A machine reports, and may look at the cell. It changes nothing there. */
     { "/strata.clustermgr.v1.Cell/Report", MACHINES },

@@ -1,7 +1,8 @@
 /* service.c: a daemon's life (see service.h).
  *
- *   flags -> logs, faults, traces -> data dir -> naming -> server -> start() -> listen -> admin
- *   port -> serve() -> port file ... until SIGTERM, ch_service_fail or a failure on the way ...
+ *   flags -> logs, faults, traces -> data dir -> naming -> server -> the cluster's time -> start()
+ *   -> listen -> admin port -> serve() -> port file ... until SIGTERM, ch_service_fail or a failure
+ *   on the way ...
  *   serve() cancelled -> NOT_SERVING -> retire() -> server drained and gone -> stop() -> admin
  *   port, naming -> exit
  *
@@ -320,6 +321,7 @@ static CH_WAITS struct base_status port_file_write(struct ch__service *service)
 
 static CH_WAITS struct base_status service_up(struct ch__service *service)
 {
+    BASE_TRY(ch__time_follow(service));
     struct base_status status = service_start(service);
     if (base_failed(status))
         return status;

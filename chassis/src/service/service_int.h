@@ -34,7 +34,13 @@ struct ch__service {
     ch_time begun;
     bool exporting;
     struct ch_name_watch *settings; /* NULL: it follows none */
+    struct ch_cond time_asked;
 };
+
+/* ---- cluster_time.c ---- */
+/* Follows the cluster's time from now on. Unless the service reports its machine's clock, it waits
+ * until the time is known. */
+struct base_status ch__time_follow(struct ch__service *service) CH_WAITS BASE_MUST_CHECK;
 
 /* ---- level.c ---- */
 struct base_status ch__level_follow(struct ch__service *service) BASE_MUST_CHECK;

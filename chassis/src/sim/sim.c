@@ -44,6 +44,11 @@ static int64_t sim_wall_us(struct ch_env *env)
     return WALL_EPOCH_US + ch__sim_of(env)->now / 1000 + ch__inc_of(env)->node->wall_offset_us;
 }
 
+static int64_t sim_boot_us(struct ch_env *env)
+{
+    return ch__sim_of(env)->now / 1000;
+}
+
 static uint64_t sim_random(struct ch_env *env)
 {
     return ch__rng_next(&ch__inc_of(env)->rng);
@@ -65,6 +70,7 @@ static void sim_offload(struct ch_env *env, void (*fn)(void *arg), void *arg)
 static const struct ch_env_ops sim_ops = {
     .now = sim_now,
     .wall_us = sim_wall_us,
+    .boot_us = sim_boot_us,
     .random = sim_random,
     .transport = &ch__sim_transport,
     .post = sim_post,

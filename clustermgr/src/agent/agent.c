@@ -559,4 +559,5 @@ const struct ch_service_def clu_agent_def = {
     .serve = agent_serve,
     .stop = agent_stop,
     .http_handler = clu__agent_pages,
+    .reports_clock = true,
 };

@@ -11,6 +11,7 @@
  * 3. Once a session's end is being proposed, no keep-alive revives it. */
 #include <inttypes.h>
 
+#include "chassis/clock.h"
 #include "chassis/event.h"
 #include "chassis/log.h"
 #include "master.h"
@@ -126,7 +127,7 @@ static CH_WAITS bool due_end(struct clu_master *master, ch_time *next)
         if (machine->heard_at == 0) /* its first report is just being answered */
             machine->heard_at = now;
         ch_time end = machine->heard_at + dead_after;
-        ch_time open = machine->mode == CLU_MACHINE(MAINTENANCE)
+        ch_time open = machine->mode == CLU_MACHINE(MAINTENANCE) && ch_expiry_us(master->env)
                            ? now + (machine->until_us - ch_wall_us(master->env)) * CH_US
                            : CH_NEVER;
 

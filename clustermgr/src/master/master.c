@@ -233,6 +233,7 @@ static struct base_status fibers_start(struct clu_master *master)
     BASE_TRY(ch_gate_spawn(&master->gate, "lead", clu__lead_fiber, master));
     BASE_TRY(ch_gate_spawn(&master->gate, "log", clu__log_fiber, master));
     BASE_TRY(ch_gate_spawn(&master->gate, "leases", clu__leases_fiber, master));
+    BASE_TRY(ch_gate_spawn(&master->gate, "clocks", clu__clocks_fiber, master));
     BASE_TRY(ch_gate_spawn(&master->gate, "scheduler", clu__scheduler_fiber, master));
     if (*master->config->credentials)
         BASE_TRY(clu__roster_start(master));
@@ -266,6 +267,7 @@ static CH_WAITS struct base_status master_start(const struct ch_service_start *s
         return status;
     }
     clu__names_serve(master, start->server);
+    clu__clocks_serve(master, start->server);
     clu__cell_serve(master, start->server);
     *self = master;
     return BASE_STATUS_OK;

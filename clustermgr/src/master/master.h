@@ -8,6 +8,7 @@
 #include "chassis/roster.h"
 #include "chassis/rpc_server.h"
 #include "chassis/service.h"
+#include "cluster_time.h"
 #include "consensus/node.h"
 #include "state.h"
 #include "watch.h"
@@ -51,6 +52,14 @@ struct clu_roster {
     uint64_t version;
 };
 
+/* The cluster's time, as this member decided it in one term. */
+struct clu_timekeeper {
+    uint64_t term;
+    int64_t since_us; /* ch_boot_us at the first decision */
+    struct clu_time time;
+    int64_t median_us; /* of the clocks of this cell's machines; 0: none is heard */
+};
+
 struct clu_master {
     struct ch_env *env;
     const struct clu_master_config *config;
@@ -69,6 +78,8 @@ struct clu_master {
     struct ch_server *server;
     const char *listen;
     struct clu_roster roster;
+    struct clu_timekeeper clocks;
+    struct clu_clock zone_clocks[CON_MEMBERS_MAX]; /* of the other zones of a fleet (mirror.c) */
     uint64_t voters; /* in a fleet, changes when the group's voters do */
     struct {
         struct ch_counter *commands, *sessions_ended, *machines_lost, *placements, *moves, *wakes;
@@ -135,6 +146,13 @@ ch_fiber_fn clu__leases_fiber;
 uint32_t clu__slack(const struct clu_master *master);
 /* Gives the session a whole lease from now. False when it has ended or is about to. */
 bool clu__lease_extend(struct clu_master *master, uint64_t session);
+
+/* clocks.c: the cluster's time. */
+void clu__clocks_serve(struct clu_master *master, struct ch_server *server);
+ch_fiber_fn clu__clocks_fiber;
+/* Asks another zone's clustermasters for its machines' clocks. Without an answer, `clock` ages. */
+void clu__zone_clock_ask(struct clu_master *master, struct ch_naming *zone,
+                         struct clu_clock *clock) CH_WAITS;
 
 /* autoscaler.c */
 ch_fiber_fn clu__autoscaler_fiber;

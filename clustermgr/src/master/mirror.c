@@ -5,7 +5,8 @@
  *
  * So a key counts in every zone, also while the zone that made it is lost. A machine that its zone
  * forgets, and a key that it deletes, are locked out everywhere within LOOK_MS. A zone speaks only
- * for its own holders. When a zone is no longer trusted, its keys stay and its roster goes. */
+ * for its own holders. When a zone is no longer trusted, its keys stay and its roster goes.
+ * The same fiber asks the zone for its clocks (clocks.c). */
 #include <stdio.h>
 
 #include "chassis/trouble.h"
@@ -19,6 +20,7 @@ struct mirror {
     char zone[CH_IDENTITY_NAME_MAX]; /* "": a free place */
     char *masters;                   /* of `naming` */
     struct ch_naming *naming;
+    struct clu_clock *clock; /* in the master's zone_clocks */
 };
 
 static bool is_trusted(struct clu_master *master, const char *zone)
@@ -135,6 +137,7 @@ static void zone_fiber(void *arg)
     while (!ch_cancelled() && master->term > 0 && is_trusted(master, mirror->zone)) {
         struct base_status status = zone_copy(mirror, &arena);
 
+        clu__zone_clock_ask(master, mirror->naming, mirror->clock);
         if (base_failed(status))
             ch_trouble(master->env, trouble, "%s", base_status_text(&status));
         else
@@ -154,6 +157,7 @@ static void zone_fiber(void *arg)
     if (mirror->naming)
         ch_naming_free(mirror->naming);
     free(mirror->masters);
+    *mirror->clock = (struct clu_clock){ 0 };
     *mirror = (struct mirror){ 0 };
 }
 
@@ -181,6 +185,7 @@ void clu__mirror_fiber(void *arg)
             if (place &&
                 base_status_drop(ch_gate_spawn(&gate, "mirror", zone_fiber, place)) == BASE_OK) {
                 place->master = master;
+                place->clock = &master->zone_clocks[place - mirrors];
                 snprintf(place->zone, sizeof(place->zone), "%s", zone);
             }
         }

@@ -6,6 +6,7 @@
  * again by the next leader. */
 #include <stdio.h>
 
+#include "chassis/clock.h"
 #include "chassis/event.h"
 #include "chassis/trouble.h"
 #include "roster.h"
@@ -162,7 +163,7 @@ static CH_WAITS struct base_status invitations_prune(struct clu_master *master,
     CLU_NODES_FOREACH(node, master->state, prefix)
     {
         if (atoll(base_bytes_cstr(arena, base_buf_bytes(&node->value))) <
-            ch_wall_us(master->env) / 1000000)
+            ch_expiry_us(master->env) / 1000000)
             return clu__name_delete(master, base_arena_strdup(arena, node->path));
     }
     return BASE_STATUS_OK;

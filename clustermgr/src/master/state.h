@@ -49,6 +49,11 @@ struct clu_session {
     int64_t lease_until;
     bool ending; /* also the leader's: its end is being proposed, no keep-alive revives it */
 };
+/* The last reading of a clock. Only the leader knows it (clocks.c). */
+struct clu_clock {
+    int64_t heard_at;           /* 0: never */
+    int64_t own_us, carried_us; /* offsets, as in cluster_time.h */
+};
 struct clu_machine {
     RB_ENTRY(clu_machine) entry;
     char *name, *address, *zone, *rack, *agent;
@@ -61,6 +66,7 @@ struct clu_machine {
     int64_t until_us;   /* the end of its maintenance, by the wall clock; else 0 */
     int32_t view_index; /* scratch of clu__view_make */
     int64_t heard_at;   /* on the leader's clock (leases.c); 0: not since it began to lead */
+    struct clu_clock clock;
 };
 struct clu_task {
     RB_ENTRY(clu_task) entry; /* in its machine */

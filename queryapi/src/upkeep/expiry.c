@@ -8,6 +8,7 @@
  *    property from indexes are found by a walk over all entities of the kind. It begins anew every
  *    WALK_ROUNDS rounds, and each round takes it a bit further. The round's state says how far:
  *    when the walk began (8 bytes), and the row to go on from (empty: it is complete). */
+#include "chassis/clock.h"
 #include "chassis/metrics.h"
 #include "entity/mask.h"
 #include "entity/rows.h"
@@ -106,7 +107,7 @@ static struct base_status is_expired(const struct expiry *x, const struct qry_st
                                      bool *expired)
 {
     struct base_arena arena = { 0 };
-    int64_t now = ch_wall_us(x->round->request.server->env);
+    int64_t now = ch_expiry_us(x->round->request.server->env);
     qry_entity *entity;
     *expired = false;
     if (!stored->found)
@@ -213,7 +214,7 @@ static void put_time(struct base_buf *out, int64_t us)
 static CH_WAITS struct base_status expire_indexed(struct expiry *x)
 {
     static const int64_t first_us = -62135596800LL * 1000000; /* year 1 */
-    int64_t now = ch_wall_us(x->round->request.server->env);
+    int64_t now = ch_expiry_us(x->round->request.server->env);
     struct base_buf at = { 0 }, end = { 0 };
     struct base_status status = BASE_STATUS_OK;
     bool more = true;

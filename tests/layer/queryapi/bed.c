@@ -30,12 +30,19 @@ struct body {
     void (*run)(struct bed *t) CH_WAITS_SLOT;
 };
 
+/* A server listens after a round trip to the names, in which it asks for the time. */
+static CH_WAITS void await_listening(struct bed *t)
+{
+    (void)ch_sleep_until(t->env, ch_in(t->env, 20 * CH_MS));
+}
+
 static void connect_and_run(void *arg)
 {
     CH_FIBER_ENTRY();
     struct body *body = arg;
     struct ch_client_options options = { 0 };
     body->t->client = body->t->first = ch_client_new(body->t->env, "10.0.0.1:8086", &options);
+    await_listening(body->t);
     body->run(body->t);
     ch_client_free(body->t->first);
     if (body->t->second)
@@ -210,6 +217,7 @@ void bed_restart(struct bed *t)
 {
     ch_sim_kill(t->node);
     ch_sim_start(t->node, ch_service_main, &t->args);
+    await_listening(t);
 }
 
 void bed_second(struct bed *t)
@@ -223,4 +231,5 @@ void bed_second(struct bed *t)
     t->node2 = ch_sim_node(t->sim, "query 2", "10.0.0.2");
     ch_sim_start(t->node2, ch_service_main, &t->args2);
     t->second = ch_client_new(t->env, "10.0.0.2:8086", &options);
+    await_listening(t);
 }

@@ -19,6 +19,8 @@ static CH_WAITS struct base_status call(struct task *task, const struct ch_metho
 static void run(uint64_t seed, ch_fiber_fn *fn)
 {
     struct task task = { .cell = cell_new(seed, 2, 1, NULL) };
+    /* The servers ask for the time before they listen. */
+    ch_sim_run(task.cell->sim, NULL, NULL, cell_in(task.cell, 20 * CH_MS));
     ch_sim_do(task.cell->sim, fn, &task, cell_in(task.cell, 300 * CH_S));
     cell_free(task.cell);
     base_arena_free(&task.arena);

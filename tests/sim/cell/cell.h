@@ -42,6 +42,7 @@ struct cell_program {
     char name[64]; /* "tabletserver.1@m2" */
     size_t machine;
     struct ch_sim_node *node;
+    struct ch_env *env;          /* while it runs */
     struct ch_service_args args; /* of the last start; they live as long as the world */
     const char *port_file;       /* on its own disk; NULL: none */
     const char *environ_text;    /* as /proc/PID/environ */
@@ -53,6 +54,7 @@ struct cell_program {
 struct cell_machine {
     char name[8], host[16];
     bool on;
+    int64_t clock_us; /* how far its clock is ahead */
     struct cell_program *master, *agent;
 };
 
@@ -74,6 +76,7 @@ struct cell_options {
      * groups span all three. */
     bool zones;
     bool spread; /* entity groups move between the shards: at random, and by their load */
+    bool aging;  /* it has data that expires (cell_clocks.c) */
     const char *const *limits; /* "--key=value", instead of what the seed chooses; NULL: none */
 };
 
@@ -240,7 +243,7 @@ struct cell_load {
 extern const struct cell_load bank_load, items_load, lists_load, registers_load, rows_load,
     tasks_load, indexes_load, wide_load;
 enum { LOADS = 8, LOADS_ALL = (1 << LOADS) - 1, LOADS_RARE = 1 << 7 };
-enum { LOAD_LISTS = 1 << 2, LOAD_ROWS = 1 << 4 };
+enum { LOAD_LISTS = 1 << 2, LOAD_REGISTERS = 1 << 3, LOAD_ROWS = 1 << 4 };
 
 /* Of the world's loads. */
 void cell_loads_begin(struct ds_api *api) CH_WAITS;
@@ -254,6 +257,17 @@ void cell_wait_served(ch_time bound) CH_WAITS;
 /* ---- cell_shards.c ---- */
 /* Moves entity groups between the shards, until the clients stop. */
 void cell_shards_move(void);
+
+/* ---- cell_clocks.c ---- */
+void cell_clock_step(size_t machine, int64_t by_us);
+/* A step either way: by seconds, minutes or an hour, and on one machine of each world by days. */
+void cell_clock_fault(size_t machine);
+/* Stores data that has 20 days to live, and checks that it is still there. */
+void cell_aging_begin(struct ds_api *api) CH_WAITS;
+void cell_aging_check(struct ds_api *api) CH_WAITS;
+/* An entity that expires so many seconds from the true time. Returns its update time in seconds. */
+int64_t cell_cart_put(struct ds_api *api, const char *name, int64_t life_s) CH_WAITS;
+bool cell_cart_is_there(struct ds_api *api, const char *name) CH_WAITS;
 
 /* ---- cell_watch.c ---- */
 /* Aborts when a fiber runs on without ever waiting. */

@@ -230,14 +230,9 @@ static void end_one(unsigned kind)
 static void clock_jump(void)
 {
     size_t machine = cell_below(CELL_MACHINES);
-    int64_t by = (int64_t)cell_below(UINT64_C(7200000000)) - INT64_C(3600000000);
 
-    if (cell_below(2))
-        by /= 1000;
     say("clock", host(machine));
-    for (size_t i = 0; i < cell.program_count; i++)
-        if (cell.programs[i]->machine == machine)
-            ch_sim_clock_jump(cell.programs[i]->node, by);
+    cell_clock_fault(machine);
 }
 
 static CH_WAITS void flaky(const struct faults *faults)

@@ -56,6 +56,7 @@ struct cell_program *cell_program(size_t machine, const char *name)
     snprintf(program->name, sizeof(program->name), "%s", full);
     program->machine = machine;
     program->node = ch_sim_node(cell.sim, program->name, cell.machines[machine].host);
+    ch_sim_clock_jump(program->node, cell.machines[machine].clock_us);
     cell.programs[cell.program_count++] = program;
     return program;
 }
@@ -193,7 +194,7 @@ void cell_program_start(struct cell_program *program, const char *const *argv)
     program->pid = cell.pids++;
     program->killed = false;
     cell.counts.starts++;
-    ch_sim_start(program->node, program_main, program);
+    program->env = ch_sim_start(program->node, program_main, program);
 }
 
 static const char *argument(const char *const *argv, const char *key)

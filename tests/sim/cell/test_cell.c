@@ -30,6 +30,8 @@ static void run(void *arg)
     cell_up();
     ds_open(&api, cell_env(), 0);
     cell_loads_begin(&api);
+    if (cell.options.aging)
+        cell_aging_begin(&api);
     cell_clients_start();
     if (cell.options.spread)
         cell_shards_move();
@@ -43,6 +45,8 @@ static void run(void *arg)
     cell_wait_healthy(HEALTHY_S * CH_S);
     cell_clients_stop();
     cell_loads_check(&api);
+    if (cell.options.aging)
+        cell_aging_check(&api);
     ds_close(&api);
     cell_down();
 }
@@ -70,6 +74,7 @@ static uint64_t run_seed(uint64_t seed, struct plan plan, struct cell_options op
     cell_watch();
     plan_change(&plan);
     options.loads = plan.loads;
+    options.aging = plan.kinds & FAULT_CLOCK;
     cell_begin(seed, &options);
     ch_sim_do(cell.sim, run, &plan, RUN_S * CH_S);
     trace = ch_sim_trace(cell.sim);
@@ -187,6 +192,25 @@ Test(sim_cell, shards_split_and_merge_in_a_swarm_of_faults, .timeout = 30000)
     /* Most transactions need several shards. Every fourth world has three zones. */
     swarm(seeds_first(6000), seeds_count(20), some_kinds_spread);
     cr_assert(seeds_count(20) == 1 || swarm_reached("txlayer share prepared"));
+}
+
+/* Always wrong clocks and restarts, with a few light loads. */
+static void clocks_and_some_kinds(uint64_t seed)
+{
+    uint64_t bits = mix(seed);
+    unsigned others = (unsigned)(bits >> 8) & (unsigned)(bits >> 26) & (unsigned)(bits >> 44);
+
+    run_seed(seed,
+             (struct plan){ FAULT_CLOCK | (seed % 2 ? FAULT_POWER : FAULT_KILL_CORE) |
+                                (others & FAULTS_ALL),
+                            20 * CH_S, 4 * CH_S, seed % 3 ? LOAD_LISTS : LOAD_REGISTERS },
+             (struct cell_options){ .zones = seed % 5 == 0 });
+}
+
+Test(sim_cell, wrong_clocks_in_a_swarm_of_faults, .timeout = 30000)
+{
+    /* Nothing is deleted early. Every fifth world has zones of one machine, and so no majority. */
+    swarm(seeds_first(8000), seeds_count(10), clocks_and_some_kinds);
 }
 
 Test(sim_cell, a_seed_is_one_run, .timeout = 300)

@@ -156,6 +156,8 @@ tests:
       - { series: 'strata_blockmaster_bytes_at_risk{cell="good"}', values: 0x45 9x25 }
       - { series: 'strata_blockserver_bad_chunks_total{cell="bad"}', values: 0x30 1x40 }
       - { series: 'strata_blockserver_bad_chunks_total{cell="good"}', values: 1x70 }
+      - { series: 'strata_machine_clock_offset_ms{cell="bad"}', values: -90000x70 }
+      - { series: 'strata_machine_clock_offset_ms{cell="good"}', values: 50000x62 7200000x8 }
       - { series: 'strata_backup_failures{cell="bad"}', values: 2x70 }
       - { series: 'strata_backup_failures{cell="good"}', values: 0x40 1x30 }
     promql_expr_test:
@@ -164,5 +166,6 @@ tests:
         exp_samples:
           - { labels: '{alertname="StrataDiskSlow", cell="bad"}', value: 1 }
           - { labels: '{alertname="StrataCopiesMissing", cell="bad"}', value: 1 }
+          - { labels: '{alertname="StrataClockWrong", cell="bad"}', value: 1 }
           - { labels: '{alertname="StrataDamagedData", cell="bad"}', value: 1 }
           - { labels: '{alertname="StrataBackupFails", cell="bad"}', value: 1 }

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "backup.h"
+#include "chassis/clock.h"
 #include "chassis/fault.h"
 #include "chassis/rights.h"
 #include "chassis/trouble.h"
@@ -169,7 +170,7 @@ static CH_WAITS struct base_status read_and_expire(struct tab_admin *admin, void
     for (size_t i = 0; i < count; i++) {
         const tab_backup *backup = round->backups[i].message;
         int64_t expire_us = TAB_US_OF(backup->shown->expire_time);
-        if (expire_us > ch_wall_us(admin->master->env)) {
+        if (expire_us > ch_expiry_us(admin->master->env)) {
             round->next_us = MIN(round->next_us, expire_us);
             round->backups[round->backup_count++] = round->backups[i];
             continue;
@@ -264,7 +265,7 @@ void tab_backup_worker_fiber(void *arg)
     struct tab_master *master = arg;
     struct tab_backup_worker *worker = master->backup_worker;
     for (int again_s = 0; !ch_cancelled();) {
-        struct round round = { master, .next_us = ch_wall_us(master->env) + TAB_HOUR_US };
+        struct round round = { master, .next_us = ch_expiry_us(master->env) + TAB_HOUR_US };
         uint64_t asked = worker->asked;
         run_round(&round);
         worker->done = asked;
@@ -272,7 +273,7 @@ void tab_backup_worker_fiber(void *arg)
         if (!round.failed)
             ch_trouble_over(master->env, TROUBLE);
         again_s = round.failed ? MIN(again_s + AGAIN_S, AGAIN_S_MAX) : 0;
-        ch_time rest = MAX(round.next_us - ch_wall_us(master->env), 0) * CH_US,
+        ch_time rest = MAX(round.next_us - ch_expiry_us(master->env), 0) * CH_US,
                 until = ch_in(master->env, again_s ? again_s * CH_S : rest);
         while (worker->asked == asked && ch_cond_wait(&worker->changed, until) == CH_OK)
             continue;

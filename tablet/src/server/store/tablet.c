@@ -7,6 +7,7 @@
 #include <sys/param.h>
 
 #include "sstable/bloom.h"
+#include "chassis/clock.h"
 #include "chassis/service.h"
 
 bool tab_store_alive(const struct tab_store *store)
@@ -342,7 +343,7 @@ void tab_cursor_open(struct tab_cursor *cursor, struct tab_tablet *tablet,
     cursor->schema = tab_schema_ref(tablet->schema);
     tab_row_reader_init(&cursor->reader, tab_merge_new(sources, count), cursor->schema,
                         view->ranges->list, view->ranges->count, tablet->applied_seq,
-                        ch_wall_us(tablet->store->env));
+                        ch_expiry_us(tablet->store->env));
     cursor->reader.hint = hint;
 }
 

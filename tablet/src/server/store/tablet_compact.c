@@ -6,6 +6,7 @@
  * still, or when the tablet is to be split or moved. */
 #include <sys/param.h>
 
+#include "chassis/clock.h"
 #include "chassis/log.h"
 #include "engine/compaction.h"
 #include "strata/tablet/v1/tablet.strata.h"
@@ -19,7 +20,7 @@ static const ch_time SILENCE_MAX = 15 * CH_S, COMPACTORS_REST = 30 * CH_S,
 static size_t pick_files(const struct tab_tablet *tablet, struct tab_pick_file *files)
 {
     const struct tab_view *view = tablet->view;
-    int64_t now_us = ch_wall_us(tablet->store->env);
+    int64_t now_us = ch_expiry_us(tablet->store->env);
     for (size_t i = 0; i < view->file_count; i++) {
         const Strata__Tablet__V1__SstableMeta *meta = view->files[i]->meta;
         uint64_t own = tab__own_bytes(tablet, view->files[i]);
@@ -52,8 +53,8 @@ bool tab_tablet_is_untidy(const struct tab_tablet *tablet)
     for (size_t i = 0; i < view->file_count && !stale; i++)
         stale = tab_file_is_misplaced(view->files[i]->meta, tablet->schema) ||
                 tab_file_has_old_changes(view->files[i]->meta, tablet->schema,
-                                         ch_wall_us(tablet->store->env)) ||
-                tab_file_has_old_tokens(view->files[i]->meta, ch_wall_us(tablet->store->env));
+                                         ch_expiry_us(tablet->store->env)) ||
+                tab_file_has_old_tokens(view->files[i]->meta, ch_expiry_us(tablet->store->env));
     return tab_compaction_is_due(tab_tablet_shape(tablet), stale);
 }
 

@@ -9,6 +9,7 @@
 #include <stdlib.h>
 #include <sys/param.h>
 
+#include "chassis/clock.h"
 #include "chassis/fault.h"
 #include "log/log_format.h"
 
@@ -33,7 +34,7 @@ Strata__Tablet__V1__Rewrite *tab__rewrite_job(const struct tab_tablet *tablet,
     job->ranges = now.ranges;
     job->n_ranges = now.n_ranges;
     job->clean_seq = tablet->applied_seq;
-    job->now_us = ch_wall_us(tablet->store->env);
+    job->now_us = ch_expiry_us(tablet->store->env);
     job->fence = tablet->store->fence;
     return job;
 }
