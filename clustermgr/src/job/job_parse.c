@@ -8,13 +8,18 @@
 #include "clustermgr/job.h"
 #include "pb.h"
 
-enum { JOB_FILE_MAX = 256 << 10 };
+enum {
+    JOB_FILE_MAX = 256 << 10,
+    VALUES_BYTES_MAX = 4 * JOB_FILE_MAX, /* an alias repeats a value of any length in two bytes */
+    NESTING_MAX = 16,
+};
 
 struct parse {
     yaml_document_t *document;
     const char *file;
     struct base_arena *arena;
     CLU_PB(JobSpec) * spec;
+    size_t values_bytes;
 };
 typedef struct base_status key_fn(struct parse *parse, const yaml_node_t *node);
 struct key {
@@ -41,6 +46,9 @@ static struct base_status text_of(struct parse *parse, const yaml_node_t *node, 
         return bad(parse, node, "a single value is expected");
     if (memchr(node->data.scalar.value, 0, node->data.scalar.length))
         return bad(parse, node, "a value must not have a NUL byte");
+    parse->values_bytes += node->data.scalar.length;
+    if (parse->values_bytes > VALUES_BYTES_MAX)
+        return bad(parse, node, "aliases repeat this value too often");
     *text = base_arena_strdup(parse->arena, (const char *)node->data.scalar.value);
     return BASE_STATUS_OK;
 }
@@ -367,6 +375,30 @@ static const struct key job_keys[] = {
 
 /* ---- the file ---- */
 
+/* libyaml's time grows with the square of the depth. Other errors are left to the real reading. */
+static struct base_status nesting_check(struct base_bytes yaml, const char *file)
+{
+    yaml_parser_t parser;
+    yaml_event_t event;
+    int depth = 0;
+    size_t line = 0;
+
+    BASE_ASSERT(yaml_parser_initialize(&parser));
+    yaml_parser_set_input_string(&parser, yaml.data, yaml.len);
+    for (bool more = true; more && depth <= NESTING_MAX && yaml_parser_parse(&parser, &event);) {
+        depth += event.type == YAML_SEQUENCE_START_EVENT || event.type == YAML_MAPPING_START_EVENT;
+        depth -= event.type == YAML_SEQUENCE_END_EVENT || event.type == YAML_MAPPING_END_EVENT;
+        more = event.type != YAML_STREAM_END_EVENT && event.type != YAML_DOCUMENT_END_EVENT;
+        line = event.start_mark.line + 1;
+        yaml_event_delete(&event);
+    }
+    yaml_parser_delete(&parser);
+    if (depth <= NESTING_MAX)
+        return BASE_STATUS_OK;
+    return base_status_make(BASE_INVALID_ARGUMENT, "%s:%zu: nested deeper than %d", file, line,
+                            NESTING_MAX);
+}
+
 struct base_status clu_job_parse(struct base_bytes yaml, const char *file, struct base_arena *arena,
                                  CLU_PB(JobSpec) * *spec)
 {
@@ -379,8 +411,10 @@ struct base_status clu_job_parse(struct base_bytes yaml, const char *file, struc
     if (yaml.len > JOB_FILE_MAX)
         return base_status_make(BASE_INVALID_ARGUMENT, "%s: %zu bytes, at most %d", file, yaml.len,
                                 JOB_FILE_MAX);
-    if (!yaml_parser_initialize(&parser))
-        abort();
+    if (yaml.len == 0) /* libyaml aborts when its input is NULL */
+        return base_status_make(BASE_INVALID_ARGUMENT, "%s: empty", file);
+    BASE_TRY(nesting_check(yaml, file));
+    BASE_ASSERT(yaml_parser_initialize(&parser));
     yaml_parser_set_input_string(&parser, yaml.data, yaml.len);
     if (!yaml_parser_load(&parser, &document)) {
         status = base_status_make(BASE_INVALID_ARGUMENT, "%s:%zu: %s", file,

@@ -224,6 +224,8 @@ struct base_status qry_index_parse_yaml(struct base_bytes yaml, struct base_aren
     struct base_status status;
     *count = 0;
     *indexes = NULL;
+    if (yaml.len == 0) /* libyaml aborts when its input is NULL */
+        return BASE_STATUS_OK;
     if (yaml.len > YAML_BYTES_MAX)
         return BAD("index.yaml is larger than %d bytes", YAML_BYTES_MAX);
     BASE_TRY(check_directives(yaml));

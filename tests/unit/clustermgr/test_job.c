@@ -48,6 +48,22 @@ Test(job, every_key)
     base_arena_free(&arena);
 }
 
+Test(job, aliases_cannot_multiply_a_file)
+{
+    struct base_arena arena = { 0 };
+    struct base_buf yaml = { 0 };
+    CLU_PB(JobSpec) * spec;
+
+    base_buf_printf(&yaml, "name: a\ncommand: &a x%0100000d\nargs: [", 0);
+    for (int i = 0; i < 1000; i++)
+        base_buf_put_str(&yaml, "*a, ");
+    base_buf_put_str(&yaml, "]\n");
+    struct base_status status = parse(base_buf_keep_str(&arena, &yaml), &arena, &spec);
+    cr_assert(strstr(base_status_text(&status), "aliases repeat this value too often"));
+    base_status_free(&status);
+    base_arena_free(&arena);
+}
+
 Test(job, mistakes_name_the_line)
 {
     /* A job file with a mistake is refused, and the text names what and, where there is a line,
@@ -57,6 +73,7 @@ Test(job, mistakes_name_the_line)
     } cases[] = {
         { "", "x.yaml: empty" },
         { "name: [", "x.yaml:" },
+        { "name: a\nargs: [[[[[[[[[[[[[[[[[[[[", "x.yaml:2: nested deeper than 16" },
         { "just text", "x.yaml:1: \"key: value\" lines are expected" },
         { "name: a\ncommand: b\ncolour: red\n", "x.yaml:3: unknown key \"colour\"" },
         { "name: a\nname: b\n", "x.yaml:2: \"name\" is given twice" },
