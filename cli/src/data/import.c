@@ -77,6 +77,7 @@ static CH_WAITS struct base_status add(struct importing *im, qry_entity *entity,
         im->left_out += !im->checking;
     } else if (!im->checking) {
         qry_entity_move(entity, &scope);
+        qry_entity_unproject(entity);
         im->mutations[im->count++] = cli_upsert(&im->batch, entity);
     }
     im->bytes += bytes;

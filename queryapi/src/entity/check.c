@@ -259,6 +259,10 @@ static struct base_status check_value(struct checking *at, struct base_bytes nam
     if (depth_of(at, value) > CH_PROTO_DEPTH_MAX) /* it could not be decoded again */
         return BAD("The value of property \"%.*s\" is nested in too many entities and arrays.",
                    BASE_FMT(name));
+    if (value->meaning == QRY_PROJECTED)
+        return BAD("The value of property \"%.*s\" is from a projection (meaning %d), and cannot "
+                   "be stored. Look up the whole entity, and change that.",
+                   BASE_FMT(name), QRY_PROJECTED);
     struct checking here = *at;
     here.excluded = at->excluded || value->exclude_from_indexes;
     switch (value->value_type_case) {
@@ -313,6 +317,23 @@ struct base_status qry_check_entity(const struct qry_scope *scope, qry_entity *e
     if (size > QRY_ENTITY_MAX)
         return BAD("entity is too big (%zu bytes): maximum entity size is 1048576 bytes", size);
     return BASE_STATUS_OK;
+}
+
+static void unproject(qry_value *value)
+{
+    if (value->meaning == QRY_PROJECTED)
+        value->meaning = 0;
+    if (value->value_type_case == VALUE(ENTITY_VALUE))
+        qry_entity_unproject(value->entity_value);
+    else if (value->value_type_case == VALUE(ARRAY_VALUE))
+        for (size_t i = 0; i < value->array_value->n_values; i++)
+            unproject(value->array_value->values[i]);
+}
+
+void qry_entity_unproject(qry_entity *entity)
+{
+    for (size_t i = 0; i < entity->n_properties; i++)
+        unproject(entity->properties[i]->value);
 }
 
 int64_t qry_time_us(const qry_time *time)

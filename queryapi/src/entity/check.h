@@ -36,6 +36,14 @@ struct base_status qry_check_entity(const struct qry_scope *scope, qry_entity *e
 /* Checks a single value of property `name`: a transform's operand, a filter's value. */
 struct base_status qry_check_value(const struct qry_scope *scope, struct base_bytes name,
                                    qry_value *value, struct base_arena *arena) BASE_MUST_CHECK;
+
+/* The meaning of a projection's values. The checks above refuse it, because storing such a result
+ * would drop the entity's other properties. */
+enum { QRY_PROJECTED = 18 };
+/* Takes that meaning off all values. Earlier releases stored it, so old entities and exports may
+ * have it. */
+void qry_entity_unproject(qry_entity *entity);
+
 /* "[Country: \"AU\", City: 5]" */
 const char *qry_key_show(struct base_arena *arena, const qry_key *key);
 

@@ -3,10 +3,7 @@
 
 #include "entity/rows.h"
 
-enum {
-    FETCH_MAX = 300,
-    PROJECTED = 18 /* the public meaning of a value that comes from an index */
-};
+enum { FETCH_MAX = 300 };
 
 struct making {
     struct qry_request *request;
@@ -46,7 +43,7 @@ static struct base_status project(struct making *m, struct base_bytes property,
     entry->key = ch_data_of(property);
     if (!qry_value_decode(encoded, m->request->arena, &entry->value))
         return QRY_DAMAGED;
-    entry->value->meaning = PROJECTED;
+    entry->value->meaning = QRY_PROJECTED;
     if (entry->value->value_type_case == VALUE(KEY_VALUE)) {
         qry_partition *partition = entry->value->key_value->partition_id;
         partition->project_id = m->query->partition->project_id;

@@ -64,6 +64,7 @@ static struct base_status encode_value(struct expansion *x, struct base_bytes na
         return BAD("A list value is not allowed in a filter on %.*s.", BASE_FMT(name));
     qry_value indexed = *value; /* as the index would have it: short */
     indexed.exclude_from_indexes = false;
+    indexed.meaning = 0; /* it may be from a projection */
     BASE_TRY(qry_check_value(x->scope, name, &indexed, x->arena));
     qry_put_value(&x->scratch, value);
     *out = take_scratch(x);

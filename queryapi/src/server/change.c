@@ -232,8 +232,10 @@ static CH_WAITS struct base_status make_entity(struct qry_request *request,
         *transformed = BASE_NEW_ARRAY(arena, qry_value *, mutation->n_property_transforms);
         BASE_TRY(transform(request, mutation, now_us, *out, *transformed));
     }
-    return *out == entity_of(mutation) ? BASE_STATUS_OK
-                                       : qry_check_entity(&request->scope, *out, arena);
+    if (*out == entity_of(mutation))
+        return BASE_STATUS_OK;
+    qry_entity_unproject(*out); /* of the values that stay; the client's were checked */
+    return qry_check_entity(&request->scope, *out, arena);
 }
 
 static CH_WAITS struct base_status apply_one(struct qry_request *request,

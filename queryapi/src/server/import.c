@@ -44,6 +44,7 @@ static struct base_status add(struct importing *im, qry_entity *entity)
         qry_is_statistic(entity->key))
         return BASE_STATUS_OK;
     qry_entity_move(entity, &im->t->request.scope);
+    qry_entity_unproject(entity);
     /* Before it is copied: a file can nest deeper than a message. */
     BASE_TRY(qry_check_entity(&im->t->request.scope, entity, &im->t->page));
     qry_mutation *mutation = im->mutations[im->count++] = DS_NEW(&im->t->page, Mutation, mutation);
