@@ -4,7 +4,7 @@
 #include <stdarg.h>
 #include <stdio.h>
 
-enum { TRIES = 5, PATIENCE_S = 10, KEY_BYTES = 512 };
+enum { TRIES = 5, PATIENCE_S = 10, KEY_BYTES = 512, PRUNE_ROWS = 1000, MARK_DAYS = 30 };
 static const char home[] = "usage";
 
 static ch_time patience(const struct qry_server *server)
@@ -125,6 +125,50 @@ struct base_status qry_book_run(struct qry_server *server, qry_book_fn *fn, void
             return status;
         base_status_free(&status);
     }
+}
+
+/* Each collection that finds a report writes its M row again. So an old row has no report left that
+ * could count twice. Moves `from`, which is empty after the last page. */
+static CH_WAITS struct base_status prune_page(struct qry_server *server, struct base_buf *from,
+                                              struct base_arena *arena)
+{
+    struct txn_scan scan = { .start = base_buf_bytes(from),
+                             .end = BASE_BYTES_LIT("N"),
+                             .keys_only = true,
+                             .limit = PRUNE_ROWS };
+    struct txn_page page;
+    BASE_TRY(txn_scan(server->txn, home, 0, &scan, patience(server), arena, &page));
+    base_buf_set(from, page.more ? page.next : BASE_BYTES_EMPTY);
+    struct txn_key *keys = BASE_NEW_ARRAY(arena, struct txn_key, page.count + 1);
+    struct txn_write *writes = BASE_NEW_ARRAY(arena, struct txn_write, page.count + 1);
+    size_t count = 0;
+    for (size_t i = 0; i < page.count; i++) {
+        if (page.rows[i].timestamp + MARK_DAYS * QRY_DAY_US > page.read_at)
+            continue;
+        keys[count] = (struct txn_key){ base_bytes_str(home), page.rows[i].key };
+        writes[count] = (struct txn_write){ .key = keys[count], .is_delete = true };
+        count++;
+    }
+    struct txn_commit commit = { .read_timestamp = page.read_at,
+                                 .read_keys = keys,
+                                 .read_key_count = count,
+                                 .writes = writes,
+                                 .write_count = count };
+    return count > 0 ? qry_write(server, home, commit, patience(server)) : BASE_STATUS_OK;
+}
+
+struct base_status qry_ledger_prune(struct qry_server *server)
+{
+    struct base_buf from = { 0 };
+    struct base_status status;
+    base_buf_put_u8(&from, 'M');
+    do {
+        struct base_arena arena = { 0 };
+        status = prune_page(server, &from, &arena);
+        base_arena_free(&arena);
+    } while (!base_failed(status) && from.len > 0);
+    base_buf_free(&from);
+    return status;
 }
 
 struct base_status qry_book_days(struct qry_server *server,

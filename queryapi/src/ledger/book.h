@@ -5,7 +5,7 @@
  * |---|---|
  * | A | at_us: storage is charged up to then |
  * | D day(8 hex) project | day, accounts: what its databases have used |
- * | M run(16 hex) | number: of the last report that was entered |
+ * | M run(16 hex) | number: of the last report that was entered; kept for 30 days |
  * | S project/database | bytes; at_us: last counted; number: reports of growth since |
  * | T project/instance/cell | bytes of its tables in that cell; at_us: last heard |
  * | W | at_us: a write of some project was last entered |
@@ -56,6 +56,8 @@ struct base_status qry_book_close(struct qry_book *book) BASE_MUST_CHECK;
 typedef void qry_book_fn(struct qry_book *book, void *arg);
 struct base_status qry_book_run(struct qry_server *server, qry_book_fn *fn,
                                 void *arg) CH_WAITS BASE_MUST_CHECK;
+/* Deletes the M rows of processes that have reported nothing for 30 days. */
+struct base_status qry_ledger_prune(struct qry_server *server) CH_WAITS BASE_MUST_CHECK;
 /* Fills in `days` and `next`. */
 struct base_status qry_book_days(
     struct qry_server *server, const Strata__Queryapi__V1__ReadLedgerRequest *request,
@@ -79,7 +81,8 @@ struct base_status qry_ledger_enter(struct qry_server *server, QRY_METER(TakeRep
 /* ---- recount.c ---- */
 /* Gives an S row to the databases that no report has named, such as restored ones. */
 struct base_status qry_ledger_discover(struct qry_server *server) CH_WAITS BASE_MUST_CHECK;
-/* Corrects the sizes that are due. Call it right after all reports were entered. */
+/* Corrects the sizes that are due. Call it right after all reports were entered. A database that
+ * fails does not stop the others; the first error is returned. */
 struct base_status qry_ledger_recount(struct qry_server *server) CH_WAITS BASE_MUST_CHECK;
 
 #endif

@@ -1,6 +1,7 @@
 /* enter.c: enters reports into the ledger, and charges for what is stored. See book.h. */
 #include <inttypes.h>
 #include <math.h>
+#include <stdlib.h>
 
 #include "book.h"
 
@@ -134,7 +135,7 @@ static void tables_forget(struct qry_book *book)
 {
     for (struct qry_book_row *row = book->rows; row; row = row->hh.next)
         if (row->key[0] == 'T' && (strcmp(strrchr(row->key, '/') + 1, book->server->cell) == 0 ||
-                                   book->now_us - row->entry->at_us > GAP_US_MAX)) {
+                                   llabs(book->now_us - row->entry->at_us) > GAP_US_MAX)) {
             row->entry->bytes = 0;
             row->state = QRY_ROW_DELETED;
         }
@@ -196,7 +197,8 @@ static CH_WAITS void enter_all(struct qry_book *book, void *arg)
             written->at_us = book->now_us;
     for (size_t i = 0; i < e->count; i++) {
         for (size_t k = 0; e->taken[i] && k < e->taken[i]->n_reports; k++)
-            report_enter(book, e->taken[i]->reports[k], book->now_us - written->at_us < WRITING_US);
+            report_enter(book, e->taken[i]->reports[k],
+                         llabs(book->now_us - written->at_us) < WRITING_US);
         for (size_t k = 0; e->taken[i] && k < e->taken[i]->n_stored; k++)
             table_enter(book, e->taken[i]->stored[k]);
     }

@@ -5,8 +5,8 @@
 #include <stdlib.h>
 
 #include "book.h"
-#include "chassis/trouble.h"
 #include "meters.h"
+#include "request/stall.h"
 
 #define METHOD(NAME) STRATA__CHASSIS__V1__METER__##NAME
 
@@ -15,7 +15,6 @@ enum {
     WATCH_S = 30,   /* for so long after their project's last write */
     COLLECT_S = 60, /* all reports */
     RETRY_S = 9,
-    TROUBLE_S = 180, /* a shorter failure loses nothing, and its cause is reported elsewhere */
     DISCOVER_S = 600,
     FRONTS_S = 5, /* the front servers are listed anew */
     NAMES_S = 5,
@@ -109,16 +108,10 @@ static CH_WAITS struct base_status collect(struct qry_ledger *ledger, bool all, 
     return status;
 }
 
-/* Takes the status. *good: when the work last succeeded. */
-static bool went_well(struct ch_env *env, const char *work, struct base_status status,
-                      ch_time *good)
+/* Takes the status. */
+static bool went_well(struct ch_env *env, struct qry_stall *stall, struct base_status status)
 {
-    if (!base_failed(status)) {
-        *good = ch_now(env);
-        ch_trouble_over(env, work);
-    } else if (ch_now(env) - *good >= TROUBLE_S * CH_S && !ch_cancelled()) {
-        ch_trouble(env, work, "%s", base_status_text(&status));
-    }
+    qry_stall_note(env, stall, &status);
     return base_status_drop(status) == BASE_OK;
 }
 
@@ -127,13 +120,14 @@ static void collect_fiber(void *arg)
     CH_FIBER_ENTRY();
     struct qry_ledger *ledger = arg;
     struct ch_env *env = ledger->server->env;
-    ch_time good = ch_now(env), due = 0;
+    struct qry_stall stall = { "recording usage" };
+    ch_time due = 0;
     while (ch_sleep_until(env, ch_in(env, TICK_S * CH_S)) == CH_TIMEOUT) {
         ch_time now = ch_now(env);
         size_t silent;
         if (now < due && now >= ledger->watch_until)
             continue;
-        bool well = went_well(env, "recording usage", collect(ledger, now >= due, &silent), &good);
+        bool well = went_well(env, &stall, collect(ledger, now >= due, &silent));
         if (now < due)
             continue;
         due = now + (well ? COLLECT_S : RETRY_S) * CH_S;
@@ -147,14 +141,17 @@ static void recount_fiber(void *arg)
     CH_FIBER_ENTRY();
     struct qry_ledger *ledger = arg;
     struct ch_env *env = ledger->server->env;
-    ch_time good = ch_now(env), due = 0;
+    struct qry_stall counting = { "counting stored bytes" }, tidying = { "tidying the ledger" };
+    ch_time due = 0;
     while (ch_cond_wait(&ledger->collected, CH_NEVER) == CH_OK) {
-        struct base_status status = qry_ledger_recount(ledger->server);
-        if (!base_failed(status) && ch_now(env) >= due) {
+        went_well(env, &counting, qry_ledger_recount(ledger->server));
+        if (ch_now(env) < due)
+            continue;
+        struct base_status status = qry_ledger_discover(ledger->server);
+        if (!base_failed(status))
+            status = qry_ledger_prune(ledger->server);
+        if (went_well(env, &tidying, status))
             due = ch_in(env, DISCOVER_S * CH_S);
-            status = qry_ledger_discover(ledger->server);
-        }
-        went_well(env, "counting stored bytes", status, &good);
     }
 }
 

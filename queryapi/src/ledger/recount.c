@@ -5,6 +5,7 @@
 
 #include "book.h"
 #include "entity/rows.h"
+#include "request/stall.h"
 
 enum {
     US_A_BYTE = 100, /* between two counts: about a thousand times as long as a count takes */
@@ -14,11 +15,13 @@ enum {
     PASS_S = 600, /* later databases wait for the next pass, which has a newer timestamp */
 };
 
+/* A count in the future is from a clock that was ahead. */
 static bool is_due(const qry_ledger_entry *size, int64_t now_us)
 {
     double least = size->number > 0 ? QRY_MINUTE_US : QRY_DAY_US;
-    return (double)(now_us - size->at_us) >=
-           fmin(fmax(size->bytes * US_A_BYTE, least), 30.0 * QRY_DAY_US);
+    return size->at_us > now_us + QRY_MINUTE_US ||
+           (double)(now_us - size->at_us) >=
+               fmin(fmax(size->bytes * US_A_BYTE, least), 30.0 * QRY_DAY_US);
 }
 
 /* Definitions and settings are free, as no commit of a client writes them. */
@@ -31,16 +34,22 @@ static double bytes_of(const struct txn_page *page)
     return (double)bytes;
 }
 
-/* A count that outlasts its snapshot goes on in the present. */
+/* A count that outlasts its snapshot goes on in the present. Its sum is only in memory, so a later
+ * page that times out is repeated here. */
 static CH_WAITS struct base_status count(struct qry_server *server, const char *database,
                                          uint64_t read_at, struct base_buf *from, double *bytes)
 {
     for (struct txn_page page = { .more = true }; page.more;) {
         struct base_arena arena = { 0 };
         struct txn_scan scan = { .start = base_buf_bytes(from) };
-        ch_time began = ch_now(server->env);
-        struct base_status status =
-            txn_scan(server->txn, database, read_at, &scan, began + PAGE_S * CH_S, &arena, &page);
+        struct base_status status;
+        ch_time began;
+        int tries = 0;
+        do {
+            began = ch_now(server->env);
+            status = txn_scan(server->txn, database, read_at, &scan, began + PAGE_S * CH_S, &arena,
+                              &page);
+        } while (from->len > 0 && qry_pause_to_retry(server->env, &status, &tries));
         if (!base_failed(status) && page.count > 0)
             *bytes += bytes_of(&page);
         if (!base_failed(status) && page.more) {
@@ -78,22 +87,35 @@ static CH_WAITS void correct(struct qry_book *book, void *arg)
     size->at_us = book->now_us;
 }
 
+static int by_last_count(const struct qry_book_row *a, const struct qry_book_row *b)
+{
+    return (a->entry->at_us > b->entry->at_us) - (a->entry->at_us < b->entry->at_us);
+}
+
 struct base_status qry_ledger_recount(struct qry_server *server)
 {
     struct qry_book book;
     ch_time until = ch_in(server->env, PASS_S * CH_S);
     qry_book_open(&book, server);
     qry_book_load(&book, "S");
+    if (base_failed(book.status))
+        return qry_book_close(&book);
+    HASH_SORT(book.rows, by_last_count); /* so those that a pass leaves out are first in the next */
     for (const struct qry_book_row *row = book.rows;
-         row && !base_failed(book.status) && ch_now(server->env) < until; row = row->hh.next) {
+         row && !ch_cancelled() && ch_now(server->env) < until; row = row->hh.next) {
         struct counted counted = { row };
         struct base_buf from = { 0 };
         if (!is_due(row->entry, book.now_us))
             continue;
-        book.status = count(server, row->key + 1, book.read_at, &from, &counted.bytes);
+        struct base_status status =
+            count(server, row->key + 1, book.read_at, &from, &counted.bytes);
         base_buf_free(&from);
-        if (!base_failed(book.status))
-            book.status = qry_book_run(server, correct, &counted);
+        if (!base_failed(status))
+            status = qry_book_run(server, correct, &counted);
+        if (base_failed(book.status))
+            base_status_free(&status);
+        else
+            book.status = status;
     }
     return qry_book_close(&book);
 }
