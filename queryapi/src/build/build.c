@@ -156,6 +156,7 @@ static CH_WAITS struct base_status build_page(struct build *b, struct walk *walk
         const struct qry_index *index;
         struct txn_page rows = { 0 };
         free_page(b);
+        request->deadline = ch_in(request->server->env, QRY_BUILD_PAGE_S * CH_S);
         BASE_TRY(ch_fault(request->server->env, "queryapi.build"));
         struct base_status status = txn_scan(request->server->txn, request->database, 0, &scan,
                                              request->deadline, &b->page, &rows);
@@ -169,9 +170,11 @@ static CH_WAITS struct base_status build_page(struct build *b, struct walk *walk
             walk->over = !base_failed(status) && !index;
         } else if (!base_failed(status)) {
             walk->over = !rows.more;
-            base_buf_set(&walk->at, rows.next);
+            base_buf_set(&walk->at, rows.more ? rows.next : base_buf_bytes(&walk->end));
+            base_buf_set(&b->progress.next, base_buf_bytes(&walk->at));
             walk->limit = PAGE;
             qry_build_advance(b, page.count);
+            qry_builds_checkpoint(b);
             return status;
         } else {
             status = judge(b, walk, &page, status, tries);
@@ -193,6 +196,10 @@ static CH_WAITS struct base_status build_kind(struct build *b, const struct qry_
     qry_put_kind_prefix(&walk.at, name_space, kind);
     walk.prefix_len = walk.at.len;
     BASE_ASSERT(base_prefix_end(base_buf_bytes(&walk.at), &walk.end));
+    struct base_bytes next = base_buf_bytes(&b->progress.next);
+    if (base_bytes_cmp(next, base_buf_bytes(&walk.at)) > 0)
+        base_buf_set(&walk.at, next);
+    walk.over = base_bytes_cmp(next, base_buf_bytes(&walk.end)) >= 0;
     while (!walk.over && !base_failed(status))
         status = build_page(b, &walk);
     free_page(b);
@@ -213,9 +220,10 @@ struct base_status qry_build_index(struct build *b, const struct qry_index *of,
     if (base_failed(status) || !index)
         return status;
     struct base_bytes kind = base_bytes_dup(&b->arena, index->kind);
-    struct qry_request looking = b->request;
-    looking.arena = &b->page;
+    base_buf_set(&from, base_buf_bytes(&b->progress.next));
     while (!base_failed(status) && found && !*failure) {
+        struct qry_request looking = b->request;
+        looking.arena = &b->page;
         base_arena_reset(&b->page);
         status = qry_next_name_space(&looking, 0, QRY_ROWS_KIND, &from, &name_space, &found);
         if (!base_failed(status) && found)
@@ -288,12 +296,15 @@ static CH_WAITS struct base_status remove_page(struct build *b, const struct qry
     };
     struct txn_page page = { 0 };
     base_arena_reset(&b->page);
+    request->deadline = ch_in(request->server->env, QRY_BUILD_PAGE_S * CH_S);
     BASE_TRY(txn_scan(request->server->txn, request->database, 0, &scan, request->deadline,
                       &b->page, &page));
     if (page.count > 0)
         BASE_TRY(remove_rows(b, index, &page));
     *done = !page.more;
-    qry_build_advance(b, 0);
+    /* Each try begins with the empty pages that earlier tries have left. */
+    if (page.count > 0 || b->progress.failures == 0)
+        qry_build_advance(b, 0);
     base_buf_set(at, page.next);
     return BASE_STATUS_OK;
 }

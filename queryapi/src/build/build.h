@@ -13,13 +13,17 @@
 
 #include "request/server.h"
 
+enum { QRY_BUILD_PAGE_S = 600 }; /* the deadline of a page */
+
 struct qry_progress {
-    uint64_t index;                   /* that is being built */
-    uint64_t entities, entities_most; /* done by this try; by the best one */
-    unsigned failures;                /* of tries since the best one */
-    ch_time at;                       /* of the last progress */
-    struct base_status obstacle;      /* the last error since then */
-    bool has_lock;
+    uint64_t index, since;       /* that is being built */
+    uint64_t entities;           /* done so far */
+    struct base_buf next;        /* the kind's row to go on from; empty: the first */
+    ch_time stored_at;           /* when the fields above were last stored (builds.c) */
+    unsigned failures;           /* of tries since the last progress */
+    ch_time at;                  /* of the last progress */
+    struct base_status obstacle; /* the last error since then */
+    bool has_lock, removing;
 };
 
 struct build {
@@ -35,7 +39,8 @@ struct build {
 
 /* ---- build.c: one index ---- */
 /* `of` is a copy, of which only id and since count after a wait. *failure: why the index cannot be
- * built, in b->arena; or NULL. OK too when the index is no longer to be built. */
+ * built, in b->arena; or NULL. OK too when the index is no longer to be built. It goes on from
+ * b->progress.next. */
 struct base_status qry_build_index(struct build *b, const struct qry_index *of,
                                    const char **failure) CH_WAITS BASE_MUST_CHECK;
 /* Removes the entries of an index of b->definitions that writes no longer maintain. *done false:
@@ -50,15 +55,27 @@ struct base_status qry_build_find(struct build *b, const struct qry_index *of,
 /* ---- builds.c: which databases have work, kept in the store ---- */
 /* Records that the request's database has work. Call it before and after the definitions say so. */
 struct base_status qry_builds_add(struct qry_request *request) CH_WAITS BASE_MUST_CHECK;
+/* Stores b->progress now and then, for the server that takes the build up. */
+void qry_builds_checkpoint(struct build *b) CH_WAITS;
 /* Works on a database's indexes in the background, unless this server does so already. */
 struct base_status qry_builds_begin(struct qry_server *server,
                                     const char *database) BASE_MUST_CHECK;
 /* Takes up recorded work, now and then; arg: the server. */
 void qry_builds_fiber(void *arg);
 
+/* ---- lock.c ---- */
+/* Waits for the lock that admits one server of a zone to a database's indexes. *lock: NULL without
+ * naming. */
+struct base_status qry_build_lock(struct qry_request *request,
+                                  struct ch_lock **lock) CH_WAITS BASE_MUST_CHECK;
+/* Deletes the names of the locks that nobody holds, now and then; arg: the server. */
+void qry_build_locks_fiber(void *arg);
+
 /* ---- progress.c ---- */
 /* A page of work is done. */
 void qry_build_advance(struct build *b, size_t entities);
+/* Reports a removal of entries that has stalled as a trouble. ListBuilds tells only of builds. */
+void qry_builds_watch(struct qry_server *server);
 /* The handler of Indexes.ListBuilds; self: the server. */
 struct base_status qry_builds_list(void *self, struct ch_call *call, const void *message,
                                    void **reply) CH_WAITS;

@@ -1,6 +1,9 @@
 /* builds.c: records which databases have work on indexes, so that the work outlives the server that
  * began it. Each has a row in "builds", a database of the queryservers' own (users' databases have
- * a slash in their names). Key: the database; value: 16 random bytes.
+ * a slash in their names).
+ * The key is the database. The value is 16 random bytes, or from feature level 4 on a checkpoint:
+ * the id of the index that is being built, its `since` and the entities done (8 bytes each), and
+ * the row to go on from.
  *
  * 1. The row is written before the definitions that ask for work, and removed when none does. It is
  *    removed only if it was not written again since the work began, so that new work is not lost.
@@ -8,21 +11,23 @@
  *    written once more after the definitions.
  * 2. Every server looks for rows when it starts and now and then, and does the work. A lock admits
  *    one server at a time. The others wait for it, and then find nothing left to do, or go on.
- * A build that is taken up begins at its index's beginning. Entries that are there already are
- * written once more, which changes nothing. */
+ * 3. A build that is taken up goes on from its checkpoint. Entries that are there already are
+ *    written once more, which changes nothing. A checkpoint writes the row again, so the row of a
+ *    long build is removed only by the next look. */
 #include <inttypes.h>
-#include <stdio.h>
 #include <stdlib.h>
 
 #include "base/codec.h"
 #include "build.h"
 #include "chassis/event.h"
+#include "chassis/version.h"
 #include "request/databases.h"
+#include "request/stall.h"
 
 static const char home[] = "builds", group[] = "B";
 
-enum { LOOK_FIRST_MS = 500, LOOK_S = 30, LOOK_TIMEOUT_S = 10, LOOK_ROWS = 100, WORK_S = 24 * 3600 };
-enum { RETRY_MS = 100, RETRY_DOUBLINGS = 6 };
+enum { LOOK_FIRST_MS = 500, LOOK_S = 30, LOOK_TIMEOUT_S = 10, LOOK_ROWS = 100, LOCK_S = 24 * 3600 };
+enum { RETRY_MS = 100, RETRY_DOUBLINGS = 6, CHECKPOINT_S = 10 };
 
 static struct txn_key key_of(const char *database)
 {
@@ -40,16 +45,12 @@ struct base_status qry_builds_add(struct qry_request *request)
                             "note the index build");
 }
 
-/* When the request's database was last recorded. 0: it is not there. */
-static CH_WAITS struct base_status noted_at(struct qry_request *request, uint64_t *written,
-                                            uint64_t *read_at)
+static CH_WAITS struct base_status read_note(struct qry_request *request, struct txn_value *note,
+                                             uint64_t *read_at)
 {
     struct txn_key key = key_of(request->database);
-    struct txn_value value;
-    struct base_status status = txn_get(request->server->txn, home, 0, &key, 1, request->deadline,
-                                        request->arena, &value, read_at);
-    *written = !base_failed(status) && value.found ? value.timestamp : 0;
-    return status;
+    return txn_get(request->server->txn, home, 0, &key, 1, request->deadline, request->arena, note,
+                   read_at);
 }
 
 /* Removes the record, unless it was written again since. */
@@ -57,9 +58,10 @@ static CH_WAITS struct base_status take_note_off(struct qry_request *request, ui
 {
     struct txn_key key = key_of(request->database);
     struct txn_write write = { .key = key, .is_delete = true };
-    uint64_t now, read_at;
-    struct base_status status = noted_at(request, &now, &read_at);
-    if (base_failed(status) || now == 0 || now != written)
+    struct txn_value note;
+    uint64_t read_at;
+    struct base_status status = read_note(request, &note, &read_at);
+    if (base_failed(status) || !note.found || note.timestamp != written)
         return status;
     struct txn_commit commit = { .read_timestamp = read_at,
                                  .read_keys = &key,
@@ -72,18 +74,50 @@ static CH_WAITS struct base_status take_note_off(struct qry_request *request, ui
     return status;
 }
 
-/* *lock: NULL without naming. */
-static CH_WAITS struct base_status take_lock(struct qry_request *request, struct ch_lock **lock)
+/* ---- checkpoints ---- */
+
+/* A checkpoint only saves work, so a failure to store it does not stop the build. */
+void qry_builds_checkpoint(struct build *b)
 {
-    struct qry_server *server = request->server;
-    char path[160];
-    *lock = NULL;
-    if (!server->naming)
-        return BASE_STATUS_OK;
-    snprintf(path, sizeof(path), "/%s/locks/queryapi/build/%016" PRIx64, server->cell,
-             base_hash(request->database, strlen(request->database), 0));
-    return ch_lock_acquire(server->naming, path, base_bytes_str(request->database),
-                           request->deadline, lock);
+    struct qry_server *server = b->request.server;
+    struct qry_progress *progress = &b->progress;
+    struct base_buf value = { 0 };
+    if (ch_cell_level(server->env) < 4 ||
+        ch_now(server->env) < progress->stored_at + CHECKPOINT_S * CH_S)
+        return;
+    base_buf_put_be64(&value, progress->index);
+    base_buf_put_be64(&value, progress->since);
+    base_buf_put_be64(&value, progress->entities);
+    base_buf_put_bytes(&value, base_buf_bytes(&progress->next));
+    struct txn_write write = { .key = key_of(b->database), .value = base_buf_bytes(&value) };
+    struct txn_commit commit = { .writes = &write, .write_count = 1 };
+    base_status_drop(qry_write(server, home, commit, ch_in(server->env, LOOK_TIMEOUT_S * CH_S)));
+    progress->stored_at = ch_now(server->env);
+    base_buf_free(&value);
+}
+
+/* Goes on from this server's last try, or from the checkpoint, whichever is further. */
+static CH_WAITS struct base_status resume(struct build *b, const struct qry_index *index)
+{
+    struct qry_progress *progress = &b->progress;
+    struct txn_value note;
+    uint64_t read_at, id, since, entities;
+    if (progress->index != index->id || progress->since != index->since) {
+        progress->index = index->id;
+        progress->since = index->since;
+        progress->entities = 0;
+        progress->stored_at = ch_now(b->request.server->env);
+        base_buf_clear(&progress->next);
+    }
+    BASE_TRY(read_note(&b->request, &note, &read_at));
+    struct base_bytes rest = note.value;
+    if (note.found && base_take_be64(&rest, &id) && base_take_be64(&rest, &since) &&
+        base_take_be64(&rest, &entities) && id == index->id && since == index->since &&
+        base_bytes_cmp(rest, base_buf_bytes(&progress->next)) > 0) {
+        progress->entities = entities;
+        base_buf_set(&progress->next, rest);
+    }
+    return BASE_STATUS_OK;
 }
 
 /* ---- one database's work ---- */
@@ -134,10 +168,7 @@ static CH_WAITS struct base_status build_one(struct build *b, struct qry_index i
     uint64_t id = index.id;
     const char *failure;
     struct ch_env *env = b->request.server->env;
-    if (b->progress.index != id)
-        b->progress.entities_most = 0;
-    b->progress.index = id;
-    b->progress.entities = 0;
+    BASE_TRY(resume(b, &index));
     BASE_TRY(qry_build_index(b, &index, &failure));
     if (failure)
         ch_event(env, CH_LOG_WARN, "index %" PRIu64 " of %s cannot be built: %s", id, b->database,
@@ -162,13 +193,15 @@ static CH_WAITS struct base_status clear_away(struct build *b, struct qry_index 
 
 static CH_WAITS struct base_status do_all(struct build *b)
 {
-    uint64_t written, read_at;
-    BASE_TRY(noted_at(&b->request, &written, &read_at));
+    struct txn_value note;
+    uint64_t read_at;
+    BASE_TRY(read_note(&b->request, &note, &read_at));
     for (;;) {
         BASE_TRY(qry_build_reload(b));
         const struct qry_index *next = choose(b);
+        b->progress.removing = next && next->state != QRY_INDEX_BUILDING;
         if (!next)
-            return written ? take_note_off(&b->request, written) : BASE_STATUS_OK;
+            return note.found ? take_note_off(&b->request, note.timestamp) : BASE_STATUS_OK;
         BASE_TRY(next->state == QRY_INDEX_BUILDING ? build_one(b, *next) : clear_away(b, *next));
     }
 }
@@ -180,7 +213,10 @@ static CH_WAITS bool try_all(struct build *b)
     struct qry_progress *progress = &b->progress;
     struct ch_lock *lock = NULL;
     base_arena_reset(&b->arena);
-    struct base_status status = take_lock(&b->request, &lock);
+    progress->has_lock = false;
+    b->request.deadline = ch_in(env, LOCK_S * CH_S);
+    struct base_status status = qry_build_lock(&b->request, &lock);
+    b->request.deadline = ch_in(env, QRY_BUILD_PAGE_S * CH_S);
     progress->has_lock = !base_failed(status);
     if (!base_failed(status))
         status = do_all(b);
@@ -195,7 +231,7 @@ static CH_WAITS bool try_all(struct build *b)
         progress->failures < RETRY_DOUBLINGS ? progress->failures : RETRY_DOUBLINGS;
     ch_time again = ch_in(env, (RETRY_MS << doublings) * CH_MS);
     progress->failures++;
-    return again < b->request.deadline && ch_sleep_until(env, again) == CH_TIMEOUT;
+    return ch_sleep_until(env, again) == CH_TIMEOUT;
 }
 
 static void run(void *arg)
@@ -210,6 +246,7 @@ static void run(void *arg)
         link = &(*link)->next;
     *link = b->next;
     base_status_free(&b->progress.obstacle);
+    base_buf_free(&b->progress.next);
     free(b->database);
     qry_definitions_drop(b->definitions);
     base_arena_free(&b->arena);
@@ -226,10 +263,8 @@ struct base_status qry_builds_begin(struct qry_server *server, const char *datab
     b = base_calloc(1, sizeof(*b));
     b->database = base_strdup(database);
     b->progress.at = ch_now(server->env);
-    b->request = (struct qry_request){ .server = server,
-                                       .arena = &b->arena,
-                                       .database = b->database,
-                                       .deadline = ch_in(server->env, WORK_S * CH_S) };
+    b->request =
+        (struct qry_request){ .server = server, .arena = &b->arena, .database = b->database };
     b->next = server->builds;
     server->builds = b;
     struct base_status status = ch_gate_spawn(&server->gate, "work on indexes", run, b);
@@ -262,12 +297,15 @@ void qry_builds_fiber(void *arg)
 {
     CH_FIBER_ENTRY();
     struct qry_server *server = arg;
+    struct qry_stall stall = { "looking for index builds" };
     ch_time pause = LOOK_FIRST_MS * CH_MS;
     while (ch_sleep_until(server->env, ch_in(server->env, pause)) == CH_TIMEOUT) {
         struct base_arena arena = { 0 };
         struct base_status status = look(server, &arena);
         if (base_failed(status) && !ch_cancelled())
             ch_info(server->env, "look for index builds: %s", base_status_text(&status));
+        qry_stall_note(server->env, &stall, &status);
+        qry_builds_watch(server);
         base_status_free(&status);
         base_arena_free(&arena);
         pause = LOOK_S * CH_S;

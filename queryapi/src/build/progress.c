@@ -1,6 +1,8 @@
 /* progress.c: Indexes.ListBuilds tells operators of indexes that are being built or have failed.
  * It looks at the databases whose definitions are cached here, so no list of them is stored. */
 #include "build.h"
+#include "chassis/trouble.h"
+#include "request/stall.h"
 
 typedef Strata__Queryapi__V1__Build build_proto;
 typedef Strata__Queryapi__V1__ListBuildsReply list_reply;
@@ -11,15 +13,29 @@ void qry_build_advance(struct build *b, size_t entities)
 {
     struct qry_progress *progress = &b->progress;
     progress->entities += entities;
-    if (progress->entities > progress->entities_most) {
-        progress->entities_most = progress->entities;
-        progress->failures = 0;
-    }
-    /* Each try begins at the beginning. Tries that keep failing at one place make no progress. */
-    if (progress->failures <= 1) {
-        progress->at = ch_now(b->request.server->env);
-        base_status_free(&progress->obstacle);
-    }
+    progress->failures = 0;
+    progress->at = ch_now(b->request.server->env);
+    base_status_free(&progress->obstacle);
+}
+
+static const char *obstacle_of(const struct qry_progress *progress)
+{
+    return base_failed(progress->obstacle) ? base_status_text(&progress->obstacle)
+           : progress->has_lock            ? "it waits for the txservers"
+                                : "it waits for its lock, which another queryserver may have";
+}
+
+void qry_builds_watch(struct qry_server *server)
+{
+    static const char work[] = "removing an index";
+    const struct build *b = server->builds;
+    while (b && !(b->progress.removing && b->progress.has_lock &&
+                  ch_now(server->env) - b->progress.at >= QRY_STALL_S * CH_S))
+        b = b->next;
+    if (b)
+        ch_trouble(server->env, work, "database %s: %s", b->database, obstacle_of(&b->progress));
+    else
+        ch_trouble_over(server->env, work);
 }
 
 static build_proto *describe(struct qry_request *request, const struct qry_index *index)
@@ -36,14 +52,10 @@ static build_proto *describe(struct qry_request *request, const struct qry_index
     if (!b || index->state != QRY_INDEX_BUILDING)
         return out;
     const struct qry_progress *progress = &b->progress;
-    const char *obstacle = base_failed(progress->obstacle) ? base_status_text(&progress->obstacle)
-                           : progress->has_lock
-                               ? "it waits for the txservers"
-                               : "it waits for its lock, which another queryserver may have";
     out->here = true;
     out->entities = progress->index == index->id ? progress->entities : 0;
     out->stalled_ms = (uint64_t)((ch_now(request->server->env) - progress->at) / CH_MS);
-    out->obstacle = ch_data_str(base_bytes_show(arena, base_bytes_str(obstacle), 500));
+    out->obstacle = ch_data_str(base_bytes_show(arena, base_bytes_str(obstacle_of(progress)), 500));
     return out;
 }
 

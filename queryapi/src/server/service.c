@@ -310,6 +310,8 @@ static CH_WAITS struct base_status start_server(const struct ch_service_start *s
     if (!base_failed(status))
         status = ch_gate_spawn(&server->gate, "resume builds", qry_builds_fiber, server);
     if (!base_failed(status))
+        status = ch_gate_spawn(&server->gate, "sweep locks", qry_build_locks_fiber, server);
+    if (!base_failed(status))
         status = qry_upkeep_start(server);
     if (!base_failed(status))
         status = qry_ledger_start(server, start->common);
