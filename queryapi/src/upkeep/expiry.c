@@ -7,11 +7,15 @@
  * 3. A round first goes through the property's built-in index, up to now. Entities that exclude the
  *    property from indexes are found by a walk over all entities of the kind. It begins anew every
  *    WALK_ROUNDS rounds, and each round takes it a bit further. The round's state says how far:
- *    when the walk began (8 bytes), and the row to go on from (empty: it is complete). */
+ *    when the walk began (8 bytes), and the row to go on from (empty: it is complete).
+ * 4. The pass through the indexes may take several rounds too. The round's place says where it goes
+ *    on: the time up to which it reads (8 bytes), a row of the kind (ordered), and the index row.
+ * 5. A damaged entity or kind is skipped, and the round ends with its error. */
 #include "chassis/metrics.h"
 #include "entity/mask.h"
 #include "entity/rows.h"
 #include "entity/stored.h"
+#include "request/stall.h"
 #include "upkeep.h"
 
 typedef Strata__Queryapi__V1__Settings__TimeToLive time_to_live;
@@ -21,7 +25,8 @@ enum { PAGE = 100, READ_BYTES = 4 << 20, WALK_ROUNDS = 12 };
 struct expiry {
     struct qry_round *round;
     const struct qry_definitions *definitions;
-    bool stale; /* the definitions have changed: the next round reads them */
+    bool stale;                 /* the definitions have changed: the next round reads them */
+    struct base_status skipped; /* the first error that did not end the round */
     /* The kind at hand: */
     const time_to_live *policy; /* NULL: there is no other */
     struct base_buf name_space;
@@ -85,6 +90,20 @@ static void leave_kind(struct expiry *x)
     base_buf_set(&x->at, base_buf_bytes(&x->end));
 }
 
+/* A failure in one kind or entity does not keep the others from their turn, unless it is not about
+ * that one. */
+static struct base_status judge(struct expiry *x, struct base_status status)
+{
+    if (!base_failed(status) || ch_cancelled() || qry_is_transient(&status))
+        return status;
+    if (base_failed(x->skipped))
+        base_status_free(&status);
+    else
+        x->skipped = base_status_wrap(status, "entities of kind %.*s do not expire",
+                                      BASE_FMT(ch_bytes_of(x->policy->kind)));
+    return BASE_STATUS_OK;
+}
+
 /* ---- entities ---- */
 
 /* A property's value. In the names of indexed properties a dot leads into an entity value; here
@@ -123,10 +142,9 @@ static struct base_status is_expired(const struct expiry *x, const struct qry_st
 /* Reads some entities of the kind, and deletes those that have expired. Moves the paths that were
  * not read to the front; *count is their number. */
 static CH_WAITS struct base_status expire_some(struct expiry *x, struct base_bytes *paths,
-                                               size_t *count)
+                                               size_t *count, struct base_arena *arena)
 {
     struct qry_request *request = &x->round->request;
-    struct base_arena *arena = request->arena;
     struct txn_key *keys = BASE_NEW_ARRAY(arena, struct txn_key, *count + 1);
     struct txn_value *values = BASE_NEW_ARRAY(arena, struct txn_value, *count + 1);
     qry_mutation **mutations = BASE_NEW_ARRAY(arena, qry_mutation *, *count);
@@ -141,7 +159,7 @@ static CH_WAITS struct base_status expire_some(struct expiry *x, struct base_byt
     for (size_t i = 0; i < *count && !x->stale; i++) {
         struct qry_stored stored;
         qry_mutation *deletion;
-        bool is;
+        bool is = false;
         if (values[i].unread) {
             paths[unread++] = paths[i];
             continue;
@@ -151,7 +169,8 @@ static CH_WAITS struct base_status expire_some(struct expiry *x, struct base_byt
         if (!base_failed(status))
             status = is_expired(x, &stored, &is);
         if (base_failed(status))
-            return base_status_wrap(status, "entity %s", qry_key_show(arena, deletion->delete_));
+            BASE_TRY(judge(
+                x, base_status_wrap(status, "entity %s", qry_key_show(arena, deletion->delete_))));
         deletion->conflict_detection_strategy_case =
             GOOGLE__DATASTORE__V1__MUTATION__CONFLICT_DETECTION_STRATEGY_BASE_VERSION;
         deletion->base_version = (int64_t)stored.version;
@@ -168,7 +187,7 @@ static CH_WAITS struct base_status expire_some(struct expiry *x, struct base_byt
 /* ---- the two ways to find them ---- */
 
 /* One page of rows from `at` on, of an index of the property (or of the kind's entities, then
- * without a value in front of the path). Moves `at`. *more: there is another page. */
+ * without a value in front of the path). Moves `at` if the page is done. *more: there is more. */
 static CH_WAITS struct base_status expire_page(struct expiry *x, struct base_buf *at,
                                                struct base_bytes end, size_t prefix_len,
                                                bool has_value, bool *more)
@@ -179,6 +198,7 @@ static CH_WAITS struct base_status expire_page(struct expiry *x, struct base_buf
     };
     struct txn_page page;
     struct base_buf value = { 0 };
+    *more = true;
     struct base_status status = txn_scan(request->server->txn, request->database, 0, &scan,
                                          request->deadline, request->arena, &page);
     if (base_failed(status))
@@ -192,8 +212,14 @@ static CH_WAITS struct base_status expire_page(struct expiry *x, struct base_buf
             status = QRY_DAMAGED;
     }
     base_buf_free(&value);
-    while (!base_failed(status) && count > 0 && !x->stale)
-        status = expire_some(x, paths, &count);
+    while (!base_failed(status) && count > 0 && !x->stale) {
+        struct base_arena arena = { 0 };
+        request->deadline = ch_in(request->server->env, QRY_DEADLINE_S * CH_S);
+        status = expire_some(x, paths, &count, &arena);
+        base_arena_free(&arena);
+    }
+    if (base_failed(status) || x->stale)
+        return status;
     *more = page.more;
     base_buf_clear(at);
     if (page.more)
@@ -209,52 +235,63 @@ static void put_time(struct base_buf *out, int64_t us)
     qry_put_value(out, &value);
 }
 
-/* Those of the kind whose property is indexed. */
-static CH_WAITS struct base_status expire_indexed(struct expiry *x)
+/* Those of the kind whose property is indexed, and that had expired at `until_us`. It goes on from
+ * `at` if that is a row of this index, and leaves it empty when it is done. */
+static CH_WAITS struct base_status expire_indexed(struct expiry *x, int64_t until_us,
+                                                  struct base_buf *at)
 {
     static const int64_t first_us = -62135596800LL * 1000000; /* year 1 */
-    int64_t now = ch_wall_us(x->round->request.server->env);
-    struct base_buf at = { 0 }, end = { 0 };
+    struct base_buf end = { 0 };
     struct base_status status = BASE_STATUS_OK;
-    bool more = true;
-    qry_put_property_prefix(&at, base_buf_bytes(&x->name_space), ch_bytes_of(x->policy->kind),
+    qry_put_property_prefix(&end, base_buf_bytes(&x->name_space), ch_bytes_of(x->policy->kind),
                             ch_bytes_of(x->policy->property));
-    size_t prefix_len = at.len;
-    base_buf_put_bytes(&end, base_buf_bytes(&at));
-    put_time(&at, first_us);
-    put_time(&end, now - x->policy->offset_s * 1000000 + 1);
+    size_t prefix_len = end.len;
+    if (!base_bytes_starts_with(base_buf_bytes(at), base_buf_bytes(&end))) {
+        base_buf_set(at, base_buf_bytes(&end));
+        put_time(at, first_us);
+    }
+    put_time(&end, until_us - x->policy->offset_s * 1000000 + 1);
+    bool more = base_bytes_cmp(base_buf_bytes(at), base_buf_bytes(&end)) < 0;
     while (more && !base_failed(status) && !x->stale && qry_round_rest(x->round))
-        status = expire_page(x, &at, base_buf_bytes(&end), prefix_len, true, &more);
-    base_buf_free(&at);
+        status = expire_page(x, at, base_buf_bytes(&end), prefix_len, true, &more);
+    if (!more || (base_failed(status) && !qry_is_transient(&status)))
+        base_buf_clear(at);
     base_buf_free(&end);
-    return status;
+    return judge(x, status);
 }
 
-/* A failure in one kind does not keep the others from their turn, unless it is not about the kind.
- */
-static struct base_status judge(const struct expiry *x, struct base_status status)
-{
-    const struct qry_request *request = &x->round->request;
-    if (!base_failed(status) || ch_cancelled() || status.code == BASE_UNAVAILABLE ||
-        status.code == BASE_DEADLINE_EXCEEDED)
-        return status;
-    ch_warn(request->server->env, "entities of kind %.*s in database %s do not expire: %s",
-            BASE_FMT(ch_bytes_of(x->policy->kind)), request->database, base_status_text(&status));
-    base_status_free(&status);
-    return status;
-}
-
+/* Takes the pass through the indexes further. Its time is fixed, so that a kind whose entities
+ * expire faster than they are deleted does not keep the others waiting for ever. */
 static CH_WAITS struct base_status expire_all_indexed(struct expiry *x)
 {
+    struct qry_round *round = x->round;
+    struct base_bytes place = base_buf_bytes(&round->place);
+    uint64_t until_us, now = (uint64_t)ch_wall_us(round->request.server->env);
+    struct base_buf row = { 0 };
     struct base_status status = BASE_STATUS_OK;
-    base_buf_put_u8(&x->at, QRY_ROWS_KIND);
-    while (!base_failed(status) && !x->stale && qry_round_rest(x->round)) {
-        status = find_kind(x);
-        if (base_failed(status) || !x->policy)
-            break;
-        status = judge(x, expire_indexed(x));
-        leave_kind(x);
+    bool done = false;
+    if (base_take_be64(&place, &until_us) && until_us <= now && base_take_ordered(&place, &x->at)) {
+        base_buf_set(&row, place);
+    } else {
+        until_us = now;
+        base_buf_set(&x->at, BASE_BYTES_LIT("K"));
     }
+    while (!base_failed(status) && !x->stale && !done && qry_round_rest(round)) {
+        status = find_kind(x);
+        done = !base_failed(status) && !x->policy;
+        if (!x->policy)
+            break;
+        status = expire_indexed(x, (int64_t)until_us, &row);
+        if (row.len == 0)
+            leave_kind(x);
+    }
+    base_buf_clear(&round->place);
+    if (!done && (!base_failed(status) || qry_is_transient(&status))) {
+        base_buf_put_be64(&round->place, until_us);
+        base_buf_put_ordered(&round->place, base_buf_bytes(&x->at));
+        base_buf_put_bytes(&round->place, base_buf_bytes(&row));
+    }
+    base_buf_free(&row);
     return status;
 }
 
@@ -262,13 +299,14 @@ static CH_WAITS struct base_status expire_all_indexed(struct expiry *x)
 static CH_WAITS struct base_status walk(struct expiry *x)
 {
     struct qry_round *round = x->round;
+    struct ch_env *env = round->request.server->env;
     struct base_bytes state = base_buf_bytes(&round->state);
-    uint64_t began = 0, now = (uint64_t)ch_wall_us(round->request.server->env);
-    struct base_status status = BASE_STATUS_OK;
+    uint64_t began = 0;
+    struct base_status status;
     if (!base_take_be64(&state, &began) || state.len == 0) {
-        if (now < began + (uint64_t)(round->every / CH_US) * WALK_ROUNDS)
-            return status;
-        began = now;
+        if (!qry_has_passed(env, began, round->every * WALK_ROUNDS))
+            return BASE_STATUS_OK;
+        began = (uint64_t)ch_wall_us(env);
         state = BASE_BYTES_LIT("K");
     }
     base_buf_set(&x->at, state);
@@ -280,7 +318,7 @@ static CH_WAITS struct base_status walk(struct expiry *x)
         struct base_buf prefix = { 0 };
         qry_put_kind_prefix(&prefix, base_buf_bytes(&x->name_space), ch_bytes_of(x->policy->kind));
         status = expire_page(x, &x->at, base_buf_bytes(&x->end), prefix.len, false, &more);
-        bool leave = base_failed(status) || x->at.len == 0;
+        bool leave = base_failed(status) || !more;
         status = judge(x, status);
         base_buf_free(&prefix);
         if (!base_failed(status) && leave)
@@ -288,7 +326,7 @@ static CH_WAITS struct base_status walk(struct expiry *x)
     } while (!base_failed(status) && !x->stale && qry_round_rest(round));
     base_buf_clear(&round->state);
     base_buf_put_be64(&round->state, began);
-    if (x->policy)
+    if (x->policy || qry_is_transient(&status))
         base_buf_put_bytes(&round->state, base_buf_bytes(&x->at));
     return status;
 }
@@ -309,5 +347,8 @@ struct base_status qry_expire(struct qry_round *round)
     base_buf_free(&x.at);
     base_buf_free(&x.end);
     qry_definitions_drop(definitions);
+    if (!base_failed(status))
+        return x.skipped;
+    base_status_free(&x.skipped);
     return status;
 }

@@ -10,6 +10,7 @@
 #include "entity/rows.h"
 #include "entity/stored.h"
 #include "index/entries.h"
+#include "request/stall.h"
 #include "upkeep.h"
 
 enum {
@@ -143,6 +144,16 @@ static struct base_status count_row(struct counting *c, const struct txn_row *ro
     return BASE_STATUS_OK;
 }
 
+/* The tallies are only in memory, so a step that has timed out is repeated here. */
+static CH_WAITS bool again(struct counting *c, struct base_status *status, int *tries)
+{
+    struct qry_request *request = &c->round->request;
+    if (!c->tallies || !qry_pause_to_retry(request->server->env, status, tries))
+        return false;
+    request->deadline = ch_in(request->server->env, QRY_DEADLINE_S * CH_S);
+    return true;
+}
+
 static CH_WAITS struct base_status count_all(struct counting *c)
 {
     static const uint8_t entities_end[1] = { QRY_ROWS_ENTITY + 1 };
@@ -153,8 +164,11 @@ static CH_WAITS struct base_status count_all(struct counting *c)
     do {
         struct txn_scan scan = { .start = base_buf_bytes(&at), .end = base_bytes(entities_end, 1) };
         struct txn_page page = { 0 };
-        status = txn_scan(request->server->txn, request->database, 0, &scan, request->deadline,
-                          request->arena, &page);
+        int tries = 0;
+        do
+            status = txn_scan(request->server->txn, request->database, 0, &scan, request->deadline,
+                              request->arena, &page);
+        while (again(c, &status, &tries));
         for (size_t i = 0; i < page.count && !base_failed(status); i++) {
             status = count_row(c, &page.rows[i], &name_space);
             ch_yield_if_long();
@@ -215,6 +229,17 @@ static qry_entity *entity_of(struct base_arena *arena, const struct tally *tally
     return entity;
 }
 
+static CH_WAITS struct base_status store(struct counting *c, qry_mutation **mutations, size_t count)
+{
+    struct base_status status;
+    size_t done = 0;
+    int tries = 0;
+    do
+        status = qry_mutate(&c->round->request, mutations, count, &done);
+    while (again(c, &status, &tries));
+    return status;
+}
+
 /* All have the same timestamp, by which readers find those that belong together. */
 static CH_WAITS struct base_status store_all(struct counting *c)
 {
@@ -222,7 +247,7 @@ static CH_WAITS struct base_status store_all(struct counting *c)
     uint64_t now_us = (uint64_t)ch_wall_us(c->round->request.server->env);
     struct tally *tally, *next;
     qry_mutation **mutations = NULL;
-    size_t count = 0, done = 0;
+    size_t count = 0;
     c->round->request.scope.own = true;
     HASH_ITER(hh, c->tallies, tally, next)
     {
@@ -241,12 +266,12 @@ static CH_WAITS struct base_status store_all(struct counting *c)
         mutations[count++] = mutation;
         if (count < BATCH)
             continue;
-        BASE_TRY(qry_mutate(&c->round->request, mutations, count, &done));
+        BASE_TRY(store(c, mutations, count));
         count = 0;
         if (!qry_round_rest(c->round))
             return base_status_make(BASE_CANCELLED, "the server stops");
     }
-    return qry_mutate(&c->round->request, mutations, count, &done);
+    return store(c, mutations, count);
 }
 
 struct base_status qry_count_statistics(struct qry_round *round)

@@ -5,7 +5,9 @@
 #include <stdlib.h>
 #include <uthash.h>
 
+#include "chassis/version.h"
 #include "entity/rows.h"
+#include "request/stall.h"
 
 enum {
     LOOK_S = 60,     /* at least so often */
@@ -16,6 +18,7 @@ enum {
     LOCK_S = 1,      /* who does not get the lock by then leaves the round to its holder */
     RESTS = 4,       /* as long as the page took */
     REST_MAX_S = 10,
+    SKEW_S = 60, /* between the clocks of two servers */
 };
 
 static const char home[] = "upkeep", group[] = "U";
@@ -24,15 +27,16 @@ enum { EXPIRY, STATISTICS, WORKS };
 
 /* A kind of work. */
 static const struct work {
-    const char *name;
-    uint8_t listed, states; /* first bytes of its rows */
-    size_t every;           /* its setting in struct qry_config: a ch_time; 0: never */
-    bool for_changes;       /* only databases that have changed need it again */
+    const char *name, *shown; /* in locks and logs; in `strata status` */
+    uint8_t listed, states;   /* first bytes of its rows; states + 1 is that of places */
+    size_t every;             /* its setting in struct qry_config: a ch_time; 0: never */
+    bool for_changes;         /* only databases that have changed need it again */
     struct base_status (*run)(struct qry_round *round) CH_WAITS_SLOT;
 } works[WORKS] = {
-    [EXPIRY] = { "expiry", 'T', 't', offsetof(struct qry_config, ttl_every), false, qry_expire },
-    [STATISTICS] = { "statistics", 'D', 'd', offsetof(struct qry_config, statistics_every), true,
-                     qry_count_statistics },
+    [EXPIRY] = { "expiry", "deleting expired entities", 'T', 't',
+                 offsetof(struct qry_config, ttl_every), false, qry_expire },
+    [STATISTICS] = { "statistics", "counting statistics", 'D', 'd',
+                     offsetof(struct qry_config, statistics_every), true, qry_count_statistics },
 };
 
 static ch_time every_of(const struct qry_server *server, const struct work *work)
@@ -145,6 +149,17 @@ bool qry_round_rest(struct qry_round *round)
     return outcome == CH_TIMEOUT && round->since < round->until;
 }
 
+static bool is_ahead(struct ch_env *env, uint64_t us)
+{
+    return us > (uint64_t)(ch_wall_us(env) + SKEW_S * CH_S / CH_US);
+}
+
+bool qry_has_passed(struct ch_env *env, uint64_t since_us, ch_time period)
+{
+    return is_ahead(env, since_us) ||
+           (uint64_t)ch_wall_us(env) >= since_us + (uint64_t)(period / CH_US);
+}
+
 struct base_status qry_deletion(struct base_bytes name_space, struct base_bytes path,
                                 struct base_arena *arena, qry_mutation **mutation)
 {
@@ -160,20 +175,22 @@ struct base_status qry_deletion(struct base_bytes name_space, struct base_bytes 
 /* ---- one round ---- */
 
 /* The rows of one database, and when they were read. */
+enum { LISTED, STATE, PLACE, ROWS };
 struct rows {
-    struct txn_key keys[2]; /* that lists it; its state */
-    struct txn_value values[2];
+    struct txn_key keys[ROWS];
+    struct txn_value values[ROWS];
     uint64_t read_at;
 };
 
 static CH_WAITS struct base_status read_rows(struct qry_round *round, const struct work *work,
-                                             struct rows *rows)
+                                             struct base_arena *arena, struct rows *rows)
 {
     struct qry_request *request = &round->request;
     struct base_bytes database = base_bytes_str(request->database);
-    rows->keys[0] = key_of(&round->page, work->listed, database);
-    rows->keys[1] = key_of(&round->page, work->states, database);
-    return txn_get(request->server->txn, home, 0, rows->keys, 2, request->deadline, &round->page,
+    rows->keys[LISTED] = key_of(arena, work->listed, database);
+    rows->keys[STATE] = key_of(arena, work->states, database);
+    rows->keys[PLACE] = key_of(arena, work->states + 1, database);
+    return txn_get(request->server->txn, home, 0, rows->keys, ROWS, request->deadline, arena,
                    rows->values, &rows->read_at);
 }
 
@@ -188,60 +205,67 @@ static bool is_due(const struct qry_server *server, const struct work *work, uin
         return false;
     if (!state->found || !base_take_be64(&value, &began))
         return true;
-    return (uint64_t)ch_wall_us(server->env) >= began + (uint64_t)(every / CH_US) &&
-           (!work->for_changes || listed > began);
+    return qry_has_passed(server->env, began, every) &&
+           (!work->for_changes || listed > began || is_ahead(server->env, began));
 }
 
 /* Stores the round's state. If the work is over, its rows go, unless the database was listed again
  * since. */
-static CH_WAITS struct base_status end_round(struct qry_round *round, const struct rows *rows)
+static CH_WAITS struct base_status end_round(struct qry_round *round, const struct rows *rows,
+                                             uint64_t began)
 {
-    struct qry_request *request = &round->request;
+    struct qry_server *server = round->request.server;
     struct base_buf state = { 0 };
-    base_buf_put_be64(&state, rows->read_at);
+    struct txn_write writes[ROWS];
+    struct txn_commit commit = { .writes = writes };
+    base_buf_put_be64(&state, began);
     base_buf_put_bytes(&state, base_buf_bytes(&round->state));
-    struct txn_write writes[2] = {
-        { .key = rows->keys[1], .value = base_buf_bytes(&state), .is_delete = round->over },
-        { .key = rows->keys[0], .is_delete = true },
-    };
-    struct txn_commit commit = { .read_timestamp = round->over ? rows->read_at : 0,
-                                 .read_keys = rows->keys,
-                                 .read_key_count = round->over ? 1 : 0,
-                                 .writes = writes,
-                                 .write_count = round->over ? 2 : 1 };
-    if (round->over)
-        writes[0].value = BASE_BYTES_EMPTY;
-    struct base_status status =
-        qry_write(request->server, home, commit, ch_in(request->server->env, PAGE_S * CH_S));
+    struct base_bytes values[ROWS] = { 0 }; /* empty: the row goes */
+    if (round->over) {
+        commit.read_timestamp = rows->read_at;
+        commit.read_keys = &rows->keys[LISTED];
+        commit.read_key_count = 1;
+    } else {
+        values[STATE] = base_buf_bytes(&state);
+        if (ch_cell_level(server->env) >= 4)
+            values[PLACE] = base_buf_bytes(&round->place);
+    }
+    for (size_t i = round->over ? LISTED : STATE; i < ROWS; i++)
+        if (values[i].len > 0 || rows->values[i].found)
+            writes[commit.write_count++] = (struct txn_write){ .key = rows->keys[i],
+                                                               .value = values[i],
+                                                               .is_delete = values[i].len == 0 };
+    struct base_status status = qry_write(server, home, commit, ch_in(server->env, PAGE_S * CH_S));
     if (round->over && status.code == BASE_ABORTED)
         base_status_free(&status);
     base_buf_free(&state);
     return status;
 }
 
-/* With the lock: the round may have been done meanwhile. The keys are copied, because the page's
- * arena is emptied in between. What fails for a reason that stays, such as a damaged row, waits for
- * its next turn. */
+/* With the lock: the round may have been done meanwhile. What fails for a reason that stays, such
+ * as a damaged row, waits for its next turn. */
 static CH_WAITS struct base_status do_round(struct qry_round *round, const struct work *work,
                                             struct base_arena *arena)
 {
+    struct qry_server *server = round->request.server;
     struct rows rows;
-    uint64_t began;
-    BASE_TRY(read_rows(round, work, &rows));
-    if (!rows.values[0].found ||
-        !is_due(round->request.server, work, rows.values[0].timestamp, &rows.values[1]))
+    uint64_t began = 0;
+    BASE_TRY(read_rows(round, work, arena, &rows));
+    if (!rows.values[LISTED].found ||
+        !is_due(server, work, rows.values[LISTED].timestamp, &rows.values[STATE]))
         return BASE_STATUS_OK;
-    for (size_t i = 0; i < 2; i++)
-        rows.keys[i].key = base_bytes_dup(arena, rows.keys[i].key);
-    struct base_bytes state = rows.values[1].value;
-    if (rows.values[1].found && base_take_be64(&state, &began))
+    struct base_bytes state = rows.values[STATE].value;
+    if (rows.values[STATE].found && base_take_be64(&state, &began))
         base_buf_put_bytes(&round->state, state);
+    if (rows.values[PLACE].found)
+        base_buf_put_bytes(&round->place, rows.values[PLACE].value);
+    uint64_t now =
+        is_ahead(server->env, rows.read_at) ? (uint64_t)ch_wall_us(server->env) : rows.read_at;
     struct base_status status = work->run(round);
-    bool again =
-        ch_cancelled() || status.code == BASE_UNAVAILABLE || status.code == BASE_DEADLINE_EXCEEDED;
-    if (again) /* as soon as somebody looks */
+    bool again = qry_is_transient(&status); /* as soon as somebody looks */
+    if (ch_cancelled() || (again && round->state.len == 0 && round->place.len == 0))
         return status;
-    struct base_status ended = end_round(round, &rows);
+    struct base_status ended = end_round(round, &rows, again ? began : now);
     if (!base_failed(status))
         return ended;
     base_status_free(&ended);
@@ -267,6 +291,7 @@ void qry_round_close(struct qry_round *round)
 {
     ch_account_enter(NULL);
     base_buf_free(&round->state);
+    base_buf_free(&round->place);
     base_arena_free(&round->page);
 }
 
@@ -294,9 +319,30 @@ static CH_WAITS struct base_status take_lock(struct qry_round *round, const stru
     return status;
 }
 
-static CH_WAITS void try_round(struct qry_server *server, const struct work *work,
-                               struct base_arena *arena, const char *database)
+/* One server's loop over one kind of work. */
+struct looking {
+    struct qry_server *server;
+    const struct work *work;
+    struct qry_stall stall;
+    struct base_status failure; /* the latest */
+    ch_time failure_until;      /* a round that is not repeated at once counts as failed so long */
+    bool failed, busy;          /* in this look: something failed; a round was left to another */
+};
+
+/* Takes the status. */
+static void note_failure(struct looking *looking, struct base_status status)
 {
+    base_status_free(&looking->failure);
+    looking->failure = status;
+    looking->failed = true;
+    qry_stall_note(looking->server->env, &looking->stall, &status);
+}
+
+static CH_WAITS void try_round(struct looking *looking, struct base_arena *arena,
+                               const char *database)
+{
+    struct qry_server *server = looking->server;
+    const struct work *work = looking->work;
     struct qry_round round;
     struct ch_lock *lock;
     bool busy;
@@ -309,19 +355,26 @@ static CH_WAITS void try_round(struct qry_server *server, const struct work *wor
         status = do_round(&round, work, arena);
     if (lock)
         ch_lock_free(lock);
-    if (base_failed(status) && !ch_cancelled())
+    qry_round_close(&round);
+    looking->busy |= busy;
+    if (!base_failed(status))
+        return;
+    if (!ch_cancelled())
         ch_warn(server->env, "%s in database %s: %s", work->name, database,
                 base_status_text(&status));
-    base_status_free(&status);
-    qry_round_close(&round);
+    if (!qry_is_transient(&status))
+        looking->failure_until = ch_in(server->env, round.every + LOOK_S * CH_S);
+    note_failure(looking, base_status_wrap(status, "database %s", database));
 }
 
 /* ---- looking for rounds that are due ---- */
 
 /* Those of a page of listed databases. */
-static CH_WAITS struct base_status look_at(struct qry_server *server, const struct work *work,
-                                           struct base_arena *arena, const struct txn_page *page)
+static CH_WAITS struct base_status look_at(struct looking *looking, struct base_arena *arena,
+                                           const struct txn_page *page)
 {
+    struct qry_server *server = looking->server;
+    const struct work *work = looking->work;
     struct txn_key *keys = BASE_NEW_ARRAY(arena, struct txn_key, page->count + 1);
     struct txn_value *states = BASE_NEW_ARRAY(arena, struct txn_value, page->count + 1);
     uint64_t at;
@@ -334,7 +387,7 @@ static CH_WAITS struct base_status look_at(struct qry_server *server, const stru
     for (size_t i = 0; i < page->count && !ch_cancelled(); i++)
         if (is_due(server, work, page->rows[i].timestamp, &states[i]))
             try_round(
-                server, work, arena,
+                looking, arena,
                 base_bytes_cstr(arena, base_bytes(keys[i].key.data + 1, keys[i].key.len - 1)));
     return BASE_STATUS_OK;
 }
@@ -359,16 +412,16 @@ static CH_WAITS struct base_status list_page(struct qry_server *server, const st
     return BASE_STATUS_OK;
 }
 
-static CH_WAITS struct base_status look(struct qry_server *server, const struct work *work)
+static CH_WAITS struct base_status look(struct looking *looking)
 {
     struct base_buf from = { 0 };
     struct base_status status;
     do {
         struct base_arena arena = { 0 };
         struct txn_page page;
-        status = list_page(server, work, &from, &arena, &page);
+        status = list_page(looking->server, looking->work, &from, &arena, &page);
         if (!base_failed(status))
-            status = look_at(server, work, &arena, &page);
+            status = look_at(looking, &arena, &page);
         base_arena_free(&arena);
     } while (!base_failed(status) && from.len > 0 && !ch_cancelled());
     base_buf_free(&from);
@@ -391,27 +444,30 @@ static CH_WAITS bool wait_to_look(struct qry_server *server, const struct work *
     }
 }
 
-struct looking {
-    struct qry_server *server;
-    const struct work *work;
-};
-
 static void run(void *arg)
 {
     CH_FIBER_ENTRY();
     struct looking looking = *(struct looking *)arg;
     free(arg);
+    struct ch_env *env = looking.server->env;
     while (wait_to_look(looking.server, looking.work)) {
         struct base_status status = BASE_STATUS_OK;
+        looking.failed = looking.busy = false;
         if (looking.work->for_changes)
             status = list_changed(looking.server);
         if (!base_failed(status) && every_of(looking.server, looking.work) > 0)
-            status = look(looking.server, looking.work);
+            status = look(&looking);
         if (base_failed(status) && !ch_cancelled())
-            ch_info(looking.server->env, "look for %s: %s", looking.work->name,
-                    base_status_text(&status));
-        base_status_free(&status);
+            ch_info(env, "look for %s: %s", looking.work->name, base_status_text(&status));
+        if (base_failed(status))
+            note_failure(&looking, status);
+        if (!looking.failed && ch_now(env) >= looking.failure_until)
+            base_status_free(&looking.failure);
+        /* Servers may fail by turns, so a round that was left to another proves nothing. */
+        if (base_failed(looking.failure) || !looking.busy)
+            qry_stall_note(env, &looking.stall, &looking.failure);
     }
+    base_status_free(&looking.failure);
 }
 
 struct base_status qry_upkeep_start(struct qry_server *server)
@@ -419,7 +475,7 @@ struct base_status qry_upkeep_start(struct qry_server *server)
     struct base_status status = BASE_STATUS_OK;
     for (size_t i = 0; i < WORKS && !base_failed(status); i++) {
         struct looking *looking = base_malloc(sizeof(*looking));
-        *looking = (struct looking){ server, &works[i] };
+        *looking = (struct looking){ server, &works[i], { works[i].shown } };
         status = ch_gate_spawn(&server->gate, works[i].name, run, looking);
         if (base_failed(status))
             free(looking);

@@ -9,11 +9,14 @@
  *                       the databases that it has written to since. They are never removed.
  *   't', 'd' database   its last round of either kind: when that began (a timestamp, 8 bytes), and
  *                       what the next one has to know
+ *   'u' database        where a round of expiry was cut short (feature level 4)
  *
  * 1. Every server looks at the rows now and then, and does the rounds that are due. A lock admits
  *    one server at a time. If that one dies, the round is still due, and another does it.
  * 2. A round rests between pages four times as long as a page took. So it takes at most a fifth of
- *    what one client could. */
+ *    what one client could.
+ * 3. A round that times out stores how far it came, and stays due.
+ * 4. A stored time that lies in the future is from a wrong clock, and makes the round due. */
 #ifndef QUERYAPI_UPKEEP_H
 #define QUERYAPI_UPKEEP_H
 
@@ -27,11 +30,14 @@ struct qry_round {
     ch_time until;              /* what is not done by then is left to the next round */
     ch_time since;              /* the end of the last rest */
     struct base_buf state;      /* what the last round left for this one, and this for the next */
+    struct base_buf place;      /* the same, in a row of its own that is gone while this is empty */
     bool over;                  /* there is no such work in this database any more */
 };
 
 /* Rests before the next page. False: the round's time is over, or the server stops. */
 bool qry_round_rest(struct qry_round *round) CH_WAITS;
+/* Whether `period` has passed since a stored time, or that time is from a clock that was ahead. */
+bool qry_has_passed(struct ch_env *env, uint64_t since_us, ch_time period);
 /* A mutation that deletes the entity at an encoded path, in `arena`. */
 struct base_status qry_deletion(struct base_bytes name_space, struct base_bytes path,
                                 struct base_arena *arena, qry_mutation **mutation) BASE_MUST_CHECK;
