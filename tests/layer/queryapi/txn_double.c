@@ -249,6 +249,11 @@ struct base_status txn_scan(struct txn_client *client, const char *database, uin
         status = base_status_make(BASE_INVALID_ARGUMENT, "read timestamp is too old");
     if (base_failed(status))
         return status;
+    if (store->lost && strcmp(store->lost, database) == 0)
+        return base_status_make(BASE_UNAVAILABLE, "its shard has no leader");
+    if (store->timeout_every && strchr(database, '/') &&
+        ++store->client_scans % store->timeout_every == 0)
+        return base_status_make(BASE_DEADLINE_EXCEEDED, "the scan timed out");
     struct base_buf start = { 0 }, end = { 0 };
     struct double_row from = { .key = full_key(&start, database, scan->start) }, *row;
     full_key(&end, database, scan->end);
