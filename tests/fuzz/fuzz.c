@@ -4,11 +4,13 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/mman.h>
 #include <time.h>
+#include <unistd.h>
 
 #include "seeds.h"
 
-enum { INPUT_MAX = 10 << 20, SLOW_MS = 2000 };
+enum { INPUT_MAX = 10 << 20, SLOW_MS = 2000, EMPTY_ONE_IN = 64, TRIES_MAX = 16 };
 
 static uint64_t rng = 1;
 
@@ -30,7 +32,8 @@ size_t fuzz_below(size_t limit)
 static void insert(struct base_buf *buf, size_t at, struct base_bytes what)
 {
     struct base_buf tail = { 0 };
-    base_buf_put(&tail, buf->data + at, buf->len - at);
+    if (at < buf->len)
+        base_buf_put(&tail, buf->data + at, buf->len - at);
     buf->len = at;
     base_buf_put_bytes(buf, what);
     base_buf_put_bytes(buf, base_buf_bytes(&tail));
@@ -70,6 +73,8 @@ static void damage_once(struct base_buf *buf)
 
 void fuzz_damage(struct base_buf *buf)
 {
+    if (fuzz_below(EMPTY_ONE_IN) == 0)
+        base_buf_free(buf);
     for (size_t n = 1 + fuzz_below(4); n > 0 && buf->len > 0; n--)
         damage_once(buf);
 }
@@ -129,6 +134,8 @@ static void change_text(struct base_buf *out, const char *const *samples, const 
 
 void fuzz_text(struct base_buf *out, const char *const *samples, const char *const *pieces)
 {
+    if (fuzz_below(EMPTY_ONE_IN) == 0)
+        return;
     base_buf_put_str(out, samples[fuzz_below(count(samples))]);
     for (size_t n = fuzz_below(6); n > 0; n--)
         change_text(out, samples, pieces);
@@ -138,12 +145,40 @@ void fuzz_text(struct base_buf *out, const char *const *samples, const char *con
 
 bool fuzz_exact(struct base_bytes input, bool (*try)(struct base_bytes input))
 {
-    uint8_t *exact = malloc(input.len ? input.len : 1);
-    if (input.len)
-        memcpy(exact, input.data, input.len);
+    static bool (*seen[TRIES_MAX])(struct base_bytes);
+    size_t i = 0;
+    while (seen[i] && seen[i] != try)
+        BASE_ASSERT(++i < TRIES_MAX);
+    if (!seen[i]) {
+        seen[i] = try;
+        try(base_bytes(NULL, 0));
+    }
+    uint8_t *exact = input.len ? memcpy(malloc(input.len), input.data, input.len) : NULL;
     bool accepted = try(base_bytes(exact, input.len));
     free(exact);
     return accepted;
+}
+
+bool fuzz_try_text(const char *const *samples, const char *const *pieces,
+                   bool (*try)(struct base_bytes input))
+{
+    struct base_buf text = { 0 };
+    fuzz_text(&text, samples, pieces);
+    bool accepted = fuzz_exact(base_buf_bytes(&text), try);
+    base_buf_free(&text);
+    return accepted;
+}
+
+const char *fuzz_file(struct base_bytes content)
+{
+    static char path[40];
+    static int fd = -1;
+    if (fd < 0)
+        fd = memfd_create("fuzz", MFD_CLOEXEC);
+    BASE_ASSERT(fd >= 0 && ftruncate(fd, 0) == 0);
+    BASE_ASSERT(!content.len || pwrite(fd, content.data, content.len, 0) == (ssize_t)content.len);
+    snprintf(path, sizeof(path), "/proc/self/fd/%d", fd);
+    return path;
 }
 
 void fuzz_check_arena(const struct base_arena *arena, size_t input)

@@ -14,13 +14,20 @@
 uint64_t fuzz_next(void);
 size_t fuzz_below(size_t limit); /* 0 if the limit is */
 
-/* Changes, cuts, doubles or adds some bytes. */
+/* Changes, cuts, doubles or adds some bytes. Now and then it leaves an empty buffer without data. */
 void fuzz_damage(struct base_buf *buf);
 /* One of the samples, with parts of others and random pieces put in; some are repeated very often.
- * "#" in a repeated piece becomes a number, so that names differ. Both lists end with NULL. */
+ * "#" in a repeated piece becomes a number, so that names differ. Both lists end with NULL. Now
+ * and then the text is empty. */
 void fuzz_text(struct base_buf *out, const char *const *samples, const char *const *pieces);
-/* Calls `try` with a copy of exactly the size, so that a sanitizer sees one byte too far. */
+/* Calls `try` with a copy of exactly the size, so that a sanitizer sees one byte too far. Empty
+ * input has no data, as in a decoded message. Each `try` gets that before its first input. */
 bool fuzz_exact(struct base_bytes input, bool (*try)(struct base_bytes input));
+/* fuzz_text, then fuzz_exact. */
+bool fuzz_try_text(const char *const *samples, const char *const *pieces,
+                   bool (*try)(struct base_bytes input));
+/* The path of a file in memory that holds `content`, until the next call. */
+const char *fuzz_file(struct base_bytes content);
 /* Fails when an input has taken many times its own length. */
 void fuzz_check_arena(const struct base_arena *arena, size_t input);
 

@@ -74,11 +74,7 @@ static bool parse(struct base_bytes text)
 
 static bool one_round(void)
 {
-    struct base_buf text = { 0 };
-    fuzz_text(&text, samples, pieces);
-    bool accepted = fuzz_exact(base_buf_bytes(&text), parse);
-    base_buf_free(&text);
-    return accepted;
+    return fuzz_try_text(samples, pieces, parse);
 }
 
 int main(int argc, char **argv)

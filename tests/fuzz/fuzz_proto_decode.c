@@ -247,9 +247,7 @@ static void random_message(struct base_buf *out, const ProtobufCMessageDescripto
 static bool try_exact(const ProtobufCMessageDescriptor *type, struct base_bytes bytes,
                       bool (*try)(const ProtobufCMessageDescriptor *, struct base_bytes))
 {
-    uint8_t *exact = malloc(bytes.len ? bytes.len : 1);
-    if (bytes.len)
-        memcpy(exact, bytes.data, bytes.len);
+    uint8_t *exact = bytes.len ? memcpy(malloc(bytes.len), bytes.data, bytes.len) : NULL;
     bool accepted = try(type, base_bytes(exact, bytes.len));
     free(exact);
     return accepted;

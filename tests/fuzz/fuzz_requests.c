@@ -79,8 +79,11 @@ static CH_WAITS bool post(struct base_bytes text)
     size_t space = 0;
     while (space < text.len && text.data[space] != ' ')
         space++;
-    char *path = base_arena_printf(&arena, "/v1/projects/p:%.*s", (int)space, text.data);
-    struct base_bytes body = base_bytes(text.data + space, text.len - space);
+    char *path = base_arena_printf(&arena, "/v1/projects/p:%.*s", (int)space,
+                                   space ? (const char *)text.data : "");
+    struct base_bytes body = space < text.len && fuzz_below(32)
+                                 ? base_bytes(text.data + space, text.len - space)
+                                 : base_bytes(NULL, 0);
     struct ch_http_request request = { .method = "POST",
                                        .path = path,
                                        .query = "",

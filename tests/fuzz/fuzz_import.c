@@ -1,0 +1,165 @@
+/* `strata import` of a file from anywhere: a table, JSON lines, or an export's folder. Nothing
+ * crashes, a file of lines that is refused has stored nothing, and no value keeps meaning 18. The
+ * functions below stand in for the connection to the cluster. */
+#include "data/transfer.h"
+#include "entity/check.h"
+#include "fuzz_sim.h"
+#include "transfer/export_folder.h"
+#include "transfer/import_files.h"
+
+#define FOLDER "/export"
+#define MUST(call) BASE_ASSERT(!base_failed(call))
+
+static struct cli_transfer given;
+static size_t stored;
+
+const char *cli_take_flag(int *argc, char **argv, const char *name)
+{
+    return given.format == CLI_CSV && fuzz_below(4) ? "City" : NULL;
+}
+
+int cli_transfer_open(struct cli_transfer *t, struct cli *cli, int argc, char **argv)
+{
+    *t = given;
+    t->db = (struct cli_db){ cli, "p", "", "", .all_namespaces = true, .json = true };
+    return 0;
+}
+
+int cli_transfer_close(struct cli_transfer *t, struct base_status status, const char *done)
+{
+    return (int)base_status_drop(status);
+}
+
+void cli_transfer_tell(struct cli_transfer *t)
+{
+}
+
+struct base_status cli_db_commit(struct cli_db *db, qry_mutation **mutations, size_t count)
+{
+    struct base_arena arena = { 0 };
+    struct qry_scope scope = { base_bytes_str(db->project) };
+    for (size_t i = 0; i < count; i++) { /* as the queryserver would take them */
+        ProtobufCMessage *sent;
+        struct base_status status =
+            ch_proto_decode(&google__datastore__v1__entity__descriptor,
+                            ch_proto_bytes(&arena, &mutations[i]->upsert->base), &arena, &sent);
+        if (!base_failed(status))
+            status = qry_check_entity(&scope, (qry_entity *)sent, &arena);
+        BASE_ASSERT(!strstr(base_status_text(&status), "is from a projection"));
+        base_status_free(&status);
+        base_arena_reset(&arena);
+    }
+    base_arena_free(&arena);
+    stored += count;
+    return BASE_STATUS_OK;
+}
+
+static CH_WAITS bool import(int format, const char *path)
+{
+    struct cli cli = { .env = ch_fiber_env() };
+    given = (struct cli_transfer){ .path = path, .format = format };
+    stored = 0;
+    enum base_code code = (enum base_code)cli_import(&cli, 0, NULL);
+    BASE_ASSERT(code == BASE_OK || format == CLI_FOLDER ||
+                (code == BASE_INVALID_ARGUMENT && stored == 0));
+    base_arena_free(&cli.arena);
+    return code == BASE_OK;
+}
+
+/* Longer files only take time: they repeat their rows. */
+static const char *file_of(struct base_bytes text)
+{
+    text.len = text.len < 30000 ? text.len : 30000;
+    return fuzz_file(text);
+}
+
+static bool import_table(struct base_bytes text)
+{
+    CH_FIBER_ENTRY();
+    return import(CLI_CSV, file_of(text));
+}
+
+static bool import_lines(struct base_bytes text)
+{
+    CH_FIBER_ENTRY();
+    return import(CLI_JSONL, file_of(text));
+}
+
+static const char *const tables[] = {
+    "__key__,name,size,tags\nCity/5,Bern,1.5,\"[1, {\"\"a\"\": null}]\"\n"
+    "Country/'a''b'/City/x,\"two\nlines\",-3,\n",
+    "\xef\xbb\xbfsep=;\r\nname; open; size\r\nZ\xc3\xbcrich; TRUE; 12.25\r\n\r\n; false; 7\r\n",
+    "a\tb\r1\t\"\"\r", NULL
+};
+static const char *const table_pieces[] = { ",",  ";",     "\t",        "\"",    "\"\"",
+                                            "\n", "\r",    " ",         "c#,",   "K/#/",
+                                            "'",  "'\\0'", "1.500",     "1e999", "\"[",
+                                            "[",  "\xff",  "#,#,#,#\n", NULL };
+static const char *const lines[] = {
+    "{\"key\": {\"partitionId\": {\"projectId\": \"q\"}, \"path\": [{\"kind\": \"K\", \"id\": "
+    "\"5\"}]}, "
+    "\"properties\": {\"a\": {\"integerValue\": \"1\", \"meaning\": 18}, \"b\": {\"arrayValue\": "
+    "{\"values\": [{\"keyValue\": {\"path\": [{\"kind\": \"K\", \"name\": \"x\"}]}}, "
+    "{\"entityValue\": {\"properties\": {\"c\": {\"blobValue\": \"AP8B\", \"meaning\": "
+    "18}}}}]}}}}\n",
+    "{\"key\": {\"path\": [{\"kind\": \"K\"}]}}\r\n\n{\"key\": {\"path\": [{\"kind\": \"L\"}]}}",
+    NULL
+};
+static const char *const line_pieces[] = { "{",
+                                           "[",
+                                           "null, ",
+                                           "{}, ",
+                                           "\"p#\": null, ",
+                                           "\"p#\": {}, ",
+                                           "\"entityValue\": {\"properties\": {\"e\": {",
+                                           "\"\\u0000\"",
+                                           "\n",
+                                           "\xff",
+                                           NULL };
+
+static CH_WAITS void export_write(struct ch_env *env, struct base_arena *arena)
+{
+    struct qry_export export;
+    ProtobufCMessage *entity;
+    MUST(ch_proto_from_json(&google__datastore__v1__entity__descriptor, base_bytes_str(lines[0]),
+                            arena, &entity));
+    MUST(qry_export_open(&export, env, FOLDER, "export"));
+    MUST(qry_export_part(&export, NULL, NULL));
+    MUST(qry_export_put(&export, (qry_entity *)entity));
+    MUST(qry_export_finish(&export));
+}
+
+static CH_WAITS bool import_folder(void)
+{
+    struct ch_env *env = ch_fiber_env();
+    struct base_arena arena = { 0 };
+    struct base_buf bytes = { 0 };
+    const char **files;
+    size_t count;
+    export_write(env, &arena);
+    BASE_ASSERT(import(CLI_FOLDER, FOLDER) && stored == 1);
+    MUST(qry_files_below(env, FOLDER, &arena, &files, &count));
+    const char *file = files[fuzz_below(count)];
+    MUST(ch_file_read_all(env, file, 1 << 20, &bytes));
+    fuzz_damage(&bytes);
+    MUST(ch_file_write_all(env, file, base_buf_keep(&arena, &bytes)));
+    bool accepted = import(CLI_FOLDER, fuzz_below(2) ? FOLDER : file);
+    for (size_t i = 0; i < count; i++)
+        MUST(ch_file_remove(env, files[i]));
+    base_arena_free(&arena);
+    return accepted;
+}
+
+static bool one_round(void)
+{
+    CH_FIBER_ENTRY();
+    size_t what = fuzz_below(6);
+    return what == 0  ? import_folder()
+           : what < 3 ? fuzz_try_text(lines, line_pieces, import_lines)
+                      : fuzz_try_text(tables, table_pieces, import_table);
+}
+
+int main(int argc, char **argv)
+{
+    return fuzz_sim_main(argc, argv, one_round);
+}
