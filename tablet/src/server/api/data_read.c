@@ -20,6 +20,9 @@
 
 enum {
     SPANS_A_CALL = 2000,
+    /* A filter may leave little of large rows. If that waited until it fills a message, a reader
+     * whose time ends before would get nothing, each time it tries. */
+    GATHER_MS = 250,
     CLIENT_SPANS_MAX = 200000 /* sorting them holds the loop */
 };
 
@@ -44,7 +47,7 @@ struct read {
     ch_time deadline;        /* of the next step; the client limits the scan as a whole */
     struct base_arena piece; /* memory of the piece being read */
     int64_t rows_seen, rows_returned, cells_seen, cells_returned;
-    ch_time begun;
+    ch_time begun, sent; /* sent: when the rows that were gathered last had to go */
 };
 
 static void note_done(struct read *read, struct base_bytes row)
@@ -142,7 +145,11 @@ static CH_WAITS struct base_status read_row(struct read *read, struct tab_cursor
     }
     ch_count(read->server->store.rows_read, 1);
     note_done(read, row);
-    return send(read, false);
+    ch_time now = ch_now(read->server->env);
+    bool due = now - MAX(read->begun, read->sent) >= GATHER_MS * CH_MS;
+    if (due)
+        read->sent = now;
+    return send(read, due);
 }
 
 /* Reads one span within one tablet. *again: the tablet is no longer here or has a newer view, the
