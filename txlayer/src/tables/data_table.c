@@ -191,11 +191,16 @@ struct base_status txn__data_scan(struct txn__tables *tables, const struct txn__
     return base_status_wrap(status, "scan rows");
 }
 
-struct base_status txn__data_next_database(struct txn__tables *tables, struct base_bytes after,
-                                           ch_time deadline, struct base_arena *arena,
-                                           struct base_bytes *name)
+/* The database of the first row that a scan finds beyond the database `known`. */
+static CH_WAITS struct base_status database_beyond(struct txn__tables *tables,
+                                                   struct base_bytes known, bool descending,
+                                                   ch_time deadline, struct base_arena *arena,
+                                                   struct base_bytes *name)
 {
-    struct txn__data_range range = { .to = BASE_BYTES_LIT("\xff"),
+    /* Names have no bytes up to 0x20. Marks begin with one, so they come first. */
+    struct txn__data_range range = { .from = BASE_BYTES_LIT("!"),
+                                     .to = BASE_BYTES_LIT("\xff"),
+                                     .descending = descending,
                                      .timestamp = TXN__TIMESTAMP_MAX,
                                      .rows_max = 1,
                                      .found_max = 1,
@@ -204,26 +209,51 @@ struct base_status txn__data_next_database(struct txn__tables *tables, struct ba
     struct txn__table_row *rows;
     size_t count;
     bool complete;
-    /* Names have no bytes up to 0x20. Marks begin with one, so they come first. */
-    range.from = after.len ? txn__full_end_in(arena, after, BASE_BYTES_EMPTY) : BASE_BYTES_LIT("!");
+    if (known.len && descending)
+        range.to = known;
+    else if (known.len)
+        range.from = txn__full_end_in(arena, known, BASE_BYTES_EMPTY);
     BASE_TRY(txn__data_scan(tables, &range, deadline, arena, &rows, &count, &complete));
     const uint8_t *nul = count ? memchr(rows[0].key.data, 0, rows[0].key.len) : NULL;
     *name = nul ? base_bytes(rows[0].key.data, (size_t)(nul - rows[0].key.data)) : BASE_BYTES_EMPTY;
     return BASE_STATUS_OK;
 }
 
+struct base_status txn__data_next_database(struct txn__tables *tables, struct base_bytes after,
+                                           ch_time deadline, struct base_arena *arena,
+                                           struct base_bytes *name)
+{
+    return database_beyond(tables, after, false, deadline, arena, name);
+}
+
+struct base_status txn__data_previous_database(struct txn__tables *tables, struct base_bytes before,
+                                               ch_time deadline, struct base_arena *arena,
+                                               struct base_bytes *name)
+{
+    return database_beyond(tables, before, true, deadline, arena, name);
+}
+
 struct garbage_finder {
-    int64_t end; /* cell timestamps of the horizon are below it */
+    struct ch_env *env;
+    const struct txn__garbage_range *range;
     struct base_arena *arena;
-    struct txn__garbage *garbage;
-    size_t count, table_rows;
-    struct base_bytes last;
+    struct txn__garbage_page *page;
+    size_t bytes;
+    ch_time until;
+    bool stopped;
 };
 
-static void found_garbage(struct garbage_finder *finder, struct base_bytes key, uint64_t below)
+/* False: the page is full. */
+static bool found_garbage(struct garbage_finder *finder, struct base_bytes key, uint64_t below)
 {
-    BASE_GROW(finder->arena, finder->garbage, finder->count);
-    finder->garbage[finder->count++] = (struct txn__garbage){ key, below };
+    struct txn__garbage_page *page = finder->page;
+    if (page->count == TXN__MUTATIONS_MAX ||
+        (page->count && finder->bytes >= finder->range->bytes_max))
+        return false;
+    BASE_GROW(finder->arena, page->garbage, page->count);
+    page->garbage[page->count++] = (struct txn__garbage){ key, below };
+    finder->bytes += key.len;
+    return true;
 }
 
 /* Each column comes with its newest two versions at or below the horizon, without values. If the
@@ -232,12 +262,14 @@ static void found_garbage(struct garbage_finder *finder, struct base_bytes key, 
 static bool on_garbage_row(void *arg, const struct tab_row *row)
 {
     struct garbage_finder *finder = arg;
-    finder->table_rows++;
-    finder->last = base_bytes_dup(finder->arena, row->key);
-    for (size_t i = 0; i < row->cell_count;) {
+    struct txn__garbage_page *page = finder->page;
+    int64_t end = cell_time_after(finder->range->horizon);
+    if (!page->table_rows++)
+        finder->until = ch_in(finder->env, finder->range->time_max);
+    for (size_t i = 0; i < row->cell_count && !finder->stopped;) {
         const struct tab_cell *newest = &row->cells[i];
         bool gone = false, older = false;
-        if (newest->timestamp_us >= finder->end) {
+        if (newest->timestamp_us >= end) {
             i++;
             continue;
         }
@@ -248,10 +280,17 @@ static bool on_garbage_row(void *arg, const struct tab_row *row)
             older = older || !same;
         }
         if (gone || older)
-            found_garbage(finder, full_of(finder->arena, row->key, newest->qualifier),
-                          (uint64_t)newest->timestamp_us / TXN__TIMESTAMP_SCALE + gone);
+            finder->stopped =
+                !found_garbage(finder, full_of(finder->arena, row->key, newest->qualifier),
+                               (uint64_t)newest->timestamp_us / TXN__TIMESTAMP_SCALE + gone);
     }
-    return true;
+    /* A row whose garbage did not fit is read again. */
+    page->next =
+        full_of(finder->arena, row->key, finder->stopped ? BASE_BYTES_EMPTY : BASE_BYTES_LIT("\0"));
+    finder->bytes += page->next.len;
+    finder->stopped = finder->stopped || finder->bytes >= finder->range->bytes_max ||
+                      ch_now(finder->env) >= finder->until;
+    return !finder->stopped;
 }
 
 /* Leaves values at the server, except those of deletes. Every row returns a cell, so that a step
@@ -269,25 +308,24 @@ static txn__filter *garbage_filter(struct base_arena *arena, uint64_t horizon)
     return txn__filter_interleave(arena, all, 3);
 }
 
-struct base_status txn__data_garbage(struct txn__tables *tables, struct base_bytes from,
-                                     struct base_bytes to, uint64_t horizon, size_t rows_max,
-                                     ch_time deadline, struct base_arena *arena,
-                                     struct txn__garbage **garbage, size_t *count,
-                                     struct base_bytes *next, bool *complete)
+struct base_status txn__data_garbage(struct txn__tables *tables,
+                                     const struct txn__garbage_range *range, ch_time deadline,
+                                     struct base_arena *arena, struct txn__garbage_page *page)
 {
-    struct garbage_finder finder = { .arena = arena, .end = cell_time_after(horizon) };
-    struct base_bytes row, qualifier;
+    struct garbage_finder finder = {
+        .env = tables->env, .range = range, .arena = arena, .page = page
+    };
     Google__Bigtable__V2__ReadRowsRequest *request = txn__read_request(arena, tables->data_name);
-    txn__key_split(from, &row, &qualifier);
-    txn__read_range(arena, request, row, to, false);
-    request->filter = garbage_filter(arena, horizon);
-    request->rows_limit = (int64_t)rows_max;
+    txn__read_range(arena, request, range->from, range->to, false);
+    request->filter = garbage_filter(arena, range->horizon);
+    request->rows_limit = (int64_t)range->rows_max;
+    *page = (struct txn__garbage_page){ 0 };
     struct base_status status =
         tab_read_rows(tables->client, request, deadline, on_garbage_row, &finder);
-    *garbage = finder.garbage;
-    *count = finder.count;
-    *complete = finder.table_rows < rows_max;
-    *next = finder.table_rows ? full_of(arena, finder.last, BASE_BYTES_LIT("\0")) : from;
+    if (!base_failed(status) && !finder.stopped && page->table_rows < range->rows_max)
+        page->next = BASE_BYTES_EMPTY;
+    if (page->table_rows)
+        base_status_free(&status);
     return base_status_wrap(status, "look for old versions");
 }
 
@@ -315,17 +353,34 @@ static struct base_bytes mark_row(struct base_arena *arena, const char *name)
     return base_bytes_str(base_arena_printf(arena, "\x01%s", name));
 }
 
-struct base_status txn__mark_put(struct txn__tables *tables, const char *name,
-                                 struct base_bytes value, ch_time deadline)
+/* `value` NULL: deletes the mark. */
+static CH_WAITS struct base_status mark_write(struct txn__tables *tables, const char *name,
+                                              const struct base_bytes *value, bool reserve,
+                                              ch_time deadline)
 {
     struct base_arena arena = { 0 };
     struct txn__mutate mutate;
     txn__mutate_init(&mutate, &arena, tables->data_name, 1);
+    if (reserve)
+        mutate.request->app_profile_id = ch_data_str(TAB_PROFILE_RESERVE);
     txn__mutate_add(&mutate, mark_row(&arena, name),
-                    txn__set_cell(&arena, BASE_BYTES_EMPTY, 0, value));
+                    value ? txn__set_cell(&arena, BASE_BYTES_EMPTY, 0, *value)
+                          : txn__delete_versions(&arena, BASE_BYTES_EMPTY, cell_time_after(0)));
     struct base_status status = tab_mutate_rows(tables->client, mutate.request, deadline);
     base_arena_free(&arena);
     return base_status_wrap(status, "note %s", name);
+}
+
+struct base_status txn__mark_put(struct txn__tables *tables, const char *name,
+                                 struct base_bytes value, ch_time deadline)
+{
+    return mark_write(tables, name, &value, false, deadline);
+}
+
+struct base_status txn__mark_replace(struct txn__tables *tables, const char *name,
+                                     struct base_bytes value, ch_time deadline)
+{
+    return mark_write(tables, name, value.len ? &value : NULL, true, deadline);
 }
 
 struct base_status txn__mark_get(struct txn__tables *tables, const char *name, ch_time deadline,

@@ -76,23 +76,41 @@ struct base_status txn__data_scan(struct txn__tables *tables, const struct txn__
 struct base_status txn__data_next_database(struct txn__tables *tables, struct base_bytes after,
                                            ch_time deadline, struct base_arena *arena,
                                            struct base_bytes *name) CH_WAITS BASE_MUST_CHECK;
-/* Finds what to prune in the first rows_max table rows of [from, to): keys that have, at or below
- * `horizon`, more than one version or a delete as the newest. Reads at most two versions a key.
- * *next: where to go on; *complete: nothing is left. */
+/* The same from the end: the last database before `before`. */
+struct base_status txn__data_previous_database(struct txn__tables *tables, struct base_bytes before,
+                                               ch_time deadline, struct base_arena *arena,
+                                               struct base_bytes *name) CH_WAITS BASE_MUST_CHECK;
+/* Finds what to prune in the table rows [from, to): keys that have, at or below `horizon`, more
+ * than one version or a delete as the newest. It stops at rows_max rows, at about bytes_max bytes
+ * of keys, at TXN__MUTATIONS_MAX finds, and `time_max` after the first row has come. A read that
+ * fails after some rows has only stopped early. */
+struct txn__garbage_range {
+    struct base_bytes from, to;
+    uint64_t horizon;
+    size_t rows_max, bytes_max;
+    ch_time time_max;
+};
 struct txn__garbage {
     struct base_bytes key; /* full */
     uint64_t below;        /* versions < below may go */
 };
-struct base_status txn__data_garbage(struct txn__tables *tables, struct base_bytes from,
-                                     struct base_bytes to, uint64_t horizon, size_t rows_max,
-                                     ch_time deadline, struct base_arena *arena,
-                                     struct txn__garbage **garbage, size_t *count,
-                                     struct base_bytes *next,
-                                     bool *complete) CH_WAITS BASE_MUST_CHECK;
+struct txn__garbage_page {
+    struct txn__garbage *garbage;
+    size_t count, table_rows;
+    struct base_bytes next; /* where to go on when the garbage is pruned; empty: nothing is left */
+};
+struct base_status txn__data_garbage(struct txn__tables *tables,
+                                     const struct txn__garbage_range *range, ch_time deadline,
+                                     struct base_arena *arena,
+                                     struct txn__garbage_page *page) CH_WAITS BASE_MUST_CHECK;
 /* Small notes of this layer, kept in the same table before all databases. Empty: there is none. */
 struct base_status txn__mark_put(struct txn__tables *tables, const char *name,
                                  struct base_bytes value,
                                  ch_time deadline) CH_WAITS BASE_MUST_CHECK;
+/* Like txn__mark_put, but it works on nearly full disks, and an empty value leaves no row. */
+struct base_status txn__mark_replace(struct txn__tables *tables, const char *name,
+                                     struct base_bytes value,
+                                     ch_time deadline) CH_WAITS BASE_MUST_CHECK;
 struct base_status txn__mark_get(struct txn__tables *tables, const char *name, ch_time deadline,
                                  struct base_arena *arena,
                                  struct base_bytes *value) CH_WAITS BASE_MUST_CHECK;

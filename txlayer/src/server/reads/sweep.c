@@ -6,54 +6,153 @@
  * is every version below the newest one at or below the horizon, and that one too when it is a
  * delete (README.md, invariants G1 to G3). Each database has its own horizon: the earliest
  * timestamp that could be read (history.c) a minute before the data table's newest. Timestamps only
- * grow, so it never passes what a later leader still serves. */
+ * grow, so it never passes what a later leader still serves.
+ *
+ * In a round each database has one turn, which ends early when it has lasted --sweep-every or its
+ * steps keep failing (G8). Notes in the data table say where such a database goes on, and how far a
+ * long round has come. A wrong note does no harm: it only changes which rows are looked at next. */
+#include <stdio.h>
+#include <sys/param.h>
+
 #include "chassis/context.h"
 #include "chassis/log.h"
+#include "chassis/trouble.h"
 #include "server/lanes.h"
 
-/* A pass goes step by step, as background work: the layer below serves other requests first. When
+/* A round goes step by step, as background work: the layer below serves other requests first. When
  * there was much to remove, the fiber rests for as long as the step took, else REST_CLEAN times as
  * long. So the sweep takes half of its fiber's time at most, less on a busy machine, and little
  * where little is to be done. */
-enum { REST_CLEAN = 8, MUCH = 16 /* one row in so many */, REST_MS_MIN = 2, FAILED_S = 5 };
+enum {
+    REST_CLEAN = 8,
+    MUCH = 16, /* one row in so many */
+    REST_MS_MIN = 2,
+    STEP_MS = 500,
+    TRIES = 3, /* of a step, before it counts as a stall */
+    FAILED_S = 5,
+    RESUME_S = 5, /* into a term, when the notes are read */
+    NOTE_S = 10,
+    SOON_S = 60, /* the shortest pause between rounds, unless --sweep-every is shorter */
+};
+
+#define UNKNOWN BASE_BYTES_LIT(" ") /* no database has this name */
 
 struct sweep {
     struct txn__lead *lead;
-    struct base_buf database; /* empty: between two passes */
-    struct base_buf cursor;   /* full key to go on from; empty: the database is done */
+    char name[32];            /* of its trouble, and of the round's note */
+    struct base_buf database; /* whose turn it is, or was last; empty: between two rounds */
+    struct base_buf cursor;   /* its row to go on from; empty: the database is done */
+    struct base_buf stalled;  /* the database that the trouble is about, UNKNOWN, or empty */
+    struct base_buf reached;  /* going backwards: the last database of the way forwards */
     uint64_t written; /* of a spread database: all owners have written up to here; 0: not asked */
-    bool much;
+    ch_time turn_end, note_at;
+    int failures; /* in a row; fewer than TRIES */
+    bool resumed, in_turn, backwards, much;
+    bool round_noted, cursor_noted; /* the table may have such a note */
+    bool unfinished, failed;        /* a turn of this round was too short; one has stalled */
 };
 
+static ch_time call_deadline(const struct sweep *sweep)
+{
+    return ch_in(sweep->lead->env, TXN__TABLE_CALL_MS * CH_MS);
+}
+
+/* A read cannot stop before its first row. That row may have gigabytes of versions, or lie behind
+ * as many that are pruned and not compacted yet. So each try has four times as long as the last. */
+static ch_time read_deadline(const struct sweep *sweep)
+{
+    return ch_in(sweep->lead->env, (TXN__TABLE_CALL_MS * CH_MS)
+                                       << (2 * MIN(sweep->failures, TRIES - 1)));
+}
+
+/* ---- notes ---- */
+
+static const char *cursor_note(struct base_bytes database, struct base_arena *arena)
+{
+    return base_arena_printf(arena, "pruning in %.*s", BASE_FMT(database));
+}
+
+static CH_WAITS struct base_status note(struct sweep *sweep, const char *name,
+                                        struct base_bytes value, bool *noted)
+{
+    if (!value.len && !*noted)
+        return BASE_STATUS_OK;
+    *noted = true;
+    BASE_TRY(txn__mark_replace(sweep->lead->shard->tables, name, value, call_deadline(sweep)));
+    *noted = value.len > 0;
+    return BASE_STATUS_OK;
+}
+
+static CH_WAITS struct base_status note_cursor(struct sweep *sweep, struct base_arena *arena)
+{
+    return note(sweep, cursor_note(base_buf_bytes(&sweep->database), arena),
+                base_buf_bytes(&sweep->cursor), &sweep->cursor_noted);
+}
+
+static CH_WAITS struct base_status note_progress(struct sweep *sweep, struct base_arena *arena)
+{
+    BASE_TRY(note_cursor(sweep, arena));
+    return note(sweep, sweep->name, base_buf_bytes(&sweep->database), &sweep->round_noted);
+}
+
+/* The turn that was under way has ended with the last term. So short terms starve no database. */
+static CH_WAITS struct base_status resume(struct sweep *sweep, struct base_arena *arena)
+{
+    struct base_bytes database;
+    BASE_TRY(txn__mark_get(sweep->lead->shard->tables, sweep->name, call_deadline(sweep), arena,
+                           &database));
+    base_buf_set(&sweep->database, database);
+    sweep->round_noted = sweep->unfinished = database.len > 0;
+    sweep->resumed = true;
+    return BASE_STATUS_OK;
+}
+
+/* ---- a turn ---- */
+
+static CH_WAITS struct base_status next_database(struct sweep *sweep, struct base_arena *arena,
+                                                 struct base_bytes *name)
+{
+    struct txn__tables *tables = sweep->lead->shard->tables;
+    struct base_bytes last = base_buf_bytes(&sweep->database);
+    if (!sweep->backwards)
+        return txn__data_next_database(tables, last, read_deadline(sweep), arena, name);
+    BASE_TRY(txn__data_previous_database(tables, last, read_deadline(sweep), arena, name));
+    if (base_bytes_cmp(*name, base_buf_bytes(&sweep->reached)) <= 0)
+        *name = BASE_BYTES_EMPTY;
+    return BASE_STATUS_OK;
+}
+
 /* The leaders of other shards sweep their own databases (G3). */
-static CH_WAITS struct base_status next_database(struct sweep *sweep, struct base_arena *arena)
+static CH_WAITS struct base_status next_turn(struct sweep *sweep, struct base_arena *arena)
 {
     struct txn__shard *shard = sweep->lead->shard;
-    struct base_bytes name;
-    BASE_TRY(txn__data_next_database(shard->tables, base_buf_bytes(&sweep->database),
-                                     ch_in(shard->env, TXN__TABLE_CALL_MS * CH_MS), arena, &name));
+    struct base_bytes name, noted = BASE_BYTES_EMPTY;
+    BASE_TRY(note_cursor(sweep, arena));
+    BASE_TRY(next_database(sweep, arena, &name));
+    bool own = name.len && txn__shard_is_first(shard, name);
+    if (own)
+        BASE_TRY(txn__mark_get(shard->tables, cursor_note(name, arena), call_deadline(sweep), arena,
+                               &noted));
+    if (!name.len && !sweep->unfinished)
+        BASE_TRY(note(sweep, sweep->name, BASE_BYTES_EMPTY, &sweep->round_noted));
     base_buf_set(&sweep->database, name);
-    if (name.len && txn__shard_is_first(shard, name))
-        txn__full_key(name, BASE_BYTES_EMPTY, &sweep->cursor);
-    sweep->much = false;
+    /* A row of another database must never be pruned by this one's horizon. */
+    struct base_bytes first = own ? txn__full_key_in(arena, name, BASE_BYTES_EMPTY) : noted;
+    base_buf_set(&sweep->cursor, base_bytes_starts_with(noted, first) ? noted : first);
+    sweep->cursor_noted = noted.len > 0;
+    sweep->in_turn = own;
+    sweep->turn_end = ch_in(shard->env, shard->config->sweep_every);
     sweep->written = 0;
     return BASE_STATUS_OK;
 }
 
-/* Lowers *at to what all owners of a spread database have written (G7). If one cannot say, the
- * database waits for the next pass, so that it does not hold up the others. */
+/* Lowers *at to what all owners of a spread database have written (G7). */
 static CH_WAITS struct base_status ask_owners(struct sweep *sweep, struct txn__lane *lane,
                                               uint64_t *at)
 {
     if (!sweep->written) {
         uint64_t since = 0;
-        struct base_status status =
-            txn__recent_await(lane, *at, TXN__WANT(LOGGED),
-                              ch_in(lane->lead->env, TXN__TABLE_CALL_MS * CH_MS), &since);
-        if (base_failed(status)) {
-            base_buf_clear(&sweep->cursor);
-            return base_status_wrap(status, "the old versions of %s stay for now", lane->name);
-        }
+        BASE_TRY(txn__recent_await(lane, *at, TXN__WANT(LOGGED), call_deadline(sweep), &since));
         sweep->written = *at;
     }
     *at = sweep->written;
@@ -65,34 +164,38 @@ static CH_WAITS struct base_status prune_some(struct sweep *sweep, uint64_t at,
                                               struct base_arena *arena)
 {
     struct txn__lead *lead = sweep->lead;
-    struct base_bytes database = base_buf_bytes(&sweep->database), next;
+    struct base_bytes database = base_buf_bytes(&sweep->database);
     struct txn_history history;
-    struct txn__garbage *garbage;
-    size_t count;
+    struct txn__garbage_page page;
     uint64_t held;
-    bool complete;
     struct txn__lane *lane = txn__lane_if_spread(lead, database);
     if (lane)
         BASE_TRY(ask_owners(sweep, lane, &at));
     BASE_TRY(txn__holds_oldest(lead->shard, &held)); /* G5 */
-    ch_time deadline = ch_in(lead->env, TXN__TABLE_CALL_MS * CH_MS);
-    BASE_TRY(txn__history_at(lead, database, at < held ? at : held, deadline, &history));
-    BASE_TRY(txn__data_garbage(lead->shard->tables, base_buf_bytes(&sweep->cursor),
-                               txn__full_end_in(arena, database, BASE_BYTES_EMPTY),
-                               history.earliest, TXN__SWEEP_ROWS, deadline, arena, &garbage, &count,
-                               &next, &complete));
-    if (count) {
-        deadline = ch_in(lead->env, TXN__TABLE_CALL_MS * CH_MS);
+    BASE_TRY(txn__history_at(lead, database, MIN(at, held), call_deadline(sweep), &history));
+    struct txn__garbage_range range = { .from = base_buf_bytes(&sweep->cursor),
+                                        .to = txn__full_end_in(arena, database, BASE_BYTES_EMPTY),
+                                        .horizon = history.earliest,
+                                        .rows_max = TXN__SWEEP_ROWS,
+                                        .bytes_max = TXN__PAGE_BYTES,
+                                        .time_max = STEP_MS * CH_MS };
+    BASE_TRY(txn__data_garbage(lead->shard->tables, &range, read_deadline(sweep), arena, &page));
+    if (page.count) {
+        ch_time deadline = call_deadline(sweep);
         BASE_TRY(txn__lead_confirm(lead, deadline)); /* A3 */
-        BASE_TRY(txn__data_prune(lead->shard->tables, garbage, count, deadline));
+        BASE_TRY(txn__data_prune(lead->shard->tables, page.garbage, page.count, deadline));
     }
-    ch_count(lead->shard->metrics->pruned, count);
-    sweep->much = count > TXN__SWEEP_ROWS / MUCH;
-    base_buf_clear(&sweep->cursor);
-    if (!complete)
-        base_buf_put_bytes(&sweep->cursor, next);
+    ch_count(lead->shard->metrics->pruned, page.count);
+    sweep->much = page.count > page.table_rows / MUCH;
+    base_buf_set(&sweep->cursor, page.next);
+    sweep->in_turn = page.next.len && ch_now(lead->env) < sweep->turn_end;
+    sweep->unfinished |= page.next.len && !sweep->in_turn;
+    if (base_bytes_eq(database, base_buf_bytes(&sweep->stalled)))
+        base_buf_clear(&sweep->stalled);
     return BASE_STATUS_OK;
 }
+
+/* ---- rounds ---- */
 
 /* The data table has everything up to this timestamp. While no commit comes, it grows all the same:
  * else deleted rows would fill the disks until somebody writes, who may have to wait for room. */
@@ -102,30 +205,114 @@ static uint64_t written_up_to(const struct txn__shard *shard)
                                                                          : shard->written_timestamp;
 }
 
+static ch_time at_most(const struct sweep *sweep, int seconds)
+{
+    return MIN(sweep->lead->shard->config->sweep_every, seconds * CH_S);
+}
+
+/* Nobody knows when the last round ended. With a whole pause, short terms would never have one. */
+static ch_time first_pause(const struct sweep *sweep)
+{
+    ch_time least = at_most(sweep, SOON_S), most = sweep->lead->shard->config->sweep_every;
+    return least - at_most(sweep, RESUME_S) +
+           (ch_time)ch_random_below(sweep->lead->env, (uint64_t)(most - least) + 1);
+}
+
+/* Returns the pause before the next round. An unfinished turn has lasted as long as a pause. */
+static ch_time end_round(struct sweep *sweep)
+{
+    ch_time pause = sweep->unfinished ? REST_MS_MIN * CH_MS
+                    : sweep->failed   ? at_most(sweep, SOON_S)
+                                      : sweep->lead->shard->config->sweep_every;
+    if (!sweep->failed)
+        base_buf_clear(&sweep->stalled);
+    sweep->unfinished = sweep->failed = sweep->backwards = false;
+    sweep->note_at = ch_in(sweep->lead->env, pause + NOTE_S * CH_S);
+    return pause;
+}
+
+/* A database is found by its first row. If that cannot be read, the round finds the others from the
+ * table's end, and is over when that fails too. Returns how long to rest. */
+static ch_time pass_unknown(struct sweep *sweep)
+{
+    base_buf_set(&sweep->stalled, UNKNOWN);
+    base_buf_set(&sweep->reached, base_buf_bytes(&sweep->database));
+    base_buf_clear(&sweep->database);
+    base_buf_clear(&sweep->cursor);
+    sweep->cursor_noted = false;
+    if (sweep->backwards)
+        return end_round(sweep);
+    sweep->backwards = true;
+    return FAILED_S * CH_S;
+}
+
+/* A database whose steps keep failing waits for the next round, so that the others go on. Returns
+ * how long to rest. */
+static ch_time step_failed(struct sweep *sweep, const struct base_status *status)
+{
+    struct ch_env *env = sweep->lead->env;
+    bool copying = sweep->in_turn && status->code == TXN__LACKING; /* this zone, this database */
+    if (!copying && ++sweep->failures < TRIES) {
+        ch_info(env, "%s: %s", sweep->name, base_status_text(status));
+        return FAILED_S * CH_S;
+    }
+    sweep->failures = 0;
+    sweep->failed |= !copying;
+    if (!sweep->in_turn) {
+        ch_trouble(env, sweep->name, "old versions stay on the disks: %s",
+                   base_status_text(status));
+        return sweep->resumed ? pass_unknown(sweep) : FAILED_S * CH_S;
+    }
+    if (!copying) {
+        ch_trouble(env, sweep->name, "the old versions of database %.*s stay on the disks: %s",
+                   BASE_FMT(base_buf_bytes(&sweep->database)), base_status_text(status));
+        base_buf_set(&sweep->stalled, base_buf_bytes(&sweep->database));
+    }
+    sweep->in_turn = false;
+    return FAILED_S * CH_S;
+}
+
+static CH_WAITS struct base_status work(struct sweep *sweep, uint64_t at, struct base_arena *arena)
+{
+    sweep->much = false;
+    if (!sweep->resumed)
+        return resume(sweep, arena);
+    if (sweep->database.len && ch_now(sweep->lead->env) >= sweep->note_at) {
+        base_status_drop(note_progress(sweep, arena)); /* only the next term would miss it */
+        sweep->note_at = ch_in(sweep->lead->env, NOTE_S * CH_S);
+    }
+    return sweep->in_turn ? prune_some(sweep, at, arena) : next_turn(sweep, arena);
+}
+
 /* Returns how long to rest. */
 static CH_WAITS ch_time step(struct sweep *sweep)
 {
     struct txn__lead *lead = sweep->lead;
-    const struct txn__config *config = lead->shard->config;
     const struct txn__zone *zone = txn__shard_zone(lead->shard);
     uint64_t written = written_up_to(lead->shard),
-             behind = (uint64_t)(config->sweep_behind / CH_US);
+             behind = (uint64_t)(lead->shard->config->sweep_behind / CH_US);
     struct base_arena arena = { 0 };
     ch_time begun = ch_now(lead->env);
+    bool first = !sweep->resumed;
     if (lead->closed || written <= behind || !zone || !zone->complete)
-        return config->sweep_every;
-    struct base_status status = sweep->cursor.len ? prune_some(sweep, written - behind, &arena)
-                                                  : next_database(sweep, &arena);
+        return at_most(sweep, SOON_S);
+    struct base_status status = work(sweep, written - behind, &arena);
     base_arena_free(&arena);
-    if (base_failed(status) && !lead->closed)
-        ch_warn(lead->env, "shard %u: %s", lead->shard->index, base_status_text(&status));
-    if (status.code == TXN__LACKING) /* the zone has only just copied this database */
-        base_buf_clear(&sweep->cursor);
-    if (base_status_drop(status) != BASE_OK)
-        return FAILED_S * CH_S;
+    if (base_failed(status)) {
+        ch_time pause = lead->closed ? 0 : step_failed(sweep, &status);
+        base_status_free(&status);
+        return pause;
+    }
+    sweep->failures = 0;
+    ch_time took = MIN(ch_now(lead->env) - begun, TXN__TABLE_CALL_MS * CH_MS),
+            rest = took * (sweep->much ? 1 : REST_CLEAN) + REST_MS_MIN * CH_MS;
     if (!sweep->database.len)
-        return config->sweep_every;
-    return (ch_now(lead->env) - begun) * (sweep->much ? 1 : REST_CLEAN) + REST_MS_MIN * CH_MS;
+        rest = first ? first_pause(sweep) : end_round(sweep);
+    if (first)
+        sweep->note_at = ch_in(lead->env, rest + NOTE_S * CH_S);
+    if (!sweep->stalled.len)
+        ch_trouble_over(lead->env, sweep->name);
+    return rest;
 }
 
 static void run_sweep(void *arg)
@@ -134,12 +321,16 @@ static void run_sweep(void *arg)
     struct txn__lead *lead = arg;
     struct sweep sweep = { .lead = lead };
     struct ch_context background = { .criticality = CH_BACKGROUND };
-    ch_time rest = lead->shard->config->sweep_every;
+    ch_time rest = at_most(&sweep, RESUME_S);
+    snprintf(sweep.name, sizeof(sweep.name), "pruning of shard %u", lead->shard->index);
     ch_context_share(&background);
     while (!lead->closed && ch_sleep_until(lead->env, ch_in(lead->env, rest)) != CH_CANCELLED)
         rest = step(&sweep);
+    ch_trouble_over(lead->env, sweep.name);
     base_buf_free(&sweep.database);
     base_buf_free(&sweep.cursor);
+    base_buf_free(&sweep.stalled);
+    base_buf_free(&sweep.reached);
 }
 
 struct base_status txn__sweep_start(struct txn__lead *lead)
