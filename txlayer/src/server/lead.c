@@ -3,10 +3,13 @@
 
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/param.h>
 
 #include "chassis/log.h"
 #include "chassis/trace.h"
 #include "chassis/trouble.h"
+
+enum { AHEAD_S_MAX = 120 };
 
 void txn__metrics_init(struct ch_env *env, struct txn__metrics *metrics)
 {
@@ -63,6 +66,7 @@ struct txn__lead *txn__lead_new(struct txn__shard *shard)
     snprintf(lead->applying, sizeof(lead->applying), "applying of shard %u", shard->index);
     snprintf(lead->copying, sizeof(lead->copying), "copying of shard %u", shard->index);
     snprintf(lead->resolving, sizeof(lead->resolving), "deciding in shard %u", shard->index);
+    snprintf(lead->timing, sizeof(lead->timing), "timestamps of shard %u", shard->index);
     ch_sem_init(&lead->passing, 1);
     ch_gate_init(&lead->gate, lead->env, "txn lead");
     TAILQ_INIT(&lead->flights);
@@ -172,6 +176,7 @@ void txn__lead_close(struct txn__lead *lead, struct base_status why)
     lead->why = why;
     ch_trouble_over(lead->env, lead->logging);
     ch_trouble_over(lead->env, lead->applying);
+    ch_trouble_over(lead->env, lead->timing);
     struct txn__flight *flight;
     for (struct txn__op *op; (op = txn__lanes_pop(lead));)
         txn__op_finish(op, 0, txn__lead_gone(lead));
@@ -214,6 +219,23 @@ struct base_status txn__lead_wait(struct txn__lead *lead, ch_time deadline, cons
 uint64_t txn__lead_now(struct txn__lead *lead)
 {
     return txn__oracle_now(&lead->oracle, ch_wall_us(lead->env), ch_now(lead->env));
+}
+
+void txn__lead_check_clock(struct txn__lead *lead)
+{
+    if (lead->closed || lead->delegate)
+        return;
+    uint64_t now = txn__lead_now(lead);
+    long long ahead_s =
+        ((int64_t)MAX(now, lead->oracle.last) - ch_wall_us(lead->env)) / (CH_S / CH_US);
+    if (ahead_s <= AHEAD_S_MAX)
+        ch_trouble_over(lead->env, lead->timing);
+    else
+        ch_trouble_ahead(lead->env, lead->timing,
+                         "they are %lld h %lld min ahead of the clock, because a clock was wrong. "
+                         "They return to the clock when it has caught up, or when you restore a "
+                         "backup into a new cluster",
+                         ahead_s / 3600, ahead_s / 60 % 60);
 }
 
 void txn__backoff(struct ch_env *env, int64_t *ms)

@@ -161,7 +161,8 @@ struct txn__lead {
     struct base_status full;
     bool untold;      /* no entry says yet how far the data table is */
     uint64_t awaited; /* somebody waits for the data table to have this entry */
-    char logging[32], applying[32], copying[32], resolving[32]; /* names for ch_trouble */
+    char logging[32], applying[32], copying[32], resolving[32],
+        timing[32]; /* names for ch_trouble */
 };
 
 /* ---- lead.c ---- */
@@ -181,6 +182,8 @@ struct base_status txn__lead_confirm(struct txn__lead *lead,
 struct base_status txn__lead_wait(struct txn__lead *lead, ch_time deadline,
                                   const char *what) CH_WAITS BASE_MUST_CHECK;
 uint64_t txn__lead_now(struct txn__lead *lead);
+/* Reports a trouble while a leader's timestamps are far ahead of the clock. */
+void txn__lead_check_clock(struct txn__lead *lead);
 /* The term is over: tells these commits that their outcome is unknown. */
 void txn__ops_gone(struct txn__lead *lead, struct txn__op_list *ops);
 /* UNAVAILABLE, with the reason why the term ended. */
