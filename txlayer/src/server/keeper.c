@@ -97,6 +97,7 @@ static CH_WAITS void lead_until_over(struct txn__shard *shard, struct txn__lead 
             txn__lead_close(lead, base_status_make(BASE_UNAVAILABLE, "the server is stopping"));
         if (outcome != CH_TIMEOUT || lead->delegate)
             continue;
+        txn__lead_check_clock(lead);
         uint64_t member = preferred(shard, preferred_zone(lead));
         looks = member ? looks + 1 : 0;
         if (looks < LOOKS_BEFORE_HANDOVER)
