@@ -291,6 +291,20 @@ static CH_WAITS bool give(struct reader *reader, const struct store_row *row, bo
     return *go_on;
 }
 
+static CH_WAITS struct base_status pass_row(struct reader *reader, struct base_bytes key)
+{
+    const struct tablet_double_faults *faults = &reader->client->tablet->faults;
+    ch_time end = ch_in(reader->client->env, faults->large_row);
+    if (!faults->large_row || !base_bytes_starts_with(key, faults->large))
+        return BASE_STATUS_OK;
+    if (ch_sleep_until(reader->client->env, end < reader->deadline ? end : reader->deadline) ==
+        CH_CANCELLED)
+        return base_status_make(BASE_CANCELLED, "tablet double: cancelled");
+    return end < reader->deadline
+               ? BASE_STATUS_OK
+               : base_status_make(BASE_DEADLINE_EXCEEDED, "tablet double: deadline");
+}
+
 static CH_WAITS struct base_status read_range(struct reader *reader, struct store_table *table)
 {
     const Google__Bigtable__V2__RowRange *range = reader->request->rows->row_ranges[0];
@@ -313,9 +327,13 @@ static CH_WAITS struct base_status read_range(struct reader *reader, struct stor
             break;
         base_buf_clear(&at);
         base_buf_put_bytes(&at, key);
+        if (base_failed(status = pass_row(reader, key)))
+            break;
+        if (reader->client->tablet->faults.large_row) /* it may have gone meanwhile */
+            row = store_row(table, base_buf_bytes(&at), false);
         if (!down)
             base_buf_put_u8(&at, 0);
-        if (!give(reader, row, &go_on))
+        if (row && !give(reader, row, &go_on))
             break;
         if (n % PAGE_ROWS == 0 && base_failed(status = travel(reader->client, reader->deadline)))
             break;

@@ -13,6 +13,8 @@ struct tablet_double_faults {
     uint32_t lose_before, lose_after, late, cut_reads; /* chances in 1000 */
     ch_time late_max; /* unless `late` is 0, half of the lost calls happen, at most so much later */
     const char *full; /* the refusal of what adds data, unless the reserve is asked for; or NULL */
+    struct base_bytes large; /* a scan takes large_row for each row with this prefix */
+    ch_time large_row;
 };
 
 struct tablet_double;

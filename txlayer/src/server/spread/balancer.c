@@ -1,8 +1,11 @@
 /* balancer.c: a leader's fiber that measures the load of its databases. For those whose first shard
  * it leads, it asks the other owners for theirs, and commits the map that spread/balance.h
  * finds. */
+#include <stdio.h>
+
 #include "chassis/event.h"
 #include "chassis/sim.h"
+#include "chassis/trouble.h"
 #include "chassis/version.h"
 #include "server/lanes.h"
 #include "server/server.h"
@@ -11,6 +14,7 @@ enum {
     CANDIDATES = 8, /* shards that are asked whether they have time for more */
     SURVEY_MS = 1000,
     CHANGE_MS = 3000,
+    TROUBLE_S = 60, /* for which every period has had a failure */
     SETTLE_S = TXN__ID_MEMORY_S + 10,
 };
 
@@ -159,6 +163,25 @@ static CH_WAITS struct base_status tend(struct txn__lane *lane, struct base_aren
     return BASE_STATUS_OK;
 }
 
+/* Returns the last failure. */
+static CH_WAITS struct base_status tend_all(struct txn__lead *lead)
+{
+    struct base_status failure = BASE_STATUS_OK;
+    for (struct txn__lane *lane = lead->lanes;
+         lane && !lead->closed && ch_cell_level(lead->env) >= 2; lane = lane->hh.next) {
+        struct base_arena arena = { 0 };
+        struct base_status status = tend(lane, &arena);
+        base_arena_free(&arena);
+        if (!base_failed(status))
+            continue;
+        base_status_free(&failure);
+        failure = base_status_wrap(status, "the map of database %s stays", lane->name);
+        if (!lead->closed)
+            ch_info(lead->env, "%s", base_status_text(&failure));
+    }
+    return failure;
+}
+
 /* Only this fiber frees lanes. */
 static void run_balancer(void *arg)
 {
@@ -166,7 +189,9 @@ static void run_balancer(void *arg)
     struct txn__lead *lead = arg;
     const struct txn__shard *shard = lead->shard;
     uint64_t commits = shard->metrics->commits->value;
-    ch_time begun = ch_now(lead->env);
+    ch_time begun = ch_now(lead->env), well = begun;
+    char trouble[32];
+    snprintf(trouble, sizeof(trouble), "balancing of shard %u", shard->index);
     while (!lead->closed &&
            ch_sleep_until(lead->env, begun + shard->config->spread_every) != CH_CANCELLED) {
         ch_time period = ch_now(lead->env) - begun;
@@ -174,17 +199,16 @@ static void run_balancer(void *arg)
         lead->server_commits = a_second(shard->metrics->commits->value - commits, period);
         commits = shard->metrics->commits->value;
         begun += period;
-        for (struct txn__lane *lane = lead->lanes;
-             lane && !lead->closed && ch_cell_level(lead->env) >= 2; lane = lane->hh.next) {
-            struct base_arena arena = { 0 };
-            struct base_status status = tend(lane, &arena);
-            if (base_failed(status) && !lead->closed)
-                ch_info(lead->env, "the map of database %s stays: %s", lane->name,
-                        base_status_text(&status));
-            base_status_free(&status);
-            base_arena_free(&arena);
+        struct base_status status = tend_all(lead);
+        if (!base_failed(status)) {
+            well = begun;
+            ch_trouble_over(lead->env, trouble);
+        } else if (!lead->closed && begun - period - well >= TROUBLE_S * CH_S) {
+            ch_trouble(lead->env, trouble, "%s", base_status_text(&status));
         }
+        base_status_free(&status);
     }
+    ch_trouble_over(lead->env, trouble);
 }
 
 struct base_status txn__balancer_start(struct txn__lead *lead)
