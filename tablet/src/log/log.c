@@ -32,6 +32,7 @@ enum {
     PATH_MAX_BYTES = 512
 };
 #define TROUBLE "commit log"
+#define TRIMMING "deleting old log segments"
 
 struct batch {
     struct batch *next;
@@ -478,12 +479,15 @@ void tab_log_trim(struct tab_log *log, uint64_t segment)
     while (log->first_segment < segment) {
         char path[PATH_MAX_BYTES];
         tab_log_path(path, sizeof(path), log->directory, log->first_segment);
-        enum base_code code =
-            base_status_drop(blk_delete(log->blk, path, ch_in(log->env, OPEN_TIMEOUT_S * CH_S)));
-        if (code != BASE_OK && code != BASE_NOT_FOUND)
+        struct base_status status = base_status_unless(
+            blk_delete(log->blk, path, ch_in(log->env, OPEN_TIMEOUT_S * CH_S)), BASE_NOT_FOUND);
+        if (base_failed(status) && !ch_cancelled())
+            ch_trouble(log->env, TRIMMING, "%s", base_status_text(&status));
+        if (base_status_drop(status) != BASE_OK)
             return; /* tried again next time */
         log->first_segment++;
     }
+    ch_trouble_over(log->env, TRIMMING);
 }
 
 void tab_log_close(struct tab_log *log, bool remove)

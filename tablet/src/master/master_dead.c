@@ -14,6 +14,7 @@
 #include <stdlib.h>
 
 #include "chassis/log.h"
+#include "chassis/trouble.h"
 #include "log/log.h"
 #include "master.h"
 #include "strata/tablet/v1/tablet.strata.h"
@@ -27,6 +28,7 @@ enum {
     MADE_MEANWHILE_MAX = 4 /* segments that the server can create while its log is being ended */
 };
 #define LOG_PREFIX "/tablet/log/"
+#define REMOVING "deleting the logs of dead servers"
 
 static ch_time step(const struct tab_master *master)
 {
@@ -319,12 +321,10 @@ static CH_WAITS struct base_status remove_log(void *first, size_t index)
     struct tab_dead *dead = first;
     while (index--)
         dead = dead->next;
+    for (size_t i = 0; i < dead->segment_count && dead->sorted; i++) /* oldest first */
+        BASE_TRY(base_status_unless(
+            blk_delete(dead->master->blk, dead->segments[i], step(dead->master)), BASE_NOT_FOUND));
     dead->removed = dead->sorted;
-    for (size_t i = 0; i < dead->segment_count && dead->removed; i++) { /* oldest first */
-        enum base_code code =
-            base_status_drop(blk_delete(dead->master->blk, dead->segments[i], step(dead->master)));
-        dead->removed = code == BASE_OK || code == BASE_NOT_FOUND;
-    }
     return BASE_STATUS_OK;
 }
 
@@ -333,8 +333,14 @@ void tab_master_remove_logs(struct tab_master *master)
     size_t count = 0;
     for (const struct tab_dead *dead = master->dead; dead; dead = dead->next)
         count++;
-    base_status_drop(
-        tab_master_each("remove logs", count, REMOVALS_AT_ONCE, remove_log, master->dead));
+    struct base_status status =
+        tab_master_each("remove logs", count, REMOVALS_AT_ONCE, remove_log, master->dead);
+    if (!base_failed(status))
+        ch_trouble_over(master->env, REMOVING);
+    else if (!ch_cancelled())
+        ch_trouble(master->env, REMOVING, "no tablets are balanced meanwhile: %s",
+                   base_status_text(&status));
+    base_status_free(&status);
     for (struct tab_dead **link = &master->dead; *link;) {
         struct tab_dead *dead = *link;
         if (!dead->removed) {

@@ -163,8 +163,11 @@ static CH_WAITS struct base_status delete_unnamed(struct sweep *sweep, bool redo
                           &sweep->page, &files, &count));
         for (size_t i = 0; i < count; i++) {
             after = files[i].path;
-            if (is_settled(sweep, after + strlen(prefix), redo) && !is_named(sweep, after))
-                removed += base_status_drop(blk_delete(master->blk, after, step(sweep))) == BASE_OK;
+            if (!is_settled(sweep, after + strlen(prefix), redo) || is_named(sweep, after))
+                continue;
+            BASE_TRY(
+                base_status_unless(blk_delete(master->blk, after, step(sweep)), BASE_NOT_FOUND));
+            removed++;
         }
     }
     if (removed)

@@ -21,10 +21,11 @@ enum {
     FLUSH_TIMEOUT_S = 120,
     /* A merge that found no room leaves a part of a file. The blockstore keeps it for a minute. */
     NO_SPACE_MS = 90000,
+    QUIET_SPLITS = 5, /* that fail in a row: a move or a merge may be in the way */
     LOG_PARTS = 16,
     LOG_BYTES_MIN = 1 << 20
 };
-static const char FLUSH[] = "flush", MERGE[] = "compaction";
+static const char FLUSH[] = "flush", MERGE[] = "compaction", SPLITTING[] = "splitting of tablets";
 
 static CH_WAITS void idle(struct tab_server *server)
 {
@@ -349,7 +350,7 @@ static void splitter(void *arg)
 {
     CH_FIBER_ENTRY();
     struct tab_server *server = arg;
-    while (going_on(server)) {
+    for (uint64_t failures = 0; going_on(server);) {
         struct tab_tablet *large = NULL;
         size_t count = server->tablet_count;
         /* Start anywhere, so that a tablet that cannot be split now does not stop the others. */
@@ -358,8 +359,13 @@ static void splitter(void *arg)
             if (is_large(server, server->tablets[(first + i) % count]))
                 large = tab_tablet_ref(server->tablets[(first + i) % count]);
         struct base_status status = large ? split(server, large) : BASE_STATUS_OK;
-        if (base_failed(status))
+        failures = base_failed(status) ? failures + 1 : 0;
+        if (failures > QUIET_SPLITS)
+            ch_trouble(server->env, SPLITTING, "%s", base_status_text(&status));
+        else if (failures)
             ch_warn(server->env, "%s", base_status_text(&status));
+        else
+            ch_trouble_over(server->env, SPLITTING);
         base_status_free(&status);
         tab_tablet_unref(large);
         if (ch_sleep_until(server->env, ch_in(server->env, IDLE_MS * CH_MS)) != CH_TIMEOUT)

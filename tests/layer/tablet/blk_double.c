@@ -147,6 +147,9 @@ static CH_WAITS struct base_status trip(struct blk_client *client, const char *w
     enum ch_outcome outcome = ch_sleep_until(client->env, ch_in(client->env, delay(client)));
     if (outcome != CH_TIMEOUT)
         return base_status_make(BASE_CANCELLED, "%s %s: cancelled", what, path);
+    if (store.faults.refused && strcmp(what, store.faults.refused) == 0 &&
+        strncmp(path, store.faults.refused_below, strlen(store.faults.refused_below)) == 0)
+        return base_status_make(BASE_UNAVAILABLE, "%s %s: refused", what, path);
     if (chance(client, store.faults.fail_other))
         return base_status_make(BASE_UNAVAILABLE, "%s %s: injected", what, path);
     return BASE_STATUS_OK;

@@ -18,6 +18,8 @@ struct blk_double_faults {
     ch_time slow_by;
     const char *full;    /* what blk_space says; NULL: there is room */
     bool damage_records; /* the first replica that blk_read_record asks has a wrong byte */
+    /* Calls of this kind ("delete", "link", "list") fail for paths with this prefix; NULL: none. */
+    const char *refused, *refused_below;
 };
 /* One at a time is current. */
 void blk_double_new(void);

@@ -35,7 +35,7 @@ struct round {
     table_meta **tables;
     size_t backup_count, table_count;
     int64_t next_us; /* of the next round */
-    bool failed;
+    bool failed, failed_before;
 };
 
 /* Runs a step while no request changes a record. */
@@ -229,14 +229,20 @@ static CH_WAITS void run_job(struct round *round, ProtobufCBinaryData name, step
 }
 
 /* Directories are listed before the records are read. So by invariant 1 an unnamed one is garbage.
- * A pass tells the operator when blockstore or METADATA do not answer. */
+ * While passes fail, they tell the operator why nothing can be read. */
 static CH_WAITS void run_round(struct round *round)
 {
     struct base_arena arena = { 0 };
     struct base_buf listed = { 0 };
     struct tab_admin admin = { round->master, .arena = &arena };
-    round->failed = base_status_drop(tab_backup_directories(round->master, &listed)) != BASE_OK ||
-                    base_status_drop(alone(&admin, read_and_expire, round)) != BASE_OK;
+    struct base_status status = tab_backup_directories(round->master, &listed);
+    if (!base_failed(status))
+        status = alone(&admin, read_and_expire, round);
+    if (base_failed(status) && round->failed_before && !round->master->failing_since &&
+        !ch_cancelled())
+        ch_trouble(round->master->env, TROUBLE, "none is made, restored or expired: %s",
+                   base_status_text(&status));
+    round->failed = base_status_drop(status) != BASE_OK;
     if (!round->failed) {
         uint64_t *directories = (void *)listed.data;
         keep_bills(round);
@@ -264,7 +270,8 @@ void tab_backup_worker_fiber(void *arg)
     struct tab_master *master = arg;
     struct tab_backup_worker *worker = master->backup_worker;
     for (int again_s = 0; !ch_cancelled();) {
-        struct round round = { master, .next_us = ch_wall_us(master->env) + TAB_HOUR_US };
+        struct round round = { master, .next_us = ch_wall_us(master->env) + TAB_HOUR_US,
+                               .failed_before = again_s > 0 };
         uint64_t asked = worker->asked;
         run_round(&round);
         worker->done = asked;
