@@ -29,7 +29,8 @@ struct blk__master {
     uint64_t generation;       /* of the latest copy (master_lead.c) */
     uint64_t open_from;    /* the least id of an unsealed block, as of some moment: it only grows */
     ch_time at_risk_since; /* 0: no block is */
-    uint64_t room_bytes;   /* the last answer of GetSpace, if the disks had room */
+    ch_time failing_since, failed_at; /* of jobs, since one has succeeded; 0: none has failed */
+    uint64_t room_bytes;              /* the last answer of GetSpace, if the disks had room */
     ch_time room_until;
     struct ch_counter *commands, *copies, *moves, *surveys;
 };
@@ -90,6 +91,8 @@ struct base_status blk__master_copies_follow(struct blk__master *master) CH_WAIT
 ch_fiber_fn blk__repair_main;
 /* Call it after anything that upkeep has seen. */
 void blk__master_changed(struct blk__master *master);
+/* Forgets that jobs have failed. */
+void blk__master_failing_over(struct blk__master *master);
 /* master_tick.c */
 ch_fiber_fn blk__tick_main;
 void blk__master_tick_soon(struct blk__master *master);

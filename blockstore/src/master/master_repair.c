@@ -6,9 +6,11 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
+#include "chassis/trouble.h"
 #include "master_int.h"
 
-enum { COPY_MS = 120000, BARRIER_MS = 5000, STEPS_A_TURN = 8 };
+enum { COPY_MS = 120000, BARRIER_MS = 5000, STEPS_A_TURN = 8, TROUBLE_S = 60, RETRIED_S = 10 };
+static const char TROUBLE[] = "copying of blocks";
 
 struct run {
     struct blk__master *master;
@@ -115,6 +117,28 @@ static CH_WAITS BASE_MUST_CHECK struct base_status set_parts(struct run *run)
     return propose(run, BLK_COMMAND(SET_PARTS, set_parts, &set));
 }
 
+void blk__master_failing_over(struct blk__master *master)
+{
+    master->failing_since = master->failed_at = 0;
+    ch_trouble_over(master->env, TROUBLE);
+}
+
+/* A job that keeps failing shows as soon as no other one succeeds. */
+static void tell(const struct run *run, const struct base_status *status)
+{
+    struct blk__master *master = run->master;
+    if (!base_failed(*status) || master->term != run->term) {
+        blk__master_failing_over(master);
+        return;
+    }
+    master->failed_at = ch_now(master->env);
+    if (!master->failing_since)
+        master->failing_since = master->failed_at;
+    if (master->failed_at - master->failing_since >= TROUBLE_S * CH_S)
+        ch_trouble(master->env, TROUBLE, "block %" PRIu64 " on server %016" PRIx64 ": %s",
+                   run->job.block, run->job.server, base_status_text(status));
+}
+
 static void run_end(struct run *run, bool ok)
 {
     struct blk__master *master = run->master;
@@ -134,6 +158,7 @@ static void run_main(void *arg)
     struct ch_env *env = run->master->env;
     struct base_status status =
         run->job.kind == BLK_JOB_SET_PARTS ? set_parts(run) : change_replicas(run);
+    tell(run, &status);
     if (base_failed(status) && !ch_cancelled()) {
         ch_warn(env, "%s block %" PRIu64 " on server %016" PRIx64 ": %s",
                 blk__job_copies(&run->job) ? "copy" : "change", run->job.block, run->job.server,
@@ -158,6 +183,9 @@ void blk__master_changed(struct blk__master *master)
         master->at_risk_since = 0;
     else if (master->at_risk_since == 0)
         master->at_risk_since = ch_now(master->env);
+    if (master->failed_at && !master->upkeep.jobs.count &&
+        ch_now(master->env) - master->failed_at >= RETRIED_S * CH_S)
+        blk__master_failing_over(master); /* the job is no longer wanted */
     ch_count(master->surveys, master->upkeep.surveys);
     master->upkeep.surveys = 0;
     if (blk__upkeep_has_work(&master->upkeep))
