@@ -13,9 +13,13 @@
 #include "group_int.h"
 
 #include <inttypes.h>
+#include <stdio.h>
 #include <stdlib.h>
 
 #include "chassis/log.h"
+#include "chassis/trouble.h"
+
+enum { SAVE_AGAIN_S = 5 };
 
 /* ---- our own ---- */
 
@@ -140,33 +144,44 @@ static void snapshot_saved(struct con__group *group, const struct snapshot_task 
     con_raft_compacted(group->raft, task->drop);
 }
 
+static CH_WAITS struct base_status snapshot_save(const struct snapshot_task *task)
+{
+    struct con__group *group = task->group;
+    struct base_status status = BASE_STATUS_OK;
+
+    ch_mutex_lock_always(&group->snapshot_lock);
+    /* The leader's snapshot may have come meanwhile, and be newer. */
+    if (task->index > group->snapshot_index && !base_failed(group->failure)) {
+        status =
+            group->store.snapshot_save(group->store.self, task->index, task->term, &task->config,
+                                       base_buf_bytes(&task->state), task->drop);
+        if (!base_failed(status))
+            snapshot_saved(group, task);
+    }
+    ch_mutex_unlock(&group->snapshot_lock);
+    return status;
+}
+
+/* After a failure, as on a full disk, the log still has everything. The next try waits for no
+ * entry, because a log that has filled its disk takes none. */
 static void snapshot_fiber(void *arg)
 {
     CH_FIBER_ENTRY();
     struct snapshot_task *task = arg;
     struct con__group *group = task->group;
-    struct base_status status;
-    bool complete = snapshot_complete(task);
+    char trouble[CON_GROUP_NAME_MAX + 32];
 
-    ch_mutex_lock_always(&group->snapshot_lock);
-    /* The leader's snapshot may have come meanwhile, and be newer. */
-    if (complete && task->index > group->snapshot_index && !base_failed(group->failure)) {
-        status =
-            group->store.snapshot_save(group->store.self, task->index, task->term, &task->config,
-                                       base_buf_bytes(&task->state), task->drop);
-        if (!base_failed(status)) {
-            snapshot_saved(group, task);
-        } else {
-            /* A full disk, for example. The log still has everything, and a later entry tries
-             * again. */
-            ch_warn(group->env, "group %s: snapshot of index %" PRIu64 ": %s", group->name,
-                    task->index, base_status_text(&status));
-            group->snapshot_retry_bytes =
-                group->store.log_bytes(group->store.self) + group->snapshot_bytes_min / 4;
-        }
-        base_status_free(&status);
+    snprintf(trouble, sizeof(trouble), "snapshot of group %s", group->name);
+    for (bool again = snapshot_complete(task); again;) {
+        struct base_status status = snapshot_save(task);
+
+        if (base_failed(status))
+            ch_trouble_ahead(group->env, trouble, "the log grows until it can be saved: %s",
+                             base_status_text(&status));
+        again = base_status_drop(status) != BASE_OK &&
+                ch_sleep_until(group->env, ch_in(group->env, SAVE_AGAIN_S * CH_S)) == CH_TIMEOUT;
     }
-    ch_mutex_unlock(&group->snapshot_lock);
+    ch_trouble_over(group->env, trouble);
     group->snapshotting = false;
     base_buf_free(&task->state);
     free(task);

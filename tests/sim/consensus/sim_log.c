@@ -6,6 +6,7 @@
 
 #include "base/codec.h"
 #include "chassis/sim.h"
+#include "chassis/trouble.h"
 #include "consensus/log.h"
 #include "store/segment.h"
 #include "seeds.h"
@@ -342,6 +343,40 @@ Test(sim_log, a_full_disk_is_no_damage)
     ch_sim_run(sim, NULL, NULL, ch_sim_now(sim) + CH_S);
     list_check(5, 0);
     cr_assert_eq(history.acked_count, acked + 3 * PROPOSERS);
+    ch_sim_free(sim);
+}
+
+static bool has_trouble(void)
+{
+    struct base_buf text = { 0 };
+
+    ch_trouble_text(life.env, &text);
+    bool any = text.len > 0;
+    base_buf_free(&text);
+    return any;
+}
+
+Test(sim_log, a_snapshot_without_room_shows_and_is_saved_later)
+{
+    /* The disk has room for the log's segment alone. No entry comes after it has more. */
+    struct ch_sim *sim = ch_sim_new(5);
+    struct ch_sim_node *node = filled(sim, 0, 1);
+
+    ch_sim_disk_limit(node, ch_sim_disk_used(node) + 1000);
+    life.snapshot_bytes = 4096;
+    history.rounds = 10;
+    life_begin(node);
+    ch_sim_run(sim, NULL, NULL, ch_sim_now(sim) + 20 * CH_S);
+    cr_assert_eq(history.code, BASE_OK);
+    cr_assert(has_trouble());
+    ch_sim_disk_limit(node, 0);
+    ch_sim_run(sim, NULL, NULL, ch_sim_now(sim) + 10 * CH_S);
+    cr_assert(!has_trouble());
+    ch_sim_stop(node);
+    history.rounds = 0;
+    life_begin(node);
+    cr_assert(ch_sim_run(sim, opened, NULL, ch_sim_now(sim) + 10 * CH_S) && life.list.restored > 0);
+    list_check(5, 0);
     ch_sim_free(sim);
 }
 
