@@ -4,13 +4,20 @@
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/param.h>
 
 #include "base/codec.h"
 #include "client_int.h"
+#include "txlayer/listing.h"
 
-enum { PAUSE_MS = 100, PAGE_MS = 10000 };
+enum { PAUSE_MS = 100, PAGE_MS = 10000, HOLD_SHARD_S = 10, HOLD_READ_S = 5 };
 
 /* ---- databases ---- */
+
+static bool is_unavailable(const struct base_status *status)
+{
+    return status->code == BASE_UNAVAILABLE || status->code == BASE_DEADLINE_EXCEEDED;
+}
 
 /* Asks a shard's leader for a page of names. Another server names the leader. */
 static CH_WAITS struct base_status ask_leader(struct txn_client *client,
@@ -30,7 +37,7 @@ static CH_WAITS struct base_status ask_leader(struct txn_client *client,
         leader = outcome ? ch_bytes_of(outcome->leader) : BASE_BYTES_EMPTY;
         if (outcome)
             status = base_status_wrap(txn__outcome_status(outcome), "shard %u", request->shard);
-        if (status.code != BASE_UNAVAILABLE && status.code != BASE_DEADLINE_EXCEEDED)
+        if (!is_unavailable(&status))
             return status;
         if (!leader.len &&
             ch_sleep_until(client->env, ch_in(client->env, PAUSE_MS * CH_MS)) == CH_CANCELLED)
@@ -41,40 +48,87 @@ static CH_WAITS struct base_status ask_leader(struct txn_client *client,
     }
 }
 
-static void add_names(struct base_arena *arena, const char ***names, size_t *count,
-                      const Strata__Txlayer__V1__ListDatabasesReply *page)
+/* Appends the databases that began on a shard, but no more than `most`. OUT_OF_RANGE: none begins
+ * on this shard or a later one. */
+static CH_WAITS struct base_status list_shard(struct txn_client *client, uint32_t shard,
+                                              size_t most, ch_time deadline,
+                                              struct base_arena *arena, struct txn_listing *listing)
 {
-    for (size_t i = 0; i < page->n_databases; i++) {
-        BASE_GROW(arena, *names, *count);
-        (*names)[(*count)++] = base_bytes_cstr(arena, ch_bytes_of(page->databases[i]));
-    }
+    Strata__Txlayer__V1__ListDatabasesRequest request =
+        STRATA__TXLAYER__V1__LIST_DATABASES_REQUEST__INIT;
+    Strata__Txlayer__V1__ListDatabasesReply *page;
+    request.shard = shard;
+    do {
+        BASE_TRY(ask_leader(client, &request, deadline, arena, &page));
+        for (size_t i = 0; i < page->n_databases && most; i++, most--) {
+            request.after = page->databases[i];
+            BASE_GROW(arena, listing->names, listing->count);
+            listing->names[listing->count++] = base_bytes_cstr(arena, ch_bytes_of(request.after));
+        }
+    } while (page->n_databases && most);
+    return BASE_STATUS_OK;
+}
+
+static struct base_status listing_end(struct base_status status)
+{
+    return base_status_inner(
+        base_status_wrap(base_status_unless(status, BASE_OUT_OF_RANGE), "list the databases"));
 }
 
 struct base_status txn_databases(struct txn_client *client, ch_time deadline,
                                  struct base_arena *arena, const char ***names, size_t *count)
 {
-    Strata__Txlayer__V1__ListDatabasesRequest request =
-        STRATA__TXLAYER__V1__LIST_DATABASES_REQUEST__INIT;
-    Strata__Txlayer__V1__ListDatabasesReply *page;
+    struct txn_listing listing = { 0 };
     struct base_status status = BASE_STATUS_OK;
-    *names = NULL;
-    *count = 0;
-    while (!base_failed(status)) {
-        status = ask_leader(client, &request, deadline, arena, &page);
-        if (base_failed(status))
-            break;
-        if (page->n_databases) {
-            add_names(arena, names, count, page);
-            request.after = page->databases[page->n_databases - 1];
-        } else {
-            request.shard++;
-            request.after = (ProtobufCBinaryData){ 0 };
-        }
+    for (uint32_t shard = 0; !base_failed(status); shard++)
+        status = list_shard(client, shard, SIZE_MAX, deadline, arena, &listing);
+    *names = listing.names;
+    *count = listing.count;
+    return listing_end(status);
+}
+
+static bool is_skipped(const struct txn_listing *listing, uint32_t shard)
+{
+    for (size_t i = 0; i < listing->skipped_count; i++)
+        if (listing->skipped[i].shard == shard)
+            return true;
+    return false;
+}
+
+/* Only an answer ends the list of shards. So after a timeout this asks about a shard that cannot
+ * exist, which any txserver that runs refuses at once. */
+static CH_WAITS struct base_status list_available(struct txn_client *client, size_t most_each,
+                                                  ch_time timeout, ch_time deadline,
+                                                  struct base_arena *arena,
+                                                  struct txn_listing *listing)
+{
+    listing->names = NULL;
+    listing->count = 0;
+    for (uint32_t shard = 0;; shard++) {
+        if (is_skipped(listing, shard))
+            continue;
+        size_t before = listing->count;
+        struct base_status status = list_shard(
+            client, shard, most_each, MIN(ch_in(client->env, timeout), deadline), arena, listing);
+        if (!base_failed(status))
+            continue;
+        if (!is_unavailable(&status) ||
+            base_status_drop(list_shard(client, UINT32_MAX, 0,
+                                        MIN(ch_in(client->env, timeout), deadline), arena,
+                                        listing)) != BASE_OUT_OF_RANGE)
+            return listing_end(status);
+        listing->count = before;
+        BASE_GROW(arena, listing->skipped, listing->skipped_count);
+        listing->skipped[listing->skipped_count++] =
+            (struct txn_skipped){ shard, base_arena_strdup(arena, base_status_text(&status)) };
+        base_status_free(&status);
     }
-    if (status.code != BASE_OUT_OF_RANGE) /* there are no more shards */
-        return base_status_inner(base_status_wrap(status, "list the databases"));
-    base_status_free(&status);
-    return BASE_STATUS_OK;
+}
+
+struct base_status txn_databases_available(struct txn_client *client, ch_time timeout,
+                                           struct base_arena *arena, struct txn_listing *listing)
+{
+    return list_available(client, SIZE_MAX, timeout, CH_NEVER, arena, listing);
 }
 
 /* ---- retention ---- */
@@ -113,26 +167,27 @@ struct txn_hold {
 };
 
 /* The present of the shard whose clock is ahead of all others. A hold on an earlier time would
- * promise versions that this shard may have pruned. */
-static CH_WAITS struct base_status latest_present(struct txn_client *client, ch_time deadline,
+ * promise versions that this shard may have pruned. A shard that is unavailable is not asked, since
+ * it must not keep anybody from reading the others. *deadline is lowered to the moment by which the
+ * hold must appear. */
+static CH_WAITS struct base_status latest_present(struct txn_client *client, ch_time *deadline,
                                                   uint64_t *latest)
 {
-    Strata__Txlayer__V1__ListDatabasesRequest request =
-        STRATA__TXLAYER__V1__LIST_DATABASES_REQUEST__INIT;
-    struct base_status status = BASE_STATUS_OK;
-    for (*latest = 0; !base_failed(status); request.shard++) {
-        Strata__Txlayer__V1__ListDatabasesReply *page;
-        struct base_arena arena = { 0 };
-        uint64_t now = 0;
-        status = ask_leader(client, &request, deadline, &arena, &page);
-        if (!base_failed(status) && page->n_databases)
-            status = txn_read_timestamp(
-                client, base_bytes_cstr(&arena, ch_bytes_of(page->databases[0])), deadline, &now);
+    struct base_arena arena = { 0 };
+    struct txn_listing listing = { 0 }; /* one database of each shard */
+    struct base_status status =
+        list_available(client, 1, HOLD_SHARD_S * CH_S, *deadline, &arena, &listing);
+    *deadline = MIN(ch_in(client->env, TXN__HOLD_BEGIN_S * CH_S), *deadline);
+    *latest = 0;
+    for (size_t i = 0; i < listing.count && !base_failed(status); i++) {
+        uint64_t now;
+        ch_time until = MIN(ch_in(client->env, HOLD_READ_S * CH_S), *deadline);
+        status = txn_read_timestamp(client, listing.names[i], until, &now);
+        if (is_unavailable(&status) && until < *deadline) /* it may wait for another shard */
+            base_status_free(&status);
         *latest = now > *latest ? now : *latest;
-        base_arena_free(&arena);
     }
-    if (status.code == BASE_OUT_OF_RANGE) /* there are no more shards */
-        base_status_free(&status);
+    base_arena_free(&arena);
     if (!*latest) /* no shard has a row */
         *latest = (uint64_t)ch_wall_us(client->env);
     return base_status_wrap(status, "hold old versions");
@@ -140,10 +195,8 @@ static CH_WAITS struct base_status latest_present(struct txn_client *client, ch_
 
 struct base_status txn_hold_new(struct txn_client *client, ch_time deadline, struct txn_hold **out)
 {
-    ch_time in_time = ch_in(client->env, TXN__HOLD_BEGIN_S * CH_S);
     uint64_t timestamp;
-    deadline = in_time < deadline ? in_time : deadline;
-    BASE_TRY(latest_present(client, deadline, &timestamp));
+    BASE_TRY(latest_present(client, &deadline, &timestamp));
     const char *zone;
     struct txn_hold *hold = base_calloc(1, sizeof(*hold));
     char value[24];

@@ -1,0 +1,25 @@
+/* txlayer/listing.h: lists the databases while some shards are unavailable. */
+#ifndef TXLAYER_LISTING_H
+#define TXLAYER_LISTING_H
+
+#include "txlayer/txlayer.h"
+
+struct txn_skipped {
+    uint32_t shard;
+    const char *reason;
+};
+struct txn_listing {
+    const char **names;
+    size_t count;
+    struct txn_skipped *skipped; /* the databases that began on these shards are not in `names` */
+    size_t skipped_count;
+};
+
+/* Like txn_databases, but it skips a shard that does not answer within `timeout`. *listing is
+ * zeroed, or is the result of an earlier call: then its skipped shards are not asked again, and its
+ * names are replaced. All is in `arena`. The call fails if no txserver answers at all. */
+struct base_status txn_databases_available(struct txn_client *client, ch_time timeout,
+                                           struct base_arena *arena,
+                                           struct txn_listing *listing) CH_WAITS BASE_MUST_CHECK;
+
+#endif
