@@ -146,8 +146,12 @@ async function main() {
     const count = async () => (await copy.runAggregationQuery(copy.createAggregationQuery(copy.createQuery('Item')).count('all')))[0][0].all;
     await until(count);
     killed.kill('SIGKILL');
+    const indexes = () => strata('index', 'list', '--project', 'copy', '--database', 'it');
+    assert.doesNotMatch(await indexes(), /tags/);
+    await assert.rejects(strata('backup', 'create', target, '--database', as), /would lack projects\/copy.*has not finished/);
     const rest = await backup('restore', target, '--database', name, '--as', as, '--resume');
     assert(rest.newChunks < rest.chunks, JSON.stringify(rest));
+    assert.match(await indexes(), /tags/);
     const [items] = await copy.createQuery('Item').order('n').run();
     assert.deepStrictEqual(items.map(found => found.text), before.items.map(found => found.text));
     assert.strictEqual(items[0][copy.KEY].path.join(), before.items[0][shop.KEY].path.join());
@@ -202,12 +206,14 @@ async function main() {
     fs.renameSync(rows, `${place}/away`);
     await assert.rejects(restore()); // it has made the table
     fs.renameSync(`${place}/away`, rows);
+    await assert.rejects(strata('backup', 'create', place, '--table', as), /would lack .*half-again.*has not finished/);
     await call('ModifyColumnFamilies', { name: as, modifications: [{ id: 'b', drop: true }] });
     await assert.rejects(restore('--resume'), /family not found/); // that fails all rows of a request
     assert.deepStrictEqual(await lengthsOf(as), [1]);
     await call('ModifyColumnFamilies', { name: as, modifications: [{ id: 'b', create: {} }] });
     await restore('--resume');
     assert.deepStrictEqual(await lengthsOf(as), [1, 1]);
+    await strata('backup', 'create', place, '--table', as);
   });
   await check('the largest cell is restored, and no append makes it larger', async () => {
     const place = path.join(folder, 'large'), name = await make('large', { f: {} }), LARGEST = (32 << 20) - (64 << 10);

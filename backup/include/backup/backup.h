@@ -3,7 +3,8 @@
  * A backup has databases of the transaction layer, all as they were at one timestamp, and tables of
  * Bigtable's interface, row by row as they were read. Its rows lie in chunks that are named by
  * their content, so a backup writes only what no earlier one in the same target has. A manifest
- * lists the chunks. It is written last: a backup is whole, or there is none.
+ * lists the chunks. It is written last. A backup that lacks a database or a table is *partial*: its
+ * name says so, and its manifest says what it lacks.
  *
  * All calls wait, and repeat what may pass. Errors name the backup, and the database or table. */
 #ifndef BACKUP_BACKUP_H
@@ -34,6 +35,8 @@ struct bak_cell {
     struct txn_client *txn;
     struct tab_client *tablet;
     struct ch_client *admin; /* of the same target: for google.bigtable.admin.v2 */
+    struct ch_naming *naming;
+    const char *name;
     struct base_arena targets;
 };
 /* `naming` is lent until bak_cell_close. */
@@ -64,10 +67,26 @@ struct base_status bak_part_check(struct base_bytes name, bool table) BASE_MUST_
 
 /* Makes a backup. *name is its name, in `arena`. When it was killed, the next one finds the chunks
  * that were written. Databases without a slash in their names are left out: there servers keep
- * notes for each other. */
+ * notes for each other. Parts that are unavailable, or that a restore has not finished, are left
+ * out too, and the backup is partial. The call fails if no part remains. */
 struct base_status bak_create(struct bak_store *store, const struct bak_cell *cell,
                               const struct bak_options *options, struct base_arena *arena,
                               const char **name) CH_WAITS BASE_MUST_CHECK;
+
+/* A timestamp as "2026-12-24T18:30:00Z", with microseconds if it has any; in `arena`. */
+const char *bak_time_text(struct base_arena *arena, uint64_t us);
+/* Checks that the state of `database` at the timestamp `at` is its state at that time of the wall
+ * clock. FAILED_PRECONDITION: its timestamps are so far ahead that it is not; `force` accepts that.
+ * INVALID_ARGUMENT: `at` is in the future. *ahead_us: how far its timestamps are ahead, or 0. */
+struct base_status bak_time_check(struct ch_env *env, const struct bak_cell *cell,
+                                  const char *database, uint64_t at, bool force,
+                                  uint64_t *ahead_us) CH_WAITS BASE_MUST_CHECK;
+
+/* Whether this is the name of a partial backup. */
+bool bak_is_partial(const char *name);
+/* FAILED_PRECONDITION: the backup is partial. The text says what it lacks, and why. */
+struct base_status bak_check_complete(struct bak_store *store,
+                                      const char *name) CH_WAITS BASE_MUST_CHECK;
 
 /* The names of all backups, oldest first. */
 struct base_status bak_list(struct bak_store *store, struct base_arena *arena, char ***names,
@@ -90,12 +109,16 @@ struct bak_restore {
      * does. */
     struct base_status (*change)(void *self, const char *database, struct base_bytes key,
                                  struct base_bytes *value, struct base_arena *arena);
+    /* Chooses the few rows of a database that are written after all others, in one commit. NULL:
+     * none are. */
+    bool (*comes_last)(struct base_bytes key);
     /* Called when all parts were found free, before anything is written. May be NULL. */
     struct base_status (*begins)(void *self) CH_WAITS_SLOT;
     void *self;
 };
 /* Writes a backup's parts into a cell. FAILED_PRECONDITION: one of them is there and not empty;
- * nothing was written. Nobody else should write to them until it returns. */
+ * nothing was written. Nobody else should write to them until it returns. Backups leave them out
+ * until it has succeeded. */
 struct base_status bak_restore(struct bak_store *store, const struct bak_cell *cell,
                                const char *name,
                                const struct bak_restore *restore) CH_WAITS BASE_MUST_CHECK;
@@ -104,6 +127,11 @@ struct base_status bak_restore(struct bak_store *store, const struct bak_cell *c
  * This is bak_create and bak_restore in one step. To resume, give the same time. */
 struct base_status bak_clone(struct ch_env *env, const struct bak_cell *cell,
                              const struct bak_restore *restore) CH_WAITS BASE_MUST_CHECK;
+
+/* Gives up the unfinished restore or clone into the part that `options` name. What was written
+ * stays, and backups include it from now on. NOT_FOUND: none is unfinished. */
+struct base_status bak_abandon(struct ch_env *env, const struct bak_cell *cell,
+                               const struct bak_options *options) CH_WAITS BASE_MUST_CHECK;
 
 /* Deletes a backup, and all chunks that no backup needs. While another backup is being made, chunks
  * stay: *kept is true, and the next call removes them. */

@@ -35,7 +35,7 @@ int64_t bak_due(const struct bak_plan *plan, int64_t now_s);
  * long pause nor a wrong clock takes them all. */
 size_t bak_expired(const bak_schedule *schedule, const int64_t *begun_s, size_t count);
 
-/* Whether there has been no good backup for one and a half periods. */
+/* Whether there has been no good backup for one and a half periods, or its age is unknown. */
 bool bak_is_overdue(const struct bak_plan *plan, int64_t now_s);
 
 struct bak_warning {

@@ -9,15 +9,14 @@
 #include <stdlib.h>
 #include <time.h>
 
+#include "contents.h"
 #include "part.h"
 #include "rows.h"
 #include "store/lease.h"
+#include "unfinished.h"
 #include "work.h"
 
-enum {
-    LONG_CHUNKS = 2, /* a span that has had so many since it was divided is worth dividing */
-    HOLD_S = 60,
-};
+enum { LONG_CHUNKS = 2 }; /* a span that has had so many since it was divided is worth dividing */
 
 /* A chunk that was stored. */
 struct piece {
@@ -29,6 +28,7 @@ struct pieces {
     size_t count, cap;
     uint64_t rows, bytes;
     bool deleted; /* somebody deleted the table while the backup ran */
+    bool left_out;
 };
 
 struct span {
@@ -48,11 +48,9 @@ struct creating {
     struct bak__work work;
     struct bak_store *store;
     const struct bak_cell *cell;
-    uint64_t timestamp;
-    struct txn_hold *hold;
-    bak_part **parts;
+    struct bak__contents contents;
     struct pieces *pieces; /* of each part */
-    size_t count, next;    /* parts; the first that nobody reads yet */
+    size_t next;           /* the first part that nobody reads yet */
     TAILQ_HEAD(, span) spans;
     struct ch_cond changed;
 };
@@ -138,17 +136,16 @@ static bool take_row(void *self, struct base_bytes key, struct base_bytes value)
     return !base_failed(span->creating->work.status);
 }
 
-static CH_WAITS void read_span(struct span *span)
+static CH_WAITS struct base_status read_rows(struct span *span, const bak_part *part)
 {
     struct creating *c = span->creating;
-    const bak_part *part = c->parts[span->part];
     struct base_status status;
     uint64_t seen;
     do {
         struct base_buf start = { 0 };
         base_buf_put_bytes(&start, base_buf_bytes(&span->at));
         seen = span->seen;
-        status = bak__part_read(c->work.env, c->cell, part, c->timestamp, base_buf_bytes(&start),
+        status = bak__part_read(c->work.env, c->cell, part, part->timestamp, base_buf_bytes(&start),
                                 take_row, span);
         base_buf_free(&start);
     } while (status.code == BASE_DEADLINE_EXCEEDED && span->seen > seen &&
@@ -160,8 +157,39 @@ static CH_WAITS void read_span(struct span *span)
         if (deleted)
             base_status_free(&status);
     }
+    return status;
+}
+
+static CH_WAITS struct base_status check_finished(struct creating *c, const bak_part *part)
+{
+    struct base_bytes name = ch_bytes_of(part->name);
+    return part->table ? bak__table_check(c->work.env, c->cell, name)
+                       : bak__database_check(c->work.env, c->cell, name, part->timestamp);
+}
+
+static CH_WAITS void read_span(struct span *span)
+{
+    struct creating *c = span->creating;
+    const bak_part *part = c->contents.parts[span->part];
+    struct pieces *pieces = &c->pieces[span->part];
+    struct base_status status = check_finished(c, part);
+    bool unfinished = status.code == BASE_FAILED_PRECONDITION;
     if (!base_failed(status))
-        status = bak__hold_check(c->hold);
+        status = read_rows(span, part);
+    if (!base_failed(status) && part->table) { /* a restore may have replaced it meanwhile */
+        status = check_finished(c, part);
+        unfinished = status.code == BASE_FAILED_PRECONDITION;
+    }
+    if (unfinished || bak__is_unavailable(&status)) {
+        if (!pieces->left_out)
+            bak__work_fail(&c->work,
+                           bak__leave_out(&c->contents, ch_bytes_of(part->name), &status));
+        pieces->left_out = true;
+        base_status_free(&status);
+        return;
+    }
+    if (!base_failed(status))
+        status = bak__hold_check(c->contents.hold);
     if (!base_failed(status) && !base_failed(c->work.status))
         end_chunk(span);
     if (base_failed(status))
@@ -201,7 +229,7 @@ static struct span *longest(struct creating *c)
 /* Returns the second half of what is left of a span. NULL: it could not be divided. */
 static CH_WAITS struct span *divide(struct creating *c, struct span *span)
 {
-    const bak_part *part = c->parts[span->part];
+    const bak_part *part = c->contents.parts[span->part];
     struct border border = { .span = span };
     struct base_buf last = { 0 }, middle = { 0 };
     struct span *half = NULL;
@@ -209,12 +237,12 @@ static CH_WAITS struct span *divide(struct creating *c, struct span *span)
     span->dividing = true; /* so it is not freed */
     base_buf_put_bytes(&last, base_buf_bytes(&span->end));
     if (!last.len)
-        status = bak__part_last(c->work.env, c->cell, part, c->timestamp, &last);
+        status = bak__part_last(c->work.env, c->cell, part, part->timestamp, &last);
     if (!base_failed(status) &&
         base_bytes_cmp(base_buf_bytes(&span->at), base_buf_bytes(&last)) < 0) {
         bak__middle(base_buf_bytes(&span->at), base_buf_bytes(&last), &middle);
-        status = bak__part_read(c->work.env, c->cell, part, c->timestamp, base_buf_bytes(&middle),
-                                find_border, &border);
+        status = bak__part_read(c->work.env, c->cell, part, part->timestamp,
+                                base_buf_bytes(&middle), find_border, &border);
     }
     base_buf_put_u8(&border.key, 0);
     if (border.found &&
@@ -238,7 +266,7 @@ static CH_WAITS struct span *divide(struct creating *c, struct span *span)
 static CH_WAITS struct span *next_span(struct creating *c)
 {
     while (!base_failed(c->work.status)) {
-        if (c->next < c->count)
+        if (c->next < c->contents.count)
             return span_new(c, c->next++, BASE_BYTES_EMPTY, BASE_BYTES_EMPTY);
         if (TAILQ_EMPTY(&c->spans))
             return NULL;
@@ -265,29 +293,6 @@ static void run_worker(void *arg)
 
 /* ---- the whole ---- */
 
-/* One timestamp for all databases: what was acknowledged before the backup began is in it. */
-static CH_WAITS struct base_status choose_time(struct creating *c, struct base_arena *arena)
-{
-    ch_time deadline = ch_in(c->work.env, HOLD_S * CH_S);
-    const struct bak_options *options = c->work.options;
-    if (!options->table)
-        BASE_TRY(txn_hold_new(c->cell->txn, deadline, &c->hold));
-    c->timestamp = options->at;
-    for (size_t i = 0; i < c->count && !options->at; i++) {
-        uint64_t timestamp;
-        if (c->parts[i]->table)
-            continue;
-        BASE_TRY(txn_read_timestamp(c->cell->txn,
-                                    bak_database(arena, ch_bytes_of(c->parts[i]->name)), deadline,
-                                    &timestamp));
-        if (timestamp > c->timestamp)
-            c->timestamp = timestamp;
-    }
-    if (!c->timestamp && !options->table) /* a first database may appear right now */
-        c->timestamp = (uint64_t)ch_wall_us(c->work.env);
-    return BASE_STATUS_OK;
-}
-
 static int by_first(const void *a, const void *b)
 {
     const struct piece *left = a, *right = b;
@@ -295,18 +300,20 @@ static int by_first(const void *a, const void *b)
 }
 
 static CH_WAITS struct base_status write_manifest(struct creating *c, struct base_arena *arena,
-                                                  int64_t begun_us, const char *name)
+                                                  int64_t begun_us, const char **name)
 {
     const struct bak_options *options = c->work.options;
     const char *one = options->database ? options->database : options->table;
     bak_manifest manifest = STRATA__BACKUP__V1__MANIFEST__INIT;
     manifest.begun_us = begun_us;
-    manifest.timestamp = c->timestamp;
+    manifest.timestamp = c->contents.timestamp;
+    manifest.left_out = c->contents.left_out;
+    manifest.n_left_out = c->contents.left_out_count;
     manifest.schedule = ch_data_str(options->schedule ? options->schedule : "");
-    manifest.parts = BASE_NEW_ARRAY(arena, bak_part *, c->count);
-    for (size_t i = 0; i < c->count; i++) {
+    manifest.parts = BASE_NEW_ARRAY(arena, bak_part *, c->contents.count);
+    for (size_t i = 0; i < c->contents.count; i++) {
         struct pieces *pieces = &c->pieces[i];
-        bak_part *part = c->parts[i];
+        bak_part *part = c->contents.parts[i];
         uint8_t *digests = base_arena_alloc(arena, pieces->count * BAK__DIGEST);
         if (pieces->count)
             qsort(pieces->all, pieces->count, sizeof(*pieces->all), by_first);
@@ -315,13 +322,21 @@ static CH_WAITS struct base_status write_manifest(struct creating *c, struct bas
         part->chunks = ch_data_of(base_bytes(digests, pieces->count * BAK__DIGEST));
         part->rows = pieces->rows;
         part->bytes = pieces->bytes;
+        if (part->timestamp == manifest.timestamp)
+            part->timestamp = 0;
+        if (pieces->left_out)
+            continue;
         if (part->table ? !pieces->deleted : part->rows > 0) /* a database without rows is none */
             manifest.parts[manifest.n_parts++] = part;
     }
+    if (!manifest.n_parts && manifest.n_left_out)
+        return bak__left_out_status(&manifest, "no backup was made, because it would lack");
     if (!manifest.n_parts)
         return base_status_make(BASE_NOT_FOUND, "there is nothing to back up%s%s",
                                 one ? " in " : "", one ? one : "");
-    return bak__manifest_write(c->store, name, &manifest);
+    if (manifest.n_left_out)
+        *name = base_arena_printf(arena, "%s" BAK__PARTIAL, *name);
+    return bak__manifest_write(c->store, *name, &manifest);
 }
 
 /* Names sort by time. Two backups may begin in the same millisecond. */
@@ -337,12 +352,8 @@ static const char *new_name(struct ch_env *env, struct base_arena *arena, int64_
 
 static CH_WAITS struct base_status copy_all(struct creating *c, struct base_arena *arena)
 {
-    const struct bak_options *options = c->work.options;
-    BASE_TRY(bak__parts_find(c->work.env, c->cell, options, arena, &c->parts, &c->count));
-    BASE_TRY(choose_time(c, arena));
-    /* Again: what has been made up to that time counts. */
-    BASE_TRY(bak__parts_find(c->work.env, c->cell, options, arena, &c->parts, &c->count));
-    c->pieces = BASE_NEW_ARRAY(arena, struct pieces, c->count);
+    BASE_TRY(bak__contents_choose(c->work.env, c->cell, c->work.options, arena, &c->contents));
+    c->pieces = BASE_NEW_ARRAY(arena, struct pieces, c->contents.count);
     return bak__work_run(&c->work, run_worker, c);
 }
 
@@ -365,13 +376,13 @@ struct base_status bak_create(struct bak_store *store, const struct bak_cell *ce
     if (!base_failed(status))
         status = bak__lease_check(&lease);
     if (!base_failed(status))
-        status = write_manifest(&c, arena, begun_us, *name);
-    for (size_t i = 0; c.pieces && i < c.count; i++) {
+        status = write_manifest(&c, arena, begun_us, name);
+    for (size_t i = 0; c.pieces && i < c.contents.count; i++) {
         for (size_t k = 0; k < c.pieces[i].count; k++)
             base_buf_free(&c.pieces[i].all[k].first);
         free(c.pieces[i].all);
     }
-    txn_hold_free(c.hold);
+    txn_hold_free(c.contents.hold);
     bak__lease_free(&lease);
     return status;
 }

@@ -5,6 +5,7 @@
 
 #include "google/bigtable/admin/v2/bigtable_table_admin.strata.h"
 #include "rows.h"
+#include "unfinished.h"
 
 #define ADMIN_METHOD(NAME)                                       \
     (&google__bigtable__admin__v2__bigtable_table_admin__service \
@@ -27,7 +28,8 @@ enum {
 void bak_cell_open(struct bak_cell *cell, struct ch_env *env, struct ch_naming *naming,
                    const char *name)
 {
-    *cell = (struct bak_cell){ 0 };
+    *cell = (struct bak_cell){ .naming = naming };
+    cell->name = base_arena_strdup(&cell->targets, name);
     const char *txserver = base_arena_printf(&cell->targets, "/%s/txserver", name),
                *tabletserver = base_arena_printf(&cell->targets, "/%s/tabletserver", name);
     struct ch_client_options options = { .resolver = ch_naming_resolver(naming) };
@@ -56,17 +58,6 @@ struct base_status bak__hold_check(const struct txn_hold *hold)
                             "stays");
 }
 
-/* The inverse of bak_database. Empty: it is none of a user's. */
-static struct base_bytes name_of(struct base_arena *arena, const char *database)
-{
-    const char *slash = strchr(database, '/');
-    if (!slash)
-        return BASE_BYTES_EMPTY;
-    return base_bytes_str(base_arena_printf(arena, "projects/%.*s/databases/%s",
-                                            (int)(slash - database), database,
-                                            slash[1] ? slash + 1 : "(default)"));
-}
-
 static CH_WAITS struct base_status read_database(struct ch_env *env, const struct bak_cell *cell,
                                                  const char *database, uint64_t timestamp,
                                                  struct txn_scan scan, bak__row_fn *fn, void *self)
@@ -91,15 +82,19 @@ static CH_WAITS struct base_status read_database(struct ch_env *env, const struc
 
 static CH_WAITS struct base_status write_database(struct ch_env *env, const struct bak_cell *cell,
                                                   const char *database, const struct bak__row *rows,
-                                                  size_t count, struct base_arena *arena)
+                                                  size_t count, const char *mark,
+                                                  struct base_arena *arena)
 {
-    struct txn_write *writes = BASE_NEW_ARRAY(arena, struct txn_write, count);
+    struct txn_write *writes = BASE_NEW_ARRAY(arena, struct txn_write, count + 1);
     uint64_t id[2] = { ch_random(env), ch_random(env) }, at;
     struct txn_commit commit = { .writes = writes,
-                                 .write_count = count,
+                                 .write_count = count + 1,
                                  .idempotency_id = base_bytes(id, sizeof(id)) };
     for (size_t i = 0; i < count; i++)
         writes[i] = (struct txn_write){ .key = { .key = rows[i].key }, .value = rows[i].value };
+    writes[count] = (struct txn_write){ .key = { .key = BAK__UNFINISHED_KEY },
+                                        .is_delete = !mark,
+                                        .value = base_bytes_str(mark ? mark : "") };
     return txn_commit(cell->txn, database, &commit, ch_in(env, WRITE_S * CH_S), &at);
 }
 
@@ -379,11 +374,15 @@ struct base_status bak__part_last(struct ch_env *env, const struct bak_cell *cel
 
 struct base_status bak__part_write(struct ch_env *env, const struct bak_cell *cell,
                                    const bak_part *part, const struct bak__row *rows, size_t count,
-                                   struct base_arena *arena)
+                                   const char *mark)
 {
-    return part->table ? write_table(env, cell, part, rows, count, arena)
-                       : write_database(env, cell, bak_database(arena, ch_bytes_of(part->name)),
-                                        rows, count, arena);
+    struct base_arena arena = { 0 };
+    struct base_status status =
+        part->table ? write_table(env, cell, part, rows, count, &arena)
+                    : write_database(env, cell, bak_database(&arena, ch_bytes_of(part->name)), rows,
+                                     count, mark, &arena);
+    base_arena_free(&arena);
+    return status;
 }
 
 /* The last row that was written: when it is there as a whole, so are those before it. */
@@ -411,7 +410,7 @@ struct base_status bak__part_has(struct ch_env *env, const struct bak_cell *cell
     return status;
 }
 
-/* ---- which parts there are ---- */
+/* ---- which tables there are ---- */
 
 static CH_WAITS struct base_status call_admin(struct ch_env *env, const struct bak_cell *cell,
                                               const struct ch_method *method, const void *request,
@@ -422,47 +421,25 @@ static CH_WAITS struct base_status call_admin(struct ch_env *env, const struct b
     return ch_client_call(cell->admin, method, request, &options, arena, reply);
 }
 
-static bool is_wanted(const char *one, const char *other, struct base_bytes name)
-{
-    return one ? base_bytes_eq_str(name, one) : !other;
-}
-
-static void add_part(struct base_arena *arena, bak_part ***parts, size_t *count,
-                     struct base_bytes name, bt_table *table)
-{
-    BASE_GROW(arena, *parts, *count);
-    bak_part *part = CH_MESSAGE(arena, bak_part, strata__backup__v1__part);
-    part->name = ch_data_of(name);
-    part->table = table;
-    (*parts)[(*count)++] = part;
-}
-
-struct base_status bak__parts_find(struct ch_env *env, const struct bak_cell *cell,
-                                   const struct bak_options *options, struct base_arena *arena,
-                                   bak_part ***parts, size_t *count)
+struct base_status bak__tables_find(struct ch_env *env, const struct bak_cell *cell,
+                                    struct base_arena *arena, bak_part ***parts, size_t *count)
 {
     Google__Bigtable__Admin__V2__ListTablesRequest request =
         GOOGLE__BIGTABLE__ADMIN__V2__LIST_TABLES_REQUEST__INIT;
     Google__Bigtable__Admin__V2__ListTablesResponse *reply;
-    const char **databases;
-    size_t database_count;
-    *parts = NULL;
-    *count = 0;
-    BASE_TRY(
-        txn_databases(cell->txn, ch_in(env, PAGE_S * CH_S), arena, &databases, &database_count));
-    for (size_t i = 0; i < database_count; i++) {
-        struct base_bytes name = name_of(arena, databases[i]);
-        if (bak_database(arena, name) && is_wanted(options->database, options->table, name))
-            add_part(arena, parts, count, name, NULL);
-    }
     request.parent = ch_data_str("projects/-/instances/-");
     request.view = GOOGLE__BIGTABLE__ADMIN__V2__TABLE__VIEW__SCHEMA_VIEW;
     BASE_TRY(call_admin(env, cell, ADMIN_METHOD(LIST_TABLES), &request, arena, &reply));
+    *parts = BASE_NEW_ARRAY(arena, bak_part *, reply->n_tables);
+    *count = 0;
     for (size_t i = 0; i < reply->n_tables; i++) {
-        struct base_bytes name = ch_bytes_of(reply->tables[i]->name);
-        if (!base_bytes_starts_with(name, BASE_BYTES_LIT(TAB_OWN_INSTANCE "/")) &&
-            is_wanted(options->table, options->database, name))
-            add_part(arena, parts, count, name, reply->tables[i]);
+        bt_table *table = reply->tables[i];
+        if (base_bytes_starts_with(ch_bytes_of(table->name), BASE_BYTES_LIT(TAB_OWN_INSTANCE "/")))
+            continue;
+        bak_part *part = CH_MESSAGE(arena, bak_part, strata__backup__v1__part);
+        part->name = table->name;
+        part->table = table;
+        (*parts)[(*count)++] = part;
     }
     return BASE_STATUS_OK;
 }

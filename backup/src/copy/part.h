@@ -20,10 +20,10 @@ struct base_status bak__part_last(struct ch_env *env, const struct bak_cell *cel
                                   const bak_part *part, uint64_t timestamp,
                                   struct base_buf *key) CH_WAITS BASE_MUST_CHECK;
 
-/* All parts of a cell that options want, with their schemas, sorted by kind and name. */
-struct base_status bak__parts_find(struct ch_env *env, const struct bak_cell *cell,
-                                   const struct bak_options *options, struct base_arena *arena,
-                                   bak_part ***parts, size_t *count) CH_WAITS BASE_MUST_CHECK;
+/* The cell's tables that belong to clients, with their schemas; in `arena`. */
+struct base_status bak__tables_find(struct ch_env *env, const struct bak_cell *cell,
+                                    struct base_arena *arena, bak_part ***parts,
+                                    size_t *count) CH_WAITS BASE_MUST_CHECK;
 
 /* Whether a part can be restored: there is no such table, or the database has no rows. */
 struct base_status bak__part_is_free(struct ch_env *env, const struct bak_cell *cell,
@@ -35,11 +35,12 @@ struct base_status bak__part_make(struct ch_env *env, const struct bak_cell *cel
 struct bak__row {
     struct base_bytes key, value;
 };
-/* Writes the rows of a chunk. A database gets them in one commit. A table gets the last one after
- * all others. DATA_LOSS: a value does not decode. */
+/* Writes the rows of a chunk. A table gets the last one after all others. A database gets them in
+ * one commit, which also sets its `mark` (unfinished.h), or deletes it if that is NULL. DATA_LOSS:
+ * a value does not decode. */
 struct base_status bak__part_write(struct ch_env *env, const struct bak_cell *cell,
                                    const bak_part *part, const struct bak__row *rows, size_t count,
-                                   struct base_arena *arena) CH_WAITS BASE_MUST_CHECK;
+                                   const char *mark) CH_WAITS BASE_MUST_CHECK;
 /* Whether an earlier bak__part_write of these rows came to its end. False also when it is not
  * known. */
 struct base_status bak__part_has(struct ch_env *env, const struct bak_cell *cell,

@@ -1,9 +1,17 @@
 /* restore.c: reads a backup's chunks, to write them into a cell, or only to see that they are
  * whole. Workers take one chunk after the other, and any order is good. A clone takes its
- * chunks from the cell's own past instead. */
+ * chunks from the cell's own past instead. Each part is marked as unfinished until all are written
+ * (unfinished.h). */
 #include "part.h"
 #include "rows.h"
+#include "unfinished.h"
 #include "work.h"
+
+/* The rows of a database that wait for its last commit. */
+struct last_rows {
+    struct bak__row *rows;
+    size_t count;
+};
 
 struct reading {
     struct bak__work work;
@@ -12,6 +20,10 @@ struct reading {
     const struct bak_restore *restore; /* with a cell */
     bak_part **parts;
     size_t count, part, chunk; /* the next chunk */
+    /* With a cell: */
+    const char *mark;
+    struct last_rows *last; /* of each part */
+    struct base_arena *arena;
 };
 
 static size_t rows_in(struct base_bytes chunk)
@@ -23,29 +35,50 @@ static size_t rows_in(struct base_bytes chunk)
     return chunk.len ? 0 : count;
 }
 
-static CH_WAITS struct base_status write_rows(struct reading *r, const bak_part *part,
-                                              struct base_bytes chunk, size_t count,
+static void keep_for_last(struct reading *r, size_t index, struct bak__row row)
+{
+    struct last_rows *last = &r->last[index];
+    BASE_GROW(r->arena, last->rows, last->count);
+    last->rows[last->count++] =
+        (struct bak__row){ base_bytes_dup(r->arena, row.key), base_bytes_dup(r->arena, row.value) };
+}
+
+/* `most`: the number of rows in the chunk. */
+static CH_WAITS struct base_status write_rows(struct reading *r, size_t index,
+                                              struct base_bytes chunk, size_t most,
                                               struct base_arena *arena)
 {
     const struct bak_restore *restore = r->restore;
-    struct bak__row *rows = BASE_NEW_ARRAY(arena, struct bak__row, count);
+    const bak_part *part = r->parts[index];
+    struct bak__row *rows = BASE_NEW_ARRAY(arena, struct bak__row, most), row;
     const char *name = base_bytes_cstr(arena, ch_bytes_of(part->name));
+    size_t count = 0;
     bool there = false;
-    for (size_t i = 0; i < count; i++) {
-        BASE_ASSERT(bak__row_take(&chunk, &rows[i].key, &rows[i].value));
+    while (bak__row_take(&chunk, &row.key, &row.value)) {
         if (restore->change && !part->table)
-            BASE_TRY(restore->change(restore->self, name, rows[i].key, &rows[i].value, arena));
+            BASE_TRY(restore->change(restore->self, name, row.key, &row.value, arena));
+        if (restore->comes_last && !part->table && restore->comes_last(row.key))
+            keep_for_last(r, index, row);
+        else
+            rows[count++] = row;
         ch_yield_if_long();
     }
-    if (restore->resume)
+    if (restore->resume && count)
         BASE_TRY(bak__part_has(r->work.env, r->cell, part, rows, count, &there));
     if (there)
         return BASE_STATUS_OK;
     r->work.done.new_chunks++;
-    return bak__part_write(r->work.env, r->cell, part, rows, count, arena);
+    return bak__part_write(r->work.env, r->cell, part, rows, count, r->mark);
 }
 
-static CH_WAITS struct base_status read_chunk(struct reading *r, const bak_part *part,
+/* A release that does not know the mark backs it up like any other row. */
+static bool begins_with_mark(struct base_bytes chunk)
+{
+    struct base_bytes key, value;
+    return bak__row_take(&chunk, &key, &value) && base_bytes_eq(key, BAK__UNFINISHED_KEY);
+}
+
+static CH_WAITS struct base_status read_chunk(struct reading *r, size_t index,
                                               const uint8_t *digest, struct base_arena *arena,
                                               struct base_buf *chunk)
 {
@@ -53,8 +86,11 @@ static CH_WAITS struct base_status read_chunk(struct reading *r, const bak_part 
     size_t count = rows_in(base_buf_bytes(chunk));
     if (!count)
         return base_status_make(BASE_DATA_LOSS, "a chunk is of another version");
+    if (!r->parts[index]->table && begins_with_mark(base_buf_bytes(chunk)))
+        return base_status_make(BASE_DATA_LOSS,
+                                "it was backed up during a restore. Use another backup");
     if (r->cell)
-        BASE_TRY(write_rows(r, part, base_buf_bytes(chunk), count, arena));
+        BASE_TRY(write_rows(r, index, base_buf_bytes(chunk), count, arena));
     bak__work_did(&r->work, count, chunk->len);
     return BASE_STATUS_OK;
 }
@@ -73,7 +109,7 @@ static void run_worker(void *arg)
             continue;
         }
         const uint8_t *digest = part->chunks.data + r->chunk++ * BAK__DIGEST;
-        struct base_status status = read_chunk(r, part, digest, &arena, &chunk);
+        struct base_status status = read_chunk(r, r->part, digest, &arena, &chunk);
         if (base_failed(status))
             bak__work_fail(&r->work,
                            base_status_wrap(status, "%.*s", BASE_FMT(ch_bytes_of(part->name))));
@@ -143,8 +179,29 @@ static CH_WAITS struct base_status prepare(struct reading *r)
     }
     if (r->restore->begins && !r->restore->resume)
         BASE_TRY(r->restore->begins(r->restore->self));
-    for (size_t i = 0; i < r->count; i++)
-        BASE_TRY(bak__part_make(r->work.env, r->cell, r->parts[i]));
+    r->last = BASE_NEW_ARRAY(r->arena, struct last_rows, r->count);
+    for (size_t i = 0; i < r->count; i++) {
+        const bak_part *part = r->parts[i];
+        if (part->table)
+            BASE_TRY(bak__table_mark(r->work.env, r->cell, ch_bytes_of(part->name), r->mark));
+        BASE_TRY(bak__part_make(r->work.env, r->cell, part));
+    }
+    return BASE_STATUS_OK;
+}
+
+/* Writes the rows that come last, and deletes the marks. */
+static CH_WAITS struct base_status finish(struct reading *r)
+{
+    for (size_t i = 0; i < r->count; i++) {
+        const bak_part *part = r->parts[i];
+        struct base_bytes name = ch_bytes_of(part->name);
+        struct base_status status =
+            part->table ? base_status_unless(bak__table_mark(r->work.env, r->cell, name, NULL),
+                                             BASE_NOT_FOUND)
+                        : bak__part_write(r->work.env, r->cell, part, r->last[i].rows,
+                                          r->last[i].count, NULL);
+        BASE_TRY(base_status_wrap(status, "%.*s", BASE_FMT(name)));
+    }
     return BASE_STATUS_OK;
 }
 
@@ -155,7 +212,9 @@ struct base_status bak_restore(struct bak_store *store, const struct bak_cell *c
     struct reading r = { .work = { .env = store->env, .options = &restore->options },
                          .store = store,
                          .cell = cell,
-                         .restore = restore };
+                         .restore = restore,
+                         .mark = base_arena_printf(&arena, "the restore of backup %s", name),
+                         .arena = &arena };
     bak_manifest *manifest;
     struct base_status status = bak_manifest_read(store, name, &arena, &manifest);
     if (!base_failed(status)) {
@@ -166,6 +225,8 @@ struct base_status bak_restore(struct bak_store *store, const struct bak_cell *c
             status = prepare(&r);
         if (!base_failed(status))
             status = bak__work_run(&r.work, run_worker, &r);
+        if (!base_failed(status))
+            status = finish(&r);
         status = base_status_wrap(status, "backup %s", name);
     }
     base_arena_free(&arena);
@@ -187,7 +248,7 @@ static CH_WAITS void write_cloned(struct cloning *c)
     struct base_arena arena = { 0 };
     struct base_status status = bak__hold_check(c->hold);
     if (!base_failed(status) && c->rows)
-        status = write_rows(r, r->parts[0], base_buf_bytes(&c->chunk), c->rows, &arena);
+        status = write_rows(r, 0, base_buf_bytes(&c->chunk), c->rows, &arena);
     if (base_failed(status))
         bak__work_fail(&r->work, status);
     else if (c->rows)
@@ -208,17 +269,34 @@ static bool take_cloned(void *self, struct base_bytes key, struct base_bytes val
     return !base_failed(c->reading.work.status);
 }
 
+static CH_WAITS struct base_status copy_past(struct cloning *c, const bak_part *from)
+{
+    struct reading *r = &c->reading;
+    struct bak__work *work = &r->work;
+    uint64_t at = work->options->at;
+    BASE_TRY(txn_hold_new(r->cell->txn, CH_NEVER, &c->hold));
+    BASE_TRY(bak__database_check(work->env, r->cell, ch_bytes_of(from->name), at));
+    bak__work_fail(work,
+                   bak__part_read(work->env, r->cell, from, at, BASE_BYTES_EMPTY, take_cloned, c));
+    if (!base_failed(work->status))
+        write_cloned(c);
+    BASE_TRY(work->status);
+    return work->done.rows ? finish(r)
+                           : base_status_make(BASE_NOT_FOUND, "it was empty at that time");
+}
+
 struct base_status bak_clone(struct ch_env *env, const struct bak_cell *cell,
                              const struct bak_restore *restore)
 {
     const struct bak_options *options = &restore->options;
     bak_part from = STRATA__BACKUP__V1__PART__INIT, to = from, *parts = &to;
+    struct base_arena arena = { 0 };
     struct cloning c = { .reading = { .work = { .env = env, .options = options },
                                       .cell = cell,
                                       .restore = restore,
                                       .parts = &parts,
-                                      .count = 1 } };
-    struct bak__work *work = &c.reading.work;
+                                      .count = 1,
+                                      .arena = &arena } };
     BASE_ASSERT(options->at);
     from.name = ch_data_str(options->database);
     to.name = ch_data_str(restore->as);
@@ -227,15 +305,13 @@ struct base_status bak_clone(struct ch_env *env, const struct bak_cell *cell,
     if (strcmp(options->database, restore->as) == 0)
         return base_status_make(BASE_INVALID_ARGUMENT, "a clone needs another name than %s",
                                 restore->as);
-    BASE_TRY(prepare(&c.reading));
-    BASE_TRY(txn_hold_new(cell->txn, CH_NEVER, &c.hold));
-    bak__work_fail(
-        work, bak__part_read(env, cell, &from, options->at, BASE_BYTES_EMPTY, take_cloned, &c));
-    if (!base_failed(work->status))
-        write_cloned(&c);
-    if (!work->done.rows)
-        bak__work_fail(work, base_status_make(BASE_NOT_FOUND, "it was empty at that time"));
+    c.reading.mark = base_arena_printf(&arena, "the clone of %s at %s", options->database,
+                                       bak_time_text(&arena, options->at));
+    struct base_status status = prepare(&c.reading);
+    if (!base_failed(status))
+        status = base_status_wrap(copy_past(&c, &from), "clone %s", options->database);
     txn_hold_free(c.hold);
     base_buf_free(&c.chunk);
-    return base_status_wrap(work->status, "clone %s", options->database);
+    base_arena_free(&arena);
+    return status;
 }

@@ -3,7 +3,7 @@
 
 #include <time.h>
 
-enum { RETRY_S = 60, DOUBLINGS_MAX = 7 };
+enum { RETRY_S = 60, DOUBLINGS_MAX = 7, SKEW_S = 60 };
 
 struct base_status bak_plan_decode(struct base_bytes schedule, struct base_bytes record,
                                    struct base_arena *arena, struct bak_plan *plan)
@@ -52,6 +52,8 @@ size_t bak_expired(const bak_schedule *schedule, const int64_t *begun_s, size_t 
 bool bak_is_overdue(const struct bak_plan *plan, int64_t now_s)
 {
     int64_t since_s = plan->record->good_s ? plan->record->good_s : plan->schedule->set_s;
+    if (since_s > now_s + plan->schedule->every_s + SKEW_S) /* it was timed by a wrong clock */
+        return true;
     return now_s - since_s > plan->schedule->every_s + (plan->schedule->every_s + 1) / 2;
 }
 

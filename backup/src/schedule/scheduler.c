@@ -11,6 +11,9 @@
 #include "chassis/metrics.h"
 #include "chassis/service.h"
 #include "chassis/trouble.h"
+#include "copy/rows.h"
+#include "copy/work.h"
+#include "expiry.h"
 
 enum {
     NAMES_S = 30,
@@ -18,8 +21,10 @@ enum {
     FAILED_S = 5,
     REPLACED_S = 5,
     REASON_MAX = 600,
+    STALL_S = 600, /* a try that takes no step for so long is reported */
+    WATCH_S = 30,
 };
-static const char SCHEDULING[] = "scheduling backups";
+static const char SCHEDULING[] = "scheduling backups", RUNNING[] = "the scheduled backup";
 
 struct scheduler {
     struct ch_env *env;
@@ -29,7 +34,9 @@ struct scheduler {
     struct ch_gauge *good, *failures, *copied, *checked;
     struct base_arena arena; /* of one turn, like the plan */
     struct bak_plan plan;
-    uint64_t schedule_id; /* of the last turn */
+    uint64_t schedule_id;    /* of the last turn */
+    struct bak_store *store; /* during a try, once it is open */
+    const char *doing;       /* during a try: "copying", for example */
 };
 
 static int64_t now_s(const struct scheduler *s)
@@ -91,34 +98,6 @@ static CH_WAITS struct base_status check_folder(struct scheduler *s, struct bak_
                             text_of(s, s->plan.schedule->target), text_of(s, record->good_machine));
 }
 
-static CH_WAITS struct base_status expire(struct scheduler *s, struct bak_store *store,
-                                          const char *good)
-{
-    const bak_schedule *schedule = s->plan.schedule;
-    char **names;
-    size_t count, own = 0;
-    bool kept;
-    BASE_TRY(bak_list(store, &s->arena, &names, &count));
-    int64_t *begun_s = BASE_NEW_ARRAY(&s->arena, int64_t, count);
-    for (size_t i = 0; i < count && strcmp(names[i], good) <= 0; i++) {
-        struct base_arena arena = { 0 };
-        bak_manifest *manifest;
-        struct base_status status = bak_manifest_read(store, names[i], &arena, &manifest);
-        if (!base_failed(status) && manifest->schedule.len &&
-            base_bytes_eq(ch_bytes_of(manifest->schedule), ch_bytes_of(schedule->owner))) {
-            begun_s[own] = manifest->begun_us / 1000000;
-            names[own++] = names[i];
-        }
-        base_arena_free(&arena);
-        BASE_TRY(status);
-    }
-    for (size_t i = 0, expired = bak_expired(schedule, begun_s, own); i < expired; i++) {
-        BASE_TRY(bak_delete(store, names[i], &kept));
-        ch_info(s->env, "backup %s has expired", names[i]);
-    }
-    return BASE_STATUS_OK;
-}
-
 static void progress_show(void *gauge, const struct bak_progress *progress)
 {
     ((struct ch_gauge *)gauge)->value = (int64_t)progress->bytes;
@@ -134,19 +113,56 @@ static CH_WAITS struct base_status back_up(struct scheduler *s, struct bak_store
     struct bak_cell cell;
     const char *name;
     BASE_TRY(check_folder(s, store));
+    s->doing = "copying";
     bak_cell_open(&cell, s->env, s->naming, s->common->cell);
     struct base_status status = bak_create(store, &cell, &options, &s->arena, &name);
     bak_cell_close(&cell);
     BASE_TRY(status);
     options.self = s->checked;
-    BASE_TRY(bak_verify(store, name, &options)); /* also the chunks that earlier backups wrote */
+    s->doing = "verifying";
+    status = bak_verify(store, name, &options); /* also the chunks that earlier backups wrote */
+    if (!base_failed(status))
+        status = bak_check_complete(store, name);
+    s->doing = "deleting expired backups";
+    if (base_failed(status)) { /* such tries may go on for weeks, and each leaves a backup */
+        struct base_status expiry = bak__expire(store, &s->plan, name);
+        if (base_failed(expiry))
+            ch_warn(s->env, "old backups stay: %s", base_status_text(&expiry));
+        base_status_free(&expiry);
+        return status;
+    }
     ch_event(s->env, CH_LOG_INFO, "backup %s is good", name);
     record->good = ch_data_str(name);
     record->good_bytes = (uint64_t)s->copied->value;
     record->good_s = record->tried_s;
     record->good_machine = ch_data_str(s->common->machine);
     BASE_TRY(save_record(s));
-    return base_status_wrap(expire(s, store, name), "the backup is good, but old ones stay");
+    return base_status_wrap(bak__expire(store, &s->plan, name),
+                            "the backup is good, but old ones stay");
+}
+
+/* Reports a try that hangs, as on a dead mount or behind another process's deletion. The record
+ * shows only tries that end, and the warning about an overdue backup comes hours later. */
+static void watch_try(void *arg)
+{
+    CH_FIBER_ENTRY();
+    struct scheduler *s = arg;
+    uint64_t rate = s->plan.schedule->rate, steps = 0;
+    int64_t quiet_s = 0, most_s = STALL_S;
+    if (rate) /* workers sleep after their chunks */
+        most_s += (int64_t)((uint64_t)BAK__WORKERS * BAK__CHUNK_MAX / rate);
+    while (ch_sleep_until(s->env, ch_in(s->env, WATCH_S * CH_S)) != CH_CANCELLED) {
+        uint64_t now = s->store ? s->store->steps : 0;
+        quiet_s = now == steps ? quiet_s + WATCH_S : 0;
+        steps = now;
+        if (quiet_s < most_s)
+            ch_trouble_over(s->env, RUNNING);
+        else
+            ch_trouble(s->env, RUNNING, "it is %s, and has handled no chunk of %.*s for %d min",
+                       s->doing, BASE_FMT(ch_bytes_of(s->plan.schedule->target)),
+                       (int)(quiet_s / 60));
+    }
+    ch_trouble_over(s->env, RUNNING);
 }
 
 /* Takes `outcome`. */
@@ -171,16 +187,21 @@ static CH_WAITS struct base_status end_try(struct scheduler *s, struct base_stat
 static CH_WAITS struct base_status try_once(struct scheduler *s)
 {
     const bak_schedule *schedule = s->plan.schedule;
-    struct bak_store *store = NULL;
+    struct ch_gate watching;
     s->plan.record->tried_s = now_s(s);
     s->plan.record->running = true;
     s->plan.record->extra = schedule->extra;
     BASE_TRY(save_record(s));
-    struct base_status outcome =
-        bak_store_open(s->env, text_of(s, schedule->target), schedule->s3, &store);
+    s->doing = "opening the target";
+    ch_gate_init(&watching, s->env, "backup watchdog");
+    struct base_status outcome = ch_gate_spawn(&watching, "backup watchdog", watch_try, s);
     if (!base_failed(outcome))
-        outcome = back_up(s, store);
-    bak_store_close(store);
+        outcome = bak_store_open(s->env, text_of(s, schedule->target), schedule->s3, &s->store);
+    if (!base_failed(outcome))
+        outcome = back_up(s, s->store);
+    ch_gate_stop(&watching);
+    bak_store_close(s->store);
+    s->store = NULL;
     return end_try(s, base_status_wrap(outcome, "on %s", s->common->machine));
 }
 

@@ -88,6 +88,7 @@ struct base_status bak__chunk_put(struct bak_store *store, struct base_bytes con
     struct base_buf packed = { 0 };
     bool there;
     *stored = 0;
+    store->steps++;
     if (content.len >= BAK__OBJECT_MAX)
         return base_status_make(BASE_RESOURCE_EXHAUSTED, "%zu bytes are too many for an object",
                                 content.len);
@@ -110,6 +111,7 @@ struct base_status bak__chunk_get(struct bak_store *store, const uint8_t digest[
     uint8_t found[BAK__DIGEST];
     struct base_buf packed = { 0 };
     size_t before = out->len;
+    store->steps++;
     bak__chunk_name(digest, name);
     struct base_status status = store->kind->get(store, name, &packed);
     if (status.code == BASE_NOT_FOUND) {

@@ -7,6 +7,8 @@
 
 #define BACKUPS "backups"
 
+enum { LEFT_OUT_SHOWN = 5, TEXT_SHOWN = 600 };
+
 static const char *object_of(struct base_arena *arena, const char *name)
 {
     return base_arena_printf(arena, BACKUPS "/%s", name);
@@ -84,6 +86,34 @@ struct base_status bak_manifest_read(struct bak_store *store, const char *name,
     return base_status_wrap(read_manifest(store, name, arena, manifest, digest), "backup %s", name);
 }
 
+struct base_status bak__left_out_status(const bak_manifest *manifest, const char *begin)
+{
+    struct base_arena arena = { 0 };
+    const char *text = begin;
+    for (size_t i = 0; i < manifest->n_left_out && i < LEFT_OUT_SHOWN; i++)
+        text = base_arena_printf(
+            &arena, "%s%s %s (%s)", text, i ? "," : "",
+            base_bytes_show(&arena, ch_bytes_of(manifest->left_out[i]->name), TEXT_SHOWN),
+            base_bytes_show(&arena, ch_bytes_of(manifest->left_out[i]->reason), TEXT_SHOWN));
+    if (manifest->n_left_out > LEFT_OUT_SHOWN)
+        text = base_arena_printf(&arena, "%s, and %zu more", text,
+                                 manifest->n_left_out - LEFT_OUT_SHOWN);
+    struct base_status status = base_status_make(BASE_FAILED_PRECONDITION, "%s", text);
+    base_arena_free(&arena);
+    return status;
+}
+
+struct base_status bak_check_complete(struct bak_store *store, const char *name)
+{
+    struct base_arena arena = { 0 };
+    bak_manifest *manifest;
+    struct base_status status = bak_manifest_read(store, name, &arena, &manifest);
+    if (!base_failed(status) && manifest->n_left_out)
+        status = bak__left_out_status(manifest, base_arena_printf(&arena, "backup %s lacks", name));
+    base_arena_free(&arena);
+    return status;
+}
+
 /* ---- deleting ---- */
 
 static int by_digest(const void *a, const void *b)
@@ -128,6 +158,7 @@ static CH_WAITS struct base_status clean_folder(struct bak_store *store, const c
     struct base_status status = store->kind->list(store, folder, &arena, &names, &count);
     for (size_t i = 0; i < count && !base_failed(status); i++) {
         uint8_t digest[BAK__DIGEST];
+        store->steps++;
         if (!bak__is_hex(names[i], digits))
             continue;
         if (bak__digest_parse(names[i], digest) && needed->len &&
@@ -157,11 +188,10 @@ static CH_WAITS struct base_status clean(struct bak_store *store, const struct b
     return status;
 }
 
-struct base_status bak_delete(struct bak_store *store, const char *name, bool *kept)
+static CH_WAITS struct base_status remove_backup(struct bak_store *store, const char *name)
 {
     BASE_TRY(bak__name_check(name));
     struct base_arena arena = { 0 };
-    struct bak__lease lease;
     const char *object = object_of(&arena, name);
     bool there = false;
     struct base_status status = store->kind->has(store, object, &there);
@@ -169,8 +199,18 @@ struct base_status bak_delete(struct bak_store *store, const char *name, bool *k
         status = base_status_make(BASE_NOT_FOUND, "there is no such backup in %s", store->where);
     if (!base_failed(status))
         status = store->kind->remove(store, object);
-    if (!base_failed(status)) /* or a power cut could bring it back, without its chunks */
-        status = store->kind->settle(store);
+    base_arena_free(&arena);
+    return status;
+}
+
+struct base_status bak__delete_all(struct bak_store *store, const char *const *names, size_t count,
+                                   bool *kept)
+{
+    struct bak__lease lease;
+    for (size_t i = 0; i < count; i++)
+        BASE_TRY(base_status_wrap(remove_backup(store, names[i]), "delete backup %s", names[i]));
+    /* Or a power cut could bring one back, without its chunks. */
+    struct base_status status = store->kind->settle(store);
     if (!base_failed(status))
         status = bak__lease_take(&lease, store, "delete");
     if (!base_failed(status)) {
@@ -179,6 +219,10 @@ struct base_status bak_delete(struct bak_store *store, const char *name, bool *k
             status = base_status_wrap(clean(store, &lease), "it is deleted, but chunks stay");
         bak__lease_free(&lease);
     }
-    base_arena_free(&arena);
-    return base_status_wrap(status, "delete backup %s", name);
+    return base_status_wrap(status, "delete backup %s", names[count - 1]);
+}
+
+struct base_status bak_delete(struct bak_store *store, const char *name, bool *kept)
+{
+    return bak__delete_all(store, &name, 1, kept);
 }

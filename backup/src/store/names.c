@@ -68,6 +68,12 @@ struct base_status bak__name_check(const char *name)
                    "is not the name of a backup: letters, digits and - _ . but no dot first");
 }
 
+bool bak_is_partial(const char *name)
+{
+    const char *last = strrchr(name, '-');
+    return last && strcmp(last, BAK__PARTIAL) == 0;
+}
+
 bool bak__is_hex(const char *text, size_t digits)
 {
     return strspn(text, "0123456789abcdef") == digits && !text[digits];

@@ -38,7 +38,8 @@ struct bak__store_kind {
 struct bak_store {
     const struct bak__store_kind *kind;
     struct ch_env *env;
-    char *where; /* as the user gave it, without a slash at its end */
+    char *where;    /* as the user gave it, without a slash at its end */
+    uint64_t steps; /* grows with each chunk that is stored, read or considered for deletion */
 };
 struct base_status bak__folder_open(struct ch_env *env, const char *path,
                                     struct bak_store **store) CH_WAITS BASE_MUST_CHECK;
@@ -47,6 +48,7 @@ struct base_status bak__s3_open(struct ch_env *env, const char *url, const bak_s
 
 /* ---- names (names.c) ---- */
 #define BAK__PLAIN "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789.-_"
+#define BAK__PARTIAL "-partial" /* the end of a partial backup's name */
 /* INVALID_ARGUMENT: no backup can have this name. */
 struct base_status bak__name_check(const char *name) BASE_MUST_CHECK;
 /* Only objects with such names are ever cleaned away. A folder of the target may have been replaced
@@ -68,5 +70,11 @@ bool bak__digest_parse(const char *hex, uint8_t digest[BAK__DIGEST]);
 /* Makes the backup: from here on it exists. */
 struct base_status bak__manifest_write(struct bak_store *store, const char *name,
                                        const bak_manifest *manifest) CH_WAITS BASE_MUST_CHECK;
+/* FAILED_PRECONDITION, with `begin` and then what the manifest lacks, and why. */
+struct base_status bak__left_out_status(const bak_manifest *manifest,
+                                        const char *begin) BASE_MUST_CHECK;
+/* bak_delete for several backups. It looks for unneeded chunks only once. */
+struct base_status bak__delete_all(struct bak_store *store, const char *const *names, size_t count,
+                                   bool *kept) CH_WAITS BASE_MUST_CHECK;
 
 #endif

@@ -9,9 +9,10 @@
 #include "backups.h"
 #include "base/codec.h"
 #include "console/cell.h"
+#include "entity/rows.h"
 #include "transfer/restored.h"
 
-enum { TELL_MS = 500, CALL_S = 60 };
+enum { TELL_MS = 500, CALL_S = 60, US_A_SECOND = 1000000, SKEW_S = 60 };
 
 struct backing {
     struct cli *cli;
@@ -48,7 +49,7 @@ static void tell(void *self, const struct bak_progress *progress)
             mib(progress->bytes) / ((double)(now - b->begun + 1) / (double)CH_S));
 }
 
-static int done(struct backing *b, const char *what)
+static void done(struct backing *b, const char *what)
 {
     const struct bak_progress *p = &b->progress;
     double seconds = (double)(ch_now(b->cli->env) - b->begun) / (double)CH_S;
@@ -63,7 +64,6 @@ static int done(struct backing *b, const char *what)
     else
         printf("%s %s: %" PRIu64 " rows, %.1f MiB in %.1f s\n", what, b->name, p->rows,
                mib(p->bytes), seconds);
-    return CLI_OK;
 }
 
 /* ---- subcommands ---- */
@@ -75,7 +75,8 @@ static CH_WAITS struct base_status create(struct backing *b)
 
 static CH_WAITS struct base_status verify(struct backing *b)
 {
-    return bak_verify(b->store, b->name, &b->options.options);
+    BASE_TRY(bak_verify(b->store, b->name, &b->options.options));
+    return base_status_wrap(bak_check_complete(b->store, b->name), "no chunk is damaged");
 }
 
 /* `database` has passed bak_part_check. */
@@ -95,6 +96,23 @@ static struct base_status change_row(void *self, const char *database, struct ba
     return qry_restored_row(&scope, key, value, arena);
 }
 
+/* Index definitions, settings and their version must appear together, because queryservers cache
+ * them by that version. They must also follow the entities, or an index that was being built could
+ * be completed without some of these. */
+static bool is_definition(struct base_bytes key)
+{
+    return key.len && key.data[0] == QRY_ROWS_META;
+}
+
+static CH_WAITS void warn_if_partial(struct backing *b)
+{
+    struct base_status status = bak_check_complete(b->store, b->name);
+
+    if (status.code == BASE_FAILED_PRECONDITION)
+        fprintf(stderr, "strata: warning: %s\n", base_status_text(&status));
+    base_status_free(&status);
+}
+
 /* Notes the databases that were restored for what queryservers do in the background. */
 static CH_WAITS struct base_status restore(struct backing *b)
 {
@@ -104,6 +122,7 @@ static CH_WAITS struct base_status restore(struct backing *b)
 
     if (b->options.as && options->database)
         b->options.change = change_row;
+    warn_if_partial(b);
     BASE_TRY(bak_restore(b->store, &b->cell, b->name, &b->options));
     BASE_TRY(bak_manifest_read(b->store, b->name, b->arena, &manifest));
     deadline = ch_in(b->cli->env, CALL_S * CH_S);
@@ -118,6 +137,18 @@ static CH_WAITS struct base_status restore(struct backing *b)
         BASE_TRY(qry_restored_note(b->cli->env, b->cell.txn,
                                    bak_database(b->arena, base_bytes_str(name)), deadline));
     }
+    return BASE_STATUS_OK;
+}
+
+static CH_WAITS struct base_status abandon(struct backing *b)
+{
+    const struct bak_options *options = &b->options.options;
+    const char *part = options->table ? options->table : options->database;
+
+    if (!cli_agreed(b->yes, "%s stays incomplete, and backups will contain it as it is", part))
+        return base_status_make(BASE_CANCELLED, "nothing has changed");
+    BASE_TRY(bak_abandon(b->cli->env, &b->cell, options));
+    printf("backups include %s again\n", part);
     return BASE_STATUS_OK;
 }
 
@@ -153,11 +184,12 @@ static CH_WAITS struct base_status list(struct backing *b)
         }
         for (size_t k = 0; k < manifest->n_parts; k++) {
             const bak_part *part = manifest->parts[k];
+            uint64_t at = part->timestamp ? part->timestamp : manifest->timestamp;
             const char *cells[] = { names[i],
                                     base_bytes_show(b->arena, ch_bytes_of(part->name), 300),
                                     base_arena_printf(b->arena, "%" PRIu64, part->rows),
                                     base_arena_printf(b->arena, "%.1f", mib(part->bytes)),
-                                    part->table ? "" : cli_time_text(b->cli, manifest->timestamp) };
+                                    part->table ? "" : cli_time_text(b->cli, at) };
 
             cli_table_row(&table, cells);
         }
@@ -182,14 +214,15 @@ static CH_WAITS struct base_status take_time(struct backing *b)
 {
     struct bak_options *options = &b->options.options;
     struct txn_history history;
+    uint64_t ahead_us;
 
     BASE_TRY(cli_time_parse(b->cli, b->at, &options->at));
     if (b->options.resume && !strchr(b->at, ':'))
         return base_status_make(
             BASE_INVALID_ARGUMENT,
             "--resume needs the exact time that the first try printed, not an age");
-    if (options->at > (uint64_t)ch_wall_us(b->cli->env))
-        return base_status_make(BASE_INVALID_ARGUMENT, "%s is in the future", b->at);
+    BASE_TRY(
+        bak_time_check(b->cli->env, &b->cell, options->database, options->at, b->yes, &ahead_us));
     BASE_TRY(ask_history(b, &history));
     if (options->at < history.earliest)
         return base_status_make(
@@ -197,6 +230,11 @@ static CH_WAITS struct base_status take_time(struct backing *b)
             cli_time_text(b->cli, options->at), options->database,
             cli_time_text(b->cli, history.earliest));
     fprintf(stderr, "reading %s as of %s\n", options->database, cli_time_text(b->cli, options->at));
+    if (ahead_us >= US_A_SECOND)
+        fprintf(stderr,
+                "strata: warning: its commit timestamps are %" PRIu64
+                " s ahead of the clock, so writes from before that time may be missing\n",
+                ahead_us / US_A_SECOND);
     return BASE_STATUS_OK;
 }
 
@@ -243,14 +281,19 @@ static const struct verb {
     { "verify", "whole:", verify, false, TARGET, BACKUP },
     { "restore", "restored", restore, true, TARGET, BACKUP | DATABASE | TABLE | AS },
     { "delete", NULL, delete, false, TARGET | BACKUP, 0 },
+    { "abandon", NULL, abandon, true, 0, DATABASE | TABLE },
     { "history", NULL, history, true, DATABASE, TURN },
     { "clone", "made", clone_database, true, DATABASE | AT | AS, 0 },
 };
 
 /* ---- the command ---- */
 
-static CH_WAITS struct base_status newest(struct backing *b)
+/* Nobody should restore less data or older data than they expect, only because they named no
+ * backup. */
+static CH_WAITS struct base_status newest(struct backing *b, const struct verb *verb)
 {
+    const struct bak_options *options = &b->options.options;
+    bak_manifest *manifest;
     char **names;
     size_t count;
 
@@ -258,7 +301,19 @@ static CH_WAITS struct base_status newest(struct backing *b)
     if (!count)
         return base_status_make(BASE_NOT_FOUND, "there are no backups in %s", b->target);
     b->name = names[count - 1];
-    return BASE_STATUS_OK;
+    BASE_TRY(bak_manifest_read(b->store, b->name, b->arena, &manifest));
+    if (count > 1 && manifest->begun_us > ch_wall_us(b->cli->env) + (int64_t)SKEW_S * US_A_SECOND)
+        fprintf(stderr,
+                "strata: warning: backup %s is dated in the future, so another may be newer\n",
+                b->name);
+    if (verb->run != restore || options->database || options->table || !bak_is_partial(b->name))
+        return BASE_STATUS_OK;
+    while (count && bak_is_partial(names[count - 1]))
+        count--;
+    warn_if_partial(b);
+    return base_status_make(
+        BASE_FAILED_PRECONDITION, "the newest backup is partial, so name the one to restore. %s%s",
+        count ? "The newest complete one is " : "None is complete", count ? names[count - 1] : "");
 }
 
 /* Takes the words behind the verb. False: these words and flags do not go with it. */
@@ -275,6 +330,8 @@ static bool take_words(struct backing *b, const struct verb *verb, int argc, cha
         has = part | (b->target ? TARGET : 0) | (b->name ? BACKUP : 0) | (b->options.as ? AS : 0) |
               (b->at ? AT : 0);
     if (part == (DATABASE | TABLE) || (b->options.as && !part) || (b->at && part != DATABASE))
+        return false;
+    if (verb->run == abandon && !part)
         return false;
     return (has & ~verb->may_have) == verb->needs;
 }
@@ -315,6 +372,7 @@ static CH_WAITS struct base_status run_marked(struct backing *b, const struct ve
     b->mark = base_arena_printf(b->arena, "/%s/restores/%016" PRIx64, b->cli->cell.cell,
                                 base_hash(what, strlen(what), 0));
     b->options.begins = mark_set;
+    b->options.comes_last = is_definition;
     b->options.self = b;
     BASE_TRY(cli_name_get(b->cli, b->mark, &begun));
     if (b->options.resume && begun.len == 0)
@@ -348,7 +406,7 @@ static CH_WAITS struct base_status run(struct backing *b, const struct verb *ver
     if (b->target)
         BASE_TRY(bak_store_open(b->cli->env, b->target, NULL, &b->store));
     if ((verb->may_have & BACKUP) && !b->name)
-        BASE_TRY(newest(b));
+        BASE_TRY(newest(b, verb));
     if (verb->cell)
         bak_cell_open(&b->cell, b->cli->env, cli_observed(b->cli)->naming, b->cli->cell.cell);
     if (b->at)
@@ -390,10 +448,12 @@ int cli_backup(struct cli *cli, int argc, char **argv)
     status = cli_amount_parse(cli, "rate", CH_CONFIG_SIZE, rate, &options->rate);
     if (!base_failed(status))
         status = run(&b, verb);
+    if (!base_failed(status) && verb->done)
+        done(&b, verb->done);
+    if (!base_failed(status) && verb->run == create && bak_is_partial(b.name))
+        status = bak_check_complete(b.store, b.name);
     if (b.cell.txn)
         bak_cell_close(&b.cell);
     bak_store_close(b.store);
-    if (base_failed(status))
-        return cli_fail(cli, status);
-    return verb->done ? done(&b, verb->done) : CLI_OK;
+    return base_failed(status) ? cli_fail(cli, status) : CLI_OK;
 }

@@ -1,7 +1,7 @@
 /* times.c: moments and periods, as people type and read them. See backups.h. */
 #include <inttypes.h>
-#include <time.h>
 
+#include "backup/backup.h"
 #include "backups.h"
 #include "google/protobuf/timestamp.pb-c.h"
 
@@ -40,14 +40,7 @@ struct base_status cli_time_parse(struct cli *cli, const char *text, uint64_t *u
 
 const char *cli_time_text(struct cli *cli, uint64_t us)
 {
-    time_t seconds = (time_t)(us / 1000000);
-    char text[40];
-    struct tm utc;
-
-    strftime(text, sizeof(text), "%Y-%m-%dT%H:%M:%S", gmtime_r(&seconds, &utc));
-    if (us % 1000000)
-        return base_arena_printf(&cli->arena, "%s.%06" PRIu64 "Z", text, us % 1000000);
-    return base_arena_printf(&cli->arena, "%sZ", text);
+    return bak_time_text(&cli->arena, us);
 }
 
 const char *cli_period_text(struct cli *cli, int64_t seconds)

@@ -104,6 +104,22 @@ refuses 'loses its past' backup history off --database "$main"
 shows 'for 3s' backup history off --database "$main" --yes
 refuses 'is too old' backup create "$dir/past" --database "$main" --at "$moment"
 
+# A clone is killed half way. Backups are partial, and say so, until it is given up.
+shows made backup create "$dir/all"
+complete=$(ls "$dir/all/backups") half=projects/p/databases/half
+"$strata" backup clone --database "$main" --at 0s --as $half --rate 1 &
+soon Task gql 'SELECT __key__ LIMIT 1' --database half
+kill -9 $!
+wait $! 2>/dev/null
+refuses "lacks $half (the clone of" backup create "$dir/all"
+refuses "no chunk is damaged: backup" backup verify "$dir/all"
+refuses "The newest complete one is $complete" backup restore "$dir/all"
+shows "warning: backup" backup restore "$dir/all" --database "$main" --as projects/p/databases/partial
+refuses 'stays incomplete' backup abandon --database $half
+shows 'again' backup abandon --database $half --yes
+refuses 'is unfinished' backup abandon --database $half --yes
+shows made backup create "$dir/all"
+
 # Path tricks. And no key of the cell is in a backup.
 refuses 'not the name of a backup' backup delete "$vault" ../../cell/cell.json
 refuses 'is not a database' backup restore "$vault" --database "$main" --as projects/p/databases/../../q

@@ -74,4 +74,5 @@ Test(backup_schedule, people_are_warned_half_a_period_late)
     record.good_s = NIGHT;
     cr_assert(!bak_is_overdue(&plan, NIGHT + 36 * HOUR));
     cr_assert(bak_is_overdue(&plan, NIGHT + 37 * HOUR));
+    cr_assert(bak_is_overdue(&plan, NIGHT - 40 * DAY), "a wrong clock must not silence it");
 }

@@ -1,0 +1,449 @@
+/* test_faults.c: backups of a cluster that is in trouble: a restore is unfinished, a shard has no
+ * majority, or timestamps are ahead of the clock. A backup has all that can be read, and names all
+ * that it lacks. */
+#include <stdio.h>
+
+#include "backup/schedule.h"
+#include "calls.h"
+#include "chassis/service.h"
+#include "chassis/trouble.h"
+#include "client/shards.h"
+#include "copy/part.h"
+#include "copy/unfinished.h"
+#include "google/bigtable/admin/v2/bigtable_table_admin.strata.h"
+#include "memory/database.h"
+#include "store/lease.h"
+
+/* These begin on shards 0, 1 and 2. */
+#define USERS "projects/users/databases/(default)"
+#define SHOP "projects/shop/databases/(default)"
+#define BLOG "projects/blog/databases/(default)"
+#define COPY "projects/copy/databases/it"
+
+static const uint64_t HOUR_US = 3600ULL * 1000000;
+
+extern const struct ch_service_def bak_scheduler_def;
+
+static struct base_arena arena;
+static struct bak_cell cell;
+static struct bak_store *store;
+
+/* ---- the cluster ---- */
+
+static struct base_status list_no_tables(void *self, struct ch_call *call, const void *request,
+                                         void **reply)
+{
+    *reply = CH_MESSAGE(ch_call_arena(call), Google__Bigtable__Admin__V2__ListTablesResponse,
+                        google__bigtable__admin__v2__list_tables_response);
+    return BASE_STATUS_OK;
+}
+
+static CH_WAITS struct ch_server *serve_admin(void)
+{
+    const struct ch_service *service = &google__bigtable__admin__v2__bigtable_table_admin__service;
+    struct ch_server *server;
+    OK(ch_server_new(env(), &(struct ch_server_options){ .address = "10.255.255.1:7200" },
+                     &server));
+    ch_server_handle(
+        server, &service->methods[GOOGLE__BIGTABLE__ADMIN__V2__BIGTABLE_TABLE_ADMIN__LIST_TABLES],
+        list_no_tables, NULL);
+    OK(ch_server_start(server));
+    names_double_publish(world->zones[0].names, "/local/tabletserver/0", ch_server_address(server),
+                         true);
+    return server;
+}
+
+static const char *inner_name(const char *database)
+{
+    return bak_database(&arena, base_bytes_str(database));
+}
+
+static CH_WAITS void write_row(const char *database, const char *key, const char *value)
+{
+    uint64_t id[2] = { 1, ++next_id }, at;
+    struct txn_write write = { .key = key_of(key), .value = base_bytes_str(value) };
+    struct txn_commit commit = { .writes = &write,
+                                 .write_count = 1,
+                                 .idempotency_id = base_bytes(id, sizeof(id)) };
+    OK(txn_commit(client, inner_name(database), &commit, soon(), &at));
+}
+
+static CH_WAITS struct txn_value read_row(const char *database, const char *key)
+{
+    struct txn_key wanted = key_of(key);
+    struct txn_value value;
+    OK(txn_get(client, inner_name(database), 0, &wanted, 1, soon(), &arena, &value, NULL));
+    return value;
+}
+
+static void (*story)(void) CH_WAITS_SLOT;
+
+static void run_story(void *arg)
+{
+    CH_FIBER_ENTRY();
+    struct ch_naming *naming = world_naming(world, 0);
+    struct ch_server *admin = serve_admin();
+    bak_cell_open(&cell, env(), naming, "local");
+    OK(bak_store_open(env(), "/vault", NULL, &store));
+    write_row(USERS, "a", "before");
+    write_row(SHOP, "a", "before");
+    write_row(BLOG, "a", "before");
+    rest(5 * CH_S);
+    story();
+    bak_store_close(store);
+    bak_cell_close(&cell);
+    ch_server_stop(admin, soon());
+    ch_naming_free(naming);
+    base_arena_free(&arena);
+}
+
+static void tell(void (*fn)(void) CH_WAITS_SLOT, size_t servers)
+{
+    story = fn;
+    run(run_story, servers, NULL);
+}
+
+/* ---- backups ---- */
+
+static CH_WAITS const char *back_up(const char *database)
+{
+    const char *name;
+    OK(bak_create(store, &cell, &(struct bak_options){ .database = database }, &arena, &name));
+    OK(bak_verify(store, name, &(struct bak_options){ 0 }));
+    return name;
+}
+
+static CH_WAITS bak_manifest *manifest_of(const char *name)
+{
+    bak_manifest *manifest;
+    OK(bak_manifest_read(store, name, &arena, &manifest));
+    return manifest;
+}
+
+/* Restores a database under a new name, and checks its row "a". */
+static CH_WAITS void expect_in(const char *name, const char *database, const char *value)
+{
+    struct bak_restore restore = { .options.database = database,
+                                   .as = base_arena_printf(&arena, "projects/new/databases/d%d",
+                                                           (int)++next_id) };
+    OK(bak_restore(store, &cell, name, &restore));
+    cr_assert(base_bytes_eq_str(read_row(restore.as, "a").value, value), "%s", database);
+}
+
+/* ---- unfinished restores ---- */
+
+static bool begins_with_m(struct base_bytes key)
+{
+    return key.data[0] == 'M';
+}
+
+static struct base_status fail_at_z(void *self, const char *database, struct base_bytes key,
+                                    struct base_bytes *value, struct base_arena *memory)
+{
+    return key.data[0] == 'z' ? base_status_make(BASE_INTERNAL, "killed") : BASE_STATUS_OK;
+}
+
+/* Gives SHOP rows for two chunks, with a row "M…" in each. Returns a backup of it. */
+static CH_WAITS const char *back_up_two_chunks(void)
+{
+    enum { LARGE = 1 << 20, CHUNKS = 2 };
+    char *large = base_arena_calloc(&arena, LARGE + 1, 1);
+    const char *name = NULL;
+    memset(large, 'x', LARGE);
+    write_row(SHOP, "MV", "version");
+    write_row(SHOP, "MX", "index");
+    write_row(SHOP, "z", "last");
+    for (int i = 0; i < 4 || manifest_of(name)->parts[0]->chunks.len < (size_t)CHUNKS * BAK__DIGEST;
+         i++) {
+        write_row(SHOP, base_arena_printf(&arena, "MW%d", i), "setting");
+        write_row(SHOP, base_arena_printf(&arena, "P%d", i), large);
+        name = i >= 3 ? back_up(SHOP) : NULL;
+    }
+    return name;
+}
+
+static CH_WAITS uint64_t present_of(const char *database)
+{
+    uint64_t timestamp;
+    OK(txn_read_timestamp(client, inner_name(database), soon(), &timestamp));
+    return timestamp;
+}
+
+static CH_WAITS void half_restored(void)
+{
+    const char *source = back_up_two_chunks(), *name;
+    struct bak_restore restore = {
+        .options.database = SHOP, .as = COPY, .change = fail_at_z, .comes_last = begins_with_m
+    };
+    FAILS_WITH(BASE_INTERNAL, "killed", bak_restore(store, &cell, source, &restore));
+    cr_assert(read_row(COPY, "P0").found);
+    cr_assert(!read_row(COPY, "MV").found);
+    uint64_t meanwhile = present_of(COPY);
+
+    name = back_up(NULL);
+    cr_assert(bak_is_partial(name));
+    cr_assert_eq(manifest_of(name)->n_parts, 3);
+    FAILS_WITH(BASE_FAILED_PRECONDITION, "lacks " COPY " (the restore of backup 2",
+               bak_check_complete(store, name));
+
+    restore.change = NULL;
+    restore.resume = true;
+    OK(bak_restore(store, &cell, source, &restore));
+    cr_assert_eq(read_row(COPY, "MV").timestamp, read_row(COPY, "MX").timestamp);
+    cr_assert_gt(read_row(COPY, "MV").timestamp, read_row(COPY, "z").timestamp);
+    name = back_up(NULL);
+    OK(bak_check_complete(store, name));
+    cr_assert_eq(manifest_of(back_up(COPY))->parts[0]->rows, manifest_of(source)->parts[0]->rows);
+
+    struct bak_restore past = { .options = { .database = COPY, .at = meanwhile },
+                                .as = "projects/copy/databases/past" };
+    FAILS_WITH(BASE_FAILED_PRECONDITION, "has not finished", bak_clone(env(), &cell, &past));
+    FAILS_WITH(BASE_FAILED_PRECONDITION, "has not finished",
+               bak_create(store, &cell, &past.options, &arena, &name));
+    OK(bak_check_complete(store, back_up(NULL))); /* the refused clone has left no mark */
+}
+
+Test(backup_faults, a_half_restored_database_is_left_out_also_in_its_past)
+{
+    /* Its index definitions come in one commit after all else, however the chunks are cut. */
+    tell(half_restored, 1);
+}
+
+static CH_WAITS void half_cloned(void)
+{
+    back_up_two_chunks();
+    struct bak_restore clone = { .options = { .database = SHOP, .at = present_of(SHOP) },
+                                 .as = COPY,
+                                 .change = fail_at_z };
+    struct bak_options copy = { .database = COPY };
+    FAILS_WITH(BASE_INTERNAL, "killed", bak_clone(env(), &cell, &clone));
+    FAILS_WITH(BASE_FAILED_PRECONDITION, "lacks " COPY " (the clone of " SHOP,
+               bak_check_complete(store, back_up(NULL)));
+    OK(bak_abandon(env(), &cell, &copy));
+    FAILS(BASE_NOT_FOUND, bak_abandon(env(), &cell, &copy));
+    OK(bak_check_complete(store, back_up(NULL)));
+    cr_assert(read_row(COPY, "P0").found);
+}
+
+Test(backup_faults, a_half_made_clone_is_left_out_until_it_is_abandoned)
+{
+    tell(half_cloned, 1);
+}
+
+/* ---- a shard without a majority ---- */
+
+static int lose_log(struct ch_env *node, void *arg)
+{
+    CH_FIBER_ENTRY();
+    char **names;
+    size_t count;
+    OK(ch_dir_list(node, "/data/shard-2", &arena, &names, &count));
+    for (size_t i = 0; i < count; i++)
+        OK(ch_file_remove(node, base_arena_printf(&arena, "/data/shard-2/%s", names[i])));
+    OK(ch_dir_sync(node, "/data/shard-2"));
+    return 0;
+}
+
+static CH_WAITS void lose_shard_2(void)
+{
+    for (size_t i = 1; i < world->server_count; i++) {
+        ch_sim_kill(world->servers[i].node);
+        ch_sim_start(world->servers[i].node, lose_log, NULL);
+    }
+    rest(CH_S);
+    for (size_t i = 1; i < world->server_count; i++)
+        world_start(world, i);
+    rest(10 * CH_S);
+}
+
+static CH_WAITS void shard_lost(void)
+{
+    const char *name;
+    cr_assert_eq(txn__shard_of(base_bytes_str(inner_name(BLOG)), 4), 2);
+    lose_shard_2();
+    OK(bak_check_complete(store, back_up(SHOP)));
+    FAILS_WITH(BASE_FAILED_PRECONDITION, "would lack " BLOG,
+               bak_create(store, &cell, &(struct bak_options){ .database = BLOG }, &arena, &name));
+    name = back_up(NULL);
+    FAILS_WITH(BASE_FAILED_PRECONDITION, "lacks the databases of shard 2",
+               bak_check_complete(store, name));
+    cr_assert_eq(manifest_of(name)->n_parts, 2);
+
+    for (size_t i = 0; i < world->server_count; i++)
+        ch_sim_kill(world->servers[i].node);
+    struct base_status status = bak_create(store, &cell, &(struct bak_options){ 0 }, &arena, &name);
+    cr_assert_neq(base_status_drop(status), BASE_OK, "without any txserver it must end, and fail");
+}
+
+Test(backup_faults, a_lost_shard_is_named_and_blocks_no_other)
+{
+    tell(shard_lost, 3);
+}
+
+static ch_time after_move;
+
+static CH_WAITS void owner_lost(void)
+{
+    world_raise_level(world);
+    OK(txn_move(client, inner_name(USERS), base_bytes_str("f"), BASE_BYTES_EMPTY, 2, soon()));
+    rest(after_move);
+    lose_shard_2();
+    const char *name = back_up(NULL);
+    FAILS_WITH(BASE_FAILED_PRECONDITION, USERS, bak_check_complete(store, name));
+    cr_assert_eq(manifest_of(name)->n_parts, 1);
+}
+
+Test(backup_faults, a_database_with_groups_on_a_lost_shard_is_left_out)
+{
+    /* While the move is undecided, the database has no timestamp. Later only its scan fails. */
+    tell(owner_lost, 3);
+    after_move = 10 * CH_S;
+    tell(owner_lost, 3);
+}
+
+/* ---- timestamps that are ahead ---- */
+
+/* Moves the timestamps of a database's shard, as another shard with a wrong clock does. */
+static CH_WAITS void drag(const char *database, uint64_t ahead_us)
+{
+    Strata__Txlayer__V1__StampRequest request = STRATA__TXLAYER__V1__STAMP_REQUEST__INIT;
+    const char *name = inner_name(database);
+    struct txn__asking asking = { client, name, TXN__METHOD(STAMP), .deadline = soon(),
+                                  .arena = &arena };
+    struct txn__question question = { .shard = txn__shard_of(base_bytes_str(name), 4),
+                                      .request = &request };
+    request.database = ch_data_str(name);
+    request.at_least = (uint64_t)ch_wall_us(env()) + ahead_us;
+    OK(txn__ask(&asking, &question, 1));
+}
+
+static CH_WAITS struct base_status check_age(const char *database, uint64_t age_s, bool force)
+{
+    uint64_t ahead_us, at = (uint64_t)ch_wall_us(env()) - age_s * 1000000;
+    return bak_time_check(env(), &cell, database, at, force, &ahead_us);
+}
+
+static CH_WAITS void dragged(void)
+{
+    const char *const all[] = { USERS, SHOP, BLOG };
+    const bak_manifest *usual = manifest_of(back_up(NULL));
+    for (size_t i = 0; i < 3; i++)
+        cr_assert_eq(usual->parts[i]->timestamp, 0, "all have one timestamp");
+    for (size_t ahead = 0; ahead < 3; ahead++) { /* by 2 hours, 3 weeks, and 6 weeks */
+        const char *value = base_arena_printf(&arena, "after %zu", ahead);
+        drag(all[ahead], (2 + 500 * ahead) * HOUR_US);
+        for (size_t i = 0; i < 3; i++)
+            write_row(all[i], "a", value);
+        restart();
+        rest(10 * CH_S);
+        const char *name = back_up(NULL);
+        OK(bak_check_complete(store, name));
+        for (size_t i = 0; i < 3; i++) {
+            expect_in(name, all[i], value);
+            FAILS(i <= ahead ? BASE_FAILED_PRECONDITION : BASE_OK, check_age(all[i], 1, false));
+        }
+    }
+    FAILS_WITH(BASE_FAILED_PRECONDITION, "ahead of the clock", check_age(USERS, 86400, false));
+    OK(check_age(USERS, 1, true));
+}
+
+Test(backup_faults, timestamps_that_are_ahead_cost_no_acknowledged_write)
+{
+    tell(dragged, 1);
+}
+
+static CH_WAITS void caught_up(void)
+{
+    drag(USERS, HOUR_US / 30);
+    write_row(USERS, "a", "after");
+    FAILS(BASE_FAILED_PRECONDITION, check_age(USERS, 600, false));
+    rest(90 * CH_S);
+    OK(check_age(USERS, 600, false)); /* half a minute may be skew */
+    FAILS(BASE_FAILED_PRECONDITION, check_age(USERS, 1, false));
+    rest(35 * CH_S);
+    OK(check_age(USERS, 1, false));
+    struct bak_restore clone = {
+        .options = { .database = USERS, .at = (uint64_t)ch_wall_us(env()) - 1000000 }, .as = COPY
+    };
+    OK(bak_clone(env(), &cell, &clone));
+    cr_assert(base_bytes_eq_str(read_row(COPY, "a").value, "after"));
+}
+
+Test(backup_faults, clones_work_again_when_the_clock_has_caught_up)
+{
+    tell(caught_up, 1);
+}
+
+/* ---- the scheduler ---- */
+
+static struct bak_store *target; /* on the scheduler's disk */
+static struct bak__lease deletion;
+
+/* Runs the scheduler beside a deletion that never ends. */
+static int scheduler_main(struct ch_env *node, void *arg)
+{
+    CH_FIBER_ENTRY();
+    char *argv[] = { BAK_SCHEDULER, "--listen", "10.0.0.99:7100", "--names",
+                     world->zones[0].address };
+    OK(bak_store_open(node, "/nightly", NULL, &target));
+    OK(bak__lease_take(&deletion, target, "delete"));
+    int value = ch_service_main(
+        node, &(struct ch_service_args){ .def = &bak_scheduler_def, .argc = 5, .argv = argv });
+    bak_store_close(target);
+    return value;
+}
+
+static bool has_trouble(struct ch_env *node, const char *wanted)
+{
+    struct base_buf text = { 0 };
+    ch_trouble_text(node, &text);
+    bool found = strstr(base_bytes_cstr(&arena, base_buf_bytes(&text)), wanted) != NULL;
+    base_buf_free(&text);
+    return found;
+}
+
+static CH_WAITS bak_record *record_now(void)
+{
+    struct ch_name_entry entry;
+    ProtobufCMessage *record;
+    OK(ch_name_get(cell.naming, "/local/backups/record", soon(), &arena, &entry));
+    OK(ch_proto_decode(&strata__backup__v1__record__descriptor, entry.value, &arena, &record));
+    return (bak_record *)record;
+}
+
+static CH_WAITS void scheduled(void)
+{
+    bak_schedule schedule = STRATA__BACKUP__V1__SCHEDULE__INIT;
+    bak_part copy = STRATA__BACKUP__V1__PART__INIT;
+    schedule.target = ch_data_str("/nightly");
+    schedule.owner = ch_data_str("me");
+    schedule.every_s = schedule.keep_s = 86400;
+    schedule.id = 1;
+    OK(ch_name_set(cell.naming, "/local/settings/secrets/backups",
+                   ch_proto_bytes(&arena, &schedule.base), CH_NAME_ANY, false, soon(), NULL));
+    copy.name = ch_data_str(COPY);
+    OK(bak__part_write(env(), &cell, &copy, NULL, 0, "a restore"));
+    struct ch_sim_node *node = ch_sim_node(world->sim, "scheduler", "10.0.0.99");
+    struct ch_env *there = ch_sim_start(node, scheduler_main, NULL);
+    rest(500 * CH_S);
+    cr_assert(!has_trouble(there, "scheduled backup"));
+    rest(150 * CH_S);
+    cr_assert(has_trouble(there, "it is copying, and has handled no chunk of /nightly"));
+
+    ch_gate_stop(&deletion.gate);
+    rest(50 * CH_S);
+    cr_assert(!has_trouble(there, "scheduled backup"));
+    cr_assert_eq(record_now()->good.len, 0, "a partial backup is not good");
+    cr_assert(strstr(base_bytes_cstr(&arena, ch_bytes_of(record_now()->failure)), "lacks " COPY));
+
+    OK(bak_abandon(env(), &cell, &(struct bak_options){ .database = COPY }));
+    rest(70 * CH_S);
+    cr_assert_gt(record_now()->good.len, 0);
+    ch_sim_stop_begin(node);
+    rest(10 * CH_S);
+}
+
+Test(backup_faults, the_scheduler_reports_a_stall_and_a_partial_backup)
+{
+    tell(scheduled, 1);
+}
