@@ -79,7 +79,7 @@ static const struct command commands[] = {
       "  locality TABLE FAMILY shared|own|memory\n"
       "TABLE is a table's id, its whole name, or METADATA. In ROW, \\xNN is one byte.\n",
       .live = true },
-    { "backup", "create|list|verify|restore|delete|schedule|history|clone …",
+    { "backup", "create|list|verify|restore|delete|schedule|history|clone|abandon …",
       "copy the running cell's data to a folder or an object store, now or every night, and back; "
       "get a database back as it was at an earlier time",
       cli_backup,
@@ -89,7 +89,8 @@ static const struct command commands[] = {
       "  schedule [TARGET|off] [--at 02:00] [--every 1d] [--keep 7d] [--rate 50MiB] [--machine "
       "NAME|any]\n"
       "  history [on|off] --database D [--yes]\n"
-      "  clone --database D --at TIME --as NAME [--resume]\n"
+      "  clone --database D --at TIME --as NAME [--resume] [--yes]\n"
+      "  abandon --database D|--table T [--yes]\n"
       "TARGET: a folder or s3://BUCKET/PREFIX. TIME: 2026-12-24T18:30:00Z, or an age such as 90m.\n"
       "D: projects/P/databases/D. T: projects/P/instances/I/tables/T.\n" },
 
