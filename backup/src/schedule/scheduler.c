@@ -7,6 +7,7 @@
 
 #include "backup/backup.h"
 #include "backup/schedule.h"
+#include "chassis/clock.h"
 #include "chassis/event.h"
 #include "chassis/metrics.h"
 #include "chassis/service.h"
@@ -227,6 +228,8 @@ static CH_WAITS struct base_status turn(struct scheduler *s, int64_t *rest_s)
                        base_status_make(BASE_ABORTED, "it was interrupted; strata ps " BAK_SCHEDULER
                                                       " shows how the task ended"));
     int64_t now = now_s(s), until_due = bak_due(&s->plan, now) - now;
+    if (now - ch_expiry_us(s->env) / 1000000 > LOOK_S) /* a try ends with deletions, which wait */
+        until_due = LOOK_S;
     if (until_due <= 0)
         return try_once(s);
     *rest_s = until_due < LOOK_S ? until_due : LOOK_S;
