@@ -139,55 +139,44 @@ static void peer_add(struct con_tasks *tasks, const char *peer)
     for (size_t i = 0; i < tasks->peer_count; i++)
         if (strcmp(tasks->peers[i], peer) == 0)
             return;
-    if (strcmp(peer, tasks->self) != 0)
+    if (strcmp(peer, tasks->self) != 0 && tasks->peer_count < CON_MEMBERS_MAX)
         tasks->peers[tasks->peer_count++] = peer;
-}
-
-/* The cell that founds the groups: the first of all zones. "": this cell is alone. */
-static CH_WAITS BASE_MUST_CHECK struct base_status founding_cell(struct ch_env *env,
-                                                                 const char *zones,
-                                                                 struct con_tasks *tasks,
-                                                                 const char **cell)
-{
-    struct ch_zone *all = NULL;
-    size_t count = 0;
-    struct base_status status = BASE_STATUS_OK;
-
-    *cell = "";
-    if (zones && *zones)
-        status = ch_zones_read(env, zones, &tasks->arena, &all, &count);
-    if (status.code == BASE_NOT_FOUND)
-        base_status_free(&status); /* no other zone has come yet */
-    if (!base_failed(status) && count > 0)
-        *cell = all[0].name;
-    return status;
 }
 
 struct base_status con_tasks_find(struct ch_env *env, struct ch_naming *naming, const char *cell,
                                   const char *task, const char *zones, const char *dir,
                                   struct con_tasks *tasks)
 {
-    const char *slash = strrchr(task, '/'), *first;
+    const char *slash = strrchr(task, '/');
     int job_len = slash ? (int)(slash - task) : 0;
+    struct ch_zone own = { .name = cell }, *all = NULL;
+    size_t count = 0;
 
     *tasks = (struct con_tasks){ .self = "" };
     if (!slash)
         return base_status_make(BASE_INVALID_ARGUMENT, "--task %s: is not JOB/INDEX", task);
     tasks->self = base_arena_printf(&tasks->arena, "/%s/%s", cell, task);
-    BASE_TRY(founding_cell(env, zones, tasks, &first));
-    if (!*first || strcmp(first, cell) == 0) {
+    if (zones && *zones) /* the file is missing until another zone comes */
+        BASE_TRY(base_status_unless(ch_zones_read(env, zones, &tasks->arena, &all, &count),
+                                    BASE_NOT_FOUND));
+    if (count == 0 || strcmp(all[0].name, cell) == 0) {
         const char *node = base_arena_printf(&tasks->arena, "/%s/groups/%.*s", cell, job_len, task);
 
         BASE_TRY(decide(env, naming, node, task, dir, tasks));
-    } else {
-        cell = first; /* its members let this one in */
+    }
+    if (count == 0 || tasks->found) {
+        all = &own;
+        count = 1;
     }
     /* The founder comes first: it exists. The job decides how many tasks there are, and that may
-     * change. Those that do not exist just do not answer. */
+     * change. Those that do not exist just do not answer. Any zone may be lost, so each has its
+     * share of the peers. */
     if (tasks->founder)
         peer_add(tasks, base_arena_printf(&tasks->arena, "/%s/%s", cell, tasks->founder));
     for (int i = 0; i < CON_TASKS_ASKED; i++)
-        peer_add(tasks, base_arena_printf(&tasks->arena, "/%s/%.*s/%d", cell, job_len, task, i));
+        for (size_t z = 0; z < count; z++)
+            peer_add(tasks, base_arena_printf(&tasks->arena, "/%s/%.*s/%d", all[z].name, job_len,
+                                              task, i));
     return BASE_STATUS_OK;
 }
 
