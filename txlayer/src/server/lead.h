@@ -150,9 +150,8 @@ struct txn__lead {
     bool measured;           /* a period of the balancer has ended, with … */
     uint64_t server_commits; /* … so many a second in all shards of this server */
     bool touch;              /* the log shall have an entry, be it an empty one */
-    /* By the place of a zone among the shard's: the commits that came from there; and how many
-     * bytes of batches it had written when it last told, by shard->bytes. */
-    uint64_t commits_of[TXN__ZONES_MAX], bytes_of[TXN__ZONES_MAX];
+    /* By the place of a zone among the shard's: the commits that came from there. */
+    uint64_t commits_of[TXN__ZONES_MAX];
     struct ch_cond commit_cond; /* the committer has work, or a stamper */
 
     struct txn__place place;   /* in shard->unwritten: what is before it is in the data table */

@@ -98,6 +98,29 @@ void txn__shard_batch_written(struct txn__shard *shard)
         forget_first(shard);
 }
 
+/* ---- the size of the log ---- */
+
+/* Every member measures the log, and does so again when it starts. So a new leader knows how much
+ * is kept for a zone. */
+static void measure(struct txn__shard *shard, const struct txn__arrival *arrival)
+{
+    struct txn__log_size *samples = shard->samples;
+    if (!samples[0].index ||
+        shard->bytes - samples[0].bytes > shard->config->behind_bytes / TXN__SAMPLES) {
+        memmove(samples + 1, samples, TXN__SAMPLES * sizeof(*samples));
+        samples[0] = (struct txn__log_size){ arrival->index, shard->bytes };
+    }
+    shard->bytes += arrival->len;
+}
+
+bool txn__shard_far_behind(const struct txn__shard *shard, uint64_t index)
+{
+    for (size_t i = 0; i <= TXN__SAMPLES && shard->samples[i].index > index; i++)
+        if (shard->bytes - shard->samples[i].bytes >= shard->config->behind_bytes)
+            return true;
+    return false;
+}
+
 /* ---- taking entries ---- */
 
 static struct txn__batch *part_begin(const struct txn__arrival *arrival, uint64_t term)
@@ -162,7 +185,6 @@ static CH_WAITS struct base_status take_commits(struct txn__shard *shard, struct
     }
     TAILQ_INSERT_TAIL(&shard->batches, batch, link);
     shard->unwritten = shard->unwritten ? shard->unwritten : batch;
-    shard->bytes += batch->body.len;
     shard->batched = batch->last;
     BASE_TRY(take_ids(shard, batch));
     return shard->lead ? txn__lead_take(shard->lead, batch) : BASE_STATUS_OK;
@@ -196,6 +218,7 @@ static CH_WAITS struct base_status take_entry(struct txn__shard *shard,
     struct txn__entry entry;
     struct txn__zones zones;
     BASE_TRY(txn__entry_decode(base_bytes(arrival->bytes, arrival->len), &entry, &zones));
+    measure(shard, arrival);
     if (shard->part &&
         shard->part->term != entry.term) { /* its leader ended before the last piece */
         batch_free(shard->part);
@@ -240,6 +263,7 @@ static struct base_status take_image(struct txn__shard *shard, const struct txn_
     BASE_TRY(txn__image_decode(base_bytes(arrival->bytes, arrival->len), &image, &shard->logged));
     shard->zones = shard->logged;
     forget_all(shard);
+    memset(shard->samples, 0, sizeof(shard->samples));
     txn__ids_free(shard->ids);
     shard->ids = txn__ids_new(TXN__IDS_MAX);
     txn__ids_load(shard->ids, image.ids);

@@ -29,6 +29,7 @@ enum {
     /* Batches that are in the data table and still kept. A new leader needs them to judge
      * transactions that began before it led. */
     TXN__KEPT_BYTES_MAX = 16 << 20,
+    TXN__SAMPLES = 16, /* of the log's size, within --behind-bytes */
 };
 
 /* The configuration of a txserver. */
@@ -82,6 +83,11 @@ struct txn__batch {
 };
 TAILQ_HEAD(txn__batch_list, txn__batch);
 
+/* An entry of the log, and the bytes of all entries that the member had taken before it. */
+struct txn__log_size {
+    uint64_t index, bytes;
+};
+
 struct txn__arrival;
 struct txn__lead;
 struct txn__shard {
@@ -109,7 +115,7 @@ struct txn__shard {
     uint64_t limit, closed;   /* the greatest of all entries */
     struct txn__zones logged; /* as of the newest entry */
     struct txn__zones zones;  /* the same, with a leader's changes that are not decided yet */
-    uint64_t bytes;           /* of all batches taken so far */
+    uint64_t bytes;           /* of all entries taken so far */
     uint64_t whole;           /* all entries up to here are complete batches, and taken */
     uint64_t batched, newest; /* the last entry with commits; their greatest timestamp so far */
     struct txn__batch_list batches; /* the newest ones, in order */
@@ -117,6 +123,8 @@ struct txn__shard {
     size_t kept_bytes;              /* of those before it */
     uint64_t written_timestamp;     /* of the newest commit before it */
     uint64_t forgotten_timestamp;   /* of the newest commit before `batches` */
+    /* The newest first. They reach back --behind-bytes at least, or to the member's snapshot. */
+    struct txn__log_size samples[TXN__SAMPLES + 1];
 
     /* ---- what it has brought and is not taken yet ---- */
     TAILQ_HEAD(, txn__arrival) arrivals;
@@ -127,6 +135,8 @@ struct txn__shard {
     uint64_t term; /* in which this member leads its group; 0: it does not */
     struct txn__lead *lead;
     struct ch_cond turn; /* one of these two has changed */
+
+    uint64_t copied_rows, copied_bytes; /* by this delegate, of the copy that is under way */
 };
 
 /* Opens the member's log, with these options but for the ones that are the shard's own. */
@@ -142,6 +152,8 @@ void txn__shard_close(struct txn__shard *shard) CH_WAITS;
 
 /* The zone's data table has everything up to this index. */
 uint64_t txn__shard_written(const struct txn__shard *shard);
+/* Whether the entries behind the index have --behind-bytes. It may say so a sample late. */
+bool txn__shard_far_behind(const struct txn__shard *shard, uint64_t index);
 /* This member's zone, as the log last told. NULL: it does not know the zone yet. */
 struct txn__zone *txn__shard_zone(struct txn__shard *shard);
 struct txn__zone *txn__shard_zone_named(struct txn__shard *shard, struct base_bytes name);

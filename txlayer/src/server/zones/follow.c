@@ -39,7 +39,7 @@ static CH_WAITS struct base_status ask(struct txn__lead *lead, struct base_bytes
     request.timestamp = at;
     request.member = ch_data_str(shard->self);
     request.written = txn__shard_written(shard);
-    request.behind = behind(shard);
+    request.behind = behind(shard); /* for leaders up to version 1.1.0 */
     request.copied = copied != NULL;
     request.missed = copied ? *copied : 0;
     struct base_status status = ch_client_call(txn__peer(shard->peers, leader), TXN__METHOD(FOLLOW),

@@ -34,7 +34,6 @@ static struct txn__zone *zone_add(struct txn__lead *lead, const char *name)
         return NULL;
     struct txn__zone *zone = &zones->at[zones->count++];
     *zone = (struct txn__zone){ .written = shard->whole, .complete = zones->count == 1 };
-    lead->bytes_of[zones->count - 1] = shard->bytes;
     lead->commits_of[zones->count - 1] = 0;
     snprintf(zone->name, sizeof(zone->name), "%s", name);
     ch_info(lead->env, "%s: zone %s takes part", shard->name, name);
@@ -80,7 +79,6 @@ static void zones_drop(struct txn__lead *lead, const struct con_log_view *view)
             continue;
         ch_info(lead->env, "%s: zone %s is given up", lead->shard->name, zones->at[i].name);
         zones->at[i] = zones->at[--zones->count];
-        lead->bytes_of[i] = lead->bytes_of[zones->count];
         lead->commits_of[i] = lead->commits_of[zones->count];
         txn__log_touch(lead);
     }
@@ -103,15 +101,16 @@ static void tend(struct txn__lead *lead)
     for (size_t i = 0; i < shard->zones.count; i++) {
         struct txn__zone *zone = &shard->zones.at[i];
         choose_server(lead, &view, zone);
-        if (strcmp(zone->name, shard->zone) == 0 ||
-            shard->bytes - lead->bytes_of[i] < shard->config->behind_bytes ||
+        /* Reads make entries too. A zone that has all commits needs none of those. */
+        if (zone->written >= shard->batched && zone->written < shard->whole)
+            zone->written = shard->whole;
+        if (strcmp(zone->name, shard->zone) == 0 || !txn__shard_far_behind(shard, zone->written) ||
             txn__claims_need_zone(lead, zone->name))
             continue;
         ch_warn(lead->env, "%s: zone %s is too far behind and has to copy", shard->name,
                 zone->name);
         zone->written = zone->missed = shard->whole;
         zone->complete = false;
-        lead->bytes_of[i] = shard->bytes;
         txn__log_touch(lead);
     }
 }
@@ -120,8 +119,6 @@ static void run_tending(void *arg)
 {
     CH_FIBER_ENTRY();
     struct txn__lead *lead = arg;
-    for (size_t i = 0; i < TXN__ZONES_MAX; i++)
-        lead->bytes_of[i] = lead->shard->bytes;
     do
         tend(lead);
     while (ch_sleep_until(lead->env, ch_in(lead->env, TEND_MS * CH_MS)) != CH_CANCELLED &&
@@ -155,7 +152,6 @@ static void take_report(struct txn__lead *lead, const Strata__Txlayer__V1__Follo
             txn__log_touch(lead); /* other shards go by what the log says */
         if (zone->written < request->written)
             zone->written = request->written;
-        lead->bytes_of[i] = lead->shard->bytes - request->behind;
         if (request->copied && request->missed == zone->missed && !zone->complete) {
             zone->complete = true;
             zone->since = lead->oracle.last; /* no page was read later */
