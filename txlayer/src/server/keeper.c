@@ -167,15 +167,14 @@ static CH_WAITS void serve_term(struct txn__shard *shard)
 
 /* A zone that has not copied everything cannot lead. Its members vote and keep the log all the
  * same, and may be elected. Then they pass it on. */
-static CH_WAITS void decline(struct txn__shard *shard)
+static CH_WAITS void decline(struct txn__shard *shard, const char *what)
 {
     uint64_t member = preferred(shard, NULL);
     if (member)
         base_status_drop(
             con_log_transfer(shard->log, member, ch_in(shard->env, HANDOVER_MS * CH_MS)));
     else
-        ch_trouble(shard->env, shard->name,
-                   "no member of a zone that has all rows is there to lead");
+        ch_trouble(shard->env, what, "no member of a zone that has all rows is there to lead");
     (void)!ch_sleep_until(shard->env, ch_in(shard->env, DECLINE_MS * CH_MS));
 }
 
@@ -183,17 +182,23 @@ static void keep_shard(void *arg)
 {
     CH_FIBER_ENTRY();
     struct txn__shard *shard = arg;
+    char what[32];
+    snprintf(what, sizeof(what), "%s, leading", shard->name);
     (void)!ch_done_wait(&shard->server->may_serve, CH_NEVER);
     while (!ch_cancelled()) {
+        bool declines = shard->term && !is_complete(shard, shard->zone);
+        if (!declines)
+            ch_trouble_over(shard->env, what);
         if (txn__shard_outdated(shard) || (!shard->term && !txn__shard_serves(shard)))
             (void)!ch_cond_wait(&shard->turn, CH_NEVER);
         else if (shard->term && !TAILQ_EMPTY(&shard->arrivals)) /* decided before */
             (void)!ch_cond_wait(&shard->taken, CH_NEVER);
-        else if (shard->term && !is_complete(shard, shard->zone))
-            decline(shard);
+        else if (declines)
+            decline(shard, what);
         else
             serve_term(shard);
     }
+    ch_trouble_over(shard->env, what);
 }
 
 struct base_status txn__keeper_start(struct txn__shard *shard)

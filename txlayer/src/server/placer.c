@@ -224,6 +224,22 @@ static void run_placer(void *arg)
 
 /* ---- the service strata.txlayer.v1.Placement ---- */
 
+static void zones_tell(const struct txn__shard *shard, struct base_arena *arena,
+                       Strata__Txlayer__V1__KeptShard *kept)
+{
+    kept->index = shard->whole;
+    kept->copied_rows = shard->copied_rows;
+    kept->copied_bytes = shard->copied_bytes;
+    kept->n_zones = shard->logged.count;
+    kept->zones = BASE_NEW_ARRAY(arena, Strata__Txlayer__V1__KeptShard__Zone *, kept->n_zones);
+    for (size_t i = 0; i < kept->n_zones; i++) {
+        kept->zones[i] = CH_MESSAGE(arena, Strata__Txlayer__V1__KeptShard__Zone,
+                                    strata__txlayer__v1__kept_shard__zone);
+        kept->zones[i]->name = ch_data_str(base_arena_strdup(arena, shard->logged.at[i].name));
+        kept->zones[i]->complete = shard->logged.at[i].complete;
+    }
+}
+
 static CH_WAITS struct base_status list_shards(void *self, struct ch_call *call,
                                                const void *request, void **reply)
 {
@@ -243,6 +259,7 @@ static CH_WAITS struct base_status list_shards(void *self, struct ch_call *call,
             CH_MESSAGE(arena, Strata__Txlayer__V1__KeptShard, strata__txlayer__v1__kept_shard);
         con_log_look(server->shards[i]->log, &view);
         kept->shard = i;
+        zones_tell(server->shards[i], arena, kept);
         if (leader_of(&view))
             kept->leader = ch_data_str(base_arena_strdup(arena, leader_of(&view)));
         answer->settled &= is_wanted(server->shards[i]) && kept->leader.len;

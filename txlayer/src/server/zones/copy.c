@@ -25,7 +25,6 @@ struct copy {
     bool inside;                     /* within the database */
     bool over;                       /* all is copied; the leader is to know */
     uint64_t missed;                 /* the zone's, when this copy began */
-    uint64_t rows;
 };
 
 /* The shard's first database behind *name. Empty: there is none. `owned`: it need not be the
@@ -34,9 +33,12 @@ static CH_WAITS struct base_status next_own(struct txn__shard *shard, bool owned
                                             struct base_arena *arena, struct base_bytes *name)
 {
     struct base_bytes after = *name;
-    do
-        BASE_TRY(txn__data_next_database(shard->tables, *name, deadline, arena, name));
-    while (name->len && !txn__shard_is_first(shard, *name));
+    if (shard->index >= shard->config->shards) /* the search would pass over every database */
+        *name = BASE_BYTES_EMPTY;
+    else
+        do
+            BASE_TRY(txn__data_next_database(shard->tables, *name, deadline, arena, name));
+        while (name->len && !txn__shard_is_first(shard, *name));
     for (const struct txn__mapped *at = shard->agreed.mapped; at; at = at->hh.next) {
         struct base_bytes spread = ch_bytes_of(at->database->name);
         if ((owned ? txn__map_has(at->database->map, shard->index)
@@ -121,7 +123,7 @@ static CH_WAITS struct base_status next_database(struct copy *copy, struct base_
     if (!name.len) {
         copy->over = true;
         ch_info(copy->lead->env, "%s: copied %llu rows into this zone", copy->lead->shard->name,
-                (unsigned long long)copy->rows);
+                (unsigned long long)shard->copied_rows);
         return save_mark(copy, true);
     }
     base_buf_set(&copy->database, name);
@@ -204,7 +206,9 @@ static CH_WAITS struct base_status copy_page(struct copy *copy, struct base_aren
                                              page.rows[i].timestamp, &writes[i] };
     }
     BASE_TRY(put(copy->lead, cells, page.count));
-    copy->rows += page.count;
+    copy->lead->shard->copied_rows += page.count;
+    for (size_t i = 0; i < page.count; i++)
+        copy->lead->shard->copied_bytes += page.rows[i].key.len + page.rows[i].value.len;
     copy->inside = page.more;
     base_buf_set(&copy->start, page.next);
     return save_mark(copy, false);
@@ -251,6 +255,8 @@ static void run_copier(void *arg)
         if (!zone || zone->complete || zone->missed != copy.missed) {
             loaded = copy.over = false;
             copy.missed = zone ? zone->missed : 0;
+            lead->shard->copied_rows = lead->shard->copied_bytes = 0;
+            ch_trouble_over(lead->env, lead->copying);
             continue;
         }
         ch_time begun = ch_now(lead->env);
@@ -268,6 +274,7 @@ static void run_copier(void *arg)
         txn__backoff(lead->env, &pause_ms);
     }
     ch_trouble_over(lead->env, lead->copying);
+    lead->shard->copied_rows = lead->shard->copied_bytes = 0;
     base_buf_free(&copy.database);
     base_buf_free(&copy.start);
 }
@@ -287,11 +294,13 @@ struct base_status txn__copy_list(struct txn__lead *lead, struct base_bytes afte
     reply->databases = BASE_NEW_ARRAY(arena, ProtobufCBinaryData, DATABASES_MAX);
     /* Else a database that is only in memory would be in no list. */
     BASE_TRY(txn__apply_await(lead, UINT64_MAX, false, deadline));
-    while (reply->n_databases < DATABASES_MAX) {
+    ch_time now = ch_now(lead->env), until = now + (deadline - now) / TXN__PAGE_TIME_DIVISOR;
+    do {
         BASE_TRY(next_own(lead->shard, owned, deadline, arena, &name));
         if (!name.len)
             break;
         reply->databases[reply->n_databases++] = ch_data_of(name);
-    }
+        /* A copy, which asks with `owned`, uses the first name only. */
+    } while (!owned && reply->n_databases < DATABASES_MAX && ch_now(lead->env) < until);
     return BASE_STATUS_OK;
 }
