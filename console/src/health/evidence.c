@@ -172,6 +172,10 @@ static CH_WAITS void shards_ask(struct inquiry *q)
         if (shards.lists[i] && shards.lists[i]->shards <= SHARDS_MAX &&
             shards.lists[i]->shards > shards.count)
             shards.count = shards.lists[i]->shards;
+    const char **zones = BASE_NEW_ARRAY(q->arena, const char *, shards.servers.count);
+    for (size_t i = 0; i < shards.servers.count; i++)
+        zones[i] = q->cell->name;
+    q->seen.zones = console_zones_sum(shards.lists, zones, shards.servers.count, q->arena);
     shards.end = ch_in(q->cell->env, CONSOLE_PROCESS_PATIENCE);
     ch_gather_many("ask shards", shards.count ? SHARDS_AT_ONCE : 1, shards_run, &shards);
     for (size_t i = 0; i < shards.servers.count; i++)

@@ -7,6 +7,7 @@
 
 #include "backup/schedule.h"
 #include "console/health.h"
+#include "console/zones.h"
 #include "strata/chassis/v1/process.strata.h"
 #include "strata/queryapi/v1/indexes.strata.h"
 
@@ -69,6 +70,7 @@ struct console__evidence {
     const console_blocks *blocks;
     struct console__group *groups;
     size_t group_count;
+    struct console_zones zones; /* as this cell's txservers see them */
     struct bak_plan backups;
     const char *backups_unread; /* why */
     const CONSOLE_PB(GetHeatReply) * heat;

@@ -133,6 +133,16 @@ static void group_judge(struct verdict *v, const struct console__group *group)
             .under = console__outage(v));
 }
 
+static void zone_judge(struct verdict *v, const struct console_zone *zone)
+{
+    if (zone->copying)
+        SAY(v, "zone_copying", WARNING, zone->name,
+            TEXT(v, "zone %s is still copying (%s)", zone->name,
+                 console_zone_progress(&v->seen->zones, zone, v->arena)),
+            "it is new or was away for too long, and cannot take another zone's place yet",
+            "strata zones", "machines");
+}
+
 static void blocks_judge(struct verdict *v, const console_blocks *blocks)
 {
     uint64_t lost = blocks->n_blocks_by_replicas ? blocks->blocks_by_replicas[0] : 0;
@@ -216,6 +226,8 @@ void console__judge_parts(struct verdict *v)
             silence_judge(v, &seen->census.processes[i]);
     for (size_t i = 0; i < seen->group_count; i++)
         group_judge(v, &seen->groups[i]);
+    for (size_t i = 0; i < seen->zones.count; i++)
+        zone_judge(v, &seen->zones.at[i]);
     if (seen->blocks) {
         blocks_judge(v, seen->blocks);
         v->status->durability = durability_of(v, seen->blocks);

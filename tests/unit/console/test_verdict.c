@@ -127,6 +127,29 @@ Test(verdict, a_dead_machine_is_one_message)
     cr_assert(!status->durability->disks_may_fail && !status->durability->machines_may_fail);
 }
 
+Test(verdict, a_zone_copies_until_the_newest_member_of_each_shard_says_that_it_is_complete)
+{
+    static const char list[] =
+        "{'shards':2,'kept':[{'index':5,'zones':[{'name':'a','complete':true},"
+        "{'name':'c','complete':true}]},{'shard':1,'index':%d,'copiedRows':%d,'copiedBytes':%d,"
+        "'zones':[{'name':'a','complete':true},{'name':'c','complete':%s}]}]}";
+    const char *const zones[] = { "a", "c", "c", "c" };
+    Strata__Txlayer__V1__ListShardsReply *lists[] = {
+        PARSE(txlayer__v1__list_shards_reply, list, 7, 0, 0, "true"), NULL, /* it does not answer */
+        PARSE(txlayer__v1__list_shards_reply, list, 9, 40, 3 << 19, "false"),
+        PARSE(txlayer__v1__list_shards_reply, "{'shards':2,'kept':[{},{'shard':1}]}"), /* 1.1.0 */
+    };
+
+    well_cell(3);
+    seen.zones = console_zones_sum(lists, zones, 4, &arena);
+    EXPECT(WELL " zone_copying");
+    cr_assert(is(status->messages[0]->text, "zone c is still copying (1 of 2 shards complete, 40 "
+                                            "rows (1.5 MiB) of the others copied)"));
+    lists[0]->kept[1]->index = 10;
+    seen.zones = console_zones_sum(lists, zones, 4, &arena);
+    EXPECT(WELL);
+}
+
 Test(verdict, two_machines_need_a_third)
 {
     well_cell(2);
