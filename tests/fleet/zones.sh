@@ -43,10 +43,28 @@ on 1 "$strata" up
 load_stop
 eventually client check "$net.1"
 
-step "a key that one zone deletes is refused in the other; a zone is given up"
+step "a key that one zone deletes is refused in the other"
 says '^north/.* shop ' "$strata" --context south key list
 "$strata" --context north key delete "$(node -p 'require("./web.json").private_key_id')"
 eventually refused UNAUTHENTICATED client digest "$net.2"
+
+step "the first zone is lost for good, removed and replaced"
+north_begin() {
+  host_kill 1
+  rm -rf h1 config/strata/contexts/north
+  on 1 "$strata" cell init --advertise "$net.1" --name north "$@"
+  context_join 1 anna
+}
+north_begin
+refused 'knows another zone of the name north' "$strata" zones connect north south tower
+for zone in south tower; do "$strata" --context $zone zone remove north --yes; done
+refused 'a system of their own' "$strata" zones connect north south tower
+north_begin --zone-of tower
+"$strata" zones connect north south tower
+eventually voting
+eventually says '^shard-0 +north' "$strata" shards move shard-0 north/txserver/0
+
+step "a zone is given up"
 for zone in north south; do "$strata" --context $zone zone remove tower --yes; done
 eventually bash -c "! grep tower h1/credentials/roster h2/credentials/roster"
 ! "$strata" shards | grep tower || fail "the witness is still a member"

@@ -9,6 +9,7 @@
 #include <string.h>
 
 #include "fleet.h"
+#include "zones/shards.h"
 
 enum {
     DOWN_MS = 15000,
@@ -153,6 +154,18 @@ static CH_WAITS BASE_MUST_CHECK struct base_status need_find(struct cli *cli, co
     return BASE_STATUS_OK;
 }
 
+/* Warns if the zone may stop without the machine, and no other zone can take its place. */
+static CH_WAITS void zone_warn(struct cli *cli, const char *name)
+{
+    const char *need = NULL;
+
+    if ((!*cli->cell.zones && !cli_is_fleet(cli)) || !cli_copies_need(cli, cli->cell.cell))
+        return;
+    if (cli->cell.machine_count == 1 || base_status_drop(need_find(cli, name, &need)) != BASE_OK ||
+        need)
+        cli_copies_warn(cli->cell.cell);
+}
+
 static CH_WAITS int maintenance(struct cli *cli, const char *name, const char *text, bool yes)
 {
     int64_t ms = cli_seconds_parse(text) * 1000;
@@ -166,6 +179,7 @@ static CH_WAITS int maintenance(struct cli *cli, const char *name, const char *t
     status = need_find(cli, name, &need);
     if (base_failed(status))
         return cli_fail(cli, status);
+    zone_warn(cli, name);
     if (need && !cli_agreed(yes, "%s, so the cell may not serve without %s", need, name))
         return CLI_FAILED;
     status = mode_set(cli, name, CLI_MACHINE(MAINTENANCE), (uint32_t)ms);
@@ -474,8 +488,10 @@ int cli_machine(struct cli *cli, int argc, char **argv)
                 what);
         return CLI_FAILED;
     }
-    if (strcmp(what, "stop") == 0)
+    if (strcmp(what, "stop") == 0) {
+        zone_warn(cli, name);
         return stop(cli, name, at_once);
+    }
     if (strcmp(what, "start") == 0)
         return start(cli, machine);
     if (strcmp(what, "cordon") == 0 || strcmp(what, "uncordon") == 0)

@@ -61,6 +61,17 @@ size_t cli_txservers_ask(struct cli *cli, struct cli_txserver **servers)
     return finding.all.count;
 }
 
+const char *cli_zone_of(struct cli *cli, const char *target)
+{
+    return base_arena_printf(&cli->arena, "%.*s", (int)strcspn(target + 1, "/"), target + 1);
+}
+
+struct base_status cli_shards_founded(struct cli *cli)
+{
+    return cli_name_set(cli, base_arena_printf(&cli->arena, "/%s/groups/txserver", cli->cell.cell),
+                        BASE_BYTES_LIT("founded in another zone"));
+}
+
 /* Adds the server to the shard's group, if it may be a member. */
 static void candidate_add(struct cli_group *shard, size_t index, const struct cli_txserver *server)
 {
@@ -145,13 +156,20 @@ struct base_status cli_shards_leave(struct cli *cli, const char *zone)
     for (size_t i = 0; i < count; i++)
         if (shards[i].told->n_members == 0)
             return base_status_make(BASE_UNAVAILABLE, "no member of %s answers", shards[i].name);
-    for (size_t i = 0; i < count; i++)
+    BASE_TRY(cli_copies_check(cli, zone));
+    for (size_t i = 0; i < count; i++) {
+        const struct cli_member *leader = cli_group_leader(&shards[i]);
+
+        /* A leader's own zone stays complete, but any other may have fallen behind meanwhile. */
+        if (i > 0 && leader && strncmp(leader->target, prefix, strlen(prefix)) == 0)
+            BASE_TRY(cli_copies_check(cli, zone));
         for (size_t k = 0; k < shards[i].told->n_members; k++) {
             const char *target = cli_str(cli, shards[i].told->members[k]->member->target);
 
             if (strncmp(target, prefix, strlen(prefix)) == 0)
                 BASE_TRY(cli_group_remove(cli, &shards[i], target));
         }
+    }
     return left_check(cli, prefix);
 }
 
@@ -215,6 +233,8 @@ static CH_WAITS int show(struct cli *cli)
         cli_table_row(&table, cells);
     }
     cli_table_print(&table, stdout);
+    if (cli_has_zones(cli) || cli_is_fleet(cli) || *cli->cell.zones)
+        cli_copies_print(cli);
     return CLI_OK;
 }
 

@@ -16,6 +16,24 @@ struct cli_txserver {
 /* Asks the txservers of all zones what they keep. The array lives in cli->arena. */
 size_t cli_txservers_ask(struct cli *cli, struct cli_txserver **servers) CH_WAITS;
 
+/* "zone-b" of "/zone-b/txserver/1". */
+const char *cli_zone_of(struct cli *cli, const char *target);
+/* Says in the names of this cell that the shards exist. Then none of its txservers founds them
+ * anew when the cell becomes the first zone (consensus/tasks.h). */
+struct base_status cli_shards_founded(struct cli *cli) CH_WAITS BASE_MUST_CHECK;
+
+/* ---- copies.c: which zones have all rows ---- */
+/* Prints a line for each zone that is still copying. */
+void cli_copies_print(struct cli *cli) CH_WAITS;
+/* Whether the zone lacks rows. False as well when nobody says. */
+bool cli_copies_lack(struct cli *cli, const char *zone) CH_WAITS;
+/* Fails unless another zone answers, and is known to have all rows. */
+struct base_status cli_copies_check(struct cli *cli, const char *zone) CH_WAITS BASE_MUST_CHECK;
+/* Whether the zone has rows that no other zone can serve. False as well when nobody says. */
+bool cli_copies_need(struct cli *cli, const char *zone) CH_WAITS;
+/* Says on stderr what follows when such a zone is away. */
+void cli_copies_warn(const char *zone);
+
 /* ---- plan.c: strata shards servers N, strata shards add N ---- */
 struct base_status cli_shards_spread(struct cli *cli, unsigned servers) CH_WAITS BASE_MUST_CHECK;
 struct base_status cli_shards_add(struct cli *cli, unsigned more) CH_WAITS BASE_MUST_CHECK;

@@ -1,17 +1,20 @@
 /* trust.c: zones that are fleets. Each has its own authority and its own administrators.
  *
  * `strata zones connect` needs a context for each of them. It gives every zone the authority and
- * the roster of every other one. From then on their clustermasters keep these up to date. */
+ * the roster of every other one. From then on their clustermasters keep these up to date.
+ *
+ * Each zone has a setting that names the first zone. A cell that names itself founds shards, unless
+ * its names say that they exist. So exactly one zone of a system names itself. */
 #include <string.h>
 
 #include "chassis/naming.h"
 #include "chassis/zones.h"
 #include "fleet/fleet.h"
-#include "group.h"
+#include "shards.h"
 
 struct zone {
     const char *dir, *name;
-    const char *first; /* the zone that founded its system */
+    const char *first; /* of its system; for a new zone, that of --zone-of */
     struct base_bytes authority;
     struct ch_roster roster;
 };
@@ -22,6 +25,18 @@ static CH_WAITS struct base_status zones_read(struct cli *cli, struct ch_zone **
     return ch_zones_read(cli->env,
                          base_arena_printf(&cli->arena, "%s/zones", cli_credentials_dir(cli)),
                          &cli->arena, zones, count);
+}
+
+static CH_WAITS struct base_status first_set(struct cli *cli, const char *zone)
+{
+    return cli_name_set(cli,
+                        base_arena_printf(&cli->arena, "/%s/settings/first-zone", cli->cell.cell),
+                        base_bytes_str(zone));
+}
+
+static const char *authority_path(struct cli *cli, const char *zone)
+{
+    return base_arena_printf(&cli->arena, "/%s/trust/%s/authority", cli->cell.cell, zone);
 }
 
 /* ---- connect ---- */
@@ -63,18 +78,12 @@ static CH_WAITS struct base_status trust(struct cli *cli, const struct zone *oth
                                                     holder->identity.name),
                                   base_bytes_str(ch_holder_text(holder, arena))));
     }
-    return cli_name_set(cli, base_arena_printf(arena, "%s/authority", folder), other->authority);
+    return cli_name_set(cli, authority_path(cli, other->name), other->authority);
 }
 
-/* Each zone must trust each other one, and all must have the same log. */
+/* Each zone must trust each other one. */
 static struct base_status system_check(const struct zone *zones, int count, const struct zone *zone)
 {
-    if (strcmp(zone->first, zones[0].first) != 0)
-        return base_status_make(BASE_FAILED_PRECONDITION,
-                                "the first zone of %s is %s, but that of %s is %s. A new zone "
-                                "begins with strata cell init --zone-of %s",
-                                zones[0].name, zones[0].first, zone->name, zone->first,
-                                zones[0].first);
     for (size_t i = 0; i <= zone->roster.count; i++) {
         const char *known =
             i < zone->roster.count ? zone->roster.holders[i].identity.cell : zone->first;
@@ -89,22 +98,65 @@ static struct base_status system_check(const struct zone *zones, int count, cons
     return BASE_STATUS_OK;
 }
 
+/* All zones must have the same log: that of the only one that names itself as the first. */
+static struct base_status first_find(const struct zone *zones, int count, const struct zone **first)
+{
+    *first = NULL;
+    for (const struct zone *zone = zones; zone < zones + count; zone++) {
+        if (strcmp(zone->first, zone->name) != 0)
+            continue;
+        if (*first)
+            return base_status_make(BASE_FAILED_PRECONDITION,
+                                    "%s and %s each have a system of their own. A new zone begins "
+                                    "with strata cell init --zone-of and a zone of the system",
+                                    (*first)->name, zone->name);
+        *first = zone;
+    }
+    return *first ? BASE_STATUS_OK
+                  : base_status_make(BASE_FAILED_PRECONDITION,
+                                     "each of these zones waits for another one. If a zone was "
+                                     "lost, give strata zone remove in all others first");
+}
+
+/* A new cell with the name of a lost zone has neither its rows nor its log. */
+static CH_WAITS struct base_status same_check(struct cli *cli, const struct zone *other)
+{
+    struct base_bytes known;
+
+    BASE_TRY(cli_name_get(cli, authority_path(cli, other->name), &known));
+    if (known.len == 0 || base_bytes_eq(known, other->authority))
+        return BASE_STATUS_OK;
+    return base_status_make(BASE_FAILED_PRECONDITION,
+                            "%s knows another zone of the name %s; give strata zone remove %s in "
+                            "all other zones first",
+                            cli->cell.cell, other->name, other->name);
+}
+
 static CH_WAITS struct base_status zones_connect(struct cli *cli, int count, char **contexts)
 {
     struct zone zones[CLI_ZONES_MAX];
+    const struct zone *first;
 
     for (int i = 0; i < count; i++)
         BASE_TRY(base_status_wrap(zone_ask(cli, contexts[i], &zones[i]), "%s", contexts[i]));
     for (int i = 0; i < count; i++)
         BASE_TRY(system_check(zones, count, &zones[i]));
+    BASE_TRY(first_find(zones, count, &first));
     for (int i = 0; i < count; i++) {
         BASE_TRY(cli_cell_enter(cli, zones[i].dir));
+        for (int k = 0; k < count; k++)
+            if (k != i)
+                BASE_TRY(same_check(cli, &zones[k]));
+    }
+    for (int i = 0; i < count; i++) {
+        BASE_TRY(cli_cell_enter(cli, zones[i].dir));
+        BASE_TRY(base_status_wrap(first_set(cli, first->name), "%s", contexts[i]));
         for (int k = 0; k < count; k++)
             if (k != i)
                 BASE_TRY(base_status_wrap(trust(cli, &zones[k]), "%s", contexts[i]));
         BASE_TRY(cli_cell_refresh(cli));
     }
-    printf("%d zones trust each other. New ones copy the data now; strata shards shows how far "
+    printf("%d zones trust each other. New ones copy the data now; strata zones shows how far "
            "they are\n",
            count);
     if (count == 2)
@@ -165,10 +217,33 @@ int cli_zones_of_fleet(struct cli *cli)
                       (const char *[]){ zones[i].name, zones[i].masters,
                                         cli_shards_led(cli, shards, shard_count, zones[i].name) });
     cli_table_print(&table, stdout);
+    cli_copies_print(cli);
     return CLI_OK;
 }
 
 /* ---- remove ---- */
+
+/* The first zone has left the shards. Each other zone chooses the same successor by itself: of the
+ * zones with data, the one whose name sorts first. */
+static CH_WAITS struct base_status first_replace(struct cli *cli, const char *gone)
+{
+    struct cli_group *shards;
+    const char *next = NULL;
+    size_t count = cli_shards_ask(cli, &shards);
+
+    for (size_t i = 0; count && cli_group_leader(shards) && i < shards->told->n_members; i++) {
+        const CON_PB(Member) *member = shards->told->members[i]->member;
+        const char *zone = cli_zone_of(cli, cli_str(cli, member->target));
+
+        if (!member->witness && strcmp(zone, gone) != 0 && (!next || strcmp(zone, next) < 0))
+            next = zone;
+    }
+    if (!next)
+        return base_status_make(BASE_UNAVAILABLE,
+                                "shard-0 has no leader now; give the command again");
+    BASE_TRY(cli_shards_founded(cli));
+    return first_set(cli, next);
+}
 
 static CH_WAITS struct base_status distrust(struct cli *cli, const char *zone)
 {
@@ -179,14 +254,13 @@ static CH_WAITS struct base_status distrust(struct cli *cli, const char *zone)
     if (!ch_zone_find(zones, count, zone))
         return base_status_make(BASE_NOT_FOUND, "there is no zone %s; strata zones lists them",
                                 zone);
-    if (strcmp(zone, zones[0].name) == 0)
-        return base_status_make(BASE_FAILED_PRECONDITION, "%s is the first zone, and stays", zone);
     if (strcmp(zone, cli->cell.cell) == 0)
         return base_status_make(BASE_FAILED_PRECONDITION,
                                 "give this command in the zones that stay");
     BASE_TRY(cli_shards_leave(cli, zone));
-    BASE_TRY(cli_name_delete(
-        cli, base_arena_printf(&cli->arena, "/%s/trust/%s/authority", cli->cell.cell, zone)));
+    if (strcmp(zone, zones[0].name) == 0)
+        BASE_TRY(first_replace(cli, zone));
+    BASE_TRY(cli_name_delete(cli, authority_path(cli, zone)));
     printf("%s no longer trusts %s%s\n", cli->cell.cell, zone,
            count > 2 ? "; give this command in each other zone too" : "");
     return BASE_STATUS_OK;

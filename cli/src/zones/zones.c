@@ -15,13 +15,15 @@
 #include "fleet/fleet.h"
 #include "group.h"
 #include "relay.h"
+#include "shards.h"
 
-enum { DELAY_MS_MAX = 10000, RELAY_STOP_MS = 5000 };
+enum { DELAY_MS_MAX = 10000, RELAY_STOP_MS = 5000, COPY_MS = 10000, COPY_POLL_MS = 200 };
 
 struct system {
     struct cli *cli;
     struct ch_zone *zones;
     size_t count;
+    size_t old_count;        /* before `up` added zones */
     struct relay_plan relay; /* has the same zones */
 };
 
@@ -350,6 +352,7 @@ static struct base_status zones_plan(struct system *system, size_t wanted)
         zones[i].via = relay->address;
     }
     system->zones = zones;
+    system->old_count = system->count;
     system->count = system->relay.count = wanted;
     return BASE_STATUS_OK;
 }
@@ -378,6 +381,31 @@ static CH_WAITS struct base_status cell_prepare(struct system *system, size_t i,
     return status;
 }
 
+/* A zone whose folder is lost must not begin anew in its old place. The others would take its empty
+ * tables for complete, and as the first zone it would found the shards again. */
+static CH_WAITS struct base_status folders_check(struct system *system, const char *only)
+{
+    const char *lost = NULL;
+    bool begun = false; /* else an `up` was interrupted before it had made the folders */
+
+    for (size_t i = 0; i < system->count; i++) {
+        const char *name = system->zones[i].name;
+        struct cli cell = cell_open(system->cli, name);
+
+        if (!*cell.cell.zones && (!only || strcmp(name, only) == 0))
+            lost = name;
+        begun = begun || cell.cell.founded;
+        cell_close(&cell);
+    }
+    if (!lost || !begun)
+        return BASE_STATUS_OK;
+    return base_status_make(BASE_FAILED_PRECONDITION,
+                            "%s/cell.json cannot be read. If the zone is lost, start the others "
+                            "with strata zone start, and give strata zone remove %s. Then strata "
+                            "up --zones %zu makes a new one",
+                            cli_path(system->cli, lost), lost, system->count);
+}
+
 static CH_WAITS struct base_status system_plan(struct cli *cli, struct system *system,
                                                const struct cli_zones_wanted *wanted)
 {
@@ -388,6 +416,8 @@ static CH_WAITS struct base_status system_plan(struct cli *cli, struct system *s
                                   "--zone-delay %s: must be a time such as 30ms, at most %d ms",
                                   delay, DELAY_MS_MAX);
     if (!base_failed(status))
+        status = folders_check(system, NULL);
+    if (!base_failed(status))
         status = zones_plan(system, wanted->zones ? (size_t)wanted->zones : system->count);
     if (!base_failed(status))
         status = zones_write(cli, cli_path(cli, "zones"), system->zones, system->count);
@@ -396,6 +426,18 @@ static CH_WAITS struct base_status system_plan(struct cli *cli, struct system *s
     for (size_t i = 0; i < system->count && !base_failed(status); i++)
         status = cell_prepare(system, i, wanted->witness && i + 1 == system->count);
     return status;
+}
+
+/* Until the new zones are complete, the system depends on the old ones, or on its first. That takes
+ * a second or two when there are no rows. The command does not wait for a long copy. */
+static CH_WAITS void copies_wait(struct system *system, bool last_is_witness)
+{
+    struct cli *cli = system->cli;
+    ch_time deadline = ch_in(cli->env, COPY_MS * CH_MS);
+
+    for (size_t i = system->old_count; i + last_is_witness < system->count; i++)
+        while (cli_copies_lack(cli, system->zones[i].name) && cli_poll(cli, COPY_POLL_MS, deadline))
+            continue;
 }
 
 int cli_zones_up(struct cli *cli, const struct cli_zones_wanted *wanted, int argc, char **argv)
@@ -422,6 +464,7 @@ int cli_zones_up(struct cli *cli, const struct cli_zones_wanted *wanted, int arg
         return cli_fail(cli, status);
     if (!good)
         return CLI_FAILED;
+    copies_wait(&system, wanted->witness);
     printf("%zu zones are up (%.1f s)\n", system.count,
            (double)(ch_now(cli->env) - began) / (double)CH_S);
     return cli_zones(cli, 1, (char *[]){ "zones", NULL });
@@ -501,6 +544,7 @@ int cli_zones(struct cli *cli, int argc, char **argv)
     for (size_t i = 0; i < system.count; i++)
         zone_row(&system, i, &table, shards, shard_count);
     cli_table_print(&table, stdout);
+    cli_copies_print(cli);
     if (system.relay.delay_us > 0)
         printf("from zone to zone: %g ms\n", (double)system.relay.delay_us / 1000);
     if (!relay_runs(cli))
@@ -535,20 +579,43 @@ static CH_WAITS int zone_run(struct system *system, size_t i, int argc, const ch
     return CLI_OK;
 }
 
-/* Gives a zone up. Its folder is put aside: its Bigtable tables are nowhere else. The first zone
- * stays, because a system begins where its file begins (chassis/zones.h). */
+/* Before the first zone goes, another one takes its line in the file. It is one that has data,
+ * because the first zone adds shards. The caller writes the files. */
+static CH_WAITS struct base_status first_replace(struct system *system, size_t *at)
+{
+    for (size_t i = 1; i < system->count; i++) {
+        struct cli cell = cell_open(system->cli, system->zones[i].name);
+        bool takes = !cell.cell.witness && base_status_drop(cli_shards_founded(&cell)) == BASE_OK;
+        struct ch_zone zone = system->zones[i];
+        struct relay_zone relay = system->relay.zones[i];
+
+        cell_close(&cell);
+        if (!takes)
+            continue;
+        system->zones[i] = system->zones[0];
+        system->zones[0] = zone;
+        system->relay.zones[i] = system->relay.zones[0];
+        system->relay.zones[0] = relay;
+        *at = i;
+        return BASE_STATUS_OK;
+    }
+    return base_status_make(BASE_UNAVAILABLE,
+                            "no clustermaster of another zone with data answers; give the command "
+                            "again when one does");
+}
+
+/* Gives a zone up. Its folder is put aside: its Bigtable tables are nowhere else. */
 static CH_WAITS int zone_remove(struct system *system, size_t at, bool yes)
 {
     struct cli *cli = system->cli;
     const char *name = system->zones[at].name;
     struct base_status status;
 
-    if (at == 0)
-        return cli_fail(cli, base_status_make(BASE_FAILED_PRECONDITION,
-                                              "%s is the first zone, and stays", name));
     if (!cli_agreed(yes, "zone %s is given up for good, with its Bigtable tables", name))
         return CLI_FAILED;
     status = cli_shards_leave(cli, name); /* while it runs: of two zones both must agree */
+    if (!base_failed(status) && at == 0)
+        status = first_replace(system, &at);
     if (base_failed(status))
         return cli_fail(cli, status);
     if (zone_runs(cli, name) &&
@@ -592,11 +659,17 @@ int cli_zone(struct cli *cli, int argc, char **argv)
         fprintf(stderr, "strata: there is no zone %s; strata zones lists them\n", argv[2]);
         return CLI_FAILED;
     }
+    if ((is_cut || strcmp(what, "stop") == 0) && cli_copies_need(cli, argv[2]))
+        cli_copies_warn(argv[2]);
     if (strcmp(what, "stop") == 0)
         return zone_run(&system, at, at_once ? 2 : 1, (const char *const[]){ "down", "--kill" },
                         "down");
-    if (strcmp(what, "start") == 0)
-        return zone_run(&system, at, 1, (const char *const[]){ "up" }, "up");
+    if (strcmp(what, "start") == 0) {
+        struct base_status status = folders_check(&system, argv[2]);
+
+        return base_failed(status) ? cli_fail(cli, status)
+                                   : zone_run(&system, at, 1, (const char *const[]){ "up" }, "up");
+    }
     if (strcmp(what, "remove") == 0)
         return zone_remove(&system, at, yes);
     if (is_cut || strcmp(what, "mend") == 0)

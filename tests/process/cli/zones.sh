@@ -38,7 +38,7 @@ silent zone-b /zone-a/echo/0 "zone-a is down"
 shows 'zone zone-a is up' zone start zone-a
 answers zone-b /zone-a/echo/0 "it was started again"
 shows '2 zones are up' up
-"$strata" zone remove zone-a 2>/dev/null && fail "the first zone is given up"
+refuses 'no txserver' zone remove zone-a --yes
 shows '2 zones are down' down
 rm -r "$STRATA_SOCKETS" # as after a reboot, when it is in /tmp
 shows '2 zones are up' up

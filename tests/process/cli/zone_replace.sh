@@ -1,0 +1,56 @@
+#!/usr/bin/env bash
+# The last zone with all rows stays. Any other can be removed and replaced, also the first.
+#   zone_replace.sh STRATA
+set -uo pipefail
+strata=$(readlink -f "$1") dir=$(mktemp -d "${TMPDIR:-/tmp}/strata-zone-replace-XXXXXX")
+export STRATA_DIR=$dir/system STRATA_SOCKETS=$dir/system/sockets STRATA_JOBS_DIR=$dir/jobs
+# shellcheck source=tests/process/cli/expect.sh
+. "$(dirname "$0")/expect.sh"
+
+up() { "$strata" up --zones 3 --machines 1 --datastore-port 0 --bigtable-port 0 || exit 1; }
+all_complete() {
+  local end=$((SECONDS + 60))
+  while [[ $("$strata" zones) == *copying* ]]; do
+    ((SECONDS < end)) || { fail "a zone copies for ever"; exit 1; }
+    sleep 0.2
+  done
+}
+
+cp -r "$(dirname "$strata")/jobs" "$dir/jobs"
+echo 'args: [--behind-bytes=256KiB]' >>"$dir/jobs/txserver.yaml"
+up
+"$strata" put City/Bern '{"canton": "BE"}' || fail "no write"
+all_complete
+
+said=$("$strata" zone stop zone-a -9 2>&1)
+[[ $said == *warning* ]] && fail "two complete zones are left, but: $said"
+text=$(head -c 75000 /dev/urandom | base64 -w0)
+for i in 1 2 3 4; do "$strata" put "Blob/$i" "{\"text\": \"$text\"}" || fail "no write"; done
+soon 'zone zone-a is still copying: 3 of 4 shards complete' zones
+shows 'zone zone-a is still copying' shards
+shows 'warning: zone zone-a is still copying' status --zone zone-b
+
+"$strata" zone stop zone-c
+refuses 'zone-a is still copying' zone remove zone-b --yes
+refuses 'zone-c does not answer' zone remove zone-b --yes
+shows 'warning: no other zone' machine maintenance m1 --zone zone-b
+shows 'gets tasks again' machine uncordon m1 --zone zone-b
+shows 'warning: no other zone' zone cut zone-b
+"$strata" zone mend zone-b
+"$strata" zone start zone-c
+soon BE get City/Bern
+
+rm -r "$STRATA_DIR/zone-a"
+refuses 'strata zone remove zone-a' up
+refuses 'strata zone remove zone-a' zone start zone-a
+
+# The next zone becomes the first. Its txservers must not take the system for a new one.
+shows 'zone zone-a is given up' zone remove zone-a --yes
+shows /zone-b/groups/txserver names --zone zone-b
+shows shard-4 shards add 1
+up
+soon 'shard-4 .*zone-a/txserver/0' shards
+all_complete
+"$strata" zone stop zone-b -9
+soon BE get City/Bern --zone zone-a
+exit "$failed"
