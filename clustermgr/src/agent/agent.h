@@ -136,6 +136,9 @@ ch_fiber_fn clu__agent_task_fiber; /* a task's life: start or adopt, watch, rest
 /* ---- agent_spawn.c: the process of a task ---- */
 struct base_status clu__agent_spawn(struct clu_agent_task *task,
                                     struct clu_agent_run *run) CH_WAITS BASE_MUST_CHECK;
+/* Makes `folder` the one of the pin with the number `data`. Moves a stale one aside, and logs it. */
+struct base_status clu__agent_folder_claim(struct ch_env *env, const char *folder, uint64_t data,
+                                           struct base_arena *arena) CH_WAITS BASE_MUST_CHECK;
 /* Reads the port file. While there is none: OK, and task->endpoint stays "". */
 struct base_status clu__agent_ports_read(struct clu_agent_task *task) CH_WAITS BASE_MUST_CHECK;
 char *clu__agent_log_path(struct clu_agent_task *task, struct base_arena *arena);

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "agent.h"
+#include "chassis/event.h"
 
 struct places {
     const char *program, *disk, *data_dir, *port_file, *log;
@@ -117,28 +118,42 @@ static const char **environment_make(const struct clu_agent_task *task, struct b
     return environment;
 }
 
-/* A pinned task may have been on this machine before, have left for good, and now come back. Then
- * others have replaced what it kept here, and it must begin with an empty folder. FOLDER.data has
- * the number of what the folder holds. */
 static CH_WAITS struct base_status stale_put_aside(struct ch_env *env, const char *folder,
                                                    uint64_t data, struct base_arena *arena)
 {
-    const char *path = base_arena_printf(arena, "%s.data", folder);
-    const char *wanted = base_arena_printf(arena, "%" PRIu64 "\n", data);
-    struct base_buf has = { 0 };
-    struct base_status status = ch_file_read_all(env, path, 64, &has);
-    bool same = !base_failed(status) && base_bytes_eq_str(base_buf_bytes(&has), wanted);
+    const char *aside = base_arena_printf(arena, "%s.before-%" PRIu64, folder, data);
+    struct base_status status = ch_file_rename(env, folder, aside);
 
-    base_buf_free(&has);
-    if (same || (base_failed(status) && status.code != BASE_NOT_FOUND))
-        return status;
-    base_status_free(&status);
-    status = base_status_unless(
-        ch_file_rename(env, folder, base_arena_printf(arena, "%s.before-%" PRIu64, folder, data)),
-        BASE_NOT_FOUND);
     if (!base_failed(status))
-        status = ch_dir_make(env, folder);
-    return base_failed(status) ? status : ch_file_write_all(env, path, base_bytes_str(wanted));
+        ch_event(env, CH_LOG_WARN,
+                 "moved %s to %s: its task had left this machine for good, and now begins with an "
+                 "empty directory",
+                 folder, aside);
+    return base_status_unless(status, BASE_NOT_FOUND);
+}
+
+/* A pinned task may have been on this machine before, have left for good, and now come back. Then
+ * others have replaced what it kept here, and it must begin with an empty folder. FOLDER.data has
+ * the number of what the folder holds. Numbers only grow, so only a smaller one proves that the
+ * folder is stale. A folder without a number is the task's own: it is from before the task had a
+ * pin, or from a version that did not number pins. */
+struct base_status clu__agent_folder_claim(struct ch_env *env, const char *folder, uint64_t data,
+                                           struct base_arena *arena)
+{
+    const char *path = base_arena_printf(arena, "%s.data", folder);
+    struct base_buf text = { 0 };
+    struct base_status status = ch_file_read_all(env, path, 64, &text);
+    uint64_t has = strtoull(base_bytes_cstr(arena, base_buf_bytes(&text)), NULL, 10);
+
+    base_buf_free(&text);
+    BASE_TRY(base_status_unless(status, BASE_NOT_FOUND));
+    if (has >= data)
+        return BASE_STATUS_OK;
+    if (has > 0)
+        BASE_TRY(stale_put_aside(env, folder, data, arena));
+    BASE_TRY(ch_dir_make(env, folder));
+    return ch_file_write_all(env, path,
+                             base_bytes_str(base_arena_printf(arena, "%" PRIu64 "\n", data)));
 }
 
 static CH_WAITS struct base_status folders_make(struct clu_agent *agent,
@@ -147,7 +162,7 @@ static CH_WAITS struct base_status folders_make(struct clu_agent *agent,
 {
     BASE_TRY(clu__agent_disk_check(agent, places->disk));
     if (data > 0)
-        BASE_TRY(stale_put_aside(agent->env, places->data_dir, data, arena));
+        BASE_TRY(clu__agent_folder_claim(agent->env, places->data_dir, data, arena));
     BASE_TRY(ch_dir_make(agent->env, places->data_dir));
     BASE_TRY(ch_dir_make(agent->env, base_arena_printf(arena, "%s/run", agent->dir)));
     BASE_TRY(ch_dir_make(agent->env, base_arena_printf(arena, "%s/logs", agent->dir)));
