@@ -4,7 +4,8 @@
  * 1. A task is placed only on a machine that is up and open, meets the job's hard constraints, and
  * has the resources free.
  * 2. No two tasks of a distinct_machines job share a machine.
- * 3. A pinned task that was placed once is placed nowhere else.
+ * 3. A pinned task that was placed once is placed nowhere else. A task whose job became pinned later
+ * gets its pin when it restarts for that.
  * 4. A task on a machine that is up stays there, unless the machine is drained: nothing moves for a
  * better score. A task on a machine in maintenance stays in any case.
  * 5. At most moves_max tasks leave dead or drained machines in a pass, because a partition looks
@@ -405,7 +406,7 @@ static void pinned_consider(struct pass *pass, size_t task)
         decide(pass, CLU_WAIT, task, view->machine,
                base_arena_printf(pass->arena,
                                  "waits for machine %s, which has its data and is unreachable",
-                                 view->pin_name));
+                                 pass->view->machines[view->machine].name));
         return;
     }
     if (view->pin != CLU_NONE)
@@ -429,7 +430,9 @@ static void task_consider(struct pass *pass, size_t task)
     if (is_settled(pass, task))
         return;
     job_count(pass, task);
-    if (job->pinned && view->pin_name) {
+    bool lost = view->machine != CLU_NONE && !pass->view->machines[view->machine].up;
+
+    if (job->pinned && (view->pin_name || lost)) {
         pinned_consider(pass, task);
         return;
     }
@@ -451,6 +454,28 @@ static void task_consider(struct pass *pass, size_t task)
             pass->view->machines[view->machine].up ? "drained" : "unreachable", reason);
     }
     task_place(pass, task, machine, reason);
+}
+
+/* Only a placement makes a pin. So a task that lacks its pin is placed again where it is, or on a
+ * machine of its own if its job asks for that: afterwards it could not move. */
+static void task_advance(struct pass *pass, size_t task)
+{
+    const struct clu_view_task *view = &pass->view->tasks[task];
+    const struct clu_view_job *job = &pass->view->jobs[view->job];
+    const char *reason = "restarted for its job's new specification", *why_there = NULL;
+    int32_t other = CLU_NONE;
+
+    if (!job->pinned || view->pin_name || pass->view->machines[view->machine].mode != CLU_OPEN) {
+        decide(pass, CLU_ADVANCE, task, view->machine, reason);
+        return;
+    }
+    job_count(pass, task);
+    if (job->distinct_machines && pass->on_machine[view->machine] > 1)
+        other = machine_pick(pass, job, &why_there);
+    if (other == CLU_NONE)
+        decide(pass, CLU_PLACE, task, view->machine, reason);
+    else
+        task_place(pass, task, other, why_there);
 }
 
 /* Invariant 6. */
@@ -477,8 +502,7 @@ static void generations_advance(struct pass *pass)
             continue;
         task = &view->tasks[behind[job] - 1];
         if (view->machines[task->machine].up && others_available(pass, task))
-            decide(pass, CLU_ADVANCE, behind[job] - 1, task->machine,
-                   "restarted for its job's new specification");
+            task_advance(pass, behind[job] - 1);
     }
 }
 

@@ -340,6 +340,34 @@ Test(schedule, a_task_is_released_only_when_another_machine_has_room)
     cell_free(cell);
 }
 
+Test(schedule, tasks_get_pins_when_their_job_becomes_pinned)
+{
+    /* Otherwise they would leave their data behind when their machine is away. Two that share a
+     * machine are separated first, if the job asks for that. */
+    struct cell *cell = cell_new();
+
+    machine_add(cell, "a", 1000);
+    struct clu_view_job *job = job_add(cell, 10, 2);
+
+    schedule(cell);
+    apply(cell);
+    machine_add(cell, "b", 1000);
+    job->pinned = job->distinct_machines = true;
+    job->generation++;
+    cell->machines[0].up = false;
+    schedule(cell);
+    cr_assert_eq(kinds(cell, CLU_PLACE), 0, "they wait, although they have no pins yet");
+    cell->machines[0].up = true;
+    for (int round = 0; round < 2; round++) {
+        cell->tasks[0].available = cell->tasks[1].available = true;
+        schedule(cell);
+        cr_assert_eq(kinds(cell, CLU_PLACE), 1, "one at a time");
+        apply(cell);
+    }
+    cr_assert(cell->tasks[0].pin == 1 && cell->tasks[1].pin == 0);
+    cell_free(cell);
+}
+
 Test(schedule, pinned_tasks_wait_for_their_machine)
 {
     /* A task whose data is on a machine's disk never starts elsewhere with an empty disk: it
