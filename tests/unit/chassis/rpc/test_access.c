@@ -82,6 +82,8 @@ static struct ch_method methods[] = {
     { .path = "/strata.clustermgr.v1.Cell/SubmitJob" },
     { .path = "/strata.txlayer.v1.TxLayer/Commit" },
     { .path = "/strata.clustermgr.v1.Roster/Join" },
+    { .path = "/strata.chassis.v1.Names/List" },
+    { .path = "/strata.chassis.v1.Names/Set" },
 };
 enum { METHODS = sizeof(methods) / sizeof(methods[0]) };
 
@@ -109,14 +111,21 @@ static CH_WAITS void each_caller(struct echo *t)
         const char *who;
         int codes[METHODS];
     } callers[] = {
-        { "machine", { ALLOWED, BASE_PERMISSION_DENIED, ALLOWED, ALLOWED } },
-        { "admin", { ALLOWED, ALLOWED, ALLOWED, ALLOWED } },
-        { "zone", { BASE_PERMISSION_DENIED, BASE_PERMISSION_DENIED, ALLOWED, ALLOWED } },
+        { "machine", { ALLOWED, BASE_PERMISSION_DENIED, ALLOWED, ALLOWED, ALLOWED, ALLOWED } },
+        { "admin", { ALLOWED, ALLOWED, ALLOWED, ALLOWED, ALLOWED, ALLOWED } },
+        { "zone",
+          { BASE_PERMISSION_DENIED, BASE_PERMISSION_DENIED, ALLOWED, ALLOWED, ALLOWED,
+            BASE_PERMISSION_DENIED } },
         { "stranger",
-          { BASE_UNAUTHENTICATED, BASE_UNAUTHENTICATED, BASE_UNAUTHENTICATED, ALLOWED } },
+          { BASE_UNAUTHENTICATED, BASE_UNAUTHENTICATED, BASE_UNAUTHENTICATED, ALLOWED,
+            BASE_UNAUTHENTICATED, BASE_UNAUTHENTICATED } },
         /* Their connections are refused. */
-        { "forger", { BASE_UNAVAILABLE, BASE_UNAVAILABLE, BASE_UNAVAILABLE, BASE_UNAVAILABLE } },
-        { "expired", { BASE_UNAVAILABLE, BASE_UNAVAILABLE, BASE_UNAVAILABLE, BASE_UNAVAILABLE } },
+        { "forger",
+          { BASE_UNAVAILABLE, BASE_UNAVAILABLE, BASE_UNAVAILABLE, BASE_UNAVAILABLE,
+            BASE_UNAVAILABLE, BASE_UNAVAILABLE } },
+        { "expired",
+          { BASE_UNAVAILABLE, BASE_UNAVAILABLE, BASE_UNAVAILABLE, BASE_UNAVAILABLE,
+            BASE_UNAVAILABLE, BASE_UNAVAILABLE } },
     };
     struct ch_server_options options = { .address = "127.0.0.1:0" };
     struct ch_server *server;
@@ -135,6 +144,14 @@ static CH_WAITS void each_caller(struct echo *t)
             int code = try(t, ch_server_address(server), &methods[m]);
             cr_expect_eq(code, callers[i].codes[m], "%s calls %s: %d", callers[i].who,
                          methods[m].path, code);
+        }
+        /* The earlier name of a service has the same rules. */
+        for (size_t m = 0; m < 2; m++) {
+            struct ch_method alias = methods[METHODS - 2 + m];
+            alias.path = m ? "/strata.clustermgr.v1.Names/Set" : "/strata.clustermgr.v1.Names/List";
+            cr_expect_eq(try(t, ch_server_address(server), &alias),
+                         callers[i].codes[METHODS - 2 + m], "%s calls %s", callers[i].who,
+                         alias.path);
         }
     }
     unsetenv("STRATA_CREDENTIALS"); /* without TLS */
