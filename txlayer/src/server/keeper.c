@@ -7,6 +7,7 @@
  * that another member is preferred to hands the shard over after a while. */
 #include "chassis/event.h"
 #include "lanes.h"
+#include "old_log.h"
 #include "server.h"
 #include "chassis/log.h"
 #include "chassis/trouble.h"
@@ -191,7 +192,7 @@ static void keep_shard(void *arg)
             (void)!ch_cond_wait(&shard->taken, CH_NEVER);
         else if (shard->term && !is_complete(shard, shard->zone))
             decline(shard);
-        else
+        else if (txn__old_log_apply(shard))
             serve_term(shard);
     }
 }

@@ -7,6 +7,7 @@
 
 #include "chassis/log.h"
 #include "chassis/usage.h"
+#include "old_log.h"
 
 enum { HANDOVER_MS = 1000, JOIN_LOOK_MS = 50 };
 
@@ -154,6 +155,8 @@ static CH_WAITS struct base_status ensure_tables(struct txn__server *server)
         struct base_status status =
             txn__tables_ensure(&server->tables, server->config->instance,
                                ch_in(server->env, TXN__TABLE_CALL_MS * CH_MS));
+        if (!base_failed(status))
+            status = txn__old_log_find(server, ch_in(server->env, TXN__TABLE_CALL_MS * CH_MS));
         if (!base_failed(status))
             return status;
         ch_warn(server->env, "create the table: %s", base_status_text(&status));

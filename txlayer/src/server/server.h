@@ -27,6 +27,7 @@ struct txn__server {
     uint32_t shard_count;
     struct ch_gate gate;
     char *data_dir;
+    bool has_old_log;         /* old_log.h */
     struct ch_done may_serve; /* the data table exists */
 };
 
