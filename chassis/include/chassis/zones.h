@@ -1,6 +1,6 @@
 /* chassis/zones.h: the zones of a system. A zone is a whole cell with masters and names of its own.
- * All zones know each other by a short text file, a line for each, the one that founded the system
- * first:
+ * All zones know each other by a short text file, a line for each, the one that founds and adds
+ * shards first:
  *
  *     zone-a 127.0.0.1:7340
  *     zone-b 127.0.1.1:7340,127.0.1.2:7340 via 127.0.0.1:7391
