@@ -127,8 +127,9 @@ BED_TEST(a_build_goes_on_after_restarts)
 {
     put(t, "", 700, NUMBER);
     put(t, "far", 700, NUMBER);
-    bed_call(t, ADMIN_CREATE_INDEX, INDEX);
     t->store.scan_us = 11 * 1000000;
+    t->store.delay_us_max = 10; /* or the calls of a killed server would still succeed */
+    bed_call(t, ADMIN_CREATE_INDEX, INDEX);
     for (int i = 0; i < 10; i++) { /* no server lives long enough for all pages */
         bed_restart(t);
         pass(t, 1);
@@ -136,6 +137,8 @@ BED_TEST(a_build_goes_on_after_restarts)
         pass(t, 90);
     }
     t->store.scan_us = 0;
+    cr_assert_eq(count(t, "C"), 1400u);
+    pass(t, 100);
     build_is_whole(t, 1400);
 }
 
