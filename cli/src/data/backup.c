@@ -331,7 +331,7 @@ static bool take_words(struct backing *b, const struct verb *verb, int argc, cha
               (b->at ? AT : 0);
     if (part == (DATABASE | TABLE) || (b->options.as && !part) || (b->at && part != DATABASE))
         return false;
-    if (verb->run == abandon && !part)
+    if (strcmp(verb->name, "abandon") == 0 && !part)
         return false;
     return (has & ~verb->may_have) == verb->needs;
 }

@@ -76,7 +76,7 @@ static CH_WAITS struct txn_value read_row(const char *database, const char *key)
     return value;
 }
 
-static void (*story)(void) CH_WAITS_SLOT;
+static ch_fiber_fn *story;
 
 static void run_story(void *arg)
 {
@@ -89,7 +89,7 @@ static void run_story(void *arg)
     write_row(SHOP, "a", "before");
     write_row(BLOG, "a", "before");
     rest(5 * CH_S);
-    story();
+    story(NULL);
     bak_store_close(store);
     bak_cell_close(&cell);
     ch_server_stop(admin, soon());
@@ -97,7 +97,7 @@ static void run_story(void *arg)
     base_arena_free(&arena);
 }
 
-static void tell(void (*fn)(void) CH_WAITS_SLOT, size_t servers)
+static void tell(ch_fiber_fn *fn, size_t servers)
 {
     story = fn;
     run(run_story, servers, NULL);
@@ -169,8 +169,9 @@ static CH_WAITS uint64_t present_of(const char *database)
     return timestamp;
 }
 
-static CH_WAITS void half_restored(void)
+static void half_restored(void *arg)
 {
+    CH_FIBER_ENTRY();
     const char *source = back_up_two_chunks(), *name;
     struct bak_restore restore = {
         .options.database = SHOP, .as = COPY, .change = fail_at_z, .comes_last = begins_with_m
@@ -209,8 +210,9 @@ Test(backup_faults, a_half_restored_database_is_left_out_also_in_its_past)
     tell(half_restored, 1);
 }
 
-static CH_WAITS void half_cloned(void)
+static void half_cloned(void *arg)
 {
+    CH_FIBER_ENTRY();
     back_up_two_chunks();
     struct bak_restore clone = { .options = { .database = SHOP, .at = present_of(SHOP) },
                                  .as = COPY,
@@ -256,8 +258,9 @@ static CH_WAITS void lose_shard_2(void)
     rest(10 * CH_S);
 }
 
-static CH_WAITS void shard_lost(void)
+static void shard_lost(void *arg)
 {
+    CH_FIBER_ENTRY();
     const char *name;
     cr_assert_eq(txn__shard_of(base_bytes_str(inner_name(BLOG)), 4), 2);
     lose_shard_2();
@@ -282,8 +285,9 @@ Test(backup_faults, a_lost_shard_is_named_and_blocks_no_other)
 
 static ch_time after_move;
 
-static CH_WAITS void owner_lost(void)
+static void owner_lost(void *arg)
 {
+    CH_FIBER_ENTRY();
     world_raise_level(world);
     OK(txn_move(client, inner_name(USERS), base_bytes_str("f"), BASE_BYTES_EMPTY, 2, soon()));
     rest(after_move);
@@ -323,8 +327,9 @@ static CH_WAITS struct base_status check_age(const char *database, uint64_t age_
     return bak_time_check(env(), &cell, database, at, force, &ahead_us);
 }
 
-static CH_WAITS void dragged(void)
+static void dragged(void *arg)
 {
+    CH_FIBER_ENTRY();
     const char *const all[] = { USERS, SHOP, BLOG };
     const bak_manifest *usual = manifest_of(back_up(NULL));
     for (size_t i = 0; i < 3; i++)
@@ -352,8 +357,9 @@ Test(backup_faults, timestamps_that_are_ahead_cost_no_acknowledged_write)
     tell(dragged, 1);
 }
 
-static CH_WAITS void caught_up(void)
+static void caught_up(void *arg)
 {
+    CH_FIBER_ENTRY();
     drag(USERS, HOUR_US / 30);
     write_row(USERS, "a", "after");
     FAILS(BASE_FAILED_PRECONDITION, check_age(USERS, 600, false));
@@ -411,8 +417,9 @@ static CH_WAITS bak_record *record_now(void)
     return (bak_record *)record;
 }
 
-static CH_WAITS void scheduled(void)
+static void scheduled(void *arg)
 {
+    CH_FIBER_ENTRY();
     bak_schedule schedule = STRATA__BACKUP__V1__SCHEDULE__INIT;
     bak_part copy = STRATA__BACKUP__V1__PART__INIT;
     schedule.target = ch_data_str("/nightly");
