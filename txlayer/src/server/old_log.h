@@ -1,13 +1,14 @@
 /* old_log.h: the commits that txservers of commit e6214b0 left in their log.
  *
  * That version kept each shard's log in the table `txlog`. When it stopped, the log could hold
- * acknowledged commits that the data table lacked. That table is only read. Numbers in
- * row keys are hexadecimal, and both kinds of value end with a le32 CRC-32C.
+ * acknowledged commits that the data table lacked. The table is only read. Numbers in its row keys
+ * are hexadecimal, and both kinds of value end with a le32 CRC-32C.
  *
  *   SHARD/c           the checkpoint: u8 version 1, le64 position, epoch, timestamp, limit.
  *                     The data table has all entries up to the position.
- *   SHARD/l/POSITION  an entry, in the column of its leader's epoch: u8 version 1, u8 kind, u8 flags,
- *                     u8 0, le64 epoch, position, limit, and a batch or a piece of one (entry.h). */
+ *   SHARD/l/POSITION  an entry, in the column of its leader's epoch: u8 version 1, u8 kind,
+ *                     u8 flags, u8 0, le64 epoch, position, limit, and a batch or a piece of one
+ *                     (entry.h). */
 #ifndef TXLAYER_OLD_LOG_H
 #define TXLAYER_OLD_LOG_H
 
