@@ -282,5 +282,9 @@ struct base_status cli_put_aside(struct cli *cli, const char *folder)
 {
     const char *to = base_arena_printf(&cli->arena, "%s.removed-%" PRId64, folder,
                                        ch_wall_us(cli->env) / 1000000);
-    return base_status_unless(ch_file_rename(cli->env, folder, to), BASE_NOT_FOUND);
+    struct base_status status = ch_file_rename(cli->env, folder, to);
+
+    if (!base_failed(status))
+        fprintf(stderr, "note: %s is no longer used, and was moved to %s\n", folder, to);
+    return base_status_unless(status, BASE_NOT_FOUND);
 }
