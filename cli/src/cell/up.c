@@ -13,6 +13,7 @@
 #include "upgrade/upgrade.h"
 #include "clustermgr/job.h"
 #include "fleet/fleet.h"
+#include "old_cell.h"
 
 enum {
     MACHINES_DEFAULT = 3,
@@ -44,6 +45,7 @@ struct up {
     const char *jobs_dir;
     bool enforce_indexes, allow_reset;
     uint64_t changed; /* the generation that queryservers must reach, because those two changed */
+    uint64_t pinned;  /* the generation that txservers must reach, because their job was pinned */
     bool founds;      /* the cell is new, so it has no version to go back to */
     bool grows;       /* machines join a cell, or make a new one */
 };
@@ -488,6 +490,22 @@ static CH_WAITS bool is_upgrading(struct cli *cli)
     return base_status_drop(cli_record_read(cli, &record)) != BASE_OK || *record.next;
 }
 
+static CH_WAITS struct base_status job_differs(struct up *up, const CLI_PB(JobSpec) * spec)
+{
+    if (runs(spec, "queryserver"))
+        return queryserver_change(up);
+    if (spec->group)
+        return job_grow(up->cli, spec);
+    if (runs(spec, "txserver") && !is_upgrading(up->cli)) {
+        BASE_TRY(cli_old_txservers_pin(up->cli, spec, &up->pinned));
+        if (up->pinned)
+            return BASE_STATUS_OK;
+    }
+    fprintf(stderr, "note: job %s differs from its job file; strata job update applies the file\n",
+            cli_str(up->cli, spec->name));
+    return BASE_STATUS_OK;
+}
+
 /* Submits the jobs that the cell lacks. Others stay as they are, because somebody may have scaled
  * or updated them, but for tasks that new machines need. */
 static CH_WAITS struct base_status jobs_submit(struct up *up)
@@ -520,14 +538,7 @@ static CH_WAITS struct base_status jobs_submit(struct up *up)
         if (status.code != BASE_ALREADY_EXISTS)
             continue;
         base_status_free(&status);
-        if (runs(spec, "queryserver"))
-            status = queryserver_change(up);
-        else if (spec->group)
-            status = job_grow(cli, spec);
-        else
-            fprintf(stderr,
-                    "note: job %s differs from its job file; strata job update applies the file\n",
-                    cli_str(cli, spec->name));
+        status = job_differs(up, spec);
     }
     return status;
 }
@@ -556,6 +567,15 @@ static const char *task_text(struct cli *cli, const CLI_PB(Task) * task)
     return text;
 }
 
+/* Whether the task has yet to restart for what this command has changed. */
+static bool is_behind(const struct up *up, const CLI_PB(Task) * task)
+{
+    struct base_bytes job = ch_bytes_of(task->job);
+
+    return (task->generation < up->changed && base_bytes_eq_str(job, "queryserver")) ||
+           (task->generation < up->pinned && base_bytes_eq_str(job, "txserver"));
+}
+
 /* What is not up yet, as a text; NULL: everything is up. */
 static CH_WAITS const char *missing(struct up *up, struct base_status *status)
 {
@@ -577,9 +597,7 @@ static CH_WAITS const char *missing(struct up *up, struct base_status *status)
         bool starts = task->state != CLI_TASK(PENDING) && task->restarts == 0;
         if (text && starts) /* one of these is enough to name */
             continue;
-        if (task->state != CLI_TASK(RUNNING) || !task->healthy ||
-            (task->generation < up->changed &&
-             base_bytes_eq_str(ch_bytes_of(task->job), "queryserver")))
+        if (task->state != CLI_TASK(RUNNING) || !task->healthy || is_behind(up, task))
             text = text ? base_arena_printf(&cli->arena, "%s; %s", text, task_text(cli, task))
                         : task_text(cli, task);
         else if (task->front.len > 0 && !cli_serving(cli, cli_str(cli, task->front)))
@@ -632,6 +650,8 @@ static CH_WAITS struct base_status up_steps(struct up *up)
 
     if (!base_failed(status) && !cli_init_alive(up->cli, NULL))
         ports = cli_ports_lock(up->cli);
+    if (!base_failed(status) && !cli_init_alive(up->cli, NULL) && !cli_is_fleet(up->cli))
+        status = cli_old_directories_restore(up->cli);
     if (!base_failed(status))
         status = cell_plan(up);
     if (!base_failed(status))
