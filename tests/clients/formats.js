@@ -8,7 +8,7 @@ const path = require('path');
 const { promisify } = require('util');
 const { Datastore, PropertyFilter } = require('@google-cloud/datastore');
 const { Bigtable } = require('@google-cloud/bigtable');
-const { assert, check, script } = require('./check');
+const { assert, check, script, until } = require('./check');
 
 const built = path.resolve(process.argv[2], 'bin'), released = path.join(__dirname, 'released');
 const run = (program, ...args) => execFileSync(program, args, { encoding: 'utf8' });
@@ -16,8 +16,8 @@ const strata = (...args) => run(`${bin}/strata`, ...args);
 const range = (from, to) => Array.from({ length: to - from }, (_, i) => from + i);
 
 let bin = built, datastore, bank, table;
-function up() {
-  strata('up', '--enforce-indexes', '--datastore-port', '0', '--bigtable-port', '0');
+function up(...flags) {
+  strata('up', '--enforce-indexes', '--datastore-port', '0', '--bigtable-port', '0', ...flags);
   for (const [, name, value] of strata('env').matchAll(/export (\w+_HOST)=(.*)/g)) process.env[name] = value;
   datastore = new Datastore({ projectId: 'kept' });
   bank = new Datastore({ projectId: 'spread' });
@@ -184,11 +184,20 @@ async function write(folder) {
   return `${archive}: ${fs.statSync(archive).size} bytes`;
 }
 
-async function compare(folder, archive) {
+function unpack(folder, archive) {
   run('tar', '-xf', `${released}/${archive}`, '-C', folder);
-  up();
-  const then = JSON.parse(fs.readFileSync(`${folder}/answers.json`)), now = await answers();
+  return JSON.parse(fs.readFileSync(`${folder}/answers.json`));
+}
+
+async function answersAre(then) {
+  const now = await answers();
   for (const question in then) assert.deepStrictEqual(now[question], then[question]);
+}
+
+async function compare(folder, archive) {
+  const then = unpack(folder, archive);
+  up();
+  await answersAre(then);
   assert((await fetch(strata('console', '--where'))).ok, 'an old cell gets a console too');
   await change(2);
   if (then.counts) await count(3);
@@ -201,8 +210,48 @@ async function compare(folder, archive) {
   return `${then.entities.length} entities, ${then.rows.length} rows`;
 }
 
+// Commit e6214b0 did not number the directories of tasks, and its two txservers were not pinned. Its archive has a commit that is only in the table txlog.
+const OLDEST = 'e6214b0.tar.xz', machines = ['m1', 'm2', 'm3'];
+const down = (...flags) => promisify(execFile)(`${bin}/strata`, ['down', ...flags]);
+const txserverMachines = () => [...strata('ps', 'txserver').matchAll(/^txserver\/\d +(m\d)/gm)].map(found => found[1]);
+
+// Does to the cell what version 1.1.0 did: a txserver moves away from its logs, and the block directories are renamed.
+async function damage(folder) {
+  fs.cpSync(`${built}/jobs`, `${folder}/jobs`, { recursive: true });
+  fs.writeFileSync(`${folder}/jobs/txserver.yaml`, 'name: txserver\ncommand: txserver\ntasks: 2\n');
+  up('--jobs', `${folder}/jobs`);
+  const [away] = txserverMachines();
+  strata('machine', 'stop', away, '-9');
+  await until('the txserver has moved', () => txserverMachines()[0] !== away && /^txserver\/0 .*not ready/m.test(strata('ps', 'txserver')));
+  await down('--kill');
+  for (const tasks of machines.map(machine => `${folder}/cell/machines/${machine}/agent/tasks`)) {
+    for (const job of ['blockmaster', 'blockserver']) {
+      const dir = `${tasks}/${job}/${fs.readdirSync(`${tasks}/${job}`).find(name => /^\d+$/.test(name))}`;
+      fs.renameSync(dir, `${dir}.before-7`);
+      fs.mkdirSync(dir);
+    }
+  }
+}
+
+async function recover(folder) {
+  const then = unpack(folder, OLDEST);
+  await damage(folder);
+  up();
+  await down();
+  up();
+  await answersAre(then);
+  assert.deepStrictEqual(txserverMachines().sort(), machines);
+  for (const machine of machines) {
+    strata('machine', 'stop', machine, '-9');
+    await until(`a write without ${machine}`, () => spawnSync(`${bin}/strata`, ['put', `Probe/${machine}`, '{}', '--project', 'kept']).status === 0);
+    up();
+  }
+  await answersAre(then);
+}
+
 async function main() {
   if (process.argv[3] === '--write') await check('a cell is written and packed', () => inFolder(write));
   for (const archive of fs.readdirSync(released)) await check(`${archive} has what it had, and takes more`, () => inFolder(folder => compare(folder, archive)));
+  await check(`${OLDEST} recovers from version 1.1.0, and then survives the loss of each machine`, () => inFolder(recover));
 }
 script(main);
