@@ -488,7 +488,7 @@ int ch_env_run(ch_main_fn *main_fn, void *arg)
     ch__env_free_ext(&self->env);
     stop_threads(self);
     queue_close(self);
-    grpc_shutdown_blocking();
+    ch__grpc_shut_down();
     ch_loop_destroy(&self->loop);
     pthread_sigmask(SIG_SETMASK, &before, NULL);
     int exit_value = self->env.exit_value;

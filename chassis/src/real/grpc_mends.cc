@@ -53,6 +53,17 @@ extern "C" void ch__grpc_mend(void)
         gpr_set_log_function(log_little);
 }
 
+/* A destroyed channel or its connection keeps gRPC initialized for as long as one of gRPC's threads
+ * works on it. grpc_shutdown_blocking then returns at once, and exit() would run the library's
+ * static destructors beside that thread. */
+extern "C" void ch__grpc_shut_down(void)
+{
+    enum { WAIT_MS_MAX = 1000 };
+    grpc_shutdown_blocking();
+    for (int ms = 0; ms < WAIT_MS_MAX && grpc_is_initialized(); ms++)
+        usleep(1000);
+}
+
 /* Heads and bodies of frames that gRPC may still read before the loop gets its turn again. gRPC's
  * own threads hold nobody up. */
 static thread_local int64_t pieces_left = INT64_MAX;

@@ -9,6 +9,8 @@ enum { CH__STREAMS_MAX = 4096 }; /* calls at once on a connection: more wait at 
 
 /* Call it before any other use of gRPC. */
 void ch__grpc_mend(void);
+/* Undoes grpc_init, and gives gRPC's threads up to a second to finish. */
+void ch__grpc_shut_down(void);
 /* The loop of this thread asks gRPC for an event. gRPC may read only so much before it returns. */
 void ch__grpc_turn_begins(void);
 /* gRPC will end this call rather than wait for more than 64 KiB of a message. */
