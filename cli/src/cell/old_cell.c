@@ -196,7 +196,7 @@ static CH_WAITS struct base_status logs_fetch(struct cli *cli, size_t machine, u
     return found == 1 ? put_back(cli, move) : BASE_STATUS_OK;
 }
 
-/* The newest placement of a txserver that any agent knows. An agent that was away has older ones. */
+/* The newest placement of a txserver that any agent knows. One that was away has older ones. */
 struct placement {
     const CLI_PB(Assignment) * assignment;
     size_t machine;

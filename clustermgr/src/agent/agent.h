@@ -136,7 +136,7 @@ ch_fiber_fn clu__agent_task_fiber; /* a task's life: start or adopt, watch, rest
 /* ---- agent_spawn.c: the process of a task ---- */
 struct base_status clu__agent_spawn(struct clu_agent_task *task,
                                     struct clu_agent_run *run) CH_WAITS BASE_MUST_CHECK;
-/* Makes `folder` the one of the pin with the number `data`. Moves a stale one aside, and logs it. */
+/* Gives `folder` to the pin with the number `data`. Moves a stale one aside, and logs that. */
 struct base_status clu__agent_folder_claim(struct ch_env *env, const char *folder, uint64_t data,
                                            struct base_arena *arena) CH_WAITS BASE_MUST_CHECK;
 /* Reads the port file. While there is none: OK, and task->endpoint stays "". */

@@ -4,8 +4,8 @@
  * 1. A task is placed only on a machine that is up and open, meets the job's hard constraints, and
  * has the resources free.
  * 2. No two tasks of a distinct_machines job share a machine.
- * 3. A pinned task that was placed once is placed nowhere else. A task whose job became pinned later
- * gets its pin when it restarts for that.
+ * 3. A pinned task that was placed once is placed nowhere else. A task whose job became pinned
+ * later gets its pin when it restarts for that.
  * 4. A task on a machine that is up stays there, unless the machine is drained: nothing moves for a
  * better score. A task on a machine in maintenance stays in any case.
  * 5. At most moves_max tasks leave dead or drained machines in a pass, because a partition looks
