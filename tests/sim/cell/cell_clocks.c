@@ -44,7 +44,7 @@ void cell_clock_fault(size_t machine)
     cell_clock_step(machine, by_us);
 }
 
-/* Calls until the answer is OK, or says that the thing is there or not. `json` has single quotes. */
+/* Calls until the answer is OK, ALREADY_EXISTS or NOT_FOUND. `json` has single quotes. */
 static CH_WAITS enum base_code insist(struct ch_client *server, const struct ch_method *method,
                                       struct base_arena *arena, void **reply, const char *json)
 {
