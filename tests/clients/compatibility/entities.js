@@ -93,8 +93,9 @@ row('Value.exclude_from_indexes', 'The value is stored and no query finds it. Of
   assert.strictEqual(await names({ kind: kind('Hidden'), filter: where('v', 'EQUAL', int(1)) }), '');
   await refused('INVALID_ARGUMENT', 'set it on its elements', 'Commit', { mode: 'NON_TRANSACTIONAL', mutations: [upsert(key('Hidden', 'b'), { v: unindexed(list()) })] });
 });
-row('Value.meaning', 'Stored as sent. Values of projections have the meaning 18.', async () => {
+row('Value.meaning', 'Stored as sent. Values of projections have the meaning 18, and a mutation with such a value is INVALID_ARGUMENT. Releases up to 1.1.0 stored them. They are still read and exported, and an import stores them without the meaning.', async () => {
   assert.strictEqual((await keeps('meaning', { ...int(1), meaning: 7 })).meaning, 7);
+  await assert.rejects(keeps('meaning', { ...int(1), meaning: 18 }), /from a projection/);
 });
 
 section('Lookup');

@@ -390,6 +390,7 @@ static void refused(void *arg)
 {
     CH_FIBER_ENTRY();
     set("a=1");
+    rest(20 * CH_S); /* until its members have joined, a shard is refused for that */
     FAILS(BASE_UNIMPLEMENTED,
           txn_move(client, "db", BASE_BYTES_EMPTY, BASE_BYTES_EMPTY, shard_number(1), soon()));
     world_raise_level(world);
