@@ -4,6 +4,7 @@
 
 #include "catalog.h"
 #include "entity/check.h"
+#include "guesses.h"
 #include "chassis/quota.h"
 #include "chassis/service.h"
 #include "strata/queryapi/v1/indexes.strata.h"
@@ -46,6 +47,7 @@ struct qry_server {
     struct txn_client *txn;
     struct qry_transactions transactions;
     struct qry_catalog catalog;
+    struct qry_guesses guesses;
     struct ch_gate gate;      /* the sweeper, index builds */
     struct ch_naming *naming; /* NULL: none */
     struct ch_server *rpc;
@@ -63,6 +65,7 @@ struct qry_server {
     uint64_t admitted[QRY_ADMITTED_MAX], admitted_seed; /* hashes of names (databases.c) */
     size_t entity_bytes; /* of recent query results, on average: how many to fetch at once */
     struct ch_counter *commits, *commit_retries, *aborted, *expired;
+    struct ch_counter *guessed_right, *guessed_wrong;
 };
 
 /* One request in progress. It lives on its handler's stack. */

@@ -29,7 +29,8 @@ struct qry_change {
     size_t mutation, draws; /* for which mutation, after how many that were taken */
     int last_op;            /* of the mutations laid out so far */
     /* The outcome, for results: */
-    bool changed; /* the row is rewritten */
+    bool changed;            /* the row is rewritten, */
+    struct base_bytes value; /* with this */
 };
 struct qry_changes {
     struct qry_change *items;

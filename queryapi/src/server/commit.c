@@ -13,7 +13,9 @@
  * 4. With one, the id is the transaction's. So the same commit, sent again after an unknown
  *    outcome, has the first one's outcome. If its reads are lost, the txlayer is asked whether it
  *    has happened (outcome.h), and the reply is made again from what was there right before.
- * 5. An entity that a commit would store unchanged is not rewritten and keeps its version. */
+ * 5. An entity that a commit would store unchanged is not rewritten and keeps its version.
+ * 6. A small commit outside a transaction first guesses what it would read (guesses.h). That try
+ *    counts only if the txlayer takes its writes. No other answer comes from a guess. */
 #include "build/users.h"
 #include "change.h"
 #include "chassis/metrics.h"
@@ -51,6 +53,8 @@ struct committing {
     int64_t grown;        /* bytes of rows that the database gains */
     struct txn_key *keys; /* of the changes, then the version row */
     struct txn_value *values;
+    bool has_values;         /* the next try need not read them */
+    struct txn_guess *guess; /* NULL: they were read */
     struct txn_write *writes;
     size_t write_count, write_cap;
 };
@@ -113,8 +117,11 @@ static CH_WAITS struct base_status read_old(struct committing *c)
         for (size_t i = 0; i < c->changes.count; i++)
             c->keys[i] = c->changes.items[i].row;
         c->keys[c->changes.count] = qry_version_key();
-        struct base_status status = qry_get_all(request, timestamp, c->keys, c->changes.count + 1,
-                                                request->arena, c->values, &c->read_at);
+        struct base_status status =
+            c->has_values ? BASE_STATUS_OK
+                          : qry_get_all(request, timestamp, c->keys, c->changes.count + 1,
+                                        request->arena, c->values, &c->read_at);
+        c->has_values = false;
         if (!base_failed(status))
             status = take_old(c, &again);
         if (first)
@@ -163,7 +170,7 @@ static struct base_status add_writes(struct committing *c, struct qry_change *ch
         return status;
     bool users = qry_users_are_indexed(c->request->server, c->definitions);
     if (change->entity) {
-        row.value = qry_stored_encode(change->created, change->entity, arena);
+        row.value = change->value = qry_stored_encode(change->created, change->entity, arena);
         struct txn_value as = { .found = true, .value = row.value };
         struct qry_stored stored;
         status = qry_stored_decode(&as, &stored);
@@ -239,7 +246,8 @@ static CH_WAITS struct base_status send(struct committing *c)
                                  .idempotency_id = base_bytes(c->seed, sizeof(c->seed)),
                                  .id_was_used = c->hold && c->hold->may_have_committed,
                                  .repeated = &repeated,
-                                 .generation = request->generation };
+                                 .generation = request->generation,
+                                 .guess = c->guess };
     if (reads && reads->key_count > 0) {
         struct txn_key *keys = BASE_NEW_ARRAY(request->arena, struct txn_key,
                                               reads->key_count + commit.read_key_count);
@@ -273,9 +281,8 @@ static CH_WAITS struct base_status send(struct committing *c)
     return status;
 }
 
-/* One try: reads, applies, writes. What was read is one snapshot, so without writes there is
- * nothing to validate. */
-static CH_WAITS struct base_status attempt(struct committing *c)
+/* Reads, applies the mutations, and makes the writes. */
+static CH_WAITS struct base_status compute(struct committing *c)
 {
     struct qry_request *request = c->request;
     struct base_status status = BASE_STATUS_OK;
@@ -295,6 +302,13 @@ static CH_WAITS struct base_status attempt(struct committing *c)
         if (!base_failed(status))
             status = qry_commit_pause(request);
     }
+    return status;
+}
+
+/* One try. What was read is one snapshot, so without writes there is nothing to validate. */
+static CH_WAITS struct base_status attempt(struct committing *c)
+{
+    struct base_status status = compute(c);
     c->committed_at = c->happened_at ? c->happened_at : c->read_at;
     if (base_failed(status) || c->write_count == 0 || c->happened_at)
         return status;
@@ -329,6 +343,93 @@ static CH_WAITS struct base_status attempt_all(struct committing *c)
                           ch_sleep_until(env, ch_in(env, pause))) == CH_CANCELLED)
             return base_status_make(BASE_CANCELLED, "commit: the call was cancelled");
     }
+}
+
+/* ---- without a read ---- */
+
+static bool is_small(const struct committing *c)
+{
+    return c->changes.count < TXN_GUESSES_MAX;
+}
+
+/* Fills c->values. False: this commit is not one to guess. A row that is missing has no known
+ * version, which conflict detection would need. */
+static bool guess_old(struct committing *c, enum qry_guess_kind *kind)
+{
+    struct qry_request *request = c->request;
+    struct qry_guesses *guesses = &request->server->guesses;
+    *kind = QRY_GUESS_KEPT;
+    if (!is_small(c) || request->generation || c->definitions->settings->pessimistic ||
+        !txn_may_guess(request->server->txn, request->database))
+        return false;
+    for (size_t i = 0; i < c->changes.count; i++)
+        c->values[i] = qry_guesses_row(guesses, request->database, c->changes.items[i].row.key,
+                                       request->arena);
+    c->values[c->changes.count] = (struct txn_value){ .found = c->definitions->version != 0,
+                                                      .timestamp = c->definitions->version };
+    for (size_t i = 0; i < c->in->n_mutations; i++) {
+        const qry_mutation *mutation = c->in->mutations[i];
+        if (c->values[c->changes.of_mutation[i]].found)
+            continue;
+        if (mutation->conflict_detection_strategy_case != 0 ||
+            mutation->operation_case == MUTATION(UPDATE) ||
+            mutation->operation_case == MUTATION(DELETE))
+            return false;
+        *kind = QRY_GUESS_MISSING;
+    }
+    return qry_guesses_try(guesses, *kind);
+}
+
+/* Returns whether *status is the commit's. If not, the refusal may have brought the rows. */
+static CH_WAITS bool attempt_guessed(struct committing *c, enum qry_guess_kind kind,
+                                     struct base_status *status)
+{
+    struct qry_server *server = c->request->server;
+    uint64_t timestamps[TXN_GUESSES_MAX];
+    struct txn_guess guess = { timestamps, c->values, 0, c->request->arena };
+    c->has_values = true;
+    *status = compute(c);
+    for (size_t i = 0; i <= c->changes.count; i++)
+        timestamps[i] = c->values[i].found ? c->values[i].timestamp : 0;
+    c->guess = &guess;
+    bool sent = !base_failed(*status) && c->write_count > 0;
+    if (sent)
+        *status = send(c);
+    c->guess = NULL;
+    if (sent && (!base_failed(*status) || status->code == BASE_ABORTED)) {
+        qry_guesses_learn(&server->guesses, kind, !base_failed(*status));
+        ch_count(base_failed(*status) ? server->guessed_wrong : server->guessed_right, 1);
+    }
+    if (sent && status->code != BASE_ABORTED) {
+        c->read_at = c->committed_at;
+        return true;
+    }
+    base_status_free(status);
+    c->read_at = guess.read_at;
+    c->has_values = guess.read_at != 0;
+    return false;
+}
+
+static void keep_rows(struct committing *c)
+{
+    struct qry_request *request = c->request;
+    for (size_t i = 0; i < c->changes.count && is_small(c); i++) {
+        const struct qry_change *change = &c->changes.items[i];
+        const struct txn_value written = { change->entity != NULL, change->value, c->committed_at };
+        qry_guesses_keep(&request->server->guesses, request->database, change->row.key,
+                         change->changed ? &written : &c->values[i]);
+    }
+}
+
+static CH_WAITS struct base_status commit_mutations(struct committing *c)
+{
+    struct base_status status = qry_catalog_get(c->request, &c->definitions);
+    enum qry_guess_kind kind;
+    if (!base_failed(status) && !(guess_old(c, &kind) && attempt_guessed(c, kind, &status)))
+        status = attempt_all(c);
+    if (!base_failed(status))
+        keep_rows(c);
+    return status;
 }
 
 /* ---- the reply ---- */
@@ -378,7 +479,7 @@ static CH_WAITS struct base_status commit_alone(struct committing *c)
 {
     struct base_status status = BASE_STATUS_OK;
     if (c->in->n_mutations > 0)
-        status = attempt_all(c);
+        status = commit_mutations(c);
     else if (c->transactional)
         status = txn_read_timestamp(c->request->server->txn, c->request->database,
                                     c->request->deadline, &c->committed_at);

@@ -8,6 +8,7 @@
 
 #include "build/build.h"
 #include "chassis/log.h"
+#include "chassis/memory.h"
 #include "chassis/metrics.h"
 #include "chassis/rights.h"
 #include "ledger/ledger.h"
@@ -265,6 +266,12 @@ static void sweep(void *arg)
         qry_transactions_sweep(&server->transactions);
 }
 
+static struct ch_counter *guess_counter(struct ch_env *env, const char *labels)
+{
+    return ch_counter(env, "strata_queryapi_guessed_commits_total", labels,
+                      "Commits sent without a read before, by whether the guess was right.");
+}
+
 static void init(struct qry_server *server, const struct ch_service_start *start)
 {
     const struct qry_config *config = start->config;
@@ -296,6 +303,9 @@ static void init(struct qry_server *server, const struct ch_service_start *start
     server->commits = ch_counter(start->env, "strata_queryapi_commits_total", "", "Commit calls.");
     server->commit_retries = ch_counter(start->env, "strata_queryapi_commit_retries_total", "",
                                         "Commits retried after a conflict.");
+    server->guessed_right = guess_counter(start->env, "guess=\"right\"");
+    server->guessed_wrong = guess_counter(start->env, "guess=\"wrong\"");
+    server->guesses.bytes_max = ch_memory_share(start->env, 32, QRY_GUESSES_BYTES_MAX);
     server->aborted = ch_counter(start->env, "strata_queryapi_transactions_aborted_total", "",
                                  "Transactions that met a conflict.");
     server->expired = ch_counter(start->env, "strata_queryapi_expired_total", "",
@@ -343,6 +353,7 @@ static CH_WAITS void stop_server(void *self)
     qry_transactions_free(&server->transactions);
     qry_upkeep_free(server);
     qry_catalog_free(&server->catalog);
+    qry_guesses_free(&server->guesses);
     txn_client_free(server->txn);
     free(server); /* the first member of its routes */
 }

@@ -384,6 +384,28 @@ static struct base_status validate(struct double_store *store, const char *datab
     return BASE_STATUS_OK;
 }
 
+bool txn__is_spread(const struct txn_client *client, const char *database)
+{
+    return false;
+}
+
+static struct base_status check_guess(struct double_store *store, const char *database,
+                                      const struct txn_commit *commit)
+{
+    struct txn_guess *guess = commit->guess;
+    bool right = true;
+    for (size_t i = 0; guess && i < commit->read_key_count; i++) {
+        const struct version *version =
+            version_at(find(store, database, commit->read_keys[i].key), UINT64_MAX);
+        guess->values[i] = version ? value_of(guess->arena, version) : (struct txn_value){ 0 };
+        right &= (version && version->found ? version->timestamp : 0) == guess->timestamps[i];
+    }
+    if (right)
+        return validate(store, database, commit);
+    guess->read_at = read_at(store, 0);
+    return base_status_inner(base_status_make(BASE_ABORTED, "a guess is wrong"));
+}
+
 static void check_limits(const struct txn_commit *commit)
 {
     BASE_ASSERT(commit->idempotency_id.len == 16);
@@ -439,7 +461,7 @@ struct base_status txn__stored_commit(struct txn_client *client, const char *dat
     HASH_FIND(hh, store->commits, commit->idempotency_id.data, 16, known);
     bool repeated = known != NULL;
     if (!known) {
-        status = validate(store, database, commit);
+        status = check_guess(store, database, commit);
         if (base_failed(status)) {
             store->aborted++;
             return status;

@@ -140,6 +140,21 @@ struct txn_range {
     struct base_bytes start, end;
     struct base_bytes group; /* as in struct txn_scan */
 };
+/* Saves the read before a commit: the caller guesses what it would find, and the txserver checks.
+ * A wrong guess makes the commit ABORTED. Such a commit has writes, at most TXN_GUESSES_MAX read
+ * keys, and neither a read timestamp, ranges nor a locker. */
+enum { TXN_GUESSES_MAX = 32 };
+struct txn_guess {
+    const uint64_t *timestamps; /* of the row of each read key; 0: there is no row */
+    /* After ABORTED, unless read_at stays 0: a strong read of those keys, with values in `arena` */
+    struct txn_value *values;
+    uint64_t read_at;
+    struct base_arena *arena;
+};
+/* Whether a commit may have a guess. It takes generations, feature level 4, an earlier read of the
+ * database by this client, and a database on one shard. */
+bool txn_may_guess(struct txn_client *client, const char *database);
+
 struct txn_commit {
     uint64_t read_timestamp;         /* timestamp of the read set; 0 when nothing was read */
     const struct txn_key *read_keys; /* found or missing: either must still hold */
@@ -154,6 +169,7 @@ struct txn_commit {
     const struct txn_locker *locker; /* NULL, or one that is done with this commit */
     /* With generations: */
     const uint64_t *generation; /* NULL, or the current one's id; else the commit is NOT_FOUND */
+    struct txn_guess *guess;    /* NULL: the read keys were read */
     bool stays_deleted;         /* the commit leaves a database's mark as deleted */
 };
 /* *timestamp is the commit's. ABORTED: something read has changed, or was read more than

@@ -161,6 +161,24 @@ static enum rank rank_of(const struct txn__share *share)
     return code == BASE_ABORTED || code == BASE_INVALID_ARGUMENT ? FAILED : SILENT;
 }
 
+static struct base_status guessed_wrong(struct txn__committing *c,
+                                        const Strata__Txlayer__V1__GetResult *current)
+{
+    bool whole = c->guess && current && current->n_values == c->guess_count;
+    for (size_t i = 0; whole && i < c->guess_count; i++) {
+        const Strata__Txlayer__V1__Value *value = current->values[i];
+        whole = !value->unread;
+        c->guess->values[i] = (struct txn_value){
+            .found = value->found,
+            .value = base_bytes_dup(c->guess->arena, ch_bytes_of(value->value)),
+            .timestamp = value->timestamp,
+        };
+    }
+    if (whole)
+        c->guess->read_at = current->read_at;
+    return base_status_make(BASE_ABORTED, "a row is not as it was guessed");
+}
+
 /* False: another attempt must follow. */
 static bool conclude(struct txn__committing *c)
 {
@@ -170,6 +188,11 @@ static bool conclude(struct txn__committing *c)
         top = rank_of(share) > rank_of(top) ? share : top;
         if (share->result && client->fence < share->result->fence)
             client->fence = share->result->fence;
+    }
+    if (stands(top, TXN__STANDING(GUESSED_WRONG))) {
+        c->whole.moved = false;
+        c->whole.status = guessed_wrong(c, top->result->current);
+        return true;
     }
     if (rank_of(top) == COMMITTED) {
         c->timestamp = top->result->timestamp;

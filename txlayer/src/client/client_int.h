@@ -165,6 +165,8 @@ struct txn__committing {
     struct txn__tries whole; /* has the outcome */
     uint64_t timestamp;
     bool repeated;
+    struct txn_guess *guess; /* NULL: the commit has none */
+    size_t guess_count;
     struct base_arena arena;
     struct txn__share *shares;
     size_t count;

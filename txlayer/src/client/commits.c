@@ -131,7 +131,13 @@ static CH_WAITS void pack(const struct cut *cut, struct txn__share *share, struc
     }
     op->transaction = ch_data_of(base_bytes(share->packed.data, writes));
     op->keys_read = ch_data_of(base_bytes(share->packed.data + writes, share->packed.len - writes));
-    op->read_timestamp = commit->read_timestamp;
+    if (commit->guess) {
+        op->guessed_at = commit->read_timestamp;
+        op->guesses = (uint64_t *)commit->guess->timestamps;
+        op->n_guesses = commit->read_key_count;
+    } else {
+        op->read_timestamp = commit->read_timestamp;
+    }
     op->read_ranges = BASE_NEW_ARRAY(arena, Strata__Txlayer__V1__Range *, commit->read_range_count);
     for (size_t i = 0; i < commit->read_range_count; i++)
         if (cut->late || goes_to(cut->ranges, i, share->place))
@@ -171,12 +177,61 @@ static CH_WAITS bool commit_by_map(struct txn__committing *c, const struct txn_c
     return spread;
 }
 
+bool txn__is_spread(const struct txn_client *client, const char *database)
+{
+    return txn__maps_find(client, database) != NULL;
+}
+
+/* Reads the guessed rows. The state at the read timestamp never changes, so after a wrong guess no
+ * try of the commit has happened, or will. */
+static CH_WAITS struct base_status check_guess(const struct txn__tries *whole,
+                                               const struct txn_commit *commit)
+{
+    struct base_arena arena = { 0 };
+    struct base_status status = BASE_STATUS_OK;
+    bool right = true;
+    for (size_t i = 0; i < commit->read_key_count && right && !base_failed(status); i++) {
+        struct txn_value value;
+        status = txn__stored_get(whole->client, whole->goal.database, commit->read_timestamp,
+                                 &commit->read_keys[i], 1, TXN_VALUE_MAX, whole->deadline, &arena,
+                                 &value, NULL);
+        right = base_failed(status) ||
+                (value.found ? value.timestamp : 0) == commit->guess->timestamps[i];
+        base_arena_reset(&arena);
+    }
+    base_arena_free(&arena);
+    if (base_failed(status))
+        status.code = whole->unknown ? BASE_UNAVAILABLE : BASE_ABORTED;
+    return right ? status : base_status_make(BASE_ABORTED, "a row is not as it was guessed");
+}
+
+/* The first shard checks a guess, unless the database is spread or the txserver declines. Then the
+ * guess is checked here, and the commit goes on as one that has read. False: c has its outcome. */
+static CH_WAITS bool commit_guessing(struct txn__committing *c, const struct txn_commit *commit)
+{
+    c->guess = commit->guess;
+    c->guess_count = commit->read_key_count;
+    while (!txn__is_spread(c->whole.client, c->whole.goal.database)) {
+        commit_by_map(c, commit);
+        if (txn__tries_moved(&c->whole))
+            continue;
+        if (c->whole.status.code != BASE_INVALID_ARGUMENT)
+            return false;
+        base_status_free(&c->whole.status);
+        break;
+    }
+    c->whole.status = check_guess(&c->whole, commit);
+    return !base_failed(c->whole.status);
+}
+
 struct base_status txn__stored_commit(struct txn_client *client, const char *database,
                                       const struct txn_commit *commit, ch_time deadline,
                                       uint64_t *timestamp)
 {
     struct txn__committing c = { 0 };
-    bool spread;
+    struct txn_commit unguessed = *commit;
+    bool spread = false;
+    unguessed.guess = NULL;
     *timestamp = 0;
     txn__tries_init(&c.whole, client, database, NULL, TXN__WAY_WRITE, deadline);
     c.whole.bytes = commit_bytes(commit);
@@ -186,9 +241,9 @@ struct base_status txn__stored_commit(struct txn_client *client, const char *dat
                              c.whole.bytes, TXN_COMMIT_MAX);
         return txn__tries_result(&c.whole, "commit");
     }
-    do
-        spread = commit_by_map(&c, commit);
-    while (txn__tries_moved(&c.whole));
+    for (bool more = !commit->guess || commit_guessing(&c, commit); more;
+         more = txn__tries_moved(&c.whole))
+        spread = commit_by_map(&c, &unguessed);
     if (spread && commit->locker) /* without an answer the locks end by themselves */
         base_status_drop(
             txn_unlock(client, database, commit->locker, ch_in(client->env, TXN__TRY_MS * CH_MS)));

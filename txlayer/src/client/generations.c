@@ -6,6 +6,7 @@
 
 #include "base/codec.h"
 #include "chassis/fiber.h"
+#include "chassis/version.h"
 #include "stored.h"
 
 enum { CACHED_MAX = 4096, ROW_BYTES = 9, KEYS_PER_YIELD = 1024 };
@@ -43,12 +44,27 @@ static bool holds_at(const struct txn__known *known, uint64_t timestamp)
     return timestamp && known->since <= timestamp && timestamp <= known->until;
 }
 
+static void remember(struct txn_client *client, const char *database,
+ const struct txn__known *known)
+{
+    struct txn__generations *all = txn__generations_of(client);
+    struct txn__cached_generation *cached;
+    HASH_FIND_STR(all->cache, database, cached);
+    if (!cached) {
+        if (HASH_COUNT(all->cache) == CACHED_MAX)
+            txn__generations_free(all);
+        cached = base_calloc(1, sizeof(*cached) + strlen(database) + 1);
+        memcpy(cached->database, database, strlen(database) + 1);
+        HASH_ADD_STR(all->cache, database, cached);
+    }
+    if (cached->known.until < known->until)
+        cached->known = *known;
+}
+
 struct base_status txn__generation_learn(struct txn_client *client, const char *database,
                                          const struct txn_value *row, uint64_t read_at,
                                          struct txn__known *known)
 {
-    struct txn__generations *all = txn__generations_of(client);
-    struct txn__cached_generation *cached;
     if (row->found && row->value.len != ROW_BYTES)
         return base_status_make(BASE_DATA_LOSS, "the generation of database %s does not decode",
                                 database);
@@ -58,16 +74,7 @@ struct base_status txn__generation_learn(struct txn_client *client, const char *
         known->generation.deleted = row->value.data[8] != 0;
         known->since = row->timestamp;
     }
-    HASH_FIND_STR(all->cache, database, cached);
-    if (!cached) {
-        if (HASH_COUNT(all->cache) == CACHED_MAX)
-            txn__generations_free(all);
-        cached = base_calloc(1, sizeof(*cached) + strlen(database) + 1);
-        memcpy(cached->database, database, strlen(database) + 1);
-        HASH_ADD_STR(all->cache, database, cached);
-    }
-    if (cached->known.until < read_at)
-        cached->known = *known;
+    remember(client, database, known);
     return BASE_STATUS_OK;
 }
 
@@ -311,6 +318,40 @@ static bool undeletes(const struct txn_commit *commit)
     return false;
 }
 
+bool txn_may_guess(struct txn_client *client, const char *database)
+{
+    return ch_cell_level(txn__generations_of(client)->env) >= 4 &&
+           guess(client, database).until != 0 && !txn__is_spread(client, database);
+}
+
+/* The generation's row is the last of the commit's read keys, and is guessed like the others. */
+static CH_WAITS struct base_status commit_guessed(struct txn_client *client, const char *database,
+                                                  struct txn_commit commit, struct txn__known known,
+                                                  ch_time deadline, uint64_t *timestamp)
+{
+    uint64_t timestamps[TXN_GUESSES_MAX + 1], id = known.generation.id;
+    struct txn_value values[TXN_GUESSES_MAX + 1];
+    struct txn_guess *callers = commit.guess, all = { timestamps, values, 0, callers->arena };
+    size_t count = commit.read_key_count - 1;
+    BASE_ASSERT(count <= TXN_GUESSES_MAX && !commit.read_range_count && !commit.locker);
+    memcpy(timestamps, callers->timestamps, count * sizeof(*timestamps));
+    timestamps[count] = known.since;
+    commit.guess = &all;
+    struct base_status status = txn__stored_commit(client, database, &commit, deadline, timestamp);
+    if (!base_failed(status) && !known.generation.deleted) { /* the row held until the commit */
+        known.until = *timestamp;
+        remember(client, database, &known);
+    }
+    if (all.read_at &&
+        base_status_drop(txn__generation_learn(client, database, &values[count], all.read_at,
+                                               &known)) == BASE_OK &&
+        known.generation.id == id) {
+        memcpy(callers->values, values, count * sizeof(*values));
+        callers->read_at = all.read_at;
+    }
+    return status;
+}
+
 /* A generation that began after the commit's reads is as good as theirs: it makes the commit
  * conflict, unless the txserver knows its id. */
 static CH_WAITS struct base_status commit_once(struct txn_client *client, const char *database,
@@ -319,7 +360,7 @@ static CH_WAITS struct base_status commit_once(struct txn_client *client, const 
                                                uint64_t *timestamp)
 {
     struct txn__known known = guess(client, database);
-    if (blind || known.until < commit->read_timestamp)
+    if (blind || known.until < commit->read_timestamp || (commit->guess && !known.until))
         BASE_TRY(fetch(client, database, 0, deadline, &known));
     if (!blind && known.until < commit->read_timestamp)
         BASE_TRY(fetch(client, database, commit->read_timestamp, deadline, &known));
@@ -327,11 +368,13 @@ static CH_WAITS struct base_status commit_once(struct txn_client *client, const 
     if (commit->generation && *commit->generation != id)
         return base_status_make(BASE_NOT_FOUND, "The database was deleted or replaced meanwhile.");
     struct txn__mapped mapped = txn__commit_map(arena, commit, id, id, 1);
-    if (blind)
+    if (blind || commit->guess)
         mapped.commit.read_timestamp = known.until;
     if (known.generation.deleted && undeletes(commit))
         mapped.writes[mapped.commit.write_count++] =
             txn__generation_write(arena, (struct txn_generation){ .id = id });
+    if (commit->guess)
+        return commit_guessed(client, database, mapped.commit, known, deadline, timestamp);
     return txn__stored_commit(client, database, &mapped.commit, deadline, timestamp);
 }
 

@@ -220,6 +220,11 @@ static CH_WAITS void judge(struct txn__lead *lead, struct txn__flight *flight, s
         txn__op_finish(op, 0, status);
         return;
     }
+    if (op->current) {
+        op->standing = TXN__STANDING(GUESSED_WRONG);
+        txn__op_finish(op, 0, status);
+        return;
+    }
     if (op->stamped) /* reads no longer find it in the queue */
         lower(&flight->least, op->timestamp);
     if (has_no_space(lead, op)) {

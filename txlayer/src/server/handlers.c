@@ -187,6 +187,7 @@ static CH_WAITS void finish_commit(struct txn__lead *lead, struct txn__op *op, c
         result->timestamp = op->timestamp;
         result->repeated = op->repeated;
         result->standing = op->standing;
+        result->current = op->standing == TXN__STANDING(GUESSED_WRONG) ? op->current : NULL;
         result->fence = op->request->attempt ? lead->fence : 0;
     } else if (!base_failed(status) && !op->request->decided) {
         status = commit_nothing(lead, op->request, deadline, &result->timestamp);
@@ -219,10 +220,12 @@ static CH_WAITS struct base_status commit(void *self, struct ch_call *call, cons
         ops[i].request = request->ops[i];
         leads[i] = txn__lead_of(server, request->ops[i]->database, request->ops[i]->to, arena,
                                 &answer->results[i]->outcome);
+    }
+    txn__guesses_check(leads, ops, count, deadline, arena);
+    for (size_t i = 0; i < count; i++)
         if (leads[i])
             ops[i].status =
                 begin_commit(leads[i], &ops[i], ch_bytes_of(request->zone), deadline, arena);
-    }
     uint64_t traced = 0;
     for (size_t i = 0; i < count; i++)
         if (leads[i])

@@ -64,6 +64,7 @@ struct txn__op {
     struct txn__logged txn; /* of the request, decoded */
     struct base_bytes *keys_read;
     size_t keys_read_count;
+    Strata__Txlayer__V1__GetResult *current; /* of the keys read, if a guess of them is wrong */
     size_t bytes;
     uint64_t settled; /* of its map: the conflicts from before are with former owners */
     uint64_t timestamp;
@@ -248,6 +249,11 @@ struct base_status txn__commit_check(struct txn__op *op,
                                      struct base_arena *arena) CH_WAITS BASE_MUST_CHECK;
 struct base_status txn__attempt_check(const struct txn__lead *lead,
                                       const txn__attempt *attempt) BASE_MUST_CHECK;
+
+/* ---- guesses.c ---- */
+/* Checks the guesses of a message's commits. Where leads[i] is NULL, ops[i] is left out. */
+void txn__guesses_check(struct txn__lead *const *leads, struct txn__op *ops, size_t count,
+                        ch_time deadline, struct base_arena *arena) CH_WAITS;
 
 /* ---- commit.c ---- */
 struct base_status txn__commit_start(struct txn__lead *lead) BASE_MUST_CHECK;
