@@ -45,7 +45,7 @@ static bool holds_at(const struct txn__known *known, uint64_t timestamp)
 }
 
 static void remember(struct txn_client *client, const char *database,
- const struct txn__known *known)
+                     const struct txn__known *known)
 {
     struct txn__generations *all = txn__generations_of(client);
     struct txn__cached_generation *cached;
@@ -338,10 +338,6 @@ static CH_WAITS struct base_status commit_guessed(struct txn_client *client, con
     timestamps[count] = known.since;
     commit.guess = &all;
     struct base_status status = txn__stored_commit(client, database, &commit, deadline, timestamp);
-    if (!base_failed(status) && !known.generation.deleted) { /* the row held until the commit */
-        known.until = *timestamp;
-        remember(client, database, &known);
-    }
     if (all.read_at &&
         base_status_drop(txn__generation_learn(client, database, &values[count], all.read_at,
                                                &known)) == BASE_OK &&
@@ -373,9 +369,19 @@ static CH_WAITS struct base_status commit_once(struct txn_client *client, const 
     if (known.generation.deleted && undeletes(commit))
         mapped.writes[mapped.commit.write_count++] =
             txn__generation_write(arena, (struct txn_generation){ .id = id });
-    if (commit->guess)
-        return commit_guessed(client, database, mapped.commit, known, deadline, timestamp);
-    return txn__stored_commit(client, database, &mapped.commit, deadline, timestamp);
+    bool repeated = false;
+    mapped.commit.repeated = &repeated;
+    struct base_status status =
+        commit->guess ? commit_guessed(client, database, mapped.commit, known, deadline, timestamp)
+                      : txn__stored_commit(client, database, &mapped.commit, deadline, timestamp);
+    if (commit->repeated)
+        *commit->repeated = repeated;
+    /* The row has held until this commit. Guesses as of an earlier time would conflict with it. */
+    known.until = *timestamp;
+    if (!base_failed(status) && !repeated && !known.generation.deleted &&
+        !txn__is_spread(client, database))
+        remember(client, database, &known);
+    return status;
 }
 
 /* The caller of a commit without reads expects no conflict, so that one is repeated here. */
