@@ -12,7 +12,8 @@ struct blk_client *blk_client_new(struct ch_env *env, const struct blk_client_op
                              : base_arena_printf(&arena, "/%s/blockmaster", options->cell);
     client->env = env;
     client->master = ch_leader_new(env, target, options->naming);
-    client->peers = ch_client_cache_new(env, &(struct ch_client_options){ .no_retry = true });
+    client->peers =
+        ch_client_cache_new(env, &(struct ch_client_options){ .no_retry = true, .carried = true });
     blk__fetcher_init(&client->fetcher, env, client->peers, options->near);
     client->switches = ch_counter(env, "strata_blockstore_block_switches_total", "",
                                   "blocks left early because of a replica");

@@ -63,6 +63,10 @@ struct ch_transport {
     /* *end: there are no more messages. A client then gets the status from finish. */
     struct base_status (*recv)(struct ch_tcall *call, struct base_buf *message,
                                bool *end) CH_WAITS_SLOT;
+    /* A send and a recv in one step, both with this buffer. May be NULL. */
+    struct base_status (*exchange)(struct ch_tcall *call, struct base_buf *message,
+                                   bool *end) CH_WAITS_SLOT;
+    bool (*is_over)(const struct ch_tcall *call); /* client: its status has come */
     struct ch_tfinish (*finish)(struct ch_tcall *call)
         CH_WAITS_SLOT; /* client: waits for the status */
     void (*cancel)(struct ch_tcall *call);

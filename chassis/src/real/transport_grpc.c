@@ -306,14 +306,19 @@ static CH_WAITS struct base_status send_given(struct ch_tcall *call, struct base
     return send_buffer(call, buffer);
 }
 
-struct base_status ch__grpc_recv(struct ch_tcall *call, struct base_buf *message, bool *end)
+/* `sent` (may be NULL) goes in the same batch, so that a window update shares its write. */
+static CH_WAITS struct base_status receive(struct ch_tcall *call, grpc_byte_buffer *sent,
+                                           struct base_buf *message, bool *end)
 {
     *end = false;
     if (ch_cancelled())
         return call_over(call, "recv");
-    grpc_op ops[3];
+    grpc_op ops[4];
     memset(ops, 0, sizeof(ops));
-    size_t count = call->server ? 0 : add_initial(call, ops);
+    size_t count = call->server && !sent ? 0 : add_initial(call, ops);
+    if (sent)
+        ops[count++] =
+            (grpc_op){ .op = GRPC_OP_SEND_MESSAGE, .data.send_message.send_message = sent };
     if (!call->server && !call->initial_asked) {
         call->initial_asked = true;
         ops[count++] =
@@ -338,6 +343,28 @@ struct base_status ch__grpc_recv(struct ch_tcall *call, struct base_buf *message
     return BASE_STATUS_OK;
 }
 
+struct base_status ch__grpc_recv(struct ch_tcall *call, struct base_buf *message, bool *end)
+{
+    return receive(call, NULL, message, end);
+}
+
+static CH_WAITS struct base_status exchange(struct ch_tcall *call, struct base_buf *message,
+                                            bool *end)
+{
+    grpc_byte_buffer *sent = ch__message_of(base_buf_bytes(message));
+    if (message->cap > GIVEN_BYTES_MIN)
+        base_buf_free(message);
+    base_buf_clear(message);
+    struct base_status status = receive(call, sent, message, end);
+    grpc_byte_buffer_destroy(sent);
+    return status;
+}
+
+static bool is_over(const struct ch_tcall *call)
+{
+    return call->status.done || call->cancelled;
+}
+
 static void grpc_free(struct ch_tcall *call)
 {
     bool over = call->server ? call->replied : call->status.done;
@@ -358,6 +385,8 @@ const struct ch_transport ch_transport_grpc = {
     .close_with_next = close_with_next,
     .close_send = ch__grpc_close_send,
     .recv = ch__grpc_recv,
+    .exchange = exchange,
+    .is_over = is_over,
     .finish = ch__grpc_finish,
     .cancel = ch__tcall_cut,
     .free = grpc_free,

@@ -41,6 +41,7 @@ static const struct rule rules[] = {
     { "/strata.tablet.v1.", MACHINES },
     { "/strata.queryapi.v1.", MACHINES },
     { "/grpc.", MACHINES, true },
+    { "/strata.chassis.v1.Carrier/", MACHINES, true }, /* each call in it is checked too */
     /* Groups. A member of the clustermasters' group could write any job into their log. */
     { "/strata.consensus.v1.Consensus/RemoveMember", ADMINS, true, "txserver" },
     { "/strata.consensus.v1.Consensus/RemoveMember", ADMINS },

@@ -9,7 +9,7 @@
 #define CHASSIS_BALANCER_H
 
 #include "breaker.h"
-#include "chassis/transport.h"
+#include "carrier.h"
 
 enum { CH__ENDPOINTS_MAX = 256 };
 
@@ -17,6 +17,7 @@ enum { CH__ENDPOINTS_MAX = 256 };
 struct ch_endpoint {
     char address[256], via[128]; /* via "": none */
     struct ch_tchannel *channel; /* made on first use */
+    struct ch__carriers carriers;
     struct ch_breaker breaker;
     uint32_t outstanding, refs;
     bool healthy, listed;

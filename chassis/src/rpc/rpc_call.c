@@ -117,6 +117,16 @@ void ch__call_accept(void *self, struct ch_tcall *tcall)
     }
 }
 
+void ch__call_run(struct ch_server *server, const struct ch_transport *transport,
+                  struct ch_tcall *tcall)
+{
+    struct ch_call *call = call_new(server);
+    call->transport = transport;
+    call->tcall = tcall;
+    call->start = ch_now(server->env);
+    call_main(call);
+}
+
 static void call_gone(void *self)
 {
     struct ch_call *call = self;

@@ -34,6 +34,7 @@ struct ch_client *ch_client_new(struct ch_env *env, const char *target,
     client->resolver = options ? options->resolver : NULL;
     client->via = options ? options->via : NULL;
     client->outside = options && options->outside;
+    client->carried = options && options->carried && !options->outside;
     ch_retry_budget_init(&client->budget);
     ch_gate_init(&client->gate, env, "rpc client");
     ch__target_start(client);
@@ -162,10 +163,11 @@ static CH_WAITS struct ch_tfinish attempt(struct ch__unary *unary)
     ch__client_metadata(&out, unary->options, unary->repeated);
     base_buf_clear(&unary->reply);
     ch_time begun = ch_trace_clock();
-    finish =
-        client->transport->unary(endpoint->channel, unary->method->path, out.pairs, out.count,
-                                 unary->deadline, unary->options && unary->options->wait_for_ready,
-                                 base_buf_bytes(&unary->request), &unary->reply);
+    if (!ch__carry(unary, endpoint, &out, &finish))
+        finish = client->transport->unary(endpoint->channel, unary->method->path, out.pairs,
+                                          out.count, unary->deadline,
+                                          unary->options && unary->options->wait_for_ready,
+                                          base_buf_bytes(&unary->request), &unary->reply);
     ch__client_span(unary->method, endpoint, out.span, begun, &finish);
     finish.status = ch_status_received(finish.status, BASE_BYTES_EMPTY);
     if (!unary->options || !unary->options->forwards)

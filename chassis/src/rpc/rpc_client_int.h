@@ -30,7 +30,7 @@ struct ch_client {
     char *target;
     const char *via;
     size_t message_bytes_max;
-    bool no_retry, outside, closed, resolved;
+    bool no_retry, outside, carried, closed, resolved;
     struct ch_resolver *resolver;
     struct ch_balancer balancer;
     struct ch_retry_budget budget;

@@ -14,6 +14,7 @@
 #include <sys/param.h>
 
 #include "base/codec.h"
+#include "carrier.h"
 #include "rpc_server_int.h"
 
 enum { CALLS_MAX_DEFAULT = 4096 };
@@ -54,6 +55,7 @@ struct base_status ch_server_new(struct ch_env *env, const struct ch_server_opti
     ch__health_register(server);
     ch__reflection_register(server);
     ch__process_register(server);
+    ch__carrier_register(server);
     *out = server;
     return BASE_STATUS_OK;
 }
@@ -276,6 +278,7 @@ void ch__server_halt(struct ch_server *server, ch_time deadline)
         if (call->at_stop)
             ch_cond_broadcast(call->at_stop);
     }
+    ch__carriers_stop(server);
     linger(server, deadline);
     ch__server_stop_accepting(server);
     wait_for_calls(server, deadline);

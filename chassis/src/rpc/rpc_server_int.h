@@ -125,6 +125,7 @@ struct ch_call {
     bool holding;                  /* `out` is a message that is not sent yet */
     bool sending;                  /* it waits for its caller to take a message */
     bool no_retry;                 /* the caller said so */
+    struct ch__carrying *carrying; /* NULL: it is no carrier */
     /* ---- rpc_park.c ---- */
     ch_resume_fn *resume; /* NULL: not parked */
     void *resume_self;
@@ -142,6 +143,9 @@ void ch__server_stop_accepting(struct ch_server *server);
 void ch__server_close_listeners(struct ch_server *server) CH_WAITS;
 /* ---- rpc_call.c ---- */
 void ch__call_accept(void *door, struct ch_tcall *tcall);
+/* Serves a call on the running fiber, until it has ended or is parked. */
+void ch__call_run(struct ch_server *server, const struct ch_transport *transport,
+                  struct ch_tcall *tcall) CH_WAITS;
 void ch__call_pool_free(struct ch_server *server);
 void ch__endpoint_count(struct ch_server *server, struct ch__endpoint *endpoint, bool front,
                         enum base_code code, ch_time took);

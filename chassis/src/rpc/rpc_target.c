@@ -25,6 +25,7 @@ void ch__endpoint_unref(struct ch_client *client, struct ch_endpoint *endpoint)
 {
     if (!endpoint || --endpoint->refs)
         return;
+    ch__carriers_close(&endpoint->carriers);
     if (endpoint->channel)
         client->transport->channel_free(endpoint->channel);
     free(endpoint);
@@ -102,6 +103,7 @@ void ch__target_close(struct ch_client *client)
     client->balancer.count = 0;
     for (size_t i = 0; i < old.count; i++) {
         struct ch_endpoint *endpoint = old.endpoints[i];
+        ch__carriers_close(&endpoint->carriers);
         if (endpoint->channel)
             client->transport->channel_free(endpoint->channel);
         endpoint->channel = NULL;

@@ -260,6 +260,11 @@ static CH_WAITS struct ch_tfinish t_unary(struct ch_tchannel *channel, const cha
     return finish;
 }
 
+static bool t_is_over(const struct ch_tcall *half)
+{
+    return half->over;
+}
+
 /* ---- server ---- */
 
 struct ch_tlistener *ch__listener_find(struct ch_sim *sim, const char *host, uint32_t port)
@@ -409,6 +414,7 @@ const struct ch_transport ch__sim_transport = {
     .send = ch__sim_send,
     .close_send = ch__sim_close_send,
     .recv = ch__sim_recv,
+    .is_over = t_is_over,
     .finish = ch__sim_finish,
     .cancel = ch__sim_cancel,
     .free = ch__sim_free,

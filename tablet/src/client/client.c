@@ -36,7 +36,8 @@ struct tab_client *tab_client_new(struct ch_env *env, const struct tab_client_op
     struct tab_client *client = base_calloc(1, sizeof(*client));
     struct ch_client_options rpc = { .resolver = ch_naming_resolver(options->naming),
                                      .no_retry = true,
-                                     .outside = options->outside };
+                                     .outside = options->outside,
+                                     .carried = true };
     client->env = env;
     client->rpc = ch_client_new(env, options->target, &rpc);
     client->owners = tab_owners_new(env, client->rpc);

@@ -20,7 +20,8 @@ struct tab_metadata *tab_metadata_new(struct ch_env *env, struct ch_naming *nami
     struct tab_metadata *metadata = base_calloc(1, sizeof(*metadata));
     metadata->env = env;
     metadata->naming = naming;
-    metadata->peers = ch_client_cache_new(env, &(struct ch_client_options){ .no_retry = true });
+    metadata->peers =
+        ch_client_cache_new(env, &(struct ch_client_options){ .no_retry = true, .carried = true });
     metadata->ends = CH_NEVER;
     ch_gate_init(&metadata->writes, env, "METADATA writes");
     metadata->unanswered =

@@ -4,7 +4,7 @@
 #include "chassis/version.h"
 
 #define KEY "{'path':[{'kind':'A','id':'%d'}]}"
-#define COMMIT_OF(verb) \
+#define COMMIT_OF(verb)                                                \
     "{'mode':'NON_TRANSACTIONAL','mutations':[{'" verb "':{'key':" KEY \
     ",'properties':{'v':{'integerValue':'%d'}}}}]}"
 

@@ -19,7 +19,8 @@ struct txn__leaders {
 struct txn__leaders *txn__leaders_new(struct ch_env *env, const struct txn_client_options *options)
 {
     struct txn__leaders *leaders = base_calloc(1, sizeof(*leaders));
-    struct ch_client_options client = { .resolver = ch_naming_resolver(options->naming) };
+    struct ch_client_options client = { .resolver = ch_naming_resolver(options->naming),
+                                        .carried = true };
     leaders->env = env;
     leaders->naming = options->naming;
     leaders->any = ch_client_new(env, options->target, &client);

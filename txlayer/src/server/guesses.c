@@ -59,8 +59,9 @@ void txn__guesses_check(struct txn__lead *const *leads, struct txn__op *ops, siz
             if (!read)
                 continue;
             guessing[used] = &ops[i];
-            gets[used++] = (struct txn__get){ .op = read,
-                                              .result = TXN__MESSAGE(arena, GetResult, get_result) };
+            gets[used++] =
+                (struct txn__get){ .op = read,
+                                   .result = TXN__MESSAGE(arena, GetResult, get_result) };
         }
         if (used)
             txn__read_get(lead, gets, used, deadline, arena);
