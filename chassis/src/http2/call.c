@@ -21,6 +21,7 @@ struct ch_tcall *ch__h2_call_new(struct ch__h2_connection *connection, int32_t i
     call->deadline = CH_NEVER;
     LIST_INSERT_HEAD(&connection->calls, call, link);
     connection->call_count++;
+    listener->call_count++;
     return call;
 }
 
@@ -46,6 +47,8 @@ static void release(struct ch_tcall *call)
     ch__budget_hold(&listener->unasked, connection->address, &call->unasked_bytes, 0);
     LIST_REMOVE(call, link);
     connection->call_count--;
+    if (--listener->call_count == 0 && connection->known)
+        ch__poller_expect(ch__poller_of(listener->env));
     ch__h2_connection_release(connection);
     if (listener->pooled == POOLED_MAX || call->arena.bytes + call->in.cap > KEPT_BYTES) {
         memory_free(call);

@@ -41,7 +41,7 @@ struct ch_tlistener {
     nghttp2_option *options;
     LIST_HEAD(, ch__h2_connection) connections; /* open ones */
     LIST_HEAD(, ch_tcall) pool;
-    size_t pooled;
+    size_t pooled, call_count;
     struct ch__budget unasked, incoming;
     TAILQ_HEAD(, ch_tcall) waiting; /* for `incoming` */
     ch_time strangers_until;        /* when the last paused connection goes on */

@@ -310,9 +310,9 @@ void ch_env_release(struct ch_env *env)
  * next timer. */
 static gpr_timespec block_until(struct real_env *self)
 {
-    if (ch__poller_look(self->poller, self->loop.ready_len == 0) || self->loop.ready_len)
-        return gpr_inf_past(GPR_CLOCK_MONOTONIC);
     ch_time next = ch_loop_next_timer(&self->loop);
+    if (ch__poller_look(self->poller, self->loop.ready_len ? 0 : next) || self->loop.ready_len)
+        return gpr_inf_past(GPR_CLOCK_MONOTONIC);
     if (next == CH_NEVER)
         return gpr_inf_future(GPR_CLOCK_MONOTONIC);
     ch_time left = next - monotonic(self);

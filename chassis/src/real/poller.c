@@ -3,6 +3,7 @@
  * hands it to the thread without waking the thread. */
 #include "poller.h"
 
+#include <poll.h>
 #include <pthread.h>
 #include <stdatomic.h>
 #include <stdlib.h>
@@ -10,15 +11,17 @@
 #include <sys/timerfd.h>
 #include <unistd.h>
 
-enum { EVENTS_MAX = 64, SETS = 2 };
+enum { EVENTS_MAX = 64, SETS = 2, PAUSE_MAX = 64 };
+static const ch_time EXPECTING_MAX = 400 * CH_US;
 static const ch_time READING_MAX = 2 * CH_MS; /* for each set in a turn */
 
 struct set {
     struct ch_post woken; /* first */
     int fd;
     size_t watches;
-    bool handed_over; /* to the thread, until `woken` has run */
-    int at, count;    /* of the events that are not handled yet */
+    bool handed_over;    /* to the thread, until `woken` has run */
+    _Atomic bool posted; /* `woken` is on its way */
+    int at, count;       /* of the events that are not handled yet */
     struct epoll_event events[EVENTS_MAX];
 };
 
@@ -30,7 +33,9 @@ struct ch__poller {
     int fd, timer;
     pthread_t thread;
     _Atomic bool ringing, stopping;
-    struct set sets[SETS]; /* the urgent one first */
+    bool expecting;
+    unsigned pause, paused; /* after waits in vain, so many expectations are ignored */
+    struct set sets[SETS];  /* the urgent one first */
     TAILQ_HEAD(, ch__watch) to_flush;
 };
 
@@ -52,6 +57,7 @@ static void poll_set(struct set *set)
 static void set_woken(struct ch_post *post)
 {
     struct set *set = (struct set *)post;
+    set->posted = false;
     set->handed_over = false;
     poll_set(set);
 }
@@ -71,9 +77,12 @@ static void *poller_thread(void *arg)
     pthread_setname_np(pthread_self(), "poller");
     while (!poller->stopping) {
         int count = epoll_wait(poller->fd, events, SETS + 1, -1);
-        for (int i = 0; i < count; i++)
-            if (events[i].data.ptr != poller || !atomic_exchange(&poller->ringing, true))
-                ch_env_post(poller->env, events[i].data.ptr);
+        for (int i = 0; i < count; i++) {
+            void *owner = events[i].data.ptr;
+            if (!atomic_exchange(
+                    owner == poller ? &poller->ringing : &((struct set *)owner)->posted, true))
+                ch_env_post(poller->env, owner);
+        }
     }
     return NULL;
 }
@@ -131,9 +140,36 @@ void ch__poller_alarm(struct ch__poller *poller, ch_time at)
 
 /* ---- a turn ---- */
 
-bool ch__poller_look(struct ch__poller *poller, bool would_block)
+void ch__poller_expect(struct ch__poller *poller)
 {
-    bool ready = false;
+    poller->expecting = poller->paused++ >= poller->pause;
+}
+
+/* Takes the sets back from the thread, and waits for them. */
+static void await_request(struct ch__poller *poller, ch_time until)
+{
+    struct pollfd fds[SETS];
+    ch_time left = MIN(until - ch_now(poller->env), EXPECTING_MAX);
+    if (left <= 0)
+        return;
+    for (int i = 0; i < SETS; i++) {
+        struct set *set = &poller->sets[i];
+        if (set->handed_over)
+            BASE_ASSERT(control(poller->fd, EPOLL_CTL_MOD, set->fd, EPOLLONESHOT, set) == 0);
+        set->handed_over = false;
+        fds[i] = (struct pollfd){ .fd = set->fd, .events = POLLIN };
+    }
+    bool came = ppoll(fds, SETS, &(struct timespec){ .tv_nsec = left }, NULL) > 0;
+    poller->pause = came ? poller->pause / 2 : MIN(2 * poller->pause + 1, PAUSE_MAX);
+    poller->paused = 0;
+}
+
+bool ch__poller_look(struct ch__poller *poller, ch_time until)
+{
+    bool ready = false, would_block = until != 0;
+    if (poller->expecting && would_block)
+        await_request(poller, until);
+    poller->expecting = false;
     for (struct set *set = poller->sets; set < poller->sets + SETS; set++) {
         if (set->watches > 0 && !set->handed_over && set->at == set->count)
             poll_set(set);

@@ -32,6 +32,9 @@ bool ch__watch_start(struct ch__poller *poller, struct ch__watch *watch, uint32_
 void ch__watch_change(struct ch__watch *watch, uint32_t events);
 /* Calls `flush` once, at the end of this turn. */
 void ch__watch_flush_soon(struct ch__watch *watch);
+/* Nothing is being served, and a descriptor may soon bring the next request. The loop then waits
+ * for it a moment itself, which saves the thread's wake-up, and delays gRPC's events as long. */
+void ch__poller_expect(struct ch__poller *poller);
 /* No callback comes after it. A callback may stop and free its own watch. */
 void ch__watch_stop(struct ch__watch *watch);
 
@@ -44,8 +47,9 @@ void ch__poller_stop(struct ch__poller *poller);
 void ch__poller_free(struct ch__poller *poller);
 /* Sets the alarm, unless it is set for an earlier time. It counts in real time from now on. */
 void ch__poller_alarm(struct ch__poller *poller, ch_time at);
-/* Begins a turn. True: descriptors are ready, so the loop must not block. */
-bool ch__poller_look(struct ch__poller *poller, bool would_block);
+/* Begins a turn of a loop that would block `until` then; 0: it would not. True: descriptors are
+ * ready, so the loop must not block. */
+bool ch__poller_look(struct ch__poller *poller, ch_time until);
 /* Calls `ready` of those descriptors, for a limited time. The rest comes first in the next turn. */
 void ch__poller_run(struct ch__poller *poller);
 /* Ends a turn. */
