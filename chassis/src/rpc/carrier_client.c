@@ -2,7 +2,6 @@
 #include <stdlib.h>
 #include <sys/param.h>
 
-#include "chassis/sim.h"
 #include "chassis/version.h"
 #include "proto/proto_wire.h"
 #include "rpc_client_int.h"
@@ -209,8 +208,6 @@ bool ch__carry(struct ch__unary *unary, struct ch_endpoint *endpoint,
         give_back(&endpoint->carriers, carrier);
     else
         carrier_free(carrier);
-    if (answered)
-        ch_sim_probe(client->env, "rpc call carried");
     if (answered || finish->status.code != BASE_UNIMPLEMENTED || !endpoint->channel)
         return true;
     endpoint->carriers.refused_until = now + REFUSED_MS * CH_MS; /* it is an older server */
