@@ -205,8 +205,10 @@ static CH_WAITS struct base_status run(struct aggregating *a)
     int64_t rows = a->query.limit >= 0 && a->query.limit < most ? a->query.limit : most;
     size_t page = rows > 100000 ? 0 : (size_t)rows + (size_t)a->query.offset + 1;
     ch_time left = request->deadline - ch_now(request->server->env);
-    struct base_status status = qry_results_open(&a->results, request, &a->read, &a->query, page,
-                                                 request->deadline - left / SPARE_DIVISOR);
+    struct base_status status =
+        qry_results_open(&a->results, request, &a->read, &a->query,
+                         a->explained.plan_only ? QRY_USE_PLAN : QRY_USE_RANKS, page,
+                         request->deadline - left / SPARE_DIVISOR);
     if (!base_failed(status)) {
         qry_explain_plans(&a->explained, a->results.plans, a->query.conjunction_count);
         find_orders(a);

@@ -208,8 +208,8 @@ struct base_status qry_run_nearest(struct qry_request *request, struct qry_read 
     struct qry_results results;
     ch_time left = request->deadline - ch_now(request->server->env);
     BASE_TRY(check(&s));
-    struct base_status status = qry_results_open(&results, request, read, query, PORTION,
-                                                 request->deadline - left / SPARE_DIVISOR);
+    struct base_status status = qry_results_open(&results, request, read, query, QRY_USE_RANKS,
+                                                 PORTION, request->deadline - left / SPARE_DIVISOR);
     if (!base_failed(status))
         status = search(&s, &results);
     size_t compared = qry_results_rows(&results);

@@ -105,6 +105,43 @@ static void weigh(struct qry_server *server, const struct txn_value *values, siz
         mean > server->entity_bytes ? mean : (server->entity_bytes * 7 + mean) / 8;
 }
 
+/* Whether the last entities that a query of this kind found had parents. Kinds may share a flag. */
+static bool *has_parents(const struct qry_request *request, const struct qry_query *query)
+{
+    uint64_t hash = base_hash(request->database, strlen(request->database), 0);
+    hash = base_hash(query->kind.data, query->kind.len, hash);
+    return &request->server->has_parents[hash % QRY_KINDS_REMEMBERED];
+}
+
+/* Sort values of any length stand before the path, and the txlayer cannot tell where they end. So
+ * it looks for the path's first bytes: the ancestor, or else the kind of an entity without one. */
+const struct txn_mapping *qry_output_mapping(struct qry_request *request,
+                                             const struct qry_plan *plan)
+{
+    const struct qry_query *query = plan->query;
+    struct base_bytes marker = plan->suffix_count ? plan->conjunction->ancestor : BASE_BYTES_EMPTY;
+    bool by_kind = plan->suffix_count && !marker.len;
+    struct base_buf out = { 0 };
+    if (plan->scan_count > 1 || plan->checked || query->distinct ||
+        (by_kind && *has_parents(request, query)))
+        return NULL;
+    if (by_kind) {
+        base_buf_put_ordered(&out, query->kind);
+        marker = base_buf_keep(request->arena, &out);
+    }
+    struct txn_mapping *mapping = BASE_NEW(request->arena, struct txn_mapping);
+    *mapping = (struct txn_mapping){ .skip = plan->scans[0].prefix.len,
+                                     .trim = plan->path_flipped ? 2 : 0,
+                                     .invert = plan->path_flipped,
+                                     .rows_max = fetch_size(request->server),
+                                     .bytes_max = 2 * QRY_BATCH_BYTES };
+    qry_rank_put(&out, marker, plan->path_flipped);
+    mapping->marker = base_buf_keep(request->arena, &out);
+    qry_put_space(&out, QRY_ROWS_ENTITY, query->name_space);
+    mapping->prefix = base_buf_keep(request->arena, &out);
+    return mapping;
+}
+
 struct base_status qry_output_read(struct qry_request *request, struct qry_read *read,
                                    const struct qry_query *query, const struct base_bytes *ranks,
                                    size_t count, struct qry_stored *stored, size_t *got)
@@ -114,12 +151,13 @@ struct base_status qry_output_read(struct qry_request *request, struct qry_read 
     count = count < most ? count : most;
     struct txn_key *keys = BASE_NEW_ARRAY(arena, struct txn_key, count);
     struct txn_value *values = BASE_NEW_ARRAY(arena, struct txn_value, count);
-    struct base_bytes path;
+    struct base_bytes path = BASE_BYTES_EMPTY;
     for (size_t i = 0; i < count; i++) {
         if (!qry_rank_take(query, ranks[i], arena, NULL, &path))
             return QRY_DAMAGED;
         keys[i] = qry_row_of_path(arena, query->name_space, path);
     }
+    *has_parents(request, query) = qry_path_root_len(path) < path.len;
     BASE_TRY(qry_read_some(request, read, keys, count, 2 * QRY_BATCH_BYTES, values));
     *got = 0;
     while (*got < count && !values[*got].unread)

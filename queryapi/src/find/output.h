@@ -5,6 +5,7 @@
 
 #include "entity/stored.h"
 #include "query/cursor.h"
+#include "query/plan.h"
 #include "request/reads.h"
 
 /* Appends the results before these places to the batch. Stops at about QRY_BATCH_BYTES, after at
@@ -19,6 +20,10 @@ struct base_status qry_output_read(struct qry_request *request, struct qry_read 
                                    const struct qry_query *query, const struct base_bytes *ranks,
                                    size_t count, struct qry_stored *stored,
                                    size_t *got) CH_WAITS BASE_MUST_CHECK;
+/* A mapping from the rows of the plan's scan to their entities, in the request's
+ * arena. It is a guess, which qry_output_read checks by the keys. NULL: it would not pay. */
+const struct txn_mapping *qry_output_mapping(struct qry_request *request,
+                                             const struct qry_plan *plan);
 /* The place as clients get it, in the request's arena. */
 ProtobufCBinaryData qry_cursor_issue(struct qry_request *request, const struct qry_query *query,
                                      const struct qry_cursor *place);

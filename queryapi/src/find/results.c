@@ -8,6 +8,7 @@
 #include <stdlib.h>
 
 #include "build/users.h"
+#include "chassis/sim.h"
 #include "entity/rows.h"
 #include "missing.h"
 #include "output.h"
@@ -17,47 +18,31 @@ enum { AHEAD_MAX = 300 };
 
 /* ---- opening ---- */
 
-/* Built-in indexes answer in any snapshot. Which composite indexes are complete depends on the
- * snapshot. So the timestamp is fixed first, and the definitions' version at it is read. Then
- * neither an index that came later is used nor, by outdated definitions, one that is gone. */
-static CH_WAITS struct base_status plan(struct qry_results *r, struct qry_index *missing)
+/* Which composite indexes are complete depends on the snapshot. So the timestamp is fixed first, and
+ * the definitions' version at it is read. Then neither an index that came later is used nor, by
+ * outdated definitions, one that is gone. */
+static CH_WAITS struct base_status plan_composite(struct qry_results *r, struct qry_index *missing)
 {
     struct qry_request *request = r->request;
     struct qry_definitions *definitions;
     uint64_t version;
-    struct base_status status =
-        qry_plans_make(r->query, NULL, 0, r->read->timestamp, request->arena, &r->plans, missing);
-    if (status.code != BASE_FAILED_PRECONDITION)
-        return status;
-    base_status_free(&status);
     BASE_TRY(qry_read_version(request, r->read, &version));
     BASE_TRY(qry_catalog_get(request, &definitions));
     if (definitions->version != version && definitions->read_at < r->read->timestamp) {
         qry_definitions_drop(definitions);
         BASE_TRY(qry_catalog_reload(request, &definitions));
     }
-    status = qry_plans_make(r->query, definitions->indexes, definitions->count, r->read->timestamp,
-                            request->arena, &r->plans, missing);
+    struct base_status status =
+        qry_plans_make(r->query, definitions->indexes, definitions->count, r->read->timestamp,
+                       request->arena, &r->plans, missing);
     qry_definitions_drop(definitions);
     return status;
 }
 
-struct base_status qry_results_open(struct qry_results *r, struct qry_request *request,
-                                    struct qry_read *read, struct qry_query *query, size_t page,
-                                    ch_time until)
+static struct base_status open_walks(struct qry_results *r, enum qry_use use, size_t page)
 {
-    struct qry_index missing;
-    *r = (struct qry_results){ .request = request, .read = read, .query = query, .until = until };
-    if (query->has_user)
-        BASE_TRY(qry_users_need(request, read));
-    struct base_status status = plan(r, &missing);
-    size_t makes = qry_missing_may_make(request, read) ? query->conjunction_count : 0;
-    for (; status.code == BASE_FAILED_PRECONDITION && makes > 0; makes--) {
-        base_status_free(&status);
-        BASE_TRY(qry_missing_make(request, read, &missing));
-        status = plan(r, &missing);
-    }
-    BASE_TRY(status);
+    struct qry_request *request = r->request;
+    const struct qry_query *query = r->query;
     if (query->start_cursor.len > 0)
         BASE_TRY(qry_cursor_decode(query, query->start_cursor, request->arena, &r->start));
     if (query->end_cursor.len > 0)
@@ -66,15 +51,75 @@ struct base_status qry_results_open(struct qry_results *r, struct qry_request *r
     struct qry_cursor start = r->start, end = r->end;
     start.side = start.tail.len > 0 ? QRY_BEFORE : start.side;
     end.side = end.tail.len > 0 ? QRY_AFTER : end.side;
-    /* With distinct_on, the next rank depends on whether this one is a result. */
-    r->ahead.most = query->distinct ? 1 : page > 0 && page < AHEAD_MAX ? page : AHEAD_MAX;
     r->parts = base_calloc(query->conjunction_count, sizeof(*r->parts));
     for (size_t i = 0; i < query->conjunction_count; i++) {
-        qry_walk_open(&r->parts[i].walk, request, read, &r->plans[i], &start,
+        qry_walk_open(&r->parts[i].walk, request, r->read, &r->plans[i], &start,
                       query->end_cursor.len > 0 ? &end : NULL, page);
-        r->parts[i].walk.until = until;
+        r->parts[i].walk.until = r->until;
+    }
+    if (use == QRY_USE_ENTITIES && query->conjunction_count == 1)
+        r->parts[0].walk.mapping = qry_output_mapping(request, r->plans);
+    return BASE_STATUS_OK;
+}
+
+/* Spares plan_composite's round trip: plans with the cached definitions, and reads their version
+ * with the first page. Unless it is the cached one, the results are closed again. */
+static CH_WAITS struct base_status open_by_cache(struct qry_results *r, enum qry_use use,
+                                                 size_t page)
+{
+    struct qry_query unplanned = *r->query;
+    struct qry_definitions *definitions;
+    struct qry_index missing;
+    uint64_t version;
+    BASE_TRY(qry_catalog_get(r->request, &definitions));
+    struct base_status status = BASE_STATUS_OK;
+    bool right = base_status_drop(qry_plans_make(r->query, definitions->indexes, definitions->count,
+                                                 r->read->timestamp, r->request->arena, &r->plans,
+                                                 &missing)) == BASE_OK &&
+                 base_status_drop(open_walks(r, use, page)) == BASE_OK;
+    if (right) {
+        status = qry_walk_read_version(&r->parts[0].walk, &version);
+        right = !base_failed(status) && version == definitions->version;
+        ch_sim_probe(r->request->server->env,
+                     right ? "queryapi cached plan confirmed" : "queryapi cached plan given up");
+    }
+    qry_definitions_drop(definitions);
+    if (!right) {
+        qry_results_close(r);
+        *r->query = unplanned;
     }
     return status;
+}
+
+struct base_status qry_results_open(struct qry_results *r, struct qry_request *request,
+                                    struct qry_read *read, struct qry_query *query,
+                                    enum qry_use use, size_t page, ch_time until)
+{
+    struct qry_index missing;
+    *r = (struct qry_results){ .request = request, .read = read, .query = query, .until = until };
+    /* With distinct_on, the next rank depends on whether this one is a result. */
+    r->ahead.most = query->distinct ? 1 : page > 0 && page < AHEAD_MAX ? page : AHEAD_MAX;
+    if (query->has_user)
+        BASE_TRY(qry_users_need(request, read));
+    /* Built-in indexes answer in any snapshot. */
+    struct base_status status =
+        qry_plans_make(query, NULL, 0, read->timestamp, request->arena, &r->plans, &missing);
+    if (status.code == BASE_FAILED_PRECONDITION) {
+        base_status_free(&status);
+        if (use != QRY_USE_PLAN)
+            BASE_TRY(open_by_cache(r, use, page));
+        if (r->parts)
+            return BASE_STATUS_OK;
+        status = plan_composite(r, &missing);
+    }
+    size_t makes = qry_missing_may_make(request, read) ? query->conjunction_count : 0;
+    for (; status.code == BASE_FAILED_PRECONDITION && makes > 0; makes--) {
+        base_status_free(&status);
+        BASE_TRY(qry_missing_make(request, read, &missing));
+        status = plan_composite(r, &missing);
+    }
+    BASE_TRY(status);
+    return open_walks(r, use, page);
 }
 
 void qry_results_close(struct qry_results *r)

@@ -23,6 +23,12 @@ struct qry_ahead { /* with trailing orders: ranks that are merged before their e
     struct base_buf tail;           /* of the last result */
     bool paused;                    /* behind ranks[used - 1] */
 };
+/* What the caller does with the results. */
+enum qry_use {
+    QRY_USE_PLAN, /* it asks for none */
+    QRY_USE_RANKS,
+    QRY_USE_ENTITIES, /* it reads the entities of the first `page` results */
+};
 struct qry_results {
     struct qry_request *request;
     struct qry_read *read;
@@ -42,7 +48,8 @@ struct qry_results {
 /* Plans the query, with the indexes that are complete in the read's snapshot. Asks for `page` rows
  * at first (0: as many as fit). `until`: when to pause; 0: never. Close the results in any case. */
 struct base_status qry_results_open(struct qry_results *results, struct qry_request *request,
-                                    struct qry_read *read, struct qry_query *query, size_t page,
+                                    struct qry_read *read, struct qry_query *query,
+                                    enum qry_use use, size_t page,
                                     ch_time until) CH_WAITS BASE_MUST_CHECK;
 void qry_results_close(struct qry_results *results);
 /* The next result's rank (cursor.h), valid until the next call. *found false: there is none, or the

@@ -134,8 +134,12 @@ static CH_WAITS struct base_status run_ordinary(struct running *r, struct qry_ex
     page += r->query.offset < SKIP_MAX ? (size_t)r->query.offset : SKIP_MAX;
     ch_time now = ch_now(r->request->server->env), half = (r->request->deadline - now) / 2;
     ch_time until = now + (half < BATCH_MS * CH_MS ? half : BATCH_MS * CH_MS);
+    bool entities = r->query.output == QRY_ENTITIES && r->query.offset == 0 && page > 0;
+    enum qry_use use = explained->plan_only ? QRY_USE_PLAN
+                       : entities           ? QRY_USE_ENTITIES
+                                            : QRY_USE_RANKS;
     struct base_status status =
-        qry_results_open(&r->results, r->request, &r->read, &r->query, page ? page : 1, until);
+        qry_results_open(&r->results, r->request, &r->read, &r->query, use, page ? page : 1, until);
     if (!base_failed(status))
         qry_explain_plans(explained, r->results.plans, r->query.conjunction_count);
     if (!base_failed(status) && !explained->plan_only)

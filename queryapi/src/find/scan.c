@@ -144,10 +144,14 @@ static struct txn_scan range_left(const struct qry_walk *walk, struct qry_stream
     return scan;
 }
 
-static CH_WAITS struct base_status fetch(struct qry_walk *walk, struct qry_stream *stream)
+/* `version`: NULL, or gets the row with the definitions' version, if it came along. */
+static CH_WAITS struct base_status fetch(struct qry_walk *walk, struct qry_stream *stream,
+                                         struct txn_value *version)
 {
     base_arena_reset(&stream->arena);
     struct txn_scan scan = range_left(walk, stream);
+    scan.mapping = stream->started ? NULL : walk->mapping;
+    scan.common = version ? qry_version_key().key : BASE_BYTES_EMPTY;
     stream->started = true;
     stream->rows = NULL;
     stream->count = stream->at = stream->stood = stream->stood_at = 0;
@@ -155,13 +159,26 @@ static CH_WAITS struct base_status fetch(struct qry_walk *walk, struct qry_strea
     if (base_bytes_cmp(scan.start, scan.end) >= 0)
         return BASE_STATUS_OK;
     struct txn_page page;
-    struct base_status status =
-        qry_read_scan(walk->request, walk->read, &scan, &stream->arena, &page);
+    struct base_arena *arena = scan.mapping ? walk->request->arena : &stream->arena;
+    struct base_status status = qry_read_scan(walk->request, walk->read, &scan, arena, &page);
     stream->rows = page.rows;
     stream->count = page.count;
     stream->more = page.more;
     base_buf_set(&stream->next, page.next);
+    if (version)
+        *version = page.common;
     return status;
+}
+
+struct base_status qry_walk_read_version(struct qry_walk *walk, uint64_t *version)
+{
+    struct txn_value row = { .unread = true };
+    if (!is_ended(walk))
+        BASE_TRY(fetch(walk, &walk->streams[0], &row));
+    if (row.unread)
+        return qry_read_version(walk->request, walk->read, version);
+    *version = qry_version_of(&row);
+    return BASE_STATUS_OK;
 }
 
 static bool before_target(const struct qry_walk *walk, struct base_bytes suffix)
@@ -257,7 +274,7 @@ static CH_WAITS struct base_status seek(struct qry_walk *walk, struct qry_stream
         walk->paused = is_time_up(walk, stream);
         if (walk->paused)
             return BASE_STATUS_OK;
-        BASE_TRY(fetch(walk, stream));
+        BASE_TRY(fetch(walk, stream, NULL));
     }
 }
 

@@ -16,14 +16,19 @@ struct qry_walk {
     struct qry_edge scratch;
     ch_time until; /* when the walk pauses, if it has come anywhere; 0: never */
     bool paused;
-    size_t steps, rows; /* rows: at which all streams have stood */
-    size_t page;        /* rows to ask for at first; 0: as many as fit */
+    size_t steps, rows;                /* rows: at which all streams have stood */
+    size_t page;                       /* rows to ask for at first; 0: as many as fit */
+    const struct txn_mapping *mapping; /* for the first page of a plan with one scan; or NULL */
 };
 
 /* Begins and ends at these places of the results. Close the walk in any case. */
 void qry_walk_open(struct qry_walk *walk, struct qry_request *request, struct qry_read *read,
                    struct qry_plan *plan, const struct qry_cursor *start,
                    const struct qry_cursor *end, size_t page);
+/* Optional, before the first result: reads the first page, and with it the version of the index
+ * definitions, as qry_read_version does. */
+struct base_status qry_walk_read_version(struct qry_walk *walk,
+                                         uint64_t *version) CH_WAITS BASE_MUST_CHECK;
 void qry_walk_close(struct qry_walk *walk);
 /* The next result's suffix, valid until the next call; *found false: there is none, or the walk has
  * paused. *first: whether it is its entity's first one (position.h), or may be. */

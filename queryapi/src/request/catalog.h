@@ -5,7 +5,7 @@
  * timestamp of the version row, which every change of definitions rewrites. A commit reads that row
  * with its entities, so the row is in its read set. If the commit made its index entries from
  * outdated definitions, it fails (commit.c). A query that needs a composite index reads the version
- * at its own timestamp (results.c: plan). */
+ * at its own timestamp (results.c). */
 #ifndef QUERYAPI_CATALOG_H
 #define QUERYAPI_CATALOG_H
 

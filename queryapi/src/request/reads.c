@@ -150,6 +150,23 @@ static void end_read(struct qry_read *read, bool first, bool failed, uint64_t re
         read->timestamp = read_at;
 }
 
+/* Answers the first keys, as far as they are among the mapped rows and in their order. False: not
+ * even one is. */
+static bool take_mapped(const struct qry_read *read, const struct txn_key *keys, size_t count,
+                        struct txn_value *values)
+{
+    const struct txn_page *page = &read->mapped;
+    size_t taken = 0;
+    if (page->read_at != read->timestamp)
+        return false;
+    for (size_t i = 0; i < page->mapped_count && taken < count; i++)
+        if (!page->mapped[i].unread && base_bytes_eq(page->mapped_keys[i], keys[taken].key))
+            values[taken++] = page->mapped[i];
+    for (size_t i = taken; i < count; i++)
+        values[i] = (struct txn_value){ .unread = true };
+    return taken > 0;
+}
+
 struct base_status qry_read_some(struct qry_request *request, struct qry_read *read,
                                  const struct txn_key *keys, size_t count, size_t bytes_max,
                                  struct txn_value *values)
@@ -163,7 +180,9 @@ struct base_status qry_read_some(struct qry_request *request, struct qry_read *r
     if (read->locks)
         status = qry_lock_keys(request, &read->hold, keys, count, &read->timestamp);
     read->aborted = read->aborted || status.code == BASE_ABORTED;
-    if (!base_failed(status))
+    if (!base_failed(status) && take_mapped(read, keys, count, values))
+        read_at = read->timestamp;
+    else if (!base_failed(status))
         status = txn_get_some(request->server->txn, request->database, read->timestamp, keys, count,
                               bytes_max, request->deadline, request->arena, values, &read_at);
     end_read(read, first, base_failed(status), read_at);
@@ -210,6 +229,8 @@ struct base_status qry_read_scan(struct qry_request *request, struct qry_read *r
     struct base_status status = txn_scan(request->server->txn, request->database, read->timestamp,
                                          scan, request->deadline, arena, page);
     end_read(read, first, base_failed(status), page->read_at);
+    if (!base_failed(status) && scan->mapping)
+        read->mapped = *page;
     if (!base_failed(status) && read->in_transaction)
         status = record_seen(request, read, scan, page);
     return status;

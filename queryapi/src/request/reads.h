@@ -14,6 +14,7 @@ struct qry_read {
     uint64_t timestamp; /* 0 until the first read of a strong one */
     struct base_bytes
         begun; /* the token of the transaction that the read options asked for, or empty */
+    struct txn_page mapped; /* the last page with mapped rows, in the request's arena */
 };
 
 /* Checks the options (NULL: a strong read). After success, close the read in any case. */
@@ -25,7 +26,8 @@ void qry_read_close(struct qry_request *request, struct qry_read *read) CH_WAITS
 struct base_status qry_read_some(struct qry_request *request, struct qry_read *read,
                                  const struct txn_key *keys, size_t count, size_t bytes_max,
                                  struct txn_value *values) CH_WAITS BASE_MUST_CHECK;
-/* Reads one page, in `arena`. Records what was seen: up to page->next when there may be more. */
+/* Reads one page, in `arena`. Records what was seen: up to page->next when there may be more. With a
+ * mapping, `arena` is the request's, and qry_read_some answers from the mapped rows afterwards. */
 struct base_status qry_read_scan(struct qry_request *request, struct qry_read *read,
                                  const struct txn_scan *scan, struct base_arena *arena,
                                  struct txn_page *page) CH_WAITS BASE_MUST_CHECK;

@@ -24,6 +24,7 @@ enum {
     QRY_MEMORY_PARTS = 4,              /* they get at most a fourth of the task's memory */
     QRY_LARGE_READS = 4,               /* of qry_get_all at once, each of up to TXN_GET_MAX */
     QRY_ADMITTED_MAX = 1024,
+    QRY_KINDS_REMEMBERED = 4096,
 };
 
 struct qry_config {
@@ -62,6 +63,7 @@ struct qry_server {
     bool client_keys; /* projects are kept apart, and have limits */
     uint64_t admitted[QRY_ADMITTED_MAX], admitted_seed; /* hashes of names (databases.c) */
     size_t entity_bytes; /* of recent query results, on average: how many to fetch at once */
+    bool has_parents[QRY_KINDS_REMEMBERED]; /* by a hash of database and kind (output.c) */
     struct ch_counter *commits, *commit_retries, *aborted, *expired;
 };
 

@@ -5,6 +5,7 @@
 
 #include "base/codec.h"
 #include "chassis/version.h"
+#include "client/mapping.h"
 #include "client/stored.h"
 #include "memory/locks.h"
 
@@ -259,6 +260,36 @@ static struct base_bytes next_after(struct base_arena *arena, const struct txn_s
     return base_bytes(next, last.len + !scan->descending);
 }
 
+static struct txn_value value_at(struct double_store *store, const char *database,
+                                 struct base_bytes key, uint64_t timestamp,
+                                 struct base_arena *arena)
+{
+    const struct version *version = version_at(find(store, database, key), timestamp);
+    return version ? value_of(arena, version) : (struct txn_value){ 0 };
+}
+
+static void read_along(struct double_store *store, const char *database,
+                       const struct txn_scan *scan, struct base_arena *arena, struct txn_page *page)
+{
+    size_t bytes = 0;
+    page->common = (struct txn_value){ .unread = true };
+    if (store->only_scans)
+        return;
+    if (scan->common.len)
+        page->common = value_at(store, database, scan->common, page->read_at, arena);
+    page->mapped_count = scan->mapping ? page->count : 0;
+    page->mapped = BASE_NEW_ARRAY(arena, struct txn_value, page->mapped_count);
+    for (size_t i = 0; i < page->mapped_count; i++) {
+        struct base_bytes key = txn__mapped_key(scan->mapping, page->rows[i].key, arena);
+        page->mapped[i] =
+            !key.len || i >= scan->mapping->rows_max || bytes > scan->mapping->bytes_max
+                ? (struct txn_value){ .unread = true }
+                : value_at(store, database, key, page->read_at, arena);
+        bytes += page->mapped[i].value.len;
+    }
+    store->mapped += page->mapped_count;
+}
+
 struct base_status txn__stored_scan(struct txn_client *client, const char *database,
                                     uint64_t timestamp, const struct txn_scan *scan,
                                     ch_time deadline, struct base_arena *arena,
@@ -285,10 +316,8 @@ struct base_status txn__stored_scan(struct txn_client *client, const char *datab
     size_t cap = 0, skip = strlen(database) + 1, bytes = 0, looked = 0;
     BASE_ASSERT(base_bytes_cmp(from.key, to.key) <= 0);
     *page = (struct txn_page){ .read_at = read_at(store, timestamp) };
-    const struct version *now_of =
-        version_at(find(store, database, TXN__GENERATION_KEY), page->read_at);
     if (generation)
-        *generation = now_of ? value_of(arena, now_of) : (struct txn_value){ 0 };
+        *generation = value_at(store, database, TXN__GENERATION_KEY, page->read_at, arena);
     store->scans++;
     store->limit_max = scan->limit > store->limit_max ? scan->limit : store->limit_max;
     if (scan->descending) { /* from the last before the end */
@@ -333,6 +362,7 @@ struct base_status txn__stored_scan(struct txn_client *client, const char *datab
                                : RB_NEXT(row_tree, tree_of(store), row);
     }
     store->scanned += page->count;
+    read_along(store, database, scan, arena, page);
     base_buf_free(&start);
     base_buf_free(&end);
     if (store->scan_us)

@@ -27,8 +27,9 @@ struct double_store {
     unsigned timeout_every; /* every n-th scan of a client's database times out; 0: none */
     unsigned client_scans;  /* for that */
     const char *lost;       /* not NULL: scans of this database fail */
+    bool only_scans;        /* no further row comes along with a scan, as from version 1.1.0 */
     /* What was asked: */
-    uint64_t gets, entity_gets, scans, scanned, commits_done, aborted;
+    uint64_t gets, entity_gets, scans, scanned, mapped, commits_done, aborted;
     size_t limit_max; /* the largest page */
 };
 

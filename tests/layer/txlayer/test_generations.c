@@ -127,6 +127,35 @@ static void replacing(void *arg)
     SHOWS("..", 0, "a=3 b=3 b5=3");
 }
 
+static void scanning_along(void *arg)
+{
+    CH_FIBER_ENTRY();
+    struct base_arena arena = { 0 };
+    struct txn_page page;
+    const struct txn_mapping mapping = { .prefix = BASE_BYTES_LIT("c"), .skip = 1, .rows_max = 1 };
+    const struct txn_scan scan = { .start = BASE_BYTES_LIT("b"),
+                                   .end = BASE_BYTES_LIT("c"),
+                                   .common = BASE_BYTES_LIT("*v"),
+                                   .mapping = &mapping };
+    world_raise_level(world);
+    for (int i = 0; i < 3; i++) {
+        const char *value = base_arena_printf(&arena, "%d", i);
+        set(base_arena_printf(&arena, "*v=%d b7=. c7=%d", i, i));
+        OK(txn_scan(first, "db", 0, &scan, soon(), &arena, &page));
+        cr_assert(page.mapped_count == 1 && base_bytes_eq_str(page.mapped[0].value, value));
+        cr_assert(base_bytes_eq_str(page.common.value, value));
+        OK(replace(0, false));
+        OK(txn_scan(first, "db", 0, &scan, soon(), &arena, &page));
+        cr_assert(!page.count && !page.common.found && !page.common.unread);
+    }
+    base_arena_free(&arena);
+}
+
+Test(generations, rows_that_come_with_a_scan_are_of_its_generation)
+{
+    tell(scanning_along, 1);
+}
+
 Test(generations, no_read_or_commit_mixes_two_generations)
 {
     tell(replacing, 1);

@@ -65,6 +65,17 @@ struct base_status txn_get_some(struct txn_client *client, const char *database,
                                 struct txn_value *values,
                                 uint64_t *read_at) CH_WAITS BASE_MUST_CHECK;
 
+/* Makes the key of another row from that of a scanned one, so that a scan of an index also brings
+ * the rows that it refers to (FoundationDB's GetMappedRange). */
+struct txn_mapping {
+    struct base_bytes prefix; /* of the mapped key, not empty; a part of the scanned key follows */
+    size_t skip;              /* bytes of the scanned key before that part, at least */
+    struct base_bytes marker; /* the part begins where these bytes first come; may be empty */
+    size_t trim;              /* bytes of the scanned key behind the part */
+    bool invert;              /* the part's bits are complemented */
+    size_t rows_max, bytes_max; /* of the mapped rows, and about of their values */
+};
+
 /* Reads rows with start <= key < end at a timestamp (0: a strong read now). An empty end means no
  * end. Ranges cross groups. A page ends at `limit` rows, at about 1 MiB, or after enough work. It
  * can be empty, because a scan has to pass over what was deleted lately. */
@@ -78,6 +89,9 @@ struct txn_scan {
     bool keys_only;
     size_t limit;            /* 0: as much as fits a page */
     struct base_bytes group; /* of all rows in the range, so that one shard is enough; or empty */
+    /* Further rows to read in the same round trip. The txserver may leave any of them unread. */
+    struct base_bytes common;          /* the key of a common row, or empty */
+    const struct txn_mapping *mapping; /* or NULL */
 };
 struct txn_page {
     struct txn_row *rows; /* in the scan's order; in its arena, like `next` */
@@ -86,6 +100,11 @@ struct txn_page {
     struct base_bytes next; /* with `more`: where the rest of the range begins; descending: where it
                                ends. Every page makes progress. */
     uint64_t read_at;
+    struct txn_value common;
+    /* For i < mapped_count, rows[i] maps to the row with this key and this value. */
+    struct base_bytes *mapped_keys;
+    struct txn_value *mapped;
+    size_t mapped_count;
 };
 struct base_status txn_scan(struct txn_client *client, const char *database, uint64_t timestamp,
                             const struct txn_scan *scan, ch_time deadline, struct base_arena *arena,

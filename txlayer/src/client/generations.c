@@ -6,6 +6,7 @@
 
 #include "base/codec.h"
 #include "chassis/fiber.h"
+#include "mapping.h"
 #include "stored.h"
 
 enum { CACHED_MAX = 4096, ROW_BYTES = 9, KEYS_PER_YIELD = 1024 };
@@ -213,6 +214,18 @@ static struct base_bytes without_prefix(struct base_bytes key)
     return base_bytes(key.data + TXN__PREFIX_BYTES, key.len - TXN__PREFIX_BYTES);
 }
 
+static const struct txn_mapping *stored_mapping(struct base_arena *arena, uint64_t generation,
+                                                const struct txn_mapping *mapping)
+{
+    if (!mapping || !generation)
+        return mapping;
+    struct txn_mapping *stored = BASE_NEW(arena, struct txn_mapping);
+    *stored = *mapping;
+    stored->prefix = txn__stored_key(arena, generation, mapping->prefix);
+    stored->skip += TXN__PREFIX_BYTES;
+    return stored;
+}
+
 /* A page of a range that begins at or behind ROWS_START. */
 static CH_WAITS struct base_status scan_rows(struct txn_client *client, const char *database,
                                              uint64_t timestamp, const struct txn_scan *scan,
@@ -228,6 +241,8 @@ static CH_WAITS struct base_status scan_rows(struct txn_client *client, const ch
         used = known.generation.id;
         stored.start = txn__stored_key(arena, used, scan->start);
         stored.end = stored_end(arena, used, scan->end);
+        stored.common = txn__stored_key(arena, used, scan->common);
+        stored.mapping = stored_mapping(arena, used, scan->mapping);
         BASE_TRY(txn__stored_scan(client, database, timestamp, &stored, deadline, arena, page,
                                   sure ? NULL : &row));
         timestamp = page->read_at;
@@ -256,12 +271,11 @@ static CH_WAITS struct base_status scan_notes(struct txn_client *client, const c
 }
 
 /* Other generations lie between the notes and the rows, so no page has both. */
-struct base_status txn_scan(struct txn_client *client, const char *database, uint64_t timestamp,
-                            const struct txn_scan *scan, ch_time deadline, struct base_arena *arena,
-                            struct txn_page *page)
+static CH_WAITS struct base_status scan_generation(struct txn_client *client, const char *database,
+                                                   uint64_t timestamp, const struct txn_scan *scan,
+                                                   ch_time deadline, struct base_arena *arena,
+                                                   struct txn_page *page)
 {
-    if (!txn__generations_of(client)->used)
-        return txn__stored_scan(client, database, timestamp, scan, deadline, arena, page, NULL);
     bool notes = is_below(scan->start, NOTES_END),
          rows = !scan->end.len || is_below(ROWS_START, scan->end);
     struct txn_scan part = *scan;
@@ -269,6 +283,8 @@ struct base_status txn_scan(struct txn_client *client, const char *database, uin
         part.start = is_below(scan->start, ROWS_START) ? ROWS_START : scan->start;
         BASE_TRY(scan_rows(client, database, timestamp, &part, deadline, arena, page));
     } else {
+        part.common = BASE_BYTES_EMPTY; /* their keys would need the generation */
+        part.mapping = NULL;
         part.start = notes ? scan->start : NOTES_END;
         part.end = notes && scan->end.len && is_below(scan->end, NOTES_END) ? scan->end : NOTES_END;
         BASE_TRY(scan_notes(client, database, timestamp, &part, deadline, arena, page));
@@ -277,6 +293,21 @@ struct base_status txn_scan(struct txn_client *client, const char *database, uin
         page->more = true;
         page->next = scan->descending ? NOTES_END : ROWS_START;
     }
+    return BASE_STATUS_OK;
+}
+
+struct base_status txn_scan(struct txn_client *client, const char *database, uint64_t timestamp,
+                            const struct txn_scan *scan, ch_time deadline, struct base_arena *arena,
+                            struct txn_page *page)
+{
+    BASE_TRY(
+        txn__generations_of(client)->used
+            ? scan_generation(client, database, timestamp, scan, deadline, arena, page)
+            : txn__stored_scan(client, database, timestamp, scan, deadline, arena, page, NULL));
+    page->mapped_count = scan->mapping ? page->mapped_count : 0;
+    page->mapped_keys = BASE_NEW_ARRAY(arena, struct base_bytes, page->mapped_count);
+    for (size_t i = 0; i < page->mapped_count; i++)
+        page->mapped_keys[i] = txn__mapped_key(scan->mapping, page->rows[i].key, arena);
     return BASE_STATUS_OK;
 }
 

@@ -259,11 +259,32 @@ static void put_page(const Strata__Txlayer__V1__ScanReply *reply, struct base_ar
                                .count = reply->n_rows,
                                .more = reply->more,
                                .next = ch_bytes_of(reply->next),
-                               .read_at = reply->read_at };
+                               .read_at = reply->read_at,
+                               .common = { .unread = true } };
+    if (reply->common)
+        page->common = value_of(reply->common);
+    page->mapped_count = reply->n_mapped < reply->n_rows ? reply->n_mapped : reply->n_rows;
+    page->mapped = BASE_NEW_ARRAY(arena, struct txn_value, page->mapped_count);
+    for (size_t i = 0; i < page->mapped_count; i++)
+        page->mapped[i] = value_of(reply->mapped[i]);
     for (size_t i = 0; i < page->count; i++)
         page->rows[i] =
             (struct txn_row){ ch_bytes_of(reply->rows[i]->key), ch_bytes_of(reply->rows[i]->value),
                               reply->rows[i]->timestamp };
+}
+
+static Strata__Txlayer__V1__Mapping *mapping_of(const struct txn_mapping *mapping,
+                                                struct base_arena *arena)
+{
+    Strata__Txlayer__V1__Mapping *out = TXN__MESSAGE(arena, Mapping, mapping);
+    out->prefix = ch_data_of(mapping->prefix);
+    out->skip = (uint32_t)mapping->skip;
+    out->marker = ch_data_of(mapping->marker);
+    out->trim = (uint32_t)mapping->trim;
+    out->invert = mapping->invert;
+    out->rows_max = (uint32_t)mapping->rows_max;
+    out->bytes_max = mapping->bytes_max;
+    return out;
 }
 
 /* Any owner with groups can scan. All pages go to the same one, which remembers deleted rows. */
@@ -291,6 +312,8 @@ struct base_status txn__stored_scan(struct txn_client *client, const char *datab
     request->keys_only = scan->keys_only;
     request->limit = scan->limit < UINT32_MAX ? (uint32_t)scan->limit : UINT32_MAX;
     request->with_generation = generation != NULL;
+    request->common = ch_data_of(scan->common);
+    request->mapping = scan->mapping ? mapping_of(scan->mapping, arena) : NULL;
     request->own = scan->group.len > 0;
     do {
         const txn__map *map = txn__maps_find(client, database);

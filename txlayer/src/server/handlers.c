@@ -42,26 +42,6 @@ static CH_WAITS struct base_status read_timestamp(void *self, struct ch_call *ca
     return BASE_STATUS_OK;
 }
 
-static CH_WAITS struct base_status read_generation(struct txn__lead *lead,
-                                                   const Strata__Txlayer__V1__ScanRequest *request,
-                                                   ch_time deadline, struct base_arena *arena,
-                                                   Strata__Txlayer__V1__ScanReply *answer)
-{
-    Strata__Txlayer__V1__Key key = STRATA__TXLAYER__V1__KEY__INIT, *keys = &key;
-    Strata__Txlayer__V1__GetOp op = STRATA__TXLAYER__V1__GET_OP__INIT;
-    struct txn__get get = { .op = &op, .result = TXN__MESSAGE(arena, GetResult, get_result) };
-    key.key = ch_data_of(TXN__GENERATION_KEY);
-    op.database = request->database;
-    op.to = request->to;
-    op.timestamp = answer->read_at;
-    op.keys = &keys;
-    op.n_keys = 1;
-    txn__read_get(lead, &get, 1, deadline, arena);
-    if (!base_failed(get.status))
-        answer->generation = get.result->values[0];
-    return get.status;
-}
-
 static CH_WAITS struct base_status scan(void *self, struct ch_call *call, const void *message,
                                         void **reply)
 {
@@ -74,8 +54,8 @@ static CH_WAITS struct base_status scan(void *self, struct ch_call *call, const 
     if (lead) {
         ch_time deadline = txn__deadline_of(server, call);
         struct base_status status = txn__read_scan(lead, request, deadline, arena, answer);
-        if (!base_failed(status) && request->with_generation)
-            status = read_generation(lead, request, deadline, arena, answer);
+        if (!base_failed(status))
+            status = txn__read_along(lead, request, deadline, arena, answer);
         answer->outcome = txn__answer(lead, request->database, request->to, arena, status);
     }
     return BASE_STATUS_OK;

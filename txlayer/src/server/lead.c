@@ -41,6 +41,8 @@ void txn__metrics_init(struct ch_env *env, struct txn__metrics *metrics)
                                  "rows pruned by MVCC garbage collection");
     metrics->gap_skips =
         ch_counter(env, "strata_txlayer_gap_skips_total", "", "jumps of scans over tombstones");
+    metrics->cached_scans = ch_counter(env, "strata_txlayer_cached_scans_total", "",
+                                       "scans answered from the cache of pages");
     metrics->prepares =
         ch_counter(env, "strata_txlayer_prepares_total", "", "prepares of two-phase commits");
     metrics->resolved = ch_counter(env, "strata_txlayer_resolved_total", "",
@@ -66,6 +68,7 @@ struct txn__lead *txn__lead_new(struct txn__shard *shard)
         txn__conflict_new(shard->config->conflict_bytes, shard->forgotten_timestamp, seed);
     lead->rows = txn__rows_new(shard->config->cache_bytes, shard->written_timestamp, seed);
     lead->gaps = txn__gaps_new(TXN__GAP_BYTES_MAX);
+    lead->id = seed;
     lead->term = shard->term;
     lead->delegate = !shard->term;
     lead->refs = 1;

@@ -27,6 +27,7 @@ enum {
     TXN__QUEUE_RETRY_MS = 500,           /* for a commit that finds the queue full */
     TXN__UNAPPLIED_BYTES_MAX = 64 << 20, /* beyond, commits wait in the queue */
     TXN__GAP_BYTES_MAX = 8 << 20,
+    TXN__PAGES_BYTES_MAX = 16 << 20, /* cached pages of scans, for all shards of a server */
     TXN__LOCK_BYTES_MAX = 32 << 20,
     TXN__LOCK_PATIENCE_MS = 1500, /* how long a locker waits for others */
     TXN__GAP_ROWS_MIN = 4,        /* deleted rows side by side that are worth a gap of their own */
@@ -127,6 +128,7 @@ struct txn__lead {
     struct txn__conflict *conflict;
     struct txn__rows *rows;
     struct txn__gaps *gaps;
+    uint64_t id;           /* random; the owner of its pages in shard->pages */
     uint64_t taken;        /* batches up to this entry are in memory */
     uint64_t limit_wanted; /* the limit that readers wait for */
     struct ch_sem passing; /* held by the one scan that passes over many deleted rows */
@@ -313,6 +315,12 @@ struct base_status txn__read_scan(struct txn__lead *lead,
                                   const Strata__Txlayer__V1__ScanRequest *request, ch_time deadline,
                                   struct base_arena *arena,
                                   Strata__Txlayer__V1__ScanReply *reply) CH_WAITS BASE_MUST_CHECK;
+/* ---- along.c ---- */
+/* Follows txn__read_scan: adds the further rows that the request asks for. */
+struct base_status txn__read_along(struct txn__lead *lead,
+                                   const Strata__Txlayer__V1__ScanRequest *request,
+                                   ch_time deadline, struct base_arena *arena,
+                                   Strata__Txlayer__V1__ScanReply *reply) CH_WAITS BASE_MUST_CHECK;
 /* ---- get.c ---- */
 /* One get of a message, for this lead. The values of all gets are in `arena`. */
 struct txn__get {

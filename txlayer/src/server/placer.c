@@ -34,6 +34,7 @@ static void shard_init(struct txn__server *server, uint32_t index)
                                   .peers = server->peers,
                                   .client = server->client,
                                   .holds = &server->holds,
+                                  .pages = server->pages,
                                   .index = index };
     snprintf(shard->self, sizeof(shard->self), "%s", server->tasks.self);
     txn__zone_of(shard->self, shard->zone);

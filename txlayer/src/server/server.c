@@ -65,6 +65,7 @@ static CH_WAITS void stop(void *self)
     struct txn__server *server = self;
     ch_gate_stop(&server->gate);
     txn__shards_close(server);
+    txn__pages_free(server->pages);
     txn__plans_close(&server->plans);
     con_tasks_free(&server->tasks);
     con_journal_close(server->journal);
@@ -120,6 +121,7 @@ static CH_WAITS struct base_status start(const struct ch_service_start *how, voi
         &(struct txn_client_options){
             how->naming, base_arena_printf(&server->arena, "/%s/txserver", how->common->cell) });
     server->holds.naming = how->naming;
+    server->pages = txn__pages_new(TXN__PAGES_BYTES_MAX, ch_random(how->env));
     status = open_shards(server, how);
     if (base_failed(status)) {
         stop(server);

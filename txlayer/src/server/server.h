@@ -21,6 +21,7 @@ struct txn__server {
     struct ch_client_cache *peers;
     struct txn_client *client;
     struct txn__holds holds;
+    struct txn__pages *pages;
     struct con_tasks tasks;
     struct txn__plans plans;
     struct txn__shard *shards[TXN_PLAN_SHARDS_MAX]; /* also those of which it is no member */

@@ -18,6 +18,7 @@
 #include "consensus/log.h"
 #include "memory/ages.h"
 #include "memory/ids.h"
+#include "memory/pages.h"
 #include "memory/rows.h"
 #include "spread/agreed.h"
 #include "tables/tables.h"
@@ -57,7 +58,8 @@ struct txn__holds {
 
 struct txn__metrics {
     struct ch_counter *commits, *aborts, *entries, *log_bytes, *applied_rows, *memory_hits,
-        *table_reads, *repeats, *pruned, *gap_skips, *prepares, *resolved, *stamps, *maps;
+        *table_reads, *repeats, *pruned, *gap_skips, *cached_scans, *prepares, *resolved, *stamps,
+        *maps;
     struct ch_histogram *log_ns, *batch_txns;
     struct ch_gauge *leading;
 };
@@ -94,6 +96,7 @@ struct txn__shard {
     struct ch_client_cache *peers; /* to other txservers */
     struct txn_client *client;     /* of the other shards */
     struct txn__holds *holds;
+    struct txn__pages *pages;                             /* the server's */
     char zone[TXN__ZONE_NAME_MAX], self[TXN__TARGET_MAX]; /* this member's */
     uint32_t index;
     char name[16];       /* of its group */

@@ -1,6 +1,6 @@
-/* scan.c: makes one page of a scan: README.md, invariants R1 to R5 and D1 to D4.
+/* scan.c: makes one page of a scan: README.md, invariants R1 to R6 and D1 to D4.
  *
- * The range is read in parts. Each part comes from the table and is merged with what memory knows
+ * A page that is not cached (pages.h) is read in parts. Each part comes from the table and is merged with what memory knows
  * of the same keys (merge.h). Before each part the scan jumps over known gaps. After it, ranges
  * without a live row are remembered as gaps for the next scan (gaps.h). A second part costs another
  * trip. So the first part asks for a few more rows than the page lacks, and for as many deleted
@@ -296,6 +296,28 @@ static CH_WAITS struct base_status scan_parts(struct scan *scan)
     return status;
 }
 
+/* The conflict index of a spread database lacks the writes of other owners. */
+static CH_WAITS struct base_status fill_page(struct scan *scan)
+{
+    struct txn__lead *lead = scan->lead;
+    const struct txn__page_scan asked = { .conflict = lead->conflict,
+                                          .owner = lead->id,
+                                          .low = scan->low,
+                                          .high = scan->high,
+                                          .descending = scan->request->descending,
+                                          .timestamp = scan->timestamp };
+    if (!scan->lane && txn__pages_get(lead->shard->pages, &asked, &scan->page)) {
+        scan->low = scan->high; /* a full page says by itself where the rest begins */
+        ch_count(lead->shard->metrics->cached_scans, 1);
+        ch_sim_probe(lead->env, "txlayer cached page used");
+        return BASE_STATUS_OK;
+    }
+    BASE_TRY(scan_parts(scan));
+    if (!scan->lane && (txn__page_full(&scan->page) || nothing_left(scan)))
+        txn__pages_put(lead->shard->pages, &asked, &scan->page);
+    return BASE_STATUS_OK;
+}
+
 /* ---- the reply ---- */
 
 static void put_rows(const struct txn__page *page, Strata__Txlayer__V1__ScanReply *reply)
@@ -357,7 +379,7 @@ struct base_status txn__read_scan(struct txn__lead *lead,
         status = txn__history_check(lead, database, scan.timestamp, deadline);
     take_time(&scan);
     if (!base_failed(status) && !nothing_left(&scan))
-        status = scan_parts(&scan);
+        status = fill_page(&scan);
     if (base_failed(status))
         return status;
     reply->read_at = scan.timestamp;

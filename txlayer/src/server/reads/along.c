@@ -1,0 +1,91 @@
+/* along.c: reads the rows that a scan asks for along with its page, at the page's timestamp: the
+ * database's generation, a common row, and the rows that the page's keys map to. */
+#include <sys/param.h>
+
+#include "chassis/sim.h"
+#include "client/mapping.h"
+#include "message.h"
+#include "server/lanes.h"
+
+typedef Strata__Txlayer__V1__ScanRequest scan_request;
+typedef Strata__Txlayer__V1__ScanReply scan_reply;
+
+enum { MAPPED_ROWS_MAX = 1000, MAPPED_TIME_DIVISOR = 2 };
+
+/* A get at the page's timestamp, with room for `count` keys. */
+static Strata__Txlayer__V1__GetOp *op_new(const scan_request *request, const scan_reply *reply,
+                                          size_t count, struct base_arena *arena)
+{
+    Strata__Txlayer__V1__GetOp *op = TXN__MESSAGE(arena, GetOp, get_op);
+    op->database = request->database;
+    op->to = request->to;
+    op->timestamp = reply->read_at;
+    op->keys = BASE_NEW_ARRAY(arena, Strata__Txlayer__V1__Key *, count);
+    return op;
+}
+
+static void add_key(Strata__Txlayer__V1__GetOp *op, struct base_bytes key, struct base_arena *arena)
+{
+    op->keys[op->n_keys] = TXN__MESSAGE(arena, Key, key);
+    op->keys[op->n_keys++]->key = ch_data_of(key);
+}
+
+static CH_WAITS struct base_status read_op(struct txn__lead *lead,
+                                           const Strata__Txlayer__V1__GetOp *op, ch_time deadline,
+                                           struct base_arena *arena,
+                                           Strata__Txlayer__V1__Value ***values)
+{
+    Strata__Txlayer__V1__GetResult result = STRATA__TXLAYER__V1__GET_RESULT__INIT;
+    struct txn__get get = { .op = op, .result = &result };
+    txn__read_get(lead, &get, 1, deadline, arena);
+    *values = result.values;
+    return get.status;
+}
+
+/* A failure only leaves the rows unread. The rest of the time is for the page to reach the caller,
+ * who then reads them with a get. */
+static CH_WAITS void read_mapped(struct txn__lead *lead, const scan_request *request,
+                                 ch_time deadline, struct base_arena *arena, scan_reply *reply)
+{
+    const Strata__Txlayer__V1__Mapping *asked = request->mapping;
+    const struct txn_mapping mapping = { .prefix = ch_bytes_of(asked->prefix),
+                                         .skip = asked->skip,
+                                         .marker = ch_bytes_of(asked->marker),
+                                         .trim = asked->trim,
+                                         .invert = asked->invert };
+    size_t count = MIN(reply->n_rows, asked->rows_max);
+    Strata__Txlayer__V1__GetOp *op = op_new(request, reply, count, arena);
+    op->bytes_max = asked->bytes_max ? asked->bytes_max : 1;
+    for (size_t i = 0; i < count && i < MAPPED_ROWS_MAX; i++) {
+        struct base_bytes key = txn__mapped_key(&mapping, ch_bytes_of(reply->rows[i]->key), arena);
+        if (!key.len || TXN__KEY_LEN(key) > TXN_KEY_MAX)
+            break;
+        add_key(op, key, arena);
+    }
+    ch_time now = ch_now(lead->env);
+    ch_time until = now + (deadline - now) / MAPPED_TIME_DIVISOR;
+    if (!op->n_keys || base_status_drop(read_op(lead, op, until, arena, &reply->mapped)) != BASE_OK)
+        return;
+    reply->n_mapped = op->n_keys;
+    ch_sim_probe(lead->env, "txlayer mapped rows read");
+}
+
+struct base_status txn__read_along(struct txn__lead *lead, const scan_request *request,
+                                   ch_time deadline, struct base_arena *arena, scan_reply *reply)
+{
+    Strata__Txlayer__V1__GetOp *op = op_new(request, reply, 2, arena);
+    Strata__Txlayer__V1__Value **values = NULL;
+    if (request->with_generation)
+        add_key(op, TXN__GENERATION_KEY, arena);
+    if (request->common.len)
+        add_key(op, ch_bytes_of(request->common), arena);
+    if (op->n_keys) {
+        BASE_TRY(read_op(lead, op, deadline, arena, &values));
+        reply->generation = request->with_generation ? values[0] : NULL;
+        reply->common = request->common.len ? values[op->n_keys - 1] : NULL;
+    }
+    /* In a spread database, other shards may own the mapped rows. */
+    if (request->mapping && !txn__lane_if_spread(lead, ch_bytes_of(request->database)))
+        read_mapped(lead, request, deadline, arena, reply);
+    return BASE_STATUS_OK;
+}
