@@ -152,8 +152,9 @@ BED_TEST(a_mapped_entity_is_in_the_read_set)
         bed_call(t, RUN_QUERY, "{'readOptions':{'newTransaction':{}},'query':{" KIND "}}");
     cr_assert_eq(t->store.mapped, 3);
     put(t, "", 2, "changed"); /* its row in the index of the kind stays */
-    bed_fails(t, COMMIT, BASE_ABORTED, "",
-              "{'mode':'TRANSACTIONAL','transaction':'%s','mutations':[{'delete':{'"
-              "path':[" PARENT "]}}]}",
-              bed_base64(t, reply->transaction));
+    bed_fails(
+        t, COMMIT, BASE_ABORTED, "",
+        "{'mode':'TRANSACTIONAL','transaction':'%s','mutations':[{'upsert':{'key':{'path':[" PARENT
+        "]}}}]}",
+        bed_base64(t, reply->transaction));
 }
