@@ -4,7 +4,11 @@
 #include "chassis/version.h"
 #include "entity/rows.h"
 
-enum { FETCH_MAX = 300 };
+enum {
+    FETCH_MAX = 300,
+    /* Of the entities that come with a scan. Unlike gets, any number of scans is in flight. */
+    MAPPED_BYTES_MAX = 256 << 10,
+};
 
 struct making {
     struct qry_request *request;
@@ -130,11 +134,12 @@ const struct txn_mapping *qry_output_mapping(struct qry_request *request,
         marker = base_buf_keep(request->arena, &out);
     }
     struct txn_mapping *mapping = BASE_NEW(request->arena, struct txn_mapping);
-    *mapping = (struct txn_mapping){ .skip = plan->scans[0].prefix.len,
-                                     .trim = plan->path_flipped ? 2 : 0,
-                                     .invert = plan->path_flipped,
-                                     .rows_max = fetch_size(request->server),
-                                     .bytes_max = 2 * QRY_BATCH_BYTES };
+    *mapping =
+        (struct txn_mapping){ .skip = plan->scans[0].prefix.len,
+                              .trim = plan->path_flipped ? 2 : 0,
+                              .invert = plan->path_flipped,
+                              .rows_max = MAPPED_BYTES_MAX / (request->server->entity_bytes + 100),
+                              .bytes_max = MAPPED_BYTES_MAX };
     qry_rank_put(&out, marker, plan->path_flipped);
     mapping->marker = base_buf_keep(request->arena, &out);
     qry_put_space(&out, QRY_ROWS_ENTITY, query->name_space);

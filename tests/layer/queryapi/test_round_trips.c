@@ -56,7 +56,7 @@ static CH_WAITS uint64_t requests(struct bed *t, const char *query, const char *
     return t->store.gets + t->store.scans - before;
 }
 
-/* Ends background work, whose requests would be counted too. */
+/* Waits for the end of index builds, whose requests would be counted too. */
 static CH_WAITS void settle(struct bed *t)
 {
     while (t->server->builds)
@@ -90,6 +90,18 @@ BED_TEST(a_wrong_guess_of_a_key_changes_no_result)
     uint64_t mapped = t->store.mapped;
     cr_assert_eq(requests(t, KIND "," BY_W, "31425"), 2);
     cr_assert_eq(t->store.mapped, mapped);
+}
+
+/* The entities that did not fit a scan's reply are read afterwards. */
+BED_TEST(large_entities_take_another_request)
+{
+    for (int id = 1; id <= 5; id++)
+        bed_call(t, COMMIT,
+                 "{'mode':'NON_TRANSACTIONAL','mutations':[{'upsert':{'key':{'path':[{'kind':'A',"
+                 "'id':'%d'}]},'properties':{'w':{'stringValue':'%0150000d','excludeFromIndexes':"
+                 "true}}}}]}",
+                 id, id);
+    cr_assert_eq(requests(t, KIND, "12345"), 2);
 }
 
 BED_TEST(an_ancestor_query_is_one_request)

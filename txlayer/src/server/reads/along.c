@@ -55,7 +55,7 @@ static CH_WAITS void read_mapped(struct txn__lead *lead, const scan_request *req
                                          .invert = asked->invert };
     size_t count = MIN(reply->n_rows, asked->rows_max);
     Strata__Txlayer__V1__GetOp *op = op_new(request, reply, count, arena);
-    op->bytes_max = asked->bytes_max ? asked->bytes_max : 1;
+    op->bytes_max = asked->bytes_max ? MIN(asked->bytes_max, TXN__PAGE_BYTES) : 1;
     for (size_t i = 0; i < count && i < MAPPED_ROWS_MAX; i++) {
         struct base_bytes key = txn__mapped_key(&mapping, ch_bytes_of(reply->rows[i]->key), arena);
         if (!key.len || TXN__KEY_LEN(key) > TXN_KEY_MAX)
