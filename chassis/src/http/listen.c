@@ -36,15 +36,15 @@ static bool address_split(char *address, char **host, char **port)
     return **port && strspn(*port, "0123456789") == strlen(*port);
 }
 
-static void bound_text(struct job *job)
+void ch__listen_address(int fd, char text[128])
 {
     struct sockaddr_storage bound = { 0 };
     socklen_t len = sizeof(bound);
     char host[80], port[16];
-    if (getsockname(job->fd, (struct sockaddr *)&bound, &len) == 0 &&
+    if (getsockname(fd, (struct sockaddr *)&bound, &len) == 0 &&
         getnameinfo((struct sockaddr *)&bound, len, host, sizeof(host), port, sizeof(port),
                     NI_NUMERICHOST | NI_NUMERICSERV) == 0)
-        snprintf(job->bound, 128, bound.ss_family == AF_INET6 ? "[%s]:%s" : "%s:%s", host, port);
+        snprintf(text, 128, bound.ss_family == AF_INET6 ? "[%s]:%s" : "%s:%s", host, port);
 }
 
 /* On a helper thread, because names may be looked up. */
@@ -68,7 +68,7 @@ static void open_socket(void *arg)
     job->fd = socket(found->ai_family, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
     if (job->fd >= 0 && setsockopt(job->fd, SOL_SOCKET, SO_REUSEADDR, &one, sizeof(one)) == 0 &&
         bind(job->fd, found->ai_addr, found->ai_addrlen) == 0 && listen(job->fd, BACKLOG) == 0) {
-        bound_text(job);
+        ch__listen_address(job->fd, job->bound);
     } else {
         job->status = base_status_make(
             BASE_UNAVAILABLE, "listen %s: %s%s", job->address, strerror(errno),
@@ -77,6 +77,7 @@ static void open_socket(void *arg)
                 : "");
         if (job->fd >= 0)
             close(job->fd);
+        job->fd = -1;
     }
     freeaddrinfo(found);
 }

@@ -56,6 +56,22 @@ static void parcel_init(struct parcel *parcel)
                                        .msg_controllen = sizeof(parcel->control) };
 }
 
+bool ch__handoff_give(int outbox, struct sockaddr_un *inbox, socklen_t len, int fd)
+{
+    struct parcel parcel;
+
+    parcel_init(&parcel);
+    parcel.message.msg_name = inbox;
+    parcel.message.msg_namelen = len;
+    struct cmsghdr *header = CMSG_FIRSTHDR(&parcel.message);
+    BASE_ASSERT(header);
+    header->cmsg_level = SOL_SOCKET;
+    header->cmsg_type = SCM_RIGHTS;
+    header->cmsg_len = CMSG_LEN(sizeof(fd));
+    memcpy(CMSG_DATA(header), &fd, sizeof(fd));
+    return sendmsg(outbox, &parcel.message, 0) >= 0;
+}
+
 static struct base_status inbox_address(const char *endpoint, struct sockaddr_un *address)
 {
     *address = (struct sockaddr_un){ .sun_family = AF_UNIX };
@@ -231,18 +247,8 @@ static bool pause_briefly(const struct ch_handoff *handoff)
 /* Tries until the server takes it. Meanwhile further connections wait in the port's backlog. */
 static void pass_on(struct ch_handoff *handoff, int fd)
 {
-    struct parcel parcel;
-
-    parcel_init(&parcel);
-    parcel.message.msg_name = &handoff->inbox;
-    parcel.message.msg_namelen = sizeof(handoff->inbox);
-    struct cmsghdr *header = CMSG_FIRSTHDR(&parcel.message);
-    BASE_ASSERT(header);
-    header->cmsg_level = SOL_SOCKET;
-    header->cmsg_type = SCM_RIGHTS;
-    header->cmsg_len = CMSG_LEN(sizeof(fd));
-    memcpy(CMSG_DATA(header), &fd, sizeof(fd));
-    while (sendmsg(handoff->outbox, &parcel.message, 0) < 0 && pause_briefly(handoff))
+    while (!ch__handoff_give(handoff->outbox, &handoff->inbox, sizeof(handoff->inbox), fd) &&
+           pause_briefly(handoff))
         continue;
     close(fd);
 }

@@ -2,12 +2,17 @@
 #ifndef CHASSIS_HANDOFF_INT_H
 #define CHASSIS_HANDOFF_INT_H
 
+#include <sys/socket.h>
+#include <sys/un.h>
+
 #include "chassis/handoff.h"
 
 /* Opens the non-blocking socket at which connections for `endpoint` arrive. Outside an emulator
  * there is none, and *inbox is -1. */
 struct base_status ch__handoff_inbox(const char *endpoint, int *inbox) BASE_MUST_CHECK;
-/* Returns the next connection, or -1. */
+/* Returns the next descriptor, or -1. */
 int ch__handoff_take(int inbox);
+/* Sends a copy of `fd` from a datagram socket. False: the inbox is full or missing. */
+bool ch__handoff_give(int outbox, struct sockaddr_un *inbox, socklen_t len, int fd);
 
 #endif

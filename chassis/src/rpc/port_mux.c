@@ -35,6 +35,7 @@
 #include "handoff_int.h"
 #include "http/http_int.h"
 #include "http/listen.h"
+#include "port_share.h"
 #include "real/client_shares.h"
 #include "real/socket_peer.h"
 #include "tls_door.h"
@@ -75,6 +76,7 @@ struct ch_mux {
     int poll, wake;
     int port;  /* -1: closed */
     int inbox; /* of connections that an emulator has accepted; -1: none */
+    struct ch__port_share sharing;
     size_t posts;
     enum { SERVING, CLOSING, ENDING } order; /* the loop's to the thread */
     bool stopped;                            /* the loop's */
@@ -391,10 +393,12 @@ static void certificate_renew(struct ch_mux *mux)
     post(mux, &news->post);
 }
 
-static void port_watch(struct ch_mux *mux, uint32_t events)
+/* The kernel wakes one of the tasks that share the port: the one that has watched it longest. */
+static void port_watch(struct ch_mux *mux, bool on)
 {
     if (mux->port >= 0)
-        watch_fd(mux, EPOLL_CTL_MOD, mux->port, events, &mux->port);
+        watch_fd(mux, on ? EPOLL_CTL_ADD : EPOLL_CTL_DEL, mux->port, EPOLLIN | EPOLLEXCLUSIVE,
+                 &mux->port);
 }
 
 static void conn_begin(struct ch_mux *mux, int fd, const struct sockaddr_storage *client)
@@ -420,10 +424,14 @@ static void accept_one(struct ch_mux *mux)
     int fd = accept4(mux->port, (struct sockaddr *)&client, &len, SOCK_NONBLOCK | SOCK_CLOEXEC);
     if (fd < 0) {
         if (errno == EMFILE || errno == ENFILE || errno == ENOMEM || errno == ENOBUFS) {
-            port_watch(mux, 0);
+            port_watch(mux, false);
             mux->resume_ms = now_ms() + PAUSE_MS;
         }
         return;
+    }
+    if (mux->sharing.offer >= 0) { /* so the tasks take connections in turn */
+        port_watch(mux, false);
+        port_watch(mux, true);
     }
     conn_begin(mux, fd, &client);
 }
@@ -443,6 +451,8 @@ static void take_one(struct ch_mux *mux)
 
 static void port_close(struct ch_mux *mux)
 {
+    port_watch(mux, false); /* a close would not end the watch while another task has the socket */
+    ch__port_share_close(&mux->sharing);
     if (mux->port >= 0)
         close(mux->port);
     if (mux->inbox >= 0)
@@ -505,7 +515,7 @@ static void *mux_thread(void *arg)
         int count = epoll_wait(mux->poll, events, EVENTS, wait_ms(mux));
         if (mux->resume_ms && now_ms() >= mux->resume_ms) {
             mux->resume_ms = 0;
-            port_watch(mux, EPOLLIN);
+            port_watch(mux, true);
         }
         for (int i = 0; i < count; i++) {
             void *ptr = events[i].data.ptr;
@@ -515,6 +525,8 @@ static void *mux_thread(void *arg)
                 accept_one(mux);
             else if (ptr == &mux->inbox)
                 take_one(mux);
+            else if (ptr == &mux->sharing)
+                ch__port_share_answer(&mux->sharing, mux->port);
             else if (((struct conn *)ptr)->fd >= 0)
                 conn_event(mux, ptr, events[i].events);
         }
@@ -567,7 +579,7 @@ struct base_status ch__mux_start(struct ch_env *env, const struct ch__mux_option
     mux->http = options->http;
     mux->tls = tls.tls;
     mux->posts = 1;
-    mux->inbox = -1;
+    mux->port = mux->inbox = mux->sharing.offer = -1;
     list_init(&mux->waited_for);
     list_init(&mux->open);
     list_init(&mux->over);
@@ -578,14 +590,19 @@ struct base_status ch__mux_start(struct ch_env *env, const struct ch__mux_option
     mux->wake = eventfd(0, EFD_CLOEXEC);
     BASE_ASSERT(mux->poll >= 0 && mux->wake >= 0);
     watch_fd(mux, EPOLL_CTL_ADD, mux->wake, EPOLLIN, NULL);
-    struct base_status status = ch__listen(env, options->address, bound, &mux->port);
+    struct base_status status = options->inner
+                                    ? ch__port_share_open(env, options->address, options->inner,
+                                                          &mux->sharing, bound, &mux->port)
+                                    : ch__listen(env, options->address, bound, &mux->port);
     if (!base_failed(status) && options->for_clients)
         status = ch__handoff_inbox(bound, &mux->inbox);
     if (base_failed(status)) {
         mux_end(mux);
         return status;
     }
-    watch_fd(mux, EPOLL_CTL_ADD, mux->port, EPOLLIN, &mux->port);
+    port_watch(mux, true);
+    if (mux->sharing.offer >= 0)
+        watch_fd(mux, EPOLL_CTL_ADD, mux->sharing.offer, EPOLLIN, &mux->sharing);
     if (mux->inbox >= 0)
         watch_fd(mux, EPOLL_CTL_ADD, mux->inbox, EPOLLIN, &mux->inbox);
     BASE_ASSERT(pthread_create(&mux->thread, NULL, mux_thread, mux) == 0);

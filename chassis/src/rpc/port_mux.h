@@ -14,6 +14,7 @@ struct ch__mux_options {
     const char
         *authorities; /* of the cluster's machines; NULL: no client is asked for a certificate */
     bool for_clients;
+    const char *inner; /* the server's other address, if it shares this one (port_share.h) */
     struct ch_tlistener *grpc;   /* of http2/http2.h; it and `http` outlive the mux */
     struct ch_http_server *http; /* NULL: HTTP/1.1 is closed */
 };

@@ -4,7 +4,6 @@
 #include <unistd.h>
 
 #include "chassis/http.h"
-#include "chassis/log.h"
 #include "http2/http2.h"
 #include "port_mux.h"
 #include "real/doors.h"
@@ -29,7 +28,7 @@ static CH_WAITS struct base_status listen_at(struct ch_server *server, const cha
     return BASE_STATUS_OK;
 }
 
-/* The cluster's own processes may call everything at a socket, also at that of the front door. */
+/* The cluster's own processes may call everything at a socket. */
 static CH_WAITS struct base_status listen_socket(struct ch_server *server, const char *address)
 {
     char path[CH__SOCKET_PATH_MAX], uri[128], bound[128];
@@ -59,6 +58,7 @@ static CH_WAITS struct base_status listen_for_clients(struct ch_server *server, 
                                              .certificate = server->tls_certificate,
                                              .key = server->tls_key,
                                              .for_clients = true,
+                                             .inner = front ? server->bound : NULL,
                                              .http = server->http };
     return listen_tcp(server, options, front, bound);
 }
@@ -109,14 +109,8 @@ struct base_status ch__server_listen(struct ch_server *server)
                               : BASE_STATUS_OK;
     }
     BASE_TRY(listen_inner(server));
-    if (!*server->front)
-        return BASE_STATUS_OK;
-    BASE_TRY(listen_for_clients(server, server->front, true, server->front_bound));
-    struct base_status status = listen_socket(server, server->front_bound);
-    if (base_failed(status))
-        ch_warn(server->env, "%s", base_status_text(&status));
-    base_status_free(&status);
-    return BASE_STATUS_OK;
+    return *server->front ? listen_for_clients(server, server->front, true, server->front_bound)
+                          : BASE_STATUS_OK;
 }
 
 void ch__server_stop_accepting(struct ch_server *server)

@@ -74,7 +74,7 @@ struct ch_server {
     const char *program;
     struct ch__roster_file roster;
     struct ch_timer roster_look;
-    struct ch__door doors[4]; /* its address and the front door, each with a Unix socket */
+    struct ch__door doors[3]; /* its address, its Unix socket, and the front door */
     size_t door_count;
     struct ch__endpoint *endpoints; /* open addressing by path; power of two */
     size_t endpoint_cap, endpoint_count;
