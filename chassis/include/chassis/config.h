@@ -7,7 +7,10 @@
  *
  * A live key may change while the process runs: by POST /configz?key=value, by SIGHUP, which reads
  * the file again, or in all tasks of a cell by a name below CH_SETTINGS_NAME. Code that uses one
- * reads the struct's field each time. */
+ * reads the struct's field each time.
+ *
+ * The size of a cache may be `auto`. It then follows the task's share of its machine's memory, which
+ * the agent puts into the environment. */
 #ifndef CHASSIS_CONFIG_H
 #define CHASSIS_CONFIG_H
 
@@ -17,6 +20,16 @@
 #include "chassis/wait.h"
 
 #define CH_SETTINGS_NAME "/%s/settings/live"
+#define CH_MEMORY_SHARE "STRATA_MEMORY_SHARE" /* in bytes; absent or 0: unknown */
+
+/* What `auto` means. The size is `usual_mib` if the share is unknown or CH_USUAL_SHARE_MIB, and less
+ * in proportion below that. Of a larger share it takes one in `parts` further bytes. */
+enum { CH_USUAL_SHARE_MIB = 2048 };
+struct ch_config_auto {
+    uint32_t usual_mib; /* 0: the key cannot be `auto` */
+    uint32_t parts;
+    uint32_t most_mib; /* 0: no limit */
+};
 
 enum ch_config_type {
     CH_CONFIG_STRING,
@@ -36,6 +49,7 @@ struct ch_config_key {
     const char *doc;
     int64_t min, max; /* for numeric types, when max > min */
     bool live;        /* may change while the process runs */
+    struct ch_config_auto automatic;
 };
 #define CH_CONFIG(struct_name, field, name, type, fallback, doc)             \
     {                                                                        \
@@ -44,6 +58,13 @@ struct ch_config_key {
 #define CH_CONFIG_LIVE(struct_name, field, name, type, fallback, doc)              \
     {                                                                              \
         name, type, offsetof(struct struct_name, field), fallback, doc, 0, 0, true \
+    }
+/* The last arguments are those of struct ch_config_auto. */
+#define CH_CONFIG_AUTO(struct_name, field, name, type, fallback, doc, ...)             \
+    {                                                                                  \
+        name, type, offsetof(struct struct_name, field), fallback, doc, .automatic = { \
+            __VA_ARGS__                                                                \
+        }                                                                              \
     }
 
 struct ch_config_table {

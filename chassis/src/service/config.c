@@ -10,6 +10,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/param.h>
 
 #include <yaml.h>
 
@@ -40,6 +41,18 @@ static bool bool_parse(const char *text, bool *value)
 {
     *value = strcmp(text, "true") == 0;
     return *value || strcmp(text, "false") == 0;
+}
+
+static int64_t auto_size(const struct ch_config_auto *rule)
+{
+    const char *text = getenv(CH_MEMORY_SHARE);
+    uint64_t share_mib = text ? strtoull(text, NULL, 10) >> 20 : 0, mib = rule->usual_mib;
+
+    if (share_mib > CH_USUAL_SHARE_MIB)
+        mib += (share_mib - CH_USUAL_SHARE_MIB) / rule->parts;
+    else if (share_mib > 0)
+        mib = MAX(1, mib * share_mib / CH_USUAL_SHARE_MIB);
+    return (int64_t)(rule->most_mib ? MIN(mib, rule->most_mib) : mib) << 20;
 }
 
 static const char *const expected[] = {
@@ -110,7 +123,10 @@ struct base_status ch__config_value_set(const struct ch_config_key *key, void *c
         good = int_parse(text, &number);
         break;
     case CH_CONFIG_SIZE:
-        good = base_size_parse(text, (uint64_t *)&number);
+        if (key->automatic.usual_mib && strcmp(text, "auto") == 0)
+            number = auto_size(&key->automatic);
+        else
+            good = base_size_parse(text, (uint64_t *)&number);
         break;
     case CH_CONFIG_DURATION:
         good = base_duration_parse(text, &number);

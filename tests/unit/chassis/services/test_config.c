@@ -285,3 +285,27 @@ Test(config, a_reload_takes_the_file_under_the_flags, .fini = cleanup)
     OK(ch__config_reload(&live, on_skipped, &changes));
     cr_assert(demo.size == 64 << 10 && live.origin.from[3] == CH__FROM_DEFAULT);
 }
+
+static uint64_t auto_mib(const char *share, char *flag)
+{
+    static const struct ch_config_key key =
+        CH_CONFIG_AUTO(demo, size, "size", CH_CONFIG_SIZE, "auto", "a cache", 128, 4, 1024);
+
+    setenv(CH_MEMORY_SHARE, share, 1);
+    OK(ch_config_parse(&(struct ch_config_table){ &key, 1 }, 1, (void *[]){ &demo }, flag ? 2 : 1,
+                       (char *[]){ "demo", flag }, &arena));
+    return demo.size >> 20;
+}
+
+Test(config, an_automatic_size_follows_the_share_of_memory, .fini = cleanup)
+{
+    /* A cache must shrink in a small container and grow on a large host, unless it is given. */
+    cr_assert_eq(auto_mib("0", NULL), 128);
+    cr_assert_eq(auto_mib("2147483648", NULL), 128);
+    cr_assert_eq(auto_mib("536870912", NULL), 32);
+    cr_assert_eq(auto_mib("1048576", NULL), 1);
+    cr_assert_eq(auto_mib("4294967296", "--size=auto"), 128 + 512);
+    cr_assert_eq(auto_mib("68719476736", NULL), 1024);
+    cr_assert_eq(auto_mib("68719476736", "--size=3MiB"), 3);
+    must_fail(PARSE("--size=auto"), "must be a size");
+}
