@@ -3,7 +3,7 @@ name: queryserver
 owner: strata
 command: queryserver
 tasks: 1 # on one computer
-autoscale: { min: 3, max: 64, cpu: 600m } # on real hosts, at most one a machine
+autoscale: { min: 3, max: 64, cpu: 600m } # on real hosts; a machine runs one for each 8 cores and 4 GiB
 front: datastore
 resources: { cpu: 300m, memory: 256MiB }
 after: [txserver]
@@ -15,6 +15,9 @@ variants:
     spread: machine
   - unless: [multi-host] # one address leads to one task
     autoscale: none
+  - when: [large-local]
+    autoscale: { min: 1, max: 64, cpu: 600m }
+    spread: machine
   # For development, a query gets the composite index that it lacks. In production, a reader's query must not start an index build.
   - unless: [multi-host, enforce-indexes]
     args: [--create-indexes=true]

@@ -1,9 +1,9 @@
-# Task 0 serves the Bigtable front door; any other task could.
+# Serves tablets, and the Bigtable endpoint. In a local cluster of small machines only task 0 serves that.
 name: tabletserver
 owner: strata
 command: tabletserver
 tasks: 3 # on one computer
-autoscale: { min: 3, max: 64, cpu: 500m } # on real hosts, at most one a machine
+autoscale: { min: 3, max: 64, cpu: 500m } # on real hosts; a machine runs one for each 8 cores and 4 GiB
 front: bigtable
 resources: { cpu: 300m, memory: 1GiB }
 after: [tabletmaster]
@@ -15,5 +15,8 @@ variants:
     spread: machine
   - unless: [multi-host] # one address leads to one task
     autoscale: none
+  - when: [large-local]
+    autoscale: { min: 1, max: 64, cpu: 500m }
+    spread: machine
   - when: [witness]
     autostart: false

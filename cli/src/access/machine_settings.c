@@ -12,6 +12,7 @@
 #include "clustermgr/host.h"
 
 enum { RACK_MAX = 64 };
+static const char PORTS[] = "7342-7399";
 
 struct settings {
     const char *disks, *ports, *cpu, *memory, *rack;
@@ -71,7 +72,7 @@ const char *cli_machine_settings_of(struct cli *cli, const struct cli_args *args
 {
     struct settings settings = {
         .disks = cli_text(args, "--disks", ""),
-        .ports = cli_text(args, "--ports", "7342-7399"),
+        .ports = cli_text(args, "--ports", PORTS),
         .cpu = cli_text(args, "--cpu", "0"),
         .memory = cli_text(args, "--memory", "0"),
         .rack = cli_text(args, "--rack", ""),
@@ -90,6 +91,20 @@ const char *cli_machine_settings_of(struct cli *cli, const struct cli_args *args
         "\nmemory: %s\ndisk: 0\ndisks: '%s'\nports: %s\nrack: '%s'\nlimits: %s\n",
         settings.cpu_millis, settings.memory, settings.disks, settings.ports, settings.rack,
         limits ? "true" : "false");
+}
+
+const char *cli_machine_size_of(struct cli *cli, const struct cli_args *args)
+{
+    struct settings settings = { .disks = "",
+                                 .ports = PORTS,
+                                 .rack = "",
+                                 .cpu = cli_text(args, "--cpu", "4"),
+                                 .memory = cli_text(args, "--memory", "8GiB") };
+
+    if (cli_exit(cli, settings_check(cli, &settings)) != CLI_OK)
+        return NULL;
+    return base_arena_printf(&cli->arena, "cpu-millis: %" PRId64 "\nmemory: %s\n",
+                             settings.cpu_millis, settings.memory);
 }
 
 struct base_status cli_machine_settings_write(struct cli *cli, const char *machine,

@@ -39,6 +39,7 @@ struct up {
     int chosen_ports[CLI_FRONTS + 1]; /* nobody listens there yet, so they still look free */
     size_t chosen_count;
     const char *jobs_dir;
+    const char *size; /* the settings for --cpu and --memory; NULL: neither is given */
     const struct cli_args *web_access; /* NULL: it has neither of CLI_WEB_ACCESS_FLAGS */
     unsigned choices;                  /* the conditions of job files that flags have chosen */
     bool founds;                       /* the cell is new, so it has no version to go back to */
@@ -174,7 +175,8 @@ static struct base_status port_plan(struct up *up, const char *what, int asked,
                                     const char *const *hosts, size_t host_count, int *port)
 {
     bool any = asked == PORT_ANY;
-    int wanted = any ? (up->cli->cell_there ? *port : 0) : asked ? asked : *port;
+    bool had_ports = up->cli->cell_there && !*up->cli->cell.first_zone;
+    int wanted = any ? (had_ports ? *port : 0) : asked ? asked : *port;
 
     if (wanted && port_take(up, hosts, host_count, wanted)) {
         *port = wanted;
@@ -254,6 +256,29 @@ static CH_WAITS struct base_status cell_plan(struct up *up)
 }
 
 /* ---- machines ---- */
+
+/* An agent reads its settings when it starts, so a running machine keeps its size. */
+static CH_WAITS struct base_status sizes_write(struct up *up)
+{
+    struct cli *cli = up->cli;
+    struct clu_dir dir = cli_dir(cli);
+
+    for (size_t i = 0; up->size && i < cli->cell.machine_count; i++) {
+        const char *name = cli->cell.machines[i].name;
+        struct base_buf old = { 0 };
+
+        base_status_drop(
+            ch_file_read_all(cli->env, clu_dir_machine_settings(&dir, name), 1 << 20, &old));
+        bool same = base_bytes_eq_str(base_buf_bytes(&old), up->size);
+        base_buf_free(&old);
+        if (!same && cli_init_alive(cli, name))
+            return base_status_make(
+                BASE_FAILED_PRECONDITION,
+                "machine %s is running with another size; run strata down first", name);
+        BASE_TRY(cli_machine_settings_write(cli, name, up->size));
+    }
+    return BASE_STATUS_OK;
+}
 
 static CH_WAITS struct base_status machines_start(struct up *up)
 {
@@ -421,6 +446,8 @@ static CH_WAITS struct base_status up_steps(struct up *up)
     if (!base_failed(status))
         status = cell_plan(up);
     if (!base_failed(status))
+        status = sizes_write(up);
+    if (!base_failed(status))
         status = machines_start(up);
     if (!base_failed(status))
         status = machines_wait(up);
@@ -456,10 +483,11 @@ static CH_WAITS int up_run(struct up *up)
     struct ch_file *lock = NULL;
     struct base_status status;
 
-    status = cli_is_fleet(cli) && (up->wanted_machines || up->wanted_masters || up->wanted_state)
+    status = cli_is_fleet(cli) &&
+                     (up->wanted_machines || up->wanted_masters || up->wanted_state || up->size)
                  ? base_status_make(BASE_FAILED_PRECONDITION,
-                                    "--machines, --masters and --state are for a cluster on one "
-                                    "host; see strata machine token")
+                                    "--machines, --masters, --state, --cpu and --memory are for a "
+                                    "cluster on one host; see strata machine token")
                  : ch_dir_make(cli->env, cli->dir);
     if (!base_failed(status))
         status = cli_lock(cli, &lock);
@@ -550,6 +578,9 @@ static CH_WAITS int up_command(struct cli *cli, const struct cli_args *args)
         return cli_usage(
             args, "--masters %d: must be odd, because an even number survives no more failures",
             up.wanted_masters);
+    if ((cli_has(args, "--cpu") || cli_has(args, "--memory")) &&
+        !(up.size = cli_machine_size_of(cli, args)))
+        return CLI_USAGE;
     if (cli_has(args, "--allow-host") || cli_has(args, "--allow-origin"))
         up.web_access = args;
     if (cli_exit(cli, cli_web_access_check(cli, args)) != CLI_OK)
@@ -594,23 +625,26 @@ static CH_WAITS int cluster_init(struct cli *cli, const struct cli_args *args)
 const struct cli_command cli_up_commands[] = {
     { "up", NULL, "Start a local cluster, or the missing parts of one", "up --machines 1",
       up_command, CLI_ALL_ZONES | CLI_THIS_HOST,
-      CLI_FLAGS({ "--machines", CLI_NUMBER, "N",
-                  "The number of machines, all on this host. The default is 3.", 1,
-                  CLI_MACHINES_MAX },
-                { "--enforce-indexes", CLI_SWITCH, NULL,
-                  "Refuse a query that lacks its composite index, instead of building the index." },
-                START_FLAGS, CLI_WEB_ACCESS_FLAGS,
-                { "--console-port", CLI_NUMBER, "PORT", "The console's port. The default is 8090.",
-                  0, UINT16_MAX },
-                { "--masters", CLI_NUMBER, "N", "The number of clustermasters of a new cluster.", 1,
-                  CLI_MASTERS_MAX },
-                { "--state", CLI_TEXT, "etcd://HOST:PORT,...",
-                  "Keep the clustermasters' state in etcd." },
-                { "--zones", CLI_NUMBER, "N", "Start this many zones.", 1, CLI_ZONES_MAX },
-                { "--witness", CLI_SWITCH, NULL,
-                  "Make the last zone a witness, which votes and stores no data." },
-                { "--zone-delay", CLI_TEXT, "DURATION",
-                  "Delay each message between zones, for example by 30ms." }),
+      CLI_FLAGS(
+          { "--machines", CLI_NUMBER, "N",
+            "The number of machines, all on this host. The default is 3.", 1, CLI_MACHINES_MAX },
+          { "--enforce-indexes", CLI_SWITCH, NULL,
+            "Refuse a query that lacks its composite index, instead of building the index." },
+          START_FLAGS, CLI_WEB_ACCESS_FLAGS,
+          { "--console-port", CLI_NUMBER, "PORT", "The console's port. The default is 8090.", 0,
+            UINT16_MAX },
+          { "--cpu", CLI_TEXT, "CORES", "The cores that each machine declares. The default is 4." },
+          { "--memory", CLI_TEXT, "SIZE",
+            "The memory that each machine declares. The default is 8GiB." },
+          { "--masters", CLI_NUMBER, "N", "The number of clustermasters of a new cluster.", 1,
+            CLI_MASTERS_MAX },
+          { "--state", CLI_TEXT, "etcd://HOST:PORT,...",
+            "Keep the clustermasters' state in etcd." },
+          { "--zones", CLI_NUMBER, "N", "Start this many zones.", 1, CLI_ZONES_MAX },
+          { "--witness", CLI_SWITCH, NULL,
+            "Make the last zone a witness, which votes and stores no data." },
+          { "--zone-delay", CLI_TEXT, "DURATION",
+            "Delay each message between zones, for example by 30ms." }),
       .details = "On a host of a larger cluster, it starts that host's machine." },
     { 0 },
 };

@@ -6,6 +6,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "clustermgr/per_machine.h"
 #include "old_cell.h"
 
 /* ---- one file ---- */
@@ -23,11 +24,20 @@ static CH_WAITS struct base_status file_read(struct cli *cli, const char *path,
     return clu_job_parse(file->yaml, path, &cli->arena, spec);
 }
 
-static CH_WAITS bool is_upgrading(struct cli *cli)
+static CH_WAITS bool has_large_machine(struct cli *cli, uint32_t level)
 {
-    struct cli_record record;
+    CLI_PB(ListMachinesReply) *reply = NULL;
 
-    return base_status_drop(cli_record_read(cli, &record)) != BASE_OK || *record.next;
+    if (base_status_drop(cli_machines_list(cli, CLI_CALL_MS, &reply)) != BASE_OK)
+        return false;
+    for (size_t i = 0; i < reply->n_machines; i++) {
+        const CLI_PB(Resources) *capacity = reply->machines[i]->capacity;
+
+        if (capacity &&
+            clu_tasks_per_machine(level, capacity->cpu_millis, capacity->memory_bytes) > 1)
+            return true;
+    }
+    return false;
 }
 
 /* All but the choices. */
@@ -35,8 +45,12 @@ static CH_WAITS struct clu_job_context context_of(struct cli *cli)
 {
     const struct clu_cluster *cluster = &cli->cell;
     bool multi_host = cli_is_fleet(cli), remote = multi_host && !*cluster->self;
-    unsigned conditions = is_upgrading(cli) ? CLU_IF_UPGRADING : 0;
+    struct cli_record record;
+    bool known = base_status_drop(cli_record_read(cli, &record)) == BASE_OK;
+    unsigned conditions = !known || *record.next ? CLU_IF_UPGRADING : 0;
 
+    if (known && !multi_host && has_large_machine(cli, record.level))
+        conditions |= CLU_IF_LARGE_LOCAL;
     conditions |= multi_host ? CLU_IF_MULTI_HOST : 0;
     conditions |= cluster->machine_count == 1 ? CLU_IF_ONE_MACHINE : 0;
     conditions |= *cluster->zones ? CLU_IF_ZONES : 0;
@@ -156,7 +170,8 @@ static struct base_status difference_note(struct cli *cli, const struct cli_up_j
 }
 
 /* A running job stays as it is, because somebody may have scaled or updated it. But the command's
- * flags apply to it, a group grows with the clustermasters, and old txservers are pinned. */
+ * flags apply to it, a group grows with the clustermasters, an endpoint's job begins to fill local
+ * machines that have become large, and old txservers are pinned. */
 static CH_WAITS struct base_status job_reconcile(struct cli *cli, struct cli_up_job *job,
                                                  const struct clu_job_context *context)
 {
@@ -167,6 +182,11 @@ static CH_WAITS struct base_status job_reconcile(struct cli *cli, struct cli_up_
         return job_update(cli, job, job->spec);
     BASE_TRY(cli_job_get(cli, cli_str(cli, job->spec->name), &running));
     BASE_TRY(clu_job_choices_apply(&job->file, context, &cli->arena, running, &chosen));
+    if ((context->conditions & CLU_IF_LARGE_LOCAL) && clu_job_shares_port(job->spec) &&
+        !running->autoscale) {
+        running->autoscale = job->spec->autoscale;
+        running->distinct_machines = chosen = true;
+    }
     if (chosen)
         return job_update(cli, job, running);
     if (job->spec->group) {

@@ -60,6 +60,7 @@ enum clu_condition {
     CLU_IF_EMULATOR = 1 << 8,        /* It belongs to `strata emulator`. */
     CLU_IF_BIGTABLE_ONLY = 1 << 9,   /* That emulator does not serve Datastore. */
     CLU_IF_PUBLIC_CONSOLE = 1 << 10, /* That emulator's console listens beyond loopback. */
+    CLU_IF_LARGE_LOCAL = 1 << 11,    /* It is on one host, with a large machine (per_machine.h). */
     /* The conditions that flags choose. Only the arguments of the running jobs record them. */
     CLU_IF_CHOICES = CLU_IF_ENFORCE_INDEXES | CLU_IF_ALLOW_RESET,
 };

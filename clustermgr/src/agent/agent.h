@@ -25,6 +25,7 @@ enum {
     CLU_HEALTH_FAILURES = 2,
     CLU_UNREACHABLE_MS = 30000,
     CLU_AGENT_STATE_MAX = 64 << 20,
+    CLU_NOMINAL_GIB = 8, /* the default of --memory */
     CLU_LOG_READ_MAX = 1 << 20,
     CLU_ENDED_RUNS_MAX = 256, /* more are dropped: their sessions end with their leases */
 };
@@ -172,6 +173,8 @@ const char *clu__agent_master_at(struct clu_agent *agent, const char *host,
                                  struct base_arena *arena);
 /* The most memory that the task can get, or that its job allows it. */
 uint64_t clu__agent_memory_limit(const struct clu_agent_task *task);
+/* The memory by which the task sizes its caches (chassis/config.h). 0: it is unknown. */
+uint64_t clu__agent_memory_share(const struct clu_agent_task *task);
 /* Makes the task's cgroup. Returns `cgroups` for its ch_process_spec. */
 const char **clu__agent_limits_prepare(struct clu_agent_task *task, struct base_arena *arena);
 /* Makes sure that the task's process is in its cgroup, also one that was adopted. */

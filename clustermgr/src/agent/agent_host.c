@@ -1,11 +1,14 @@
 /* agent_host.c: what the machine gives its tasks: capacity, ports, disks, and limits by the kernel.
  * A machine that cannot limit its tasks says so once, and runs them without. */
 #include <inttypes.h>
+#include <stdlib.h>
 #include <sys/param.h>
 
 #include "agent.h"
 #include "chassis/log.h"
 #include "chassis/trouble.h"
+#include "chassis/version.h"
+#include "clustermgr/per_machine.h"
 
 enum {
     SYSTEM_SHARE =
@@ -131,10 +134,15 @@ static const char *cgroup_name(const struct clu_agent_task *task, struct base_ar
 }
 
 /* A job asks for the memory that it usually needs, and a burst of large requests takes more. So the
- * default limit is far above that, and stops only a task that runs away (ADR 0014). */
-static struct clu_limits limits_of(const struct clu_agent_task *task)
+ * default limit is far above that, and stops only a task that runs away (ADR 0014). The tasks
+ * that share a port divide it. */
+static struct clu_limits limits_at(const struct clu_agent_task *task, uint32_t level)
 {
     const CLU_PB(JobSpec) *spec = task->assignment->spec;
+    const struct clu_agent_host *host = &task->agent->host;
+    uint32_t tasks = clu_job_shares_port(spec)
+                         ? clu_tasks_per_machine(level, host->cpu_millis, host->memory_bytes)
+                         : 1;
     struct clu_limits limits = { .memory_max = spec->memory_limit };
 
     if (spec->resources) {
@@ -142,8 +150,26 @@ static struct clu_limits limits_of(const struct clu_agent_task *task)
         limits.memory_bytes = spec->resources->memory_bytes;
     }
     if (!limits.memory_max)
-        limits.memory_max = MAX(2 * limits.memory_bytes, task->agent->host.memory_bytes / 2);
+        limits.memory_max = MAX(2 * limits.memory_bytes, host->memory_bytes / 2 / tasks);
     return limits;
+}
+
+static struct clu_limits limits_of(const struct clu_agent_task *task)
+{
+    return limits_at(task, ch_cell_level(task->agent->env));
+}
+
+/* Caches keep their size until the task restarts, so they leave room for the tasks that a higher
+ * feature level will bring. A local machine of the default size says nothing about its host. */
+uint64_t clu__agent_memory_share(const struct clu_agent_task *task)
+{
+    const struct clu_agent *agent = task->agent;
+    bool nominal =
+        !getenv("STRATA_CREDENTIALS") && agent->config->memory == (uint64_t)CLU_NOMINAL_GIB << 30;
+
+    if (nominal && !task->assignment->spec->memory_limit)
+        return 0;
+    return MIN(limits_at(task, CLU_PER_MACHINE_LEVEL).memory_max, agent->host.memory_bytes);
 }
 
 uint64_t clu__agent_memory_limit(const struct clu_agent_task *task)

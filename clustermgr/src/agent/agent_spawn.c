@@ -98,7 +98,7 @@ static const char **argv_make(const struct clu_agent_task *task, const struct pl
 static const char **environment_make(const struct clu_agent_task *task, struct base_arena *arena)
 {
     const CLU_PB(JobSpec) *spec = task->assignment->spec;
-    const char **environment = BASE_NEW_ARRAY(arena, const char *, spec->n_environment + 9);
+    const char **environment = BASE_NEW_ARRAY(arena, const char *, spec->n_environment + 10);
     size_t n = 0;
 
     environment[n++] = base_arena_printf(arena, "STRATA_TASK=%s/%" PRIu32, job_of(task, arena),
@@ -113,6 +113,8 @@ static const char **environment_make(const struct clu_agent_task *task, struct b
         base_arena_printf(arena, "STRATA_INCARNATION=%" PRIu64, task->assignment->incarnation);
     environment[n++] =
         base_arena_printf(arena, "STRATA_MEMORY_LIMIT=%" PRIu64, clu__agent_memory_limit(task));
+    environment[n++] =
+        base_arena_printf(arena, CH_MEMORY_SHARE "=%" PRIu64, clu__agent_memory_share(task));
     for (size_t i = 0; i < spec->n_environment; i++)
         environment[n++] = clu_str(arena, spec->environment[i]);
     environment[n] = NULL;

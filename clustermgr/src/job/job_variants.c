@@ -23,6 +23,7 @@ unsigned clu__job_condition(const char *name)
         { "emulator", CLU_IF_EMULATOR },
         { "bigtable-only", CLU_IF_BIGTABLE_ONLY },
         { "public-console", CLU_IF_PUBLIC_CONSOLE },
+        { "large-local", CLU_IF_LARGE_LOCAL },
     };
 
     for (size_t i = 0; i < sizeof(all) / sizeof(all[0]); i++)

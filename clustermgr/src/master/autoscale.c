@@ -60,6 +60,10 @@ struct clu_scale clu_autoscale(const struct clu_scale_view *view, struct base_ar
     if (tasks_for(limits, load) > tasks_for(limits, peak_of(view->history, scale.slot)))
         scale.peak = load;
     wanted = demand(view, scale.slot, load, arena, &scale.reason);
+    if (wanted < view->least) {
+        wanted = view->least;
+        scale.reason = "the cores of its machines";
+    }
     if (wanted > most)
         but = most == limits->max ? "; its max allows no more" : "; more tasks need more machines";
     else if (wanted < view->tasks)

@@ -1,21 +1,36 @@
 /* autoscaler.c: the leader's fiber that scales jobs: reported load -> autoscale.c -> a command.
  * The history is part of the replicated state, so the next leader decides as this one would. */
+#include <sys/param.h>
+
 #include "chassis/event.h"
 #include "chassis/log.h"
 #include "master.h"
 
-/* A job with at most one task a machine must shrink when a machine is drained. Otherwise its task
- * there would have nowhere to go. */
-static uint32_t room_of(struct clu_state *state, const struct clu_job *job)
+/* A job that is spread over machines must shrink when a machine is drained. Otherwise its tasks
+ * there would have nowhere to go. A job that shares its port fills the large machines, and takes
+ * small ones too until it is on as many machines as its minimum says. */
+static void machines_count(struct clu_state *state, const struct clu_job *job,
+                           struct clu_scale_view *view)
 {
+    uint32_t level = clu_job_shares_port(job->spec) ? clu__state_level(state) : 0;
+    uint32_t all = 0, large = 0, further = 0;
     struct clu_machine *machine;
-    uint32_t room = 0;
 
+    view->room = CLU_TASKS_MAX;
     if (!job->spec->distinct_machines)
-        return CLU_TASKS_MAX;
+        return;
     RB_FOREACH(machine, clu_machines, &state->machines)
-    room += machine->mode != CLU_MACHINE(DRAINING);
-    return room;
+    {
+        uint32_t tasks = clu__tasks_per_machine(level, machine);
+
+        if (machine->mode == CLU_MACHINE(DRAINING))
+            continue;
+        all++;
+        large += tasks > 1;
+        further += tasks - 1;
+    }
+    view->room = all + further;
+    view->least = MIN(all, MAX(large, job->spec->autoscale->min)) + further;
 }
 
 struct clu_scale clu__scale_of(struct clu_master *master, const struct clu_job *job,
@@ -25,9 +40,9 @@ struct clu_scale clu__scale_of(struct clu_master *master, const struct clu_job *
                                    .history = &job->history,
                                    .wall_us = ch_wall_us(master->env),
                                    .tasks = job->spec->tasks,
-                                   .room = room_of(master->state, job),
                                    .settled = true };
 
+    machines_count(master->state, job, &view);
     memcpy(view.loads, job->loads, sizeof(view.loads));
     for (uint32_t i = 0; i < job->spec->tasks; i++)
         view.settled &= job->tasks[i]->healthy || !job->tasks[i]->machine;

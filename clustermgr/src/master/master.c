@@ -363,7 +363,10 @@ const char *clu__front_of(const struct clu_master *master, const struct clu_task
         if (*address == ':')
             return task->machine ? base_arena_printf(arena, "%s%s", task->machine->address, address)
                                  : "";
-        return task->index == 0 ? address : "";
+        bool shares = clu_job_shares_port(task->job->spec) &&
+                      ch_cell_level(master->env) >= CLU_PER_MACHINE_LEVEL;
+
+        return task->index == 0 || shares ? address : "";
     }
     return "";
 }

@@ -3,11 +3,12 @@
  * Invariants of every plan
  * 1. A task is placed only on a machine that is up and open, meets the job's hard constraints, and
  * has the resources free.
- * 2. No two tasks of a distinct_machines job share a machine.
+ * 2. No two tasks of a distinct_machines job share a machine, except that a large machine takes
+ * several of a job that shares its port.
  * 3. A pinned task that was placed once is placed nowhere else. A task whose job became pinned
  * later gets its pin when it restarts for that.
- * 4. A task on a machine that is up stays there, unless the machine is drained: nothing moves for a
- * better score. A task on a machine in maintenance stays in any case.
+ * 4. A task on a machine that is up stays there, unless the machine is drained or the task is
+ * surplus: nothing moves for a better score. A task on a machine in maintenance stays in any case.
  * 5. At most moves_max tasks leave dead or drained machines in a pass, because a partition looks
  * like many deaths (Borg, section 4).
  * 6. At most one task of a job is restarted for a new specification, or leaves a drained machine,
@@ -60,6 +61,7 @@ struct pass {
     /* How machines rank for the job at hand: made when its first task needs a machine, kept up to
      * date as its tasks are placed. */
     bool ranked;
+    bool wants_large; /* the task at hand does */
     enum obstacle *obstacles;
     double *costs;  /* without what the zone adds */
     int32_t *zones; /* a zone's index is that of its first machine */
@@ -161,7 +163,11 @@ static void job_count(struct pass *pass, size_t task)
 {
     const struct clu_view *view = pass->view;
     int32_t job = view->tasks[task].job;
+    bool wants_large =
+        view->jobs[job].shares_port && view->tasks[task].index >= view->jobs[job].spread;
 
+    pass->ranked &= pass->wants_large == wants_large;
+    pass->wants_large = wants_large;
     if (pass->counted_job == job)
         return;
     pass->counted_job = job;
@@ -213,7 +219,8 @@ static enum obstacle feasible(const struct pass *pass, const struct clu_view_job
     for (size_t i = 0; i < job->constraint_count; i++)
         if (!job->constraints[i].soft && !clu_constraint_met(&job->constraints[i], view))
             return OBSTACLE_CONSTRAINT;
-    if (job->distinct_machines && pass->on_machine[machine] > 0)
+    if (job->distinct_machines &&
+        pass->on_machine[machine] > (job->shares_port ? view->further : 0))
         return OBSTACLE_DISTINCT;
     if (used->cpu_millis + job->resources.cpu_millis > view->capacity.cpu_millis)
         return OBSTACLE_CPU;
@@ -230,6 +237,7 @@ static double share(uint64_t used, uint64_t more, uint64_t capacity)
 }
 
 enum {
+    COST_SMALL_MACHINE = 100000,
     COST_SAME_MACHINE = 1000,
     COST_SAME_ZONE = 300,
     COST_WISH = 200,
@@ -256,6 +264,8 @@ static double cost_of(const struct pass *pass, const struct clu_view_job *job, s
     double cost = COST_SAME_MACHINE * (double)pass->on_machine[machine];
 
     most = most > disk ? most : disk;
+    if (pass->wants_large && view->further == 0)
+        cost += COST_SMALL_MACHINE;
     for (size_t i = 0; i < job->constraint_count; i++)
         if (job->constraints[i].soft && !clu_constraint_met(&job->constraints[i], view))
             cost += COST_WISH;
@@ -389,8 +399,9 @@ static bool is_settled(struct pass *pass, size_t task)
                                  machine->name));
     if (machine->mode == CLU_MAINTENANCE)
         return true;
-    return machine->up &&
-           (machine->mode != CLU_DRAINING || view->pin_name || !others_available(pass, view));
+    bool leaves = machine->mode == CLU_DRAINING || view->surplus;
+
+    return machine->up && (!leaves || view->pin_name || !others_available(pass, view));
 }
 
 /* Invariant 3. */
@@ -449,9 +460,11 @@ static void task_consider(struct pass *pass, size_t task)
     if (*from) {
         pass->moves++;
         pass->missing[view->job] += view->available;
-        reason = base_arena_printf(
-            pass->arena, "moved from %s, which was %s: %s", from,
-            pass->view->machines[view->machine].up ? "drained" : "unreachable", reason);
+        reason = base_arena_printf(pass->arena, "moved from %s, which was %s: %s", from,
+                                   lost            ? "unreachable"
+                                   : view->surplus ? "too small"
+                                                   : "drained",
+                                   reason);
     }
     task_place(pass, task, machine, reason);
 }

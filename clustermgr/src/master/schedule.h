@@ -32,6 +32,7 @@ struct clu_view_machine {
     bool up;
     enum clu_mode mode;
     struct clu_resources reserved; /* by the jobs that are not in the view */
+    uint32_t further;              /* tasks of a shares_port job that it runs beside the first */
 };
 struct clu_view_job {
     const char *name;
@@ -41,6 +42,10 @@ struct clu_view_job {
     size_t constraint_count;
     bool distinct_machines, pinned;
     uint64_t generation;
+    /* An exception to distinct_machines (clustermgr/per_machine.h). The first `spread` tasks go to
+     * different machines if they can, and the others to large ones. */
+    bool shares_port;
+    uint32_t spread;
 };
 struct clu_view_task {
     int32_t job; /* index of its job */
@@ -52,6 +57,7 @@ struct clu_view_task {
     bool available;       /* runs and is healthy */
     const char *reason;   /* of the last decision; a CLU_WAIT is decided only when it changes */
     bool for_later;       /* waits without harm (cell.proto), so the others do not wait for it */
+    bool surplus;         /* its machine has become too small for so many tasks of the job */
 };
 struct clu_view {
     const struct clu_view_machine *machines;

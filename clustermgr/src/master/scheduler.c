@@ -8,6 +8,7 @@
 #include <sys/param.h>
 
 #include "chassis/log.h"
+#include "chassis/version.h"
 #include "master.h"
 #include "schedule.h"
 
@@ -42,11 +43,26 @@ static void job_view(const struct clu_job *job, struct base_arena *arena, struct
         .distinct_machines = spec->distinct_machines,
         .pinned = spec->pinned || spec->every,
         .generation = job->generation,
+        .shares_port = clu_job_shares_port(spec),
+        .spread = spec->autoscale ? spec->autoscale->min : 0,
     };
     if (spec->resources)
         out->resources =
             (struct clu_resources){ spec->resources->cpu_millis, spec->resources->memory_bytes,
                                     spec->resources->disk_bytes };
+}
+
+/* Whether as many earlier tasks of its job are on its machine as the machine's size allows. */
+static bool is_surplus(const struct clu_task *task)
+{
+    uint32_t before = 0;
+
+    if (!task->machine || !clu_job_shares_port(task->job->spec))
+        return false;
+    for (struct clu_task *other = RB_PREV(clu_tasks, NULL, (struct clu_task *)task);
+         other && other->job == task->job; other = RB_PREV(clu_tasks, NULL, other))
+        before++;
+    return before >= clu__tasks_per_machine(CLU_PER_MACHINE_LEVEL, task->machine);
 }
 
 static void task_view(struct clu_state *state, const struct clu_task *task, int32_t job,
@@ -65,6 +81,7 @@ static void task_view(struct clu_state *state, const struct clu_task *task, int3
         .available = task->healthy && task->state == CLU_TASK(RUNNING),
         .reason = task->reason,
         .for_later = clu__task_for_later(state, task),
+        .surplus = is_surplus(task),
     };
 }
 
@@ -75,7 +92,7 @@ static bool is_settled(const struct clu_state *state, const struct clu_job *job)
         const struct clu_machine *machine = task->machine;
 
         if (machine ? !machine->up || machine->mode == CLU_MACHINE(DRAINING) ||
-                          task->generation != job->generation
+                          task->generation != job->generation || is_surplus(task)
                     : !clu__task_vacant(state, task))
             return false;
     }
@@ -109,15 +126,17 @@ void clu__view_make(struct clu_state *state, struct base_arena *arena, struct cl
     struct clu_machine *machine;
     struct clu_job *job;
     size_t count = 0;
+    uint32_t level = clu__state_level(state);
 
     *view = (struct clu_view){ .machines = machines, .jobs = jobs };
     RB_FOREACH(machine, clu_machines, &state->machines)
     {
         machine->view_index = (int32_t)view->machine_count;
         machines[view->machine_count++] = (struct clu_view_machine){
-            machine->name,     machine->zone, machine->rack,
-            machine->capacity, machine->up,   (enum clu_mode)machine->mode,
-            machine->used,
+            machine->name, machine->zone,
+            machine->rack, machine->capacity,
+            machine->up,   (enum clu_mode)machine->mode,
+            machine->used, clu__tasks_per_machine(level, machine) - 1,
         };
     }
     RB_FOREACH(job, clu_jobs, &state->jobs)
@@ -227,6 +246,7 @@ void clu__scheduler_fiber(void *arg)
     double tokens = (double)master->config->moves_per_second;
     ch_time refilled = ch_now(master->env);
     uint64_t seen = UINT64_MAX, term = 0;
+    uint32_t level = 0; /* a higher one may give machines room for further tasks */
     bool again = false;
 
     while (!ch_cancelled()) {
@@ -234,7 +254,8 @@ void clu__scheduler_fiber(void *arg)
         ch_time now = ch_now(master->env);
         struct base_status status;
 
-        if (master->term != term) {
+        if (master->term != term || ch_cell_level(master->env) != level) {
+            level = ch_cell_level(master->env);
             term = master->term;
             seen = UINT64_MAX;
             again = false;

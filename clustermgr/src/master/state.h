@@ -11,6 +11,7 @@
 #include "chassis/roster.h"
 #include "autoscale.h"
 #include "clustermgr/job.h"
+#include "clustermgr/per_machine.h"
 #include "consensus/log.h"
 #include "pb.h"
 #include "schedule.h"
@@ -186,6 +187,9 @@ struct clu_job *clu__job_find(const struct clu_state *state, const char *name);
 struct clu_task *clu__task_find(const struct clu_state *state, const char *job, uint32_t index);
 struct clu_machine *clu__machine_find(const struct clu_state *state, const char *name);
 struct clu_pin *clu__pin_find(const struct clu_state *state, const char *job, uint32_t index);
+/* The feature level that the names hold. */
+uint32_t clu__state_level(const struct clu_state *state);
+uint32_t clu__tasks_per_machine(uint32_t level, const struct clu_machine *machine);
 /* Whether a task waits, without harm, for a machine that the cell does not have: its job wants one
  * for each task, and every open machine has one. Or autoscaling added it, and it has no place. */
 bool clu__task_for_later(const struct clu_state *state, const struct clu_task *task);

@@ -260,6 +260,9 @@ static void report(struct clu_state *state, const CLU_PB(ReportRequest) * reques
     if (!machine)
         machine = clu__machine_make(state, base_bytes_str(name));
     clu__machine_set(machine, request->machine);
+    for (struct clu_task *task = same ? NULL : RB_MIN(clu_tasks, &machine->tasks); task;
+         task = RB_NEXT(clu_tasks, NULL, task))
+        clu__job_unsettle(state, task->job); /* the machine may have become smaller */
     machine->up = true;
     clu__machine_publish(state, machine); /* its address may be new */
     clu__every_follow_machine(state, same ? NULL : machine, wall_us);

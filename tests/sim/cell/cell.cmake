@@ -9,7 +9,7 @@ if(TARGET clustermgr_core AND TARGET blockstore_core AND TARGET tablet_core AND 
          history_checker base proto_firestore_admin_v1
     PRIVATE_OF chassis LABEL sim TIMEOUT 1200
     SEEDED a_swarm_of_faults zones_and_a_swarm_of_faults shards_split_and_merge_in_a_swarm_of_faults
-           databases_are_deleted_in_a_swarm_of_faults FEW_SEEDS 1
+           databases_are_deleted_in_a_swarm_of_faults a_large_machine_in_a_swarm_of_faults FEW_SEEDS 1
     SLOW_CASES one_kind_of_fault a_seed_is_one_run an_acknowledged_write_that_is_not_there_is_found a_disk_that_lies_about_sync_is_found
                a_machine_that_is_cut_off_costs_others_seconds wrong_clocks_in_a_swarm_of_faults)
   target_compile_definitions(sim_cell PRIVATE CELL_JOBS_DIR="${CMAKE_SOURCE_DIR}/jobs")

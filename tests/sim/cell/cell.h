@@ -30,6 +30,7 @@ enum {
     CELL_PROGRAMS_MAX = 64,
     CELL_CLIENTS = 6,
     CELL_QUERYSERVERS = 2,
+    CELL_FURTHER = 2,
     CELL_ACCOUNTS = 8,
     CELL_ITEMS = 24,
     CELL_LISTS = 5,
@@ -78,6 +79,7 @@ struct cell_options {
     bool zones;
     bool spread; /* entity groups move between the shards: at random, and by their load */
     bool aging;  /* it has data that expires (cell_clocks.c) */
+    bool large;  /* m1 has the cores for CELL_FURTHER further queryservers and tabletservers */
     const char *const *limits; /* "--key=value", instead of what the seed chooses; NULL: none */
 };
 

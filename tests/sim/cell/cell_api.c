@@ -27,7 +27,8 @@ enum {
 void ds_open(struct ds_api *api, struct ch_env *env, size_t server)
 {
     *api = (struct ds_api){ .env = env, .database = "" };
-    api->server_count = cell.options.zones ? CELL_MACHINES : CELL_QUERYSERVERS;
+    api->server_count =
+        cell.options.zones || cell.options.large ? CELL_MACHINES : CELL_QUERYSERVERS;
     api->server = server % api->server_count;
     for (size_t i = 0; i < CELL_MACHINES && cell_of(i) == i; i++)
         api->naming[i] = ch_naming_new(env, cell_masters(i));
@@ -36,7 +37,8 @@ void ds_open(struct ds_api *api, struct ch_env *env, size_t server)
                                                  ch_naming_resolver(api->naming[cell_of(i)]) };
         char target[40];
 
-        snprintf(target, sizeof(target), "/%s/queryserver/%zu", cell_name(i), i - cell_of(i));
+        snprintf(target, sizeof(target), "/%s/queryserver/%zu", cell_name(i),
+                 i - cell_of(i) + (cell.options.large ? CELL_FURTHER : 0));
         api->servers[i] = ch_client_new(env, target, &options);
     }
     const char *tablets = base_arena_printf(&cell.arena, "/%s/tabletserver", cell_name(0));

@@ -87,8 +87,12 @@ static Strata__Clustermgr__V1__JobSpec *job_load(size_t i)
 
     MUST(!base_failed(status), "%s", base_status_text(&status));
     spec->tasks = cell.options.zones ? 1 : changes[i].tasks;
-    spec->autoscale = NULL;
-    spec->front = ch_data_of(BASE_BYTES_EMPTY);
+    if (cell.options.large && spec->front.len > 0) {
+        spec->distinct_machines = true;
+    } else {
+        spec->autoscale = NULL;
+        spec->front = ch_data_of(BASE_BYTES_EMPTY);
+    }
     spec->args = BASE_NEW_ARRAY(&cell.arena, ProtobufCBinaryData, ARGS_MAX);
     for (spec->n_args = 0; changes[i].args[spec->n_args]; spec->n_args++)
         spec->args[spec->n_args] =
@@ -114,7 +118,7 @@ static Strata__Clustermgr__V1__JobSpec *job_load(size_t i)
 
 size_t cell_tasks_wanted(void)
 {
-    size_t wanted = 0;
+    size_t wanted = cell.options.large ? CELL_MACHINES - CELL_QUERYSERVERS + 2 * CELL_FURTHER : 0;
 
     for (size_t i = 0; i < JOBS; i++)
         wanted += cell.options.zones ? 1 : changes[i].tasks;

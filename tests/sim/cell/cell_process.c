@@ -184,8 +184,9 @@ void cell_program_start(struct cell_program *program, const char *const *argv)
     while (argv[argc])
         argc++;
     own = BASE_NEW_ARRAY(&cell.arena, char *, (size_t)argc + 1);
-    for (int i = 0; i < argc; i++)
-        own[i] = base_arena_strdup(&cell.arena, argv[i]);
+    for (int i = 0; i < argc; i++) /* simulated tasks cannot share a port */
+        own[i] =
+            base_arena_strdup(&cell.arena, strncmp(argv[i], "--front=", 8) ? argv[i] : "--front=");
     program->args = (struct ch_service_args){ .argc = argc, .argv = own };
     for (size_t i = 0; i < sizeof(services) / sizeof(services[0]); i++)
         if (strcmp(services[i].name, name) == 0)

@@ -98,6 +98,7 @@ static void master_start(struct cell_machine *machine)
         base_arena_printf(a, "--members=%s", cell_masters(i)),
         "--data-dir=/master",
         "--snapshot-bytes=16KiB",
+        "--fronts=datastore=:8081,bigtable=:8086",
         cell_log_flag(),
         cell.founded || cell_of(i) != i ? NULL : "--found=true",
         NULL,
@@ -122,6 +123,8 @@ static void agent_start(struct cell_machine *machine)
         "--history-bytes=0", /* it reads the real /proc */
         "--bin-dir=/bin",
         cell_log_flag(),
+        cell.options.large && i == 0 ? "--cpu-millis=24000" : NULL,
+        "--memory=12GiB",
         NULL,
     };
 

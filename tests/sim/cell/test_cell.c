@@ -163,6 +163,17 @@ Test(sim_cell, a_swarm_of_faults, .timeout = 30000)
     swarm(seeds_first(1000), seeds_count(20), some_kinds);
 }
 
+static void some_kinds_large(uint64_t seed)
+{
+    some_kinds_in(seed, (struct cell_options){ .large = true });
+}
+
+Test(sim_cell, a_large_machine_in_a_swarm_of_faults, .timeout = 30000)
+{
+    /* One machine runs three queryservers and three tabletservers, which fail together. */
+    swarm(seeds_first(9000), seeds_count(8), some_kinds_large);
+}
+
 static void some_kinds_in_zones(uint64_t seed)
 {
     some_kinds_in(seed, (struct cell_options){ .zones = true });

@@ -2,9 +2,11 @@
  * period's rush even when each of them has crashed since, because leaders change more often than
  * days do. */
 #include "chassis/leader.h"
+#include "chassis/naming.h"
 #include "chassis/sim.h"
+#include "chassis/version.h"
 #include "master/master.h"
-#include "test.h"
+#include "ok.h"
 
 #define MEMBERS "10.0.0.1:7000,10.0.0.2:7000,10.0.0.3:7000"
 enum { MASTERS = 3, PERIOD_S = 384, RUSH_S = 40, RUSH_END_S = 80 }; /* a slot is 4 s */
@@ -80,7 +82,74 @@ static void story(void *arg)
     ch_leader_free(leader);
 }
 
-Test(sim_autoscale, the_history_outlives_every_leader)
+/* ---- large machines ---- */
+
+enum { MACHINES = 5 };
+
+const char *ch_stamp(void)
+{
+    return CH_STAMP_MARK "4 test";
+}
+
+/* Reports for a minute as machines with these cores. Returns the tasks of each, as in "41100". */
+static CH_WAITS const char *with_cores(const unsigned cores[MACHINES])
+{
+    char *counts = base_arena_strdup(&arena, "00000");
+
+    for (int turn = 0; turn < 60 * MACHINES; turn++) {
+        CLU_PB(ReportRequest) *report = CLU_NEW(&arena, ReportRequest, report_request);
+        CLU_PB(ListTasksReply) *list = call(CLU_METHOD(cell, CELL__LIST_TASKS),
+                                            CLU_NEW(&arena, ListTasksRequest, list_tasks_request));
+        const char *name = base_arena_printf(&arena, "m%d", turn % MACHINES);
+
+        report->level = ch_program_level();
+        report->machine = CLU_NEW(&arena, Machine, machine);
+        report->machine->name = report->machine->address = ch_data_str(name);
+        report->machine->capacity = CLU_NEW(&arena, Resources, resources);
+        report->machine->capacity->cpu_millis = 1000ULL * cores[turn % MACHINES];
+        report->machine->capacity->memory_bytes = 24ULL << 30;
+        report->tasks = list->tasks;
+        for (size_t i = 0; i < list->n_tasks; i++) {
+            list->tasks[i]->state = CLU_TASK(RUNNING);
+            list->tasks[i]->healthy = true;
+            if (clu_str_same(name, list->tasks[i]->machine))
+                report->tasks[report->n_tasks++] = list->tasks[i];
+        }
+        counts[turn % MACHINES] = (char)('0' + report->n_tasks);
+        if (cores[turn % MACHINES] > 0)
+            call(CLU_METHOD(cell, CELL__REPORT), report);
+        ch_sleep_until(ch_fiber_env(), ch_in(ch_fiber_env(), CH_S / MACHINES));
+    }
+    return counts;
+}
+#define EXPECT(counts, ...) \
+    cr_assert_str_eq(with_cores((unsigned[MACHINES]){ __VA_ARGS__ }), counts)
+
+static void large_story(void *arg)
+{
+    CH_FIBER_ENTRY();
+    const char *yaml = "name: web\ncommand: c\nfront: datastore\nspread: machine\n"
+                       "autoscale: { min: 3, max: 64, cpu: 1 }";
+    CLU_PB(SubmitJobRequest) *submit = CLU_NEW(&arena, SubmitJobRequest, submit_job_request);
+    struct ch_naming *naming = ch_naming_new(ch_fiber_env(), MEMBERS);
+    uint64_t version;
+
+    leader = ch_leader_new(ch_fiber_env(), MEMBERS, NULL);
+    OK(clu_job_parse(base_bytes_str(yaml), "web", &arena, &submit->spec));
+    call(CLU_METHOD(cell, CELL__SUBMIT_JOB), submit);
+    EXPECT("10000", 16);
+    OK(ch_name_set(naming, base_arena_printf(&arena, CH_LEVEL_NAME, "local"), BASE_BYTES_LIT("4"),
+                   -1, false, ch_in(ch_fiber_env(), 20 * CH_S), &version));
+    EXPECT("20000", 16);
+    EXPECT("21100", 16, 15, 2);
+    EXPECT("41100", 32, 15, 2, 2, 2);
+    EXPECT("61100", 128, 15, 2, 2, 2); /* its memory is the limit */
+    EXPECT("14100", 8, 32, 2, 2, 2);
+    ch_leader_free(leader);
+    ch_naming_free(naming);
+}
+
+static void masters_run(ch_fiber_fn *fn)
 {
     sim = ch_sim_new(ch_sim_seed(1));
     for (int i = 0; i < MASTERS; i++) {
@@ -91,6 +160,7 @@ Test(sim_autoscale, the_history_outlives_every_leader)
                          MEMBERS,
                          "--admin=",
                          "--data-dir=/data",
+                         "--fronts=datastore=:8081",
                          "--snapshot-bytes=128",
                          i ? "--found=false" : "--found=true" };
 
@@ -100,7 +170,18 @@ Test(sim_autoscale, the_history_outlives_every_leader)
         nodes[i] = ch_sim_node(sim, host, host);
         ch_sim_start(nodes[i], ch_service_main, &args[i]);
     }
-    ch_sim_do(sim, story, NULL, ch_sim_now(sim) + 2 * PERIOD_S * CH_S);
+    ch_sim_do(sim, fn, NULL, ch_sim_now(sim) + 2 * PERIOD_S * CH_S);
     ch_sim_free(sim);
     base_arena_free(&arena);
+}
+
+Test(sim_autoscale, the_history_outlives_every_leader)
+{
+    masters_run(story);
+}
+
+Test(sim_autoscale, a_machine_runs_the_tasks_that_its_size_calls_for)
+{
+    /* It does so from feature level 4, and follows when machines join, grow and shrink. */
+    masters_run(large_story);
 }
