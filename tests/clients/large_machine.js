@@ -114,21 +114,23 @@ async function main() {
   });
 
   // The upgrade is interrupted before it restarts the only clustermaster, which is no part of this test.
-  await check('an upgrade replaces all of these tasks, and fails no call', async () => {
+  await check('an upgrade replaces all of these tasks, and their clients go on at the others', async () => {
     const other = path.join(process.env.STRATA_DIR, 'other');
     execFileSync(path.join(__dirname, '../support/other-version'), [path.join(process.env.STRATA, '../..'), other, '9.9.9']);
     const connections = [...await connect('queryserver'), ...await connect('tabletserver')];
     const { calls, failures } = await underLoad(connections, async () => {
-      const upgrade = spawn(process.env.STRATA, ['upgrade', '--watch', '0', path.join(other, 'bin')], { stdio: ['ignore', 'pipe', 'inherit'] });
+      const upgrade = spawn(process.env.STRATA, ['upgrade', '--watch', '0', path.join(other, 'bin')]);
       let output = '';
       const done = () => (output.match(/^(query|tablet)server\/\d runs 9\.9\.9/gm) ?? []).length === 2 * TASKS;
       upgrade.stdout.on('data', text => (output += text, done() && upgrade.kill()));
+      upgrade.stderr.on('data', text => output += text);
       await once(upgrade, 'close');
       assert(done(), output);
     });
     await close(connections);
-    assert.deepStrictEqual(failures, []);
-    return `${calls} calls`;
+    // A stopping task refuses a call that crosses its GOAWAY. gRPC sends such a call again, unless it is told not to, as here.
+    assert.deepStrictEqual(failures.filter(text => !/Stream refused/.test(text)), []);
+    return `${calls} calls, ${failures.length} refused`;
   });
 }
 

@@ -61,7 +61,7 @@ struct pass {
     /* How machines rank for the job at hand: made when its first task needs a machine, kept up to
      * date as its tasks are placed. */
     bool ranked;
-    bool wants_large; /* the task at hand does */
+    bool wants_large; /* when the machines were ranked */
     enum obstacle *obstacles;
     double *costs;  /* without what the zone adds */
     int32_t *zones; /* a zone's index is that of its first machine */
@@ -163,11 +163,7 @@ static void job_count(struct pass *pass, size_t task)
 {
     const struct clu_view *view = pass->view;
     int32_t job = view->tasks[task].job;
-    bool wants_large =
-        view->jobs[job].shares_port && view->tasks[task].index >= view->jobs[job].spread;
 
-    pass->ranked &= pass->wants_large == wants_large;
-    pass->wants_large = wants_large;
     if (pass->counted_job == job)
         return;
     pass->counted_job = job;
@@ -336,6 +332,19 @@ static void task_place(struct pass *pass, size_t task, int32_t machine, const ch
     decide(pass, CLU_PLACE, task, machine, reason);
 }
 
+/* Whether the job is on enough machines, so that its next task should go to a large one. */
+static bool wants_large(const struct pass *pass, const struct clu_view_job *job)
+{
+    const struct clu_view_machine *machines = pass->view->machines;
+    uint32_t used = 0;
+
+    if (!job->shares_port)
+        return false;
+    for (size_t i = 0; i < pass->view->machine_count; i++)
+        used += pass->on_machine[i] > 0 && machines[i].up && machines[i].mode != CLU_DRAINING;
+    return used >= job->spread;
+}
+
 /* The best machine, or CLU_NONE; *reason says why. */
 static int32_t machine_pick(struct pass *pass, const struct clu_view_job *job, const char **reason)
 {
@@ -343,8 +352,10 @@ static int32_t machine_pick(struct pass *pass, const struct clu_view_job *job, c
     int32_t best = CLU_NONE;
     double best_cost = 0;
 
-    if (!pass->ranked)
+    if (!pass->ranked || pass->wants_large != wants_large(pass, job)) {
+        pass->wants_large = wants_large(pass, job);
         job_rank(pass, job);
+    }
     for (size_t i = 0; i < pass->zone_count; i++) {
         int32_t machine = pass->zone_best[pass->zones[i]];
         double cost;
@@ -551,6 +562,7 @@ void clu_schedule_explain(const struct clu_view *view, size_t task, struct base_
 
     pass_init(&pass, view, arena);
     job_count(&pass, task);
+    pass.wants_large = wants_large(&pass, job);
     *lines = BASE_NEW_ARRAY(arena, const char *, view->machine_count + 1);
     *count = view->machine_count;
     for (size_t i = 0; i < view->machine_count; i++) {

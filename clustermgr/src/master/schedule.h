@@ -42,8 +42,8 @@ struct clu_view_job {
     size_t constraint_count;
     bool distinct_machines, pinned;
     uint64_t generation;
-    /* An exception to distinct_machines (clustermgr/per_machine.h). The first `spread` tasks go to
-     * different machines if they can, and the others to large ones. */
+    /* An exception to distinct_machines (clustermgr/per_machine.h). Once the job is on `spread`
+     * machines, its tasks prefer large ones. */
     bool shares_port;
     uint32_t spread;
 };

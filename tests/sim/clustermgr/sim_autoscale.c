@@ -144,7 +144,11 @@ static void large_story(void *arg)
     EXPECT("21100", 16, 15, 2);
     EXPECT("41100", 32, 15, 2, 2, 2);
     EXPECT("61100", 128, 15, 2, 2, 2); /* its memory is the limit */
-    EXPECT("14100", 8, 32, 2, 2, 2);
+    const char *counts = with_cores((unsigned[MACHINES]){ 8, 15, 2, 2, 2 });
+    int tasks = 0;
+    for (int i = 0; i < MACHINES; i++)
+        tasks += counts[i] - '0';
+    cr_assert(tasks == 3 && strspn(counts, "01") == MACHINES, "%s", counts);
     ch_leader_free(leader);
     ch_naming_free(naming);
 }
