@@ -9,8 +9,8 @@
  * the file again, or in all tasks of a cell by a name below CH_SETTINGS_NAME. Code that uses one
  * reads the struct's field each time.
  *
- * The size of a cache may be `auto`. It then follows the task's share of its machine's memory, which
- * the agent puts into the environment. */
+ * The size of a cache may be `auto`. It then follows the task's share of its machine's memory,
+ * which the agent puts into the environment. */
 #ifndef CHASSIS_CONFIG_H
 #define CHASSIS_CONFIG_H
 
@@ -22,8 +22,8 @@
 #define CH_SETTINGS_NAME "/%s/settings/live"
 #define CH_MEMORY_SHARE "STRATA_MEMORY_SHARE" /* in bytes; absent or 0: unknown */
 
-/* What `auto` means. The size is `usual_mib` if the share is unknown or CH_USUAL_SHARE_MIB, and less
- * in proportion below that. Of a larger share it takes one in `parts` further bytes. */
+/* What `auto` means. The size is `usual_mib` if the share is unknown or CH_USUAL_SHARE_MIB, and
+ * less in proportion below that. Of a larger share it takes one in `parts` further bytes. */
 enum { CH_USUAL_SHARE_MIB = 2048 };
 struct ch_config_auto {
     uint32_t usual_mib; /* 0: the key cannot be `auto` */

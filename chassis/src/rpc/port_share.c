@@ -1,5 +1,5 @@
-/* port_share.c: see port_share.h. There is one message, a datagram of one byte. Its receiver links
- * the endpoint's Unix socket to its own, and returns the descriptor if the sender has an address. */
+/* port_share.c: see port_share.h. The only message is a datagram of one byte. Its receiver links
+ * the endpoint's Unix socket to its own, and returns the descriptor to a sender with an address. */
 #include "port_share.h"
 
 #include <dirent.h>
