@@ -24,6 +24,8 @@ enum {
     BLK_REPLICAS_MAX = 8,            /* of one block */
     BLK_PARTS_MAX = 9,               /* of a coded block */
     BLK_TAIL_MAX = 16,               /* unsealed blocks of one file */
+    BLK_BATCH_READS_MAX = 32,        /* in one ReadBatch */
+    BLK_BATCH_READ_BYTES_MAX = BLK_MESSAGE_BYTES / BLK_BATCH_READS_MAX,
     BLK_REPLICAS_WANTED = 3,
     BLK_QUORUM = 2,
     BLK_PATH_MAX = 1024,

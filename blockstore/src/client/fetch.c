@@ -51,6 +51,7 @@ void blk__fetcher_init(struct blk__fetcher *fetcher, struct ch_env *env,
 {
     const char *colon = near ? strrchr(near, ':') : NULL;
     *fetcher = (struct blk__fetcher){ .env = env, .peers = peers };
+    blk__batcher_init(&fetcher->batcher, env);
     if (colon)
         snprintf(fetcher->host, sizeof fetcher->host, "%.*s:", (int)(colon - near), near);
     fetcher->failovers = ch_counter(env, "strata_blockstore_read_failovers_total", "",
@@ -133,6 +134,9 @@ static void note_failure(const struct source *source, enum base_code code)
 static CH_WAITS BASE_MUST_CHECK struct base_status source_read(struct source *source)
 {
     struct race *race = source->race;
+    struct blk__fetcher *fetcher = race->fetch->fetcher;
+    struct ch_client *server =
+        ch_client_cache_get(fetcher->peers, ch_bytes_of(source->replica->address));
     BLK_PB(ReadRequest) request = STRATA__BLOCKSTORE__V1__READ_REQUEST__INIT;
     struct ch_call_options options = { .deadline = source->deadline };
     void *reply;
@@ -140,9 +144,11 @@ static CH_WAITS BASE_MUST_CHECK struct base_status source_read(struct source *so
     request.offset = source->offset;
     request.length = (uint32_t)race->len;
     request.unchecked = race->fetch->unchecked;
-    BASE_TRY(ch_client_call(
-        ch_client_cache_get(race->fetch->fetcher->peers, ch_bytes_of(source->replica->address)),
-        BLK_SERVER(READ), &request, &options, &race->arena, &reply));
+    BASE_TRY(blk__batch_read(&fetcher->batcher, server, &request, source->deadline, &race->arena,
+                             &source->data));
+    if (source->data.len)
+        return BASE_STATUS_OK;
+    BASE_TRY(ch_client_call(server, BLK_SERVER(READ), &request, &options, &race->arena, &reply));
     const BLK_PB(ReadReply) *read = reply;
     source->data = ch_bytes_of(read->data);
     if (read->data.len != race->len || base_crc32c(0, read->data.data, race->len) != read->crc)

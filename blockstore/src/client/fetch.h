@@ -4,6 +4,7 @@
 #ifndef BLK_FETCH_H
 #define BLK_FETCH_H
 
+#include "batch.h"
 #include "blk_int.h"
 #include "chassis/metrics.h"
 #include "chassis/rpc_client.h"
@@ -16,6 +17,7 @@ struct blk__fetcher {
     struct ch_client_cache *peers; /* borrowed */
     char host[64];                 /* "10.0.0.2:"; "": not known */
     struct blk__healths healths;
+    struct blk__batcher batcher;
     struct blk__hedge small, large; /* reads of up to a chunk, and longer ones */
     struct ch_counter *failovers, *hedges, *rebuilds;
 };

@@ -68,28 +68,70 @@ static CH_WAITS BASE_MUST_CHECK struct base_status serve_fence(void *ptr, struct
     return status;
 }
 
-static CH_WAITS BASE_MUST_CHECK struct base_status serve_read(void *ptr, struct ch_call *call,
-                                                              const void *message, void **reply)
+/* *data is in `arena`, and is set only on success. */
+static CH_WAITS BASE_MUST_CHECK struct base_status read_range(struct blk__blockserver *self,
+                                                              const BLK_PB(ReadRequest) * request,
+                                                              uint32_t length_max,
+                                                              struct base_arena *arena,
+                                                              ProtobufCBinaryData *data)
 {
-    struct blk__blockserver *self = ptr;
-    const BLK_PB(ReadRequest) *request = message;
-    if (request->length == 0 || request->length > BLK_MESSAGE_BYTES)
+    if (request->length == 0 || request->length > length_max)
         return base_status_make(BASE_INVALID_ARGUMENT, "a read of %u bytes", request->length);
-    BLK_PB(ReadReply) *out = BLK_NEW(ch_call_arena(call), ReadReply, read_reply);
-    uint8_t *data = base_arena_alloc(ch_call_arena(call), request->length);
+    uint8_t *bytes = base_arena_alloc(arena, request->length);
     struct base_status status = BASE_STATUS_OK;
     if (!request->unchecked || !blk__store_read_unchecked(self->store, request->block,
-                                                          request->offset, request->length, data))
+                                                          request->offset, request->length, bytes))
         status =
-            blk__store_read(self->store, request->block, request->offset, request->length, data);
-    if (base_failed(status)) {
-        if (status.code == BASE_DATA_LOSS)
-            blk__heartbeat_soon(self);
-        return status;
-    }
-    out->data = ch_data_of(base_bytes(data, request->length));
-    out->crc = base_crc32c(0, data, request->length);
+            blk__store_read(self->store, request->block, request->offset, request->length, bytes);
+    if (status.code == BASE_DATA_LOSS)
+        blk__heartbeat_soon(self);
+    if (!base_failed(status))
+        *data = ch_data_of(base_bytes(bytes, request->length));
+    return status;
+}
+
+static CH_WAITS BASE_MUST_CHECK struct base_status serve_read(void *self, struct ch_call *call,
+                                                              const void *request, void **reply)
+{
+    BLK_PB(ReadReply) *out = BLK_NEW(ch_call_arena(call), ReadReply, read_reply);
+    BASE_TRY(read_range(self, request, BLK_MESSAGE_BYTES, ch_call_arena(call), &out->data));
+    out->crc = base_crc32c(0, out->data.data, out->data.len);
     *reply = out;
+    return BASE_STATUS_OK;
+}
+
+struct batch {
+    struct blk__blockserver *self;
+    const BLK_PB(ReadBatchRequest) * request;
+    BLK_PB(ReadBatchReply) * reply;
+    struct base_arena *arena;
+    size_t begun;
+};
+
+static void read_next(void *arg)
+{
+    CH_FIBER_ENTRY();
+    struct batch *batch = arg;
+    size_t i = batch->begun++;
+    base_status_drop(read_range(batch->self, batch->request->reads[i], BLK_BATCH_READ_BYTES_MAX,
+                                batch->arena, &batch->reply->data[i]));
+}
+
+/* Each read has a fiber, so those that miss the page cache wait for the disk side by side. */
+static CH_WAITS BASE_MUST_CHECK struct base_status serve_read_batch(void *self,
+                                                                    struct ch_call *call,
+                                                                    const void *request,
+                                                                    void **reply)
+{
+    struct base_arena *arena = ch_call_arena(call);
+    struct batch batch = { self, request, BLK_NEW(arena, ReadBatchReply, read_batch_reply), arena };
+    size_t count = batch.request->n_reads;
+    if (count > BLK_BATCH_READS_MAX)
+        return base_status_make(BASE_INVALID_ARGUMENT, "a batch of %zu reads", count);
+    batch.reply->data = BASE_NEW_ARRAY(arena, ProtobufCBinaryData, count);
+    batch.reply->n_data = count;
+    ch_gather_many("read of a batch", count, read_next, &batch);
+    *reply = batch.reply;
     return BASE_STATUS_OK;
 }
 
@@ -147,6 +189,7 @@ struct base_status blk__blockserver_open(struct ch_env *env,
     ch_server_add_service(server, &strata__blockstore__v1__block_server__service);
     ch_server_handle_stream(server, BLK_SERVER(APPEND), blk__serve_append, self);
     ch_server_handle(server, BLK_SERVER(READ), serve_read, self);
+    ch_server_handle(server, BLK_SERVER(READ_BATCH), serve_read_batch, self);
     ch_server_handle(server, BLK_SERVER(GET_REPLICAS), serve_get, self);
     ch_server_handle(server, BLK_SERVER(FENCE), serve_fence, self);
     ch_server_handle(server, BLK_SERVER(FILL), blk__serve_fill, self);
