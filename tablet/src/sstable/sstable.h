@@ -20,7 +20,9 @@
 #include "shelf.h"
 #include "strata/tablet/v1/tablet.pb-c.h"
 
-enum { TAB_SSTABLE_BLOCK = 16 << 10 };
+/* A read that misses the cache fetches a whole block, so smaller blocks make it cheaper. But the
+ * index grows with their number, and they compress less. Readers take blocks of any size. */
+enum { TAB_SSTABLE_BLOCK = 8 << 10 };
 /* Stands for deletions of whole rows, among the ids of families and of groups. */
 #define TAB_ROW_DELETIONS UINT32_MAX
 

@@ -3,6 +3,7 @@
 #include "sstable_bridge.h"
 
 #include <leveldb/cache.h>
+#include <leveldb/comparator.h>
 #include <leveldb/env.h>
 #include <leveldb/iterator.h>
 #include <leveldb/options.h>
@@ -10,6 +11,7 @@
 #include <leveldb/table_builder.h>
 #include <re2/re2.h>
 
+#include <algorithm>
 #include <cstdio>
 #include <memory>
 #include <string>
@@ -126,6 +128,33 @@ class Cache : public leveldb::Cache
     size_t bytes_, large_;
 };
 
+// LevelDB's order, with a shorter index. Where the keys on both sides of a block's end differ by
+// one, as in "row17…" and "row18…", LevelDB puts the whole first key into the index, although
+// "row18" lies between them. Readers need not know of this.
+class ShortSeparators : public leveldb::Comparator
+{
+  public:
+    int Compare(const leveldb::Slice &a, const leveldb::Slice &b) const override
+    {
+        return a.compare(b);
+    }
+    const char *Name() const override
+    {
+        return leveldb::BytewiseComparator()->Name();
+    }
+    void FindShortestSeparator(std::string *last, const leveldb::Slice &next) const override
+    {
+        const char *end = next.data() + next.size();
+        const char *differs = std::mismatch(next.data(), end, last->begin(), last->end()).first;
+        if (end - differs > 1) // a separator must be less than `next`
+            last->assign(next.data(), differs + 1);
+    }
+    void FindShortSuccessor(std::string *key) const override
+    {
+        leveldb::BytewiseComparator()->FindShortSuccessor(key);
+    }
+};
+
 leveldb::Slice slice(const void *data, size_t len)
 {
     return leveldb::Slice(static_cast<const char *>(data), len);
@@ -142,6 +171,7 @@ struct tab_bridge_builder {
     {
     }
     Sink sink;
+    ShortSeparators order;
     leveldb::Options options;
     std::unique_ptr<leveldb::TableBuilder> builder;
 };
@@ -180,6 +210,7 @@ tab_bridge_builder *tab_bridge_builder_new(size_t block_bytes, tab_bridge_write_
 {
     auto *builder = new tab_bridge_builder(write, self);
     builder->options.block_size = block_bytes;
+    builder->options.comparator = &builder->order;
     builder->options.compression = leveldb::kSnappyCompression;
     builder->builder.reset(new leveldb::TableBuilder(builder->options, &builder->sink));
     return builder;
