@@ -280,6 +280,8 @@ static void init_store(struct tab_server *server)
                                      "SSTables that reads consulted");
     store->bytes_compacted =
         ch_counter(server->env, "strata_tablet_bytes_compacted_total", "", "Read by compactions");
+    store->passed_unary = ch_counter(server->env, "strata_tablet_reads_passed_unary_total", "",
+                                     "Forwarded reads of one row that needed no stream");
     store->passed_on = ch_counter(server->env, "strata_tablet_requests_passed_on_total", "",
                                   "Requests forwarded to another server");
     server->tablets_served = ch_gauge(server->env, "strata_tablet_tablets", "", "Tablets served");

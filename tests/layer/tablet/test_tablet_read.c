@@ -4,6 +4,7 @@
 
 #include "chassis/rpc_client.h"
 #include "chassis/sync.h"
+#include "chassis/version.h"
 #include "client/client_chunks.h"
 #include "placing/story.h"
 
@@ -256,6 +257,62 @@ static CH_WAITS void large_rows(void)
 Test(tablet_read, messages_hold_whole_rows)
 {
     story_run_on(2, large_rows, 1, FLAGS("--large-rows-bytes=8MiB"), NULL);
+}
+
+/* ---- single rows of another server ---- */
+
+static bool add_bytes(void *sum, const struct tab_row *row)
+{
+    for (size_t i = 0; i < row->cell_count; i++)
+        *(size_t *)sum += row->cells[i].value.len;
+    return true;
+}
+
+/* Reads a row through both servers. Returns how many of the two reads were passed on without a
+ * stream. */
+static CH_WAITS uint64_t read_at_both(const char *key, const char *more, size_t bytes)
+{
+    uint64_t before = counted("strata_tablet_reads_passed_unary_total");
+    Google__Bigtable__V2__ReadRowsRequest *request =
+        request_of(DATA(READ_ROWS),
+                   base_arena_printf(
+                       &arena, "{'tableName':'" CELL_TABLE "','rows':{'rowKeys':['']}%s}", more));
+    request->rows->row_keys[0] = ch_data_str(key);
+    for (size_t server = 0; server < 2; server++) {
+        struct tab_client *through = cell_client_of(cell, server);
+        size_t sum = 0;
+        OK(tab_read_rows(through, request, cell_in(cell, 20 * CH_S), add_bytes, &sum));
+        cr_assert_eq(sum, bytes, "row %s at server %zu has %zu bytes", key, server, sum);
+        tab_client_free(through);
+    }
+    return counted("strata_tablet_reads_passed_unary_total") - before;
+}
+
+static CH_WAITS void single_rows(void)
+{
+    enum { LARGE_BYTES = 1500000 };
+    uint8_t *value = base_arena_calloc(&arena, 1, LARGE_BYTES);
+    set_all(1, 1);
+    OK(cell_set(client, "large", "q", 1000, base_bytes(value, LARGE_BYTES),
+                cell_in(cell, 20 * CH_S)));
+    cr_assert_eq(read_at_both("row001", "", 450), 0, "a server of level 3 has no ReadRow");
+    for (size_t server = 0; server < 2; server++)
+        ch_cell_level_learn(cell->servers[server].env, BASE_BYTES_LIT("4"));
+    cr_assert_eq(read_at_both("row001", "", 450), 1);
+    cr_assert_eq(read_at_both("row001", ",'reversed':true,'rowsLimit':1", 450), 1);
+    cr_assert_eq(read_at_both("row001", ",'filter':{'cellsPerRowLimitFilter':2}", 300), 1);
+    cr_assert_eq(read_at_both("missing", "", 0), 1);
+    cr_assert_eq(read_at_both("large", "", LARGE_BYTES), 0);
+    cr_assert_eq(read_at_both("row001", ",'requestStatsView':'REQUEST_STATS_FULL'", 450), 0);
+    OK(move_to(0, 1 - server_of(tablets_of(CELL_TABLE)->tablets[0])));
+    cr_assert_eq(read_at_both("row001", "", 450), 1);
+}
+
+/* From level 4 a read of one row is passed on in a unary call, and gives the same answer as at the
+ * row's own server. A large row, and a read that asks for statistics, take the stream. */
+Test(tablet_read, a_single_row_is_passed_on_without_a_stream)
+{
+    story_run_on(2, single_rows, 1, NULL, NULL);
 }
 
 /* ---- long scans ---- */

@@ -1,5 +1,6 @@
 /* data_read.c: ReadRows streams rows, piece by piece of the row set. Each piece comes from the
- * tablet that holds it: here, or on another tabletserver, whose stream is passed through.
+ * tablet that holds it: here, or on another tabletserver, whose stream is passed through. A
+ * single row is asked for with the unary call ReadRow, which costs less than a stream.
  *
  * Invariants:
  * 1. A committed row is never sent again. After a move, the read resumes after the last committed
@@ -13,10 +14,12 @@
 
 #include <sys/param.h>
 
+#include "chassis/version.h"
 #include "client/client_chunks.h"
 #include "google/bigtable/v2/bigtable.strata.h"
 #include "rowsend.h"
 #include "server/store/loan.h"
+#include "strata/tablet/v1/tablet.strata.h"
 
 enum {
     SPANS_A_CALL = 2000,
@@ -30,6 +33,7 @@ struct read {
     struct tab_server *server;
     struct ch_call *call;
     const Google__Bigtable__V2__ReadRowsRequest *request;
+    Strata__Tablet__V1__ReadRowReply *reply; /* NULL: the call is a stream */
     struct base_bytes table;
     struct tab_schema *schema;
     const tab_subset *subset; /* the filter sees nothing else */
@@ -56,6 +60,18 @@ static void note_done(struct read *read, struct base_bytes row)
     read->any_done = true;
 }
 
+/* A reply holds one message. If the row needs more, the failure stops the read. */
+static struct base_status put_reply(struct read *read,
+                                    const Google__Bigtable__V2__ReadRowsResponse *message)
+{
+    read->reply->large = !message->chunks[message->n_chunks - 1]->commit_row;
+    if (read->reply->large)
+        return base_status_make(BASE_RESOURCE_EXHAUSTED, "the row needs several messages");
+    read->reply->row = (Google__Bigtable__V2__ReadRowsResponse *)ch_proto_copy(
+        &message->base, ch_call_arena(read->call));
+    return BASE_STATUS_OK;
+}
+
 static CH_WAITS struct base_status send(struct read *read, bool all)
 {
     const Google__Bigtable__V2__ReadRowsResponse *message;
@@ -63,7 +79,8 @@ static CH_WAITS struct base_status send(struct read *read, bool all)
     while (!base_failed(status) && (message = tab_chunker_take(&read->chunker, all))) {
         status = tab_store_check(&read->server->store);
         if (!base_failed(status))
-            status = tab_row_sender_send(&read->sender, message);
+            status = read->reply ? put_reply(read, message)
+                                 : tab_row_sender_send(&read->sender, message);
     }
     read->broken = read->broken || base_failed(status);
     return status;
@@ -279,6 +296,41 @@ static CH_WAITS struct base_status pass_stream(struct read *read,
     return status;
 }
 
+static bool wants_stats(const Google__Bigtable__V2__ReadRowsRequest *request)
+{
+    return request->request_stats_view ==
+           GOOGLE__BIGTABLE__V2__READ_ROWS_REQUEST__REQUEST_STATS_VIEW__REQUEST_STATS_FULL;
+}
+
+static bool fits_read_row(const Google__Bigtable__V2__ReadRowsRequest *request)
+{
+    return request->rows && request->rows->n_row_keys == 1 && request->rows->n_row_ranges == 0 &&
+           !wants_stats(request);
+}
+
+static CH_WAITS struct base_status pass_row(struct read *read, const struct tab_location *location,
+                                            Google__Bigtable__V2__ReadRowsRequest *request)
+{
+    struct ch_call_options options = tab_hop_options(read->server, ch_call_deadline(read->call));
+    Strata__Tablet__V1__ReadRowRequest unary = STRATA__TABLET__V1__READ_ROW_REQUEST__INIT;
+    Strata__Tablet__V1__ReadRowReply *reply;
+    unary.read = request;
+    BASE_TRY(ch_client_call(tab_metadata_peer(read->server->store.metadata, location->address),
+                            &strata__tablet__v1__tabletserver__service
+                                 .methods[STRATA__TABLET__V1__TABLETSERVER__READ_ROW],
+                            &unary, &options, &read->piece, (void **)&reply));
+    if (reply->large)
+        return pass_stream(read, location, request);
+    ch_count(read->server->store.passed_unary, 1);
+    if (!reply->row)
+        return BASE_STATUS_OK;
+    BASE_TRY(tab_row_sender_send(&read->sender, reply->row));
+    struct passing passing = { 0 };
+    note_chunks(read, &passing, reply->row);
+    base_buf_free(&passing.row);
+    return BASE_STATUS_OK;
+}
+
 /* Reads the spans that lie in another server's tablet, from the current one on, with one
  * request. */
 static CH_WAITS struct base_status read_elsewhere(struct read *read,
@@ -301,7 +353,8 @@ static CH_WAITS struct base_status read_elsewhere(struct read *read,
     request.rows = tab_rowset_make(spans, count, &read->piece);
     request.rows_limit = read->left > 0 ? read->left : 0;
     BASE_TRY(send(read, true));
-    BASE_TRY(pass_stream(read, location, &request));
+    bool unary = fits_read_row(&request) && ch_cell_level(read->server->env) >= 4;
+    BASE_TRY(unary ? pass_row(read, location, &request) : pass_stream(read, location, &request));
     read->at = last;
     pass_tablet(read, location->start, location->end);
     return BASE_STATUS_OK;
@@ -416,8 +469,7 @@ static CH_WAITS struct base_status run(struct read *read)
 
 static CH_WAITS struct base_status send_stats(struct read *read)
 {
-    if (read->request->request_stats_view !=
-        GOOGLE__BIGTABLE__V2__READ_ROWS_REQUEST__REQUEST_STATS_VIEW__REQUEST_STATS_FULL)
+    if (!wants_stats(read->request))
         return BASE_STATUS_OK;
     Google__Bigtable__V2__ReadRowsResponse message = GOOGLE__BIGTABLE__V2__READ_ROWS_RESPONSE__INIT;
     Google__Bigtable__V2__RequestStats stats = GOOGLE__BIGTABLE__V2__REQUEST_STATS__INIT;
@@ -472,17 +524,18 @@ static struct base_status prepare(struct read *read)
                             &read->span_count);
 }
 
-CH_WAITS struct base_status tab_on_read_rows(void *self, struct ch_call *call)
+/* `reply` is NULL for a stream. */
+static CH_WAITS struct base_status serve(struct tab_server *server, struct ch_call *call,
+                                         const Google__Bigtable__V2__ReadRowsRequest *request,
+                                         Strata__Tablet__V1__ReadRowReply *reply)
 {
-    struct tab_server *server = self;
     struct read read = { .server = server,
                          .call = call,
+                         .request = request,
+                         .reply = reply,
                          .begun = ch_now(server->env),
                          .deadline = tab_call_deadline(server, call),
-                         .hop = tab_call_is_hop(call) };
-    BASE_TRY(ch_call_recv(call, NULL, (void **)&read.request));
-    if (!read.request)
-        return base_status_make(BASE_INVALID_ARGUMENT, "ReadRows: no request");
+                         .hop = reply || tab_call_is_hop(call) };
     BASE_TRY(tab_may_read(call));
     BASE_TRY(prepare(&read));
     BASE_TRY(tab_server_schema(server, read.table, false, read.deadline, &read.schema));
@@ -507,5 +560,29 @@ CH_WAITS struct base_status tab_on_read_rows(void *self, struct ch_call *call)
     base_buf_free(&read.done);
     base_arena_free(&read.piece);
     tab_schema_unref(read.schema);
+    return status;
+}
+
+CH_WAITS struct base_status tab_on_read_rows(void *self, struct ch_call *call)
+{
+    void *request;
+    BASE_TRY(ch_call_recv(call, NULL, &request));
+    if (!request)
+        return base_status_make(BASE_INVALID_ARGUMENT, "ReadRows: no request");
+    return serve(self, call, request, NULL);
+}
+
+CH_WAITS struct base_status tab_on_read_row(void *self, struct ch_call *call, const void *message,
+                                            void **reply)
+{
+    const Strata__Tablet__V1__ReadRowRequest *request = message;
+    if (!request->read || !fits_read_row(request->read))
+        return base_status_make(BASE_INVALID_ARGUMENT,
+                                "ReadRow takes one row key, and returns no statistics");
+    Strata__Tablet__V1__ReadRowReply *out = *reply = CH_MESSAGE(
+        ch_call_arena(call), Strata__Tablet__V1__ReadRowReply, strata__tablet__v1__read_row_reply);
+    struct base_status status = serve(self, call, request->read, out);
+    if (out->large)
+        base_status_free(&status);
     return status;
 }
