@@ -430,6 +430,8 @@ static void run(uint64_t number)
                             "--log-segment-bytes=16KiB", NULL };
     seed = number;
     world.cell = cell_new(seed, 2 + (seed % 7 < 3), 1, flags);
+    if (seed % 5 < 3) /* servers pass reads on in another way */
+        world.cell->level = "4";
     world.env = ch_sim_tester_env(world.cell->sim);
     alarm(PATIENCE_S); /* for a fiber that never waits */
     ch_sim_do(world.cell->sim, play, NULL, cell_in(world.cell, 600 * CH_S));
