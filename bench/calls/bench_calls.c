@@ -2,37 +2,55 @@
  * and checks every reply. It prints a line of JSON with the rate, the latencies, and what it and
  * the processes of --pids used meanwhile. A failed call stops it, and it exits with 1.
  *
- * With --flood it goes on after failures and lost connections, until SIGTERM. It then also prints
- * an empty line when the first call has ended. */
-#include <glob.h>
+ * With --second the calls go to two servers in turns, and each key to both in turns. With --watch
+ * it makes no calls, and only reports on the processes. With --flood it goes on after failures and
+ * lost connections, until SIGTERM. It then also prints an empty line when the first call has
+ * ended. */
 #include <signal.h>
+#include <sys/param.h>
 #include <unistd.h>
 
 #include "operations.h"
+#include "usage.h"
 
-#define USAGE                                                                                   \
-    "bench_calls ADDRESS:PORT [--operation empty|lookup|upsert|query|read|write|fill-entities|" \
-    "create-table|fill-rows] [--project bench] [--rows 2000] [--value-bytes 100] "              \
-    "[--outstanding 64] [--connections 1] [--seconds 1] [--ca FILE] [--token JWT] "             \
-    "[--source ADDRESS] [--pids PID,...] [--flood]"
+#define USAGE                                                                                      \
+    "bench_calls ADDRESS:PORT|--watch [--operation empty|lookup|upsert|query|read|write|scan|"     \
+    "fill-entities|create-table|fill-rows] [--project bench] [--rows 2000] [--first-row 0] "       \
+    "[--in-order] [--value-bytes 100] [--outstanding 64] [--connections 1|--second ADDRESS:PORT] " \
+    "[--seconds 1] [--calls MAX] [--ca FILE] [--token JWT] [--source ADDRESS] [--pids PID,...] "   \
+    "[--traced] [--flood]\nRows are a multiple of 100. A value has 8 to 1000000 bytes."
 
-enum { CONNECTIONS_MAX = 512, OUTSTANDING_MAX = 1 << 16, PROCESSES_MAX = 256, POLL_MS = 100 };
-static const double WARM_UP_SHARE = 0.15; /* of --seconds, before the measurement */
+enum { CONNECTIONS_MAX = 512, OUTSTANDING_MAX = 1 << 16, POLL_MS = 100 };
+/* Two servers share so many keys for each outstanding call. They are few, so that the warm-up
+ * writes them all, and enough that two calls rarely meet at one. */
+enum { SHARED_KEYS_PER_CALL = 8 };
+static const double WARM_UP_SHARE = 0.15; /* of --seconds and --calls */
 
-struct process {
-    pid_t pid;
-    double cpu_s;
-    long switches;
+struct client {
+    struct load *load;
+    struct connection_options options;
+    struct connection *connection;
+    const struct client *partner; /* with --second, the client of the other server */
+    uint64_t started, position;   /* calls so far, and its place in the order of the keys */
+};
+
+/* A phase starts calls for so many seconds, but within these numbers. */
+struct extent {
+    double seconds;
+    uint64_t calls_min, calls_max;
 };
 
 struct load {
     struct workload *workload;
-    struct connection *connections[CONNECTIONS_MAX];
-    long connection_count;
+    struct client clients[CONNECTIONS_MAX];
+    long client_count;
+    long outstanding; /* on each connection; with --second, on both together */
+    long open;
     bool flood;
     struct base_arena scratch;
     /* The rest belongs to one phase. */
-    double end_s, progress_s;
+    struct extent extent;
+    double begin_s, progress_s;
     uint64_t started, done, failed;
     struct ch_histogram *latency_ns;
 };
@@ -48,28 +66,38 @@ static void terminate(int number)
 
 static bool goes_on(const struct load *load)
 {
-    uint64_t calls = workload_calls(load->workload);
+    const struct extent *extent = &load->extent;
     if (load->flood)
         return true;
-    if (load->failed)
+    if (load->failed || load->started >= extent->calls_max)
         return false;
-    /* A phase has at least one call, however short it is. */
-    return calls ? load->started < calls : !load->started || load->progress_s < load->end_s;
+    return load->started < extent->calls_min || load->progress_s < load->begin_s + extent->seconds;
+}
+
+/* Partners stay level, so that neither overtakes the other in the order of the keys. */
+static bool has_turn(const struct client *client)
+{
+    return !client->partner || (client->load->open < client->load->outstanding &&
+                                client->started < client->partner->started + client->options.calls);
 }
 
 static bool next_call(void *arg, struct call *call)
 {
-    struct load *load = arg;
-    if (!goes_on(load))
+    struct client *client = arg;
+    struct load *load = client->load;
+    if (!goes_on(load) || !has_turn(client))
         return false;
+    client->started++;
     load->started++;
-    workload_next(load->workload, call);
+    load->open++;
+    workload_next(load->workload, call, &(client->partner ? client : load->clients)->position);
     return true;
 }
 
 static void call_ended(void *arg, const struct call *call)
 {
-    struct load *load = arg;
+    struct load *load = ((struct client *)arg)->load;
+    load->open--;
     load->progress_s = bench_now_s();
     if (load->flood && load->done + load->failed == 0)
         puts("");
@@ -83,89 +111,92 @@ static void call_ended(void *arg, const struct call *call)
     base_arena_reset(&load->scratch);
 }
 
-/* Starts calls for so many seconds, and waits for the last. Returns the seconds that it took. */
-static double phase(struct load *load, double seconds)
+/* Starts calls, and waits for the last. Returns the seconds that it took. */
+static double phase(struct load *load, struct extent extent)
 {
     struct pollfd sockets[CONNECTIONS_MAX];
-    double begin_s = load->progress_s = bench_now_s();
-    load->end_s = begin_s + seconds;
+    load->extent = extent;
+    load->begin_s = load->progress_s = bench_now_s();
     load->started = load->done = 0;
     if (load->latency_ns)
         ch_histogram_free(load->latency_ns);
     load->latency_ns = ch_histogram_new();
     while (!terminated) {
-        size_t open = 0;
-        for (long i = 0; i < load->connection_count; i++)
-            open += connection_send(load->connections[i], &sockets[i]);
-        if (!open && !goes_on(load))
+        for (long i = 0; i < load->client_count; i++)
+            connection_send(load->clients[i].connection, &sockets[i]);
+        if (!load->open && !goes_on(load))
             break;
-        if (poll(sockets, (nfds_t)load->connection_count, POLL_MS) > 0) {
-            for (long i = 0; i < load->connection_count; i++)
+        if (poll(sockets, (nfds_t)load->client_count, POLL_MS) > 0) {
+            for (long i = 0; i < load->client_count; i++)
                 if (sockets[i].revents & ~POLLOUT)
-                    connection_receive(load->connections[i]);
+                    connection_receive(load->clients[i].connection);
         } else if (!load->flood && bench_now_s() > load->progress_s + 2 * CALL_TIMEOUT_S) {
             bench_must(base_status_make(BASE_DEADLINE_EXCEEDED, "the server does not answer"));
         }
     }
-    return bench_now_s() - begin_s;
+    return bench_now_s() - load->begin_s;
 }
 
-/* ---- what processes use ---- */
+/* ---- the run ---- */
 
-/* Voluntary and involuntary ones, of the threads that exist now. */
-static long context_switches(pid_t pid)
+static void measure(struct load *load, struct extent extent, const char *pids, bool traced)
 {
-    static const char FIELD[] = "voluntary_ctxt_switches:";
-    char text[256];
-    glob_t threads = { 0 };
-    long sum = 0;
-    snprintf(text, sizeof(text), "/proc/%d/task/*/status", pid);
-    glob(text, GLOB_NOSORT, NULL, &threads);
-    for (size_t i = 0; i < threads.gl_pathc; i++) {
-        FILE *status = fopen(threads.gl_pathv[i], "r");
-        if (!status)
-            continue;
-        while (fgets(text, sizeof(text), status)) {
-            const char *field = strstr(text, FIELD);
-            sum += field ? strtol(field + strlen(FIELD), NULL, 10) : 0;
-        }
-        fclose(status);
+    struct base_arena arena = { 0 };
+    uint64_t complete = workload_calls(load->workload);
+    if (complete) {
+        extent = (struct extent){ .calls_min = complete, .calls_max = complete };
+    } else if (!load->flood) {
+        uint64_t shared_keys =
+            load->clients->partner ? SHARED_KEYS_PER_CALL * load->outstanding : 0;
+        phase(load, (struct extent){ WARM_UP_SHARE * extent.seconds, shared_keys,
+                                     (uint64_t)(WARM_UP_SHARE * (double)extent.calls_max) });
+        extent.calls_max -= load->started;
     }
-    globfree(&threads);
-    return sum;
-}
-
-/* The first call takes the readings, and the second turns them into differences. */
-static void processes_sample(struct process *processes, size_t count)
-{
-    for (struct process *process = processes; process < processes + count; process++) {
-        process->cpu_s = bench_cpu_s(process->pid) - process->cpu_s;
-        process->switches = context_switches(process->pid) - process->switches;
-    }
-}
-
-static void measure(struct load *load, double seconds, const char *pids)
-{
-    struct process processes[PROCESSES_MAX] = { 0 };
-    size_t count = 0;
-    for (char *end; *pids && count < PROCESSES_MAX; pids = end + (*end != '\0'))
-        processes[count++].pid = (pid_t)strtol(pids, &end, 10);
-    if (!load->flood && !workload_calls(load->workload))
-        phase(load, WARM_UP_SHARE * seconds);
-    processes_sample(processes, count);
+    uint64_t warm_up_calls = load->started;
+    struct usage *usage = usage_begin(&arena, pids, traced);
     double own_cpu_s = bench_cpu_s(0);
-    seconds = phase(load, seconds);
+    double seconds = phase(load, extent);
     own_cpu_s = bench_cpu_s(0) - own_cpu_s;
-    processes_sample(processes, count);
 
-    printf("{\"seconds\": %f, \"done\": %llu, \"failed\": %llu, \"p50_us\": %f, \"p99_us\": %f, "
-           "\"cpu_s\": %f, \"processes\": [",
-           seconds, (unsigned long long)load->done, (unsigned long long)load->failed,
-           bench_us(load->latency_ns, 0.5), bench_us(load->latency_ns, 0.99), own_cpu_s);
-    for (size_t i = 0; i < count; i++)
-        printf("%s{\"pid\": %d, \"cpu_s\": %f, \"switches\": %ld}", i ? ", " : "", processes[i].pid,
-               processes[i].cpu_s, processes[i].switches);
-    puts("]}");
+    printf("{");
+    usage_end(usage);
+    printf(", \"seconds\": %f, \"warm_up_calls\": %llu, \"done\": %llu, \"failed\": %llu, "
+           "\"p50_us\": %f, \"p99_us\": %f, \"cpu_s\": %f}\n",
+           seconds, (unsigned long long)warm_up_calls, (unsigned long long)load->done,
+           (unsigned long long)load->failed, bench_us(load->latency_ns, 0.5),
+           bench_us(load->latency_ns, 0.99), own_cpu_s);
+    base_arena_free(&arena);
+}
+
+static int watch(double seconds, const char *pids, bool traced)
+{
+    struct base_arena arena = { 0 };
+    struct usage *usage = usage_begin(&arena, pids, traced);
+    poll(NULL, 0, (int)(seconds * 1000));
+    printf("{");
+    usage_end(usage);
+    puts("}");
+    base_arena_free(&arena);
+    return 0;
+}
+
+/* With a second server, its client begins half of the rows ahead of the first. */
+static void clients_open(struct load *load, struct connection_options options, const char *second,
+                         long rows)
+{
+    options.path = workload_path(load->workload);
+    options.calls = (size_t)(second ? (load->outstanding + 1) / 2 : load->outstanding);
+    load->client_count += second != NULL;
+    for (long i = 0; i < load->client_count; i++) {
+        struct client *client = &load->clients[i];
+        *client = (struct client){ load, options, .partner = second ? &load->clients[!i] : NULL };
+        if (second && i == 1) {
+            client->options.target = second;
+            client->position = (uint64_t)rows / 2;
+        }
+        client->options.arg = client;
+        client->connection = connection_new(&client->options);
+    }
 }
 
 static bool within(long value, long min, long max)
@@ -175,47 +206,59 @@ static bool within(long value, long min, long max)
 
 int main(int argc, char **argv)
 {
-    struct load load = { .connection_count = 1 };
+    struct load load = { .client_count = 1, .outstanding = 64 };
     struct workload_options work = { "empty", "bench", .rows = 2000, .value_bytes = 100 };
-    struct connection_options options = { .next = next_call, .ended = call_ended, .arg = &load };
-    long outstanding = 64; /* on each connection */
+    struct connection_options options = { .next = next_call, .ended = call_ended };
+    long calls = LONG_MAX;
     double seconds = 1;
-    const char *pids = "";
+    const char *pids = "", *second = NULL;
+    bool traced = false, watches = false;
     const struct bench_flag flags[] = {
         { "--operation", .text = &work.operation },
         { "--project", .text = &work.project },
         { "--rows", &work.rows },
+        { "--first-row", &work.first_row },
+        { "--in-order", .on = &work.in_order },
         { "--value-bytes", &work.value_bytes },
-        { "--outstanding", &outstanding },
-        { "--connections", &load.connection_count },
+        { "--outstanding", &load.outstanding },
+        { "--connections", &load.client_count },
+        { "--second", .text = &second },
         { "--seconds", .real = &seconds },
+        { "--calls", &calls },
         { "--ca", .text = &options.ca },
         { "--token", .text = &options.token },
         { "--source", .text = &options.source },
         { "--pids", .text = &pids },
+        { "--traced", .on = &traced },
+        { "--watch", .on = &watches },
         { "--flood", .on = &load.flood },
         { NULL },
     };
+    if (!bench_flags(argc, argv, flags, &options.target) || !(seconds > 0) || calls < 1 ||
+        watches == (options.target != NULL) || !within(load.outstanding, 1, OUTSTANDING_MAX) ||
+        !within(load.client_count, 1, second ? 1 : CONNECTIONS_MAX) ||
+        !within(work.rows, 1, WORKLOAD_ROWS_MAX) || work.rows % WORKLOAD_FILL_ROWS != 0 ||
+        !within(work.first_row, 0, WORKLOAD_ROWS_MAX - work.rows) ||
+        !within(work.value_bytes, WORKLOAD_VALUE_BYTES_MIN, WORKLOAD_VALUE_BYTES_MAX))
+        return bench_usage(USAGE);
+    if (watches)
+        return watch(seconds, pids, traced);
+    if (second) {
+        work.rows = MIN(work.rows, SHARED_KEYS_PER_CALL * load.outstanding);
+        work.in_order = true;
+    }
     struct base_arena arena = { 0 };
-    if (bench_flags(argc, argv, flags, &options.target) && options.target && seconds > 0 &&
-        within(outstanding, 1, OUTSTANDING_MAX) &&
-        within(load.connection_count, 1, CONNECTIONS_MAX) &&
-        within(work.rows, 1, WORKLOAD_ROWS_MAX) && work.rows % WORKLOAD_FILL_ROWS == 0 &&
-        within(work.value_bytes, WORKLOAD_VALUE_BYTES_MIN, WORKLOAD_VALUE_BYTES_MAX))
-        load.workload = workload_new(&arena, &work);
+    load.workload = workload_new(&arena, &work);
     if (!load.workload)
-        return bench_usage(USAGE "\nRows are a multiple of 100. A value has 8 to 1000000 bytes.");
+        return bench_usage(USAGE);
 
     setlinebuf(stdout);
     signal(SIGPIPE, SIG_IGN);
     signal(SIGTERM, terminate);
-    options.path = workload_path(load.workload);
-    options.calls = (size_t)outstanding;
-    for (long i = 0; i < load.connection_count; i++)
-        load.connections[i] = connection_new(&options);
-    measure(&load, seconds, pids);
-    for (long i = 0; i < load.connection_count; i++)
-        connection_free(load.connections[i]);
+    clients_open(&load, options, second, work.rows);
+    measure(&load, (struct extent){ seconds, 1, (uint64_t)calls }, pids, traced);
+    for (long i = 0; i < load.client_count; i++)
+        connection_free(load.clients[i].connection);
     ch_histogram_free(load.latency_ns);
     base_arena_free(&load.scratch);
     base_arena_free(&arena);

@@ -1,6 +1,7 @@
 if(TARGET chassis AND TARGET tablet_client AND TARGET proto_datastore_v1)
   add_executable(bench_calls ${CMAKE_CURRENT_LIST_DIR}/bench_calls.c
-    ${CMAKE_CURRENT_LIST_DIR}/connection.c ${CMAKE_CURRENT_LIST_DIR}/operations.c)
+    ${CMAKE_CURRENT_LIST_DIR}/connection.c ${CMAKE_CURRENT_LIST_DIR}/operations.c
+    ${CMAKE_CURRENT_LIST_DIR}/usage.c)
   target_link_libraries(bench_calls PRIVATE
     bench_common tablet_client proto_datastore_v1 proto_health PkgConfig::NGHTTP2 PkgConfig::OPENSSL)
 endif()

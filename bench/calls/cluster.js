@@ -1,25 +1,23 @@
 // cluster.js: starts a plain or a secured cluster on this host, and finds its processes. Processes
 // of one host meet at Unix sockets, so a secured cluster of three gets three network namespaces.
 'use strict';
-const { execFileSync } = require('child_process');
+const { execFile, execFileSync } = require('child_process');
 const crypto = require('crypto');
 const fs = require('fs');
 const path = require('path');
-const { setTimeout: sleep } = require('timers/promises');
+const { promisify } = require('util');
+const { retry, allPids, commandLine, makeDirectory, removeDirectory } = require('./host');
 
-const READY_MS_MAX = 120000, POLL_MS = 250, TOKEN_LIFETIME_S = 3600;
+const TOKEN_LIFETIME_S = 3600;
 const FREE_PORTS = ['--datastore-port', '0', '--bigtable-port', '0'];
-
-// Calls `attempt` until it does not throw.
-async function retry(attempt) {
-  for (const end = Date.now() + READY_MS_MAX; ; await sleep(POLL_MS)) {
-    try {
-      return attempt();
-    } catch (error) {
-      if (Date.now() > end) throw error;
-    }
-  }
-}
+// On one computer only a job's first task has a client port, so another port needs another job.
+const SECOND_QUERYSERVER = `name: second
+owner: strata
+command: queryserver
+args: ["--front=127.0.0.1:0"]
+resources: { cpu: 300m, memory: 256MiB }
+after: [txserver]
+`;
 
 // Runs bash with the functions that make and remove network namespaces.
 function withHosts(script) {
@@ -27,36 +25,40 @@ function withHosts(script) {
   return execFileSync('bash', ['-c', `. "$0"; ${script}`, file], { encoding: 'utf8', stdio: 'pipe' });
 }
 
-function commandLine(pid) {
-  try {
-    return fs.readFileSync(`/proc/${pid}/cmdline`, 'utf8').split('\0');
-  } catch {
-    return []; // it has exited
-  }
-}
-
 class Cluster {
-  constructor({ name, programs, secured, machines, dir }) {
-    Object.assign(this, { name, programs, secured, machines, dir, keys: {} });
+  constructor({ programs, secured, machines, cacheBytes, secondQueryserver }) {
+    Object.assign(this, { programs, secured, machines, dir: makeDirectory(), keys: {} });
     // A secured cluster has fixed ports, so it needs addresses of its own.
     this.network = `127.${crypto.randomInt(1, 128)}.${crypto.randomInt(256)}`;
     this.hosts = Array.from({ length: secured ? machines : 1 }, (_, index) => index + 1);
-    this.ca = `${dir}/h1/credentials/cell.pem`;
-    fs.mkdirSync(dir);
+    this.ca = `${this.dir}/h1/credentials/cell.pem`;
+    this.jobs = `${this.dir}/jobs`;
+    fs.cpSync(fs.realpathSync(`${programs}/jobs`), this.jobs, { recursive: true, dereference: true });
+    fs.appendFileSync(`${this.jobs}/tabletserver.yaml`, `args: [--block-cache-bytes=${cacheBytes}]\n`);
+    if (secondQueryserver && !secured) fs.writeFileSync(`${this.jobs}/second.yaml`, SECOND_QUERYSERVER);
   }
 
-  // Commands have the names that version 1.1.0 knows too.
-  on(host, ...args) {
-    const env = { ...process.env, STRATA_DIR: `${this.dir}/h${host}` };
+  // The arguments of execFile. Commands have the names that version 1.1.0 knows too.
+  command(host, args) {
+    const env = { ...process.env, STRATA_DIR: `${this.dir}/h${host}`, STRATA_JOBS_DIR: this.jobs };
     const [program, ...words] = [...this.namespace ? ['ip', 'netns', 'exec', this.namespace + host] : [], `${this.programs}/strata`, ...args];
-    return execFileSync(program, words, { env, cwd: this.dir, encoding: 'utf8', stdio: 'pipe' });
+    return [program, words, { env, cwd: this.dir, encoding: 'utf8', stdio: 'pipe' }];
+  }
+
+  on(host, ...args) {
+    return execFileSync(...this.command(host, args));
   }
 
   strata(...args) {
     return this.on(1, ...args);
   }
 
-  async start() {
+  // The lines of a table that a command prints, each as its words.
+  table(...args) {
+    return this.strata(...args).trim().split('\n').slice(1).map(line => line.split(/\s+/));
+  }
+
+  async create() {
     if (this.secured) await this.startHosts();
     else this.strata('up', '--machines', String(this.machines), ...FREE_PORTS);
     // Rounds are comparable only while the data stays where it is.
@@ -87,7 +89,13 @@ class Cluster {
       throw new Error(`the cluster has not grown to three machines:\n${this.strata('status')}`);
   }
 
-  stop() {
+  // Each host waits for the others, so they start together.
+  async restart() {
+    await Promise.all(this.hosts.map(host => promisify(execFile)(...this.command(host, ['up']))));
+    if (this.hosts.length > 1) await retry(() => this.checkReplicated());
+  }
+
+  kill() {
     for (const host of this.hosts) {
       try {
         this.on(host, 'down', '--kill', '--yes');
@@ -95,7 +103,12 @@ class Cluster {
         if (this.processes().length) console.error(error.message); // else it never started
       }
     }
+  }
+
+  remove() {
+    this.kill();
     if (this.namespace) withHosts(`space=${this.namespace} hosts=${this.machines}; hosts_remove`);
+    removeDirectory(this.dir);
   }
 
   // A token as Google's libraries sign it.
@@ -112,20 +125,35 @@ class Cluster {
 
   // Every daemon has the cluster's directory in its command line.
   processes() {
-    return fs.readdirSync('/proc').filter(name => /^\d+$/.test(name)).flatMap(pid => {
+    return allPids().flatMap(pid => {
       const [program, ...args] = commandLine(pid);
       const flag = name => args.find(arg => arg.startsWith(`--${name}=`))?.split('=')[1];
       if (!args.some(arg => arg.includes(`${this.dir}/h`))) return [];
-      return { pid: Number(pid), kind: path.basename(program), task: flag('task'), address: flag('front') };
+      return { pid, kind: path.basename(program), task: flag('task'), machine: flag('machine'), address: flag('front'), portFile: flag('port-file') };
     });
   }
 
-  // The process of this kind that has a client port. Of several, it is always the same one.
-  endpoint(kind, processes = this.processes()) {
-    const found = processes.filter(process => process.kind === kind && process.address);
-    if (!found.length) throw new Error(`no ${kind} of ${this.name} has a client port`);
-    return found.sort((a, b) => a.address.localeCompare(b.address))[0];
+  // The processes of this kind that have a client port, always in the same order.
+  endpoints(kind) {
+    const found = this.processes().filter(process => process.kind === kind && process.address);
+    if (!found.length) throw new Error(`no ${kind} has a client port`);
+    for (const process of found.filter(({ address }) => address.endsWith(':0')))
+      process.address = fs.readFileSync(process.portFile, 'utf8').split('\n')[2];
+    return found.sort((a, b) => a.task.localeCompare(b.task));
+  }
+
+  // The sum of a metric over the tasks of one kind.
+  metric(kind, name) {
+    const pages = this.processes().filter(process => process.kind === kind).map(({ task }) => this.strata('page', task, 'metrics'));
+    return [...pages.join('').matchAll(new RegExp(`^${name} (\\S+)`, 'gm'))].reduce((sum, [, value]) => sum + Number(value), 0);
+  }
+
+  // What the job of this kind reserves for a task, if it says so. The task's limit is at least that.
+  reservedMiB(kind) {
+    const file = `${this.jobs}/${kind.replace('consoleserver', 'console')}.yaml`;
+    const [, number, unit] = fs.existsSync(file) && /^resources:.*\bmemory: (\d+)([MG])iB/m.exec(fs.readFileSync(file, 'utf8')) || [];
+    return number && number * (unit === 'G' ? 1024 : 1);
   }
 }
 
-module.exports = { Cluster, retry };
+module.exports = { Cluster };

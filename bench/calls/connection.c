@@ -19,7 +19,6 @@ struct connection {
     nghttp2_nv headers[HEADERS_MAX];
     size_t header_count;
     struct call *calls;
-    size_t open_calls;
     SSL_CTX *tls_context;
     /* The rest belongs to one TCP connection. There is none while `session` is NULL. */
     nghttp2_session *session;
@@ -32,7 +31,6 @@ struct connection {
 static void call_end(struct connection *self, struct call *call)
 {
     call->open = false;
-    self->open_calls--;
     self->options->ended(self->options->arg, call);
 }
 
@@ -181,12 +179,11 @@ static void call_start(struct connection *self, struct call *call)
     call->open = true;
     call->sent = 0;
     call->begun_s = bench_now_s();
-    self->open_calls++;
     BASE_ASSERT(nghttp2_submit_request(self->session, NULL, self->headers, self->header_count,
                                        &body, call) > 0);
 }
 
-size_t connection_send(struct connection *self, struct pollfd *wanted)
+void connection_send(struct connection *self, struct pollfd *wanted)
 {
     const struct connection_options *options = self->options;
     if (!self->session) {
@@ -201,7 +198,6 @@ size_t connection_send(struct connection *self, struct pollfd *wanted)
         disconnect(self, "GOAWAY");
     wanted->fd = self->session ? self->fd : -1;
     wanted->events = self->socket_full ? POLLIN | POLLOUT : POLLIN;
-    return self->open_calls;
 }
 
 void connection_receive(struct connection *self)

@@ -40,9 +40,9 @@ struct connection_options {
 struct connection *connection_new(const struct connection_options *options);
 void connection_free(struct connection *connection);
 
-/* Starts calls in all free places, and writes them at once. Connects first if necessary. Returns
- * the number of open calls, and sets what to poll for. A lost connection ends its calls. */
-size_t connection_send(struct connection *connection, struct pollfd *wanted);
+/* Starts calls in all free places, and writes them at once. Connects first if necessary. Sets
+ * what to poll for. A lost connection ends its calls. */
+void connection_send(struct connection *connection, struct pollfd *wanted);
 /* Reads what has arrived, and ends the calls that it completes. */
 void connection_receive(struct connection *connection);
 

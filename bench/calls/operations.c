@@ -14,9 +14,13 @@
 /* The placeholders. Each has PLACEHOLDER_BYTES, and VALUE is followed by the rest of the value. */
 #define KEY "<key___>"    /* the next row's number */
 #define GROUP "<group_>"  /* that number divided by GROUP_ROWS */
+#define LAST "<last__>"   /* the last row of a scan that begins at that row */
 #define RANDOM "<random>" /* random letters */
 #define VALUE "<value_>"  /* value_bytes random letters */
-enum { PLACEHOLDER_BYTES = 8, GROUP_ROWS = 20, LETTERS = 2 * WORKLOAD_VALUE_BYTES_MAX };
+enum { PLACEHOLDER_BYTES = 8, GROUP_ROWS = 20, SCAN_ROWS = 100 };
+enum { LETTERS = 2 * WORKLOAD_VALUE_BYTES_MAX };
+/* A prime above all numbers of rows, so its multiples visit each row once. */
+static const uint64_t SCATTER = 2654435761;
 
 #define INSTANCE "projects/%s/instances/bench"
 #define BT_METHOD(NAME) \
@@ -24,7 +28,7 @@ enum { PLACEHOLDER_BYTES = 8, GROUP_ROWS = 20, LETTERS = 2 * WORKLOAD_VALUE_BYTE
 
 struct placeholder {
     size_t offset;
-    enum { IS_KEY, IS_GROUP, IS_RANDOM, IS_VALUE } kind;
+    enum { IS_KEY, IS_GROUP, IS_LAST, IS_RANDOM, IS_VALUE } kind;
 };
 
 struct workload {
@@ -36,7 +40,6 @@ struct workload {
     struct placeholder *placeholders;
     size_t placeholder_count;
     uint8_t *letters; /* random; values are cut from them, so that they do not compress away */
-    uint64_t next_row;
     unsigned short random[3];
 };
 
@@ -44,7 +47,7 @@ struct operation {
     const char *name;
     /* Sets the workload's method, and returns a request with placeholders. */
     void *(*request)(struct workload *workload);
-    /* How many right results one message of the reply has. */
+    /* How many right results one message of the reply has, if its first one should have `key`. */
     size_t (*count)(const void *reply, uint64_t key);
     size_t results; /* in a whole reply */
     enum { RANDOM_ROWS, EVERY_ROW, ONCE } extent;
@@ -146,19 +149,21 @@ static size_t query_count(const void *reply, uint64_t key)
     const DS(QueryResultBatch) *batch = ((const DS(RunQueryResponse) *)reply)->batch;
     size_t count = 0;
     for (size_t i = 0; batch && i < batch->n_entity_results; i++)
-        count += entity_is(batch->entity_results[i]->entity, key - key % GROUP_ROWS + i);
+        count += entity_is(batch->entity_results[i]->entity, key + i);
     return count;
 }
 
 /* ---- Bigtable ---- */
 
+/* The family has no garbage rule, because Google's emulator would apply it to all rows again and
+ * again. Every write has the same timestamp, so a row keeps one cell. */
 static void *create_table_request(struct workload *self)
 {
     self->method = &google__bigtable__admin__v2__bigtable_table_admin__service
                         .methods[GOOGLE__BIGTABLE__ADMIN__V2__BIGTABLE_TABLE_ADMIN__CREATE_TABLE];
     return ds_request(self->arena, self->method,
                       "{'parent': '" INSTANCE "', 'tableId': 'calls',"
-                      "'table': {'columnFamilies': {'f': {'gcRule': {'maxNumVersions': 1}}}}}",
+                      "'table': {'columnFamilies': {'f': {}}}}",
                       self->options->project);
 }
 
@@ -190,6 +195,30 @@ static size_t read_count(const void *message, uint64_t key)
     const BT(ReadRowsResponse) *reply = message;
     return reply->n_chunks > 0 && number_is(reply->chunks[0]->row_key, key) &&
            reply->chunks[0]->value.len > 0;
+}
+
+/* The range has an end, because Google's emulator collects all of its rows before it sends one. */
+static void *scan_request(struct workload *self)
+{
+    BT(ReadRowsRequest) *request = table_request(self, BT_METHOD(READ_ROWS));
+    BT(RowRange) *range = BT_NEW(self->arena, RowRange, row_range);
+    range->start_key_case = GOOGLE__BIGTABLE__V2__ROW_RANGE__START_KEY_START_KEY_CLOSED;
+    range->start_key_closed = ch_data_str(KEY);
+    range->end_key_case = GOOGLE__BIGTABLE__V2__ROW_RANGE__END_KEY_END_KEY_CLOSED;
+    range->end_key_closed = ch_data_str(LAST);
+    request->rows = BT_NEW(self->arena, RowSet, row_set);
+    request->rows->row_ranges = BASE_NEW(self->arena, BT(RowRange) *);
+    request->rows->row_ranges[request->rows->n_row_ranges++] = range;
+    return request;
+}
+
+static size_t scan_count(const void *message, uint64_t key)
+{
+    const BT(ReadRowsResponse) *reply = message;
+    size_t count = 0;
+    for (size_t i = 0; i < reply->n_chunks; i++)
+        count += number_is(reply->chunks[i]->row_key, key + count);
+    return count;
 }
 
 static void *write_request(struct workload *self)
@@ -232,15 +261,18 @@ static const struct operation OPERATIONS[] = {
     { "create-table", create_table_request, any_reply, 1, ONCE },
     { "fill-rows", fill_rows_request, fill_rows_count, WORKLOAD_FILL_ROWS, EVERY_ROW },
     { "read", read_request, read_count, 1, RANDOM_ROWS },
+    { "scan", scan_request, scan_count, SCAN_ROWS, RANDOM_ROWS },
     { "write", write_request, any_reply, 1, RANDOM_ROWS },
     { NULL },
 };
 
 static void placeholders_find(struct workload *self)
 {
-    static const char *const TEXTS[] = {
-        [IS_KEY] = KEY, [IS_GROUP] = GROUP, [IS_RANDOM] = RANDOM, [IS_VALUE] = VALUE
-    };
+    static const char *const TEXTS[] = { [IS_KEY] = KEY,
+                                         [IS_GROUP] = GROUP,
+                                         [IS_LAST] = LAST,
+                                         [IS_RANDOM] = RANDOM,
+                                         [IS_VALUE] = VALUE };
     for (size_t at = 0; at + PLACEHOLDER_BYTES <= self->request.len; at++) {
         for (unsigned kind = IS_KEY; kind <= IS_VALUE; kind++) {
             if (memcmp(self->request.data + at, TEXTS[kind], PLACEHOLDER_BYTES) != 0)
@@ -291,24 +323,40 @@ uint64_t workload_calls(const struct workload *self)
     return self->operation->extent == ONCE;
 }
 
-void workload_next(struct workload *self, struct call *call)
+/* The next row of a fill, or the first of the rows that another call reads or writes. */
+static uint64_t row_next(struct workload *self, uint64_t *position)
+{
+    const struct workload_options *options = self->options;
+    uint64_t first = (uint64_t)options->first_row, rows = (uint64_t)options->rows;
+    uint64_t step = self->operation->results;
+    if (self->operation->extent == EVERY_ROW)
+        return first + (*position)++ * SCATTER % rows;
+    uint64_t row = options->in_order ? (*position)++ * step : random_below(self, options->rows);
+    return first + row % rows / step * step;
+}
+
+void workload_next(struct workload *self, struct call *call, uint64_t *position)
 {
     uint32_t len = htonl((uint32_t)self->request.len);
     base_buf_clear(&call->request);
     base_buf_put_u8(&call->request, 0);
     base_buf_put(&call->request, &len, sizeof(len));
     base_buf_put_bytes(&call->request, self->request);
-    call->key = random_below(self, self->options->rows);
+    if (self->operation->extent != EVERY_ROW)
+        call->key = row_next(self, position);
     for (size_t i = 0; i < self->placeholder_count; i++) {
         uint8_t *out = call->request.data + CALL_PREFIX_BYTES + self->placeholders[i].offset;
         switch (self->placeholders[i].kind) {
         case IS_KEY:
             if (self->operation->extent == EVERY_ROW)
-                call->key = self->next_row++;
+                call->key = row_next(self, position);
             number_write(out, call->key);
             break;
         case IS_GROUP:
             number_write(out, call->key / GROUP_ROWS);
+            break;
+        case IS_LAST:
+            number_write(out, call->key + SCAN_ROWS - 1);
             break;
         case IS_RANDOM:
             letters_write(self, out, PLACEHOLDER_BYTES);
@@ -333,7 +381,7 @@ bool workload_check(const struct workload *self, const struct call *call,
             return false;
         ProtobufCMessage *reply;
         bench_must(ch_proto_decode(self->method->reply, message, scratch, &reply));
-        results += self->operation->count(reply, call->key);
+        results += self->operation->count(reply, call->key + results);
         rest = base_bytes(message.data + message.len, rest.len - CALL_PREFIX_BYTES - message.len);
     }
     return rest.len == 0 && results == self->operation->results;

@@ -14,7 +14,8 @@ enum {
 
 struct workload_options {
     const char *operation, *project;
-    long rows; /* entities or rows; a multiple of WORKLOAD_FILL_ROWS */
+    long first_row, rows; /* the entities or rows that it uses */
+    bool in_order;        /* again and again from the first to the last, instead of at random */
     long value_bytes;
 };
 
@@ -23,8 +24,8 @@ struct workload *workload_new(struct base_arena *arena, const struct workload_op
 const char *workload_path(const struct workload *workload);
 /* The number of calls after which it is complete, or 0 if it can go on for any time. */
 uint64_t workload_calls(const struct workload *workload);
-/* Sets the call's request and key. */
-void workload_next(struct workload *workload, struct call *call);
+/* Sets the call's request and key, and advances the caller's position among the rows. */
+void workload_next(struct workload *workload, struct call *call, uint64_t *position);
 /* Whether a call that ended with OK got the right reply. It decodes into `scratch`. */
 bool workload_check(const struct workload *workload, const struct call *call,
                     struct base_arena *scratch);

@@ -1,0 +1,87 @@
+// flood.js: what a flood of the client port does to the latency of another project (--flood).
+'use strict';
+const { spawn } = require('child_process');
+const { once } = require('events');
+const { setTimeout: sleep } = require('timers/promises');
+const { generatorArguments } = require('./generator');
+const { retry, peakMiB } = require('./host');
+const options = require('./options');
+const { column, show, median, spread, ratios, printTable } = require('./report');
+const { Strata } = require('./strata');
+const { inTurns } = require('./turns');
+
+const FLOODING_PROJECT = 'flood', FLOOD_RAMP_MS = 300;
+
+// Runs `action` while a second generator, at another address, sends as much as it can.
+async function duringFlood(side, sender, action) {
+  const flood = spawn(options.generator, ['--flood', ...generatorArguments(side.flags({
+    project: FLOODING_PROJECT, source: `${side.cluster.network}.200`, ...(sender === 'anonymous' && { token: null }),
+    ...Object.fromEntries(['operation', 'connections', 'outstanding', 'value-bytes'].map(name => [name, options[`flood-${name}`]])),
+  }))]);
+  const output = { stdout: '', stderr: '' }, closed = once(flood, 'close');
+  for (const stream of Object.keys(output)) flood[stream].on('data', text => output[stream] += text);
+  let result;
+  try {
+    await Promise.race([once(flood.stdout, 'data'), closed]);
+    await sleep(FLOOD_RAMP_MS);
+    result = action();
+  } finally {
+    flood.kill();
+    await closed;
+  }
+  if (flood.exitCode !== 0) throw new Error(`the flood failed: ${output.stderr}`);
+  return { result, flood: JSON.parse(output.stdout), refusal: output.stderr.trim() };
+}
+
+async function floodRound(side, sender) {
+  const victim = () => side.generate({ operation: 'lookup', outstanding: 1, seconds: 2 * options.seconds });
+  const quiet = await retry(victim); // the last flood may have ended the server
+  const [{ pid }] = side.cluster.endpoints('queryserver'), before = peakMiB(pid), notes = [];
+  const { result: flooded, flood, refusal } = await duringFlood(side, sender, () => {
+    try {
+      return victim();
+    } catch (error) {
+      notes.push(`the victim failed: ${error.message}`);
+      return { p99_us: Infinity, done: 0 };
+    }
+  });
+  await sleep(FLOOD_RAMP_MS); // the server ends the abandoned calls
+  if (refusal) notes.push(`the flood's first refusal: ${refusal}`);
+  if (!peakMiB(pid)) notes.push('the queryserver exited');
+  return {
+    quiet: quiet.p99_us, flooded: flooded.p99_us, calls: flooded.done, before, peak: peakMiB(pid), notes,
+    served: flood.done / flood.seconds, refused: flood.failed / flood.seconds,
+  };
+}
+
+function printFlood(results, sender) {
+  const title = `lone lookups while ${sender === 'project' ? 'another project' : 'a client without a token'} floods the port with ` +
+    `${options['flood-operation']}, ${options['flood-connections']} connections of ${options['flood-outstanding']} outstanding`;
+  printTable(title, [...results].map(([side, rounds]) => ({
+    '': side.name,
+    'quiet p99, us': spread(column(rounds, 'quiet')),
+    'flooded p99, us': spread(column(rounds, 'flooded')),
+    'flooded/quiet': show(median(ratios(column(rounds, 'flooded'), column(rounds, 'quiet')))),
+    'flooded lookups': show(median(column(rounds, 'calls'))),
+    'flood: served/s': show(median(column(rounds, 'served'))),
+    'refused/s': show(median(column(rounds, 'refused'))),
+    'peak RSS, MiB': `${show(rounds[0].before)} -> ${show(Math.max(...column(rounds, 'peak')))}`,
+  })));
+  for (const [side, rounds] of results)
+    for (const note of new Set(column(rounds, 'notes').flat())) console.log(`  ${side.name}: ${note}`);
+}
+
+async function runFloods() {
+  for (const sender of options.flood) {
+    const sides = options.builds.map(build => new Strata(build, { secured: true, machines: 1, loads: [{ operation: 'lookup' }] }));
+    const results = new Map(sides.map(side => [side, []]));
+    await inTurns(sides, async (side, round) => {
+      if (round === 0) await side.fillEntities(FLOODING_PROJECT);
+      side.warm('lookup');
+      results.get(side).push(await floodRound(side, sender));
+    });
+    printFlood(results, sender);
+  }
+}
+
+module.exports = { runFloods };

@@ -1,0 +1,52 @@
+// host.js: the processes and temporary directories of this host, and waiting for them.
+'use strict';
+const fs = require('fs');
+const os = require('os');
+const { setTimeout: sleep } = require('timers/promises');
+
+const READY_MS_MAX = 180000, POLL_MS = 100;
+
+// Calls `attempt` until it does not throw.
+async function retry(attempt) {
+  for (const end = Date.now() + READY_MS_MAX; ; await sleep(POLL_MS)) {
+    try {
+      return attempt();
+    } catch (error) {
+      if (Date.now() > end) throw error;
+    }
+  }
+}
+
+// Empty if the process has exited, or belongs to another user.
+function procEntry(pid, name, read = fs.readFileSync) {
+  try {
+    return read(`/proc/${pid}/${name}`, 'utf8');
+  } catch {
+    return '';
+  }
+}
+
+const allPids = () => fs.readdirSync('/proc').filter(name => /^\d+$/.test(name)).map(Number);
+const commandLine = pid => procEntry(pid, 'cmdline').split('\0');
+const workingDirectory = pid => procEntry(pid, 'cwd', fs.readlinkSync);
+// The resident memory since the process began. 0: it has exited.
+const peakMiB = pid => (/^VmHWM:\s*(\d+)/m.exec(procEntry(pid, 'status'))?.[1] ?? 0) / 1024;
+
+function signalAll(processes, signal) {
+  for (const { pid } of processes) {
+    try {
+      process.kill(pid, signal);
+    } catch (error) {
+      if (error.code !== 'ESRCH') throw error;
+    }
+  }
+}
+
+const makeDirectory = () => fs.realpathSync(fs.mkdtempSync(`${os.tmpdir()}/strata-calls-`));
+
+function removeDirectory(dir) {
+  if (process.env.KEEP) console.error(`kept ${dir}`);
+  else fs.rmSync(dir, { recursive: true, maxRetries: 5 });
+}
+
+module.exports = { retry, allPids, commandLine, workingDirectory, peakMiB, signalAll, makeDirectory, removeDirectory };

@@ -1,0 +1,94 @@
+// options.js: the command line of ./run.
+'use strict';
+const fs = require('fs');
+const path = require('path');
+const { parseArgs } = require('util');
+
+const USAGE = `usage: bench/calls/run [NAME=]DIR... [FLAGS]
+DIR is a build directory, or a directory of programs. Ratios compare with the first.
+  --suites all                    or some of these, each on three machines:
+                                    postgres  upserts, lookups and queries beside PostgreSQL with a synchronous standby
+                                    bigtable  reads, writes and scans beside Google's emulator
+                                    tls       a secured cluster beside a plain one
+                                    idle      the CPU time and wake-ups of a cluster without calls
+Without --suites, these choose what is measured:
+  --operations empty,lookup,read  or all, or some of these:
+                                    empty (a health check, only without TLS), lookup, query (20 entities by an index),
+                                    upsert, upsert-cold (of entities that only another queryserver has seen), upsert-new,
+                                    and Bigtable's read, write and scan (100 rows)
+  --outstanding 64,1              calls in flight, on one connection
+  --transports plain,tls          with tls, each call has a token
+  --machines 1                    or 3. With tls, those are network namespaces with mutual TLS between them
+  --flood project,anonymous       instead: lone lookups over TLS at one machine, while another project or a client without a token floods the port
+  --flood-operation lookup        or empty, upsert, query
+  --flood-connections 8
+  --flood-outstanding 256         on each connection
+  --flood-value-bytes 100
+With or without --suites:
+  --rounds 5
+  --seconds 0.9                   of one round
+  --rows 2000                     entities, 5000 with --suites; a multiple of 100
+  --value-bytes 100               of an entity
+  --table-rows N                  the default is --rows, or 1000000 with --suites
+  --table-value-bytes N           the default is --value-bytes, or 1000 with --suites
+  --cache-bytes N                 a tabletserver's block cache. The default is 128 MiB, or in the suite bigtable a quarter of the table if that is less
+  --queryservers 1                2: lookups, queries and upserts of the same few keys go to two queryservers in turns
+  --forwarded no                  yes: Bigtable's calls arrive at a server that has none of the table's tablets
+  --resting stopped               running: clusters keep running between their turns, which is quicker and less exact
+  --generator FILE                the default is bench_calls of the last DIR that has it
+A secured cluster of one machine leaves out what needs a second queryserver or tabletserver. KEEP=1 keeps the servers' files.`;
+
+const SUITES = ['postgres', 'bigtable', 'tls', 'idle'];
+const OPERATIONS = ['empty', 'lookup', 'query', 'upsert', 'upsert-cold', 'upsert-new', 'read', 'scan', 'write'];
+const WITHOUT_SUITES = {
+  operations: 'empty,lookup,read', outstanding: '64,1', transports: 'plain,tls', machines: '1', flood: '', 'flood-operation': 'lookup',
+  'flood-connections': '8', 'flood-outstanding': '256', 'flood-value-bytes': '100',
+};
+const DEFAULTS = {
+  ...WITHOUT_SUITES, suites: '', rounds: '5', seconds: '0.9', rows: '2000', 'value-bytes': '100', 'table-rows': '', 'table-value-bytes': '',
+  'cache-bytes': '', queryservers: '1', forwarded: 'no', resting: 'stopped', generator: '',
+};
+const SUITE_DEFAULTS = { rows: '5000', 'table-rows': '1000000', 'table-value-bytes': '1000' };
+
+const COUNT = '[1-9]\\d*', list = words => `(${words.join('|')})(,(${words.join('|')}))*`;
+const FORMS = {
+  suites: `|${list(SUITES)}`, operations: list(OPERATIONS), outstanding: list([COUNT]), transports: list(['plain', 'tls']), machines: '1|3',
+  flood: `|${list(['project', 'anonymous'])}`, 'flood-operation': 'empty|lookup|upsert|query', rounds: COUNT, seconds: '(?=.*[1-9])\\d*\\.?\\d+',
+  rows: `${COUNT}00`, 'value-bytes': COUNT, 'table-rows': `${COUNT}00`, 'table-value-bytes': COUNT, 'cache-bytes': `|${COUNT}`,
+  queryservers: '1|2', forwarded: 'yes|no', resting: 'stopped|running',
+};
+
+function parseBuild(word) {
+  const [, name, dir] = /^(?:([^=/]+)=)?(.*)$/s.exec(word);
+  const programs = [path.resolve(dir, 'bin'), path.resolve(dir)].find(place => fs.existsSync(`${place}/strata`));
+  if (!programs) throw new Error(`${dir} has no program strata`);
+  return { name: name ?? dir, programs };
+}
+
+function parse() {
+  const { values, positionals } = parseArgs({
+    options: Object.fromEntries(Object.keys(DEFAULTS).map(name => [name, { type: 'string' }])), allowPositionals: true });
+  const options = { ...DEFAULTS, ...values.suites && SUITE_DEFAULTS, ...values, builds: positionals.map(parseBuild) };
+  const excluded = options.suites && Object.keys(values).find(name => name in WITHOUT_SUITES);
+  if (excluded) throw new Error(`--${excluded} does not go with --suites`);
+  if (options.suites === 'all') options.suites = SUITES.join();
+  if (options.operations === 'all') options.operations = OPERATIONS.join();
+  options['table-rows'] ||= options.rows;
+  options['table-value-bytes'] ||= options['value-bytes'];
+  for (const [name, form] of Object.entries(FORMS))
+    if (!new RegExp(`^(${form})$`).test(options[name])) throw new Error(`--${name} cannot be "${options[name]}"`);
+  for (const name of ['suites', 'operations', 'outstanding', 'transports', 'flood']) options[name] = options[name].split(',').filter(Boolean);
+  for (const name of ['machines', 'rounds', 'seconds', 'rows', 'table-rows', 'cache-bytes', 'queryservers']) options[name] = Number(options[name]);
+  options.forwarded = options.forwarded === 'yes';
+  if (!options.builds.length) throw new Error('name at least one directory');
+  options.generator ||= options.builds.map(build => `${build.programs}/bench_calls`).findLast(file => fs.existsSync(file));
+  if (!options.generator) throw new Error('no directory has bench_calls: build it, or give --generator');
+  return options;
+}
+
+try {
+  module.exports = parse();
+} catch (error) {
+  console.error(`${error.message}\n${USAGE}`);
+  process.exit(2);
+}
