@@ -26,7 +26,7 @@ function withHosts(script) {
 }
 
 class Cluster {
-  constructor({ programs, secured, machines, cacheBytes, secondQueryserver }) {
+  constructor({ programs, secured, machines, secondQueryserver }) {
     Object.assign(this, { programs, secured, machines, dir: makeDirectory(), keys: {} });
     // A secured cluster has fixed ports, so it needs addresses of its own.
     this.network = `127.${crypto.randomInt(1, 128)}.${crypto.randomInt(256)}`;
@@ -34,8 +34,13 @@ class Cluster {
     this.ca = `${this.dir}/h1/credentials/cell.pem`;
     this.jobs = `${this.dir}/jobs`;
     fs.cpSync(fs.realpathSync(`${programs}/jobs`), this.jobs, { recursive: true, dereference: true });
-    fs.appendFileSync(`${this.jobs}/tabletserver.yaml`, `args: [--block-cache-bytes=${cacheBytes}]\n`);
+    fs.appendFileSync(`${this.jobs}/tabletserver.yaml`, `args: ["--config=${this.dir}/tabletserver.conf"]\n`);
     if (secondQueryserver && !secured) fs.writeFileSync(`${this.jobs}/second.yaml`, SECOND_QUERYSERVER);
+  }
+
+  // The settings hold from the next start on.
+  configureTabletservers(settings) {
+    fs.writeFileSync(`${this.dir}/tabletserver.conf`, Object.entries(settings).map(([key, value]) => `${key}: ${value}\n`).join(''));
   }
 
   // The arguments of execFile. Commands have the names that version 1.1.0 knows too.
@@ -95,10 +100,10 @@ class Cluster {
     if (this.hosts.length > 1) await retry(() => this.checkReplicated());
   }
 
-  kill() {
+  down(...flags) {
     for (const host of this.hosts) {
       try {
-        this.on(host, 'down', '--kill', '--yes');
+        this.on(host, 'down', '--yes', ...flags);
       } catch (error) {
         if (this.processes().length) console.error(error.message); // else it never started
       }
@@ -106,7 +111,7 @@ class Cluster {
   }
 
   remove() {
-    this.kill();
+    this.down('--kill');
     if (this.namespace) withHosts(`space=${this.namespace} hosts=${this.machines}; hosts_remove`);
     removeDirectory(this.dir);
   }
@@ -148,7 +153,7 @@ class Cluster {
     return [...pages.join('').matchAll(new RegExp(`^${name} (\\S+)`, 'gm'))].reduce((sum, [, value]) => sum + Number(value), 0);
   }
 
-  // What the job of this kind reserves for a task, if it says so. The task's limit is at least that.
+  // What the job of this kind reserves for a task, if it says so.
   reservedMiB(kind) {
     const file = `${this.jobs}/${kind.replace('consoleserver', 'console')}.yaml`;
     const [, number, unit] = fs.existsSync(file) && /^resources:.*\bmemory: (\d+)([MG])iB/m.exec(fs.readFileSync(file, 'utf8')) || [];

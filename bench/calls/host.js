@@ -31,6 +31,8 @@ const commandLine = pid => procEntry(pid, 'cmdline').split('\0');
 const workingDirectory = pid => procEntry(pid, 'cwd', fs.readlinkSync);
 // The resident memory since the process began. 0: it has exited.
 const peakMiB = pid => (/^VmHWM:\s*(\d+)/m.exec(procEntry(pid, 'status'))?.[1] ?? 0) / 1024;
+// An agent tells each task its limit. NaN: the process is no task.
+const limitMiB = pid => /(?:^|\0)STRATA_MEMORY_LIMIT=(\d+)/.exec(procEntry(pid, 'environ'))?.[1] / 2 ** 20;
 
 function signalAll(processes, signal) {
   for (const { pid } of processes) {
@@ -49,4 +51,4 @@ function removeDirectory(dir) {
   else fs.rmSync(dir, { recursive: true, maxRetries: 5 });
 }
 
-module.exports = { retry, allPids, commandLine, workingDirectory, peakMiB, signalAll, makeDirectory, removeDirectory };
+module.exports = { retry, allPids, commandLine, workingDirectory, peakMiB, limitMiB, signalAll, makeDirectory, removeDirectory };

@@ -19,8 +19,6 @@
 #define VALUE "<value_>"  /* value_bytes random letters */
 enum { PLACEHOLDER_BYTES = 8, GROUP_ROWS = 20, SCAN_ROWS = 100 };
 enum { LETTERS = 2 * WORKLOAD_VALUE_BYTES_MAX };
-/* A prime above all numbers of rows, so its multiples visit each row once. */
-static const uint64_t SCATTER = 2654435761;
 
 #define INSTANCE "projects/%s/instances/bench"
 #define BT_METHOD(NAME) \
@@ -330,7 +328,7 @@ static uint64_t row_next(struct workload *self, uint64_t *position)
     uint64_t first = (uint64_t)options->first_row, rows = (uint64_t)options->rows;
     uint64_t step = self->operation->results;
     if (self->operation->extent == EVERY_ROW)
-        return first + (*position)++ * SCATTER % rows;
+        return first + (*position)++;
     uint64_t row = options->in_order ? (*position)++ * step : random_below(self, options->rows);
     return first + row % rows / step * step;
 }

@@ -26,8 +26,8 @@ Without --suites, these choose what is measured:
   --flood-value-bytes 100
 With or without --suites:
   --rounds 5
-  --seconds 0.9                   of one round
-  --rows 2000                     entities, 5000 with --suites; a multiple of 100
+  --seconds 0.9                   of one round; 0.6 with --suites
+  --rows 2000                     entities, 4000 with --suites; a multiple of 100
   --value-bytes 100               of an entity
   --table-rows N                  the default is --rows, or 1000000 with --suites
   --table-value-bytes N           the default is --value-bytes, or 1000 with --suites
@@ -48,7 +48,7 @@ const DEFAULTS = {
   ...WITHOUT_SUITES, suites: '', rounds: '5', seconds: '0.9', rows: '2000', 'value-bytes': '100', 'table-rows': '', 'table-value-bytes': '',
   'cache-bytes': '', queryservers: '1', forwarded: 'no', resting: 'stopped', generator: '',
 };
-const SUITE_DEFAULTS = { rows: '5000', 'table-rows': '1000000', 'table-value-bytes': '1000' };
+const SUITE_DEFAULTS = { seconds: '0.6', rows: '4000', 'table-rows': '1000000', 'table-value-bytes': '1000' };
 
 const COUNT = '[1-9]\\d*', list = words => `(${words.join('|')})(,(${words.join('|')}))*`;
 const FORMS = {

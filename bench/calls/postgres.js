@@ -87,7 +87,8 @@ class Postgres {
   warm() {}
 
   // Connecting costs a process for each client, so the measurement is an interval within pgbench's run.
-  async measure({ operation, outstanding, seconds = options.seconds, traced }) {
+  async measure({ operation, outstanding, traced }) {
+    const { seconds } = options;
     const clients = () => this.processes().filter(({ pid }) => commandLine(pid)[0].startsWith('postgres: bench postgres '));
     const pgbench = this.pgbench = spawn(`${PROGRAMS}/pgbench`, ['--no-vacuum', '--protocol=prepared', `--client=${outstanding}`,
       `--time=${PGBENCH_S_MAX}`, `--file=${operation}.sql`, '--log'], { ...this.spawnOptions, stdio: ['ignore', 'ignore', 'pipe'] });

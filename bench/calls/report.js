@@ -75,7 +75,7 @@ function usageRow(side, load) {
 
 function printMemory(sides) {
   const kinds = [...new Set(sides.flatMap(side => [...side.memory.keys()].sort()))];
-  printTable("the largest process's peak memory in MiB / what its job reserves, which is below its limit", kinds.map(kind => ({
+  printTable("the largest process's peak memory in MiB / what its job reserves / its limit", kinds.map(kind => ({
     '': kind,
     ...Object.fromEntries(sides.map(({ name, memory }) =>
       [name, memory.has(kind) && Object.values(memory.get(kind)).filter(Boolean).map(show).join(' / ')])),

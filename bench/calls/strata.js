@@ -8,8 +8,11 @@ const { isBigtable, generate, warmUpFlags } = require('./generator');
 const { retry } = require('./host');
 const options = require('./options');
 
-const PROJECT = 'bench', TABLE = `projects/${PROJECT}/instances/bench/tables/calls`;
+const PROJECT = 'bench', TABLE = `projects/${PROJECT}/instances/bench/tables/calls`, KEY_DIGITS = 8;
 const CACHE_BYTES = 128 << 20, NEW_ROWS_MAX = 1000000;
+const TABLET_BYTES = 128 << 20; // half of the size at which a tablet splits, so that none does during the rounds
+// While a table is filled, one memtable takes nearly a whole tablet. That saves most of the compactions.
+const FILLING = { 'memtable-bytes': '120MiB', 'memory-bytes-max': '512MiB' };
 
 const serverOf = operation => isBigtable(operation) ? 'tabletserver' : 'queryserver';
 const isDatastore = operation => operation !== 'empty' && !isBigtable(operation);
@@ -22,6 +25,7 @@ class Strata {
     this.cacheBytes = options['cache-bytes'] || cacheBytes;
     this.loads = loads.filter(({ operation }) => this.isAble(operation));
     this.operations = this.loads.map(load => load.operation);
+    this.tablets = this.operations.some(isBigtable) ? Math.ceil(options['table-rows'] * options['table-value-bytes'] / TABLET_BYTES) : 0;
     this.unusedRow = options.rows;
   }
 
@@ -42,17 +46,17 @@ class Strata {
     return generate(this.flags(flags), processes);
   }
 
+  configure(settings) {
+    this.cluster.configureTabletservers({ 'block-cache-bytes': this.cacheBytes, ...settings });
+  }
+
   async open() {
     this.cluster = new Cluster({
-      programs: this.build.programs, secured: this.secured, machines: this.machines, cacheBytes: this.cacheBytes,
-      secondQueryserver: this.operations.some(needsSecondQueryserver) });
+      programs: this.build.programs, secured: this.secured, machines: this.machines, secondQueryserver: this.operations.some(needsSecondQueryserver) });
+    this.configure(this.tablets > 1 && FILLING);
     await this.cluster.create();
     if (this.operations.some(isDatastore)) await this.fillEntities();
-    if (this.operations.some(isBigtable)) {
-      await retry(() => this.generate({ operation: 'create-table' }));
-      await retry(() => this.placeTablets());
-      this.generate({ operation: 'fill-rows', outstanding: 8 });
-    }
+    if (this.tablets) await this.fillTable();
     await this.prepare();
   }
 
@@ -60,6 +64,19 @@ class Strata {
   async fillEntities(project) {
     await retry(() => this.generate({ project, operation: 'fill-entities', rows: 100 }));
     this.generate({ project, operation: 'fill-entities', outstanding: 4 });
+  }
+
+  async fillTable() {
+    const rows = options['table-rows'], { tablets } = this;
+    await retry(() => this.generate({ operation: 'create-table' }));
+    await retry(() => this.placeTablets());
+    for (let tablet = 1; tablet < tablets; tablet++)
+      this.cluster.strata('table', 'split', TABLE, String(Math.floor(rows * tablet / tablets)).padStart(KEY_DIGITS, '0'));
+    this.generate({ operation: 'fill-rows', outstanding: 8 });
+    if (tablets === 1) return;
+    this.configure();
+    this.cluster.down(); // flushes the memtables
+    await this.cluster.restart();
   }
 
   async resume() {
@@ -73,7 +90,7 @@ class Strata {
       for (const server of this.operations.some(needsSecondQueryserver) ? [0, 1] : [0])
         await retry(() => this.generate({ server, operation: 'lookup', calls: 1 }));
     }
-    if (this.operations.some(isBigtable)) await retry(() => this.placeTablets());
+    if (this.tablets) await retry(() => this.placeTablets());
     await retry(() => this.checkCompacted());
   }
 
@@ -127,7 +144,7 @@ class Strata {
   }
 
   rest() {
-    this.cluster.kill();
+    this.cluster.down('--kill');
   }
 
   close() {

@@ -13,7 +13,7 @@ const DATASTORE_LOADS = ['lookup', 'query', 'upsert'].flatMap(operation => [64, 
 const TLS_LOADS = DATASTORE_LOADS.filter(({ operation, outstanding }) => operation !== 'query' && outstanding === 64);
 const BIGTABLE_LOADS = [{ operation: 'read', outstanding: 32 }, { operation: 'scan', outstanding: 2 }, { operation: 'write', outstanding: 32 }];
 const TABLE_PER_CACHE = 4, CACHE_BYTES_MIN = 1 << 16;
-const IDLE_SETTLING_ROUNDS = 3, IDLE_ROUND_FACTOR = 2; // of --seconds
+const IDLE_SETTLING_ROUNDS = 2, IDLE_ROUND_FACTOR = 3; // of --seconds
 
 const chosen = suite => options.suites.includes(suite);
 

@@ -9,7 +9,7 @@
 //   processes()        its servers, each with `pid` and `kind`
 'use strict';
 const { setTimeout: sleep } = require('timers/promises');
-const { peakMiB } = require('./host');
+const { peakMiB, limitMiB } = require('./host');
 const options = require('./options');
 
 const opened = new Set();
@@ -49,8 +49,10 @@ async function inTurns(sides, action) {
 
 function noteMemory(side) {
   side.memory ??= new Map();
-  for (const { pid, kind } of side.processes())
-    side.memory.set(kind, { peak: Math.max(peakMiB(pid), side.memory.get(kind)?.peak ?? 0), reserved: side.reservedMiB?.(kind) });
+  for (const { pid, kind } of side.processes()) {
+    const peak = Math.max(peakMiB(pid), side.memory.get(kind)?.peak ?? 0);
+    side.memory.set(kind, { peak, reserved: side.reservedMiB?.(kind), limit: limitMiB(pid) });
+  }
 }
 
 async function measure(side, flags) {
@@ -69,7 +71,7 @@ async function compare(sides) {
       const results = side.results.get(load);
       if (load.operation !== side.loads[index - 1]?.operation) side.warm(load.operation);
       results.rounds.push(await measure(side, load));
-      if (round === options.rounds - 1) results.traced = await measure(side, { ...load, traced: true, seconds: options.seconds / 2 });
+      if (round === options.rounds - 1) results.traced = await measure(side, { ...load, traced: true });
     }
   });
 }
