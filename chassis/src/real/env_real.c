@@ -212,8 +212,8 @@ static CH_WAITS void real_offload(struct ch_env *env, void (*fn)(void *arg), voi
     else
         self->file_first = &job;
     self->file_last = &job;
-    pthread_cond_signal(&self->file_wake);
     pthread_mutex_unlock(&self->file_lock);
+    pthread_cond_signal(&self->file_wake); /* under the lock, the thread would wake only to wait */
     enum ch_outcome outcome =
         CH_TRACE_WAIT("the disk", ch_wait_on(NULL, &job.node, CH_NEVER, true, "helper thread"));
     BASE_ASSERT(outcome == CH_OK);

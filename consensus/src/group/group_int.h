@@ -27,6 +27,7 @@ enum {
     CON_FETCH_BYTES_MAX = 1 << 20,
     CON_ELECTION_MS = 1000,
     CON_HEARTBEAT_MS = 300,
+    CON_SPARE_MS = 4,       /* between entries to a follower that commits do not need */
     CON_FULL_RETRY_MS = 50, /* before a write to a full disk is tried again */
     CON_FULL_MS = 3000,     /* no other member can lead, or it would by then */
     CON_CLOSE_MS = 1000,    /* for handing leadership over at close */

@@ -71,6 +71,7 @@ static void raft_make(struct con__group *group, const struct con_raft_start *sta
         .seed = ch_random(group->env),
         .election_ns = group->election,
         .heartbeat_ns = group->heartbeat,
+        .spare_ns = CON_SPARE_MS * CH_MS,
         .quiet = group->node != NULL && !group->awake,
     };
 

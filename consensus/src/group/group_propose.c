@@ -157,6 +157,7 @@ static struct base_status take(struct con__group *group, struct base_bytes comma
         return base_status_because(
             base_status_make(BASE_RESOURCE_EXHAUSTED, "the log's disk is full"),
             BASE_REASON_NO_SPACE);
+    con_raft_time(group->raft, ch_now(group->env));
     refusal = con_raft_propose(group->raft, command, index, term);
     if (refusal != CON_TAKEN)
         return refused(group, refusal);

@@ -233,7 +233,7 @@ uint64_t con__quorum(const struct con_config *config,
 
 /* ---- inputs ---- */
 
-static void time_set(struct con_raft *raft, int64_t now)
+void con_raft_time(struct con_raft *raft, int64_t now)
 {
     if (now > raft->now)
         raft->now = now;
@@ -243,7 +243,7 @@ void con_raft_tick(struct con_raft *raft, int64_t now)
 {
     int64_t asked_for = con_raft_deadline(raft);
 
-    time_set(raft, now);
+    con_raft_time(raft, now);
     if (raft->now - asked_for > raft->options.heartbeat_ns / 2) {
         /* This process was held up. It must first hear what came meanwhile. Only then can it
          * tell who is silent. */
@@ -280,7 +280,7 @@ int64_t con_raft_deadline(const struct con_raft *raft)
     if (raft->quiet)
         return CON_TIME_MAX;
     if (raft->role == CON_LEADER)
-        return raft->heartbeat_at;
+        return con__lead_deadline(raft);
     at = raft->election_at > raft->grace_until ? raft->election_at : raft->grace_until;
     return raft->role != CON_FOLLOWER && raft->ask_at < at ? raft->ask_at : at;
 }
@@ -357,7 +357,7 @@ static void stale_receive(struct con_raft *raft, const struct con_message *messa
 
 void con_raft_receive(struct con_raft *raft, const struct con_message *message, int64_t now)
 {
-    time_set(raft, now);
+    con_raft_time(raft, now);
     if (!sound(raft, message))
         return;
     con__quiet_hear(raft, message);

@@ -30,6 +30,7 @@ struct con_raft_options {
     uint64_t seed;                /* of the random part of election timeouts */
     int64_t election_ns;          /* a follower waits for [1, 2) times this */
     int64_t heartbeat_ns;         /* less than election_ns / 3 */
+    int64_t spare_ns;             /* between messages with entries to a spare follower; 0: none */
     size_t message_bytes_max;     /* data of the entries in one message; 0: 256 KiB */
     size_t inflight_messages_max; /* to one follower, not yet answered; 0: 32 */
     size_t uncommitted_bytes_max; /* of commands not yet committed; more are refused; 0: 32 MiB */
@@ -147,6 +148,8 @@ struct base_status con_raft_load(struct con_raft *raft,
 
 /* ---- inputs. `now` is monotonic, in nanoseconds; an older time counts as the present ---- */
 void con_raft_tick(struct con_raft *raft, int64_t now);
+/* Tells the time, but ends no timer. For the inputs below that have no `now`. */
+void con_raft_time(struct con_raft *raft, int64_t now);
 int64_t con_raft_deadline(const struct con_raft *raft); /* no timer ends before this */
 /* A quiet member (status.quiet) has stopped its timers. In their place the driver watches the
  * processes of other members: for a follower that of the leader, for a leader all of them. Such

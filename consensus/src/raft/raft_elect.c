@@ -165,6 +165,14 @@ static bool goes_first(const struct con_raft *raft, const struct con_message *me
            !self->witness;
 }
 
+/* A member has missed the leader before this one did, but lacks entries, as a spare follower does.
+ * It cannot win, so this one stands in its place instead of waiting for its own timer. */
+static bool stands_instead(const struct con_raft *raft, const struct con_message *message)
+{
+    return raft->role == CON_FOLLOWER && raft->leader != 0 && !up_to_date(raft, message) &&
+           con__may_stand(raft) && !con__self(raft)->witness;
+}
+
 /* The message's term is at least ours. */
 void con__vote_receive(struct con_raft *raft, const struct con_message *message)
 {
@@ -179,6 +187,8 @@ void con__vote_receive(struct con_raft *raft, const struct con_message *message)
         if (grant)
             reply->term = message->term;
         reply->reject = !grant;
+        if (stands_instead(raft, message))
+            con__campaign_pre(raft);
         return;
     }
     if (message->term > raft->term)

@@ -10,6 +10,7 @@ enum {
     CON_CHUNK_BYTES = 256 << 10, /* of a snapshot */
     CON_READS_MAX = 65536,       /* waiting; more are refused */
     CON_QUIET_BEATS = 3,         /* idle ones, after which a leader offers to go quiet */
+    CON_LATE_PARTS = 2,          /* a commit is late after one such part of spare_ns */
     CON_CLOCKS_DIFFER = 10,      /* no clock gains or loses more than one part in so many */
 };
 #define CON_NUMBER_MAX (UINT64_C(1) << 62) /* no term or index is higher */
@@ -79,12 +80,14 @@ struct con__peer {
     bool spoke;
     /* Ask it again how far its log goes: its acknowledgement may be lost. */
     bool ask;
+    bool spare; /* a quorum had the entries that it last acknowledged without it */
     enum con__mode mode;
     uint64_t match, next;
     int64_t heard;  /* when its last message of this term came */
     uint64_t round; /* the last round for reads that it answered */
     uint64_t quiet; /* the offer it has agreed to */
     size_t inflight_first, inflight_count;
+    int64_t all_sent_at; /* when it was last sent the end of the log */
     /* what the driver reads from the store for this member */
     bool fetching;
     int64_t fetch_after; /* no fetch before this: the last one failed */
@@ -152,6 +155,7 @@ struct con_raft {
     int64_t heartbeat_at;
     bool heartbeat_due;
     size_t uncommitted_bytes;
+    int64_t awaited_since; /* since when entries wait to be committed, and none was */
     /* Rounds for reads: the newest one, and the last one that a quorum has confirmed. The lease
      * counts from when that one began. It is over for this term once leadership was offered to
      * another member. */
@@ -228,6 +232,7 @@ void con__wake(struct con_raft *raft, int64_t heard);
 /* raft_send.c */
 void con__lead_output(struct con_raft *raft, struct con_raft_output *output);
 bool con__lead_idle(const struct con_raft *raft);
+int64_t con__lead_deadline(const struct con_raft *raft);
 
 /* raft_lead.c */
 static inline const struct con__peer *con__peer_const(const struct con_raft *raft, uint64_t id)

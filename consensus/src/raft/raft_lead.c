@@ -59,6 +59,7 @@ void con__peers_follow_config(struct con_raft *raft)
             peer_probe(peer, raft->log.last + 1);
         }
         peer->witness = member->witness;
+        peer->spare = false;
     }
     free(raft->peers);
     raft->peers = peers;
@@ -73,6 +74,8 @@ void con__lead_append(struct con_raft *raft, enum con_entry_kind kind, struct ba
     con__wake(raft, raft->now);
     BASE_ASSERT(good); /* a configuration is one that was encoded here */
     raft->uncommitted_bytes += data.len;
+    if (entry.index == raft->commit + 1)
+        raft->awaited_since = raft->now;
 }
 
 /* All leaders of a process send heartbeats at the same moments, so that these travel together. */
@@ -201,6 +204,7 @@ void con__commit_advance(struct con_raft *raft)
     CON_INVARIANT(4, index >= raft->term_start,
                   "a leader counts acknowledgements only for entries of its own term");
     raft->commit = index;
+    raft->awaited_since = raft->now;
     con__config_committed(raft);
 }
 
@@ -310,6 +314,25 @@ void con__lead_tick(struct con_raft *raft)
 
 /* ---- answers ---- */
 
+/* Whether the leader and other followers make a quorum for all that this follower has. With a
+ * witness or a joint configuration, a majority alone does not commit. */
+static bool is_spare(const struct con_raft *raft, const struct con__peer *peer)
+{
+    const struct con_config *config = con__log_config(&raft->log);
+    uint32_t voters = 0, others = 0;
+
+    for (uint32_t i = 0; i < config->count; i++) {
+        const struct con_member *member = &config->members[i];
+
+        if (member->witness || (member->id == peer->id && !member->voter))
+            return false;
+        voters += member->voter;
+        others += member->voter && member->id != peer->id &&
+                  (member->id == raft->options.id || match_of(raft, member->id) >= peer->match);
+    }
+    return !config->joint && others > voters / 2;
+}
+
 static void append_reply(struct con_raft *raft, struct con__peer *peer,
                          const struct con_message *reply)
 {
@@ -330,6 +353,7 @@ static void append_reply(struct con_raft *raft, struct con__peer *peer,
         peer->match = reply->index;
         if (peer->next <= peer->match)
             peer->next = peer->match + 1;
+        peer->spare = is_spare(raft, peer);
         lap_end(raft, peer);
     }
     while (peer->inflight_count > 0 && peer->inflight[peer->inflight_first] <= reply->index) {

@@ -119,8 +119,7 @@ void con_raft_wake(struct con_raft *raft, int64_t heard, int64_t now)
 {
     bool quiet = raft->quiet;
 
-    if (now > raft->now)
-        raft->now = now;
+    con_raft_time(raft, now);
     con__wake(raft, heard < raft->now ? heard : raft->now);
     if (quiet && raft->role == CON_FOLLOWER && raft->leader)
         con__say(raft, CON_HEARTBEAT_REPLY, raft->leader, false);

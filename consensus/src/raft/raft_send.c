@@ -8,6 +8,9 @@
  * - The follower needs entries that are compacted away. Then it gets the snapshot, chunk by
  *   chunk.
  *
+ * A follower that the last commit did not need is spare. It gets new entries once in spare_ns, and
+ * so saves messages and syncs. If it then answers before another follower, they change places.
+ *
  * The driver fetches from the store what is no longer in memory. */
 #include "raft_int.h"
 
@@ -72,6 +75,32 @@ static bool probe_only(const struct con_raft *raft, const struct con__peer *peer
     return peer->mode == CON_PROBE && !con__peer_alive(raft, peer);
 }
 
+/* Until when new entries are kept back from a follower. 0: they are not. */
+static int64_t deferred_until(const struct con_raft *raft, const struct con__peer *peer)
+{
+    int64_t every = raft->options.spare_ns, until = peer->all_sent_at + every;
+
+    if (!peer->spare || peer->mode != CON_REPLICATE || peer->next > raft->log.last ||
+        raft->now >= until || raft->heartbeat_due || raft->transfer)
+        return 0;
+    if (raft->commit < raft->log.last && raft->now - raft->awaited_since >= every / CON_LATE_PARTS)
+        return 0;
+    return until;
+}
+
+int64_t con__lead_deadline(const struct con_raft *raft)
+{
+    int64_t at = raft->heartbeat_at;
+
+    for (size_t i = 0; i < raft->peer_count; i++) {
+        int64_t until = deferred_until(raft, &raft->peers[i]);
+
+        if (until && until < at)
+            at = until;
+    }
+    return at;
+}
+
 enum action { NOTHING, ASK, SEND, SEND_FETCHED, FETCH, SEND_CHUNK, FETCH_CHUNK };
 
 /* What the leader can do for a follower now. */
@@ -95,6 +124,8 @@ static enum action peer_action(const struct con_raft *raft, const struct con__pe
         return ASK;
     if (peer->mode == CON_REPLICATE &&
         (peer->next > log->last || peer->inflight_count >= raft->options.inflight_messages_max))
+        return NOTHING;
+    if (deferred_until(raft, peer))
         return NOTHING;
     if (peer->next >= log->memory_first || probe_only(raft, peer))
         return SEND;
@@ -145,6 +176,8 @@ static void send_entries(struct con_raft *raft, struct con__peer *peer,
         return;
     }
     peer->next += message->entry_count;
+    if (peer->next > raft->log.last)
+        peer->all_sent_at = raft->now;
     peer->inflight[(peer->inflight_first + peer->inflight_count++) % CON_INFLIGHT_MAX] =
         peer->next - 1;
 }

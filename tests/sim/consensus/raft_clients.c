@@ -140,6 +140,7 @@ static enum con_refusal propose(struct rw_member *member, uint64_t number, struc
 
     for (int i = 0; i < 5; i++)
         base_put_le64(data + 8 * i, fields[i]);
+    con_raft_time(member->raft, rw_node_now(world, member->node));
     return con_raft_propose(member->raft,
                             base_bytes(data, OP_BYTES + (size_t)rw_between(world, 0, 64)),
                             &op->index, &op->term);

@@ -111,6 +111,7 @@ void rw_swarm_draw(struct rw_world *world)
         .uncommitted_bytes_max = (size_t)PICK(world, 100, 1000, 1 << 20, 1 << 20),
         .memory_bytes_max = (size_t)PICK(world, 1, 500, 4096, 1 << 20),
         .quiet = rw_chance(world, 700),
+        .spare_ns = PICK(world, 0, 4, 4, 30) * RW_MS,
     };
     swarm->witness_full = rw_chance(world, 200);
     if (rw_chance(world, 250))
