@@ -3,6 +3,7 @@
 #include <inttypes.h>
 
 #include "chassis/clock.h"
+#include "chassis/tick.h"
 #include "chassis/version.h"
 #include "master_int.h"
 
@@ -59,7 +60,7 @@ void blk__tick_main(void *arg)
     CH_FIBER_ENTRY();
     struct blk__master *master = arg;
     while (!ch_cancelled()) {
-        ch_time next = ch_in(master->env, master->options.repair_every);
+        ch_time next = ch_next_tick(master->env, master->options.repair_every);
         blk__master_tell_disks(master);
         if (master->term == 0) {
             if (ch_cond_wait(&master->tick_soon, CH_NEVER) != CH_OK)

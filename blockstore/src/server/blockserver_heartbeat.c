@@ -12,6 +12,7 @@
 
 #include "blockserver_int.h"
 #include "chassis/service.h"
+#include "chassis/tick.h"
 
 enum { CALL_MS_MIN = 1000, ORDERS_AT_ONCE = 64 };
 
@@ -199,7 +200,7 @@ void blk__heartbeat_main(void *arg)
     struct blk__blockserver *self = arg;
     bool serving = false;
     while (!ch_cancelled()) {
-        ch_time next = ch_in(self->env, self->options.heartbeat);
+        ch_time next = ch_next_tick(self->env, self->options.heartbeat);
         self->soon = false;
         bool good = !blk__store_failed(self->store);
         struct base_status status = beat(self);

@@ -8,9 +8,10 @@
 #include <stdlib.h>
 
 #include "blockserver_int.h"
+#include "chassis/tick.h"
 #include "chassis/trouble.h"
 
-enum { ROUND_MS_MIN = 1000, NOTE_S = 60 };
+enum { ROUND_MS = 1000, PAUSE_MS_MIN = 50, NOTE_S = 60 };
 static const char NOTE[] = "scrubbed", TROUBLE[] = "scrubbing";
 
 /* The master hears of damage. Any other failure leaves the replica unchecked. */
@@ -25,7 +26,9 @@ static void tell(struct blk__blockserver *self, uint64_t block, struct base_stat
     base_status_free(&status);
 }
 
-static CH_WAITS void scrub_block(struct blk__blockserver *self, uint64_t block, uint8_t *bytes)
+/* The pauses after small blocks add up in *owed, so that each does not cost a wake-up. */
+static CH_WAITS void scrub_block(struct blk__blockserver *self, uint64_t block, uint8_t *bytes,
+                                 ch_time *owed)
 {
     struct blk__replica_info info;
     uint64_t at = 0;
@@ -34,9 +37,12 @@ static CH_WAITS void scrub_block(struct blk__blockserver *self, uint64_t block, 
         size_t len = info.length - at < BLK_MESSAGE_BYTES ? info.length - at : BLK_MESSAGE_BYTES;
         tell(self, block, blk__store_read(self->store, block, at, len, bytes));
         at += len;
-        ch_time pause = (ch_time)((double)len / (double)self->options.scrub_bytes_per_s * 1e9);
-        if (ch_sleep_until(self->env, ch_in(self->env, pause)) == CH_CANCELLED)
+        *owed += (ch_time)((double)len / (double)self->options.scrub_bytes_per_s * 1e9);
+        if (*owed < PAUSE_MS_MIN * CH_MS)
+            continue;
+        if (ch_sleep_until(self->env, ch_in(self->env, *owed)) == CH_CANCELLED)
             return;
+        *owed = 0;
     }
     if (blk__store_info(self->store, block, &info) && info.bad)
         blk__heartbeat_soon(self);
@@ -58,7 +64,7 @@ static CH_WAITS void note(struct blk__blockserver *self, uint64_t block)
 static CH_WAITS void scrub_round(struct blk__blockserver *self, uint64_t noted, uint8_t *bytes)
 {
     struct base_arena arena = { 0 };
-    ch_time note_at = ch_in(self->env, NOTE_S * CH_S);
+    ch_time note_at = ch_in(self->env, NOTE_S * CH_S), owed = 0;
     uint64_t *ids;
     size_t count;
     blk__store_ids(self->store, &arena, &ids, &count);
@@ -67,7 +73,7 @@ static CH_WAITS void scrub_round(struct blk__blockserver *self, uint64_t noted, 
     for (size_t i = 0; i < count && !ch_cancelled(); i++) {
         if (ids[i] <= noted)
             continue;
-        scrub_block(self, ids[i], bytes);
+        scrub_block(self, ids[i], bytes, &owed);
         if (ch_now(self->env) < note_at || ch_cancelled())
             continue;
         noted = ids[i];
@@ -86,7 +92,7 @@ void blk__scrub_main(void *arg)
     uint8_t *bytes = base_malloc(BLK_MESSAGE_BYTES);
     uint64_t noted;
     base_status_drop(blk__number_read(self->env, self->options.store.dir, NOTE, &noted));
-    for (; ch_sleep_until(self->env, ch_in(self->env, ROUND_MS_MIN * CH_MS)) != CH_CANCELLED;
+    for (; ch_sleep_until(self->env, ch_next_tick(self->env, ROUND_MS * CH_MS)) != CH_CANCELLED;
          noted = 0)
         scrub_round(self, noted, bytes);
     free(bytes);

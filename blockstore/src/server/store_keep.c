@@ -15,10 +15,12 @@
 #include <stdlib.h>
 
 #include "base/codec.h"
+#include "chassis/tick.h"
 #include "store_int.h"
 
 enum {
     LINGER_MS = 50,
+    IDLE_MS = 250,
     WRITE_BYTES_MAX = 4 << 20,
     WRITE_PARTS_MAX = 500,
     STATES_AT_ONCE = 256, /* a checkpoint's records that go to the journal together */
@@ -366,8 +368,9 @@ static CH_WAITS void wait_for_work(struct blk__store *store)
     while (!in_a_hurry(store)) {
         if (until == CH_NEVER && !TAILQ_EMPTY(&store->unwritten))
             until = ch_in(store->env, LINGER_MS * CH_MS);
-        ch_time wake = ch_in(store->env, 100 * CH_MS); /* the journal grows without a signal */
-        enum ch_outcome outcome = ch_cond_wait(&store->work, until < wake ? until : wake);
+        /* The journal grows without a signal. */
+        ch_time wake = until == CH_NEVER ? ch_next_tick(store->env, IDLE_MS * CH_MS) : until;
+        enum ch_outcome outcome = ch_cond_wait(&store->work, wake);
         if (outcome == CH_CANCELLED)
             store->closing = true;
         if (until != CH_NEVER && ch_now(store->env) >= until)

@@ -5,6 +5,7 @@
  * The writer sees only silence, so the server has to say which it is. */
 #include <inttypes.h>
 
+#include "chassis/tick.h"
 #include "store_int.h"
 
 enum { LOOK_MS = 1000, LATE_MS = 3000, STUCK_MS = 10000 };
@@ -31,7 +32,7 @@ void blk__watch_main(void *arg)
     struct blk__store *store = arg;
     ch_time told = 0;
     while (!store->closing &&
-           ch_cond_wait(&store->closed, ch_in(store->env, LOOK_MS * CH_MS)) == CH_TIMEOUT) {
+           ch_cond_wait(&store->closed, ch_next_tick(store->env, LOOK_MS * CH_MS)) == CH_TIMEOUT) {
         const struct blk__extent *oldest = TAILQ_FIRST(&store->under_way);
         ch_time age = oldest ? ch_now(store->env) - oldest->since : 0;
         store->late_gauge->value = age / CH_MS;

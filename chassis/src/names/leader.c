@@ -159,7 +159,7 @@ static CH_WAITS struct base_status attempt(struct ch_leader *leader, const struc
     ch__leader_owe(leader, &owing, at, CH__LEADER_OWING_MS);
     status =
         ch_client_call(ch__leader_client(leader, member), method, request, &call, arena, reply);
-    ch__leader_owe_no_more(&owing);
+    ch__leader_owe_no_more(leader, &owing);
     if (status.code == BASE_CANCELLED && !ch_cancelled() && !leader->closed)
         status.code = BASE_UNAVAILABLE; /* the watchdog gave the member up */
     if (!base_failed(status)) {
@@ -271,7 +271,7 @@ static void stream_ended(struct ch_leader_stream *stream, const struct base_stat
     if (stream->ended)
         return;
     stream->ended = true;
-    ch__leader_owe_no_more(&stream->owing);
+    ch__leader_owe_no_more(leader, &stream->owing);
     if (status->leader) {
         ch__leader_go_on(leader, stream->owing.member, status->leader);
     } else if (base_failed(*status) && !answered && !ch_cancelled()) {
@@ -347,7 +347,7 @@ void ch_leader_close(struct ch_leader_stream *stream)
     struct ch_leader *leader = stream->leader;
 
     if (!stream->ended)
-        ch__leader_owe_no_more(&stream->owing);
+        ch__leader_owe_no_more(leader, &stream->owing);
     if (stream->stream)
         ch_stream_free(stream->stream);
     ch__leader_member_release(&leader->members[stream->owing.member]);

@@ -71,7 +71,7 @@ bool ch__leader_ping(struct ch_leader *leader, struct ch__member *member, int64_
 /* From now on the member owes an answer, and the watchdog checks on it. */
 void ch__leader_owe(struct ch_leader *leader, struct ch__owing *owing, size_t member,
                     int64_t patience_ms);
-void ch__leader_owe_no_more(struct ch__owing *owing);
+void ch__leader_owe_no_more(struct ch_leader *leader, struct ch__owing *owing);
 /* Keeps the members equal to what the names below the target say. */
 ch_fiber_fn ch__leader_follow_fiber;
 

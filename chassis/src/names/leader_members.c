@@ -250,13 +250,6 @@ void ch__leader_owe(struct ch_leader *leader, struct ch__owing *owing, size_t me
     }
 }
 
-void ch__leader_owe_no_more(struct ch__owing *owing)
-{
-    *owing->prev = owing->next;
-    if (owing->next)
-        owing->next->prev = owing->prev;
-}
-
 /* When the member's silence is too long. */
 static ch_time due(const struct ch_leader *leader, const struct ch__owing *owing)
 {
@@ -264,6 +257,15 @@ static ch_time due(const struct ch_leader *leader, const struct ch__owing *owing
 
     return (owing->stream && heard > owing->since ? heard : owing->since) +
            owing->patience * leader->slack;
+}
+
+void ch__leader_owe_no_more(struct ch_leader *leader, struct ch__owing *owing)
+{
+    *owing->prev = owing->next;
+    if (owing->next)
+        owing->next->prev = owing->prev;
+    if (due(leader, owing) == leader->watch_until) /* else it would wake the process for nothing */
+        ch_cond_signal(&leader->watch);
 }
 
 /* An answer that is overdue, or NULL and when to look again. */

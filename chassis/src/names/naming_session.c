@@ -9,6 +9,7 @@
  *    ephemeral nodes and locks are gone with it: owners of locks are told, owners of nodes must
  *    look.
  * The keeper sends every third of the lease. */
+#include "chassis/tick.h"
 #include "naming_int.h"
 
 static void session_set(struct ch_naming *naming, uint64_t session, ch_time sent, uint32_t lease_ms)
@@ -84,7 +85,8 @@ static void keeper_fiber(void *arg)
             outcome = ch_cond_wait(&naming->changed, CH_NEVER);
             continue;
         }
-        ch_time now = ch_now(naming->env), next = naming->session_sent + naming->lease / 3;
+        ch_time now = ch_now(naming->env);
+        ch_time next = ch_tick_after(naming->env, naming->session_sent, naming->lease / 3);
         if (now >= naming->session_until) {
             session_lose(naming, "no keep-alive was answered within its lease");
         } else if (now < next && failures == 0) {

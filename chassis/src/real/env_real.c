@@ -33,8 +33,8 @@
 #include "shared_clock.h"
 
 enum { FILE_THREADS = 4, EVENTS_A_TURN = 32, UNPOLLED_MS_MAX = 20 };
-static const ch_time ALARM_HORIZON =
-    5 * CH_MS; /* cq_next returns up to 1 ms late, so timers sooner than this get an alarm */
+/* cq_next returns up to 1 ms late, so a timer that is set for sooner than this gets an alarm. */
+static const ch_time ALARM_HORIZON = 2 * CH_MS;
 static const ch_time HELD_TOO_LONG = CH_S;
 /* A fiber that spins stops a shared clock, so no health check would ever end its process. */
 static const ch_time SPINS_TOO_LONG = 30 * CH_S;
@@ -56,6 +56,7 @@ struct real_env {
     grpc_completion_queue *cq;
     grpc_completion_queue *empty_cq; /* to poll with while `cq` has events */
     ch_time polled;                  /* when `cq` was last empty */
+    ch_time distant;                 /* the last timer that was seen beyond ALARM_HORIZON */
     grpc_channel *lame;
     grpc_call *wake_call;
     struct ch_tag wake_tag;
@@ -320,7 +321,9 @@ static gpr_timespec block_until(struct real_env *self)
         return gpr_inf_past(GPR_CLOCK_MONOTONIC);
     if (ch__shared_clock_stopped())
         return gpr_inf_future(GPR_CLOCK_MONOTONIC); /* until the next renewal */
-    if (left < ALARM_HORIZON)
+    if (left >= ALARM_HORIZON)
+        self->distant = next;
+    else if (next != self->distant)
         ch__poller_alarm(self->poller, next);
     return gpr_time_add(gpr_now(GPR_CLOCK_MONOTONIC), gpr_time_from_nanos(left, GPR_TIMESPAN));
 }

@@ -6,6 +6,7 @@
  * to one user, who may do everything. */
 #include <string.h>
 
+#include "chassis/tick.h"
 #include "rpc_server_int.h"
 
 enum { ROSTER_LOOK_MS = 250, STRANGERS_MAX = 32 };
@@ -166,7 +167,7 @@ static void roster_tick(struct ch_timer *timer)
     struct ch_server *server =
         (struct ch_server *)((char *)timer - offsetof(struct ch_server, roster_look));
     roster_follow(server, NULL);
-    ch_timer_set(timer, ch_in(server->env, ROSTER_LOOK_MS * CH_MS), roster_tick);
+    ch_timer_set(timer, ch_next_tick(server->env, ROSTER_LOOK_MS * CH_MS), roster_tick);
 }
 
 struct base_status ch__access_start(struct ch_server *server)

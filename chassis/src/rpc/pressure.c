@@ -12,6 +12,7 @@
 #include <sys/param.h>
 
 #include "chassis/log.h"
+#include "chassis/tick.h"
 #include "real/proc.h"
 #include "rpc_server_int.h"
 
@@ -57,7 +58,10 @@ static void look(struct ch_timer *timer)
     if (used > pressure->mark || halfway < pressure->mark)
         pressure->mark = MAX(halfway, short_from);
     ch_time safe = ((int64_t)pressure->mark - (int64_t)used) / GROWTH_PER_NS;
-    ch_timer_set(timer, ch_in(env, MIN(MAX(safe, LOOK_SOONEST), LOOK_LATEST)), look);
+    ch_time period = LOOK_LATEST;
+    while (period > safe && period > LOOK_SOONEST)
+        period /= 2;
+    ch_timer_set(timer, ch_next_tick(env, MAX(period, LOOK_SOONEST)), look);
 }
 
 void ch__pressure_start(struct ch_server *server)

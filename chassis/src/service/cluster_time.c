@@ -4,6 +4,7 @@
 #include "chassis/leader.h"
 #include "chassis/metrics.h"
 #include "chassis/startup.h"
+#include "chassis/tick.h"
 #include "chassis/trouble.h"
 #include "real/shared_clock.h"
 #include "service_int.h"
@@ -105,7 +106,7 @@ static void follow_fiber(void *arg)
         base_status_free(&status);
         base_arena_free(&arena);
         ch_cond_broadcast(&service->time_asked);
-    } while (ch_sleep_until(env, ch_in(env, pause_of(&follower))) == CH_TIMEOUT);
+    } while (ch_sleep_until(env, ch_next_tick(env, pause_of(&follower))) == CH_TIMEOUT);
 }
 
 struct base_status ch__time_follow(struct ch__service *service)

@@ -4,6 +4,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "chassis/tick.h"
 #include "rpc/rpc_server_int.h"
 #include "service_int.h"
 #include "strata/chassis/v1/meter.strata.h"
@@ -48,7 +49,7 @@ static void settle_fiber(void *arg)
     struct ch__service *service = arg;
     do
         settled(service);
-    while (ch_sleep_until(service->env, ch_in(service->env, SETTLE_EVERY)) == CH_TIMEOUT);
+    while (ch_sleep_until(service->env, ch_next_tick(service->env, SETTLE_EVERY)) == CH_TIMEOUT);
 }
 
 static void quotas_fiber(void *arg)

@@ -18,6 +18,7 @@
 
 #include "chassis/log.h"
 #include "chassis/startup.h"
+#include "chassis/tick.h"
 #include "chassis/version.h"
 #include "chassis/usage.h"
 
@@ -361,7 +362,7 @@ static void reports_fiber(void *arg)
         }
         base_arena_reset(&arena);
         agent->dirty = false;
-        heartbeat = with_slack(agent, CLU_REPORT_MS);
+        heartbeat = ch_next_tick(agent->env, CLU_REPORT_MS * CH_MS * agent->slack);
         options.deadline = with_slack(agent, REPORT_TIMEOUT_MS);
         request = report_message(agent, &arena);
         status = ch_leader_call(agent->master, CLU_METHOD(cell, CELL__REPORT), request, &options,

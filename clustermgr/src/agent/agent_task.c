@@ -19,6 +19,7 @@
 #include "chassis/event.h"
 #include "chassis/log.h"
 #include "chassis/startup.h"
+#include "chassis/tick.h"
 #include "grpc/health/v1/health.strata.h"
 
 enum { PORTS_POLL_MS = 20, HEALTH_FIRST_MS = 50 };
@@ -179,8 +180,8 @@ static CH_WAITS void process_stop(struct life *life)
 static CH_WAITS void wait_a_while(struct life *life, uint32_t ms)
 {
     ch_time age = ch_now(life->env) - life->began, usual = ms * CH_MS;
-    ch_time deadline =
-        ch_in(life->env, life->task->healthy ? usual : ch_startup_pause_at(age, usual));
+    ch_time deadline = life->task->healthy ? ch_next_tick(life->env, usual)
+                                           : ch_in(life->env, ch_startup_pause_at(age, usual));
 
     while (!over(life->task) && ch_now(life->env) < deadline)
         if (ch_cond_wait(&life->task->changed, deadline) == CH_CANCELLED)

@@ -18,6 +18,7 @@
 #include "base/backoff.h"
 #include "chassis/log.h"
 #include "chassis/process.h"
+#include "chassis/tick.h"
 #include "clustermgr/host.h"
 
 enum {
@@ -254,7 +255,7 @@ static CH_WAITS struct base_status supervise(struct clu_init *init)
         status =
             clu__init_version_due(init) ? version_change(&supervisor) : seat_follow(&supervisor);
         if (!base_failed(status))
-            (void)ch_sleep_until(env, ch_in(env, LOOK_MS * CH_MS));
+            (void)ch_sleep_until(env, ch_next_tick(env, LOOK_MS * CH_MS));
     }
     BASE_ASSERT(base_status_drop(ch_gate_spawn(&stop, "stop", init_stop_fiber, &supervisor)) ==
                 BASE_OK);

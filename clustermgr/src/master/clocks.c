@@ -8,6 +8,7 @@
 
 #include "chassis/clock.h"
 #include "chassis/leader.h"
+#include "chassis/tick.h"
 #include "chassis/trouble.h"
 #include "roster.h"
 
@@ -229,7 +230,7 @@ void clu__clocks_fiber(void *arg)
     CH_FIBER_ENTRY();
     struct clu_master *master = arg;
 
-    while (ch_sleep_until(master->env, ch_in(master->env, TICK_MS * CH_MS)) == CH_TIMEOUT) {
+    while (ch_sleep_until(master->env, ch_next_tick(master->env, TICK_MS * CH_MS)) == CH_TIMEOUT) {
         struct base_arena arena = { 0 };
 
         if (master->term > 0 && *master->state->cell_id)

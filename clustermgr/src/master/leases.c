@@ -14,6 +14,7 @@
 #include "chassis/clock.h"
 #include "chassis/event.h"
 #include "chassis/log.h"
+#include "chassis/tick.h"
 #include "master.h"
 
 enum { TICK_MS = 250, PAUSED_MS = 1000 };
@@ -157,7 +158,7 @@ void clu__leases_fiber(void *arg)
     uint64_t term = 0; /* under which the leases were granted */
 
     while (!ch_cancelled()) {
-        ch_time now = ch_now(master->env), woken;
+        ch_time woken;
         struct clu_machine *machine;
         int64_t up = 0, down = 0;
 
@@ -169,7 +170,7 @@ void clu__leases_fiber(void *arg)
         if (master->term != term)
             grant_all(master, true);
         term = master->term;
-        next = now + TICK_MS * CH_MS; /* a new lease may be the shortest */
+        next = ch_next_tick(master->env, TICK_MS * CH_MS); /* a new lease may be the shortest */
         while (!ch_cancelled() && master->term == term && due_end(master, &next))
             next = ch_in(master->env, TICK_MS * CH_MS);
         RB_FOREACH(machine, clu_machines, &master->state->machines)

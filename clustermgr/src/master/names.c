@@ -3,6 +3,7 @@
  * `changed`, and read the state again after each wake. */
 #include <inttypes.h>
 
+#include "chassis/tick.h"
 #include "master.h"
 
 /* ---- checks ---- */
@@ -180,6 +181,8 @@ static CH_WAITS struct base_status names_tell(struct clu_watch *watch, void **re
     event.masters = clu__masters(master, &arena, &event.n_masters);
     watch->news = 0;
     watch->until = ch_in(master->env, CLU_WATCH_HEARTBEAT_MS * CH_MS);
+    if (clu__slack(master) == 1) /* a large cluster has too many watches for one moment */
+        watch->until = ch_tick_after(master->env, watch->until - CH_S, CH_S);
     struct base_status status = ch_call_send(watch->call, &event);
 
     base_arena_free(&arena);

@@ -81,6 +81,7 @@ struct base_status con__node_add(struct con_node *node, struct con__group *group
         tick = CON_TICK_MS_MIN * CH_MS;
     if (tick < node->tick)
         node->tick = tick;
+    node->knocks |= !group->awake;
     BASE_RESERVE(node->groups, node->group_cap, node->group_count + 1);
     group->slot = node->group_count++;
     node->groups[group->slot] = (struct con__node_group){ 0, group->store.member, group };

@@ -9,9 +9,10 @@
  *    hears nothing.
  * 3. On an open stream something is sent every heartbeat interval, or a tick later. It names the
  *    target at which all groups of this process are reached (con__node_add). So the other end
- *    knows who sent it.
+ *    knows who sent it. A process whose groups all stay awake leaves this to their heartbeats.
  * 4. A leader may leave without handing over, because its log failed or is closed. It can send
  *    nothing more, but its followers must notice. So it breaks the streams to them. */
+#include "chassis/tick.h"
 #include "group_int.h"
 #include "node_int.h"
 
@@ -29,12 +30,18 @@ static ch_time silent_at(const struct con__peer_way *way)
 /* When to send something if the groups have sent nothing, not even a heartbeat. */
 static ch_time knock_at(const struct con__peer_way *way)
 {
-    return way->sent + interval(way) + way->node->tick;
+    ch_time period = interval(way) + way->node->tick;
+
+    if (!way->node->knocks)
+        return CH_NEVER;
+    return way->knocked ? ch_tick_after(way->node->env, way->sent, period) : way->sent + period;
 }
 
 void con__contact_sent(struct con__peer_way *way)
 {
     way->sent = ch_now(way->node->env);
+    way->knocked = way->knock;
+    way->knock = false;
     con__node_look(way->node, knock_at(way));
 }
 

@@ -52,8 +52,9 @@ struct con__peer_way {
     bool unsent; /* `leaving` is to be sent again on a new stream */
     bool knock;  /* send something, even if there is nothing to say */
     /* node_contact.c */
-    bool lost;   /* a message to or from it may be lost */
-    bool silent; /* its groups know that it is silent */
+    bool lost;    /* a message to or from it may be lost */
+    bool silent;  /* its groups know that it is silent */
+    bool knocked; /* the last Delivery was a knock */
     /* heartbeat: the shortest interval of the groups that use this peer. */
     ch_time heard, sent, heartbeat;
     const void *incoming; /* its stream to us; NULL: none known */
@@ -78,6 +79,7 @@ struct con_node {
     struct con__node_group *groups;
     size_t group_count, group_cap;
     ch_time tick;           /* a third of the shortest heartbeat; contacts may be late by it */
+    bool knocks;            /* it has had a group that may go quiet */
     ch_time look_at;        /* when the ticker looks by itself */
     struct ch_cond earlier; /* look_at is earlier than it was */
     struct ch_gate gate;

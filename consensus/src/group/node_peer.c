@@ -257,7 +257,6 @@ static CH_WAITS struct base_status stream_run(struct con__peer_way *peer, bool *
             peer->leaving = taken;
         }
         peer->unsent = true;
-        peer->knock = false;
         con__contact_sent(peer);
         status = leaving_send(peer, reading.stream);
         if (base_failed(status))

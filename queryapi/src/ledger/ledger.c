@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "book.h"
+#include "chassis/tick.h"
 #include "meters.h"
 #include "request/stall.h"
 
@@ -230,7 +231,7 @@ static void share_fiber(void *arg)
     struct qry_meters fronts = { 0 };
     struct base_arena before = { 0 };
     QRY_METER(Demands) *last = NULL;
-    for (size_t turn = 0; ch_sleep_until(env, ch_in(env, CH_S)) == CH_TIMEOUT; turn++) {
+    for (size_t turn = 0; ch_sleep_until(env, ch_next_tick(env, CH_S)) == CH_TIMEOUT; turn++) {
         struct base_arena arena = { 0 };
         if (!ch_quota_any(env))
             qry_meters_close(&fronts);

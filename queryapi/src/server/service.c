@@ -10,6 +10,7 @@
 #include "chassis/log.h"
 #include "chassis/metrics.h"
 #include "chassis/rights.h"
+#include "chassis/tick.h"
 #include "ledger/ledger.h"
 #include "lifecycle.h"
 #include "pass.h"
@@ -261,7 +262,7 @@ static void sweep(void *arg)
 {
     CH_FIBER_ENTRY();
     struct qry_server *server = arg;
-    while (ch_sleep_until(server->env, ch_in(server->env, CH_S)) == CH_TIMEOUT)
+    while (ch_sleep_until(server->env, ch_next_tick(server->env, CH_S)) == CH_TIMEOUT)
         qry_transactions_sweep(&server->transactions);
 }
 

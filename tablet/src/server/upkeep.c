@@ -5,6 +5,7 @@
 
 #include <stdio.h>
 
+#include "chassis/tick.h"
 #include "server/api/billing.h"
 #include "server/store/loan.h"
 #include "chassis/log.h"
@@ -29,7 +30,7 @@ static const char FLUSH[] = "flush", MERGE[] = "compaction", SPLITTING[] = "spli
 
 static CH_WAITS void idle(struct tab_server *server)
 {
-    ch_time until = ch_in(server->env, IDLE_MS * CH_MS);
+    ch_time until = ch_next_tick(server->env, IDLE_MS * CH_MS);
     base_status_drop(ch_outcome_status(ch_cond_wait(&server->store.work, until), "idle"));
 }
 
@@ -369,7 +370,7 @@ static void splitter(void *arg)
             ch_trouble_over(server->env, SPLITTING);
         base_status_free(&status);
         tab_tablet_unref(large);
-        if (ch_sleep_until(server->env, ch_in(server->env, IDLE_MS * CH_MS)) != CH_TIMEOUT)
+        if (ch_sleep_until(server->env, ch_next_tick(server->env, IDLE_MS * CH_MS)) != CH_TIMEOUT)
             break;
     }
 }
@@ -395,7 +396,7 @@ static void keeper(void *arg)
         /* Others may fill the disks, or free them, while nobody writes here. */
         if (second % SPACE_S == 0 && (full || server->store.rooms[TAB_LEVEL_USERS].memory > 0))
             tab_space_look(&server->store.space);
-        if (ch_sleep_until(server->env, ch_in(server->env, IDLE_MS * CH_MS)) != CH_TIMEOUT)
+        if (ch_sleep_until(server->env, ch_next_tick(server->env, IDLE_MS * CH_MS)) != CH_TIMEOUT)
             break;
     }
 }

@@ -1,6 +1,7 @@
 /* resolver.c: a leader's fiber that finishes attempts whose client is gone, and forgets those that
  * no shard can ask for any more: SPREAD.md, P3 and P6. */
 #include "chassis/sim.h"
+#include "chassis/tick.h"
 #include "chassis/trouble.h"
 #include "server/lanes.h"
 #include "txlayer/plan.h"
@@ -144,9 +145,10 @@ static void run_resolver(void *arg)
     struct txn__lead *lead = arg;
     const struct txn__agreed *agreed = &lead->shard->agreed;
     ch_time forgotten = ch_now(lead->env);
-    while (!lead->closed &&
-           ch_sleep_until(lead->env, ch_in(lead->env, (agreed->prepared ? LOOK_MS : IDLE_MS) *
-                                                          CH_MS)) != CH_CANCELLED) {
+    while (
+        !lead->closed &&
+        ch_sleep_until(lead->env, ch_next_tick(lead->env, (agreed->prepared ? LOOK_MS : IDLE_MS) *
+                                                              CH_MS)) != CH_CANCELLED) {
         struct base_arena arena = { 0 };
         if (lead->has_spread)
             finish_overdue(lead, &arena);

@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "chassis/log.h"
+#include "chassis/tick.h"
 #include "chassis/trouble.h"
 #include "memory/votes.h"
 #include "server/server.h"
@@ -146,7 +147,7 @@ static void run_votes(void *arg)
             let_go(lead, seats.view.commit);
         look(lead->shard, &seats, true);
         report(lead, &seats, what, &moving);
-    } while (ch_sleep_until(lead->env, ch_in(lead->env, LOOK_MS * CH_MS)) != CH_CANCELLED &&
+    } while (ch_sleep_until(lead->env, ch_next_tick(lead->env, LOOK_MS * CH_MS)) != CH_CANCELLED &&
              !lead->closed);
     ch_trouble_over(lead->env, what);
 }

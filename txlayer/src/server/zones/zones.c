@@ -7,6 +7,7 @@
 #include <stdio.h>
 
 #include "chassis/log.h"
+#include "chassis/tick.h"
 
 enum {
     TEND_MS = 1000,
@@ -121,7 +122,7 @@ static void run_tending(void *arg)
     struct txn__lead *lead = arg;
     do
         tend(lead);
-    while (ch_sleep_until(lead->env, ch_in(lead->env, TEND_MS * CH_MS)) != CH_CANCELLED &&
+    while (ch_sleep_until(lead->env, ch_next_tick(lead->env, TEND_MS * CH_MS)) != CH_CANCELLED &&
            !lead->closed);
 }
 
