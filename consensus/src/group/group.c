@@ -466,6 +466,7 @@ void con__writer_fiber(void *arg)
         }
         con_raft_output(group->raft, false, &out);
         job_fill(&group->job, &out);
+        ch_count(group->metrics.deferred, out.deferred);
         output_do(group, &out);
         if (base_failed(group->failure))
             continue;

@@ -159,7 +159,7 @@ struct con__group {
 
     struct {
         struct ch_counter *proposals, *commits, *reads, *bytes, *syncs, *leaders, *snapshots,
-            *chunks;
+            *chunks, *deferred;
         struct ch_gauge *term, *role, *waiting, *removed;
         struct ch_histogram *sync_ns, *commit_ns; /* of all groups of the process */
     } metrics;

@@ -236,6 +236,9 @@ static void metrics_init(struct con__group *group)
         ch_counter(env, "strata_consensus_commits_total", l, "Commands committed and applied.");
     group->metrics.reads =
         ch_counter(env, "strata_consensus_reads_total", l, "Linearizable reads.");
+    group->metrics.deferred =
+        ch_counter(env, "strata_consensus_appends_deferred_total", "",
+                   "Appends put off because commits did not need the follower.");
     group->metrics.bytes =
         ch_counter(env, "strata_consensus_bytes_total", l, "Log bytes made durable.");
     group->metrics.syncs =

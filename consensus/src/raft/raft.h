@@ -125,6 +125,7 @@ struct con_raft_output {
     const struct con_raft_fetch *fetches;
     size_t fetch_count;
     struct con_raft_chunk chunk;
+    size_t deferred;   /* spare followers that get the new entries of this output later */
     bool role_changed; /* role, term or known leader changed: see con_raft_status */
 };
 

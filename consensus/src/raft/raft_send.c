@@ -291,6 +291,8 @@ void con__lead_output(struct con_raft *raft, struct con_raft_output *out)
         round_begin(raft);
     for (size_t i = 0; i < raft->peer_count; i++) {
         peer_output(raft, &raft->peers[i], out);
+        out->deferred +=
+            raft->log.written < raft->log.last && deferred_until(raft, &raft->peers[i]);
         /* The driver takes back what it fetched, used or not. */
         raft->peers[i].fetched_count = 0;
         raft->peers[i].chunk_here = false;

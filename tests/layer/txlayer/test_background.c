@@ -119,6 +119,8 @@ static void short_terms(void *arg)
     }
     cr_assert(is_pruned("media", "z") && is_pruned("shop", "z"));
     rest(400 * CH_S);
+    for (int i = 0; i < 40 && tablet_double_rows(world->tablet, "txdata") > 1002; i++)
+        rest(10 * CH_S); /* a later round may be under way, with notes of its own */
     cr_assert_eq(tablet_double_rows(world->tablet, "txdata"), 1002, "notes are left");
 }
 

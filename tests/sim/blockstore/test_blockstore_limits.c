@@ -394,6 +394,8 @@ static void fill_and_free(void *arg)
     cr_assert_not(is_full(client, false, &arena, &space), "%s", space.full);
     for (size_t bytes = 0; bytes < ROOM; bytes += 64 << 10)
         append(writer, 64 << 10);
+    struct ch_env *env = ch_fiber_env();
+    (void)!ch_sleep_until(env, ch_in(env, CH_S)); /* until every server has reported */
     cr_assert(is_full(client, true, &arena, &space));
     cr_assert(strstr(space.full, "no space: the disks of ") && strstr(space.full, "10.0.0.2") &&
                   strstr(space.full, " % full"),

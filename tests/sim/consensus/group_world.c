@@ -246,6 +246,7 @@ static CH_WAITS struct base_status member_open(struct member *member, struct con
         .learner = member->learner,
         .election = world->election,
         .heartbeat = world->heartbeat,
+        .awake = world->awake,
     };
     struct con_store store;
     struct base_status status;

@@ -59,6 +59,7 @@ struct world {
     uint64_t snapshot_bytes;
     size_t command_len;
     bool shared;   /* each member shares a journal with other stores */
+    bool awake;    /* the group never goes quiet */
     bool quiet;    /* clients do nothing */
     ch_time pause; /* between a client's operations, at most */
     ch_time election, heartbeat;

@@ -1,6 +1,7 @@
 /* Groups of real members: what each fault, alone and on purpose, must lead to. */
 #include <inttypes.h>
 
+#include "chassis/metrics.h"
 #include "chassis/version.h"
 #include "group_world.h"
 #include "test.h"
@@ -22,6 +23,54 @@ Test(sim_group, three_form_a_group)
     struct world *world = world_formed(1, 3);
 
     world_goes_on(world, CH_S);
+    world_end(world);
+    world_free(world);
+}
+
+static uint64_t deliveries(const struct member *from, const struct member *to)
+{
+    char labels[64] = "";
+
+    ch_label(labels, sizeof(labels), "peer", to->target);
+    return ch_counter(from->env, "strata_consensus_deliveries_sent_total", labels, "")->value;
+}
+
+Test(sim_group, a_spare_follower_saves_syncs)
+{
+    /* Commands come much faster than once in 4 ms, and a commit needs only one follower. */
+    struct world *world = world_new(1, 3, true);
+    uint64_t syncs[2] = { 0 }; /* of the followers, of the leader */
+
+    world->pause = 5 * CH_MS;
+    world_start(world);
+    cr_assert(world_until(world, world_whole, 10 * CH_S));
+    world_goes_on(world, CH_S);
+    world_run(world, 3 * CH_S);
+    for (struct member *at = world->members; at < world->members + 3; at++)
+        syncs[at == world_leader(world)] +=
+            ch_counter(at->env, "strata_consensus_syncs_total", "group=\"group\"", "")->value;
+    cr_assert_lt(syncs[0], syncs[1] * 7 / 4);
+    world_end(world);
+    world_free(world);
+}
+
+Test(sim_group, followers_that_stay_awake_send_each_other_nothing)
+{
+    /* They watch only their leader. The one that has led has a stream to the other. */
+    struct world *world = world_new(1, 3, true);
+
+    world->awake = true;
+    world_start(world);
+    cr_assert(world_until(world, world_whole, 10 * CH_S));
+    struct member *former = &world->members[0], *other = &world->members[2];
+
+    cr_assert_eq(world_leader(world), former);
+    cr_assert(!base_failed(world_wish(world, WISH_TRANSFER, member_id(world, &world->members[1]))));
+    world_run(world, CH_S);
+    uint64_t before = deliveries(former, other);
+
+    world_run(world, 3 * CH_S);
+    cr_assert(before > 0 && deliveries(former, other) == before);
     world_end(world);
     world_free(world);
 }

@@ -6,6 +6,7 @@
 #include "env/env_int.h"
 #include "chassis/metrics.h"
 #include "chassis/sim.h"
+#include "chassis/tick.h"
 #include "test.h"
 
 #define HOUR (3600 * CH_S)
@@ -32,6 +33,29 @@ Test(sim, an_hour_of_sleep_takes_exactly_a_virtual_hour)
     cr_assert_eq(slept, HOUR);
     cr_assert_not(ch_sim_running(node));
     cr_assert_eq(ch_sim_exit_value(node), 7);
+    ch_sim_free(sim);
+}
+
+static int ticker(struct ch_env *env, void *arg)
+{
+    CH_FIBER_ENTRY();
+    ch_time start = ch_now(env), tick = ch_next_tick(env, CH_S);
+    cr_assert(tick > start && tick <= start + CH_S);
+    cr_assert_eq(ch_tick_after(env, tick - 1, CH_S / 4), tick);
+    (void)ch_sleep_until(env, tick + CH_MS);
+    cr_assert_eq(ch_next_tick(env, CH_S), tick + CH_S);
+    *(ch_time *)arg = tick;
+    return 0;
+}
+
+Test(sim, the_ticks_of_a_node_coincide_and_those_of_two_nodes_do_not)
+{
+    struct ch_sim *sim = ch_sim_new(1);
+    ch_time ticks[2] = { 0 };
+    ch_sim_start(ch_sim_node(sim, "a", "10.0.0.1"), ticker, &ticks[0]);
+    ch_sim_start(ch_sim_node(sim, "b", "10.0.0.2"), ticker, &ticks[1]);
+    ch_sim_run(sim, NULL, NULL, CH_NEVER);
+    cr_assert(ticks[0] && ticks[1] && ticks[0] != ticks[1]);
     ch_sim_free(sim);
 }
 
