@@ -18,8 +18,8 @@ enum { AHEAD_MAX = 300 };
 
 /* ---- opening ---- */
 
-/* Which composite indexes are complete depends on the snapshot. So the timestamp is fixed first, and
- * the definitions' version at it is read. Then neither an index that came later is used nor, by
+/* Which composite indexes are complete depends on the snapshot. So the timestamp is fixed first,
+ * and the definitions' version at it is read. Then neither an index that came later is used nor, by
  * outdated definitions, one that is gone. */
 static CH_WAITS struct base_status plan_composite(struct qry_results *r, struct qry_index *missing)
 {

@@ -26,8 +26,8 @@ void qry_read_close(struct qry_request *request, struct qry_read *read) CH_WAITS
 struct base_status qry_read_some(struct qry_request *request, struct qry_read *read,
                                  const struct txn_key *keys, size_t count, size_t bytes_max,
                                  struct txn_value *values) CH_WAITS BASE_MUST_CHECK;
-/* Reads one page, in `arena`. Records what was seen: up to page->next when there may be more. With a
- * mapping, `arena` is the request's, and qry_read_some answers from the mapped rows afterwards. */
+/* Reads one page, in `arena`. Records what was seen: up to page->next when there may be more. With
+ * a mapping, `arena` must be the request's, and qry_read_some answers from the mapped rows. */
 struct base_status qry_read_scan(struct qry_request *request, struct qry_read *read,
                                  const struct txn_scan *scan, struct base_arena *arena,
                                  struct txn_page *page) CH_WAITS BASE_MUST_CHECK;

@@ -1,10 +1,11 @@
 /* scan.c: makes one page of a scan: README.md, invariants R1 to R6 and D1 to D4.
  *
- * A page that is not cached (pages.h) is read in parts. Each part comes from the table and is merged with what memory knows
- * of the same keys (merge.h). Before each part the scan jumps over known gaps. After it, ranges
- * without a live row are remembered as gaps for the next scan (gaps.h). A second part costs another
- * trip. So the first part asks for a few more rows than the page lacks, and for as many deleted
- * ones as the last scans met. The next parts ask for more and more.
+ * A page that is not cached (pages.h) is read in parts. Each part comes from the table and is
+ * merged with what memory knows of the same keys (merge.h). Before each part the scan jumps over
+ * known gaps. After it, ranges without a live row are remembered as gaps for the next scan
+ * (gaps.h). A second part costs another trip. So the first part asks for a few more rows than the
+ * page lacks, and for as many deleted ones as the last scans met. The next parts ask for more and
+ * more.
  *
  * In a spread database, all owners are first asked for what the table may lack (spread/recent.c),
  * and skips take the place of gaps. */
