@@ -90,8 +90,8 @@ static size_t run(uint64_t seed, size_t bytes_max, size_t conflict_bytes)
     struct store *store = store_new(conflict_bytes);
     struct txn__pages *pages = txn__pages_new(bytes_max, seed);
     size_t hits = 0;
-    for (uint16_t now = 1; now <= STEPS; now++) {
-        step_store(store, &dice, now);
+    for (unsigned now = 1; now <= STEPS; now++) {
+        step_store(store, &dice, (uint16_t)now);
         size_t low = roll(&dice, 2) * KEYS / 2;
         struct txn__page_scan scan = { .conflict = store->conflict,
                                        .low = full_key(store, low),
