@@ -17,8 +17,6 @@ struct blk_client *blk_client_new(struct ch_env *env, const struct blk_client_op
     blk__fetcher_init(&client->fetcher, env, client->peers, options->near);
     client->switches = ch_counter(env, "strata_blockstore_block_switches_total", "",
                                   "blocks left early because of a replica");
-    client->trailed = ch_counter(env, "strata_blockstore_trailing_messages_total", "",
-                                 "messages that brought a third replica acknowledged bytes");
     client->append_ns =
         ch_histogram(env, "strata_blockstore_append_ns", "", "latency of an append");
     client->stalled = ch_gauge(env, "strata_blockstore_writers_stalled", "",

@@ -14,7 +14,7 @@ struct blk_client {
     struct ch_leader *master;
     struct ch_client_cache *peers;
     struct blk__fetcher fetcher;
-    struct ch_counter *switches, *trailed;
+    struct ch_counter *switches;
     struct ch_histogram *append_ns;
     struct ch_gauge *stalled;
 };

@@ -3,15 +3,9 @@
  * Each replica has two fibers. The sender sends the bytes of the window that the replica lacks, in
  * messages of up to 1 MiB with only a few unanswered. The receiver takes the lengths that are
  * durable there. A broken stream is never opened again: the replica has failed for this block. So a
- * replica's bytes are always a prefix of the block's.
- *
- * A message costs its server a sync, however small it is. So a replica whose last answer came after
- * the quorum's trails: it gets small appends together, BLK_TRAIL_MS after its last message. It gets
- * them at once when an append is late or another replica fails. When it answers before the quorum,
- * it no longer trails. */
+ * replica's bytes are always a prefix of the block's. */
 #include <stdio.h>
 #include <stdlib.h>
-#include <sys/param.h>
 
 #include "chassis/trace.h"
 #include "writer_int.h"
@@ -160,18 +154,6 @@ static bool has_data(const struct blk__wreplica *r)
            (r->unanswered < BLK_PIPELINE_MAX && limit - r->sent >= BLK_PIECE_BYTES_MIN);
 }
 
-/* Until when the bytes that the replica lacks are held back. 0: they are not. */
-static ch_time held_until(const struct blk__wreplica *r)
-{
-    const struct blk__wblock *block = r->block;
-    const struct blk_writer *w = block->writer;
-    if (block->trailing != r || block->ended || w->closing ||
-        blk__wblock_live(block) <= block->quorum || send_limit(block) - r->sent >= BLK_TRAIL_BYTES)
-        return 0;
-    ch_time late = w->appended > w->acked ? w->progress_at + 2 * w->ack_ns : CH_NEVER;
-    return MIN(r->sent_at + BLK_TRAIL_MS * CH_MS, late);
-}
-
 static bool has_news(const struct blk__wreplica *r)
 {
     return r->block->used && !r->block->writer->closing && r->told < r->block->acked &&
@@ -194,11 +176,8 @@ static CH_WAITS BASE_MUST_CHECK struct base_status send_some(struct blk__wreplic
         len = data.len;
         message.offset = r->sent - block->start;
         message.data = ch_data_of(data);
-        r->sent_at = ch_now(w->env);
         if (r->sent == r->acked)
-            r->moved_at = r->sent_at;
-        if (block->trailing == r && r->sent < block->acked)
-            ch_count(w->client->trailed, 1);
+            r->moved_at = ch_now(w->env);
         r->sent += len;
         r->message_ends[(r->ring_head + r->unanswered++) % BLK_PIPELINE_MAX] = r->sent;
         if (r->sent > block->sent_max) {
@@ -218,12 +197,12 @@ static void sender_main(void *arg)
     struct blk_writer *w = r->block->writer;
     struct base_status status = open_stream(r);
     while (!base_failed(status) && !r->failed) {
-        ch_time due = has_data(r)   ? held_until(r)
-                      : has_news(r) ? r->block->progress_at + 21 * CH_MS
-                                    : CH_NEVER;
-        if (due <= ch_now(w->env))
+        if (has_data(r) || (has_news(r) && ch_now(w->env) - r->block->progress_at > 20 * CH_MS)) {
             status = send_some(r);
-        else if (ch_cond_wait(&w->data, due) == CH_CANCELLED)
+            continue;
+        }
+        ch_time until = has_news(r) ? r->block->progress_at + 21 * CH_MS : CH_NEVER;
+        if (ch_cond_wait(&w->data, until) == CH_CANCELLED)
             break;
     }
     if (base_failed(status))
@@ -261,10 +240,6 @@ static BASE_MUST_CHECK struct base_status take_answer(struct blk__wreplica *r,
     if (acked > r->acked)
         r->moved_at = ch_now(block->writer->env);
     r->acked = acked;
-    if (acked <= block->acked)
-        block->trailing = r;
-    else if (block->trailing == r)
-        block->trailing = NULL;
     while (r->unanswered > 0 && r->message_ends[r->ring_head] <= acked) {
         r->ring_head = (r->ring_head + 1) % BLK_PIPELINE_MAX;
         r->unanswered--;

@@ -15,10 +15,8 @@ enum {
     BLK_WINDOW_BYTES_MAX = 24 << 20, /* appended and still needed by a replica */
     BLK_PIPELINE =
         4, /* unanswered messages to one replica; further appends wait and share the next one */
-    BLK_PIPELINE_MAX = 16,       /* of large messages, which gain nothing by waiting */
-    BLK_TRAIL_MS = 10,           /* between messages to a replica that the quorum does not need */
-    BLK_TRAIL_BYTES = 128 << 10, /* so many are sent to it at once all the same */
-    BLK_STALL_MS_MIN = 50,       /* least patience with a block that gets no acknowledgement */
+    BLK_PIPELINE_MAX = 16, /* of large messages, which gain nothing by waiting */
+    BLK_STALL_MS_MIN = 50, /* least patience with a block that gets no acknowledgement */
     BLK_STALL_MS_MAX = 2000,
     BLK_ACK_MS_FIRST = 20, /* how long an append is assumed to take before the first one */
     BLK_TELL_MS = 2000,    /* nothing acknowledged for so long: the writer logs that, and why */
@@ -48,7 +46,6 @@ struct blk__wreplica {
     uint32_t ring_head;
     bool failed, ready;      /* ready: its server has answered */
     ch_time moved_at;        /* when it last acknowledged bytes, or had none to acknowledge */
-    ch_time sent_at;         /* of its last message with bytes */
     char said[BLK_SAID_MAX]; /* why it failed */
     const char *process;     /* for traces, as its server said; NULL: it did not */
     ch_time write_ns;
@@ -62,7 +59,6 @@ struct blk__wblock {
     uint64_t end;             /* when ended */
     size_t quorum, count;
     struct blk__wreplica replicas[BLK_REPLICAS_MAX];
-    struct blk__wreplica *trailing; /* the quorum did not need its last answer; may be NULL */
     bool ended, used, reported;
     bool draining;
     ch_time made_at, drain_since, progress_at, linger_until;

@@ -11,7 +11,7 @@ if(TARGET blockstore_core)
     SLOW_CASES a_checkpoint_of_many_blocks_ends appends_on_their_way_are_no_work_for_the_keeper)
   strata_test(sim_blockstore_loads SOURCES ${here}/test_blockstore_loads.c DEPS blk_worlds LABEL sim SEEDED * FEW_SEEDS 1)
   strata_test(sim_blockstore_reads SOURCES ${here}/test_blockstore_reads.c ${here}/test_blockstore_frozen.c
-    ${here}/test_blockstore_batches.c ${here}/test_blockstore_trailing.c DEPS blk_worlds LABEL sim)
+    ${here}/test_blockstore_batches.c DEPS blk_worlds LABEL sim)
   strata_test(sim_blockstore_coding SOURCES ${here}/test_blockstore_coding.c DEPS blk_worlds names_double LABEL sim)
   strata_test(sim_blockstore_store SOURCES ${here}/test_store.c ${here}/test_store_index.c DEPS blk_worlds LABEL sim)
   strata_test(sim_blockstore_store_model SOURCES ${here}/test_store_model.c DEPS blk_worlds LABEL sim SEEDED * FEW_SEEDS 100)
