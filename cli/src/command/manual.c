@@ -5,6 +5,8 @@
 
 #include "command.h"
 
+enum { SHORT_TEXT = 30 };
+
 struct format {
     /* The markup before and after each kind of text. */
     const char *section[2], *command[2], *paragraph[2], *flag[2], *flag_text[2], *example[2];
@@ -83,34 +85,46 @@ static const char *with_old_name(struct page *page, const char *text, const char
                     : text;
 }
 
-static void flags_put(struct page *page, const struct cli_flag *flags)
+static bool has_same(const struct cli_flag *flags, const struct cli_flag *flag)
 {
-    for (const struct cli_flag *flag = flags; flag && flag->name; flag++)
-        if (flag->about) {
-            put(page, page->format->flag, cli_flag_synopsis(flag, &page->arena), true);
-            put(page, page->format->flag_text, with_old_name(page, flag->about, flag->old_name),
-                false);
-        }
+    for (; flags && flags->name; flags++)
+        if (flags->about && strcmp(flags->name, flag->name) == 0 &&
+            strcmp(flags->about, flag->about) == 0)
+            return true;
+    return false;
 }
 
-/* A list that several subcommands share is explained at the first of them. */
-static void shared_flags_put(struct page *page, const struct cli_command *command)
+/* A flag that several subcommands share is explained at the first of them, unless its text is
+ * short. NULL: it is explained at `command`. */
+static const struct cli_command *explained_at(const struct page *page,
+                                              const struct cli_command *command,
+                                              const struct cli_flag *flag)
 {
-    const struct cli_command **first = page->all;
-    const char *names = "";
+    for (const struct cli_command **at = page->all; command && *at != command; at++)
+        if (strlen(flag->about) > SHORT_TEXT &&
+            (has_same((*at)->flags, flag) || has_same((*at)->more_flags, flag)))
+            return *at;
+    return NULL;
+}
 
-    while ((*first)->more_flags != command->more_flags)
-        first++;
-    if (*first == command || !command->more_flags) {
-        flags_put(page, command->more_flags);
-        return;
+static void flags_put(struct page *page, const struct cli_command *command,
+                      const struct cli_flag *flags)
+{
+    for (const struct cli_flag *flag = flags; flag && flag->name; flag++) {
+        if (!flag->about)
+            continue;
+        const struct cli_command *first = explained_at(page, command, flag);
+        const char *names = first ? flag->name : cli_flag_synopsis(flag, &page->arena);
+
+        while (first && flag[1].name && flag[1].about &&
+               explained_at(page, command, flag + 1) == first)
+            names = base_arena_printf(&page->arena, "%s %s", names, (++flag)->name);
+        put(page, page->format->flag, names, true);
+        put(page, page->format->flag_text,
+            first ? base_arena_printf(&page->arena, "See strata %s.", first->name)
+                  : with_old_name(page, flag->about, flag->old_name),
+            false);
     }
-    for (const struct cli_flag *flag = command->more_flags; flag->name; flag++)
-        if (flag->about)
-            names = base_arena_printf(&page->arena, "%s%s%s", names, *names ? " " : "", flag->name);
-    put(page, page->format->flag, names, true);
-    put(page, page->format->flag_text,
-        base_arena_printf(&page->arena, "See strata %s.", (*first)->name), false);
 }
 
 static void command_put(struct page *page, const struct cli_command *command)
@@ -121,8 +135,8 @@ static void command_put(struct page *page, const struct cli_command *command)
 
     put(page, page->format->command, cli_synopsis(command, &page->arena), true);
     put(page, page->format->paragraph, with_old_name(page, text, command->old_name), false);
-    flags_put(page, command->flags);
-    shared_flags_put(page, command);
+    flags_put(page, command, command->flags);
+    flags_put(page, command, command->more_flags);
     if (command->example && strcmp(command->example, command->name) != 0)
         put(page, page->format->example, command->example, true);
 }
@@ -135,7 +149,7 @@ static void page_put(const struct cli_section *table, const struct format *forma
     page.all = cli_commands_all(table, &page.arena);
     put(&page, format->paragraph, introduction, false);
     put(&page, format->paragraph, cli_directory_help, false);
-    flags_put(&page, cli_global_flags);
+    flags_put(&page, NULL, cli_global_flags);
     for (; table->title; table++) {
         put(&page, format->section, table->title, false);
         for (const struct cli_command *const *list = table->lists; *list; list++)
