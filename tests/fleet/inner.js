@@ -79,7 +79,9 @@ async function sweep(servers, folder, code, open = /^$/) {
 
 const anyOf = (...patterns) => new RegExp(`(${patterns.join('|')})$`);
 const JOIN = 'Roster/Join';
-const FOR_MACHINES = anyOf(JOIN, 'Roster/Refresh', 'History/Sum', ' (Names|BlockMaster|BlockServer|Compactor|Tabletserver|Tabletmaster|TxLayer|Placement|Indexes|Ledger|Meter|Datastore|Bigtable)/.*',
+const CARRY = 'Carrier/Carry';
+const carried = (client, name) => expect('OK', client, CARRY, { path: named(name).path }).then(reply => grpc.status[reply.code ?? 0]);
+const FOR_MACHINES = anyOf(JOIN, CARRY, 'Roster/Refresh', 'History/Sum', ' (Names|BlockMaster|BlockServer|Compactor|Tabletserver|Tabletmaster|TxLayer|Placement|Indexes|Ledger|Meter|Datastore|Bigtable)/.*',
   'Cell/(Report|WatchAssignments|ListMachines|ListTasks|Why)', 'Process/(ListTroubles|GetVersion)', 'Versions/ListVersions', 'Consensus/GetGroup',
   '(blockmaster|txserver) Consensus/(Deliver|Join)');
 
@@ -130,6 +132,10 @@ async function strangers(servers, leader) {
 async function machines(servers, leader) {
   const m4 = connect(leader, 'h4/credentials');
   await check("with a machine's certificate", () => sweep(servers, 'h4/credentials', 'PERMISSION_DENIED', FOR_MACHINES));
+  await check('a carried call has the rights of its caller', async () => {
+    assert.strictEqual(await carried(m4, 'Cell/SubmitJob'), 'PERMISSION_DENIED');
+    assert.strictEqual(await carried(m4, 'Process/GetVersion'), 'OK');
+  });
   await check('a machine speaks for itself alone, and gives itself no rights', async () => {
     for (const name of ['m2', 'm4', 'm9'])
       await expect('PERMISSION_DENIED', m4, 'Cell/Report', { machine: { name, address: '10.0.0.9', capacity: {} }, level: 99 });
@@ -153,9 +159,11 @@ async function machines(servers, leader) {
 }
 
 async function zones(servers, leader) {
-  const shared = [JOIN, 'Names/(List|Watch|GetTime)', 'TxLayer/.*', 'Placement/.*', 'txserver Consensus/(Deliver|Join|GetGroup)'];
+  const shared = [JOIN, CARRY, 'Names/(List|Watch|GetTime)', 'TxLayer/.*', 'Placement/.*', 'txserver Consensus/(Deliver|Join|GetGroup)'];
   await check("another zone's machine", () => sweep(servers, guests[0], 'PERMISSION_DENIED', anyOf(...shared)));
   await check('its administrator', () => sweep(servers, guests[1], 'PERMISSION_DENIED', anyOf(...shared, 'txserver Consensus/.*')));
+  await check('a carrier gives them no more', async () =>
+    assert.strictEqual(await carried(connect(leader, guests[0]), 'Process/GetVersion'), 'PERMISSION_DENIED'));
   await check('they see only the names that they need', async () => {
     for (const prefix of ['', '/', '/south', '/south/settings', '/south/joins'])
       await expect('PERMISSION_DENIED', connect(leader, guests[0]), 'Names/List', { prefix });

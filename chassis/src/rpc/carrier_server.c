@@ -183,6 +183,7 @@ static CH_WAITS struct base_status serve(struct ch__carrying *self, bool *end)
                BASE_OK ||
            *end;
     ch_account_enter(NULL); /* only now, so that the call's tenant has paid for its reply */
+    ch_context_set(NULL);
     return BASE_STATUS_OK;
 }
 

@@ -149,3 +149,16 @@ RPC_TEST(only_unary_methods_are_carried)
     FAILS(BASE_INVALID_ARGUMENT, status);
     cr_assert_eq(t->calls, 0u);
 }
+
+/* The first call of a method is traced, and an unknown method must not find that trace. */
+RPC_TEST(an_unknown_method_after_a_traced_call_is_refused)
+{
+    struct base_status status;
+    connect_busy(t);
+    t->client->balancer.endpoints[0]->carriers.busy_until = CH_NEVER;
+    echo_call(t, ECHO_METHOD(SAY), echo_request(t, "x"), NULL, &status);
+    OK(status);
+    cr_assert(!echo_call(t, ECHO_METHOD(MISSING), echo_request(t, "x"), NULL, &status));
+    FAILS(BASE_UNIMPLEMENTED, status);
+    cr_assert_eq(t->client->balancer.endpoints[0]->carriers.refused_until, 0);
+}
