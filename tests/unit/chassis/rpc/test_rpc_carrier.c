@@ -1,6 +1,7 @@
 /* A unary call on a carrier must behave as one that comes alone. */
 #include "chassis/usage.h"
 #include "chassis/version.h"
+#include "obs/trace_int.h"
 #include "rpc/rpc_client_int.h"
 #include "rpc/rpc_server_int.h"
 #include "rpc_echo.h"
@@ -150,13 +151,14 @@ RPC_TEST(only_unary_methods_are_carried)
     cr_assert_eq(t->calls, 0u);
 }
 
-/* The first call of a method is traced, and an unknown method must not find that trace. */
+/* An unknown method gets no context of its own, and must not find the last call's trace. */
 RPC_TEST(an_unknown_method_after_a_traced_call_is_refused)
 {
     struct base_status status;
+    static const struct ch_trace_settings settings = { .on = true, .slow = 100 * CH_S };
+    ch__trace_setup(t->env, "/cell/echo/0", &settings);
     connect_busy(t);
-    t->client->balancer.endpoints[0]->carriers.busy_until = CH_NEVER;
-    echo_call(t, ECHO_METHOD(SAY), echo_request(t, "x"), NULL, &status);
+    carried(t, echo_request(t, "x"), NULL, &status);
     OK(status);
     cr_assert(!echo_call(t, ECHO_METHOD(MISSING), echo_request(t, "x"), NULL, &status));
     FAILS(BASE_UNIMPLEMENTED, status);
