@@ -11,7 +11,7 @@
 #include "batch.h"
 #include "base/backoff.h"
 #include "chassis/trace.h"
-#include "client_chunks.h"
+#include "tablet/client_chunks.h"
 #include "chassis/rpc_client.h"
 #include "google/bigtable/admin/v2/bigtable_table_admin.strata.h"
 #include "google/bigtable/v2/bigtable.strata.h"

@@ -1,5 +1,5 @@
 /* client_chunks.c: see client_chunks.h. */
-#include "client_chunks.h"
+#include "tablet/client_chunks.h"
 
 #include "chassis/proto.h"
 #include "rowset.h"

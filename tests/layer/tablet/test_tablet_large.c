@@ -4,7 +4,7 @@
 
 #include "chassis/rpc_client.h"
 #include "chassis/sync.h"
-#include "client/client_chunks.h"
+#include "tablet/client_chunks.h"
 #include "model/ask.h"
 #include "placing/story.h"
 

@@ -5,7 +5,7 @@
 #include "chassis/rpc_client.h"
 #include "chassis/sync.h"
 #include "chassis/version.h"
-#include "client/client_chunks.h"
+#include "tablet/client_chunks.h"
 #include "placing/story.h"
 
 enum { TORN_ROWS = 4, ROUNDS = 300, COLUMNS = 3 };

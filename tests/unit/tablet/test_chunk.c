@@ -4,7 +4,7 @@
 
 #include "chassis/sim.h"
 #include "engine/chunk.h"
-#include "client/client_chunks.h"
+#include "tablet/client_chunks.h"
 #include "test.h"
 
 enum { ROWS = 40 };

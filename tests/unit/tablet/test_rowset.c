@@ -1,7 +1,7 @@
 /* Row sets become sorted, disjoint spans; a resumed read asks for exactly what is left. */
 
 #include "chassis/proto.h"
-#include "client/client_chunks.h"
+#include "tablet/client_chunks.h"
 #include "client/rowset.h"
 #include "test.h"
 

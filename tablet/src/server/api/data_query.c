@@ -1,6 +1,6 @@
 /* data_query.c: PrepareQuery and ExecuteQuery drive the state machine of sql/sql.h. Its rows come
  * from a ReadRows call to this server itself, which finds the tablets and follows their moves. */
-#include "client/client_chunks.h"
+#include "tablet/client_chunks.h"
 #include "data.h"
 #include "google/bigtable/v2/bigtable.strata.h"
 #include "google/rpc/error_details.pb-c.h"

@@ -15,7 +15,7 @@
 #include <sys/param.h>
 
 #include "chassis/version.h"
-#include "client/client_chunks.h"
+#include "tablet/client_chunks.h"
 #include "google/bigtable/v2/bigtable.strata.h"
 #include "rowsend.h"
 #include "server/store/loan.h"
