@@ -42,6 +42,7 @@ struct ch_client_options {
     const char *via; /* for a target of addresses: as in struct ch_resolved; borrowed, outlives
                         the client */
     bool carried;    /* frequent unary calls reuse streams, from feature level 4 on */
+    const char *ca;  /* with `outside`: TLS, trusting these certificates (PEM); borrowed as `via` */
 };
 /* Does not fail when the target cannot be reached: the calls do. */
 struct ch_client *ch_client_new(struct ch_env *env, const char *target,

@@ -35,6 +35,7 @@ struct ch_tchannel {
     struct ch__grpc *grpc;
     struct ch_tchannel *next, *prev; /* the env's channels, until they are freed */
     char *address, *via;
+    const char *ca; /* of an outside server with TLS */
     grpc_channel *channel;
     struct ch_tcall *calls;
     size_t bytes_max;
@@ -110,7 +111,9 @@ static void channel_create(struct ch_tchannel *channel)
         ch__grpc_arg(GRPC_ARG_MAX_RECONNECT_BACKOFF_MS, BACKOFF_MAX_MS),
         ch__grpc_arg(GRPC_ARG_DNS_MIN_TIME_BETWEEN_RESOLUTIONS_MS, RESOLVE_MS),
         ch__grpc_arg(GRPC_ARG_CLIENT_IDLE_TIMEOUT_MS, IDLE_MS),
-        ch__grpc_timeout_arg(GRPC_ARG_KEEPALIVE_TIME_MS, KEEPALIVE_MS),
+        /* Other gRPC servers close a connection that pings so often. */
+        channel->outside ? ch__grpc_arg(GRPC_ARG_KEEPALIVE_TIME_MS, INT32_MAX)
+                         : ch__grpc_timeout_arg(GRPC_ARG_KEEPALIVE_TIME_MS, KEEPALIVE_MS),
         ch__grpc_arg(GRPC_ARG_KEEPALIVE_TIMEOUT_MS, KEEPALIVE_TIMEOUT_MS),
         ch__grpc_arg(GRPC_ARG_HTTP2_MAX_PINGS_WITHOUT_DATA, 0),
         ch__grpc_arg(GRPC_ARG_HTTP2_MAX_FRAME_SIZE, FRAME_BYTES_MAX),
@@ -127,11 +130,14 @@ static void channel_create(struct ch_tchannel *channel)
     };
     size_t count = sizeof(args) / sizeof(args[0]);
     bool near = target_text(via ? proxy : address, channel->outside, target);
-    grpc_channel_args all = { via ? count : count - 2, args };
+    /* An outside server's certificate must have the name that was dialled. */
+    grpc_channel_args all = { via ? count : count - (channel->ca ? 3 : 2), args };
     grpc_channel_credentials *credentials =
         near ? NULL : ch__credentials_client(&channel->grpc->credentials);
     channel->tls = credentials != NULL;
-    if (!credentials)
+    if (channel->ca)
+        credentials = grpc_ssl_credentials_create(channel->ca, NULL, NULL, NULL);
+    else if (!credentials)
         credentials = grpc_insecure_credentials_create();
     channel->channel = grpc_channel_create(target, credentials, &all);
     grpc_channel_credentials_release(credentials);
@@ -145,14 +151,15 @@ static bool leads_to(const struct ch_tchannel *channel, const char *host)
            channel->address[len] == ':';
 }
 
-struct ch_tchannel *ch__grpc_channel_new(struct ch_env *env, const char *address, const char *via,
-                                         bool outside, size_t message_bytes_max)
+static struct ch_tchannel *channel_new(struct ch_env *env, const char *address, const char *via,
+                                       bool outside, const char *ca, size_t message_bytes_max)
 {
     struct ch_tchannel *channel = base_calloc(1, sizeof(*channel));
     struct ch__grpc *grpc = channel->grpc = ch__grpc_of(env);
     channel->address = base_strdup(address);
     channel->via = via ? base_strdup(via) : NULL;
     channel->outside = outside;
+    channel->ca = ca;
     channel->bytes_max = message_bytes_max;
     channel->watch.run = watch_run;
     channel_create(channel);
@@ -165,6 +172,18 @@ struct ch_tchannel *ch__grpc_channel_new(struct ch_env *env, const char *address
     ch_env_hold(env);
     watch_start(channel);
     return channel;
+}
+
+struct ch_tchannel *ch__grpc_channel_new(struct ch_env *env, const char *address, const char *via,
+                                         bool outside, size_t message_bytes_max)
+{
+    return channel_new(env, address, via, outside, NULL, message_bytes_max);
+}
+
+struct ch_tchannel *ch__grpc_channel_new_tls(struct ch_env *env, const char *address,
+                                             const char *ca, size_t message_bytes_max)
+{
+    return channel_new(env, address, NULL, true, ca, message_bytes_max);
 }
 
 void ch__grpc_channel_free(struct ch_tchannel *channel)
