@@ -1,0 +1,31 @@
+/* bigtable.h: the tables of a Bigtable instance, and their schemas. */
+#ifndef CLI_COPY_BIGTABLE_H
+#define CLI_COPY_BIGTABLE_H
+
+#include "copy.h"
+#include "google/bigtable/admin/v2/bigtable_table_admin.strata.h"
+
+typedef Google__Bigtable__Admin__V2__ColumnFamily copy_family;
+
+/* The `schema` of a set. */
+struct copy_table {
+    Google__Bigtable__Admin__V2__Table *source, *target; /* NULL: the target lacks it */
+    ProtobufCBinaryData name;                            /* with its project and instance */
+};
+
+/* ---- bigtable_schema.c ---- */
+struct base_status copy_bigtable_survey(struct copy *copy) CH_WAITS BASE_MUST_CHECK;
+struct base_status copy_bigtable_schema(struct copy *copy) CH_WAITS BASE_MUST_CHECK;
+/* NULL: the table has no such family. */
+const copy_family *copy_family_find(const Google__Bigtable__Admin__V2__Table *table,
+                                    struct base_bytes name);
+/* Says which aggregate a family keeps. 0: none, or `family` is NULL. */
+int copy_family_aggregate(const copy_family *family);
+
+/* ---- bigtable.c ---- */
+/* The source's sample of row keys, in order, and the table's size. */
+struct base_status copy_bigtable_samples(struct copy *copy, const struct copy_set *set,
+                                         struct base_arena *arena, struct base_bytes **keys,
+                                         size_t *count, uint64_t *bytes) CH_WAITS BASE_MUST_CHECK;
+
+#endif

@@ -1,0 +1,140 @@
+/* command.c: the flags of `strata copy`. See copy.h. */
+#include <ctype.h>
+#include <stdlib.h>
+
+#include "copy.h"
+
+enum { PARALLEL_DEFAULT = 8, PARALLEL_MAX = 64, HOST_BYTES_MAX = 100 };
+
+static bool is_address(const char *text)
+{
+    const char *colon = strrchr(text, ':');
+    char *end;
+
+    if (!colon || colon == text || colon - text > HOST_BYTES_MAX || !isdigit((uint8_t)colon[1]))
+        return false;
+    for (const char *at = text; at < colon; at++)
+        if (!isalnum((uint8_t)*at) && !strchr(*text == '[' ? "[]:." : "._-", *at))
+            return false;
+    long port = strtol(colon + 1, &end, 10);
+
+    return !*end && port > 0 && port <= UINT16_MAX;
+}
+
+static const char *text_of(const struct cli_args *args, const char *flag, const char *fallback)
+{
+    return cli_takes(args, flag) ? cli_text(args, flag, fallback) : fallback;
+}
+
+/* Returns the exit code. */
+static int flags_read(struct copy *copy, const struct cli_args *args)
+{
+    struct base_arena *arena = &copy->cli->arena;
+    const char *list = copy->api == &copy_datastore ? "--kinds" : "--tables";
+    const char *names = cli_text(args, list, NULL);
+    bool check = cli_has(args, "--check"), verify = cli_has(args, "--verify");
+
+    copy->mode = verify ? COPY_VERIFY : check ? COPY_CHECK : COPY_WRITE;
+    copy->project = cli_text(args, "--project", "");
+    copy->instance = text_of(args, "--instance", "");
+    copy->database = text_of(args, "--database", "");
+    if (strcmp(copy->database, "(default)") == 0)
+        copy->database = "";
+    copy->name_space = text_of(args, "--namespace", NULL);
+    copy->changed = text_of(args, "--changed", NULL);
+    copy->rate = cli_number(args, "--rate", 0);
+    copy->parallel = cli_number(args, "--parallel", PARALLEL_DEFAULT);
+    copy->overwrite = cli_has(args, "--overwrite");
+    copy->follow = cli_has(args, "--follow");
+    copy->catch_up = copy->follow || cli_has(args, "--catch-up");
+    for (char *rest = names ? base_arena_strdup(arena, names) : NULL; rest;) {
+        BASE_GROW(arena, copy->names, copy->name_count);
+        if (!*(copy->names[copy->name_count++] = strsep(&rest, ",")))
+            return cli_usage(args, "%s has an empty name", list);
+    }
+    copy->identity =
+        base_arena_printf(arena, "%s\n%s\n%s\n%s%s\n%s\n%s", copy->source.address,
+                          copy->target.address, copy->project, copy->database, copy->instance,
+                          copy->name_space ? copy->name_space : "*", names ? names : "");
+    if (!is_address(copy->source.address) || !is_address(copy->target.address))
+        return cli_usage(args, "--from and --to take HOST:PORT, such as localhost:8081");
+    if (strcmp(copy->source.address, copy->target.address) == 0)
+        return cli_usage(args, "--from and --to are the same");
+    if (verify && (check || copy->overwrite || copy->catch_up))
+        return cli_usage(args, "--verify excludes --check, --overwrite, --catch-up and --follow");
+    if (copy->changed && !*copy->changed)
+        return cli_usage(args, "--changed needs the name of a property");
+    return CLI_OK;
+}
+
+static CH_WAITS int copy_command(struct cli *cli, const struct cli_args *args)
+{
+    struct copy copy = {
+        .cli = cli,
+        .api = cli_takes(args, "--instance") ? &copy_bigtable : &copy_datastore,
+        .source = { cli, true, cli_text(args, "--from", ""), cli_text(args, "--from-ca", NULL),
+                    cli_text(args, "--from-key", NULL) },
+        .target = { cli, false, cli_text(args, "--to", ""), cli_text(args, "--to-ca", NULL),
+                    cli_text(args, "--to-key", NULL) },
+    };
+    int failed = flags_read(&copy, args);
+
+    if (failed)
+        return failed;
+    struct base_status status = copy_side_open(&copy.source);
+
+    if (!base_failed(status))
+        status = copy_side_open(&copy.target);
+    if (!base_failed(status))
+        status = copy_run(&copy);
+    if (base_failed(status) && ch_cancelled()) {
+        base_status_free(&status);
+        status = base_status_make(BASE_CANCELLED, "interrupted%s",
+                                  copy.mode == COPY_WRITE ? "; the same command resumes" : "");
+    }
+    copy_side_close(&copy.source);
+    copy_side_close(&copy.target);
+    copy_state_reset(&copy);
+    HASH_CLEAR(hh, copy.sets);
+    base_arena_free(&copy.pass);
+    fflush(stdout);
+    return cli_exit(cli, status);
+}
+
+static const struct cli_flag common_flags[] = {
+    { "--from", CLI_TEXT, "HOST:PORT", "The source, which is only read.", .required = true },
+    { "--to", CLI_TEXT, "HOST:PORT", "The target.", .required = true },
+    { "--project", CLI_TEXT, "ID", "The project, on both sides.", .required = true },
+    { "--from-key", CLI_PATH, "FILE", "Use TLS and this service-account key." },
+    { "--from-ca", CLI_PATH, "FILE", "Use TLS and this CA, not the system's." },
+    { "--to-key", CLI_PATH, "FILE", "As --from-key." },
+    { "--to-ca", CLI_PATH, "FILE", "As --from-ca." },
+    { "--check", CLI_SWITCH, NULL, "Only say what would not carry over." },
+    { "--verify", CLI_SWITCH, NULL, "Only compare, and fail if anything differs." },
+    { "--overwrite", CLI_SWITCH, NULL, "Replace and delete the target's data." },
+    { "--catch-up", CLI_SWITCH, NULL, "Then copy the changes since, once." },
+    { "--follow", CLI_SWITCH, NULL, "Keep catching up until interrupted." },
+    { "--rate", CLI_NUMBER, "N", "Read at most N entities or rows a second.", 1, INT32_MAX },
+    { "--parallel", CLI_NUMBER, "N", "Ranges at a time. The default is 8.", 1, PARALLEL_MAX },
+    { 0 },
+};
+
+const struct cli_command cli_copy_commands[] = {
+    { "copy", NULL, "Copy data between clusters, emulators and Google's services",
+      .details = "A copy resumes from its strata-copy-*.state in the current directory." },
+    { "copy datastore", NULL, "Copy a database's entities, indexes and settings",
+      "copy datastore --from old:8081 --to new:8081 --project shop", copy_command, CLI_ALL_ZONES,
+      CLI_FLAGS({ "--database", CLI_TEXT, "ID", "The database, if not the default one." },
+                { "--namespace", CLI_TEXT, "NAME", "Only this namespace." },
+                { "--kinds", CLI_TEXT, "A,B", "Only these kinds." },
+                { "--changed", CLI_TEXT, "PROPERTY",
+                  "Catch up by this indexed timestamp, which every write sets." }),
+      common_flags },
+    { "copy bigtable", NULL, "Copy an instance's tables",
+      "copy bigtable --from old:8086 --to new:8086 --project shop --instance main", copy_command,
+      CLI_ALL_ZONES,
+      CLI_FLAGS({ "--instance", CLI_TEXT, "ID", "The instance, on both sides.", .required = true },
+                { "--tables", CLI_TEXT, "A,B", "Only these tables." }),
+      common_flags },
+    { 0 },
+};

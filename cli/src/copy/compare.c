@@ -1,0 +1,252 @@
+/* compare.c: the merge join of the source and the target. See copy.h. */
+#include <stdlib.h>
+
+#include "copy.h"
+
+enum { PAGE_BYTES = 1 << 20, FIRST_PAGE_ITEMS = 50, PAGES_A_SECOND = 10 };
+
+struct cursor {
+    struct copy_side *side;
+    struct copy_query rest;
+    struct base_buf after;
+    struct copy_page page;
+    size_t at;
+    bool ended; /* no page follows */
+};
+
+struct join {
+    struct copy *copy;
+    struct copy_range *range; /* NULL for a list of keys */
+    struct cursor source, target;
+    /* Differences go here, if it is not NULL, and both sides are read again before they count. */
+    struct copy_keys *suspects;
+    struct copy_item writes[COPY_PAGE_ITEMS]; /* they point into the pages */
+    size_t write_count, write_bytes;
+    struct base_bytes handled; /* the last key since the last flush */
+    uint64_t read, progress;   /* since the last flush */
+    struct base_arena scratch;
+};
+
+/* ---- reading ---- */
+
+void copy_page_add(struct copy_page *page, struct copy_item item)
+{
+    page->last = item.key;
+    page->bytes += item.bytes;
+    if (!item.value)
+        return;
+    BASE_GROW(&page->arena, page->items, page->count);
+    page->items[page->count++] = item;
+}
+
+/* Reserves the time for `count` items, and waits for its beginning. */
+static CH_WAITS struct base_status rate_wait(struct copy *copy, size_t count)
+{
+    ch_time turn = MAX(copy->next_read, ch_now(copy->cli->env));
+
+    copy->next_read = turn + (ch_time)count * CH_S / copy->rate;
+    if (ch_sleep_until(copy->cli->env, turn) == CH_CANCELLED)
+        return base_status_make(BASE_CANCELLED, "interrupted");
+    return BASE_STATUS_OK;
+}
+
+/* The join deletes what it does not find in its place, so it must not trust a server's order. */
+static struct base_status order_check(const struct cursor *cursor)
+{
+    struct base_bytes before = cursor->rest.after;
+
+    for (size_t i = 0; i < cursor->page.count; before = cursor->page.items[i++].key)
+        if (base_bytes_cmp(before, cursor->page.items[i].key) >= 0)
+            return base_status_make(BASE_INTERNAL, "%s returns keys out of order",
+                                    cursor->side->address);
+    return BASE_STATUS_OK;
+}
+
+static CH_WAITS struct base_status page_next(struct copy *copy, struct cursor *cursor)
+{
+    struct copy_query *rest = &cursor->rest, query = *rest;
+    struct copy_page *page = &cursor->page;
+    bool limited = copy->rate && cursor->side->is_source;
+
+    base_arena_reset(&page->arena);
+    *page = (struct copy_page){ .arena = page->arena };
+    cursor->at = 0;
+    if (limited)
+        query.limit = MIN(query.limit, (size_t)(copy->rate / PAGES_A_SECOND) + 1);
+    if (query.key_count)
+        query.limit = query.key_count = MIN(query.key_count, query.limit);
+    if (limited)
+        BASE_TRY(rate_wait(copy, query.limit));
+    BASE_TRY(copy->api->read(copy, cursor->side, &query, page));
+    BASE_TRY(order_check(cursor));
+    if (limited && page->count < query.limit)
+        copy->next_read -= (ch_time)(query.limit - page->count) * CH_S / copy->rate;
+    if (page->count)
+        rest->limit = MIN(PAGE_BYTES / (page->bytes / page->count + 1) + 1, COPY_PAGE_ITEMS);
+    base_buf_set(&cursor->after,
+                 query.key_count && !page->more ? query.keys[query.key_count - 1] : page->last);
+    rest->after = base_buf_bytes(&cursor->after);
+    for (; rest->key_count && base_bytes_cmp(*rest->keys, rest->after) <= 0; rest->keys++)
+        rest->key_count--;
+    cursor->ended = query.key_count ? rest->key_count == 0
+                                    : !page->more || base_bytes_eq(rest->after, rest->last);
+    return BASE_STATUS_OK;
+}
+
+/* ---- the join ---- */
+
+static CH_WAITS struct base_status flush(struct join *join)
+{
+    struct copy *copy = join->copy;
+
+    if (join->write_count)
+        BASE_TRY(copy->api->write(copy, join->source.rest.set, join->writes, join->write_count,
+                                  &join->scratch));
+    for (size_t i = 0; i < join->write_count; i++)
+        ++*(join->writes[i].value ? &copy->written : &copy->deleted);
+    if (join->range && join->handled.len) {
+        base_buf_set(&join->range->after, join->handled);
+        copy->read += join->read;
+        copy->progress += join->progress;
+    }
+    join->write_count = join->write_bytes = join->handled.len = join->read = join->progress = 0;
+    base_arena_reset(&join->scratch);
+    return BASE_STATUS_OK;
+}
+
+/* One of the items may be NULL. */
+static CH_WAITS struct base_status pair_handle(struct join *join, const struct copy_item *from,
+                                               const struct copy_item *to)
+{
+    struct copy *copy = join->copy;
+    struct base_bytes key = from ? from->key : to->key;
+    struct copy_item write = from ? *from : (struct copy_item){ key, NULL, key.len };
+
+    if (from && to && (join->source.rest.keys_only || copy->api->equal(from->value, to->value)))
+        return BASE_STATUS_OK;
+    if (join->suspects)
+        return copy_keys_add(copy, join->suspects, key);
+    if (copy->mode == COPY_VERIFY) {
+        copy_difference(copy,
+                        !from ? "only in the target"
+                        : !to ? "only in the source"
+                              : "differs",
+                        copy->api->key_text(&join->scratch, join->source.rest.set, key));
+        return BASE_STATUS_OK;
+    }
+    if (join->write_count == COPY_PAGE_ITEMS || join->write_bytes > 2 * (size_t)PAGE_BYTES)
+        BASE_TRY(flush(join));
+    write.replaces = to != NULL;
+    join->writes[join->write_count++] = write;
+    join->write_bytes += write.bytes;
+    return BASE_STATUS_OK;
+}
+
+/* *item is NULL at the end. */
+static CH_WAITS struct base_status peek(struct join *join, struct cursor *cursor,
+                                        const struct copy_item **item)
+{
+    while (cursor->at == cursor->page.count && !cursor->ended) {
+        BASE_TRY(flush(join));
+        BASE_TRY(page_next(join->copy, cursor));
+    }
+    *item = cursor->at < cursor->page.count ? &cursor->page.items[cursor->at] : NULL;
+    return BASE_STATUS_OK;
+}
+
+static CH_WAITS struct base_status merge(struct join *join)
+{
+    for (;;) {
+        const struct copy_item *from, *to;
+
+        BASE_TRY(peek(join, &join->source, &from));
+        BASE_TRY(peek(join, &join->target, &to));
+        if (!from && !to)
+            return flush(join);
+        int order = !to ? -1 : !from ? 1 : base_bytes_cmp(from->key, to->key);
+
+        BASE_TRY(pair_handle(join, order <= 0 ? from : NULL, order >= 0 ? to : NULL));
+        join->handled = order <= 0 ? from->key : to->key;
+        join->target.at += order >= 0;
+        if (order > 0)
+            continue;
+        join->source.at++;
+        join->read++;
+        join->progress += join->copy->api->progress_in_bytes ? from->bytes : 1;
+    }
+}
+
+static CH_WAITS struct base_status join_run(struct copy *copy, struct copy_query query,
+                                            struct copy_range *range, struct copy_keys *suspects)
+{
+    struct join join = { .copy = copy,
+                         .range = range,
+                         .source = { &copy->source, query },
+                         .target = { &copy->target, query, .ended = query.set->target_lacks },
+                         .suspects = suspects };
+    struct cursor *both[] = { &join.source, &join.target };
+
+    for (int i = 0; i < 2; i++) { /* The range's own bound moves. */
+        base_buf_set(&both[i]->after, query.after);
+        both[i]->rest.after = base_buf_bytes(&both[i]->after);
+    }
+    struct base_status status = merge(&join);
+
+    for (int i = 0; i < 2; i++) {
+        base_buf_free(&both[i]->after);
+        base_arena_free(&both[i]->page.arena);
+    }
+    base_arena_free(&join.scratch);
+    return status;
+}
+
+/* --verify reads a difference twice, because an item may expire between the two sides' reads. */
+struct base_status copy_range_compare(struct copy *copy, struct copy_range *range)
+{
+    struct copy_query query = { range->set, base_buf_bytes(&range->after),
+                                base_buf_bytes(&range->last), .keys_only = range->keys_only,
+                                .limit = FIRST_PAGE_ITEMS };
+    struct copy_keys suspects = { range->set };
+    bool twice = range->keys_only || copy->mode == COPY_VERIFY;
+
+    if (!query.last.len || !base_bytes_eq(query.after, query.last))
+        BASE_TRY(
+            copy_keys_end(copy, &suspects, join_run(copy, query, range, twice ? &suspects : NULL)));
+    range->done = true;
+    return BASE_STATUS_OK;
+}
+
+/* ---- lists of keys ---- */
+
+size_t copy_keys_sort(struct base_bytes *keys, size_t count)
+{
+    size_t kept = 0;
+
+    if (count)
+        qsort(keys, count, sizeof(*keys), base_bytes_order);
+    for (size_t i = 0; i < count; i++)
+        if (kept == 0 || !base_bytes_eq(keys[kept - 1], keys[i]))
+            keys[kept++] = keys[i];
+    return kept;
+}
+
+struct base_status copy_keys_end(struct copy *copy, struct copy_keys *keys,
+                                 struct base_status status)
+{
+    struct copy_query query = { keys->set, .keys = keys->keys,
+                                .key_count = copy_keys_sort(keys->keys, keys->count),
+                                .limit = FIRST_PAGE_ITEMS };
+
+    if (!base_failed(status) && query.key_count)
+        status = join_run(copy, query, NULL, NULL);
+    base_arena_free(&keys->arena);
+    keys->count = 0;
+    return status;
+}
+
+struct base_status copy_keys_add(struct copy *copy, struct copy_keys *keys, struct base_bytes key)
+{
+    keys->keys[keys->count++] = base_bytes_dup(&keys->arena, key);
+    return keys->count < COPY_PAGE_ITEMS ? BASE_STATUS_OK
+                                         : copy_keys_end(copy, keys, BASE_STATUS_OK);
+}

@@ -1,0 +1,173 @@
+/* copy.h: what the files of `strata copy` share.
+ *
+ * Both APIs are seen as *sets* (tables, or the kinds of namespaces) of *items* (rows or entities)
+ * in the order of their keys. All work is one merge join of the two sides over a range or a list
+ * of keys (compare.c). A copy writes the differences to the target, and --verify prints them.
+ * Catching up finds the keys that have changed, and compares those. So any work can be repeated
+ * after a kill, and no change is ever replayed. */
+#ifndef CLI_COPY_H
+#define CLI_COPY_H
+
+#include <sys/param.h>
+#include <uthash.h>
+
+#include "side.h"
+
+enum { COPY_PAGE_ITEMS = 500, COPY_SETS_MAX = 100000 };
+
+/* Appends to a repeated field that began empty, and returns the item. */
+#define COPY_APPEND(arena, message, field, item)               \
+    (BASE_GROW(arena, (message)->field, (message)->n_##field), \
+     (message)->field[(message)->n_##field++] = (item))
+
+/* The keys after `after`, up to and including `last`. An empty bound is no bound. */
+struct copy_range {
+    struct copy_set *set;
+    struct base_buf after, last;
+    bool keys_only; /* look only for items that one side lacks */
+    bool done;
+};
+
+struct copy_set {
+    struct base_bytes space, name; /* a table has no namespace */
+    const char *label;             /* for people */
+    /* These are as the latest survey found them. */
+    bool listed;
+    bool target_lacks;  /* it cannot even be read there */
+    bool changes_kept;  /* the source can tell later what changes from now on */
+    const void *schema; /* the API's own; in the pass's arena */
+    /* The state file has these. */
+    int64_t since_us; /* the target has all earlier changes, once the ranges are done; 0: unknown */
+    struct copy_range *ranges;
+    size_t range_count;
+
+    int64_t next_since_us;
+    bool warned;
+    UT_hash_handle hh;
+};
+
+struct copy_item {
+    struct base_bytes key; /* never empty */
+    void *value;           /* the API's own; NULL in a write deletes the item */
+    size_t bytes;
+    bool replaces; /* in a write: the target has the key */
+};
+
+struct copy_query {
+    const struct copy_set *set;
+    struct base_bytes after, last;
+    const struct base_bytes *keys; /* if there are some, they replace the range; sorted */
+    size_t key_count;
+    bool keys_only;
+    size_t limit;
+};
+struct copy_page {
+    struct base_arena arena;
+    struct copy_item *items; /* sorted; without those that have expired */
+    size_t count, bytes;
+    struct base_bytes last; /* the last key that was read, even if its item has expired */
+    bool more;
+};
+
+/* Keys that are to be compared. A zeroed one with `set` is empty. */
+struct copy_keys {
+    struct copy_set *set;
+    struct base_arena arena;
+    struct base_bytes keys[COPY_PAGE_ITEMS];
+    size_t count;
+};
+
+struct copy;
+struct copy_api {
+    const char *name, *items; /* "datastore", "entities" */
+    bool progress_in_bytes;
+    bool changes_have_deletions;
+    /* Lists the sets, and names what does not carry over. It changes nothing. */
+    struct base_status (*survey)(struct copy *copy) CH_WAITS_SLOT;
+    /* Offers copy_schema_step each change that the target's schema needs. */
+    struct base_status (*schema)(struct copy *copy) CH_WAITS_SLOT;
+    /* Finds keys, in any order, that cut the set into about so many ranges. */
+    struct base_status (*split)(struct copy *copy, const struct copy_set *set, size_t ranges,
+                                struct base_arena *arena, struct base_bytes **keys,
+                                size_t *count) CH_WAITS_SLOT;
+    struct base_status (*read)(struct copy *copy, struct copy_side *side,
+                               const struct copy_query *query,
+                               struct copy_page *page) CH_WAITS_SLOT;
+    struct base_status (*write)(struct copy *copy, const struct copy_set *set,
+                                const struct copy_item *items, size_t count,
+                                struct base_arena *arena) CH_WAITS_SLOT;
+    /* Adds to `keys` all that have changed from the set's since_us until the pass began. It leaves
+     * *found false if the source cannot tell. */
+    struct base_status (*changes)(struct copy *copy, struct copy_keys *keys,
+                                  bool *found) CH_WAITS_SLOT;
+    bool (*equal)(void *a, void *b);
+    const char *(*key_text)(struct base_arena *arena, const struct copy_set *set,
+                            struct base_bytes key);
+};
+extern const struct copy_api copy_datastore, copy_bigtable;
+
+struct copy {
+    struct cli *cli;
+    const struct copy_api *api;
+    struct copy_side source, target;
+    /* The flags. */
+    enum { COPY_WRITE, COPY_CHECK, COPY_VERIFY } mode;
+    const char *project, *database, *instance;
+    const char *name_space; /* NULL: all */
+    const char *changed;    /* the property with the time of an entity's last write, or NULL */
+    char **names;           /* of the chosen kinds or tables */
+    size_t name_count;      /* 0: all */
+    int64_t rate, parallel;
+    bool overwrite, catch_up, follow;
+    /* The state file. */
+    const char *identity, *state_path;
+    struct copy_set *sets; /* a hash table */
+    bool complete;         /* the first pass is over */
+    uint64_t progress;
+    /* The running pass. */
+    struct base_arena pass;
+    bool surveyed; /* this command has printed its notes */
+    int64_t began_us;
+    uint64_t total; /* of the progress; 0: not known */
+    uint64_t read, written, deleted, differences;
+    ch_time next_read; /* by the rate limit */
+};
+
+/* ---- passes.c ---- */
+struct base_status copy_run(struct copy *copy) CH_WAITS BASE_MUST_CHECK;
+/* Prints a note of the check, in the first survey only. */
+void copy_note(const struct copy *copy, const char *fmt, ...) BASE_PRINTF(2, 3);
+/* Prints what the target's schema lacks. Returns true if the caller is to add it. */
+bool copy_schema_step(struct copy *copy, const char *what);
+/* Prints a difference that a copy does not remove. */
+void copy_difference(struct copy *copy, const char *how, const char *what);
+
+/* ---- compare.c ---- */
+/* Advances the range's `after` as it goes. */
+struct base_status copy_range_compare(struct copy *copy,
+                                      struct copy_range *range) CH_WAITS BASE_MUST_CHECK;
+/* _add compares the keys when there are enough, and _end compares the rest unless `status` is a
+ * failure. _end frees them. */
+struct base_status copy_keys_add(struct copy *copy, struct copy_keys *keys,
+                                 struct base_bytes key) CH_WAITS BASE_MUST_CHECK;
+struct base_status copy_keys_end(struct copy *copy, struct copy_keys *keys,
+                                 struct base_status status) CH_WAITS BASE_MUST_CHECK;
+/* Sorts keys, and returns how many remain without duplicates. */
+size_t copy_keys_sort(struct base_bytes *keys, size_t count);
+/* Takes an item that was read. Its key is in the page's arena. A NULL value has expired. */
+void copy_page_add(struct copy_page *page, struct copy_item item);
+
+/* ---- state.c ---- */
+/* Finds or adds a set. */
+struct base_status copy_set_get(struct copy *copy, struct base_bytes space, struct base_bytes name,
+                                struct copy_set **set) BASE_MUST_CHECK;
+/* Replaces the set's ranges with those between these sorted keys. */
+void copy_set_cut(struct copy_set *set, const struct base_bytes *keys, size_t count);
+void copy_set_clear(struct copy_set *set);
+/* Sets state_path, which depends on `identity`. */
+struct base_status copy_state_load(struct copy *copy, bool *found) CH_WAITS BASE_MUST_CHECK;
+struct base_status copy_state_save(struct copy *copy) CH_WAITS BASE_MUST_CHECK;
+/* Forgets all progress, and keeps the sets. */
+void copy_state_reset(struct copy *copy);
+
+#endif

@@ -1,0 +1,498 @@
+/* datastore.c: entities as the items of a copy. A set is a kind in a namespace. An item's key is
+ * the ordered form of the entity's path (entity/rows.h), and its value is the Entity message. */
+#include "datastore.h"
+
+#include <stdlib.h>
+
+#include "entity/key_text.h"
+#include "entity/rows.h"
+
+#define PB(Type) Google__Datastore__V1__##Type
+#define METHOD(NAME) \
+    &google__datastore__v1__datastore__service.methods[GOOGLE__DATASTORE__V1__DATASTORE__##NAME]
+#define KEY "__key__"
+
+enum {
+    SAMPLES_A_RANGE = 16,
+    SAMPLES_MIN = 8,   /* a kind with fewer is too small to cut */
+    LOOKUP_KEYS = 100, /* bounds a page of large entities */
+    YEAR_2000_S = 946684800
+};
+
+/* ---- queries ---- */
+
+static qry_partition *partition_of(const struct copy *copy, struct base_bytes space,
+                                   struct base_arena *arena)
+{
+    qry_partition *partition = DS_NEW(arena, PartitionId, partition_id);
+
+    partition->project_id = ch_data_str(copy->project);
+    partition->database_id = ch_data_str(copy->database);
+    partition->namespace_id = ch_data_of(space);
+    return partition;
+}
+
+static qry_key *key_of(struct base_bytes path, const qry_partition *partition,
+                       struct base_arena *arena)
+{
+    qry_key *key;
+    bool good = qry_take_path(path, partition, arena, &key);
+
+    BASE_ASSERT(good);
+    return key;
+}
+
+static struct base_bytes path_of(const qry_key *key, struct base_arena *arena)
+{
+    struct base_buf path = { 0 };
+
+    qry_put_path(&path, key);
+    return base_buf_keep(arena, &path);
+}
+
+static PB(PropertyReference) * property_named(const char *name, struct base_arena *arena)
+{
+    PB(PropertyReference) *property = DS_NEW(arena, PropertyReference, property_reference);
+
+    property->name = ch_data_str(name);
+    return property;
+}
+
+/* `order` may be NULL. */
+static PB(RunQueryRequest)
+    query_new(const struct copy *copy, struct base_bytes space, struct base_bytes kind,
+              const char *order, bool keys_only, size_t limit, struct base_arena *arena)
+{
+    PB(RunQueryRequest) request = GOOGLE__DATASTORE__V1__RUN_QUERY_REQUEST__INIT;
+    qry_query_proto *query = request.query = DS_NEW(arena, Query, query);
+
+    request.query_type_case = GOOGLE__DATASTORE__V1__RUN_QUERY_REQUEST__QUERY_TYPE_QUERY;
+    request.partition_id = partition_of(copy, space, arena);
+    request.project_id = request.partition_id->project_id;
+    request.database_id = request.partition_id->database_id;
+    COPY_APPEND(arena, query, kind, DS_NEW(arena, KindExpression, kind_expression))->name =
+        ch_data_of(kind);
+    if (keys_only)
+        COPY_APPEND(arena, query, projection, DS_NEW(arena, Projection, projection))->property =
+            property_named(KEY, arena);
+    if (order) {
+        COPY_APPEND(arena, query, order, DS_NEW(arena, PropertyOrder, property_order))->property =
+            property_named(order, arena);
+        query->order[0]->direction = GOOGLE__DATASTORE__V1__PROPERTY_ORDER__DIRECTION__ASCENDING;
+    }
+    query->limit = CH_MESSAGE(arena, Google__Protobuf__Int32Value, google__protobuf__int32_value);
+    query->limit->value = (int32_t)limit;
+    return request;
+}
+
+/* Returns the filter's value, which is to be filled in. */
+static qry_value *filter_add(qry_query_proto *query, const char *name, int operator, int type,
+                             struct base_arena *arena)
+{
+    qry_filter *filter = DS_NEW(arena, Filter, filter);
+
+    if (!query->filter) {
+        query->filter = DS_NEW(arena, Filter, filter);
+        query->filter->filter_type_case =
+            GOOGLE__DATASTORE__V1__FILTER__FILTER_TYPE_COMPOSITE_FILTER;
+        query->filter->composite_filter = DS_NEW(arena, CompositeFilter, composite_filter);
+        query->filter->composite_filter->op =
+            GOOGLE__DATASTORE__V1__COMPOSITE_FILTER__OPERATOR__AND;
+    }
+    COPY_APPEND(arena, query->filter->composite_filter, filters, filter);
+    filter->filter_type_case = GOOGLE__DATASTORE__V1__FILTER__FILTER_TYPE_PROPERTY_FILTER;
+    filter->property_filter = DS_NEW(arena, PropertyFilter, property_filter);
+    filter->property_filter->property = property_named(name, arena);
+    filter->property_filter->op = operator;
+    return filter->property_filter->value = qry_value_new(arena, type);
+}
+
+static bool has_whole_key(const qry_result *result)
+{
+    const qry_key *key = result->entity ? result->entity->key : NULL;
+
+    for (size_t i = 0; key && i < key->n_path; i++)
+        if (!key->path[i]->kind.len || !key->path[i]->id_type_case)
+            return false;
+    return key && key->n_path > 0 && key->n_path <= QRY_PATH_ELEMENTS_MAX;
+}
+
+static struct base_status results_check(const struct copy_side *side, qry_result **results,
+                                        size_t count)
+{
+    for (size_t i = 0; i < count; i++)
+        if (!has_whole_key(results[i]))
+            return base_status_make(BASE_INTERNAL, "%s returns an entity without a key",
+                                    side->address);
+    return BASE_STATUS_OK;
+}
+
+/* Gets the next batch that has results, or the last one, and moves the request behind it. Google's
+ * emulator always says that more may follow the limit, so an empty batch ends a query too. */
+static CH_WAITS struct base_status batch_next(struct copy_side *side, PB(RunQueryRequest) * request,
+                                              struct base_arena *arena, const qry_batch **out,
+                                              bool *more)
+{
+    for (;;) {
+        PB(RunQueryResponse) * reply;
+
+        BASE_TRY(copy_call(side, METHOD(RUN_QUERY), request, arena, &reply));
+        const qry_batch *batch = *out = reply->batch;
+
+        if (!batch)
+            return base_status_make(BASE_INTERNAL, "%s returns no batch", side->address);
+        request->query->start_cursor = batch->end_cursor;
+        *more = batch->n_entity_results && batch->more_results != MORE(NO_MORE_RESULTS);
+        if (batch->n_entity_results || batch->more_results != MORE(NOT_FINISHED))
+            return results_check(side, batch->entity_results, batch->n_entity_results);
+    }
+}
+
+/* ---- the survey ---- */
+
+/* The names in a metadata kind, in the pass's arena. The default namespace has an id. */
+static CH_WAITS struct base_status names_list(struct copy *copy, struct copy_side *side,
+                                              struct base_bytes space, const char *kind,
+                                              struct base_bytes **names, size_t *count)
+{
+    PB(RunQueryRequest)
+    request =
+        query_new(copy, space, base_bytes_str(kind), NULL, true, COPY_PAGE_ITEMS, &copy->pass);
+
+    for (bool more = true; more && *count <= COPY_SETS_MAX;) {
+        const qry_batch *batch;
+        struct base_status status = batch_next(side, &request, &copy->pass, &batch, &more);
+
+        if (status.code == BASE_INVALID_ARGUMENT || status.code == BASE_UNIMPLEMENTED)
+            return base_status_wrap(status, "cannot list %s; --namespace and --kinds avoid that",
+                                    kind);
+        BASE_TRY(status);
+        for (size_t i = 0; i < batch->n_entity_results; i++) {
+            const qry_path_element *element = batch->entity_results[i]->entity->key->path[0];
+
+            BASE_GROW(&copy->pass, *names, *count);
+            (*names)[(*count)++] = element->id_type_case == ELEMENT(NAME)
+                                       ? ch_bytes_of(element->name)
+                                       : BASE_BYTES_EMPTY;
+        }
+    }
+    if (*count > COPY_SETS_MAX)
+        return base_status_make(BASE_FAILED_PRECONDITION,
+                                "%s has more than %d names; choose with --namespace and --kinds",
+                                kind, COPY_SETS_MAX);
+    return BASE_STATUS_OK;
+}
+
+static bool is_reserved(struct base_bytes name)
+{
+    return name.len >= 4 && memcmp(name.data, "__", 2) == 0 &&
+           memcmp(name.data + name.len - 2, "__", 2) == 0;
+}
+
+static CH_WAITS struct base_status kinds_list(struct copy *copy, struct copy_side *side,
+                                              struct base_bytes space)
+{
+    struct base_bytes *kinds = NULL;
+    size_t count = copy->name_count;
+
+    if (!count)
+        BASE_TRY(names_list(copy, side, space, "__kind__", &kinds, &count));
+    for (size_t i = 0; i < count; i++) {
+        struct base_bytes kind = kinds ? kinds[i] : base_bytes_str(copy->names[i]);
+        struct copy_set *set;
+
+        if (kinds && is_reserved(kind)) {
+            if (side->is_source && !base_bytes_starts_with(kind, BASE_BYTES_LIT("__Stat_")))
+                copy_note(copy, "the reserved kind %s does not carry over",
+                          cli_one_line(&copy->pass, kind));
+            continue;
+        }
+        BASE_TRY(copy_set_get(copy, space, kind, &set));
+        set->listed = set->changes_kept = true;
+        set->schema = NULL;
+    }
+    return BASE_STATUS_OK;
+}
+
+static CH_WAITS struct base_status sets_list(struct copy *copy, struct copy_side *side)
+{
+    struct base_bytes *spaces = NULL;
+    size_t count = 0;
+
+    if (copy->name_space)
+        return kinds_list(copy, side, base_bytes_str(copy->name_space));
+    BASE_TRY(names_list(copy, side, BASE_BYTES_EMPTY, "__namespace__", &spaces, &count));
+    for (size_t i = 0; i < count; i++)
+        BASE_TRY(kinds_list(copy, side, spaces[i]));
+    return BASE_STATUS_OK;
+}
+
+static const qry_value *property_get(const qry_entity *entity, struct base_bytes name, int type)
+{
+    for (size_t i = 0; i < entity->n_properties; i++)
+        if (base_bytes_eq(ch_bytes_of(entity->properties[i]->key), name) &&
+            (int)entity->properties[i]->value->value_type_case == type)
+            return entity->properties[i]->value;
+    return NULL;
+}
+
+/* The statistics cost one read, where a count would scan every key. They may be missing or old. */
+static CH_WAITS void total_estimate(struct copy *copy)
+{
+    PB(RunQueryRequest)
+    request = query_new(copy, BASE_BYTES_EMPTY, BASE_BYTES_LIT("__Stat_Total__"), NULL, false, 1,
+                        &copy->pass);
+    const qry_batch *batch;
+    bool more;
+
+    if (base_status_drop(batch_next(&copy->source, &request, &copy->pass, &batch, &more)) ||
+        !batch->n_entity_results)
+        return;
+    const qry_value *count = property_get(batch->entity_results[0]->entity, BASE_BYTES_LIT("count"),
+                                          VALUE(INTEGER_VALUE));
+
+    copy->total = count ? (uint64_t)count->integer_value : 0;
+}
+
+/* A kind that only the target has is a set too, since the source may have lost its last entity. */
+static CH_WAITS struct base_status survey(struct copy *copy)
+{
+    BASE_TRY(sets_list(copy, &copy->source));
+    BASE_TRY(sets_list(copy, &copy->target));
+    if (!copy->surveyed && !copy->name_space && !copy->name_count)
+        total_estimate(copy);
+    return copy_datastore_settings_survey(copy);
+}
+
+static CH_WAITS struct base_status split(struct copy *copy, const struct copy_set *set,
+                                         size_t ranges, struct base_arena *arena,
+                                         struct base_bytes **keys, size_t *count)
+{
+    PB(RunQueryRequest)
+    request = query_new(copy, set->space, set->name, "__scatter__", true,
+                        ranges * SAMPLES_A_RANGE - 1, arena);
+    const qry_batch *batch;
+    bool more;
+    struct base_status status = batch_next(&copy->source, &request, arena, &batch, &more);
+
+    if (base_failed(status)) /* Without __scatter__, the kind is one range. */
+        return base_status_unless(status, BASE_INVALID_ARGUMENT);
+    *count = batch->n_entity_results < SAMPLES_MIN ? 0 : batch->n_entity_results;
+    *keys = BASE_NEW_ARRAY(arena, struct base_bytes, *count);
+    for (size_t i = 0; i < *count; i++)
+        (*keys)[i] = path_of(batch->entity_results[i]->entity->key, arena);
+    return BASE_STATUS_OK;
+}
+
+/* ---- reading ---- */
+
+/* Each side deletes expired entities in its own time, so both are read as if they were gone. */
+static void entity_add(struct copy *copy, const struct copy_set *set, qry_entity *entity,
+                       struct copy_page *page)
+{
+    const struct copy_ttl *ttl = set->schema;
+    const qry_value *end = ttl ? property_get(entity, ttl->property, VALUE(TIMESTAMP_VALUE)) : NULL;
+    bool expired =
+        end && end->timestamp_value->seconds < ch_wall_us(copy->cli->env) / 1000000 - ttl->offset_s;
+
+    copy_page_add(page,
+                  (struct copy_item){ path_of(entity->key, &page->arena), expired ? NULL : entity,
+                                      ch_proto_size(&entity->base) });
+}
+
+static CH_WAITS struct base_status lookup(struct copy *copy, struct copy_side *side,
+                                          const struct copy_query *query, struct copy_page *page)
+{
+    PB(LookupRequest) request = GOOGLE__DATASTORE__V1__LOOKUP_REQUEST__INIT;
+    qry_partition *partition = partition_of(copy, query->set->space, &page->arena);
+    size_t count = MIN(query->key_count, LOOKUP_KEYS);
+
+    request.project_id = partition->project_id;
+    request.database_id = partition->database_id;
+    for (size_t i = 0; i < count; i++)
+        COPY_APPEND(&page->arena, &request, keys, key_of(query->keys[i], partition, &page->arena));
+    while (request.n_keys) {
+        PB(LookupResponse) * reply;
+
+        BASE_TRY(copy_call(side, METHOD(LOOKUP), &request, &page->arena, &reply));
+        BASE_TRY(results_check(side, reply->found, reply->n_found));
+        for (size_t i = 0; i < reply->n_found; i++)
+            entity_add(copy, query->set, reply->found[i]->entity, page);
+        request.keys = reply->deferred;
+        request.n_keys = reply->n_deferred;
+    }
+    if (page->count) /* An item begins with its key. */
+        qsort(page->items, page->count, sizeof(*page->items), base_bytes_order);
+    page->last = query->keys[count - 1];
+    page->more = count < query->key_count;
+    return BASE_STATUS_OK;
+}
+
+static CH_WAITS struct base_status page_read(struct copy *copy, struct copy_side *side,
+                                             const struct copy_query *query, struct copy_page *page)
+{
+    struct base_arena *arena = &page->arena;
+    const qry_batch *batch;
+
+    if (query->key_count)
+        return lookup(copy, side, query, page);
+    PB(RunQueryRequest)
+    request = query_new(copy, query->set->space, query->set->name, KEY, query->keys_only,
+                        query->limit, arena);
+
+    if (query->after.len)
+        filter_add(request.query, KEY, FILTER_OP(GREATER_THAN), VALUE(KEY_VALUE), arena)
+            ->key_value = key_of(query->after, request.partition_id, arena);
+    if (query->last.len)
+        filter_add(request.query, KEY, FILTER_OP(LESS_THAN_OR_EQUAL), VALUE(KEY_VALUE), arena)
+            ->key_value = key_of(query->last, request.partition_id, arena);
+    BASE_TRY(batch_next(side, &request, arena, &batch, &page->more));
+    for (size_t i = 0; i < batch->n_entity_results; i++)
+        entity_add(copy, query->set, batch->entity_results[i]->entity, page);
+    return BASE_STATUS_OK;
+}
+
+static PB(RunQueryRequest) changes_query(struct copy *copy, const struct copy_set *set,
+                                         int64_t since_s, size_t limit, struct base_arena *arena)
+{
+    PB(RunQueryRequest)
+    request = query_new(copy, set->space, set->name, copy->changed, true, limit, arena);
+    qry_time *since = CH_MESSAGE(arena, qry_time, google__protobuf__timestamp);
+
+    since->seconds = since_s;
+    filter_add(request.query, copy->changed, FILTER_OP(GREATER_THAN_OR_EQUAL),
+               VALUE(TIMESTAMP_VALUE), arena)
+        ->timestamp_value = since;
+    return request;
+}
+
+/* A kind in which no entity has the property as an indexed timestamp cannot tell its changes. */
+static CH_WAITS struct base_status changes_list(struct copy *copy, struct copy_keys *keys,
+                                                struct base_arena *arena, struct base_arena *page,
+                                                bool *found)
+{
+    PB(RunQueryRequest) request = changes_query(copy, keys->set, YEAR_2000_S, 1, arena);
+    const qry_batch *batch;
+    bool more;
+
+    BASE_TRY(batch_next(&copy->source, &request, page, &batch, &more));
+    *found = batch->n_entity_results > 0;
+    request = changes_query(copy, keys->set, keys->set->since_us / 1000000, COPY_PAGE_ITEMS, arena);
+    for (more = *found; more;) {
+        struct base_arena before = *page; /* has the cursor */
+
+        *page = (struct base_arena){ 0 };
+        struct base_status status = batch_next(&copy->source, &request, page, &batch, &more);
+
+        base_arena_free(&before);
+        BASE_TRY(status);
+        for (size_t i = 0; i < batch->n_entity_results; i++)
+            BASE_TRY(
+                copy_keys_add(copy, keys, path_of(batch->entity_results[i]->entity->key, page)));
+    }
+    return BASE_STATUS_OK;
+}
+
+static CH_WAITS struct base_status changes(struct copy *copy, struct copy_keys *keys, bool *found)
+{
+    struct base_arena arena = { 0 }, page = { 0 };
+    struct base_status status =
+        copy->changed ? changes_list(copy, keys, &arena, &page, found) : BASE_STATUS_OK;
+
+    base_arena_free(&arena);
+    base_arena_free(&page);
+    return status;
+}
+
+/* ---- writing and comparing ---- */
+
+/* The ids are reserved first, so that the target never allocates one of them. */
+static CH_WAITS struct base_status items_write(struct copy *copy, const struct copy_set *set,
+                                               const struct copy_item *items, size_t count,
+                                               struct base_arena *arena)
+{
+    PB(CommitRequest) commit = GOOGLE__DATASTORE__V1__COMMIT_REQUEST__INIT;
+    PB(ReserveIdsRequest) reserve = GOOGLE__DATASTORE__V1__RESERVE_IDS_REQUEST__INIT;
+    qry_partition *partition = partition_of(copy, set->space, arena);
+    void *reply;
+
+    commit.project_id = reserve.project_id = partition->project_id;
+    commit.database_id = reserve.database_id = partition->database_id;
+    commit.mode = GOOGLE__DATASTORE__V1__COMMIT_REQUEST__MODE__NON_TRANSACTIONAL;
+    for (size_t i = 0; i < count; i++) {
+        qry_mutation *mutation =
+            COPY_APPEND(arena, &commit, mutations, DS_NEW(arena, Mutation, mutation));
+        qry_entity *entity = items[i].value;
+
+        mutation->operation_case = entity ? MUTATION(UPSERT) : MUTATION(DELETE);
+        if (!entity) {
+            mutation->delete_ = key_of(items[i].key, partition, arena);
+            continue;
+        }
+        const qry_path_element *own = entity->key->path[entity->key->n_path - 1];
+
+        mutation->upsert = entity;
+        entity->key->partition_id = partition;
+        if (!items[i].replaces && own->id_type_case == ELEMENT(ID) && own->id > 0)
+            COPY_APPEND(arena, &reserve, keys, entity->key);
+    }
+    if (reserve.n_keys)
+        BASE_TRY(copy_call(&copy->target, METHOD(RESERVE_IDS), &reserve, arena, &reply));
+    return copy_call(&copy->target, METHOD(COMMIT), &commit, arena, &reply);
+}
+
+static int property_order(const void *a, const void *b)
+{
+    return base_bytes_cmp(ch_bytes_of((*(qry_property *const *)a)->key),
+                          ch_bytes_of((*(qry_property *const *)b)->key));
+}
+
+static void value_sort(qry_value *value);
+
+static void entity_sort(qry_entity *entity)
+{
+    if (entity->n_properties)
+        qsort(entity->properties, entity->n_properties, sizeof(qry_property *), property_order);
+    for (size_t i = 0; i < entity->n_properties; i++)
+        value_sort(entity->properties[i]->value);
+}
+
+static void value_sort(qry_value *value)
+{
+    if (value->value_type_case == VALUE(ENTITY_VALUE))
+        entity_sort(value->entity_value);
+    if (value->value_type_case == VALUE(ARRAY_VALUE))
+        for (size_t i = 0; i < value->array_value->n_values; i++)
+            value_sort(value->array_value->values[i]);
+}
+
+static bool equal(void *a, void *b)
+{
+    qry_entity left = *(qry_entity *)a, right = *(qry_entity *)b;
+
+    left.key = right.key = NULL;
+    entity_sort(&left);
+    entity_sort(&right);
+    return ch_proto_equal(&left.base, &right.base);
+}
+
+static const char *key_text(struct base_arena *arena, const struct copy_set *set,
+                            struct base_bytes path)
+{
+    const char *text = qry_key_to_text(arena, key_of(path, NULL, arena));
+
+    if (set->space.len)
+        text = base_arena_printf(arena, "%s in the namespace %.*s", text, BASE_FMT(set->space));
+    return cli_one_line(arena, base_bytes_str(text));
+}
+
+const struct copy_api copy_datastore = { .name = "datastore",
+                                         .items = "entities",
+                                         .survey = survey,
+                                         .schema = copy_datastore_schema,
+                                         .split = split,
+                                         .read = page_read,
+                                         .write = items_write,
+                                         .changes = changes,
+                                         .equal = equal,
+                                         .key_text = key_text };

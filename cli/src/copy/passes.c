@@ -1,0 +1,306 @@
+/* passes.c: the course of a copy. A pass surveys both sides, cuts each set into ranges, and has
+ * workers compare them. The first pass covers everything. Each later one catches up. */
+#include <inttypes.h>
+#include <stdarg.h>
+
+#include "copy.h"
+
+enum {
+    RANGES_A_WORKER = 4,
+    SAVE_MS = 500,
+    PAUSE_S = 2, /* between two passes of --follow */
+    /* A change may bear a time that is so much before the moment at which it can be read. The
+     * writer's clock may be behind, or its commit may be slow. */
+    MARGIN_US = 60 * 1000 * 1000
+};
+
+void copy_note(const struct copy *copy, const char *fmt, ...)
+{
+    va_list arguments;
+
+    if (copy->surveyed || copy->mode == COPY_VERIFY)
+        return;
+    va_start(arguments, fmt);
+    printf("note: ");
+    vprintf(fmt, arguments);
+    printf("\n");
+    va_end(arguments);
+}
+
+void copy_difference(struct copy *copy, const char *how, const char *what)
+{
+    if (copy->mode != COPY_VERIFY) {
+        copy_note(copy, "%s, and left as it is: %s", how, what);
+        return;
+    }
+    printf("%s: %s\n", how, what);
+    copy->differences++;
+}
+
+bool copy_schema_step(struct copy *copy, const char *what)
+{
+    if (copy->mode == COPY_VERIFY)
+        copy_difference(copy, "only in the source", what);
+    else
+        printf("%s %s\n", copy->mode == COPY_CHECK ? "would copy" : "copying", what);
+    return copy->mode == COPY_WRITE;
+}
+
+/* ---- workers ---- */
+
+struct crew {
+    struct copy *copy;
+    bool planning;        /* a job is then a set, and otherwise a range */
+    struct copy_set *set; /* has the next job */
+    size_t range;
+    size_t running;
+    struct ch_cond ended;
+    struct base_status failure; /* the first one */
+};
+
+static CH_WAITS struct base_status set_cut(struct copy *copy, struct copy_set *set, bool keys_only)
+{
+    struct base_arena arena = { 0 };
+    struct base_bytes *keys = NULL;
+    size_t count = 0, ranges = (size_t)copy->parallel * RANGES_A_WORKER, kept = 0;
+    struct base_status status = copy->api->split(copy, set, ranges, &arena, &keys, &count);
+
+    count = copy_keys_sort(keys, count);
+    for (size_t step = count / ranges + 1, i = step - 1; i < count; i += step)
+        keys[kept++] = keys[i];
+    if (!base_failed(status))
+        copy_set_cut(set, keys, kept);
+    for (size_t i = 0; i < set->range_count; i++)
+        set->ranges[i].keys_only = keys_only;
+    base_arena_free(&arena);
+    return status;
+}
+
+static CH_WAITS struct base_status set_plan(struct copy *copy, struct copy_set *set)
+{
+    struct copy_keys changed = { set };
+    bool found = false;
+
+    set->next_since_us = set->changes_kept ? copy->began_us - MARGIN_US : 0;
+    if (!copy->complete) {
+        if (set->range_count) /* The copy resumes. */
+            return BASE_STATUS_OK;
+        set->since_us = set->next_since_us;
+        return set_cut(copy, set, false);
+    }
+    copy_set_clear(set);
+    if (set->changes_kept && set->since_us)
+        BASE_TRY(copy_keys_end(copy, &changed, copy->api->changes(copy, &changed, &found)));
+    if (found && copy->api->changes_have_deletions) {
+        set->next_since_us = MAX(copy->began_us, set->since_us); /* A log needs no margin. */
+        return BASE_STATUS_OK;
+    }
+    if (!found && !set->warned && (set->since_us || !set->changes_kept)) {
+        printf("note: the source does not tell what has changed in %s, so all of it is compared\n",
+               set->label);
+        set->warned = true;
+    }
+    return set_cut(copy, set, found);
+}
+
+static void work(void *arg)
+{
+    CH_FIBER_ENTRY();
+    struct crew *crew = arg;
+
+    while (crew->set && !base_failed(crew->failure)) {
+        struct copy_set *set = crew->set;
+        struct base_status status = BASE_STATUS_OK;
+
+        if (set->listed && !crew->planning && crew->range < set->range_count) {
+            struct copy_range *range = &set->ranges[crew->range++];
+
+            if (!range->done)
+                status = copy_range_compare(crew->copy, range);
+        } else {
+            crew->set = set->hh.next;
+            crew->range = 0;
+            if (set->listed && crew->planning)
+                status = set_plan(crew->copy, set);
+        }
+        if (base_failed(status) && !base_failed(crew->failure))
+            crew->failure = base_status_wrap(status, "%s", set->label);
+        else
+            base_status_free(&status);
+    }
+    crew->running--;
+    ch_cond_signal(&crew->ended);
+}
+
+/* Shows and saves the progress until the workers have ended, or one has failed. */
+static CH_WAITS struct base_status crew_watch(struct crew *crew)
+{
+    struct copy *copy = crew->copy;
+    struct ch_env *env = copy->cli->env;
+    bool first = !copy->complete && !crew->planning;
+    struct cli_progress bar = { env, copy->mode == COPY_VERIFY ? "verifying" : "copying",
+                                copy->api->progress_in_bytes ? NULL : copy->api->items };
+
+    while (crew->running && !base_failed(crew->failure)) {
+        if (first)
+            cli_progress_update(&bar, (double)copy->progress, (double)copy->total, NULL);
+        enum ch_outcome outcome = ch_cond_wait(&crew->ended, ch_in(env, SAVE_MS * CH_MS));
+
+        if (outcome == CH_CANCELLED)
+            return base_status_make(BASE_CANCELLED, "interrupted");
+        if (outcome == CH_TIMEOUT && first && copy->mode == COPY_WRITE)
+            BASE_TRY(copy_state_save(copy));
+    }
+    return base_status_copy(&crew->failure);
+}
+
+static CH_WAITS struct base_status crew_run(struct copy *copy, bool planning)
+{
+    struct crew crew = { copy, planning, copy->sets };
+    struct base_status status = BASE_STATUS_OK;
+    struct ch_gate gate;
+
+    fflush(stdout);
+    ch_gate_init(&gate, copy->cli->env, "copy");
+    for (; crew.running < (size_t)copy->parallel && !base_failed(status); crew.running++)
+        status = ch_gate_spawn(&gate, "copy", work, &crew);
+    if (!base_failed(status))
+        status = crew_watch(&crew);
+    ch_gate_stop(&gate);
+    base_status_free(&crew.failure);
+    cli_progress_clear();
+    return status;
+}
+
+/* ---- passes ---- */
+
+static CH_WAITS struct base_status survey(struct copy *copy)
+{
+    base_arena_reset(&copy->pass);
+    for (struct copy_set *set = copy->sets; set; set = set->hh.next)
+        set->listed = false;
+    copy->read = copy->written = copy->deleted = copy->total = 0;
+    copy->began_us = ch_wall_us(copy->cli->env);
+    return copy->api->survey(copy);
+}
+
+/* Finds a set of which the side has an item. NULL: there is none. */
+static CH_WAITS struct base_status data_find(struct copy *copy, struct copy_side *side,
+                                             const struct copy_set **found)
+{
+    for (*found = copy->sets; *found; *found = (*found)->hh.next) {
+        struct copy_query query = { *found, .keys_only = true, .limit = 1 };
+        struct copy_page page = { 0 };
+
+        if (!(*found)->listed || (!side->is_source && (*found)->target_lacks))
+            continue;
+        struct base_status status = copy->api->read(copy, side, &query, &page);
+
+        base_arena_free(&page.arena);
+        if (base_failed(status) || page.last.len)
+            return status;
+    }
+    return BASE_STATUS_OK;
+}
+
+/* Decides whether the copy resumes, begins, or is refused. */
+static CH_WAITS struct base_status target_check(struct copy *copy, bool has_state)
+{
+    const struct copy_set *filled;
+
+    BASE_TRY(data_find(copy, &copy->target, &filled));
+    if (filled && has_state && (!copy->complete || copy->catch_up)) {
+        printf("resuming from %s\n", copy->state_path);
+        return BASE_STATUS_OK;
+    }
+    if (filled && !copy->overwrite)
+        return base_status_make(BASE_FAILED_PRECONDITION,
+                                "the target has data in %s; %s--overwrite replaces and deletes "
+                                "what differs from the source",
+                                filled->label,
+                                has_state ? "--catch-up continues the completed copy, and " : "");
+    copy_state_reset(copy);
+    if (!filled)
+        return BASE_STATUS_OK;
+    BASE_TRY(data_find(copy, &copy->source, &filled));
+    if (!filled)
+        return base_status_make(BASE_FAILED_PRECONDITION,
+                                "the source has no %s, so --overwrite would only empty the "
+                                "target; check --from and --to",
+                                copy->api->items);
+    return BASE_STATUS_OK;
+}
+
+static CH_WAITS struct base_status pass_run(struct copy *copy)
+{
+    bool first = !copy->complete;
+
+    BASE_TRY(copy->api->schema(copy));
+    copy->surveyed = true;
+    BASE_TRY(crew_run(copy, true));
+    if (copy->mode == COPY_VERIFY)
+        return crew_run(copy, false);
+    if (first)
+        BASE_TRY(copy_state_save(copy));
+    struct base_status status = crew_run(copy, false);
+
+    if (base_failed(status)) {
+        base_status_drop(copy_state_save(copy));
+        return status;
+    }
+    for (struct copy_set *set = copy->sets; set && !first; set = set->hh.next)
+        set->since_us = set->listed ? set->next_since_us : 0;
+    copy->complete = true;
+    BASE_TRY(copy_state_save(copy));
+    double seconds = (double)(ch_wall_us(copy->cli->env) - copy->began_us) / 1e6;
+
+    if (first)
+        printf("copied in %.1f s: ", seconds);
+    else
+        printf("caught up with a lag of %.1f s: ", seconds);
+    printf("%" PRIu64 " %s written, %" PRIu64 " deleted\n", copy->written, copy->api->items,
+           copy->deleted);
+    fflush(stdout);
+    return BASE_STATUS_OK;
+}
+
+static CH_WAITS struct base_status verify(struct copy *copy)
+{
+    BASE_TRY(pass_run(copy));
+    if (copy->differences)
+        return base_status_make(BASE_FAILED_PRECONDITION, "found %" PRIu64 " difference%s",
+                                copy->differences, copy->differences == 1 ? "" : "s");
+    printf("equal: %" PRIu64 " %s\n", copy->read, copy->api->items);
+    return BASE_STATUS_OK;
+}
+
+struct base_status copy_run(struct copy *copy)
+{
+    struct ch_env *env = copy->cli->env;
+    bool has_state = false, any = false;
+
+    if (copy->mode != COPY_VERIFY)
+        BASE_TRY(copy_state_load(copy, &has_state));
+    BASE_TRY(survey(copy));
+    for (const struct copy_set *set = copy->sets; set; set = set->hh.next)
+        any |= set->listed;
+    if (!any)
+        return base_status_make(BASE_NOT_FOUND, "the source has no %s in the project %s%s%s",
+                                copy->api->items, copy->project,
+                                *copy->instance ? " and the instance " : "", copy->instance);
+    if (copy->mode == COPY_VERIFY)
+        return verify(copy);
+    BASE_TRY(target_check(copy, has_state));
+    if (copy->mode == COPY_CHECK)
+        return copy->api->schema(copy);
+    for (;;) {
+        bool catches_up = copy->complete;
+
+        BASE_TRY(pass_run(copy));
+        if (!copy->catch_up || (catches_up && !copy->follow))
+            return BASE_STATUS_OK;
+        if (catches_up && ch_sleep_until(env, ch_in(env, PAUSE_S * CH_S)) == CH_CANCELLED)
+            return base_status_make(BASE_CANCELLED, "interrupted");
+        BASE_TRY(survey(copy));
+    }
+}

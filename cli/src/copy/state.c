@@ -1,0 +1,173 @@
+/* state.c: the sets of a copy, and the file in the current directory that lets it resume.
+ *
+ * The file has MAGIC, the identity, `complete`, the progress, the sets, and a CRC-32C of all that.
+ * A set has its namespace, its name, since_us, and its ranges, each with both bounds and `done`.
+ * Numbers are varints, and strings have their length in front. The file may lag behind the
+ * target, but it never runs ahead. */
+#include <stdlib.h>
+
+#include "base/codec.h"
+#include "copy.h"
+
+#define MAGIC "strata copy 1\n"
+
+enum { STATE_BYTES_MAX = 256 << 20 };
+
+struct base_status copy_set_get(struct copy *copy, struct base_bytes space, struct base_bytes name,
+                                struct copy_set **out)
+{
+    struct base_arena *arena = &copy->cli->arena;
+    struct base_buf id = { 0 };
+    struct copy_set *set;
+
+    base_buf_put_lenbytes(&id, space);
+    base_buf_put_bytes(&id, name);
+    HASH_FIND(hh, copy->sets, id.data, id.len, set);
+    if (!set && HASH_COUNT(copy->sets) < COPY_SETS_MAX) {
+        const void *kept = base_arena_memdup(arena, id.data, id.len);
+
+        set = BASE_NEW(arena, struct copy_set);
+        set->space = base_bytes_dup(arena, space);
+        set->name = base_bytes_dup(arena, name);
+        set->label = cli_one_line(arena, name);
+        if (space.len)
+            set->label = base_arena_printf(arena, "%s in the namespace %s", set->label,
+                                           cli_one_line(arena, space));
+        HASH_ADD_KEYPTR(hh, copy->sets, kept, id.len, set);
+    }
+    base_buf_free(&id);
+    *out = set;
+    if (!set)
+        return base_status_make(BASE_FAILED_PRECONDITION,
+                                "there are more than %d kinds or tables; copy them in parts",
+                                COPY_SETS_MAX);
+    return BASE_STATUS_OK;
+}
+
+void copy_set_clear(struct copy_set *set)
+{
+    for (size_t i = 0; i < set->range_count; i++) {
+        base_buf_free(&set->ranges[i].after);
+        base_buf_free(&set->ranges[i].last);
+    }
+    free(set->ranges);
+    set->ranges = NULL;
+    set->range_count = 0;
+}
+
+static struct copy_range *range_add(struct copy_set *set, struct base_bytes after,
+                                    struct base_bytes last)
+{
+    set->ranges = base_realloc(set->ranges, (set->range_count + 1) * sizeof(*set->ranges));
+    struct copy_range *range = &set->ranges[set->range_count++];
+
+    *range = (struct copy_range){ set };
+    base_buf_set(&range->after, after);
+    base_buf_set(&range->last, last);
+    return range;
+}
+
+void copy_set_cut(struct copy_set *set, const struct base_bytes *keys, size_t count)
+{
+    copy_set_clear(set);
+    for (size_t i = 0; i <= count; i++)
+        range_add(set, i ? keys[i - 1] : BASE_BYTES_EMPTY, i < count ? keys[i] : BASE_BYTES_EMPTY);
+}
+
+void copy_state_reset(struct copy *copy)
+{
+    for (struct copy_set *set = copy->sets; set; set = set->hh.next) {
+        copy_set_clear(set);
+        set->since_us = 0;
+    }
+    copy->complete = false;
+    copy->progress = 0;
+}
+
+struct base_status copy_state_save(struct copy *copy)
+{
+    struct base_buf out = { 0 };
+
+    base_buf_put_str(&out, MAGIC);
+    base_buf_put_lenbytes(&out, base_bytes_str(copy->identity));
+    base_buf_put_u8(&out, copy->complete);
+    base_buf_put_varint(&out, copy->progress);
+    for (const struct copy_set *set = copy->sets; set; set = set->hh.next) {
+        size_t count = copy->complete ? 0 : set->range_count;
+
+        base_buf_put_lenbytes(&out, set->space);
+        base_buf_put_lenbytes(&out, set->name);
+        base_buf_put_varint(&out, (uint64_t)set->since_us);
+        base_buf_put_varint(&out, count);
+        for (size_t i = 0; i < count; i++) {
+            base_buf_put_lenbytes(&out, base_buf_bytes(&set->ranges[i].after));
+            base_buf_put_lenbytes(&out, base_buf_bytes(&set->ranges[i].last));
+            base_buf_put_u8(&out, set->ranges[i].done);
+        }
+    }
+    base_buf_put_le32(&out, base_crc32c(0, out.data, out.len));
+    struct base_status status =
+        ch_file_write_all(copy->cli->env, copy->state_path, base_buf_bytes(&out));
+
+    base_buf_free(&out);
+    return base_status_wrap(status, "the progress cannot be saved in the current directory");
+}
+
+static bool set_take(struct copy *copy, struct base_bytes *in)
+{
+    struct base_bytes space, name, after, last;
+    struct copy_set *set;
+    uint64_t since_us, count;
+    uint8_t done;
+
+    if (!base_take_lenbytes(in, &space) || !base_take_lenbytes(in, &name) ||
+        !base_take_varint(in, &since_us) || !base_take_varint(in, &count) ||
+        base_status_drop(copy_set_get(copy, space, name, &set)) != BASE_OK)
+        return false;
+    set->since_us = (int64_t)since_us;
+    for (; count > 0; count--) {
+        if (!base_take_lenbytes(in, &after) || !base_take_lenbytes(in, &last) ||
+            !base_take_u8(in, &done))
+            return false;
+        range_add(set, after, last)->done = done;
+    }
+    return true;
+}
+
+static bool state_take(struct copy *copy, struct base_bytes in)
+{
+    struct base_bytes magic, identity;
+    uint8_t complete;
+
+    if (in.len < 4 || base_crc32c(0, in.data, in.len - 4) != base_get_le32(in.data + in.len - 4))
+        return false;
+    in.len -= 4;
+    if (!base_take_bytes(&in, strlen(MAGIC), &magic) || !base_bytes_eq_str(magic, MAGIC) ||
+        !base_take_lenbytes(&in, &identity) || !base_bytes_eq_str(identity, copy->identity) ||
+        !base_take_u8(&in, &complete) || !base_take_varint(&in, &copy->progress))
+        return false;
+    copy->complete = complete;
+    while (in.len)
+        if (!set_take(copy, &in))
+            return false;
+    return true;
+}
+
+struct base_status copy_state_load(struct copy *copy, bool *found)
+{
+    struct base_buf file = { 0 };
+
+    copy->state_path =
+        base_arena_printf(&copy->cli->arena, "strata-copy-%s-%08x.state", copy->api->name,
+                          base_crc32c(0, copy->identity, strlen(copy->identity)));
+    struct base_status status =
+        ch_file_read_all(copy->cli->env, copy->state_path, STATE_BYTES_MAX, &file);
+
+    *found = !base_failed(status);
+    if (*found && !state_take(copy, base_buf_bytes(&file)))
+        status = base_status_make(BASE_DATA_LOSS,
+                                  "%s is damaged; delete it, and copy again with --overwrite",
+                                  copy->state_path);
+    base_buf_free(&file);
+    return base_status_unless(status, BASE_NOT_FOUND);
+}
