@@ -1,6 +1,8 @@
 /* bigtable_schema.c: tables, families, GC rules and splits. See bigtable.h. */
 #include "bigtable.h"
 
+#include <stdlib.h>
+
 #define PB(Type) Google__Bigtable__Admin__V2__##Type
 #define NAME(name) GOOGLE__BIGTABLE__ADMIN__V2__##name
 #define METHOD(name)                                            \
@@ -54,7 +56,8 @@ static CH_WAITS struct base_status tables_list(struct copy *copy, struct copy_si
         }
         request.page_token = reply->next_page_token;
     } while (request.page_token.len);
-    *count = copy_keys_sort(*ids, *count);
+    if (*count)
+        qsort(*ids, *count, sizeof(**ids), base_bytes_order);
     return BASE_STATUS_OK;
 }
 

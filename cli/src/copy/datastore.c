@@ -164,7 +164,7 @@ static CH_WAITS struct base_status names_list(struct copy *copy, struct copy_sid
         struct base_status status = batch_next(side, &request, &copy->pass, &batch, &more);
 
         if (status.code == BASE_INVALID_ARGUMENT || status.code == BASE_UNIMPLEMENTED)
-            return base_status_wrap(status, "cannot list %s; --namespace and --kinds avoid that",
+            return base_status_wrap(status, "listing %s, which --namespace with --kinds avoids",
                                     kind);
         BASE_TRY(status);
         for (size_t i = 0; i < batch->n_entity_results; i++) {

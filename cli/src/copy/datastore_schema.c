@@ -12,6 +12,7 @@
 /* What one side has. All of it is in the pass's arena. */
 struct schema {
     bool served;
+    bool indexes_unknown;    /* Strata 1.1.0 does not list them here */
     PB(Database) * database; /* NULL: it does not exist yet */
     PB(Index) * *indexes;
     PB(Field) * *ttls;
@@ -111,7 +112,10 @@ static CH_WAITS struct base_status schema_read(struct copy *copy, struct copy_si
     if (base_failed(status))
         return base_status_unless(base_status_unless(status, BASE_UNIMPLEMENTED), BASE_NOT_FOUND);
     BASE_TRY(ttls_read(copy, side, schema));
-    return copy->surveyed ? BASE_STATUS_OK : indexes_read(copy, side, schema);
+    if (!copy->surveyed)
+        status = indexes_read(copy, side, schema);
+    schema->indexes_unknown = status.code == BASE_UNIMPLEMENTED;
+    return base_status_unless(status, BASE_UNIMPLEMENTED);
 }
 
 /* ---- indexes and times to live as text, by which they are compared ---- */
@@ -327,6 +331,8 @@ struct base_status copy_datastore_schema(struct copy *copy)
                source.served ? "target" : "source");
         return BASE_STATUS_OK;
     }
+    if (source.indexes_unknown)
+        printf("note: the source does not list its indexes; load them with strata index load\n");
     BASE_TRY(mode_copy(copy, &source, &target));
     for (size_t i = 0; i < source.n_indexes; i++)
         BASE_TRY(index_copy(copy, source.indexes[i], &target));

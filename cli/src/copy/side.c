@@ -30,6 +30,8 @@ static CH_WAITS struct base_status text_read(struct cli *cli, const char *path, 
     struct base_status status = ch_file_read_all(cli->env, path, FILE_BYTES_MAX, &file);
 
     *text = base_buf_keep_str(&cli->arena, &file);
+    if (strncmp(*text, "\xef\xbb\xbf", 3) == 0) /* a byte order mark */
+        *text += 3;
     return status;
 }
 
@@ -69,7 +71,7 @@ static CH_WAITS struct base_status key_read(struct copy_side *side)
         EVP_PKEY_get_size(side->key) <= SIGNATURE_BYTES_MAX)
         return BASE_STATUS_OK;
     return base_status_make(BASE_INVALID_ARGUMENT,
-                            "%s is not a service-account key: a JSON file with client_email, "
+                            "%s is not a service-account key: JSON in UTF-8 with client_email, "
                             "private_key_id and an RSA private_key",
                             side->key_path);
 }
