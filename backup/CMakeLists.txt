@@ -1,6 +1,5 @@
 # backup: copies of a cell's data. `store` is where they lie; `copy` reads and writes cells, through the clients of the layers.
-pkg_check_modules(CURL REQUIRED IMPORTED_TARGET GLOBAL libcurl)
-strata_part(store PUBLIC_DEPS chassis proto_strata_backup proto_bigtable_v2 DEPS PkgConfig::CURL PkgConfig::CRYPTO ZLIB::ZLIB)
+strata_part(store PUBLIC_DEPS chassis proto_strata_backup proto_bigtable_v2 DEPS chassis_s3 PkgConfig::CRYPTO ZLIB::ZLIB)
 target_include_directories(backup_store PUBLIC ${CMAKE_SOURCE_DIR}/tablet/include ${CMAKE_SOURCE_DIR}/txlayer/include)
 strata_part(copy PUBLIC_DEPS backup_store DEPS txlayer_client tablet_client)
 strata_part(schedule PUBLIC_DEPS backup_copy)

@@ -10,22 +10,25 @@ const PAGE = 3; // names in a list's reply: lists must go on
 // What the signature should be, from the request itself.
 function signature(request, secret) {
   const [, scope, names] = request.headers.authorization.match(/^AWS4-HMAC-SHA256 Credential=[^/]+\/([^,]+), *SignedHeaders=([^,]+), *Signature=/);
-  const [path, query = ''] = request.url.split('?');
+  const [sent, query = ''] = request.url.split('?');
+  const path = decodeURIComponent(sent).split('/').map(part => encodeURIComponent(part).replace(/[!'()*]/g, c => `%${c.charCodeAt(0).toString(16).toUpperCase()}`)).join('/');
   const headers = names.split(';').map(name => `${name}:${(request.headers[name] ?? 'signed, but not sent').trim().replace(/ +/g, ' ')}\n`).join('');
   const canonical = [request.method, path, query.split('&').sort().join('&'), headers, names, request.headers['x-amz-content-sha256']].join('\n');
   const key = scope.split('/').reduce(hmac, `AWS4${secret}`);
   return hmac(key, ['AWS4-HMAC-SHA256', request.headers['x-amz-date'], scope, sha256(canonical)].join('\n')).toString('hex');
 }
 
+const xml = text => text.replace(/&/g, '&amp;').replace(/</g, '&lt;').replace(/'/g, '&#39;');
+
 function list(objects, query) {
   const prefix = query.get('prefix'), after = query.get('continuation-token') || '';
   const names = [...objects.keys()].filter(name => name.startsWith(prefix) && name > after).sort();
   const page = names.slice(0, PAGE), more = names.length > PAGE;
-  return `<?xml version="1.0"?><ListBucketResult><IsTruncated>${more}</IsTruncated>${page.map(name => `<Contents><Key>${name}</Key></Contents>`).join('')}` +
-    `${more ? `<NextContinuationToken>${page[PAGE - 1]}</NextContinuationToken>` : ''}</ListBucketResult>`;
+  return `<?xml version="1.0"?><ListBucketResult><IsTruncated>${more}</IsTruncated>${page.map(name => `<Contents><Key>${xml(name)}</Key><Size>${objects.get(name).length}</Size></Contents>`).join('')}` +
+    `${more ? `<NextContinuationToken>${xml(page[PAGE - 1])}</NextContinuationToken>` : ''}</ListBucketResult>`;
 }
 
-// Serves one bucket. Returns { port, objects, requests }.
+// Serves one bucket. Returns { port, objects, requests }. A PUT waits for s3.beforePut(name), if the test sets that.
 module.exports = async function serve(bucket, secret) {
   const s3 = { objects: new Map(), requests: 0 };
   const server = http.createServer(async (request, response) => {
@@ -38,10 +41,14 @@ module.exports = async function serve(bucket, secret) {
     if (!url.pathname.startsWith(`/${bucket}`)) return answer(404, '<Code>NoSuchBucket</Code>');
     if (++s3.requests % 11 === 0) return answer(503, '<Code>SlowDown</Code>');
     if (url.searchParams.has('list-type')) return answer(200, list(s3.objects, url.searchParams));
+    const [, from = 0, to = Infinity] = request.headers.range?.match(/^bytes=(\d+)-(\d+)$/) ?? [];
+    if (request.method === 'PUT') await s3.beforePut?.(name);
     if (request.method === 'PUT') s3.objects.set(name, body);
     else if (request.method === 'DELETE') s3.objects.delete(name);
     else if (!s3.objects.has(name)) return answer(404, '<Code>NoSuchKey</Code>');
-    else return answer(200, request.method === 'GET' ? s3.objects.get(name) : '');
+    else if (request.headers.range && Number(from) >= s3.objects.get(name).length) return answer(416, '<Code>InvalidRange</Code>');
+    else if (request.headers.range) return answer(206, s3.objects.get(name).subarray(Number(from), Number(to) + 1));
+    else return response.writeHead(200, { 'content-length': s3.objects.get(name).length }).end(s3.objects.get(name));
     answer(request.method === 'DELETE' ? 204 : 200);
   });
   await new Promise(done => server.listen(0, '127.0.0.1', done));
