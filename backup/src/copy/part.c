@@ -5,6 +5,7 @@
 
 #include "google/bigtable/admin/v2/bigtable_table_admin.strata.h"
 #include "rows.h"
+#include "tablet/writer.h"
 #include "txlayer/generations.h"
 #include "unfinished.h"
 
@@ -13,17 +14,11 @@
           .methods[GOOGLE__BIGTABLE__ADMIN__V2__BIGTABLE_TABLE_ADMIN__##NAME])
 
 typedef Google__Bigtable__Admin__V2__Table bt_table;
-typedef Google__Bigtable__Admin__V2__Table__ColumnFamiliesEntry bt_family;
-typedef Google__Bigtable__V2__MutateRowsRequest__Entry bt_entry;
-typedef Google__Bigtable__V2__Mutation bt_mutation;
 
 enum {
     PAGE_S = 60,
     STREAM_S = 300, /* of one request that reads a table */
     WRITE_S = 300,
-    WRITE_BYTES = 1 << 20, /* of one request that writes to a table; plus a cell */
-    WRITE_CELLS = 10000,
-    CELL_BYTES_MAX = (32 << 20) - (64 << 10), /* what a tabletserver takes: its TAB_CELL_MAX */
 };
 
 void bak_cell_open(struct bak_cell *cell, struct ch_env *env, struct ch_naming *naming,
@@ -136,11 +131,12 @@ static struct base_status check_cells(const struct tab_row *row)
     struct base_arena arena = { 0 };
     struct base_status status = BASE_STATUS_OK;
     for (size_t i = 0; i < row->cell_count && !base_failed(status); i++)
-        if (row->cells[i].value.len > CELL_BYTES_MAX)
+        if (row->cells[i].value.len > TAB_WRITER_CELL_MAX)
             status = base_status_make(
                 BASE_FAILED_PRECONDITION,
                 "row %s has a cell of %zu bytes, and at most %d can be restored. Delete that cell",
-                base_bytes_show(&arena, row->key, 200), row->cells[i].value.len, CELL_BYTES_MAX);
+                base_bytes_show(&arena, row->key, 200), row->cells[i].value.len,
+                TAB_WRITER_CELL_MAX);
     base_arena_free(&arena);
     return status;
 }
@@ -181,162 +177,26 @@ static CH_WAITS struct base_status read_table(struct ch_env *env, const struct b
     return read.status;
 }
 
-/* A request in the making. */
-struct table_write {
-    struct ch_env *env;
-    const struct bak_cell *cell;
-    const bt_table *schema;
-    Google__Bigtable__V2__MutateRowsRequest request;
-    bt_entry **entries;
-    bt_mutation **mutations; /* of all entries */
-    size_t cells, bytes;
-};
-
-static CH_WAITS struct base_status flush(struct table_write *write)
-{
-    struct base_status status = BASE_STATUS_OK;
-    if (write->cells)
-        status = tab_mutate_rows(write->cell->tablet, &write->request,
-                                 ch_in(write->env, WRITE_S * CH_S));
-    write->request.n_entries = write->cells = write->bytes = 0;
-    return status;
-}
-
-static bool has_aggregate_type(const Google__Bigtable__Admin__V2__ColumnFamily *family)
-{
-    const Google__Bigtable__Admin__V2__Type *type = family ? family->value_type : NULL;
-    return type && type->kind_case == GOOGLE__BIGTABLE__ADMIN__V2__TYPE__KIND_AGGREGATE_TYPE;
-}
-
-/* Version 0.2.0 kept an aggregate type without filling in its state, and wrote plain cells. */
-static bool is_aggregate(const Google__Bigtable__Admin__V2__ColumnFamily *family)
-{
-    return has_aggregate_type(family) && family->value_type->aggregate_type->state_type;
-}
-
-/* NULL: it has none of that name. */
-static const bt_family *family_of(const bt_table *schema, struct base_bytes name)
-{
-    for (size_t i = 0; i < schema->n_column_families; i++)
-        if (base_bytes_eq(ch_bytes_of(schema->column_families[i]->key), name))
-            return schema->column_families[i];
-    return NULL;
-}
-
-static Google__Bigtable__V2__Value *raw_value(struct base_arena *arena, struct base_bytes bytes)
-{
-    Google__Bigtable__V2__Value *value =
-        CH_MESSAGE(arena, Google__Bigtable__V2__Value, google__bigtable__v2__value);
-    value->kind_case = GOOGLE__BIGTABLE__V2__VALUE__KIND_RAW_VALUE;
-    value->raw_value = ch_data_of(bytes);
-    return value;
-}
-
-static bt_mutation *deletion_of(struct base_arena *arena, const bt_table *schema,
-                                const struct tab_cell *cell)
-{
-    int64_t step =
-        schema->granularity == GOOGLE__BIGTABLE__ADMIN__V2__TABLE__TIMESTAMP_GRANULARITY__MICROS
-            ? 1
-            : 1000;
-    bt_mutation *mutation = CH_MESSAGE(arena, bt_mutation, google__bigtable__v2__mutation);
-    Google__Bigtable__V2__Mutation__DeleteFromColumn *column =
-        CH_MESSAGE(arena, Google__Bigtable__V2__Mutation__DeleteFromColumn,
-                   google__bigtable__v2__mutation__delete_from_column);
-    mutation->mutation_case = GOOGLE__BIGTABLE__V2__MUTATION__MUTATION_DELETE_FROM_COLUMN;
-    mutation->delete_from_column = column;
-    column->family_name = ch_data_of(cell->family);
-    column->column_qualifier = ch_data_of(cell->qualifier);
-    column->time_range = CH_MESSAGE(arena, Google__Bigtable__V2__TimestampRange,
-                                    google__bigtable__v2__timestamp_range);
-    column->time_range->start_timestamp_micros = cell->timestamp_us;
-    if (cell->timestamp_us <= INT64_MAX - step)
-        column->time_range->end_timestamp_micros = cell->timestamp_us + step;
-    return mutation;
-}
-
-static bt_mutation *merge_of(struct base_arena *arena, const struct tab_cell *cell)
-{
-    bt_mutation *mutation = CH_MESSAGE(arena, bt_mutation, google__bigtable__v2__mutation);
-    Google__Bigtable__V2__Mutation__MergeToCell *merge =
-        CH_MESSAGE(arena, Google__Bigtable__V2__Mutation__MergeToCell,
-                   google__bigtable__v2__mutation__merge_to_cell);
-    mutation->mutation_case = GOOGLE__BIGTABLE__V2__MUTATION__MUTATION_MERGE_TO_CELL;
-    mutation->merge_to_cell = merge;
-    merge->family_name = ch_data_of(cell->family);
-    merge->column_qualifier = raw_value(arena, cell->qualifier);
-    merge->timestamp = CH_MESSAGE(arena, Google__Bigtable__V2__Value, google__bigtable__v2__value);
-    merge->timestamp->kind_case = GOOGLE__BIGTABLE__V2__VALUE__KIND_RAW_TIMESTAMP_MICROS;
-    merge->timestamp->raw_timestamp_micros = cell->timestamp_us;
-    merge->input = raw_value(arena, cell->value);
-    return mutation;
-}
-
-static bt_mutation *set_of(struct base_arena *arena, const struct tab_cell *cell)
-{
-    bt_mutation *mutation = CH_MESSAGE(arena, bt_mutation, google__bigtable__v2__mutation);
-    mutation->mutation_case = GOOGLE__BIGTABLE__V2__MUTATION__MUTATION_SET_CELL;
-    mutation->set_cell = CH_MESSAGE(arena, Google__Bigtable__V2__Mutation__SetCell,
-                                    google__bigtable__v2__mutation__set_cell);
-    mutation->set_cell->family_name = ch_data_of(cell->family);
-    mutation->set_cell->column_qualifier = ch_data_of(cell->qualifier);
-    mutation->set_cell->timestamp_micros = cell->timestamp_us;
-    mutation->set_cell->value = ch_data_of(cell->value);
-    return mutation;
-}
-
-static CH_WAITS struct base_status add_cell(struct table_write *write, struct base_arena *arena,
-                                            struct base_bytes key, const struct tab_cell *cell)
-{
-    const bt_family *family = family_of(write->schema, cell->family);
-    if (!family) /* it was added after the backup had begun */
-        return BASE_STATUS_OK;
-    if (cell->value.len >= WRITE_BYTES) /* it may need a whole request */
-        BASE_TRY(flush(write));
-    bt_entry *entry =
-        write->request.n_entries ? write->entries[write->request.n_entries - 1] : NULL;
-    if (!entry || !base_bytes_eq(ch_bytes_of(entry->row_key), key)) {
-        entry = CH_MESSAGE(arena, bt_entry, google__bigtable__v2__mutate_rows_request__entry);
-        entry->row_key = ch_data_of(key);
-        entry->mutations = write->mutations + write->cells;
-        write->entries[write->request.n_entries++] = entry;
-    }
-    bool aggregate = is_aggregate(family->value);
-    if (aggregate) /* a chunk may be written twice, and must not count twice */
-        entry->mutations[entry->n_mutations++] = deletion_of(arena, write->schema, cell);
-    entry->mutations[entry->n_mutations++] =
-        aggregate ? merge_of(arena, cell) : set_of(arena, cell);
-    write->cells += 1 + aggregate;
-    write->bytes += key.len + cell->family.len + cell->qualifier.len + cell->value.len + 32;
-    return write->cells < WRITE_CELLS && write->bytes < WRITE_BYTES ? BASE_STATUS_OK : flush(write);
-}
-
 static CH_WAITS struct base_status write_table(struct ch_env *env, const struct bak_cell *cell,
                                                const bak_part *part, const struct bak__row *rows,
                                                size_t count, struct base_arena *arena)
 {
-    struct table_write write = { .env = env,
-                                 .cell = cell,
-                                 .schema = part->table,
-                                 .request = GOOGLE__BIGTABLE__V2__MUTATE_ROWS_REQUEST__INIT,
-                                 .entries = BASE_NEW_ARRAY(arena, bt_entry *, WRITE_CELLS),
-                                 .mutations =
-                                     BASE_NEW_ARRAY(arena, bt_mutation *, WRITE_CELLS + 1) };
-    write.request.table_name = part->name;
-    write.request.entries = write.entries;
+    struct tab_writer writer = { env, cell->tablet, part->name, part->table, arena };
     for (size_t i = 0; i < count; i++) {
         struct base_bytes cells = rows[i].value;
         struct tab_cell one;
         if (i == count - 1) /* a request's rows are written in any order; see bak__part_has */
-            BASE_TRY(flush(&write));
+            BASE_TRY(tab_writer_flush(&writer));
         while (cells.len) {
             if (!cell_take(&cells, &one))
                 return base_status_make(BASE_DATA_LOSS, "row %s does not decode",
                                         base_bytes_show(arena, rows[i].key, 64));
-            BASE_TRY(add_cell(&write, arena, rows[i].key, &one));
+            /* A family that the schema lacks was added after the backup had begun. */
+            if (tab_family_find(part->table, one.family))
+                BASE_TRY(tab_writer_add(&writer, rows[i].key, &one));
         }
     }
-    return flush(&write);
+    return tab_writer_flush(&writer);
 }
 
 /* ---- both ---- */
@@ -491,8 +351,8 @@ struct base_status bak__part_make(struct ch_env *env, const struct bak_cell *cel
                *id = strrchr(name, '/') + 1;
     bt_table schema = *(bt_table *)ch_proto_copy(&part->table->base, &arena);
     for (size_t i = 0; i < schema.n_column_families; i++)
-        if (has_aggregate_type(schema.column_families[i]->value) &&
-            !is_aggregate(schema.column_families[i]->value))
+        if (tab_has_aggregate_type(schema.column_families[i]->value) &&
+            !tab_is_aggregate(schema.column_families[i]->value))
             schema.column_families[i]->value->value_type = NULL;
     schema.name = (ProtobufCBinaryData){ 0 };
     request.parent = ch_data_of(base_bytes(name, (size_t)(id - name) - strlen("/tables/")));
