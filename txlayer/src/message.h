@@ -11,6 +11,7 @@ enum {
 
 /* Below this name of a zone lie the holds on old versions: locks whose value is a timestamp. */
 #define TXN__HOLDS "/%s/locks/txlayer/held"
+#define TXN__LASTING "/lasting/" /* behind it: holds that count without a lock */
 enum {
     TXN__HOLD_PATH_MAX = 160,
     TXN__HOLD_BEGIN_S = 30, /* a hold's timestamp is at most so old when it appears in the names */

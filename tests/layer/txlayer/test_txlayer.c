@@ -389,6 +389,37 @@ Test(txlayer, held_versions_stay_and_go_with_the_hold)
     run(hold, 1, extra);
 }
 
+static void lasting_hold(void *arg)
+{
+    CH_FIBER_ENTRY();
+    struct txn_lasting *holds;
+    struct txn_key key = key_of("hot");
+    struct txn_value value;
+    struct base_arena arena = { 0 };
+    size_t count;
+    uint64_t then, now;
+    OK(put("hot", "old", &then));
+    OK(txn_lasting_begin(client, (struct txn_lasting){ "one", "a note" }, soon()));
+    OK(put("hot", "new", &now));
+    let_pass(300);
+    cr_assert_str_eq(get_at("hot", then), "old");
+    OK(txn_lasting_list(client, soon(), &arena, &holds, &count));
+    cr_assert(count == 1 && !strcmp(holds->id, "one") && !strcmp(holds->note, "a note"));
+    OK(txn_lasting_end(client, "one", soon()));
+    OK(txn_lasting_end(client, "one", soon()));
+    let_pass(30);
+    FAILS(BASE_INVALID_ARGUMENT,
+          txn_get(client, "db", then, &key, 1, soon(), &arena, &value, NULL));
+    base_arena_free(&arena);
+}
+
+Test(txlayer, a_lasting_hold_needs_no_lock)
+{
+    /* An export's snapshot must stay while no process works on it. */
+    static const char *const extra[] = { "--retention", "100s", "--sweep-every", "5s", NULL };
+    run(lasting_hold, 1, extra);
+}
+
 /* One commit of `count` values of `len` bytes each, under keys big00, big01, ... from `first`
  * on. */
 static CH_WAITS struct base_status put_big(size_t first, size_t count, size_t len)

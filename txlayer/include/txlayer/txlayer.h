@@ -147,6 +147,22 @@ struct base_status txn_hold_new(struct txn_client *client, ch_time deadline,
                                 struct txn_hold **hold) CH_WAITS BASE_MUST_CHECK;
 bool txn_hold_lives(const struct txn_hold *hold);
 void txn_hold_free(struct txn_hold *hold) CH_WAITS;
+/* A lasting hold outlives this process, for work that another one may go on with. It ends only by
+ * txn_lasting_end, so its users must list such holds, and end those whose work is over. `id` is a
+ * component of a name, and is used once. It needs feature level 4. UNIMPLEMENTED: the client has
+ * no naming, or its target is not a name. */
+struct txn_lasting {
+    const char *id, *note;
+};
+struct base_status txn_lasting_begin(struct txn_client *client, struct txn_lasting hold,
+                                     ch_time deadline) CH_WAITS BASE_MUST_CHECK;
+/* Those of this client's zone, in `arena`. */
+struct base_status txn_lasting_list(struct txn_client *client, ch_time deadline,
+                                    struct base_arena *arena, struct txn_lasting **holds,
+                                    size_t *count) CH_WAITS BASE_MUST_CHECK;
+/* OK when it has ended already. */
+struct base_status txn_lasting_end(struct txn_client *client, const char *id,
+                                   ch_time deadline) CH_WAITS BASE_MUST_CHECK;
 
 /* ---- commit ---- */
 struct txn_locker;

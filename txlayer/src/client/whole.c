@@ -1,6 +1,7 @@
 /* whole.c: what a reader of everything needs besides scans: the names of all databases, their
  * retention, and a hold on old versions. The hold is a lock below "/ZONE/locks/txlayer/held/",
- * whose value is a timestamp; txservers look for such locks before they prune (holds.c). */
+ * whose value is a timestamp; txservers look for such locks before they prune (holds.c). A lasting
+ * hold is a plain name below "lasting/" there, whose value is a timestamp, a space and a note. */
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -233,4 +234,62 @@ void txn_hold_free(struct txn_hold *hold)
     ch_lock_free(hold->lock);
     base_status_drop(ch_name_delete(hold->naming, hold->path, CH_NAME_ANY, ch_in(hold->env, CH_S)));
     free(hold);
+}
+
+/* ---- lasting holds ---- */
+
+static struct base_status lasting_find(struct txn_client *client, const char *id,
+                                       char path[TXN__HOLD_PATH_MAX], struct ch_naming **naming)
+{
+    const char *zone;
+    *naming = txn__naming_of(client->leaders, &zone);
+    snprintf(path, TXN__HOLD_PATH_MAX, TXN__HOLDS TXN__LASTING "%s", zone, id);
+    return *naming && *zone ? BASE_STATUS_OK
+                            : base_status_make(BASE_UNIMPLEMENTED, "a hold needs the name service");
+}
+
+struct base_status txn_lasting_begin(struct txn_client *client, struct txn_lasting hold,
+                                     ch_time deadline)
+{
+    struct base_arena arena = { 0 };
+    struct ch_naming *naming;
+    char path[TXN__HOLD_PATH_MAX];
+    uint64_t timestamp;
+    BASE_TRY(lasting_find(client, hold.id, path, &naming));
+    BASE_TRY(latest_present(client, &deadline, &timestamp));
+    const char *value = base_arena_printf(&arena, "%" PRIu64 " %s", timestamp, hold.note);
+    struct base_status status =
+        ch_name_set(naming, path, base_bytes_str(value), CH_NAME_ANY, false, deadline, NULL);
+    base_arena_free(&arena);
+    return base_status_wrap(status, "hold old versions");
+}
+
+struct base_status txn_lasting_list(struct txn_client *client, ch_time deadline,
+                                    struct base_arena *arena, struct txn_lasting **holds,
+                                    size_t *count)
+{
+    struct ch_naming *naming;
+    struct ch_name_entry *names;
+    size_t found;
+    char folder[TXN__HOLD_PATH_MAX];
+    *count = 0;
+    BASE_TRY(lasting_find(client, "", folder, &naming));
+    size_t len = strlen(folder);
+    BASE_TRY(ch_name_list(naming, base_bytes_cstr(arena, base_bytes(folder, len - 1)), deadline,
+                          arena, &names, &found));
+    *holds = BASE_NEW_ARRAY(arena, struct txn_lasting, found + 1);
+    for (size_t i = 0; i < found; i++) {
+        const char *space = strchr(base_bytes_cstr(arena, names[i].value), ' ');
+        if (space && strlen(names[i].path) > len)
+            (*holds)[(*count)++] = (struct txn_lasting){ names[i].path + len, space + 1 };
+    }
+    return BASE_STATUS_OK;
+}
+
+struct base_status txn_lasting_end(struct txn_client *client, const char *id, ch_time deadline)
+{
+    struct ch_naming *naming;
+    char path[TXN__HOLD_PATH_MAX];
+    BASE_TRY(lasting_find(client, id, path, &naming));
+    return base_status_unless(ch_name_delete(naming, path, CH_NAME_ANY, deadline), BASE_NOT_FOUND);
 }

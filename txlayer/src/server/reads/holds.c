@@ -28,7 +28,8 @@ struct base_status txn__holds_oldest(struct txn__shard *shard, uint64_t *oldest)
         *oldest = UINT64_MAX;
         for (size_t i = 0; i < count; i++) {
             uint64_t held = strtoull(base_bytes_cstr(&arena, entries[i].value), NULL, 10);
-            if (entries[i].locked && held < *oldest)
+            if ((entries[i].locked || strstr(entries[i].path, "/held" TXN__LASTING)) &&
+                held < *oldest)
                 *oldest = held;
         }
         holds->oldest = *oldest;
