@@ -2,7 +2,7 @@
 # txlayer's client is linked by the daemon, or its double by tests.
 include_directories(${CMAKE_SOURCE_DIR}/txlayer/include)
 strata_part(entity INCLUDE src PUBLIC_DEPS chassis proto_datastore_v1 DEPS m)
-strata_part(transfer PUBLIC_DEPS queryapi_entity)
+strata_part(transfer PUBLIC_DEPS queryapi_entity chassis_s3)
 strata_part(index PUBLIC_DEPS queryapi_entity proto_strata_queryapi DEPS PkgConfig::YAML)
 target_include_directories(queryapi_index PUBLIC ${CMAKE_SOURCE_DIR}/txlayer/include)
 strata_part(query PUBLIC_DEPS queryapi_index)

@@ -122,7 +122,7 @@ static CH_WAITS void export_write(struct ch_env *env, struct base_arena *arena)
     ProtobufCMessage *entity;
     MUST(ch_proto_from_json(&google__datastore__v1__entity__descriptor, base_bytes_str(lines[0]),
                             arena, &entity));
-    MUST(qry_export_open(&export, env, FOLDER, "export"));
+    MUST(qry_export_open(&export, (struct qry_volume){ env }, FOLDER, "export"));
     MUST(qry_export_part(&export, NULL, NULL));
     MUST(qry_export_put(&export, (qry_entity *)entity));
     MUST(qry_export_finish(&export));
@@ -137,7 +137,7 @@ static CH_WAITS bool import_folder(void)
     size_t count;
     export_write(env, &arena);
     BASE_ASSERT(import(CLI_FOLDER, FOLDER) && stored == 1);
-    MUST(qry_files_below(env, FOLDER, &arena, &files, &count));
+    MUST(qry_files_below((struct qry_volume){ env }, FOLDER, &arena, &files, &count));
     const char *file = files[fuzz_below(count)];
     MUST(ch_file_read_all(env, file, 1 << 20, &bytes));
     fuzz_damage(&bytes);

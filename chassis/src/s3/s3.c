@@ -298,7 +298,7 @@ static char *unescaped(struct base_arena *arena, struct base_bytes xml)
         end = at;
         for (size_t i = 0; *at == '&' && i < sizeof(names) / sizeof(names[0]); i++)
             if (strncmp(at, names[i], strlen(names[i])) == 0) {
-                c = "&<>\"'"[i];
+                c = (uint8_t) "&<>\"'"[i];
                 end = strchr(at, ';');
             }
         if (at[0] == '&' && at[1] == '#' && strchr(at, ';')) {

@@ -2,6 +2,7 @@
  * what is written is a snapshot. */
 #include "count.h"
 #include "csv.h"
+#include "snapshot.h"
 #include "transfer.h"
 #include "transfer/export_folder.h"
 
@@ -11,7 +12,8 @@ struct exporting {
     struct cli_transfer t;
     struct base_status (*put)(struct exporting *e, const qry_entity *entity) CH_WAITS_SLOT;
     DS_PB(ReadOptions) * snapshot; /* NULL until the first reply */
-    const char **spaces;           /* the namespaces to export */
+    struct cli_snapshot held;
+    const char **spaces; /* the namespaces to export */
     size_t space_count;
     struct cli_count count;
     uint64_t read; /* entities, in this pass */
@@ -40,7 +42,7 @@ static CH_WAITS struct base_status query(struct exporting *e, const char *name_s
     request.query = &query;
     for (bool more = true; more;) {
         request.read_options = e->snapshot;
-        BASE_TRY(cli_db_next(&e->t.db, &request, &batch, &more));
+        BASE_TRY(cli_snapshot_next(&e->held, &e->t.db, &request, &batch, &more));
         cli_db_snapshot_keep(&e->t.db, batch, &e->snapshot);
         for (size_t i = 0; i < batch->n_entity_results; i++)
             BASE_TRY(e->put(e, batch->entity_results[i]->entity));
@@ -77,7 +79,7 @@ static CH_WAITS struct base_status read_all(struct exporting *e, const char *wha
         for (size_t i = 0; i < e->space_count; i++)
             BASE_TRY(query(e, e->spaces[i], kind));
     }
-    return BASE_STATUS_OK;
+    return cli_snapshot_check(&e->held);
 }
 
 /* ---- a folder ---- */
@@ -99,7 +101,7 @@ static CH_WAITS struct base_status export_folder(struct exporting *e)
     name = strrchr(path, '/') ? strrchr(path, '/') + 1 : path;
     if (strspn(name, ".") == strlen(name)) /* ".", "..", "/" */
         name = "export";
-    BASE_TRY(qry_export_open(&e->folder, e->t.db.cli->env, path, name));
+    BASE_TRY(qry_export_open(&e->folder, cli_transfer_volume(&e->t), path, name));
     e->put = put_record;
     status = read_all(e, "exporting");
     if (!base_failed(status))
@@ -214,18 +216,20 @@ static CH_WAITS int export_run(struct cli *cli, const struct cli_args *args)
     e.count =
         (struct cli_count){ all_namespaces ? NULL : e.t.db.name_space, e.t.kinds, e.t.kind_count };
     cli_count_start(&e.count, &e.t.db);
+    cli_snapshot_hold(&e.held, cli);
     struct base_status status = find_spaces(&e);
     if (!base_failed(status))
         status = e.t.format == CLI_FOLDER ? export_folder(&e) : export_file(&e);
     cli_count_stop(&e.count);
+    cli_snapshot_release(&e.held);
     return cli_transfer_close(&e.t, status, "exported");
 }
 
 const struct cli_command cli_export_commands[] = {
-    { "export", "PATH", "Write a snapshot of entities to local files",
-      "export cities.csv --kinds City", export_run, CLI_DB_TRAITS | CLI_TIMED,
-      CLI_FLAGS(CLI_FLAG_KINDS, CLI_FLAG_JSON), cli_db_flags,
-      "PATH is a .jsonl, .csv or .tsv file, or a directory for Google's export format. Without "
+    { "export", "PATH", "Write a snapshot of entities to files", "export cities.csv --kinds City",
+      export_run, CLI_DB_TRAITS | CLI_TIMED, CLI_FLAGS(CLI_FLAG_KINDS, CLI_FLAG_JSON), cli_db_flags,
+      "PATH is a .jsonl, .csv or .tsv file, or a directory or s3://BUCKET/PATH for Google's export "
+      "format. Without "
       "--namespace, CSV and TSV get the default namespace, and the other formats get all." },
     { 0 },
 };

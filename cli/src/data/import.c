@@ -119,7 +119,7 @@ static CH_WAITS struct base_status import_records(struct importing *im, const ch
     qry_entity *entity = NULL;
     struct base_status status;
 
-    BASE_TRY(qry_import_open(&file, im->t.db.cli->env, path));
+    BASE_TRY(qry_import_open(&file, cli_transfer_volume(&im->t), path));
     do {
         uint64_t before = file.log.offset;
 
@@ -139,9 +139,9 @@ static CH_WAITS struct base_status import_folder(struct importing *im)
     size_t count;
     uint64_t bytes;
 
-    BASE_TRY(
-        base_status_wrap(qry_import_find(cli->env, im->t.path, &cli->arena, &files, &count, &bytes),
-                         "a name without .csv, .tsv or .jsonl must be an export's directory"));
+    BASE_TRY(base_status_wrap(qry_import_find(cli_transfer_volume(&im->t), im->t.path, &cli->arena,
+                                              &files, &count, &bytes),
+                              "a name without .csv, .tsv or .jsonl must be an export's directory"));
     progress_begin(im, bytes);
     for (size_t i = 0; i < count; i++)
         BASE_TRY(import_records(im, files[i]));

@@ -6,6 +6,7 @@
 #include "console/data.h"
 #include "google/bigtable/admin/v2/bigtable_table_admin.strata.h"
 #include "strata/tablet/v1/tablet.strata.h"
+#include "table_files.h"
 
 #define TAB_PB(Type) Strata__Tablet__V1__##Type
 #define MASTER(NAME) \
@@ -203,6 +204,23 @@ static CH_WAITS struct base_status locality(const struct order *order)
     return BASE_STATUS_OK;
 }
 
+static CH_WAITS struct base_status transfer(const struct order *order, bool import)
+{
+    Google__Bigtable__Admin__V2__GetTableRequest request =
+        GOOGLE__BIGTABLE__ADMIN__V2__GET_TABLE_REQUEST__INIT;
+    tab_table_schema *table;
+    if (!order->table.len ||
+        base_bytes_starts_with(ch_bytes_of(order->table), BASE_BYTES_LIT(TAB_OWN_INSTANCE "/")))
+        return base_status_make(BASE_INVALID_ARGUMENT, "that table belongs to the cluster itself");
+    request.name = order->table;
+    BASE_TRY(ask(order,
+                 &google__bigtable__admin__v2__bigtable_table_admin__service
+                      .methods[GOOGLE__BIGTABLE__ADMIN__V2__BIGTABLE_TABLE_ADMIN__GET_TABLE],
+                 &request, &table));
+    return import ? cli_table_import(order->cli, table, order->words, order->word_count)
+                  : cli_table_export(order->cli, table, order->words[0]);
+}
+
 /* Finds the tabletmaster, and the table that the first word names. */
 static CH_WAITS struct base_status order_open(struct order *order, struct cli *cli,
                                               const struct cli_args *args)
@@ -262,6 +280,20 @@ static CH_WAITS int locality_run(struct cli *cli, const struct cli_args *args)
     return cli_exit(cli, base_failed(status) ? status : locality(&order));
 }
 
+static CH_WAITS int export_run(struct cli *cli, const struct cli_args *args)
+{
+    struct order order;
+    struct base_status status = order_open(&order, cli, args);
+    return cli_exit(cli, base_failed(status) ? status : transfer(&order, false));
+}
+
+static CH_WAITS int import_run(struct cli *cli, const struct cli_args *args)
+{
+    struct order order;
+    struct base_status status = order_open(&order, cli, args);
+    return cli_exit(cli, base_failed(status) ? status : transfer(&order, true));
+}
+
 /* A row key may begin with a dash. */
 #define TRAITS (CLI_CLUSTER | CLI_RUNNING | CLI_DASH_WORDS)
 
@@ -282,5 +314,10 @@ const struct cli_command cli_table_commands[] = {
       TRAITS,
       .details = "With own, the family has its own files. With memory, servers also keep those "
                  "files in memory." },
+    { "table export", "TABLE FILE", "Write a table's cells to an Avro file",
+      "table export events events.avro", export_run, CLI_CLUSTER | CLI_RUNNING },
+    { "table import", "TABLE PATH...", "Store the cells of Avro files in an existing table",
+      "table import events events.avro", import_run, CLI_CLUSTER | CLI_RUNNING,
+      .details = "A directory stands for its *.avro files." },
     { 0 },
 };

@@ -20,6 +20,16 @@ void cli_transfer_path_set(struct cli_transfer *t, const char *path)
                                                                             : CLI_FOLDER;
 }
 
+static struct base_status bucket_open(struct cli_transfer *t)
+{
+    if (!ch_s3_is_url(t->path) || t->format != CLI_FOLDER)
+        return base_status_make(BASE_INVALID_ARGUMENT,
+                                "%s is not a local file or directory; only a managed export can "
+                                "be in a bucket, as s3://BUCKET/PATH",
+                                t->path);
+    return ch_s3_open(t->db.cli->env, t->path, ch_s3_access_from_environment(), &t->bucket);
+}
+
 int cli_transfer_open(struct cli_transfer *t, struct cli *cli, const struct cli_args *args)
 {
     char *kinds = base_arena_strdup(&cli->arena, cli_text(args, "--kinds", ""));
@@ -28,11 +38,9 @@ int cli_transfer_open(struct cli_transfer *t, struct cli *cli, const struct cli_
     if (failed)
         return failed;
     cli_transfer_path_set(t, args->words[0]);
-    if (strstr(t->path, "://"))
-        return cli_db_close(&t->db, base_status_make(BASE_INVALID_ARGUMENT,
-                                                     "%s is not a local file or directory; "
-                                                     "only strata backup reaches an object store",
-                                                     t->path));
+    struct base_status status = strstr(t->path, "://") ? bucket_open(t) : BASE_STATUS_OK;
+    if (base_failed(status))
+        return cli_db_close(&t->db, status);
     t->kinds = BASE_NEW_ARRAY(&cli->arena, char *, strlen(kinds) + 1);
     while (kinds) {
         char *kind = strsep(&kinds, ",");
@@ -50,6 +58,7 @@ int cli_transfer_open(struct cli_transfer *t, struct cli *cli, const struct cli_
 int cli_transfer_close(struct cli_transfer *t, struct base_status status, const char *done)
 {
     cli_progress_clear();
+    ch_s3_close(t->bucket);
     if (!base_failed(status) && t->db.json)
         printf("{\"entities\": %" PRIu64 "}\n", t->entities);
     else if (!base_failed(status))

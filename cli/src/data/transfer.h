@@ -3,6 +3,7 @@
 #define CLI_TRANSFER_H
 
 #include "database.h"
+#include "transfer/volume.h"
 
 #define CLI_KEY_COLUMN "__key__"
 // clang-format off
@@ -20,8 +21,14 @@ struct cli_transfer {
     size_t kind_count; /* 0: all */
     uint64_t entities;
     struct cli_progress progress;
-    bool quiet; /* no progress is shown */
+    bool quiet;           /* no progress is shown */
+    struct ch_s3 *bucket; /* of a path s3://BUCKET/PATH; else NULL */
 };
+
+static inline struct qry_volume cli_transfer_volume(const struct cli_transfer *t)
+{
+    return (struct qry_volume){ t->db.cli->env, t->bucket };
+}
 
 /* Sets the path, and the format and separator that go with it. */
 void cli_transfer_path_set(struct cli_transfer *t, const char *path);

@@ -62,7 +62,9 @@ struct qry_server {
     struct qry_ledger *ledger;     /* NULL: this server keeps none */
     qry_method_fn *commit;         /* qry_commit, for parts below it */
     const struct qry_config *config;
-    bool client_keys; /* projects are kept apart, and have limits */
+    uint64_t export_file_bytes; /* not 0: in place of the usual size, for tests */
+    size_t bucket_exports;      /* that hold a file in memory (export.c) */
+    bool client_keys;           /* projects are kept apart, and have limits */
     uint64_t admitted[QRY_ADMITTED_MAX], admitted_seed; /* hashes of names (databases.c) */
     size_t entity_bytes; /* of recent query results, on average: how many to fetch at once */
     bool has_parents[QRY_KINDS_REMEMBERED]; /* by a hash of database and kind (output.c) */

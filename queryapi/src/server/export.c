@@ -1,16 +1,37 @@
-/* export.c: ExportEntities. An export is one snapshot: everything is read at the time it began. The
- * store keeps old states for a while only, and an export that takes longer fails. */
+/* export.c: ExportEntities. An export is one snapshot: everything is read at the time it began. It
+ * goes through its parts, and through each part in the order of its rows. A resumable export
+ * (resume.h) saves a checkpoint whenever a file is whole. Any other fails when its server stops, or
+ * when it takes longer than the store keeps old states. */
+#include <sys/param.h>
+
 #include "entity/rows.h"
 #include "entity/stored.h"
+#include "request/stall.h"
+#include "resume.h"
+#include "settings.h"
 #include "transfer/location.h"
 #include "transfers.h"
 
-enum { KEYS = 500, VALUE_BYTES = 1 << 20 };
+enum {
+    KEYS = 500,
+    VALUE_BYTES = 1 << 20,
+    BUCKET_EXPORTS = 4,    /* of a server at once, since each has a file in memory; others wait */
+    IDLE_ATTEMPTS_MAX = 20 /* so an export that stops its server does not stop all for ever */
+};
+
+/* NULL stands for all. */
+struct part {
+    const struct base_bytes *name_space, *kind;
+};
 
 struct exporting {
     struct qry_transfer *t;
-    uint64_t read_at;
+    struct part parts[QRY_TRANSFER_FILTER_MAX];
+    size_t part_count, begun;
+    bool has_files;           /* t->export is in its folder, and this attempt may remove it */
+    struct base_buf last_row; /* of the checkpoint */
     struct base_arena values; /* of some entities */
+    struct base_arena saved;  /* the parts of the checkpoint */
 };
 
 /* The store refuses to read a state that is too old. */
@@ -30,11 +51,38 @@ static CH_WAITS struct base_status scan_page(struct exporting *e, struct txn_sca
     struct qry_request *request = &e->t->request;
     BASE_TRY(qry_transfer_step(e->t));
     base_arena_reset(&e->t->page);
-    return too_late(txn_scan(request->server->txn, request->database, e->read_at, scan,
+    return too_late(txn_scan(request->server->txn, request->database, e->t->read_at, scan,
                              request->deadline, &e->t->page, page));
 }
 
-static CH_WAITS struct base_status put_entity(struct exporting *e, const struct txn_value *value)
+/* Saves how far the whole files reach. `row` is the last scanned key in them, of the last part. */
+static CH_WAITS struct base_status save(struct exporting *e, struct base_bytes row)
+{
+    typedef Strata__Queryapi__V1__ExportCheckpoint__Part saved_part;
+    qry_checkpoint *checkpoint = e->t->checkpoint;
+    size_t i = e->begun;
+    base_buf_set(&e->last_row, row);
+    if (!checkpoint)
+        return BASE_STATUS_OK;
+    base_arena_reset(&e->saved);
+    checkpoint->last_row = ch_data_of(base_buf_bytes(&e->last_row));
+    checkpoint->idle_attempts = 0;
+    checkpoint->n_parts = e->begun;
+    checkpoint->parts = BASE_NEW_ARRAY(&e->saved, saved_part *, e->begun);
+    for (const struct qry_export_part *part = e->t->export.parts; part; part = part->next) {
+        saved_part *saved = checkpoint->parts[--i] =
+            CH_MESSAGE(&e->saved, saved_part, strata__queryapi__v1__export_checkpoint__part);
+        saved->files = part->files;
+        saved->entities = part->entities;
+        saved->bytes = part->bytes;
+    }
+    BASE_TRY(qry_transfer_save(e->t));
+    return qry_transfer_wanted(e->t); /* these writes may leave no step a turn to look */
+}
+
+/* `row` is the scanned key that has led to it. */
+static CH_WAITS struct base_status put_entity(struct exporting *e, struct base_bytes row,
+                                              const struct txn_value *value)
 {
     qry_transfer_metadata *metadata = e->t->metadata;
     struct qry_stored stored;
@@ -51,7 +99,7 @@ static CH_WAITS struct base_status put_entity(struct exporting *e, const struct 
     metadata->progress_entities->work_completed = (int64_t)e->t->export.entities;
     metadata->progress_bytes->work_completed = (int64_t)e->t->export.bytes;
     ch_yield_if_long();
-    return BASE_STATUS_OK;
+    return qry_export_is_stored(&e->t->export) ? save(e, row) : BASE_STATUS_OK;
 }
 
 /* ---- one namespace ---- */
@@ -64,9 +112,10 @@ static CH_WAITS struct base_status export_space(struct exporting *e, struct txn_
     while (page.more && !base_failed(status)) {
         status = scan_page(e, scan, &page);
         for (size_t i = 0; i < page.count && !base_failed(status); i++)
-            status = put_entity(e, &(struct txn_value){ .found = true,
-                                                        .value = page.rows[i].value,
-                                                        .timestamp = page.rows[i].timestamp });
+            status = put_entity(e, page.rows[i].key,
+                                &(struct txn_value){ .found = true,
+                                                     .value = page.rows[i].value,
+                                                     .timestamp = page.rows[i].timestamp });
         if (base_failed(status) || !page.more)
             break;
         base_buf_clear(&start); /* the page's memory is used again */
@@ -77,27 +126,27 @@ static CH_WAITS struct base_status export_space(struct exporting *e, struct txn_
     return status;
 }
 
-/* Reads the entities of these keys, some at a time, in whatever order they come. */
-static CH_WAITS struct base_status export_keys(struct exporting *e, struct txn_key *keys,
-                                               size_t count)
+/* Puts the entities of these keys in their order, which must be the same in every attempt. What has
+ * come behind an unread one is read again, so fewer keys are asked for then. */
+static CH_WAITS struct base_status export_keys(struct exporting *e, const struct txn_key *keys,
+                                               const struct txn_page *page)
 {
     struct qry_request *request = &e->t->request;
-    struct txn_value *values = BASE_NEW_ARRAY(&e->t->page, struct txn_value, count + 1);
+    struct txn_value *values = BASE_NEW_ARRAY(&e->t->page, struct txn_value, page->count + 1);
     struct base_status status = BASE_STATUS_OK;
-    while (count > 0 && !base_failed(status)) {
+    for (size_t done = 0, most = KEYS; done < page->count && !base_failed(status);) {
         struct base_arena arena = { 0 };
-        size_t left = 0;
+        size_t count = MIN(most, page->count - done), i = 0;
         uint64_t read_at;
         status = qry_transfer_step(e->t);
         if (!base_failed(status))
-            status = txn_get_some(request->server->txn, request->database, e->read_at, keys, count,
-                                  VALUE_BYTES, request->deadline, &arena, values, &read_at);
-        for (size_t i = 0; i < count && !base_failed(status); i++)
-            if (values[i].unread)
-                keys[left++] = keys[i];
-            else
-                status = put_entity(e, &values[i]);
-        count = left;
+            status =
+                txn_get_some(request->server->txn, request->database, e->t->read_at, keys + done,
+                             count, VALUE_BYTES, request->deadline, &arena, values, &read_at);
+        for (; i < count && !base_failed(status) && !values[i].unread; i++)
+            status = put_entity(e, page->rows[done + i].key, &values[i]);
+        done += i;
+        most = i == count ? 2 * count : MAX(i, 1);
         base_arena_free(&arena);
     }
     return status;
@@ -105,9 +154,8 @@ static CH_WAITS struct base_status export_keys(struct exporting *e, struct txn_k
 
 /* A kind's entities are found by the index of kinds. */
 static CH_WAITS struct base_status export_kind(struct exporting *e, struct base_bytes name_space,
-                                               struct txn_scan *scan)
+                                               size_t prefix, struct txn_scan *scan)
 {
-    size_t prefix = scan->start.len;
     struct txn_page page = { .more = true };
     struct base_buf start = { 0 };
     struct base_status status = BASE_STATUS_OK;
@@ -123,7 +171,7 @@ static CH_WAITS struct base_status export_kind(struct exporting *e, struct base_
             keys[i] = qry_row_of_path(
                 &e->t->page, name_space,
                 base_bytes(page.rows[i].key.data + prefix, page.rows[i].key.len - prefix));
-        status = export_keys(e, keys, page.count);
+        status = export_keys(e, keys, &page);
         scan->start = base_buf_bytes(&start);
     }
     base_buf_free(&start);
@@ -139,8 +187,15 @@ static CH_WAITS struct base_status export_pair(struct exporting *e, struct base_
     else
         qry_put_space(&start, QRY_ROWS_ENTITY, name_space);
     BASE_ASSERT(base_prefix_end(base_buf_bytes(&start), &end));
+    size_t prefix = start.len;
+    if (base_bytes_cmp(base_buf_bytes(&e->last_row), base_buf_bytes(&start)) >= 0) {
+        base_buf_set(&start, base_buf_bytes(&e->last_row)); /* an earlier attempt came so far */
+        base_buf_put_u8(&start, 0);
+    }
     struct txn_scan scan = { .start = base_buf_bytes(&start), .end = base_buf_bytes(&end) };
-    struct base_status status = kind ? export_kind(e, name_space, &scan) : export_space(e, &scan);
+    struct base_status status = base_bytes_cmp(scan.start, scan.end) >= 0 ? BASE_STATUS_OK
+                                : kind ? export_kind(e, name_space, prefix, &scan)
+                                       : export_space(e, &scan);
     base_buf_free(&start);
     base_buf_free(&end);
     return status;
@@ -155,11 +210,14 @@ static CH_WAITS struct base_status export_everywhere(struct exporting *e,
     struct base_status status = BASE_STATUS_OK;
     bool found = true;
     while (found && !base_failed(status)) {
+        status = qry_transfer_step(e->t);
+        if (base_failed(status))
+            break;
         struct qry_request looking = e->t->request;
         looking.arena = &e->t->page;
         base_arena_reset(&e->t->page);
-        status = too_late(
-            qry_next_name_space(&looking, e->read_at, QRY_ROWS_ENTITY, &from, &name_space, &found));
+        status = too_late(qry_next_name_space(&looking, e->t->read_at, QRY_ROWS_ENTITY, &from,
+                                              &name_space, &found));
         if (!base_failed(status) && found)
             status = export_pair(e, base_buf_bytes(&name_space), kind);
     }
@@ -172,76 +230,199 @@ static CH_WAITS struct base_status export_everywhere(struct exporting *e,
 
 /* The i-th of a filter's names; *again: it was there before. NULL: the list is empty, so all. */
 static const struct base_bytes *name_at(const ProtobufCBinaryData *names, size_t count, size_t i,
-                                        struct base_bytes *name, bool *again)
+                                        struct base_arena *arena, bool *again)
 {
-    *again = false;
     if (count == 0)
         return NULL;
+    struct base_bytes *name = BASE_NEW(arena, struct base_bytes);
     *name = ch_bytes_of(names[i]);
     for (size_t k = 0; k < i; k++)
         *again = *again || base_bytes_eq(ch_bytes_of(names[k]), *name);
     return name;
 }
 
-static CH_WAITS struct base_status export_parts(struct exporting *e)
+static void list_parts(struct exporting *e)
 {
     static const qry_entity_filter all = GOOGLE__DATASTORE__ADMIN__V1__ENTITY_FILTER__INIT;
     const qry_entity_filter *filter = e->t->metadata->entity_filter;
-    struct base_status status = BASE_STATUS_OK;
+    struct base_arena *arena = &e->t->arena;
     filter = filter ? filter : &all;
     for (size_t s = 0; s == 0 || s < filter->n_namespace_ids; s++)
-        for (size_t k = 0; (k == 0 || k < filter->n_kinds) && !base_failed(status); k++) {
-            struct base_bytes space_name, kind_name;
-            bool space_again, kind_again;
-            const struct base_bytes *name_space = name_at(
-                filter->namespace_ids, filter->n_namespace_ids, s, &space_name, &space_again);
-            const struct base_bytes *kind =
-                name_at(filter->kinds, filter->n_kinds, k, &kind_name, &kind_again);
-            if (space_again || kind_again)
-                continue;
-            status = qry_export_part(&e->t->export, name_space, kind);
-            if (!base_failed(status))
-                status =
-                    name_space ? export_pair(e, *name_space, kind) : export_everywhere(e, kind);
+        for (size_t k = 0; k == 0 || k < filter->n_kinds; k++) {
+            bool again = false;
+            struct part part;
+            part.name_space =
+                name_at(filter->namespace_ids, filter->n_namespace_ids, s, arena, &again);
+            part.kind = name_at(filter->kinds, filter->n_kinds, k, arena, &again);
+            if (!again)
+                e->parts[e->part_count++] = part;
         }
+}
+
+static CH_WAITS struct base_status begin_part(struct exporting *e)
+{
+    struct part part = e->parts[e->begun++];
+    return qry_export_part(&e->t->export, part.name_space, part.kind);
+}
+
+/* Goes on with the part that has begun, if there is one. */
+static CH_WAITS struct base_status put_all(struct exporting *e)
+{
+    for (size_t i = e->begun ? e->begun - 1 : 0; i < e->part_count; i++) {
+        struct part part = e->parts[i];
+        if (i == e->begun) {
+            BASE_TRY(begin_part(e));
+            BASE_TRY(save(e, BASE_BYTES_EMPTY));
+        }
+        BASE_TRY(part.name_space ? export_pair(e, *part.name_space, part.kind)
+                                 : export_everywhere(e, part.kind));
+    }
+    BASE_TRY(qry_export_cut(&e->t->export));
+    BASE_TRY(qry_transfer_step(e->t));
+    if (e->t->checkpoint)
+        e->t->checkpoint->all_put = true;
+    return save(e, BASE_BYTES_EMPTY);
+}
+
+static CH_WAITS struct base_status export_all(struct exporting *e)
+{
+    struct qry_transfer *t = e->t;
+    struct qry_server *server = t->request.server;
+    while (t->volume.bucket && server->bucket_exports == BUCKET_EXPORTS) {
+        BASE_TRY(qry_transfer_step(t));
+        if (ch_sleep_until(server->env, ch_in(server->env, CH_S)) == CH_CANCELLED)
+            return ch_outcome_status(CH_CANCELLED, "wait for other exports");
+    }
+    server->bucket_exports += t->volume.bucket != NULL;
+    struct base_status status =
+        t->checkpoint && t->checkpoint->all_put ? BASE_STATUS_OK : put_all(e);
+    server->bucket_exports -= t->volume.bucket != NULL;
+    return base_failed(status) ? status : qry_export_finish(&t->export);
+}
+
+/* ---- attempts ---- */
+
+/* Makes t->export what it was at the checkpoint. NOT_FOUND: this server does not see its files. */
+static CH_WAITS struct base_status reopen(struct exporting *e)
+{
+    struct qry_transfer *t = e->t;
+    const qry_checkpoint *checkpoint = t->checkpoint;
+    struct qry_export_plan plan = { checkpoint->id, checkpoint->file_bytes, checkpoint->begun_us };
+    struct base_bytes url = ch_bytes_of(checkpoint->output_url), file;
+    const char *folder;
+    t->output_url = base_bytes_cstr(&t->arena, url);
+    t->read_at = checkpoint->read_at;
+    base_buf_set(&e->last_row, ch_bytes_of(checkpoint->last_row));
+    qry_cut(url, BASE_BYTES_LIT("/"), true, &url, &file);
+    BASE_TRY(qry_location_of(t->buckets, url, &t->arena, &folder));
+    BASE_TRY(qry_export_reopen(&t->export, t->volume, folder, strrchr(folder, '/') + 1, plan,
+                               checkpoint->attempt, checkpoint->all_put));
+    for (size_t i = 0; i < checkpoint->n_parts && i < e->part_count; i++) {
+        BASE_TRY(begin_part(e));
+        qry_export_skip(&t->export, checkpoint->parts[i]->files, checkpoint->parts[i]->entities,
+                        checkpoint->parts[i]->bytes);
+    }
+    e->has_files = true;
+    return BASE_STATUS_OK;
+}
+
+static CH_WAITS struct base_status take_over(struct exporting *e)
+{
+    struct qry_transfer *t = e->t;
+    qry_checkpoint *checkpoint = t->checkpoint;
+    checkpoint->attempt++;
+    BASE_TRY(base_status_unless(reopen(e), BASE_NOT_FOUND));
+    if (checkpoint->failure_code)
+        return base_status_make((enum base_code)checkpoint->failure_code, "%.*s",
+                                BASE_FMT(ch_bytes_of(checkpoint->failure_text)));
+    BASE_TRY(qry_transfer_wanted(t));
+    if (!e->has_files) /* a server on another host may have them */
+        return base_status_make(BASE_UNAVAILABLE, "this server does not see the export's files");
+    if (++checkpoint->idle_attempts > IDLE_ATTEMPTS_MAX)
+        return base_status_make(BASE_INTERNAL,
+                                "The export was interrupted %d times without progress. The logs of "
+                                "the queryservers say why.",
+                                IDLE_ATTEMPTS_MAX);
+    ch_info(t->request.server->env, "%s: going on, in attempt %u", t->id, checkpoint->attempt);
+    return qry_transfer_save(t);
+}
+
+/* Whether the failure is final. Then it is saved before any file is removed, so that no later
+ * attempt goes on with what is left. */
+static CH_WAITS bool is_final(struct qry_transfer *t, const struct base_status *status)
+{
+    if (!t->checkpoint)
+        return true;
+    if (ch_cancelled() || qry_is_transient(status) || status->code == BASE_ABORTED)
+        return false;
+    t->checkpoint->failure_code = (int32_t)status->code;
+    t->checkpoint->failure_text =
+        ch_data_str(base_arena_strdup(&t->arena, base_status_text(status)));
+    return base_status_drop(qry_transfer_save(t)) == BASE_OK;
+}
+
+struct base_status qry_export_run(struct qry_transfer *t)
+{
+    struct exporting e = { .t = t, .has_files = t->export.folder != NULL };
+    list_parts(&e);
+    struct base_status status = e.has_files ? BASE_STATUS_OK : take_over(&e);
+    if (!base_failed(status))
+        status = export_all(&e);
+    status = qry_for_client(t->request.server, t->id, status);
+    t->interrupted = base_failed(status) && !is_final(t, &status);
+    if (t->interrupted && e.has_files)
+        ch_info(t->request.server->env, "%s is interrupted: %s", t->id, base_status_text(&status));
+    if (base_failed(status) && !t->interrupted && e.has_files)
+        qry_export_abandon(&t->export);
+    qry_export_close(&t->export);
+    base_buf_free(&e.last_row);
+    base_arena_free(&e.values);
+    base_arena_free(&e.saved);
     return status;
 }
 
-static CH_WAITS struct base_status run(struct qry_transfer *t)
+/* ---- beginning ---- */
+
+static CH_WAITS struct base_status begin(struct qry_request *request, struct qry_transfer *t,
+                                         qry_operation **operation)
 {
-    struct exporting e = { .t = t, .read_at = t->read_at };
-    struct base_status status =
-        e.read_at ? BASE_STATUS_OK
-                  : txn_read_timestamp(t->request.server->txn, t->request.database,
-                                       t->request.deadline, &e.read_at);
-    if (!base_failed(status))
-        status = export_parts(&e);
-    if (!base_failed(status))
-        status = qry_transfer_step(t);
-    if (!base_failed(status))
-        status = qry_export_finish(&t->export);
-    if (base_failed(status))
-        qry_export_abandon(&t->export);
-    base_arena_free(&e.values);
-    return status;
+    struct qry_export_plan *plan = &t->export.plan;
+    if (request->server->export_file_bytes)
+        plan->file_bytes = request->server->export_file_bytes;
+    BASE_TRY(qry_resumable_begin(t, request->deadline));
+    if (!t->read_at)
+        BASE_TRY(txn_read_timestamp(request->server->txn, request->database, request->deadline,
+                                    &t->read_at));
+    if (t->checkpoint) {
+        t->checkpoint->attempt = t->export.attempt = 1;
+        t->checkpoint->database_id = ch_data_of(t->request.scope.database);
+        t->checkpoint->output_url = ch_data_str(t->output_url);
+        t->checkpoint->read_at = t->read_at;
+        t->checkpoint->id = plan->id;
+        t->checkpoint->file_bytes = plan->file_bytes;
+        t->checkpoint->begun_us = plan->begun_us;
+    }
+    return qry_transfer_begin(request, t, operation);
 }
 
 struct base_status qry_export_begin(struct qry_request *request, struct qry_transfer *t,
                                     struct base_bytes url, qry_operation **operation)
 {
-    struct ch_env *env = request->server->env;
     struct qry_location location;
-    t->run = run;
+    t->run = qry_export_run;
     t->metadata->output_url_prefix = ch_data_of(base_bytes_dup(&t->arena, url));
     struct base_status status =
-        qry_location_new(t->buckets, url, ch_wall_us(env), &t->arena, &location);
+        qry_location_new(t->buckets, url, ch_wall_us(request->server->env), &t->arena, &location);
     if (!base_failed(status))
-        status = qry_export_open(&t->export, env, location.folder, location.name);
+        status = qry_export_open(&t->export, t->volume, location.folder, location.name);
     if (!base_failed(status)) {
         t->output_url = location.url;
-        status = qry_transfer_begin(request, t, operation);
-        if (base_failed(status))
+        status = begin(request, t, operation);
+        if (base_failed(status)) {
+            if (t->checkpoint)
+                qry_resumable_end(t);
             qry_export_abandon(&t->export);
+        }
     }
     if (base_failed(status))
         qry_transfer_free(t);

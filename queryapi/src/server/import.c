@@ -57,7 +57,7 @@ static CH_WAITS struct base_status import_file(struct importing *im, const char 
 {
     struct qry_import file;
     qry_entity *entity = NULL;
-    BASE_TRY(qry_import_open(&file, im->t->request.server->env, path));
+    BASE_TRY(qry_import_open(&file, im->t->volume, path));
     struct base_status status;
     im->begun_at = 0;
     do {
@@ -93,8 +93,7 @@ struct base_status qry_import_begin(struct qry_request *request, struct qry_tran
     t->metadata->output_url_prefix = ch_data_of(base_bytes_dup(&t->arena, url)); /* input_url */
     struct base_status status = qry_location_of(t->buckets, url, &t->arena, &path);
     if (!base_failed(status))
-        status = qry_import_find(request->server->env, path, &t->arena, &t->files, &t->file_count,
-                                 &bytes);
+        status = qry_import_find(t->volume, path, &t->arena, &t->files, &t->file_count, &bytes);
     t->metadata->progress_bytes->work_estimated = (int64_t)bytes;
     if (!base_failed(status))
         status = qry_transfer_begin(request, t, operation);

@@ -16,6 +16,7 @@
 #include "lifecycle.h"
 #include "pass.h"
 #include "request/databases.h"
+#include "resume.h"
 #include "upkeep/upkeep.h"
 
 #include <stdio.h>
@@ -338,6 +339,8 @@ static CH_WAITS struct base_status start_server(const struct ch_service_start *s
         status = ch_gate_spawn(&server->gate, "resume builds", qry_builds_fiber, server);
     if (!base_failed(status))
         status = ch_gate_spawn(&server->gate, "sweep locks", qry_build_locks_fiber, server);
+    if (!base_failed(status))
+        status = ch_gate_spawn(&server->gate, "resume exports", qry_resume_fiber, server);
     if (!base_failed(status))
         status = qry_upkeep_start(server);
     if (!base_failed(status))

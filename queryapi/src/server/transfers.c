@@ -1,6 +1,7 @@
 /* transfers.c: see transfers.h. Rows of the database "operations":
  *
- *   'O' project id   the google.longrunning.Operation, as it is sent to clients
+ *   'O' project id   the google.longrunning.Operation, as it is sent to clients; then perhaps an
+ *                    ExportTrailer
  *   'C' project id   somebody wants it cancelled
  *
  * with the project in the ordered form of base/codec.h. */
@@ -11,6 +12,7 @@
 
 #include "chassis/rights.h"
 #include "entity/rows.h"
+#include "resume.h"
 #include "settings.h"
 
 #define ADMIN(Type) Google__Datastore__Admin__V1__##Type
@@ -80,6 +82,17 @@ static void succeed(struct qry_transfer *t, struct base_arena *arena, qry_operat
     operation->response = ch_any_of(arena, t->is_import ? &nothing.base : &response.base);
 }
 
+/* *checkpoint is NULL if the row has none. */
+static struct base_status read_checkpoint(struct base_arena *arena, struct base_bytes row,
+                                          qry_checkpoint **checkpoint)
+{
+    ProtobufCMessage *trailer;
+    BASE_TRY(
+        ch_proto_decode(&strata__queryapi__v1__export_trailer__descriptor, row, arena, &trailer));
+    *checkpoint = ((Strata__Queryapi__V1__ExportTrailer *)trailer)->checkpoint;
+    return BASE_STATUS_OK;
+}
+
 /* A stored operation as it stands at `read_at`. */
 static struct base_status read_operation(struct base_arena *arena, struct base_bytes bytes,
                                          uint64_t written, uint64_t read_at, qry_operation **out)
@@ -87,7 +100,9 @@ static struct base_status read_operation(struct base_arena *arena, struct base_b
     ProtobufCMessage *message;
     BASE_TRY(ch_proto_decode(&google__longrunning__operation__descriptor, bytes, arena, &message));
     qry_operation *operation = *out = (qry_operation *)message;
-    if (operation->done || read_at < written + QRY_TRANSFER_DEAD_S * UINT64_C(1000000))
+    uint64_t dead_s = message->n_unknown_fields ? QRY_TRANSFER_ORPHAN_S : QRY_TRANSFER_DEAD_S;
+    message->n_unknown_fields = 0; /* the trailer is not for clients */
+    if (operation->done || read_at < written + dead_s * UINT64_C(1000000))
         return BASE_STATUS_OK;
     BASE_TRY(ch_proto_decode(&google__datastore__admin__v1__export_entities_metadata__descriptor,
                              operation->metadata ? ch_bytes_of(operation->metadata->value)
@@ -111,6 +126,48 @@ static struct base_status read_operation(struct base_arena *arena, struct base_b
 
 /* ---- the work ---- */
 
+/* Reads a row. *checkpoint is NULL unless it is of a resumable export that is under way. */
+static CH_WAITS struct base_status read_resumable(struct qry_request *request, struct txn_key key,
+                                                  struct base_arena *arena, uint64_t *read_at,
+                                                  qry_operation **operation,
+                                                  qry_checkpoint **checkpoint)
+{
+    struct txn_value row;
+    *checkpoint = NULL;
+    BASE_TRY(
+        txn_get(request->server->txn, home, 0, &key, 1, request->deadline, arena, &row, read_at));
+    if (!row.found)
+        return BASE_STATUS_OK;
+    BASE_TRY(read_operation(arena, row.value, row.timestamp, *read_at, operation));
+    return (*operation)->done ? BASE_STATUS_OK : read_checkpoint(arena, row.value, checkpoint);
+}
+
+/* Invariant 4. */
+static CH_WAITS struct base_status write_resumable(struct qry_transfer *t, struct txn_write write,
+                                                   const qry_operation *operation,
+                                                   struct base_arena *arena)
+{
+    Strata__Queryapi__V1__ExportTrailer trailer = STRATA__QUERYAPI__V1__EXPORT_TRAILER__INIT;
+    struct txn_commit commit = {
+        .read_keys = &write.key, .read_key_count = 1, .writes = &write, .write_count = 1
+    };
+    struct base_buf row = { 0 };
+    qry_operation *stored;
+    qry_checkpoint *checkpoint;
+    t->request.deadline = ch_in(t->request.server->env, QRY_TRANSFER_STEP_S * CH_S);
+    BASE_TRY(read_resumable(&t->request, write.key, arena, &commit.read_timestamp, &stored,
+                            &checkpoint));
+    if ((checkpoint ? checkpoint->attempt : 0) != t->stored_attempt)
+        return base_status_make(BASE_ABORTED, "The export has ended, or has another server.");
+    trailer.checkpoint = operation->done ? NULL : t->checkpoint;
+    base_buf_put_bytes(&row, write.value);
+    base_buf_put_bytes(&row, ch_proto_bytes(arena, &trailer.base));
+    write.value = base_buf_keep(arena, &row);
+    BASE_TRY(qry_write(t->request.server, home, commit, t->request.deadline));
+    t->stored_attempt = t->checkpoint->attempt;
+    return BASE_STATUS_OK;
+}
+
 static CH_WAITS struct base_status write_operation(struct qry_transfer *t,
                                                    const qry_operation *operation,
                                                    struct base_arena *arena)
@@ -119,7 +176,8 @@ static CH_WAITS struct base_status write_operation(struct qry_transfer *t,
     ch_time now = ch_now(request->server->env);
     struct txn_write write = { .key = key_of(arena, OPERATION, request->scope.project, t->id),
                                .value = ch_proto_bytes(arena, &operation->base) };
-    struct base_status status = write_rows(request, &write, 1);
+    struct base_status status = t->checkpoint ? write_resumable(t, write, operation, arena)
+                                              : write_rows(request, &write, 1);
     if (!base_failed(status)) {
         t->written_at = now;
         t->request.deadline = now + QRY_TRANSFER_STEP_S * CH_S;
@@ -127,28 +185,40 @@ static CH_WAITS struct base_status write_operation(struct qry_transfer *t,
     return status;
 }
 
-static CH_WAITS struct base_status is_wanted(struct qry_transfer *t, struct base_arena *arena)
+struct base_status qry_transfer_wanted(struct qry_transfer *t)
 {
-    struct txn_key key = key_of(arena, CANCEL, t->request.scope.project, t->id);
+    struct base_arena arena = { 0 };
+    struct txn_key key = key_of(&arena, CANCEL, t->request.scope.project, t->id);
     struct txn_value value;
     uint64_t read_at;
-    BASE_TRY(txn_get(t->request.server->txn, home, 0, &key, 1, t->request.deadline, arena, &value,
-                     &read_at));
-    return value.found ? base_status_make(BASE_CANCELLED, "The operation was cancelled.")
-                       : BASE_STATUS_OK;
+    struct base_status status = txn_get(t->request.server->txn, home, 0, &key, 1,
+                                        t->request.deadline, &arena, &value, &read_at);
+    base_arena_free(&arena);
+    return !base_failed(status) && value.found
+               ? base_status_make(BASE_CANCELLED, "The operation was cancelled.")
+               : status;
+}
+
+struct base_status qry_transfer_save(struct qry_transfer *t)
+{
+    struct base_arena arena = { 0 };
+    struct base_status status = write_operation(t, operation_of(t, &arena), &arena);
+    base_arena_free(&arena);
+    return status;
 }
 
 struct base_status qry_transfer_step(struct qry_transfer *t)
 {
-    struct base_arena arena = { 0 };
+    struct ch_env *env = t->request.server->env;
     ch_yield_if_long();
-    if (ch_now(t->request.server->env) < t->written_at + QRY_TRANSFER_BEAT_S * CH_S)
+    if (t->lock && !ch_lock_held(t->lock))
+        return base_status_make(BASE_ABORTED, "The export's lock is lost.");
+    if (t->checkpoint) /* an upload may have taken any time */
+        t->request.deadline = ch_in(env, QRY_TRANSFER_STEP_S * CH_S);
+    if (ch_now(env) < t->written_at + QRY_TRANSFER_BEAT_S * CH_S)
         return BASE_STATUS_OK;
-    struct base_status status = is_wanted(t, &arena);
-    if (!base_failed(status))
-        status = write_operation(t, operation_of(t, &arena), &arena);
-    base_arena_free(&arena);
-    return status;
+    BASE_TRY(qry_transfer_wanted(t));
+    return qry_transfer_save(t);
 }
 
 /* Records how it ended. */
@@ -180,14 +250,21 @@ static void run(void *arg)
     ch_work_for(t->request.scope.project, t->request.scope.database);
     struct ch_env *env = t->request.server->env;
     struct base_status status = qry_for_client(t->request.server, t->id, t->run(t)),
-                       recorded = finish(t, &status);
-    if (base_failed(status) && status.code != BASE_CANCELLED)
+                       recorded = t->interrupted ? BASE_STATUS_OK : finish(t, &status);
+    if (t->checkpoint && !t->interrupted && !base_failed(recorded))
+        qry_resumable_end(t);
+    if (base_failed(status) && status.code != BASE_CANCELLED && !t->interrupted)
         ch_warn(env, "%s: %s", t->id, base_status_text(&status));
     if (base_failed(recorded) && !ch_cancelled())
         ch_warn(env, "%s: %s", t->id, base_status_text(&recorded));
     base_status_free(&status);
     base_status_free(&recorded);
     qry_transfer_free(t);
+}
+
+struct base_status qry_transfer_spawn(struct qry_transfer *t)
+{
+    return ch_gate_spawn(&t->request.server->gate, "export or import", run, t);
 }
 
 /* ---- beginning ---- */
@@ -207,10 +284,6 @@ static struct base_status transfer_new(struct qry_request *request, const char *
     struct qry_transfer *t = *out = base_calloc(1, sizeof(*t));
     struct base_arena *arena = &t->arena;
     t->is_import = is_import;
-    t->buckets = request->server->config->export_dir;
-    if (request->server->client_keys) /* or one project could import another's export */
-        t->buckets = base_arena_printf(arena, "%s/project-%.*s", t->buckets,
-                                       BASE_FMT(request->scope.project));
     t->parent = base_arena_printf(arena, "projects/%.*s", BASE_FMT(request->scope.project));
     t->id = base_arena_printf(arena, "%s-%016" PRIx64, kind, ch_random(request->server->env));
     t->request = (struct qry_request){ .server = request->server,
@@ -236,15 +309,77 @@ static struct base_status transfer_new(struct qry_request *request, const char *
     return BASE_STATUS_OK;
 }
 
+/* Finds the folder that gs:// means. Only an administrator chooses it, and its bucket's address. */
+static CH_WAITS struct base_status place(struct qry_transfer *t, ch_time deadline)
+{
+    struct qry_server *server = t->request.server;
+    struct ch_name_entry name = { 0 };
+    ProtobufCMessage *message;
+    t->volume.env = server->env;
+    t->buckets = server->config->export_dir;
+    if (server->naming)
+        BASE_TRY(base_status_inner(base_status_unless(
+            ch_name_get(server->naming, base_arena_printf(&t->arena, QRY_BUCKET_NAME, server->cell),
+                        deadline, &t->arena, &name),
+            BASE_NOT_FOUND)));
+    if (name.value.len) {
+        BASE_TRY(ch_proto_decode(&strata__queryapi__v1__export_bucket__descriptor, name.value,
+                                 &t->arena, &message));
+        const Strata__Queryapi__V1__ExportBucket *bucket = (void *)message;
+        struct ch_s3_access access = { ch_bytes_of(bucket->endpoint), ch_bytes_of(bucket->region),
+                                       ch_bytes_of(bucket->key_id), ch_bytes_of(bucket->secret) };
+        t->buckets = base_bytes_cstr(&t->arena, ch_bytes_of(bucket->url));
+        BASE_TRY(ch_s3_open(server->env, t->buckets, access, &t->volume.bucket));
+    }
+    if (!t->buckets[0])
+        return base_status_make(BASE_FAILED_PRECONDITION,
+                                "Exports and imports are switched off: start queryserver with "
+                                "--export-dir, the folder that gs:// shall mean.");
+    if (server->client_keys) /* or one project could import another's export */
+        t->buckets = base_arena_printf(&t->arena, "%s/project-%.*s", t->buckets,
+                                       BASE_FMT(t->request.scope.project));
+    return BASE_STATUS_OK;
+}
+
 struct base_status qry_transfer_new(struct qry_request *request, bool is_import,
                                     const qry_entity_filter *filter, size_t labels,
                                     struct qry_transfer **out)
 {
-    if (!request->server->config->export_dir[0])
-        return base_status_make(BASE_FAILED_PRECONDITION,
-                                "Exports and imports are switched off: start queryserver with "
-                                "--export-dir, the folder that gs:// shall mean.");
-    return transfer_new(request, is_import ? "import" : "export", is_import, filter, labels, out);
+    BASE_TRY(
+        transfer_new(request, is_import ? "import" : "export", is_import, filter, labels, out));
+    struct base_status status = place(*out, request->deadline);
+    if (base_failed(status))
+        qry_transfer_free(*out);
+    return status;
+}
+
+struct base_status qry_transfer_load(struct qry_request *request, const char *id,
+                                     struct qry_transfer **out)
+{
+    struct txn_key key = key_of(request->arena, OPERATION, request->scope.project, id);
+    qry_operation *operation;
+    qry_checkpoint *checkpoint;
+    ProtobufCMessage *metadata;
+    struct qry_transfer *t;
+    uint64_t read_at;
+    *out = NULL;
+    BASE_TRY(read_resumable(request, key, request->arena, &read_at, &operation, &checkpoint));
+    if (!checkpoint)
+        return BASE_STATUS_OK;
+    BASE_TRY(ch_proto_decode(&google__datastore__admin__v1__export_entities_metadata__descriptor,
+                             ch_bytes_of(operation->metadata->value), request->arena, &metadata));
+    BASE_TRY(
+        qry_request_open(request, ch_data_of(request->scope.project), checkpoint->database_id));
+    BASE_TRY(qry_transfer_new(request, false, NULL, 0, &t));
+    t->id = base_arena_strdup(&t->arena, id);
+    if (qry_names_database(operation->name))
+        t->parent = qry_database_name(&t->request);
+    t->metadata = (qry_transfer_metadata *)ch_proto_copy(metadata, &t->arena);
+    t->checkpoint = (qry_checkpoint *)ch_proto_copy(&checkpoint->base, &t->arena);
+    t->stored_attempt = checkpoint->attempt;
+    t->request.deadline = request->deadline;
+    *out = t;
+    return BASE_STATUS_OK;
 }
 
 /* It is stored as an import, which has no response. */
@@ -270,6 +405,8 @@ void qry_transfer_label(struct qry_transfer *t, ProtobufCBinaryData key, Protobu
 
 void qry_transfer_free(struct qry_transfer *t)
 {
+    qry_resumable_unlock(t->request.server, t->id, t->lock);
+    ch_s3_close(t->volume.bucket);
     base_arena_free(&t->page);
     base_arena_free(&t->arena);
     free(t);
@@ -357,7 +494,7 @@ struct base_status qry_transfer_begin(struct qry_request *request, struct qry_tr
     if (!base_failed(status))
         status = write_operation(t, *operation, request->arena);
     if (!base_failed(status)) {
-        status = ch_gate_spawn(&request->server->gate, "export or import", run, t);
+        status = qry_transfer_spawn(t);
         if (base_failed(status)) {
             struct base_status recorded = finish(t, &status);
             base_status_free(&recorded);

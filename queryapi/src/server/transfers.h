@@ -9,19 +9,23 @@
  *    begins anew.
  * 2. No step of the work lasts longer than that: its deadline follows from the last write. So work
  *    that was reported as failed does not succeed later.
- * 3. A request to cancel is a row of its own, since the other belongs to the worker. */
+ * 3. A request to cancel is a row of its own, since the other belongs to the worker.
+ * 4. A resumable export (resume.h) has a checkpoint in its row, and QRY_TRANSFER_ORPHAN_S in place
+ *    of that time. Its worker writes the row only while it is under way, and in its own attempt. */
 #ifndef QUERYAPI_TRANSFERS_H
 #define QUERYAPI_TRANSFERS_H
 
 #include "google/datastore/admin/v1/datastore_admin.strata.h"
 #include "operations.h"
+#include "strata/queryapi/v1/exports.pb-c.h"
 #include "transfer/export_folder.h"
 
 enum {
     QRY_TRANSFER_BEAT_S = 5,  /* how often the row is written */
     QRY_TRANSFER_STEP_S = 45, /* of work, after a write */
     QRY_TRANSFER_DEAD_S = 60, /* without a write */
-    QRY_TRANSFERS_MAX = 50,   /* under way in a project */
+    QRY_TRANSFER_ORPHAN_S = 3600,
+    QRY_TRANSFERS_MAX = 50, /* under way in a project */
     QRY_TRANSFER_LABELS_MAX = 64,
     QRY_TRANSFER_FILTER_MAX = 100,      /* pairs of a namespace and a kind */
     QRY_TRANSFER_KEEP_S = 7 * 24 * 3600 /* for so long, ended ones are remembered */
@@ -30,11 +34,13 @@ enum {
 typedef Google__Datastore__Admin__V1__EntityFilter qry_entity_filter;
 /* The metadata of imports have the same fields. */
 typedef Google__Datastore__Admin__V1__ExportEntitiesMetadata qry_transfer_metadata;
+typedef Strata__Queryapi__V1__ExportCheckpoint qry_checkpoint;
 
 struct qry_transfer {
     struct qry_request request;    /* its own; the deadline is that of the current step */
     struct base_arena arena, page; /* of the whole; of a step */
     const char *buckets;           /* the folder that gs:// means */
+    struct qry_volume volume;      /* of that folder; the transfer owns its bucket */
     bool is_import;
     const char *parent, *id;          /* of the operation; its parent is a project or a database */
     qry_transfer_metadata *metadata;  /* kept up by the worker: its progress */
@@ -45,7 +51,11 @@ struct qry_transfer {
     /* ---- export.c ---- */
     struct qry_export export;
     const char *output_url;
-    uint64_t read_at; /* 0: when it begins */
+    uint64_t read_at;           /* 0: when it begins */
+    qry_checkpoint *checkpoint; /* NULL: it is not resumable */
+    struct ch_lock *lock;       /* of a resumable one */
+    uint32_t stored_attempt;    /* that the row has; 0: there is no row */
+    bool interrupted;           /* the failure of `run` leaves the export to another attempt */
     /* ---- import.c ---- */
     const char **files;
     size_t file_count;
@@ -55,16 +65,21 @@ struct qry_transfer {
  * this server has no folder for exports. INVALID_ARGUMENT: the filter has too many pairs. */
 struct base_status qry_transfer_new(struct qry_request *request, bool is_import,
                                     const qry_entity_filter *filter, size_t labels,
-                                    struct qry_transfer **transfer) BASE_MUST_CHECK;
+                                    struct qry_transfer **transfer) CH_WAITS BASE_MUST_CHECK;
 /* The same for work on a database that needs no files. Its operation's id begins with `kind`. */
 struct base_status qry_transfer_new_inside(struct qry_request *request, const char *kind,
                                            const qry_entity_filter *filter,
                                            struct qry_transfer **transfer) BASE_MUST_CHECK;
-void qry_transfer_free(struct qry_transfer *transfer);
+/* The transfer of a resumable export of the request's project, as its row has it. NULL: it is not
+ * under way. */
+struct base_status qry_transfer_load(struct qry_request *request, const char *id,
+                                     struct qry_transfer **transfer) CH_WAITS BASE_MUST_CHECK;
+/* Begins the work, `run`, on a fiber of its own. The transfer is given after a success. */
+struct base_status qry_transfer_spawn(struct qry_transfer *transfer) BASE_MUST_CHECK;
+void qry_transfer_free(struct qry_transfer *transfer) CH_WAITS;
 void qry_transfer_label(struct qry_transfer *transfer, ProtobufCBinaryData key,
                         ProtobufCBinaryData value);
-/* Records the operation and begins the work, `run`, on a fiber of its own. The transfer is given
- * after a success. */
+/* Records the operation and begins the work. The transfer is given after a success. */
 struct base_status qry_transfer_begin(struct qry_request *request, struct qry_transfer *transfer,
                                       qry_operation **operation) CH_WAITS BASE_MUST_CHECK;
 /* The same for the export to a URL, or the import from one. The transfer is given in any case. */
@@ -74,6 +89,8 @@ struct base_status qry_export_begin(struct qry_request *request, struct qry_tran
 struct base_status qry_import_begin(struct qry_request *request, struct qry_transfer *transfer,
                                     struct base_bytes url,
                                     qry_operation **operation) CH_WAITS BASE_MUST_CHECK;
+/* The `run` of an export, new or loaded. */
+struct base_status qry_export_run(struct qry_transfer *transfer) CH_WAITS BASE_MUST_CHECK;
 /* Puts an operation whose parent is a database in FirestoreAdmin's terms. */
 struct base_status qry_transfer_translate(struct qry_request *request,
                                           qry_operation *operation) CH_WAITS BASE_MUST_CHECK;
@@ -82,6 +99,10 @@ struct base_status qry_snapshot_check(struct qry_request *request, const qry_tim
                                       uint64_t *read_at) CH_WAITS BASE_MUST_CHECK;
 /* To be called between steps. A failure ends the work: CANCELLED, or the row cannot be written. */
 struct base_status qry_transfer_step(struct qry_transfer *transfer) CH_WAITS BASE_MUST_CHECK;
+/* Its two halves, which do not wait for their time: CANCELLED if a client has asked for that; and
+ * the write of the row. ABORTED: another server has taken the export over. */
+struct base_status qry_transfer_wanted(struct qry_transfer *transfer) CH_WAITS BASE_MUST_CHECK;
+struct base_status qry_transfer_save(struct qry_transfer *transfer) CH_WAITS BASE_MUST_CHECK;
 
 /* Whether an entity's namespace and kind are in the filter. */
 bool qry_filter_has(const qry_entity_filter *filter, const qry_key *key);

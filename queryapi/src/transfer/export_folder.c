@@ -5,29 +5,26 @@
  * what stands here for every part. Imports here read only the names of files in them. */
 #include "export_folder.h"
 
+#include <inttypes.h>
+
 #include "entity_proto.h"
 #include "import_files.h"
 #include "record_log.h"
 #include "wire.h"
 
-enum { WRITE_BYTES = 1 << 20, PART_NAME_MAX = 100 };
-
-struct qry_export_part {
-    struct qry_export_part *next;
-    const char *folder, *name; /* "all_namespaces/all_kinds", "all_namespaces_all_kinds" */
-    size_t files;
-    uint64_t entities, bytes;
-};
+/* An import takes only so many files. So a part's files grow after every GROWTH_FILES. */
+enum { WRITE_BYTES = 1 << 20, PART_NAME_MAX = 100, GROWTH_FILES = 4096 };
 
 /* ---- files ---- */
 
 /* Makes the folders that a path lacks, each on stable storage. */
-static CH_WAITS struct base_status make_folders(struct ch_env *env, const char *path,
-                                                struct base_arena *arena)
+static CH_WAITS struct base_status make_folders(struct qry_export *export, const char *path)
 {
+    struct ch_env *env = export->volume.env;
+    struct base_arena *arena = &export->arena;
     char *part = base_arena_strdup(arena, path);
     struct base_status status = BASE_STATUS_OK;
-    for (char *at = part + 1; !base_failed(status); at++) {
+    for (char *at = part + 1; !export->volume.bucket && !base_failed(status); at++) {
         char here = *at;
         char **names;
         size_t count;
@@ -65,48 +62,61 @@ static const char *output_path(struct qry_export *export, const struct qry_expor
                              number);
 }
 
-static const char *unfinished(struct qry_export *export, const char *path)
+static const char *mark_path(struct qry_export *export)
 {
-    return base_arena_printf(&export->arena, "%s%s", path, QRY_UNFINISHED);
+    return base_arena_printf(&export->arena, "%s.%016" PRIx64 QRY_UNFINISHED, overall_path(export),
+                             export->plan.id);
 }
 
-static CH_WAITS struct base_status open_file(struct qry_export *export, const char *path)
+static const char *temporary_path(struct qry_export *export, uint32_t attempt)
 {
-    export->path = path;
-    export->size = export->written = 0;
-    base_buf_clear(&export->pending);
-    return ch_file_open(export->env, unfinished(export, path),
-                        CH_FILE_WRITE | CH_FILE_CREATE | CH_FILE_TRUNCATE, &export->file);
+    return base_arena_printf(&export->arena, "%s/attempt-%016" PRIx64 "-%" PRIu32 QRY_UNFINISHED,
+                             export->folder, export->plan.id, attempt);
+}
+
+static CH_WAITS struct base_status sync_folder_of(struct qry_export *export, const char *path)
+{
+    struct base_bytes folder = base_bytes(path, (size_t)(strrchr(path, '/') - path));
+    return export->volume.bucket
+               ? BASE_STATUS_OK
+               : ch_dir_sync(export->volume.env, base_bytes_cstr(&export->arena, folder));
 }
 
 static CH_WAITS struct base_status write_pending(struct qry_export *export, bool durable)
 {
     struct base_bytes bytes = base_buf_bytes(&export->pending);
+    if (!export->file)
+        BASE_TRY(ch_file_open(export->volume.env, temporary_path(export, export->attempt),
+                              CH_FILE_WRITE | CH_FILE_CREATE | CH_FILE_TRUNCATE, &export->file));
     struct base_status status = ch_file_write(export->file, export->written, &bytes, 1, durable);
     export->written += bytes.len;
     base_buf_clear(&export->pending);
     return status;
 }
 
-/* Gives the file under way its name, if there is one. */
-static CH_WAITS struct base_status close_file(struct qry_export *export)
+/* Gives the file under way its name. */
+static CH_WAITS struct base_status close_file(struct qry_export *export, const char *path)
 {
-    if (!export->file)
-        return BASE_STATUS_OK;
-    struct base_status status = write_pending(export, true);
+    struct ch_s3 *bucket = export->volume.bucket;
+    BASE_TRY(bucket ? ch_s3_put(bucket, path, base_buf_bytes(&export->pending))
+                    : write_pending(export, true));
     ch_file_close(export->file);
     export->file = NULL;
-    return base_failed(status)
-               ? status
-               : ch_file_rename(export->env, unfinished(export, export->path), export->path);
+    if (!bucket) {
+        const char *temporary = temporary_path(export, export->attempt);
+        BASE_TRY(ch_file_rename(export->volume.env, temporary, path));
+        BASE_TRY(sync_folder_of(export, temporary));
+    }
+    export->size = export->written = 0;
+    base_buf_clear(&export->pending);
+    return sync_folder_of(export, path);
 }
 
 static CH_WAITS struct base_status write_file(struct qry_export *export, const char *path,
                                               struct base_bytes bytes)
 {
-    BASE_TRY(open_file(export, path));
     base_buf_put_bytes(&export->pending, bytes);
-    return close_file(export);
+    return close_file(export, path);
 }
 
 /* ---- metadata ---- */
@@ -117,8 +127,8 @@ static CH_WAITS struct base_status write_part_metadata(struct qry_export *export
     struct base_buf out = { 0 };
     size_t start = qry_wire_open(&out, QRY_TAG(1, BYTES));
     qry_wire_put_bytes(&out, QRY_TAG(1, BYTES), base_bytes_str(export->name));
-    qry_wire_put_number(&out, QRY_TAG(2, VARINT), (uint64_t) export->begun_us);
-    qry_wire_put_number(&out, QRY_TAG(3, VARINT), (uint64_t)ch_wall_us(export->env));
+    qry_wire_put_number(&out, QRY_TAG(2, VARINT), (uint64_t) export->plan.begun_us);
+    qry_wire_put_number(&out, QRY_TAG(3, VARINT), (uint64_t)ch_wall_us(export->volume.env));
     qry_wire_close(&out, start);
     start = qry_wire_open(&out, QRY_TAG(2, BYTES));
     qry_wire_put_bytes(&out, QRY_TAG(1, BYTES), BASE_BYTES_EMPTY);
@@ -169,47 +179,84 @@ static CH_WAITS struct base_status write_overall_metadata(struct qry_export *exp
 
 /* ---- the export ---- */
 
-static CH_WAITS void free_export(struct qry_export *export)
+/* Removes the temporary files of the attempts from `first` up to this one. */
+static CH_WAITS struct base_status remove_temporaries(struct qry_export *export, uint32_t first)
+{
+    for (uint32_t i = first; i <= export->attempt && !export->volume.bucket; i++)
+        BASE_TRY(qry_volume_remove(export->volume, temporary_path(export, i)));
+    return BASE_STATUS_OK;
+}
+
+void qry_export_close(struct qry_export *export)
 {
     ch_file_close(export->file);
+    if (export->folder)
+        base_status_drop(remove_temporaries(export, export->attempt));
     base_buf_free(&export->pending);
     base_arena_free(&export->arena);
     export->file = NULL;
     export->parts = NULL;
+    export->folder = NULL;
 }
 
-/* The file that says that an export is under way; making it fails when there is one. */
-static CH_WAITS struct base_status mark(struct qry_export *export)
-{
-    struct ch_file *file;
-    BASE_TRY(ch_file_open(export->env, unfinished(export, overall_path(export)),
-                          CH_FILE_WRITE | CH_FILE_CREATE | CH_FILE_EXCLUSIVE, &file));
-    ch_file_close(file);
-    return ch_dir_sync(export->env, export->folder);
-}
-
-struct base_status qry_export_open(struct qry_export *export, struct ch_env *env,
-                                   const char *folder, const char *name)
+/* ALREADY_EXISTS: the folder has more than `most` files. */
+static CH_WAITS struct base_status check_alone(struct qry_export *export, size_t most)
 {
     const char **files;
-    size_t count = 0;
-    *export = (struct qry_export){ .env = env,
-                                   .file_bytes = QRY_EXPORT_FILE_BYTES,
-                                   .begun_us = ch_wall_us(env) };
+    size_t count;
+    BASE_TRY(qry_files_below(export->volume, export->folder, &export->arena, &files, &count));
+    if (count <= most)
+        return BASE_STATUS_OK;
+    return base_status_make(BASE_ALREADY_EXISTS,
+                            "%s has files already; an export needs a directory of its own",
+                            export->folder);
+}
+
+static void init(struct qry_export *export, struct qry_volume volume, const char *folder,
+                 const char *name, struct qry_export_plan plan)
+{
+    *export = (struct qry_export){ .volume = volume, .plan = plan };
     export->folder = base_arena_strdup(&export->arena, folder);
     export->name = base_arena_strdup(&export->arena, name);
-    struct base_status status = make_folders(env, folder, &export->arena);
+}
+
+/* Not every service can create an object only if it is missing. So an export looks again after it
+ * has made its mark: of two that begin at once, at least one sees the other. */
+struct base_status qry_export_open(struct qry_export *export, struct qry_volume volume,
+                                   const char *folder, const char *name)
+{
+    struct qry_export_plan plan = { ch_random(volume.env),
+                                    volume.bucket ? QRY_EXPORT_OBJECT_BYTES : QRY_EXPORT_FILE_BYTES,
+                                    ch_wall_us(volume.env) };
+    init(export, volume, folder, name, plan);
+    struct base_status status = make_folders(export, folder);
     if (!base_failed(status))
-        status = qry_files_below(env, folder, &export->arena, &files, &count);
-    if (!base_failed(status) && count > 0)
-        status = base_status_make(BASE_ALREADY_EXISTS,
-                                  "%s has files already; an export needs a directory of its own",
-                                  folder);
-    if (!base_failed(status))
-        status = mark(export);
+        status = check_alone(export, 0);
+    if (!base_failed(status)) {
+        status = write_file(export, mark_path(export), BASE_BYTES_EMPTY);
+        if (!base_failed(status))
+            status = check_alone(export, 1);
+        if (base_failed(status))
+            base_status_drop(qry_volume_remove(volume, mark_path(export)));
+    }
     if (base_failed(status))
-        free_export(export);
+        qry_export_close(export);
     return status;
+}
+
+struct base_status qry_export_reopen(struct qry_export *export, struct qry_volume volume,
+                                     const char *folder, const char *name,
+                                     struct qry_export_plan plan, uint32_t attempt, bool all_put)
+{
+    uint64_t size;
+    init(export, volume, folder, name, plan);
+    export->attempt = attempt;
+    struct base_status status = qry_volume_size(volume, mark_path(export), &size);
+    if (status.code == BASE_NOT_FOUND && all_put) {
+        base_status_free(&status);
+        status = qry_volume_size(volume, overall_path(export), &size);
+    }
+    return base_failed(status) ? status : remove_temporaries(export, 0);
 }
 
 /* "kind_Stadt", with what cannot stand in a file's name as %XX. A long one is cut and numbered. */
@@ -239,79 +286,77 @@ struct base_status qry_export_part(struct qry_export *export, const struct base_
                          : name_space->len == 0 ? "default_namespace"
                                                 : name_of(export, "namespace", *name_space),
                *kinds = kind ? name_of(export, "kind", *kind) : "all_kinds";
-    BASE_TRY(close_file(export));
+    BASE_TRY(qry_export_cut(export));
     part->folder = base_arena_printf(&export->arena, "%s/%s", spaces, kinds);
     part->name = base_arena_printf(&export->arena, "%s_%s", spaces, kinds);
     part->next = export->parts;
     export->parts = part;
-    return make_folders(export->env,
-                        base_arena_printf(&export->arena, "%s/%s", export->folder, part->folder),
-                        &export->arena);
+    return make_folders(export,
+                        base_arena_printf(&export->arena, "%s/%s", export->folder, part->folder));
+}
+
+void qry_export_skip(struct qry_export *export, size_t files, uint64_t entities, uint64_t bytes)
+{
+    export->parts->files += files;
+    export->parts->entities += entities;
+    export->parts->bytes += bytes;
+    export->entities += entities;
+    export->bytes += bytes;
+}
+
+struct base_status qry_export_cut(struct qry_export *export)
+{
+    if (qry_export_is_stored(export))
+        return BASE_STATUS_OK;
+    BASE_TRY(close_file(export, output_path(export, export->parts, export->parts->files)));
+    export->parts->files++;
+    return BASE_STATUS_OK;
 }
 
 struct base_status qry_export_put(struct qry_export *export, const qry_entity *entity)
 {
-    struct qry_export_part *part = export->parts;
     struct base_buf record = { 0 };
     uint64_t before = export->size;
-    BASE_ASSERT(part);
-    if (export->file && export->size >= export->file_bytes)
-        BASE_TRY(close_file(export));
-    if (!export->file) {
-        BASE_TRY(open_file(export, output_path(export, part, part->files)));
-        part->files++;
-        before = 0;
-    }
+    BASE_ASSERT(export->parts);
     qry_entity_proto_put(&record, entity);
     qry_log_put(&export->pending, &export->size, base_buf_bytes(&record));
     base_buf_free(&record);
-    export->entities++;
-    part->entities++;
-    part->bytes += export->size - before;
-    export->bytes += export->size - before;
-    return export->pending.len < WRITE_BYTES ? BASE_STATUS_OK : write_pending(export, false);
+    qry_export_skip(export, 0, 1, export->size - before);
+    if (export->size >= export->plan.file_bytes * (1 + export->parts->files / GROWTH_FILES))
+        return qry_export_cut(export);
+    return export->volume.bucket || export->pending.len < WRITE_BYTES
+               ? BASE_STATUS_OK
+               : write_pending(export, false);
 }
 
 struct base_status qry_export_finish(struct qry_export *export)
 {
-    struct base_status status = close_file(export);
-    for (const struct qry_export_part *part = export->parts; part && !base_failed(status);
-         part = part->next) {
-        status = write_part_metadata(export, part);
-        if (!base_failed(status))
-            status = ch_dir_sync(export->env, base_arena_printf(&export->arena, "%s/%s",
-                                                                export->folder, part->folder));
-    }
-    if (!base_failed(status))
-        status = write_overall_metadata(export);
-    if (!base_failed(status))
-        status = ch_dir_sync(export->env, export->folder);
-    if (!base_failed(status))
-        free_export(export);
-    return status;
+    BASE_TRY(qry_export_cut(export));
+    for (const struct qry_export_part *part = export->parts; part; part = part->next)
+        BASE_TRY(write_part_metadata(export, part));
+    BASE_TRY(write_overall_metadata(export));
+    BASE_TRY(remove_temporaries(export, 0));
+    BASE_TRY(qry_volume_remove(export->volume, mark_path(export)));
+    BASE_TRY(sync_folder_of(export, mark_path(export)));
+    qry_export_close(export);
+    return BASE_STATUS_OK;
 }
 
-/* Removes a file, finished or not. False: it may still be there. */
-static CH_WAITS bool remove_file(struct qry_export *export, const char *path)
+/* Removes files by their names, because another export may have begun in a folder below. A part may
+ * have one file more than it has counted. The mark goes last: what is left is unfinished. */
+static CH_WAITS struct base_status remove_all(struct qry_export *export)
 {
-    enum base_code code = base_status_drop(ch_file_remove(export->env, path));
-    if (code == BASE_OK || code == BASE_NOT_FOUND)
-        code = base_status_drop(ch_file_remove(export->env, unfinished(export, path)));
-    return code == BASE_OK || code == BASE_NOT_FOUND;
+    BASE_TRY(qry_volume_remove(export->volume, overall_path(export)));
+    for (const struct qry_export_part *part = export->parts; part; part = part->next) {
+        for (size_t i = 0; i <= part->files; i++)
+            BASE_TRY(qry_volume_remove(export->volume, output_path(export, part, i)));
+        BASE_TRY(qry_volume_remove(export->volume, metadata_path(export, part)));
+    }
+    return qry_volume_remove(export->volume, mark_path(export));
 }
 
-/* Removes files by their names, because another export may have begun in a folder below. */
 void qry_export_abandon(struct qry_export *export)
 {
-    bool gone = true;
-    ch_file_close(export->file);
-    export->file = NULL;
-    for (const struct qry_export_part *part = export->parts; part; part = part->next) {
-        for (size_t i = 0; i < part->files; i++)
-            gone = gone && remove_file(export, output_path(export, part, i));
-        gone = gone && remove_file(export, metadata_path(export, part));
-    }
-    if (gone) /* the mark last: what is left is unfinished */
-        remove_file(export, overall_path(export));
-    free_export(export);
+    base_status_drop(remove_all(export));
+    qry_export_close(export);
 }

@@ -28,6 +28,7 @@ struct walk {
     struct base_arena *arena;
     const char **files;
     size_t count;
+    uint64_t *sizes; /* of the files, in a bucket */
 };
 
 static struct base_status add_file(struct walk *walk, const char *path)
@@ -70,11 +71,61 @@ static CH_WAITS struct base_status list(struct walk *walk, const char *folder, i
     return status;
 }
 
-struct base_status qry_files_below(struct ch_env *env, const char *folder, struct base_arena *arena,
-                                   const char ***files, size_t *count)
+/* The length of the path of the folder that `url` makes an export, with its slash; else 0. */
+static size_t export_marked_by(const char *url)
 {
-    struct walk walk = { env, arena, NULL, 0 };
-    struct base_status status = list(&walk, folder, 0, false);
+    const char *name = strrchr(url, '/') + 1;
+    return strstr(name, QRY_OVERALL_METADATA) ? (size_t)(name - url) : 0;
+}
+
+/* Whether an object lies in two different ones of these folders. */
+static bool is_nested(const char *url, const struct base_bytes *exports, size_t count)
+{
+    size_t outer = 0;
+    for (size_t i = 0; i < count; i++) {
+        if (strncmp(url, (const char *)exports[i].data, exports[i].len) != 0)
+            continue;
+        if (outer && outer != exports[i].len)
+            return true;
+        outer = exports[i].len;
+    }
+    return false;
+}
+
+/* The same as `list`. An object whose name ends with a slash stands for an empty folder. */
+static CH_WAITS struct base_status list_bucket(struct walk *walk, struct ch_s3 *bucket,
+                                               const char *folder)
+{
+    struct ch_s3_object *objects;
+    size_t count, export_count = 0;
+    BASE_TRY(ch_s3_list(bucket, folder, FILES_MAX, walk->arena, &objects, &count));
+    struct base_bytes *exports = BASE_NEW_ARRAY(walk->arena, struct base_bytes, count + 1);
+    walk->sizes = BASE_NEW_ARRAY(walk->arena, uint64_t, count + 1);
+    for (size_t i = 0; i < count; i++)
+        if (export_marked_by(objects[i].url))
+            exports[export_count++] = base_bytes(objects[i].url, export_marked_by(objects[i].url));
+    for (size_t i = 0; i < count; i++) {
+        ch_yield_if_long();
+        if (ends_with(objects[i].url, "/") || is_nested(objects[i].url, exports, export_count))
+            continue;
+        walk->sizes[walk->count] = objects[i].size;
+        BASE_TRY(add_file(walk, objects[i].url));
+    }
+    return BASE_STATUS_OK;
+}
+
+static CH_WAITS struct base_status walk_below(struct qry_volume volume, const char *folder,
+                                              struct base_arena *arena, struct walk *walk)
+{
+    *walk = (struct walk){ volume.env, arena };
+    return volume.bucket ? list_bucket(walk, volume.bucket, folder) : list(walk, folder, 0, false);
+}
+
+struct base_status qry_files_below(struct qry_volume volume, const char *folder,
+                                   struct base_arena *arena, const char ***files, size_t *count)
+{
+    struct walk walk;
+    struct base_status status = walk_below(volume, folder, arena, &walk);
     *files = walk.files;
     *count = walk.count;
     return status;
@@ -89,17 +140,6 @@ static bool has_entities(const char *path)
         name--;
     return strncmp(name, "output-", 7) == 0 && name[7] &&
            strspn(name + 7, "0123456789") == strlen(name + 7);
-}
-
-static CH_WAITS struct base_status size_of(struct ch_env *env, const char *path, uint64_t *bytes)
-{
-    struct ch_file *file;
-    uint64_t size = 0;
-    BASE_TRY(ch_file_open(env, path, CH_FILE_READ, &file));
-    struct base_status status = ch_file_size(file, &size);
-    ch_file_close(file);
-    *bytes += size;
-    return status;
 }
 
 /* ---- whether an export is whole ----
@@ -191,15 +231,15 @@ static struct base_status check_named(const struct contents *contents, const cha
 }
 
 /* Checks that every file exists which the metadata at `path` name. */
-static CH_WAITS struct base_status check_whole(struct ch_env *env, const struct contents *contents,
-                                               const char *path)
+static CH_WAITS struct base_status check_whole(struct qry_volume volume,
+                                               const struct contents *contents, const char *path)
 {
     struct base_arena arena = { 0 };
     struct base_buf file = { 0 };
     struct qry_log_reader log = { 0 };
     struct base_bytes record;
     bool overall = ends_with(path, QRY_OVERALL_METADATA), found;
-    struct base_status status = ch_file_read_all(env, path, METADATA_BYTES_MAX, &file);
+    struct base_status status = qry_volume_read(volume, path, METADATA_BYTES_MAX, &file);
     if (!base_failed(status) && !overall)
         status = check_named(contents, path, base_buf_bytes(&file), 2, &arena);
     qry_log_give(&log, base_buf_bytes(&file));
@@ -212,17 +252,18 @@ static CH_WAITS struct base_status check_whole(struct ch_env *env, const struct 
     return status;
 }
 
-struct base_status qry_import_find(struct ch_env *env, const char *path, struct base_arena *arena,
-                                   const char ***files, size_t *count, uint64_t *bytes)
+struct base_status qry_import_find(struct qry_volume volume, const char *path,
+                                   struct base_arena *arena, const char ***files, size_t *count,
+                                   uint64_t *bytes)
 {
     char *folder = base_arena_strdup(arena, path), *slash = strrchr(folder, '/');
     bool metadata = ends_with(path, "export_metadata"), found = metadata;
-    const char **all;
-    size_t all_count, exports = 0;
+    struct walk walk;
+    size_t exports = 0;
     *count = 0;
     *bytes = 0;
     if (metadata) {
-        BASE_TRY(size_of(env, path, bytes)); /* it must be there */
+        BASE_TRY(qry_volume_size(volume, path, bytes)); /* it must be there */
         *bytes = 0;
         if (slash)
             *slash = 0;
@@ -231,12 +272,15 @@ struct base_status qry_import_find(struct ch_env *env, const char *path, struct 
     } else if (has_entities(path)) {
         *files = BASE_NEW(arena, const char *);
         (*files)[(*count)++] = folder;
-        return size_of(env, path, bytes);
+        return qry_volume_size(volume, path, bytes);
     }
-    struct base_status status = qry_files_below(env, folder, arena, &all, &all_count);
-    struct contents contents = contents_of(all, all_count, arena);
+    if (volume.bucket && ends_with(folder, "/"))
+        folder[strlen(folder) - 1] = 0;
+    struct base_status status = walk_below(volume, folder, arena, &walk);
+    const char **all = walk.files;
+    struct contents contents = contents_of(all, walk.count, arena);
     *files = all; /* those with entities move to the front */
-    for (size_t i = 0; i < all_count && !base_failed(status); i++) {
+    for (size_t i = 0; i < walk.count && !base_failed(status); i++) {
         if (ends_with(all[i], QRY_UNFINISHED))
             return base_status_make(BASE_FAILED_PRECONDITION,
                                     "%s is there: the export is under way, or was interrupted",
@@ -246,11 +290,14 @@ struct base_status qry_import_find(struct ch_env *env, const char *path, struct 
             return base_status_make(BASE_FAILED_PRECONDITION, "%s holds several exports: name one",
                                     folder);
         if (ends_with(all[i], "export_metadata"))
-            BASE_TRY(check_whole(env, &contents, all[i]));
+            BASE_TRY(check_whole(volume, &contents, all[i]));
         found = found || exports > 0 || has_entities(all[i]);
         if (!has_entities(all[i]))
             continue;
-        status = size_of(env, all[i], bytes);
+        uint64_t size = walk.sizes ? walk.sizes[i] : 0;
+        if (!walk.sizes)
+            status = qry_volume_size(volume, all[i], &size);
+        *bytes += size;
         (*files)[(*count)++] = all[i];
     }
     if (!base_failed(status) && !found)
@@ -260,24 +307,32 @@ struct base_status qry_import_find(struct ch_env *env, const char *path, struct 
 
 /* ---- reading ---- */
 
-struct base_status qry_import_open(struct qry_import *import, struct ch_env *env, const char *path)
+struct base_status qry_import_open(struct qry_import *import, struct qry_volume volume,
+                                   const char *path)
 {
-    *import = (struct qry_import){ .path = path };
-    return ch_file_open(env, path, CH_FILE_READ, &import->file);
+    *import = (struct qry_import){ .bucket = volume.bucket, .path = path };
+    return volume.bucket ? BASE_STATUS_OK
+                         : ch_file_open(volume.env, path, CH_FILE_READ, &import->file);
 }
 
 static CH_WAITS struct base_status read_chunk(struct qry_import *import, bool *end)
 {
     size_t got = 0;
     base_buf_clear(&import->chunk);
-    uint8_t *at = base_buf_extend(&import->chunk, CHUNK);
-    if (import->read % CHUNK == 0) /* a short read was the last, even if the file has grown since */
-        BASE_TRY(ch_file_read(import->file, import->read, at, CHUNK, &got));
+    bool more =
+        import->read % CHUNK == 0; /* a short read was the last, even if the file grew since */
+    if (more && import->bucket) {
+        BASE_TRY(ch_s3_read(import->bucket, import->path, import->read, CHUNK, &import->chunk));
+        got = import->chunk.len;
+    } else if (more) {
+        BASE_TRY(ch_file_read(import->file, import->read, base_buf_extend(&import->chunk, CHUNK),
+                              CHUNK, &got));
+    }
     import->read += got;
     *end = got == 0;
     if (*end)
         return qry_log_end(&import->log);
-    qry_log_give(&import->log, base_bytes(at, got));
+    qry_log_give(&import->log, base_bytes(import->chunk.data, got));
     return BASE_STATUS_OK;
 }
 

@@ -2,31 +2,33 @@
 #ifndef QUERYAPI_IMPORT_FILES_H
 #define QUERYAPI_IMPORT_FILES_H
 
-#include "chassis/env.h"
 #include "entity/ds.h"
 #include "record_log.h"
+#include "volume.h"
 
 /* The files in a folder and in those below it, sorted; in `arena`. Those of an export that lies
  * inside another one are left out. */
-struct base_status qry_files_below(struct ch_env *env, const char *folder, struct base_arena *arena,
-                                   const char ***files, size_t *count) CH_WAITS BASE_MUST_CHECK;
+struct base_status qry_files_below(struct qry_volume volume, const char *folder,
+                                   struct base_arena *arena, const char ***files,
+                                   size_t *count) CH_WAITS BASE_MUST_CHECK;
 
 /* Finds the files with entities. `path` is an export's folder, a folder in it, a metadata file
  * (which stands for its folder), or one file with entities. NOT_FOUND: there is no export.
  * FAILED_PRECONDITION: the export is unfinished or lacks files, or there are several. */
-struct base_status qry_import_find(struct ch_env *env, const char *path, struct base_arena *arena,
-                                   const char ***files, size_t *count,
+struct base_status qry_import_find(struct qry_volume volume, const char *path,
+                                   struct base_arena *arena, const char ***files, size_t *count,
                                    uint64_t *bytes) CH_WAITS BASE_MUST_CHECK;
 
 /* Reads one of them. */
 struct qry_import {
-    struct ch_file *file;
-    const char *path; /* borrowed */
-    uint64_t read;    /* bytes */
+    struct ch_s3 *bucket;
+    struct ch_file *file; /* NULL in a bucket */
+    const char *path;     /* borrowed */
+    uint64_t read;        /* bytes */
     struct base_buf chunk;
     struct qry_log_reader log;
 };
-struct base_status qry_import_open(struct qry_import *import, struct ch_env *env,
+struct base_status qry_import_open(struct qry_import *import, struct qry_volume volume,
                                    const char *path) CH_WAITS BASE_MUST_CHECK;
 /* The next entity, in `arena`; NULL: that was the last. Errors name the file and the place. */
 struct base_status qry_import_next(struct qry_import *import, struct base_arena *arena,

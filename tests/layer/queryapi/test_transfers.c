@@ -1,8 +1,10 @@
 /* Exports and imports as operations: what was exported comes back, in this project or another, and
  * a client learns how its operation stands whatever happens to the servers. */
 #include "bed.h"
+#include "chassis/version.h"
 #include "google/datastore/admin/v1/datastore_admin.pb-c.h"
 #include "google/longrunning/operations.pb-c.h"
+#include "names_double.h"
 #include "transfer/entity_proto.h"
 #include "transfer/import_files.h"
 
@@ -311,6 +313,161 @@ BED_TEST(places)
               "{'name':'projects/p/operations/export-1'}");
 }
 
+/* ---- from feature level 4 on, exports are resumable ---- */
+
+/* A server follows the cell's level only up to its program's. */
+const char *ch_stamp(void)
+{
+    return CH_STAMP_MARK "4 test";
+}
+
+/* Makes exports slow, with many small files, on a store that keeps old states for seconds. */
+static CH_WAITS void make_resumable(struct bed *t)
+{
+    switch_on(t);
+    t->argv[4] = "--export-dir=/exports"; /* for restarts and the second server */
+    names_double_publish(t->names, "/local/settings/level", "4", true);
+    put_some(t);
+    t->server->export_file_bytes = 500;
+    t->store.looks_max = 7;
+    t->store.scan_us = 1000000;
+    t->store.kept_us = 3000000;
+}
+
+static CH_WAITS void pass(struct bed *t, ch_time time)
+{
+    ch_sleep_until(t->env, ch_in(t->env, time));
+}
+
+static size_t hold_count(const struct bed *t)
+{
+    size_t held = 0;
+    for (size_t i = 0; i < DOUBLE_HOLDS; i++)
+        held += t->store.holds[i].at != 0;
+    return held;
+}
+
+/* The names of the files in /exports/b/NAME, and the contents of those with entities. */
+static CH_WAITS struct base_bytes contents_of(struct bed *t, const char *name)
+{
+    const char *folder = base_arena_printf(&t->arena, "/exports/b/%s", name), **files;
+    struct base_buf all = { 0 }, one = { 0 };
+    size_t file_count;
+    OK(qry_files_below((struct qry_volume){ t->server->env }, folder, &t->arena, &files,
+                       &file_count));
+    for (size_t i = 0; i < file_count; i++) {
+        base_buf_clear(&one);
+        cr_assert(ch_sim_disk_peek(t->node, files[i], &one));
+        base_buf_put_str(&all, files[i] + strlen(folder));
+        if (strstr(files[i], "/output-"))
+            base_buf_put_bytes(&all, base_buf_bytes(&one));
+    }
+    base_buf_free(&one);
+    return base_buf_keep(&t->arena, &all);
+}
+
+/* Whenever its server loses power, stops or stands still, an export ends with the same files as an
+ * undisturbed one, though entities change and the store would have dropped the snapshot. */
+BED_TEST(an_interrupted_export_goes_on)
+{
+    static const char *const filters[] = {
+        "{}", "{'kinds':['City','a/b']}", "{'kinds':['None','City'],'namespaceIds':['other','']}"
+    };
+    static const char request[] = "{'outputUrlPrefix':'gs://b/%s/x','entityFilter':%s}";
+    int interrupted = 0;
+    make_resumable(t);
+    for (int turn = 0; turn < 60; turn++) {
+        const char *calm = base_arena_printf(&t->arena, "calm%d", turn),
+                   *rough = base_arena_printf(&t->arena, "rough%d", turn);
+        t->server->export_file_bytes = 500;
+        operation *first = wait_for(t, bed_call(t, EXPORT, request, calm, filters[turn % 3])),
+                  *o = bed_call(t, EXPORT, request, rough, filters[turn % 3]);
+        put(t, "other", "City", 1 + turn,
+            base_arena_printf(&t->arena, "'n':{'integerValue':'%d'}", turn));
+        for (int fault = 0; fault < 2; fault++) {
+            pass(t, (ch_time)(ch_sim_random(t->sim) % (9 * CH_S)));
+            interrupted += hold_count(t) > 0;
+            if (turn % 4 == 0) {
+                ch_sim_pause(t->node, true);
+                pass(t, 10 * CH_S);
+                ch_sim_pause(t->node, false);
+                continue;
+            }
+            if (turn % 4 > 1)
+                ch_sim_crash(t->node);
+            else
+                ch_sim_stop_begin(t->node);
+            pass(t, 100 * CH_S);
+            ch_sim_start(t->node, ch_service_main, &t->args);
+            pass(t, 5 * CH_S);
+        }
+        ends_well(t, o = wait_for(t, o));
+        cr_assert_eq(o->base.n_unknown_fields, 0);
+        cr_assert(ch_proto_equal(&metadata_of(t, o)->progress_entities->base,
+                                 &metadata_of(t, first)->progress_entities->base));
+        cr_assert(base_bytes_eq(contents_of(t, calm), contents_of(t, rough)), "turn %d", turn);
+        pass(t, 20 * CH_S);
+        cr_assert_eq(hold_count(t), 0);
+    }
+    cr_assert_geq(interrupted, 60);
+    t->store.kept_us = t->store.scan_us = 0;
+    cr_assert_eq(import(t, "q", "gs://b/rough0/x", ""), 60);
+}
+
+/* A server on a host without the files leaves the export to one that has them. */
+BED_TEST(only_a_server_with_the_files_goes_on)
+{
+    make_resumable(t);
+    bed_second(t);
+    operation *o = bed_call(t, EXPORT, "{'outputUrlPrefix':'gs://b/x'}"),
+              *unwanted = bed_call(t, EXPORT, "{'outputUrlPrefix':'gs://b/y'}");
+    pass(t, 4 * CH_S);
+    ch_sim_crash(t->node);
+    pass(t, 600 * CH_S);
+    t->client = t->second;
+    o = bed_call(t, GET_OPERATION, "{'name':'%s'}", name_of(t, o));
+    cr_assert(!o->done && o->base.n_unknown_fields == 0);
+    bed_call(t, CANCEL_OPERATION, "{'name':'%s'}", name_of(t, unwanted));
+    cr_assert_eq(wait_for(t, unwanted)->error->code, BASE_CANCELLED);
+    ch_sim_start(t->node, ch_service_main, &t->args);
+    ends_well(t, o = wait_for(t, o));
+    cr_assert_eq(metadata_of(t, o)->progress_entities->work_completed, 60);
+}
+
+/* An outage of the store only delays an export. One that fails, is cancelled in a later attempt, or
+ * has no server for an hour gives up its hold. */
+BED_TEST(a_resumable_export_ends)
+{
+    make_resumable(t);
+    operation *o = bed_call(t, EXPORT, "{'outputUrlPrefix':'gs://b/outage'}");
+    pass(t, 4 * CH_S);
+    t->store.down = "down";
+    pass(t, 100 * CH_S);
+    t->store.down = NULL;
+    ends_well(t, wait_for(t, o));
+
+    ch_sim_disk_limit(t->node, ch_sim_disk_used(t->node) + 1500);
+    o = wait_for(t, bed_call(t, EXPORT, "{'outputUrlPrefix':'gs://b/x'}"));
+    cr_assert(o->error && o->error->code == BASE_RESOURCE_EXHAUSTED, "%s", bed_json(t, o));
+    cr_assert_eq(contents_of(t, "x").len, 0);
+    ch_sim_disk_limit(t->node, 0);
+
+    o = bed_call(t, EXPORT, "{'outputUrlPrefix':'gs://b/x'}");
+    pass(t, 4 * CH_S);
+    bed_restart(t);
+    bed_call(t, CANCEL_OPERATION, "{'name':'%s'}", name_of(t, o));
+    cr_assert_eq(wait_for(t, o)->error->code, BASE_CANCELLED);
+    cr_assert_eq(contents_of(t, "x").len, 0);
+
+    o = bed_call(t, EXPORT, "{'outputUrlPrefix':'gs://b/x'}");
+    ch_sim_crash(t->node);
+    pass(t, 3700 * CH_S);
+    ch_sim_start(t->node, ch_service_main, &t->args);
+    pass(t, 20 * CH_S);
+    cr_assert_eq(wait_for(t, o)->error->code, BASE_UNAVAILABLE);
+    cr_assert_eq(hold_count(t), 0);
+}
+
 /* ---- files that others have written ---- */
 
 /* Appends an entity of this namespace to a file that has *size bytes. */
@@ -340,7 +497,7 @@ BED_TEST(file_that_grows_while_it_is_read)
     qry_entity *entity;
     uint64_t size = 0;
     append(t, t->env, "/output-0", &size, "");
-    OK(qry_import_open(&file, t->env, "/output-0"));
+    OK(qry_import_open(&file, (struct qry_volume){ t->env }, "/output-0"));
     OK(qry_import_next(&file, &t->arena, &entity));
     append(t, t->env, "/output-0", &size, "");
     OK(qry_import_next(&file, &t->arena, &entity));

@@ -290,6 +290,15 @@ static void read_along(struct double_store *store, const char *database,
     store->mapped += page->mapped_count;
 }
 
+static uint64_t held_present(struct double_store *store)
+{
+    uint64_t present = now(store);
+    for (size_t i = 0; i < DOUBLE_HOLDS; i++)
+        if (store->holds[i].at && store->holds[i].at < present)
+            present = store->holds[i].at;
+    return present;
+}
+
 struct base_status txn__stored_scan(struct txn_client *client, const char *database,
                                     uint64_t timestamp, const struct txn_scan *scan,
                                     ch_time deadline, struct base_arena *arena,
@@ -298,7 +307,7 @@ struct base_status txn__stored_scan(struct txn_client *client, const char *datab
     struct double_store *store = client->store;
     struct base_status status = dawdle(client);
     if (!base_failed(status) && store->kept_us && timestamp &&
-        timestamp + store->kept_us < now(store))
+        timestamp + store->kept_us < held_present(store))
         status = base_status_make(BASE_INVALID_ARGUMENT, "read timestamp is too old");
     if (base_failed(status))
         return status;
@@ -611,5 +620,39 @@ struct base_status txn_databases(struct txn_client *client, ch_time deadline,
         if (*count < NAMES_MAX && (*count == 0 || strcmp((*names)[*count - 1], name) != 0))
             (*names)[(*count)++] = base_arena_strdup(arena, name);
     }
+    return BASE_STATUS_OK;
+}
+
+struct base_status txn_lasting_begin(struct txn_client *client, struct txn_lasting hold,
+                                     ch_time deadline)
+{
+    struct double_hold *slot = client->store->holds;
+    while (slot->at)
+        BASE_ASSERT(++slot < client->store->holds + DOUBLE_HOLDS);
+    snprintf(slot->id, sizeof(slot->id), "%s", hold.id);
+    snprintf(slot->note, sizeof(slot->note), "%s", hold.note);
+    slot->at = now(client->store);
+    return BASE_STATUS_OK;
+}
+
+struct base_status txn_lasting_list(struct txn_client *client, ch_time deadline,
+                                    struct base_arena *arena, struct txn_lasting **holds,
+                                    size_t *count)
+{
+    const struct double_hold *slots = client->store->holds;
+    *holds = BASE_NEW_ARRAY(arena, struct txn_lasting, DOUBLE_HOLDS);
+    *count = 0;
+    for (size_t i = 0; i < DOUBLE_HOLDS; i++)
+        if (slots[i].at)
+            (*holds)[(*count)++] = (struct txn_lasting){ base_arena_strdup(arena, slots[i].id),
+                                                         base_arena_strdup(arena, slots[i].note) };
+    return BASE_STATUS_OK;
+}
+
+struct base_status txn_lasting_end(struct txn_client *client, const char *id, ch_time deadline)
+{
+    for (size_t i = 0; i < DOUBLE_HOLDS; i++)
+        if (strcmp(client->store->holds[i].id, id) == 0)
+            client->store->holds[i].at = 0;
     return BASE_STATUS_OK;
 }

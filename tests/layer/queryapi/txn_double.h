@@ -6,6 +6,8 @@
 
 #include "txlayer/txlayer.h"
 
+enum { DOUBLE_HOLDS = 64 };
+
 struct double_row;
 struct txn__locks;
 struct double_store {
@@ -28,6 +30,10 @@ struct double_store {
     unsigned client_scans;  /* for that */
     const char *lost;       /* not NULL: scans of this database fail */
     bool only_scans;        /* no further row comes along with a scan, as from version 1.1.0 */
+    struct double_hold {
+        char id[40], note[128];
+        uint64_t at;       /* 0: the slot is free */
+    } holds[DOUBLE_HOLDS]; /* lasting ones, which kept_us respects */
     /* What was asked: */
     uint64_t gets, entity_gets, scans, scanned, mapped, commits_done, aborted;
     size_t limit_max; /* the largest page */

@@ -41,7 +41,7 @@ refuses JSON put City/Bern '{"people":'
 shows '0 results in project p' gql 'SELECT * FROM Nothing;' --database '(default)'
 shows '{"n": 1}' gql 'SELECT COUNT(*) AS n FROM Street' --json
 refuses 'strata: GQL:' gql 'SELECT * FORM City'
-refuses 'not a local file or directory' export s3://vault/cities
+refuses 'not a local file or directory' export gs://vault/cities
 "$strata" put Wide/1 "{$(printf '"p%d": 1, ' {1..20})\"last\": 2.0, \"long\": \"$(printf 'x%.0s' {1..1501})\"}" || fail "put of a long text"
 shows '1 1 2.0 xxx' gql 'SELECT * FROM Wide'
 for name in 007 99999999999999999999 "'-5'" "'it''s/a'"; do
