@@ -1,6 +1,7 @@
 /* `strata import` of a file from anywhere: a table, JSON lines, or an export's folder. Nothing
  * crashes, a file of lines that is refused has stored nothing, and no value keeps meaning 18. The
  * functions below stand in for the connection to the cluster. */
+#include "data/csv.h"
 #include "data/transfer.h"
 #include "entity/check.h"
 #include "fuzz_sim.h"
@@ -18,7 +19,35 @@ const struct cli_flag cli_db_flags[] = { { 0 } };
 
 const char *cli_text(const struct cli_args *args, const char *name, const char *fallback)
 {
-    return given.format == CLI_CSV && fuzz_below(4) ? "City" : NULL;
+    if (strcmp(name, "--key") == 0)
+        return given.format != CLI_FOLDER && !fuzz_below(8) ? "name" : NULL;
+    bool often = given.format == CLI_CSV ? fuzz_below(4) : given.format && !fuzz_below(3);
+    return often && strcmp(name, "--kind") == 0 ? "City" : NULL;
+}
+
+bool cli_has(const struct cli_args *args, const char *name)
+{
+    return given.format != CLI_FOLDER && strcmp(name, "--types") == 0 && !fuzz_below(3);
+}
+
+const char *cli_list(const struct cli_args *args, const char *name, struct base_arena *arena)
+{
+    return base_arena_printf(arena, "size:%s", cli_as_names[1 + fuzz_below(CLI_AS_COUNT - 1)]);
+}
+
+int64_t cli_number(const struct cli_args *args, const char *name, int64_t fallback)
+{
+    return fallback;
+}
+
+int cli_usage(const struct cli_args *args, const char *fmt, ...)
+{
+    abort();
+}
+
+int cli_db_close(struct cli_db *db, struct base_status status)
+{
+    abort();
 }
 
 int cli_transfer_open(struct cli_transfer *t, struct cli *cli, const struct cli_args *args)
@@ -88,7 +117,10 @@ static const char *const tables[] = {
     "__key__,name,size,tags\nCity/5,Bern,1.5,\"[1, {\"\"a\"\": null}]\"\n"
     "Country/'a''b'/City/x,\"two\nlines\",-3,\n",
     "\xef\xbb\xbfsep=;\r\nname; open; size\r\nZ\xc3\xbcrich; TRUE; 12.25\r\n\r\n; false; 7\r\n",
-    "a\tb\r1\t\"\"\r", NULL
+    "Title\n\nname;size\nZ\xfcrich;3 Apr 2026 6:30 pm +02:00\nx;25/04/2026\n",
+    "__key__,size,__types__\nCity/1,'-Infinity,\"{\"\"size\"\": \"\"double unindexed\"\"}\"\n",
+    "a\tb\r1\t\"\"\r",
+    NULL
 };
 static const char *const table_pieces[] = { ",",  ";",     "\t",        "\"",    "\"\"",
                                             "\n", "\r",    " ",         "c#,",   "K/#/",
@@ -102,6 +134,8 @@ static const char *const lines[] = {
     "{\"entityValue\": {\"properties\": {\"c\": {\"blobValue\": \"AP8B\", \"meaning\": "
     "18}}}}]}}}}\n",
     "{\"key\": {\"path\": [{\"kind\": \"K\"}]}}\r\n\n{\"key\": {\"path\": [{\"kind\": \"L\"}]}}",
+    "[{\"key\": \"City/5\", \"name\": \"a\", \"size\": [1, 2.5]},\n{\"key\": \"City/6\", \"size\": "
+    "\"1,250\"}]",
     NULL
 };
 static const char *const line_pieces[] = { "{",

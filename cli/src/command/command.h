@@ -56,7 +56,8 @@ enum cli_traits {
     /* On the entry of a noun: each verb accepts and ignores the flags of the other verbs, as
      * earlier releases did. */
     CLI_SHARED_FLAGS = 1 << 8,
-    CLI_IGNORES_ARGUMENTS = 1 << 9 /* any flags and words may follow it */
+    CLI_IGNORES_ARGUMENTS = 1 << 9, /* any flags and words may follow it */
+    CLI_READS_STDIN = 1 << 10       /* its word may be "-" */
 };
 
 struct cli;

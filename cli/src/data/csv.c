@@ -2,10 +2,11 @@
 #include "csv.h"
 
 #include <errno.h>
-#include <jansson.h>
 #include <strings.h>
 
-enum { LINE_BYTES_MAX = 16 << 20 };
+#include "base/codec.h"
+
+#define UNINDEXED " unindexed"
 
 /* ---- lines ---- */
 
@@ -15,7 +16,7 @@ static struct base_status line_append(struct cli_reader *reader, size_t *len)
     int c;
 
     while ((c = getc_unlocked(reader->file)) != EOF && c != '\n' && c != '\r' &&
-           reader->text.len < LINE_BYTES_MAX)
+           reader->text.len < CLI_LINE_BYTES_MAX)
         base_buf_put_u8(&reader->text, (uint8_t)c);
     *len = reader->text.len;
     if (c == '\r' || c == '\n')
@@ -27,20 +28,20 @@ static struct base_status line_append(struct cli_reader *reader, size_t *len)
     reader->ended++;
     if (ferror(reader->file))
         return base_status_errno(errno, "read");
-    return *len < LINE_BYTES_MAX
+    return *len < CLI_LINE_BYTES_MAX
                ? BASE_STATUS_OK
-               : BAD("it is longer than %d bytes, or a quote is not closed", LINE_BYTES_MAX);
+               : BAD("it is longer than %d bytes, or a quote is not closed", CLI_LINE_BYTES_MAX);
 }
 
-static struct base_status encoding_check(struct base_bytes text)
+struct base_status cli_encoding_check(struct base_bytes text)
 {
-    json_t *checked = text.len ? json_stringn((const char *)text.data, text.len) : json_null();
-
-    json_decref(checked);
-    return checked ? BASE_STATUS_OK : BAD("it is not in UTF-8; save the file with that encoding");
+    return base_is_utf8(text)
+               ? BASE_STATUS_OK
+               : BAD("it is not in UTF-8; save the file with that encoding, or see --encoding");
 }
 
-struct base_status cli_read_line(struct cli_reader *reader, struct base_bytes *line)
+/* The next line that is not blank. Empty: there is none. */
+static struct base_status line_read(struct cli_reader *reader, struct base_bytes *line)
 {
     size_t len, blanks;
 
@@ -56,9 +57,10 @@ struct base_status cli_read_line(struct cli_reader *reader, struct base_bytes *l
         for (blanks = 0; blanks < len &&
                          (reader->text.data[blanks] == ' ' || reader->text.data[blanks] == '\t');)
             blanks++;
+        blanks = reader->line <= reader->skip ? len : blanks;
     } while (blanks == len && !feof(reader->file));
     *line = base_bytes(reader->text.data, blanks == len ? 0 : len);
-    return encoding_check(*line);
+    return cli_encoding_check(*line);
 }
 
 /* ---- rows ---- */
@@ -74,6 +76,10 @@ static void separator_find(struct cli_reader *reader, struct base_bytes head)
     for (const char *other = ";\t"; *other; other++)
         if (counts[(int)*other] > counts[(int)reader->separator])
             reader->separator = *other;
+    if (!counts[(int)reader->separator] && counts['|'])
+        reader->separator = '|';
+    if (reader->named_separator)
+        reader->separator = reader->named_separator;
     reader->padded =
         memmem(head.data, head.len, (char[]){ reader->separator, ' ' }, 2) && !counts['"'];
 }
@@ -113,7 +119,7 @@ static struct base_status cell_take(struct cli_reader *reader, size_t *at, size_
             return BAD("text follows a closing quote; a quote inside a cell is written twice");
     cell->text = base_bytes_dup(
         arena, base_bytes(reader->text.data + from, (cell->quoted ? end : *at) - from));
-    return cell->quoted ? encoding_check(cell->text) : BASE_STATUS_OK;
+    return cell->quoted ? cli_encoding_check(cell->text) : BASE_STATUS_OK;
 }
 
 struct base_status cli_read_row(struct cli_reader *reader, struct base_arena *arena,
@@ -123,7 +129,7 @@ struct base_status cli_read_row(struct cli_reader *reader, struct base_arena *ar
 
     *count = 0;
     for (bool blank = true; blank;) {
-        BASE_TRY(cli_read_line(reader, &line));
+        BASE_TRY(line_read(reader, &line));
         if (line.len == 0)
             return BASE_STATUS_OK;
         if (!reader->separator && line.len == 5 && memcmp(line.data, "sep=", 4) == 0)
@@ -144,7 +150,15 @@ struct base_status cli_read_row(struct cli_reader *reader, struct base_arena *ar
     return BASE_STATUS_OK;
 }
 
-qry_value *cli_csv_value(struct base_arena *arena, const struct cli_csv_cell *cell)
+/* ---- the cells of an export ---- */
+
+void cli_csv_unescape(struct cli_csv_cell *cell)
+{
+    if (cli_csv_is_formula(cell->text) && cell->text.data[0] == '\'')
+        *cell = (struct cli_csv_cell){ base_bytes(cell->text.data + 1, cell->text.len - 1), true };
+}
+
+static qry_value *untyped_read(struct base_arena *arena, const struct cli_csv_cell *cell)
 {
     const char *text = base_bytes_cstr(arena, cell->text);
     struct base_bytes json = cell->text;
@@ -162,50 +176,93 @@ qry_value *cli_csv_value(struct base_arena *arena, const struct cli_csv_cell *ce
     return value ? value : cli_value_of_text(arena, cell->text);
 }
 
-/* ---- writing ---- */
-
-static void put_quoted(struct base_buf *out, struct base_bytes text)
+struct base_status cli_csv_exported(struct base_arena *arena, const struct cli_csv_cell *cell,
+                                    const qry_value *type, const struct cli_spelling *spelling,
+                                    qry_value **value)
 {
-    base_buf_put_u8(out, '"');
-    for (size_t i = 0; i < text.len; i++) {
-        if (text.data[i] == '"')
-            base_buf_put_u8(out, '"');
-        base_buf_put_u8(out, text.data[i]);
+    if (!type || (cell->text.len == 0 && !cell->quoted)) {
+        *value = untyped_read(arena, cell);
+        return BASE_STATUS_OK;
     }
-    base_buf_put_u8(out, '"');
+    char *name = base_arena_strdup(arena, cli_value_show(arena, type, NULL, true));
+    char *unindexed = strstr(name, UNINDEXED);
+
+    if (unindexed)
+        *unindexed = '\0';
+    enum cli_as as = cli_as_named(base_bytes_str(name));
+
+    if (as == CLI_AS_NONE && strcmp(name, cli_as_names[as]) != 0)
+        return BAD(CLI_TYPES_COLUMN " names no type for it");
+    BASE_TRY(cli_cell_read(arena, cell->text, as ? as : CLI_AS_JSON, spelling, value));
+    if (unindexed)
+        cli_value_unindex(*value);
+    return BASE_STATUS_OK;
 }
 
-static bool has_any(struct base_bytes text, const char *marks)
+/* Returns what an import makes of the cell. NULL: it refuses the cell. */
+static const qry_value *read_back(struct base_arena *arena, const struct cli_csv_cell *cell,
+                                  const char *type, const qry_key *home)
 {
-    for (const char *mark = marks; *mark; mark++)
-        if (text.len > 0 && memchr(text.data, *mark, text.len))
-            return true;
-    return false;
+    qry_value *value;
+    struct base_status status =
+        cli_csv_exported(arena, cell, type ? cli_value_of_text(arena, base_bytes_str(type)) : NULL,
+                         &(struct cli_spelling){ .name_space = "" }, &value);
+
+    if (base_status_drop(status) != BASE_OK)
+        return NULL;
+    if (value->value_type_case == VALUE(KEY_VALUE))
+        value->key_value->partition_id = home->partition_id;
+    return value;
 }
 
-void cli_csv_put_text(struct base_buf *out, struct base_bytes text)
+static bool is_unindexed(const qry_value *value)
 {
-    if (has_any(text, ",;\t\"\r\n") ||
-        (text.len > 0 && (text.data[0] == ' ' || text.data[text.len - 1] == ' ')))
-        put_quoted(out, text);
-    else
-        base_buf_put_bytes(out, text);
+    if (value->value_type_case != VALUE(ARRAY_VALUE))
+        return value->exclude_from_indexes;
+    for (size_t i = 0; i < value->array_value->n_values; i++)
+        if (!value->array_value->values[i]->exclude_from_indexes)
+            return false;
+    return value->array_value->n_values > 0;
 }
 
-void cli_csv_put(struct base_arena *arena, const qry_value *value, const qry_key *home,
-                 struct base_buf *out)
+static struct base_bytes text_of(struct base_arena *arena, const qry_value *value,
+                                 const qry_key *home)
 {
-    if (!value)
-        return;
-    bool is_text = value->value_type_case == VALUE(STRING_VALUE);
-    struct cli_csv_cell bare = { is_text
-                                     ? ch_bytes_of(value->string_value)
-                                     : base_bytes_str(cli_value_show(arena, value, home, true)) };
-    const qry_value *read = cli_csv_value(arena, &bare);
+    if (value->value_type_case == VALUE(STRING_VALUE))
+        return ch_bytes_of(value->string_value);
+    if (value->value_type_case == VALUE(KEY_VALUE) && value->key_value->partition_id &&
+        home->partition_id &&
+        ch_proto_equal(&value->key_value->partition_id->base, &home->partition_id->base))
+        return base_bytes_str(qry_key_to_text(arena, value->key_value));
+    return base_bytes_str(cli_value_show(arena, value, home, true));
+}
 
-    if (!read ||
-        (is_text ? read->value_type_case != VALUE(STRING_VALUE) : has_any(bare.text, "[{")))
-        put_quoted(out, bare.text);
-    else
-        cli_csv_put_text(out, bare.text);
+struct cli_csv_needs cli_csv_put(struct base_arena *arena, const qry_value *value,
+                                 const qry_key *home, struct base_buf *out)
+{
+    enum cli_as as = cli_as_of(value);
+    struct cli_csv_cell cell = { text_of(arena, value, home) };
+    const qry_value *read = untyped_read(arena, &cell);
+    struct cli_csv_needs needs = { 0 };
+    qry_value plain = *value;
+
+    if (read && as == cli_as_of(read) && (as == CLI_AS_INTEGER || as == CLI_AS_DOUBLE)) {
+        base_buf_put_bytes(out, cell.text); /* -5 is no formula */
+    } else {
+        needs.escape = cli_csv_is_formula(cell.text);
+        cell.quoted = !read || as == CLI_AS_JSON || (as == CLI_AS_TEXT && cli_as_of(read) != as);
+        cell.quoted = cli_csv_put_text(out, cell.text, cell.quoted) || needs.escape;
+    }
+    plain.meaning = 0;
+    read = cell.quoted ? untyped_read(arena, &cell) : read;
+    if (!ch_proto_equal(&plain.base, &read->base)) {
+        needs.type = base_arena_printf(arena, "%s%s", cli_as_names[as],
+                                       is_unindexed(value) ? UNINDEXED : "");
+        read = read_back(arena, &cell, needs.type, home);
+        needs.lost = !read || !ch_proto_equal(&plain.base, &read->base);
+        if (!read || (needs.lost && as == CLI_AS_KEY)) /* text is better than a wrong key */
+            needs.type = NULL;
+    }
+    needs.lost |= value->meaning != 0;
+    return needs;
 }

@@ -70,7 +70,8 @@ int cli_db_open(struct cli_db *db, struct cli *cli, const struct cli_args *args)
     db->json = cli_takes(args, "--json") && cli_has(args, "--json");
     if (args->count > WORDS_MAX)
         return cli_usage(args, "there are more than %d arguments", WORDS_MAX);
-    if (args->count > 0 && strcmp(args->words[0], "-") == 0)
+    if (args->count > 0 && strcmp(args->words[0], "-") == 0 &&
+        !(args->command->traits & CLI_READS_STDIN))
         return cli_usage(args, "\"-\" does not stand for standard input or output here");
     return cli_exit(cli, cli_db_connect(db));
 }

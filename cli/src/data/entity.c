@@ -98,6 +98,8 @@ struct base_status cli_value_of_json(struct base_arena *arena, struct base_bytes
     json_t *json = json_loadb((const char *)text.data, text.len,
                               JSON_DECODE_ANY | JSON_REJECT_DUPLICATES | JSON_ALLOW_NUL, &error);
 
+    if (!json && error.line > 1)
+        return BAD("JSON: %s, in its line %d", error.text, error.line);
     if (!json)
         return BAD("JSON: %s", error.text);
     *value = value_of(arena, json);

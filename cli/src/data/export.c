@@ -1,5 +1,7 @@
 /* export.c: strata export: writes entities to files on this computer. All are read at one time, so
  * what is written is a snapshot. */
+#include <inttypes.h>
+
 #include "count.h"
 #include "csv.h"
 #include "transfer.h"
@@ -17,6 +19,9 @@ struct exporting {
     uint64_t read; /* entities, in this pass */
     struct qry_export folder;
     struct cli_columns columns; /* of a table, after the key */
+    bool needs_types;           /* it needs the column CLI_TYPES_COLUMN */
+    uint64_t lost;              /* values that an import would not give back */
+    const char *first_lost;
     struct ch_file *file;
     uint64_t written;
     struct base_buf pending;
@@ -145,18 +150,51 @@ static CH_WAITS struct base_status put_line(struct exporting *e, const qry_entit
 
 static struct base_status note_columns(struct exporting *e, const qry_entity *entity)
 {
+    struct base_arena *arena = &e->t.db.page;
+
     cli_columns_note(&e->columns, &e->t.db.cli->arena, entity);
+    e->needs_types |= cli_csv_is_formula(base_bytes_str(qry_key_to_text(arena, entity->key)));
+    for (size_t i = 0; i < entity->n_properties && !e->needs_types; i++) {
+        const qry_property *property = entity->properties[i];
+        struct cli_csv_needs needs = cli_csv_put(arena, property->value, entity->key, &e->pending);
+
+        e->needs_types =
+            needs.type || needs.escape || cli_csv_is_formula(ch_bytes_of(property->key));
+        base_buf_clear(&e->pending);
+    }
     return BASE_STATUS_OK;
 }
 
 static CH_WAITS struct base_status put_row(struct exporting *e, const qry_entity *entity)
 {
-    cli_csv_put_text(&e->pending, base_bytes_str(qry_key_to_text(&e->t.db.page, entity->key)));
+    struct base_arena *arena = &e->t.db.page;
+    const char *key = qry_key_to_text(arena, entity->key);
+    qry_entity *types = cli_entity_new(arena, entity->n_properties);
+
+    cli_csv_put_text(&e->pending, base_bytes_str(key), false);
     for (size_t i = 0; i < e->columns.count; i++) {
+        struct base_bytes name = e->columns.names[i];
+        const qry_value *value = cli_entity_get(entity, name);
+
         base_buf_put_u8(&e->pending, (uint8_t)e->t.separator);
-        cli_csv_put(&e->t.db.page, cli_entity_get(entity, e->columns.names[i]), entity->key,
-                    &e->pending);
+        if (!value)
+            continue;
+        struct cli_csv_needs needs = cli_csv_put(arena, value, entity->key, &e->pending);
+
+        if (needs.type && memchr(name.data, 0, name.len)) /* the JSON parser refuses such a name */
+            needs.lost = true;
+        else if (needs.type)
+            cli_entity_add(arena, types, name,
+                           cli_value_of_text(arena, base_bytes_str(needs.type)));
+        if (needs.lost && e->lost++ == 0)
+            e->first_lost =
+                base_arena_printf(&e->t.db.cli->arena, "%s of %s", cli_one_line(arena, name),
+                                  cli_one_line(arena, base_bytes_str(key)));
     }
+    if (e->needs_types)
+        base_buf_put_u8(&e->pending, (uint8_t)e->t.separator);
+    if (types->n_properties > 0)
+        cli_csv_put_text(&e->pending, base_bytes_str(cli_entity_show(arena, types)), true);
     base_buf_put_str(&e->pending, "\r\n");
     e->t.entities++;
     return write_pending(e, WRITE_BYTES);
@@ -165,14 +203,18 @@ static CH_WAITS struct base_status put_row(struct exporting *e, const qry_entity
 /* The head of a table needs the names of all properties: the entities are read twice. */
 static CH_WAITS struct base_status put_head(struct exporting *e)
 {
-    fputs("note: in CSV, times, keys, blobs and points lose their type; .jsonl keeps it\n", stderr);
     e->put = note_columns;
     BASE_TRY(read_all(e, "finding columns"));
+    if (e->columns.count + 2 > CLI_COLUMNS_MAX)
+        fprintf(stderr, "note: strata import takes no more than %d columns; .jsonl has no limit\n",
+                CLI_COLUMNS_MAX);
     base_buf_put_str(&e->pending, CLI_KEY_COLUMN);
     for (size_t i = 0; i < e->columns.count; i++) {
         base_buf_put_u8(&e->pending, (uint8_t)e->t.separator);
-        cli_csv_put_text(&e->pending, e->columns.names[i]);
+        cli_csv_put_text(&e->pending, e->columns.names[i], false);
     }
+    if (e->needs_types)
+        base_buf_printf(&e->pending, "%c" CLI_TYPES_COLUMN, e->t.separator);
     base_buf_put_str(&e->pending, "\r\n");
     return BASE_STATUS_OK;
 }
@@ -193,6 +235,11 @@ static CH_WAITS struct base_status export_file(struct exporting *e)
         status = write_pending(e, 0);
     ch_file_close(e->file);
     base_buf_free(&e->pending);
+    if (!base_failed(status) && e->lost)
+        fprintf(stderr,
+                "note: CSV does not keep the type, meaning or indexing of %" PRIu64
+                " value%s, such as %s; .jsonl keeps all\n",
+                e->lost, e->lost == 1 ? "" : "s", e->first_lost);
     if (!base_failed(status))
         return ch_file_rename(env, path, e->t.path);
     base_status_drop(ch_file_remove(env, path));

@@ -1,44 +1,38 @@
 /* import.c: strata import: stores the entities of files on this computer. Those with the same keys
  * are replaced.
  *
- * A file of lines is read twice, and the first reading stores nothing. So a malformed line does not
- * leave half a file behind, whose rows without keys a second try would store again. */
-#include <errno.h>
+ * A table or JSON file is read through before anything is stored: once for the types of its columns
+ * (import/source.h), and once to check its entities and keys. So a malformed line does not leave
+ * half a file behind, whose rows without keys a second try would store again. */
+#include <fnmatch.h>
 #include <inttypes.h>
-#include <strings.h>
 #include <sys/stat.h>
 
-#include "csv.h"
+#include "entity/rows.h"
+#include "import/commits.h"
+#include "import/source.h"
 #include "transfer.h"
 #include "transfer/entity_proto.h"
 #include "transfer/import_files.h"
 
-enum { BATCH = 300, BATCH_BYTES = 1 << 20, EXAMPLE_BYTES = 40 };
-enum type { TEXT, INTEGER, DOUBLE, BOOLEAN, OTHER, TYPES };
-
-struct column {
-    const char *name;
-    uint64_t counts[TYPES];
-    const char *examples[TYPES];
-    uint64_t like_thousands; /* doubles such as 1.500 */
-};
+enum { KEYS_IN_MEMORY = 1 << 18, PROGRESS_EVERY = 64 };
 
 struct importing {
     struct cli_transfer t;
-    const char *kind; /* of a table's entities */
-    bool checking;    /* the first reading */
-    bool strict;      /* that reading also refuses what the service would */
-    struct column *columns;
-    size_t column_count;
-    struct base_arena batch;
-    qry_mutation *mutations[BATCH];
-    size_t count, bytes;
-    uint64_t seen, left_out;
-    FILE *file;          /* of lines, while it is open */
-    uint64_t read, size; /* bytes of all files, for the progress */
+    struct cli_import_flags flags;
+    bool keep_last;
+    bool checking; /* this reading stores nothing */
+    bool is_folder;
+    struct cli_source source; /* unless it is a folder */
+    struct cli_schema schema;
+    struct cli_duplicates duplicates;
+    struct cli_commits commits;
+    struct base_arena batch;   /* has the entities that are not sent yet */
+    uint64_t wanted, left_out; /* entities of this reading */
+    uint64_t read, size;       /* bytes of all files, for the progress */
 };
 
-/* ---- storing ---- */
+/* ---- checking and storing ---- */
 
 static void progress_begin(struct importing *im, uint64_t size)
 {
@@ -53,29 +47,11 @@ static void progress_show(struct importing *im)
 
     if (im->t.quiet)
         return;
-    if (im->file)
-        im->read = (uint64_t)ftello(im->file);
-    snprintf(note, sizeof(note), "%" PRIu64 " entities", im->t.entities);
+    if (!im->is_folder)
+        im->read = (uint64_t)ftello(im->source.reader.file);
+    snprintf(note, sizeof(note), "%" PRIu64 " entities", im->commits.stored);
     cli_progress_update(&im->t.progress, (double)im->read, (double)im->size,
                         im->checking ? NULL : note);
-}
-
-static CH_WAITS struct base_status store(struct importing *im)
-{
-    ch_yield(); /* Ctrl-C also ends a reading that stores nothing */
-    if (ch_cancelled())
-        return base_status_make(BASE_CANCELLED, "interrupted after %" PRIu64 " entities",
-                                im->t.entities);
-    struct base_status status =
-        im->count > 0 ? cli_db_commit(&im->t.db, im->mutations, im->count) : BASE_STATUS_OK;
-    bool refused = status.code == BASE_INVALID_ARGUMENT || status.code == BASE_PERMISSION_DENIED;
-    BASE_TRY(base_status_wrap(status, "%" PRIu64 " entities are stored, %s the next %zu",
-                              im->t.entities, refused ? "but not" : "and perhaps", im->count));
-    im->t.entities += im->count;
-    im->count = im->bytes = 0;
-    base_arena_reset(&im->batch);
-    progress_show(im);
-    return BASE_STATUS_OK;
 }
 
 static bool is_wanted(const struct cli_transfer *t, const qry_key *key)
@@ -89,26 +65,46 @@ static bool is_wanted(const struct cli_transfer *t, const qry_key *key)
     return kind && (t->db.all_namespaces || base_bytes_eq_str(space, t->db.name_space));
 }
 
-/* Adds an entity to the batch, whose arena it lies in. `bytes`: about its size. */
-static CH_WAITS struct base_status add(struct importing *im, qry_entity *entity, size_t bytes)
+static struct base_status check(struct importing *im, const struct qry_scope *scope,
+                                qry_entity *entity)
+{
+    struct cli_place place = { im->source.reader.line, im->source.record };
+
+    BASE_TRY(qry_check_entity(scope, entity, &im->batch));
+    cli_summary_add(&im->schema, &im->batch, entity);
+    if (im->is_folder || qry_key_is_incomplete(entity->key))
+        return BASE_STATUS_OK;
+    struct base_buf row = { 0 };
+
+    qry_put_entity_row(&row, entity->key);
+    return cli_duplicates_add(&im->duplicates, base_buf_keep(&im->batch, &row), place);
+}
+
+/* Checks or stores an entity that lies in the arena `batch`. */
+static CH_WAITS struct base_status add(struct importing *im, qry_entity *entity)
 {
     struct qry_scope scope = { base_bytes_str(im->t.db.project),
                                base_bytes_str(im->t.db.database) };
 
     if (!entity->key || entity->key->n_path == 0)
         return BAD("an entity has no key");
-    if (!is_wanted(&im->t, entity->key)) {
-        im->left_out += !im->checking;
-    } else if (!im->checking || im->strict) {
+    if (is_wanted(&im->t, entity->key)) {
+        im->wanted++;
         qry_entity_move(entity, &scope);
         qry_entity_unproject(entity);
         if (im->checking)
-            BASE_TRY(qry_check_entity(&scope, entity, &im->batch));
-        else
-            im->mutations[im->count++] = cli_upsert(&im->batch, entity);
+            BASE_TRY(check(im, &scope, entity));
+    } else {
+        im->left_out++;
+        entity = NULL;
     }
-    im->bytes += bytes;
-    return ++im->seen % BATCH && im->bytes < BATCH_BYTES ? BASE_STATUS_OK : store(im);
+    if (im->checking)
+        base_arena_reset(&im->batch);
+    else
+        BASE_TRY(cli_commits_add(&im->commits, &im->batch, entity));
+    if ((im->wanted + im->left_out) % PROGRESS_EVERY == 0)
+        progress_show(im);
+    return cli_import_pause();
 }
 
 /* ---- an export's files ---- */
@@ -126,10 +122,11 @@ static CH_WAITS struct base_status import_records(struct importing *im, const ch
         status = qry_import_next(&file, &im->batch, &entity);
         im->read += file.log.offset - before;
         if (!base_failed(status) && entity)
-            status = add(im, entity, (size_t)(file.log.offset - before));
+            status = add(im, entity);
     } while (!base_failed(status) && entity);
     qry_import_close(&file);
-    return status;
+    /* A later file may have the same keys, so its commits must not overtake these. */
+    return cli_commits_finish(&im->commits, &im->batch, status);
 }
 
 static CH_WAITS struct base_status import_folder(struct importing *im)
@@ -148,261 +145,229 @@ static CH_WAITS struct base_status import_folder(struct importing *im)
     return BASE_STATUS_OK;
 }
 
-/* ---- JSON lines ---- */
+/* ---- a table or JSON ---- */
 
-static CH_WAITS struct base_status import_json(struct importing *im, struct cli_reader *reader)
+static CH_WAITS struct base_status import_file(struct importing *im)
 {
-    struct base_bytes line;
-    ProtobufCMessage *entity;
+    qry_entity *entity;
 
+    BASE_TRY(cli_source_start(&im->source));
+    progress_begin(im, im->source.size);
     for (;;) {
-        BASE_TRY(cli_read_line(reader, &line));
-        if (line.len == 0)
+        BASE_TRY(cli_source_next(&im->source, &im->batch, &entity));
+        if (!entity)
             return BASE_STATUS_OK;
-        BASE_TRY(
-            base_status_wrap(ch_proto_from_json(&google__datastore__v1__entity__descriptor, line,
-                                                &im->batch, &entity),
-                             "it is not one Entity of the REST API, as strata export writes them"));
-        BASE_TRY(add(im, (qry_entity *)entity, line.len));
+        struct base_status status = add(im, entity);
+
+        BASE_TRY(im->checking ? cli_source_blame(&im->source, status) : status);
     }
 }
 
-/* ---- tables ---- */
-
-static struct base_status head_take(struct importing *im, struct cli_reader *reader)
+static CH_WAITS struct base_status duplicates_judge(struct importing *im)
 {
-    struct base_arena *arena = &im->t.db.cli->arena;
-    struct cli_csv_cell *cells;
+    const struct cli_duplicates *found = &im->duplicates;
 
-    BASE_TRY(cli_read_row(reader, arena, &cells, &im->column_count));
-    im->columns = BASE_NEW_ARRAY(arena, struct column, im->column_count);
-    for (size_t i = 0; i < im->column_count; i++) {
-        char *name = base_bytes_cstr(arena, cells[i].text);
+    BASE_TRY(cli_duplicates_finish(&im->duplicates));
+    if (found->count == 0)
+        return BASE_STATUS_OK;
+    bool lines = found->first.line != found->second.line;
+    const char *text = base_arena_printf(
+        im->schema.arena,
+        "%s %" PRIu64 " and %" PRIu64 " have the same key (%" PRIu64 " duplicate%s in all)",
+        lines ? "lines" : "objects", lines ? found->first.line : found->first.record,
+        lines ? found->second.line : found->second.record, found->count,
+        found->count == 1 ? "" : "s");
 
-        for (size_t len = strlen(name); !cells[i].quoted && len > 0 && name[len - 1] == ' ';)
-            name[--len] = '\0';
-        name += cells[i].quoted ? 0 : strspn(name, " ");
-        im->columns[i].name = strcasecmp(name, CLI_KEY_COLUMN) == 0 ? CLI_KEY_COLUMN : name;
-        for (size_t k = 0; *name && k < i; k++)
-            if (strcmp(im->columns[k].name, im->columns[i].name) == 0)
-                return BAD("two columns are named \"%s\"; the first line must name the properties",
-                           cli_one_line(arena, base_bytes_str(name)));
-    }
-    return im->column_count ? BASE_STATUS_OK : BAD("the file is empty");
-}
-
-/* A cell of the column __key__ is a whole key, or an id or name of the kind that was given. */
-static struct base_status key_of(struct importing *im, const char *text, qry_key **key)
-{
-    bool whole = strchr(text, '/') && !(im->kind && *text == '\'');
-
-    if (!whole && !im->kind)
-        return BAD("the row has no key such as City/5 in a column " CLI_KEY_COLUMN
-                   "; name its kind with --kind");
-    BASE_TRY(qry_key_from_text(
-        &im->batch,
-        whole ? text : base_arena_printf(&im->batch, "%s/%s", im->kind, *text ? text : "1"),
-        im->t.db.name_space, key));
-    qry_path_element *last = (*key)->path[(*key)->n_path - 1];
-    if (whole && im->kind && !base_bytes_eq_str(ch_bytes_of(last->kind), im->kind)) {
-        text = cli_one_line(&im->batch, base_bytes_str(text));
-        return BAD("%s is not a key of kind %s; as a name it needs quotes: '%s'", text, im->kind,
-                   text);
-    }
-    if (!*text) /* the service gives an id */
-        last->id_type_case = ELEMENT(_NOT_SET);
+    if (!im->keep_last)
+        return BAD("%s: %s; --keep-last stores the last entity of each key",
+                   cli_source_name(&im->source), text);
+    cli_schema_note(&im->schema, "%s; the last entity of each key is kept", text);
+    im->commits.ordered = true;
     return BASE_STATUS_OK;
 }
 
-static void value_count(struct importing *im, struct column *column, const qry_value *value)
-{
-    int is = value->value_type_case;
-    enum type type = is == VALUE(STRING_VALUE)    ? TEXT
-                     : is == VALUE(INTEGER_VALUE) ? INTEGER
-                     : is == VALUE(DOUBLE_VALUE)  ? DOUBLE
-                     : is == VALUE(BOOLEAN_VALUE) ? BOOLEAN
-                                                  : OTHER;
+/* ---- the steps ---- */
 
-    if (column->counts[type]++ > 0)
-        return;
-    const char *shown = cli_value_show(&im->batch, value, NULL, false);
-    column->examples[type] =
-        strlen(shown) > EXAMPLE_BYTES ? "…" : base_arena_strdup(&im->t.db.cli->arena, shown);
+static bool has_ending(const char *path, const char *endings)
+{
+    char pattern[64];
+
+    snprintf(pattern, sizeof(pattern), "*.@(%s)?(.gz)", endings);
+    return fnmatch(pattern, path, FNM_EXTMATCH | FNM_CASEFOLD) == 0;
 }
 
-static bool is_like_thousands(struct base_bytes number)
+/* Any other name is an export's directory, or a file of one. */
+static bool is_file(const struct cli_transfer *t, enum cli_format *format)
 {
-    size_t sign = number.data[0] == '-';
-
-    return number.len > 4 && number.len - sign <= 7 && number.data[number.len - 4] == '.' &&
-           number.data[sign] != '0';
-}
-
-/* Spreadsheets write semicolons in countries where 1.500 is a thousand and a half. */
-static struct base_status points_check(const struct importing *im)
-{
-    for (const struct column *c = im->columns;
-         im->t.separator == ';' && c < im->columns + im->column_count; c++)
-        if (c->like_thousands > 0 && c->like_thousands == c->counts[DOUBLE])
-            return BAD("nothing is stored: the point of %s in column %s may mark thousands; save "
-                       "the table without such points, or with commas between its cells",
-                       c->examples[DOUBLE],
-                       cli_one_line(&im->t.db.cli->arena, base_bytes_str(c->name)));
-    return BASE_STATUS_OK;
-}
-
-static struct base_status entity_of(struct importing *im, const struct cli_csv_cell *cells,
-                                    size_t count, qry_entity *entity)
-{
-    const char *key = "";
-
-    if (count < im->column_count)
-        return BAD("it has only %zu of the %zu cells that the first line names", count,
-                   im->column_count);
-    for (size_t i = 0; i < count; i++) {
-        const char *name = i < im->column_count ? im->columns[i].name : "";
-        qry_value *value = cli_csv_value(&im->batch, &cells[i]);
-
-        if (!*name && cells[i].text.len > 0)
-            return BAD("cell %zu has a value, but the first line has no name for it; remove a "
-                       "title, or put quotes around a cell with \"%c\"",
-                       i + 1, im->t.separator);
-        if (strcmp(name, CLI_KEY_COLUMN) == 0) {
-            key = base_bytes_cstr(&im->batch, cells[i].text);
-        } else if (*name && value) {
-            cli_entity_add(&im->batch, entity, base_bytes_str(name), value);
-            value_count(im, &im->columns[i], value);
-            im->columns[i].like_thousands +=
-                value->value_type_case == VALUE(DOUBLE_VALUE) && is_like_thousands(cells[i].text);
-        }
-    }
-    return key_of(im, key, &entity->key);
-}
-
-static CH_WAITS struct base_status import_table(struct importing *im, struct cli_reader *reader)
-{
-    struct cli_csv_cell *cells;
-    size_t count;
-
-    BASE_TRY(head_take(im, reader));
-    im->t.separator = reader->separator;
-    for (;;) {
-        BASE_TRY(cli_read_row(reader, &im->batch, &cells, &count));
-        if (count == 0)
-            return BASE_STATUS_OK;
-        qry_entity *entity = cli_entity_new(&im->batch, count);
-        BASE_TRY(entity_of(im, cells, count, entity));
-        BASE_TRY(add(im, entity, reader->text.len));
-    }
-}
-
-/* A table does not say whether 1,500 or 01067 is a number, so the person sees what became of it. */
-static void types_print(const struct importing *im, struct base_arena *arena)
-{
-    static const char *const names[TYPES] = { "text", "integer", "double", "boolean", "other" };
-    struct cli_table table;
-
-    cli_table_init(&table, arena, 4,
-                   (const char *[]){ "PROPERTY", "STORED AS", "ROWS", "SUCH AS" });
-    for (const struct column *column = im->columns; column < im->columns + im->column_count;
-         column++)
-        for (size_t type = 0; type < TYPES; type++)
-            if (column->counts[type])
-                cli_table_row(&table, (const char *[]){ column->name, names[type],
-                                                        base_arena_printf(arena, "%" PRIu64,
-                                                                          column->counts[type]),
-                                                        column->examples[type] });
-    cli_table_print(&table, stderr);
-}
-
-/* ---- the command ---- */
-
-static CH_WAITS struct base_status import_file(struct importing *im, bool checking)
-{
-    struct cli_reader reader = { fopen(im->t.path, "re") };
     struct stat file;
+    bool there = stat(t->path, &file) == 0;
 
-    if (!reader.file)
-        return base_status_errno(errno, im->t.path);
-    im->checking = checking;
-    im->file = reader.file;
-    progress_begin(im, fstat(fileno(reader.file), &file) == 0 ? (uint64_t)file.st_size : 0);
-    struct base_status status = fseek(reader.file, 0, SEEK_SET) != 0
-                                    ? BAD("a pipe cannot be read twice")
-                                : im->t.format == CLI_CSV ? import_table(im, &reader)
-                                                          : import_json(im, &reader);
-    fclose(reader.file);
-    im->file = NULL;
-    im->read = im->size;
-    base_buf_free(&reader.text);
-    base_buf_free(&reader.cells);
-    return checking ? base_status_wrap(status, "%s, line %" PRIu64, im->t.path, reader.line)
-                    : status;
+    *format = t->format == CLI_CSV || has_ending(t->path, "csv|tsv|tab") ? CLI_FORMAT_TABLE
+              : t->format == CLI_JSONL || has_ending(t->path, "json|jsonl|ndjson") ? CLI_FORMAT_JSON
+                                                                                   : CLI_FORMAT_ANY;
+    if (t->format != CLI_FOLDER || strcmp(t->path, "-") == 0)
+        return true;
+    return there && !S_ISDIR(file.st_mode) &&
+           (*format != CLI_FORMAT_ANY || has_ending(t->path, "txt|gz") || !S_ISREG(file.st_mode));
 }
 
-struct base_status cli_import_check(const struct cli_transfer *t, const char *kind)
+/* Call import_close even after a failure. */
+static CH_WAITS struct base_status import_open(struct importing *im)
 {
-    struct importing im = { *t, kind, .checking = true, .strict = true };
-    struct base_status status = t->format == CLI_FOLDER
-                                    ? base_status_wrap(import_folder(&im), "%s", t->path)
-                                    : import_file(&im, true);
+    const struct cli_import_flags *flags = &im->flags;
 
-    base_arena_free(&im.batch);
-    return base_failed(status) ? status : base_status_wrap(points_check(&im), "%s", t->path);
+    im->schema = (struct cli_schema){ &im->t.db.cli->arena, flags, im->t.db.name_space };
+    im->source = (struct cli_source){ im->t.path, .schema = &im->schema };
+    im->duplicates.capacity = KEYS_IN_MEMORY;
+    im->commits.db = &im->t.db;
+    im->is_folder = !is_file(&im->t, &im->source.format);
+    if (!im->is_folder)
+        BASE_TRY(cli_source_open(&im->source));
+    if ((im->is_folder || im->source.format == CLI_FORMAT_REST) &&
+        (flags->kind || flags->key || flags->types || flags->unindexed))
+        return BAD("--kind, --key, --types and --unindexed are for .csv, .tsv and plain JSON "
+                   "files; --kinds chooses among the entities of an export");
+    return BASE_STATUS_OK;
+}
+
+static void import_close(struct importing *im)
+{
+    cli_source_close(&im->source);
+    cli_duplicates_free(&im->duplicates);
+    base_arena_free(&im->batch);
+}
+
+static CH_WAITS struct base_status check_all(struct importing *im)
+{
+    im->checking = true;
+    BASE_TRY(im->is_folder ? base_status_wrap(import_folder(im), "%s", im->t.path)
+                           : import_file(im));
+    return duplicates_judge(im);
 }
 
 static CH_WAITS struct base_status store_all(struct importing *im)
 {
-    BASE_TRY(im->t.format == CLI_FOLDER ? import_folder(im) : import_file(im, false));
-    return store(im);
+    const struct cli_commits *commits = &im->commits;
+
+    im->checking = false;
+    im->wanted = im->left_out = 0;
+    struct base_status status = im->is_folder ? import_folder(im) : import_file(im);
+
+    status = cli_commits_finish(&im->commits, &im->batch, status);
+    im->t.entities = commits->stored - im->duplicates.count;
+    if (commits->unsure)
+        return base_status_wrap(status,
+                                "%" PRIu64 " entities are stored, and perhaps %" PRIu64 " more",
+                                commits->stored, commits->unsure);
+    return commits->stored
+               ? base_status_wrap(status, "%" PRIu64 " entities are stored, but not the rest",
+                                  commits->stored)
+               : base_status_wrap(status, "nothing is stored");
+}
+
+struct base_status cli_import_check(const struct cli_transfer *t, const char *kind)
+{
+    struct importing im = { *t, { kind } };
+    struct base_status status = import_open(&im);
+
+    if (!base_failed(status))
+        status = check_all(&im);
+    import_close(&im);
+    return status;
 }
 
 struct base_status cli_import_store(struct cli_transfer *t, const char *kind)
 {
-    struct importing im = { *t, kind };
-    struct base_status status = store_all(&im);
+    struct importing im = { *t, { kind } };
+    struct base_status status = import_open(&im);
 
-    base_arena_free(&im.batch);
+    if (!base_failed(status))
+        status = store_all(&im);
+    import_close(&im);
     *t = im.t;
     return status;
 }
 
-static CH_WAITS struct base_status import(struct importing *im)
+/* ---- the command ---- */
+
+static CH_WAITS struct base_status import(struct importing *im, bool dry_run)
 {
-    if (im->kind && im->t.format != CLI_CSV)
-        return BAD("--kind is for the rows of a CSV file; --kinds chooses among the entities");
-    if (im->t.format != CLI_FOLDER)
-        BASE_TRY(base_status_wrap(import_file(im, true), "nothing is stored"));
-    BASE_TRY(points_check(im));
-    BASE_TRY(store_all(im));
-    if (im->t.format == CLI_CSV && im->t.entities && !im->t.db.json)
-        types_print(im, &im->batch);
+    const struct cli_schema *schema = &im->schema;
+    struct base_status status = import_open(im);
+
+    if (!base_failed(status) && (dry_run || !im->is_folder))
+        status = check_all(im);
+    for (size_t i = 0; i < schema->note_count && i < CLI_NOTES_MAX; i++)
+        fprintf(stderr, "note: %s\n", schema->notes[i]);
+    if (schema->note_count > CLI_NOTES_MAX)
+        fprintf(stderr, "note: and %zu more\n", schema->note_count - CLI_NOTES_MAX);
+    BASE_TRY(base_status_wrap(status, "nothing is stored"));
+    im->t.entities = im->wanted - im->duplicates.count;
+    if (!dry_run)
+        BASE_TRY(store_all(im));
+    if (im->t.entities && !im->t.db.json &&
+        (dry_run || !(im->is_folder || im->source.format == CLI_FORMAT_REST)))
+        cli_summary_print(schema, dry_run ? stdout : stderr);
     if (im->left_out)
         fprintf(stderr, "left out: %" PRIu64 " of other kinds or namespaces\n", im->left_out);
     return BASE_STATUS_OK;
 }
 
+static const char *list_of(struct cli *cli, const struct cli_args *args, const char *flag)
+{
+    return cli_has(args, flag) ? cli_list(args, flag, &cli->arena) : NULL;
+}
+
 static CH_WAITS int import_run(struct cli *cli, const struct cli_args *args)
 {
-    struct importing im = { .kind = cli_text(args, "--kind", NULL) };
+    struct importing im = {
+        .flags = { cli_text(args, "--kind", NULL), cli_text(args, "--key", NULL),
+                   list_of(cli, args, "--types"), list_of(cli, args, "--unindexed"),
+                   cli_text(args, "--encoding", NULL), cli_text(args, "--decimal", NULL),
+                   cli_text(args, "--date-order", NULL), cli_text(args, "--separator", NULL),
+                   (uint64_t)cli_number(args, "--header-line", 0) },
+        .keep_last = cli_has(args, "--keep-last")
+    };
+    const char *separator = im.flags.separator;
+    bool dry_run = cli_has(args, "--dry-run");
+
+    if (separator && strcmp(separator, "tab") != 0 &&
+        (strlen(separator) != 1 || *separator < '\t' || strchr("\" \r\n", *separator)))
+        return cli_usage(args, "--separator takes one character such as \";\", or the word tab");
     int failed = cli_transfer_open(&im.t, cli, args);
 
     if (failed)
         return failed;
     im.t.db.in_transactions = true;
-    struct base_status status = import(&im);
-    base_arena_free(&im.batch);
-    return cli_transfer_close(&im.t, status, "imported");
+    struct base_status status = import(&im, dry_run);
+
+    import_close(&im);
+    if (base_failed(status) || !dry_run || !im.t.db.json)
+        return cli_transfer_close(&im.t, status, dry_run ? "would import" : "imported");
+    cli_summary_print_json(&im.schema, im.t.entities);
+    return cli_db_close(&im.t.db, status);
 }
 
 const struct cli_command cli_import_commands[] = {
     { "import", "PATH", "Store the entities of local files", "import cities.csv --kind City",
-      import_run, CLI_DB_TRAITS,
-      CLI_FLAGS({ "--kind", CLI_TEXT, "KIND", "The kind of CSV rows that have no full key." },
-                CLI_FLAG_KINDS, CLI_FLAG_JSON),
+      import_run, CLI_DB_TRAITS | CLI_READS_STDIN,
+      CLI_FLAGS(
+          { "--kind", CLI_TEXT, "KIND", "The kind of rows that have no full key." },
+          { "--key", CLI_TEXT, "COLUMN", "The column of IDs or names." },
+          { "--types", CLI_LIST, "NAME:TYPE,...",
+            "text, integer, double, boolean, timestamp, blob, key, point or json." },
+          { "--unindexed", CLI_LIST, "NAME,...", "Exclude these columns from indexes." },
+          { "--dry-run", CLI_SWITCH, NULL, "Show types and counts, and store nothing." },
+          { "--keep-last", CLI_SWITCH, NULL, "Accept duplicate keys. The last row stays." },
+          { "--decimal", CLI_CHOICE, "point|comma", "The decimal mark." },
+          { "--date-order", CLI_CHOICE, "dmy|mdy", "How to read 03/04/2026." },
+          { "--encoding", CLI_TEXT, "NAME", "As iconv names it." },
+          { "--separator", CLI_TEXT, "CHAR", "A character, or tab." },
+          { "--header-line", CLI_NUMBER, "N", "The line that names the columns.", 1, INT32_MAX },
+          CLI_FLAG_KINDS, CLI_FLAG_JSON),
       cli_db_flags,
-      "The formats are those of export. The first line of a CSV file names the properties. Its "
-      "rows go into --namespace, and get new IDs unless a column __key__ has keys. For the other "
-      "formats, --namespace is a filter." },
+      "PATH is an export, a table or JSON objects, or - for standard input. Rows go into "
+      "--namespace, and get new IDs unless --key or a column __key__ has keys. For .jsonl and "
+      "managed exports, --namespace is a filter." },
     { 0 },
 };

@@ -36,6 +36,14 @@ void cli_table_print(const struct cli_table *table, FILE *out);
 /* "512 B", "1.5 MiB". */
 const char *cli_bytes_text(struct base_arena *arena, double bytes);
 
+/* ---- csv_text.c ---- */
+
+/* Whether a spreadsheet could take the text for a formula, apart from apostrophes before it. */
+bool cli_csv_is_formula(struct base_bytes text);
+/* Appends text as a cell of a CSV or TSV file, with an apostrophe before such a text. It gets
+ * quotes if it needs them, or with `quoted`. Returns whether it has. */
+bool cli_csv_put_text(struct base_buf *out, struct base_bytes text, bool quoted);
+
 /* ---- progress.c ---- */
 
 /* Progress of long work, on stderr. A terminal gets a bar with the total, the rate and the time

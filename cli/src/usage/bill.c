@@ -51,14 +51,11 @@ static void table_print(struct cli *cli, const CONSOLE_PB(GetUsageReply) * usage
            cli_str(cli, usage->currency));
 }
 
-/* Clients choose names, and a spreadsheet must not take one for a formula. */
-static void name_print(const char *name)
+static void text_print(struct cli *cli, ProtobufCBinaryData text)
 {
-    const char *quote = strpbrk(name, ",\"") ? "\"" : "";
-    printf(",%s%s", quote, *name && strchr("=+-@", *name) ? "'" : "");
-    for (; *name; name++)
-        printf("%s%c", *name == '"' ? "\"" : "", *name);
-    printf("%s", quote);
+    struct base_buf cell = { 0 };
+    cli_csv_put_text(&cell, ch_bytes_of(text), false);
+    printf(",%s", base_buf_keep_str(&cli->arena, &cell));
 }
 
 static void csv_print(struct cli *cli, const CONSOLE_PB(GetUsageReply) * usage)
@@ -70,11 +67,13 @@ static void csv_print(struct cli *cli, const CONSOLE_PB(GetUsageReply) * usage)
     for (size_t i = 0; i < usage->n_rows; i++) {
         const CONSOLE_PB(UsageRow) *row = usage->rows[i];
         printf("%s", cli_str(cli, row->period));
-        name_print(cli_str(cli, row->project));
-        name_print(cli_str(cli, row->database));
+        text_print(cli, row->project);
+        text_print(cli, row->database);
         for (size_t k = 0; k < row->n_amounts; k++)
             printf(",%.15g", row->amounts[k]->value);
-        printf(",%.9f,%s\n", row->cost, cli_str(cli, usage->currency));
+        printf(",%.9f", row->cost);
+        text_print(cli, usage->currency);
+        putchar('\n');
     }
 }
 

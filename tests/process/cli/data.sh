@@ -95,7 +95,7 @@ plain 2 index load "$dir/odd.yaml"
 plain 5 index yaml
 "$strata" index yaml --project odd >"$dir/odd.yaml"
 shows existed index load "$dir/odd.yaml" --project odd
-plain 2 export "$dir/odd.csv"
+plain 1 export "$dir/odd.csv"
 grep -q $'z"\r$' "$dir/odd.csv" || fail "a CSV file has lost its line ends"
 shows 'imported 1' import "$dir/odd.csv" --project odd-copy
 [ "$("$strata" gql 'SELECT *' --json --project odd-copy)" = "$("$strata" gql 'SELECT *' --json --project odd)" ] || fail "CSV has changed a text"
@@ -117,7 +117,7 @@ for text in '__key__,name,size,old\n1,Bern,5,true' '\xef\xbb\xbfsep=;\r\n__KEY__
   shows "{\"key\": \"T$n/1\", \"name\": \"Bern\", \"size\": 5, \"old\": true}" get T$n/1
 done
 table nails.csv '__key__,name,zip\n1,5" nail,01067\n2,"two\nlines",75001\n'
-shows 'zip text 1 "01067" zip integer 1 75001 imported 2' import "$dir/nails.csv" --kind Nail
+shows 'zip text 2 "01067" imported 2' import "$dir/nails.csv" --kind Nail
 shows '"5\" nail"' get Nail/1
 shows '"two\nlines"' get Nail/2
 shows 'left out: 2' import "$dir/nails.csv" --kind Nail --kinds Other
@@ -129,7 +129,7 @@ done <<EOF
 line 402: cell 3 has a value|a,b\n${good}Bern, old town,2
 line 402: it has only 1 of the 2|a,b\n${good}1
 line 402: a quote is not closed|a,b\n${good}"1,2\n3,4
-line 402: it is not in UTF-8|a,b\n${good}Z\xfcrich,2
+line 402: it is not in UTF-8|a,b\n${good}Z\xfcrich,Zürich
 line 2: text follows a closing quote|a,b\n"5" nail,2
 line 1: two columns|a,a\n1,2
 line 2: 2024/01 is not a key of kind Bad|__key__\n2024/01

@@ -1,0 +1,382 @@
+/* columns.c: see columns.h. */
+#include "columns.h"
+
+#include <inttypes.h>
+#include <stdarg.h>
+
+#include "base/codec.h"
+
+enum { SLOTS = 2 * CLI_COLUMNS_MAX, SHOWN_MAX = 60 };
+
+static const char *shown(struct base_arena *arena, struct base_bytes text)
+{
+    return text.len > SHOWN_MAX ? base_bytes_show(arena, text, SHOWN_MAX)
+                                : cli_one_line(arena, text);
+}
+
+void cli_schema_note(struct cli_schema *schema, const char *fmt, ...)
+{
+    char note[1000];
+    va_list args;
+
+    va_start(args, fmt);
+    vsnprintf(note, sizeof(note), fmt, args);
+    va_end(args);
+    if (schema->note_count < CLI_NOTES_MAX)
+        schema->notes[schema->note_count] = base_arena_strdup(schema->arena, note);
+    schema->note_count++;
+}
+
+/* ---- names and flags ---- */
+
+struct base_status cli_schema_column(struct cli_schema *schema, struct base_bytes name,
+                                     struct cli_column **column)
+{
+    size_t at = base_hash(name.data, name.len, 0) % SLOTS;
+
+    if (!schema->by_hash)
+        schema->by_hash = BASE_NEW_ARRAY(schema->arena, struct cli_column *, SLOTS);
+    while (schema->by_hash[at] && !base_bytes_eq(schema->by_hash[at]->name, name))
+        at = (at + 1) % SLOTS;
+    *column = schema->by_hash[at];
+    if (*column)
+        return BASE_STATUS_OK;
+    if (name.len > QRY_NAME_MAX)
+        return BAD("a property's name is longer than %d bytes", QRY_NAME_MAX);
+    if (schema->count == CLI_COLUMNS_MAX)
+        return BAD("the file has more than %d property names", CLI_COLUMNS_MAX);
+    *column = schema->by_hash[at] = BASE_NEW(schema->arena, struct cli_column);
+    (*column)->name = base_bytes_dup(schema->arena, name);
+    (*column)->spelling.name_space = schema->name_space;
+    BASE_GROW(schema->arena, schema->columns, schema->count);
+    schema->columns[schema->count++] = *column;
+    return BASE_STATUS_OK;
+}
+
+struct base_status cli_schema_find(struct cli_schema *schema, const char *flag,
+                                   struct base_bytes name, struct cli_column **column)
+{
+    const char *word = base_bytes_cstr(schema->arena, cli_trimmed(name));
+    size_t alike = 0;
+
+    for (size_t i = 0; i < schema->count; i++) {
+        bool exact = base_bytes_eq_str(schema->columns[i]->name, word);
+
+        if (exact || cli_is_word(schema->columns[i]->name, word)) {
+            *column = schema->columns[i];
+            alike++;
+        }
+        if (exact)
+            return BASE_STATUS_OK;
+    }
+    return alike == 1 ? BASE_STATUS_OK
+                      : BAD("%s: there is no column \"%s\"", flag, shown(schema->arena, name));
+}
+
+struct base_status cli_schema_declare(struct cli_schema *schema)
+{
+    const struct cli_import_flags *flags = schema->flags;
+    char *types = flags->types ? base_arena_strdup(schema->arena, flags->types) : NULL;
+    char *unindexed = flags->unindexed ? base_arena_strdup(schema->arena, flags->unindexed) : NULL;
+    struct cli_column *column;
+
+    while (types) {
+        const char *item = strsep(&types, ","), *colon = strrchr(item, ':');
+        enum cli_as type =
+            colon ? cli_as_named(cli_trimmed(base_bytes_str(colon + 1))) : CLI_AS_NONE;
+
+        if (!colon || type == CLI_AS_NONE)
+            return BAD("--types: \"%s\" is not NAME:TYPE; the types are text, integer, double, "
+                       "boolean, timestamp, blob, key, point and json",
+                       shown(schema->arena, base_bytes_str(item)));
+        BASE_TRY(
+            cli_schema_find(schema, "--types", base_bytes(item, (size_t)(colon - item)), &column));
+        *column = (struct cli_column){ column->name, type, true,
+                                       .spelling.name_space = schema->name_space };
+    }
+    while (unindexed) {
+        BASE_TRY(cli_schema_find(schema, "--unindexed", base_bytes_str(strsep(&unindexed, ",")),
+                                 &column));
+        column->unindexed = true;
+    }
+    return BASE_STATUS_OK;
+}
+
+/* ---- the survey ---- */
+
+static void number_count(struct cli_numbers *numbers, const struct cli_numeral *numeral,
+                         uint64_t line)
+{
+    if (!numeral) {
+        numbers->other_line = numbers->other_line ? numbers->other_line : line;
+        return;
+    }
+    numbers->count++;
+    numbers->doubles |= numeral->is_double;
+    numbers->inexact |= !numeral->is_double &&
+                        (numeral->real >= 0x1p63 || (int64_t)numeral->real != numeral->integer);
+    if (numeral->mark)
+        numbers->mark = numeral->mark;
+}
+
+static bool numeral_fits(const struct cli_column *column, struct base_bytes text, bool comma,
+                         struct cli_numeral *numeral)
+{
+    return cli_numeral_read(text, comma, numeral) &&
+           (column->declared ? column->type == CLI_AS_DOUBLE || numeral->whole : !numeral->is_code);
+}
+
+/* Returns whether the text is a number. */
+static bool number_survey(struct cli_schema *schema, struct cli_column *column,
+                          struct base_bytes text, uint64_t line)
+{
+    struct cli_numeral point, comma;
+    bool by_point = numeral_fits(column, text, false, &point),
+         by_comma = numeral_fits(column, text, true, &comma);
+
+    number_count(&column->point, by_point ? &point : NULL, line);
+    number_count(&column->comma, by_comma ? &comma : NULL, line);
+    if (by_point && by_comma && point.real != comma.real && !column->ambiguous)
+        column->ambiguous = shown(schema->arena, text);
+    column->ids += by_point && !point.is_double && !point.mark && !point.is_code && point.real > 0;
+    return by_point || by_comma;
+}
+
+static void time_survey(struct cli_column *column, struct base_bytes text)
+{
+    qry_time time = { 0 };
+    bool ambiguous;
+    unsigned orders = column->times + 1 == column->cells || column->type == CLI_AS_TIMESTAMP
+                          ? cli_time_read(text, CLI_ANY_ORDER, &time, &ambiguous)
+                          : 0;
+
+    column->times += orders != 0;
+    column->spelling.date_order |= orders == CLI_ANY_ORDER ? 0 : orders;
+}
+
+static void value_survey(struct cli_column *column, const qry_value *value, uint64_t line)
+{
+    enum cli_as type = cli_as_of(value);
+    struct cli_numeral numeral = { .is_double = type == CLI_AS_DOUBLE };
+
+    if (type == CLI_AS_NONE || type == CLI_AS_JSON)
+        return;
+    if (type == CLI_AS_INTEGER)
+        numeral.real = (double)(numeral.integer = value->integer_value);
+    column->cells++;
+    column->booleans += type == CLI_AS_BOOLEAN;
+    column->ids += numeral.integer > 0;
+    bool is_number = type == CLI_AS_INTEGER || type == CLI_AS_DOUBLE;
+
+    number_count(&column->point, is_number ? &numeral : NULL, line);
+    number_count(&column->comma, is_number ? &numeral : NULL, line);
+    if (type == CLI_AS_TEXT)
+        time_survey(column, ch_bytes_of(value->string_value));
+}
+
+void cli_field_survey(struct cli_schema *schema, struct base_arena *arena,
+                      const struct cli_field *field, uint64_t line)
+{
+    struct cli_column *column = field->column;
+    struct base_bytes text = cli_trimmed(field->cell.text);
+    qry_value *json;
+    double real;
+
+    if (field->value && (!column->declared || cli_as_of(field->value) != CLI_AS_TEXT)) {
+        value_survey(column, field->value, line);
+        return;
+    }
+    schema->some_bare |= text.len > 0 && !field->cell.quoted;
+    if (text.len == 0 || cli_is_word(text, "null"))
+        return;
+    column->cells++;
+    column->spaced |= !field->cell.quoted && text.len < field->cell.text.len;
+    bool boolean = cli_is_word(text, "true") || cli_is_word(text, "false"),
+         nonfinite = cli_nonfinite_read(text, &real),
+         number = !nonfinite && number_survey(schema, column, text, line);
+
+    column->booleans += boolean;
+    column->nonfinite += nonfinite;
+    column->quoted_word |= (boolean || number) && field->cell.quoted &&
+                           !memchr(text.data, schema->separator, text.len);
+    if ((text.data[0] == '[' || text.data[0] == '{') && column->jsons + 1 == column->cells &&
+        base_status_drop(cli_value_of_json(arena, text, &json)) == BASE_OK) {
+        column->jsons++;
+        column->quoted_json |= field->cell.quoted;
+    }
+    time_survey(column, text);
+}
+
+/* ---- the decision ---- */
+
+/* With the decimal mark that fits more cells, unless a flag names one. */
+static const struct cli_numbers *numbers_of(const struct cli_schema *schema,
+                                            const struct cli_column *column)
+{
+    const char *flag = schema->flags->decimal;
+
+    return (flag ? strcmp(flag, "comma") == 0 : column->comma.count > column->point.count)
+               ? &column->comma
+               : &column->point;
+}
+
+static bool is_numeric(const struct cli_column *column, const struct cli_numbers *numbers)
+{
+    return numbers->count > 0 && numbers->count + column->nonfinite == column->cells;
+}
+
+/* The type of a column that has no declared one. A note says where another was likely. */
+static enum cli_as type_infer(struct cli_schema *schema, const struct cli_column *column)
+{
+    const struct cli_numbers *numbers = numbers_of(schema, column);
+    const char *name = shown(schema->arena, column->name), *why = NULL;
+    bool doubles = numbers->doubles || column->nonfinite > 0;
+    enum cli_as type = doubles ? CLI_AS_DOUBLE : CLI_AS_INTEGER;
+
+    if (column->cells == 0)
+        return CLI_AS_TEXT;
+    if (column->jsons == column->cells && column->quoted_json)
+        return CLI_AS_JSON;
+    if (column->booleans == column->cells) {
+        type = CLI_AS_BOOLEAN;
+    } else if (column->times == column->cells) {
+        type = CLI_AS_TIMESTAMP;
+        why = "dates are not converted by default";
+    } else if (numbers->count == 0 || 2 * numbers->count + column->nonfinite < column->cells) {
+        return CLI_AS_TEXT;
+    } else if (!is_numeric(column, numbers)) {
+        why = base_arena_printf(schema->arena, "its value in line %" PRIu64 " is not a number",
+                                numbers->other_line);
+    } else if (doubles && numbers->inexact) {
+        why = "a double would round one of its integers";
+    } else if (!doubles && !schema->flags->decimal &&
+               (numbers->mark == ' ' || (numbers->mark == '.' && schema->separator != ';'))) {
+        why = "its groups of digits may be phone numbers or addresses";
+    }
+    if (!why && column->quoted_word && schema->some_bare)
+        why = "its values are in quotes";
+    if (why)
+        cli_schema_note(schema, "column %s is text, because %s; --types %s:%s converts it", name,
+                        why, name, cli_as_names[type]);
+    else if (column->quoted_word)
+        cli_schema_note(schema,
+                        "column %s is %s, as all cells have quotes; --types %s:text keeps "
+                        "it as text",
+                        name, cli_as_names[type], name);
+    return why ? CLI_AS_TEXT : type;
+}
+
+/* 1,250 is always ambiguous. 1.250 is so only in a file that shows signs of a country with decimal
+ * commas (`european`), because programs everywhere write decimal points. */
+static struct base_status column_decide(struct cli_schema *schema, struct cli_column *column,
+                                        bool european)
+{
+    const struct cli_import_flags *flags = schema->flags;
+    const char *name = shown(schema->arena, column->name);
+
+    column->spelling.decimal_comma = numbers_of(schema, column) == &column->comma;
+    if (flags->date_order)
+        column->spelling.date_order = *flags->date_order == 'd' ? CLI_DAY_FIRST : CLI_MONTH_FIRST;
+    if (!column->declared && !schema->is_export)
+        column->type = type_infer(schema, column);
+    if (column->type == CLI_AS_TEXT && !column->declared && column->spaced)
+        cli_schema_note(schema,
+                        "spaces around the values of column %s are dropped; --types "
+                        "%s:text keeps them",
+                        name, name);
+    if ((column->type == CLI_AS_INTEGER || column->type == CLI_AS_DOUBLE) && !flags->decimal &&
+        column->ambiguous && is_numeric(column, &column->point) &&
+        is_numeric(column, &column->comma) && (european || column->point.mark == ','))
+        return BAD("%s in column %s may mark thousands or decimals; say which with --decimal point "
+                   "or --decimal comma, or keep the text with --types %s:text",
+                   column->ambiguous, name, name);
+    return BASE_STATUS_OK;
+}
+
+struct base_status cli_schema_decide(struct cli_schema *schema, const struct cli_column *key)
+{
+    bool european = schema->separator == ';';
+
+    for (size_t i = 0; i < schema->count; i++) {
+        const struct cli_column *column = schema->columns[i];
+
+        european |= is_numeric(column, &column->comma) && column->comma.doubles &&
+                    !is_numeric(column, &column->point);
+    }
+    for (size_t i = 0; i < schema->count; i++)
+        if (schema->columns[i] != key)
+            BASE_TRY(column_decide(schema, schema->columns[i], european));
+    return BASE_STATUS_OK;
+}
+
+/* ---- converting ---- */
+
+static struct base_status cell_convert(const struct cli_schema *schema, struct base_arena *arena,
+                                       const struct cli_column *column,
+                                       const struct cli_csv_cell *cell, qry_value **value)
+{
+    struct base_bytes word = cli_trimmed(cell->text), text = cell->text;
+    bool literal = cell->quoted && (schema->some_bare || !schema->separator), null;
+
+    if (column->type != CLI_AS_TEXT) {
+        text = word;
+        literal = false;
+        null = cli_is_word(word, "null");
+    } else {
+        text = cell->quoted || column->declared ? text : word;
+        null = !literal && !column->declared && base_bytes_eq_str(text, "null");
+    }
+    *value = null ? qry_value_new(arena, VALUE(NULL_VALUE)) : NULL;
+    if (null || (text.len == 0 && !literal))
+        return BASE_STATUS_OK;
+    struct base_status status = cli_cell_read(arena, text, column->type, &column->spelling, value);
+
+    return base_failed(status) ? base_status_wrap(status, "\"%s\"", shown(arena, text)) : status;
+}
+
+static struct base_status value_convert(const struct cli_schema *schema, struct base_arena *arena,
+                                        const struct cli_column *column, qry_value **value)
+{
+    enum cli_as type = cli_as_of(*value);
+
+    if (type == column->type || type == CLI_AS_NONE || column->type == CLI_AS_NONE ||
+        (type == CLI_AS_JSON && !column->declared))
+        return BASE_STATUS_OK;
+    if (type == CLI_AS_TEXT)
+        return cell_convert(schema, arena, column,
+                            &(struct cli_csv_cell){ ch_bytes_of((*value)->string_value), true },
+                            value);
+    if ((*value)->value_type_case != VALUE(ARRAY_VALUE) || column->type == CLI_AS_POINT)
+        return cli_cell_read(arena, base_bytes_str(cli_value_show(arena, *value, NULL, false)),
+                             column->type,
+                             &(struct cli_spelling){ .name_space = schema->name_space }, value);
+    for (size_t i = 0; i < (*value)->array_value->n_values; i++) {
+        qry_value **element = &(*value)->array_value->values[i];
+
+        BASE_TRY(value_convert(schema, arena, column, element));
+        *element = *element ? *element : qry_value_new(arena, VALUE(NULL_VALUE));
+    }
+    return BASE_STATUS_OK;
+}
+
+struct base_status cli_field_read(const struct cli_schema *schema, struct base_arena *arena,
+                                  const struct cli_field *field, const qry_entity *types,
+                                  qry_value **value)
+{
+    const struct cli_column *column = field->column;
+    const qry_value *noted = types ? cli_entity_get(types, column->name) : NULL;
+    struct base_status status;
+
+    *value = field->value;
+    if (field->value)
+        status = value_convert(schema, arena, column, value);
+    else if (!column->declared && (noted || column->type == CLI_AS_NONE))
+        status = cli_csv_exported(arena, &field->cell, noted, &column->spelling, value);
+    else
+        status = cell_convert(schema, arena, column, &field->cell, value);
+    if (base_failed(status))
+        return base_status_wrap(status, "column %s", shown(arena, column->name));
+    if (*value && column->unindexed)
+        cli_value_unindex(*value);
+    return status;
+}

@@ -1,0 +1,92 @@
+/* columns.h: the one type of each column of a table, or of each member of plain JSON objects.
+ *
+ * A first reading shows every field to cli_field_survey. Then cli_schema_decide chooses the types,
+ * and later readings convert the fields. docs/guide/import-export.md has the rules. Private to
+ * cli. */
+#ifndef CLI_COLUMNS_H
+#define CLI_COLUMNS_H
+
+#include "data/csv.h"
+#include "spelling.h"
+
+enum { CLI_NOTES_MAX = 20 };
+
+/* The flags of `strata import` that say how to read a file. NULL and 0: not given. */
+struct cli_import_flags {
+    const char *kind, *key, *types, *unindexed, *encoding, *decimal, *date_order, *separator;
+    uint64_t header_line;
+};
+
+/* What a column's cells are, if they are read with one of the two decimal marks. */
+struct cli_numbers {
+    uint64_t count;
+    bool doubles, inexact; /* inexact: a double cannot hold one of the integers */
+    char mark;             /* between thousands */
+    uint64_t other_line;   /* the first cell that is no number */
+};
+
+struct cli_column {
+    struct base_bytes name;
+    enum cli_as type; /* CLI_AS_NONE: each value has its own, as in an export */
+    bool declared, unindexed;
+    struct cli_spelling spelling;
+    /* The survey. `cells` are those that are neither empty nor null. */
+    uint64_t cells, booleans, jsons, times, nonfinite, ids;
+    struct cli_numbers point, comma;
+    const char *ambiguous; /* a cell that is another number with each decimal mark */
+    bool quoted_word;      /* a number or boolean has quotes that it does not need */
+    bool quoted_json, spaced;
+    /* What is stored. */
+    uint64_t counts[CLI_AS_COUNT];
+    const char *examples[CLI_AS_COUNT];
+};
+
+struct cli_field {
+    struct cli_column *column;
+    struct cli_csv_cell cell;
+    qry_value *value; /* in a JSON file; `cell` is then its text, if it is one */
+};
+
+/* Set the first three fields, and zero the rest. */
+struct cli_schema {
+    struct base_arena *arena;
+    const struct cli_import_flags *flags;
+    const char *name_space;
+    char separator; /* 0 in a JSON file */
+    bool is_export; /* set before the decision */
+    bool some_bare; /* if not, quotes say nothing about a cell's type */
+    struct cli_column **columns, **by_hash;
+    size_t count;
+    const char *notes[CLI_NOTES_MAX]; /* what the user should know of how the file was read */
+    size_t note_count;
+};
+
+void cli_schema_note(struct cli_schema *schema, const char *fmt, ...) BASE_PRINTF(2, 3);
+/* Finds or adds a column. It fails for a name that is too long, or past CLI_COLUMNS_MAX. */
+struct base_status cli_schema_column(struct cli_schema *schema, struct base_bytes name,
+                                     struct cli_column **column) BASE_MUST_CHECK;
+/* The column that a flag names: exactly, or else in another letter case. */
+struct base_status cli_schema_find(struct cli_schema *schema, const char *flag,
+                                   struct base_bytes name,
+                                   struct cli_column **column) BASE_MUST_CHECK;
+/* Applies --types and --unindexed. A survey counts by the types that are declared by then. */
+struct base_status cli_schema_declare(struct cli_schema *schema) BASE_MUST_CHECK;
+
+void cli_field_survey(struct cli_schema *schema, struct base_arena *arena,
+                      const struct cli_field *field, uint64_t line);
+/* It leaves out the column `key`, which may be NULL. It fails if a column is ambiguous. */
+struct base_status cli_schema_decide(struct cli_schema *schema,
+                                     const struct cli_column *key) BASE_MUST_CHECK;
+/* *value NULL: the field is empty. `types` is the row's cell of CLI_TYPES_COLUMN, or NULL. */
+struct base_status cli_field_read(const struct cli_schema *schema, struct base_arena *arena,
+                                  const struct cli_field *field, const qry_entity *types,
+                                  qry_value **value) BASE_MUST_CHECK;
+
+/* ---- summary.c ---- */
+
+/* Counts an entity's properties by type. */
+void cli_summary_add(struct cli_schema *schema, struct base_arena *arena, const qry_entity *entity);
+void cli_summary_print(const struct cli_schema *schema, FILE *out);
+void cli_summary_print_json(const struct cli_schema *schema, uint64_t entities);
+
+#endif

@@ -1,0 +1,169 @@
+/* records.c: see records.h. */
+#include "records.h"
+
+#include <errno.h>
+
+#include "data/transfer.h"
+#include "spelling.h"
+
+enum { TITLE_ROWS_MAX = 20 };
+
+void cli_reader_rewind(struct cli_reader *reader)
+{
+    rewind(reader->file);
+    reader->line = reader->ended = 0;
+    reader->separator = 0;
+}
+
+/* ---- titles ---- */
+
+struct shape {
+    uint64_t line;
+    size_t width; /* up to the last cell that is not empty */
+    bool after_gap, padded, comment, has_number, has_key;
+};
+
+/* Each row has its own separator, because a title does not tell the table's. */
+static bool shape_read(struct cli_reader *reader, struct shape *shape)
+{
+    struct base_arena arena = { 0 };
+    struct cli_csv_cell *cells = NULL;
+    struct cli_numeral numeral;
+    uint64_t before = reader->ended;
+    size_t count;
+
+    reader->separator = 0;
+    if (base_status_drop(cli_read_row(reader, &arena, &cells, &count)) != BASE_OK)
+        count = 0;
+    *shape = (struct shape){ reader->line, .after_gap = reader->line > before + 1 };
+    for (size_t i = 0; i < count; i++) {
+        struct base_bytes text = cli_trimmed(cells[i].text);
+
+        shape->width = text.len > 0 ? i + 1 : shape->width;
+        shape->comment |= i == 0 && base_bytes_starts_with(text, BASE_BYTES_LIT("#"));
+        shape->has_key |= cli_is_word(text, CLI_KEY_COLUMN);
+        shape->has_number |=
+            cli_numeral_read(text, false, &numeral) || cli_numeral_read(text, true, &numeral);
+    }
+    shape->padded = count > shape->width;
+    base_arena_free(&arena);
+    return count > 0;
+}
+
+/* A header below a title is wider than all rows above it, and has no numbers. A row with a stray
+ * separator can look so too, so there must be a further sign: an empty row above the header, a
+ * title that is padded or a comment, or a number in the first row below. */
+uint64_t cli_title_lines(struct cli_reader *reader)
+{
+    struct shape above, row, below;
+    size_t widest = 0;
+    bool narrow = true, marked = true; /* of all rows above */
+
+    cli_reader_rewind(reader);
+    if (!shape_read(reader, &above) || !shape_read(reader, &row))
+        return 0;
+    for (int i = 0; i < TITLE_ROWS_MAX && !above.has_key && shape_read(reader, &below); i++) {
+        widest = above.width > widest ? above.width : widest;
+        narrow &= above.width <= 1 || above.comment;
+        marked &= above.padded || above.comment;
+        if (row.width > widest && !row.has_number && !row.comment &&
+            (row.after_gap ? narrow || above.width < below.width
+                           : narrow && (marked || below.has_number)))
+            return row.line - 1;
+        above = row;
+        row = below;
+    }
+    return 0;
+}
+
+/* ---- JSON ---- */
+
+static int byte_next(struct cli_reader *reader)
+{
+    int c = getc_unlocked(reader->file);
+
+    reader->ended += c == '\n';
+    return c;
+}
+
+/* The next byte that is neither white space nor of a byte order mark at the start. */
+static int token_next(struct cli_reader *reader, bool start)
+{
+    int c = byte_next(reader);
+
+    if (start && c == 0xef)
+        c = byte_next(reader) == 0xbb && byte_next(reader) == 0xbf ? ' ' : c;
+    while (c == ' ' || c == '\t' || c == '\r' || c == '\n')
+        c = byte_next(reader);
+    reader->line = reader->ended + 1;
+    return c;
+}
+
+bool cli_looks_like_json(struct cli_reader *reader)
+{
+    cli_reader_rewind(reader);
+    int first = token_next(reader, true), second = token_next(reader, false);
+
+    return first == EOF || first == '{' || (first == '[' && (second == '{' || second == ']'));
+}
+
+/* Reads on from an opening brace. A malformed object ends early, and the parser says why. */
+static struct base_status object_take(struct cli_reader *reader)
+{
+    bool in_string = false, escaped = false;
+    size_t depth = 0;
+
+    for (int c = '{', last = ','; c != EOF; c = byte_next(reader)) {
+        if (reader->text.len == CLI_LINE_BYTES_MAX)
+            return BAD("the object is longer than %d bytes, or is not closed", CLI_LINE_BYTES_MAX);
+        base_buf_put_u8(&reader->text, (uint8_t)c);
+        if (in_string) {
+            in_string = escaped || c != '"';
+            escaped = !escaped && c == '\\';
+            if (c == '\n')
+                break;
+        } else if (c == '{' && last != ',' && last != ':' && last != '[') {
+            return BAD("the object is not closed, or a comma is missing");
+        } else if (c > ' ') {
+            in_string = c == '"';
+            depth += c == '{';
+            last = c;
+            if (c == '}' && --depth == 0)
+                break;
+        }
+    }
+    return cli_encoding_check(base_buf_bytes(&reader->text));
+}
+
+struct base_status cli_read_object(struct cli_reader *reader, enum cli_json_state *state,
+                                   struct base_bytes *object)
+{
+    bool start = *state == CLI_JSON_START;
+    int c = token_next(reader, start);
+
+    *object = BASE_BYTES_EMPTY;
+    base_buf_clear(&reader->text);
+    if (start)
+        *state = c == '[' ? CLI_JSON_ARRAY : CLI_JSON_LINES;
+    if (start && c == '[')
+        c = token_next(reader, false);
+    if (*state == CLI_JSON_ARRAY && c == ']') {
+        *state = CLI_JSON_END;
+        c = token_next(reader, false);
+    } else if (*state == CLI_JSON_ARRAY && !start && c != EOF) {
+        if (c != ',')
+            return BAD("a comma is missing between the elements of the array");
+        c = token_next(reader, false);
+    }
+    if (ferror(reader->file))
+        return base_status_errno(errno, "read");
+    if (c == EOF)
+        return *state == CLI_JSON_ARRAY ? BAD("the array is not closed") : BASE_STATUS_OK;
+    if (*state == CLI_JSON_END)
+        return BAD("text follows the end of the array");
+    if (c != '{')
+        return BAD("a JSON object should begin here, such as {\"name\": \"Bern\"}");
+    BASE_TRY(object_take(reader));
+    *object = base_buf_bytes(&reader->text);
+    return BASE_STATUS_OK;
+}

@@ -1,0 +1,22 @@
+/* records.h: where the records of a file begin and end. Private to cli. */
+#ifndef CLI_RECORDS_H
+#define CLI_RECORDS_H
+
+#include "data/csv.h"
+
+/* Goes back to the start of the file. */
+void cli_reader_rewind(struct cli_reader *reader);
+/* Whether the file begins as JSON objects do. It may move the reader. */
+bool cli_looks_like_json(struct cli_reader *reader);
+
+/* The number of lines that stand above a table's header as its title. It may move the reader. */
+uint64_t cli_title_lines(struct cli_reader *reader);
+
+/* Where a reading of JSON is. Zero at the start. */
+enum cli_json_state { CLI_JSON_START, CLI_JSON_LINES, CLI_JSON_ARRAY, CLI_JSON_END };
+/* The next object of JSON lines or of one array. Objects may span lines. The text lives until the
+ * next call, and only its brackets are checked. Empty: there is none. */
+struct base_status cli_read_object(struct cli_reader *reader, enum cli_json_state *state,
+                                   struct base_bytes *object) BASE_MUST_CHECK;
+
+#endif

@@ -1,0 +1,46 @@
+/* source.h: the entities of a table or a JSON file. Private to cli. */
+#ifndef CLI_SOURCE_H
+#define CLI_SOURCE_H
+
+#include "columns.h"
+#include "duplicates.h"
+#include "records.h"
+
+enum cli_format {
+    CLI_FORMAT_ANY, /* the content tells */
+    CLI_FORMAT_TABLE,
+    CLI_FORMAT_JSON,
+    CLI_FORMAT_REST /* JSON whose objects are Entity messages of the REST API */
+};
+
+/* Set the first three fields, and zero the rest. */
+struct cli_source {
+    const char *path;
+    enum cli_format format;
+    struct cli_schema *schema;
+    struct cli_reader reader;
+    uint64_t size;   /* bytes of the text */
+    uint64_t record; /* how many have been read */
+    enum cli_json_state json;
+    struct cli_column **header; /* NULL for a cell without a name */
+    size_t width;
+    struct cli_column *key, *types; /* NULL: there is no such column */
+    bool plain_keys;                /* --key has named a column of ids or names */
+    bool gql_keys;                  /* a first member "key" has the key, as in `strata gql` */
+};
+
+/* Opens the file, and reads a table or plain JSON through to decide its types. Close it even after
+ * a failure. The errors of all functions name the file and the line. */
+struct base_status cli_source_open(struct cli_source *source) CH_WAITS BASE_MUST_CHECK;
+void cli_source_close(struct cli_source *source);
+/* Begins a reading. */
+struct base_status cli_source_start(struct cli_source *source) BASE_MUST_CHECK;
+/* *entity NULL: there are no more. */
+struct base_status cli_source_next(struct cli_source *source, struct base_arena *arena,
+                                   qry_entity **entity) BASE_MUST_CHECK;
+/* Puts the file and the line of the last entity before a failure. */
+struct base_status cli_source_blame(const struct cli_source *source,
+                                    struct base_status status) BASE_MUST_CHECK;
+const char *cli_source_name(const struct cli_source *source);
+
+#endif

@@ -1,0 +1,180 @@
+#!/usr/bin/env bash
+# A file gives the same entities however it was saved. What is ambiguous or malformed is named, and
+# stores nothing. A CSV export is safe in a spreadsheet, and comes back as it was.   import.sh STRATA
+set -uo pipefail
+strata=$(readlink -f "$1") dir=$(mktemp -d "${TMPDIR:-/tmp}/strata-import-XXXXXX")
+export STRATA_DIR=$dir/cell DATASTORE_PROJECT_ID=p
+. "$(dirname "$0")/expect.sh"
+"$strata" up --machines 1 --datastore-port 0 --bigtable-port 0 || { echo "no cluster"; exit 1; }
+cd "$dir" || exit 1
+
+put() { printf '%b' "$2" >"$1"; }
+n=0
+# same ARGUMENTS...: the import gives these two towns.
+same() {
+  local kind=T$((++n)) text
+  text=$("$strata" import --kind $kind "$@" 2>&1) || fail "import $n, $*: $text"
+  shows "{\"key\": \"$kind/1\", \"name\": \"Zürich\", \"size\": 1234.5, \"old\": true} {\"key\": \"$kind/2\", \"name\": \"Bern\", \"size\": 10.0, \"old\": false}" \
+    gql "SELECT * FROM $kind" --json
+}
+clean='__key__,name,size,old\n1,Zürich,1234.5,true\n2,Bern,10,false'
+while read -r text; do
+  put towns.CSV "$text"
+  same towns.CSV
+done <<EOF
+$clean
+\xef\xbb\xbfsep=;\r\n__KEY__;name;size;old;\r\n;;;;\r\n1;"Zürich";1234,5;TRUE;\r\n\r\n2;Bern;10;False;\r\n
+__key__\tname\tsize\told\r \r1\tZürich\t1 234,5\tTrue\r2\tBern\t10\tfalse\r
+__key__ , name, size, old\n1, Zürich , 1234.5, true\n2, Bern, 1e1, false \n
+__key__|name|size|old\n1|Zürich|1'234.5|true\n2|Bern|10|false
+"__key__","name","size","old"\n"1","Zürich","1,234.50","true"\n"2","Bern","10","false"
+__key__;name;size;old\n1;Z\xfcrich;1.234,5;true\n2;Bern;10;false
+Towns\n$clean
+Towns,,,\n,,,\n$clean
+Towns, as of May\n\n$clean
+# Exported: today\n# Source: here\n$clean
+EOF
+shows '2 results' gql 'SELECT * FROM T1 WHERE size > 5.0'
+put towns.csv "$clean"
+for encoding in UTF-16 UTF-16LE UTF-16BE UTF-32; do iconv -t $encoding -f UTF-8 towns.csv >towns.txt && same towns.txt; done
+iconv -f UTF-8 -t MACINTOSH towns.csv >mac.csv && same mac.csv --encoding macintosh
+gzip -k towns.csv && same towns.csv.gz
+same - <towns.csv.gz
+same <(cat towns.csv)
+put odd.csv '1,2,3,4,5\nID:name:size:old\n1:Zürich:1234.5:true\n2:Bern:10:false'
+same odd.csv --header-line 2 --separator : --key id
+one='{"id": 1, "name": "Zürich", "size": 1234.5, "old": true}' two='{"id": 2, "name": "Bern",\n"size": 10, "old": false}'
+for text in "$one\n\n$two" "\xef\xbb\xbf[\r\n$one,\r\n$two\r\n]\r\n"; do
+  put towns.json "$text"
+  same towns.json --key id
+  same - --key id <towns.json
+done
+
+# A row is: the file, the flags, what the command says, and the properties of its rows, by key.
+while IFS='|' read -r text flags said first second; do
+  kind=C$((++n))
+  read -ra flags <<<"$flags"
+  shows "$said" import - --kind $kind "${flags[@]}" < <(printf '%b' "$text")
+  shows "$kind/1\", $first}${second:+ {\"key\": \"$kind/2\", $second\}}" gql "SELECT * FROM $kind" --json
+done <<'EOF'
+__key__,a\n1,01067\n2,10115||line 2 is not a number; --types a:integer|"a": "01067"|"a": "10115"
+__key__,a\n1,01067\n2,12.0|--types A:Integer|a integer 2|"a": 1067|"a": 12
+__key__,a\n1,0.5\n2,9007199254740993||a double would round|"a": "0.5"|"a": "9007199254740993"
+__key__,a\n1,1\n2,99999999999999999999||a text 2|"a": "1"|"a": "99999999999999999999"
+__key__,a\n1,NaN\n2,−2||a double 2|"a": "NaN"|"a": -2.0
+__key__,a\n1,NULL\n2,2||a null 1|"a": null|"a": 2
+__key__,a\n1,true\n2,5||a text 2|"a": "true"|"a": "5"
+__key__,a\n1,"34"||in quotes; --types a:integer|"a": "34"|
+"__key__","a","b"\n"1","34",""||--types a:text|"a": 34|
+__key__,a\n1,"1,250"|--decimal point|imported|"a": 1250|
+__key__,a\n1,"1,250"|--decimal comma|imported|"a": 1.25|
+__key__,a\n1,"1,250"|--types a:text|imported|"a": "1,250"|
+__key__,a\n1,"1,250"\n2,"1,250,000"||imported|"a": 1250|"a": 1250000
+__key__,a\n1,1.250||imported|"a": 1.25|
+__key__,a\n1,192.168.100.200||addresses|"a": "192.168.100.200"|
+__key__,a\n1,5" nail\n2,"two\nlines"||imported|"a": "5\" nail"|"a": "two\nlines"
+__key__,a\n1,x |--types a:text|imported|"a": "x "|
+__key__,a\n1,"[1, 2]"\n2,[3]||a json 2|"a": [1, 2]|"a": [3]
+__key__,a\n1,"[1, 2]"\n2,x||a text 2|"a": "[1, 2]"|"a": "x"
+__key__,a\n1,2026-04-03||--types a:timestamp|"a": "2026-04-03"|
+__key__,a\n1,03/04/2026\n2,25/04/2026|--types a:timestamp|a timestamp 2|"a": "2026-04-03T00:00:00Z"|"a": "2026-04-25T00:00:00Z"
+__key__,a\n1,03/04/2026|--types a:timestamp --date-order mdy|imported|"a": "2026-03-04T00:00:00Z"|
+{"__key__": 1, "a": "x"}{"__key__": 2, "a": 5}||a text 2|"a": "x"|"a": "5"
+{"__key__": 1, "a": ["2026-04-03"], "b": "7"}|--types a:timestamp --types b:integer|imported|"a": ["2026-04-03T00:00:00Z"], "b": 7|
+{"__key__": 1, "key": "a/b", "c": {"d": [null]}}||imported|"key": "a/b", "c": {"d": [null]}|
+__key__,a\n1,x\n1,y|--keep-last|imported 1 entity|"a": "y"|
+EOF
+put keys.csv 'zip,a,b\n10115,x,x\n01067,y,y\na/b,z,z'
+shows 'would import 3 entities' import keys.csv --kind Zip --key zip --dry-run
+shows '{"entities": 3, "properties": [{"name": "a", "type": "text", "rows": 3}, {' import keys.csv --kind Zip --key zip --dry-run --json
+shows '0 results' gql 'SELECT * FROM Zip'
+shows 'left out: 3' import keys.csv --kind Zip --kinds Other
+shows 'b text, unindexed 3' import keys.csv --kind Zip --key zip --unindexed b
+shows "Zip/01067 y y Zip/'10115' x x Zip/'a/b' z z" gql 'SELECT * FROM Zip'
+shows '0 results' gql "SELECT * FROM Zip WHERE b = 'x'"
+
+# More rows than the commits in flight hold. With duplicate keys, the commits keep their order.
+{ echo __key__,a; seq -f '%g,old' 9000; } >many.csv
+shows 'imported 9000 entities' import many.csv --kind Many --unindexed a
+shows 'n: 9000' gql 'SELECT COUNT(*) AS n FROM Many'
+{ head -2001 many.csv; echo 2000,new; } >again.csv
+shows 'imported 2000 entities' import again.csv --kind Many --keep-last
+shows '"new"' get Many/2000
+# The service refuses an entity with so many index entries.
+{ seq -f '{"a": %g}' 2000; echo "{\"a\": [$(seq -s, 30000)]}"; } >refused.jsonl
+refuses '2000 entities are stored, but not the rest' import refused.jsonl --kind Refused
+shows 'n: 2000' gql 'SELECT COUNT(*) AS n FROM Refused'
+
+good=$(printf '1,2\\n%.0s' {1..2100}) # more than one commit
+while IFS='|' read -r wanted file text flags; do
+  put "$file" "$text"
+  read -ra flags <<<"$flags"
+  refuses "$wanted" import "$file" --kind Bad "${flags[@]}"
+done <<EOF
+line 2102: cell 3 has a value|bad.csv|a,b\n${good}Bern, old town,2
+line 2102: it has only 1 of the 2|bad.csv|a,b\n${good}1
+line 2102: a quote is not closed|bad.csv|a,b\n${good}"1,2\n3,4
+line 2103: it is not in UTF-8|bad.csv|a,b\n${good}Zürich,1\nZ\xfcrich,2
+line 2102: column a: "x": it is not of the type integer|bad.csv|a,b\n${good}x,2|--types a:integer
+line 2: it is not in UTF-8|bad.csv|a\n\xcc\xee\xf1\xea\xe2\xe0
+line 2 is not in UTF-16|bad.csv|\xff\xfea\x00\n\x00b
+line 2: text follows a closing quote|bad.csv|a,b\n"5" nail,2
+line 2: cell 2 has a value|bad.csv|name\nSmith, John\nDoe, Jane
+line 1: two columns|bad.csv|a,a\n1,2
+line 2: The property.name|bad.csv|__x__\n1
+line 2: 2024/01 is not a key of kind Bad|bad.csv|__key__\n2024/01
+line 3: the column of --key has no value|bad.csv|a,b\n1,2\n,3|--key a
+lines 2 and 4 have the same key (2 duplicates|bad.csv|__key__\n1\n2\n1\n2
+objects 1 and 2 have the same key|bad.json|[{"a": "x"}, {"a": "x"}]|--key a
+421.878 in column b may mark thousands|bad.csv|a;b\n1.5;421.878\n2.125;900
+1,250 in column a may mark thousands or decimals; say which with --decimal|bad.csv|a\n"1,250"
+1.250 in column b|bad.csv|a\tb\n1,5\t1.250
+--date-order|bad.csv|a\n03/04/2026|--types a:timestamp
+--types: there is no column "b"|bad.csv|a\n1|--types b:text
+is not NAME:TYPE|bad.csv|a\n1|--types a:txet
+--separator takes one|bad.csv|a\n1|--separator ab
+the encoding none is not known|bad.csv|a\n1|--encoding none
+the file is empty|bad.csv|
+a workbook|bad.csv|PK\x03\x04
+damaged or cut off|bad.csv.gz|\x1f\x8b\x08\x00\x00\x00\x00\x00\x00\x03K
+line 2: the object is not closed|bad.jsonl|{"a": 1}\n{"a": 2\n{"a": 3}
+line 2: JSON: duplicate|bad.jsonl|{"a": 1}\n{"a": 2, "a": 3}
+line 1, element 2: a JSON object should begin|bad.json|[{"a": 1}, 5]
+the array is not closed|bad.json|[{"a": 1}
+text follows the end|bad.json|[{"a": 1}] x
+--kinds chooses|bad.jsonl|{"key": {"path": [{"kind": "Bad"}]}}
+EOF
+shows '0 results in' gql 'SELECT * FROM Bad'
+
+# In an export each cell has its own type, and only one with a column __types__ has escapes.
+put old.csv "__key__,a\r\nOld/1,9.5\r\nOld/2,10\r\nOld/3,\"34\"\r\nOld/4,'=1\r\nOld/5,\"1,250\"\r\n"
+shows 'imported 5' import old.csv
+shows "Old/1 9.5 Old/2 10 Old/3 34 Old/4 '=1 Old/5 1,250" gql 'SELECT * FROM Old'
+"$strata" put Old/6 '{"key": "x/y", "a": [1, {"b": 2.0}]}'
+"$strata" gql 'SELECT * FROM Old' --json | tee old.json | "$strata" import - --project gql || fail "import of gql"
+"$strata" gql 'SELECT * FROM Old' --json --project gql | diff - old.json || fail "gql --json has changed an entity"
+
+properties='"=name": {"integerValue": "-5"}'
+for value in '"stringValue": "'{=1+1,+1,-5,@A,\\t=1,' =1',"'=1","'a",123,,null,'[1]','[1, 2]','{\"a\": 1}'}'"' \
+  '"doubleValue": '{2,-0.5,1e300,'"NaN"','"-Infinity"'} '"nullValue": null'{,', "excludeFromIndexes": true'} \
+  '"timestampValue": "'{2024-03-05T10:00:00.000001Z,0001-01-01T00:00:00Z}'"' '"blobValue": "'{+/8=,1234,}'"' \
+  '"stringValue": "x", "excludeFromIndexes": true' '"geoPointValue": {"latitude": -1.5, "longitude": 2}' \
+  '"keyValue": {"path": [{"kind": "K", "name": "a\"b"}]}' '"integerValue": "9007199254740993"' \
+  '"arrayValue": {"values": [{"stringValue": "a", "excludeFromIndexes": true}]}'; do
+  properties+=", \"p$((++n))\": {$value}"
+done
+echo "{\"key\": {\"path\": [{\"kind\": \"=R\", \"id\": \"1\"}]}, \"properties\": {$properties}}" >all.jsonl
+shows 'imported 1' import all.jsonl --project from
+"$strata" export from.jsonl --project from
+for file in all.csv all.tsv; do
+  [ "$("$strata" export $file --project from 2>&1)" = 'exported 1 entity' ] || fail "$file is said to lose a value"
+  grep -P '(^|,|(?<!\x27)\t)"?[ \t]*([=+@]|-(?![0-9.]+[,\t]))' $file && fail "$file has a formula"
+  shows 'imported 1' import $file --project $file
+  "$strata" export to.jsonl --project $file
+  sed "s/\"$file\"/\"from\"/g" to.jsonl | diff - from.jsonl || fail "$file has changed a value"
+done
+put lost.jsonl '{"key": {"path": [{"kind": "L", "id": "1"}]}, "properties": {"m": {"stringValue": "x", "meaning": 15},
+  "t": {"arrayValue": {"values": [{"timestampValue": "2024-03-05T10:00:00Z"}]}}}}'
+shows 'imported 1' import lost.jsonl
+shows '2 values, such as m of L/1' export lost.csv --kinds L
+exit "$failed"
