@@ -33,7 +33,7 @@ int cli_transfer_close(struct cli_transfer *t, struct base_status status,
                        const char *done) CH_WAITS;
 
 /* The work of the two commands, for other callers. `kind` is that of a table's rows. The check
- * needs no connection, and also applies the service's rules for entities. The store relies on it. */
+ * needs no connection, and also applies the service's rules for entities. */
 struct base_status cli_import_check(const struct cli_transfer *t,
                                     const char *kind) CH_WAITS BASE_MUST_CHECK;
 struct base_status cli_import_store(struct cli_transfer *t,
