@@ -178,7 +178,8 @@ static CH_WAITS struct base_status duplicates_judge(struct importing *im)
         lines ? found->second.line : found->second.record, found->count,
         found->count == 1 ? "" : "s");
 
-    if (!im->keep_last)
+    /* Scripts rely on the last row of a column __key__ being stored. */
+    if (im->flags.key && !im->keep_last)
         return BAD("%s: %s; --keep-last stores the last entity of each key",
                    cli_source_name(&im->source), text);
     cli_schema_note(&im->schema, "%s; the last entity of each key is kept", text);
@@ -358,7 +359,7 @@ const struct cli_command cli_import_commands[] = {
             "text, integer, double, boolean, timestamp, blob, key, point or json." },
           { "--unindexed", CLI_LIST, "NAME,...", "Exclude these columns from indexes." },
           { "--dry-run", CLI_SWITCH, NULL, "Show types and counts, and store nothing." },
-          { "--keep-last", CLI_SWITCH, NULL, "Accept duplicate keys. The last row stays." },
+          { "--keep-last", CLI_SWITCH, NULL, "Accept duplicates in --key. The last row stays." },
           { "--decimal", CLI_CHOICE, "point|comma", "The decimal mark." },
           { "--date-order", CLI_CHOICE, "dmy|mdy", "How to read 03/04/2026." },
           { "--encoding", CLI_TEXT, "NAME", "As iconv names it." },

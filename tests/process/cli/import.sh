@@ -4,6 +4,7 @@
 set -uo pipefail
 strata=$(readlink -f "$1") dir=$(mktemp -d "${TMPDIR:-/tmp}/strata-import-XXXXXX")
 export STRATA_DIR=$dir/cell DATASTORE_PROJECT_ID=p
+# shellcheck source=tests/process/cli/expect.sh
 . "$(dirname "$0")/expect.sh"
 "$strata" up --machines 1 --datastore-port 0 --bigtable-port 0 || { echo "no cluster"; exit 1; }
 cd "$dir" || exit 1
@@ -82,7 +83,9 @@ __key__,a\n1,03/04/2026|--types a:timestamp --date-order mdy|imported|"a": "2026
 {"__key__": 1, "a": "x"}{"__key__": 2, "a": 5}||a text 2|"a": "x"|"a": "5"
 {"__key__": 1, "a": ["2026-04-03"], "b": "7"}|--types a:timestamp --types b:integer|imported|"a": ["2026-04-03T00:00:00Z"], "b": 7|
 {"__key__": 1, "key": "a/b", "c": {"d": [null]}}||imported|"key": "a/b", "c": {"d": [null]}|
-__key__,a\n1,x\n1,y|--keep-last|imported 1 entity|"a": "y"|
+__key__,a\n1,x\n2,x\n1,y\n2,z||lines 2 and 4 have the same key (2 duplicates|"a": "y"|"a": "z"
+id,a\n1,x\n1,y|--key id --keep-last|imported 1 entity|"a": "y"|
+__key__,a\n1,"1,250"||1,250 in column a may mark thousands or decimals; say which with --decimal|"a": "1,250"|
 EOF
 put keys.csv 'zip,a,b\n10115,x,x\n01067,y,y\na/b,z,z'
 shows 'would import 3 entities' import keys.csv --kind Zip --key zip --dry-run
@@ -98,7 +101,7 @@ shows '0 results' gql "SELECT * FROM Zip WHERE b = 'x'"
 shows 'imported 9000 entities' import many.csv --kind Many --unindexed a
 shows 'n: 9000' gql 'SELECT COUNT(*) AS n FROM Many'
 { head -2001 many.csv; echo 2000,new; } >again.csv
-shows 'imported 2000 entities' import again.csv --kind Many --keep-last
+shows 'imported 2000 entities' import again.csv --kind Many
 shows '"new"' get Many/2000
 # The service refuses an entity with so many index entries.
 { seq -f '{"a": %g}' 2000; echo "{\"a\": [$(seq -s, 30000)]}"; } >refused.jsonl
@@ -124,10 +127,10 @@ line 1: two columns|bad.csv|a,a\n1,2
 line 2: The property.name|bad.csv|__x__\n1
 line 2: 2024/01 is not a key of kind Bad|bad.csv|__key__\n2024/01
 line 3: the column of --key has no value|bad.csv|a,b\n1,2\n,3|--key a
-lines 2 and 4 have the same key (2 duplicates|bad.csv|__key__\n1\n2\n1\n2
+lines 2 and 4 have the same key (2 duplicates|bad.csv|a\n1\n2\n1\n2|--key a
 objects 1 and 2 have the same key|bad.json|[{"a": "x"}, {"a": "x"}]|--key a
+1,250 in column a may mark thousands|bad.csv|a\n"1,250"|--types a:double
 421.878 in column b may mark thousands|bad.csv|a;b\n1.5;421.878\n2.125;900
-1,250 in column a may mark thousands or decimals; say which with --decimal|bad.csv|a\n"1,250"
 1.250 in column b|bad.csv|a\tb\n1,5\t1.250
 --date-order|bad.csv|a\n03/04/2026|--types a:timestamp
 --types: there is no column "b"|bad.csv|a\n1|--types b:text

@@ -286,10 +286,17 @@ static struct base_status column_decide(struct cli_schema *schema, struct cli_co
                         name, name);
     if ((column->type == CLI_AS_INTEGER || column->type == CLI_AS_DOUBLE) && !flags->decimal &&
         column->ambiguous && is_numeric(column, &column->point) &&
-        is_numeric(column, &column->comma) && (european || column->point.mark == ','))
-        return BAD("%s in column %s may mark thousands or decimals; say which with --decimal point "
-                   "or --decimal comma, or keep the text with --types %s:text",
-                   column->ambiguous, name, name);
+        is_numeric(column, &column->comma) && (european || column->point.mark == ',')) {
+        const char *why = base_arena_printf(schema->arena,
+                                            "%s in column %s may mark thousands or decimals; say "
+                                            "which with --decimal point or --decimal comma",
+                                            column->ambiguous, name);
+
+        if (column->declared || column->point.mark != ',')
+            return BAD("%s, or keep the text with --types %s:text", why, name);
+        column->type = CLI_AS_TEXT; /* as version 1.1.0 stored it, which scripts rely on */
+        cli_schema_note(schema, "%s; it is stored as text", why);
+    }
     return BASE_STATUS_OK;
 }
 
