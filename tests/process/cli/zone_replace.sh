@@ -28,7 +28,8 @@ text=$(head -c 75000 /dev/urandom | base64 -w0)
 for i in 1 2 3 4; do "$strata" put "Blob/$i" "{\"text\": \"$text\"}" || fail "no write"; done
 soon 'zone zone-a is still copying: 3 of 4 shards complete' zones
 shows 'zone zone-a is still copying' shards
-shows 'warning: zone zone-a is still copying' status --zone zone-b
+# This asks only zone-b, whose follower learns of a commit with the leader's next message.
+soon 'warning: zone zone-a is still copying' status --zone zone-b
 
 "$strata" zone stop zone-c
 refuses 'zone-a is still copying' zone remove zone-b --yes
