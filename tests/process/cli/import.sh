@@ -87,6 +87,9 @@ __key__,a\n1,x\n2,x\n1,y\n2,z||lines 2 and 4 have the same key (2 duplicates|"a"
 id,a\n1,x\n1,y|--key id --keep-last|imported 1 entity|"a": "y"|
 __key__,a\n1,"1,250"||1,250 in column a may mark thousands or decimals; say which with --decimal|"a": "1,250"|
 EOF
+shows 'the keys are names, because not all values of column id' import - --kind Real --key id <<<'{"id": 1.0}'
+shows 'imported 1' import - --kind Real --key id --types id:integer <<<'{"id": 2.0}'
+shows "Real/2 Real/1.0" gql 'SELECT * FROM Real'
 put keys.csv 'zip,a,b\n10115,x,x\n01067,y,y\na/b,z,z'
 shows 'would import 3 entities' import keys.csv --kind Zip --key zip --dry-run
 shows '{"entities": 3, "properties": [{"name": "a", "type": "text", "rows": 3}, {' import keys.csv --kind Zip --key zip --dry-run --json
