@@ -1,16 +1,17 @@
 /* manual.c: the man page and the reference page, from the table of subcommands. See command.h.
  *
- * One walk of the table writes both. A struct format holds the markup in which they differ. */
+ * One walk of the table writes both. A struct format holds what differs between them. */
 #include <string.h>
 
 #include "command.h"
 
-enum { SHORT_TEXT = 30 };
+enum { SHORT_TEXT = 30, COMMON_USES = 10 };
 
 struct format {
     /* The markup before and after each kind of text. */
     const char *section[2], *command[2], *paragraph[2], *flag[2], *flag_text[2], *example[2];
     void (*text_put)(const char *text, bool is_code, FILE *out);
+    bool brief; /* no examples, and common flags are explained once, at the top */
 };
 
 static const char introduction[] =
@@ -60,8 +61,8 @@ static const struct format markdown = {
     .paragraph = { "", "\n" },
     .flag = { "- `", "`: " },
     .flag_text = { "", "\n" },
-    .example = { "\n`strata ", "`\n" },
     .text_put = markdown_put,
+    .brief = true,
 };
 
 struct page {
@@ -94,6 +95,20 @@ static bool has_same(const struct cli_flag *flags, const struct cli_flag *flag)
     return false;
 }
 
+static bool takes(const struct cli_command *command, const struct cli_flag *flag)
+{
+    return has_same(command->flags, flag) || has_same(command->more_flags, flag);
+}
+
+static bool is_common(const struct page *page, const struct cli_flag *flag)
+{
+    int uses = 0;
+
+    for (const struct cli_command **at = page->all; flag->about && *at; at++)
+        uses += takes(*at, flag);
+    return page->format->brief && uses >= COMMON_USES;
+}
+
 /* A flag that several subcommands share is explained at the first of them, unless its text is
  * short. NULL: it is explained at `command`. */
 static const struct cli_command *explained_at(const struct page *page,
@@ -101,8 +116,7 @@ static const struct cli_command *explained_at(const struct page *page,
                                               const struct cli_flag *flag)
 {
     for (const struct cli_command **at = page->all; command && *at != command; at++)
-        if (strlen(flag->about) > SHORT_TEXT &&
-            (has_same((*at)->flags, flag) || has_same((*at)->more_flags, flag)))
+        if (strlen(flag->about) > SHORT_TEXT && takes(*at, flag))
             return *at;
     return NULL;
 }
@@ -111,12 +125,12 @@ static void flags_put(struct page *page, const struct cli_command *command,
                       const struct cli_flag *flags)
 {
     for (const struct cli_flag *flag = flags; flag && flag->name; flag++) {
-        if (!flag->about)
+        if (!flag->about || is_common(page, flag))
             continue;
         const struct cli_command *first = explained_at(page, command, flag);
         const char *names = first ? flag->name : cli_flag_synopsis(flag, &page->arena);
 
-        while (first && flag[1].name && flag[1].about &&
+        while (first && flag[1].name && flag[1].about && !is_common(page, flag + 1) &&
                explained_at(page, command, flag + 1) == first)
             names = base_arena_printf(&page->arena, "%s %s", names, (++flag)->name);
         put(page, page->format->flag, names, true);
@@ -127,17 +141,51 @@ static void flags_put(struct page *page, const struct cli_command *command,
     }
 }
 
+static void common_flags_put(struct page *page)
+{
+    const struct cli_flag *flag;
+
+    for (const struct cli_command **at = page->all; *at; at++)
+        for (size_t i = 0; (flag = cli_flag_at(*at, i)); i++) {
+            const struct cli_command **first = page->all;
+
+            if (!is_common(page, flag))
+                continue;
+            while (!takes(*first, flag))
+                first++;
+            if (first == at) {
+                put(page, page->format->flag, cli_flag_synopsis(flag, &page->arena), true);
+                put(page, page->format->flag_text, flag->about, false);
+            }
+        }
+}
+
+/* A brief page names the common flags in place of "[FLAGS]", and lists the others below. */
+static const char *heading(struct page *page, const struct cli_command *command)
+{
+    const char *text = cli_synopsis(command, &page->arena), *end = strstr(text, " [FLAGS]");
+    const char *names = "";
+    const struct cli_flag *flag;
+
+    if (!page->format->brief || !end)
+        return text;
+    for (size_t i = 0; (flag = cli_flag_at(command, i)); i++)
+        if (is_common(page, flag))
+            names = base_arena_printf(&page->arena, "%s [%s]", names, flag->name);
+    return base_arena_printf(&page->arena, "%.*s%s", (int)(end - text), text, names);
+}
+
 static void command_put(struct page *page, const struct cli_command *command)
 {
     const char *text =
         base_arena_printf(&page->arena, "%s.%s%s", command->about, command->details ? " " : "",
                           command->details ? command->details : "");
 
-    put(page, page->format->command, cli_synopsis(command, &page->arena), true);
+    put(page, page->format->command, heading(page, command), true);
     put(page, page->format->paragraph, with_old_name(page, text, command->old_name), false);
     flags_put(page, command, command->flags);
     flags_put(page, command, command->more_flags);
-    if (command->example && strcmp(command->example, command->name) != 0)
+    if (!page->format->brief && command->example && strcmp(command->example, command->name) != 0)
         put(page, page->format->example, command->example, true);
 }
 
@@ -150,6 +198,10 @@ static void page_put(const struct cli_section *table, const struct format *forma
     put(&page, format->paragraph, introduction, false);
     put(&page, format->paragraph, cli_directory_help, false);
     flags_put(&page, NULL, cli_global_flags);
+    if (format->brief) {
+        fputs("\nA command takes these flags if its heading names them:\n", out);
+        common_flags_put(&page);
+    }
     for (; table->title; table++) {
         put(&page, format->section, table->title, false);
         for (const struct cli_command *const *list = table->lists; *list; list++)
@@ -177,7 +229,7 @@ void cli_markdown_print(const struct cli_section *table, FILE *out)
 {
     fputs("# The `strata` command\n"
           "`strata manual markdown` generates this page. `strata help COMMAND` and `man strata` "
-          "have the same text.\n\n",
+          "have the same text, with examples.\n\n",
           out);
     page_put(table, &markdown, out);
 }
