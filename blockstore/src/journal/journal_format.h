@@ -1,11 +1,22 @@
 /* journal_format.h: the bytes of the journal's segments, and how to tell a torn tail from damage.
- * Pure. The formats are tables in README.md.
+ * Pure.
  *
  * A segment is a head and batches. Every part begins at a multiple of BLK_PAGE bytes, so that no
  * write shares a page with what an earlier sync made durable. A batch is one write and one sync,
  * and batch k+1 is written only when k is durable. So a bad batch with a good one after it is
  * damage, and a bad one with nothing after it is a torn tail. A segment is used again under a new
- * seq, so the remains of its earlier use do not match. */
+ * seq, so the remains of its earlier use do not match.
+ *
+ * Integers are little-endian. A batch without records marks the one before it as durable.
+ * - Segment head, one page: "SBJ1", crc u32 of bytes 8-47, then as u64: seq, first batch, torn
+ *   batch (0: none), its good records, oldest needed seq.
+ * - Batch head, 40 bytes: "SBB1", crc u32 of bytes 8-39, seq u64, batch number u64, body bytes
+ *   u32, records u32, zero u64.
+ * - Record head, 48 bytes: crc u32 of the batch number and bytes 4-47; payload crc, payload
+ *   bytes and type as u32; block, epoch, offset and extra as u64. An offset counts from the
+ *   block's start.
+ * - A state record has the generation in `extra`. Its payload is flags u8; epoch, start,
+ *   generation, written and sealed length as u64; a crc u32 for each chunk written. */
 #ifndef BLK_JOURNAL_FORMAT_H
 #define BLK_JOURNAL_FORMAT_H
 

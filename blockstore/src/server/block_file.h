@@ -1,5 +1,8 @@
-/* block_file.h: a sealed block as a file: data, checksums, trailer. Pure. The format is a table in
- * README.md. */
+/* block_file.h: a sealed block as a file: data, checksums, trailer. Pure.
+ *
+ * The data is followed by a crc u32 for each 64 KiB, and by a trailer of 64 bytes: "SBLKEND1";
+ * block, epoch, start, length, generation and zero as u64; crc u32 of the chunk checksums; crc
+ * u32 of bytes 0-59. Integers are little-endian. */
 #ifndef BLK_BLOCK_FILE_H
 #define BLK_BLOCK_FILE_H
 

@@ -3,7 +3,17 @@
  *
  * A replica's bytes go to the journal first, then to <dir>/blocks/<id>.open while the block may
  * grow. A sealed block is in <dir>/blocks/<id>.blk (format: block_file.h). Statuses are those that
- * the RPCs of BlockServer promise. */
+ * the RPCs of BlockServer promise.
+ *
+ * The directory also has:
+ * - server-id: the server's id, chosen at the first start.
+ * - lock: held while the server runs.
+ * - journal/NNNN.journal: segments, allocated as zeros and used in turn.
+ * - blocks/<id>.tmp: an unfinished copy. Of an .open file, the journal says how much counts.
+ * - index: a cache of the trailers. It may be deleted.
+ * - scrubbed: the last block scrubbed. It may be deleted.
+ * - lost/: files that no record explains.
+ * - doubt: journal damage may have erased all knowledge of blocks below this id. */
 #ifndef BLK_STORE_H
 #define BLK_STORE_H
 

@@ -1,7 +1,8 @@
 /* store_index.c: the trailers of finished blocks in one file, so that a start need not open each.
  *
  * The index is only a cache. The folder says which blocks there are, and a block that the index
- * lacks has its trailer read. The format is in README.md.
+ * lacks has its trailer read. The file has "SBLKIDX1", bytes 8-47 of each trailer in the order of
+ * ids, and a little-endian crc u32.
  *
  * Invariant: an entry never describes another file than the one under its block's name. A wrong
  * generation would make the master remove a good replica. So the index is removed, durably, before

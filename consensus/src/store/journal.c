@@ -12,7 +12,11 @@
  *    it. So the store notices when that journal is gone.
  *
  * Happy path: writers queue up behind `turn`. The first one writes for all that wait. The others
- * find their work done when the turn reaches them. */
+ * find their work done when the turn reaches them.
+ *
+ * An entry: the store's directory name (varint length, bytes), member u64; segment, offset and
+ * sequence number as varints; number of records u32; the records (varint length, bytes). The
+ * journal's snapshots are empty, and say which entries are no longer needed. */
 #include "consensus/journal.h"
 
 #include <stdlib.h>

@@ -1,7 +1,19 @@
 /* segment.h: how a member's log lies on disk, and how a torn end is told from damage. The parts
  * are sectors, batches, records, and the head of a segment. These are pure functions over
- * bytes. store_local*.c do the I/O. segment.c has the invariants, docs/internals/consensus.md
- * the tables of the format. */
+ * bytes. store_local*.c do the I/O. segment.c has the invariants.
+ *
+ * A segment is a run of 512-byte sectors: a head, batches, then zeros. Integers are
+ * little-endian, varints are base-128, and checksums are CRC-32C.
+ * - Sector: 0-3 checksum of the rest; 4-7 number in its batch (FFFFFFFF in a head); 8-15 the
+ *   batch's sequence number; 16-510 data, padded with zeros; 511 the end mark 5A.
+ * - Head: "STRATSG1", then as u64: segment number, size, member id, term, vote, last index, and
+ *   the index and term of the newest snapshot record. It has the sequence number of the first
+ *   batch.
+ * - Batch: bytes of records u32, their number u32, the records, each after its type u8.
+ * - Record 1, entry: kind u8 (0 command, 1 no-op, 2 configuration); index, term and length as
+ *   varints; data.
+ * - Record 2, vote: term varint, vote u64.
+ * - Record 3, snapshot: index and term as varints (store_local_snapshot.c, invariant 5). */
 #ifndef CON_SEGMENT_H
 #define CON_SEGMENT_H
 

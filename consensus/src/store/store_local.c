@@ -10,7 +10,16 @@
  *
  * Happy path: open (folder, lock, id), load, then writes. Reads, snapshots and the keeper run
  * beside them. Then close. Shutdown: close lets the keeper finish. No other call may be
- * running. */
+ * running.
+ *
+ * The files:
+ * - LOCK: empty; locked while the store is open.
+ * - ID: "STRATID1", id u64, checksum of these 16 bytes.
+ * - segment-<number>: a piece of the log, of 64 KiB at first, doubling up to 4 MiB.
+ * - snapshot-<index>: the state after that index; the highest counts.
+ * - shared-<id>: empty; the journal with this id may hold batches that the newest segment lacks.
+ * - damaged-<n>/: a damaged store that was set aside.
+ * - A name that ends in .new is being made, and is removed at load. */
 #include "store_local.h"
 
 #include <inttypes.h>

@@ -14,7 +14,12 @@
  * 5. The log may end before a new snapshot, or have another entry at its index. Then the
  *    snapshot replaces the log, and the next batch says so in a record (clear_index). No
  *    segment is removed until that record is durable. So a load finds what it needs to reach
- *    the same result. */
+ *    the same result.
+ *
+ * The file: 0-7 "STRATSN2"; 8-11 checksum of 12-4095; 12-15 length of the configuration; 16-47
+ * member, index, term and length of the state, as u64; 48-51 zero; 52-4095 the configuration,
+ * padded. Then come blocks of 64 KiB, the last one shorter: checksum of the rest u32, number
+ * u32, data. Integers and checksums are as in segment.h. */
 #include "store_local.h"
 
 #include <inttypes.h>

@@ -1,8 +1,20 @@
 /* entry.h: the byte formats of a shard's log: its entries, the transactions in them, and the image
- * of a member's state. Pure. README.md has them as tables.
+ * of a member's state. Pure.
  *
  * A batch of transactions is encoded once. If it is larger than TXN__PIECE_MAX, it is cut over
- * consecutive entries, and all but the last piece carry the flag `more`. */
+ * consecutive entries, and all but the last piece carry the flag `more`.
+ *
+ * Strings are a varint length and bytes.
+ * - Entry: u8 version 2, u8 flags (1 more follows, 2 steps), le64 term, le64 limit, le64 closed
+ *   (no later commit is at or below it), zones, then transactions or a piece of them.
+ * - Zones: u8 number; for each: name, delegate's address, varint written, u8 flags (1 complete,
+ *   2 has missed), varint since, with flag 2 varint missed.
+ * - Transaction: le64 timestamp, id, database, varint writes; for each: u8 flags (1 delete),
+ *   entity group, key, value unless deleted.
+ * - Steps, with flag 2, at the end of the batch: strings, each a `Step` of txlayer.proto; le32
+ *   their bytes.
+ * - Snapshot: u8 version 2, le64 index, le64 timestamp, le64 limit, zones, then le64 timestamp
+ *   and 16 bytes for each id. Version 3 has a string with `Agreed` before the ids. */
 #ifndef TXLAYER_ENTRY_H
 #define TXLAYER_ENTRY_H
 

@@ -1,6 +1,16 @@
 /* tables.h: the table of all committed rows, and every request made to it.
- * Only google.bigtable.v2 is used. README.md has row keys, families and encodings as tables. A full
- * key is: database NUL key. Calls wait; errors say which table and row. */
+ * Only google.bigtable.v2 is used. A full key is: database NUL key.
+ * Calls wait; errors say which table and row.
+ *
+ * - The row key is the first 4,000 bytes of the full key. The column is "d:" and the rest of it,
+ *   so cells sort by full key.
+ * - The timestamp is the commit's times 1,000, as the API demands; int64 lasts until 2262.
+ * - The value is 01 and the value, or 00 for a tombstone.
+ * - A database's key 00 "retention" holds le32 seconds.
+ * - A database's key 00 "generation" holds be64 id, u8 deleted. Unless the id is 0, the
+ *   database's keys begin with 01 and the id.
+ * - The row 01 and a text is a note: the progress of a copy or collection, or a test for free
+ *   space. */
 #ifndef TXLAYER_TABLES_H
 #define TXLAYER_TABLES_H
 
