@@ -1,6 +1,7 @@
 /* tasks.c: see tasks.h.
  *
- * Each task keeps a random token in its folder (DIR/founder). The task that creates the job's node
+ * Each task keeps a random token of 32 hexadecimal digits in its folder (DIR/founder).
+ * The task that creates the job's node
  * in the cell's names (/CELL/groups/JOB), with its token as the value, founds the groups. The
  * others join.
  *

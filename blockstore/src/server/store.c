@@ -9,7 +9,11 @@
  *    whole or done whole.
  * 4. After a failed sync nothing is accepted, answered or read any more (blockstore invariant 6).
  * Happy path: append -> journal -> durable -> the keeper writes the block file behind it
- * (store_keep.c). */
+ * (store_keep.c).
+ *
+ * An append of --direct-append-bytes or more is synced in the block's file, and the journal only
+ * notes it. A restart reads those again since their block's last state record. Checkpoints keep
+ * them below twice --unwritten-bytes. */
 #include "store_int.h"
 
 #include <inttypes.h>

@@ -6,7 +6,20 @@
  * Happy path: ch_fiber_start takes a fiber from the pool and puts it in its gate and the ready
  * ring. ch_fiber_enter jumps to it; it waits by ch_fiber_leave. At its end it jumps out a last
  * time, and the loop puts it back. Failure: no memory for a stack is RESOURCE_EXHAUSTED. A stack
- * overflow hits the guard page and ends the process. */
+ * overflow hits the guard page and ends the process.
+ *
+ * Ten traps, against which the rules of docs/internals/fibers.md guard:
+ * 1. A wake-up for another reason is taken for the answer, and data is lost.
+ * 2. A cancelled write leaves the log's queue, and the writes behind it change places.
+ * 3. Work is undone in the order it was done, not in reverse.
+ * 4. A callback that never waited is changed and now waits. Its callers are not prepared for
+ *    that.
+ * 5. A function promises not to wait, and sometimes does.
+ * 6. A timeout leaves work behind that still uses the stack of the fiber that gave up.
+ * 7. A part is stopped from inside itself, and waits for itself for ever.
+ * 8. An arena is reset while its caller still uses what is in it.
+ * 9. Each stack's guard page costs the kernel a mapping; thousands of fibers run out of them.
+ * 10. A fiber swallows its cancellation, or a loop never yields, and the process does not stop. */
 #include "fiber_int.h"
 
 #include <stdio.h>
@@ -188,7 +201,7 @@ enum ch_outcome ch__gate_join(struct ch_gate *gate, bool always)
 {
     struct ch_fiber *self = ch_fiber_current();
     BASE_ASSERT(self != NULL &&
-                self->gate != gate); /* a join from inside would never end (fibers.md trap 7) */
+                self->gate != gate); /* a join from inside would never end (trap 7) */
     while (gate->inside > 0) {
         struct ch_wait_node node = { .item = gate->joiners };
         gate->joiners = &node;

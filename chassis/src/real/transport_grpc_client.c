@@ -7,7 +7,12 @@
  * 2. Its memory lives until it was freed, its watch has come back and its last call is gone.
  * 3. No data goes to a host that this process has seen leave the roster, until a machine with that
  *    address joins. A machine that is locked out may still run, and would answer as before.
- * Happy path of a unary call: one batch with all six operations, one tag. */
+ * Happy path of a unary call: one batch with all six operations, one tag.
+ *
+ * A reconnect has a short backoff, but a long time for one attempt. With one value for both, a
+ * briefly busy peer cannot be reached at all. Idle connections close, so an idle cluster has few
+ * to watch. Only gRPC's error text, such as "failed to connect", proves that a call was never
+ * sent. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>

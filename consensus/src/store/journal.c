@@ -16,7 +16,12 @@
  *
  * An entry: the store's directory name (varint length, bytes), member u64; segment, offset and
  * sequence number as varints; number of records u32; the records (varint length, bytes). The
- * journal's snapshots are empty, and say which entries are no longer needed. */
+ * journal's snapshots are empty, and say which entries are no longer needed.
+ *
+ * A store writes its journaled batches to its segment at 128 KiB, when the segment is full, when
+ * they are read, and at close. At 8 MiB a checkpoint trims the journal, and at 16 MiB it takes
+ * no more. Writes bypass it then, and when the disk is full. A damaged journal is set aside, and
+ * each store that names its id reports DATA_LOSS. */
 #include "consensus/journal.h"
 
 #include <stdlib.h>

@@ -1,4 +1,16 @@
-/* stall.h: what the background loops do when they fail: try again, and tell `strata status`. */
+/* stall.h: what the background loops do when they fail: try again, and tell `strata status`.
+ *
+ * After a timeout, and unless said otherwise after a restart:
+ * - An index build repeats the page. After a restart it resumes from a checkpoint, stored every
+ *   10 s.
+ * - The removal of an index, or of unused build locks, continues with the rest.
+ * - The search for recorded builds retries after 30 s.
+ * - Expiring entities, or freeing a deleted database's space, stores its position and resumes
+ *   within a minute. After a restart it resumes from the end of the last round.
+ * - A count of statistics or stored bytes repeats the page up to six times. After a restart it
+ *   recounts that database.
+ * - Collecting usage loses nothing: processes keep their reports until these are recorded.
+ * - Finding databases, and forgetting processes after 30 days, retries after a minute. */
 #ifndef QUERYAPI_STALL_H
 #define QUERYAPI_STALL_H
 

@@ -1,4 +1,20 @@
-/* main_tabletserver.c: the tabletserver daemon. */
+/* main_tabletserver.c: the tabletserver daemon.
+ *
+ * What takes memory, apart from what each reader holds below 4 MiB:
+ * - Memtables: --memory-bytes-max, and an eighth each for METADATA and the root. Scans hold
+ *   flushed memtables of half of that, and those of one call.
+ * - The block cache: --block-cache-bytes, and a quarter more for read-ahead. Blocks over 4 MiB,
+ *   and as much that a filter holds, take half of that, and what one reader needs.
+ * - In-memory families: --in-memory-bytes.
+ * - Indexes and Bloom filters, 1.25 bytes a row and 20 to 70 for each block of 8 KiB:
+ *   --index-cache-bytes.
+ * - Rows over 1 MiB being sent: --large-rows-bytes, and one row of up to 256 MiB.
+ * - SQL: --query-bytes, and 128 KiB for each of 256 queries.
+ * - Row keys copied for waiting mutations: 32 MiB, or twice that if they are zeros.
+ * - Large values in ReadModifyWriteRow: three copies of 100 MiB, for one call at a time.
+ * - Files being written: 4 MiB each.
+ * - Sorting a dead server's log: 128 MiB of records, and 24 MiB of the log.
+ * - A condition filter may hold back 64 MiB of a row, and interleaves may copy as much. */
 #include "server.h"
 
 int main(int argc, char **argv)

@@ -1,4 +1,15 @@
-/* emit.c: see gen.h. What is written is documented in chassis/proto.h. */
+/* emit.c: see gen.h. What is written is documented in chassis/proto.h.
+ *
+ * The C names, with those that protoc-gen-c gives:
+ * - `message google.datastore.v1.Key`: Google__Datastore__V1__Key,
+ *   google__datastore__v1__key__descriptor and google__datastore__v1__key__init.
+ * - `string`, `bytes`: ProtobufCBinaryData.
+ * - `repeated T x`: size_t n_x; T *x (messages: T **x).
+ * - `map<K, V> x`: size_t n_x; M__XEntry **x, with `key` and `value`.
+ * - `oneof kind { T a = 1; }`: kind_case (M__KIND__NOT_SET, M__KIND_A) and a union with `a`.
+ * - `optional T x`: the same, as a oneof `_x`: _x_case (M___X__NOT_SET, M___X_X) and `x`.
+ * - `service S`: struct ch_service s__service, and method indexes S__METHOD in F.strata.h.
+ * - The file a/b.proto: struct ch_proto_file a__b__file. */
 
 #include "gen.h"
 

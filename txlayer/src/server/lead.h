@@ -8,7 +8,16 @@
  * The keeper (keeper.c) makes a lead when this member is one of these, offers it to handlers, and
  * ends it with the term. Handlers hold a reference while they use the lead, and check `closed`
  * after every wait. The last reference frees it. lanes.h has each database's part. README.md has
- * the protocol's invariants, and a map of the files. */
+ * the protocol's invariants, and a map of the files.
+ *
+ * Limits:
+ * - A batch has 256 transactions or 512 KiB, or one larger commit. Four are in flight.
+ * - Beyond 64 MiB of unapplied commits, commits wait. Beyond 64 MiB of queued commits, they get
+ *   RESOURCE_EXHAUSTED.
+ * - Gaps take 8 MiB, and the conflict index 128 MiB. Beyond 32 MiB of locks, reads are not
+ *   locked.
+ * - A page of a scan ends at 4,000 rows, 1 MiB, 16,000 rows examined, or a quarter of its time.
+ *   A server's cached pages take 16 MiB. */
 #ifndef TXLAYER_LEAD_H
 #define TXLAYER_LEAD_H
 
