@@ -1,9 +1,8 @@
 /* tasks.c: see tasks.h.
  *
- * Each task keeps a random token of 32 hexadecimal digits in its folder (DIR/founder).
- * The task that creates the job's node
- * in the cell's names (/CELL/groups/JOB), with its token as the value, founds the groups. The
- * others join.
+ * Each task keeps a random token of 32 hexadecimal digits in its folder (DIR/founder). The task
+ * that creates the job's node in the cell's names (/CELL/groups/JOB), with its token as the value,
+ * founds the groups. The others join.
  *
  * Invariants
  * 1. The node is created once (expected version 0) and never changed, so one token founds.
