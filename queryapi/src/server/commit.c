@@ -281,6 +281,24 @@ static CH_WAITS struct base_status send(struct committing *c)
     return status;
 }
 
+static int write_order(const void *a, const void *b)
+{
+    const struct txn_write *x = a, *y = b;
+    return base_bytes_cmp(x->key.key, y->key.key);
+}
+
+/* The layers below put each row into several search trees. Rows in key order share most of their
+ * paths there, which then stay in the processor's cache. Other fibers run between two runs. */
+static CH_WAITS void sort_writes(struct committing *c)
+{
+    enum { RUN_MIN = 256, RUN_MAX = 16384 };
+    for (size_t at = 0; at + RUN_MIN <= c->write_count; at += RUN_MAX) {
+        size_t rest = c->write_count - at;
+        qsort(c->writes + at, rest < RUN_MAX ? rest : RUN_MAX, sizeof(*c->writes), write_order);
+        ch_yield_if_long();
+    }
+}
+
 /* Reads, applies the mutations, and makes the writes. */
 static CH_WAITS struct base_status compute(struct committing *c)
 {
@@ -314,6 +332,7 @@ static CH_WAITS struct base_status attempt(struct committing *c)
         return status;
     if (c->hold && c->hold->ended) /* its commit wrote nothing, so this is another one */
         return BAD(QRY_OVER);
+    sort_writes(c);
     return send(c);
 }
 
