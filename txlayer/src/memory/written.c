@@ -2,12 +2,11 @@
  * 1. An in-order walk gives ascending, disjoint spans.
  * 2. A node's priority is not below its children's.
  * 3. `max` of a node is the greatest timestamp in its subtree.
- * 4. The age list holds every node, in the order of their last writes. */
+ * 4. The age list holds every node, in the order of their last writes.
+ * 5. A node is the `parent` of its children. The root has none. */
 #include "written.h"
 
 #include <stdlib.h>
-
-#include "base/codec.h"
 
 enum { COARSEN_LOOKS = 16 };
 
@@ -44,14 +43,18 @@ static size_t bytes_of(const struct txn__span *span)
 
 /* ---- the treap ---- */
 
-static void update_max(struct txn__span *node)
+/* Restores invariants 3 and 5 after a node's children have changed. */
+static void update(struct txn__span *node)
 {
-    uint64_t max = node->timestamp;
-    if (node->left && node->left->max > max)
-        max = node->left->max;
-    if (node->right && node->right->max > max)
-        max = node->right->max;
-    node->max = max;
+    struct txn__span *children[] = { node->left, node->right };
+    node->max = node->timestamp;
+    for (size_t i = 0; i < 2; i++) {
+        if (!children[i])
+            continue;
+        children[i]->parent = node;
+        if (children[i]->max > node->max)
+            node->max = children[i]->max;
+    }
 }
 
 static struct txn__span *merge(struct txn__span *a, struct txn__span *b)
@@ -60,11 +63,11 @@ static struct txn__span *merge(struct txn__span *a, struct txn__span *b)
         return a ? a : b;
     if (a->priority >= b->priority) {
         a->right = merge(a->right, b);
-        update_max(a);
+        update(a);
         return a;
     }
     b->left = merge(a, b->left);
-    update_max(b);
+    update(b);
     return b;
 }
 
@@ -76,11 +79,11 @@ static void split(struct txn__span *node, struct base_bytes key, struct txn__spa
         *less = *rest = NULL;
     } else if (base_bytes_cmp(txn__span_first(node), key) < 0) {
         split(node->right, key, &node->right, rest);
-        update_max(node);
+        update(node);
         *less = node;
     } else {
         split(node->left, key, less, &node->left);
-        update_max(node);
+        update(node);
         *rest = node;
     }
 }
@@ -101,121 +104,175 @@ static struct txn__span *find(const struct txn__written *written, struct base_by
                                                                                           : NULL;
 }
 
-/* Inserts `fresh` by its priority: below every node whose priority is not smaller. */
-static struct txn__span *insert(struct txn__span *at, struct txn__span *fresh)
+/* The pointer that leads to a node. */
+static struct txn__span **link_to(struct txn__written *written, const struct txn__span *node)
 {
-    if (!at || fresh->priority > at->priority) {
-        split(at, txn__span_first(fresh), &fresh->left, &fresh->right);
-        update_max(fresh);
-        return fresh;
-    }
-    if (base_bytes_cmp(txn__span_first(fresh), txn__span_first(at)) < 0)
-        at->left = insert(at->left, fresh);
-    else
-        at->right = insert(at->right, fresh);
-    update_max(at);
-    return at;
+    if (!node->parent)
+        return &written->root;
+    return node->parent->left == node ? &node->parent->left : &node->parent->right;
 }
 
-static struct txn__span *erase(struct txn__span *at, struct txn__span *gone)
+/* The first span that begins at or after a key, or NULL. */
+static struct txn__span *first_from(const struct txn__written *written, struct base_bytes key)
 {
-    if (at == gone)
-        return merge(gone->left, gone->right);
-    if (base_bytes_cmp(txn__span_first(gone), txn__span_first(at)) < 0)
-        at->left = erase(at->left, gone);
-    else
-        at->right = erase(at->right, gone);
-    update_max(at);
-    return at;
+    struct txn__span *first = NULL;
+    for (struct txn__span *at = written->root; at;) {
+        bool below = base_bytes_cmp(txn__span_first(at), key) < 0;
+        first = below ? first : at;
+        at = below ? at->right : at->left;
+    }
+    return first;
 }
 
-/* Raises a node's timestamp and the maxima above it. The order of nodes stays. */
-static void raise_to(struct txn__written *written, struct txn__span *node, uint64_t timestamp)
+static struct txn__span *next_of(struct txn__span *node)
 {
-    struct txn__span *at = written->root;
-    node->timestamp = timestamp;
-    for (;;) {
-        if (at->max < timestamp)
-            at->max = timestamp;
-        if (at == node)
-            return;
-        at = base_bytes_cmp(txn__span_first(node), txn__span_first(at)) < 0 ? at->left : at->right;
+    if (node->right) {
+        for (node = node->right; node->left;)
+            node = node->left;
+        return node;
     }
+    while (node->parent && node->parent->right == node)
+        node = node->parent;
+    return node->parent;
+}
+
+/* Raises the maxima from a node up to the root. */
+static void raise_from(struct txn__span *node, uint64_t timestamp)
+{
+    for (; node && node->max < timestamp; node = node->parent)
+        node->max = timestamp;
 }
 
 /* ---- changes ---- */
 
-/* Adds a span. The caller puts it on the age list. `last` empty: a single key. */
-static struct txn__span *add(struct txn__written *written, struct base_bytes first,
-                             struct base_bytes last, uint64_t timestamp)
+/* The caller puts the span into the tree and on the age list. `last` empty: a single key. */
+static struct txn__span *span_new(struct txn__written *written, struct base_bytes first,
+                                  struct base_bytes last, uint64_t timestamp)
 {
+    BASE_ASSERT(first.len <= UINT16_MAX && last.len <= UINT16_MAX);
     struct txn__span *span = base_malloc(sizeof(*span) + first.len + last.len);
     *span = (struct txn__span){ .timestamp = timestamp,
-                                .priority = base_hash(first.data, first.len, written->seed),
-                                .first_len = (uint32_t)first.len,
-                                .last_len = (uint32_t)last.len };
+                                .first_len = (uint16_t)first.len,
+                                .last_len = (uint16_t)last.len };
     if (first.len)
         memcpy(span->bytes, first.data, first.len);
     if (last.len)
         memcpy(span->bytes + first.len, last.data, last.len);
-    written->root = insert(written->root, span);
     written->count++;
     written->bytes += bytes_of(span);
     return span;
 }
 
+static void span_free(struct txn__written *written, struct txn__span *span)
+{
+    TAILQ_REMOVE(&written->ages, span, age);
+    written->count--;
+    written->bytes -= bytes_of(span);
+    free(span);
+}
+
+/* The high bits of a linear congruential generator, with Knuth's constants. */
+static uint32_t next_priority(struct txn__written *written)
+{
+    written->seed = written->seed * 6364136223846793005ULL + 1442695040888963407ULL;
+    return (uint32_t)(written->seed >> 32);
+}
+
+/* One descent looks for the key's span, and for the place of a new one. That place is below every
+ * node whose priority is not smaller. */
 void txn__written_put(struct txn__written *written, struct base_bytes key, uint64_t timestamp)
 {
-    struct txn__span *span = find(written, key);
+    uint32_t priority = next_priority(written);
+    struct txn__span **link = &written->root, *parent = NULL, *span = written->root;
+    while (span) {
+        int order = base_bytes_cmp(key, txn__span_first(span));
+        if (order == 0 ||
+            (order > 0 && span->last_len && base_bytes_cmp(key, txn__span_last(span)) <= 0))
+            break;
+        struct txn__span **down = order < 0 ? &span->left : &span->right;
+        if (span->priority >= priority) {
+            parent = span;
+            link = down;
+        }
+        span = *down;
+    }
     if (span) {
         TAILQ_REMOVE(&written->ages, span, age);
         if (span->timestamp < timestamp)
-            raise_to(written, span, timestamp);
+            span->timestamp = timestamp;
+        raise_from(span, timestamp);
     } else {
-        span = add(written, key, BASE_BYTES_EMPTY, timestamp);
+        span = span_new(written, key, BASE_BYTES_EMPTY, timestamp);
+        span->priority = priority;
+        span->parent = parent;
+        split(*link, key, &span->left, &span->right);
+        *link = span;
+        update(span);
+        raise_from(parent, timestamp);
     }
     TAILQ_INSERT_TAIL(&written->ages, span, age);
 }
 
 void txn__written_drop(struct txn__written *written, struct txn__span *span)
 {
-    TAILQ_REMOVE(&written->ages, span, age);
-    written->root = erase(written->root, span);
-    written->count--;
-    written->bytes -= bytes_of(span);
-    free(span);
+    struct txn__span *rest = merge(span->left, span->right);
+    *link_to(written, span) = rest;
+    if (rest)
+        rest->parent = span->parent;
+    for (struct txn__span *at = span->parent; at && at->max == span->timestamp; at = at->parent) {
+        update(at);
+        if (at->max == span->timestamp) /* another span has it too */
+            break;
+    }
+    span_free(written, span);
 }
 
-/* Up to `max` spans that begin at or after `from`, in order. */
-static size_t collect(struct txn__span *node, struct base_bytes from, struct txn__span **spans,
-                      size_t count, size_t max)
+/* Up to COARSEN_LOOKS spans that begin at or after `from`, in order. */
+static size_t collect(const struct txn__written *written, struct base_bytes from,
+                      struct txn__span **spans)
 {
-    if (!node || count == max)
-        return count;
-    bool within = base_bytes_cmp(txn__span_first(node), from) >= 0;
-    if (within)
-        count = collect(node->left, from, spans, count, max);
-    if (within && count < max)
-        spans[count++] = node;
-    return collect(node->right, from, spans, count, max);
+    size_t count = 0;
+    for (struct txn__span *at = first_from(written, from); at && count < COARSEN_LOOKS;
+         at = next_of(at))
+        spans[count++] = at;
+    return count;
 }
 
 static size_t alike(struct base_bytes a, struct base_bytes b)
 {
-    size_t n = 0;
-    while (n < a.len && n < b.len && a.data[n] == b.data[n])
+    size_t n = 0, len = a.len < b.len ? a.len : b.len;
+    while (n + 8 <= len && memcmp(a.data + n, b.data + n, 8) == 0)
+        n += 8;
+    while (n < len && a.data[n] == b.data[n])
         n++;
     return n;
+}
+
+/* The joined span takes the place of `a` in the tree, and that of the newer one on the age list. */
+static void join(struct txn__written *written, struct txn__span *a, struct txn__span *b)
+{
+    struct txn__span *newer = a->timestamp > b->timestamp ? a : b,
+                     *both =
+                         span_new(written, txn__span_first(a), txn__span_last(b), newer->timestamp);
+    TAILQ_INSERT_AFTER(&written->ages, newer, both, age);
+    both->left = a->left;
+    both->right = a->right;
+    both->parent = a->parent;
+    both->priority = a->priority;
+    *link_to(written, a) = both;
+    update(both);
+    raise_from(both->parent, both->timestamp);
+    span_free(written, a);
+    txn__written_drop(written, b);
 }
 
 void txn__written_coarsen(struct txn__written *written, struct base_buf *hand)
 {
     struct txn__span *spans[COARSEN_LOOKS];
-    size_t count = collect(written->root, base_buf_bytes(hand), spans, 0, COARSEN_LOOKS), best = 0,
-           most = 0;
+    size_t count = collect(written, base_buf_bytes(hand), spans), best = 0, most = 0;
     if (count < 2) { /* at the end: start again */
         base_buf_clear(hand);
-        count = collect(written->root, BASE_BYTES_EMPTY, spans, 0, COARSEN_LOOKS);
+        count = collect(written, BASE_BYTES_EMPTY, spans);
     }
     if (count < 2)
         return;
@@ -227,16 +284,7 @@ void txn__written_coarsen(struct txn__written *written, struct base_buf *hand)
         }
     }
     base_buf_set(hand, txn__span_first(spans[count - 1]));
-    struct txn__span *a = spans[best], *b = spans[best + 1],
-                     *newer = a->timestamp > b->timestamp ? a : b;
-    written->root = erase(written->root, a); /* two spans must not begin with the same key */
-    written->count--;
-    written->bytes -= bytes_of(a);
-    struct txn__span *both = add(written, txn__span_first(a), txn__span_last(b), newer->timestamp);
-    TAILQ_INSERT_AFTER(&written->ages, newer, both, age);
-    TAILQ_REMOVE(&written->ages, a, age);
-    free(a);
-    txn__written_drop(written, b);
+    join(written, spans[best], spans[best + 1]);
 }
 
 /* ---- questions ---- */

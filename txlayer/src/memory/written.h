@@ -10,10 +10,11 @@
 #include "base/bytes.h"
 
 struct txn__span {
-    struct txn__span *left, *right;
     TAILQ_ENTRY(txn__span) age;
-    uint64_t timestamp, max, priority;
-    uint32_t first_len, last_len; /* last_len 0: a single key */
+    uint64_t timestamp, max;
+    struct txn__span *parent, *left, *right; /* next to the key, which a search reads with them */
+    uint32_t priority;
+    uint16_t first_len, last_len; /* last_len 0: a single key */
     uint8_t bytes[];              /* the first key, the last one */
 };
 TAILQ_HEAD(txn__span_list, txn__span);
@@ -28,8 +29,8 @@ struct txn__written {
 void txn__written_init(struct txn__written *written, uint64_t seed);
 void txn__written_destroy(struct txn__written *written);
 
-/* Records a write of a key. The span that contains the key gets the timestamp, unless its own is
- * greater; else a span is added. */
+/* Records a write of a key of less than 64 KiB. The span that contains the key gets the timestamp,
+ * unless its own is greater; else a span is added. */
 void txn__written_put(struct txn__written *written, struct base_bytes key, uint64_t timestamp);
 void txn__written_drop(struct txn__written *written, struct txn__span *span);
 /* The last write of a key, or in [start, end) (empty end: no end). 0: none. */
