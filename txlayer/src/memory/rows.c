@@ -28,12 +28,12 @@ struct txn__version {
 };
 
 struct row {
-    RB_ENTRY(row) tree;
     TAILQ_ENTRY(row) use;
     struct txn__version *newest;
     size_t version_count, unapplied;
     struct row *alike; /* the next one in its bucket */
     uint64_t hash;
+    RB_ENTRY(row) tree; /* next to the key, which a search reads with it */
     uint32_t len;
     bool on_list;
     uint8_t key[];
@@ -89,10 +89,14 @@ static void buckets_make(struct txn__rows *rows, size_t count)
     free(old);
 }
 
-/* The row with the key, or NULL. */
-static struct row *find(const struct txn__rows *rows, struct base_bytes key)
+static uint64_t hash_of(const struct txn__rows *rows, struct base_bytes key)
 {
-    uint64_t hash = base_hash(key.data, key.len, rows->seed);
+    return base_hash(key.data, key.len, rows->seed);
+}
+
+/* The row with the key, or NULL. */
+static struct row *find(const struct txn__rows *rows, struct base_bytes key, uint64_t hash)
+{
     struct row *row = *bucket_of(rows, hash);
     while (row && (row->hash != hash || !base_bytes_eq(key_of(row), key)))
         row = row->alike;
@@ -147,11 +151,10 @@ void txn__rows_free(struct txn__rows *rows)
     free(rows);
 }
 
-static struct row *row_new(struct txn__rows *rows, struct base_bytes key)
+static struct row *row_new(struct txn__rows *rows, struct base_bytes key, uint64_t hash)
 {
     struct row *row = base_malloc(sizeof(*row) + key.len);
-    *row =
-        (struct row){ .len = (uint32_t)key.len, .hash = base_hash(key.data, key.len, rows->seed) };
+    *row = (struct row){ .len = (uint32_t)key.len, .hash = hash };
     if (key.len)
         memcpy(row->key, key.data, key.len);
     BASE_ASSERT(!RB_INSERT(row_tree, &rows->tree, row));
@@ -211,9 +214,10 @@ static void row_shorten(struct txn__rows *rows, struct row *row)
 struct txn__version *txn__rows_put(struct txn__rows *rows, struct base_bytes key,
                                    uint64_t timestamp, bool is_delete, struct base_bytes value)
 {
-    struct row *row = find(rows, key);
+    uint64_t hash = hash_of(rows, key);
+    struct row *row = find(rows, key, hash);
     if (!row)
-        row = row_new(rows, key);
+        row = row_new(rows, key, hash);
     BASE_ASSERT(!row->newest || row->newest->timestamp < timestamp);
     if (row->on_list) {
         TAILQ_REMOVE(&rows->uses, row, use);
@@ -284,7 +288,7 @@ static const struct txn__version *seen_at(const struct row *row, uint64_t timest
 bool txn__rows_get(struct txn__rows *rows, struct base_bytes key, uint64_t timestamp,
                    uint64_t since, struct txn__seen *seen)
 {
-    struct row *row = find(rows, key);
+    struct row *row = find(rows, key, hash_of(rows, key));
     if (!row || (row->newest->known_at < since && evict_row(rows, row)))
         return false;
     const struct txn__version *version = seen_at(row, timestamp, seen);
@@ -300,9 +304,10 @@ bool txn__rows_get(struct txn__rows *rows, struct base_bytes key, uint64_t times
 void txn__rows_fill(struct txn__rows *rows, struct base_bytes key, uint64_t timestamp,
                     const struct txn__seen *seen)
 {
-    if (timestamp < rows->evicted || seen->timestamp > timestamp || find(rows, key))
+    uint64_t hash = hash_of(rows, key);
+    if (timestamp < rows->evicted || seen->timestamp > timestamp || find(rows, key, hash))
         return;
-    struct row *row = row_new(rows, key);
+    struct row *row = row_new(rows, key, hash);
     struct txn__version *version =
         version_new(rows, row, seen->timestamp, !seen->found, seen->value);
     version->applied = true;
@@ -407,7 +412,7 @@ void txn__rows_check(const struct txn__rows *rows)
     {
         size_t versions = 0, unapplied = 0;
         BASE_ASSERT(row->newest && (!last || row_cmp(last, row) < 0));
-        BASE_ASSERT(find(rows, key_of(row)) == row);
+        BASE_ASSERT(find(rows, key_of(row), hash_of(rows, key_of(row))) == row);
         for (struct txn__version *version = row->newest; version; version = version->older) {
             BASE_ASSERT(!version->older || version->older->timestamp < version->timestamp);
             bytes += version_bytes(version);
