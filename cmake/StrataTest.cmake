@@ -60,7 +60,7 @@ function(strata_check name)
   string(TOUPPER ${layer} layer)
   add_test(NAME ${name} COMMAND ${A_COMMAND})
   set_tests_properties(${name} PROPERTIES LABELS "${label};${layer};${speed}" TIMEOUT ${timeout} SKIP_RETURN_CODE 77
-                       PROCESSORS ${slots} COST ${cost})
+                       PROCESSORS ${slots} COST ${cost} ENVIRONMENT_MODIFICATION STRATA_BALLAST=set:0)
 endfunction()
 
 # strata_test(NAME SOURCES … DEPS … [PRIVATE_OF dir…] [SLOW_CASES case…] [SEEDED case… [FEW_SEEDS n]] …):

@@ -32,10 +32,15 @@ enum {
     BLK_LIST_MAX = 1000,
     BLK_REPORT_MAX = 2000, /* replicas in one heartbeat */
     BLK_REPORT_SLOW = 64,  /* the same in a full report, until the master has time for it */
-    /* The last of so many parts of a disk's reserve takes no blocks at all: logs of masters and of
-     * txservers may lie on the same disk. */
-    BLK_RESERVE_PARTS = 4,
+    BLK_FLOOR_BYTES_MAX = 128 << 20,
 };
+
+/* The last part of a disk's reserve takes no blocks at all: logs of masters and of txservers may lie
+ * on the same disk. It must be less than the space that a running machine's ballast frees. */
+static inline uint64_t blk__reserve_floor(uint64_t reserve)
+{
+    return reserve / 4 < BLK_FLOOR_BYTES_MAX ? reserve / 4 : BLK_FLOOR_BYTES_MAX;
+}
 
 /* The length of each part of a coded block. */
 static inline uint64_t blk__part_bytes(uint64_t length, uint32_t data_parts)

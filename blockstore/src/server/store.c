@@ -212,7 +212,7 @@ struct base_status blk__store_check(const struct blk__store *store)
 struct base_status blk__store_fits(const struct blk__store *store, uint64_t bytes)
 {
     if (!store->full && store->space_available >= store->space_promised + bytes +
-                                                      store->space_reserve / BLK_RESERVE_PARTS)
+                                                      blk__reserve_floor(store->space_reserve))
         return BASE_STATUS_OK;
     return base_status_because(
         base_status_make(BASE_RESOURCE_EXHAUSTED, "the disk of %s is full", store->dir),

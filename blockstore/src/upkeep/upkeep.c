@@ -134,7 +134,7 @@ static void describe(struct blk__site *site, ch_time now)
     /* Repair does not fill a reserve. A new block may lie there when no other disk is left: it is
      * for what frees space, because other writes are refused by then (GetSpace). */
     c->room = c->usable && !c->full ? (c->bytes_free - heard->bytes_reserve) / BLK_COPIES_IN : 0;
-    c->usable &= c->bytes_free > heard->bytes_reserve / BLK_RESERVE_PARTS + 2 * BLK_MESSAGE_BYTES;
+    c->usable &= c->bytes_free > blk__reserve_floor(heard->bytes_reserve) + 2 * BLK_MESSAGE_BYTES;
 }
 
 struct blk__site *blk__upkeep_server(struct blk__upkeep *upkeep, const struct blk__server *server,

@@ -12,6 +12,7 @@
 #include "cluster.h"
 #include "access/fleet.h"
 #include "access/machine_settings.h"
+#include "clustermgr/ballast.h"
 #include "common/web_access.h"
 #include "old_cell.h"
 #include "up_jobs.h"
@@ -489,6 +490,8 @@ static CH_WAITS int up_run(struct up *up)
                                     "--machines, --masters, --state, --cpu and --memory are for a "
                                     "cluster on one host; see strata machine token")
                  : ch_dir_make(cli->env, cli->dir);
+    if (!base_failed(status) && !cli_init_alive(cli, NULL))
+        clu_ballast_spend(cli->env, cli->dir);
     if (!base_failed(status))
         status = cli_lock(cli, &lock);
     if (!base_failed(status))

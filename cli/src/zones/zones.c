@@ -13,6 +13,7 @@
 #include "base/units.h"
 #include "chassis/process.h"
 #include "chassis/zones.h"
+#include "clustermgr/ballast.h"
 #include "common/group.h"
 #include "relay.h"
 #include "shards.h"
@@ -434,6 +435,12 @@ static CH_WAITS bool zones_start(struct system *system, const struct cli_args *a
 
 static int zones_list(struct cli *cli, const struct cli_args *args) CH_WAITS;
 
+static CH_WAITS void ballast_spend(struct cli *cell, void *arg)
+{
+    if (!cli_init_alive(cell, NULL))
+        clu_ballast_spend(cell->env, cell->dir);
+}
+
 int cli_zones_up(struct cli *cli, const struct cli_args *args)
 {
     struct system system;
@@ -446,8 +453,10 @@ int cli_zones_up(struct cli *cli, const struct cli_args *args)
         status = base_status_make(BASE_FAILED_PRECONDITION,
                                   "%s holds a cluster already; zones need a directory of their own",
                                   cli->dir);
-    if (!base_failed(status))
+    if (!base_failed(status)) {
+        cli_each_cell(cli, ballast_spend, NULL);
         status = cli_lock(cli, &lock);
+    }
     if (!base_failed(status))
         status = system_plan(cli, &system, args);
     if (!base_failed(status))

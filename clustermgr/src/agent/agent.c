@@ -49,6 +49,10 @@ static const struct ch_config_key keys[] = {
         "size at which a task's log is rotated; one old file is kept"),
     KEY(history_bytes, "history-bytes", CH_CONFIG_SIZE, "64MiB",
         "disk space for six hours of this machine's metrics; 0: none"),
+    KEY(ballast_dir, "ballast-dir", CH_CONFIG_STRING, "",
+        "directory of the ballast; empty: no disk has one"),
+    KEY(ballast_bytes, "ballast-bytes", CH_CONFIG_SIZE, "1GiB",
+        "space held for a full disk, up to 12 % of each disk"),
 };
 
 /* ---- tasks ---- */
@@ -514,6 +518,7 @@ static CH_WAITS struct base_status agent_start(const struct ch_service_start *st
                                 "directories as absolute "
                                 "paths");
     }
+    clu__agent_ballast_spend(agent); /* before the port file is written */
     agent->master = ch_naming_masters(start->naming);
     agent->slack = 1;
     clu__agent_versions_serve(agent, start);
@@ -538,6 +543,7 @@ static CH_WAITS struct base_status agent_serve(void *self)
                    { "reports", reports_fiber },
                    { "credentials", clu__agent_credentials_fiber },
                    { "figures", clu__agent_figures_fiber },
+                   { "ballast", clu__agent_ballast_fiber },
                    { "logs", clu__agent_logs_fiber } };
     struct clu_agent *agent = self;
     struct clu_agent_task *task, *next;
@@ -548,6 +554,7 @@ static CH_WAITS struct base_status agent_serve(void *self)
     agent->endpoint = base_arena_strdup(&agent->host.arena, ch_server_address(agent->server));
     clu__agent_orphans_kill(agent);
     BASE_TRY(clu__agent_host_open(agent));
+    clu__agent_ballast_spend(agent);
     TAILQ_FOREACH_SAFE(task, &agent->tasks, entry, next)
     task_begin(agent, task);
     for (size_t i = 0; !base_failed(status) && i < sizeof(fibers) / sizeof(fibers[0]); i++)

@@ -32,10 +32,10 @@ enum {
 
 struct clu_agent_config {
     char *rack, *bin_dir;
-    char *disks, *ports;
+    char *disks, *ports, *ballast_dir;
     bool limits;
     int64_t cpu_millis;
-    uint64_t memory, disk, log_bytes, history_bytes;
+    uint64_t memory, disk, log_bytes, history_bytes, ballast_bytes;
 };
 
 /* One process of a task. A fiber waits for its end; when that has left, the task's own fiber frees
@@ -150,6 +150,11 @@ void clu__agent_versions_serve(struct clu_agent *agent, const struct ch_service_
 void clu__agent_version_accepted(struct clu_agent *agent);
 /* The path of the task's program: of the task's version if that is installed, else the agent's. */
 const char *clu__agent_program(struct clu_agent_task *task, struct base_arena *arena) CH_WAITS;
+
+/* ---- agent_ballast.c ---- */
+/* At a start: gives up the ballast of each full disk that the agent knows so far. */
+void clu__agent_ballast_spend(struct clu_agent *agent) CH_WAITS;
+void clu__agent_ballast_fiber(void *arg);
 
 /* ---- agent_host.c: what the machine gives its tasks ---- */
 struct base_status clu__agent_host_open(struct clu_agent *agent) CH_WAITS BASE_MUST_CHECK;

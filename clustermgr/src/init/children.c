@@ -1,5 +1,6 @@
 /* children.c: the command lines of a machine's clusteragent and clustermaster. */
 #include <inttypes.h>
+#include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
@@ -82,6 +83,21 @@ static size_t pages_flags(const struct clu_init *init, const char *host, const c
     return n;
 }
 
+/* A host may have many local clusters, so theirs is smaller. Tests set STRATA_BALLAST. */
+static size_t ballast_flags(const struct clu_init *init, const char **argv)
+{
+    const char *bytes = getenv("STRATA_BALLAST");
+    size_t n = 0;
+
+    if (init->cluster.emulator)
+        return n;
+    argv[n++] = base_arena_printf(init->dir.arena, "--ballast-dir=%s", init->dir.path);
+    if (bytes || !clu_dir_is_multi_host(&init->dir))
+        argv[n++] =
+            base_arena_printf(init->dir.arena, "--ballast-bytes=%s", bytes ? bytes : "512MiB");
+    return n;
+}
+
 const char **clu__init_agent_argv(const struct clu_init *init)
 {
     const struct clu_cluster_machine *machine = clu_cluster_machine(&init->cluster, init->machine);
@@ -100,6 +116,7 @@ const char **clu__init_agent_argv(const struct clu_init *init)
         argv[n++] = base_arena_printf(init->dir.arena, "--config=%s", settings);
     if (init->cluster.emulator)
         argv[n++] = "--history-bytes=4MiB";
+    n += ballast_flags(init, argv + n);
     n += pages_flags(init, machine->address, argv + n);
     argv[n++] = base_arena_printf(init->dir.arena, "--zone=%s", machine->zone);
     argv[n++] = base_arena_printf(init->dir.arena, "--cell=%s", init->cluster.cell);

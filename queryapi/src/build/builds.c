@@ -35,13 +35,14 @@ static struct txn_key key_of(const char *database)
     return (struct txn_key){ base_bytes_str(group), base_bytes_str(database) };
 }
 
+/* Full disks take the row, because the work may be a removal. They refuse a new definition. */
 struct base_status qry_builds_add(struct qry_request *request)
 {
     struct ch_env *env = request->server->env;
     BASE_TRY(qry_database_admit(request)); /* a query can make an index, too */
     struct txn_write write = { .key = key_of(request->database),
                                .value = qry_commit_id(env, request->arena) };
-    struct txn_commit commit = { .writes = &write, .write_count = 1 };
+    struct txn_commit commit = { .writes = &write, .write_count = 1, .frees = true };
     return base_status_wrap(qry_write(request->server, home, commit, request->deadline),
                             "note the index build");
 }
@@ -149,20 +150,23 @@ static bool is_swept(const struct build *b, uint64_t id)
     return false;
 }
 
-/* Chooses what to do next: builds first, then removals. NULL: nothing. */
+/* Chooses what to do next: builds first, then removals, unless a build lacks the space that a
+ * removal may free. NULL: nothing. */
 static const struct qry_index *choose(const struct build *b)
 {
-    const struct qry_index *chosen = NULL;
+    const struct qry_index *build = NULL, *removal = NULL, *users = b->definitions->users;
     for (size_t i = 0; i < b->definitions->count; i++) {
         const struct qry_index *index = &b->definitions->indexes[i];
-        if (index->state == QRY_INDEX_BUILDING)
-            return index;
+        if (index->state == QRY_INDEX_BUILDING && !build)
+            build = index;
         if (index->state == QRY_INDEX_DELETING ||
             (index->state == QRY_INDEX_FAILED && !is_swept(b, index->id)))
-            chosen = index;
+            removal = index;
     }
-    const struct qry_index *users = b->definitions->users;
-    return users && users->state == QRY_INDEX_BUILDING ? users : chosen;
+    if (!build && users && users->state == QRY_INDEX_BUILDING)
+        build = users;
+    return !build || (removal && b->progress.obstacle.reason == BASE_REASON_NO_SPACE) ? removal
+                                                                                      : build;
 }
 
 static CH_WAITS struct base_status build_one(struct build *b, struct qry_index index)

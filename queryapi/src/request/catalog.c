@@ -207,7 +207,7 @@ static struct base_status check_loadable(const struct txn_write *write)
 /* Makes the definitions' next version: `writes` has room for the version row after its `count`. */
 static CH_WAITS struct base_status store(struct qry_request *request,
                                          const struct qry_definitions *definitions,
-                                         struct txn_write *writes, size_t count)
+                                         struct txn_write *writes, size_t count, bool frees)
 {
     struct txn_key version = qry_version_key();
     for (size_t i = 0; i < count; i++)
@@ -218,6 +218,7 @@ static CH_WAITS struct base_status store(struct qry_request *request,
                                  .read_key_count = 1,
                                  .writes = writes,
                                  .write_count = count + 1,
+                                 .frees = frees,
                                  .generation = request->generation };
     return qry_write(request->server, request->database, commit, request->deadline);
 }
@@ -234,7 +235,9 @@ struct base_status qry_definitions_store(struct qry_request *request,
             .value = ch_proto_bytes(arena, &qry_index_to_proto(&indexes[i], arena)->base),
             .is_delete = indexes[i].state == QRY_INDEX_GONE,
         };
-    return store(request, definitions, writes, count);
+    bool frees =
+        count == 1 && (indexes->state == QRY_INDEX_DELETING || indexes->state == QRY_INDEX_GONE);
+    return store(request, definitions, writes, count, frees);
 }
 
 struct base_status qry_settings_store(struct qry_request *request,
@@ -243,7 +246,7 @@ struct base_status qry_settings_store(struct qry_request *request,
 {
     struct txn_write writes[2] = { { .key = { .key = base_bytes_str(settings_row) },
                                      .value = ch_proto_bytes(request->arena, &settings->base) } };
-    return store(request, definitions, writes, 1);
+    return store(request, definitions, writes, 1, false);
 }
 
 struct base_status qry_definitions_rewrite(struct qry_request *request, struct txn_commit *commit)

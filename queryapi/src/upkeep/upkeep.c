@@ -60,7 +60,9 @@ static CH_WAITS struct base_status list(struct qry_request *request, const struc
         .key = key_of(request->arena, work->listed, base_bytes_str(request->database)),
         .value = BASE_BYTES_LIT("1"),
     };
-    struct txn_commit commit = { .writes = &write, .write_count = 1 };
+    struct txn_commit commit = { .writes = &write,
+                                 .write_count = 1,
+                                 .frees = work == &works[COLLECTION] };
     return qry_write(request->server, home, commit, request->deadline);
 }
 
@@ -228,7 +230,7 @@ static CH_WAITS struct base_status end_round(struct qry_round *round, const stru
     struct qry_server *server = round->request.server;
     struct base_buf state = { 0 };
     struct txn_write writes[ROWS];
-    struct txn_commit commit = { .writes = writes };
+    struct txn_commit commit = { .writes = writes, .frees = true }; /* most rounds delete */
     base_buf_put_be64(&state, began);
     base_buf_put_bytes(&state, base_buf_bytes(&round->state));
     struct base_bytes values[ROWS] = { 0 }; /* empty: the row goes */

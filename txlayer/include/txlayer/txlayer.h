@@ -202,6 +202,7 @@ struct txn_commit {
     bool id_was_used; /* perhaps, by a commit of other groups: so all shards must look for it */
     bool *repeated;   /* NULL, or set to whether the id was known, perhaps from another call */
     const struct txn_locker *locker; /* NULL, or one that is done with this commit */
+    bool frees; /* its few small writes lead to deletes, so nearly full disks take it */
     /* With generations: */
     const uint64_t *generation; /* NULL, or the current one's id; else the commit is NOT_FOUND */
     struct txn_guess *guess;    /* NULL: the read keys were read */

@@ -180,6 +180,7 @@ static CH_WAITS struct base_status replace(struct state *s,
     struct txn__mapped mapped = txn__commit_map(&s->arena, commit, s->current, next.id, count + 1);
     mapped.commit.read_timestamp = s->read_at;
     mapped.commit.idempotency_id = new_id(s);
+    mapped.commit.frees = true; /* the rows of the generation that ends */
     mapped.reads[mapped.commit.read_key_count++] = (struct txn_key){ .key = STAGED_KEY };
     mapped.writes[mapped.commit.write_count++] = txn__generation_write(&s->arena, next);
     for (size_t i = 0; i < count; i++)

@@ -149,7 +149,9 @@ static void prepare(struct txn__lead *lead, struct txn__flight *flight, struct t
 {
     Strata__Txlayer__V1__Prepared prepared = STRATA__TXLAYER__V1__PREPARED__INIT;
     txn__step step = STRATA__TXLAYER__V1__STEP__INIT;
-    prepared.op = (request_t *)op->request;
+    request_t logged = *op->request;
+    logged.frees = false; /* it is no part of the log's format */
+    prepared.op = &logged;
     prepared.timestamp = op->claim->timestamp = op->timestamp;
     step.step_case = TXN__STEP(PREPARED);
     step.prepared = &prepared;
@@ -204,8 +206,8 @@ static bool adds(const struct txn__logged *txn)
 /* Deletes too, when the data table has come to a stop, and memory is full of what it lacks. */
 static bool has_no_space(const struct txn__lead *lead, const struct txn__op *op)
 {
-    return base_failed(lead->full) &&
-           (adds(&op->txn) || txn__rows_unapplied(lead->rows) >= TXN__UNAPPLIED_BYTES_MAX);
+    return base_failed(lead->full) && ((adds(&op->txn) && !op->request->frees) ||
+                                       txn__rows_unapplied(lead->rows) >= TXN__UNAPPLIED_BYTES_MAX);
 }
 
 static CH_WAITS void judge(struct txn__lead *lead, struct txn__flight *flight, struct txn__op *op,
