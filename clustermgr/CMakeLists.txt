@@ -9,7 +9,7 @@ strata_part(figures PUBLIC_DEPS chassis proto_strata_clustermgr proto_strata_cha
 strata_part(master INCLUDE src PUBLIC_DEPS consensus clustermgr_roster clustermgr_job)
 strata_part(agent INCLUDE src PUBLIC_DEPS chassis clustermgr_job clustermgr_roster clustermgr_versions clustermgr_host clustermgr_ballast clustermgr_figures proto_strata_chassis proto_health)
 strata_part(local PUBLIC_DEPS chassis DEPS clustermgr_roster clustermgr_host PkgConfig::JANSSON)
-strata_part(init PUBLIC_DEPS clustermgr_local DEPS clustermgr_host clustermgr_versions)
+strata_part(init PUBLIC_DEPS clustermgr_local DEPS clustermgr_ballast clustermgr_host clustermgr_versions)
 strata_whole(clustermgr_core clustermgr_master clustermgr_agent)
 strata_daemon(clustermaster SOURCES src/master/main_clustermaster.c DEPS clustermgr_master)
 strata_daemon(clusteragent SOURCES src/agent/main_clusteragent.c DEPS clustermgr_agent)

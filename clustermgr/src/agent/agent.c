@@ -518,7 +518,6 @@ static CH_WAITS struct base_status agent_start(const struct ch_service_start *st
                                 "directories as absolute "
                                 "paths");
     }
-    clu__agent_ballast_spend(agent); /* before the port file is written */
     agent->master = ch_naming_masters(start->naming);
     agent->slack = 1;
     clu__agent_versions_serve(agent, start);

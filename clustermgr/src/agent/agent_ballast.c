@@ -22,14 +22,14 @@ static size_t folder_count(const struct clu_agent *agent)
 {
     size_t disks = 0;
 
-    while (agent->host.disks && agent->host.disks[disks])
+    while (agent->host.disks[disks])
         disks++;
     return *agent->config->ballast_dir ? 1 + disks : 0;
 }
 
 void clu__agent_ballast_spend(struct clu_agent *agent)
 {
-    for (size_t i = 0; i < folder_count(agent); i++) {
+    for (size_t i = 1; i < folder_count(agent); i++) {
         char *folder = folder_of(agent, i);
 
         clu_ballast_spend(agent->env, folder);

@@ -19,6 +19,7 @@
 #include "chassis/log.h"
 #include "chassis/process.h"
 #include "chassis/tick.h"
+#include "clustermgr/ballast.h"
 #include "clustermgr/host.h"
 
 enum {
@@ -69,6 +70,7 @@ static CH_WAITS struct base_status child_start(struct child *child)
     if (!clu_cluster_machine(&init->cluster, init->machine))
         return base_status_make(BASE_NOT_FOUND, "the cluster no longer has machine %s",
                                 init->machine);
+    clu_ballast_spend(init->dir.env, init->dir.path);
     if (init->cluster.emulator) /* Tasks inherit it, so no time-out runs while one is paused. */
         environment[2] =
             base_arena_printf(arena, "STRATA_SHARED_CLOCK=%s", clu_dir_path(&init->dir, "clock"));

@@ -62,7 +62,7 @@ eventually() {
 # prepare NAME: an entity, an index and a database to delete.
 prepare() {
   eventually "$strata" put "Thing/$1" '{"a": 1, "b": 2}'
-  shows '' put "Thing/$1" '{"a": 1, "b": 2}' --database "db-$1"
+  eventually "$strata" put "Thing/$1" '{"a": 1, "b": 2}' --database "db-$1"
   printf 'indexes:\n- kind: Thing\n  properties:\n  - name: a\n  - name: b\n' >"$dir/index.yaml"
   shows '' index load "$dir/index.yaml"
   eventually has_ballast
@@ -112,6 +112,7 @@ prepare killed
 fill
 soon 'ballast.*is spent' status
 fill
+shows stays get Thing/kept
 "$strata" down --kill >/dev/null || fail "strata down --kill"
 fill
 start

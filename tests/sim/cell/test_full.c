@@ -2,6 +2,8 @@
  * google.bigtable.v2 are told so at once and in words, delete, and write again. Nobody else does
  * anything. */
 #include "cell.h"
+#include "chassis/proto.h"
+#include "google/bigtable/admin/v2/bigtable_table_admin.strata.h"
 #include "google/bigtable/v2/bigtable.strata.h"
 #include "test.h"
 
@@ -17,14 +19,20 @@ static void limit_disks(void)
                               ch_sim_disk_used(cell.programs[i]->node) + RESERVE + ROOM);
 }
 
+static const char *letters(struct base_arena *arena)
+{
+    char *text = base_arena_alloc(arena, VALUE_BYTES + 1);
+    for (size_t i = 0; i < VALUE_BYTES; i++)
+        text[i] = (char)('a' + cell_below(26)); /* does not compress well */
+    text[VALUE_BYTES] = 0;
+    return text;
+}
+
 static CH_WAITS enum ds_outcome write_one(struct ds_api *api, int64_t number, bool delete)
 {
     struct base_arena arena = { 0 };
     const char *name = base_arena_printf(&arena, "n%" PRId64, number);
-    char *text = base_arena_alloc(&arena, VALUE_BYTES + 1);
-    for (size_t i = 0; i < VALUE_BYTES; i++)
-        text[i] = (char)('a' + cell_below(26)); /* does not compress well */
-    text[VALUE_BYTES] = 0;
+    const char *text = letters(&arena);
     ds_entity *entity = ds_entity_new(&arena, "Filling", name);
     ds_set_text(&arena, entity, "text", text);
     ds_mutation *mutation =
@@ -96,6 +104,16 @@ static CH_WAITS int64_t fill_for_good(struct ds_api *api, int64_t count)
     return count + 1;
 }
 
+static CH_WAITS void wait_for_room(struct ds_api *api)
+{
+    ch_time begun = ch_now(cell_env());
+    while (write_one(api, 0, false) != DS_DONE) {
+        MUST(ch_now(cell_env()) - begun < 400 * CH_S, "no room after 400 s: %s", api->said);
+        cell_rest(CH_S, 2 * CH_S);
+    }
+    fprintf(stderr, "room %.0f s after the deletes\n", (double)(ch_now(cell_env()) - begun) / 1e9);
+}
+
 static void run(void *arg)
 {
     CH_FIBER_ENTRY();
@@ -124,18 +142,96 @@ static void run(void *arg)
     count = fill_for_good(&api, count);
     for (int64_t i = 0; i < count; i++)
         MUST(write_one(&api, i, true) == DS_DONE, "delete %" PRId64 ": %s", i, api.said);
-    begun = ch_now(cell_env());
-    while (write_one(&api, 0, false) != DS_DONE) {
-        MUST(ch_now(cell_env()) - begun < 400 * CH_S, "no room after 400 s: %s", api.said);
-        cell_rest(CH_S, 2 * CH_S);
-    }
-    fprintf(stderr, "%" PRId64 " entities; room %.0f s after they were deleted\n", count,
-            (double)(ch_now(cell_env()) - begun) / 1e9);
+    wait_for_room(&api);
     ds_close(&api);
     cell_down();
 }
 
-Test(sim_cell, full_disks_are_told_of_and_freed_by_deletes, .timeout = 600)
+/* Other files take all free space of the blockservers, and a part of their reserve. */
+static CH_WAITS void fill_with_other_files(struct ds_api *api)
+{
+    cell_rest(SETTLED_S * CH_S, SETTLED_S * CH_S + 1);
+    for (size_t i = 0; i < cell.program_count; i++)
+        if (strstr(cell.programs[i]->name, "blockserver"))
+            ch_sim_disk_limit(cell.programs[i]->node,
+                              ch_sim_disk_used(cell.programs[i]->node) + RESERVE - ROOM / 2);
+    for (int tries = 0; write_one(api, 0, false) == DS_DONE; tries++) {
+        MUST(tries < 10, "new data is not refused");
+        cell_rest(CH_S, 2 * CH_S);
+    }
+    expect_refusal(api, "the client of datastore");
+}
+
+static void run_database(void *arg)
+{
+    CH_FIBER_ENTRY();
+    struct ds_api api;
+    struct base_arena arena = { 0 };
+    cell_up();
+    ds_open(&api, cell_env(), 0);
+    api.database = CELL_DELETED_DATABASE;
+    write_small(&api);
+    limit_disks();
+    fill_for_good(&api, 0);
+    MUST(ds_delete_database(&api, &arena) == DS_DONE, "%s", api.said);
+    MUST(write_one(&api, 0, false) == DS_FAILED, "there is room before the rows are gone");
+    wait_for_room(&api);
+    base_arena_free(&arena);
+    ds_close(&api);
+    cell_down();
+}
+
+#define TABLE_ADMIN(NAME)                                        \
+    (&google__bigtable__admin__v2__bigtable_table_admin__service \
+          .methods[GOOGLE__BIGTABLE__ADMIN__V2__BIGTABLE_TABLE_ADMIN__##NAME])
+#define MUTATE_ROW \
+    (&google__bigtable__v2__bigtable__service.methods[GOOGLE__BIGTABLE__V2__BIGTABLE__MUTATE_ROW])
+
+static CH_WAITS void must_call(struct ds_api *api, const struct ch_method *method, const char *json)
+{
+    struct base_arena arena = { 0 };
+    ProtobufCMessage *request;
+    void *reply;
+    bool unknown;
+    struct base_status status =
+        ch_proto_from_json(method->request, base_bytes_str(json), &arena, &request);
+    MUST(!base_failed(status), "%s", base_status_text(&status));
+    MUST(bt_call(api, method, request, &arena, &reply, &unknown), "%s: %s", method->name,
+         api->said);
+    base_arena_free(&arena);
+}
+
+static void run_table(void *arg)
+{
+    CH_FIBER_ENTRY();
+    struct ds_api api;
+    struct base_arena arena = { 0 };
+    cell_up();
+    ds_open(&api, cell_env(), 0);
+    must_call(&api, TABLE_ADMIN(CREATE_TABLE),
+              "{\"parent\":\"projects/p/instances/i\",\"tableId\":\"rows\","
+              "\"table\":{\"columnFamilies\":{\"f\":{}}}}");
+    for (uint64_t i = 0; i < 2 * ROOM / VALUE_BYTES; i++) /* letters are base64 */
+        must_call(&api, MUTATE_ROW,
+                  base_arena_printf(&arena,
+                                    "{\"tableName\":\"" BT_TABLE "\",\"rowKey\":\"%04" PRIu64
+                                    "\",\"mutations\":"
+                                    "[{\"setCell\":{\"familyName\":\"f\",\"value\":\"%s\"}}]}",
+                                    i, letters(&arena)));
+    fill_with_other_files(&api);
+    must_call(&api, MUTATE_ROW,
+              "{\"tableName\":\"" BT_TABLE "\",\"rowKey\":\"0000\","
+              "\"mutations\":[{\"deleteFromRow\":{}}]}");
+    must_call(&api, TABLE_ADMIN(DROP_ROW_RANGE),
+              "{\"name\":\"" BT_TABLE "\",\"rowKeyPrefix\":\"0001\"}");
+    must_call(&api, TABLE_ADMIN(DELETE_TABLE), "{\"name\":\"" BT_TABLE "\"}");
+    wait_for_room(&api);
+    base_arena_free(&arena);
+    ds_close(&api);
+    cell_down();
+}
+
+static void simulate(ch_fiber_fn *story)
 {
     /* Memtables and logs have their real sizes: small ones would be flushed by chance. */
     static const char *const limits[] = { "--space-reserve-bytes=16MiB",
@@ -149,6 +245,21 @@ Test(sim_cell, full_disks_are_told_of_and_freed_by_deletes, .timeout = 600)
                                           NULL };
     static const struct cell_options honest = { .limits = limits };
     cell_begin(ch_sim_seed(1), &honest);
-    ch_sim_do(cell.sim, run, NULL, RUN_S * CH_S);
+    ch_sim_do(cell.sim, story, NULL, RUN_S * CH_S);
     cell_end();
+}
+
+Test(sim_cell, full_disks_are_told_of_and_freed_by_deletes, .timeout = 600)
+{
+    simulate(run);
+}
+
+Test(sim_cell, full_disks_are_freed_by_deleting_a_database, .timeout = 600)
+{
+    simulate(run_database);
+}
+
+Test(sim_cell, full_disks_are_freed_by_deleting_a_table, .timeout = 600)
+{
+    simulate(run_table);
 }
