@@ -168,6 +168,14 @@ static CH_WAITS void take_ahead(struct tab_log *log)
     segment_unref(old);
 }
 
+static CH_WAITS void end_full_segment(struct tab_log *log)
+{
+    if (log->segment->tail >= log->options.segment_bytes && log->ahead && !log->repairing &&
+        !log->ended)
+        take_ahead(log);
+    make_ahead(log);
+}
+
 /* ---- finishing ---- */
 
 static void batch_unref(struct batch *batch)
@@ -381,10 +389,7 @@ static void appender(void *arg)
     while (!log->ended) {
         if (has_work(log)) {
             append_next(log);
-            if (log->segment->tail >= log->options.segment_bytes && log->ahead && !log->repairing &&
-                !log->ended)
-                take_ahead(log);
-            make_ahead(log);
+            end_full_segment(log);
             continue;
         }
         if (log->closing && !log->queue && !log->repairing)
@@ -465,6 +470,8 @@ uint64_t tab_log_segment(const struct tab_log *log)
 void tab_log_limit(struct tab_log *log, uint64_t segment_bytes)
 {
     log->options.segment_bytes = segment_bytes;
+    if (!log->closing)
+        end_full_segment(log);
 }
 
 void tab_log_trim(struct tab_log *log, uint64_t segment)

@@ -52,8 +52,9 @@ struct base_status tab_log_queue(struct tab_log *log, struct tab_op *op) BASE_MU
  * not wait. */
 void tab_log_note_flushed(struct tab_log *log, uint64_t tablet, uint64_t seq);
 uint64_t tab_log_segment(const struct tab_log *log); /* the one being written */
-/* From now on a segment ends at about this size. */
-void tab_log_limit(struct tab_log *log, uint64_t segment_bytes);
+/* From now on a segment ends at about this size. Repeated calls end a larger one even if nobody
+ * writes, so that it can be deleted. */
+void tab_log_limit(struct tab_log *log, uint64_t segment_bytes) CH_WAITS;
 /* Deletes the segments before `segment`, which no memtable needs any more. */
 void tab_log_trim(struct tab_log *log, uint64_t segment) CH_WAITS;
 void tab_log_path(char *out, size_t size, const char *directory, uint64_t segment);

@@ -293,7 +293,7 @@ static void reclaim_quotas(struct tab_server *server)
 }
 
 /* A segment is deleted as a whole. So on a small disk it must not be large. */
-static void limit_log(struct tab_server *server)
+static CH_WAITS void limit_log(struct tab_server *server)
 {
     uint64_t part = server->store.space.bytes_free / LOG_PARTS,
              most = server->config->log_segment_bytes;

@@ -201,6 +201,15 @@ static CH_WAITS void must_call(struct ds_api *api, const struct ch_method *metho
     base_arena_free(&arena);
 }
 
+static uint64_t blocks_bytes(void)
+{
+    uint64_t sum = 0;
+    for (size_t i = 0; i < cell.program_count; i++)
+        if (strstr(cell.programs[i]->name, "blockserver"))
+            sum += ch_sim_disk_used(cell.programs[i]->node);
+    return sum;
+}
+
 static void run_table(void *arg)
 {
     CH_FIBER_ENTRY();
@@ -211,6 +220,7 @@ static void run_table(void *arg)
     must_call(&api, TABLE_ADMIN(CREATE_TABLE),
               "{\"parent\":\"projects/p/instances/i\",\"tableId\":\"rows\","
               "\"table\":{\"columnFamilies\":{\"f\":{}}}}");
+    uint64_t empty = blocks_bytes();
     for (uint64_t i = 0; i < 2 * ROOM / VALUE_BYTES; i++) /* letters are base64 */
         must_call(&api, MUTATE_ROW,
                   base_arena_printf(&arena,
@@ -226,6 +236,10 @@ static void run_table(void *arg)
               "{\"name\":\"" BT_TABLE "\",\"rowKeyPrefix\":\"0001\"}");
     must_call(&api, TABLE_ADMIN(DELETE_TABLE), "{\"name\":\"" BT_TABLE "\"}");
     wait_for_room(&api);
+    for (int waited_s = 0; blocks_bytes() > empty + ROOM; waited_s++) {
+        MUST(waited_s < 400, "the table's %" PRIu64 " bytes stay", blocks_bytes() - empty);
+        cell_rest(CH_S, CH_S + 1);
+    }
     base_arena_free(&arena);
     ds_close(&api);
     cell_down();
