@@ -35,8 +35,8 @@ enum {
     BLK_FLOOR_BYTES_MAX = 128 << 20,
 };
 
-/* The last part of a disk's reserve takes no blocks at all: logs of masters and of txservers may lie
- * on the same disk. It must be less than the space that a running machine's ballast frees. */
+/* The last part of a disk's reserve takes no blocks at all: logs of masters and of txservers may
+ * lie on the same disk. It must be less than the space that a running machine's ballast frees. */
 static inline uint64_t blk__reserve_floor(uint64_t reserve)
 {
     return reserve / 4 < BLK_FLOOR_BYTES_MAX ? reserve / 4 : BLK_FLOOR_BYTES_MAX;

@@ -32,8 +32,8 @@ struct clu_ballast_plan clu_ballast_plan(const struct clu_ballast_disk *disk, ui
 /* The size that the ballast is to have before a start. Pure. */
 uint64_t clu_ballast_plan_start(const struct clu_ballast_disk *disk);
 
-/* Looks at the disk of `folder`, and carries out the plan. *available is kept from look to look, and
- * begins as UINT64_MAX. NOT_FOUND: the folder is missing. */
+/* Looks at the disk of `folder`, and carries out the plan. *available is kept from look to look,
+ * and begins as UINT64_MAX. NOT_FOUND: the folder is missing. */
 struct base_status clu_ballast_adjust(struct ch_env *env, const char *folder, uint64_t bytes_max,
                                       uint64_t *available,
                                       uint64_t *lacks) CH_WAITS BASE_MUST_CHECK;

@@ -152,7 +152,8 @@ void clu__agent_version_accepted(struct clu_agent *agent);
 const char *clu__agent_program(struct clu_agent_task *task, struct base_arena *arena) CH_WAITS;
 
 /* ---- agent_ballast.c ---- */
-/* At a start: gives up the ballast of each of the --disks that is full. The init does so for DIR. */
+/* At a start: gives up the ballast of each of the --disks that is full. The init does so for
+ * DIR. */
 void clu__agent_ballast_spend(struct clu_agent *agent) CH_WAITS;
 void clu__agent_ballast_fiber(void *arg);
 

@@ -12,7 +12,8 @@
 #include "chassis/offload.h"
 
 /* Each amount is a share of the disk, up to a number of MiB. A disk counts as full a little before
- * blockservers stop writing to it. A start needs more, to recover logs. RESERVE is the blockservers' default. */
+ * blockservers stop writing to it. A start needs more, to recover logs. RESERVE is the
+ * blockservers' default. */
 enum {
     MIB = 1 << 20,
     BALLAST_PERCENT = 12,

@@ -150,8 +150,8 @@ static bool is_swept(const struct build *b, uint64_t id)
     return false;
 }
 
-/* Chooses what to do next: builds first, then removals, unless a build lacks the space that a
- * removal may free. NULL: nothing. */
+/* Chooses what to do next: builds first, then removals. After a failure they take turns, because a
+ * build may lack the space that a removal frees. NULL: nothing. */
 static const struct qry_index *choose(const struct build *b)
 {
     const struct qry_index *build = NULL, *removal = NULL, *users = b->definitions->users;
@@ -165,8 +165,7 @@ static const struct qry_index *choose(const struct build *b)
     }
     if (!build && users && users->state == QRY_INDEX_BUILDING)
         build = users;
-    return !build || (removal && b->progress.obstacle.reason == BASE_REASON_NO_SPACE) ? removal
-                                                                                      : build;
+    return !build || (removal && b->progress.failures % 2) ? removal : build;
 }
 
 static CH_WAITS struct base_status build_one(struct build *b, struct qry_index index)

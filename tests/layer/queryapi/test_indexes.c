@@ -211,6 +211,23 @@ BED_TEST(builds_tell_their_obstacles)
     cr_assert(!build_later(t));
 }
 
+/* On full disks, a build may need the space of the index that is deleted. */
+BED_TEST(a_removal_does_not_wait_for_a_failing_build)
+{
+    static const char index[] =
+        "{'index':{'kind':'A','ancestor':'NONE','properties':["
+        "{'name':'a','direction':'%s'},{'name':'b','direction':'ASCENDING'}]}}";
+    bed_call(t, COMMIT, WRITE("insert"), with_arrays(t, 2));
+    bed_call(t, ADMIN_CREATE_INDEX, index, "ASCENDING");
+    cr_assert(!build_later(t));
+    cr_assert_eq(count_entries(t), 4u);
+    OK(ch_fault_set(t->server->env, "queryapi.build", "fail"));
+    bed_call(t, ADMIN_CREATE_INDEX, index, "DESCENDING");
+    bed_call(t, DELETE_INDEX, "{'id':'1'}");
+    cr_assert(build_later(t));
+    cr_assert_eq(count_entries(t), 0u);
+}
+
 /* The memory of a page grows with its entries, not with their square. */
 BED_TEST(build_of_entities_with_many_entries)
 {

@@ -1,5 +1,5 @@
-/* test_ballast.c: a ballast is given up when the disk is full, but never all of it to a program that
- * keeps writing. It is taken only where that cannot cause a refusal of new data. */
+/* test_ballast.c: a ballast is given up when the disk is full, but never all of it to a program
+ * that keeps writing. It is taken only where that cannot cause a refusal of new data. */
 #include "clustermgr/ballast.h"
 #include "test.h"
 
