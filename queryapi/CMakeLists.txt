@@ -7,6 +7,7 @@ strata_part(index PUBLIC_DEPS queryapi_entity proto_strata_queryapi DEPS PkgConf
 target_include_directories(queryapi_index PUBLIC ${CMAKE_SOURCE_DIR}/txlayer/include)
 strata_part(query PUBLIC_DEPS queryapi_index)
 strata_part(request PUBLIC_DEPS queryapi_index)
+strata_part(checker PUBLIC_DEPS queryapi_request)
 strata_part(build PUBLIC_DEPS queryapi_request)
 strata_part(upkeep PUBLIC_DEPS queryapi_build)
 strata_part(ledger PUBLIC_DEPS queryapi_request DEPS proto_strata_clustermgr m)

@@ -7,6 +7,7 @@ strata_part(client PUBLIC_DEPS chassis proto_bigtable_v2 proto_bigtable_admin_v2
 strata_part(scalar PUBLIC_DEPS base DEPS PkgConfig::RE2 PkgConfig::JANSSON m)
 strata_part(sql PUBLIC_DEPS tablet_scalar tablet_client)
 strata_part(metadata PUBLIC_DEPS tablet_client)
+strata_part(checker PUBLIC_DEPS tablet_metadata)
 strata_part(placing PUBLIC_DEPS tablet_metadata)
 strata_part(log PUBLIC_DEPS chassis)
 target_include_directories(tablet_log PUBLIC ${CMAKE_SOURCE_DIR}/blockstore/include)

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "chassis/version.h"
+#include "check/check.h"
 #include "new_service.h"
 
 extern const struct cli_command cli_up_commands[], cli_down_commands[], cli_emulator_commands[],
@@ -84,8 +85,9 @@ const struct cli_section cli_commands[] = {
                     cli_copy_commands, cli_database_commands, cli_sample_commands, cli_sql_commands,
                     cli_table_commands, cli_backup_commands, cli_schedule_commands,
                     cli_export_bucket_commands) },
-    { "Health and performance", LISTS(cli_status_commands, cli_console_commands, cli_task_commands,
-                                      cli_log_commands, cli_trace_commands, cli_metric_commands) },
+    { "Health and performance",
+      LISTS(cli_status_commands, cli_console_commands, cli_task_commands, cli_log_commands,
+            cli_trace_commands, cli_metric_commands, cli_check_commands) },
     { "Projects", LISTS(cli_bill_commands, cli_quota_commands, cli_credentials_commands) },
     { "Changing a cluster",
       LISTS(cli_machine_commands, cli_join_commands, cli_master_commands, cli_job_commands,

@@ -3,31 +3,34 @@
  * Invariants
  * 1. All findings are of one snapshot, and of the index definitions in that snapshot. So writes,
  *    builds and replacements that run meanwhile cause none.
- * 2. A repair is a transaction that reads the entity, the row and the definitions again. It writes
- *    only index rows, and only those that are still wrong.
- * 3. Memory holds one page of rows and their entities, whatever the size of the database. */
+ * 2. A repair is a transaction that reads the entity and the definitions again, and gives an index
+ *    row the state that they demand then. It never writes an entity.
+ * 3. Memory holds a page of rows, a batch of findings and a fixed number of checksums.
+ *
+ * No id needs a repair, because the ids of entities are random. The id of a lost index definition is
+ * given again, so that index's rows count as stray. */
 #ifndef QUERYAPI_CHECKER_H
 #define QUERYAPI_CHECKER_H
 
 #include "txlayer/txlayer.h"
 
 enum qry_flaw {
-    QRY_FLAW_ENTITY,      /* an entity does not decode; no repair changes it or its index rows */
-    QRY_FLAW_DEFINITIONS, /* the index definitions do not decode, so nothing else is checked */
-    QRY_FLAW_MISSING,     /* an entity lacks an index row */
-    QRY_FLAW_WRONG,       /* an index row has another value than its entity gives it */
-    QRY_FLAW_STRAY,       /* an index row has no matching entity */
+    QRY_FLAW_ENTITY,  /* an entity does not decode; no repair changes it or its index rows */
+    QRY_FLAW_MISSING, /* an entity lacks an index row */
+    QRY_FLAW_WRONG,   /* an index row has another value than its entity gives it */
+    QRY_FLAW_STRAY,   /* an index row has no matching entity */
     QRY_FLAWS
 };
 struct qry_finding {
     enum qry_flaw flaw;
-    struct base_bytes row;  /* its key in the txlayer */
-    struct base_bytes text; /* qry_row_describe of that key; it has users' bytes, unescaped */
-    bool repaired;          /* the row is right now */
+    struct base_bytes row; /* its key in the txlayer */
+    const char *text;      /* qry_row_describe of that key */
+    bool repaired;         /* the row is right now */
 };
 struct qry_check_totals {
     uint64_t timestamp; /* of the snapshot */
     uint64_t entities, index_rows;
+    uint64_t rows_read; /* a database with findings is read up to three times */
     uint64_t found[QRY_FLAWS], repaired;
     uint64_t left;  /* found and not repaired */
     bool restoring; /* a restore has not finished the database, so it was not checked */
@@ -47,7 +50,10 @@ struct qry_check {
 struct base_status qry_check_database(const struct qry_check *check,
                                       struct qry_check_totals *totals) CH_WAITS BASE_MUST_CHECK;
 
-/* Says what a row key stands for, as in "the index row of property size of entity City/5". */
-struct base_bytes qry_row_describe(struct base_arena *arena, struct base_bytes row);
+/* Says what a row key stands for, as in "the index row of property size of entity City/5". The key
+ * may be any bytes. The text has users' bytes, unescaped. `definitions` may be NULL. */
+struct qry_definitions;
+const char *qry_row_describe(struct base_arena *arena, const struct qry_definitions *definitions,
+                             struct base_bytes row);
 
 #endif

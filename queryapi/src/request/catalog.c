@@ -120,7 +120,8 @@ static struct base_status take_row(struct qry_definitions *definitions, const st
     return BASE_STATUS_OK;
 }
 
-static CH_WAITS struct base_status load(struct qry_request *request, struct base_arena *pages,
+static CH_WAITS struct base_status load(struct txn_client *txn, const char *database,
+                                        ch_time deadline, struct base_arena *pages,
                                         struct qry_definitions *definitions)
 {
     struct txn_scan scan = { .start = base_bytes_str(version_row),
@@ -129,8 +130,7 @@ static CH_WAITS struct base_status load(struct qry_request *request, struct base
     definitions->settings =
         CH_MESSAGE(&definitions->arena, qry_settings, strata__queryapi__v1__settings);
     while (page.more) {
-        BASE_TRY(txn_scan(request->server->txn, request->database, definitions->read_at, &scan,
-                          request->deadline, pages, &page));
+        BASE_TRY(txn_scan(txn, database, definitions->read_at, &scan, deadline, pages, &page));
         for (size_t i = 0; i < page.count; i++)
             BASE_TRY(take_row(definitions, &page.rows[i]));
         definitions->read_at = page.read_at;
@@ -162,21 +162,33 @@ static struct qry_definitions *keep(struct qry_catalog *catalog, const char *dat
     return loaded;
 }
 
-struct base_status qry_catalog_reload(struct qry_request *request,
-                                      struct qry_definitions **definitions)
+struct base_status qry_definitions_read(struct txn_client *txn, const char *database,
+                                        uint64_t timestamp, ch_time deadline,
+                                        struct qry_definitions **definitions)
 {
     struct qry_definitions *loaded = base_calloc(1, sizeof(*loaded));
     loaded->refs = 1;
+    loaded->read_at = timestamp;
     struct base_arena pages = { 0 }; /* not the request's: one that waits loads again and again */
-    struct base_status status = load(request, &pages, loaded);
+    struct base_status status = load(txn, database, deadline, &pages, loaded);
     base_arena_free(&pages);
     if (base_failed(status)) {
         qry_definitions_drop(loaded);
-        return base_status_wrap(status, "index definitions of %s", request->database);
+        return base_status_wrap(status, "index definitions of %s", database);
     }
+    *definitions = loaded;
+    return status;
+}
+
+struct base_status qry_catalog_reload(struct qry_request *request,
+                                      struct qry_definitions **definitions)
+{
+    struct qry_definitions *loaded;
+    BASE_TRY(qry_definitions_read(request->server->txn, request->database, 0, request->deadline,
+                                  &loaded));
     *definitions = keep(&request->server->catalog, request->database, loaded);
     (*definitions)->refs++;
-    return status;
+    return BASE_STATUS_OK;
 }
 
 struct base_status qry_catalog_get(struct qry_request *request,

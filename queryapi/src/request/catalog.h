@@ -49,6 +49,10 @@ struct base_status qry_catalog_get(struct qry_request *request,
 /* Loads the set anew. */
 struct base_status qry_catalog_reload(
     struct qry_request *request, struct qry_definitions **definitions) CH_WAITS BASE_MUST_CHECK;
+/* Loads the set as it was at `timestamp` (0: now), without the cache. */
+struct base_status qry_definitions_read(
+    struct txn_client *txn, const char *database, uint64_t timestamp, ch_time deadline,
+    struct qry_definitions **definitions) CH_WAITS BASE_MUST_CHECK;
 void qry_definitions_drop(struct qry_definitions *definitions);
 
 /* Stores definitions (those that are GONE are removed) and the version row. ABORTED when

@@ -1,0 +1,275 @@
+/* check.c: see check.h. The tables come first, because the rows of the data table name the databases
+ * of a shard that cannot list them. */
+#include "check.h"
+
+#include <stdlib.h>
+
+#include "base/codec.h"
+#include "base/search.h"
+#include "chassis/fiber.h"
+#include "console/cell.h"
+#include "entity/check.h"
+#include "findings.h"
+#include "tablet/checker.h"
+#include "txlayer/generations.h"
+#include "txlayer/listing.h"
+
+enum { SHARD_S = 15, CALL_S = 60 };
+
+struct checking {
+    struct cli *cli;
+    const struct cli_check_options *options;
+    struct base_bytes wanted; /* the prefix of the wanted databases' rows in the data table */
+    struct txn_client *txn;
+    struct txn_hold *hold;
+    struct cli_findings findings;
+    struct cli_progress bar;
+    uint64_t rows_before; /* that were read for the bar before the current database */
+    const char **databases;
+    size_t database_count;
+    struct cli_bad_range *ranges;
+    size_t range_count;
+};
+
+static bool is_wanted(const struct checking *c, const char *database)
+{
+    return strchr(database, '/') &&
+           base_bytes_starts_with(base_bytes(database, strlen(database) + 1), c->wanted);
+}
+
+/* Keeps the names sorted, and each once. */
+static void database_add(struct checking *c, struct base_bytes name)
+{
+    size_t count = c->database_count,
+           at = BASE_SEARCH(i, count, base_bytes_cmp(base_bytes_str(c->databases[i]), name) < 0);
+
+    if (at < count && base_bytes_eq_str(name, c->databases[at]))
+        return;
+    BASE_GROW(&c->cli->arena, c->databases, count);
+    memmove(c->databases + at + 1, c->databases + at, (count - at) * sizeof(*c->databases));
+    c->databases[at] = base_bytes_cstr(&c->cli->arena, name);
+    c->database_count++;
+}
+
+/* ---- tables ---- */
+
+static void on_table_row(void *self, struct base_bytes table, struct base_bytes key)
+{
+    struct checking *c = self;
+    const uint8_t *nul = memchr(key.data, 0, key.len);
+
+    if (!base_bytes_eq_str(table, CLI_DATA_TABLE))
+        c->findings.table_rows++;
+    else if (nul && is_wanted(c, (const char *)key.data))
+        database_add(c, base_bytes_str((const char *)key.data));
+    cli_progress_update(&c->bar, (double)++c->rows_before, 0, "tables");
+}
+
+static void on_unreadable(void *self, struct base_bytes table, struct base_bytes start,
+                          struct base_bytes end, const char *reason)
+{
+    struct checking *c = self;
+    struct base_arena *arena = &c->cli->arena;
+
+    BASE_GROW(arena, c->ranges, c->range_count);
+    c->ranges[c->range_count++] =
+        (struct cli_bad_range){ "unreadable", base_arena_strdup(arena, reason),
+                                base_bytes_dup(arena, table), base_bytes_dup(arena, start),
+                                base_bytes_dup(arena, end) };
+}
+
+/* Frees the status. */
+static void note_failure(struct checking *c, const char *database, struct base_status status)
+{
+    if (base_failed(status))
+        cli_found_unchecked(&c->findings, database, base_status_text(&status));
+    base_status_free(&status);
+}
+
+static CH_WAITS void check_tables(struct checking *c)
+{
+    struct base_arena *arena = &c->cli->arena;
+    const char *project = c->options->project;
+    struct tab_check check = { .env = c->cli->env,
+                               .naming = cli_observed(c->cli)->naming,
+                               .cell = c->cli->cell.cell,
+                               .prefix =
+                                   project ? base_arena_printf(arena, "projects/%s/", project) : "",
+                               .except = CLI_DATA_TABLE,
+                               .row = on_table_row,
+                               .unreadable = on_unreadable,
+                               .self = c };
+    struct base_status status = BASE_STATUS_OK;
+    struct base_buf end = { 0 };
+    uint64_t own = 0;
+
+    if (!c->options->database)
+        status = tab_check_tables(&check, &c->findings.tables);
+    check.prefix = CLI_DATA_TABLE;
+    check.except = NULL;
+    check.start = c->wanted;
+    if (base_prefix_end(c->wanted, &end))
+        check.end = base_buf_keep(arena, &end);
+    note_failure(c, NULL, base_failed(status) ? status : tab_check_tables(&check, &own));
+}
+
+/* ---- databases ---- */
+
+static void on_finding(void *self, const struct qry_finding *finding)
+{
+    cli_found_row(&((struct checking *)self)->findings, finding);
+}
+
+static void on_progress(void *self, const struct qry_check_totals *totals)
+{
+    struct checking *c = self;
+
+    cli_progress_update(&c->bar, (double)(c->rows_before + totals->rows_read), 0,
+                        c->findings.database);
+}
+
+static CH_WAITS struct base_status check_database(struct checking *c, const char *database)
+{
+    struct qry_check check = { c->cli->env, c->txn,      database, c->options->repair,
+                               on_finding,  on_progress, c };
+    struct txn_generation generation;
+    struct qry_check_totals totals;
+
+    BASE_TRY(
+        txn_generation_get(c->txn, database, 0, ch_in(c->cli->env, CALL_S * CH_S), &generation));
+    if (generation.deleted)
+        return BASE_STATUS_OK;
+    if (c->hold && !txn_hold_lives(c->hold)) {
+        txn_hold_free(c->hold);
+        c->hold = NULL;
+    }
+    if (!c->hold)
+        BASE_TRY(txn_hold_new(c->txn, CH_NEVER, &c->hold));
+    c->findings.database = database;
+    struct base_status status = qry_check_database(&check, &totals);
+    c->rows_before += totals.rows_read;
+    cli_found_totals(&c->findings, &totals);
+    BASE_TRY(status);
+    if (!txn_hold_lives(c->hold))
+        return base_status_make(BASE_ABORTED, "the clustermasters were unreachable for seconds, so "
+                                              "its snapshot may not have lasted. Check it again");
+    c->findings.databases += !totals.restoring;
+    return status;
+}
+
+static int by_text(const void *a, const void *b)
+{
+    return strcmp(*(const char *const *)a, *(const char *const *)b);
+}
+
+static bool is_listed(const struct txn_listing *listing, const char *database)
+{
+    return listing->count &&
+           bsearch(&database, listing->names, listing->count, sizeof(*listing->names), by_text);
+}
+
+static CH_WAITS void check_databases(struct checking *c, const struct txn_listing *listing,
+                                     bool all_listed)
+{
+    for (size_t i = 0; i < c->database_count && !ch_cancelled(); i++) {
+        const char *database = c->databases[i];
+
+        if (all_listed || is_listed(listing, database))
+            note_failure(c, database, check_database(c, database));
+        else
+            cli_found_unchecked(&c->findings, database, "its shard has no leader that answers");
+    }
+    /* Such a shard may have databases whose rows are only in its log. */
+    for (size_t i = 0; i < listing->skipped_count && !(c->options->database && c->database_count);
+         i++)
+        cli_found_unchecked(&c->findings, NULL,
+                            base_arena_printf(&c->cli->arena, "shard %u: %s. See `strata shards`",
+                                              listing->skipped[i].shard,
+                                              listing->skipped[i].reason));
+}
+
+/* ---- the command ---- */
+
+static CH_WAITS void check_all(struct checking *c)
+{
+    struct txn_listing listing = { 0 };
+
+    check_tables(c);
+    struct base_status status =
+        txn_databases_available(c->txn, SHARD_S * CH_S, &c->cli->arena, &listing);
+    bool all_listed = !base_failed(status) && listing.skipped_count == 0;
+
+    if (listing.count)
+        qsort(listing.names, listing.count, sizeof(*listing.names), by_text);
+    for (size_t i = 0; i < listing.count; i++)
+        if (is_wanted(c, listing.names[i]))
+            database_add(c, base_bytes_str(listing.names[i]));
+    for (size_t i = 0; i < c->range_count; i++)
+        cli_found_range(&c->findings, &c->ranges[i], c->databases, c->database_count);
+    note_failure(c, NULL, status);
+    check_databases(c, &listing, all_listed);
+    if (ch_cancelled())
+        cli_found_unchecked(&c->findings, NULL, "the rest, because the check was interrupted");
+    else if (c->options->project && !c->findings.left && !c->findings.tables && !c->database_count)
+        cli_found_unchecked(&c->findings, NULL,
+                            c->options->database ? "there is no such database"
+                                                 : "this project has no database and no table");
+}
+
+int cli_check(struct cli *cli, const struct cli_check_options *options)
+{
+    struct checking c = { .cli = cli,
+                          .options = options,
+                          .findings.options = options,
+                          .bar = { cli->env, "checking", "rows" } };
+    struct txn_client_options client = {
+        cli_observed(cli)->naming, base_arena_printf(&cli->arena, "/%s/txserver", cli->cell.cell),
+        .generations = true
+    };
+
+    if (options->project) {
+        c.wanted = base_bytes_str(base_arena_printf(&cli->arena, "%s/%s", options->project,
+                                                    options->database ? options->database : ""));
+        c.wanted.len += options->database != NULL; /* the NUL */
+    }
+    c.txn = txn_client_new(cli->env, &client);
+    check_all(&c);
+    if (c.hold)
+        txn_hold_free(c.hold);
+    txn_client_free(c.txn);
+    return cli_findings_end(&c.findings);
+}
+
+static CH_WAITS int check_run(struct cli *cli, const struct cli_args *args)
+{
+    struct cli_check_options options = { cli_has(args, "--repair"), cli_has(args, "--json"),
+                                         cli_text(args, "--project", NULL),
+                                         cli_text(args, "--database", NULL) };
+
+    if (options.database && strcmp(options.database, "(default)") == 0)
+        options.database = "";
+    if (options.database)
+        options.project = cli_project(options.project);
+    if (options.project) {
+        struct base_status status = qry_check_scope(
+            &(struct qry_scope){ base_bytes_str(options.project),
+                                 base_bytes_str(options.database ? options.database : "") });
+        int code = base_failed(status) ? cli_usage(args, "%s", base_status_text(&status)) : CLI_OK;
+
+        base_status_free(&status);
+        if (code != CLI_OK)
+            return code;
+    }
+    return cli_check(cli, &options);
+}
+
+const struct cli_command cli_check_commands[] = {
+    { "check", NULL, "Read all data, and compare index rows with their entities", "check --repair",
+      check_run, CLI_CLUSTER | CLI_RUNNING,
+      CLI_FLAGS({ "--repair", CLI_SWITCH, NULL, "Rebuild the index rows that are wrong." },
+                { "--project", CLI_TEXT, "ID", "Only this project's databases and tables." },
+                { "--database", CLI_TEXT, "ID", "Only this database, such as (default)." },
+                CLI_FLAG_JSON),
+      .details = "It is safe while clients write. The exit code is 1 if a problem remains." },
+    { 0 },
+};

@@ -1,0 +1,455 @@
+/* checker.c: see checker.h. Entities are hashed into buckets. A bucket's checksum is the sum of the
+ * hashes of its index rows, less that of the rows which its entities demand.
+ *
+ * 1. One scan makes the checksums. If all are 0, nothing more is read.
+ * 2. A scan of the entities in the other buckets looks up each row that they demand. It takes these
+ *    rows out of the checksums, so only stray rows are left in them.
+ * 3. A scan of the index rows in the buckets that are still not 0 looks up each row's entity.
+ *
+ * A checksum only selects what is looked up. Every finding comes from a comparison of rows. */
+#include "checker.h"
+
+#include <stdlib.h>
+
+#include "base/search.h"
+#include "chassis/fiber.h"
+#include "entity/rows.h"
+#include "owner.h"
+#include "request/server.h"
+
+enum {
+    BUCKETS = 1 << 16,
+    BATCH_ROWS = 500,
+    BATCH_BYTES = 4 << 20,
+    READ_BYTES = 4 << 20,
+    CALL_S = 60,
+    REPAIR_TRIES = 50, /* of one row whose entity is written all the time */
+};
+
+/* The mark of a database that a restore has not finished (backup/src/copy/unfinished.h). */
+#define RESTORING_KEY BASE_BYTES_LIT("\0restoring")
+
+/* What an entity demands of an index row. */
+enum demand { DEMAND_NOTHING, DEMAND_ABSENT, DEMAND_PRESENT };
+
+struct suspect {
+    struct txn_key owner;
+    struct qry_entry entry; /* the index row, with the value that it should have */
+    enum demand demand;
+    enum qry_flaw flaw;
+    bool repaired;
+};
+struct batch {
+    struct base_arena arena;
+    struct suspect rows[BATCH_ROWS];
+    size_t count, bytes;
+};
+
+struct checker {
+    const struct qry_check *check;
+    struct qry_check_totals *totals;
+    struct qry_definitions *definitions; /* of the snapshot */
+    uint64_t seed, sums[BUCKETS];
+    bool selected[BUCKETS];
+    struct batch batch;
+    struct base_arena scratch; /* of one row of a scan */
+};
+
+static ch_time deadline(const struct checker *c)
+{
+    return ch_in(c->check->env, CALL_S * CH_S);
+}
+
+static size_t bucket_of(const struct checker *c, struct base_bytes entity_row)
+{
+    return entity_row.len ? base_hash(entity_row.data, entity_row.len, c->seed) % BUCKETS : 0;
+}
+
+static uint64_t hash_of(const struct checker *c, struct base_bytes key, struct base_bytes value)
+{
+    uint64_t hash = base_hash(key.data, key.len, c->seed);
+    return value.len ? base_hash(value.data, value.len, hash) : hash;
+}
+
+static void report(struct checker *c, enum qry_flaw flaw, struct base_bytes row, bool repaired)
+{
+    struct base_arena arena = { 0 };
+    c->totals->found[flaw]++;
+    c->totals->repaired += repaired;
+    c->totals->left += !repaired;
+    if (c->check->found)
+        c->check->found(c->check->self,
+                        &(struct qry_finding){
+                            flaw, row, qry_row_describe(&arena, c->definitions, row), repaired });
+    base_arena_free(&arena);
+}
+
+/* ---- reading ---- */
+
+typedef struct base_status row_fn(struct checker *c, const struct txn_row *row);
+
+/* Calls `fn` for each row of the snapshot in the spaces from `first` through `last` (rows.h). */
+static CH_WAITS struct base_status scan_rows(struct checker *c, uint8_t first, uint8_t last,
+                                             row_fn *fn)
+{
+    struct base_arena pages[2] = { { 0 }, { 0 } }; /* a scan borrows from the page before */
+    uint8_t end = (uint8_t)(last + 1);
+    struct txn_scan scan = { .start = base_bytes(&first, 1), .end = base_bytes(&end, 1) };
+    struct txn_page page = { .more = true };
+    struct base_status status = BASE_STATUS_OK;
+    for (size_t turn = 0; page.more && !base_failed(status); turn ^= 1) {
+        base_arena_reset(&pages[turn]);
+        status = txn_scan(c->check->txn, c->check->database, c->totals->timestamp, &scan,
+                          deadline(c), &pages[turn], &page);
+        for (size_t i = 0; !base_failed(status) && i < page.count; i++) {
+            base_arena_reset(&c->scratch);
+            c->totals->rows_read++;
+            status = fn(c, &page.rows[i]);
+            ch_yield_if_long();
+        }
+        txn_scan_advance(&scan, &page);
+        if (c->check->progress)
+            c->check->progress(c->check->self, c->totals);
+    }
+    base_arena_free(&pages[0]);
+    base_arena_free(&pages[1]);
+    return status;
+}
+
+/* Reads the keys, a few MiB at a time. It calls `fn` once for each, in any order. */
+typedef void value_fn(void *self, size_t index, const struct txn_value *value);
+static CH_WAITS struct base_status read_each(struct checker *c, uint64_t timestamp,
+                                             const struct txn_key *keys, size_t count, value_fn *fn,
+                                             void *self)
+{
+    struct base_arena arena = { 0 };
+    struct base_status status = BASE_STATUS_OK;
+    size_t *unread = base_calloc(count + 1, sizeof(*unread));
+    for (size_t i = 0; i < count; i++)
+        unread[i] = i;
+    while (count > 0 && !base_failed(status)) {
+        base_arena_reset(&arena);
+        struct txn_key *asked = BASE_NEW_ARRAY(&arena, struct txn_key, count);
+        struct txn_value *values = BASE_NEW_ARRAY(&arena, struct txn_value, count);
+        size_t left = 0;
+        for (size_t i = 0; i < count; i++)
+            asked[i] = keys[unread[i]];
+        status = txn_get_some(c->check->txn, c->check->database, timestamp, asked, count,
+                              READ_BYTES, deadline(c), &arena, values, &timestamp);
+        for (size_t i = 0; i < count && !base_failed(status); i++) {
+            if (values[i].unread)
+                unread[left++] = unread[i];
+            else
+                fn(self, unread[i], &values[i]);
+            ch_yield_if_long();
+        }
+        count = left;
+    }
+    free(unread);
+    base_arena_free(&arena);
+    return status;
+}
+
+/* Begins a snapshot: *timestamp becomes the present. */
+static CH_WAITS struct base_status read_present(struct checker *c, uint64_t *timestamp,
+                                                bool *restoring,
+                                                struct qry_definitions **definitions)
+{
+    struct base_arena arena = { 0 };
+    struct txn_value mark = { 0 };
+    struct base_status status =
+        txn_get(c->check->txn, c->check->database, 0, &(struct txn_key){ .key = RESTORING_KEY }, 1,
+                deadline(c), &arena, &mark, timestamp);
+    base_arena_free(&arena);
+    BASE_TRY(status);
+    *restoring = mark.found;
+    return qry_definitions_read(c->check->txn, c->check->database, *timestamp, deadline(c),
+                                definitions);
+}
+
+/* ---- what entities demand of some index rows ---- */
+
+struct judging {
+    const struct qry_definitions *definitions;
+    struct base_arena *arena;
+    struct suspect *rows; /* sorted by owner */
+    size_t count;
+    struct txn_key *owners; /* each once, with room for two more keys */
+    size_t owner_count;
+};
+
+static int by_owner(const void *a, const void *b)
+{
+    const struct suspect *left = a, *right = b;
+    int order = base_bytes_cmp(left->owner.key, right->owner.key);
+    return order ? order : base_bytes_cmp(left->entry.key, right->entry.key);
+}
+
+static void judge_owner(void *self, size_t index, const struct txn_value *value)
+{
+    struct judging *j = self;
+    struct base_arena arena = { 0 };
+    struct base_bytes owner = j->owners[index].key;
+    struct qry_entries all = { 0 };
+    bool decodes =
+        !value->found || qry_entries_demanded(j->definitions, owner, value->value, &arena, &all);
+    size_t first = BASE_SEARCH(i, j->count, base_bytes_cmp(j->rows[i].owner.key, owner) < 0);
+    for (struct suspect *row = j->rows + first;
+         row < j->rows + j->count && base_bytes_eq(row->owner.key, owner); row++) {
+        size_t at = BASE_SEARCH(i, all.count, base_bytes_cmp(all.items[i].key, row->entry.key) < 0);
+        bool has = at < all.count && base_bytes_eq(all.items[at].key, row->entry.key);
+        if (!decodes || (has && all.items[at].unsure)) {
+            row->demand = DEMAND_NOTHING;
+        } else if (has) {
+            row->demand = DEMAND_PRESENT;
+            row->entry.value = base_bytes_dup(j->arena, all.items[at].value);
+        }
+    }
+    base_arena_free(&arena);
+}
+
+/* Sets each row's owner and demand as of the definitions' timestamp, and sorts the rows. */
+static CH_WAITS struct base_status judge(struct checker *c, struct judging *j)
+{
+    for (struct suspect *row = j->rows; row < j->rows + j->count; row++) {
+        row->owner = qry_owner_of(j->definitions, row->entry.key, j->arena);
+        row->demand =
+            qry_row_is_abandoned(j->definitions, row->entry.key) ? DEMAND_NOTHING : DEMAND_ABSENT;
+    }
+    qsort(j->rows, j->count, sizeof(*j->rows), by_owner);
+    j->owners = BASE_NEW_ARRAY(j->arena, struct txn_key, j->count + 2);
+    for (size_t i = 0; i < j->count; i++)
+        if (j->rows[i].owner.key.len &&
+            (i == 0 || !base_bytes_eq(j->rows[i].owner.key, j->rows[i - 1].owner.key)))
+            j->owners[j->owner_count++] = j->rows[i].owner;
+    return read_each(c, j->definitions->read_at, j->owners, j->owner_count, judge_owner, j);
+}
+
+/* ---- repairing ---- */
+
+static CH_WAITS struct base_status write_demands(struct checker *c, struct judging *j)
+{
+    struct txn_write *writes = BASE_NEW_ARRAY(j->arena, struct txn_write, j->count);
+    struct txn_commit commit = { .read_timestamp = j->definitions->read_at,
+                                 .read_keys = j->owners,
+                                 .read_key_count = j->owner_count + 2,
+                                 .writes = writes,
+                                 .idempotency_id = qry_commit_id(c->check->env, j->arena) };
+    uint64_t at;
+    j->owners[j->owner_count] = qry_version_key();
+    j->owners[j->owner_count + 1] = (struct txn_key){ .key = RESTORING_KEY };
+    for (const struct suspect *row = j->rows; row < j->rows + j->count; row++)
+        if (row->demand != DEMAND_NOTHING)
+            writes[commit.write_count++] = (struct txn_write){
+                { row->owner.group, row->entry.key },
+                .is_delete = row->demand == DEMAND_ABSENT,
+                .value = row->demand == DEMAND_PRESENT ? row->entry.value : BASE_BYTES_EMPTY,
+            };
+    return commit.write_count
+               ? txn_commit(c->check->txn, c->check->database, &commit, deadline(c), &at)
+               : BASE_STATUS_OK;
+}
+
+static CH_WAITS struct base_status try_repair(struct checker *c, struct suspect *rows, size_t count)
+{
+    struct qry_definitions *definitions;
+    struct base_arena arena = { 0 };
+    struct base_status status = BASE_STATUS_OK;
+    uint64_t now;
+    bool restoring;
+    BASE_TRY(read_present(c, &now, &restoring, &definitions));
+    struct judging j = { definitions, &arena, rows, count };
+    if (restoring)
+        status = base_status_make(BASE_FAILED_PRECONDITION, "a restore has begun to write it");
+    if (!base_failed(status))
+        status = judge(c, &j);
+    if (!base_failed(status))
+        status = write_demands(c, &j);
+    for (size_t i = 0; i < count; i++)
+        rows[i].repaired = !base_failed(status);
+    qry_definitions_drop(definitions);
+    base_arena_free(&arena);
+    return status;
+}
+
+/* After a conflict each half is tried alone, so that one busy entity does not stop the others. */
+static CH_WAITS struct base_status repair(struct checker *c, struct suspect *rows, size_t count)
+{
+    for (int tries = 0; tries < REPAIR_TRIES; tries++) {
+        struct base_status status = try_repair(c, rows, count);
+        if (status.code != BASE_ABORTED)
+            return status;
+        base_status_free(&status);
+        if (count > 1) {
+            BASE_TRY(repair(c, rows, count / 2));
+            return repair(c, rows + count / 2, count - count / 2);
+        }
+    }
+    return BASE_STATUS_OK;
+}
+
+/* ---- batches ---- */
+
+/* Returns whether the batch is full. */
+static bool batch_add(struct batch *batch, struct txn_key owner, struct qry_entry entry)
+{
+    owner.group = base_bytes_dup(&batch->arena, owner.group);
+    owner.key = base_bytes_dup(&batch->arena, owner.key);
+    entry.key = base_bytes_dup(&batch->arena, entry.key);
+    entry.value = base_bytes_dup(&batch->arena, entry.value);
+    batch->rows[batch->count++] = (struct suspect){ owner, entry, .flaw = QRY_FLAWS };
+    batch->bytes += entry.key.len + entry.value.len;
+    return batch->count == BATCH_ROWS || batch->bytes >= BATCH_BYTES;
+}
+
+/* Repairs and reports the rows that have a flaw, and empties the batch. */
+static CH_WAITS struct base_status batch_finish(struct checker *c)
+{
+    struct batch *batch = &c->batch;
+    struct base_status status = BASE_STATUS_OK;
+    size_t count = 0;
+    for (size_t i = 0; i < batch->count; i++)
+        if (batch->rows[i].flaw != QRY_FLAWS)
+            batch->rows[count++] = batch->rows[i];
+    if (c->check->repair && count > 0)
+        status = base_status_wrap(repair(c, batch->rows, count), "repair index rows");
+    for (const struct suspect *row = batch->rows; row < batch->rows + count; row++)
+        report(c, row->flaw, row->entry.key, row->repaired);
+    base_arena_reset(&batch->arena);
+    batch->count = batch->bytes = 0;
+    return status;
+}
+
+/* ---- 1: the checksums ---- */
+
+static bool is_index_row(const struct checker *c, struct base_bytes key)
+{
+    return key.data[0] == QRY_ROWS_KIND || key.data[0] == QRY_ROWS_PROPERTY ||
+           (key.data[0] == QRY_ROWS_COMPOSITE && !qry_row_is_abandoned(c->definitions, key));
+}
+
+static struct base_status sum_row(struct checker *c, const struct txn_row *row)
+{
+    struct qry_entries all = { 0 };
+    if (is_index_row(c, row->key)) {
+        struct txn_key owner = qry_owner_of(c->definitions, row->key, &c->scratch);
+        c->totals->index_rows++;
+        c->sums[bucket_of(c, owner.key)] += hash_of(c, row->key, row->value);
+    } else if (row->key.data[0] == QRY_ROWS_ENTITY) {
+        uint64_t *sum = &c->sums[bucket_of(c, row->key)];
+        c->totals->entities++;
+        if (!qry_entries_demanded(c->definitions, row->key, row->value, &c->scratch, &all))
+            report(c, QRY_FLAW_ENTITY, row->key, false);
+        for (size_t i = 0; i < all.count; i++)
+            *sum -= hash_of(c, all.items[i].key, all.items[i].value);
+    }
+    return BASE_STATUS_OK;
+}
+
+/* Returns whether any bucket is selected. */
+static bool select_buckets(struct checker *c)
+{
+    bool any = false;
+    for (size_t i = 0; i < BUCKETS; i++) {
+        c->selected[i] = c->sums[i] != 0;
+        any = any || c->selected[i];
+    }
+    return any;
+}
+
+/* ---- 2: missing and wrong rows ---- */
+
+static void compare_row(void *self, size_t index, const struct txn_value *value)
+{
+    struct checker *c = self;
+    struct suspect *row = &c->batch.rows[index];
+    uint64_t *sum = &c->sums[bucket_of(c, row->owner.key)];
+    *sum += hash_of(c, row->entry.key, row->entry.value);
+    if (value->found)
+        *sum -= hash_of(c, row->entry.key, value->value);
+    if (!value->found && !qry_entry_is_pending(c->definitions, &row->entry))
+        row->flaw = QRY_FLAW_MISSING;
+    if (value->found && !row->entry.unsure && !base_bytes_eq(value->value, row->entry.value))
+        row->flaw = QRY_FLAW_WRONG;
+}
+
+static CH_WAITS struct base_status look_up_rows(struct checker *c)
+{
+    struct batch *batch = &c->batch;
+    struct txn_key *keys = BASE_NEW_ARRAY(&batch->arena, struct txn_key, batch->count);
+    for (size_t i = 0; i < batch->count; i++)
+        keys[i] = (struct txn_key){ batch->rows[i].owner.group, batch->rows[i].entry.key };
+    BASE_TRY(read_each(c, c->totals->timestamp, keys, batch->count, compare_row, c));
+    return batch_finish(c);
+}
+
+static CH_WAITS struct base_status take_entity(struct checker *c, const struct txn_row *row)
+{
+    struct qry_entries all;
+    if (!c->selected[bucket_of(c, row->key)] ||
+        !qry_entries_demanded(c->definitions, row->key, row->value, &c->scratch, &all))
+        return BASE_STATUS_OK;
+    struct txn_key owner = qry_owner_of(c->definitions, row->key, &c->scratch);
+    for (size_t i = 0; i < all.count; i++)
+        if (batch_add(&c->batch, owner, all.items[i]))
+            BASE_TRY(look_up_rows(c));
+    return BASE_STATUS_OK;
+}
+
+/* ---- 3: stray rows ---- */
+
+static CH_WAITS struct base_status look_up_owners(struct checker *c)
+{
+    struct batch *batch = &c->batch;
+    BASE_TRY(
+        judge(c, &(struct judging){ c->definitions, &batch->arena, batch->rows, batch->count }));
+    for (size_t i = 0; i < batch->count; i++)
+        if (batch->rows[i].demand == DEMAND_ABSENT)
+            batch->rows[i].flaw = QRY_FLAW_STRAY;
+    return batch_finish(c);
+}
+
+static CH_WAITS struct base_status take_index_row(struct checker *c, const struct txn_row *row)
+{
+    if (!is_index_row(c, row->key))
+        return BASE_STATUS_OK;
+    struct txn_key owner = qry_owner_of(c->definitions, row->key, &c->scratch);
+    bool full = c->selected[bucket_of(c, owner.key)] &&
+                batch_add(&c->batch, owner, (struct qry_entry){ row->key, row->value });
+    return full ? look_up_owners(c) : BASE_STATUS_OK;
+}
+
+/* ---- the whole ---- */
+
+static CH_WAITS struct base_status run(struct checker *c)
+{
+    BASE_TRY(read_present(c, &c->totals->timestamp, &c->totals->restoring, &c->definitions));
+    if (c->totals->restoring)
+        return BASE_STATUS_OK;
+    BASE_TRY(scan_rows(c, QRY_ROWS_COMPOSITE, QRY_ROWS_PROPERTY, sum_row));
+    if (!select_buckets(c))
+        return BASE_STATUS_OK;
+    BASE_TRY(scan_rows(c, QRY_ROWS_ENTITY, QRY_ROWS_ENTITY, take_entity));
+    BASE_TRY(look_up_rows(c));
+    if (!select_buckets(c))
+        return BASE_STATUS_OK;
+    BASE_TRY(scan_rows(c, QRY_ROWS_COMPOSITE, QRY_ROWS_COMPOSITE, take_index_row));
+    BASE_TRY(scan_rows(c, QRY_ROWS_KIND, QRY_ROWS_PROPERTY, take_index_row));
+    return look_up_owners(c);
+}
+
+struct base_status qry_check_database(const struct qry_check *check,
+                                      struct qry_check_totals *totals)
+{
+    struct checker *c = base_calloc(1, sizeof(*c));
+    *totals = (struct qry_check_totals){ 0 };
+    c->check = check;
+    c->totals = totals;
+    c->seed = ch_random(check->env);
+    struct base_status status = run(c);
+    qry_definitions_drop(c->definitions);
+    base_arena_free(&c->batch.arena);
+    base_arena_free(&c->scratch);
+    free(c);
+    return status;
+}

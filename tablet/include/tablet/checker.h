@@ -1,0 +1,27 @@
+/* tablet/checker.h: reads all rows of a cell's tables, and names the key ranges that cannot be read.
+ *
+ * It reads tablet by tablet, so one that fails does not hide the next. Tables that are being created,
+ * restored or deleted cause no finding. */
+#ifndef TABLET_CHECKER_H
+#define TABLET_CHECKER_H
+
+#include "tablet/tablet.h"
+
+struct tab_check {
+    struct ch_env *env;
+    struct ch_naming *naming;
+    const char *cell;
+    const char *prefix;           /* of the tables' full names; "": all */
+    const char *except;           /* the name of a table to leave out, or NULL */
+    struct base_bytes start, end; /* of the rows to read in each; an empty end is open */
+    /* Each may be NULL. What they get is valid until they return. */
+    void (*row)(void *self, struct base_bytes table, struct base_bytes key);
+    void (*unreadable)(void *self, struct base_bytes table, struct base_bytes start,
+                       struct base_bytes end, const char *reason);
+    void *self;
+};
+/* Adds the number of tables that it read to *tables. It fails if they cannot be listed. */
+struct base_status tab_check_tables(const struct tab_check *check,
+                                    uint64_t *tables) CH_WAITS BASE_MUST_CHECK;
+
+#endif

@@ -1,0 +1,190 @@
+/* checker.c: see tablet/checker.h. */
+#include "tablet/checker.h"
+
+#include "chassis/fiber.h"
+#include "metadata/metadata.h"
+
+typedef Strata__Tablet__V1__TableMeta table_meta;
+
+enum {
+    PATIENCE_S = 30,      /* with a read that brings no row */
+    SHORT_PATIENCE_S = 3, /* after so many tablets in a row have not answered: */
+    SILENT_TABLETS = 3,
+};
+
+struct walk {
+    const struct tab_check *check;
+    struct tab_client *client;
+    struct tab_metadata *metadata;
+    const table_meta *table;
+    struct base_buf start, end; /* of the rows of one tablet that are not read yet */
+    bool reversed, advanced;
+    unsigned silent;
+};
+
+static ch_time deadline(const struct walk *w)
+{
+    return ch_in(w->check->env, PATIENCE_S * CH_S);
+}
+
+static bool is_silence(enum base_code code)
+{
+    return code == BASE_DEADLINE_EXCEEDED || code == BASE_UNAVAILABLE;
+}
+
+static bool on_row(void *self, const struct tab_row *row)
+{
+    struct walk *w = self;
+    base_buf_set(w->reversed ? &w->end : &w->start, row->key);
+    if (!w->reversed)
+        base_buf_put_u8(&w->start, 0);
+    w->advanced = true;
+    if (w->check->row)
+        w->check->row(w->check->self, ch_bytes_of(w->table->name), row->key);
+    return true;
+}
+
+static bool is_read(const struct walk *w)
+{
+    return w->end.len && base_bytes_cmp(base_buf_bytes(&w->start), base_buf_bytes(&w->end)) >= 0;
+}
+
+/* The server reads every cell, but sends no value. */
+static CH_WAITS struct base_status read_once(struct walk *w)
+{
+    Google__Bigtable__V2__ReadRowsRequest request = GOOGLE__BIGTABLE__V2__READ_ROWS_REQUEST__INIT;
+    Google__Bigtable__V2__RowFilter filter = GOOGLE__BIGTABLE__V2__ROW_FILTER__INIT;
+    Google__Bigtable__V2__RowSet rows = GOOGLE__BIGTABLE__V2__ROW_SET__INIT;
+    Google__Bigtable__V2__RowRange range = GOOGLE__BIGTABLE__V2__ROW_RANGE__INIT, *ranges = &range;
+    struct base_arena arena = { 0 };
+    range.start_key_case = GOOGLE__BIGTABLE__V2__ROW_RANGE__START_KEY_START_KEY_CLOSED;
+    range.start_key_closed = ch_data_of(base_bytes_dup(&arena, base_buf_bytes(&w->start)));
+    if (w->end.len) {
+        range.end_key_case = GOOGLE__BIGTABLE__V2__ROW_RANGE__END_KEY_END_KEY_OPEN;
+        range.end_key_open = ch_data_of(base_bytes_dup(&arena, base_buf_bytes(&w->end)));
+    }
+    rows.row_ranges = &ranges;
+    rows.n_row_ranges = 1;
+    filter.filter_case = GOOGLE__BIGTABLE__V2__ROW_FILTER__FILTER_STRIP_VALUE_TRANSFORMER;
+    filter.strip_value_transformer = true;
+    request.table_name = w->table->name;
+    request.rows = &rows;
+    request.filter = &filter;
+    request.reversed = w->reversed;
+    ch_time until =
+        w->silent < SILENT_TABLETS ? deadline(w) : ch_in(w->check->env, SHORT_PATIENCE_S * CH_S);
+    struct base_status status = tab_read_rows(w->client, &request, until, on_row, w);
+    base_arena_free(&arena);
+    return status;
+}
+
+/* After a failure, w->start and w->end enclose what was not read. */
+static CH_WAITS struct base_status read_range(struct walk *w, bool reversed)
+{
+    w->reversed = reversed;
+    while (!is_read(w)) {
+        w->advanced = false;
+        struct base_status status = read_once(w);
+        if (!w->advanced || !is_silence(status.code))
+            return status;
+        base_status_free(&status);
+    }
+    return BASE_STATUS_OK;
+}
+
+/* Sets w->end to the next bound of a tablet behind w->start, or to the end of the check. */
+static CH_WAITS struct base_status find_end(struct walk *w, struct base_arena *arena)
+{
+    struct base_buf from = { 0 }, to = { 0 };
+    struct base_bytes start = base_buf_bytes(&w->start), limit = w->check->end;
+    Strata__Tablet__V1__TabletMeta *tablet;
+    struct tab_meta_row *rows;
+    size_t count;
+    base_buf_set(&w->end, limit);
+    tab_meta_seek_key(&from, w->table->id, start);
+    tab_meta_table_end(&to, w->table->id);
+    struct base_bytes first = base_buf_keep(arena, &from), last = base_buf_keep(arena, &to);
+    BASE_TRY(tab_metadata_scan(w->metadata, first, last, 1, deadline(w), arena, &rows, &count));
+    if (count == 0)
+        return BASE_STATUS_OK;
+    BASE_TRY(tab_meta_decode(rows[0].value, arena, &tablet));
+    struct base_bytes bound = ch_bytes_of(tablet->start);
+    if (base_bytes_cmp(bound, start) <= 0)
+        bound = ch_bytes_of(tablet->end);
+    if (base_bytes_cmp(bound, start) > 0 && tab_range_holds(start, limit, bound))
+        base_buf_set(&w->end, bound);
+    return BASE_STATUS_OK;
+}
+
+static CH_WAITS bool is_deleted(struct walk *w, struct base_arena *arena)
+{
+    table_meta *now;
+    enum base_code code = base_status_drop(tab_meta_get_table(
+        w->metadata, ch_bytes_of(w->table->name), deadline(w), arena, &now, NULL));
+    return code == BASE_NOT_FOUND || (code == BASE_OK && now->id != w->table->id);
+}
+
+/* Reads one tablet from w->start on, and moves that behind it. Returns whether another follows. */
+static CH_WAITS bool check_tablet(struct walk *w, struct base_arena *arena)
+{
+    struct base_status status = find_end(w, arena);
+    struct base_bytes end = base_bytes_dup(arena, base_buf_bytes(&w->end));
+    if (!base_failed(status))
+        status = read_range(w, false);
+    w->silent = is_silence(status.code) ? w->silent + 1 : 0;
+    bool over = base_failed(status) && (ch_cancelled() || is_deleted(w, arena));
+    /* A read from the other end finds where the damage stops. */
+    if (base_failed(status) && !over &&
+        (w->silent || base_status_drop(read_range(w, true)) != BASE_OK) && w->check->unreadable)
+        w->check->unreadable(w->check->self, ch_bytes_of(w->table->name), base_buf_bytes(&w->start),
+                             base_buf_bytes(&w->end), base_status_text(&status));
+    base_status_free(&status);
+    base_buf_set(&w->start, end);
+    return !over && !base_bytes_eq(end, w->check->end);
+}
+
+static CH_WAITS struct base_status check_tables(struct walk *w, struct base_arena *arena,
+                                                uint64_t *tables)
+{
+    struct tab_meta_row *rows;
+    size_t count;
+    BASE_TRY(
+        tab_meta_list_named(w->metadata, 't', w->check->prefix, deadline(w), arena, &rows, &count));
+    for (size_t i = 0; i < count; i++) {
+        ProtobufCMessage *message;
+        BASE_TRY(ch_proto_decode(&strata__tablet__v1__table_meta__descriptor, rows[i].value, arena,
+                                 &message));
+        w->table = (const table_meta *)message;
+        if (w->table->creating || (w->table->restore && w->table->restore->source) ||
+            (w->check->except && base_bytes_eq_str(ch_bytes_of(w->table->name), w->check->except)))
+            continue;
+        base_buf_set(&w->start, w->check->start);
+        for (bool more = true; more;) {
+            struct base_arena tablet = { 0 };
+            more = check_tablet(w, &tablet);
+            base_arena_free(&tablet);
+        }
+        if (ch_cancelled())
+            return base_status_make(BASE_CANCELLED, "it was interrupted");
+        ++*tables;
+    }
+    return BASE_STATUS_OK;
+}
+
+struct base_status tab_check_tables(const struct tab_check *check, uint64_t *tables)
+{
+    struct base_arena arena = { 0 };
+    struct tab_client_options options = {
+        check->naming, base_arena_printf(&arena, "/%s/tabletserver", check->cell)
+    };
+    struct walk w = { .check = check,
+                      .client = tab_client_new(check->env, &options),
+                      .metadata = tab_metadata_new(check->env, check->naming, check->cell) };
+    struct base_status status = check_tables(&w, &arena, tables);
+    tab_metadata_free(w.metadata);
+    tab_client_free(w.client);
+    base_buf_free(&w.start);
+    base_buf_free(&w.end);
+    base_arena_free(&arena);
+    return base_status_wrap(status, "read the tables");
+}
