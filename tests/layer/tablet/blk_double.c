@@ -128,6 +128,11 @@ size_t blk_double_names(const char *prefix)
     return count;
 }
 
+void blk_double_damage(const char *path, uint64_t offset)
+{
+    find(path)->bytes.data[offset] ^= 1;
+}
+
 static bool chance(struct blk_client *client, uint32_t in_1000)
 {
     return in_1000 && ch_random_below(client->env, 1000) < in_1000;

@@ -29,6 +29,8 @@ struct blk_double_counts {
     uint64_t appends, reads, read_bytes, files, broken, listed;
 };
 struct blk_double_counts blk_double_counts(void);
+/* Changes a byte of a file, in all replicas. */
+void blk_double_damage(const char *path, uint64_t offset);
 /* How many names start with a prefix. */
 size_t blk_double_names(const char *prefix);
 

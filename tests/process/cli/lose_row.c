@@ -1,0 +1,34 @@
+/* lose_row.c: deletes one row of a database, as a failure might.
+ * lose_row MASTERS DATABASE LETTER: the first row from that letter on (queryapi's rows.h). */
+#include "txlayer/txlayer.h"
+
+static int lose(struct ch_env *env, void *arg)
+{
+    CH_FIBER_ENTRY();
+    char **argv = arg;
+    struct base_arena arena = { 0 };
+    struct ch_naming *naming = ch_naming_new(env, argv[1]);
+    struct txn_client *txn =
+        txn_client_new(env, &(struct txn_client_options){ naming, "/local/txserver", true });
+    struct txn_page page;
+    uint64_t id[2] = { ch_random(env), ch_random(env) }, at;
+    enum base_code code =
+        base_status_drop(txn_scan(txn, argv[2], 0, &(struct txn_scan){ base_bytes_str(argv[3]) },
+                                  ch_in(env, 60 * CH_S), &arena, &page));
+
+    BASE_ASSERT(code == BASE_OK && page.count > 0);
+    struct txn_commit commit = { .writes = &(struct txn_write){ { .key = page.rows[0].key }, true },
+                                 .write_count = 1,
+                                 .idempotency_id = base_bytes(id, sizeof(id)) };
+
+    code = base_status_drop(txn_commit(txn, argv[2], &commit, ch_in(env, 60 * CH_S), &at));
+    txn_client_free(txn);
+    ch_naming_free(naming);
+    base_arena_free(&arena);
+    return code != BASE_OK;
+}
+
+int main(int argc, char **argv)
+{
+    return argc == 4 ? ch_env_run(lose, argv) : 2;
+}
