@@ -17,7 +17,7 @@ extern const struct cli_command cli_up_commands[], cli_down_commands[], cli_emul
     cli_cluster_commands[], cli_admin_commands[], cli_context_commands[], cli_tls_commands[],
     cli_page_commands[], cli_kill_commands[], cli_name_commands[], cli_authority_commands[],
     cli_init_commands[], cli_relay_commands[], cli_sql_commands[], cli_database_commands[],
-    cli_export_bucket_commands[], cli_copy_commands[];
+    cli_export_bucket_commands[], cli_copy_commands[], cli_recover_commands[];
 
 static int new_service(const struct cli_args *args)
 {
@@ -90,7 +90,7 @@ const struct cli_section cli_commands[] = {
     { "Changing a cluster",
       LISTS(cli_machine_commands, cli_join_commands, cli_master_commands, cli_job_commands,
             cli_setting_commands, cli_shard_commands, cli_entity_group_commands, cli_zone_commands,
-            cli_upgrade_commands) },
+            cli_upgrade_commands, cli_recover_commands) },
     { "Clusters on several hosts",
       LISTS(cli_cluster_commands, cli_admin_commands, cli_context_commands, cli_tls_commands) },
     { "For developers", LISTS(cli_page_commands, cli_kill_commands, cli_name_commands, own_commands,
