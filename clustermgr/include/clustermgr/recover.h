@@ -4,7 +4,8 @@
  *
  * The result is a group of one with a new identity (consensus/recover.h). Its counter has jumped
  * past every version, lock epoch and session id that the old group can have issued. All sessions
- * have ended, and the lost machines are forgotten with their pins and seats. */
+ * have ended, and the lost machines are forgotten with their pins and seats. The cluster has this
+ * program's feature level, because older programs would not refuse the old members. */
 #ifndef CLUSTERMGR_RECOVER_H
 #define CLUSTERMGR_RECOVER_H
 
@@ -18,7 +19,27 @@ struct clu_recover_options {
      * none, as in a cluster without agents, machines and jobs stay as they are. */
     const char *const *survivors;
     size_t survivor_count;
+    /* What the clustermaster's own machine remembers, which may be more than the log does: its
+     * agent's --data-dir, and the text of its roster. Each may be NULL. */
+    const char *agent_dir, *roster;
 };
+
+/* The state that survives, in memory. */
+struct clu_remains {
+    char *damage;           /* NULL: the log is sound */
+    bool empty;             /* nothing survives */
+    uint32_t level;         /* the cluster's feature level */
+    int64_t last_change_us; /* of the last command that survives; 0: not known */
+    struct clu_state *state;
+};
+/* Changes nothing. Free the remains in any case. */
+struct base_status clu_remains_read(struct ch_env *env, const struct clu_recover_options *options,
+                                    struct clu_remains *remains) CH_WAITS BASE_MUST_CHECK;
+void clu_remains_free(struct clu_remains *remains);
+/* The value of a name; empty if there is none. Borrowed from the remains, as is the next result. */
+struct base_bytes clu_remains_name(const struct clu_remains *remains, const char *path);
+/* The machine that has the data of a pinned task, or NULL. */
+const char *clu_remains_pin(const struct clu_remains *remains, const char *job, uint32_t index);
 
 /* A kill leaves the old log or the new one, and a second call does no harm. */
 struct base_status clu_master_recover(
