@@ -1,0 +1,44 @@
+/* blockstore/recover.h: makes a working blockmaster of one whose group has lost its majority, or
+ * whose only log is damaged. Link blockstore_master.
+ *
+ * Stop all processes of the cluster, call blk_master_recover for one surviving blockmaster, and
+ * start them again at feature level 4. Call it whenever the clustermaster is recovered, even if the
+ * blockmaster's log is sound, because it also makes the tablet layer check its files. The rest
+ * happens by itself:
+ * 1. The blockmaster ends every file with the bytes that the surviving blockservers have. It opens
+ *    no file for writing before that, and refuses the blockservers of lost machines for ever.
+ * 2. The tabletmaster loads what is readable, and records what is not (tablet/damage.h). */
+#ifndef BLOCKSTORE_RECOVER_H
+#define BLOCKSTORE_RECOVER_H
+
+#include "chassis/env.h"
+
+struct blk_recover_options {
+    const char *dir;  /* the blockmaster's --data-dir */
+    const char *self; /* its name in the cell: "/local/blockmaster/0"; NULL: it has no group */
+    /* The machines that are left. The blockservers of all others are given up. With one machine, a
+     * block has one replica until a second one joins. With none, no server is given up. */
+    const char *const *survivors;
+    size_t survivor_count;
+    bool dry_run; /* only fill in the report */
+};
+
+struct blk_recover_report {
+    const char *damage; /* of the log, in the arena; NULL: it is sound */
+    uint64_t last;      /* index of the last entry that survives; 0: none does */
+    uint64_t files, blocks;
+    uint64_t servers_lost;
+    uint64_t blocks_lost; /* that the log lists only on lost servers; others may lag too */
+    /* Every write to a table that was acknowledged before this time survives, unless its row lies
+     * in a range that is recorded as damaged. 0: no such time is known. It is the time of the log's
+     * last command, less the ten seconds by which a working replica is taken to lag at most. */
+    int64_t safe_before_us;
+};
+
+/* A kill leaves the old log or the new one, and a second call does no harm. FAILED_PRECONDITION:
+ * the blockmaster runs. */
+struct base_status blk_master_recover(struct ch_env *env, const struct blk_recover_options *options,
+                                      struct base_arena *arena,
+                                      struct blk_recover_report *report) CH_WAITS BASE_MUST_CHECK;
+
+#endif

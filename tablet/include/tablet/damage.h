@@ -1,0 +1,40 @@
+/* tablet/damage.h: the key ranges that may have lost acknowledged writes in a recovery
+ * (blockstore/recover.h). Such a range is served with what could be read. So rows may be missing or
+ * old, and deleted ones may be back. Link tablet_client.
+ *
+ * The tabletmaster writes each record to the name service, below /CELL/tablet/damage, before it
+ * serves the range. A record stays until an administrator clears it. When none is left, the files
+ * that were set aside in /tablet/lost are deleted. */
+#ifndef TABLET_DAMAGE_H
+#define TABLET_DAMAGE_H
+
+#include "chassis/naming.h"
+
+/* As a table's name: tables, or changes of their schemas, may be missing altogether. */
+#define TAB_DAMAGE_METADATA "METADATA"
+
+struct tab_damage {
+    const char *id;               /* 16 hexadecimal digits */
+    const char *table;            /* "projects/P/instances/I/tables/T", or TAB_DAMAGE_METADATA */
+    struct base_bytes start, end; /* rows in [start, end); an empty end is the table's */
+    const char *cause;            /* for people */
+    int64_t found_us;
+};
+
+/* Waits until a tabletmaster leads and has no recovery left to finish. The list is complete then,
+ * and tablets are being loaded. */
+struct base_status tab_damage_wait(struct ch_env *env, struct ch_naming *naming, const char *cell,
+                                   ch_time deadline) CH_WAITS BASE_MUST_CHECK;
+/* All records, by table and start, in `arena`. Ranges may overlap. */
+struct base_status tab_damage_list(struct ch_naming *naming, const char *cell, ch_time deadline,
+                                   struct base_arena *arena, struct tab_damage **list,
+                                   size_t *count) CH_WAITS BASE_MUST_CHECK;
+/* NOT_FOUND: there is no such record. */
+struct base_status tab_damage_clear(struct ch_naming *naming, const char *cell, const char *id,
+                                    ch_time deadline) CH_WAITS BASE_MUST_CHECK;
+/* For the tabletmaster. The id follows from table and range, so a repeat replaces the record. */
+struct base_status tab_damage_record(struct ch_naming *naming, const char *cell,
+                                     const struct tab_damage *damage,
+                                     ch_time deadline) CH_WAITS BASE_MUST_CHECK;
+
+#endif
