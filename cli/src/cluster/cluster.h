@@ -5,6 +5,10 @@
 #include "common/cli.h"
 #include "zones/zones.h"
 
+/* Notes in DIR of a recovery that has not finished (recover/plan.h). */
+#define CLI_RECOVERY_STOPPED "recovery.stopped"
+#define CLI_RECOVERY_STARTED "recovery.started"
+
 /* ---- the groups of masters (masters.c) ---- */
 /* NULL: every master is a full member of its group. Else what is still missing. */
 const char *cli_masters_missing(struct cli *cli) CH_WAITS;
@@ -18,6 +22,8 @@ bool cli_stop(struct cli *cli, const char *machine, bool at_once) CH_WAITS;
 /* ---- up.c ---- */
 /* Starts a stopped local cluster, or adds machines to a running one until it has `count`. */
 int cli_machines_up(struct cli *cli, size_t count) CH_WAITS;
+/* Waits until all tasks that have a machine are ready. */
+struct base_status cli_tasks_wait(struct cli *cli, ch_time deadline) CH_WAITS BASE_MUST_CHECK;
 /* Starts the cluster that cli->cell describes, for `strata emulator`, which holds its lock.
  * `conditions` are those of clustermgr/job.h that the emulator's flags choose. */
 struct base_status cli_up_for_emulator(struct cli *cli, const struct cli_args *args,

@@ -92,7 +92,7 @@ static int next_index(struct cli *cli)
     return index;
 }
 
-static struct base_status machines_plan(struct up *up)
+static CH_WAITS struct base_status machines_plan(struct up *up)
 {
     struct cli *cli = up->cli;
     int count = cli->cell.witness     ? 1 /* one vote is enough to break a tie between two zones */
@@ -108,6 +108,8 @@ static struct base_status machines_plan(struct up *up)
     while (cli->cell.machine_count < (size_t)count) {
         struct clu_cluster_machine machine = machine_make(cli, next_index(cli));
 
+        if (cli->cell_there) /* a lost machine of this name must not return with its old logs */
+            BASE_TRY(cli_put_aside(cli, cli_machine_dir(cli, machine.name)));
         cli->cell.machines[cli->cell.machine_count++] = machine;
     }
     return BASE_STATUS_OK;
@@ -501,14 +503,24 @@ static CH_WAITS int up_run(struct up *up)
         status = base_status_make(BASE_FAILED_PRECONDITION,
                                   "%s is an emulator's data; strata emulator --data-dir opens it",
                                   cli->dir);
+    if (!base_failed(status) && access(cli_path(cli, CLI_RECOVERY_STOPPED), F_OK) == 0)
+        status = base_status_make(BASE_FAILED_PRECONDITION,
+                                  "a recovery did not finish; strata recover cluster completes it");
     bool one_machine = !base_failed(status) && cli_is_fleet(cli) && !*cli->cell.first_zone;
 
     if (!base_failed(status))
         status = one_machine ? cli_fleet_start(cli) : up_steps(up);
     if (lock)
         ch_file_close(lock);
-    if (base_failed(status))
-        return cli_fail(cli, status);
+    if (base_failed(status)) {
+        bool late = cli->cell.founded && !up->founds && status.code != BASE_CANCELLED &&
+                    (one_machine || ch_now(cli->env) >= up->deadline);
+
+        cli_fail(cli, status);
+        if (late)
+            fprintf(stderr, "        If machines or logs are lost for good, see strata recover.\n");
+        return CLI_FAILED;
+    }
     if (one_machine)
         printf("machine %s of cluster %s is up\n", cli->cell.self, cli->cell.cell);
     else
@@ -529,6 +541,11 @@ int cli_machines_up(struct cli *cli, size_t count)
 
     up.wanted_machines = (int)count;
     return up_run(&up);
+}
+
+struct base_status cli_tasks_wait(struct cli *cli, ch_time deadline)
+{
+    return tasks_wait(&(struct up){ .cli = cli, .began = ch_now(cli->env), .deadline = deadline });
 }
 
 struct base_status cli_up_for_emulator(struct cli *cli, const struct cli_args *args,

@@ -43,6 +43,10 @@ static void message_print(const CONSOLE_PB(Finding) * message)
         printf("    - %.*s\n", BASE_FMT(message->consequences[i]));
     printf("    see `%.*s`, or the console's page %.*s\n", BASE_FMT(message->command),
            BASE_FMT(message->page));
+    if (message->severity == CONSOLE_SEVERITY(CRITICAL) &&
+        (base_bytes_eq_str(ch_bytes_of(message->name), "no_clustermaster") ||
+         base_bytes_eq_str(ch_bytes_of(message->name), "no_leader")))
+        printf("    if most of its members are lost for good, see `strata recover`\n");
 }
 
 /* A witness has none. */

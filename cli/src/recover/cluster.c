@@ -1,0 +1,225 @@
+/* cluster.c: `strata recover cluster` makes a working cluster of the machines that are left.
+ *
+ * It stops them, replaces the clustermaster's and the blockmaster's log, and removes the lost
+ * machines from this host's files. Then it starts the machines, recovers the shards that have no
+ * leader, and checks the data. Each step may be done twice, so a repeat after a kill begins again
+ * with the first or the second half, as the note of plan.h says. */
+#include <string.h>
+#include <unistd.h>
+
+#include "access/fleet.h"
+#include "chassis/version.h"
+#include "check/check.h"
+#include "clustermgr/versions.h"
+#include "console/cell.h"
+#include "dialogue.h"
+#include "plan.h"
+#include "shard.h"
+#include "tablet/damage.h"
+
+enum { START_S = 600, POLL_MS = 100 };
+
+/* ---- while the machines are stopped ---- */
+
+/* A host's service starts its init again, which then waits for DIR/machine. */
+static CH_WAITS struct base_status machines_stop(struct cli *cli)
+{
+    if (cli_is_fleet(cli))
+        BASE_TRY(
+            base_status_unless(ch_file_remove(cli->env, cli_path(cli, "machine")), BASE_NOT_FOUND));
+    if (!cli_stop(cli, cli_is_fleet(cli) ? cli->cell.self : NULL, true))
+        return base_status_make(BASE_DEADLINE_EXCEEDED, "some processes of the cluster in %s did "
+                                "not stop", cli->dir);
+    return BASE_STATUS_OK;
+}
+
+/* The machine is to run this version, and no task before the new clustermaster assigns it. */
+static CH_WAITS struct base_status agent_reset(struct cli *cli, const char *machine)
+{
+    const char *dir = base_arena_printf(&cli->arena, "%s/agent", cli_machine_dir(cli, machine));
+    const char *state = base_arena_printf(&cli->arena, "%s/agent-state", dir), *current;
+    struct clu_versions versions = clu_versions_of(cli->env, dir, &cli->arena);
+    struct clu_package package = { cli->env, &cli->arena, cli->bin_dir };
+
+    BASE_TRY(clu_versions_read(&versions, "current", &current));
+    if (*current && strcmp(current, ch_version()) != 0) {
+        BASE_TRY(clu_package_read(&package));
+        BASE_TRY(clu_versions_copy(&versions, &package));
+        BASE_TRY(clu_versions_write(&versions, "trial", ""));
+        BASE_TRY(clu_versions_write(&versions, "current", package.version));
+    }
+    return cli_put_aside(cli, state);
+}
+
+/* Writes the machine's roster without the lost machines to a directory of credentials. */
+static CH_WAITS struct base_status roster_write(struct cli *cli, const struct cli_recovery *plan,
+                                                const char *dir)
+{
+    struct ch_roster roster = ch_roster_parse(base_bytes_str(plan->master.roster), &cli->arena);
+    struct base_buf text = { 0 };
+
+    for (const struct ch_holder *at = roster.holders; at < roster.holders + roster.count; at++)
+        if (at->identity.kind != CH_MACHINE || !cli_recovery_loses(plan, at->identity.name))
+            base_buf_printf(&text, "%s\n", ch_holder_text(at, &cli->arena));
+    struct base_bytes kept = base_buf_keep(&cli->arena, &text);
+
+    return access(dir, F_OK) == 0 ? clu_credentials_write(cli->env, dir, "roster", kept)
+                                  : BASE_STATUS_OK;
+}
+
+static CH_WAITS struct base_status lost_forget(struct cli *cli, const struct cli_recovery *plan)
+{
+    struct clu_cluster *cell = &cli->cell;
+    size_t kept = 0;
+
+    for (size_t i = 0; i < cell->machine_count; i++) {
+        if (!cli_recovery_loses(plan, cell->machines[i].name))
+            cell->machines[kept++] = cell->machines[i];
+        else
+            BASE_TRY(cli_put_aside(cli, cli_machine_dir(cli, cell->machines[i].name)));
+    }
+    cell->machine_count = kept;
+    cell->masters[0] = plan->master.survivors[0];
+    cell->master_count = 1;
+    if (cli_is_fleet(cli)) {
+        BASE_TRY(roster_write(cli, plan, cli_path(cli, "credentials")));
+        BASE_TRY(roster_write(cli, plan, cli_path(cli, "admin")));
+    }
+    return cli_cell_save(cli);
+}
+
+static CH_WAITS struct base_status logs_replace(struct cli *cli, struct cli_recovery *plan)
+{
+    BASE_TRY(cli_recovery_note(cli, plan));
+    BASE_TRY(machines_stop(cli));
+    BASE_TRY(clu_master_recover(cli->env, &plan->master));
+    BASE_TRY(blk_master_recover(cli->env, &plan->blocks, &cli->arena, &plan->report));
+    for (size_t i = 0; i < plan->master.survivor_count; i++)
+        if (cli_machine_is_here(cli, plan->master.survivors[i]))
+            BASE_TRY(agent_reset(cli, plan->master.survivors[i]));
+    BASE_TRY(lost_forget(cli, plan));
+    BASE_TRY(ch_file_rename(cli->env, cli_path(cli, CLI_RECOVERY_STOPPED),
+                            cli_path(cli, CLI_RECOVERY_STARTED)));
+    BASE_TRY(ch_dir_sync(cli->env, cli->dir));
+    printf("The masters' logs are replaced. The old files are beside them, in replaced-N.\n");
+    cli_reconnect(cli);
+    return cli_cell_load(cli);
+}
+
+/* ---- while they run ---- */
+
+/* Only an administrator may recover shards, and the only one may have been on a lost machine. */
+static CH_WAITS struct base_status fleet_start(struct cli *cli)
+{
+    BASE_TRY(cli_fleet_start(cli));
+    cli_act_as_machine(cli, false);
+    if (cli_is_admin(cli) && base_status_drop(cli_cell_refresh(cli)) == BASE_OK)
+        return BASE_STATUS_OK;
+    printf("This machine gets the administrator `recovery`. If a lost machine had the key of "
+           "another one, use strata admin delete.\n");
+    return cli_admin_enroll(cli, "recovery");
+}
+
+static CH_WAITS struct base_status machines_start(struct cli *cli)
+{
+    if (cli_is_fleet(cli))
+        return fleet_start(cli);
+    for (size_t i = 0; i < cli->cell.machine_count; i++)
+        if (!cli_init_alive(cli, cli->cell.machines[i].name))
+            BASE_TRY(cli_machine_start(cli, &cli->cell.machines[i]));
+    return BASE_STATUS_OK;
+}
+
+SHARDS
+
+static CH_WAITS struct base_status cluster_start(struct cli *cli)
+{
+    ch_time deadline = ch_in(cli->env, START_S * CH_S);
+
+    fflush(stdout);
+    BASE_TRY(machines_start(cli));
+    BASE_TRY(tab_damage_wait(cli->env, cli_observed(cli)->naming, cli->cell.cell, deadline));
+    BASE_TRY(shards_recover(cli, deadline));
+    return cli_tasks_wait(cli, deadline);
+}
+
+/* ---- the command ---- */
+
+static bool lost_take(struct cli *cli, const struct cli_args *args, struct cli_recovery *plan)
+{
+    char *names = base_arena_strdup(&cli->arena, cli_list(args, "--lost", &cli->arena));
+
+    for (const char *name; (name = strsep(&names, ","));) {
+        /* A machine that the cluster has again, under an old name, begins a new recovery. */
+        if (plan->stage == CLI_RECOVERY_STARTING && cli_machine_find(cli, name))
+            *plan = (struct cli_recovery){ .lost = "" };
+        if (!*name || cli_recovery_loses(plan, name))
+            continue;
+        if (!cli_machine_find(cli, name)) {
+            fprintf(stderr, "strata: the cluster has no machine %s; strata machine list shows them\n",
+                    name);
+            return false;
+        }
+        plan->lost = base_arena_printf(&cli->arena, "%s%s%s", plan->lost, *plan->lost ? "," : "", name);
+    }
+    return true;
+}
+
+static CH_WAITS int recover(struct cli *cli, const struct cli_args *args)
+{
+    struct cli_recovery plan;
+    struct base_status status = cli_recovery_resume(cli, &plan);
+    int exit_code;
+
+    if (!base_failed(status) && !lost_take(cli, args, &plan))
+        return CLI_USAGE;
+    if (!base_failed(status) && plan.stage != CLI_RECOVERY_STARTING)
+        status = cli_recovery_plan(cli, &plan);
+    if (base_failed(status))
+        return cli_fail(cli, status);
+    bool replaces = cli_recovery_replaces(&plan), begun = plan.stage != CLI_RECOVERY_NEW;
+
+    if (begun)
+        printf("An earlier recovery did not finish. This one completes it.\n");
+    if (replaces)
+        cli_recovery_print(cli, &plan);
+    else if (!begun)
+        printf("No machine is lost, and the masters' logs are sound.\n");
+    shards_print(cli, &plan);
+    if (plan.stage != CLI_RECOVERY_STARTING)
+        cli_recover_backup_say(plan.backup);
+    if (!cli_recover_ask(args, "recovery may lose acknowledged writes", &exit_code))
+        return exit_code;
+    if (replaces)
+        status = logs_replace(cli, &plan);
+    if (!base_failed(status))
+        status = cluster_start(cli);
+    if (base_failed(status))
+        return cli_fail(cli, base_status_wrap(status, "the recovery is not complete, so repeat "
+                                                      "this command"));
+    exit_code = cli_check(cli, &(struct cli_check_options){ .repair = true });
+    base_status_drop(ch_file_remove(cli->env, cli_path(cli, CLI_RECOVERY_STARTED)));
+    printf("The cluster is recovered.\n");
+    if (replaces || begun)
+        cli_recovery_bound_print(cli, &plan);
+    if (*plan.lost)
+        printf("Make a backup now. Then add machines: strata %s\n",
+               cli_is_fleet(cli) ? "machine token" : "up --machines 3");
+    return exit_code;
+}
+
+int cli_recover_cluster(struct cli *cli, const struct cli_args *args)
+{
+    struct ch_file *lock = NULL;
+
+    if (!cli_cell_need_here(cli))
+        return CLI_USAGE;
+    struct base_status status = cli_lock(cli, &lock);
+
+    if (base_failed(status))
+        return cli_fail(cli, status);
+    int exit_code = recover(cli, args);
+
+    ch_file_close(lock);
+    return exit_code;
+}

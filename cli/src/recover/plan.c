@@ -1,0 +1,307 @@
+/* plan.c: see plan.h. */
+#include "plan.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "backup/schedule.h"
+#include "chassis/version.h"
+#include "clustermgr/credentials.h"
+#include "consensus/entry.h"
+#include "dialogue.h"
+#include "grpc/health/v1/health.strata.h"
+
+#define REFUSE(...) base_status_make(BASE_FAILED_PRECONDITION, __VA_ARGS__)
+#define RESTORE "restore a backup into a new cluster"
+
+enum { ASK_MS = 2000, NOTE_MAX = 1 << 20 };
+
+/* ---- the note ---- */
+
+struct base_status cli_recovery_resume(struct cli *cli, struct cli_recovery *plan)
+{
+    bool stopped = access(cli_path(cli, CLI_RECOVERY_STOPPED), F_OK) == 0;
+    const char *path = cli_path(cli, stopped ? CLI_RECOVERY_STOPPED : CLI_RECOVERY_STARTED);
+    struct base_buf text = { 0 };
+    struct base_status status = ch_file_read_all(cli->env, path, NOTE_MAX, &text);
+    char *note = base_bytes_cstr(&cli->arena, base_buf_bytes(&text));
+
+    base_buf_free(&text);
+    *plan = (struct cli_recovery){ .lost = "" };
+    if (base_failed(status))
+        return base_status_unless(status, BASE_NOT_FOUND);
+    plan->stage = stopped ? CLI_RECOVERY_REPLACING : CLI_RECOVERY_STARTING;
+    plan->safe_before_us = strtoll(note, &note, 10);
+    note += strspn(note, " ");
+    plan->lost = strsep(&note, "\n");
+    return BASE_STATUS_OK;
+}
+
+struct base_status cli_recovery_note(struct cli *cli, const struct cli_recovery *plan)
+{
+    return ch_file_write_all(cli->env, cli_path(cli, CLI_RECOVERY_STOPPED),
+                             base_bytes_str(base_arena_printf(&cli->arena, "%" PRId64 " %s\n",
+                                                              plan->safe_before_us, plan->lost)));
+}
+
+/* ---- machines ---- */
+
+bool cli_recovery_loses(const struct cli_recovery *plan, const char *machine)
+{
+    for (const char *at = plan->lost; *at; at += *at == ',') {
+        size_t len = strcspn(at, ",");
+
+        if (base_bytes_eq_str(base_bytes(at, len), machine))
+            return true;
+        at += len;
+    }
+    return false;
+}
+
+bool cli_machine_is_here(struct cli *cli, const char *machine)
+{
+    return !cli_is_fleet(cli) || strcmp(machine, cli->cell.self) == 0;
+}
+
+/* A refusal is an answer too. */
+static CH_WAITS bool port_answers(struct cli *cli, const char *host, int port)
+{
+    Grpc__Health__V1__HealthCheckRequest request = GRPC__HEALTH__V1__HEALTH_CHECK_REQUEST__INIT;
+    void *reply;
+    enum base_code code = base_status_drop(
+        cli_call(cli, base_arena_printf(&cli->arena, "%s:%d", host, port),
+                 &grpc__health__v1__health__service.methods[GRPC__HEALTH__V1__HEALTH__CHECK],
+                 &request, ASK_MS, &reply));
+
+    return code != BASE_UNAVAILABLE && code != BASE_DEADLINE_EXCEEDED;
+}
+
+bool cli_machine_answers(struct cli *cli, const struct clu_cluster_machine *machine)
+{
+    struct clu_dir dir = cli_dir(cli);
+
+    if (cli_machine_is_here(cli, machine->name))
+        return clu_processes_count(&dir, machine->name, "") > 0;
+    return port_answers(cli, machine->address, cli->cell.master_port + 1) ||
+           (machine->seat && port_answers(cli, machine->address, cli->cell.master_port));
+}
+
+static CH_WAITS struct base_status machine_check(struct cli *cli, const struct cli_recovery *plan,
+                                                 const struct clu_cluster_machine *machine)
+{
+    const char *name = machine->name;
+
+    if (cli_recovery_loses(plan, name) && cli_is_fleet(cli) && cli_machine_is_here(cli, name))
+        return REFUSE("%s is this host; run this command on a machine that survives", name);
+    if (cli_recovery_loses(plan, name))
+        return cli_machine_answers(cli, machine)
+                   ? REFUSE("machine %s still answers, so it is not lost; strata recover says "
+                            "what is wrong",
+                            name)
+                   : BASE_STATUS_OK;
+    if (cli_machine_is_here(cli, name) ? access(cli_machine_dir(cli, name), F_OK) != 0
+                                       : !cli_machine_answers(cli, machine))
+        return REFUSE("machine %s is missing too: bring it back, or add it to --lost", name);
+    return BASE_STATUS_OK;
+}
+
+/* Lists the survivors, with the only one that has a clustermaster first. */
+static CH_WAITS struct base_status survivors_find(struct cli *cli, struct cli_recovery *plan)
+{
+    const char **names = BASE_NEW_ARRAY(&cli->arena, const char *, cli->cell.machine_count + 1);
+    size_t count = 1, masters = 0;
+
+    for (size_t i = 0; i < cli->cell.machine_count; i++) {
+        const char *name = cli->cell.machines[i].name;
+
+        BASE_TRY(machine_check(cli, plan, &cli->cell.machines[i]));
+        if (!cli_recovery_loses(plan, name))
+            names[cli_has_master(cli, name) && masters++ == 0 ? 0 : count++] = name;
+    }
+    if (masters == 0)
+        return REFUSE("no machine that is left has a clustermaster, and only its log says where "
+                      "the tables are; " RESTORE);
+    if (masters > 1 && 2 * masters > cli->cell.master_count)
+        return REFUSE("most clustermasters survive. Use strata machine replace for a lost machine, "
+                      "and strata recover shard for a shard without a leader");
+    if (masters > 1)
+        return REFUSE("%zu clustermasters survive, and recovery needs exactly one: stop the other "
+                      "machines and add them to --lost, or " RESTORE,
+                      masters);
+    if (!cli_machine_is_here(cli, names[0]))
+        return REFUSE("run this command on machine %s, which has the last clustermaster", names[0]);
+    plan->master.survivors = plan->blocks.survivors = names;
+    plan->master.survivor_count = plan->blocks.survivor_count = count;
+    return BASE_STATUS_OK;
+}
+
+/* ---- the masters' logs ---- */
+
+static CH_WAITS struct base_status master_find(struct cli *cli, struct clu_recover_options *master)
+{
+    const struct clu_cluster_machine *machine = cli_machine_find(cli, master->survivors[0]);
+    const char *dir = cli_machine_dir(cli, machine->name);
+    struct base_bytes roster;
+
+    master->dir = machine->seat > CH_FOUNDER_SEAT
+                      ? base_arena_printf(&cli->arena, "%s/master-%" PRIu64, dir, machine->seat)
+                      : base_arena_printf(&cli->arena, "%s/master", dir);
+    master->self = cli_master_address(cli, machine->name);
+    master->cell = cli->cell.cell;
+    master->agent_dir = base_arena_printf(&cli->arena, "%s/agent", dir);
+    if (!cli_is_fleet(cli))
+        return BASE_STATUS_OK;
+    BASE_TRY(clu_credentials_read(cli->env, cli_path(cli, "credentials"), "roster", &cli->arena,
+                                  &roster));
+    master->roster = base_bytes_cstr(&cli->arena, roster);
+    return BASE_STATUS_OK;
+}
+
+static struct base_status blockmaster_find(struct cli *cli, const struct clu_remains *remains,
+                                           struct cli_recovery *plan)
+{
+    for (uint32_t i = 0; i < CON_MEMBERS_MAX; i++) {
+        const char *machine = clu_remains_pin(remains, "blockmaster", i);
+
+        if (!machine || !cli_machine_find(cli, machine) || cli_recovery_loses(plan, machine))
+            continue;
+        if (plan->blocks.dir || !cli_machine_is_here(cli, machine))
+            return REFUSE("machine %s has a blockmaster, and recovery needs exactly one, on this "
+                          "host: stop %s and add it to --lost, or " RESTORE,
+                          machine, machine);
+        plan->blocks.dir = base_arena_printf(&cli->arena, "%s/agent/tasks/blockmaster/%" PRIu32,
+                                             cli_machine_dir(cli, machine), i);
+        plan->blocks.self =
+            base_arena_printf(&cli->arena, "/%s/blockmaster/%" PRIu32, cli->cell.cell, i);
+    }
+    return plan->blocks.dir ? BASE_STATUS_OK
+                            : REFUSE("no machine that is left has a blockmaster, and only its log "
+                                     "says what the blocks are; " RESTORE);
+}
+
+static struct base_bytes name_of(struct cli *cli, const struct clu_remains *remains,
+                                 const char *path)
+{
+    return base_bytes_dup(&cli->arena, clu_remains_name(remains, path));
+}
+
+static struct base_status remains_judge(struct cli *cli, const struct clu_remains *remains,
+                                        struct cli_recovery *plan)
+{
+    struct base_arena *arena = &cli->arena;
+    const char *cell = cli->cell.cell;
+    struct bak_plan backups = { 0 };
+
+    plan->master_damage = remains->damage ? base_arena_strdup(arena, remains->damage) : NULL;
+    plan->master_last_us = remains->last_change_us;
+    plan->level = remains->level;
+    /* Without this name the tabletmaster would begin anew, and delete all files of tables. */
+    if (name_of(cli, remains, base_arena_printf(arena, "/%s/tablet/root", cell)).len == 0)
+        return REFUSE("what is left in %s does not say where the tables are; " RESTORE,
+                      plan->master.dir);
+    if (cli_is_fleet(cli) && plan->master.survivor_count > 1 && plan->level < ch_program_level())
+        return REFUSE("recovery needs feature level %u, and cannot upgrade the other hosts: stop "
+                      "them and add them to --lost, or " RESTORE,
+                      ch_program_level());
+    if (base_status_drop(bak_plan_decode(
+            name_of(cli, remains, base_arena_printf(arena, BAK_SCHEDULE_NAME, cell)),
+            name_of(cli, remains, base_arena_printf(arena, BAK_RECORD_NAME, cell)), arena,
+            &backups)) == BASE_OK)
+        plan->backup = cli_recover_backup_text(cli, &backups);
+    return blockmaster_find(cli, remains, plan);
+}
+
+static struct base_status kind_check(struct cli *cli)
+{
+    bool zones = *cli->cell.zones;
+
+    for (size_t i = 0; i < cli->cell.roster.count; i++)
+        zones |= strcmp(cli->cell.roster.holders[i].identity.cell, cli->cell.cell) != 0;
+    if (zones)
+        return REFUSE("this is one of several zones. Remove it in another zone with strata zones "
+                      "remove, and add a new one; if no other zone has all rows, " RESTORE);
+    if (*cli->cell.state)
+        return REFUSE("the clustermasters' state is in etcd, which this command cannot change. If "
+                      "most machines are lost, " RESTORE);
+    if (cli->cell.emulator)
+        return REFUSE("%s is an emulator's data: empty it, or " RESTORE, cli->dir);
+    return BASE_STATUS_OK;
+}
+
+struct base_status cli_recovery_plan(struct cli *cli, struct cli_recovery *plan)
+{
+    struct clu_remains remains;
+
+    BASE_TRY(kind_check(cli));
+    BASE_TRY(survivors_find(cli, plan));
+    BASE_TRY(master_find(cli, &plan->master));
+    struct base_status status = clu_remains_read(cli->env, &plan->master, &remains);
+
+    if (!base_failed(status))
+        status = remains_judge(cli, &remains, plan);
+    clu_remains_free(&remains);
+    BASE_TRY(status);
+    plan->blocks.dry_run = true;
+    BASE_TRY(blk_master_recover(cli->env, &plan->blocks, &cli->arena, &plan->report));
+    plan->blocks.dry_run = false;
+    if (plan->report.last == 0)
+        return REFUSE("nothing is left of the blockmaster's log in %s; " RESTORE, plan->blocks.dir);
+    if (plan->stage == CLI_RECOVERY_NEW) /* later the logs no longer show it */
+        plan->safe_before_us = plan->master_damage ? 0 : plan->report.safe_before_us;
+    return BASE_STATUS_OK;
+}
+
+bool cli_recovery_replaces(const struct cli_recovery *plan)
+{
+    return plan->stage == CLI_RECOVERY_REPLACING ||
+           (plan->stage == CLI_RECOVERY_NEW &&
+            (*plan->lost || plan->master_damage || plan->report.damage));
+}
+
+/* ---- in words ---- */
+
+void cli_recovery_bound_print(struct cli *cli, const struct cli_recovery *plan)
+{
+    if (plan->safe_before_us > 0)
+        printf("Writes that were acknowledged before %s survive, except in the key ranges that the "
+               "check at the end names. Later writes may be lost.\n",
+               cli_time_text(cli, (uint64_t)plan->safe_before_us));
+    else
+        printf("Writes of any age may be lost, because the masters' logs do not show what they "
+               "lack. The check at the end names the key ranges that it finds damaged.\n");
+}
+
+void cli_recovery_print(struct cli *cli, const struct cli_recovery *plan)
+{
+    const struct blk_recover_report *blocks = &plan->report;
+
+    printf("Machines that survive:");
+    for (size_t i = 0; i < plan->master.survivor_count; i++)
+        printf(" %s", plan->master.survivors[i]);
+    printf("\nThe clustermaster's log is in %s.\n", plan->master.dir);
+    if (plan->master_damage)
+        printf("  It is damaged: %s\n  The entries before and behind the damage survive.\n",
+               plan->master_damage);
+    if (plan->master_last_us)
+        printf("  Its last change is of %s.\n", cli_time_text(cli, (uint64_t)plan->master_last_us));
+    printf("  Changes of jobs, settings, administrators and credentials that it lacks are lost. "
+           "Repeat any revocation.\n");
+    printf("The blockmaster's log is in %s.\n", plan->blocks.dir);
+    if (blocks->damage)
+        printf("  It is damaged: %s\n", blocks->damage);
+    printf("  It knows %" PRIu64 " files with %" PRIu64 " blocks, of which %" PRIu64
+           " are only on lost machines.\n",
+           blocks->files, blocks->blocks, blocks->blocks_lost);
+    cli_recovery_bound_print(cli, plan);
+    printf("A write that was never acknowledged may take effect.\n");
+    if (plan->level < ch_program_level())
+        printf("The cluster goes from feature level %u to %u, and there is no way back to its "
+               "earlier version.\n",
+               plan->level, ch_program_level());
+    if (*plan->lost)
+        printf("Wipe the lost machines (%s) before they ever start again. They are refused here, "
+               "but could form their old majority and serve clients.\n",
+               plan->lost);
+}

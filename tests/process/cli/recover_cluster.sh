@@ -1,0 +1,173 @@
+#!/usr/bin/env bash
+# `strata recover cluster` after a failure under load: it loses only the writes that it warns of, refuses old machines, and the cluster grows again.
+#   recover_cluster.sh STRATA local|two|damage|hosts
+set -uo pipefail
+here=$(dirname "$(readlink -f "$0")") strata=$(readlink -f "$1") dir=$(mktemp -d "${TMPDIR:-/tmp}/strata-recover-XXXXXX")
+export STRATA_DIR=$dir/h1 XDG_CONFIG_HOME=$dir/config NODE_PATH=$here/../../clients/node_modules METADATA_SERVER_DETECTION=none
+unset DATASTORE BIGTABLE DATASTORE_EMULATOR_HOST BIGTABLE_EMULATOR_HOST
+. "$here/expect.sh"
+finish() {
+  jobs -p | xargs -r kill -9
+  for host in "$dir"/h*/; do "$strata" down --kill --yes --dir "$host" >/dev/null 2>&1; done
+  [ -n "${KEEP:-}" ] || rm -rf "$dir"
+}
+step() { echo "$SECONDS s: $*"; }
+# eventually COMMAND…, must COMMAND…: it succeeds within 90 s, or at once. Else the test ends.
+eventually() {
+  local end=$((SECONDS + 90))
+  until "$@" >"$dir/last" 2>&1; do
+    ((SECONDS < end)) || { fail "never: $*: $(cat "$dir/last")"; exit 1; }
+    sleep 0.1
+  done
+}
+must() { "$@" || { fail "$*"; exit 1; }; }
+
+acked() { grep -c "^$1" "$dir/acked"; }
+both_over() { (($(acked datastore) > $1 && $(acked bigtable) > $2)); }
+writes_go_on() { eventually both_over $(($(acked datastore) + $1)) $(($(acked bigtable) + $1)); }
+load_start() { touch "$dir/acked"; node "$here/recover_load.js" write "$dir/acked" & load=$!; writes_go_on 20; }
+load_stop() { kill "$load"; wait "$load" 2>/dev/null; }
+verify() { must timeout 60 node "$here/recover_load.js" check "$dir/acked" "$@"; }
+up() { must "$strata" up --datastore-port 0 --bigtable-port 0 "$@" >/dev/null; eval "$("$strata" env)"; }
+recovers() {
+  must "$strata" recover cluster --yes "$@" | tee "$dir/said" || exit 1
+  verify "$dir/said"
+  eventually "$strata" status
+  shows 'nothing to recover' recover
+}
+# Each group has three voters, and each block three replicas.
+whole() {
+  "$strata" status | tee /dev/stderr | grep -q '1 of the disks without loss of data, 1 of the machines' &&
+    [ "$("$strata" masters | grep -cE ' (leader|voter) .* answers')" = 6 ]
+}
+# killed_at COMMAND…: a recovery is killed as soon as the command succeeds.
+killed_at() {
+  "$strata" recover cluster --yes --lost m1,m2 >/dev/null 2>&1 &
+  until "$@" || ! kill -0 $! 2>/dev/null; do :; done
+  kill -9 $!
+  wait $! 2>/dev/null
+}
+
+story_local() {
+  up --machines 3
+  load_start
+  shows 'nothing to recover' recover
+  refuses 'm1 still answers' recover cluster --lost m1,m2 --yes
+  refuses 'no machine m9' recover cluster --lost m9 --yes
+  writes_go_on 300 # so that some are older than the bound
+  must "$strata" table split rows 8
+  step "m3 lags, and then the others are lost"
+  must "$strata" machine stop m3 --kill
+  refuses 'strata machine replace' recover cluster --lost m3 --yes
+  writes_go_on 20
+  must "$strata" down --kill
+  load_stop
+  cp -a "$STRATA_DIR/machines/m2" "$dir/m2"
+  rm -r "$STRATA_DIR/machines/m1"
+  must "$strata" machine start m3
+  refuses 'strata recover' status
+  refuses 'recover cluster --lost m1,m2' recover
+  refuses 'm1 is missing too' recover cluster --lost m2 --yes
+  shows 'Wipe the lost machines (m1,m2)' recover cluster --lost m1,m2 --dry-run
+  refuses 'add --yes' recover cluster --lost m1,m2
+  compgen -G "$STRATA_DIR/machines/m3/master/replaced-*" && fail "files were replaced without consent"
+  step "recoveries are killed"
+  killed_at test -e "$STRATA_DIR/recovery.stopped"
+  refuses 'a recovery did not finish' up
+  killed_at test -e "$STRATA_DIR/machines/m3/master/replaced-1"
+  killed_at test -e "$STRATA_DIR/recovery.started"
+  refuses 'did not finish' recover
+  recovers
+  step "m2 returns, and the cluster grows"
+  mv "$dir/m2" "$STRATA_DIR/machines/m2"
+  refuses 'no machine m2' machine start m2
+  load_start
+  shows 'machines/m2 is no longer used' up --machines 3
+  eventually whole
+  must "$strata" machine stop m3 --kill
+  writes_go_on 20
+  load_stop
+  verify
+}
+
+story_two() {
+  up --machines 2
+  load_start
+  must "$strata" down --kill
+  load_stop
+  refuses 'restore a backup' recover cluster --lost m1 --yes
+  recovers --lost m2
+  load_start
+  up --machines 3
+  eventually whole
+  load_stop
+  verify
+}
+
+# damage DIRECTORY [SECTOR]: changes a byte in the log, by default in the middle of its sectors.
+damage() {
+  local file sectors
+  file=$(find "$STRATA_DIR/machines/m1/$1" -maxdepth 2 -name '*.log' -not -path '*/replaced-*' -not -path '*/damaged-*' | sort | head -1)
+  sectors=$(od -An -v -w512 -tx1 "$file" | grep -c '5a$')
+  printf 'damage' | must dd of="$file" bs=1 seek=$((${2:-sectors / 2} * 512 + 20)) conv=notrunc status=none
+}
+story_damage() {
+  up --machines 1
+  for log in "master 3" master agent/tasks/blockmaster/0 shard; do
+    step "damage in $log"
+    load_start
+    [ "$log" != shard ] || log=agent/tasks/txserver/0/shard-$("$strata" groups --project shop | grep -oP -m1 'shard.\K\d+')
+    must "$strata" down --kill
+    load_stop
+    # shellcheck disable=SC2086 # it may have two words
+    damage $log
+    [[ $log = */shard-* ]] || refuses 'log is damaged' recover
+    [ "$log" != master ] || refuses 'see strata recover' up --timeout 1s
+    recovers
+  done
+}
+
+on() { STRATA_DIR=$dir/h$1 "$strata" "${@:2}"; }
+# join HOST MACHINE
+join() {
+  local address token
+  read -r _ _ _ address token _ < <("$strata" machine token | tail -1)
+  must on "$1" machine join "$address" "$token" --machine "$2" --advertise "$net.$1" --no-limits
+}
+door() { echo "$net.$1:$(node -p "require('$dir/h1/cell.json').fronts.$2")"; }
+story_hosts() {
+  net=127.$((100 + $$ / 250 % 100)).$(($$ % 250))
+  must "$strata" cluster init --advertise "$net.1" --no-limits --datastore-port 0 --bigtable-port 0
+  join 2 m2
+  join 3 m3
+  (cd "$dir" && must "$strata" credentials create --project shop web) || exit 1
+  eventually whole
+  DATASTORE=$(door 2 datastore) BIGTABLE=$(door 2 bigtable)
+  export DATASTORE BIGTABLE GOOGLE_APPLICATION_CREDENTIALS=$dir/web.json GRPC_DEFAULT_SSL_ROOTS_FILE_PATH=$dir/h1/credentials/cell.pem
+  export STRATA_DIR=$dir/h2
+  load_start
+  step "m1, which has the only administrator, and m3 are lost"
+  must on 1 down --kill --yes
+  refuses 'm3 still answers' recover cluster --lost m1,m3 --yes
+  must on 3 down --kill --yes
+  load_stop
+  refuses 'recover cluster --lost m1,m3' recover
+  recovers --lost m1,m3
+  step "they return, and form their old majority"
+  must on 1 machine start m1
+  must on 3 machine start m3
+  eventually on 1 names /main/settings
+  eventually grep -q 'not on the roster' "$dir"/h[13]/machines/*/*.log
+  load_start
+  [ "$("$strata" machine list | awk 'NR > 1 { print $1 }')" = m2 ] || fail "old machines are back: $("$strata" machine list)"
+  for host in 1 3; do must on $host down --kill --yes; done
+  step "the cluster grows"
+  join 4 m1
+  join 5 m3
+  eventually whole
+  load_stop
+  verify
+}
+
+"story_$2"
+exit $failed
