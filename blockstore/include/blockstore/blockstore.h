@@ -101,6 +101,13 @@ struct blk_space {
 struct base_status blk_space(struct blk_client *client, ch_time deadline, struct base_arena *arena,
                              struct blk_space *space) CH_WAITS BASE_MUST_CHECK;
 
+/* ---- after a recovery (blockstore/recover.h) ---- */
+/* The recovery creates this empty file, and the layer above deletes it when it has checked its own.
+ * blk_seal of it succeeds once the blockstore has done its part. Then any file may be missing, or
+ * lack its newest bytes. Where more is known to be lost, a file PATH ends at its first hole, and
+ * what follows a hole is in a sealed file PATH+OFFSET. If the end is lost, that file is empty. */
+#define BLK_RECOVERED_PATH "/recovered"
+
 /* ---- names ---- */
 struct blk_stat {
     char *path;

@@ -388,6 +388,8 @@ struct base_status blk__master_open(struct ch_env *env, const struct blk__master
         status = ch_gate_spawn(&master->gate, "tick", blk__tick_main, master);
     if (!base_failed(status))
         status = ch_gate_spawn(&master->gate, "log", blk__log_main, master);
+    if (!base_failed(status))
+        status = ch_gate_spawn(&master->gate, "salvage", blk__salvage_main, master);
     if (!base_failed(status) && options->found && options->founder_dir)
         status = ch_gate_spawn(&master->gate, "founded", blk__founded_main, master);
     if (base_failed(status)) {

@@ -6,7 +6,7 @@
  *
  * Invariants:
  * 1. The number only grows once there is a block, so a machine that is away never lowers it. The
- *    log enforces this (apply_set_copies), not the caller.
+ *    log enforces this (apply_set_copies), not the caller. Only a recovery of the log lowers it.
  * 2. It grows only when servers of two machines are live. With fewer, no block could be begun
  *    afterwards. */
 #include "chassis/event.h"

@@ -32,6 +32,7 @@ struct blk__master {
     ch_time failing_since, failed_at; /* of jobs, since one has succeeded; 0: none has failed */
     uint64_t room_bytes;              /* the last answer of GetSpace, if the disks had room */
     ch_time room_until;
+    ch_time lagged_until; /* the end of the warning that a last replica may have lagged */
     struct ch_counter *commands, *copies, *moves, *surveys;
 };
 
@@ -69,6 +70,12 @@ struct base_status blk__serve_seal(void *self, struct ch_call *call, const void 
 struct base_status blk__master_recover(struct blk__master *master, uint64_t file, uint64_t epoch,
                                        bool seal_file, ch_time deadline,
                                        uint64_t *length) CH_WAITS BASE_MUST_CHECK;
+/* Ends the warning that a last replica may have lagged, a day after the last one. */
+void blk__master_forget_lagged(struct blk__master *master);
+/* master_salvage.c */
+ch_fiber_fn blk__salvage_main;
+struct base_status blk__master_wait_salvaged(struct blk__master *master,
+                                             ch_time deadline) CH_WAITS BASE_MUST_CHECK;
 /* master_servers.c */
 struct base_status blk__serve_heartbeat(void *self, struct ch_call *call, const void *request,
                                         void **reply) CH_WAITS BASE_MUST_CHECK;

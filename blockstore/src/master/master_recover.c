@@ -15,11 +15,15 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
+#include "chassis/event.h"
+#include "chassis/trouble.h"
 #include "chassis/version.h"
 #include "master_int.h"
 #include "state/recovery.h"
 
-enum { GRACE_MS = 20, PROBE_MS = 400, FILL_MS = 8000 };
+enum { GRACE_MS = 20, PROBE_MS = 400, FILL_MS = 8000, LAGGED_S = 24 * 3600 };
+/* `strata status` recognizes this text. */
+static const char LAGGED[] = "a last replica may have lagged";
 
 struct tail_replica {
     uint64_t server;
@@ -362,6 +366,32 @@ static CH_WAITS BASE_MUST_CHECK struct base_status seal_tail(struct recover *r,
     return BASE_STATUS_OK;
 }
 
+/* Rule R5: fewer servers have answered than it takes to prove the length. */
+static void tell_lagged(struct recover *r, uint64_t length)
+{
+    struct blk__master *master = r->master;
+    const struct blk__file *file = blk__state_file(&master->state, r->file);
+    bool lagged = false;
+    for (const struct tail *t = r->tails; t < r->tails + r->tail_count; t++)
+        lagged |= t->answered < t->count - t->quorum + 1;
+    if (!lagged || !file || file->name_count == 0)
+        return;
+    const char *text = base_arena_printf(
+        &r->arena,
+        "the file %s ends at byte %" PRIu64 ", as on the only disk that is left of its last block; "
+        "acknowledged writes after that may be lost",
+        TAILQ_FIRST(&file->names)->path, length);
+    ch_event(master->env, CH_LOG_WARN, "%s: %s", LAGGED, text);
+    ch_trouble_ahead(master->env, LAGGED, "%s", text);
+    master->lagged_until = ch_in(master->env, LAGGED_S * CH_S);
+}
+
+void blk__master_forget_lagged(struct blk__master *master)
+{
+    if (ch_now(master->env) >= master->lagged_until)
+        ch_trouble_over(master->env, LAGGED);
+}
+
 /* *widened: a block has got another server, and nothing is decided yet. */
 static CH_WAITS BASE_MUST_CHECK struct base_status recover_once(struct recover *r, bool seal_file,
                                                                 uint64_t *length, bool *widened)
@@ -380,7 +410,9 @@ static CH_WAITS BASE_MUST_CHECK struct base_status recover_once(struct recover *
     for (size_t i = 0; i < r->tail_count; i++)
         if (blocks[i].length > 0)
             BASE_TRY(fill(r, &r->tails[i], &blocks[i]));
-    return seal_tail(r, blocks, seal_file, length);
+    BASE_TRY(seal_tail(r, blocks, seal_file, length));
+    tell_lagged(r, *length);
+    return BASE_STATUS_OK;
 }
 
 struct base_status blk__master_recover(struct blk__master *master, uint64_t file, uint64_t epoch,

@@ -199,6 +199,9 @@ void blk__repair_main(void *arg)
     CH_FIBER_ENTRY();
     struct blk__master *master = arg;
     while (!ch_cancelled()) {
+        while (master->state.salvage.running)
+            if (ch_cond_wait(&master->work, CH_NEVER) != CH_OK)
+                return;
         for (size_t i = 0; i < STEPS_A_TURN && blk__upkeep_has_work(&master->upkeep); i++) {
             const struct blk__job *job = blk__upkeep_step(&master->upkeep, ch_now(master->env));
             if (job)

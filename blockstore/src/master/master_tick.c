@@ -62,8 +62,10 @@ void blk__tick_main(void *arg)
     while (!ch_cancelled()) {
         ch_time next = ch_next_tick(master->env, master->options.repair_every);
         blk__master_tell_disks(master);
+        blk__master_forget_lagged(master);
         if (master->term == 0) {
-            if (ch_cond_wait(&master->tick_soon, CH_NEVER) != CH_OK)
+            bool warns = master->lagged_until > ch_now(master->env);
+            if (ch_cond_wait(&master->tick_soon, warns ? master->lagged_until : CH_NEVER) == CH_CANCELLED)
                 return;
             continue;
         }

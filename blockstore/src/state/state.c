@@ -36,7 +36,7 @@ void blk__state_drop_name(struct blk__state *state, struct blk__name *name)
     free(name);
 }
 
-static void block_free(struct blk__state *state, struct blk__block *block)
+void blk__state_free_block(struct blk__state *state, struct blk__block *block)
 {
     blk__state_drop_stripe(state, block);
     while (block->replica_count > 0)
@@ -58,7 +58,7 @@ void blk__state_drop_block(struct blk__state *state, struct blk__block *block)
     memmove(&file->blocks[at], &file->blocks[at + 1],
             (file->block_count - at - 1) * sizeof *file->blocks);
     file->block_count--;
-    block_free(state, block);
+    blk__state_free_block(state, block);
 }
 
 static void file_free(void *value)
@@ -85,6 +85,14 @@ static void server_free_texts(struct blk__server *server)
     free(server->zone);
 }
 
+void blk__state_drop_server(struct blk__state *state, struct blk__server *server)
+{
+    HASH_DEL(state->servers, server);
+    server_free_texts(server);
+    free(server->blocks);
+    free(server);
+}
+
 void blk__state_free(struct blk__state *state)
 {
     struct blk__server *server, *next;
@@ -93,13 +101,10 @@ void blk__state_free(struct blk__state *state)
     blk__ids_clear(&state->blocks, NULL);
     blk__ids_clear(&state->parts, NULL);
     blk__ids_clear(&state->growing, NULL);
+    blk__ids_clear(&state->salvage.lost, NULL);
+    free(state->salvage.kept);
     HASH_ITER(hh, state->servers, server, next)
-    {
-        HASH_DEL(state->servers, server);
-        server_free_texts(server);
-        free(server->blocks);
-        free(server);
-    }
+    blk__state_drop_server(state, server);
 }
 
 /* ---- the trash ---- */
@@ -131,7 +136,7 @@ uint32_t blk__state_purge(struct blk__state *state, int64_t before_us)
         RB_REMOVE(blk__trash, &state->trash, file);
         state->unnamed_files--;
         while (file->block_count > 0)
-            block_free(state, file->blocks[--file->block_count]);
+            blk__state_free_block(state, file->blocks[--file->block_count]);
         file_free(blk__ids_take(&state->files, file->id));
     }
     return count;

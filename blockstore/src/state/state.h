@@ -1,6 +1,6 @@
 /* state.h: the blockmaster's state as a deterministic machine: names -> files -> blocks ->
  * replicas. Pure: only apply changes it, without a clock or random numbers. Pointers into it are
- * valid until the next apply. Those to servers are valid until the next load.
+ * valid until the next apply. Those to servers are valid until the next load or BeginSalvage.
  *
  * `confirmed` and `tally` are the leader's notes. Commands and snapshots ignore them. */
 #ifndef BLK_STATE_H
@@ -85,6 +85,13 @@ struct blk__watcher {
     void *self;
 };
 
+struct blk__salvage { /* what recoveries of the log have left (state_salvage.c) */
+    bool running;
+    struct blk__ids lost; /* the set of servers that are refused */
+    uint64_t *kept;       /* pairs: ranges of block ids whose replicas are never removed */
+    size_t kept_count, kept_cap;
+};
+
 struct blk__state {
     uint64_t next_file, next_block;
     uint32_t replicas, quorum; /* of files that do not say otherwise */
@@ -97,6 +104,7 @@ struct blk__state {
     struct blk__trash trash; /* by the time of deletion */
     size_t unnamed_files;
     uint64_t bytes; /* of all sealed blocks */
+    struct blk__salvage salvage;
     struct blk__watcher watcher;
     struct {
         struct base_buf *out;  /* NULL: no snapshot is under way */
@@ -182,6 +190,17 @@ void blk__state_add_name(struct blk__state *state, struct blk__file *file, struc
 void blk__state_set_server(struct blk__state *state, uint64_t id, struct base_bytes address,
                            struct base_bytes machine, struct base_bytes rack,
                            struct base_bytes zone);
+
+void blk__state_free_block(struct blk__state *state, struct blk__block *block); /* of no file */
+void blk__state_drop_server(struct blk__state *state, struct blk__server *server); /* unlisted */
+
+/* state_salvage.c */
+void blk__state_begin_salvage(struct blk__state *state, int64_t now_us,
+                              const BLK_PB(BeginSalvage) * begin);
+struct base_status blk__state_salvage_file(struct blk__state *state, int64_t now_us,
+                                           const BLK_PB(SalvageFile) * in) BASE_MUST_CHECK;
+/* Whether replicas of this id may be all that is left of data that no file has. */
+bool blk__state_keeps(const struct blk__state *state, uint64_t block);
 
 /* state_stripe.c */
 struct base_status blk__state_set_parts(struct blk__state *state,

@@ -9,7 +9,8 @@
  * 4. A sealed block always has a replica, or all its parts. Ids are never used again.
  * 5. The quorum of an unsealed block, min(its file's quorum, its replicas), never changes. Once
  *    there is a block, the cell's number of replicas only grows: from 1 of 1 or 2 of 2 to at most 2
- *    of 3 (ADR 0008). */
+ *    of 3 (ADR 0008).
+ * state_salvage.c has the exceptions. */
 #include "base/codec.h"
 #include "state.h"
 
@@ -403,6 +404,14 @@ static BASE_MUST_CHECK struct base_status apply_command(struct blk__state *state
         return BASE_STATUS_OK;
     case STRATA__BLOCKSTORE__V1__COMMAND__CHANGE_SET_PARTS:
         return blk__state_set_parts(state, c->set_parts);
+    case STRATA__BLOCKSTORE__V1__COMMAND__CHANGE_BEGIN_SALVAGE:
+        blk__state_begin_salvage(state, c->now_us, c->begin_salvage);
+        return BASE_STATUS_OK;
+    case STRATA__BLOCKSTORE__V1__COMMAND__CHANGE_SALVAGE_FILE:
+        return blk__state_salvage_file(state, c->now_us, c->salvage_file);
+    case STRATA__BLOCKSTORE__V1__COMMAND__CHANGE_END_SALVAGE:
+        state->salvage.running = false;
+        return BASE_STATUS_OK;
     default:
         return base_status_make(BASE_UNIMPLEMENTED, "a command of an unknown kind");
     }

@@ -97,6 +97,19 @@ bool blk__state_save_more(struct blk__state *state)
     return true;
 }
 
+static BLK_PB(Salvage) * save_salvage(const struct blk__salvage *salvage, struct base_arena *arena)
+{
+    BLK_PB(Salvage) *out = BLK_NEW(arena, Salvage, salvage);
+    out->running = salvage->running;
+    out->kept = salvage->kept;
+    out->n_kept = salvage->kept_count;
+    out->lost_servers = BASE_NEW_ARRAY(arena, uint64_t, salvage->lost.count);
+    for (uint64_t id = 0; out->n_lost_servers < salvage->lost.count; id++)
+        if (blk__ids_from(&salvage->lost, &id))
+            out->lost_servers[out->n_lost_servers++] = id;
+    return out;
+}
+
 void blk__state_save(struct blk__state *state, struct base_buf *buf)
 {
     struct base_arena arena = { 0 };
@@ -105,6 +118,8 @@ void blk__state_save(struct blk__state *state, struct base_buf *buf)
     out->next_block = state->next_block;
     out->replicas = state->replicas;
     out->quorum = state->quorum;
+    if (state->salvage.kept_count > 0) /* the log was recovered */
+        out->salvage = save_salvage(&state->salvage, &arena);
     const struct blk__server *server;
     out->servers = BASE_NEW_ARRAY(&arena, BLK_PB(ServerState) *, HASH_COUNT(state->servers));
     for (server = state->servers; server; server = server->hh.next) {
@@ -181,6 +196,16 @@ static bool load_file(struct blk__state *state, const BLK_PB(FileState) * in)
     return true;
 }
 
+static void load_salvage(struct blk__salvage *salvage, const BLK_PB(Salvage) * in)
+{
+    salvage->running = in->running;
+    for (size_t i = 0; i < in->n_lost_servers; i++)
+        blk__ids_add(&salvage->lost, in->lost_servers[i]);
+    BASE_RESERVE(salvage->kept, salvage->kept_cap, salvage->kept_count + in->n_kept);
+    for (size_t i = 0; i < in->n_kept; i++)
+        salvage->kept[salvage->kept_count++] = in->kept[i];
+}
+
 /* `field` is one field of a State, and so a State itself. */
 static BASE_MUST_CHECK struct base_status load_field(struct blk__state *state,
                                                      struct base_bytes field,
@@ -194,6 +219,8 @@ static BASE_MUST_CHECK struct base_status load_field(struct blk__state *state,
     state->next_block = in->next_block ? in->next_block : state->next_block;
     state->replicas = in->replicas ? in->replicas : state->replicas;
     state->quorum = in->quorum ? in->quorum : state->quorum;
+    if (in->salvage)
+        load_salvage(&state->salvage, in->salvage);
     if (in->n_servers > 0) {
         const BLK_PB(ServerState) *s = in->servers[0];
         blk__state_set_server(state, s->server, ch_bytes_of(s->address), ch_bytes_of(s->machine),

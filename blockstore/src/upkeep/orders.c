@@ -2,7 +2,8 @@
  * server's reports show the order done, because a busy server ignores orders.
  *
  * Invariant: a server is told to remove a replica only when the state does not list the server for
- * the block, or lists a later generation, and no job is copying the block to this server. */
+ * the block, or lists a later generation, and no job is copying the block to this server. After a
+ * recovery of the log, replicas that no file has any more are kept (state_salvage.c). */
 #include "upkeep_int.h"
 
 enum { ORDERS_MAX = 1000 };
@@ -22,6 +23,8 @@ static enum order judge(const struct blk__upkeep *upkeep, const struct blk__site
     if (at >= 0 && !block->sealed && blk__must_end(block, site))
         return ORDER_END;
     if (!report || id >= upkeep->state->next_block) /* such an id is of another history */
+        return ORDER_NONE;
+    if (!block && blk__state_keeps(upkeep->state, id))
         return ORDER_NONE;
     if (report->missing_at)
         return site->heard->beats < report->missing_at ? ORDER_LATER : ORDER_NONE;
@@ -111,5 +114,6 @@ void blk__upkeep_heartbeat(struct blk__upkeep *upkeep, const BLK_PB(HeartbeatReq
         blk__upkeep_server(upkeep, blk__state_server(upkeep->state, request->server), mode, now);
     out->want_full = heard->want_full;
     out->slow_down = request->full && !blk__reports_admit(upkeep->reports, now, request);
-    give_orders(upkeep, site, arena, out);
+    if (!upkeep->state->salvage.running)
+        give_orders(upkeep, site, arena, out);
 }

@@ -36,6 +36,8 @@ static void trouble_judge(struct verdict *v, const char *process,
         SAY(v, "disk_low", WARNING, v->seen->cell, TEXT(v, "%s: %s", what, why),
             "stored data or other files fill the disks; free some space, or add machines",
             "strata usage", "machines", .under = console__said(v, "disk_full", NULL));
+    else if (same(what, "a last replica may have lagged"))
+        SAY(v, "replica_lagged", WARNING, process, what, why, "strata check", page);
     else if (trouble->ahead)
         SAY(v, "trouble_ahead", WARNING, process, TEXT(v, "%s: %s", process, what), why, command,
             page);

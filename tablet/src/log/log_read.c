@@ -11,6 +11,7 @@ struct log_reader {
     struct blk_reader *file;
     struct base_buf window; /* bytes of the file from `offset` on */
     uint64_t offset, length;
+    uint64_t base;         /* where the file begins in its segment; not 0 after a hole */
     size_t at;             /* within the window */
     struct base_buf batch; /* pieces so far */
     uint64_t batch_number;
@@ -93,7 +94,7 @@ static CH_WAITS struct base_status read_frames(struct log_reader *reader, tab_re
         struct tab_frame frame;
         struct base_bytes rest =
             base_bytes(reader->window.data + reader->at, reader->window.len - reader->at);
-        enum tab_frame_found found = tab_frame_parse(rest, reader->offset + reader->at, &frame);
+        enum tab_frame_found found = tab_frame_parse(rest, reader->base + reader->offset + reader->at, &frame);
         if (found == TAB_FRAME_NONE && reader->whole)
             return base_status_make(BASE_DATA_LOSS, "no frame at offset %llu",
                                     (unsigned long long)(reader->offset + reader->at));
@@ -126,6 +127,9 @@ struct base_status tab_log_read(struct ch_env *env, struct blk_client *blk, cons
                                 ch_time deadline, tab_record_fn *record, void *self)
 {
     struct log_reader reader = { .deadline = deadline, .batch_number = UINT64_MAX };
+    /* A recovery names the part after a hole PATH+OFFSET (blockstore.h), and may do so again. */
+    for (const char *at = strrchr(path, '/'); at && (at = strchr(at + 1, '+'));)
+        reader.base += strtoull(at + 1, NULL, 10);
     struct base_status status = blk_open_read(blk, path, deadline, &reader.file);
     if (base_failed(status))
         return base_status_wrap(status, "read log %s", path);

@@ -12,6 +12,7 @@
 #include <stdlib.h>
 
 #include "master/backup/backup.h"
+#include "master/salvage/salvage.h"
 #include "chassis/event.h"
 #include "chassis/log.h"
 #include "strata/tablet/v1/tablet.strata.h"
@@ -24,6 +25,8 @@ void tab_master_poke(struct tab_master *master)
 
 struct base_status tab_master_check(const struct tab_master *master)
 {
+    if (master->salvage)
+        return base_status_make(BASE_UNAVAILABLE, "the tables are being recovered");
     if (master->leading && master->lock && ch_lock_held(master->lock))
         return BASE_STATUS_OK;
     return base_status_make(BASE_UNAVAILABLE, "this tabletmaster does not lead");
@@ -189,7 +192,7 @@ static void lead(void *arg)
         }
         base_status_free(&status);
     }
-    if (!master->lock)
+    if (!master->lock || !tab_salvage_look(master))
         return;
     master->leading = true;
     master->has_redo = true;
@@ -231,6 +234,7 @@ static CH_WAITS void master_stop(void *self)
     master->leading = false;
     ch_gate_stop(&master->gate);
     tab_master_forget_dead(master);
+    tab_salvage_free(master);
     tab_atlas_free(&master->atlas);
     base_arena_free(&master->tables.arena);
     if (master->lock)

@@ -60,6 +60,7 @@ struct tab_master {
     ch_time failing_since; /* 0: the last pass succeeded */
     uint64_t attempts;     /* to sort a log; makes its directory unique */
     struct tab_dead *dead;
+    struct tab_salvage *salvage; /* NULL, except after a recovery (salvage/salvage.h) */
     struct tab_backup_worker *backup_worker;
     struct ch_name_watch *servers;
     struct ch_mutex schema; /* for one change of tables or instances at a time */

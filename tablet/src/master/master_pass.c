@@ -16,6 +16,7 @@
 #include "chassis/startup.h"
 #include "chassis/trouble.h"
 #include "master.h"
+#include "master/salvage/salvage.h"
 
 enum {
     AGAIN_MS = 100,
@@ -404,7 +405,7 @@ static CH_WAITS void drop_strays(struct pass *pass)
 /* A dead server's log is removed when no table has a gap. So no table may be overlooked then. */
 static bool must_read_tables(const struct tab_master *master)
 {
-    bool must = master->dead || master->tables.read <= master->tables_changed;
+    bool must = master->dead || master->salvage || master->tables.read <= master->tables_changed;
     for (size_t i = 0; i < master->tables.count && !must; i++)
         must = master->tables.all[i]->creating;
     for (size_t i = 0; i < master->atlas.count && !must; i++)
@@ -421,8 +422,11 @@ static CH_WAITS struct base_status put_right(struct pass *pass)
     if (!upper_gaps && !read_tables && !users_gaps(pass))
         return BASE_STATUS_OK;
     pass->wrong += upper_gaps != NULL;
+    BASE_TRY(tab_salvage_root(master));
     BASE_TRY(pass_root(pass));
+    BASE_TRY(tab_salvage_metadata(master));
     BASE_TRY(pass_metadata(pass));
+    BASE_TRY(tab_salvage_tables(master));
     if (read_tables)
         BASE_TRY(tab_tables_read(master, step(master), &master->tables));
     BASE_TRY(pass_gaps(pass));
@@ -460,8 +464,9 @@ static CH_WAITS bool one_pass(struct tab_master *master)
 {
     struct pass pass = { .master = master };
     size_t waiting = 0;
-    struct base_status status =
-        tab_master_live(master, step(master), &pass.arena, &pass.live, &pass.live_count);
+    struct base_status status = tab_salvage_logs(master);
+    if (!base_failed(status))
+        status = tab_master_live(master, step(master), &pass.arena, &pass.live, &pass.live_count);
     if (!base_failed(status) && pass.live_count == 0)
         status = base_status_make(BASE_UNAVAILABLE, "there is no tabletserver");
     if (!base_failed(status))

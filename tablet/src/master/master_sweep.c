@@ -13,6 +13,7 @@
 #include "chassis/trouble.h"
 #include "log/log_format.h"
 #include "master.h"
+#include "master/salvage/salvage.h"
 
 enum { PAGE = 1000, QUIET_FAILURES = 5 };
 static const ch_time STEP = 30 * CH_S, AGAIN = 30 * CH_S;
@@ -184,7 +185,8 @@ static CH_WAITS struct base_status sweep_all(struct sweep *sweep)
              1);
     BASE_TRY(read_records(sweep));
     BASE_TRY(delete_unnamed(sweep, false));
-    return delete_unnamed(sweep, true);
+    BASE_TRY(delete_unnamed(sweep, true));
+    return tab_salvage_sweep(sweep->master);
 }
 
 static void sweep_free(struct sweep *sweep)
