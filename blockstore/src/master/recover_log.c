@@ -2,6 +2,7 @@
 #include <sys/param.h>
 
 #include "base/codec.h"
+#include "blockstore/blockstore.h"
 #include "blockstore/recover.h"
 #include "consensus/recover.h"
 #include "consensus/tasks.h"
@@ -21,6 +22,12 @@ static int64_t time_of(struct base_bytes command)
     return now_us;
 }
 
+/* An earlier recovery has not ended. Its bound holds for this one too. */
+static bool is_recovering(const struct blk__state *state)
+{
+    return blk__state_path(state, BASE_BYTES_LIT(BLK_RECOVERED_PATH)) != NULL;
+}
+
 /* Builds the state that survives. *last_us: when it was last changed; 0: that is not known. */
 static BASE_MUST_CHECK struct base_status replay(const struct con_survey *survey,
                                                  struct blk__state *state, int64_t *last_us)
@@ -30,7 +37,7 @@ static BASE_MUST_CHECK struct base_status replay(const struct con_survey *survey
     *last_us = 0;
     if (survey->snapshot_index)
         BASE_TRY(blk__state_load(state, survey->state));
-    for (uint64_t id = 0; !state->salvage.running && (file = blk__ids_from(&state->files, &id));
+    for (uint64_t id = 0; !is_recovering(state) && (file = blk__ids_from(&state->files, &id));
          id++)
         *last_us = file->created_us;
     for (size_t i = 0; i < survey->entry_count; i++) {
@@ -38,7 +45,7 @@ static BASE_MUST_CHECK struct base_status replay(const struct con_survey *survey
             continue;
         base_buf_clear(&reply);
         blk__state_apply(state, survey->entries[i].data, &reply);
-        if (!state->salvage.running) /* a repeated recovery keeps the bound of the first */
+        if (!is_recovering(state))
             *last_us = time_of(survey->entries[i].data);
     }
     base_buf_free(&reply);

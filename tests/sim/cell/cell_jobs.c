@@ -77,6 +77,13 @@ static const char *choose(const char *arg, uint64_t random)
     return base_arena_printf(&cell.arena, "%.*s%.*s", key, arg, (int)strcspn(at, "|"), at);
 }
 
+static uint32_t tasks_of(size_t job)
+{
+    if (cell.options.zones)
+        return 1;
+    return changes[job].tasks == CELL_MACHINES ? (uint32_t)cell.options.machines : changes[job].tasks;
+}
+
 /* The repository's job file, with the changes above. No front door: a simulated machine has one
  * address; clients find the queryservers by name. */
 static Strata__Clustermgr__V1__JobSpec *job_load(size_t i)
@@ -86,7 +93,7 @@ static Strata__Clustermgr__V1__JobSpec *job_load(size_t i)
     struct base_status status = clu_job_parse(file_read(path), path, &cell.arena, &spec);
 
     MUST(!base_failed(status), "%s", base_status_text(&status));
-    spec->tasks = cell.options.zones ? 1 : changes[i].tasks;
+    spec->tasks = tasks_of(i);
     if (cell.options.large && spec->front.len > 0) {
         spec->distinct_machines = true;
     } else {
@@ -111,7 +118,7 @@ static Strata__Clustermgr__V1__JobSpec *job_load(size_t i)
         spec->args[spec->n_args++] = ch_data_str("--collect-every=2s");
     if (cell.options.zones && changes[i].knows_zones)
         spec->args[spec->n_args++] = ch_data_str("--zones=/zones");
-    if (cell.options.zones && spec->group)
+    if ((cell.options.zones || cell.options.machines == 1) && spec->group)
         spec->args[spec->n_args++] = ch_data_str("--one-machine");
     return spec;
 }
@@ -121,7 +128,7 @@ size_t cell_tasks_wanted(void)
     size_t wanted = cell.options.large ? CELL_MACHINES - CELL_QUERYSERVERS + 2 * CELL_FURTHER : 0;
 
     for (size_t i = 0; i < JOBS; i++)
-        wanted += cell.options.zones ? 1 : changes[i].tasks;
+        wanted += tasks_of(i);
     return wanted;
 }
 

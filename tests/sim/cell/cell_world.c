@@ -71,7 +71,7 @@ const char *cell_masters(size_t machine)
     const char *all = "";
 
     for (size_t i = 0; i < CELL_MACHINES; i++)
-        if (cell_of(i) == cell_of(machine))
+        if (cell_of(i) == cell_of(machine) && i < cell.options.machines)
             all = base_arena_printf(&cell.arena, "%s%s%s:7340", all, *all ? "," : "",
                                     cell.machines[i].host);
     return all;
@@ -220,6 +220,7 @@ void cell_begin(uint64_t seed, const struct cell_options *options)
     cell.arena = (struct base_arena){ 0 };
     cell.seed = seed;
     cell.options = *options;
+    cell.options.machines = options->machines ? options->machines : CELL_MACHINES;
     cell.sim = ch_sim_new(seed);
     cell.pids = CELL_PID_FIRST;
     cell.value_max = value_sizes[seed % (sizeof(value_sizes) / sizeof(value_sizes[0]))];
@@ -230,7 +231,7 @@ void cell_begin(uint64_t seed, const struct cell_options *options)
         snprintf(machine->host, sizeof(machine->host), "10.0.0.%zu", i + 1);
         machine->master = cell_program(i, "clustermaster");
         machine->agent = cell_program(i, "clusteragent");
-        machine->on = true;
+        machine->on = i < cell.options.machines;
     }
 }
 
