@@ -161,8 +161,9 @@ struct con_log_member {
 struct con_log_view {
     uint64_t id; /* of this member */
     uint64_t term, commit, applied, last;
-    bool joint;   /* a change is under way */
-    bool removed; /* this member has been removed for good: close the log */
+    bool joint;    /* a change is under way */
+    bool removed;  /* this member has been removed for good: close the log */
+    bool replaced; /* it is removed because a recovery replaced its group (recover.h) */
     struct con_log_member members[CON_MEMBERS_MAX];
     size_t count;
 };

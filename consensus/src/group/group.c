@@ -191,6 +191,8 @@ static void role_follow(struct con__group *group)
 
 void con__config_applied(struct con__group *group, const struct con_config *config)
 {
+    if (group->replaced)
+        return;
     if (con_config_member(config, group->store.member)) {
         group->member_since = config->index;
         group->removed = false;
@@ -332,7 +334,8 @@ void con__group_wake(struct con__group *group, ch_time heard, ch_time now)
 void con__group_receive(struct con__group *group, const struct con_message *message,
                         const char *from, ch_time now)
 {
-    if (base_failed(group->failure) || group->closing)
+    if (base_failed(group->failure) || group->closing || group->replaced ||
+        con__group_is_foreign(group, message->term))
         return;
     stranger_note(group, message->from, from);
     if (message->kind == CON_APPEND_REPLY && message->write_ns > 0 && !message->reject)

@@ -13,6 +13,7 @@
 #include <uthash.h>
 
 #include "chassis/metrics.h"
+#include "consensus/recover.h"
 #include "log_ops.h"
 #include "raft/raft.h"
 
@@ -154,6 +155,7 @@ struct con__group {
     /* ---- members ---- */
     uint64_t member_since; /* index of a committed configuration with this member; 0: none yet */
     bool removed;          /* a later committed configuration is without this member */
+    bool replaced;         /* a recovery has made a new group in the place of this one */
     size_t inside;         /* calls from other processes that are running here */
     struct con_member promoting; /* the learner that is being made a voter; id 0: nobody */
 
@@ -260,6 +262,12 @@ void con__group_introduce(struct con_log *log, const char *leader);
 void con__group_found(struct con_log *log);
 /* This member was removed: the committed configuration at `index` no longer names it. */
 void con__group_removed(struct con__group *group, uint64_t index);
+/* Whether a term is of another generation than this member's (consensus/recover.h). An empty
+ * member, in term 0, belongs to none. */
+bool con__group_is_foreign(const struct con__group *group, uint64_t term);
+/* A member of another generation, in this term, has asked or answered. If that is the later one,
+ * this member takes no further part in its group. */
+void con__group_met(struct con__group *group, uint64_t term, const char *target);
 
 /* ---- group_trace.c ---- */
 void con__write_note(struct con__group *group, struct con__write write);

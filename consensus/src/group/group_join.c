@@ -13,6 +13,8 @@
  * 3. A removed member finds out. A member that hears no leader for an election timeout asks all
  *    members it knows, in turn. It stops when it hears a leader, or when one of them says that
  *    it was removed. In that case it logs this once and starts no more elections.
+ * 4. Members of different generations (consensus/recover.h) take no message from each other, and
+ *    believe nothing that the other says of removals. The one of the earlier generation stops.
  *
  * A member whose target changed asks in the same way. A leader changes its own target by
  * itself. */
@@ -20,7 +22,7 @@
 #include <stdio.h>
 
 #include "base/backoff.h"
-#include "chassis/log.h"
+#include "chassis/event.h"
 #include "chassis/rpc_client.h"
 #include "group_int.h"
 #include "node_int.h"
@@ -153,6 +155,28 @@ void con__group_removed(struct con__group *group, uint64_t index)
     ch_cond_broadcast(&group->changed);
 }
 
+bool con__group_is_foreign(const struct con__group *group, uint64_t term)
+{
+    uint64_t own = con_raft_status(group->raft).term;
+
+    return own && term && con_generation(own) != con_generation(term);
+}
+
+void con__group_met(struct con__group *group, uint64_t term, const char *target)
+{
+    if (term < con_raft_status(group->raft).term || group->replaced)
+        return;
+    group->replaced = group->removed = true;
+    group->metrics.removed->value = 1;
+    con_raft_removed(group->raft, UINT64_MAX);
+    ch_event(group->env, CH_LOG_ERROR,
+             "group %s was recovered without this member, and %s refuses it. Its log must be wiped "
+             "before it can join",
+             group->name, target);
+    ch_cond_broadcast(&group->changed);
+    con__group_poke(group);
+}
+
 /* The index of a surely committed configuration with this member. After a restart only the
  * configuration before the last change is known to be committed. */
 static uint64_t member_since(const struct con__group *group)
@@ -182,11 +206,15 @@ static CH_WAITS bool join_ask(struct con__group *group, const char *target)
     request.witness = group->witness;
     request.stay_learner = group->learner;
     request.member_since = member_since(group);
+    request.term = con_raft_status(group->raft).term;
     status = ch_client_call(way->client, METHOD(JOIN), &request, &options, &arena, (void **)&reply);
     snprintf(group->leader_hint, sizeof(group->leader_hint), "%s",
              status.leader ? status.leader : "");
     taken = !base_failed(status);
-    if (taken && reply->removed_at > request.member_since && request.member_since > 0) {
+    /* Version 1.1.0 tells no term, and then counts as of the first generation. */
+    if (taken && con__group_is_foreign(group, reply->term ? reply->term : 1)) {
+        con__group_met(group, reply->term, target);
+    } else if (taken && reply->removed_at > request.member_since && request.member_since > 0) {
         con__group_removed(group, reply->removed_at);
         con__group_poke(group);
     }

@@ -52,6 +52,7 @@ void con__group_look(struct con_log *log, struct con_log_view *view)
                                    .joint =
                                        status.config->joint || status.config->index > status.commit,
                                    .removed = group->removed,
+                                   .replaced = group->replaced,
                                    .count = status.config->count };
     for (size_t i = 0; i < view->count; i++) {
         struct con_log_member *member = &view->members[i];
@@ -319,6 +320,11 @@ struct base_status con__group_let_in(struct con__group *group, const struct con_
         return BASE_STATUS_OK;
     if (!group->lead_term)
         return con__group_not_leader(group);
+    if (since > 0 && con_generation(group->lead_term) &&
+        !con_config_member(con__group_config(group), member->id)) {
+        *gone_at = since + 1; /* an old member of version 1.1.0, which does not tell its term */
+        return BASE_STATUS_OK;
+    }
     status = target_check(group, member);
     if (!base_failed(status))
         status = wish_grant(group, &wish, deadline);

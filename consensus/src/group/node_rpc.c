@@ -10,7 +10,7 @@
  *    least.
  * 3. When the server stops, this process hands leadership over while it can still hear answers,
  *    for RETIRE_MS at most. Then the streams end. */
-#include "chassis/log.h"
+#include "chassis/event.h"
 #include "group_int.h"
 #include "node_int.h"
 
@@ -236,6 +236,15 @@ static CH_WAITS struct base_status serve_join(void *self, struct ch_call *call, 
     memcpy(member.address, request->target.data, request->target.len);
     out = CON_NEW(ch_call_arena(call), JoinReply, join_reply);
     *reply = out;
+    out->term = con_raft_status(group->raft).term;
+    if (con__group_is_foreign(group, request->term)) {
+        if (request->term < out->term)
+            ch_event(node->env, CH_LOG_WARN,
+                     "group %s refuses the member at %s, whose log is from before the recovery",
+                     group->name, member.address);
+        con__group_met(group, request->term, member.address);
+        return group_leave(group, BASE_STATUS_OK);
+    }
     struct base_status status =
         con__group_let_in(group, &member, request->stay_learner, request->member_since,
                           deadline_of(node, call), &out->removed_at);

@@ -25,7 +25,7 @@ void con__redo_put(const struct con__redo *redo, struct base_buf *out)
     base_buf_put_lenbytes(out, redo->batch.records);
 }
 
-static bool redo_take(struct base_bytes in, struct con__redo *redo)
+bool con__redo_take(struct base_bytes in, struct con__redo *redo)
 {
     return base_take_lenbytes(&in, &redo->name) && base_take_le64(&in, &redo->member) &&
            base_take_varint(&in, &redo->segment) && base_take_varint(&in, &redo->offset) &&
@@ -74,7 +74,7 @@ static struct base_status on_entry(void *self, const struct con_entry *entry)
     struct con__redo redo;
     struct run *run;
 
-    if (!redo_take(entry->data, &redo))
+    if (!con__redo_take(entry->data, &redo))
         return base_status_make(BASE_DATA_LOSS, "an entry does not decode");
     HASH_FIND(hh, replay->runs, &redo.member, sizeof(redo.member), run);
     if (!run) {

@@ -12,6 +12,7 @@ struct con__redo {
     struct con_batch batch;
 };
 void con__redo_put(const struct con__redo *redo, struct base_buf *out);
+bool con__redo_take(struct base_bytes in, struct con__redo *redo) BASE_MUST_CHECK;
 /* The most that an entry of `len` bytes takes, in the journal or in its store's segment. */
 size_t con__redo_bytes(size_t len);
 

@@ -211,6 +211,19 @@ enum con_scan con__batch_take(struct base_bytes rest, uint64_t sequence, struct 
     return CON_SCAN_WHOLE;
 }
 
+size_t con__batch_find(struct base_bytes rest, uint64_t *sequence)
+{
+    for (size_t at = 0; at + CON_SECTOR <= rest.len; at += CON_SECTOR) {
+        uint64_t found = base_get_le64(rest.data + at + 8);
+
+        if (found != *sequence && sector_is(rest.data + at, 0, found)) {
+            *sequence = found;
+            return at;
+        }
+    }
+    return rest.len;
+}
+
 /* ---- segments ---- */
 
 void con__segment_head_put(const struct con_segment_head *head, uint8_t sector[CON_SECTOR])

@@ -71,6 +71,9 @@ enum con_scan {
  * - CORRUPT: *len is the offset of the damage, *why describes it. */
 enum con_scan con__batch_take(struct base_bytes rest, uint64_t sequence, struct base_buf *payload,
                               struct con_batch *batch, size_t *len, const char **why);
+/* After damage at the beginning of `rest`: the offset of the next batch that begins with a whole
+ * sector, and its sequence. rest.len: there is none. It is 0 only for another sequence. */
+size_t con__batch_find(struct base_bytes rest, uint64_t *sequence);
 
 /* ---- segments ---- */
 /* A segment's first sector. It repeats what a reader must know when the older segments are

@@ -19,6 +19,7 @@
  * - snapshot-<index>: the state after that index; the highest counts.
  * - shared-<id>: empty; the journal with this id may hold batches that the newest segment lacks.
  * - damaged-<n>/: a damaged store that was set aside.
+ * - replaced-<n>/, REPLACING, INSTALLING: see recover.c.
  * - A name that ends in .new is being made, and is removed at load. */
 #include "store_local.h"
 
@@ -28,9 +29,6 @@
 
 #include "base/codec.h"
 #include "chassis/log.h"
-
-#define ASIDE_PREFIX "damaged-"
-#define REMOVED_NAME "REMOVED"
 
 enum { ID_BYTES = 20 };
 static const char id_magic[8] = "STRATID1";
@@ -81,8 +79,7 @@ static CH_WAITS void store_close(void *self)
     free(store);
 }
 
-static CH_WAITS struct base_status folder_take(struct ch_env *env, const char *dir,
-                                               struct ch_file **lock)
+struct base_status con__store_lock(struct ch_env *env, const char *dir, struct ch_file **lock)
 {
     struct base_status status = ch_dir_make(env, dir);
     char *path = NULL, *slash;
@@ -110,12 +107,18 @@ static CH_WAITS struct base_status folder_take(struct ch_env *env, const char *d
         status = ch_dir_sync(env, path);
     }
     free(path);
-    return status;
+    return base_failed(status) ? status : con__replacement_finish(env, dir);
+}
+
+static bool has_prefix(const char *name, const char *prefix)
+{
+    return strncmp(name, prefix, strlen(prefix)) == 0;
 }
 
 static bool is_of_store(const char *name)
 {
-    return strcmp(name, "LOCK") != 0 && strncmp(name, ASIDE_PREFIX, strlen(ASIDE_PREFIX)) != 0;
+    return strcmp(name, "LOCK") != 0 && !has_prefix(name, CON_DAMAGED_PREFIX) &&
+           !has_prefix(name, CON_REPLACED_PREFIX);
 }
 
 /* Invariant 3. */
@@ -130,7 +133,7 @@ static CH_WAITS struct base_status removal_finish(struct ch_env *env, const char
         status = ch_dir_list(env, dir, &arena, &names, &count);
     for (int last = 0; last < 2; last++) {
         for (size_t i = 0; i < count && !base_failed(status); i++)
-            if (is_of_store(names[i]) && (strcmp(names[i], REMOVED_NAME) == 0) == last)
+            if (is_of_store(names[i]) && (strcmp(names[i], CON_REMOVED_NAME) == 0) == last)
                 status = ch_file_remove(env, base_arena_printf(&arena, "%s/%s", dir, names[i]));
         if (!base_failed(status))
             status = ch_dir_sync(env, dir);
@@ -160,7 +163,7 @@ static CH_WAITS struct base_status folder_look(struct con__store_local *store,
     for (size_t i = 0; !base_failed(status) && i < count; i++) {
         if (strcmp(names[i], CON_ID_NAME) == 0)
             folder->id = true;
-        else if (strcmp(names[i], REMOVED_NAME) == 0)
+        else if (strcmp(names[i], CON_REMOVED_NAME) == 0)
             folder->removed = true;
         else if (con__store_name_parse(names[i], CON_MARK_PREFIX, &number))
             folder->mark = number;
@@ -281,7 +284,7 @@ struct base_status con__store_open(struct ch_env *env, const char *dir, uint64_t
 
     *store = (struct con__store_local){ .env = env, .dir = base_strdup(dir) };
     ch_gate_init(&store->gate, env, "log store");
-    status = folder_take(env, dir, &store->lock);
+    status = con__store_lock(env, dir, &store->lock);
     if (!base_failed(status))
         status = member_take(store, journal);
     if (base_failed(status)) {
@@ -319,7 +322,8 @@ static CH_WAITS struct base_status names_move(struct ch_env *env, const char *di
     struct base_status status = BASE_STATUS_OK;
 
     for (size_t i = 0; i < count && !base_failed(status); i++) {
-        if (!is_of_store(names[i]) || (strcmp(names[i], CON_ID_NAME) == 0) != ids)
+        if (!is_of_store(names[i]) || strcmp(names[i], CON_REPLACING_NAME) == 0 ||
+            (strcmp(names[i], CON_ID_NAME) == 0) != ids)
             continue;
         status = ch_file_rename(env, base_arena_printf(arena, "%s/%s", dir, names[i]),
                                 base_arena_printf(arena, "%s/%s", aside, names[i]));
@@ -331,40 +335,62 @@ static CH_WAITS struct base_status names_move(struct ch_env *env, const char *di
     return status;
 }
 
-struct base_status con_store_local_set_aside(struct ch_env *env, const char *dir)
+struct base_status con__store_move(struct ch_env *env, const char *dir, const char *to,
+                                   char **names, size_t count)
+{
+    struct base_arena arena = { 0 };
+    struct base_status status = names_move(env, dir, to, names, count, &arena, true);
+
+    if (!base_failed(status))
+        status = names_move(env, dir, to, names, count, &arena, false);
+    base_arena_free(&arena);
+    return status;
+}
+
+unsigned long con__aside_newest(char **names, size_t count, const char *prefix)
+{
+    unsigned long newest = 0;
+
+    for (size_t i = 0; i < count; i++)
+        if (has_prefix(names[i], prefix)) {
+            unsigned long taken = strtoul(names[i] + strlen(prefix), NULL, 10);
+
+            newest = taken > newest ? taken : newest;
+        }
+    return newest;
+}
+
+struct base_status con__store_set_aside(struct ch_env *env, const char *dir, const char *prefix)
 {
     struct base_arena arena = { 0 };
     char **names = NULL, *aside = NULL;
     size_t count = 0;
-    unsigned long number = 1;
     struct ch_file *lock = NULL;
     struct base_status status;
 
-    status = folder_take(env, dir, &lock);
+    status = con__store_lock(env, dir, &lock);
     if (!base_failed(status))
         status = ch_dir_list(env, dir, &arena, &names, &count);
-    for (size_t i = 0; i < count && !base_failed(status); i++)
-        if (strncmp(names[i], ASIDE_PREFIX, strlen(ASIDE_PREFIX)) == 0) {
-            unsigned long taken = strtoul(names[i] + strlen(ASIDE_PREFIX), NULL, 10);
-
-            number = taken >= number ? taken + 1 : number;
-        }
     if (!base_failed(status)) {
-        aside = base_arena_printf(&arena, "%s/" ASIDE_PREFIX "%lu", dir, number);
+        aside = base_arena_printf(&arena, "%s/%s%lu", dir, prefix,
+                                  con__aside_newest(names, count, prefix) + 1);
         status = ch_dir_make(env, aside);
     }
     if (!base_failed(status))
         status = ch_dir_sync(env, dir);
     if (!base_failed(status))
-        status = names_move(env, dir, aside, names, count, &arena, true);
+        status = con__store_move(env, dir, aside, names, count);
     if (!base_failed(status))
-        status = names_move(env, dir, aside, names, count, &arena, false);
-    if (!base_failed(status))
-        ch_warn(env, "log store %s: the damaged files were moved to %s", dir, aside);
+        ch_warn(env, "log store %s: the files were moved to %s", dir, aside);
     if (lock)
         ch_file_close(lock);
     base_arena_free(&arena);
     return base_status_wrap(status, "log store %s: set aside", dir);
+}
+
+struct base_status con_store_local_set_aside(struct ch_env *env, const char *dir)
+{
+    return con__store_set_aside(env, dir, CON_DAMAGED_PREFIX);
 }
 
 /* ---- removing ---- */
@@ -387,11 +413,11 @@ struct base_status con_store_local_remove(struct ch_env *env, const char *dir)
 {
     struct base_arena arena = { 0 };
     struct ch_file *lock = NULL;
-    struct base_status status = folder_take(env, dir, &lock);
+    struct base_status status = con__store_lock(env, dir, &lock);
 
     if (!base_failed(status))
         status = ch_file_rename(env, base_arena_printf(&arena, "%s/" CON_ID_NAME, dir),
-                                base_arena_printf(&arena, "%s/" REMOVED_NAME, dir));
+                                base_arena_printf(&arena, "%s/" CON_REMOVED_NAME, dir));
     if (status.code == BASE_NOT_FOUND)
         base_status_free(&status);
     if (!base_failed(status))

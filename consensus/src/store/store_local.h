@@ -4,7 +4,8 @@
  * - store_local_log.c writes and reads entries.
  * - store_local_segments.c makes and removes segments.
  * - store_local_snapshot.c saves, receives and reads snapshots.
- * - journal.c shares syncs with other stores. */
+ * - journal.c shares syncs with other stores.
+ * - survey.c reads what is left of a store, and recover.c makes a new one of it. */
 #ifndef CON_STORE_LOCAL_H
 #define CON_STORE_LOCAL_H
 
@@ -17,6 +18,11 @@
 enum { CON_SPARES_MAX = 64 };
 
 #define CON_ID_NAME "ID"
+#define CON_REMOVED_NAME "REMOVED"
+#define CON_REPLACING_NAME "REPLACING"
+#define CON_INSTALLING_NAME "INSTALLING"
+#define CON_DAMAGED_PREFIX "damaged-"
+#define CON_REPLACED_PREFIX "replaced-"
 #define CON_MARK_PREFIX "shared-"
 #define CON_SEGMENT_PREFIX "segment-"
 #define CON_SNAPSHOT_PREFIX "snapshot-"
@@ -87,6 +93,25 @@ struct base_status con__store_open(struct ch_env *env, const char *dir, uint64_t
                                    struct con_store *opened) CH_WAITS BASE_MUST_CHECK;
 /* Sets `member`. Needs only `env` and `dir`. */
 struct base_status con__store_id_read(struct con__store_local *store) CH_WAITS BASE_MUST_CHECK;
+/* Makes and locks the folder, and completes a recovery that was interrupted. Close *lock, if it is
+ * set, also after a failure. */
+struct base_status con__store_lock(struct ch_env *env, const char *dir,
+                                   struct ch_file **lock) CH_WAITS BASE_MUST_CHECK;
+/* Moves the files of a store, which are among `names`, to another folder, durably. */
+struct base_status con__store_move(struct ch_env *env, const char *dir, const char *to,
+                                   char **names, size_t count) CH_WAITS BASE_MUST_CHECK;
+/* The greatest N of the names PREFIX-N. 0: there is none. */
+unsigned long con__aside_newest(char **names, size_t count, const char *prefix);
+struct base_status con__store_set_aside(struct ch_env *env, const char *dir,
+                                        const char *prefix) CH_WAITS BASE_MUST_CHECK;
+
+/* ---- recover.c ---- */
+/* Both complete a recovery that is past its point of no return. The first needs the folder's lock,
+ * and the second takes it if there is something to do. */
+struct base_status con__replacement_finish(struct ch_env *env,
+                                           const char *dir) CH_WAITS BASE_MUST_CHECK;
+struct base_status con__replacement_finish_closed(struct ch_env *env,
+                                                  const char *dir) CH_WAITS BASE_MUST_CHECK;
 
 /* ---- journal.c; all of these also take a store without a journal ---- */
 /* Makes the batch at the end of `image` durable. False: the store must write the image itself. */

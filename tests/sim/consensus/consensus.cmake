@@ -3,7 +3,7 @@ if(TARGET consensus)
   add_library(con_worlds STATIC ${here}/group_world.c ${here}/neighbours.c ${here}/store_model.c ${CMAKE_SOURCE_DIR}/tests/support/con_store_memory.c)
   target_include_directories(con_worlds PRIVATE ${CMAKE_SOURCE_DIR}/tests/support)
   target_link_libraries(con_worlds PUBLIC consensus chassis base)
-  foreach(name log group group_members many_groups node journal store_damage)
+  foreach(name log group group_members many_groups node journal store_damage recover)
     strata_test(sim_con_${name} SOURCES ${here}/sim_${name}.c DEPS con_worlds PRIVATE_OF consensus LABEL sim)
   endforeach()
   strata_test(sim_con_store SOURCES ${here}/sim_store.c DEPS con_worlds PRIVATE_OF consensus LABEL sim

@@ -39,7 +39,7 @@ static void item_put(struct member *member, uint64_t index, uint64_t id)
 
     CHECK(world,
           index < sizeof(world->chosen) / sizeof(world->chosen[0]) && list->count < COMMANDS_MAX);
-    if (!world->chosen[index])
+    if (!world->chosen[index] || world->forked)
         world->chosen[index] = id;
     world->applied[id < COMMANDS_MAX ? id : 0] = 1;
     CHECK(world, world->chosen[index] == id,
@@ -98,6 +98,8 @@ static void lead(void *self, uint64_t term)
     member->led = term;
     if (!term)
         return;
+    if (world->forked) /* a recovery adds a multiple of the array's length */
+        term = (term + (uint32_t)term / 65536 * 1000) % 4096;
     CHECK(world, term < sizeof(world->leaders) / sizeof(world->leaders[0]));
     CHECK(world, !world->leaders[term] || world->leaders[term] == member->life,
           "two leaders of term %" PRIu64, term);

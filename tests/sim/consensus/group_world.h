@@ -61,6 +61,7 @@ struct world {
     bool shared;   /* each member shares a journal with other stores */
     bool awake;    /* the group never goes quiet */
     bool quiet;    /* clients do nothing */
+    bool forked;   /* a recovery has given indexes a second command */
     ch_time pause; /* between a client's operations, at most */
     ch_time election, heartbeat;
 
