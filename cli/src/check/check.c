@@ -4,13 +4,14 @@
 
 #include <stdlib.h>
 
-#include "base/codec.h"
 #include "base/search.h"
 #include "chassis/fiber.h"
 #include "console/cell.h"
 #include "entity/check.h"
+#include "entity/rows.h"
 #include "findings.h"
 #include "tablet/checker.h"
+#include "tablet/damage.h"
 #include "txlayer/generations.h"
 #include "txlayer/listing.h"
 
@@ -20,6 +21,8 @@ struct checking {
     struct cli *cli;
     const struct cli_check_options *options;
     struct base_bytes wanted; /* the prefix of the wanted databases' rows in the data table */
+    struct base_bytes behind; /* all of these; empty: the end */
+    const char *tables;       /* the prefix of the wanted tables' names */
     struct txn_client *txn;
     struct txn_hold *hold;
     struct cli_findings findings;
@@ -86,31 +89,72 @@ static void note_failure(struct checking *c, const char *database, struct base_s
     base_status_free(&status);
 }
 
-static CH_WAITS void check_tables(struct checking *c)
+static CH_WAITS struct base_status read_tables(struct checking *c)
 {
-    struct base_arena *arena = &c->cli->arena;
-    const char *project = c->options->project;
     struct tab_check check = { .env = c->cli->env,
                                .naming = cli_observed(c->cli)->naming,
                                .cell = c->cli->cell.cell,
-                               .prefix =
-                                   project ? base_arena_printf(arena, "projects/%s/", project) : "",
+                               .prefix = c->tables,
                                .except = CLI_DATA_TABLE,
                                .row = on_table_row,
                                .unreadable = on_unreadable,
                                .self = c };
-    struct base_status status = BASE_STATUS_OK;
-    struct base_buf end = { 0 };
     uint64_t own = 0;
 
     if (!c->options->database)
-        status = tab_check_tables(&check, &c->findings.tables);
+        BASE_TRY(tab_check_tables(&check, &c->findings.tables));
     check.prefix = CLI_DATA_TABLE;
     check.except = NULL;
     check.start = c->wanted;
-    if (base_prefix_end(c->wanted, &end))
-        check.end = base_buf_keep(arena, &end);
-    note_failure(c, NULL, base_failed(status) ? status : tab_check_tables(&check, &own));
+    check.end = c->behind;
+    return tab_check_tables(&check, &own);
+}
+
+static CH_WAITS struct base_status damage_list(struct cli *cli, struct tab_damage **list,
+                                               size_t *count)
+{
+    return base_status_wrap(tab_damage_list(cli_observed(cli)->naming, cli->cell.cell,
+                                            ch_in(cli->env, CALL_S * CH_S), &cli->arena, list,
+                                            count),
+                            "list the damaged ranges");
+}
+
+static struct cli_bad_range range_of(struct cli *cli, const struct tab_damage *damage)
+{
+    return (struct cli_bad_range){
+        "damaged",
+        base_arena_printf(&cli->arena, "%s (found by a recovery at %s)", damage->cause,
+                          cli_time_text(cli, (uint64_t)damage->found_us / 1000000 * 1000000)),
+        base_bytes_str(damage->table), damage->start, damage->end
+    };
+}
+
+static bool is_wanted_damage(const struct checking *c, const struct tab_damage *damage)
+{
+    if (strcmp(damage->table, CLI_DATA_TABLE) == 0)
+        return (!damage->end.len || base_bytes_cmp(c->wanted, damage->end) < 0) &&
+               (!c->behind.len || base_bytes_cmp(damage->start, c->behind) < 0);
+    return !c->options->database && (strcmp(damage->table, TAB_DAMAGE_METADATA) == 0 ||
+                                     strncmp(damage->table, c->tables, strlen(c->tables)) == 0);
+}
+
+static CH_WAITS struct base_status report_ranges(struct checking *c)
+{
+    struct tab_damage *list;
+    size_t count;
+
+    for (size_t i = 0; i < c->range_count; i++)
+        cli_found_range(&c->findings, &c->ranges[i], c->databases, c->database_count);
+    BASE_TRY(damage_list(c->cli, &list, &count));
+    for (size_t i = 0; i < count; i++) {
+        struct cli_bad_range range = range_of(c->cli, &list[i]);
+
+        if (!is_wanted_damage(c, &list[i]))
+            continue;
+        cli_found_range(&c->findings, &range, c->databases, c->database_count);
+        c->findings.damaged++;
+    }
+    return BASE_STATUS_OK;
 }
 
 /* ---- databases ---- */
@@ -194,7 +238,7 @@ static CH_WAITS void check_all(struct checking *c)
 {
     struct txn_listing listing = { 0 };
 
-    check_tables(c);
+    note_failure(c, NULL, read_tables(c));
     struct base_status status =
         txn_databases_available(c->txn, SHARD_S * CH_S, &c->cli->arena, &listing);
     bool all_listed = !base_failed(status) && listing.skipped_count == 0;
@@ -204,9 +248,8 @@ static CH_WAITS void check_all(struct checking *c)
     for (size_t i = 0; i < listing.count; i++)
         if (is_wanted(c, listing.names[i]))
             database_add(c, base_bytes_str(listing.names[i]));
-    for (size_t i = 0; i < c->range_count; i++)
-        cli_found_range(&c->findings, &c->ranges[i], c->databases, c->database_count);
     note_failure(c, NULL, status);
+    note_failure(c, NULL, report_ranges(c));
     check_databases(c, &listing, all_listed);
     if (ch_cancelled())
         cli_found_unchecked(&c->findings, NULL, "the rest, because the check was interrupted");
@@ -220,6 +263,7 @@ int cli_check(struct cli *cli, const struct cli_check_options *options)
 {
     struct checking c = { .cli = cli,
                           .options = options,
+                          .tables = "",
                           .findings.options = options,
                           .bar = { cli->env, "checking", "rows" } };
     struct txn_client_options client = {
@@ -231,6 +275,8 @@ int cli_check(struct cli *cli, const struct cli_check_options *options)
         c.wanted = base_bytes_str(base_arena_printf(&cli->arena, "%s/%s", options->project,
                                                     options->database ? options->database : ""));
         c.wanted.len += options->database != NULL; /* the NUL */
+        c.behind = qry_prefix_end(&cli->arena, c.wanted);
+        c.tables = base_arena_printf(&cli->arena, "projects/%s/", options->project);
     }
     c.txn = txn_client_new(cli->env, &client);
     check_all(&c);
@@ -263,6 +309,33 @@ static CH_WAITS int check_run(struct cli *cli, const struct cli_args *args)
     return cli_check(cli, &options);
 }
 
+static CH_WAITS int accept_run(struct cli *cli, const struct cli_args *args)
+{
+    struct cli_findings findings = { &(struct cli_check_options){ 0 } };
+    struct tab_damage *list;
+    size_t count;
+    struct base_status status = damage_list(cli, &list, &count);
+
+    if (base_failed(status))
+        return cli_fail(cli, status);
+    for (size_t i = 0; i < count; i++) {
+        struct cli_bad_range range = range_of(cli, &list[i]);
+
+        cli_found_range(&findings, &range, NULL, 0);
+    }
+    if (count && !cli_agreed(cli_has(args, "--yes"),
+                             "these ranges will be forgotten, and the damaged files that the "
+                             "recovery set aside will be deleted"))
+        return CLI_FAILED;
+    for (size_t i = 0; i < count && !base_failed(status); i++)
+        status = base_status_unless(tab_damage_clear(cli_observed(cli)->naming, cli->cell.cell,
+                                                     list[i].id, ch_in(cli->env, CALL_S * CH_S)),
+                                    BASE_NOT_FOUND);
+    if (!base_failed(status))
+        puts("no range is recorded as damaged now");
+    return cli_exit(cli, status);
+}
+
 const struct cli_command cli_check_commands[] = {
     { "check", NULL, "Read all data, and compare index rows with their entities", "check --repair",
       check_run, CLI_CLUSTER | CLI_RUNNING,
@@ -271,5 +344,7 @@ const struct cli_command cli_check_commands[] = {
                 { "--database", CLI_TEXT, "ID", "Only this database, such as (default)." },
                 CLI_FLAG_JSON),
       .details = "It is safe while clients write. The exit code is 1 if a problem remains." },
+    { "check accept", NULL, "Forget the ranges that a recovery recorded as damaged", "check accept",
+      accept_run, CLI_CLUSTER | CLI_RUNNING, CLI_FLAGS(CLI_FLAG_YES) },
     { 0 },
 };

@@ -4,6 +4,7 @@
 #include <inttypes.h>
 #include <jansson.h>
 
+#include "tablet/damage.h"
 #include "tablet/tablet.h"
 
 enum { LINES_A_DATABASE = 20, KEY_SHOWN_MAX = 8 << 10, GENERATION_BYTES = 9 };
@@ -61,6 +62,12 @@ static const char *bound_text(struct base_arena *arena, struct base_bytes row)
 
     if (row.len > skip + GENERATION_BYTES && row.data[skip] == 1)
         skip += GENERATION_BYTES;
+    if (row.len < skip && row.data[row.len - 1] == 1)
+        return base_arena_printf(
+            arena, "the end of %s",
+            database_text(arena, base_bytes_cstr(arena, base_bytes(row.data, row.len - 1))));
+    if (row.data[0] == 1) /* the txlayer's notes come before all databases */
+        return "the first";
     if (row.len <= skip)
         return database_text(arena, database);
     return base_arena_printf(
@@ -104,6 +111,10 @@ void cli_found_range(struct cli_findings *all, const struct cli_bad_range *range
             json_array_append_new(names, json_text(&arena, name));
         }
         json_object_set_new(details, "databases", names);
+    } else if (base_bytes_eq_str(range->table, TAB_DAMAGE_METADATA)) {
+        base_buf_printf(
+            &text, "METADATA is damaged, so tables or changes of their schemas may be missing: %s",
+            range->reason);
     } else {
         base_buf_printf(&text, "%.*s: the rows from %s up to %s are %s: %s", BASE_FMT(range->table),
                         *start ? base_arena_printf(&arena, "\"%s\"", start) : "the first",
@@ -218,5 +229,9 @@ int cli_findings_end(struct cli_findings *all)
         puts("nothing is wrong");
     if (all->repairable)
         puts("`strata check --repair` rebuilds the index rows");
+    if (all->damaged)
+        puts("In a damaged range, rows may be missing or old, and deleted ones may be back. "
+             "Restore\n"
+             "or verify them. Then run `strata check accept`.");
     return all->left ? CLI_FAILED : CLI_OK;
 }

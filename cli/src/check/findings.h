@@ -8,11 +8,11 @@
 struct cli_findings {
     const struct cli_check_options *options;
     uint64_t tables, table_rows, databases, entities, index_rows;
-    uint64_t repaired, left; /* of the problems */
-    uint64_t repairable;     /* of those that are left */
-    uint64_t printed;        /* in all */
-    uint64_t of_database;    /* findings of the current one */
-    const char *database;    /* the current one, by the txlayer's name */
+    uint64_t repaired, left;      /* of the problems */
+    uint64_t repairable, damaged; /* of those that are left */
+    uint64_t printed;             /* in all */
+    uint64_t of_database;         /* findings of the current one */
+    const char *database;         /* the current one, by the txlayer's name */
 };
 
 /* Rows of a table that cannot be read, or that a recovery has recorded as damaged. */

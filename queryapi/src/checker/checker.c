@@ -21,6 +21,7 @@ enum {
     BUCKETS = 1 << 16,
     BATCH_ROWS = 500,
     BATCH_BYTES = 4 << 20,
+    REPAIR_BYTES = 32 << 20, /* of memory; with more, a batch is divided */
     READ_BYTES = 4 << 20,
     CALL_S = 60,
     REPAIR_TRIES = 50, /* of one row whose entity is written all the time */
@@ -176,6 +177,9 @@ struct judging {
     size_t count;
     struct txn_key *owners; /* each once, with room for two more keys */
     size_t owner_count;
+    uint64_t snapshot; /* only in a repair: the check's timestamp */
+    struct txn_write *writes;
+    size_t write_count;
 };
 
 static int by_owner(const void *a, const void *b)
@@ -183,6 +187,30 @@ static int by_owner(const void *a, const void *b)
     const struct suspect *left = a, *right = b;
     int order = base_bytes_cmp(left->owner.key, right->owner.key);
     return order ? order : base_bytes_cmp(left->entry.key, right->entry.key);
+}
+
+static void add_write(struct judging *j, struct txn_write write)
+{
+    BASE_GROW(j->arena, j->writes, j->write_count);
+    j->writes[j->write_count++] = write;
+}
+
+static bool is_too_large(const struct judging *j)
+{
+    return j->count > 1 && j->arena->bytes > REPAIR_BYTES;
+}
+
+/* A build finds entities by their kind's rows. So it may have passed an entity that lacks this row,
+ * and the repair of that row also writes what the build would have. */
+static void add_rows_of_builds(struct judging *j, struct txn_key owner,
+                               const struct qry_entries *all)
+{
+    for (const struct qry_entry *entry = all->items; entry < all->items + all->count; entry++)
+        if (!entry->unsure && qry_row_is_built_after(j->definitions, entry->key, j->snapshot) &&
+            !bsearch(&(struct suspect){ owner, *entry }, j->rows, j->count, sizeof(*j->rows),
+                     by_owner))
+            add_write(j, (struct txn_write){ { owner.group, base_bytes_dup(j->arena, entry->key) },
+                                             .value = base_bytes_dup(j->arena, entry->value) });
 }
 
 static void judge_owner(void *self, size_t index, const struct txn_value *value)
@@ -203,6 +231,8 @@ static void judge_owner(void *self, size_t index, const struct txn_value *value)
         } else if (has) {
             row->demand = DEMAND_PRESENT;
             row->entry.value = base_bytes_dup(j->arena, all.items[at].value);
+            if (j->snapshot && row->entry.key.data[0] == QRY_ROWS_KIND && !is_too_large(j))
+                add_rows_of_builds(j, row->owner, &all);
         }
     }
     base_arena_free(&arena);
@@ -229,25 +259,26 @@ static CH_WAITS struct base_status judge(struct checker *c, struct judging *j)
 
 static CH_WAITS struct base_status write_demands(struct checker *c, struct judging *j)
 {
-    struct txn_write *writes = BASE_NEW_ARRAY(j->arena, struct txn_write, j->count);
+    if (is_too_large(j))
+        return base_status_make(BASE_ABORTED, "these rows need several commits");
+    for (const struct suspect *row = j->rows; row < j->rows + j->count; row++) {
+        struct txn_key key = { row->owner.group, row->entry.key };
+        if (row->demand == DEMAND_PRESENT)
+            add_write(j, (struct txn_write){ key, .value = row->entry.value });
+        else if (row->demand == DEMAND_ABSENT)
+            add_write(j, (struct txn_write){ key, .is_delete = true });
+    }
+    j->owners[j->owner_count] = qry_version_key();
+    j->owners[j->owner_count + 1] = (struct txn_key){ .key = RESTORING_KEY };
     struct txn_commit commit = { .read_timestamp = j->definitions->read_at,
                                  .read_keys = j->owners,
                                  .read_key_count = j->owner_count + 2,
-                                 .writes = writes,
+                                 .writes = j->writes,
+                                 .write_count = j->write_count,
                                  .idempotency_id = qry_commit_id(c->check->env, j->arena) };
     uint64_t at;
-    j->owners[j->owner_count] = qry_version_key();
-    j->owners[j->owner_count + 1] = (struct txn_key){ .key = RESTORING_KEY };
-    for (const struct suspect *row = j->rows; row < j->rows + j->count; row++)
-        if (row->demand != DEMAND_NOTHING)
-            writes[commit.write_count++] = (struct txn_write){
-                { row->owner.group, row->entry.key },
-                .is_delete = row->demand == DEMAND_ABSENT,
-                .value = row->demand == DEMAND_PRESENT ? row->entry.value : BASE_BYTES_EMPTY,
-            };
-    return commit.write_count
-               ? txn_commit(c->check->txn, c->check->database, &commit, deadline(c), &at)
-               : BASE_STATUS_OK;
+    return j->write_count ? txn_commit(c->check->txn, c->check->database, &commit, deadline(c), &at)
+                          : BASE_STATUS_OK;
 }
 
 static CH_WAITS struct base_status try_repair(struct checker *c, struct suspect *rows, size_t count)
@@ -258,7 +289,7 @@ static CH_WAITS struct base_status try_repair(struct checker *c, struct suspect 
     uint64_t now;
     bool restoring;
     BASE_TRY(read_present(c, &now, &restoring, &definitions));
-    struct judging j = { definitions, &arena, rows, count };
+    struct judging j = { definitions, &arena, rows, count, .snapshot = c->totals->timestamp };
     if (restoring)
         status = base_status_make(BASE_FAILED_PRECONDITION, "a restore has begun to write it");
     if (!base_failed(status))

@@ -164,3 +164,10 @@ bool qry_entry_is_pending(const struct qry_definitions *definitions, const struc
     const struct qry_index *index = index_of(definitions, entry->key);
     return entry->unsure || (index && index->state == QRY_INDEX_BUILDING);
 }
+
+bool qry_row_is_built_after(const struct qry_definitions *definitions, struct base_bytes row,
+                            uint64_t timestamp)
+{
+    const struct qry_index *index = index_of(definitions, row);
+    return index && (index->state == QRY_INDEX_BUILDING || index->since > timestamp);
+}

@@ -20,5 +20,8 @@ bool qry_entries_demanded(const struct qry_definitions *definitions, struct base
                           struct qry_entries *entries) BASE_MUST_CHECK;
 /* Whether such an entry may be missing, because a build has not come to it yet. */
 bool qry_entry_is_pending(const struct qry_definitions *definitions, const struct qry_entry *entry);
+/* Whether the row is of a composite index that was not ready at `timestamp`. */
+bool qry_row_is_built_after(const struct qry_definitions *definitions, struct base_bytes row,
+                            uint64_t timestamp);
 
 #endif

@@ -235,6 +235,25 @@ BED_TEST(the_rows_of_users_count_when_their_backfill_is_ready)
     cr_assert(found(t, true) == rows.count && found(t, false) == 0);
 }
 
+/* The state of a build that has passed an entity, because that lacked its kind's row. */
+BED_TEST(a_repair_makes_up_for_a_running_build)
+{
+    struct qry_request request = {
+        .server = t->server, .arena = &t->arena, .database = "p/", .deadline = soon(t)
+    };
+    struct qry_index_property properties[] = { { BASE_BYTES_LIT("tags") },
+                                               { BASE_BYTES_LIT("w") } };
+    struct qry_index index = { 1, BASE_BYTES_LIT("A"), false, properties, 2 };
+    put(t, 1, 1);
+    put(t, 2, 2);
+    OK(qry_definitions_store(&request, &(struct qry_definitions){ .read_at = t->store.last },
+                             &index, 1));
+    cr_assert_eq(found(t, true), 0u);
+    plant(t, rows_of(t, "K", "L").rows[0].key, NULL);
+    cr_assert_eq(found(t, true), 1u);
+    cr_assert_eq(rows_of(t, "C", "D").count, 4u);
+}
+
 BED_TEST(an_unfinished_restore_is_skipped)
 {
     fill(t, 1);

@@ -445,6 +445,15 @@ static struct base_status check_guess(struct double_store *store, const char *da
     return base_status_inner(base_status_make(BASE_ABORTED, "a guess is wrong"));
 }
 
+/* Only the checker reads the mark of a restore. */
+static bool is_repair(const struct txn_commit *commit)
+{
+    for (size_t i = 0; i < commit->read_key_count; i++)
+        if (base_bytes_eq(commit->read_keys[i].key, BASE_BYTES_LIT("\0restoring")))
+            return true;
+    return false;
+}
+
 static void check_limits(const struct txn_commit *commit)
 {
     BASE_ASSERT(commit->idempotency_id.len == 16);
@@ -454,10 +463,11 @@ static void check_limits(const struct txn_commit *commit)
         struct base_bytes key = commit->writes[i].key.key;
         BASE_ASSERT(key.len > 0 && TXN__KEY_LEN(key) <= TXN_KEY_MAX);
         /* A write without a group needs all shards. So only the definitions and the notes are
-         * common, and only staging and collection write other rows so. */
+         * common, and only staging and collection write other rows so. A repair deletes so the
+         * rows that name no entity. */
         BASE_ASSERT(commit->writes[i].key.group.len ||
                     key.data[key.len - TXN__KEY_LEN(key)] == 'M' || !key.data[0] ||
-                    !commit->read_key_count ||
+                    !commit->read_key_count || (commit->writes[i].is_delete && is_repair(commit)) ||
                     base_bytes_eq(commit->read_keys[0].key, TXN__GENERATION_KEY));
         BASE_ASSERT(commit->writes[i].value.len <= TXN_VALUE_MAX);
     }

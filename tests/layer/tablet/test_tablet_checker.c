@@ -43,10 +43,11 @@ static CH_WAITS const Strata__Tablet__V1__SstableMeta *store(void)
     for (int row = 100; row < STORED; row += 100)
         OK(split_at(row));
     for (int row = 0; row < STORED; row++) {
-        uint64_t value[250];
-        for (size_t i = 0; i < 250; i++)
+        uint64_t value[5000];
+        size_t words = row / 100 == 1 ? 5000 : 1;
+        for (size_t i = 0; i < words; i++)
             value[i] = ch_random(env);
-        OK(cell_set(client, key_of(row), "q", 1000, base_bytes(value, sizeof(value)),
+        OK(cell_set(client, key_of(row), "q", 1000, base_bytes(value, words * 8),
                     cell_in(cell, 60 * CH_S)));
     }
     check("", "");

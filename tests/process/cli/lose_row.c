@@ -1,5 +1,9 @@
-/* lose_row.c: deletes one row of a database, as a failure might.
- * lose_row MASTERS DATABASE LETTER: the first row from that letter on (queryapi's rows.h). */
+/* lose_row.c: deletes one row of a database, as a failure might, or records it as a recovery would.
+ * lose_row MASTERS DATABASE LETTER: the first row from that letter on (queryapi's rows.h). With
+ * "damaged" behind it, the row stays, and the range from there to the database's end is recorded. */
+#include "base/codec.h"
+#include "tablet/damage.h"
+#include "tablet/tablet.h"
 #include "txlayer/txlayer.h"
 
 static int lose(struct ch_env *env, void *arg)
@@ -21,7 +25,18 @@ static int lose(struct ch_env *env, void *arg)
                                  .write_count = 1,
                                  .idempotency_id = base_bytes(id, sizeof(id)) };
 
-    code = base_status_drop(txn_commit(txn, argv[2], &commit, ch_in(env, 60 * CH_S), &at));
+    struct base_buf start = { 0 };
+
+    base_buf_put(&start, argv[2], strlen(argv[2]) + 1);
+    base_buf_put_bytes(&start, page.rows[0].key);
+    struct tab_damage damage = { NULL, TAB_OWN_INSTANCE "/tables/txdata",
+                                 base_buf_keep(&arena, &start),
+                                 base_bytes_str(base_arena_printf(&arena, "%s\1", argv[2])),
+                                 "a test says so" };
+
+    code = base_status_drop(argv[4]
+                                ? tab_damage_record(naming, "local", &damage, ch_in(env, 60 * CH_S))
+                                : txn_commit(txn, argv[2], &commit, ch_in(env, 60 * CH_S), &at));
     txn_client_free(txn);
     ch_naming_free(naming);
     base_arena_free(&arena);
@@ -30,5 +45,5 @@ static int lose(struct ch_env *env, void *arg)
 
 int main(int argc, char **argv)
 {
-    return argc == 4 ? ch_env_run(lose, argv) : 2;
+    return argc >= 4 ? ch_env_run(lose, argv) : 2;
 }

@@ -1,0 +1,36 @@
+#!/usr/bin/env bash
+# `strata check` names what a cluster has lost, and its repair makes queries and lookups agree again.   check.sh STRATA LOSE_ROW
+set -uo pipefail
+strata=$(readlink -f "$1") lose_row=$2 dir=$(mktemp -d "${TMPDIR:-/tmp}/strata-check-XXXXXX")
+export STRATA_DIR=$dir/cell DATASTORE_PROJECT_ID=p
+. "$(dirname "$0")/expect.sh"
+
+"$strata" up --machines 1 --datastore-port 0 --bigtable-port 0 || { echo "no cell"; exit 1; }
+masters=$("$strata" masters | awk 'NR == 2 {print $1}')
+"$strata" put $'City/A\e[2J\nrau' '{"people": 21000}' || fail put
+"$strata" put City/Bern '{"people": 134000}' || fail put
+"$strata" put City/Chur '{"people": 37000}' --project q || fail put
+shows '2 databases with 3 entities and 6 index rows nothing is wrong' check
+shows '{"findings": [], ' check --json
+
+"$lose_row" "$masters" p/ E && "$lose_row" "$masters" q/ P || fail "no row was lost"
+refuses "projects/p/databases/(default): the kind's index row of entity City/A\u001b[2J\u000arau matches no entity" check
+refuses '3 problems remain' check
+refuses '"problem": "missingIndexRow", "text": "projects/q/databases/(default): the index row of property people of entity City/Chur is missing"' check --json
+refuses '1 problem remains' check --project q
+shows '2 index rows were repaired' check --repair --database '(default)'
+shows '"repaired": 1, "problems": 0}' check --repair --json
+shows 'nothing is wrong' check
+shows City/Chur gql 'SELECT * FROM City WHERE people = 37000' --project q
+shows '{"n": 1}' gql 'SELECT COUNT(*) AS n FROM City' --json
+refuses 'no such database' check --database typo
+refuses 'Illegal string' check --project 'a/b'
+
+"$lose_row" "$masters" q/ E damaged || fail "no damage was recorded"
+refuses 'from entity City/Chur in projects/q/databases/(default) up to the end of projects/q/databases/(default) are damaged: a test says so' check --repair
+refuses '"databases": ["projects/q/databases/(default)"]' check --json
+shows 'nothing is wrong' check --project p
+refuses --yes check accept
+shows City/Chur check accept --yes
+shows 'nothing is wrong' check
+exit $failed
