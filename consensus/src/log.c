@@ -144,6 +144,12 @@ void con_log_found(struct con_log *log)
         log->ops->found(log);
 }
 
+void con_log_replaced(struct con_log *log, uint64_t term)
+{
+    if (log->ops->replaced)
+        log->ops->replaced(log, term);
+}
+
 struct base_status con_log_add(struct con_log *log, const struct con_member *member,
                                ch_time deadline)
 {

@@ -28,6 +28,7 @@ struct con_log_ops {
     const char *(*failure)(const struct con_log *log);          /* NULL: it never fails for good */
     void (*introduce)(struct con_log *log, const char *leader); /* may be NULL */
     void (*found)(struct con_log *log);                         /* may be NULL */
+    void (*replaced)(struct con_log *log, uint64_t term);       /* may be NULL */
     struct base_status (*add)(struct con_log *log, const struct con_member *member,
                               ch_time deadline) CH_WAITS_SLOT;
     struct base_status (*remove)(struct con_log *log, uint64_t member,

@@ -35,7 +35,8 @@ static CH_WAITS const char *missing_find(struct cli *cli, bool leads)
     for (size_t i = 0; i < cli->cell.machine_count; i++) {
         const struct clu_cluster_machine *machine = &cli->cell.machines[i];
         bool here = cli_machine_is_here(cli, machine->name);
-        bool rests = stopped || (here && cli_is_fleet(cli)), answers = cli_machine_answers(cli, machine);
+        bool rests = stopped || (here && cli_is_fleet(cli)),
+             answers = cli_machine_answers(cli, machine);
         const char *why = here && access(cli_machine_dir(cli, machine->name), F_OK) != 0
                               ? "has no directory"
                           : !answers && !rests ? "does not answer"
@@ -132,6 +133,9 @@ static CH_WAITS int diagnose(struct cli *cli, const struct cli_args *args)
 const struct cli_command cli_recover_commands[] = {
     { "recover", NULL, "Say what has lost its majority, and how to recover it", "recover", diagnose,
       .details = "It changes nothing. The exit code is 1 if something is wrong." },
+    { "recover shard", "N", "Found a shard again that has lost most or all of its logs",
+      "recover shard 2 --dry-run", cli_recover_shard_command, CLI_CLUSTER | CLI_RUNNING,
+      CLI_FLAGS(CLI_RECOVER_FLAGS), .details = "It may lose acknowledged writes." },
     { "recover cluster", NULL, "Make a working cluster of the machines and logs that are left",
       "recover cluster --lost m2,m3 --dry-run", cli_recover_cluster, CLI_THIS_HOST,
       CLI_FLAGS({ "--lost", CLI_LIST, "NAME,...", "The machines that are lost for good." },

@@ -172,6 +172,9 @@ void con_log_look(struct con_log *log, struct con_log_view *view);
 void con_log_introduce(struct con_log *log, const char *leader);
 /* As con_log_options.found, for an owner that decides it by the member's id. */
 void con_log_found(struct con_log *log);
+/* For an owner that has learnt a term of the group elsewhere. If it is of a later generation
+ * (consensus/recover.h), this member takes no further part. */
+void con_log_replaced(struct con_log *log, uint64_t term);
 /* The next three calls work on the leader. Each waits until the change is committed. After the
  * deadline the change may still happen.
  * - con_log_add: the member first learns the log. It becomes a voter (or witness) when it has

@@ -265,9 +265,7 @@ void con__group_removed(struct con__group *group, uint64_t index);
 /* Whether a term is of another generation than this member's (consensus/recover.h). An empty
  * member, in term 0, belongs to none. */
 bool con__group_is_foreign(const struct con__group *group, uint64_t term);
-/* A member of another generation, in this term, has asked or answered. If that is the later one,
- * this member takes no further part in its group. */
-void con__group_met(struct con__group *group, uint64_t term, const char *target);
+void con__group_replaced(struct con_log *log, uint64_t term);
 
 /* ---- group_trace.c ---- */
 void con__write_note(struct con__group *group, struct con__write write);

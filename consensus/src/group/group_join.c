@@ -162,17 +162,20 @@ bool con__group_is_foreign(const struct con__group *group, uint64_t term)
     return own && term && con_generation(own) != con_generation(term);
 }
 
-void con__group_met(struct con__group *group, uint64_t term, const char *target)
+void con__group_replaced(struct con_log *log, uint64_t term)
 {
-    if (term < con_raft_status(group->raft).term || group->replaced)
+    struct con__group *group = con__group_of(log);
+
+    if (!con__group_is_foreign(group, term) || term < con_raft_status(group->raft).term ||
+        group->replaced)
         return;
     group->replaced = group->removed = true;
     group->metrics.removed->value = 1;
     con_raft_removed(group->raft, UINT64_MAX);
     ch_event(group->env, CH_LOG_ERROR,
-             "group %s was recovered without this member, and %s refuses it. Its log must be wiped "
+             "group %s was recovered without this member, and refuses it. Its log must be wiped "
              "before it can join",
-             group->name, target);
+             group->name);
     ch_cond_broadcast(&group->changed);
     con__group_poke(group);
 }
@@ -213,7 +216,7 @@ static CH_WAITS bool join_ask(struct con__group *group, const char *target)
     taken = !base_failed(status);
     /* Version 1.1.0 tells no term, and then counts as of the first generation. */
     if (taken && con__group_is_foreign(group, reply->term ? reply->term : 1)) {
-        con__group_met(group, reply->term, target);
+        con__group_replaced(&group->base, reply->term);
     } else if (taken && reply->removed_at > request.member_since && request.member_since > 0) {
         con__group_removed(group, reply->removed_at);
         con__group_poke(group);

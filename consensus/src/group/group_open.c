@@ -32,6 +32,7 @@ const struct con_log_ops con__group_ops = {
     .look = con__group_look,
     .introduce = con__group_introduce,
     .found = con__group_found,
+    .replaced = con__group_replaced,
     .add = con__group_add,
     .remove = con__group_remove,
     .transfer = con__group_transfer,

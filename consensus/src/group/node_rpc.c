@@ -242,7 +242,7 @@ static CH_WAITS struct base_status serve_join(void *self, struct ch_call *call, 
             ch_event(node->env, CH_LOG_WARN,
                      "group %s refuses the member at %s, whose log is from before the recovery",
                      group->name, member.address);
-        con__group_met(group, request->term, member.address);
+        con__group_replaced(&group->base, request->term);
         return group_leave(group, BASE_STATUS_OK);
     }
     struct base_status status =

@@ -191,7 +191,8 @@ static void keep_shard(void *arg)
         bool declines = shard->term && !is_complete(shard, shard->zone);
         if (!declines)
             ch_trouble_over(shard->env, what);
-        if (txn__shard_outdated(shard) || (!shard->term && !txn__shard_serves(shard)))
+        if (txn__shard_outdated(shard) || txn__is_replaced(shard) ||
+            (!shard->term && !txn__shard_serves(shard)))
             (void)!ch_cond_wait(&shard->turn, CH_NEVER);
         else if (shard->term && !TAILQ_EMPTY(&shard->arrivals)) /* decided before */
             (void)!ch_cond_wait(&shard->taken, CH_NEVER);

@@ -93,8 +93,10 @@ static CH_WAITS struct base_status member_open(struct txn__shard *shard)
         .learner = (*plans->zones_file || plans->own.servers) && !found && !server->config->witness,
     };
     struct base_status status = txn__shard_open(shard, &options, server->data_dir);
-    if (!base_failed(status))
+    if (!base_failed(status)) {
+        con_log_replaced(shard->log, txn__recovered_term(shard));
         status = txn__keeper_start(shard);
+    }
     if (base_failed(status)) {
         txn__shard_close(shard);
         shard_init(server, shard->index);
@@ -114,6 +116,49 @@ static CH_WAITS struct base_status member_remove(struct txn__shard *shard)
     snprintf(dir, sizeof(dir), "%s/%s", shard->server->data_dir, shard->name);
     shard_init(shard->server, shard->index);
     return con_store_local_remove(shard->env, dir);
+}
+
+struct reopening {
+    struct txn__shard *shard;
+    txn__change_fn *change CH_WAITS_SLOT;
+    void *arg;
+    struct base_status status;
+};
+
+static void run_reopening(void *arg)
+{
+    CH_FIBER_ENTRY();
+    struct reopening *reopening = arg;
+    struct txn__shard *shard = reopening->shard;
+    struct txn__server *server = shard->server;
+    ch_mutex_lock_always(&server->placing);
+    ch_gate_stop(&shard->keeper);
+    while (shard->users &&
+           ch_sleep_until(shard->env, ch_in(shard->env, BUSY_MS * CH_MS)) != CH_CANCELLED)
+        continue;
+    if (shard->users) { /* the process is ending */
+        reopening->status = base_status_make(BASE_UNAVAILABLE, "the server is stopping");
+    } else {
+        txn__shard_close(shard);
+        shard_init(server, shard->index);
+        reopening->status = reopening->change(reopening->arg);
+        struct base_status status = member_open(shard);
+        if (base_failed(status))
+            ch_service_fail(shard->env, status);
+        txn__fence_tend(shard);
+    }
+    ch_mutex_unlock(&server->placing);
+}
+
+struct base_status txn__member_reopen(struct txn__shard *shard, txn__change_fn *change, void *arg)
+{
+    struct reopening reopening = { shard, change, arg };
+    struct ch_gate gate;
+    ch_gate_init(&gate, shard->env, "txn reopening");
+    BASE_TRY(ch_gate_spawn(&gate, "txn reopening", run_reopening, &reopening));
+    ch_gate_close(&gate);
+    ch_gate_join_always(&gate);
+    return reopening.status;
 }
 
 /* Founds an added shard, if this member is the first to put its id into the names (N3). */
@@ -148,6 +193,8 @@ static CH_WAITS void search(struct txn__server *server)
         if (!shard->log)
             continue;
         con_log_look(shard->log, &view);
+        if (view.replaced) /* its log stays until an administrator has it set aside */
+            continue;
         if (view.removed) /* N4 */
             shard->obsolete |= seen[i].in_zone && shard->rejoin_at && begun >= shard->rejoin_at;
         else if (seen[i].leader && !view.last && !is_wanted(shard))
@@ -172,6 +219,8 @@ static CH_WAITS struct base_status tend(struct txn__shard *shard, struct look *l
     if (!shard->log)
         BASE_TRY(member_open(shard));
     con_log_look(shard->log, &view);
+    if (view.replaced)
+        return BASE_STATUS_OK;
     if (view.removed && !shard->rejoin_at)
         shard->rejoin_at = ch_in(shard->env, REJOIN_MS * CH_MS);
     shard->obsolete |= view.removed && !is_wanted(shard);
@@ -210,6 +259,9 @@ static void run_placer(void *arg)
             ask_at = ch_in(env, IDLE_MS * CH_MS);
             txn__plans_ask_all(&server->plans);
         }
+        ch_mutex_lock_always(&server->placing);
+        for (uint32_t i = 0; i < server->shard_count; i++)
+            txn__fence_tend(server->shards[i]);
         struct look look = tend_all(server);
         if (news == CH_OK || !look.lost)
             search_at = pause = 0;
@@ -218,6 +270,7 @@ static void run_placer(void *arg)
             pause += pause < IDLE_MS * CH_MS ? BUSY_MS * CH_MS : 0;
             search_at = ch_in(env, pause);
         }
+        ch_mutex_unlock(&server->placing);
         news = txn__plans_wait(&server->plans,
                                look.lost || look.leaving ? ch_in(env, BUSY_MS * CH_MS) : ask_at);
     }

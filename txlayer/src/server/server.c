@@ -57,6 +57,7 @@ static CH_WAITS struct base_status open_shards(struct txn__server *server,
     if (server->config->alone)
         server->tasks.peer_count = 0;
     BASE_TRY(txn__plans_open(&server->plans, how, server->peers));
+    BASE_TRY(txn__fence_open(server, how->common->cell));
     return txn__placer_start(server);
 }
 
@@ -67,6 +68,8 @@ static CH_WAITS void stop(void *self)
     txn__shards_close(server);
     txn__pages_free(server->pages);
     txn__plans_close(&server->plans);
+    if (server->recovered)
+        ch_name_watch_free(server->recovered);
     con_tasks_free(&server->tasks);
     con_journal_close(server->journal);
     txn_client_free(server->client);
@@ -128,6 +131,7 @@ static CH_WAITS struct base_status start(const struct ch_service_start *how, voi
         return status;
     }
     txn__handlers_register(server, how->server);
+    txn__recovery_register(server);
     *self = server;
     return BASE_STATUS_OK;
 }

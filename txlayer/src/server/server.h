@@ -26,6 +26,9 @@ struct txn__server {
     struct txn__plans plans;
     struct txn__shard *shards[TXN_PLAN_SHARDS_MAX]; /* also those of which it is no member */
     uint32_t shard_count;
+    struct ch_mutex placing;         /* held while members are opened, closed or founded */
+    struct ch_name_watch *recovered; /* fence.c */
+    const char *recovered_name;
     struct ch_gate gate;
     char *data_dir;
     bool has_old_log;         /* old_log.h */
@@ -43,6 +46,25 @@ void txn__shards_close(struct txn__server *server) CH_WAITS;
 bool txn__has_joined_all(const struct txn__server *server);
 /* NULL: this server knows no such shard. */
 struct txn__shard *txn__shard_at(const struct txn__server *server, uint32_t index);
+/* Closes the member, if there is one, calls `change`, and opens the member again. A cancellation
+ * of the caller interrupts none of that. */
+typedef struct base_status txn__change_fn(void *arg);
+struct base_status txn__member_reopen(struct txn__shard *shard, txn__change_fn *change,
+                                      void *arg) CH_WAITS BASE_MUST_CHECK;
+
+/* ---- recover.c ---- */
+void txn__recovery_register(struct txn__server *server);
+
+/* ---- fence.c ---- */
+/* Waits until the names have told which shards were recovered. */
+struct base_status txn__fence_open(struct txn__server *server,
+                                   const char *cell) CH_WAITS BASE_MUST_CHECK;
+/* A term of the shard's newest recovered group. 0: the names know none. */
+uint64_t txn__recovered_term(const struct txn__shard *shard);
+/* Whether a recovery has replaced the open member's group. If so, the member has stopped. */
+bool txn__is_replaced(struct txn__shard *shard);
+/* Stops a member that is replaced, and tells the names of a recovery that they do not know. */
+void txn__fence_tend(struct txn__shard *shard) CH_WAITS;
 
 /* ---- keeper.c ---- */
 struct base_status txn__keeper_start(struct txn__shard *shard) BASE_MUST_CHECK;

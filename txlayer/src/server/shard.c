@@ -384,6 +384,7 @@ static void run_upkeep(void *arg)
 {
     CH_FIBER_ENTRY();
     struct txn__shard *shard = arg;
+    struct con_log_view view;
     int alone = 0;
     while (ch_sleep_until(shard->env, ch_in(shard->env, LOOK_S * CH_S)) != CH_CANCELLED) {
         ch_time now = ch_now(shard->env);
@@ -395,7 +396,13 @@ static void run_upkeep(void *arg)
             txn__conflict_trim(shard->lead->conflict,
                                txn__ages_older(&shard->ages, now, TXN_DURATION_S));
         alone = *con_log_leader(shard->log) ? 0 : alone + 1;
-        if (alone >= LOOKS_WITHOUT_LEADER)
+        con_log_look(shard->log, &view);
+        if (view.replaced)
+            ch_trouble(shard->env, shard->name,
+                       "this log is from before the shard's recovery, and is refused: strata "
+                       "recover shard %u sets it aside",
+                       shard->index);
+        else if (alone >= LOOKS_WITHOUT_LEADER)
             ch_trouble(shard->env, shard->name,
                        "its Raft group has no leader: a majority of the members must run and reach "
                        "each other");

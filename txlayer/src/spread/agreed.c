@@ -85,6 +85,13 @@ static void put_mapped(struct txn__agreed *agreed, const database_t *database)
     HASH_ADD_KEYPTR(hh, agreed->mapped, mapped->database->name.data, database->name.len, mapped);
 }
 
+void txn__agreed_adopt(struct txn__agreed *agreed, const database_t *database)
+{
+    database_t own = *database;
+    own.index = ++agreed->index;
+    put_mapped(agreed, &own);
+}
+
 void txn__agreed_free(struct txn__agreed *agreed)
 {
     while (agreed->prepared)

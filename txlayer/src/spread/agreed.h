@@ -57,6 +57,10 @@ struct base_status txn__agreed_take(struct txn__agreed *agreed, uint64_t index,
                                     void (*taken)(void *self, const txn__step *step),
                                     void *self) BASE_MUST_CHECK;
 
+/* For a recovery: takes a copy of another shard's map as this shard's. */
+void txn__agreed_adopt(struct txn__agreed *agreed,
+                       const Strata__Txlayer__V1__Agreed__Database *database);
+
 /* Appends nothing if there never was a step. */
 void txn__agreed_save(const struct txn__agreed *agreed, struct base_buf *out);
 struct base_status txn__agreed_load(struct txn__agreed *agreed,

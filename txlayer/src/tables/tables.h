@@ -90,6 +90,15 @@ struct base_status txn__data_next_database(struct txn__tables *tables, struct ba
 struct base_status txn__data_previous_database(struct txn__tables *tables, struct base_bytes before,
                                                ch_time deadline, struct base_arena *arena,
                                                struct base_bytes *name) CH_WAITS BASE_MUST_CHECK;
+/* Adds the timestamps of all cells of a database to those found so far, and keeps the greatest,
+ * in descending order (newest.c). It takes as long as it needs. */
+enum { TXN__NEWEST_KEPT = TXN__MUTATIONS_MAX + 1 };
+struct txn__newest {
+    size_t count;
+    uint64_t at[2 * TXN__NEWEST_KEPT];
+};
+struct base_status txn__data_newest(struct txn__tables *tables, struct base_bytes database,
+                                    struct txn__newest *newest) CH_WAITS BASE_MUST_CHECK;
 /* Finds what to prune in the table rows [from, to): keys that have, at or below `horizon`, more
  * than one version or a delete as the newest. It stops at rows_max rows, at about bytes_max bytes
  * of keys, at TXN__MUTATIONS_MAX finds, and `time_max` after the first row has come. A read that
