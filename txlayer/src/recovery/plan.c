@@ -60,8 +60,8 @@ static CH_WAITS struct base_status inspect(const struct txn_recovery *recovery,
     if (!server->runs && !with_log)
         return BASE_STATUS_OK;
     return base_status_make(BASE_UNAVAILABLE,
-                            "%s runs and may have a log of shard %u, but does not answer; try "
-                            "again when it answers or its machine counts as down",
+                            "%s may have a log of shard %u. It does not answer, but its machine is "
+                            "up. Try again when it answers, or when the machine is down",
                             server->target, recovery->shard);
 }
 

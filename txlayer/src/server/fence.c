@@ -13,13 +13,26 @@
 
 enum { NAMES_MS = 2000, NAME_MAX_BYTES = 128 };
 
+/* Old members may also have run all the time, cut off from the others. */
+static void run_fence(void *arg)
+{
+    CH_FIBER_ENTRY();
+    struct txn__server *server = arg;
+    uint64_t generation = 0;
+    while (ch_name_watch_wait(server->recovered, &generation, CH_NEVER) == CH_OK)
+        for (uint32_t i = 0; i < server->shard_count; i++)
+            if (server->shards[i]->log)
+                con_log_replaced(server->shards[i]->log, txn__recovered_term(server->shards[i]));
+}
+
 struct base_status txn__fence_open(struct txn__server *server, const char *cell)
 {
     uint64_t generation = 0;
     server->recovered_name = base_arena_printf(&server->arena, RECOVERED_NAME, cell);
     server->recovered = ch_name_watch(server->holds.naming, server->recovered_name);
-    return ch_outcome_status(ch_name_watch_wait(server->recovered, &generation, CH_NEVER),
-                             "read which shards were recovered");
+    BASE_TRY(ch_outcome_status(ch_name_watch_wait(server->recovered, &generation, CH_NEVER),
+                               "read which shards were recovered"));
+    return ch_gate_spawn(&server->gate, "txn fence", run_fence, server);
 }
 
 static void name_of(const struct txn__shard *shard, char name[NAME_MAX_BYTES])

@@ -63,7 +63,7 @@ struct base_status txn__fence_open(struct txn__server *server,
 uint64_t txn__recovered_term(const struct txn__shard *shard);
 /* Whether a recovery has replaced the open member's group. If so, the member has stopped. */
 bool txn__is_replaced(struct txn__shard *shard);
-/* Stops a member that is replaced, and tells the names of a recovery that they do not know. */
+/* Tells the names of a recovery that they do not know yet. */
 void txn__fence_tend(struct txn__shard *shard) CH_WAITS;
 
 /* ---- keeper.c ---- */
