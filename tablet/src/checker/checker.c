@@ -10,6 +10,7 @@ enum {
     PATIENCE_S = 30,      /* with a read that brings no row */
     SHORT_PATIENCE_S = 3, /* after so many tablets in a row have not answered: */
     SILENT_TABLETS = 3,
+    FEW_ROWS = 256,
 };
 
 struct walk {
@@ -50,7 +51,7 @@ static bool is_read(const struct walk *w)
 }
 
 /* The server reads every cell, but sends no value. */
-static CH_WAITS struct base_status read_once(struct walk *w)
+static CH_WAITS struct base_status read_once(struct walk *w, int64_t limit)
 {
     Google__Bigtable__V2__ReadRowsRequest request = GOOGLE__BIGTABLE__V2__READ_ROWS_REQUEST__INIT;
     Google__Bigtable__V2__RowFilter filter = GOOGLE__BIGTABLE__V2__ROW_FILTER__INIT;
@@ -70,6 +71,7 @@ static CH_WAITS struct base_status read_once(struct walk *w)
     request.table_name = w->table->name;
     request.rows = &rows;
     request.filter = &filter;
+    request.rows_limit = limit;
     request.reversed = w->reversed;
     ch_time until =
         w->silent < SILENT_TABLETS ? deadline(w) : ch_in(w->check->env, SHORT_PATIENCE_S * CH_S);
@@ -78,15 +80,19 @@ static CH_WAITS struct base_status read_once(struct walk *w)
     return status;
 }
 
-/* After a failure, w->start and w->end enclose what was not read. */
+/* After a failure, w->start and w->end enclose what was not read. A read that fails does not send the
+ * rows that it has gathered, so ever shorter reads approach the damage. */
 static CH_WAITS struct base_status read_range(struct walk *w, bool reversed)
 {
     w->reversed = reversed;
-    while (!is_read(w)) {
+    for (int64_t limit = 0; !is_read(w);) {
         w->advanced = false;
-        struct base_status status = read_once(w);
-        if (!w->advanced || !is_silence(status.code))
+        struct base_status status = read_once(w, limit);
+        bool damage = base_failed(status) && !is_silence(status.code);
+        if (damage ? limit == 1 : !w->advanced || (!limit && !base_failed(status)))
             return status;
+        if (damage)
+            limit = limit ? 1 : FEW_ROWS;
         base_status_free(&status);
     }
     return BASE_STATUS_OK;

@@ -1,5 +1,4 @@
 /* The checker of tables names the rows that cannot be read, and reads all others. */
-#include <stdio.h>
 #include "placing/story.h"
 #include "tablet/checker.h"
 
@@ -43,11 +42,10 @@ static CH_WAITS const Strata__Tablet__V1__SstableMeta *store(void)
     for (int row = 100; row < STORED; row += 100)
         OK(split_at(row));
     for (int row = 0; row < STORED; row++) {
-        uint64_t value[5000];
-        size_t words = row / 100 == 1 ? 5000 : 1;
-        for (size_t i = 0; i < words; i++)
+        uint64_t value[250];
+        for (size_t i = 0; i < 250; i++)
             value[i] = ch_random(env);
-        OK(cell_set(client, key_of(row), "q", 1000, base_bytes(value, words * 8),
+        OK(cell_set(client, key_of(row), "q", 1000, base_bytes(value, sizeof(value)),
                     cell_in(cell, 60 * CH_S)));
     }
     check("", "");
@@ -63,11 +61,8 @@ static CH_WAITS void damaged_block(void)
     const Strata__Tablet__V1__SstableMeta *file = store();
     blk_double_damage(base_bytes_cstr(&arena, ch_bytes_of(file->path)), file->length / 2);
     check("", "");
-    cr_assert(seen.ranges == 1 && seen.rows >= 300 && seen.rows < STORED);
-    cr_assert(strcmp(seen.start, key_of(100)) >= 0 && strcmp(seen.start, key_of(150)) < 0 &&
-                  strcmp(seen.end, key_of(150)) >= 0 && strcmp(seen.end, key_of(200)) <= 0,
-              "%s %s", seen.start, seen.end);
-    printf("%s %s %d\n", seen.start, seen.end, (int)seen.rows);
+    cr_assert(seen.ranges == 1 && seen.rows > STORED - 30 && seen.rows < STORED, "%d", (int)seen.rows);
+    cr_assert(strcmp(seen.start, key_of(135)) > 0 && strcmp(seen.end, key_of(165)) < 0, "%s %s", seen.start, seen.end);
 }
 
 Test(tablet_checker, a_damaged_block_is_named)

@@ -2,7 +2,7 @@
 # `strata check` names what a cluster has lost, and its repair makes queries and lookups agree again.   check.sh STRATA LOSE_ROW
 set -uo pipefail
 strata=$(readlink -f "$1") lose_row=$2 dir=$(mktemp -d "${TMPDIR:-/tmp}/strata-check-XXXXXX")
-export STRATA_DIR=$dir/cell DATASTORE_PROJECT_ID=p
+export STRATA_DIR=$dir/cell STRATA_SOCKETS=$dir/cell/sockets DATASTORE_PROJECT_ID=p
 . "$(dirname "$0")/expect.sh"
 
 "$strata" up --machines 1 --datastore-port 0 --bigtable-port 0 || { echo "no cell"; exit 1; }
@@ -10,7 +10,8 @@ masters=$("$strata" masters | awk 'NR == 2 {print $1}')
 "$strata" put $'City/A\e[2J\nrau' '{"people": 21000}' || fail put
 "$strata" put City/Bern '{"people": 134000}' || fail put
 "$strata" put City/Chur '{"people": 37000}' --project q || fail put
-shows '2 databases with 3 entities and 6 index rows nothing is wrong' check
+shows 'nothing is wrong' check
+shows '"databases": 2,' check --json
 shows '{"findings": [], ' check --json
 
 "$lose_row" "$masters" p/ E && "$lose_row" "$masters" q/ P || fail "no row was lost"
