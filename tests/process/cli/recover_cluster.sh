@@ -107,7 +107,7 @@ story_two() {
 # damage DIRECTORY [SECTOR]: changes a byte in the log, by default in the middle of its sectors.
 damage() {
   local file sectors
-  file=$(find "$STRATA_DIR/machines/m1/$1" -maxdepth 2 -name '*.log' -not -path '*/replaced-*' -not -path '*/damaged-*' | sort | head -1)
+  file=$(find "$STRATA_DIR/machines/m1/$1" -maxdepth 1 -name 'segment-*' | sort | head -1)
   sectors=$(od -An -v -w512 -tx1 "$file" | grep -c '5a$')
   printf 'damage' | must dd of="$file" bs=1 seek=$((${2:-sectors / 2} * 512 + 20)) conv=notrunc status=none
 }
