@@ -51,12 +51,23 @@ static BASE_MUST_CHECK struct base_status check_reports(const struct blk__master
     return BASE_STATUS_OK;
 }
 
+/* Whether the servers have blocks that the log does not know. The lost members may then have gone
+ * on for long, and have had replicas removed that the log still lists. */
+static bool log_lags(const struct blk__master *master)
+{
+    for (const struct blk__heard *heard = master->reports.servers; heard; heard = heard->hh.next)
+        for (uint64_t id = 0; blk__ids_from(&heard->reports, &id); id++)
+            if (!blk__state_block(&master->state, id) && blk__state_keeps(&master->state, id))
+                return true;
+    return false;
+}
+
 /* ---- one block ---- */
 
 struct piece { /* what is left of a block */
     uint64_t block, start, length;
     uint64_t server, generation; /* server 0: the block is whole as it is listed */
-    bool ask;                    /* only the server knows the start */
+    bool ask;                    /* only the server knows the start, and whether it has doubts */
     bool fixed;                  /* the replica is sealed, so it cannot be cut */
     bool short_end;              /* bytes after it are lost, or may be */
 };
@@ -77,7 +88,7 @@ static bool is_whole(const struct blk__master *master, struct blk__block *block)
 }
 
 /* The longest replica, or a sealed one: the lost members have fixed its length. */
-static struct piece piece_of(const struct blk__master *master, struct blk__block *block)
+static struct piece piece_of(const struct blk__master *master, struct blk__block *block, bool lags)
 {
     struct piece best = { .block = block->id, .start = block->start };
     if (is_whole(master, block)) {
@@ -97,8 +108,17 @@ static struct piece piece_of(const struct blk__master *master, struct blk__block
         best.generation = report->generation;
         best.fixed = report->sealed;
     }
-    best.ask = !block->sealed && best.length > 0;
-    best.short_end = best.length == 0 || best.length < block->length;
+    /* An empty block that lists a survivor is a spare, or has just begun: a writer that gives up a
+     * server goes on in a block without it. */
+    bool may_be_removed = lags && block->file->sealed_count < block->file->block_count &&
+                          block == block->file->blocks[block->file->sealed_count];
+    for (size_t i = 0; i < block->replica_count && !best.server && !may_be_removed; i++) {
+        const struct blk__heard *heard = reporter(master, block->replicas[i].server);
+        const struct blk__report *report = heard ? blk__ids_get(&heard->reports, block->id) : NULL;
+        best.server = heard && !(report && report->bad) ? heard->server : 0;
+    }
+    best.ask = !block->sealed && best.server;
+    best.short_end = !best.server || best.length < block->length;
     return best;
 }
 
@@ -163,8 +183,8 @@ static BLK_PB(SalvagedBlock) * describe(const struct piece *piece, struct base_a
 
 /* `file` is valid until the first wait. */
 static CH_WAITS BASE_MUST_CHECK struct base_status salvage_file(struct blk__master *master,
-                                                                const struct blk__file *file,
-                                                                struct base_arena *arena)
+                                                                const struct blk__file *file, bool lags,
+ struct base_arena *arena)
 {
     BLK_PB(SalvageFile) *change = BLK_NEW(arena, SalvageFile, salvage_file);
     size_t count = file->block_count, whole = 0;
@@ -175,17 +195,23 @@ static CH_WAITS BASE_MUST_CHECK struct base_status salvage_file(struct blk__mast
     BASE_TRY(check_reports(master));
     struct piece *pieces = BASE_NEW_ARRAY(arena, struct piece, count);
     change->file = file->id;
-    for (size_t i = 0; i < count; i++)
-        pieces[i] = piece_of(master, file->blocks[i]);
+    for (size_t i = 0; i < count; i++) {
+        pieces[i] = piece_of(master, file->blocks[i], lags);
+        if (pieces[i].short_end && file->name_count > 0)
+            ch_warn(master->env, "%s: %" PRIu64 " bytes are left of the %s block %" PRIu64,
+                    TAILQ_FIRST(&file->names)->path, pieces[i].length,
+                    file->blocks[i]->sealed ? "sealed" : "unsealed", pieces[i].block);
+    }
     for (size_t i = 0; i < count; i++)
         if (pieces[i].ask)
             BASE_TRY(ask(master, &pieces[i], arena));
     remove_overlaps(pieces, count);
     change->blocks = BASE_NEW_ARRAY(arena, BLK_PB(SalvagedBlock) *, count);
-    for (size_t i = 0; i < count; i++)
+    for (size_t i = 0; i < count; i++) {
         if (pieces[i].length > 0)
             change->blocks[change->n_blocks++] = describe(&pieces[i], arena);
-    change->end_lost = pieces[count - 1].short_end;
+        change->end_lost = pieces[i].short_end || (change->end_lost && pieces[i].length == 0);
+    }
     return blk__master_propose(master, BLK_COMMAND(SALVAGE_FILE, salvage_file, change),
                                ch_in(master->env, CALL_S * CH_S), NULL);
 }
@@ -195,11 +221,12 @@ static CH_WAITS BASE_MUST_CHECK struct base_status salvage(struct blk__master *m
     BLK_PB(EndSalvage) done = STRATA__BLOCKSTORE__V1__END_SALVAGE__INIT;
     const struct blk__file *file;
     BASE_TRY(check_reports(master));
+    bool lags = log_lags(master);
     /* Files from `end` on are made of what this round has salvaged. */
     for (uint64_t id = 0, end = master->state.next_file;
          (file = blk__ids_from(&master->state.files, &id)) && id < end; id++) {
         struct base_arena arena = { 0 };
-        struct base_status status = salvage_file(master, file, &arena);
+        struct base_status status = salvage_file(master, file, lags, &arena);
         base_arena_free(&arena);
         BASE_TRY(status);
         ch_yield_if_long();
