@@ -16,6 +16,7 @@
 #include "plan.h"
 #include "shard.h"
 #include "tablet/damage.h"
+#include "zones/shards.h"
 
 enum { START_S = 600, POLL_MS = 100 };
 
@@ -28,8 +29,10 @@ static CH_WAITS struct base_status machines_stop(struct cli *cli)
         BASE_TRY(
             base_status_unless(ch_file_remove(cli->env, cli_path(cli, "machine")), BASE_NOT_FOUND));
     if (!cli_stop(cli, cli_is_fleet(cli) ? cli->cell.self : NULL, true))
-        return base_status_make(BASE_DEADLINE_EXCEEDED, "some processes of the cluster in %s did "
-                                "not stop", cli->dir);
+        return base_status_make(BASE_DEADLINE_EXCEEDED,
+                                "some processes of the cluster in %s did "
+                                "not stop",
+                                cli->dir);
     return BASE_STATUS_OK;
 }
 
@@ -130,7 +133,33 @@ static CH_WAITS struct base_status machines_start(struct cli *cli)
     return BASE_STATUS_OK;
 }
 
-SHARDS
+/* One pass. UNAVAILABLE: a txserver is still starting, or a shard is electing its leader. */
+static CH_WAITS struct base_status shards_try(struct cli *cli)
+{
+    struct cli_txserver *servers;
+    uint32_t count = 0;
+
+    for (size_t i = cli_txservers_ask(cli, &servers); i-- > 0;)
+        if (servers[i].told && servers[i].told->shards > count)
+            count = servers[i].told->shards;
+    if (count == 0)
+        return base_status_make(BASE_UNAVAILABLE, "no txserver answers; see strata ps");
+    for (uint32_t shard = 0; shard < count; shard++)
+        BASE_TRY(cli_recover_shard(cli, shard));
+    return BASE_STATUS_OK;
+}
+
+static CH_WAITS struct base_status shards_recover(struct cli *cli, ch_time deadline)
+{
+    for (;;) {
+        struct base_status status = shards_try(cli);
+
+        if ((status.code != BASE_UNAVAILABLE && status.code != BASE_ABORTED) ||
+            !cli_poll(cli, POLL_MS, deadline))
+            return status;
+        base_status_free(&status);
+    }
+}
 
 static CH_WAITS struct base_status cluster_start(struct cli *cli)
 {
@@ -156,11 +185,13 @@ static bool lost_take(struct cli *cli, const struct cli_args *args, struct cli_r
         if (!*name || cli_recovery_loses(plan, name))
             continue;
         if (!cli_machine_find(cli, name)) {
-            fprintf(stderr, "strata: the cluster has no machine %s; strata machine list shows them\n",
+            fprintf(stderr,
+                    "strata: the cluster has no machine %s; strata machine list shows them\n",
                     name);
             return false;
         }
-        plan->lost = base_arena_printf(&cli->arena, "%s%s%s", plan->lost, *plan->lost ? "," : "", name);
+        plan->lost =
+            base_arena_printf(&cli->arena, "%s%s%s", plan->lost, *plan->lost ? "," : "", name);
     }
     return true;
 }
@@ -185,9 +216,10 @@ static CH_WAITS int recover(struct cli *cli, const struct cli_args *args)
         cli_recovery_print(cli, &plan);
     else if (!begun)
         printf("No machine is lost, and the masters' logs are sound.\n");
-    shards_print(cli, &plan);
-    if (plan.stage != CLI_RECOVERY_STARTING)
+    if (plan.stage != CLI_RECOVERY_STARTING) {
+        cli_recovery_shards_print(cli, &plan);
         cli_recover_backup_say(plan.backup);
+    }
     if (!cli_recover_ask(args, "recovery may lose acknowledged writes", &exit_code))
         return exit_code;
     if (replaces)

@@ -12,6 +12,7 @@
 #include "consensus/entry.h"
 #include "dialogue.h"
 #include "grpc/health/v1/health.strata.h"
+#include "txlayer/recovery.h"
 
 #define REFUSE(...) base_status_make(BASE_FAILED_PRECONDITION, __VA_ARGS__)
 #define RESTORE "restore a backup into a new cluster"
@@ -266,7 +267,8 @@ void cli_recovery_bound_print(struct cli *cli, const struct cli_recovery *plan)
 {
     if (plan->safe_before_us > 0)
         printf("Writes that were acknowledged before %s survive, except in the key ranges that the "
-               "check at the end names. Later writes may be lost.\n",
+               "check at the end names. For Datastore, the time of the database's shard holds if "
+               "it is earlier. Later writes may be lost.\n",
                cli_time_text(cli, (uint64_t)plan->safe_before_us));
     else
         printf("Writes of any age may be lost, because the masters' logs do not show what they "
@@ -304,4 +306,51 @@ void cli_recovery_print(struct cli *cli, const struct cli_recovery *plan)
         printf("Wipe the lost machines (%s) before they ever start again. They are refused here, "
                "but could form their old majority and serve clients.\n",
                plan->lost);
+}
+
+/* The names in a directory that begin with `prefix`, as paths. */
+static CH_WAITS size_t paths_list(struct cli *cli, const char *dir, const char *prefix,
+                                  char ***paths)
+{
+    size_t count = 0, kept = 0;
+
+    if (base_status_drop(ch_dir_list(cli->env, dir, &cli->arena, paths, &count)) != BASE_OK)
+        return 0;
+    for (size_t i = 0; i < count; i++)
+        if (strncmp((*paths)[i], prefix, strlen(prefix)) == 0)
+            (*paths)[kept++] = base_arena_printf(&cli->arena, "%s/%s", dir, (*paths)[i]);
+    return kept;
+}
+
+static CH_WAITS void shard_print(struct cli *cli, const char *dir)
+{
+    struct txn_log_survey log = { 0 };
+
+    if (base_status_drop(txn_recovery_survey(cli->env, dir, &cli->arena, &log)) != BASE_OK)
+        log = (struct txn_log_survey){ .damage = "it cannot be read" };
+    printf("  %s: %s%s\n", strrchr(dir, '/') + 1,
+           log.safe_until ? "it keeps the commits before " : "its log gives no such time",
+           log.safe_until ? cli_time_text(cli, log.safe_until) : "");
+    if (log.damage)
+        printf("    Its log is damaged: %s\n", log.damage);
+}
+
+void cli_recovery_shards_print(struct cli *cli, const struct cli_recovery *plan)
+{
+    const char *machine = plan->master.survivors[0];
+    char **tasks, **shards;
+
+    printf("Each shard that gets no leader is founded again on the data table and a surviving log. "
+           "It loses nothing up to the time of its log, here on %s:\n",
+           machine);
+    size_t count =
+        paths_list(cli, base_arena_printf(&cli->arena, "%s/tasks/txserver", plan->master.agent_dir),
+                   "", &tasks);
+
+    for (size_t i = 0; i < count; i++) {
+        if (strchr(strrchr(tasks[i], '/'), '.')) /* INDEX.data, or an old directory */
+            continue;
+        for (size_t k = 0, logs = paths_list(cli, tasks[i], "shard-", &shards); k < logs; k++)
+            shard_print(cli, shards[k]);
+    }
 }

@@ -38,6 +38,7 @@ bool cli_recovery_loses(const struct cli_recovery *plan, const char *machine);
 /* Says what survives and what may be lost. */
 void cli_recovery_print(struct cli *cli, const struct cli_recovery *plan);
 void cli_recovery_bound_print(struct cli *cli, const struct cli_recovery *plan);
+void cli_recovery_shards_print(struct cli *cli, const struct cli_recovery *plan) CH_WAITS;
 /* Whether a machine's files are on this host. */
 bool cli_machine_is_here(struct cli *cli, const char *machine);
 bool cli_machine_answers(struct cli *cli, const struct clu_cluster_machine *machine) CH_WAITS;

@@ -40,10 +40,14 @@ async function check() {
 
   const text = said ? fs.readFileSync(said, 'utf8') : '', [, time] = /acknowledged before (\S+) survive/.exec(text) || [];
   const bound = time ? Date.parse(time) : /of any age may be lost/.test(text) ? 0 : Infinity;
+  const shard = text.split(/^Shard \d+ has no leader/m).slice(1).find(part => /Its databases.* shop\//.test(part));
+  const [, shardTime] = /commit time up to (\S+) survive/.exec(shard) || [];
+  const shardBound = shardTime ? Date.parse(shardTime) : shard ? 0 : Infinity;
+  const promised = ([api, , acked]) => acked < bound && (api === 'bigtable' || acked < shardBound);
   const missing = lines.filter(([api, key]) => !there[api].has(key));
-  assert.deepStrictEqual(missing.filter(line => line[2] < bound), [], 'these writes are lost without a warning');
+  assert.deepStrictEqual(missing.filter(promised), [], 'these writes are lost without a warning');
   fs.writeFileSync(log, lines.filter(line => !missing.includes(line)).map(line => `${line.join(' ')}\n`).join(''));
-  console.log(`${lines.length} acknowledged, ${lines.filter(line => line[2] < bound).length} promised, ${missing.length} missing`);
+  console.log(`${lines.length} acknowledged, ${lines.filter(promised).length} promised, ${missing.length} missing`);
 }
 
 async function main() {
