@@ -61,8 +61,10 @@ static CH_WAITS void damaged_block(void)
     const Strata__Tablet__V1__SstableMeta *file = store();
     blk_double_damage(base_bytes_cstr(&arena, ch_bytes_of(file->path)), file->length / 2);
     check("", "");
-    cr_assert(seen.ranges == 1 && seen.rows > STORED - 30 && seen.rows < STORED, "%d", (int)seen.rows);
-    cr_assert(strcmp(seen.start, key_of(135)) > 0 && strcmp(seen.end, key_of(165)) < 0, "%s %s", seen.start, seen.end);
+    cr_assert(seen.ranges == 1 && seen.rows > STORED - 30 && seen.rows < STORED, "%d",
+              (int)seen.rows);
+    cr_assert(strcmp(seen.start, key_of(135)) > 0 && strcmp(seen.end, key_of(165)) < 0, "%s %s",
+              seen.start, seen.end);
 }
 
 Test(tablet_checker, a_damaged_block_is_named)
