@@ -1,5 +1,5 @@
-/* check.c: see check.h. The tables come first, because the rows of the data table name the databases
- * of a shard that cannot list them. */
+/* check.c: see check.h. The tables come first, because the rows of the data table name the
+ * databases of a shard that cannot list them. */
 #include "check.h"
 
 #include <stdlib.h>
@@ -226,10 +226,10 @@ static CH_WAITS void check_databases(struct checking *c, const struct txn_listin
     /* Such a shard may have databases whose rows are only in its log. */
     for (size_t i = 0; i < listing->skipped_count && !(c->options->database && c->database_count);
          i++)
-        cli_found_unchecked(&c->findings, NULL,
-                            base_arena_printf(&c->cli->arena, "shard %u: %s. See `strata shards`",
-                                              listing->skipped[i].shard,
-                                              listing->skipped[i].reason));
+        cli_found_unchecked(
+            &c->findings, NULL,
+            base_arena_printf(&c->cli->arena, "the databases of shard %u (%s). See `strata shards`",
+                              listing->skipped[i].shard, listing->skipped[i].reason));
 }
 
 /* ---- the command ---- */

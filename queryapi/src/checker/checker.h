@@ -7,8 +7,8 @@
  *    row the state that they demand then. It never writes an entity.
  * 3. Memory holds a page of rows, a batch of findings and a fixed number of checksums.
  *
- * No id needs a repair, because the ids of entities are random. The id of a lost index definition is
- * given again, so that index's rows count as stray. */
+ * No id needs a repair, because the ids of entities are random. The id of a lost index definition
+ * is given again, so that index's rows count as stray. */
 #ifndef QUERYAPI_CHECKER_H
 #define QUERYAPI_CHECKER_H
 

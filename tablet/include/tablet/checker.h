@@ -1,7 +1,8 @@
-/* tablet/checker.h: reads all rows of a cell's tables, and names the key ranges that cannot be read.
+/* tablet/checker.h: reads all rows of a cell's tables, and names the key ranges that cannot be
+ * read.
  *
- * It reads tablet by tablet, so one that fails does not hide the next. Tables that are being created,
- * restored or deleted cause no finding. */
+ * It reads tablet by tablet, so one that fails does not hide the next. Tables that are being
+ * created, restored or deleted cause no finding. */
 #ifndef TABLET_CHECKER_H
 #define TABLET_CHECKER_H
 

@@ -80,8 +80,8 @@ static CH_WAITS struct base_status read_once(struct walk *w, int64_t limit)
     return status;
 }
 
-/* After a failure, w->start and w->end enclose what was not read. A read that fails does not send the
- * rows that it has gathered, so ever shorter reads approach the damage. */
+/* After a failure, w->start and w->end enclose what was not read. A read that fails does not send
+ * the rows that it has gathered, so ever shorter reads approach the damage. */
 static CH_WAITS struct base_status read_range(struct walk *w, bool reversed)
 {
     w->reversed = reversed;

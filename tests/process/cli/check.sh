@@ -14,7 +14,8 @@ shows 'nothing is wrong' check
 shows '"databases": 2,' check --json
 shows '{"findings": [], ' check --json
 
-"$lose_row" "$masters" p/ E && "$lose_row" "$masters" q/ P || fail "no row was lost"
+"$lose_row" "$masters" p/ E || fail "no entity was lost"
+"$lose_row" "$masters" q/ P || fail "no index row was lost"
 refuses "projects/p/databases/(default): the kind's index row of entity City/A\u001b[2J\nrau matches no entity" check
 refuses '3 problems remain' check
 refuses '"problem": "missingIndexRow", "text": "projects/q/databases/(default): the index row of property people of entity City/Chur is missing"' check --json

@@ -1,6 +1,7 @@
 /* lose_row.c: deletes one row of a database, as a failure might, or records it as a recovery would.
  * lose_row MASTERS DATABASE LETTER: the first row from that letter on (queryapi's rows.h). With
- * "damaged" behind it, the row stays, and the range from there to the database's end is recorded. */
+ * "damaged" behind it, the row stays, and the range from there to the database's end is
+ * recorded. */
 #include "base/codec.h"
 #include "tablet/damage.h"
 #include "tablet/tablet.h"
