@@ -15,6 +15,8 @@ if(TARGET strata AND TARGET clustermaster)
     strata_check(process_cli_recover_${story} COMMAND ${CMAKE_CURRENT_LIST_DIR}/recover_cluster.sh $<TARGET_FILE:strata> ${story}
       NEEDS programs LABEL client SLOW TIMEOUT 600)
   endforeach()
+  strata_check(process_cli_recover_shard COMMAND ${CMAKE_CURRENT_LIST_DIR}/recover_shard.sh $<TARGET_FILE:strata>
+    NEEDS programs LABEL client SLOW TIMEOUT 600)
   cli_script(backups LAYER backup)
   strata_check(process_cli_help COMMAND ${CMAKE_CURRENT_LIST_DIR}/help.sh $<TARGET_FILE:strata> NEEDS strata LABEL process WAITS)
   foreach(shell bash zsh)
