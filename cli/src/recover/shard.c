@@ -40,15 +40,6 @@ static const char *task_of(const struct txn_recovery_server *server)
     return strchr(server->target + 1, '/') + 1;
 }
 
-/* To the microsecond, as the API gives commit times. */
-static const char *timestamp_text(struct cli *cli, uint64_t us)
-{
-    const char *seconds = cli_time_text(cli, us);
-
-    return base_arena_printf(&cli->arena, "%.*s.%06" PRIu64 "Z", (int)strlen(seconds) - 1, seconds,
-                             us % 1000000);
-}
-
 static void logs_print(struct cli *cli, const struct txn_recovery *recovery)
 {
     for (size_t i = 0; i < recovery->server_count; i++) {
@@ -87,11 +78,11 @@ static void losses_print(struct cli *cli, const struct txn_recovery *recovery)
         printf(" and %" PRIu64 " more", table->database_count - table->n_databases);
     if (table->database_count)
         printf(". Their newest row in the data table is from %s.\n",
-               timestamp_text(cli, table->newest));
+               cli_time_text(cli, table->newest));
     if (recovery->outlook->safe_until)
         printf("Acknowledged commits with a commit time up to %s survive. Later ones may be lost, "
                "whole or in part.\n",
-               timestamp_text(cli, recovery->outlook->safe_until));
+               cli_time_text(cli, recovery->outlook->safe_until));
     else
         printf("No time can be given up to which all commits survive, because no log tells how far "
                "the data table is. It usually lacks less than the last second before the failure. "

@@ -5,7 +5,7 @@ const assert = require('assert');
 const crypto = require('crypto');
 const fs = require('fs');
 const { setTimeout: pause } = require('timers/promises');
-const { Datastore } = require('@google-cloud/datastore');
+const { Datastore, PropertyFilter } = require('@google-cloud/datastore');
 
 const [verb, log, said] = process.argv.slice(2);
 const datastore = new Datastore({ projectId: 'shop' });
@@ -25,7 +25,7 @@ async function check() {
   const lines = fs.readFileSync(log, 'utf8').trim().split('\n').map(line => line.split(' '));
   const namesOf = ([entities]) => entities.map(entity => entity[Datastore.KEY].name).sort();
   const byKind = namesOf(await datastore.createQuery('Written').run());
-  const byIndex = namesOf(await datastore.createQuery('Written').filter('tags', 24).run());
+  const byIndex = namesOf(await datastore.createQuery('Written').filter(new PropertyFilter('tags', '=', 24)).run());
   const names = [...new Set([...byKind, ...byIndex, ...lines.map(([name]) => name)])], found = [];
   while (names.length) found.push(...namesOf(await datastore.get(names.splice(0, 500).map(keyOf))));
   assert.deepStrictEqual(byKind, found.sort(), 'a query by kind and lookups disagree');

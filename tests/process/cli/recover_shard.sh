@@ -20,7 +20,12 @@ load_start() { node "$here/recover_shard.js" write "$dir/acked" & load=$!; write
 load_stop() { kill "$load"; wait "$load" 2>/dev/null; }
 verify() { must timeout 60 node "$here/recover_shard.js" check "$dir/acked" "$@"; }
 # signal SIGNAL TASK…
-signal() { for task in "${@:2}"; do must "$strata" kill "-$1" "txserver/$task" >/dev/null; done; }
+signal() {
+  local pids
+  pids=$("$strata" ps --json | node -p "JSON.parse(fs.readFileSync(0)).tasks.filter(task => task.job === 'txserver' && '${*:2}'.includes(task.index ?? 0)).map(task => task.pid).join(' ')")
+  # shellcheck disable=SC2086 # one call for all, so that the leader has no time to write the table
+  must kill "-$1" $pids
+}
 log_of() { echo "$STRATA_DIR"/machines/m*/agent/tasks/txserver/"$1"/shard-1; } # the project shop is on shard 1
 recovers() {
   soon 'This was a dry run' recover shard 1 --dry-run

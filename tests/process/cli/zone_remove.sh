@@ -9,6 +9,8 @@ name=/zone-c/txserver/0
 "$strata" up --zones 3 --machines 1 --datastore-port 0 --bigtable-port 0 || { echo "no zones"; exit 1; }
 "$ask" "$STRATA_DIR/zones" zone-a $name 10000 || fail "zone-a does not reach zone-c"
 
+refuses 'a shard of several zones cannot be recovered' recover shard 0 --zone zone-a --yes
+
 # An upgrade looks at the members in all zones, wherever the leaders are, before it looks at its package.
 upgrade_says() { grep -E "$1" <<<"$("$strata" upgrade /dev/null "${@:2}" 2>&1)" || fail "upgrade ${*:2} does not say: $1"; }
 upgrade_says 'has no binaries' --zone zone-b

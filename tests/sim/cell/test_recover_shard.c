@@ -406,23 +406,66 @@ static CH_WAITS void shard_choose(void)
     world.shard = ranges[cell_below(count)].shard;
 }
 
+/* While a majority has its logs, no plan has a survivor. */
+static CH_WAITS void election_watch(void)
+{
+    struct txn_recovery recovery;
+
+    txservers_restart();
+    UNTIL(plan(0, 0, &recovery) == BASE_OK, "no leader");
+    MUST(recovery.leader, "a shard that has its majority is to be recovered");
+}
+
+/* Too little for the cluster's time to correct it. */
+static void clocks_step(int64_t seconds)
+{
+    for (size_t task = 0; task < CELL_MACHINES; task++)
+        ch_sim_clock_jump(txserver(task)->node, seconds * 1000000);
+}
+
+/* The new group cannot know what was written since this timestamp. */
+static CH_WAITS void old_transaction_check(uint64_t read_at)
+{
+    struct txn_write write = { .key = { BASE_BYTES_LIT("group"), BASE_BYTES_LIT("key") } };
+    struct txn_commit commit = { .read_timestamp = read_at,
+                                 .read_keys = &write.key,
+                                 .read_key_count = 1,
+                                 .writes = &write,
+                                 .write_count = 1,
+                                 .idempotency_id = BASE_BYTES_LIT("0123456789abcdef") };
+    uint64_t timestamp;
+
+    MUST(base_status_drop(txn_commit(world.txn, "p/", &commit, ch_in(cell_env(), 30 * CH_S),
+                                     &timestamp)) == BASE_ABORTED,
+         "a transaction from before the recovery commits");
+}
+
 static void run(void *arg)
 {
     CH_FIBER_ENTRY();
     size_t survivor = cell_below(CELL_MACHINES);
-    struct txn_recovery recovery;
+    int64_t ahead_s = cell.seed % 3 == 1 ? 40 : 0;
+    uint64_t read_at;
 
     world_up();
+    clocks_step(ahead_s);
+    if (ahead_s)
+        election_watch();
     writers_start();
     writes_go_on(20 + cell_below(cell.options.spread ? 400 : 150));
     shard_choose();
-    MUST(plan(world.shard, survivor, &recovery) != BASE_OK || recovery.leader, "a needless plan");
+    UNTIL(base_status_drop(
+              txn_read_timestamp(world.txn, "p/", ch_in(cell_env(), CH_S), &read_at)) == BASE_OK,
+          "no timestamp");
     fail(survivor);
+    clocks_step(-ahead_s);
     writers_stop();
     world.checked = world.writes;
     for (uint32_t shard = 0; shard < SHARDS; shard++)
         if (shard == world.shard || world.failure == TWO_SERVERS)
             recover(shard, survivor);
+    if (!cell.options.spread)
+        old_transaction_check(read_at);
     MUST(index_rows_wrong(true) == 0, "index rows are not repaired");
     uint64_t sum = check();
 

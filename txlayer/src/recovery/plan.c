@@ -206,7 +206,7 @@ static CH_WAITS struct base_status found_anew(struct txn_recovery *recovery)
     for (size_t i = 0; i < again.server_count; i++) {
         BASE_TRY(inspect(&again, &again.servers[i], false));
         if (again.servers[i].told && !recovery->servers[i].told)
-            return base_status_make(BASE_ABORTED, "%s answers again; run the command again",
+            return base_status_make(BASE_UNAVAILABLE, "%s answers again; run the command again",
                                     again.servers[i].target);
     }
     recovery->request->dry_run = false;

@@ -81,7 +81,6 @@ static void member_tell(struct txn__shard *shard, struct base_arena *arena, insp
         Strata__Txlayer__V1__InspectShardReply__Member *member =
             TXN__MESSAGE(arena, InspectShardReply__Member, inspect_shard_reply__member);
         member->id = view.members[i].member.id;
-        member->target = ch_data_str(base_arena_strdup(arena, view.members[i].member.address));
         member->voter = view.members[i].member.voter;
         member->voter_old = view.members[i].member.voter_old;
         told->members[told->n_members++] = member;
@@ -111,6 +110,22 @@ static CH_WAITS struct base_status partner_tell(struct txn__shard *other, uint32
     return status;
 }
 
+static CH_WAITS struct base_status logs_tell(struct txn__shard *shard, struct base_arena *arena,
+                                             inspected_t *told)
+{
+    struct txn__server *server = shard->server;
+    struct remains remains;
+    struct base_status status = remains_read(shard, arena, &remains);
+    told->damage = ch_data_str(base_arena_strdup(arena, remains.survey.damage ?: ""));
+    told->last = remains.salvage.last;
+    told->last_term = remains.salvage.last_term;
+    remains_free(&remains);
+    for (uint32_t i = 0; i < server->shard_count && !base_failed(status); i++)
+        if (server->shards[i]->log && i != shard->index)
+            status = partner_tell(server->shards[i], shard->index, arena, told);
+    return status;
+}
+
 static CH_WAITS struct base_status inspect_shard(void *self, struct ch_call *call,
                                                  const void *message, void **reply)
 {
@@ -119,20 +134,15 @@ static CH_WAITS struct base_status inspect_shard(void *self, struct ch_call *cal
     struct base_arena *arena = ch_call_arena(call);
     inspected_t *told = *reply = TXN__MESSAGE(arena, InspectShardReply, inspect_shard_reply);
     struct txn__shard *shard = NULL;
-    struct remains remains;
     BASE_TRY(shard_find(server, request->shard, arena, &shard));
-    member_tell(shard, arena, told);
-    if (!request->with_log)
+    if (!request->with_log) {
+        member_tell(shard, arena, told);
         return BASE_STATUS_OK;
-    struct base_status status = remains_read(shard, arena, &remains);
-    told->source = ch_data_str(base_arena_strdup(arena, remains.survey.source ?: ""));
-    told->damage = ch_data_str(base_arena_strdup(arena, remains.survey.damage ?: ""));
-    told->last = remains.salvage.last;
-    told->last_term = remains.salvage.last_term;
-    remains_free(&remains);
-    for (uint32_t i = 0; i < server->shard_count && !base_failed(status); i++)
-        if (server->shards[i]->log && i != shard->index)
-            status = partner_tell(server->shards[i], shard->index, arena, told);
+    }
+    ch_mutex_lock_always(&server->placing); /* an earlier command's recovery may still run */
+    member_tell(shard, arena, told);
+    struct base_status status = logs_tell(shard, arena, told);
+    ch_mutex_unlock(&server->placing);
     return status;
 }
 
@@ -268,8 +278,9 @@ static CH_WAITS struct base_status remains_use(const struct job *job, struct rem
     if (salvage->has_zones)
         return zones_refusal();
     if (salvage->last != request->last || salvage->last_term != request->last_term)
-        return base_status_make(
-            BASE_ABORTED, "the log of shard %u has changed; run the command again", shard->index);
+        return base_status_make(BASE_UNAVAILABLE,
+                                "the log of shard %u has changed; run the command again",
+                                shard->index);
     txn__salvage_settle(salvage, shard->index, request->partners, request->n_partners);
     reply->table = request->table ?: TXN__MESSAGE(job->arena, TableSurvey, table_survey);
     if (!request->table)
@@ -291,8 +302,13 @@ static CH_WAITS struct base_status remains_use(const struct job *job, struct rem
 static CH_WAITS struct base_status recover(void *arg)
 {
     const struct job *job = arg;
+    const request_t *request = job->request;
     struct remains remains;
+    if (request->dry_run) /* else the caller holds it */
+        ch_mutex_lock_always(&job->shard->server->placing);
     struct base_status status = remains_read(job->shard, job->arena, &remains);
+    if (request->dry_run)
+        ch_mutex_unlock(&job->shard->server->placing);
     if (!base_failed(status))
         status = remains_use(job, &remains);
     remains_free(&remains);
@@ -307,7 +323,7 @@ static CH_WAITS struct base_status recover_shard(void *self, struct ch_call *cal
     job.reply = *reply = TXN__MESSAGE(job.arena, RecoverShardReply, recover_shard_reply);
     BASE_TRY(shard_find(self, request->shard, job.arena, &job.shard));
     if (job.shard->log && *con_log_leader(job.shard->log) && !txn__is_replaced(job.shard))
-        return base_status_make(BASE_ABORTED, "shard %u has a leader now", request->shard);
+        return base_status_make(BASE_UNAVAILABLE, "shard %u has a leader now", request->shard);
     return request->dry_run ? recover(&job) : txn__member_reopen(job.shard, recover, &job);
 }
 
