@@ -93,6 +93,10 @@ static void losses_print(struct cli *cli, const struct txn_recovery *recovery)
 static void plan_print(struct cli *cli, const struct txn_recovery *recovery)
 {
     if (recovery->leader) {
+        if (!recovery->old_count)
+            printf("Shard %" PRIu32
+                   " was recovered and has a leader, so only the check of the data is left.\n",
+                   recovery->shard);
         for (size_t i = 0; i < recovery->server_count; i++)
             if (recovery->servers[i].is_old)
                 printf("%s has a log of shard %" PRIu32 " from before its recovery, and is "
@@ -148,20 +152,19 @@ int cli_recover_shard_command(struct cli *cli, const struct cli_args *args)
 
     if (base_failed(status))
         return cli_fail(cli, status);
-    if (recovery.leader && !recovery.old_count) {
-        fprintf(stderr,
-                "strata: %s leads shard %" PRId64 ", so there is nothing to recover. If a recovery "
-                "was interrupted, finish it with strata check --repair\n",
+    if (recovery.leader && !recovery.was_recovered) {
+        fprintf(stderr, "strata: %s leads shard %" PRId64 ", so there is nothing to recover\n",
                 task_of(recovery.leader), shard);
         return CLI_FAILED;
     }
     plan_print(cli, &recovery);
     if (!recovery.leader)
         cli_recover_backup_say(cli_recover_last_backup(cli));
-    if (!cli_recover_ask(args,
-                         recovery.leader ? "the old logs may have commits that the shard lacks"
-                                         : "recovery may lose acknowledged writes",
-                         &exit_code))
+    const char *harm = !recovery.leader     ? "recovery may lose acknowledged writes"
+                       : recovery.old_count ? "the old logs may have commits that the shard lacks"
+                                            : "the check reads all data, and repairs index rows";
+
+    if (!cli_recover_ask(args, harm, &exit_code))
         return exit_code;
     status = carry_out(&recovery);
     if (base_failed(status))

@@ -65,7 +65,7 @@ struct con_recovery {
 /* Replaces the closed store in `dir` by that of a new group, whose only member has a new id. Its
  * log has the survey's snapshot and entries, and then the commands. The owner may first shorten the
  * survey's `entry_count`, or put in a `state` and `snapshot_index` of its own with no entries.
- * *term (unless NULL) gets the new group's first term. Empty members join it as they join any group.
+ * *term (unless NULL) gets the new group's first term. Empty members join it as usual.
  *
  * The old files move to `dir`/replaced-N. After a kill or a failure, `dir` opens as the old store
  * or as the new one. A repeat makes yet another generation, and appends the commands again.

@@ -22,7 +22,7 @@ verify() { must timeout 60 node "$here/recover_shard.js" check "$dir/acked" "$@"
 # signal SIGNAL TASK…
 signal() {
   local pids
-  pids=$("$strata" ps --json | node -p "JSON.parse(fs.readFileSync(0)).tasks.filter(task => task.job === 'txserver' && '${*:2}'.includes(task.index ?? 0)).map(task => task.pid).join(' ')")
+  pids=$("$strata" ps txserver | awk -v tasks="${*:2}" 'NR > 1 && index(tasks, substr($1, 10)) { print $3 }')
   # shellcheck disable=SC2086 # one call for all, so that the leader has no time to write the table
   must kill "-$1" $pids
 }
@@ -58,6 +58,7 @@ refuses 'add --yes' recover shard 1
 compgen -G "$(log_of 0)/replaced-*" && fail "files were replaced without consent"
 recovers
 compgen -G "$(log_of 0)/replaced-1/segment-*" >/dev/null || fail "the old files are not kept"
+shows 'only the check of the data is left' recover shard 1 --yes # as after a kill
 
 echo "an old member returns with its longer log"
 load_start 10

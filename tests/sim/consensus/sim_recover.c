@@ -3,11 +3,13 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+#include "chassis/rpc_client.h"
 #include "chassis/version.h"
 #include "consensus/recover.h"
 #include "group_world.h"
 #include "ok.h"
 #include "seeds.h"
+#include "strata/consensus/v1/consensus.strata.h"
 
 #define DIR "data/log"
 #define SEGMENT(n) DIR "/segment-0000000000000000000" #n
@@ -317,6 +319,65 @@ Test(sim_recover, the_journal_gives_the_newest_batches_even_when_it_is_damaged)
     survives(bed.survey.last, true);
 }
 
+Test(sim_recover, any_damage_leaves_a_beginning_of_the_log)
+{
+    static const char *const files[] = {
+        DIR "/ID",         SEGMENT(1),
+        SEGMENT(2),        DIR "/snapshot-00000000000000000010",
+        "data/journal/ID", "data/journal/segment-00000000000000000002"
+    };
+
+    FOR_SEEDS (seed, 1, 100) {
+        bed_begin(seed, SNAPSHOT_AT, seed % 2);
+        for (uint64_t flips = 1 + seed % 4; flips > 0; flips--) {
+            const char *file = files[ch_sim_random(bed.sim) % 6];
+            struct base_buf bytes = { 0 };
+
+            if (ch_sim_disk_peek(bed.node, file, &bytes))
+                ch_sim_disk_flip(bed.node, file, ch_sim_random(bed.sim) % bytes.len, 0x5a);
+            base_buf_free(&bytes);
+        }
+        run(survey_main);
+        cr_assert(bed.survey.damage || bed.survey.last == ENTRIES);
+        survives(bed.survey.last, bed.survey.damage); /* its load checks each entry */
+    }
+}
+
+/* A follower's entries 4 and 5 are replaced by those of term 2, and then entry 6 follows. */
+static int rewrite_main(struct ch_env *env, void *arg)
+{
+    CH_FIBER_ENTRY();
+    struct con_config config = { .count = 2, .members = { { .id = 1 }, { .id = 2 } } };
+    struct con_entry entries[] = { { 1, 1 }, { 2, 1 }, { 3, 1 }, { 4, 1 },
+                                   { 5, 1 }, { 4, 2 }, { 5, 2 }, { 6, 2 } };
+    struct con_store store;
+
+    OK(con_store_local_open(env, DIR, &store));
+    OK(store.load(store.self, &visitor));
+    OK(store.write(store.self, &(struct con_store_write){ .entries = entries, .entry_count = 5 }));
+    OK(store.write(store.self,
+                   &(struct con_store_write){ .entries = entries + 5, .entry_count = 2 }));
+    OK(store.write(store.self,
+                   &(struct con_store_write){ .entries = entries + 7, .entry_count = 1 }));
+    OK(store.snapshot_save(store.self, 1, 1, &config, data_of(1), 0));
+    store.close(store.self);
+    bed.done = true;
+    return 0;
+}
+
+Test(sim_recover, entries_of_two_leaders_are_not_joined_over_damage)
+{
+    bed_begin(1, 0, false);
+    ch_sim_disk_lose(bed.node);
+    run(rewrite_main);
+    run(survey_main);
+    cr_assert(bed.survey.last == 6 && bed.survey.entries[2].term == 2);
+    ch_sim_disk_flip(bed.node, SEGMENT(1), 2 * 512 + 20, 1);
+    run(survey_main);
+    cr_assert(bed.survey.last == 5 && bed.survey.last_term == 1 && bed.survey.stranded_count == 1);
+    bed_end();
+}
+
 Test(sim_recover, nothing_becomes_an_empty_group)
 {
     bed_begin(1, 0, false);
@@ -433,6 +494,38 @@ Test(sim_recover, two_old_members_that_form_their_majority_do_not_disturb_the_ne
         world_start(world);
         wipe_and_end(world);
     }
+}
+
+static void join_without_term(void *arg)
+{
+    CH_FIBER_ENTRY();
+    struct member *survivor = arg;
+    struct ch_client *client = ch_client_new(ch_fiber_env(), survivor->target, NULL);
+    struct ch_call_options options = { .deadline = ch_in(ch_fiber_env(), CH_S) };
+    Strata__Consensus__V1__JoinRequest request = STRATA__CONSENSUS__V1__JOIN_REQUEST__INIT;
+    Strata__Consensus__V1__JoinReply *reply;
+    struct base_arena arena = { 0 };
+
+    request.group = ch_data_str("group");
+    request.id = 7;
+    request.target = ch_data_str("10.0.0.2:7000");
+    request.member_since = 1000000;
+    OK(ch_client_call(
+        client,
+        &strata__consensus__v1__consensus__service.methods[STRATA__CONSENSUS__V1__CONSENSUS__JOIN],
+        &request, &options, &arena, (void **)&reply));
+    cr_assert_gt(reply->removed_at, request.member_since);
+    base_arena_free(&arena);
+    ch_client_free(client);
+}
+
+Test(sim_recover, an_old_member_of_version_1_1_0_is_told_that_it_was_removed)
+{
+    struct world *world = world_recovered(1);
+
+    ch_sim_do(world->sim, join_without_term, &world->members[0], ch_sim_now(world->sim) + 5 * CH_S);
+    cr_assert_eq(view_of(&world->members[0]).count, 1);
+    world_free(world);
 }
 
 Test(sim_recover, a_recovered_group_can_be_recovered_again)

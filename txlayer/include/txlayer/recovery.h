@@ -28,6 +28,7 @@ struct txn_recovery {
      * of old members aside. */
     const struct txn_recovery_server *leader, *survivor; /* one of them is NULL */
     size_t old_count;
+    bool was_recovered;                                /* ever before */
     Strata__Txlayer__V1__RecoverShardRequest *request; /* with a survivor */
     Strata__Txlayer__V1__RecoverShardReply *outlook;
 };

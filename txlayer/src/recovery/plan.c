@@ -77,6 +77,7 @@ static uint64_t groups_tell_apart(struct txn_recovery *recovery)
             term = MAX(term, MAX(at->told->term, at->told->recovered_term));
     recovery->leader = NULL;
     recovery->old_count = 0;
+    recovery->was_recovered = con_generation(term) > 0;
     for (struct txn_recovery_server *at = recovery->servers; at < end; at++) {
         at->is_old =
             at->told && at->told->term && con_generation(at->told->term) < con_generation(term);
@@ -200,7 +201,7 @@ static CH_WAITS struct base_status found_anew(struct txn_recovery *recovery)
     struct txn_recovery_server *survivor =
         &recovery->servers[recovery->survivor - recovery->servers];
     struct txn_recovery again = *recovery;
-    /* The question may have waited for long, and members may have come back. */
+    /* Members may have come back while the administrator read the plan. */
     again.servers = base_arena_memdup(recovery->arena, recovery->servers,
                                       recovery->server_count * sizeof(*recovery->servers));
     for (size_t i = 0; i < again.server_count; i++) {
