@@ -341,5 +341,5 @@ Test(zones, the_largest_has_less_than_half_of_the_votes)
     /* Two txservers in the first zone, and one in each of the others: two votes of four would stop
      * the others when that zone is lost. */
     static const char *const extra[] = { "--shards", "1", NULL };
-    run_zones(uneven, 5, 3, 4, extra);
+    run_zones(uneven, 6, 3, 4, extra);
 }
