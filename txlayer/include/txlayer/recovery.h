@@ -38,8 +38,8 @@ struct txn_recovery {
  * - FAILED_PRECONDITION: the cluster has several zones, or a txserver is of version 1.1.0.
  * - NOT_FOUND: there is no such shard. */
 struct base_status txn_recovery_plan(struct txn_recovery *recovery) CH_WAITS BASE_MUST_CHECK;
-/* Carries the plan out, and returns when the shard has a leader. UNAVAILABLE: the survivor's log has
- * changed since the plan, or a lost server is back. After any failure, plan again. */
+/* Carries the plan out, and returns when the shard has a leader. UNAVAILABLE: the survivor's log
+ * has changed since the plan, or a lost server is back. After any failure, plan again. */
 struct base_status txn_recovery_run(struct txn_recovery *recovery) CH_WAITS BASE_MUST_CHECK;
 
 /* What a shard's directory holds, such as DATA/shard-2 of a txserver that does not run. */
