@@ -40,15 +40,6 @@ static const char *task_of(const struct txn_recovery_server *server)
     return strchr(server->target + 1, '/') + 1;
 }
 
-/* To the microsecond, as the API gives commit times. */
-static const char *timestamp_text(struct cli *cli, uint64_t us)
-{
-    const char *seconds = cli_time_text(cli, us);
-
-    return base_arena_printf(&cli->arena, "%.*s.%06" PRIu64 "Z", (int)strlen(seconds) - 1, seconds,
-                             us % 1000000);
-}
-
 static void logs_print(struct cli *cli, const struct txn_recovery *recovery)
 {
     for (size_t i = 0; i < recovery->server_count; i++) {
@@ -87,11 +78,11 @@ static void losses_print(struct cli *cli, const struct txn_recovery *recovery)
         printf(" and %" PRIu64 " more", table->database_count - table->n_databases);
     if (table->database_count)
         printf(". Their newest row in the data table is from %s.\n",
-               timestamp_text(cli, table->newest));
+               cli_time_text(cli, table->newest));
     if (recovery->outlook->safe_until)
         printf("Acknowledged commits with a commit time up to %s survive. Later ones may be lost, "
                "whole or in part.\n",
-               timestamp_text(cli, recovery->outlook->safe_until));
+               cli_time_text(cli, recovery->outlook->safe_until));
     else
         printf("No time can be given up to which all commits survive, because no log tells how far "
                "the data table is. It usually lacks less than the last second before the failure. "
@@ -102,6 +93,10 @@ static void losses_print(struct cli *cli, const struct txn_recovery *recovery)
 static void plan_print(struct cli *cli, const struct txn_recovery *recovery)
 {
     if (recovery->leader) {
+        if (!recovery->old_count)
+            printf("Shard %" PRIu32
+                   " was recovered and has a leader, so only the check of the data is left.\n",
+                   recovery->shard);
         for (size_t i = 0; i < recovery->server_count; i++)
             if (recovery->servers[i].is_old)
                 printf("%s has a log of shard %" PRIu32 " from before its recovery, and is "
@@ -157,20 +152,19 @@ int cli_recover_shard_command(struct cli *cli, const struct cli_args *args)
 
     if (base_failed(status))
         return cli_fail(cli, status);
-    if (recovery.leader && !recovery.old_count) {
-        fprintf(stderr,
-                "strata: %s leads shard %" PRId64 ", so there is nothing to recover. If a recovery "
-                "was interrupted, finish it with strata check --repair\n",
+    if (recovery.leader && !recovery.was_recovered) {
+        fprintf(stderr, "strata: %s leads shard %" PRId64 ", so there is nothing to recover\n",
                 task_of(recovery.leader), shard);
         return CLI_FAILED;
     }
     plan_print(cli, &recovery);
     if (!recovery.leader)
         cli_recover_backup_say(cli_recover_last_backup(cli));
-    if (!cli_recover_ask(args,
-                         recovery.leader ? "the old logs may have commits that the shard lacks"
-                                         : "recovery may lose acknowledged writes",
-                         &exit_code))
+    const char *harm = !recovery.leader     ? "recovery may lose acknowledged writes"
+                       : recovery.old_count ? "the old logs may have commits that the shard lacks"
+                                            : "the check reads all data, and repairs index rows";
+
+    if (!cli_recover_ask(args, harm, &exit_code))
         return exit_code;
     status = carry_out(&recovery);
     if (base_failed(status))
