@@ -376,11 +376,11 @@ static void tell_lagged(struct recover *r, uint64_t length)
         lagged |= t->answered < t->count - t->quorum + 1;
     if (!lagged || !file || file->name_count == 0)
         return;
-    const char *text = base_arena_printf(
-        &r->arena,
-        "the file %s ends at byte %" PRIu64 ", as on the only disk that is left of its last block; "
-        "acknowledged writes after that may be lost",
-        TAILQ_FIRST(&file->names)->path, length);
+    const char *text = base_arena_printf(&r->arena,
+                                         "the file %s ends at byte %" PRIu64
+                                         ", as on the only disk that is left of its last block; "
+                                         "acknowledged writes after that may be lost",
+                                         TAILQ_FIRST(&file->names)->path, length);
     ch_event(master->env, CH_LOG_WARN, "%s: %s", LAGGED, text);
     ch_trouble_ahead(master->env, LAGGED, "%s", text);
     master->lagged_until = ch_in(master->env, LAGGED_S * CH_S);

@@ -183,8 +183,8 @@ static BLK_PB(SalvagedBlock) * describe(const struct piece *piece, struct base_a
 
 /* `file` is valid until the first wait. */
 static CH_WAITS BASE_MUST_CHECK struct base_status salvage_file(struct blk__master *master,
-                                                                const struct blk__file *file, bool lags,
- struct base_arena *arena)
+                                                                const struct blk__file *file,
+                                                                bool lags, struct base_arena *arena)
 {
     BLK_PB(SalvageFile) *change = BLK_NEW(arena, SalvageFile, salvage_file);
     size_t count = file->block_count, whole = 0;

@@ -83,8 +83,9 @@ struct base_status blk__serve_heartbeat(void *self, struct ch_call *call, const 
         return base_status_make(BASE_INVALID_ARGUMENT,
                                 "a heartbeat without a server id or with a bad address");
     if (blk__ids_get(&master->state.salvage.lost, request->server))
-        return base_status_make(BASE_PERMISSION_DENIED,
-                                "the cluster was recovered without this blockserver; wipe its disk");
+        return base_status_make(
+            BASE_PERMISSION_DENIED,
+            "the cluster was recovered without this blockserver; wipe its disk");
     struct base_status status = BASE_STATUS_OK;
     if (!known(master, request))
         status = introduce(master, request, deadline);

@@ -65,7 +65,8 @@ void blk__tick_main(void *arg)
         blk__master_forget_lagged(master);
         if (master->term == 0) {
             bool warns = master->lagged_until > ch_now(master->env);
-            if (ch_cond_wait(&master->tick_soon, warns ? master->lagged_until : CH_NEVER) == CH_CANCELLED)
+            if (ch_cond_wait(&master->tick_soon, warns ? master->lagged_until : CH_NEVER) ==
+                CH_CANCELLED)
                 return;
             continue;
         }

@@ -37,8 +37,7 @@ static BASE_MUST_CHECK struct base_status replay(const struct con_survey *survey
     *last_us = 0;
     if (survey->snapshot_index)
         BASE_TRY(blk__state_load(state, survey->state));
-    for (uint64_t id = 0; !is_recovering(state) && (file = blk__ids_from(&state->files, &id));
-         id++)
+    for (uint64_t id = 0; !is_recovering(state) && (file = blk__ids_from(&state->files, &id)); id++)
         *last_us = file->created_us;
     for (size_t i = 0; i < survey->entry_count; i++) {
         if (survey->entries[i].kind != CON_ENTRY_COMMAND)

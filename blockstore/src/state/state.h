@@ -191,7 +191,7 @@ void blk__state_set_server(struct blk__state *state, uint64_t id, struct base_by
                            struct base_bytes machine, struct base_bytes rack,
                            struct base_bytes zone);
 
-void blk__state_free_block(struct blk__state *state, struct blk__block *block); /* of no file */
+void blk__state_free_block(struct blk__state *state, struct blk__block *block);    /* of no file */
 void blk__state_drop_server(struct blk__state *state, struct blk__server *server); /* unlisted */
 
 /* state_salvage.c */

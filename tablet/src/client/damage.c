@@ -26,9 +26,10 @@ static CH_WAITS struct base_status ask_master(struct ch_env *env, struct ch_nami
     if (!lock.locked)
         return base_status_make(BASE_UNAVAILABLE, "no tabletmaster leads");
     struct ch_client_cache *clients = ch_client_cache_new(env, &(struct ch_client_options){ 0 });
-    struct base_status status = ch_client_call(
-        ch_client_cache_get(clients, lock.value),
-        &methods[STRATA__TABLET__V1__TABLETMASTER__LIST_TABLETS], &request, &options, arena, &reply);
+    struct base_status status =
+        ch_client_call(ch_client_cache_get(clients, lock.value),
+                       &methods[STRATA__TABLET__V1__TABLETMASTER__LIST_TABLETS], &request, &options,
+                       arena, &reply);
     ch_client_cache_free(clients);
     return status;
 }
@@ -91,7 +92,8 @@ struct base_status tab_damage_clear(struct ch_naming *naming, const char *cell, 
         strlen(id) == ID_DIGITS && strspn(id, "0123456789abcdef") == ID_DIGITS
             ? ch_name_delete(naming, base_arena_printf(&arena, DIRECTORY "/%s", cell, id),
                              CH_NAME_ANY, deadline)
-            : base_status_make(BASE_NOT_FOUND, "the id of a damaged range has 16 hexadecimal digits");
+            : base_status_make(BASE_NOT_FOUND,
+                               "the id of a damaged range has 16 hexadecimal digits");
     base_arena_free(&arena);
     return status;
 }

@@ -94,7 +94,8 @@ static CH_WAITS struct base_status read_frames(struct log_reader *reader, tab_re
         struct tab_frame frame;
         struct base_bytes rest =
             base_bytes(reader->window.data + reader->at, reader->window.len - reader->at);
-        enum tab_frame_found found = tab_frame_parse(rest, reader->base + reader->offset + reader->at, &frame);
+        enum tab_frame_found found =
+            tab_frame_parse(rest, reader->base + reader->offset + reader->at, &frame);
         if (found == TAB_FRAME_NONE && reader->whole)
             return base_status_make(BASE_DATA_LOSS, "no frame at offset %llu",
                                     (unsigned long long)(reader->offset + reader->at));

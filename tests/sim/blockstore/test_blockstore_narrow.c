@@ -1,6 +1,8 @@
 /* Recovery of a narrow block: it began on servers 0 and 1, while server 2 was down. Its writer and
  * server 1 have died, and only server 0 has the last append, which was never acknowledged. Recovery
  * cannot know that, and keeps it. So it must make a second copy, or one bad disk leaves a hole. */
+#include "chassis/event.h"
+#include "chassis/trouble.h"
 #include "chassis/version.h"
 #include "file_bed.h"
 #include "ok.h"
@@ -144,6 +146,41 @@ Test(narrow, nor_where_the_other_disk_was_replaced)
     bed_do(seal, NULL);
     bed_do(read_all, NULL);
     bed_end();
+}
+
+/* Whether the master says so in its newest event, and to `strata status`. */
+static bool warns_of_lag(void)
+{
+    struct ch_env *env = bed.cluster.masters[0].env;
+    struct base_buf text = { 0 };
+    ch_trouble_text(env, &text);
+    bool warns = strstr(base_bytes_cstr(&bed.arena, base_buf_bytes(&text)), "/log ends at") &&
+                 strstr(ch_event_get(env, 0)->text, "may have lagged: the file /log ends at");
+    base_buf_free(&text);
+    return warns;
+}
+
+/* The block is on all three servers, so one answer does not prove its length. */
+Test(narrow, a_last_replica_that_may_have_lagged_is_reported)
+{
+    for (size_t replaced = 1; replaced <= 2; replaced++) {
+        bed_begin(ch_sim_seed(1), 1, 3);
+        bed_connect();
+        bed_do(append_first, NULL);
+        ch_sim_pause(bed.cluster.servers[1].node, true);
+        ch_sim_pause(bed.cluster.servers[2].node, true);
+        bed_do(append_in_vain, NULL);
+        for (size_t server = 1; server <= 2; server++) {
+            crash(server);
+            ch_sim_pause(bed.cluster.servers[server].node, false);
+            if (server <= replaced)
+                ch_sim_disk_lose(bed.cluster.servers[server].node);
+            start(server);
+        }
+        bed_do(seal, NULL);
+        cr_assert_eq(warns_of_lag(), replaced == 2);
+        bed_end();
+    }
 }
 
 /* Leaves 6 MiB of a disk of 14, whose reserve is 7. */

@@ -81,7 +81,8 @@ static uint32_t tasks_of(size_t job)
 {
     if (cell.options.zones)
         return 1;
-    return changes[job].tasks == CELL_MACHINES ? (uint32_t)cell.options.machines : changes[job].tasks;
+    return changes[job].tasks == CELL_MACHINES ? (uint32_t)cell.options.machines
+                                               : changes[job].tasks;
 }
 
 /* The repository's job file, with the changes above. No front door: a simulated machine has one

@@ -15,12 +15,13 @@
 #include "tablet/damage.h"
 #include "tablet/tablet.h"
 #include "test.h"
+#include "txlayer/recovery.h"
 
 #define BT(name) Google__Bigtable__V2__##name
 #define BT_NEW(arena, Type, prefix) CH_MESSAGE(arena, BT(Type), google__bigtable__v2__##prefix)
-#define OK(call)                                                                \
-    do {                                                                        \
-        struct base_status failure = (call);                                    \
+#define OK(call)                                                                  \
+    do {                                                                          \
+        struct base_status failure = (call);                                      \
         MUST(!base_failed(failure), "%s: %s", #call, base_status_text(&failure)); \
     } while (0)
 
@@ -37,7 +38,7 @@ static struct world {
         int64_t done_us; /* 0: it was not acknowledged */
     } writes[WRITES_MAX];
     size_t count;
-    int64_t safe_before_us;
+    int64_t safe_before_us, shards_safe_until;
     struct tab_damage *damages;
     size_t damage_count;
 } world;
@@ -236,10 +237,10 @@ static int blockmaster_main(struct ch_env *env, void *arg)
 {
     CH_FIBER_ENTRY();
     const char *survivor = cell.machines[world.survivor].name;
-    struct blk_recover_options options = {
-        flag_of(arg, "--data-dir="),
-        base_arena_printf(&cell.arena, "/%s/%s", cell_name(0), flag_of(arg, "--task=")), &survivor, 1
-    };
+    struct blk_recover_options options = { flag_of(arg, "--data-dir="),
+                                           base_arena_printf(&cell.arena, "/%s/%s", cell_name(0),
+                                                             flag_of(arg, "--task=")),
+                                           &survivor, 1 };
     struct blk_recover_report report;
 
     OK(blk_master_recover(env, &options, &cell.arena, &report));
@@ -252,6 +253,42 @@ static CH_WAITS void recover_masters(void)
     on_disk(program_of("clustermaster"), clustermaster_main);
     on_disk(program_of("blockmaster"), blockmaster_main);
     cell_machine_on(world.survivor);
+}
+
+/* NOT_FOUND: there is no such shard. */
+static CH_WAITS enum base_code recover_shard(struct ds_api *api, uint32_t shard)
+{
+    struct txn_recovery_server server = { .target = base_arena_printf(
+                                              &cell.arena, "/local/%s",
+                                              flag_of(program_of("txserver"), "--task=")),
+                                          .runs = true };
+    struct txn_recovery recovery = { cell_env(), &cell.arena, shard, &server, 1 };
+    struct ch_name_entry name = { 0 };
+
+    base_status_drop(ch_name_get(api->naming[0], server.target, patience(), &cell.arena, &name));
+    server.address = base_bytes_cstr(&cell.arena, name.value);
+    struct base_status status = txn_recovery_plan(&recovery);
+
+    if (!base_failed(status) && recovery.survivor) {
+        if (recovery.outlook->table->database_count || recovery.outlook->commits)
+            world.shards_safe_until =
+                MIN(world.shards_safe_until, (int64_t)recovery.outlook->safe_until);
+        status = txn_recovery_run(&recovery);
+    }
+    snprintf(api->said, sizeof(api->said), "%s", base_status_text(&status));
+    return base_status_drop(status);
+}
+
+static CH_WAITS void recover_shards(struct ds_api *api)
+{
+    ch_time deadline = patience();
+    enum base_code code;
+
+    for (uint32_t shard = 0; (code = recover_shard(api, shard)) != BASE_NOT_FOUND;
+         shard += code == BASE_OK) {
+        MUST(ch_now(cell_env()) < deadline, "shard %u is not recovered: %s", shard, api->said);
+        cell_rest(0, 200 * CH_MS);
+    }
 }
 
 static CH_WAITS void recover(struct ds_api *api)
@@ -269,6 +306,7 @@ static CH_WAITS void recover(struct ds_api *api)
     OK(tab_damage_wait(cell_env(), api->naming[0], cell_name(0), patience()));
     OK(tab_damage_list(api->naming[0], cell_name(0), patience(), &cell.arena, &world.damages,
                        &world.damage_count));
+    recover_shards(api);
 }
 
 /* ---- the checks ---- */
@@ -328,8 +366,9 @@ static CH_WAITS void check(struct ds_api *api, size_t old)
         if (write->done_us == 0)
             continue;
         struct base_bytes value = get(api, write, &arena);
-        bool excused = write < world.writes + old &&
-                       (write->done_us >= world.safe_before_us || is_in_damage(write));
+        bool late = write->done_us >= world.safe_before_us ||
+                    (write->place == DATASTORE && write->done_us > world.shards_safe_until);
+        bool excused = write < world.writes + old && (late || is_in_damage(write));
         MUST(value.len == 0 ? excused : base_bytes_eq_str(value, value_of(&arena, write)),
              "write %s to place %zu is %s; it is from %.3f s before the bound", write->key,
              write->place, value.len ? "wrong" : "missing",
@@ -340,7 +379,8 @@ static CH_WAITS void check(struct ds_api *api, size_t old)
         base_arena_free(&arena);
     }
     if (getenv("STRATA_VERBOSE"))
-        fprintf(stderr, "seed %" PRIu64 ": %zu writes, %zu promised, %zu missing, %zu ranges: %s %s\n",
+        fprintf(stderr,
+                "seed %" PRIu64 ": %zu writes, %zu promised, %zu missing, %zu ranges: %s %s\n",
                 cell.seed, done, promised, missing, world.damage_count,
                 world.damage_count ? world.damages[0].table : "",
                 world.damage_count ? world.damages[0].cause : "");
@@ -399,7 +439,7 @@ static void run(void *arg)
 static void run_seed(uint64_t seed)
 {
     cell_watch();
-    world.safe_before_us = INT64_MAX;
+    world.safe_before_us = world.shards_safe_until = INT64_MAX;
     cell_begin(seed, &(struct cell_options){ .machines = world.machines });
     ch_sim_do(cell.sim, run, NULL, RUN_S * CH_S);
     cell_end();

@@ -207,6 +207,13 @@ Test(verdict, a_trouble_is_critical_when_clients_have_waited_for_long)
     cr_assert(is(status->limited_by->subject, "txserver/1"));
 }
 
+Test(verdict, a_last_replica_that_may_have_lagged_has_its_own_message)
+{
+    well_cell(3);
+    trouble(0, "a last replica may have lagged", "the file /log ends at byte 5", 1);
+    EXPECT(WELL " replica_lagged");
+}
+
 Test(verdict, a_full_disk_is_the_cause_of_what_lacks_space)
 {
     well_cell(3);

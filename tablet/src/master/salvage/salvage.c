@@ -239,8 +239,8 @@ static CH_WAITS struct base_status list_orphans(struct tab_salvage *s, const cha
                                                 size_t *count)
 {
     size_t all;
-    BASE_TRY(
-        blk_list(s->master->blk, prefix, "", SIZE_MAX, tab__salvage_deadline(s), arena, files, &all));
+    BASE_TRY(blk_list(s->master->blk, prefix, "", SIZE_MAX, tab__salvage_deadline(s), arena, files,
+                      &all));
     *count = 0;
     for (size_t i = 0; i < all; i++) {
         const char *path = (*files)[i].path, *server = path + strlen(prefix);
@@ -339,10 +339,9 @@ static CH_WAITS struct base_status salvage_tables(struct tab_salvage *s, struct 
     BASE_TRY(jump_table_numbers(s, arena));
     for (size_t i = 0; i < master->tables.count; i++) {
         const Strata__Tablet__V1__TableMeta *table = master->tables.all[i];
-        BASE_TRY(salvage_table(s, table->id, base_bytes_cstr(arena, ch_bytes_of(table->name)),
-                               BASE_BYTES_EMPTY,
-                               !table->creating && !(table->restore && table->restore->source),
-                               arena));
+        BASE_TRY(salvage_table(
+            s, table->id, base_bytes_cstr(arena, ch_bytes_of(table->name)), BASE_BYTES_EMPTY,
+            !table->creating && !(table->restore && table->restore->source), arena));
         base_arena_reset(arena);
     }
     BASE_TRY(name_metadata(s, arena));

@@ -29,7 +29,12 @@ struct tab_unproven {
     const char *server; /* that would have written the file; "": any */
 };
 
-enum tab_salvage_step { TAB_SALVAGE_LOGS, TAB_SALVAGE_ROOT, TAB_SALVAGE_METADATA, TAB_SALVAGE_TABLES };
+enum tab_salvage_step {
+    TAB_SALVAGE_LOGS,
+    TAB_SALVAGE_ROOT,
+    TAB_SALVAGE_METADATA,
+    TAB_SALVAGE_TABLES
+};
 struct tab_salvage {
     struct tab_master *master;
     enum tab_salvage_step step;

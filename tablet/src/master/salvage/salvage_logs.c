@@ -157,12 +157,11 @@ static CH_WAITS struct base_status read_segment(struct tab_salvage *s, const str
     if (!dead)
         return BASE_STATUS_OK;
     struct tab_segment *segment = &s->segments[s->segment_count++];
-    *segment = (struct tab_segment){
-        .path = file->path,
-        .server = base_bytes_cstr(&s->arena, base_bytes(name, (size_t)(number - name))),
-        .first = strtoull(number + 1, NULL, 10) == 1,
-        .after_hole = strchr(number, '+') != NULL
-    };
+    *segment = (struct tab_segment){ .path = file->path,
+                                     .server = base_bytes_cstr(
+                                         &s->arena, base_bytes(name, (size_t)(number - name))),
+                                     .first = strtoull(number + 1, NULL, 10) == 1,
+                                     .after_hole = strchr(number, '+') != NULL };
     if (!file->sealed)
         BASE_TRY(blk_seal(s->master->blk, file->path, 0, tab__salvage_deadline(s), &length));
     struct base_status status =

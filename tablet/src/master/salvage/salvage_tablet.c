@@ -32,11 +32,10 @@ void tab__unproven(struct tab_salvage *s, const char *table, const tablet_meta *
                    struct base_bytes server)
 {
     BASE_GROW(&s->arena, s->unproven, s->unproven_count);
-    s->unproven[s->unproven_count++] =
-        (struct tab_unproven){ base_arena_strdup(&s->arena, table),
-                               base_bytes_dup(&s->arena, ch_bytes_of(meta->start)),
-                               base_bytes_dup(&s->arena, ch_bytes_of(meta->end)),
-                               base_bytes_cstr(&s->arena, server) };
+    s->unproven[s->unproven_count++] = (struct tab_unproven){
+        base_arena_strdup(&s->arena, table), base_bytes_dup(&s->arena, ch_bytes_of(meta->start)),
+        base_bytes_dup(&s->arena, ch_bytes_of(meta->end)), base_bytes_cstr(&s->arena, server)
+    };
 }
 
 /* ---- redo files ---- */
@@ -100,8 +99,9 @@ static CH_WAITS struct base_status look_at_file(struct exam *e, const sstable_me
     BASE_TRY(base_status_unless(blk_stat(blk, path, tab__salvage_deadline(e->s), e->arena, &stat),
                                 BASE_NOT_FOUND));
     *whole = stat.length == file->length;
-    return *whole && !stat.sealed ? blk_seal(blk, path, 0, tab__salvage_deadline(e->s), &stat.length)
-                                  : BASE_STATUS_OK;
+    return *whole && !stat.sealed
+               ? blk_seal(blk, path, 0, tab__salvage_deadline(e->s), &stat.length)
+               : BASE_STATUS_OK;
 }
 
 static CH_WAITS struct base_status damage_rows(struct exam *e, const sstable_meta *file)
