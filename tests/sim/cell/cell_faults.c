@@ -312,7 +312,7 @@ static void faults_fiber(void *arg)
 static void heal(void)
 {
     ch_sim_net_heal(cell.sim);
-    for (size_t i = 0; i < CELL_MACHINES; i++)
+    for (size_t i = 0; i < cell.options.machines; i++)
         cell_machine_on(i);
     for (size_t i = 0; i < cell.program_count; i++) {
         ch_sim_pause(cell.programs[i]->node, false);
