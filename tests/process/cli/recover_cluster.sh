@@ -37,7 +37,7 @@ recovers() {
 }
 # Each group has three voters, and each block three replicas.
 whole() {
-  "$strata" status | tee /dev/stderr | grep -q '1 of the disks without loss of data, 1 of the machines' &&
+  "$strata" status >"$dir/status" && grep '1 of the disks without loss of data, 1 of the machines' "$dir/status" &&
     [ "$("$strata" masters | grep -cE ' (leader|voter) .* answers')" = 6 ]
 }
 # killed_at COMMAND…: a recovery is killed as soon as the command succeeds.

@@ -43,6 +43,7 @@ async function check() {
   const shard = text.split(/^Shard \d+ has no leader/m).slice(1).find(part => /Its databases.* shop\//.test(part));
   const [, shardTime] = /commit time up to (\S+) survive/.exec(shard) || [];
   const shardBound = shardTime ? Date.parse(shardTime) : shard ? 0 : Infinity;
+  assert(!Number.isNaN(bound) && !Number.isNaN(shardBound), `${time} and ${shardTime} must be times`);
   const promised = ([api, , acked]) => acked < bound && (api === 'bigtable' || acked < shardBound);
   const missing = lines.filter(([api, key]) => !there[api].has(key));
   assert.deepStrictEqual(missing.filter(promised), [], 'these writes are lost without a warning');
