@@ -77,9 +77,9 @@ struct cell_options {
     /* Each machine is a zone: a cell of its own, with one task of each job. The transaction layer's
      * groups span all three. */
     bool zones;
-    bool spread; /* entity groups move between the shards: at random, and by their load */
-    bool aging;  /* it has data that expires (cell_clocks.c) */
-    bool large;  /* m1 has the cores for CELL_FURTHER further queryservers and tabletservers */
+    bool spread;     /* entity groups move between the shards: at random, and by their load */
+    bool aging;      /* it has data that expires (cell_clocks.c) */
+    bool large;      /* m1 has the cores for CELL_FURTHER further queryservers and tabletservers */
     size_t machines; /* that it begins with, in one zone; 0: all */
     const char *const *limits; /* "--key=value", instead of what the seed chooses; NULL: none */
 };

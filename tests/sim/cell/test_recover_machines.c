@@ -1,8 +1,8 @@
-/* test_recover_machines.c: a cell under load loses two of three machines, or one of two, or its only
- * machine has a damaged log. The survivor lags in a way that the seed chooses. After the recovery
- * the cell serves again, and every acknowledged write is there, unless it is newer than the time
- * that the recovery named, or lies in a range that is recorded as damaged. Then new machines join,
- * and blocks have three replicas again. */
+/* test_recover_machines.c: a cell under load loses two of three machines, or one of two, or its
+ * only machine has a damaged log. The survivor lags in a way that the seed chooses. After the
+ * recovery the cell serves again, and every acknowledged write is there, unless it is newer than
+ * the time that the recovery named, or lies in a range that is recorded as damaged. Then new
+ * machines join a cell that had three, and blocks have three replicas again. */
 #include <sys/param.h>
 
 #include "blockstore/recover.h"
@@ -28,6 +28,7 @@
 enum { WRITES_MAX = 2000, WRITERS = 4, VALUE_BYTES = 600, PATIENCE_S = 120, RUN_S = 2000 };
 static const char *const TABLES[] = { "projects/p/instances/i/tables/a",
                                       "projects/p/instances/i/tables/b" };
+static const char *const KEEPERS[] = { "blockmaster", "blockserver", "clustermaster" };
 enum { TABLE_COUNT = 2, DATASTORE = TABLE_COUNT };
 
 static struct world {
@@ -155,12 +156,11 @@ static CH_WAITS void on_disk(struct cell_program *program, ch_main_fn *fn)
 
 static CH_WAITS void lag(void)
 {
-    static const char *const programs[] = { "blockmaster", "blockserver", "clustermaster" };
     const char *host = cell.machines[world.survivor].host;
     uint64_t how = cell_below(8);
 
     if (how < 3)
-        ch_sim_pause(program_of(programs[how])->node, true);
+        ch_sim_pause(program_of(KEEPERS[how])->node, true);
     if (how == 3)
         ch_sim_disk_delay(program_of("blockserver")->node, 100 * CH_MS, 2 * CH_S);
     for (size_t i = 0; how == 4 && i < CELL_MACHINES; i++)
@@ -178,27 +178,56 @@ static CH_WAITS void lag(void)
         fprintf(stderr, "lag %" PRIu64 ", ", how);
 }
 
-/* Flips a bit in the second half of what the newest segment of a master's log holds. */
+/* Flips a bit in the second half of what the last used segment of the program's log holds. */
 static int damage_main(struct ch_env *env, void *arg)
 {
     CH_FIBER_ENTRY();
     struct cell_program *program = arg;
-    const char *dir = base_arena_printf(&cell.arena, "%s%s", flag_of(program, "--data-dir="),
-                                        program == cell.machines[0].master ? "" : "/log");
-    const char *newest = "";
+    bool journal = program == program_of("blockserver");
+    const char *below = journal ? "/journal" : program == program_of("blockmaster") ? "/log" : "";
+    const char *dir =
+        base_arena_printf(&cell.arena, "%s%s", flag_of(program, "--data-dir="), below);
+    const char *last = "";
+    size_t count, used = 0;
+    char **names;
+
+    OK(ch_dir_list(env, dir, &cell.arena, &names, &count));
+    for (size_t i = 0; i < count; i++) {
+        const char *path = base_arena_printf(&cell.arena, "%s/%s", dir, names[i]);
+        struct base_buf bytes = { 0 };
+
+        if ((journal || strstr(names[i], "segment-")) && strcmp(path, last) > 0)
+            ch_sim_disk_peek(program->node, path, &bytes);
+        while (bytes.len > 0 && bytes.data[bytes.len - 1] == 0)
+            bytes.len--;
+        last = bytes.len ? path : last;
+        used = bytes.len ? bytes.len : used;
+        base_buf_free(&bytes);
+    }
+    MUST(used > 0, "there is no segment in %s", dir);
+    ch_sim_disk_flip(program->node, last, used - 1 - cell_below(used / 2 + 1), 4);
+    return 0;
+}
+
+/* Flips a bit in the finished first blocks of commit logs and redo files, unnoticed so far. */
+static int rot_main(struct ch_env *env, void *arg)
+{
+    CH_FIBER_ENTRY();
+    struct cell_program *program = arg;
+    const char *dir = base_arena_printf(&cell.arena, "%s/blocks", flag_of(program, "--data-dir="));
     struct base_buf bytes = { 0 };
     char **names;
     size_t count;
 
     OK(ch_dir_list(env, dir, &cell.arena, &names, &count));
-    for (size_t i = 0; i < count; i++)
-        if (strstr(names[i], "segment-") && strcmp(names[i], newest) > 0)
-            newest = names[i];
-    newest = base_arena_printf(&cell.arena, "%s/%s", dir, newest);
-    MUST(ch_sim_disk_peek(program->node, newest, &bytes), "there is no segment in %s", dir);
-    while (bytes.len > 1 && bytes.data[bytes.len - 1] == 0)
-        bytes.len--;
-    ch_sim_disk_flip(program->node, newest, bytes.len - 1 - cell_below(bytes.len / 2 + 1), 4);
+    for (size_t i = 0; i < count; i++) {
+        const char *path = base_arena_printf(&cell.arena, "%s/%s", dir, names[i]);
+
+        base_buf_clear(&bytes);
+        if (strstr(path, ".blk") && ch_sim_disk_peek(program->node, path, &bytes) &&
+            base_bytes_starts_with(base_buf_bytes(&bytes), BASE_BYTES_LIT("TLOG")))
+            ch_sim_disk_flip(program->node, path, 4, 4);
+    }
     base_buf_free(&bytes);
     return 0;
 }
@@ -217,7 +246,9 @@ static CH_WAITS void fail(void)
             ch_sim_disk_lose(cell.programs[i]->node);
     }
     if (world.machines == 1)
-        on_disk(program_of(cell_below(2) ? "blockmaster" : "clustermaster"), damage_main);
+        on_disk(program_of(KEEPERS[cell_below(3)]), damage_main);
+    if (world.machines == 1 && cell.seed % 3 == 0)
+        on_disk(program_of("blockserver"), rot_main);
 }
 
 /* ---- the recovery ---- */
