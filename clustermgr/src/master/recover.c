@@ -116,6 +116,10 @@ static struct base_status entries_replay(struct clu_remains *remains,
         if (base_failed(status))
             break;
         remains->last_change_us = command->wall_us;
+        if (command->what_case == STRATA__CLUSTERMGR__V1__COMMAND__WHAT_PLAN)
+            for (size_t k = 0; k < command->plan->n_decisions; k++)
+                remains->version_seen =
+                    MAX(remains->version_seen, command->plan->decisions[k]->incarnation);
         if (stranded)
             stranded_apply(remains->state, command, &arena);
         else
@@ -172,10 +176,15 @@ static CH_WAITS struct base_status agent_recall(struct ch_env *env,
         ch_proto_decode(CLU_DESCRIPTOR(agent_state), kept, arena, (ProtobufCMessage **)&agent));
     if (!*remains->state->cell_id)
         clu__str_set(&remains->state->cell_id, ch_bytes_of(agent->cell_id));
-    for (size_t i = 0; i < agent->n_tasks; i++)
-        if (agent->tasks[i]->assignment && agent->tasks[i]->assignment->spec)
-            assignment_recall(remains->state, agent->tasks[i]->assignment, options->survivors[0],
-                              remains->damage, arena);
+    for (size_t i = 0; i < agent->n_tasks; i++) {
+        const CLU_PB(Assignment) *assignment = agent->tasks[i]->assignment;
+
+        if (!assignment || !assignment->spec)
+            continue;
+        remains->version_seen = MAX(remains->version_seen, assignment->incarnation);
+        assignment_recall(remains->state, assignment, options->survivors[0], remains->damage,
+                          arena);
+    }
     return BASE_STATUS_OK;
 }
 
@@ -214,7 +223,6 @@ static CH_WAITS struct base_status remains_read(struct ch_env *env,
     sessions_end(state); /* their locks would hold up the deletions behind a gap */
     clu__str_set(&state->cell, base_bytes_str(options->cell));
     BASE_TRY(entries_replay(remains, survey->stranded, survey->stranded_count, true));
-    remains->empty = state->version == 0;
     remains->level = clu__state_level(state);
     if (options->roster)
         roster_recall(state, options, survey->damage, &survey->arena);
@@ -328,12 +336,12 @@ static void pinned_place(struct clu_state *state, int64_t now_us, struct base_ar
 }
 
 static void state_renew(struct clu_state *state, const struct clu_recover_options *options,
-                        uint32_t generation, int64_t now_us, struct base_arena *arena)
+                        uint64_t version_seen, int64_t now_us, struct base_arena *arena)
 {
     const char *version = base_arena_printf(arena, CH_VERSION_NAME, state->cell);
 
-    /* The generation counts the earlier jumps, in case they were lost with a damaged snapshot. */
-    state->version = MAX(state->version, generation * VERSION_JUMP) + VERSION_JUMP;
+    /* An earlier jump may have been lost with a damaged snapshot. */
+    state->version = MAX(state->version, version_seen) + VERSION_JUMP;
     names_remove(state, cell_path(state, "joins/", arena)); /* a token may have been used */
     if (clu__state_level(state) < ch_program_level())
         name_put(state, base_arena_printf(arena, CH_LEVEL_NAME, state->cell),
@@ -354,8 +362,7 @@ struct base_status clu_master_recover(struct ch_env *env, const struct clu_recov
     struct base_status status = remains_read(env, options, &survey, &remains);
 
     if (!base_failed(status)) {
-        state_renew(remains.state, options, con_generation(survey.term), ch_wall_us(env),
-                    &survey.arena);
+        state_renew(remains.state, options, remains.version_seen, ch_wall_us(env), &survey.arena);
         clu__state_save(remains.state, &snapshot);
         survey.state = base_buf_bytes(&snapshot);
         survey.snapshot_index = survey.last + 1;

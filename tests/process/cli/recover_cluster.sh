@@ -4,11 +4,12 @@
 set -uo pipefail
 here=$(dirname "$(readlink -f "$0")") strata=$(readlink -f "$1") dir=$(mktemp -d "${TMPDIR:-/tmp}/strata-recover-XXXXXX")
 export STRATA_DIR=$dir/h1 XDG_CONFIG_HOME=$dir/config NODE_PATH=$here/../../clients/node_modules METADATA_SERVER_DETECTION=none
+export NODE_NO_WARNINGS=1
 unset DATASTORE BIGTABLE DATASTORE_EMULATOR_HOST BIGTABLE_EMULATOR_HOST
 . "$here/expect.sh"
 finish() {
   jobs -p | xargs -r kill -9
-  for host in "$dir"/h*/; do "$strata" down --kill --yes --dir "$host" >/dev/null 2>&1; done
+  "$strata" down --kill >/dev/null 2>&1
   [ -n "${KEEP:-}" ] || rm -rf "$dir"
 }
 step() { echo "$SECONDS s: $*"; }
@@ -113,7 +114,7 @@ damage() {
 }
 story_damage() {
   up --machines 1
-  for log in "master 3" master agent/tasks/blockmaster/0 shard; do
+  for log in "master 3" master agent/tasks/blockmaster/0/log shard; do
     step "damage in $log"
     load_start
     [ "$log" != shard ] || log=agent/tasks/txserver/0/shard-$("$strata" groups --project shop | grep -oP -m1 'shard.\K\d+')
@@ -127,43 +128,40 @@ story_damage() {
   done
 }
 
-on() { STRATA_DIR=$dir/h$1 "$strata" "${@:2}"; }
-# join HOST MACHINE
-join() {
-  local address token
-  read -r _ _ _ address token _ < <("$strata" machine token | tail -1)
-  must on "$1" machine join "$address" "$token" --machine "$2" --advertise "$net.$1" --no-limits
-}
-door() { echo "$net.$1:$(node -p "require('$dir/h1/cell.json').fronts.$2")"; }
+# The hosts are network namespaces. From the failure on, "$strata" runs on the survivor.
 story_hosts() {
-  net=127.$((100 + $$ / 250 % 100)).$(($$ % 250))
-  must "$strata" cluster init --advertise "$net.1" --no-limits --datastore-port 0 --bigtable-port 0
-  join 2 m2
-  join 3 m3
-  (cd "$dir" && must "$strata" credentials create --project shop web) || exit 1
+  local program=$strata
+  . "$here/../../fleet/hosts.sh"
+  trap 'hosts_remove; finish' EXIT
+  hosts_make 5 || { echo "network namespaces are not permitted here"; exit 77; }
+  strata=$dir/strata
+  printf '#!/bin/sh\nSTRATA_DIR=%s exec ip netns exec %s %s "$@"\n' "$dir/h2" "${space}2" "$program" >"$strata"
+  chmod +x "$strata"
+  must on 1 "$program" cluster init --advertise "$net.1" --no-limits
+  for host in 2 3; do strata=$program must host_join $host "$(on 1 "$program" machine token)" --no-limits; done
+  (cd "$dir" && on 1 "$program" credentials create --project shop --role admin web) || exit 1
   eventually whole
-  DATASTORE=$(door 2 datastore) BIGTABLE=$(door 2 bigtable)
-  export DATASTORE BIGTABLE GOOGLE_APPLICATION_CREDENTIALS=$dir/web.json GRPC_DEFAULT_SSL_ROOTS_FILE_PATH=$dir/h1/credentials/cell.pem
-  export STRATA_DIR=$dir/h2
+  export DATASTORE=$net.2:8081 BIGTABLE=$net.2:8086
+  export GOOGLE_APPLICATION_CREDENTIALS=$dir/web.json GRPC_DEFAULT_SSL_ROOTS_FILE_PATH=$dir/h2/credentials/cell.pem
   load_start
   step "m1, which has the only administrator, and m3 are lost"
-  must on 1 down --kill --yes
+  host_kill 1
   refuses 'm3 still answers' recover cluster --lost m1,m3 --yes
-  must on 3 down --kill --yes
+  host_kill 3
   load_stop
   refuses 'recover cluster --lost m1,m3' recover
   recovers --lost m1,m3
   step "they return, and form their old majority"
-  must on 1 machine start m1
-  must on 3 machine start m3
-  eventually on 1 names /main/settings
-  eventually grep -q 'not on the roster' "$dir"/h[13]/machines/*/*.log
+  for host in 1 3; do must on $host "$program" machine start m$host; done
+  eventually on 1 "$program" names /main/settings
+  eventually grep -q 'not on the roster' "$dir"/h[123]/machines/*/*.log
   load_start
   [ "$("$strata" machine list | awk 'NR > 1 { print $1 }')" = m2 ] || fail "old machines are back: $("$strata" machine list)"
-  for host in 1 3; do must on $host down --kill --yes; done
   step "the cluster grows"
-  join 4 m1
-  join 5 m3
+  for host in 4 5; do
+    invitation=$("$strata" machine token)
+    strata=$program must host_join $host "$invitation" --no-limits
+  done
   eventually whole
   load_stop
   verify
