@@ -107,10 +107,10 @@ story_two() {
 
 # damage DIRECTORY [SECTOR]: changes a byte in the log, by default in the middle of its sectors.
 damage() {
-  local file sectors
+  local file sector
   file=$(find "$STRATA_DIR/machines/m1/$1" -maxdepth 1 -name 'segment-*' | sort | head -1)
-  sectors=$(od -An -v -w512 -tx1 "$file" | grep -c '5a$')
-  printf 'damage' | must dd of="$file" bs=1 seek=$((${2:-sectors / 2} * 512 + 20)) conv=notrunc status=none
+  sector=${2:-$(($(od -An -v -w512 -tx1 "$file" | grep -c '5a$') / 2))}
+  printf 'damage' | must dd of="$file" bs=1 seek=$((sector * 512 + 20)) conv=notrunc status=none
 }
 story_damage() {
   up --machines 1
@@ -152,9 +152,10 @@ story_hosts() {
   refuses 'recover cluster --lost m1,m3' recover
   recovers --lost m1,m3
   step "they return, and form their old majority"
-  for host in 1 3; do must on $host "$program" machine start m$host; done
-  eventually on 1 "$program" names /main/settings
-  eventually grep -q 'not on the roster' "$dir"/h[123]/machines/*/*.log
+  on 3 "$program" status >"$dir/old" 2>&1
+  grep 'm3 is not on the roster' "$dir/old" || fail "m3 is not refused: $(cat "$dir/old")"
+  for host in 1 3; do on $host "$program" machine-init >"$dir/h$host.log" 2>&1 & done
+  eventually on 3 "$program" names /main/settings
   load_start
   [ "$("$strata" machine list | awk 'NR > 1 { print $1 }')" = m2 ] || fail "old machines are back: $("$strata" machine list)"
   step "the cluster grows"
@@ -167,5 +168,11 @@ story_hosts() {
   verify
 }
 
-"story_$2"
-exit $failed
+case $2 in
+  local) story_local ;;
+  two) story_two ;;
+  damage) story_damage ;;
+  hosts) story_hosts ;;
+  *) fail "there is no story $2" ;;
+esac
+[ "$failed" = 0 ]
