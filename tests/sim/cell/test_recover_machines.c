@@ -1,8 +1,8 @@
-/* test_recover_machines.c: a cell under load loses two of three machines, or one of two, or its only
- * machine has a damaged log. The survivor lags in a way that the seed chooses. After the recovery
- * the cell serves again, and every acknowledged write is there, unless it is newer than the time
- * that the recovery named, or lies in a range that is recorded as damaged. Then new machines join,
- * and blocks have three replicas again. */
+/* test_recover_machines.c: a cell under load loses two of three machines, or one of two, or its
+ * only machine has a damaged log. The survivor lags in a way that the seed chooses. After the
+ * recovery the cell serves again, and every acknowledged write is there, unless it is newer than
+ * the time that the recovery named, or lies in a range that is recorded as damaged. Then new
+ * machines join a cell that had three, and blocks have three replicas again. */
 #include <sys/param.h>
 
 #include "blockstore/recover.h"
@@ -15,18 +15,20 @@
 #include "tablet/damage.h"
 #include "tablet/tablet.h"
 #include "test.h"
+#include "txlayer/recovery.h"
 
 #define BT(name) Google__Bigtable__V2__##name
 #define BT_NEW(arena, Type, prefix) CH_MESSAGE(arena, BT(Type), google__bigtable__v2__##prefix)
-#define OK(call)                                                                \
-    do {                                                                        \
-        struct base_status failure = (call);                                    \
+#define OK(call)                                                                  \
+    do {                                                                          \
+        struct base_status failure = (call);                                      \
         MUST(!base_failed(failure), "%s: %s", #call, base_status_text(&failure)); \
     } while (0)
 
 enum { WRITES_MAX = 2000, WRITERS = 4, VALUE_BYTES = 600, PATIENCE_S = 120, RUN_S = 2000 };
 static const char *const TABLES[] = { "projects/p/instances/i/tables/a",
                                       "projects/p/instances/i/tables/b" };
+static const char *const KEEPERS[] = { "blockmaster", "blockserver", "clustermaster" };
 enum { TABLE_COUNT = 2, DATASTORE = TABLE_COUNT };
 
 static struct world {
@@ -37,7 +39,7 @@ static struct world {
         int64_t done_us; /* 0: it was not acknowledged */
     } writes[WRITES_MAX];
     size_t count;
-    int64_t safe_before_us;
+    int64_t safe_before_us, shards_safe_until;
     struct tab_damage *damages;
     size_t damage_count;
 } world;
@@ -154,12 +156,11 @@ static CH_WAITS void on_disk(struct cell_program *program, ch_main_fn *fn)
 
 static CH_WAITS void lag(void)
 {
-    static const char *const programs[] = { "blockmaster", "blockserver", "clustermaster" };
     const char *host = cell.machines[world.survivor].host;
     uint64_t how = cell_below(8);
 
     if (how < 3)
-        ch_sim_pause(program_of(programs[how])->node, true);
+        ch_sim_pause(program_of(KEEPERS[how])->node, true);
     if (how == 3)
         ch_sim_disk_delay(program_of("blockserver")->node, 100 * CH_MS, 2 * CH_S);
     for (size_t i = 0; how == 4 && i < CELL_MACHINES; i++)
@@ -177,27 +178,56 @@ static CH_WAITS void lag(void)
         fprintf(stderr, "lag %" PRIu64 ", ", how);
 }
 
-/* Flips a bit in the second half of what the newest segment of a master's log holds. */
+/* Flips a bit in the second half of what the last used segment of the program's log holds. */
 static int damage_main(struct ch_env *env, void *arg)
 {
     CH_FIBER_ENTRY();
     struct cell_program *program = arg;
-    const char *dir = base_arena_printf(&cell.arena, "%s%s", flag_of(program, "--data-dir="),
-                                        program == cell.machines[0].master ? "" : "/log");
-    const char *newest = "";
+    bool journal = program == program_of("blockserver");
+    const char *below = journal ? "/journal" : program == program_of("blockmaster") ? "/log" : "";
+    const char *dir =
+        base_arena_printf(&cell.arena, "%s%s", flag_of(program, "--data-dir="), below);
+    const char *last = "";
+    size_t count, used = 0;
+    char **names;
+
+    OK(ch_dir_list(env, dir, &cell.arena, &names, &count));
+    for (size_t i = 0; i < count; i++) {
+        const char *path = base_arena_printf(&cell.arena, "%s/%s", dir, names[i]);
+        struct base_buf bytes = { 0 };
+
+        if ((journal || strstr(names[i], "segment-")) && strcmp(path, last) > 0)
+            ch_sim_disk_peek(program->node, path, &bytes);
+        while (bytes.len > 0 && bytes.data[bytes.len - 1] == 0)
+            bytes.len--;
+        last = bytes.len ? path : last;
+        used = bytes.len ? bytes.len : used;
+        base_buf_free(&bytes);
+    }
+    MUST(used > 0, "there is no segment in %s", dir);
+    ch_sim_disk_flip(program->node, last, used - 1 - cell_below(used / 2 + 1), 4);
+    return 0;
+}
+
+/* Flips a bit in the finished first blocks of commit logs and redo files, unnoticed so far. */
+static int rot_main(struct ch_env *env, void *arg)
+{
+    CH_FIBER_ENTRY();
+    struct cell_program *program = arg;
+    const char *dir = base_arena_printf(&cell.arena, "%s/blocks", flag_of(program, "--data-dir="));
     struct base_buf bytes = { 0 };
     char **names;
     size_t count;
 
     OK(ch_dir_list(env, dir, &cell.arena, &names, &count));
-    for (size_t i = 0; i < count; i++)
-        if (strstr(names[i], "segment-") && strcmp(names[i], newest) > 0)
-            newest = names[i];
-    newest = base_arena_printf(&cell.arena, "%s/%s", dir, newest);
-    MUST(ch_sim_disk_peek(program->node, newest, &bytes), "there is no segment in %s", dir);
-    while (bytes.len > 1 && bytes.data[bytes.len - 1] == 0)
-        bytes.len--;
-    ch_sim_disk_flip(program->node, newest, bytes.len - 1 - cell_below(bytes.len / 2 + 1), 4);
+    for (size_t i = 0; i < count; i++) {
+        const char *path = base_arena_printf(&cell.arena, "%s/%s", dir, names[i]);
+
+        base_buf_clear(&bytes);
+        if (strstr(path, ".blk") && ch_sim_disk_peek(program->node, path, &bytes) &&
+            base_bytes_starts_with(base_buf_bytes(&bytes), BASE_BYTES_LIT("TLOG")))
+            ch_sim_disk_flip(program->node, path, 4, 4);
+    }
     base_buf_free(&bytes);
     return 0;
 }
@@ -216,7 +246,9 @@ static CH_WAITS void fail(void)
             ch_sim_disk_lose(cell.programs[i]->node);
     }
     if (world.machines == 1)
-        on_disk(program_of(cell_below(2) ? "blockmaster" : "clustermaster"), damage_main);
+        on_disk(program_of(KEEPERS[cell_below(3)]), damage_main);
+    if (world.machines == 1 && cell.seed % 3 == 0)
+        on_disk(program_of("blockserver"), rot_main);
 }
 
 /* ---- the recovery ---- */
@@ -236,10 +268,10 @@ static int blockmaster_main(struct ch_env *env, void *arg)
 {
     CH_FIBER_ENTRY();
     const char *survivor = cell.machines[world.survivor].name;
-    struct blk_recover_options options = {
-        flag_of(arg, "--data-dir="),
-        base_arena_printf(&cell.arena, "/%s/%s", cell_name(0), flag_of(arg, "--task=")), &survivor, 1
-    };
+    struct blk_recover_options options = { flag_of(arg, "--data-dir="),
+                                           base_arena_printf(&cell.arena, "/%s/%s", cell_name(0),
+                                                             flag_of(arg, "--task=")),
+                                           &survivor, 1 };
     struct blk_recover_report report;
 
     OK(blk_master_recover(env, &options, &cell.arena, &report));
@@ -252,6 +284,42 @@ static CH_WAITS void recover_masters(void)
     on_disk(program_of("clustermaster"), clustermaster_main);
     on_disk(program_of("blockmaster"), blockmaster_main);
     cell_machine_on(world.survivor);
+}
+
+/* NOT_FOUND: there is no such shard. */
+static CH_WAITS enum base_code recover_shard(struct ds_api *api, uint32_t shard)
+{
+    struct txn_recovery_server server = { .target = base_arena_printf(
+                                              &cell.arena, "/local/%s",
+                                              flag_of(program_of("txserver"), "--task=")),
+                                          .runs = true };
+    struct txn_recovery recovery = { cell_env(), &cell.arena, shard, &server, 1 };
+    struct ch_name_entry name = { 0 };
+
+    base_status_drop(ch_name_get(api->naming[0], server.target, patience(), &cell.arena, &name));
+    server.address = base_bytes_cstr(&cell.arena, name.value);
+    struct base_status status = txn_recovery_plan(&recovery);
+
+    if (!base_failed(status) && recovery.survivor) {
+        if (recovery.outlook->table->database_count || recovery.outlook->commits)
+            world.shards_safe_until =
+                MIN(world.shards_safe_until, (int64_t)recovery.outlook->safe_until);
+        status = txn_recovery_run(&recovery);
+    }
+    snprintf(api->said, sizeof(api->said), "%s", base_status_text(&status));
+    return base_status_drop(status);
+}
+
+static CH_WAITS void recover_shards(struct ds_api *api)
+{
+    ch_time deadline = patience();
+    enum base_code code;
+
+    for (uint32_t shard = 0; (code = recover_shard(api, shard)) != BASE_NOT_FOUND;
+         shard += code == BASE_OK) {
+        MUST(ch_now(cell_env()) < deadline, "shard %u is not recovered: %s", shard, api->said);
+        cell_rest(0, 200 * CH_MS);
+    }
 }
 
 static CH_WAITS void recover(struct ds_api *api)
@@ -269,6 +337,7 @@ static CH_WAITS void recover(struct ds_api *api)
     OK(tab_damage_wait(cell_env(), api->naming[0], cell_name(0), patience()));
     OK(tab_damage_list(api->naming[0], cell_name(0), patience(), &cell.arena, &world.damages,
                        &world.damage_count));
+    recover_shards(api);
 }
 
 /* ---- the checks ---- */
@@ -328,8 +397,9 @@ static CH_WAITS void check(struct ds_api *api, size_t old)
         if (write->done_us == 0)
             continue;
         struct base_bytes value = get(api, write, &arena);
-        bool excused = write < world.writes + old &&
-                       (write->done_us >= world.safe_before_us || is_in_damage(write));
+        bool late = write->done_us >= world.safe_before_us ||
+                    (write->place == DATASTORE && write->done_us > world.shards_safe_until);
+        bool excused = write < world.writes + old && (late || is_in_damage(write));
         MUST(value.len == 0 ? excused : base_bytes_eq_str(value, value_of(&arena, write)),
              "write %s to place %zu is %s; it is from %.3f s before the bound", write->key,
              write->place, value.len ? "wrong" : "missing",
@@ -340,7 +410,8 @@ static CH_WAITS void check(struct ds_api *api, size_t old)
         base_arena_free(&arena);
     }
     if (getenv("STRATA_VERBOSE"))
-        fprintf(stderr, "seed %" PRIu64 ": %zu writes, %zu promised, %zu missing, %zu ranges: %s %s\n",
+        fprintf(stderr,
+                "seed %" PRIu64 ": %zu writes, %zu promised, %zu missing, %zu ranges: %s %s\n",
                 cell.seed, done, promised, missing, world.damage_count,
                 world.damage_count ? world.damages[0].table : "",
                 world.damage_count ? world.damages[0].cause : "");
@@ -399,7 +470,7 @@ static void run(void *arg)
 static void run_seed(uint64_t seed)
 {
     cell_watch();
-    world.safe_before_us = INT64_MAX;
+    world.safe_before_us = world.shards_safe_until = INT64_MAX;
     cell_begin(seed, &(struct cell_options){ .machines = world.machines });
     ch_sim_do(cell.sim, run, NULL, RUN_S * CH_S);
     cell_end();
