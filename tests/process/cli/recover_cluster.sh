@@ -8,7 +8,7 @@ export NODE_NO_WARNINGS=1
 unset DATASTORE BIGTABLE DATASTORE_EMULATOR_HOST BIGTABLE_EMULATOR_HOST
 . "$here/expect.sh"
 finish() {
-  jobs -p | xargs -r kill -9
+  jobs -p | xargs -r kill -9 2>/dev/null
   "$strata" down --kill >/dev/null 2>&1
   [ -n "${KEEP:-}" ] || rm -rf "$dir"
 }
