@@ -94,9 +94,13 @@ story_local() {
 story_two() {
   up --machines 2
   load_start
+  mkdir "$dir/backups"
+  shows 'every' backup schedule "$dir/backups"
+  soon 'last good [^n]' backup schedule
   must "$strata" down --kill
   load_stop
   refuses 'restore a backup' recover cluster --lost m1 --yes
+  shows "in $dir/backups." recover cluster --lost m2 --dry-run
   recovers --lost m2
   load_start
   up --machines 3
