@@ -85,7 +85,10 @@ static uint32_t replicas_of_a_new_file(void)
 Test(reads, and_writes_learn_from_each_other)
 {
     ch_sim_crash(bed.cluster.servers[0].node);
+    /* The two others may acknowledge a short file before the third server's failure is known. */
+    slow_down(1, 5);
     bed_write(LEN);
+    slow_down(1, 0);
     cr_assert_eq(slower_than(3, FILES), 0);
     cr_assert_eq(bed_counter("strata_blockstore_read_failovers_total"), 0);
 
