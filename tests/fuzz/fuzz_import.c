@@ -114,8 +114,8 @@ static bool import_lines(struct base_bytes text)
 }
 
 static const char *const tables[] = {
-    "__key__,name,size,tags\nCity/5,Bern,1.5,\"[1, {\"\"a\"\": null}]\"\n"
-    "Country/'a''b'/City/x,\"two\nlines\",-3,\n",
+    ("__key__,name,size,tags\nCity/5,Bern,1.5,\"[1, {\"\"a\"\": null}]\"\n"
+     "Country/'a''b'/City/x,\"two\nlines\",-3,\n"),
     "\xef\xbb\xbfsep=;\r\nname; open; size\r\nZ\xc3\xbcrich; TRUE; 12.25\r\n\r\n; false; 7\r\n",
     "Title\n\nname;size\nZ\xfcrich;3 Apr 2026 6:30 pm +02:00\nx;25/04/2026\n",
     "__key__,size,__types__\nCity/1,'-Infinity,\"{\"\"size\"\": \"\"double unindexed\"\"}\"\n",

@@ -97,7 +97,7 @@ static bool has_same(const struct cli_flag *flags, const struct cli_flag *flag)
 
 static bool takes(const struct cli_command *command, const struct cli_flag *flag)
 {
-    return has_same(command->flags, flag) || has_same(command->more_flags, flag);
+    return command && (has_same(command->flags, flag) || has_same(command->more_flags, flag));
 }
 
 static bool is_common(const struct page *page, const struct cli_flag *flag)

@@ -2,7 +2,6 @@
 #include "columns.h"
 
 #include <inttypes.h>
-#include <stdarg.h>
 
 #include "base/codec.h"
 
@@ -14,16 +13,10 @@ static const char *shown(struct base_arena *arena, struct base_bytes text)
                                 : cli_one_line(arena, text);
 }
 
-void cli_schema_note(struct cli_schema *schema, const char *fmt, ...)
+void cli_schema_note_add(struct cli_schema *schema, const char *note)
 {
-    char note[1000];
-    va_list args;
-
-    va_start(args, fmt);
-    vsnprintf(note, sizeof(note), fmt, args);
-    va_end(args);
     if (schema->note_count < CLI_NOTES_MAX)
-        schema->notes[schema->note_count] = base_arena_strdup(schema->arena, note);
+        schema->notes[schema->note_count] = note;
     schema->note_count++;
 }
 

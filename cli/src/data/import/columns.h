@@ -61,7 +61,9 @@ struct cli_schema {
     size_t note_count;
 };
 
-void cli_schema_note(struct cli_schema *schema, const char *fmt, ...) BASE_PRINTF(2, 3);
+void cli_schema_note_add(struct cli_schema *schema, const char *note);
+#define cli_schema_note(schema, ...) \
+    cli_schema_note_add(schema, base_arena_printf((schema)->arena, __VA_ARGS__))
 /* Finds or adds a column. It fails for a name that is too long, or past CLI_COLUMNS_MAX. */
 struct base_status cli_schema_column(struct cli_schema *schema, struct base_bytes name,
                                      struct cli_column **column) BASE_MUST_CHECK;

@@ -91,8 +91,8 @@ static int token_next(struct cli_reader *reader, bool start)
 {
     int c = byte_next(reader);
 
-    if (start && c == 0xef)
-        c = byte_next(reader) == 0xbb && byte_next(reader) == 0xbf ? ' ' : c;
+    if (start && c == 0xef && byte_next(reader) == 0xbb)
+        c = byte_next(reader) == 0xbf ? ' ' : c;
     while (c == ' ' || c == '\t' || c == '\r' || c == '\n')
         c = byte_next(reader);
     reader->line = reader->ended + 1;

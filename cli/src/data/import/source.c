@@ -357,8 +357,8 @@ static CH_WAITS struct base_status types_decide(struct cli_source *source, struc
             source->key = schema->columns[i];
     if (source->key && !source->key->declared)
         source->key->type = source->key->ids == source->key->cells ? CLI_AS_INTEGER : CLI_AS_TEXT;
-    if (source->plain_keys && source->key->type == CLI_AS_TEXT && !source->key->declared &&
-        source->key->point.count > 0) {
+    if (source->key && source->plain_keys && source->key->type == CLI_AS_TEXT &&
+        !source->key->declared && source->key->point.count > 0) {
         const char *key = cli_one_line(schema->arena, source->key->name);
 
         cli_schema_note(schema,
