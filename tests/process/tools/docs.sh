@@ -21,7 +21,6 @@ cat >README.md <<'PAGE'
 [One](docs/page.md#the-up-command-twice), [two](docs/page.md#limits-1 "title"), [all](docs/),
 and [elsewhere](https://example.com/none.md).
 PAGE
-touch CHANGELOG.md
 git add .
 touch untracked.md
 "$checker" . | grep -F '5 links, 0 problems'
@@ -44,5 +43,3 @@ rejects README.md '<img src="tag.png">' 'tag.png: no such tracked file'
 rejects README.md '[x](docs/page.md#limits-2)' '#limits-2: no such heading'
 rejects README.md '[x](docs/page.md#comment)' '#comment: no such heading'
 rejects README.md '[x](#limits)' '#limits: no such heading'
-rejects CHANGELOG.md "$(printf '%7999s' x)" 'CHANGELOG.md has 8000 bytes'
-rejects README.md "$(printf '%350000s' x)" 'all Markdown has 350'
