@@ -161,7 +161,7 @@ void cell_jobs_submit(struct ch_leader *leader)
 
 const char *ch_stamp(void)
 {
-    return CH_STAMP_MARK "4 test";
+    return CH_STAMP_MARK "5 test";
 }
 
 void cell_level_set(size_t machine)
@@ -170,7 +170,7 @@ void cell_level_set(size_t machine)
     uint64_t version;
     struct base_status status =
         ch_name_set(naming, base_arena_printf(&cell.arena, CH_LEVEL_NAME, cell_name(machine)),
-                    BASE_BYTES_LIT("4"), -1, false, ch_in(cell_env(), 30 * CH_S), &version);
+                    BASE_BYTES_LIT("5"), -1, false, ch_in(cell_env(), 30 * CH_S), &version);
 
     MUST(!base_failed(status), "%s", base_status_text(&status));
     ch_naming_free(naming);
