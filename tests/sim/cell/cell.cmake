@@ -7,7 +7,7 @@ if(TARGET clustermgr_core AND TARGET blockstore_core AND TARGET tablet_core AND 
     ${here}/cell_databases.c ${here}/cell_clocks.c ${here}/test_clocks.c
     ${here}/test_recover_machines.c
     DEPS clustermgr_core queryapi_core queryapi_checker txlayer_core txlayer_client tablet_core tablet_client blockstore_core blockstore_client consensus chassis
-         history_checker base proto_firestore_admin_v1
+         history_checker excused base proto_firestore_admin_v1
     PRIVATE_OF chassis queryapi LABEL sim TIMEOUT 1200
     SEEDED shards_are_recovered a_swarm_of_faults zones_and_a_swarm_of_faults shards_split_and_merge_in_a_swarm_of_faults
            databases_are_deleted_in_a_swarm_of_faults a_large_machine_in_a_swarm_of_faults FEW_SEEDS 1
