@@ -27,6 +27,7 @@ struct con_survey {
     struct base_arena arena;  /* holds all that the fields point to */
     const char *source;       /* the directory that was read */
     const char *damage;       /* the first damage, with its file; NULL: the store is sound */
+    bool corrected;           /* checksums have corrected all damage, so no entry is lost */
     uint64_t member;          /* 0: there is no store */
     uint64_t term;            /* the greatest that it has seen */
     struct con_config config; /* the newest that survives; count 0: none */
@@ -38,8 +39,8 @@ struct con_survey {
     size_t entry_count;
     uint64_t last, last_term; /* of the last of these; 0: nothing survives */
 
-    /* Entries that can be read but not applied, because some before them are lost. They tell the
-     * owner which numbers were handed out. Damage may hide later ones. */
+    /* Entries that can be read behind a gap, by index. There may be further gaps among them and
+     * after them. The owner may apply one only if the lost ones cannot have changed its meaning. */
     struct con_entry *stranded;
     size_t stranded_count;
 };
@@ -54,6 +55,8 @@ struct con_survey {
 struct base_status con_survey(struct ch_env *env, const char *dir,
                               struct con_survey *survey) CH_WAITS BASE_MUST_CHECK;
 void con_survey_free(struct con_survey *survey);
+/* Puts a state of the owner's making in the place of the snapshot and the entries. It is lent. */
+void con_survey_replace(struct con_survey *survey, struct base_bytes state);
 
 struct con_recovery {
     const char *self;                  /* as in con_log_options; NULL for a log without a node */

@@ -24,7 +24,10 @@
 
 #include "base/codec.h"
 
-enum { END_MARK = 0x5a };
+enum {
+    END_MARK = 0x5a,
+    CORRECTIONS_MAX = 4 /* in a segment; wider damage is not of single bytes */
+};
 #define HEAD_NUMBER UINT32_MAX /* the "number in the batch" of a segment's head */
 static const char magic[8] = "STRATSG1";
 
@@ -110,6 +113,36 @@ static bool sector_zero(const uint8_t *sector)
 {
     static const uint8_t zeros[CON_SECTOR];
     return memcmp(sector, zeros, CON_SECTOR) == 0;
+}
+
+/* Tries every change of one byte. The checksum fits one of these 2^17 by chance in one of 2^15
+ * sectors that have worse damage. Returns the offset of the corrected byte, or CON_SECTOR. */
+static size_t sector_correct(uint8_t *sector)
+{
+    for (size_t at = 0; at < CON_SECTOR; at++) {
+        uint8_t found = sector[at];
+
+        while (++sector[at] != found)
+            if (sector_whole(sector))
+                return at;
+    }
+    return CON_SECTOR;
+}
+
+size_t con__sectors_correct(uint8_t *segment, size_t len)
+{
+    size_t first = len, tries = 0;
+
+    for (size_t at = 0; at + CON_SECTOR <= len && tries < CORRECTIONS_MAX; at += CON_SECTOR) {
+        if (segment[at + CON_SECTOR - 1] == 0 || sector_whole(segment + at)) /* 0: it may be torn */
+            continue;
+        size_t byte = sector_correct(segment + at);
+
+        if (byte < CON_SECTOR && first == len)
+            first = at + byte;
+        tries++;
+    }
+    return first;
 }
 
 /* No whole batch begins here. Finds out whether this is the log's end, pieces of a batch that a

@@ -74,6 +74,9 @@ enum con_scan con__batch_take(struct base_bytes rest, uint64_t sequence, struct 
 /* After damage at the beginning of `rest`: the offset of the next batch that begins with a whole
  * sector, and its sequence. rest.len: there is none. It is 0 only for another sequence. */
 size_t con__batch_find(struct base_bytes rest, uint64_t *sequence);
+/* For a recovery: corrects the sectors that have one wrong byte. Returns the offset of the first
+ * such byte; `len`: there is none. */
+size_t con__sectors_correct(uint8_t *segment, size_t len);
 
 /* ---- segments ---- */
 /* A segment's first sector. It repeats what a reader must know when the older segments are

@@ -1,7 +1,7 @@
 /* survey.c: reads what can be read of a store, damaged or not (consensus/recover.h).
  *
  * A load stops at the first damage. The survey looks for whole batches at every sector, so damage
- * among entries that the snapshot covers costs nothing.
+ * among entries that the snapshot covers costs nothing. Neither does one wrong byte in a sector.
  *
  * Invariants
  * 1. The surviving entries are a log that some leader had. A lost batch may have replaced entries,
@@ -31,8 +31,10 @@ struct reading {
 /* Takes `why`. */
 static void damage_note(struct con_survey *survey, struct base_status why)
 {
-    if (base_failed(why) && !survey->damage)
+    if (base_failed(why) && (!survey->damage || survey->corrected)) {
         survey->damage = base_arena_strdup(&survey->arena, base_status_text(&why));
+        survey->corrected = false;
+    }
     base_status_free(&why);
 }
 
@@ -78,6 +80,9 @@ static void entry_take(struct reading *reading, struct con_entry entry)
             base_status_drop(con_config_decode(entry.data, &config)) != BASE_OK || config.count > 1;
     entry.data = base_bytes_dup(&survey->arena, entry.data);
     if (!entry_follows(reading, &entry)) {
+        while (survey->stranded_count && /* a later leader has replaced them */
+               survey->stranded[survey->stranded_count - 1].index >= entry.index)
+            survey->stranded_count--;
         BASE_GROW(&survey->arena, survey->stranded, survey->stranded_count);
         survey->stranded[survey->stranded_count++] = entry;
         return;
@@ -174,7 +179,14 @@ static CH_WAITS struct base_status segment_read(struct reading *reading, uint64_
     char *path = con__store_path(&reading->store, CON_SEGMENT_PREFIX, number, "");
     struct base_status status =
         ch_file_read_all(reading->store.env, path, CON_SEGMENT_BYTES_MAX, &bytes);
+    size_t wrong = con__sectors_correct(bytes.data, bytes.len);
 
+    if (wrong < bytes.len && !survey->damage) {
+        survey->damage = base_arena_printf(
+            &survey->arena,
+            "%s: byte %zu is wrong; its checksum corrects it, so the log has no gap", path, wrong);
+        survey->corrected = true;
+    }
     if (!base_failed(status) && bytes.len >= CON_SECTOR &&
         con__segment_head_take(bytes.data, &head)) {
         reading->store.member = reading->store.member ? reading->store.member : head.member;
@@ -257,6 +269,19 @@ static void conclude(struct con_survey *survey)
     }
 }
 
+static void gaps_note(struct con_survey *survey)
+{
+    if (survey->stranded_count == 0)
+        return;
+    uint64_t end = survey->stranded[survey->stranded_count - 1].index;
+
+    survey->damage = base_arena_printf(&survey->arena,
+                                       "%s; a gap follows entry %" PRIu64
+                                       ", and %zu of the %" PRIu64 " later entries can be read",
+                                       survey->damage, survey->last, survey->stranded_count,
+                                       MAX(end - MIN(end, survey->last), survey->stranded_count));
+}
+
 /* Lists the directory. A missing one is empty. */
 static CH_WAITS struct base_status reading_begin(struct ch_env *env, const char *dir,
                                                  struct con_survey *survey, struct reading *reading)
@@ -283,13 +308,14 @@ static CH_WAITS struct base_status files_read(struct reading *reading)
         has_segments = true;
         BASE_TRY(segment_read(reading, number));
     }
-    if (reading->other_log && !survey->damage) /* a snapshot from the leader has replaced them */
-        survey->stranded_count = 0;
+    if (reading->other_log && (!survey->damage || survey->corrected))
+        survey->stranded_count = 0; /* a snapshot from the leader has replaced them */
     survey->member = reading->store.member;
     conclude(survey);
     if (survey->stranded_count || (has_id ? !has_segments : survey->term > 0))
         damage_note(survey,
                     base_status_make(BASE_DATA_LOSS, "%s: a file is missing", survey->source));
+    gaps_note(survey);
     return BASE_STATUS_OK;
 }
 
@@ -380,6 +406,14 @@ struct base_status con_survey(struct ch_env *env, const char *dir, struct con_su
         con_survey_free(&aside);
     }
     return base_status_wrap(status, "survey %s", dir);
+}
+
+void con_survey_replace(struct con_survey *survey, struct base_bytes state)
+{
+    survey->state = state;
+    survey->snapshot_index = survey->last + 1;
+    survey->snapshot_term = MAX(survey->last_term, 1);
+    survey->entry_count = 0;
 }
 
 void con_survey_free(struct con_survey *survey)

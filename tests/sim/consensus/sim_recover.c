@@ -249,10 +249,17 @@ Test(sim_recover, a_power_cut_or_kill_at_every_step_leaves_the_old_store_or_the_
     cr_assert(old > 20 && new > 20);
 }
 
+/* One wrong byte would be corrected. */
+static void flip_two(const char *file, uint64_t offset)
+{
+    ch_sim_disk_flip(bed.node, file, offset, 4);
+    ch_sim_disk_flip(bed.node, file, offset + 1, 4);
+}
+
 /* An entry's batch has 7 sectors, and the first segment has 18 of them after its head. */
 static void flip_entry(uint64_t index)
 {
-    ch_sim_disk_flip(bed.node, SEGMENT(1), 512 + (index - 1) * 7 * 512 + 600, 4);
+    flip_two(SEGMENT(1), 512 + (index - 1) * 7 * 512 + 600);
 }
 
 Test(sim_recover, a_damaged_segment_keeps_the_entries_before_the_damage)
@@ -264,8 +271,24 @@ Test(sim_recover, a_damaged_segment_keeps_the_entries_before_the_damage)
             run(load_main);
         run(survey_main);
         cr_assert_eq(bed.survey.stranded_count, ENTRIES - 15);
+        cr_assert(!bed.survey.corrected && strstr(bed.survey.damage, "a gap follows entry 14"));
         cr_assert_str_eq(bed.survey.source, set_aside ? DIR "/damaged-1" : DIR);
         survives(14, true);
+    }
+}
+
+Test(sim_recover, only_a_recovery_corrects_one_wrong_byte)
+{
+    static const uint64_t bytes[] = { 0, 5, 9, 20, 300, 511 };
+
+    for (size_t i = 0; i < sizeof(bytes) / sizeof(bytes[0]); i++) {
+        bed_begin(1, 0, false);
+        ch_sim_disk_flip(bed.node, SEGMENT(1), UINT64_C(8) * 512 + bytes[i], 0xa7);
+        run(load_main);
+        cr_assert_eq(bed.code, BASE_DATA_LOSS);
+        run(survey_main);
+        cr_assert(bed.survey.corrected);
+        survives(ENTRIES, true);
     }
 }
 
@@ -284,7 +307,7 @@ Test(sim_recover, a_damaged_id_or_segment_head_costs_nothing)
 
     for (size_t i = 0; i < 3; i++) {
         bed_begin(1, SNAPSHOT_AT, false);
-        ch_sim_disk_flip(bed.node, files[i], 10, 1);
+        flip_two(files[i], 10);
         survives(ENTRIES, true);
     }
 }
@@ -306,14 +329,14 @@ Test(sim_recover, the_journal_gives_the_newest_batches_even_when_it_is_damaged)
     for (int variant = 0; variant < 3; variant++) {
         bed_begin(1, 0, true);
         if (variant)
-            ch_sim_disk_flip(bed.node, "data/journal/segment-00000000000000000001", 600, 1);
+            flip_two("data/journal/segment-00000000000000000001", 600);
         for (int i = 0; i < 2 && variant == 2; i++) /* sets the journal and the store aside */
             run(load_main);
         survives(ENTRIES, variant);
     }
     bed_begin(1, 0, true);
     for (uint64_t at = 0; at < 20000; at += 512)
-        ch_sim_disk_flip(bed.node, "data/journal/segment-00000000000000000003", at, 1);
+        flip_two("data/journal/segment-00000000000000000003", at);
     run(survey_main);
     cr_assert(bed.survey.last > 18 && bed.survey.last < ENTRIES, "%" PRIu64, bed.survey.last);
     survives(bed.survey.last, true);
@@ -372,7 +395,7 @@ Test(sim_recover, entries_of_two_leaders_are_not_joined_over_damage)
     run(rewrite_main);
     run(survey_main);
     cr_assert(bed.survey.last == 6 && bed.survey.entries[2].term == 2);
-    ch_sim_disk_flip(bed.node, SEGMENT(1), 2 * 512 + 20, 1);
+    flip_two(SEGMENT(1), 2 * 512 + 20);
     run(survey_main);
     cr_assert(bed.survey.last == 5 && bed.survey.last_term == 1 && bed.survey.stranded_count == 1);
     bed_end();
