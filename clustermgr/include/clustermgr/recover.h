@@ -27,6 +27,7 @@ struct clu_recover_options {
 /* The state that survives, in memory. */
 struct clu_remains {
     char *damage;           /* NULL: the log is sound */
+    bool has_gap;           /* the damage may have cost entries */
     uint32_t level;         /* the cluster's feature level */
     int64_t last_change_us; /* of the last command that survives; 0: not known */
     uint64_t version_seen;  /* the counter has been at least this high */

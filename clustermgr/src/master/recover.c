@@ -44,8 +44,7 @@ static void apply(struct clu_state *state, const CLU_PB(Command) * command,
 {
     struct clu__result result = { .arena = arena };
 
-    if (!clu__apply_names(state, command, &result) && !clu__apply_cell(state, command, &result))
-        clu__apply_machines(state, command, &result);
+    BASE_ASSERT(clu__apply(state, command, &result)); /* entries_replay has checked its kind */
 }
 
 /* ---- what survives ---- */
@@ -64,7 +63,7 @@ static uint64_t condition_relax(const struct clu_state *state, const char *path,
     return version + 1;
 }
 
-/* Of the commands behind a gap, only those of lasting names and of jobs still have a meaning. The
+/* Of the commands behind a gap, only those of lasting names, jobs and audit records still have a meaning. The
  * others refer to sessions and incarnations by numbers that have shifted. */
 static void stranded_apply(struct clu_state *state, CLU_PB(Command) * command,
                            struct base_arena *arena)
@@ -87,6 +86,7 @@ static void stranded_apply(struct clu_state *state, CLU_PB(Command) * command,
     case STRATA__CLUSTERMGR__V1__COMMAND__WHAT_UPDATE_JOB:
     case STRATA__CLUSTERMGR__V1__COMMAND__WHAT_KILL_JOB:
     case STRATA__CLUSTERMGR__V1__COMMAND__WHAT_CELL_CREATE:
+    case STRATA__CLUSTERMGR__V1__COMMAND__WHAT_APPEND_AUDIT:
         break;
     default:
         return;
@@ -113,6 +113,8 @@ static struct base_status entries_replay(struct clu_remains *remains,
                                  (ProtobufCMessage **)&command);
         if (!base_failed(status))
             status = ch_level_readable(ch_message_level(&command->base));
+        if (!base_failed(status) && !command->what_case)
+            status = base_status_make(BASE_DATA_LOSS, "the log has a command of an unknown kind");
         if (base_failed(status))
             break;
         remains->last_change_us = command->wall_us;
@@ -182,7 +184,7 @@ static CH_WAITS struct base_status agent_recall(struct ch_env *env,
         if (!assignment || !assignment->spec)
             continue;
         remains->version_seen = MAX(remains->version_seen, assignment->incarnation);
-        assignment_recall(remains->state, assignment, options->survivors[0], remains->damage,
+        assignment_recall(remains->state, assignment, options->survivors[0], remains->has_gap,
                           arena);
     }
     return BASE_STATUS_OK;
@@ -217,6 +219,7 @@ static CH_WAITS struct base_status remains_read(struct ch_env *env,
     *remains = (struct clu_remains){ .state = state };
     BASE_TRY(con_survey(env, options->dir, survey));
     remains->damage = survey->damage ? base_strdup(survey->damage) : NULL;
+    remains->has_gap = survey->damage && !survey->corrected;
     if (survey->snapshot_index)
         BASE_TRY(clu__state_restore(state, survey->state));
     BASE_TRY(entries_replay(remains, survey->entries, survey->entry_count, false));
@@ -225,7 +228,7 @@ static CH_WAITS struct base_status remains_read(struct ch_env *env,
     BASE_TRY(entries_replay(remains, survey->stranded, survey->stranded_count, true));
     remains->level = clu__state_level(state);
     if (options->roster)
-        roster_recall(state, options, survey->damage, &survey->arena);
+        roster_recall(state, options, remains->has_gap, &survey->arena);
     return options->agent_dir ? agent_recall(env, options, remains, &survey->arena)
                               : BASE_STATUS_OK;
 }
@@ -364,10 +367,7 @@ struct base_status clu_master_recover(struct ch_env *env, const struct clu_recov
     if (!base_failed(status)) {
         state_renew(remains.state, options, remains.version_seen, ch_wall_us(env), &survey.arena);
         clu__state_save(remains.state, &snapshot);
-        survey.state = base_buf_bytes(&snapshot);
-        survey.snapshot_index = survey.last + 1;
-        survey.snapshot_term = MAX(survey.last_term, 1);
-        survey.entry_count = 0;
+        con_survey_replace(&survey, base_buf_bytes(&snapshot));
         status = con_recover(env, options->dir, &survey,
                              &(struct con_recovery){ .self = options->self }, NULL);
     }

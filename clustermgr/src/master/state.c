@@ -44,6 +44,13 @@ RB_GENERATE(clu_jobs, clu_job, entry, job_cmp)
 
 /* ---- the machine ---- */
 
+bool clu__apply(struct clu_state *state, const CLU_PB(Command) * command,
+                struct clu__result *result)
+{
+    return clu__apply_names(state, command, result) || clu__apply_cell(state, command, result) ||
+           clu__apply_machines(state, command, result) || clu__apply_audit(state, command);
+}
+
 static void state_apply(void *self, uint64_t index, struct base_bytes bytes, struct base_buf *out)
 {
     struct clu_state *state = self;
@@ -58,10 +65,7 @@ static void state_apply(void *self, uint64_t index, struct base_bytes bytes, str
         clu__fail(&result, BASE_INTERNAL, "a command of the log does not decode: %s",
                   base_status_text(&status));
         base_status_free(&status);
-    } else if (!clu__apply_names(state, (void *)message, &result) &&
-               !clu__apply_cell(state, (void *)message, &result) &&
-               !clu__apply_machines(state, (void *)message, &result) &&
-               !clu__apply_audit(state, (void *)message)) {
+    } else if (!clu__apply(state, (void *)message, &result)) {
         clu__fail(&result, BASE_UNIMPLEMENTED, "the command is empty");
     }
     strata__clustermgr__v1__command_reply__init(&reply);

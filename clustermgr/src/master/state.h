@@ -257,6 +257,9 @@ struct clu_session *clu__session_of_run(struct clu_state *state, struct base_byt
 void clu__node_hold(struct clu_state *state, struct clu_node *node, uint64_t session,
                     uint64_t lock_session);
 
+/* Applies a command, for the log and for recovery alike. False: its kind is unknown. */
+bool clu__apply(struct clu_state *state, const CLU_PB(Command) * command,
+                struct clu__result *result);
 /* state_names.c, state_cell.c, state_machines.c: apply the command and return true, if it is one of
  * theirs. */
 bool clu__apply_names(struct clu_state *state, const CLU_PB(Command) * command,
