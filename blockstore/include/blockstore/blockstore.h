@@ -107,6 +107,12 @@ struct base_status blk_space(struct blk_client *client, ch_time deadline, struct
  * lack its newest bytes. Where more is known to be lost, a file PATH ends at its first hole, and
  * what follows a hole is in a sealed file PATH+OFFSET. If the end is lost, that file is empty. */
 #define BLK_RECOVERED_PATH "/recovered"
+/* The recovery also creates this empty file, and gives each file a further name, BLK_KEPT_PATH +
+ * PATH. Deleted files whose blocks were not freed yet are there too. Files whose names are lost are
+ * below BLK_KEPT_PATH BLK_UNNAMED, and so is each block that no file has, as NAME+OFFSET. Deleting
+ * BLK_KEPT_PATH deletes all these names, and frees whatever else the recovery could not place. */
+#define BLK_KEPT_PATH "/kept"
+#define BLK_UNNAMED "/unnamed/"
 
 /* ---- names ---- */
 struct blk_stat {

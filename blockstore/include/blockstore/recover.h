@@ -2,7 +2,7 @@
  * whose only log is damaged. Link blockstore_master.
  *
  * Stop all processes of the cluster, call blk_master_recover for one surviving blockmaster, and
- * start them again at feature level 4. Call it whenever the clustermaster is recovered, even if the
+ * start them again at feature level 5. Call it whenever the clustermaster is recovered, even if the
  * blockmaster's log is sound, because it also makes the tablet layer check its files. The rest
  * happens by itself:
  * 1. The blockmaster ends every file with the bytes that the surviving blockservers have. It opens
@@ -23,15 +23,25 @@ struct blk_recover_options {
     bool dry_run; /* only fill in the report */
 };
 
+struct blk_incomplete_file {
+    const char *path;
+    int64_t created_us;
+    uint64_t blocks, blocks_lost;
+};
+
 struct blk_recover_report {
     const char *damage; /* of the log, in the arena; NULL: it is sound */
+    bool has_gap;       /* the damage may have cost entries */
     uint64_t last;      /* index of the last entry that survives; 0: none does */
+    uint64_t skipped;   /* entries whose meaning a gap before them may have changed */
     uint64_t files, blocks;
     uint64_t servers_lost;
     uint64_t blocks_lost; /* that the log lists only on lost servers; others may lag too */
+    struct blk_incomplete_file *incomplete; /* their files, the oldest first, in the arena */
+    size_t incomplete_count;
     /* Every write to a table that was acknowledged before this time survives, unless its row lies
      * in a range that is recorded as damaged. 0: no such time is known. It is the time of the log's
-     * last command, less ten seconds. A writer gives up a replica that is silent for a second, and
+     * last command before any gap, less ten seconds. A writer gives up a replica that is silent for a second, and
      * the log then shows the hole. The exception is a replica that was slow for longer and never
      * silent: it may lack up to 16 MiB at the end of a commit log. */
     int64_t safe_before_us;

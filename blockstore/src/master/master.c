@@ -8,7 +8,7 @@
  * 3. Only ids are kept across a wait. The state is looked up again, because it may have changed.
  * Its parts: master_lead.c (which member of the group answers), master_open.c (opening, extending),
  * master_recover.c (fencing and sealing), master_servers.c (heartbeats, status), master_repair.c
- * (copying and moving replicas), master_tick.c (dead servers, trash). */
+ * (copying and moving replicas), master_tick.c (dead servers), master_trash.c (deleted files). */
 #include "master.h"
 
 #include <stdio.h>
@@ -54,12 +54,48 @@ static struct base_status machine_restore(void *self, struct base_bytes snapshot
     return blk__state_load(&((struct blk__master *)self)->state, snapshot);
 }
 
+/* Takes ids that neither the state nor a proposal in flight has. 0: commands cannot name ids yet. */
+static uint64_t take_ids(struct blk__master *master, uint64_t *next, uint64_t applied, size_t count)
+{
+    *next = MAX(*next, applied) + count;
+    return count > 0 && ch_cell_level(master->env) >= 5 ? *next - count : 0;
+}
+
+/* Adds what a recovery needs (state/replay.c). It may point into the state. */
+static void describe(struct blk__master *master, BLK_PB(Command) * c)
+{
+    const struct blk__state *state = &master->state;
+    const struct blk__file *file;
+    switch (c->change_case) {
+    case STRATA__BLOCKSTORE__V1__COMMAND__CHANGE_TAKE:
+        c->take->file = take_ids(master, &master->next_file, state->next_file, c->take->create);
+        break;
+    case STRATA__BLOCKSTORE__V1__COMMAND__CHANGE_EXTEND:
+        c->extend->block =
+            take_ids(master, &master->next_block, state->next_block, c->extend->want_block);
+        file = blk__state_file(state, c->extend->file);
+        if (file && file->name_count > 0 && ch_cell_level(master->env) >= 5)
+            c->extend->path = ch_data_str(TAILQ_FIRST(&file->names)->path);
+        break;
+    case STRATA__BLOCKSTORE__V1__COMMAND__CHANGE_SET_PARTS:
+        c->set_parts->first_part =
+            take_ids(master, &master->next_block, state->next_block, c->set_parts->parts);
+        break;
+    case STRATA__BLOCKSTORE__V1__COMMAND__CHANGE_DELETE:
+        c->delete_->remember = ch_cell_level(master->env) >= 5;
+        break;
+    default:
+        break;
+    }
+}
+
 struct base_status blk__master_propose(struct blk__master *master, BLK_PB(Command) * command,
                                        ch_time deadline, BLK_PB(Result) * result)
 {
     struct base_arena arena = { 0 };
     struct base_buf bytes = { 0 }, reply = { 0 };
     command->now_us = ch_wall_us(master->env);
+    describe(master, command);
     ch_proto_encode(&command->base, &bytes);
     ch_count(master->commands, 1);
     struct base_status status =

@@ -12,6 +12,7 @@ struct blk__master_options {
     uint64_t block_bytes;
     ch_time dead_after;           /* a blockserver not heard of for so long is dead */
     ch_time trash_keep;           /* a deleted file's blocks are kept so long */
+    ch_time trash_keep_lagging;   /* or so long, while a machine lags */
     ch_time repair_every;         /* between looks for dead servers and old trash */
     uint32_t copies_max;          /* running at once */
     uint64_t balance_bytes_per_s; /* moved to or from one server; 0: none */

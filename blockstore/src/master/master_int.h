@@ -32,7 +32,13 @@ struct blk__master {
     ch_time failing_since, failed_at; /* of jobs, since one has succeeded; 0: none has failed */
     uint64_t room_bytes;              /* the last answer of GetSpace, if the disks had room */
     ch_time room_until;
-    ch_time lagged_until; /* the end of the warning that a last replica may have lagged */
+    ch_time lagged_until;           /* the end of the warning that a last replica may have lagged */
+    uint64_t next_file, next_block; /* beyond the ids in this member's proposals */
+    struct {                        /* master_trash.c */
+        uint64_t next_file;         /* when the lag began; 0: nothing lags */
+        uint64_t commit;            /* of the log, at the last tick */
+        ch_time until;
+    } lag;
     struct ch_counter *commands, *copies, *moves, *surveys;
 };
 
@@ -43,7 +49,7 @@ struct blk__master {
         .change_case = STRATA__BLOCKSTORE__V1__COMMAND__CHANGE_##CASE,                 \
         .field = (change) })
 
-/* Sets the command's now_us, and puts it through the log. A failed Result comes back as its status.
+/* Sets the command's now_us and its new ids, and puts it through the log. A failed Result comes back as its status.
  * `result` (may be NULL) gets the numbers of the Result. */
 struct base_status blk__master_propose(struct blk__master *master, BLK_PB(Command) * command,
                                        ch_time deadline,
@@ -100,6 +106,8 @@ ch_fiber_fn blk__repair_main;
 void blk__master_changed(struct blk__master *master);
 /* Forgets that jobs have failed. */
 void blk__master_failing_over(struct blk__master *master);
+/* master_trash.c */
+void blk__master_purge(struct blk__master *master) CH_WAITS;
 /* master_tick.c */
 ch_fiber_fn blk__tick_main;
 void blk__master_tick_soon(struct blk__master *master);

@@ -9,6 +9,8 @@ static CH_WAITS BASE_MUST_CHECK struct base_status take(struct blk__master *mast
                                                         BLK_PB(Result) * result)
 {
     BASE_TRY(blk__path_check(ch_bytes_of(in->path)));
+    if (master->term == 0) /* its state may lack the newest ids */
+        BASE_TRY(blk__master_barrier(master, deadline));
     BASE_TRY(blk__master_wait_salvaged(master, deadline));
     return blk__master_propose(master, BLK_COMMAND(TAKE, take, in), deadline, result);
 }

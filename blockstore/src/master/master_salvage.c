@@ -8,6 +8,7 @@
 #include <inttypes.h>
 #include <sys/param.h>
 
+#include "blockstore/blockstore.h"
 #include "chassis/event.h"
 #include "chassis/trouble.h"
 #include "master_int.h"
@@ -42,6 +43,8 @@ static BASE_MUST_CHECK struct base_status check_reports(const struct blk__master
 {
     if (master->term == 0)
         return con_log_not_leader(master->log);
+    if (!master->reports.servers) /* a damaged log may know none */
+        return base_status_make(BASE_UNAVAILABLE, "no blockserver has reported");
     for (const struct blk__server *s = master->state.servers; s; s = s->hh.next)
         if (!reporter(master, s->id) && !is_gone(master, s))
             return base_status_make(BASE_UNAVAILABLE,
@@ -197,7 +200,8 @@ static CH_WAITS BASE_MUST_CHECK struct base_status salvage_file(struct blk__mast
     change->file = file->id;
     for (size_t i = 0; i < count; i++) {
         pieces[i] = piece_of(master, file->blocks[i], lags);
-        if (pieces[i].short_end && file->name_count > 0)
+        if (pieces[i].short_end && file->name_count > 0 &&
+            !blk__path_is_kept(base_bytes_str(TAILQ_FIRST(&file->names)->path)))
             ch_warn(master->env, "%s: %" PRIu64 " bytes are left of the %s block %" PRIu64,
                     TAILQ_FIRST(&file->names)->path, pieces[i].length,
                     file->blocks[i]->sealed ? "sealed" : "unsealed", pieces[i].block);
@@ -216,6 +220,46 @@ static CH_WAITS BASE_MUST_CHECK struct base_status salvage_file(struct blk__mast
                                ch_in(master->env, CALL_S * CH_S), NULL);
 }
 
+/* ---- blocks that no file has ---- */
+
+/* The least such id after `after` that a server has reported; UINT64_MAX: there is none. */
+static uint64_t next_unplaced(const struct blk__master *master, uint64_t after)
+{
+    uint64_t least = UINT64_MAX;
+    for (const struct blk__heard *heard = master->reports.servers; heard; heard = heard->hh.next)
+        for (uint64_t id = after + 1; blk__ids_from(&heard->reports, &id) && id < least; id++)
+            if (!blk__state_block(&master->state, id))
+                least = id;
+    return least;
+}
+
+static CH_WAITS BASE_MUST_CHECK struct base_status adopt_block(struct blk__master *master,
+                                                               uint64_t id,
+                                                               struct base_arena *arena)
+{
+    BASE_TRY(check_reports(master));
+    struct piece piece = piece_of(master, &(struct blk__block){ .id = id }, false);
+    if (piece.length == 0)
+        return BASE_STATUS_OK;
+    BASE_TRY(ask(master, &piece, arena));
+    return blk__master_propose(master,
+                               BLK_COMMAND(ADOPT_BLOCK, adopt_block, describe(&piece, arena)),
+                               ch_in(master->env, CALL_S * CH_S), NULL);
+}
+
+static CH_WAITS BASE_MUST_CHECK struct base_status adopt_blocks(struct blk__master *master)
+{
+    for (uint64_t id = 0; (id = next_unplaced(master, id)) < master->state.next_block;) {
+        struct base_arena arena = { 0 };
+        struct base_status status = adopt_block(master, id, &arena);
+        base_arena_free(&arena);
+        BASE_TRY(status);
+    }
+    return check_reports(master);
+}
+
+/* ---- all files ---- */
+
 static CH_WAITS BASE_MUST_CHECK struct base_status salvage(struct blk__master *master)
 {
     BLK_PB(EndSalvage) done = STRATA__BLOCKSTORE__V1__END_SALVAGE__INIT;
@@ -231,6 +275,8 @@ static CH_WAITS BASE_MUST_CHECK struct base_status salvage(struct blk__master *m
         BASE_TRY(status);
         ch_yield_if_long();
     }
+    if (blk__state_path(&master->state, BASE_BYTES_LIT(BLK_KEPT_PATH)))
+        BASE_TRY(adopt_blocks(master));
     BASE_TRY(blk__master_propose(master, BLK_COMMAND(END_SALVAGE, end_salvage, &done),
                                  ch_in(master->env, CALL_S * CH_S), NULL));
     ch_event(master->env, CH_LOG_WARN,

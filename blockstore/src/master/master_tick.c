@@ -1,13 +1,10 @@
 /* master_tick.c: the leader's work that time brings about: it finds servers dead, and empties the
- * trash. A tick looks at each server, and at no block. */
+ * trash. A tick looks at each server, and at no sealed block. */
 #include <inttypes.h>
 
-#include "chassis/clock.h"
 #include "chassis/tick.h"
 #include "chassis/version.h"
 #include "master_int.h"
-
-enum { PURGE_BLOCKS = 1000, PURGES_A_TICK = 100 };
 
 void blk__master_tick_soon(struct blk__master *master)
 {
@@ -28,16 +25,6 @@ void blk__master_look(struct blk__master *master)
     blk__master_changed(master);
 }
 
-/* Frees some of the files whose time is over. False: there are none, or the next tick must try. */
-static CH_WAITS bool purge(struct blk__master *master)
-{
-    BLK_PB(PurgeFiles) files = STRATA__BLOCKSTORE__V1__PURGE_FILES__INIT;
-    files.before_us = ch_expiry_us(master->env) - master->options.trash_keep / CH_US;
-    return blk__state_trash_due(&master->state, PURGE_BLOCKS, &files.before_us) &&
-           base_status_drop(blk__master_propose(master, BLK_COMMAND(PURGE, purge, &files), CH_NEVER,
-                                                NULL)) == BASE_OK;
-}
-
 static CH_WAITS void tick(struct blk__master *master)
 {
     struct base_status status = blk__master_copies_follow(master);
@@ -50,9 +37,7 @@ static CH_WAITS void tick(struct blk__master *master)
     uint64_t lost = master->upkeep.totals.by_replicas[0];
     if (lost)
         ch_warn(master->env, "%" PRIu64 " blocks have no good replica on a live server", lost);
-    for (size_t i = 0; i < PURGES_A_TICK; i++)
-        if (!purge(master))
-            break;
+    blk__master_purge(master);
 }
 
 void blk__tick_main(void *arg)

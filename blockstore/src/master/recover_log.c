@@ -1,4 +1,4 @@
-/* recover_log.c: see blockstore/recover.h. */
+/* recover_log.c: see blockstore/recover.h. The state that survives becomes the snapshot of the new group. */
 #include <sys/param.h>
 
 #include "base/codec.h"
@@ -7,20 +7,9 @@
 #include "consensus/recover.h"
 #include "consensus/tasks.h"
 #include "master_int.h"
+#include "state/replay.h"
 
 enum { LAG_S = 10 };
-
-static int64_t time_of(struct base_bytes command)
-{
-    struct base_arena arena = { 0 };
-    BLK_PB(Command) * c;
-    int64_t now_us = 0;
-    if (base_status_drop(ch_proto_decode(&strata__blockstore__v1__command__descriptor, command,
-                                         &arena, (ProtobufCMessage **)&c)) == BASE_OK)
-        now_us = c->now_us;
-    base_arena_free(&arena);
-    return now_us;
-}
 
 /* An earlier recovery has not ended. Its bound holds for this one too. */
 static bool is_recovering(const struct blk__state *state)
@@ -28,27 +17,57 @@ static bool is_recovering(const struct blk__state *state)
     return blk__state_path(state, BASE_BYTES_LIT(BLK_RECOVERED_PATH)) != NULL;
 }
 
-/* Builds the state that survives. *last_us: when it was last changed; 0: that is not known. */
-static BASE_MUST_CHECK struct base_status replay(const struct con_survey *survey,
-                                                 struct blk__state *state, int64_t *last_us)
+static BASE_MUST_CHECK struct base_status replay_entries(const struct con_survey *survey,
+                                                         struct blk__replay *replay,
+                                                         int64_t *last_us)
 {
-    struct base_buf reply = { 0 };
-    const struct blk__file *file;
-    *last_us = 0;
-    if (survey->snapshot_index)
-        BASE_TRY(blk__state_load(state, survey->state));
-    for (uint64_t id = 0; !is_recovering(state) && (file = blk__ids_from(&state->files, &id)); id++)
-        *last_us = file->created_us;
+    int64_t now_us;
     for (size_t i = 0; i < survey->entry_count; i++) {
         if (survey->entries[i].kind != CON_ENTRY_COMMAND)
             continue;
-        base_buf_clear(&reply);
-        blk__state_apply(state, survey->entries[i].data, &reply);
-        if (!is_recovering(state))
-            *last_us = time_of(survey->entries[i].data);
+        BASE_TRY(blk__replay_command(replay, survey->entries[i].data, &now_us));
+        if (!is_recovering(replay->state))
+            *last_us = now_us;
     }
-    base_buf_free(&reply);
+    for (size_t i = 0; i < survey->stranded_count; i++) {
+        if (i == 0 || survey->stranded[i].index != survey->stranded[i - 1].index + 1)
+            blk__replay_gap(replay);
+        if (survey->stranded[i].kind == CON_ENTRY_COMMAND)
+            BASE_TRY(blk__replay_command(replay, survey->stranded[i].data, &now_us));
+    }
     return BASE_STATUS_OK;
+}
+
+static BASE_MUST_CHECK struct base_status build_state(const struct con_survey *survey,
+                                                      struct blk__state *state,
+                                                      struct blk_recover_report *report)
+{
+    struct blk__replay replay = { state };
+    const struct blk__file *file;
+    int64_t last_us = 0; /* of the last change before any gap */
+    if (survey->snapshot_index)
+        BASE_TRY(blk__state_load(state, survey->state));
+    for (uint64_t id = 0; !is_recovering(state) && (file = blk__ids_from(&state->files, &id)); id++)
+        last_us = file->created_us;
+    struct base_status status = replay_entries(survey, &replay, &last_us);
+    blk__replay_end(&replay);
+    report->has_gap = survey->damage && !survey->corrected;
+    report->skipped = replay.skipped;
+    report->safe_before_us = MAX(last_us - LAG_S * (CH_S / CH_US), 0);
+    report->last = survey->last;
+    /* Entries behind a gap are enough only if they tell which block ids are in use. */
+    if (survey->stranded_count > 0 && state->next_block > 1)
+        report->last = MAX(report->last, survey->stranded[survey->stranded_count - 1].index);
+    return status;
+}
+
+static void make_snapshot(struct con_survey *survey, struct blk__state *state)
+{
+    struct base_buf snapshot = { 0 };
+    blk__state_save(state, &snapshot);
+    while (blk__state_save_more(state))
+        continue;
+    con_survey_replace(survey, base_buf_keep(&survey->arena, &snapshot));
 }
 
 static bool is_lost(const struct blk__block *block)
@@ -59,24 +78,38 @@ static bool is_lost(const struct blk__block *block)
     return block->replica_count == 0 && (!block->stripe || parts < block->stripe->data);
 }
 
-static BASE_MUST_CHECK struct base_status foresee(const struct con_survey *survey,
-                                                  const BLK_PB(BeginSalvage) * begin,
-                                                  struct blk__state *state,
-                                                  struct blk_recover_report *report)
+/* NULL: the file is deleted. */
+static const char *path_in_use(const struct blk__file *file)
 {
-    const struct blk__block *block;
-    int64_t last_us;
-    BASE_TRY(replay(survey, state, &last_us));
+    const struct blk__name *name;
+    TAILQ_FOREACH(name, &file->names, of_file)
+    if (!blk__path_is_kept(base_bytes(name->path, name->len)))
+        return name->path;
+    return NULL;
+}
+
+static void foresee(const BLK_PB(BeginSalvage) * begin, struct blk__state *state,
+                    struct base_arena *arena, struct blk_recover_report *report)
+{
+    const struct blk__file *file;
     size_t servers = HASH_COUNT(state->servers);
-    report->last = survey->last;
     report->files = state->files.count - state->unnamed_files;
     report->blocks = state->blocks.count;
-    report->safe_before_us = MAX(last_us - LAG_S * (CH_S / CH_US), 0);
     blk__state_begin_salvage(state, 0, begin);
     report->servers_lost = servers - HASH_COUNT(state->servers);
-    for (uint64_t id = 0; (block = blk__ids_from(&state->blocks, &id)); id++)
-        report->blocks_lost += block->file->name_count > 0 && is_lost(block);
-    return BASE_STATUS_OK;
+    for (uint64_t id = 0; (file = blk__ids_from(&state->files, &id)); id++) {
+        const char *path = path_in_use(file);
+        size_t lost = 0;
+        for (size_t i = 0; path && report->servers_lost && i < file->block_count; i++)
+            lost += is_lost(file->blocks[i]);
+        if (lost == 0)
+            continue;
+        report->blocks_lost += lost;
+        BASE_GROW(arena, report->incomplete, report->incomplete_count);
+        report->incomplete[report->incomplete_count++] =
+            (struct blk_incomplete_file){ base_arena_strdup(arena, path), file->created_us,
+                                          file->block_count, lost };
+    }
 }
 
 struct base_status blk_master_recover(struct ch_env *env, const struct blk_recover_options *options,
@@ -91,6 +124,7 @@ struct base_status blk_master_recover(struct ch_env *env, const struct blk_recov
     begin.survivors = BASE_NEW_ARRAY(arena, ProtobufCBinaryData, options->survivor_count);
     for (size_t i = 0; i < options->survivor_count; i++)
         begin.survivors[begin.n_survivors++] = ch_data_str(options->survivors[i]);
+    begin.keep_files = true;
     command->now_us = ch_wall_us(env);
     struct base_bytes bytes = ch_proto_bytes(arena, &command->base);
     struct con_recovery how = { .self = options->self, .commands = &bytes, .command_count = 1 };
@@ -98,7 +132,11 @@ struct base_status blk_master_recover(struct ch_env *env, const struct blk_recov
     struct base_status status = con_survey(env, dir, &survey);
     if (!base_failed(status)) {
         report->damage = survey.damage ? base_arena_strdup(arena, survey.damage) : NULL;
-        status = foresee(&survey, &begin, &state, report);
+        status = build_state(&survey, &state, report);
+    }
+    if (!base_failed(status)) {
+        make_snapshot(&survey, &state);
+        foresee(&begin, &state, arena, report);
     }
     blk__state_free(&state);
     if (!base_failed(status) && !options->dry_run)

@@ -10,7 +10,7 @@
 
 struct config {
     uint64_t block_bytes, coded_bytes_min;
-    ch_time dead_after, trash_keep, repair_every, cold_after;
+    ch_time dead_after, trash_keep, trash_keep_lagging, repair_every, cold_after;
     int64_t copies_max;
     uint64_t balance_bytes, snapshot_bytes;
     char *members;
@@ -29,6 +29,8 @@ static const struct ch_config_key keys[] = {
               "silence after which a blockserver counts as dead"),
     CH_CONFIG(config, trash_keep, "trash-keep", CH_CONFIG_DURATION, "60s",
               "how long the blocks of a deleted file are kept"),
+    CH_CONFIG(config, trash_keep_lagging, "trash-keep-lagging", CH_CONFIG_DURATION, "168h",
+              "how long they are kept at most while a machine lags, and the disks have room"),
     CH_CONFIG(config, repair_every, "repair-every", CH_CONFIG_DURATION, "1s",
               "interval between checks for dead and unbalanced servers"),
     { "copies-max", CH_CONFIG_INT, offsetof(struct config, copies_max), "2000",
@@ -76,6 +78,7 @@ static CH_WAITS BASE_MUST_CHECK struct base_status start(const struct ch_service
                                            .block_bytes = config->block_bytes,
                                            .dead_after = config->dead_after,
                                            .trash_keep = config->trash_keep,
+                                           .trash_keep_lagging = config->trash_keep_lagging,
                                            .repair_every = config->repair_every,
                                            .copies_max = (uint32_t)config->copies_max,
                                            .balance_bytes_per_s = config->balance_bytes,

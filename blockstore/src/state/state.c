@@ -74,6 +74,7 @@ static void file_free(void *value)
         free(file->blocks[i]);
     }
     free(file->blocks);
+    free(file->former_names);
     free(file);
 }
 
@@ -115,26 +116,36 @@ void blk__state_trash(struct blk__state *state, struct blk__file *file)
     state->unnamed_files++;
 }
 
-bool blk__state_trash_due(struct blk__state *state, size_t blocks, int64_t *before_us)
+void blk__state_untrash(struct blk__state *state, struct blk__file *file)
+{
+    RB_REMOVE(blk__trash, &state->trash, file);
+    state->unnamed_files--;
+}
+
+bool blk__state_trash_due(struct blk__state *state, size_t blocks, uint64_t from_file,
+                          int64_t *before_us)
 {
     size_t work = 0;
     for (struct blk__file *file = RB_MIN(blk__trash, &state->trash);
          file && file->deleted_us <= *before_us; file = RB_NEXT(blk__trash, 0, file)) {
-        work += 1 + file->block_count;
+        work += file->id >= from_file ? 1 + file->block_count : 0;
         if (work >= blocks)
             *before_us = file->deleted_us;
     }
     return work > 0;
 }
 
-uint32_t blk__state_purge(struct blk__state *state, int64_t before_us)
+uint32_t blk__state_purge(struct blk__state *state, uint64_t from_file, int64_t before_us)
 {
-    struct blk__file *file;
     uint32_t count = 0;
-    for (; (file = RB_MIN(blk__trash, &state->trash)) && file->deleted_us <= before_us; count++) {
+    for (struct blk__file *file = RB_MIN(blk__trash, &state->trash), *next;
+         file && file->deleted_us <= before_us; file = next) {
+        next = RB_NEXT(blk__trash, 0, file);
+        if (file->id < from_file)
+            continue;
+        count++;
         blk__state_touch(state, file);
-        RB_REMOVE(blk__trash, &state->trash, file);
-        state->unnamed_files--;
+        blk__state_untrash(state, file);
         while (file->block_count > 0)
             blk__state_free_block(state, file->blocks[--file->block_count]);
         file_free(blk__ids_take(&state->files, file->id));

@@ -70,6 +70,7 @@ struct blk__file {
     size_t block_count, block_cap, sealed_count;
     TAILQ_HEAD(, blk__name) names;
     size_t name_count;
+    char *former_names;           /* as in FileState; NULL: none */
     RB_ENTRY(blk__file) in_trash; /* while it has no name */
 };
 RB_HEAD(blk__names, blk__name);
@@ -88,7 +89,7 @@ struct blk__watcher {
 struct blk__salvage { /* what recoveries of the log have left (state_salvage.c) */
     bool running;
     struct blk__ids lost; /* the set of servers that are refused */
-    uint64_t *kept;       /* pairs: ranges of block ids whose replicas are never removed */
+    uint64_t *kept;       /* pairs: ranges of block ids whose replicas are not removed */
     size_t kept_count, kept_cap;
 };
 
@@ -117,6 +118,9 @@ void blk__state_init(struct blk__state *state);
 void blk__state_free(struct blk__state *state);
 /* Applies an encoded Command and appends an encoded Result. */
 void blk__state_apply(struct blk__state *state, struct base_bytes command, struct base_buf *reply);
+/* The same for a decoded one. A failure is part of the Result. */
+struct base_status blk__state_run(struct blk__state *state, const BLK_PB(Command) * c,
+                                  BLK_PB(Result) * result) BASE_MUST_CHECK;
 /* Begins a snapshot of the state as it is now. `out` is lent until blk__state_save_more returns
  * false. Commands may be applied meanwhile. */
 void blk__state_save(struct blk__state *state, struct base_buf *out);
@@ -159,9 +163,10 @@ static inline size_t blk__replicas_wanted(const struct blk__block *block)
                ? blk__parts_worth(block->stripe, block->stripe->count)
                : block->file->replicas;
 }
-/* Whether a file was deleted at *before_us or earlier. Lowers that time until such files have about
+/* Whether a file from the id `from_file` on was deleted at *before_us or earlier. Lowers that time until such files have about
  * `blocks` blocks, so that one purge does not hold the master up. */
-bool blk__state_trash_due(struct blk__state *state, size_t blocks, int64_t *before_us);
+bool blk__state_trash_due(struct blk__state *state, size_t blocks, uint64_t from_file,
+                          int64_t *before_us);
 
 /* INVALID_ARGUMENT names what is wrong with a path. */
 struct base_status blk__path_check(struct base_bytes path) BASE_MUST_CHECK;
@@ -178,7 +183,11 @@ void blk__state_unlist(struct blk__state *state, struct blk__block *block, size_
 void blk__state_seal(struct blk__state *state, struct blk__block *block, uint64_t length);
 /* For a file without a name, once its deleted_us is set. */
 void blk__state_trash(struct blk__state *state, struct blk__file *file);
-uint32_t blk__state_purge(struct blk__state *state, int64_t before_us); /* how many files went */
+void blk__state_untrash(struct blk__state *state, struct blk__file *file);
+/* Returns how many files went. */
+uint32_t blk__state_purge(struct blk__state *state, uint64_t from_file, int64_t before_us);
+/* With its last name, the file goes to the trash. */
+void blk__state_unname(struct blk__state *state, struct blk__name *name, int64_t now_us);
 void blk__state_drop_name(struct blk__state *state, struct blk__name *name);
 void blk__state_drop_block(struct blk__state *state,
                            struct blk__block *block); /* an unsealed one */
@@ -199,8 +208,19 @@ void blk__state_begin_salvage(struct blk__state *state, int64_t now_us,
                               const BLK_PB(BeginSalvage) * begin);
 struct base_status blk__state_salvage_file(struct blk__state *state, int64_t now_us,
                                            const BLK_PB(SalvageFile) * in) BASE_MUST_CHECK;
+struct base_status blk__state_adopt_block(struct blk__state *state, int64_t now_us,
+                                          const BLK_PB(SalvagedBlock) * in) BASE_MUST_CHECK;
+void blk__state_end_salvage(struct blk__state *state);
+void blk__state_keep_blocks(struct blk__state *state, uint64_t first, uint64_t end);
 /* Whether replicas of this id may be all that is left of data that no file has. */
 bool blk__state_keeps(const struct blk__state *state, uint64_t block);
+
+/* state_kept.c */
+bool blk__path_is_kept(struct base_bytes path);
+/* Notes a name that the file is about to lose. */
+void blk__state_remember(struct blk__state *state, struct blk__file *file, struct base_bytes path);
+void blk__state_keep_files(struct blk__state *state);
+void blk__state_release_kept(struct blk__state *state);
 
 /* state_stripe.c */
 struct base_status blk__state_set_parts(struct blk__state *state,

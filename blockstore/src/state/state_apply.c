@@ -11,7 +11,10 @@
  *    there is a block, the cell's number of replicas only grows: from 1 of 1 or 2 of 2 to at most 2
  *    of 3 (ADR 0008).
  * state_salvage.c has the exceptions. */
+#include <sys/param.h>
+
 #include "base/codec.h"
+#include "blockstore/blockstore.h"
 #include "state.h"
 
 typedef Strata__Blockstore__V1__Result result_t;
@@ -49,6 +52,7 @@ static BASE_MUST_CHECK struct base_status apply_take(struct blk__state *state, i
     struct blk__file *file = blk__state_path(state, path);
     BASE_TRY(take_check(file, take, path));
     if (!file) {
+        state->next_file = MAX(state->next_file, take->file);
         file = blk__state_add_file(state, state->next_file++);
         file->own_copies = take->replicas || take->quorum;
         file->replicas = take->replicas ? take->replicas : state->replicas;
@@ -181,6 +185,7 @@ static uint64_t new_block(struct blk__state *state, struct blk__file *file,
 {
     if (extend->allocated != file->allocated)
         return file->blocks[file->block_count - 1]->id;
+    state->next_block = MAX(state->next_block, extend->block);
     struct blk__block *block = blk__state_add_block(state, file, state->next_block++);
     block->epoch = file->epoch;
     for (size_t i = 0; i < extend->n_servers; i++)
@@ -260,7 +265,7 @@ static BASE_MUST_CHECK struct base_status apply_widen(struct blk__state *state,
 
 /* ---- names ---- */
 
-static void unname(struct blk__state *state, struct blk__name *name, int64_t now_us)
+void blk__state_unname(struct blk__state *state, struct blk__name *name, int64_t now_us)
 {
     struct blk__file *file = name->file;
     blk__state_drop_name(state, name);
@@ -283,7 +288,7 @@ static BASE_MUST_CHECK struct base_status apply_rename(struct blk__state *state,
     if (there && !rename->replace)
         return base_status_make(BASE_ALREADY_EXISTS, "file \"%.*s\" exists", BASE_FMT(to));
     if (there)
-        unname(state, there, now_us);
+        blk__state_unname(state, there, now_us);
     struct blk__file *file = old->file;
     blk__state_add_name(state, file, to);
     blk__state_drop_name(state, old);
@@ -312,7 +317,11 @@ static BASE_MUST_CHECK struct base_status apply_delete(struct blk__state *state,
     struct blk__name *name = blk__state_find_name(state, ch_bytes_of(del->path));
     if (!name)
         return not_found(ch_bytes_of(del->path));
-    unname(state, name, now_us);
+    if (del->remember)
+        blk__state_remember(state, name->file, ch_bytes_of(del->path));
+    blk__state_unname(state, name, now_us);
+    if (base_bytes_eq_str(ch_bytes_of(del->path), BLK_KEPT_PATH))
+        blk__state_release_kept(state);
     return BASE_STATUS_OK;
 }
 
@@ -372,8 +381,8 @@ static BASE_MUST_CHECK struct base_status apply_set_copies(struct blk__state *st
 
 /* ---- any command ---- */
 
-static BASE_MUST_CHECK struct base_status apply_command(struct blk__state *state,
-                                                        const BLK_PB(Command) * c, result_t *result)
+struct base_status blk__state_run(struct blk__state *state, const BLK_PB(Command) * c,
+                                  result_t *result)
 {
     switch (c->change_case) {
     case STRATA__BLOCKSTORE__V1__COMMAND__CHANGE_TAKE:
@@ -391,7 +400,7 @@ static BASE_MUST_CHECK struct base_status apply_command(struct blk__state *state
     case STRATA__BLOCKSTORE__V1__COMMAND__CHANGE_DELETE:
         return apply_delete(state, c->now_us, c->delete_);
     case STRATA__BLOCKSTORE__V1__COMMAND__CHANGE_PURGE:
-        result->count = blk__state_purge(state, c->purge->before_us);
+        result->count = blk__state_purge(state, c->purge->from_file, c->purge->before_us);
         return BASE_STATUS_OK;
     case STRATA__BLOCKSTORE__V1__COMMAND__CHANGE_CHANGE_REPLICAS:
         return apply_replicas(state, c->change_replicas);
@@ -410,8 +419,10 @@ static BASE_MUST_CHECK struct base_status apply_command(struct blk__state *state
     case STRATA__BLOCKSTORE__V1__COMMAND__CHANGE_SALVAGE_FILE:
         return blk__state_salvage_file(state, c->now_us, c->salvage_file);
     case STRATA__BLOCKSTORE__V1__COMMAND__CHANGE_END_SALVAGE:
-        state->salvage.running = false;
+        blk__state_end_salvage(state);
         return BASE_STATUS_OK;
+    case STRATA__BLOCKSTORE__V1__COMMAND__CHANGE_ADOPT_BLOCK:
+        return blk__state_adopt_block(state, c->now_us, c->adopt_block);
     default:
         return base_status_make(BASE_UNIMPLEMENTED, "a command of an unknown kind");
     }
@@ -426,7 +437,7 @@ void blk__state_apply(struct blk__state *state, struct base_bytes command, struc
     struct base_status status =
         ch_proto_decode(&strata__blockstore__v1__command__descriptor, command, &arena, &message);
     if (!base_failed(status))
-        status = apply_command(state, (const BLK_PB(Command) *)message, &result);
+        status = blk__state_run(state, (const BLK_PB(Command) *)message, &result);
     result.code = status.code;
     if (base_failed(status))
         result.text = ch_data_str(base_arena_strdup(&arena, base_status_text(&status)));

@@ -6,6 +6,7 @@
  * unsealed block ends. So the number of replicas may fall without changing the quorum of a block
  * that still grows. */
 #include <inttypes.h>
+#include <stdio.h>
 #include <stdlib.h>
 
 #include "base/codec.h"
@@ -15,7 +16,7 @@
 /* More than the lost members can have handed out. Block ids have room for 2^18 recoveries. */
 static const uint64_t JUMP = UINT64_C(1) << 36;
 
-static void keep(struct blk__state *state, uint64_t first, uint64_t end)
+void blk__state_keep_blocks(struct blk__state *state, uint64_t first, uint64_t end)
 {
     struct blk__salvage *s = &state->salvage;
     BASE_RESERVE(s->kept, s->kept_cap, s->kept_count + 2);
@@ -91,11 +92,22 @@ void blk__state_begin_salvage(struct blk__state *state, int64_t now_us,
         else
             give_up(state, server);
     }
-    keep(state, state->next_block, state->next_block + JUMP);
+    blk__state_keep_blocks(state, state->next_block, state->next_block + JUMP);
     state->next_block += JUMP;
     state->next_file += JUMP;
     state->salvage.running = true;
     add_empty(state, now_us, BLK_RECOVERED_PATH);
+    if (begin->keep_files) {
+        add_empty(state, now_us, BLK_KEPT_PATH);
+        blk__state_keep_files(state);
+    }
+}
+
+void blk__state_end_salvage(struct blk__state *state)
+{
+    if (state->salvage.running && blk__state_path(state, BASE_BYTES_LIT(BLK_KEPT_PATH)))
+        blk__state_keep_files(state); /* also those that follow a hole */
+    state->salvage.running = false;
 }
 
 /* ---- one file ---- */
@@ -185,14 +197,31 @@ struct base_status blk__state_salvage_file(struct blk__state *state, int64_t now
             continue;
         }
         if (file->name_count > 0 && block->replica_count > 0)
-            keep(state, block->id, block->id + 1);
+            blk__state_keep_blocks(state, block->id, block->id + 1);
         if (file->name_count > 0 && block->stripe)
-            keep(state, block->stripe->parts[0].id,
-                 block->stripe->parts[0].id + block->stripe->count);
+            blk__state_keep_blocks(state, block->stripe->parts[0].id,
+                                   block->stripe->parts[0].id + block->stripe->count);
         blk__state_free_block(state, block);
     }
     if (in->end_lost)
         add_rest(state, now_us, file, end + 1);
     free(blocks);
+    return BASE_STATUS_OK;
+}
+
+struct base_status blk__state_adopt_block(struct blk__state *state, int64_t now_us,
+                                          const BLK_PB(SalvagedBlock) * in)
+{
+    char path[BLK_PATH_MAX];
+    if (!state->salvage.running || !in->replica || blk__state_block(state, in->block))
+        return base_status_make(BASE_FAILED_PRECONDITION, "block %" PRIu64 " cannot be adopted",
+                                in->block);
+    snprintf(path, sizeof path, BLK_KEPT_PATH BLK_UNNAMED "block-%" PRIu64 "+%" PRIu64, in->block,
+             in->start);
+    struct blk__block *block =
+        blk__state_add_block(state, add_empty(state, now_us, path), in->block);
+    blk__state_list(state, block, in->replica->server, in->replica->generation);
+    blk__state_seal(state, block, in->length);
+    blk__state_changed(state, block);
     return BASE_STATUS_OK;
 }

@@ -47,6 +47,8 @@ static BLK_PB(FileState) * save_file(const struct blk__file *file, struct base_a
     out->allocated = file->allocated;
     out->created_us = file->created_us;
     out->deleted_us = file->deleted_us;
+    if (file->former_names)
+        out->former_names = ch_data_str(file->former_names);
     out->names = BASE_NEW_ARRAY(arena, ProtobufCBinaryData, file->name_count);
     const struct blk__name *name;
     TAILQ_FOREACH(name, &file->names, of_file)
@@ -118,7 +120,7 @@ void blk__state_save(struct blk__state *state, struct base_buf *buf)
     out->next_block = state->next_block;
     out->replicas = state->replicas;
     out->quorum = state->quorum;
-    if (state->salvage.kept_count > 0) /* the log was recovered */
+    if (state->salvage.kept_count + state->salvage.lost.count > 0) /* the log was recovered */
         out->salvage = save_salvage(&state->salvage, &arena);
     const struct blk__server *server;
     out->servers = BASE_NEW_ARRAY(&arena, BLK_PB(ServerState) *, HASH_COUNT(state->servers));
@@ -183,6 +185,8 @@ static bool load_file(struct blk__state *state, const BLK_PB(FileState) * in)
     file->allocated = in->allocated;
     file->created_us = in->created_us;
     file->deleted_us = in->deleted_us;
+    if (in->former_names.len)
+        file->former_names = base_bytes_strdup(ch_bytes_of(in->former_names));
     if (in->n_names == 0)
         blk__state_trash(state, file);
     for (size_t i = 0; i < in->n_names; i++) {

@@ -5,6 +5,7 @@
  * 2. A part's id is never used again, so all replicas under that id have the same bytes. */
 #include <inttypes.h>
 #include <stdlib.h>
+#include <sys/param.h>
 
 #include "state.h"
 
@@ -68,6 +69,7 @@ struct base_status blk__state_set_parts(struct blk__state *state, const BLK_PB(S
     if (!block)
         return base_status_make(BASE_NOT_FOUND, "no block %" PRIu64, set->block);
     blk__state_touch(state, block->file);
+    state->next_block = MAX(state->next_block, set->first_part);
     if (set->parts == 0 && block->replica_count > 0)
         blk__state_drop_stripe(state, block);
     else if (!blk__state_add_stripe(state, block, set->data_parts, set->parts, state->next_block))

@@ -3,7 +3,7 @@
  *
  * Invariant: a server is told to remove a replica only when the state does not list the server for
  * the block, or lists a later generation, and no job is copying the block to this server. After a
- * recovery of the log, replicas that no file has any more are kept (state_salvage.c). */
+ * recovery of the log, replicas that no file has any more are kept for a time (state_kept.c). */
 #include "upkeep_int.h"
 
 enum { ORDERS_MAX = 1000 };
@@ -25,7 +25,7 @@ static enum order judge(const struct blk__upkeep *upkeep, const struct blk__site
     if (!report || id >= upkeep->state->next_block) /* such an id is of another history */
         return ORDER_NONE;
     if (!block && blk__state_keeps(upkeep->state, id))
-        return ORDER_NONE;
+        return ORDER_LATER;
     if (report->missing_at)
         return site->heard->beats < report->missing_at ? ORDER_LATER : ORDER_NONE;
     if (at < 0 || block->replicas[at].generation > report->generation) {

@@ -11,7 +11,7 @@ enum { BLOCK = 256 << 10 };
 
 const char *ch_stamp(void)
 {
-    return CH_STAMP_MARK "4 test";
+    return CH_STAMP_MARK "5 test";
 }
 
 static const char *survivors[BLK_CLUSTER_SERVERS_MAX];
@@ -34,7 +34,7 @@ static struct blk_cluster_node *server(size_t i)
 static void begin(size_t masters, size_t servers)
 {
     bed_begin(ch_sim_seed(1), masters, servers);
-    blk_cluster_level_set(&bed.cluster, "4");
+    blk_cluster_level_set(&bed.cluster, "5");
 }
 
 static int recover_main(struct ch_env *env, void *arg)
@@ -50,8 +50,13 @@ static void list_main(void *arg)
 {
     CH_FIBER_ENTRY();
     uint64_t length;
+    size_t count;
     OK(blk_seal(bed.client, BLK_RECOVERED_PATH, 0, soon(), &length));
-    OK(blk_list(bed.client, "/", "", 100, soon(), &bed.arena, &files, &file_count));
+    OK(blk_list(bed.client, "/", "", 100, soon(), &bed.arena, &files, &count));
+    file_count = 0;
+    for (size_t i = 0; i < count; i++)
+        if (!strstr(files[i].path, BLK_KEPT_PATH))
+            files[file_count++] = files[i];
 }
 
 /* The first master and the first `count` servers survive. */
@@ -82,6 +87,28 @@ static bool has_block(size_t i, uint64_t block)
     return has;
 }
 
+static void delete_main(void *path)
+{
+    CH_FIBER_ENTRY();
+    OK(blk_delete(bed.client, path, soon()));
+}
+
+static void stat_main(void *arg)
+{
+    CH_FIBER_ENTRY();
+    struct blk_stat *stat = arg;
+    OK(base_status_unless(blk_stat(bed.client, stat->path, soon(), &bed.arena, stat),
+                          BASE_NOT_FOUND));
+}
+
+/* 0: there is no such file. */
+static uint64_t length_of(const char *directory, const struct bed_file *file)
+{
+    struct blk_stat stat = { base_arena_printf(&bed.arena, "%s%s", directory, file->path) };
+    bed_do(stat_main, &stat);
+    return stat.length;
+}
+
 Test(recover, unknown_blocks_are_kept_and_lost_servers_are_refused)
 {
     begin(3, 3);
@@ -107,6 +134,9 @@ Test(recover, unknown_blocks_are_kept_and_lost_servers_are_refused)
     cr_assert_eq(bed_status()->n_servers, 2u);
     cr_assert_eq(bed_status()->failures_survived, 1u);
     cr_assert(has_block(0, unknown) && has_block(1, unknown));
+    bed_do(delete_main, BLK_KEPT_PATH);
+    bed_pass(10 * CH_S);
+    cr_assert(!has_block(0, unknown) && bed_status()->bytes == 4000);
     bed_end();
 }
 
@@ -178,11 +208,78 @@ Test(recover, a_coded_block_survives_with_enough_fragments)
         bed_pass(10 * CH_S);
         cr_assert_eq(bed_layout(file)->blocks[0]->n_replicas, 0u);
         recover(left);
+        bed_do(delete_main, BLK_KEPT_PATH); /* with the fragments that are too few */
         bed_pass(10 * CH_S);
         cr_assert_eq(report.blocks_lost, 3 - left);
         cr_assert_eq(files[0].length, left == 3 ? 1000u : 0u);
         cr_assert(left == 2 || bed_read(file, 0, 1000) != CH_NEVER);
         cr_assert_eq(bed_status()->bytes_at_risk, 0u);
+        bed_end();
+    }
+}
+
+Test(recover, files_from_before_a_lag_stay_until_it_ends_or_space_is_short)
+{
+    enum { RETURNS, DISK_FILLS, SURVIVES, ENDINGS };
+    for (int variant = 0; variant < 2 * ENDINGS; variant++) {
+        begin(3, 3);
+        bed_connect();
+        struct blk_cluster_node *lagging = variant % 2 ? server(0) : &bed.cluster.masters[0];
+        struct bed_file *old = bed_write(1000);
+        bed_pass(5 * CH_S);
+        ch_sim_crash(lagging->node);
+        bed_pass(3 * CH_S);
+        bed_write(2000);
+        bed_pass(3 * CH_S);
+        bed_do(delete_main, (char *)old->path);
+        bed_do(delete_main, (char *)bed_write(3000)->path);
+        bed_pass(20 * CH_S);
+        cr_assert_eq(bed_status()->trash_files, 1u, "variant %d", variant);
+        if (variant / 2 == RETURNS)
+            blk_cluster_node_start(lagging);
+        else if (variant / 2 == DISK_FILLS)
+            ch_sim_disk_limit(server(1)->node, ch_sim_disk_used(server(1)->node) + 1000);
+        else
+            recover(1);
+        bed_pass(20 * CH_S);
+        cr_assert_eq(bed_status()->trash_files, 0u, "variant %d", variant);
+        cr_assert_eq(length_of(BLK_KEPT_PATH, old), variant / 2 == SURVIVES ? 1000u : 0u);
+        bed_end();
+    }
+}
+
+/* Each entry of the second file is lost in turn. A log of level 4 names no ids, so the third file
+ * is left out, where it might otherwise get the blocks of the second. */
+Test(recover, entries_behind_a_gap_apply_only_with_their_own_meaning)
+{
+    static const char segment[] = "/data/log/segment-00000000000000000001";
+    for (size_t variant = 0, sectors = 1; variant / 2 < sectors; variant++) {
+        struct bed_file *written[3];
+        size_t ends[3];
+        bool has_ids = variant % 2;
+        bed_begin(ch_sim_seed(1), 1, 3);
+        blk_cluster_level_set(&bed.cluster, has_ids ? "5" : "4");
+        bed_connect();
+        for (size_t i = 0; i < 3; i++) {
+            struct base_buf log = { 0 };
+            written[i] = bed_write(BLOCK + 1000);
+            cr_assert(ch_sim_disk_peek(bed.cluster.masters[0].node, segment, &log));
+            for (ends[i] = log.len; log.data[ends[i] - 1] == 0; ends[i]--)
+                continue;
+            base_buf_free(&log);
+        }
+        sectors = (ends[1] - ends[0]) / 512;
+        cr_assert_geq(sectors, 3u);
+        for (size_t at = 20; at < 30; at++)
+            ch_sim_disk_flip(bed.cluster.masters[0].node, segment, ends[0] + variant / 2 * 512 + at,
+                             1);
+        blk_cluster_level_set(&bed.cluster, "5");
+        recover(3);
+        cr_assert(report.has_gap && (report.skipped == 0) == has_ids);
+        for (size_t i = 0; i < (has_ids ? 3 : 1); i++)
+            cr_assert_neq(bed_read(written[i], 0, BLOCK + 1000), CH_NEVER, "variant %zu", variant);
+        cr_assert(has_ids || length_of("", written[2]) == 0);
+        cr_assert_eq(bed_status()->bytes, UINT64_C(3) * (BLOCK + 1000), "every block is kept");
         bed_end();
     }
 }

@@ -418,7 +418,7 @@ Test(state, commands_go_on_between_the_steps_of_a_snapshot, .init = setup, .fini
     cr_assert(steps > 5);
     snapshot_must_show_its_beginning();
     int64_t until = steps;
-    cr_assert(blk__state_trash_due(&state, 1, &until) && until == steps - 3, "the oldest first");
+    cr_assert(blk__state_trash_due(&state, 1, 0, &until) && until == steps - 3, "the oldest first");
 }
 
 Test(state, paths, .init = setup, .fini = teardown)

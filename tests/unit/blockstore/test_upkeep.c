@@ -301,7 +301,7 @@ Test(upkeep, a_deleted_file_leaves_the_disks, .fini = end)
     begin(SERVERS, 1, 100);
     blk__state_drop_name(&w.state, blk__state_find_name(&w.state, base_bytes_str("/f")));
     blk__state_trash(&w.state, blk__state_file(&w.state, 1));
-    blk__state_purge(&w.state, 0);
+    blk__state_purge(&w.state, 0, 0);
     run(30);
     EACH_BLOCK(b)
     {
