@@ -15,7 +15,7 @@ strata_part(sstable PUBLIC_DEPS tablet_log proto_strata_tablet DEPS ${LEVELDB_LI
 strata_part(aggregate PUBLIC_DEPS tablet_metadata)
 strata_part(engine PUBLIC_DEPS tablet_sstable tablet_aggregate)
 strata_part(server PUBLIC_DEPS tablet_sql tablet_placing tablet_engine proto_longrunning)
-strata_part(master PUBLIC_DEPS tablet_placing tablet_log tablet_metadata proto_longrunning)
+strata_part(master PUBLIC_DEPS tablet_placing tablet_sstable tablet_metadata proto_longrunning)
 strata_part(compactor PUBLIC_DEPS tablet_engine)
 strata_whole(tablet_core tablet_compactor tablet_server tablet_master)
 

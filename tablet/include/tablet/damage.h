@@ -3,8 +3,7 @@
  * old, and deleted ones may be back. Link tablet_client.
  *
  * The tabletmaster writes each record to the name service, below /CELL/tablet/damage, before it
- * serves the range. A record stays until an administrator clears it. When none is left, the files
- * that were set aside in /tablet/lost are deleted. */
+ * serves the range. A record stays until an administrator clears it. The files of the recovery (BLK_KEPT_PATH) stay until none is left. If it found no damage, /CELL/tablet/kept keeps them. */
 #ifndef TABLET_DAMAGE_H
 #define TABLET_DAMAGE_H
 
@@ -12,6 +11,7 @@
 
 /* As a table's name: tables, or changes of their schemas, may be missing altogether. */
 #define TAB_DAMAGE_METADATA "METADATA"
+#define TAB_KEPT_NAME "/%s/tablet/kept" /* %s is the cell */
 
 struct tab_damage {
     const char *id;               /* 16 hexadecimal digits */
@@ -32,6 +32,10 @@ struct base_status tab_damage_list(struct ch_naming *naming, const char *cell, c
 /* NOT_FOUND: there is no such record. */
 struct base_status tab_damage_clear(struct ch_naming *naming, const char *cell, const char *id,
                                     ch_time deadline) CH_WAITS BASE_MUST_CHECK;
+/* Clears these records, and gives up the files of the recovery unless there are further ones. */
+struct base_status tab_damage_accept(struct ch_naming *naming, const char *cell,
+                                     const struct tab_damage *list, size_t count,
+                                     ch_time deadline) CH_WAITS BASE_MUST_CHECK;
 /* For the tabletmaster. The id follows from table and range, so a repeat replaces the record. */
 struct base_status tab_damage_record(struct ch_naming *naming, const char *cell,
                                      const struct tab_damage *damage,

@@ -98,6 +98,19 @@ struct base_status tab_damage_clear(struct ch_naming *naming, const char *cell, 
     return status;
 }
 
+struct base_status tab_damage_accept(struct ch_naming *naming, const char *cell,
+                                     const struct tab_damage *list, size_t count, ch_time deadline)
+{
+    struct base_arena arena = { 0 };
+    for (size_t i = 0; i < count; i++)
+        BASE_TRY(base_status_unless(tab_damage_clear(naming, cell, list[i].id, deadline),
+                                    BASE_NOT_FOUND));
+    struct base_status status = ch_name_delete(
+        naming, base_arena_printf(&arena, TAB_KEPT_NAME, cell), CH_NAME_ANY, deadline);
+    base_arena_free(&arena);
+    return base_status_unless(status, BASE_NOT_FOUND);
+}
+
 struct base_status tab_damage_record(struct ch_naming *naming, const char *cell,
                                      const struct tab_damage *damage, ch_time deadline)
 {

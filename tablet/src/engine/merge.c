@@ -2,7 +2,7 @@
  * search finds the least key. `best` is the source with the least key, `second` the one with the
  * least key of the others. While best's next key is below second's, a step costs one comparison.
  * Two sources never hold the same key with different values, because a key ends in its sequence
- * number. */
+ * number. After a recovery they may hold the same entry, which is shown once. */
 #include "sstable/iter.h"
 
 #include <stdlib.h>
@@ -11,6 +11,7 @@ struct tab_merge {
     size_t count;
     struct tab_iter *best, *second;
     bool failed;
+    bool twice; /* both have the same key */
     struct tab_iter *sources[];
 };
 
@@ -48,6 +49,7 @@ static void choose(struct tab_merge *merge)
             merge->second = source;
         }
     }
+    merge->twice = merge->second && base_bytes_eq(merge->best->key, merge->second->key);
 }
 
 void tab_merge_seek(struct tab_merge *merge, struct base_bytes key)
@@ -59,6 +61,10 @@ void tab_merge_seek(struct tab_merge *merge, struct base_bytes key)
 
 void tab_merge_next(struct tab_merge *merge)
 {
+    while (merge->twice) {
+        tab_iter_next(merge->second);
+        choose(merge);
+    }
     struct tab_iter *best = merge->best;
     BASE_ASSERT(best != NULL);
     tab_iter_next(best);

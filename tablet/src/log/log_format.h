@@ -11,6 +11,7 @@
  *   kind 2: a deleted range of rows: start, end (length-prefixed)
  *   kind 3: empty: the tablet's records up to this number are in its files. Recovery reads the
  *           newest segment first, and skips the records that such a note covers.
+ *   kind 4: the TabletMeta of the root tablet, alone in a file below TAB_ROOT_PREFIX
  *
  * A frame names its own offset. So after a torn append, which was repeated further on, a reader can
  * search for the next frame, and it never takes copies of log bytes inside a value for one. A
@@ -23,7 +24,8 @@
 #include "blockstore/blockstore.h"
 
 enum { TAB_FRAME_RECORDS = 1 };
-enum { TAB_RECORD_ENTRIES = 1, TAB_RECORD_RANGE = 2, TAB_RECORD_FLUSHED = 3 };
+enum { TAB_RECORD_ENTRIES = 1, TAB_RECORD_RANGE = 2, TAB_RECORD_FLUSHED = 3, TAB_RECORD_ROOT = 4 };
+#define TAB_ROOT_PREFIX "/tablet/root/"
 enum { TAB_FRAME_FIRST_BYTE = 'T' }; /* of the magic */
 enum { TAB_FRAME_HEADER = 37, TAB_FRAME_PAYLOAD_MAX = 4 << 20 };
 

@@ -61,6 +61,7 @@ struct tab_master {
     uint64_t attempts;     /* to sort a log; makes its directory unique */
     struct tab_dead *dead;
     struct tab_salvage *salvage; /* NULL, except after a recovery (salvage/salvage.h) */
+    bool released;               /* no file of a recovery is kept */
     struct tab_backup_worker *backup_worker;
     struct ch_name_watch *servers;
     struct ch_mutex schema; /* for one change of tables or instances at a time */

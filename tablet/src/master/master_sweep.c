@@ -185,8 +185,7 @@ static CH_WAITS struct base_status sweep_all(struct sweep *sweep)
              1);
     BASE_TRY(read_records(sweep));
     BASE_TRY(delete_unnamed(sweep, false));
-    BASE_TRY(delete_unnamed(sweep, true));
-    return tab_salvage_sweep(sweep->master);
+    return delete_unnamed(sweep, true);
 }
 
 static void sweep_free(struct sweep *sweep)
@@ -235,6 +234,7 @@ static CH_WAITS void remove_redo(struct tab_master *master, struct tab_live *liv
 
 void tab_master_sweep(struct tab_master *master, struct tab_live *live, size_t count)
 {
+    tab_salvage_release(master);
     if (master->has_redo && !master->dead)
         remove_redo(master, live, count);
     if (master->sweeping || ch_now(master->env) < master->next_sweep)

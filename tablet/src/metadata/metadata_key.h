@@ -30,6 +30,7 @@ enum {
     TAB_META_RANK_DAYS = 30, /* no write is on its way for so long */
     TAB_META_VERSION_BYTES = 16
 };
+enum { TAB_FILES_MAX = 192, TAB_RANGES_MAX = 256 }; /* in the record of one tablet */
 #define TAB_META_FAMILY "m"
 
 /* The key of the row of the tablet that ends at `end` (empty: the table's last tablet). */

@@ -4,6 +4,7 @@
 
 #include "bloom.h"
 #include "chassis/offload.h"
+#include "chassis/version.h"
 #include "key.h"
 #include "log/outbox.h"
 #include "sstable.h"
@@ -20,6 +21,7 @@ struct tab_sstable_writer {
     struct base_buf last_row; /* encoded */
     struct base_buf first_row_plain, scratch;
     uint64_t entries, deletions, seq_min, seq_max, length;
+    uint32_t checksum;
     int64_t first_us, last_us; /* of changes */
     struct base_buf families;  /* uint32_t ids */
 };
@@ -29,6 +31,7 @@ static void on_table_bytes(void *self, const void *data, size_t len)
     struct tab_sstable_writer *writer = self;
     base_buf_put(tab_outbox_piece(writer->out), data, len);
     writer->length += len;
+    writer->checksum = base_crc32c(writer->checksum, data, len);
 }
 
 struct base_status tab_sstable_create(struct ch_env *env, struct blk_client *blk, const char *path,
@@ -150,6 +153,7 @@ struct base_status tab_sstable_finish(struct tab_sstable_writer *writer, ch_time
     strata__tablet__v1__sstable_meta__init(meta);
     meta->path = ch_data_str(base_arena_strdup(arena, writer->path));
     meta->length = writer->length;
+    meta->checksum = ch_cell_level(writer->env) >= 5 ? writer->checksum : 0;
     meta->first_row = ch_data_of(base_bytes_dup(arena, base_buf_bytes(&writer->first_row_plain)));
     meta->last_row = ch_data_of(base_bytes_dup(
         arena, writer->entries

@@ -9,7 +9,8 @@
  *    so a new master begins again.
  * 2. A range is recorded as damaged (tablet/damage.h) before the evidence for that is changed.
  * 3. A write that is missing outside these ranges was in the unsealed end of a log, or followed a
- *    write to METADATA that was. */
+ *    write to METADATA that was.
+ * 4. Each file keeps its name below BLK_KEPT_PATH, unless a tablet has it as a whole SSTable. */
 #ifndef TAB_SALVAGE_H
 #define TAB_SALVAGE_H
 
@@ -26,7 +27,7 @@ struct base_status tab_salvage_root(struct tab_master *master) CH_WAITS BASE_MUS
 struct base_status tab_salvage_metadata(struct tab_master *master) CH_WAITS BASE_MUST_CHECK;
 struct base_status tab_salvage_tables(struct tab_master *master) CH_WAITS BASE_MUST_CHECK;
 
-/* Deletes the files that were set aside, if no range is recorded as damaged. */
-struct base_status tab_salvage_sweep(struct tab_master *master) CH_WAITS BASE_MUST_CHECK;
+/* Deletes the files that a recovery has kept, if its result is accepted. */
+void tab_salvage_release(struct tab_master *master) CH_WAITS;
 
 #endif

@@ -2,31 +2,27 @@
 #ifndef TAB_SALVAGE_INT_H
 #define TAB_SALVAGE_INT_H
 
+#include "log/log_format.h"
 #include "salvage.h"
 
-#define TAB_LOST_PREFIX "/tablet/lost"
+#define TAB_LOG_LOST "a part of its commit log is lost"
 typedef Strata__Tablet__V1__TabletMeta tablet_meta;
+typedef Strata__Tablet__V1__SstableMeta sstable_meta;
 
-struct tab_segment { /* of a dead server's log */
-    const char *path, *server;
-    bool first;      /* the log begins here, so none of it was deleted */
-    bool after_hole; /* bytes before it are lost */
+struct tab_segment { /* a file with records: of a dead server's log, or any that was kept */
+    const char *path;
+    const char *server; /* whose log it is part of; "": nobody's */
+    bool deleted;       /* so it is not replayed with that log */
+    bool after_hole;    /* bytes before it are lost */
 };
 struct tab_run { /* records of one tablet with consecutive numbers */
     uint64_t tablet, first, last;
-    size_t segment; /* SIZE_MAX: they are in a redo file */
+    size_t segment; /* SIZE_MAX: they are in the tablet's redo file */
     bool flushed;   /* it is only a note that the numbers up to `last` were flushed */
 };
 struct tab_runs {
     struct tab_run *all;
     size_t count, cap;
-};
-/* A tablet without evidence that its record is its newest. It may have flushed a file that the
- * record does not name, and its server may have deleted those writes from the log. */
-struct tab_unproven {
-    const char *table;
-    struct base_bytes start, end;
-    const char *server; /* that would have written the file; "": any */
 };
 
 enum tab_salvage_step {
@@ -38,15 +34,18 @@ enum tab_salvage_step {
 struct tab_salvage {
     struct tab_master *master;
     enum tab_salvage_step step;
+    const Strata__Tablet__V1__TableMeta *table; /* that is being salvaged; NULL: METADATA */
     struct base_arena arena;
     struct tab_live *live;
     size_t live_count;
     struct tab_segment *segments;
     size_t segment_count;
-    struct tab_runs runs; /* of all segments, by tablet */
-    struct tab_unproven *unproven;
-    size_t unproven_count;
-    struct base_buf named; /* an array of the hashes of all paths that records name */
+    struct tab_runs runs;  /* of all segments, by tablet */
+    struct blk_stat *kept; /* the files below BLK_KEPT_PATH */
+    size_t kept_count;
+    tablet_meta **history; /* versions of tablets' records, in no order */
+    size_t history_count;
+    enum tab_salvage_step history_step; /* it has those that this step needs */
 };
 
 static inline ch_time tab__salvage_deadline(const struct tab_salvage *s)
@@ -54,32 +53,64 @@ static inline ch_time tab__salvage_deadline(const struct tab_salvage *s)
     return ch_in(s->master->env, 60 * CH_S);
 }
 
-/* salvage.c */
-struct base_status tab__salvage_damage(struct tab_salvage *s, const char *table,
-                                       struct base_bytes start, struct base_bytes end,
+/* The name that a file of s->kept has, or had, outside BLK_KEPT_PATH. */
+static inline const char *tab__own_path(const struct blk_stat *kept)
+{
+    return kept->path + strlen(BLK_KEPT_PATH);
+}
+
+static inline bool tab__has_prefix(const char *path, const char *prefix)
+{
+    return strncmp(path, prefix, strlen(prefix)) == 0;
+}
+
+/* salvage.c: records damage of s->table. */
+struct base_status tab__salvage_damage(struct tab_salvage *s, struct base_bytes start,
+                                       struct base_bytes end,
                                        const char *cause) CH_WAITS BASE_MUST_CHECK;
-/* Moves a file below TAB_LOST_PREFIX, if it exists. */
-struct base_status tab__set_aside(struct tab_salvage *s, const char *path) CH_WAITS BASE_MUST_CHECK;
+
+/* salvage_files.c */
+/* Whether the SSTable is whole under its own name. */
+struct base_status tab__is_whole(struct tab_salvage *s, const sstable_meta *file,
+                                 bool *whole) CH_WAITS BASE_MUST_CHECK;
+/* Looks for it under any name. *found is a copy of `file` with that name, or NULL. */
+struct base_status tab__find_file(struct tab_salvage *s, const sstable_meta *file,
+                                  struct base_arena *arena,
+                                  sstable_meta **found) CH_WAITS BASE_MUST_CHECK;
+
+/* salvage_history.c */
+void tab__history_add(struct tab_salvage *s, struct base_bytes record);
+/* Completes s->history for the tablets of the present step. */
+struct base_status tab__history_read(struct tab_salvage *s) CH_WAITS BASE_MUST_CHECK;
 
 /* salvage_logs.c */
 /* Says whether an incarnation is dead, and makes its lock show that to every master. */
 struct base_status tab__settle_lock(struct tab_salvage *s, struct base_bytes server,
                                     bool *dead) CH_WAITS BASE_MUST_CHECK;
 struct base_status tab__read_logs(struct tab_salvage *s) CH_WAITS BASE_MUST_CHECK;
+void tab__runs_add(struct tab_runs *runs, struct tab_run run);
 /* Adds the tablet's runs in the logs. */
 void tab__runs_of(const struct tab_salvage *s, uint64_t tablet, struct tab_runs *runs);
 /* Adds the tablet's runs in a redo file, unless that fails. */
 struct base_status tab__read_redo(struct tab_salvage *s, struct base_bytes redo, uint64_t tablet,
                                   struct tab_runs *runs) CH_WAITS BASE_MUST_CHECK;
+/* Reads each segment that has one of these runs beyond `seq`. `record` gets other records too. */
+struct base_status tab__runs_read(struct tab_salvage *s, const struct tab_runs *runs, uint64_t seq,
+                                  tab_record_fn *record, void *self) CH_WAITS BASE_MUST_CHECK;
 /* The number up to which the runs follow `seq` without a gap. Sorts them. */
 uint64_t tab__runs_reach(struct tab_runs *runs, uint64_t seq);
 
 /* salvage_tablet.c */
-/* Changes the record of a dead server's tablet, in `arena`, so that it names all that is readable
- * and nothing else. The caller writes it. */
-struct base_status tab__salvage_tablet(struct tab_salvage *s, const char *table, tablet_meta *meta,
-                                       struct base_arena *arena) CH_WAITS BASE_MUST_CHECK;
-void tab__unproven(struct tab_salvage *s, const char *table, const tablet_meta *meta,
-                   struct base_bytes server);
+/* Records the damage of the logs of a dead server's tablet. *sound: the record names all that is
+ * readable and nothing else. */
+struct base_status tab__examine(struct tab_salvage *s, const tablet_meta *meta,
+                                bool *sound) CH_WAITS BASE_MUST_CHECK;
+
+/* salvage_rebuild.c */
+/* Makes a new record for the rows of `meta` from `start` on, and records what they lack. It may end
+ * before `meta` does. The caller writes it. */
+struct base_status tab__rebuild(struct tab_salvage *s, const tablet_meta *meta,
+                                struct base_bytes start, struct base_arena *arena,
+                                tablet_meta **rebuilt) CH_WAITS BASE_MUST_CHECK;
 
 #endif

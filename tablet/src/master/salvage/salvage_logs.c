@@ -1,4 +1,4 @@
-/* salvage_logs.c: finds which records of which tablets the dead servers' logs still have. */
+/* salvage_logs.c: finds which records of which tablets the dead servers' logs and the kept files still have. */
 #include <stdlib.h>
 #include <sys/param.h>
 
@@ -38,13 +38,14 @@ struct base_status tab__settle_lock(struct tab_salvage *s, struct base_bytes ser
 /* ---- runs ---- */
 
 struct scan {
+    struct tab_salvage *s;
     struct tab_runs *runs;
     size_t segment;
     uint64_t tablet;        /* 0: all */
     size_t open[OPEN_RUNS]; /* by a hash of the tablet: 1 + the index of a run that may grow */
 };
 
-static void add_run(struct tab_runs *runs, struct tab_run run)
+void tab__runs_add(struct tab_runs *runs, struct tab_run run)
 {
     BASE_RESERVE(runs->all, runs->cap, runs->count + 1);
     runs->all[runs->count++] = run;
@@ -67,13 +68,15 @@ static struct base_status on_record(void *self, const struct tab_record *record)
                            record->kind == TAB_RECORD_FLUSHED };
     size_t *open = &scan->open[(run.tablet >> 1) % OPEN_RUNS];
     struct tab_run *before = *open ? &scan->runs->all[*open - 1] : NULL;
+    if (record->kind == TAB_RECORD_ROOT)
+        tab__history_add(scan->s, record->body);
     if (scan->tablet && scan->tablet != run.tablet)
         return BASE_STATUS_OK;
     if (!run.flushed && before && before->tablet == run.tablet && before->last + 1 == run.first) {
         before->last = run.last;
         return BASE_STATUS_OK;
     }
-    add_run(scan->runs, run);
+    tab__runs_add(scan->runs, run);
     *open = run.flushed ? *open : scan->runs->count;
     return BASE_STATUS_OK;
 }
@@ -84,6 +87,7 @@ static CH_WAITS struct base_status read_runs(struct tab_salvage *s, struct base_
 {
     struct scan *scan = base_calloc(1, sizeof(*scan));
     size_t before = runs->count;
+    scan->s = s;
     scan->runs = runs;
     scan->segment = segment;
     scan->tablet = tablet;
@@ -119,7 +123,7 @@ void tab__runs_of(const struct tab_salvage *s, uint64_t tablet, struct tab_runs 
 {
     size_t at = BASE_SEARCH(i, s->runs.count, s->runs.all[i].tablet < tablet);
     for (; at < s->runs.count && s->runs.all[at].tablet == tablet; at++)
-        add_run(runs, s->runs.all[at]);
+        tab__runs_add(runs, s->runs.all[at]);
 }
 
 uint64_t tab__runs_reach(struct tab_runs *runs, uint64_t seq)
@@ -129,6 +133,23 @@ uint64_t tab__runs_reach(struct tab_runs *runs, uint64_t seq)
         if (!runs->all[i].flushed && runs->all[i].first <= seq + 1)
             seq = MAX(seq, runs->all[i].last);
     return seq;
+}
+
+struct base_status tab__runs_read(struct tab_salvage *s, const struct tab_runs *runs, uint64_t seq,
+                                  tab_record_fn *record, void *self)
+{
+    bool *done = base_calloc(s->segment_count + 1, sizeof(*done));
+    struct base_status status = BASE_STATUS_OK;
+    for (size_t i = 0; i < runs->count && !base_failed(status); i++) {
+        const struct tab_run *run = &runs->all[i];
+        if (run->flushed || run->last <= seq || done[run->segment])
+            continue;
+        done[run->segment] = true;
+        status = tab_log_read(s->master->env, s->master->blk, s->segments[run->segment].path,
+                              tab__salvage_deadline(s), record, self);
+    }
+    free(done);
+    return status;
 }
 
 /* ---- logs ---- */
@@ -144,24 +165,25 @@ static CH_WAITS struct base_status make_hole(struct tab_salvage *s, struct tab_s
                              &length));
     blk_writer_close(writer);
     segment->after_hole = true;
-    return tab__set_aside(s, segment->path);
+    return blk_delete(s->master->blk, segment->path, tab__salvage_deadline(s)); /* it is kept */
 }
 
-static CH_WAITS struct base_status read_segment(struct tab_salvage *s, const struct blk_stat *file)
+/* `own_path` is the file's name outside BLK_KEPT_PATH. */
+static CH_WAITS struct base_status read_segment(struct tab_salvage *s, const struct blk_stat *file,
+                                                const char *own_path)
 {
-    const char *name = file->path + strlen(LOG_PREFIX), *number = strchr(name, '/');
-    bool dead = false;
+    const char *name = tab__has_prefix(own_path, LOG_PREFIX) ? own_path + strlen(LOG_PREFIX) : "";
+    struct base_bytes server = base_bytes(name, strcspn(name, "/"));
+    bool dead;
     uint64_t length;
-    if (number)
-        BASE_TRY(tab__settle_lock(s, base_bytes(name, (size_t)(number - name)), &dead));
+    BASE_TRY(tab__settle_lock(s, server, &dead));
     if (!dead)
         return BASE_STATUS_OK;
     struct tab_segment *segment = &s->segments[s->segment_count++];
     *segment = (struct tab_segment){ .path = file->path,
-                                     .server = base_bytes_cstr(
-                                         &s->arena, base_bytes(name, (size_t)(number - name))),
-                                     .first = strtoull(number + 1, NULL, 10) == 1,
-                                     .after_hole = strchr(number, '+') != NULL };
+                                     .server = base_bytes_cstr(&s->arena, server),
+                                     .deleted = own_path != file->path,
+                                     .after_hole = strchr(name + server.len, '+') != NULL };
     if (!file->sealed)
         BASE_TRY(blk_seal(s->master->blk, file->path, 0, tab__salvage_deadline(s), &length));
     struct base_status status =
@@ -169,19 +191,31 @@ static CH_WAITS struct base_status read_segment(struct tab_salvage *s, const str
     if (status.code != BASE_DATA_LOSS)
         return status;
     base_status_free(&status);
-    return make_hole(s, segment);
+    return segment->deleted ? BASE_STATUS_OK : make_hole(s, segment);
+}
+
+static bool may_have_records(const char *path)
+{
+    return tab__has_prefix(path, LOG_PREFIX) || tab__has_prefix(path, TAB_REDO_PREFIX) ||
+           tab__has_prefix(path, TAB_ROOT_PREFIX) || tab__has_prefix(path, BLK_UNNAMED);
 }
 
 struct base_status tab__read_logs(struct tab_salvage *s)
 {
-    struct blk_stat *files;
+    struct blk_stat *logs;
     size_t count;
     BASE_TRY(blk_list(s->master->blk, LOG_PREFIX, "", SIZE_MAX, tab__salvage_deadline(s), &s->arena,
-                      &files, &count));
-    s->segments = BASE_NEW_ARRAY(&s->arena, struct tab_segment, count);
+                      &logs, &count));
+    s->segments = BASE_NEW_ARRAY(&s->arena, struct tab_segment, count + s->kept_count);
     s->segment_count = s->runs.count = 0;
     for (size_t i = 0; i < count; i++)
-        BASE_TRY(read_segment(s, &files[i]));
+        BASE_TRY(read_segment(s, &logs[i], logs[i].path));
+    for (size_t k = 0; k < s->kept_count; k++) {
+        const char *path = tab__own_path(&s->kept[k]);
+        size_t at = BASE_SEARCH(i, count, strcmp(logs[i].path, path) < 0);
+        if (may_have_records(path) && (at == count || strcmp(logs[at].path, path) != 0))
+            BASE_TRY(read_segment(s, &s->kept[k], path));
+    }
     sort_runs(&s->runs);
     return BASE_STATUS_OK;
 }

@@ -36,7 +36,7 @@
 #include "sstable/sstable.h"
 
 /* TAB_DEPTH_MAX files of one locality group; TAB_FILES_MAX of all. */
-enum { TAB_DEPTH_MAX = 64, TAB_FILES_MAX = 192, TAB_MEMTABLES_MAX = 8, TAB_RANGES_MAX = 256 };
+enum { TAB_DEPTH_MAX = 64, TAB_MEMTABLES_MAX = 8 };
 
 /* The record of a tablet lies in a tablet one level up, the root tablet's in naming. A flush ends
  * with a write to that record. So levels share neither memory nor flushers: else a full level could

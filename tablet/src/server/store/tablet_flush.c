@@ -11,7 +11,8 @@
 
 #include "chassis/clock.h"
 #include "chassis/fault.h"
-#include "log/log_format.h"
+#include "chassis/version.h"
+#include "log/record_file.h"
 
 enum {
     WRITE_TIMEOUT_S = 60,
@@ -86,6 +87,28 @@ static struct tab_view *changed_view(const struct tab_tablet *tablet,
     return view;
 }
 
+/* The name service has only one version of the root's record, and in a recovery it may be older or
+ * newer than the blocks that survive. So the blockstore gets a copy of each. */
+static CH_WAITS struct base_status save_root(struct tab_tablet *tablet,
+                                             const Strata__Tablet__V1__TabletMeta *meta,
+                                             ch_time deadline, struct base_arena *arena)
+{
+    struct tab_store *store = tablet->store;
+    const char *path = base_arena_printf(arena, TAB_ROOT_PREFIX "%016llx",
+                                         (unsigned long long)ch_random(store->env));
+    struct tab_record copy = { meta->id, .kind = TAB_RECORD_ROOT,
+                               .body = ch_proto_bytes(arena, &meta->base) };
+    struct tab_record_file file = { store->env, store->blk, path, deadline };
+    struct blk_stat *old;
+    size_t count;
+    BASE_TRY(blk_list(store->blk, TAB_ROOT_PREFIX, "", SIZE_MAX, deadline, arena, &old, &count));
+    BASE_TRY(tab_record_file_end(&file, tab_record_file_add(&file, &copy)));
+    BASE_TRY(tab__save(tablet, meta, deadline));
+    for (size_t i = 0; i < count; i++) /* the next call deletes what this one cannot */
+        base_status_drop(blk_delete(store->blk, old[i].path, deadline));
+    return BASE_STATUS_OK;
+}
+
 static CH_WAITS struct base_status commit(struct tab_tablet *tablet,
                                           const struct tab_file_change *change, ch_time deadline)
 {
@@ -98,7 +121,9 @@ static CH_WAITS struct base_status commit(struct tab_tablet *tablet,
         meta.n_redo = 0;
     struct base_status status = ch_fault(tablet->store->env, "tablet_commit_files");
     if (!base_failed(status))
-        status = tab__save(tablet, &meta, deadline);
+        status = tablet->is_root && ch_cell_level(tablet->store->env) >= 5
+                     ? save_root(tablet, &meta, deadline, &arena)
+                     : tab__save(tablet, &meta, deadline);
     if (!base_failed(status)) {
         /* Memtables may have been frozen and ranges deleted meanwhile. So the change is made again,
          * to the current view. */

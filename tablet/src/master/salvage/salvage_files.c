@@ -1,0 +1,70 @@
+/* salvage_files.c: finds an SSTable by its name, by a name that it had, or by its checksum. */
+#include <stdlib.h>
+
+#include "salvage_int.h"
+
+enum { READ_BYTES = 1 << 20 };
+
+static CH_WAITS struct base_status has_length(struct tab_salvage *s, const char *path,
+                                              uint64_t length, struct base_arena *arena, bool *has)
+{
+    struct blk_stat stat = { 0 };
+    BASE_TRY(base_status_unless(
+        blk_stat(s->master->blk, path, tab__salvage_deadline(s), arena, &stat), BASE_NOT_FOUND));
+    *has = stat.length == length;
+    return *has && !stat.sealed
+               ? blk_seal(s->master->blk, path, 0, tab__salvage_deadline(s), &length)
+               : BASE_STATUS_OK;
+}
+
+struct base_status tab__is_whole(struct tab_salvage *s, const sstable_meta *file, bool *whole)
+{
+    struct base_arena arena = { 0 };
+    struct base_status status = has_length(s, base_bytes_cstr(&arena, ch_bytes_of(file->path)),
+                                           file->length, &arena, whole);
+    base_arena_free(&arena);
+    return status;
+}
+
+static CH_WAITS struct base_status has_checksum(struct tab_salvage *s, const char *path,
+                                                const sstable_meta *file, bool *has)
+{
+    struct blk_reader *reader;
+    struct base_status status = BASE_STATUS_OK;
+    uint32_t checksum = 0;
+    BASE_TRY(blk_open_read(s->master->blk, path, tab__salvage_deadline(s), &reader));
+    uint8_t *bytes = base_malloc(READ_BYTES);
+    for (uint64_t at = 0; at < file->length && !base_failed(status); at += READ_BYTES) {
+        size_t got = 0;
+        status = blk_read(reader, at, bytes, READ_BYTES, tab__salvage_deadline(s), &got);
+        checksum = base_crc32c(checksum, bytes, got);
+    }
+    free(bytes);
+    blk_reader_close(reader);
+    *has = !base_failed(status) && checksum == file->checksum;
+    return base_status_unless(status, BASE_DATA_LOSS);
+}
+
+struct base_status tab__find_file(struct tab_salvage *s, const sstable_meta *file,
+                                  struct base_arena *arena, sstable_meta **found)
+{
+    const char *own = base_bytes_cstr(arena, ch_bytes_of(file->path));
+    const char *path = base_arena_printf(arena, BLK_KEPT_PATH "%s", own);
+    bool whole;
+    BASE_TRY(has_length(s, path, file->length, arena, &whole));
+    if (!whole) {
+        path = own;
+        BASE_TRY(has_length(s, path, file->length, arena, &whole));
+    }
+    for (size_t i = 0; i < s->kept_count && !whole && file->checksum; i++) {
+        path = s->kept[i].path;
+        if (s->kept[i].length == file->length)
+            BASE_TRY(has_length(s, path, file->length, arena, &whole));
+        if (whole)
+            BASE_TRY(has_checksum(s, path, file, &whole));
+    }
+    *found = whole ? base_arena_memdup(arena, file, sizeof(*file)) : NULL;
+    if (whole)
+        (*found)->path = ch_data_str(path);
+    return BASE_STATUS_OK;
+}
