@@ -325,16 +325,15 @@ static CH_WAITS int accept_run(struct cli *cli, const struct cli_args *args)
 
         cli_found_range(&findings, &range, NULL, 0);
     }
-    if (count && !cli_agreed(cli_has(args, "--yes"),
-                             "these ranges will be forgotten, and the damaged files that the "
-                             "recovery set aside will be deleted"))
+    if (count &&
+        !cli_agreed(cli_has(args, "--yes"), "these ranges will be forgotten, and the files that "
+                                            "the recovery has kept will be deleted"))
         return CLI_FAILED;
-    for (size_t i = 0; i < count && !base_failed(status); i++)
-        status = base_status_unless(tab_damage_clear(cli_observed(cli)->naming, cli->cell.cell,
-                                                     list[i].id, ch_in(cli->env, CALL_S * CH_S)),
-                                    BASE_NOT_FOUND);
+    status = tab_damage_accept(cli_observed(cli)->naming, cli->cell.cell, list, count,
+                               ch_in(cli->env, CALL_S * CH_S));
     if (!base_failed(status))
-        puts("no range is recorded as damaged now");
+        puts("no range is recorded as damaged now, and any files that a recovery has kept are "
+             "being deleted");
     return cli_exit(cli, status);
 }
 
@@ -346,7 +345,7 @@ const struct cli_command cli_check_commands[] = {
                 { "--database", CLI_TEXT, "ID", "Only this database, such as (default)." },
                 CLI_FLAG_JSON),
       .details = "It is safe while clients write. The exit code is 1 if a problem remains." },
-    { "check accept", NULL, "Forget the ranges that a recovery recorded as damaged", "check accept",
-      accept_run, CLI_CLUSTER | CLI_RUNNING, CLI_FLAGS(CLI_FLAG_YES) },
+    { "check accept", NULL, "Forget a recovery's damaged ranges, and delete the files that it kept",
+      "check accept", accept_run, CLI_CLUSTER | CLI_RUNNING, CLI_FLAGS(CLI_FLAG_YES) },
     { 0 },
 };

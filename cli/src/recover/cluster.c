@@ -234,8 +234,11 @@ static CH_WAITS int recover(struct cli *cli, const struct cli_args *args)
     exit_code = cli_check(cli, &(struct cli_check_options){ .repair = true });
     base_status_drop(ch_file_remove(cli->env, cli_path(cli, CLI_RECOVERY_STARTED)));
     printf("The cluster is recovered.\n");
-    if (replaces || begun)
+    if (replaces || begun) {
         cli_recovery_bound_print(cli, &plan);
+        printf("All files and blocks that survived are kept. When you trust the result, free the "
+               "unused ones: strata check accept\n");
+    }
     if (*plan.lost)
         printf("Make a backup now. Then add machines: strata %s\n",
                cli_is_fleet(cli) ? "machine token" : "up --machines 3");

@@ -17,7 +17,7 @@
 #define REFUSE(...) base_status_make(BASE_FAILED_PRECONDITION, __VA_ARGS__)
 #define RESTORE "restore a backup into a new cluster"
 
-enum { ASK_MS = 2000, NOTE_MAX = 1 << 20 };
+enum { ASK_MS = 2000, NOTE_MAX = 1 << 20, FILES_SHOWN = 10 };
 
 /* ---- the note ---- */
 
@@ -198,8 +198,9 @@ static struct base_status remains_judge(struct cli *cli, const struct clu_remain
     plan->master_damage = remains->damage ? base_arena_strdup(arena, remains->damage) : NULL;
     plan->master_last_us = remains->last_change_us;
     plan->level = remains->level;
-    /* Without this name the tabletmaster would begin anew, and delete all files of tables. */
-    if (name_of(cli, remains, base_arena_printf(arena, "/%s/tablet/root", cell)).len == 0)
+    plan->lacks_root =
+        name_of(cli, remains, base_arena_printf(arena, "/%s/tablet/root", cell)).len == 0;
+    if (plan->lacks_root && !remains->has_gap && plan->stage == CLI_RECOVERY_NEW)
         return REFUSE("what is left in %s does not say where the tables are; " RESTORE,
                       plan->master.dir);
     if (cli_is_fleet(cli) && plan->master.survivor_count > 1 && plan->level < ch_program_level())
@@ -242,6 +243,8 @@ struct base_status cli_recovery_plan(struct cli *cli, struct cli_recovery *plan)
 
     if (!base_failed(status))
         status = remains_judge(cli, &remains, plan);
+    bool has_gap = remains.has_gap;
+
     clu_remains_free(&remains);
     BASE_TRY(status);
     plan->blocks.dry_run = true;
@@ -250,7 +253,7 @@ struct base_status cli_recovery_plan(struct cli *cli, struct cli_recovery *plan)
     if (plan->report.last == 0)
         return REFUSE("nothing is left of the blockmaster's log in %s; " RESTORE, plan->blocks.dir);
     if (plan->stage == CLI_RECOVERY_NEW) /* later the logs no longer show it */
-        plan->safe_before_us = plan->master_damage ? 0 : plan->report.safe_before_us;
+        plan->safe_before_us = has_gap ? 0 : plan->report.safe_before_us;
     return BASE_STATUS_OK;
 }
 
@@ -275,6 +278,24 @@ void cli_recovery_bound_print(struct cli *cli, const struct cli_recovery *plan)
                "lack. The check at the end names the key ranges that it finds damaged.\n");
 }
 
+/* Only a running cluster can read METADATA, which says whose files these are. */
+static void incomplete_print(struct cli *cli, const struct blk_recover_report *report)
+{
+    if (report->incomplete_count == 0)
+        return;
+    printf("Expect damaged key ranges, because these files are incomplete:\n");
+    for (size_t i = 0; i < report->incomplete_count && i < FILES_SHOWN; i++) {
+        const struct blk_incomplete_file *file = &report->incomplete[i];
+
+        printf("  %s, created at %s, has lost %" PRIu64 " of %" PRIu64 " blocks\n", file->path,
+               cli_time_text(cli, (uint64_t)file->created_us), file->blocks_lost, file->blocks);
+    }
+    if (report->incomplete_count > FILES_SHOWN)
+        printf("  and %zu newer files\n", report->incomplete_count - FILES_SHOWN);
+    printf("  Writes in the lost blocks of a commit log (/tablet/log) are lost. An SSTable "
+           "(/tablet/sst) is replaced by the files that it was made from, if they survive.\n");
+}
+
 void cli_recovery_print(struct cli *cli, const struct cli_recovery *plan)
 {
     const struct blk_recover_report *blocks = &plan->report;
@@ -286,6 +307,9 @@ void cli_recovery_print(struct cli *cli, const struct cli_recovery *plan)
     if (plan->master_damage)
         printf("  It is damaged: %s\n  The entries before and behind the damage survive.\n",
                plan->master_damage);
+    if (plan->lacks_root)
+        printf("  It does not say where the tables are. All of them are lost unless the blockstore "
+               "has a copy of that record, as it mostly does from feature level 5 on.\n");
     if (plan->master_last_us)
         printf("  Its last change is of %s.\n", cli_time_text(cli, (uint64_t)plan->master_last_us));
     printf("  Changes of jobs, settings, administrators and credentials that it lacks are lost. "
@@ -293,9 +317,17 @@ void cli_recovery_print(struct cli *cli, const struct cli_recovery *plan)
     printf("The blockmaster's log is in %s.\n", plan->blocks.dir);
     if (blocks->damage)
         printf("  It is damaged: %s\n", blocks->damage);
+    if (blocks->has_gap)
+        printf("  Files that were written during the gap may be lost, so key ranges may be "
+               "damaged.\n");
+    if (blocks->skipped)
+        printf("  %" PRIu64 " later entries are not applied, because the gap may have changed "
+               "their meaning. Expect damaged key ranges, or missing tables.\n",
+               blocks->skipped);
     printf("  It knows %" PRIu64 " files with %" PRIu64 " blocks, of which %" PRIu64
            " are only on lost machines.\n",
            blocks->files, blocks->blocks, blocks->blocks_lost);
+    incomplete_print(cli, blocks);
     cli_recovery_bound_print(cli, plan);
     printf("A write that was never acknowledged may take effect.\n");
     if (plan->level < ch_program_level())

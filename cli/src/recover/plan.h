@@ -17,6 +17,7 @@ struct cli_recovery {
     struct clu_recover_options master;
     struct blk_recover_options blocks;
     const char *master_damage; /* NULL: the clustermaster's log is sound */
+    bool lacks_root;           /* the damage has cost the record of the root tablet */
     int64_t master_last_us;
     uint32_t level;
     struct blk_recover_report report;
