@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# `strata recover cluster` after a failure under load: it loses only the writes that it warns of, refuses old machines, and the cluster grows again.
+# `strata recover cluster` after a failure under load: it loses only writes from the fault on and warns of them, refuses old machines, and the cluster grows again.
 #   recover_cluster.sh STRATA local|two|damage|hosts
 set -uo pipefail
 here=$(dirname "$(readlink -f "$0")") strata=$(readlink -f "$1") dir=$(mktemp -d "${TMPDIR:-/tmp}/strata-recover-XXXXXX")
@@ -30,9 +30,13 @@ load_start() { touch "$dir/acked"; node "$here/recover_load.js" write "$dir/acke
 load_stop() { kill "$load"; wait "$load" 2>/dev/null; }
 verify() { must timeout 60 node "$here/recover_load.js" check "$dir/acked" "$@"; }
 up() { must "$strata" up --datastore-port 0 --bigtable-port 0 "$@" >/dev/null; eval "$("$strata" env)"; }
+# The writes in flight may be lost too. A replica may be silent for a second before its writer gives it up.
+fault=Infinity
+fault_begins() { writes_go_on 40; fault=$(($(date +%s%3N) - 1000)); }
 recovers() {
   must "$strata" recover cluster --yes "$@" | tee "$dir/said" || exit 1
-  verify "$dir/said"
+  verify "$dir/said" "$fault"
+  shows 'are being deleted' check accept --yes
   eventually "$strata" status
   shows 'nothing to recover' recover
 }
@@ -58,6 +62,7 @@ story_local() {
   writes_go_on 300 # so that some are older than the bound
   must "$strata" table split rows 8
   step "m3 lags, and then the others are lost"
+  fault_begins
   must "$strata" machine stop m3 --kill
   refuses 'strata machine replace' recover cluster --lost m3 --yes
   writes_go_on 20
@@ -97,6 +102,7 @@ story_two() {
   mkdir "$dir/backups"
   shows 'every' backup schedule "$dir/backups"
   soon 'last good [^n]' backup schedule
+  fault_begins
   must "$strata" down --kill
   load_stop
   refuses 'restore a backup' recover cluster --lost m1 --yes
@@ -120,6 +126,7 @@ story_damage() {
   up --machines 1
   for log in "master 3" master agent/tasks/blockmaster/0/log shard; do
     step "damage in $log"
+    [ "$log" != shard ] || fault=$(date +%s%3N)
     load_start
     [ "$log" != shard ] || log=agent/tasks/txserver/0/shard-$("$strata" groups --project shop | grep -oP -m1 'shard.\K\d+')
     must "$strata" down --kill
@@ -130,6 +137,14 @@ story_damage() {
     [ "$log" != master ] || refuses 'see strata recover' up --timeout 1s
     recovers
   done
+  step "damage in the snapshots of both masters"
+  fault=Infinity
+  must "$strata" down --kill
+  for file in "$STRATA_DIR"/machines/m1/{master,agent/tasks/blockmaster/0/log}/snapshot-*; do
+    printf 'damage' | must dd of="$file" bs=1 seek=$(($(stat -c %s "$file") / 2)) conv=notrunc status=none
+  done
+  shows 'a gap follows entry 0' recover cluster --dry-run
+  recovers
 }
 
 # The hosts are network namespaces. From the failure on, "$strata" runs on the survivor.
@@ -143,18 +158,26 @@ story_hosts() {
   chmod +x "$strata"
   must on 1 "$program" cluster init --advertise "$net.1" --no-limits
   for host in 2 3; do strata=$program must host_join $host "$(on 1 "$program" machine token)" --no-limits; done
+  eventually whole
+  step "the CA and all keys are replaced"
+  must on 1 "$program" ca rotate
+  must on 1 "$program" ca switch --yes
+  must on 1 "$program" ca finish
+  must on 1 "$program" machine rotate-key --all
   (cd "$dir" && on 1 "$program" credentials create --project shop --role admin web) || exit 1
   eventually whole
   export DATASTORE=$net.2:8081 BIGTABLE=$net.2:8086
   export GOOGLE_APPLICATION_CREDENTIALS=$dir/web.json GRPC_DEFAULT_SSL_ROOTS_FILE_PATH=$dir/h2/credentials/cell.pem
   load_start
   step "m1, which has the only administrator, and m3 are lost"
+  fault_begins
   host_kill 1
   refuses 'm3 still answers' recover cluster --lost m1,m3 --yes
   host_kill 3
   load_stop
   refuses 'recover cluster --lost m1,m3' recover
   recovers --lost m1,m3
+  shows admin:admin audit
   step "they return, and form their old majority"
   on 3 "$program" status >"$dir/old" 2>&1
   grep 'm3 is not on the roster' "$dir/old" || fail "m3 is not refused: $(cat "$dir/old")"

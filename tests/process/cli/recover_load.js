@@ -1,6 +1,7 @@
 // Google's clients for recover_cluster.sh. A secured cluster is named by DATASTORE and BIGTABLE, a local one by `strata env`.
 //   node recover_load.js write LOG          writes until it is killed; LOG gets "API KEY TIME" for each acknowledged write
-//   node recover_load.js check LOG [SAID]   each missing write is one that the output SAID warned of, and leaves LOG; queries and lookups agree
+//   node recover_load.js check LOG          no write is missing, and queries and lookups agree
+//   node recover_load.js check LOG SAID FAULT  the same, but a write from the time FAULT on may be missing if the output SAID warned of it; it leaves LOG
 const assert = require('assert');
 const crypto = require('crypto');
 const fs = require('fs');
@@ -8,7 +9,7 @@ const { setTimeout: pause } = require('timers/promises');
 const { Bigtable } = require('@google-cloud/bigtable');
 const { Datastore } = require('@google-cloud/datastore');
 
-const [verb, log, said] = process.argv.slice(2), { DATASTORE, BIGTABLE } = process.env;
+const [verb, log, said, fault = Infinity] = process.argv.slice(2), { DATASTORE, BIGTABLE } = process.env;
 const datastore = new Datastore({ projectId: 'shop', ...DATASTORE && { apiEndpoint: DATASTORE } });
 const table = new Bigtable({ projectId: 'shop', metricsEnabled: false, ...BIGTABLE && { apiEndpoint: BIGTABLE, sslCreds: undefined } }).instance('i').table('rows');
 const textOf = key => crypto.createHash('sha256').update(key).digest('hex');
@@ -46,9 +47,12 @@ async function check() {
   assert(!Number.isNaN(bound) && !Number.isNaN(shardBound), `${time} and ${shardTime} must be times`);
   const promised = ([api, , acked]) => acked < bound && (api === 'bigtable' || acked < shardBound);
   const missing = lines.filter(([api, key]) => !there[api].has(key));
+  const isOld = ([, , acked]) => acked < Number(fault);
+  assert.deepStrictEqual(missing.filter(isOld), [], 'these writes are older than the fault');
+  assert(lines.filter(isOld).length > lines.length / 10, 'nearly all writes are excused');
   assert.deepStrictEqual(missing.filter(promised), [], 'these writes are lost without a warning');
   fs.writeFileSync(log, lines.filter(line => !missing.includes(line)).map(line => `${line.join(' ')}\n`).join(''));
-  console.log(`${lines.length} acknowledged, ${lines.filter(promised).length} promised, ${missing.length} missing`);
+  console.log(`${lines.length} acknowledged, ${lines.filter(isOld).length} before the fault, ${missing.length} missing`);
 }
 
 async function main() {

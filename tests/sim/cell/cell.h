@@ -303,5 +303,7 @@ enum fault_kind {
 enum { FAULT_KINDS = 17, FAULTS_ALL = (1 << FAULT_KINDS) - 1 };
 /* In a fiber of the tester; comes back when the time is over and all is healed. */
 void cell_faults(unsigned kinds, ch_time length, ch_time pause_max) CH_WAITS;
+/* FAULT_MOVE alone. It heals nothing, and ends on time, maybe in the middle of a move. */
+void cell_tablets_move(ch_time until) CH_WAITS;
 
 #endif

@@ -338,3 +338,17 @@ void cell_faults(unsigned kinds, ch_time length, ch_time pause_max)
     ds_close(&faults.api);
     say("healed", "");
 }
+
+void cell_tablets_move(ch_time until)
+{
+    struct faults faults = { .kinds = FAULT_MOVE, .until = until, .running = 1 };
+    struct ch_gate gate;
+
+    ds_open(&faults.api, cell_env(), 0);
+    ch_gate_init(&gate, cell_env(), "moves");
+    MUST(base_status_drop(ch_gate_spawn(&gate, "moves", faults_fiber, &faults)) == BASE_OK,
+         "no moves");
+    (void)!ch_sleep_until(cell_env(), until);
+    ch_gate_stop(&gate);
+    ds_close(&faults.api);
+}

@@ -1,132 +1,38 @@
-/* test_recover_machines.c: a cell under load loses two of three machines, or one of two, or its
- * only machine has a damaged log. The survivor lags in a way that the seed chooses. After the
- * recovery the cell serves again, and every acknowledged write is there, unless it is newer than
- * the time that the recovery named, or lies in a range that is recorded as damaged. Then new
- * machines join a cell that had three, and blocks have three replicas again. */
+/* test_recover_machines.c: a cell with a past loses two of three machines, or one of two, or its
+ * only machine has a damaged log. The recovery keeps every write from before the fault began, warns
+ * of each later one that it loses, and reports no damage if the survivor did not lag. The data stays
+ * when the damage is accepted, and new machines restore the three replicas. */
 #include <sys/param.h>
 
+#include "blockstore/blockstore.h"
 #include "blockstore/recover.h"
-#include "cell.h"
 #include "chassis/leader.h"
 #include "clustermgr/recover.h"
+#include "excused.h"
+#include "recover_writes.h"
 #include "seeds.h"
 #include "strata/blockstore/v1/blockstore.strata.h"
+#include "strata/chassis/v1/audit.strata.h"
 #include "swarm.h"
-#include "tablet/damage.h"
-#include "tablet/tablet.h"
 #include "test.h"
 #include "txlayer/recovery.h"
 
-#define BT(name) Google__Bigtable__V2__##name
-#define BT_NEW(arena, Type, prefix) CH_MESSAGE(arena, BT(Type), google__bigtable__v2__##prefix)
-#define OK(call)                                                                  \
-    do {                                                                          \
-        struct base_status failure = (call);                                      \
-        MUST(!base_failed(failure), "%s: %s", #call, base_status_text(&failure)); \
-    } while (0)
+enum { RUN_S = 2000, IN_FLIGHT_US = 50000, SECTOR = 512, FILES_MAX = 4000 };
 
-enum { WRITES_MAX = 2000, WRITERS = 4, VALUE_BYTES = 600, PATIENCE_S = 120, RUN_S = 2000 };
-static const char *const TABLES[] = { "projects/p/instances/i/tables/a",
-                                      "projects/p/instances/i/tables/b" };
-static const char *const KEEPERS[] = { "blockmaster", "blockserver", "clustermaster" };
-enum { TABLE_COUNT = 2, DATASTORE = TABLE_COUNT };
+struct fault {
+    const char *name;
+    void (*inject)(struct cell_program *program) CH_WAITS_SLOT;
+    const char *program; /* of the survivor; NULL: the survivor has everything */
+    bool loses_nothing;  /* not even the writes in flight */
+};
 
 static struct world {
     size_t machines, survivor;
-    struct write {
-        char key[16];
-        size_t place;    /* a table, or DATASTORE */
-        int64_t done_us; /* 0: it was not acknowledged */
-    } writes[WRITES_MAX];
-    size_t count;
-    int64_t safe_before_us, shards_safe_until;
-    struct tab_damage *damages;
-    size_t damage_count;
+    const struct fault *faults;
+    size_t fault_count;
+    struct writes_loss loss;
+    size_t audit_records;
 } world;
-
-static ch_time patience(void)
-{
-    return ch_in(cell_env(), PATIENCE_S * CH_S);
-}
-
-/* ---- the load: each write has a key of its own ---- */
-
-static const char *value_of(struct base_arena *arena, const struct write *write)
-{
-    return cell_text(arena, (uint64_t)(write - world.writes), VALUE_BYTES);
-}
-
-static CH_WAITS bool put_row(struct ds_api *api, const struct write *write,
-                             struct base_arena *arena)
-{
-    BT(MutateRowRequest) *request = BT_NEW(arena, MutateRowRequest, mutate_row_request);
-    BT(Mutation) *mutation = BT_NEW(arena, Mutation, mutation);
-
-    mutation->mutation_case = GOOGLE__BIGTABLE__V2__MUTATION__MUTATION_SET_CELL;
-    mutation->set_cell = BT_NEW(arena, Mutation__SetCell, mutation__set_cell);
-    mutation->set_cell->family_name = ch_data_str("f");
-    mutation->set_cell->value = ch_data_str(value_of(arena, write));
-    request->table_name = ch_data_str(TABLES[write->place]);
-    request->row_key = ch_data_str(write->key);
-    request->mutations = &mutation;
-    request->n_mutations = 1;
-    return base_status_drop(tab_mutate_row(api->bigtable, request, ch_in(api->env, 3 * CH_S))) ==
-           BASE_OK;
-}
-
-static CH_WAITS bool put_entity(struct ds_api *api, const struct write *write,
-                                struct base_arena *arena)
-{
-    ds_entity *entity = ds_entity_new(arena, "Write", write->key);
-    ds_mutation *mutation = ds_upsert(arena, entity);
-
-    ds_set_text(arena, entity, "value", value_of(arena, write));
-    return ds_commit(api, arena, BASE_BYTES_EMPTY, &mutation, 1, NULL) == DS_DONE;
-}
-
-static CH_WAITS bool put(struct ds_api *api, size_t place)
-{
-    struct base_arena arena = { 0 };
-    struct write *write = &world.writes[world.count];
-
-    MUST(world.count++ < WRITES_MAX, "too many writes");
-    snprintf(write->key, sizeof(write->key), "%04x-%u", (unsigned)cell_below(1 << 16),
-             (unsigned)world.count);
-    write->place = place;
-    if (place == DATASTORE ? put_entity(api, write, &arena) : put_row(api, write, &arena))
-        write->done_us = ch_wall_us(cell_env());
-    base_arena_free(&arena);
-    return write->done_us > 0;
-}
-
-static void writer_fiber(void *arg)
-{
-    CH_FIBER_ENTRY();
-    struct ds_api api;
-
-    ds_open(&api, cell_env(), cell_below(CELL_QUERYSERVERS));
-    while (!cell.stop) {
-        put(&api, cell_below(DATASTORE + 1));
-        cell_rest(20 * CH_MS, 400 * CH_MS);
-    }
-    ds_close(&api);
-}
-
-static CH_WAITS void put_everywhere(struct ds_api *api)
-{
-    ch_time deadline = patience();
-
-    for (size_t i = 0; i < TABLE_COUNT; i++)
-        OK(tab_ensure_table(api->bigtable, "projects/p/instances/i", strrchr(TABLES[i], '/') + 1,
-                            &(struct tab_family_def){ "f" }, 1, deadline));
-    for (size_t place = 0; place <= DATASTORE; place++)
-        while (!put(api, place)) {
-            MUST(ch_now(cell_env()) < deadline, "place %zu takes no write: %s", place, api->said);
-            cell_rest(CH_S, CH_S);
-        }
-}
-
-/* ---- the failure ---- */
 
 /* The survivor's program whose name begins so. */
 static struct cell_program *program_of(const char *name)
@@ -154,90 +60,339 @@ static CH_WAITS void on_disk(struct cell_program *program, ch_main_fn *fn)
         cell_rest(10 * CH_MS, 10 * CH_MS);
 }
 
-static CH_WAITS void lag(void)
+static void power(bool on)
 {
-    const char *host = cell.machines[world.survivor].host;
-    uint64_t how = cell_below(8);
-
-    if (how < 3)
-        ch_sim_pause(program_of(KEEPERS[how])->node, true);
-    if (how == 3)
-        ch_sim_disk_delay(program_of("blockserver")->node, 100 * CH_MS, 2 * CH_S);
-    for (size_t i = 0; how == 4 && i < CELL_MACHINES; i++)
-        if (i != world.survivor) {
-            ch_sim_net_cut(cell.sim, host, cell.machines[i].host, true);
-            ch_sim_net_cut(cell.sim, cell.machines[i].host, host, true);
-        }
-    if (how == 5) { /* it misses some blocks, and has later ones */
-        ch_sim_pause(program_of("blockserver")->node, true);
-        cell_rest(CH_S, 3 * CH_S);
-        ch_sim_pause(program_of("blockserver")->node, false);
-    }
-    cell_rest(0, cell_below(2) ? CH_S : 15 * CH_S);
-    if (getenv("STRATA_VERBOSE"))
-        fprintf(stderr, "lag %" PRIu64 ", ", how);
+    for (size_t i = 0; i < world.machines; i++)
+        (on ? cell_machine_on : cell_machine_off)(i);
 }
 
-/* Flips a bit in the second half of what the last used segment of the program's log holds. */
-static int damage_main(struct ch_env *env, void *arg)
+/* As `strata down`: each layer stops before the one below. */
+static CH_WAITS void stop_in_order(struct cell_program *unused)
 {
-    CH_FIBER_ENTRY();
-    struct cell_program *program = arg;
-    bool journal = program == program_of("blockserver");
-    const char *below = journal ? "/journal" : program == program_of("blockmaster") ? "/log" : "";
+    static const char *const order[] = { "queryserver",  "txserver",    "tabletmaster",
+                                         "tabletserver", "blockserver", "blockmaster" };
+
+    for (size_t job = 0; job < sizeof(order) / sizeof(order[0]); job++)
+        for (bool runs = true; runs; cell_rest(10 * CH_MS, 10 * CH_MS)) {
+            runs = false;
+            for (size_t i = 0; i < cell.program_count; i++) {
+                struct cell_program *program = cell.programs[i];
+                struct cell_machine *machine = &cell.machines[program->machine];
+
+                machine->on = false;
+                if (program == machine->agent) /* it would start the tasks again */
+                    ch_sim_kill(program->node);
+                if (strstr(program->name, order[job]) && ch_sim_running(program->node)) {
+                    ch_sim_stop_begin(program->node);
+                    runs = true;
+                }
+            }
+        }
+    power(false);
+}
+
+/* ---- the past ---- */
+
+static CH_WAITS void *audit_call(size_t method, const void *request)
+{
+    struct ch_leader *leader = ch_leader_new(cell_env(), cell_masters(0), NULL);
+    struct ch_leader_options options = { .deadline = recover_deadline() };
+    void *reply;
+
+    OK(ch_leader_call(leader, &strata__chassis__v1__audit__service.methods[method], request,
+                      &options, &cell.arena, &reply));
+    ch_leader_free(leader);
+    return reply;
+}
+
+/* The cell has no client endpoint that would make one. */
+static CH_WAITS void audit_append(void)
+{
+    Strata__Chassis__V1__AppendAuditRequest request =
+        STRATA__CHASSIS__V1__APPEND_AUDIT_REQUEST__INIT;
+    Strata__Chassis__V1__AuditRecord record = STRATA__CHASSIS__V1__AUDIT_RECORD__INIT,
+                                     *all = &record;
+
+    record.id = ++world.audit_records;
+    record.kind = STRATA__CHASSIS__V1__AUDIT_RECORD__KIND__CLUSTER;
+    record.time = CH_MESSAGE(&cell.arena, Google__Protobuf__Timestamp, google__protobuf__timestamp);
+    record.time->seconds = ch_wall_us(cell_env()) / 1000000;
+    record.who = ch_data_str("admin:anna");
+    request.records = &all;
+    request.n_records = 1;
+    audit_call(STRATA__CHASSIS__V1__AUDIT__APPEND, &request);
+}
+
+static CH_WAITS void check_the_audit_log(void)
+{
+    Strata__Chassis__V1__ListAuditRequest request = STRATA__CHASSIS__V1__LIST_AUDIT_REQUEST__INIT;
+
+    request.who = ch_data_str("admin:anna");
+    const Strata__Chassis__V1__ListAuditReply *reply =
+        audit_call(STRATA__CHASSIS__V1__AUDIT__LIST, &request);
+
+    MUST(reply->n_records == world.audit_records, "%zu of %zu audit records are left",
+         reply->n_records, world.audit_records);
+}
+
+static CH_WAITS void delete_a_database(struct ds_api *api)
+{
+    ds_mutation *mutation = ds_upsert(&cell.arena, ds_entity_new(&cell.arena, "Write", "deleted"));
+
+    api->database = CELL_DELETED_DATABASE;
+    MUST(ds_commit(api, &cell.arena, BASE_BYTES_EMPTY, &mutation, 1, NULL) == DS_DONE &&
+             ds_delete_database(api, &cell.arena) == DS_DONE,
+         "%s", api->said);
+    api->database = "";
+}
+
+static CH_WAITS void check_the_deleted_database(struct ds_api *api)
+{
+    ds_key *key = ds_key_new(&cell.arena, "Write", "deleted");
+    ds_entity *found;
+
+    api->database = CELL_DELETED_DATABASE;
+    MUST(ds_lookup(api, &cell.arena, BASE_BYTES_EMPTY, &key, 1, &found), "%s", api->said);
+    MUST(!found, "the deleted database is back");
+    api->database = "";
+}
+
+/* Waits until each machine has a replica of each block. */
+static CH_WAITS void wait_replicated(struct ds_api *api)
+{
+    struct ch_leader *leader = ch_leader_new(cell_env(), "/local/blockmaster", api->naming[0]);
+    Strata__Blockstore__V1__GetStatusRequest request =
+        STRATA__BLOCKSTORE__V1__GET_STATUS_REQUEST__INIT;
+    Strata__Blockstore__V1__GetStatusReply *reply = NULL;
+    struct ch_leader_options options = { .deadline = recover_deadline() };
+
+    while (!reply || reply->blocks_growing_short > 0 ||
+           (reply->bytes > 0 && reply->failures_survived + 1 < world.machines)) {
+        cell_rest(CH_S, CH_S);
+        OK(ch_leader_call(leader,
+                          &strata__blockstore__v1__block_master__service
+                               .methods[STRATA__BLOCKSTORE__V1__BLOCK_MASTER__GET_STATUS],
+                          &request, &options, &cell.arena, (void **)&reply));
+    }
+    ch_leader_free(leader);
+}
+
+/* The seed's small limits add compactions, splits and snapshots of logs. */
+static CH_WAITS void live(struct ds_api *api)
+{
+    writes_everywhere(api);
+    delete_a_database(api);
+    audit_append();
+    writes_start();
+    cell_faults(FAULT_MOVE | (cell_below(2) ? FAULT_KILL | FAULT_STOP : 0), 10 * CH_S, 4 * CH_S);
+    for (uint64_t restarts = cell_below(3); restarts > 0; restarts--) {
+        if (cell_below(2))
+            stop_in_order(NULL);
+        power(false);
+        power(true);
+        cell_rest(4 * CH_S, 6 * CH_S);
+    }
+    cell_wait_healthy(60 * CH_S);
+    writes_everywhere(api);
+    audit_append();
+    writes_leave_one_table();
+    wait_replicated(api);
+    cell_rest(4 * CH_S, 8 * CH_S);
+}
+
+/* ---- lags ---- */
+
+/* Writes go on, and tablets are moved, split and merged. */
+static CH_WAITS void go_on(struct cell_program *unused)
+{
+    ch_time length = (ch_time)cell_below(cell_below(4) ? 20 * CH_S : CH_S);
+
+    cell_tablets_move(ch_in(cell_env(), length));
+}
+
+static CH_WAITS void hang(struct cell_program *program)
+{
+    ch_sim_pause(program->node, true);
+    go_on(NULL);
+}
+
+/* It misses some blocks, and has later ones. */
+static CH_WAITS void hang_and_return(struct cell_program *program)
+{
+    hang(program);
+    ch_sim_pause(program->node, false);
+    cell_rest(0, 2 * CH_S);
+}
+
+static CH_WAITS void slow_down(struct cell_program *program)
+{
+    ch_sim_disk_delay(program->node, 100 * CH_MS, 2 * CH_S);
+    go_on(NULL);
+}
+
+static CH_WAITS void cut_off(struct cell_program *program)
+{
+    const char *host = cell.machines[program->machine].host;
+
+    for (size_t i = 0; i < CELL_MACHINES; i++) {
+        ch_sim_net_cut(cell.sim, host, cell.machines[i].host, i != program->machine);
+        ch_sim_net_cut(cell.sim, cell.machines[i].host, host, i != program->machine);
+    }
+    go_on(NULL);
+}
+
+static const struct fault LAGS[] = {
+    { "no lag", go_on },
+    { "the blockserver hangs", hang, "blockserver" },
+    { "the blockmaster hangs", hang, "blockmaster" },
+    { "the clustermaster hangs", hang, "clustermaster" },
+    { "the blockserver hangs and returns", hang_and_return, "blockserver" },
+    { "a stop in order", stop_in_order, NULL, true },
+    { "the disk is slow", slow_down, "blockserver" },
+    { "the machine is cut off", cut_off, "clusteragent" },
+};
+
+/* ---- damage: it hits only what was written after the fault began ---- */
+
+/* The tablets are flushed, and their new server begins a new log. */
+static CH_WAITS void restart_the_tabletserver(void)
+{
+    ch_sim_stop_begin(program_of("tabletserver")->node);
+    cell_rest(5 * CH_S, 5 * CH_S);
+}
+
+struct used {
+    const char *path;
+    size_t bytes; /* before the zeros at its end */
+};
+
+/* Lists the files in a directory of a running program. */
+static CH_WAITS size_t list_used(struct cell_program *program, const char *below, struct used *used)
+{
     const char *dir =
         base_arena_printf(&cell.arena, "%s%s", flag_of(program, "--data-dir="), below);
-    const char *last = "";
-    size_t count, used = 0;
+    size_t count;
     char **names;
 
-    OK(ch_dir_list(env, dir, &cell.arena, &names, &count));
+    OK(ch_dir_list(program->env, dir, &cell.arena, &names, &count));
+    MUST(count <= FILES_MAX, "%s has too many files", dir);
     for (size_t i = 0; i < count; i++) {
-        const char *path = base_arena_printf(&cell.arena, "%s/%s", dir, names[i]);
         struct base_buf bytes = { 0 };
 
-        if ((journal || strstr(names[i], "segment-")) && strcmp(path, last) > 0)
-            ch_sim_disk_peek(program->node, path, &bytes);
+        used[i].path = base_arena_printf(&cell.arena, "%s/%s", dir, names[i]);
+        ch_sim_disk_peek(program->node, used[i].path, &bytes);
         while (bytes.len > 0 && bytes.data[bytes.len - 1] == 0)
             bytes.len--;
-        last = bytes.len ? path : last;
-        used = bytes.len ? bytes.len : used;
+        used[i].bytes = bytes.len;
         base_buf_free(&bytes);
     }
-    MUST(used > 0, "there is no segment in %s", dir);
-    ch_sim_disk_flip(program->node, last, used - 1 - cell_below(used / 2 + 1), 4);
-    return 0;
+    return count;
 }
 
-/* Flips a bit in the finished first blocks of commit logs and redo files, unnoticed so far. */
-static int rot_main(struct ch_env *env, void *arg)
+/* Lets the cell go on, and cuts the power. Then it changes `len` bytes at the beginning of a sector,
+ * in the newest file with `word` in its name that has grown meanwhile. */
+static CH_WAITS void damage(struct cell_program *program, const char *below, const char *word,
+                            size_t len)
 {
-    CH_FIBER_ENTRY();
-    struct cell_program *program = arg;
-    const char *dir = base_arena_printf(&cell.arena, "%s/blocks", flag_of(program, "--data-dir="));
+    struct used *before = BASE_NEW_ARRAY(&cell.arena, struct used, FILES_MAX);
+    struct used *after = BASE_NEW_ARRAY(&cell.arena, struct used, FILES_MAX);
+    size_t count = list_used(program, below, before);
+
+    for (;;) {
+        go_on(NULL);
+        for (size_t i = list_used(program, below, after); i-- > 0;) {
+            size_t from = 0, end = after[i].bytes / SECTOR;
+
+            for (size_t k = 0; k < count; k++)
+                if (strcmp(before[k].path, after[i].path) == 0)
+                    from = before[k].bytes / SECTOR + 1;
+            if (!strstr(after[i].path, word) || end <= from + 1 + len / SECTOR)
+                continue;
+            size_t at = (from + cell_below(end - from - 1 - len / SECTOR)) * SECTOR;
+
+            power(false);
+            for (size_t k = 0; k < len; k++)
+                ch_sim_disk_flip(program->node, after[i].path, at + 20 + k, 4);
+            return;
+        }
+        if (cell_below(2)) /* so the masters have something to log */
+            restart_the_tabletserver();
+    }
+}
+
+static const char *log_of(const struct cell_program *master)
+{
+    return master == program_of("blockmaster") ? "/log" : "";
+}
+
+static CH_WAITS void damage_a_byte(struct cell_program *master)
+{
+    damage(master, log_of(master), "segment-", 1);
+}
+
+static CH_WAITS void damage_sectors(struct cell_program *master)
+{
+    damage(master, log_of(master), "segment-", cell_below(2) ? 16 : 7 * SECTOR);
+}
+
+static CH_WAITS void damage_the_journal(struct cell_program *blockserver)
+{
+    damage(blockserver, "/journal", "journal", 1);
+}
+
+/* Flips a bit in the finished first blocks of new commit logs, unnoticed so far. */
+static CH_WAITS void damage_commit_logs(struct cell_program *blockserver)
+{
+    struct used *files = BASE_NEW_ARRAY(&cell.arena, struct used, FILES_MAX);
     struct base_buf bytes = { 0 };
-    char **names;
-    size_t count;
 
-    OK(ch_dir_list(env, dir, &cell.arena, &names, &count));
+    restart_the_tabletserver();
+    go_on(NULL);
+    size_t count = list_used(blockserver, "/blocks", files);
+
+    power(false);
     for (size_t i = 0; i < count; i++) {
-        const char *path = base_arena_printf(&cell.arena, "%s/%s", dir, names[i]);
-
         base_buf_clear(&bytes);
-        if (strstr(path, ".blk") && ch_sim_disk_peek(program->node, path, &bytes) &&
+        if (strstr(files[i].path, ".blk") &&
+            ch_sim_disk_peek(blockserver->node, files[i].path, &bytes) &&
             base_bytes_starts_with(base_buf_bytes(&bytes), BASE_BYTES_LIT("TLOG")))
-            ch_sim_disk_flip(program->node, path, 4, 4);
+            ch_sim_disk_flip(blockserver->node, files[i].path, 4, 4);
     }
     base_buf_free(&bytes);
-    return 0;
 }
 
-static CH_WAITS void fail(void)
+/* As when the clustermaster's snapshot is damaged. */
+static CH_WAITS void lose_the_root(struct cell_program *unused)
 {
-    if (world.machines > 1)
-        lag();
-    for (size_t i = 0; i < CELL_MACHINES; i++)
-        cell_machine_off(i);
+    struct ch_naming *naming = ch_naming_new(cell_env(), cell_masters(0));
+
+    restart_the_tabletserver();
+    go_on(NULL);
+    ch_sim_pause(program_of("tabletmaster")->node, true);
+    OK(ch_name_delete(naming, "/local/tablet/root", CH_NAME_ANY, recover_deadline()));
+    ch_naming_free(naming);
+}
+
+static const struct fault DAMAGES[] = {
+    { "a byte of the blockmaster's log", damage_a_byte, "blockmaster", true },
+    { "sectors of the blockmaster's log", damage_sectors, "blockmaster", true },
+    { "sectors of the clustermaster's log", damage_sectors, "clustermaster", true },
+    { "a byte of the blockserver's journal", damage_the_journal, "blockserver" },
+    { "a byte of each commit log", damage_commit_logs, "blockserver" },
+    { "the root tablet's record", lose_the_root, "clustermaster", true },
+};
+
+static CH_WAITS void fail(const struct fault *fault)
+{
+    int64_t began_us = ch_wall_us(cell_env());
+
+    fault->inject(fault->program ? program_of(fault->program) : NULL);
+    power(false);
+    if (!fault->program)
+        began_us = ch_wall_us(cell_env());
+    world.loss = (struct writes_loss){ fault->name,
+                                       fault->loses_nothing ? INT64_MAX : began_us - IN_FLIGHT_US,
+                                       INT64_MAX, INT64_MAX };
     ch_sim_net_heal(cell.sim);
     for (size_t i = 0; i < cell.program_count; i++) {
         ch_sim_pause(cell.programs[i]->node, false);
@@ -245,10 +400,6 @@ static CH_WAITS void fail(void)
         if (cell.programs[i]->machine != world.survivor)
             ch_sim_disk_lose(cell.programs[i]->node);
     }
-    if (world.machines == 1)
-        on_disk(program_of(KEEPERS[cell_below(3)]), damage_main);
-    if (world.machines == 1 && cell.seed % 3 == 0)
-        on_disk(program_of("blockserver"), rot_main);
 }
 
 /* ---- the recovery ---- */
@@ -275,7 +426,7 @@ static int blockmaster_main(struct ch_env *env, void *arg)
     struct blk_recover_report report;
 
     OK(blk_master_recover(env, &options, &cell.arena, &report));
-    world.safe_before_us = MIN(world.safe_before_us, report.safe_before_us);
+    world.loss.safe_before_us = MIN(world.loss.safe_before_us, report.safe_before_us);
     return 0;
 }
 
@@ -296,14 +447,15 @@ static CH_WAITS enum base_code recover_shard(struct ds_api *api, uint32_t shard)
     struct txn_recovery recovery = { cell_env(), &cell.arena, shard, &server, 1 };
     struct ch_name_entry name = { 0 };
 
-    base_status_drop(ch_name_get(api->naming[0], server.target, patience(), &cell.arena, &name));
+    base_status_drop(
+        ch_name_get(api->naming[0], server.target, recover_deadline(), &cell.arena, &name));
     server.address = base_bytes_cstr(&cell.arena, name.value);
     struct base_status status = txn_recovery_plan(&recovery);
 
     if (!base_failed(status) && recovery.survivor) {
         if (recovery.outlook->table->database_count || recovery.outlook->commits)
-            world.shards_safe_until =
-                MIN(world.shards_safe_until, (int64_t)recovery.outlook->safe_until);
+            world.loss.shards_safe_until =
+                MIN(world.loss.shards_safe_until, (int64_t)recovery.outlook->safe_until);
         status = txn_recovery_run(&recovery);
     }
     snprintf(api->said, sizeof(api->said), "%s", base_status_text(&status));
@@ -312,7 +464,7 @@ static CH_WAITS enum base_code recover_shard(struct ds_api *api, uint32_t shard)
 
 static CH_WAITS void recover_shards(struct ds_api *api)
 {
-    ch_time deadline = patience();
+    ch_time deadline = recover_deadline();
     enum base_code code;
 
     for (uint32_t shard = 0; (code = recover_shard(api, shard)) != BASE_NOT_FOUND;
@@ -334,165 +486,95 @@ static CH_WAITS void recover(struct ds_api *api)
             recover_masters();
         cell_machine_on(world.survivor);
     }
-    OK(tab_damage_wait(cell_env(), api->naming[0], cell_name(0), patience()));
-    OK(tab_damage_list(api->naming[0], cell_name(0), patience(), &cell.arena, &world.damages,
-                       &world.damage_count));
+    OK(tab_damage_wait(cell_env(), api->naming[0], cell_name(0), recover_deadline()));
+    OK(tab_damage_list(api->naming[0], cell_name(0), recover_deadline(), &cell.arena,
+                       &world.loss.damages, &world.loss.damage_count));
     recover_shards(api);
 }
 
-/* ---- the checks ---- */
-
-static bool is_in_damage(const struct write *write)
+/* Afterwards no file is kept, and the tablets need none that was. */
+static CH_WAITS void accept_the_damage(struct ds_api *api)
 {
-    struct base_bytes key = base_bytes_str(write->key);
-
-    for (const struct tab_damage *d = world.damages; d < world.damages + world.damage_count; d++) {
-        if (strcmp(d->table, TAB_DAMAGE_METADATA) == 0)
-            return true;
-        if (write->place == DATASTORE
-                ? strncmp(d->table, TAB_OWN_INSTANCE, strlen(TAB_OWN_INSTANCE)) == 0
-                : strcmp(d->table, TABLES[write->place]) == 0 &&
-                      base_bytes_cmp(key, d->start) >= 0 &&
-                      (d->end.len == 0 || base_bytes_cmp(key, d->end) < 0))
-            return true;
-    }
-    return false;
-}
-
-/* Empty: it is not there. */
-static CH_WAITS struct base_bytes get(struct ds_api *api, const struct write *write,
-                                      struct base_arena *arena)
-{
-    if (write->place == DATASTORE) {
-        ds_key *key = ds_key_new(arena, "Write", write->key);
-        ds_entity *found;
-
-        for (ch_time end = patience(); !ds_lookup(api, arena, BASE_BYTES_EMPTY, &key, 1, &found);) {
-            MUST(ch_now(cell_env()) < end, "%s cannot be read: %s", write->key, api->said);
-            cell_rest(CH_MS, 100 * CH_MS);
-        }
-        return found ? ds_text(found, "value") : BASE_BYTES_EMPTY;
-    }
-    BT(ReadRowsRequest) *request = BT_NEW(arena, ReadRowsRequest, read_rows_request);
-    ProtobufCBinaryData key = ch_data_str(write->key);
-    struct tab_row *rows;
+    struct blk_client *blk =
+        blk_client_new(cell_env(), &(struct blk_client_options){ api->naming[0], cell_name(0) });
+    ch_time deadline = recover_deadline();
+    struct blk_stat *files;
     size_t count;
 
-    request->table_name = ch_data_str(TABLES[write->place]);
-    request->rows = BT_NEW(arena, RowSet, row_set);
-    request->rows->row_keys = &key;
-    request->rows->n_row_keys = 1;
-    OK(tab_read_all(api->bigtable, request, patience(), arena, &rows, &count));
-    return count ? rows[0].cells[0].value : BASE_BYTES_EMPTY;
-}
-
-/* The first `old` writes are from before the recovery, which excuses no others. */
-static CH_WAITS void check(struct ds_api *api, size_t old)
-{
-    size_t done = 0, missing = 0, promised = 0;
-
-    for (struct write *write = world.writes; write < world.writes + world.count; write++) {
-        struct base_arena arena = { 0 };
-
-        if (write->done_us == 0)
-            continue;
-        struct base_bytes value = get(api, write, &arena);
-        bool late = write->done_us >= world.safe_before_us ||
-                    (write->place == DATASTORE && write->done_us > world.shards_safe_until);
-        bool excused = write < world.writes + old && (late || is_in_damage(write));
-        MUST(value.len == 0 ? excused : base_bytes_eq_str(value, value_of(&arena, write)),
-             "write %s to place %zu is %s; it is from %.3f s before the bound", write->key,
-             write->place, value.len ? "wrong" : "missing",
-             (double)(world.safe_before_us - write->done_us) / 1e6);
-        done++;
-        missing += value.len == 0;
-        promised += !excused;
-        base_arena_free(&arena);
-    }
-    if (getenv("STRATA_VERBOSE"))
-        fprintf(stderr,
-                "seed %" PRIu64 ": %zu writes, %zu promised, %zu missing, %zu ranges: %s %s\n",
-                cell.seed, done, promised, missing, world.damage_count,
-                world.damage_count ? world.damages[0].table : "",
-                world.damage_count ? world.damages[0].cause : "");
-}
-
-static CH_WAITS void wait_three_replicas(struct ds_api *api)
-{
-    struct ch_leader *leader = ch_leader_new(cell_env(), "/local/blockmaster", api->naming[0]);
-    Strata__Blockstore__V1__GetStatusRequest request =
-        STRATA__BLOCKSTORE__V1__GET_STATUS_REQUEST__INIT;
-    Strata__Blockstore__V1__GetStatusReply *reply = NULL;
-    struct ch_leader_options options = { .deadline = patience() };
-
-    while (!reply || reply->failures_survived < 2) {
+    OK(blk_list(blk, BLK_KEPT_PATH "/", "", 1, deadline, &cell.arena, &files, &count));
+    MUST(count > 0, "the recovery keeps no file");
+    OK(tab_damage_accept(api->naming[0], cell_name(0), world.loss.damages, world.loss.damage_count,
+                         deadline));
+    while (count > 0) {
         cell_rest(CH_S, CH_S);
-        OK(ch_leader_call(leader,
-                          &strata__blockstore__v1__block_master__service
-                               .methods[STRATA__BLOCKSTORE__V1__BLOCK_MASTER__GET_STATUS],
-                          &request, &options, &cell.arena, (void **)&reply));
+        OK(blk_list(blk, BLK_KEPT_PATH, "", 1, deadline, &cell.arena, &files, &count));
     }
-    ch_leader_free(leader);
+    blk_client_free(blk);
 }
 
 static void run(void *arg)
 {
     CH_FIBER_ENTRY();
-    struct ch_gate writers;
+    const struct fault *fault = &world.faults[cell.seed % world.fault_count];
     struct ds_api api;
 
     cell_up();
     ds_open(&api, cell_env(), 0);
-    put_everywhere(&api);
-    ch_gate_init(&writers, cell_env(), "writers");
-    for (size_t i = 0; i < WRITERS; i++)
-        OK(ch_gate_spawn(&writers, "writer", writer_fiber, NULL));
-    cell_faults(FAULT_MOVE | (cell.seed % 2 ? FAULT_KILL : 0), 10 * CH_S, 4 * CH_S);
-    cell_rest(8 * CH_S, 10 * CH_S);
+    live(&api);
     world.survivor = cell_below(world.machines);
-    fail();
-    cell.stop = true;
-    ch_gate_join_always(&writers);
-    size_t old = world.count;
+    fail(fault);
+    writes_stop();
     recover(&api);
-    put_everywhere(&api);
-    check(&api, old);
+    writes_everywhere(&api);
+    writes_check(&api, &world.loss);
+    MUST(fault->program || world.loss.damage_count == 0, "%s, but %s is damaged: %s", fault->name,
+         world.loss.damages[0].table, world.loss.damages[0].cause);
+    check_the_audit_log();
+    check_the_deleted_database(&api);
+    writes_start();
+    accept_the_damage(&api);
     if (world.machines == CELL_MACHINES) {
-        for (size_t i = 0; i < CELL_MACHINES; i++)
-            cell_machine_on(i);
-        wait_three_replicas(&api);
-        put_everywhere(&api);
+        power(true);
+        wait_replicated(&api);
     }
+    cell_tablets_move(ch_in(cell_env(), 2 * CH_S));
+    writes_stop();
+    writes_check(&api, NULL);
     ds_close(&api);
     cell_down();
 }
 
+/* A lag outlasts the trash. Nothing can notice damage in time, so it meets the default. */
 static void run_seed(uint64_t seed)
 {
+    const char *const limits[] = { world.machines > 1 ? "--trash-keep=4s" : "--trash-keep=60s",
+                                   NULL };
+
     cell_watch();
-    world.safe_before_us = world.shards_safe_until = INT64_MAX;
-    cell_begin(seed, &(struct cell_options){ .machines = world.machines });
+    cell_begin(seed, &(struct cell_options){ .machines = world.machines, .limits = limits });
     ch_sim_do(cell.sim, run, NULL, RUN_S * CH_S);
     cell_end();
 }
 
-static void run_seeds(size_t machines)
+/* The seeds take the faults in turn. */
+static void run_seeds(size_t machines, const struct fault *faults, size_t count, uint64_t seeds)
 {
-    world.machines = machines;
-    cr_assert_eq(swarm_run(seeds_first(1), seeds_count(3), run_seed), 0u);
+    world = (struct world){ .machines = machines, .faults = faults, .fault_count = count };
+    cr_assert_eq(swarm_run(seeds_first(1), seeds_count(seeds), run_seed), 0u);
+    cr_assert(excused_judge());
 }
 
 Test(sim_cell, two_of_three_machines_are_lost, .timeout = 1200)
 {
-    run_seeds(3);
+    run_seeds(3, LAGS, sizeof(LAGS) / sizeof(LAGS[0]), 8);
 }
 
 Test(sim_cell, one_of_two_machines_is_lost, .timeout = 1200)
 {
-    run_seeds(2);
+    run_seeds(2, LAGS, sizeof(LAGS) / sizeof(LAGS[0]), 2);
 }
 
 Test(sim_cell, the_only_machine_has_a_damaged_log, .timeout = 1200)
 {
-    run_seeds(1);
+    run_seeds(1, DAMAGES, sizeof(DAMAGES) / sizeof(DAMAGES[0]), 6);
 }
