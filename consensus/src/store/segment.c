@@ -115,18 +115,35 @@ static bool sector_zero(const uint8_t *sector)
     return memcmp(sector, zeros, CON_SECTOR) == 0;
 }
 
-/* Tries every change of one byte. The checksum fits one of these 2^17 by chance in one of 2^15
- * sectors that have worse damage. Returns the offset of the corrected byte, or CON_SECTOR. */
-static size_t sector_correct(uint8_t *sector)
+/* A CRC is linear. So the difference of the two checksums, run backwards to the wrong byte, is the
+ * difference of that byte. */
+bool con__byte_correct(uint8_t *bytes, size_t len, uint32_t seed)
 {
-    for (size_t at = 0; at < CON_SECTOR; at++) {
-        uint8_t found = sector[at];
+    static const uint32_t polynomial = 0x82f63b78;
+    uint32_t difference = base_get_le32(bytes) ^ base_crc32c(seed, bytes + 4, len - 4);
+    size_t fits = 0, wrong = 0;
+    uint8_t change = 0;
 
-        while (++sector[at] != found)
-            if (sector_whole(sector))
-                return at;
+    if (difference == 0)
+        return false;
+    for (size_t at = 0; at < 4; at++)
+        if ((difference & ~(UINT32_C(0xff) << 8 * at)) == 0) { /* in the checksum itself */
+            fits++;
+            wrong = at;
+            change = (uint8_t)(difference >> 8 * at);
+        }
+    for (size_t at = len; at-- > 4;) {
+        for (int bit = 0; bit < 8; bit++)
+            difference = difference >> 31 ? (difference ^ polynomial) << 1 | 1 : difference << 1;
+        if (difference <= UINT8_MAX) {
+            fits++;
+            wrong = at;
+            change = (uint8_t)difference;
+        }
     }
-    return CON_SECTOR;
+    if (fits == 1)
+        bytes[wrong] ^= change;
+    return fits == 1;
 }
 
 size_t con__sectors_correct(uint8_t *segment, size_t len)
@@ -136,10 +153,8 @@ size_t con__sectors_correct(uint8_t *segment, size_t len)
     for (size_t at = 0; at + CON_SECTOR <= len && tries < CORRECTIONS_MAX; at += CON_SECTOR) {
         if (segment[at + CON_SECTOR - 1] == 0 || sector_whole(segment + at)) /* 0: it may be torn */
             continue;
-        size_t byte = sector_correct(segment + at);
-
-        if (byte < CON_SECTOR && first == len)
-            first = at + byte;
+        if (con__byte_correct(segment + at, CON_SECTOR, 0) && first == len)
+            first = at;
         tries++;
     }
     return first;

@@ -48,6 +48,8 @@ struct con__store_local {
     uint64_t member;
     struct ch_file *lock;
     bool loaded, broken, writing;
+    bool *
+        corrected; /* a survey sets it: a snapshot's load then corrects single bytes, and says so */
 
     /* ---- the log ---- */
     struct con_index index;               /* of what is durable */

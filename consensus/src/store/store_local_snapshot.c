@@ -352,7 +352,8 @@ struct base_status con__store_snapshot_receive(void *self, const struct con_stor
 /* ---- reading ---- */
 
 static CH_WAITS struct base_status head_read(struct ch_file *file, uint64_t index,
-                                             struct con__snapshot_meta *meta, uint32_t *seed)
+                                             struct con__snapshot_meta *meta, uint32_t *seed,
+                                             bool *corrected)
 {
     uint8_t *head = base_malloc(HEAD);
     uint64_t size = 0;
@@ -363,6 +364,8 @@ static CH_WAITS struct base_status head_read(struct ch_file *file, uint64_t inde
     if (!base_failed(status))
         status = ch_file_size(file, &size);
     if (!base_failed(status)) {
+        if (corrected && got == HEAD)
+            *corrected |= con__byte_correct(head + 8, HEAD - 8, 0);
         if (got < HEAD || !head_take(head, meta) || meta->index != index)
             status = base_status_make(BASE_DATA_LOSS, "its head is damaged");
         else if (size != file_size(meta->total))
@@ -378,7 +381,8 @@ static CH_WAITS struct base_status head_read(struct ch_file *file, uint64_t inde
 /* Appends the bytes [offset, offset + len) of the state to `out`. Checks every block that it
  * reads. */
 static CH_WAITS struct base_status range_read(struct ch_file *file, uint32_t seed, uint64_t total,
-                                              uint64_t offset, size_t len, struct base_buf *out)
+                                              uint64_t offset, size_t len, struct base_buf *out,
+                                              bool *corrected)
 {
     uint64_t number = offset / BLOCK_DATA, end = (offset + len + BLOCK_DATA - 1) / BLOCK_DATA;
     uint64_t from = number * BLOCK_DATA;
@@ -396,6 +400,8 @@ static CH_WAITS struct base_status range_read(struct ch_file *file, uint32_t see
                               &got);
         if (base_failed(status))
             break;
+        if (corrected && got == BLOCK_HEAD + data_len)
+            *corrected |= con__byte_correct(bytes.data, got, seed);
         if (got < BLOCK_HEAD + data_len ||
             base_get_le32(bytes.data) !=
                 block_crc(seed, (uint32_t)number, base_bytes(bytes.data + BLOCK_HEAD, data_len))) {
@@ -422,11 +428,12 @@ struct base_status con__snapshot_load(struct con__store_local *store, uint64_t i
     struct base_status status = ch_file_open(store->env, path, CH_FILE_READ, &file);
 
     if (!base_failed(status))
-        status = head_read(file, index, meta, &seed);
+        status = head_read(file, index, meta, &seed, store->corrected);
     if (!base_failed(status) && meta->member != store->member)
         status = base_status_make(BASE_DATA_LOSS, "it belongs to another member");
     if (!base_failed(status))
-        status = range_read(file, seed, meta->total, 0, (size_t)meta->total, state);
+        status =
+            range_read(file, seed, meta->total, 0, (size_t)meta->total, state, store->corrected);
     if (file)
         ch_file_close(file);
     status = base_status_wrap(status, "%s", path);
@@ -453,14 +460,14 @@ struct base_status con__store_snapshot_read(void *self, uint64_t index, uint64_t
     path = con__store_path(store, CON_SNAPSHOT_PREFIX, index, "");
     status = ch_file_open(store->env, path, CH_FILE_READ, &file);
     if (!base_failed(status))
-        status = head_read(file, index, &meta, &seed);
+        status = head_read(file, index, &meta, &seed, NULL);
     if (!base_failed(status) && offset > meta.total)
         status = base_status_make(BASE_INVALID_ARGUMENT, "byte %" PRIu64 " of %" PRIu64, offset,
                                   meta.total);
     if (!base_failed(status)) {
         len = len < READ_MAX ? len : READ_MAX;
         len = len < meta.total - offset ? len : (size_t)(meta.total - offset);
-        status = range_read(file, seed, meta.total, offset, len, &data);
+        status = range_read(file, seed, meta.total, offset, len, &data, NULL);
     }
     if (!base_failed(status))
         *chunk = (struct con_store_chunk){

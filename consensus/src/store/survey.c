@@ -1,7 +1,7 @@
 /* survey.c: reads what can be read of a store, damaged or not (consensus/recover.h).
  *
  * A load stops at the first damage. The survey looks for whole batches at every sector, so damage
- * among entries that the snapshot covers costs nothing. Neither does one wrong byte in a sector.
+ * among entries that the snapshot covers costs nothing. Neither does one wrong byte in a sector, or in a block of the snapshot.
  *
  * Invariants
  * 1. The surviving entries are a log that some leader had. A lost batch may have replaced entries,
@@ -17,7 +17,7 @@
 #include "store_local.h"
 
 struct reading {
-    struct con__store_local store; /* only `env`, `dir` and `member` */
+    struct con__store_local store; /* only `env`, `dir`, `member` and `corrected` */
     struct con_survey *survey;
     struct con_survey journal; /* that has batches of this store */
     char **names;
@@ -25,6 +25,7 @@ struct reading {
     uint64_t sequence; /* of the next batch; 0: none was read yet */
     bool after_gap;    /* a batch is lost, and no entry has survived since */
     bool other_log;    /* the entries being read are not those that the snapshot was made of */
+    bool corrected;    /* a byte of the snapshot */
     bool had_others;   /* some configuration has several members */
 };
 
@@ -36,6 +37,16 @@ static void damage_note(struct con_survey *survey, struct base_status why)
         survey->corrected = false;
     }
     base_status_free(&why);
+}
+
+static void correction_note(struct con_survey *survey, const char *where)
+{
+    if (survey->damage)
+        return;
+    survey->damage = base_arena_printf(
+        &survey->arena, "%s has a wrong byte; its checksum corrects it, so the log has no gap",
+        where);
+    survey->corrected = true;
 }
 
 /* A file that cannot be read is damage. Only the end of the survey itself is a failure. */
@@ -181,12 +192,9 @@ static CH_WAITS struct base_status segment_read(struct reading *reading, uint64_
         ch_file_read_all(reading->store.env, path, CON_SEGMENT_BYTES_MAX, &bytes);
     size_t wrong = con__sectors_correct(bytes.data, bytes.len);
 
-    if (wrong < bytes.len && !survey->damage) {
-        survey->damage = base_arena_printf(
-            &survey->arena,
-            "%s: byte %zu is wrong; its checksum corrects it, so the log has no gap", path, wrong);
-        survey->corrected = true;
-    }
+    if (wrong < bytes.len)
+        correction_note(
+            survey, base_arena_printf(&survey->arena, "%s: sector %zu", path, wrong / CON_SECTOR));
     if (!base_failed(status) && bytes.len >= CON_SECTOR &&
         con__segment_head_take(bytes.data, &head)) {
         reading->store.member = reading->store.member ? reading->store.member : head.member;
@@ -218,6 +226,7 @@ static CH_WAITS struct base_status snapshot_read(struct reading *reading)
 {
     struct con_survey *survey = reading->survey;
 
+    reading->store.corrected = &reading->corrected;
     for (size_t i = reading->name_count; i > 0 && !survey->snapshot_index; i--) {
         struct con__snapshot_meta meta = { 0 };
         struct base_buf state = { 0 };
@@ -239,6 +248,9 @@ static CH_WAITS struct base_status snapshot_read(struct reading *reading)
             survey->state = base_bytes_dup(&survey->arena, base_buf_bytes(&state));
             survey->config = meta.config;
         }
+        if (reading->corrected)
+            correction_note(survey, base_arena_printf(&survey->arena, "%s/%s", survey->source,
+                                                      reading->names[i - 1]));
         reading->had_others |= survey->config.count > 1;
         base_buf_free(&state);
         BASE_TRY(file_outcome(survey, status));

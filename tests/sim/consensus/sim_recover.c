@@ -292,6 +292,19 @@ Test(sim_recover, only_a_recovery_corrects_one_wrong_byte)
     }
 }
 
+Test(sim_recover, a_recovery_corrects_one_wrong_byte_of_a_snapshot)
+{
+    static const uint64_t bytes[] = { 9, 24, 4095, 4096, 4099, 4104, 5000 };
+
+    for (size_t i = 0; i < sizeof(bytes) / sizeof(bytes[0]); i++) {
+        bed_begin(1, SNAPSHOT_AT, false);
+        ch_sim_disk_flip(bed.node, DIR "/snapshot-00000000000000000010", bytes[i], 0xa7);
+        run(survey_main);
+        cr_assert(bed.survey.corrected && bed.survey.snapshot_index == SNAPSHOT_AT);
+        survives(ENTRIES, true);
+    }
+}
+
 Test(sim_recover, damage_that_the_snapshot_covers_costs_nothing)
 {
     for (uint64_t index = 1; index <= SNAPSHOT_AT; index += SNAPSHOT_AT - 1) {
@@ -316,7 +329,7 @@ Test(sim_recover, a_damaged_snapshot_costs_nothing_while_the_log_has_all_entries
 {
     for (int whole = 0; whole < 2; whole++) {
         bed_begin(1, SNAPSHOT_AT, false);
-        ch_sim_disk_flip(bed.node, DIR "/snapshot-00000000000000000010", 5000, 1);
+        flip_two(DIR "/snapshot-00000000000000000010", 5000);
         if (!whole)
             flip_entry(1);
         survives(whole ? ENTRIES : 0, true);
