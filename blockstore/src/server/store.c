@@ -225,7 +225,9 @@ static CH_WAITS BASE_MUST_CHECK struct base_status ask_space(struct blk__store *
 {
     char path[512];
     snprintf(path, sizeof path, "%s/lock", store->dir);
-    BASE_TRY(ch_disk_space(store->env, path, total, &store->space_available));
+    uint64_t available; /* appends go on during the call, and need the last answer */
+    BASE_TRY(ch_disk_space(store->env, path, total, &available));
+    store->space_available = available;
     uint64_t share = *total / 100 * store->options.space_reserve_percent,
              bytes = store->options.space_reserve_bytes;
     store->space_reserve = bytes < share ? bytes : share;
