@@ -31,6 +31,8 @@ static bool a_replica_lags(const struct blk__master *master)
 {
     ch_time now = ch_now(master->env);
     const struct blk__block *block;
+    if (master->state.replicas == 1 || HASH_COUNT(master->state.servers) <= master->state.quorum)
+        return false; /* each write has waited for all */
     for (const struct blk__server *s = master->state.servers; s; s = s->hh.next)
         if (s->block_count > 0 && blk__reports_silent(&master->reports, s->id, now) &&
             blk__reports_health(&master->reports, s->id, now) != BLK_DEAD)
@@ -57,7 +59,7 @@ static bool is_space_needed(const struct blk__master *master)
 /* Files below the returned id stay for a lag. */
 static uint64_t held_below(struct blk__master *master)
 {
-    if (a_member_lags(master) || (master->state.replicas > 1 && a_replica_lags(master))) {
+    if (a_member_lags(master) || a_replica_lags(master)) {
         if (!master->lag.next_file)
             master->lag.next_file = master->state.next_file;
         master->lag.until = ch_in(master->env, LAG_END_S * CH_S);
