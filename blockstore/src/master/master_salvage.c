@@ -94,6 +94,8 @@ static bool is_whole(const struct blk__master *master, struct blk__block *block)
 static struct piece piece_of(const struct blk__master *master, struct blk__block *block, bool lags)
 {
     struct piece best = { .block = block->id, .start = block->start };
+    bool block_is_unplaced =
+        !block->file; /* then the good chunks of a damaged replica are of use */
     if (is_whole(master, block)) {
         best.length = block->length;
         best.fixed = true;
@@ -102,7 +104,7 @@ static struct piece piece_of(const struct blk__master *master, struct blk__block
     for (const struct blk__server *s = master->state.servers; s && !best.fixed; s = s->hh.next) {
         const struct blk__heard *heard = reporter(master, s->id);
         const struct blk__report *report = heard ? blk__ids_get(&heard->reports, block->id) : NULL;
-        if (!report || report->bad || report->missing_at ||
+        if (!report || (report->bad && !block_is_unplaced) || report->missing_at ||
             (report->sealed ? block->sealed && report->length > block->length
                             : report->length <= best.length))
             continue;

@@ -64,6 +64,9 @@ typedef struct base_status tab_record_fn(void *self, const struct tab_record *re
 struct base_status tab_log_read(struct ch_env *env, struct blk_client *blk, const char *path,
                                 ch_time deadline, tab_record_fn *record,
                                 void *self) CH_WAITS BASE_MUST_CHECK;
+/* The same for a recovery: it goes on behind bytes that fail the blockstore's checksums. */
+struct base_status tab_log_salvage(struct blk_client *blk, const char *path, ch_time deadline,
+                                   tab_record_fn *record, void *self) CH_WAITS BASE_MUST_CHECK;
 
 /* A dead server's log is sorted by tablet into one redo file. It consists of frames too, each with
  * records of one tablet. The tablet's METADATA row says where its frames are:

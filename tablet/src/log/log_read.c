@@ -1,11 +1,12 @@
 /* log_read.c: reads a sealed segment, which may have gaps, or a tablet's part of a sorted log,
  * which has none: see log_format.h. */
 #include <stdlib.h>
+#include <sys/param.h>
 
 #include "chassis/fiber.h"
 #include "log_format.h"
 
-enum { WINDOW_BYTES = 8 << 20 };
+enum { WINDOW_BYTES = 8 << 20, SKIP_BYTES = 4096 };
 
 struct log_reader {
     struct blk_reader *file;
@@ -17,8 +18,32 @@ struct log_reader {
     uint64_t batch_number;
     uint16_t next_piece;
     bool whole; /* there are no gaps between frames */
+    bool skips_damage;
     ch_time deadline;
 };
+
+/* Reads zeros where no replica has good bytes. The frames behind them are found by their offsets. */
+static CH_WAITS struct base_status read_around_damage(struct log_reader *reader, uint64_t offset,
+                                                      uint8_t *into, size_t want, size_t *done)
+{
+    size_t step = want, got;
+    for (*done = 0; *done < want;) {
+        step = MIN(step, want - *done);
+        struct base_status status =
+            blk_read(reader->file, offset + *done, into + *done, step, reader->deadline, &got);
+        bool damaged = status.code == BASE_DATA_LOSS;
+        BASE_TRY(base_status_unless(status, BASE_DATA_LOSS));
+        if (damaged && step > SKIP_BYTES) {
+            step /= 2;
+            continue;
+        }
+        got = damaged ? 0 : got;
+        memset(into + *done + got, 0, step - got);
+        *done += step;
+        step = damaged ? SKIP_BYTES : 2 * step;
+    }
+    return BASE_STATUS_OK;
+}
 
 /* Drops the bytes already used and reads more. *more is false at the end of the file. */
 static CH_WAITS struct base_status fill(struct log_reader *reader, bool *more)
@@ -39,7 +64,9 @@ static CH_WAITS struct base_status fill(struct log_reader *reader, bool *more)
         return BASE_STATUS_OK;
     size_t got = 0;
     uint8_t *into = base_buf_extend(&reader->window, want);
-    struct base_status status = blk_read(reader->file, next, into, want, reader->deadline, &got);
+    struct base_status status =
+        reader->skips_damage ? read_around_damage(reader, next, into, want, &got)
+                             : blk_read(reader->file, next, into, want, reader->deadline, &got);
     reader->window.len -= want - got;
     if (!base_failed(status) && got < want)
         reader->length = next + got;
@@ -124,10 +151,13 @@ static CH_WAITS struct base_status read_frames(struct log_reader *reader, tab_re
     return status;
 }
 
-struct base_status tab_log_read(struct ch_env *env, struct blk_client *blk, const char *path,
-                                ch_time deadline, tab_record_fn *record, void *self)
+static CH_WAITS struct base_status read_log(struct blk_client *blk, const char *path,
+                                            bool skips_damage, ch_time deadline,
+                                            tab_record_fn *record, void *self)
 {
-    struct log_reader reader = { .deadline = deadline, .batch_number = UINT64_MAX };
+    struct log_reader reader = { .deadline = deadline,
+                                 .batch_number = UINT64_MAX,
+                                 .skips_damage = skips_damage };
     /* A recovery names the part after a hole PATH+OFFSET (blockstore.h), and may do so again. */
     for (const char *at = strrchr(path, '/'); at && (at = strchr(at + 1, '+'));)
         reader.base += strtoull(at + 1, NULL, 10);
@@ -141,6 +171,18 @@ struct base_status tab_log_read(struct ch_env *env, struct blk_client *blk, cons
     base_buf_free(&reader.window);
     base_buf_free(&reader.batch);
     return base_status_wrap(status, "read log %s", path);
+}
+
+struct base_status tab_log_read(struct ch_env *env, struct blk_client *blk, const char *path,
+                                ch_time deadline, tab_record_fn *record, void *self)
+{
+    return read_log(blk, path, false, deadline, record, self);
+}
+
+struct base_status tab_log_salvage(struct blk_client *blk, const char *path, ch_time deadline,
+                                   tab_record_fn *record, void *self)
+{
+    return read_log(blk, path, true, deadline, record, self);
 }
 
 /* ---- redo ---- */

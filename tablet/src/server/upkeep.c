@@ -15,6 +15,7 @@
 enum {
     SPACE_S = 10,
     FULL_FLUSH_S = 5,
+    METADATA_FLUSH_S = 20,
     QUOTA_S = 3,
     RECLAIM_S = 60, /* the blockstore keeps the files that a merge has replaced for so long */
     IDLE_MS = 1000,
@@ -242,6 +243,17 @@ static void flush_settled(struct tab_server *server)
     }
 }
 
+/* While a tablet's new record is only in the log, damage of the log takes the tablet back to its old
+ * files. So METADATA, and then the root, are flushed before the blockstore frees those. */
+static void flush_metadata(struct tab_server *server)
+{
+    for (size_t i = 0; i < server->tablet_count; i++) {
+        struct tab_tablet *tablet = server->tablets[i];
+        if (level_of(tablet) != TAB_LEVEL_USERS && tab_tablet_may_flush(tablet))
+            tablet->want_flush = true;
+    }
+}
+
 /* Full disks take only deletes, and these are too small to fill a memtable. But a merge frees room
  * only for those that are in files. When all are there, a merge that failed without them need not
  * wait any longer. */
@@ -388,6 +400,8 @@ static void keeper(void *arg)
         tidy(server);
         if (second % TAB_SETTLED_S == 0)
             flush_settled(server);
+        if (second % METADATA_FLUSH_S == 0)
+            flush_metadata(server);
         bool full = server->store.space.full;
         if (second % FULL_FLUSH_S == 0 && full)
             flush_deletes(server);

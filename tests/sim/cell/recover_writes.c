@@ -187,6 +187,17 @@ static CH_WAITS size_t writes_survived(struct ds_api *api, const struct key *key
     return writes;
 }
 
+static bool may_be_lost(const struct writes_loss *loss, const struct key *key, size_t write)
+{
+    /* Garbage collection after the fault's end removes a version that a lost commit had replaced. */
+    if (key->place == DATASTORE && loss->possible_until_us < INT64_MAX)
+        write = key->acknowledged - 1;
+    int64_t done_us = key->done_us[write];
+
+    return done_us + (key->place == DATASTORE ? loss->apply_us : 0) >= loss->possible_from_us &&
+           done_us <= loss->possible_until_us;
+}
+
 static bool was_warned_of(const struct writes_loss *loss, const struct key *key, int64_t done_us)
 {
     struct base_bytes row = base_bytes_str(key->name);
@@ -213,7 +224,7 @@ void writes_check(struct ds_api *api, const struct writes_loss *loss)
         size_t survived = writes_survived(api, key);
 
         for (size_t i = 0; i < key->acknowledged; i++) {
-            bool excused = loss && key->done_us[i] >= loss->possible_from_us;
+            bool excused = loss && may_be_lost(loss, key, i);
 
             all[excused]++;
             lost[excused] += i >= survived;

@@ -26,8 +26,10 @@ void writes_stop(void) CH_WAITS;
 
 struct writes_loss {
     const char *fault;
-    /* From the injected fault alone: a write that was acknowledged before this time must survive. */
-    int64_t possible_from_us;
+    /* From the injected fault alone: a write that was acknowledged outside these times must survive. */
+    int64_t possible_from_us, possible_until_us;
+    int64_t
+        apply_us; /* so much earlier for a commit, which may have been on its way to the table */
     /* What the recovery said. That excuses nothing, but it must warn of each write that is lost. */
     int64_t safe_before_us, shards_safe_until;
     struct tab_damage *damages;

@@ -18,17 +18,19 @@
 #include "txlayer/recovery.h"
 
 enum { RUN_S = 2000, IN_FLIGHT_US = 50000, SECTOR = 512, FILES_MAX = 4000 };
+enum { APPLY_US = 100000 }; /* a txserver gathers commits for so long */
 
 struct fault {
     const char *name;
     void (*inject)(struct cell_program *program) CH_WAITS_SLOT;
     const char *program; /* of the survivor; NULL: the survivor has everything */
     bool loses_nothing;  /* not even the writes in flight */
+    bool has_one_log;    /* and no flush or split */
 };
 
 static struct world {
     size_t machines, survivor;
-    const struct fault *faults;
+    const struct fault *faults, *fault;
     size_t fault_count;
     struct writes_loss loss;
     size_t audit_records;
@@ -166,7 +168,7 @@ static CH_WAITS void wait_replicated(struct ds_api *api)
     Strata__Blockstore__V1__GetStatusReply *reply = NULL;
     struct ch_leader_options options = { .deadline = recover_deadline() };
 
-    while (!reply || reply->blocks_growing_short > 0 ||
+    while (!reply || (world.machines == CELL_MACHINES && reply->blocks_growing_short > 0) ||
            (reply->bytes > 0 && reply->failures_survived + 1 < world.machines)) {
         cell_rest(CH_S, CH_S);
         OK(ch_leader_call(leader,
@@ -340,25 +342,55 @@ static CH_WAITS void damage_the_journal(struct cell_program *blockserver)
     damage(blockserver, "/journal", "journal", 1);
 }
 
-/* Flips a bit in the finished first blocks of new commit logs, unnoticed so far. */
-static CH_WAITS void damage_commit_logs(struct cell_program *blockserver)
+/* Lists the finished first blocks of logs that are not among the `old` files. */
+static CH_WAITS size_t list_new_logs(struct cell_program *blockserver, const struct used *old,
+                                     size_t old_count, struct used *files)
 {
-    struct used *files = BASE_NEW_ARRAY(&cell.arena, struct used, FILES_MAX);
     struct base_buf bytes = { 0 };
+    size_t count = 0;
 
-    restart_the_tabletserver();
-    go_on(NULL);
-    size_t count = list_used(blockserver, "/blocks", files);
+    for (size_t i = 0, all = list_used(blockserver, "/blocks", files); i < all; i++) {
+        bool is_new = strstr(files[i].path, ".blk") != NULL;
 
-    power(false);
-    for (size_t i = 0; i < count; i++) {
+        for (size_t k = 0; k < old_count; k++)
+            is_new &= strcmp(old[k].path, files[i].path) != 0;
         base_buf_clear(&bytes);
-        if (strstr(files[i].path, ".blk") &&
-            ch_sim_disk_peek(blockserver->node, files[i].path, &bytes) &&
+        if (is_new && ch_sim_disk_peek(blockserver->node, files[i].path, &bytes) &&
             base_bytes_starts_with(base_buf_bytes(&bytes), BASE_BYTES_LIT("TLOG")))
-            ch_sim_disk_flip(blockserver->node, files[i].path, 4, 4);
+            files[count++] = files[i];
     }
     base_buf_free(&bytes);
+    return count;
+}
+
+/* Flips a bit in the first chunk of each new commit log. */
+static CH_WAITS void damage_commit_logs(struct cell_program *blockserver)
+{
+    struct used *old = BASE_NEW_ARRAY(&cell.arena, struct used, FILES_MAX);
+    struct used *logs = BASE_NEW_ARRAY(&cell.arena, struct used, FILES_MAX);
+    size_t count;
+
+    restart_the_tabletserver();
+    size_t old_count = list_used(blockserver, "/blocks", old);
+
+    if (world.fault->has_one_log) { /* the load fills a chunk within this time */
+        cell_rest(5 * CH_S, 5 * CH_S);
+        world.loss.possible_until_us = ch_wall_us(cell_env());
+        cell_rest(10 * CH_S, 90 * CH_S); /* the trash of that time may be gone */
+    }
+    do {
+        if (world.fault->has_one_log)
+            cell_rest(CH_S, CH_S);
+        else
+            go_on(NULL);
+    } while ((count = list_new_logs(blockserver, old, old_count, logs)) == 0);
+    for (size_t i = 0; i < count; i++)
+        ch_sim_disk_flip(blockserver->node, logs[i].path, 4, 4);
+    if (cell_below(2)) { /* the blockserver notices it before the recovery */
+        power(false);
+        power(true);
+        cell_rest(8 * CH_S, 8 * CH_S);
+    }
 }
 
 /* As when the clustermaster's snapshot is damaged. */
@@ -379,6 +411,7 @@ static const struct fault DAMAGES[] = {
     { "sectors of the clustermaster's log", damage_sectors, "clustermaster", true },
     { "a byte of the blockserver's journal", damage_the_journal, "blockserver" },
     { "a byte of each commit log", damage_commit_logs, "blockserver" },
+    { "a byte of a long commit log", damage_commit_logs, "blockserver", false, true },
     { "the root tablet's record", lose_the_root, "clustermaster", true },
 };
 
@@ -386,13 +419,16 @@ static CH_WAITS void fail(const struct fault *fault)
 {
     int64_t began_us = ch_wall_us(cell_env());
 
+    world.loss = (struct writes_loss){ .fault = fault->name,
+                                       .possible_until_us = INT64_MAX,
+                                       .apply_us = fault->program ? APPLY_US : 0,
+                                       .safe_before_us = INT64_MAX,
+                                       .shards_safe_until = INT64_MAX };
     fault->inject(fault->program ? program_of(fault->program) : NULL);
     power(false);
     if (!fault->program)
         began_us = ch_wall_us(cell_env());
-    world.loss = (struct writes_loss){ fault->name,
-                                       fault->loses_nothing ? INT64_MAX : began_us - IN_FLIGHT_US,
-                                       INT64_MAX, INT64_MAX };
+    world.loss.possible_from_us = fault->loses_nothing ? INT64_MAX : began_us - IN_FLIGHT_US;
     ch_sim_net_heal(cell.sim);
     for (size_t i = 0; i < cell.program_count; i++) {
         ch_sim_pause(cell.programs[i]->node, false);
@@ -515,7 +551,7 @@ static CH_WAITS void accept_the_damage(struct ds_api *api)
 static void run(void *arg)
 {
     CH_FIBER_ENTRY();
-    const struct fault *fault = &world.faults[cell.seed % world.fault_count];
+    const struct fault *fault = world.fault;
     struct ds_api api;
 
     cell_up();
@@ -550,8 +586,23 @@ static void run_seed(uint64_t seed)
     const char *const limits[] = { world.machines > 1 ? "--trash-keep=4s" : "--trash-keep=60s",
                                    NULL };
 
+    static const char *const one_log[] = { "--block-bytes=256KiB",
+                                           "--log-segment-bytes=64MiB",
+                                           "--memtable-bytes=16MiB",
+                                           "--memory-bytes-max=256MiB",
+                                           "--tablet-split-bytes=256MiB",
+                                           "--metadata-split-bytes=32MiB",
+                                           "--merge-after=600s",
+                                           "--busy-requests-per-second=0",
+                                           "--balance-bytes=1GiB",
+                                           "--trash-keep=60s",
+                                           NULL };
+
+    world.fault = &world.faults[seed % world.fault_count];
     cell_watch();
-    cell_begin(seed, &(struct cell_options){ .machines = world.machines, .limits = limits });
+    cell_begin(seed,
+               &(struct cell_options){ .machines = world.machines,
+                                       .limits = world.fault->has_one_log ? one_log : limits });
     ch_sim_do(cell.sim, run, NULL, RUN_S * CH_S);
     cell_end();
 }
@@ -576,5 +627,5 @@ Test(sim_cell, one_of_two_machines_is_lost, .timeout = 1200)
 
 Test(sim_cell, the_only_machine_has_a_damaged_log, .timeout = 1200)
 {
-    run_seeds(1, DAMAGES, sizeof(DAMAGES) / sizeof(DAMAGES[0]), 6);
+    run_seeds(1, DAMAGES, sizeof(DAMAGES) / sizeof(DAMAGES[0]), 7);
 }

@@ -81,7 +81,7 @@ static struct base_status on_record(void *self, const struct tab_record *record)
     return BASE_STATUS_OK;
 }
 
-/* A segment is read as a redo file that has no list of parts. */
+/* A segment is read as a redo file that has no list of parts. No load reads a deleted one, so it may have damage. */
 static CH_WAITS struct base_status read_runs(struct tab_salvage *s, struct base_bytes redo,
                                              size_t segment, uint64_t tablet, struct tab_runs *runs)
 {
@@ -91,8 +91,11 @@ static CH_WAITS struct base_status read_runs(struct tab_salvage *s, struct base_
     scan->runs = runs;
     scan->segment = segment;
     scan->tablet = tablet;
-    struct base_status status = tab_redo_read(s->master->env, s->master->blk, redo,
-                                              tab__salvage_deadline(s), on_record, scan);
+    ch_time deadline = tab__salvage_deadline(s);
+    struct base_status status =
+        segment != SIZE_MAX && s->segments[segment].deleted
+            ? tab_log_salvage(s->master->blk, s->segments[segment].path, deadline, on_record, scan)
+            : tab_redo_read(s->master->env, s->master->blk, redo, deadline, on_record, scan);
     if (base_failed(status))
         runs->count = before;
     free(scan);
@@ -145,8 +148,8 @@ struct base_status tab__runs_read(struct tab_salvage *s, const struct tab_runs *
         if (run->flushed || run->last <= seq || done[run->segment])
             continue;
         done[run->segment] = true;
-        status = tab_log_read(s->master->env, s->master->blk, s->segments[run->segment].path,
-                              tab__salvage_deadline(s), record, self);
+        status = tab_log_salvage(s->master->blk, s->segments[run->segment].path,
+                                 tab__salvage_deadline(s), record, self);
     }
     free(done);
     return status;
@@ -200,16 +203,23 @@ static bool may_have_records(const char *path)
            tab__has_prefix(path, TAB_ROOT_PREFIX) || tab__has_prefix(path, BLK_UNNAMED);
 }
 
+static CH_WAITS struct base_status list_logs(struct tab_salvage *s, struct blk_stat **logs,
+                                             size_t *count)
+{
+    return blk_list(s->master->blk, LOG_PREFIX, "", SIZE_MAX, tab__salvage_deadline(s), &s->arena,
+                    logs, count);
+}
+
 struct base_status tab__read_logs(struct tab_salvage *s)
 {
     struct blk_stat *logs;
     size_t count;
-    BASE_TRY(blk_list(s->master->blk, LOG_PREFIX, "", SIZE_MAX, tab__salvage_deadline(s), &s->arena,
-                      &logs, &count));
+    BASE_TRY(list_logs(s, &logs, &count));
     s->segments = BASE_NEW_ARRAY(&s->arena, struct tab_segment, count + s->kept_count);
     s->segment_count = s->runs.count = 0;
     for (size_t i = 0; i < count; i++)
         BASE_TRY(read_segment(s, &logs[i], logs[i].path));
+    BASE_TRY(list_logs(s, &logs, &count)); /* without those that have become holes */
     for (size_t k = 0; k < s->kept_count; k++) {
         const char *path = tab__own_path(&s->kept[k]);
         size_t at = BASE_SEARCH(i, count, strcmp(logs[i].path, path) < 0);
