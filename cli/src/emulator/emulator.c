@@ -4,13 +4,15 @@
  * 1. The tasks listen only on loopback. This process owns the ports of the clients, opens them when
  *    the data is loaded and requests succeed, and passes the connections on (chassis/handoff.h).
  * 2. The kernel kills each process of the cluster when its parent dies, so none outlives this one.
- * 3. Nothing is started before the flags, the ports and the files have been checked. */
+ * 3. Nothing is started before the flags, the ports and the files have been checked.
+ * 4. No write to Datastore is acknowledged after the export at exit has begun. */
 #include <stdlib.h>
 #include <string.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
 #include "chassis/handoff.h"
+#include "chassis/marker.h"
 #include "chassis/process.h"
 #include "cluster/cluster.h"
 #include "clustermgr/job.h"
@@ -165,11 +167,23 @@ static CH_WAITS struct base_status serve(struct emulator *emulator)
     do {
         outcome = ch_process_wait(cli->emulator.init, ch_in(cli->env, LOOK_MS * CH_MS), NULL);
         orphans_reap();
-        emulator->shutdown = access(shutdown, F_OK) == 0;
+        emulator->shutdown = ch_marker_is_set(cli->env, shutdown);
     } while (outcome == CH_TIMEOUT && !emulator->shutdown);
     emulator->serving = outcome != CH_OK;
     return emulator->serving ? BASE_STATUS_OK
                              : base_status_make(BASE_UNAVAILABLE, "the cluster's init has ended");
+}
+
+/* Connections outlive their port, so the queryservers themselves must refuse writes. If they cannot
+ * be told, an export that may lack the last writes is still better than none. */
+static CH_WAITS void writes_stop(struct emulator *emulator)
+{
+    struct cli *cli = emulator->cli;
+    struct base_status status = ch_marker_set(cli->env, cli_path(cli, CLI_SHUTDOWN_FILE));
+
+    if (base_failed(status))
+        emulator->exit_value =
+            fail(base_status_wrap(status, "--export-on-exit may miss the last writes"), CLI_FAILED);
 }
 
 /* On a fiber of its own, because a signal has cancelled the main one. */
@@ -180,6 +194,8 @@ static void stop_fiber(void *arg)
     struct cli *cli = emulator->cli;
     bool in_order = emulator->serving && (emulator->options.data_dir || emulator->shutdown);
 
+    if (emulator->serving && emulator->options.load.export_on_exit)
+        writes_stop(emulator);
     for (size_t i = 0; i < CLI_FRONTS; i++)
         ch_handoff_free(emulator->ports[i]);
     struct base_status status =

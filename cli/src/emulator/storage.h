@@ -23,7 +23,8 @@ struct base_status cli_storage_keep(struct cli *cli,
 /* Deletes the entry. The cluster must have stopped. */
 void cli_storage_close(struct cli *cli, struct cli_storage *storage) CH_WAITS;
 
-/* In the cluster's directory: POST /shutdown writes it (jobs/queryserver.yaml). */
+/* In the cluster's directory: POST /shutdown writes it (jobs/queryserver.yaml). While it is there,
+ * the queryservers refuse writes. */
 #define CLI_SHUTDOWN_FILE "shutdown"
 
 #endif

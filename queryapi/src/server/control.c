@@ -3,6 +3,7 @@
 
 #include <stdio.h>
 
+#include "chassis/marker.h"
 #include "lifecycle.h"
 
 #define FIRESTORE_EMULATOR "/emulator/v1/projects/"
@@ -26,8 +27,22 @@ static CH_WAITS struct base_status shutdown_ask(struct qry_server *server)
         return base_status_make(BASE_PERMISSION_DENIED,
                                 "POST /shutdown stops only strata emulator. Stop this cluster with "
                                 "strata down.");
-    return base_status_wrap(ch_file_write_all(server->env, path, BASE_BYTES_LIT("shutdown\n")),
-                            "ask the emulator to stop");
+    return base_status_wrap(ch_marker_set(server->env, path), "ask the emulator to stop");
+}
+
+struct base_status qry_shutdown_check(struct qry_server *server)
+{
+    const char *path = server->config->shutdown_file;
+    return *path && ch_marker_is_set(server->env, path)
+               ? base_status_make(BASE_UNAVAILABLE, "The emulator is shutting down.")
+               : BASE_STATUS_OK;
+}
+
+static CH_WAITS struct base_status reset(struct qry_server *server, const char *only)
+{
+    BASE_TRY(qry_shutdown_check(server));
+    BASE_TRY(qry_reset(server, only));
+    return qry_shutdown_check(server);
 }
 
 /* DELETE /emulator/v1/projects/PROJECT/databases/DATABASE/documents. The other URLs there export to
@@ -48,7 +63,7 @@ static CH_WAITS struct base_status database_empty(struct qry_server *server,
     struct qry_request scope = { .server = server, .arena = request->arena };
     BASE_TRY(qry_request_open(&scope, ch_data_str(project),
                               ch_data_str(strcmp(database, "(default)") == 0 ? "" : database)));
-    return qry_reset(server, scope.database);
+    return reset(server, scope.database);
 }
 
 struct base_status qry_control(struct qry_server *server, const struct ch_http_request *request,
@@ -56,7 +71,7 @@ struct base_status qry_control(struct qry_server *server, const struct ch_http_r
 {
     const char *type = "text/plain", *text;
     if (is(request, "POST", "/reset")) {
-        BASE_TRY(qry_reset(server, NULL));
+        BASE_TRY(reset(server, NULL));
         text = "All databases are empty.\n";
     } else if (is(request, "POST", "/shutdown")) {
         BASE_TRY(shutdown_ask(server));

@@ -12,4 +12,8 @@ bool qry_is_control(const struct ch_http_request *request);
 struct base_status qry_control(struct qry_server *server, const struct ch_http_request *request,
                                struct ch_http_reply *reply) CH_WAITS BASE_MUST_CHECK;
 
+/* UNAVAILABLE: the emulator is shutting down. Its last export begins after the shutdown file is
+ * there. So the export has every write that passes this check after its commit. */
+struct base_status qry_shutdown_check(struct qry_server *server) CH_WAITS BASE_MUST_CHECK;
+
 #endif

@@ -12,6 +12,7 @@
 #include "chassis/metrics.h"
 #include "chassis/rights.h"
 #include "chassis/tick.h"
+#include "control.h"
 #include "ledger/ledger.h"
 #include "lifecycle.h"
 #include "pass.h"
@@ -187,11 +188,22 @@ static CH_WAITS struct base_status run(struct qry_server *server, const struct q
     return method->run(&request, message, reply);
 }
 
+/* An operation that is done acknowledges the writes of its import, clone or bulk delete. */
+static bool acknowledges_writes(const struct qry_method *method, const void *message)
+{
+    return method->service == &google__longrunning__operations__service ||
+           ch_role_needed(qry_method_of(method), message) > CH_READER;
+}
+
 struct base_status qry_method_run(struct qry_server *server, const struct qry_method *method,
                                   void *message, const struct qry_from *from, void **reply)
 {
-    return qry_for_client(server, qry_method_of(method)->name,
-                          run(server, method, message, from, reply));
+    bool fenced = *server->config->shutdown_file && acknowledges_writes(method, message);
+    if (fenced)
+        BASE_TRY(qry_shutdown_check(server));
+    BASE_TRY(qry_for_client(server, qry_method_of(method)->name,
+                            run(server, method, message, from, reply)));
+    return fenced ? qry_shutdown_check(server) : BASE_STATUS_OK;
 }
 
 /* ---- gRPC ---- */

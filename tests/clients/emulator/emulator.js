@@ -53,9 +53,9 @@ function isOpen(address) {
   });
 }
 
-function request(address, method, where, { headers = {}, body = '' } = {}) {
+function request(address, method, where, { headers = {}, body = '', agent = false } = {}) {
   return new Promise((resolve, reject) => {
-    http.request(`http://${address}${where}`, { method, headers, agent: false }, async reply => {
+    http.request(`http://${address}${where}`, { method, headers, agent }, async reply => {
       resolve({ status: reply.statusCode, text: Buffer.concat(await reply.toArray()).toString() });
     }).on('error', reject).end(body);
   });

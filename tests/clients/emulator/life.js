@@ -2,8 +2,11 @@
 const { randomBytes } = require('crypto');
 const { once } = require('events');
 const fs = require('fs');
+const http = require('http');
 const net = require('net');
 const path = require('path');
+const { v1 } = require('@google-cloud/datastore');
+const grpc = require('@grpc/grpc-js');
 const strata = path.resolve(process.argv[2]);
 const { assert, check, refuses, script, until } = require('../check');
 const { processes } = require('../processes');
@@ -167,8 +170,44 @@ async function kept() {
   });
 }
 
+// Writes on open connections, by gRPC and by HTTP, until the emulator refuses. Adds what it acknowledges to `acknowledged`.
+function writersOf(run, acknowledged) {
+  const agent = new http.Agent({ keepAlive: true }), [servicePath, port] = run.datastore.split(':');
+  const client = new v1.DatastoreClient({ servicePath, port: Number(port), projectId: 'p', sslCreds: grpc.credentials.createInsecure() });
+  const byGrpc = commit => client.commit(commit, { retry: null }).then(() => true);
+  const byHttp = commit => request(run.datastore, 'POST', '/v1/projects/p:commit', { agent, body: JSON.stringify(commit) })
+    .then(reply => reply.status === 200);
+  return Promise.all([byGrpc, byGrpc, byHttp, byHttp].map(async send => {
+    for (;;) {
+      const name = `${send.name}-${randomBytes(8).toString('hex')}`;
+      const upsert = { key: { path: [{ kind: 'Note', name }] }, properties: { text: { stringValue: name } } };
+      if (!await send({ projectId: 'p', mode: 'NON_TRANSACTIONAL', mutations: [{ upsert }] }).catch(() => false)) return;
+      acknowledged.push(name);
+    }
+  }));
+}
+
+async function exported() {
+  const flags = ['datastore', '--host-port=127.0.0.1:0', '--project=p', '--import-data=saved', '--export-on-exit=saved'];
+  let run = await ready(flags);
+  for (const [how, stop] of [['SIGTERM', () => run.child.kill()], ['POST /shutdown', () => request(run.datastore, 'POST', '/shutdown')]])
+    await check(`the export after ${how} has every acknowledged write`, async () => {
+      const acknowledged = [], writers = writersOf(run, acknowledged);
+      await run.until('both protocols write', () => ['byGrpc', 'byHttp'].every(by => acknowledged.some(name => name.startsWith(by))));
+      await stop();
+      assert.strictEqual(await run.ended, 0, run.log);
+      await writers;
+      run = await ready(flags);
+      const there = new Set(await notesOf(datastoreAt(run.datastore)));
+      assert.strictEqual(acknowledged.filter(name => !there.has(name)).length, 0);
+    });
+  run.child.kill();
+  await run.ended;
+}
+
 script(async () => {
   await refusals();
   await temporary();
   await kept();
+  await exported();
 });

@@ -1,6 +1,7 @@
 /* What happens to databases in the background, and between two tests: entities expire, are counted,
  * and go when everything is to go. */
 #include "bed.h"
+#include "chassis/marker.h"
 #include "google/longrunning/operations.strata.h"
 #include "chassis/metrics.h"
 #include "google/firestore/admin/v1/firestore_admin.strata.h"
@@ -362,4 +363,34 @@ BED_TEST(shutdown_writes_its_file)
     bed_rest(t, "POST", "/shutdown", form, "", BASE_BYTES_EMPTY, 200);
     OK(ch_file_read_all(t->server->env, "/shutdown", 100, &file));
     base_buf_free(&file);
+}
+
+static void shut_down_at_commit(void *arg)
+{
+    CH_FIBER_ENTRY();
+    struct bed *t = arg;
+    while (count(t, "E") < 2)
+        (void)ch_sleep_until(t->env, ch_in(t->env, CH_MS));
+    OK(ch_marker_set(t->server->env, "/shutdown"));
+}
+
+/* The export at exit may have begun, so not even a commit in flight is acknowledged. */
+BED_TEST(shutdown_stops_writes_but_not_reads)
+{
+    static const char write[] = "{'mode':'NON_TRANSACTIONAL','mutations':[{'upsert':{'key':"
+                                "{'path':[{'kind':'A','id':'%d'}]}}}]}";
+    struct ch_gate gate;
+    bed_call(t, COMMIT, write, 1);
+    config_of(t)->shutdown_file = "/shutdown";
+    config_of(t)->allow_reset = true;
+    t->store.delay_us_max = 2000000;
+    ch_gate_init(&gate, t->env, "test");
+    OK(ch_gate_spawn(&gate, "shutdown", shut_down_at_commit, t));
+    bed_fails(t, COMMIT, BASE_UNAVAILABLE, "shutting down", write, 2);
+    ch_gate_join_always(&gate);
+    bed_fails(t, COMMIT, BASE_UNAVAILABLE, "shutting down", write, 3);
+    bed_fails(t, LIST_OPERATIONS, BASE_UNAVAILABLE, "shutting down", "{'name':'projects/p'}");
+    bed_rest(t, "POST", "/reset", "", "", BASE_BYTES_EMPTY, 503);
+    qry_run_query_reply *all = bed_call(t, RUN_QUERY, "{'query':{'kind':[{'name':'A'}]}}");
+    cr_assert_eq(all->batch->n_entity_results, 2);
 }
