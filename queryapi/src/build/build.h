@@ -60,6 +60,8 @@ void qry_builds_checkpoint(struct build *b) CH_WAITS;
 /* Works on a database's indexes in the background, unless this server does so already. */
 struct base_status qry_builds_begin(struct qry_server *server,
                                     const char *database) BASE_MUST_CHECK;
+/* The same for a request that waits for a build. RESOURCE_EXHAUSTED: full disks hold it up. */
+struct base_status qry_builds_expect(struct qry_request *request) BASE_MUST_CHECK;
 /* Takes up recorded work, now and then; arg: the server. */
 void qry_builds_fiber(void *arg);
 

@@ -281,6 +281,16 @@ struct base_status qry_builds_begin(struct qry_server *server, const char *datab
     return status;
 }
 
+struct base_status qry_builds_expect(struct qry_request *request)
+{
+    for (const struct build *b = request->server->builds; b; b = b->next)
+        if (b->progress.obstacle.reason == BASE_REASON_NO_SPACE &&
+            strcmp(b->database, request->database) == 0)
+            return base_status_wrap(base_status_copy(&b->progress.obstacle),
+                                    "the index build goes on when there is space");
+    return qry_builds_begin(request->server, request->database);
+}
+
 /* ---- taking them up ---- */
 
 static CH_WAITS struct base_status look(struct qry_server *server, struct base_arena *arena)

@@ -105,7 +105,7 @@ static CH_WAITS struct base_status wait_for(struct qry_request *request,
         if (!building)
             return BASE_STATUS_OK;
         qry_definitions_drop(*definitions);
-        BASE_TRY(qry_builds_begin(request->server, request->database));
+        BASE_TRY(qry_builds_expect(request));
         ch_time wake = ch_in(env, base_backoff(WAIT_MS_MIN, WAIT_MS_MAX, retries) * CH_MS);
         enum ch_outcome outcome =
             ch_sleep_until(env, wake < request->deadline ? wake : request->deadline);

@@ -59,7 +59,7 @@ static CH_WAITS struct base_status wait_for_backfill(struct qry_request *request
         qry_definitions_drop(definitions);
         if (!building)
             return status;
-        BASE_TRY(qry_builds_begin(request->server, request->database));
+        BASE_TRY(qry_builds_expect(request));
         ch_time wake = ch_in(env, base_backoff(WAIT_MS_MIN, WAIT_MS_MAX, retries) * CH_MS);
         enum ch_outcome outcome =
             ch_sleep_until(env, wake < request->deadline ? wake : request->deadline);

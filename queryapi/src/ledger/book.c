@@ -97,9 +97,11 @@ static CH_WAITS struct base_status commit(struct qry_book *book)
     struct txn_write *writes =
         BASE_NEW_ARRAY(&book->arena, struct txn_write, HASH_COUNT(book->rows));
     struct txn_key guard = key_of("A");
-    struct txn_commit commit = {
-        .read_timestamp = book->read_at, .read_keys = &guard, .read_key_count = 1, .writes = writes
-    };
+    struct txn_commit commit = { .read_timestamp = book->read_at,
+                                 .read_keys = &guard,
+                                 .read_key_count = 1,
+                                 .writes = writes,
+                                 .frees = book->frees };
     for (struct qry_book_row *row = book->rows; row; row = row->hh.next)
         if (row->state == QRY_ROW_CHANGED)
             writes[commit.write_count++] =

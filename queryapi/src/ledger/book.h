@@ -40,6 +40,7 @@ struct qry_book {
     struct base_arena arena;
     int64_t now_us;
     uint64_t read_at;
+    bool frees;                /* it records a deletion, so full disks take it */
     struct qry_book_row *rows; /* that it has read */
     struct base_status status; /* of the first read that failed; then nothing is written */
 };

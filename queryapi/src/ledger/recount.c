@@ -125,6 +125,7 @@ static CH_WAITS void make_due(struct qry_book *book, void *database)
 {
     qry_ledger_entry *size = qry_book_change(book, "S%s", (const char *)database);
     size->at_us = size->at_us % 1000 + 1; /* long ago, and not what a count under way has read */
+    book->frees = true;
 }
 
 struct base_status qry_ledger_outdate(struct qry_server *server, const char *database)

@@ -258,7 +258,7 @@ struct base_status qry_settings_store(struct qry_request *request,
 {
     struct txn_write writes[2] = { { .key = { .key = base_bytes_str(settings_row) },
                                      .value = ch_proto_bytes(request->arena, &settings->base) } };
-    return store(request, definitions, writes, 1, false);
+    return store(request, definitions, writes, 1, request->frees);
 }
 
 struct base_status qry_definitions_rewrite(struct qry_request *request, struct txn_commit *commit)

@@ -39,7 +39,8 @@ static CH_WAITS struct base_status record(struct qry_request *request)
                                  .read_ranges = &all,
                                  .read_range_count = 1,
                                  .writes = &write,
-                                 .write_count = 1 };
+                                 .write_count = 1,
+                                 .frees = true }; /* the request may be a delete */
     return qry_write(server, home, commit, request->deadline);
 }
 

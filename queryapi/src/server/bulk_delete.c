@@ -79,6 +79,7 @@ struct base_status qry_documents_delete(struct qry_request *request, void *messa
     BASE_TRY(txn_read_timestamp(request->server->txn, request->database, request->deadline, &now));
     BASE_TRY(qry_transfer_new_inside(request, QRY_BULK_DELETE, &filter, &t));
     t->read_at = now;
+    t->request.frees = true;
     t->run = run;
     struct base_status status = qry_transfer_begin(request, t, (qry_operation **)reply);
     if (!base_failed(status))

@@ -382,6 +382,7 @@ struct base_status qry_firestore_index_delete(struct qry_request *request, void 
     if (entry->stated.index.id)
         BASE_TRY(qry_index_remove(request, entry->stated.index.id));
     *reply = CH_MESSAGE(request->arena, Google__Protobuf__Empty, google__protobuf__empty);
+    request->frees = true;
     return qry_settings_change(request, restate, &(struct restating){ &entry->stated, false });
 }
 

@@ -425,12 +425,24 @@ struct base_status qry_database_configure(struct qry_request *request,
                              request->deadline);
 }
 
+/* Whether an update turns off something that keeps data. */
+static bool releases_data(const ADMIN(UpdateDatabaseRequest) * in, struct base_arena *arena)
+{
+    const ADMIN(Database) *wanted = in->database;
+    return (wanted->point_in_time_recovery_enablement == RECOVERY(DISABLED) &&
+            is_meant(&wanted->base, in->update_mask, "point_in_time_recovery_enablement", arena)) ||
+           (wanted->delete_protection_state !=
+                DATABASE(DELETE_PROTECTION_STATE__DELETE_PROTECTION_ENABLED) &&
+            is_meant(&wanted->base, in->update_mask, "delete_protection_state", arena));
+}
+
 struct base_status qry_database_update(struct qry_request *request, void *message, void **reply)
 {
     const ADMIN(UpdateDatabaseRequest) *in = message;
     if (!in->database)
         return BAD("The update names no database.");
     BASE_TRY(deletion_check(request));
+    request->frees = releases_data(in, request->arena);
     BASE_TRY(qry_database_configure(request, in->database, in->update_mask));
     return database_operation(request, reply);
 }
@@ -649,6 +661,7 @@ struct base_status qry_field_update(struct qry_request *request, void *message, 
             return BAD("An expiration_offset is between 0 and %d whole seconds.", INT32_MAX);
         wanted.offset_s = offset->seconds;
     }
+    request->frees = wanted.sets_ttl; /* a removal too, because a kind has only one policy */
     if (wanted.expires)
         BASE_TRY(qry_upkeep_expires(request));
     BASE_TRY(qry_settings_change(request, set_field, &wanted));

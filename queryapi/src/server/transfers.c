@@ -34,9 +34,10 @@ static struct txn_key key_of(struct base_arena *arena, char space, struct base_b
 }
 
 static CH_WAITS struct base_status write_rows(struct qry_request *request,
-                                              const struct txn_write *writes, size_t count)
+                                              const struct txn_write *writes, size_t count,
+                                              bool frees)
 {
-    struct txn_commit commit = { .writes = writes, .write_count = count };
+    struct txn_commit commit = { .writes = writes, .write_count = count, .frees = frees };
     return base_status_wrap(qry_write(request->server, home, commit, request->deadline),
                             "record the operation");
 }
@@ -142,15 +143,23 @@ static CH_WAITS struct base_status read_resumable(struct qry_request *request, s
     return (*operation)->done ? BASE_STATUS_OK : read_checkpoint(arena, row.value, checkpoint);
 }
 
+/* Invariant 5. */
+static bool passes_full_disks(const struct qry_transfer *t, const qry_operation *operation)
+{
+    return t->request.frees || operation->done || (t->checkpoint && t->checkpoint->failure_code);
+}
+
 /* Invariant 4. */
 static CH_WAITS struct base_status write_resumable(struct qry_transfer *t, struct txn_write write,
                                                    const qry_operation *operation,
                                                    struct base_arena *arena)
 {
     Strata__Queryapi__V1__ExportTrailer trailer = STRATA__QUERYAPI__V1__EXPORT_TRAILER__INIT;
-    struct txn_commit commit = {
-        .read_keys = &write.key, .read_key_count = 1, .writes = &write, .write_count = 1
-    };
+    struct txn_commit commit = { .read_keys = &write.key,
+                                 .read_key_count = 1,
+                                 .writes = &write,
+                                 .write_count = 1,
+                                 .frees = passes_full_disks(t, operation) };
     struct base_buf row = { 0 };
     qry_operation *stored;
     qry_checkpoint *checkpoint;
@@ -176,8 +185,9 @@ static CH_WAITS struct base_status write_operation(struct qry_transfer *t,
     ch_time now = ch_now(request->server->env);
     struct txn_write write = { .key = key_of(arena, OPERATION, request->scope.project, t->id),
                                .value = ch_proto_bytes(arena, &operation->base) };
-    struct base_status status = t->checkpoint ? write_resumable(t, write, operation, arena)
-                                              : write_rows(request, &write, 1);
+    struct base_status status =
+        t->checkpoint ? write_resumable(t, write, operation, arena)
+                      : write_rows(request, &write, 1, passes_full_disks(t, operation));
     if (!base_failed(status)) {
         t->written_at = now;
         t->request.deadline = now + QRY_TRANSFER_STEP_S * CH_S;
@@ -331,6 +341,7 @@ static CH_WAITS struct base_status place(struct qry_transfer *t, ch_time deadlin
                                        .options = bucket->options };
         t->buckets = base_bytes_cstr(&t->arena, ch_bytes_of(bucket->url));
         BASE_TRY(ch_s3_open(server->env, t->buckets, access, &t->volume.bucket));
+        t->request.frees = !t->is_import; /* it takes no space here, and may precede a delete */
     }
     if (!t->buckets[0])
         return base_status_make(BASE_FAILED_PRECONDITION,
@@ -456,7 +467,7 @@ static CH_WAITS struct base_status sweep_page(struct qry_request *request,
         writes[count++] = (struct txn_write){ { base_bytes_str(group), row->key }, true };
         writes[count++] = (struct txn_write){ { base_bytes_str(group), cancel }, true };
     }
-    return count > 0 ? write_rows(request, writes, count) : BASE_STATUS_OK;
+    return count > 0 ? write_rows(request, writes, count, true) : BASE_STATUS_OK;
 }
 
 /* RESOURCE_EXHAUSTED: too many operations are under way. It holds one page of them at a time, in
@@ -559,7 +570,7 @@ struct base_status qry_transfer_operations(struct qry_request *request,
 struct base_status qry_transfer_cancel(struct qry_request *request, const char *id)
 {
     struct txn_write write = { .key = key_of(request->arena, CANCEL, request->scope.project, id) };
-    return write_rows(request, &write, 1);
+    return write_rows(request, &write, 1, true);
 }
 
 struct base_status qry_transfer_forget(struct qry_request *request, const char *id)
@@ -569,7 +580,7 @@ struct base_status qry_transfer_forget(struct qry_request *request, const char *
         { .key = key_of(request->arena, OPERATION, project, id), .is_delete = true },
         { .key = key_of(request->arena, CANCEL, project, id), .is_delete = true },
     };
-    return write_rows(request, writes, 2);
+    return write_rows(request, writes, 2, true);
 }
 
 /* ---- what is taken ---- */

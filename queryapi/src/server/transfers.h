@@ -11,7 +11,9 @@
  *    that was reported as failed does not succeed later.
  * 3. A request to cancel is a row of its own, since the other belongs to the worker.
  * 4. A resumable export (resume.h) has a checkpoint in its row, and QRY_TRANSFER_ORPHAN_S in place
- *    of that time. Its worker writes the row only while it is under way, and in its own attempt. */
+ *    of that time. Its worker writes the row only while it is under way, and in its own attempt.
+ * 5. Full disks refuse the row of work that needs space, which ends that work. They always take a
+ *    request to cancel, and the row that says how the work has ended. */
 #ifndef QUERYAPI_TRANSFERS_H
 #define QUERYAPI_TRANSFERS_H
 

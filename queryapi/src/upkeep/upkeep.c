@@ -60,9 +60,7 @@ static CH_WAITS struct base_status list(struct qry_request *request, const struc
         .key = key_of(request->arena, work->listed, base_bytes_str(request->database)),
         .value = BASE_BYTES_LIT("1"),
     };
-    struct txn_commit commit = { .writes = &write,
-                                 .write_count = 1,
-                                 .frees = work == &works[COLLECTION] };
+    struct txn_commit commit = { .writes = &write, .write_count = 1, .frees = true };
     return qry_write(request->server, home, commit, request->deadline);
 }
 

@@ -507,6 +507,10 @@ struct base_status txn__stored_commit(struct txn_client *client, const char *dat
         txn__locks_drop(store->locks, commit->locker->id);
     if (store->writes_max && commit->write_count > store->writes_max)
         return base_status_make(BASE_INVALID_ARGUMENT, "a commit with too many rows");
+    for (size_t i = 0; store->full && !commit->frees && i < commit->write_count; i++)
+        if (!commit->writes[i].is_delete)
+            return base_status_because(base_status_make(BASE_RESOURCE_EXHAUSTED, "no space"),
+                                       BASE_REASON_NO_SPACE);
     HASH_FIND(hh, store->commits, commit->idempotency_id.data, 16, known);
     bool repeated = known != NULL;
     if (!known) {
