@@ -238,8 +238,8 @@ static CH_WAITS struct base_status on_drop_range(void *self, struct ch_call *cal
     return status;
 }
 
-static struct base_status on_set_schema(void *self, struct ch_call *call, const void *message,
-                                        void **reply)
+static CH_WAITS struct base_status on_set_schema(void *self, struct ch_call *call,
+                                                 const void *message, void **reply)
 {
     struct tab_server *server = self;
     const Strata__Tablet__V1__SetSchemaRequest *request = message;
@@ -247,6 +247,9 @@ static struct base_status on_set_schema(void *self, struct ch_call *call, const 
                         strata__tablet__v1__set_schema_reply);
     if (!request->table)
         return base_status_make(BASE_INVALID_ARGUMENT, "SetSchema: no table");
+    /* On full disks a new GC rule starts a compaction. An idle server does not know of them yet. */
+    if (!request->table->deleted)
+        base_status_drop(tab_space_check(&server->store.space));
     tab_server_set_schema(server, request->table);
     return BASE_STATUS_OK;
 }

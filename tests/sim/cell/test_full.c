@@ -1,11 +1,16 @@
 /* test_full.c: the disks of a whole cell fill up. A client of google.datastore.v1 and one of
  * google.bigtable.v2 are told so at once and in words, delete, and write again. Nobody else does
  * anything. */
+#include <time.h>
+
+#include "base/codec.h"
 #include "cell.h"
 #include "chassis/proto.h"
 #include "google/bigtable/admin/v2/bigtable_table_admin.strata.h"
 #include "google/bigtable/v2/bigtable.strata.h"
+#include "google/firestore/admin/v1/firestore_admin.strata.h"
 #include "test.h"
+#include "txlayer/txlayer.h"
 
 enum { RESERVE = 16 << 20, ROOM = 8 << 20, VALUE_BYTES = 100000, MANY = 400, RUN_S = 3000 };
 enum { SETTLED_S = 20, SMALL = 2000 };
@@ -210,37 +215,149 @@ static uint64_t blocks_bytes(void)
     return sum;
 }
 
-static void run_table(void *arg)
+/* Makes a table of `rows` rows, whose versions have twice the ROOM. Returns the blocks' bytes without them. */
+static CH_WAITS uint64_t write_table(struct ds_api *api, uint64_t rows)
 {
-    CH_FIBER_ENTRY();
-    struct ds_api api;
     struct base_arena arena = { 0 };
-    cell_up();
-    ds_open(&api, cell_env(), 0);
-    must_call(&api, TABLE_ADMIN(CREATE_TABLE),
+    must_call(api, TABLE_ADMIN(CREATE_TABLE),
               "{\"parent\":\"projects/p/instances/i\",\"tableId\":\"rows\","
               "\"table\":{\"columnFamilies\":{\"f\":{}}}}");
     uint64_t empty = blocks_bytes();
     for (uint64_t i = 0; i < 2 * ROOM / VALUE_BYTES; i++) /* letters are base64 */
-        must_call(&api, MUTATE_ROW,
+        must_call(api, MUTATE_ROW,
                   base_arena_printf(&arena,
-                                    "{\"tableName\":\"" BT_TABLE "\",\"rowKey\":\"%04" PRIu64
-                                    "\",\"mutations\":"
-                                    "[{\"setCell\":{\"familyName\":\"f\",\"value\":\"%s\"}}]}",
-                                    i, letters(&arena)));
-    fill_with_other_files(&api);
-    must_call(&api, MUTATE_ROW,
-              "{\"tableName\":\"" BT_TABLE "\",\"rowKey\":\"0000\","
-              "\"mutations\":[{\"deleteFromRow\":{}}]}");
-    must_call(&api, TABLE_ADMIN(DROP_ROW_RANGE),
-              "{\"name\":\"" BT_TABLE "\",\"rowKeyPrefix\":\"0001\"}");
-    must_call(&api, TABLE_ADMIN(DELETE_TABLE), "{\"name\":\"" BT_TABLE "\"}");
-    wait_for_room(&api);
+                                    "{\"tableName\":\"" BT_TABLE "\",\"rowKey\":\"0000%04" PRIu64
+                                    "\",\"mutations\":[{\"setCell\":{\"familyName\":\"f\","
+                                    "\"timestampMicros\":%" PRIu64 ",\"value\":\"%s\"}}]}",
+                                    i % rows, i * 1000, letters(&arena)));
+    base_arena_free(&arena);
+    return empty;
+}
+
+static CH_WAITS void wait_for_table_bytes(struct ds_api *api, uint64_t empty)
+{
+    wait_for_room(api);
     for (int waited_s = 0; blocks_bytes() > empty + ROOM; waited_s++) {
         MUST(waited_s < 400, "the table's %" PRIu64 " bytes stay", blocks_bytes() - empty);
         cell_rest(CH_S, CH_S + 1);
     }
-    base_arena_free(&arena);
+}
+
+static void run_table(void *arg)
+{
+    CH_FIBER_ENTRY();
+    struct ds_api api;
+    cell_up();
+    ds_open(&api, cell_env(), 0);
+    uint64_t empty = write_table(&api, MANY);
+    fill_with_other_files(&api);
+    must_call(&api, MUTATE_ROW,
+              "{\"tableName\":\"" BT_TABLE "\",\"rowKey\":\"00000000\","
+              "\"mutations\":[{\"deleteFromRow\":{}}]}");
+    must_call(&api, TABLE_ADMIN(DROP_ROW_RANGE),
+              "{\"name\":\"" BT_TABLE "\",\"rowKeyPrefix\":\"00000001\"}");
+    must_call(&api, TABLE_ADMIN(DELETE_TABLE), "{\"name\":\"" BT_TABLE "\"}");
+    wait_for_table_bytes(&api, empty);
+    ds_close(&api);
+    cell_down();
+}
+
+/* The backup puts all cells into files, and keeps those until it is deleted too. */
+static CH_WAITS void shrink_table(const struct ch_method *method, const char *fields)
+{
+    struct ds_api api;
+    char expiry[32];
+    cell_up();
+    ds_open(&api, cell_env(), 0);
+    uint64_t empty = write_table(&api, 2);
+    time_t tomorrow = ch_wall_us(cell_env()) / 1000000 + 86400;
+    strftime(expiry, sizeof(expiry), "%FT%TZ", gmtime(&tomorrow));
+    must_call(
+        &api, TABLE_ADMIN(CREATE_BACKUP),
+        base_arena_printf(&cell.arena,
+                          "{\"parent\":\"projects/p/instances/i/clusters/c\",\"backupId\":\"b\","
+                          "\"backup\":{\"sourceTable\":\"" BT_TABLE "\",\"expireTime\":\"%s\"}}",
+                          expiry));
+    fill_with_other_files(&api);
+    must_call(&api, method,
+              base_arena_printf(&cell.arena, "{\"name\":\"" BT_TABLE "\",%s}", fields));
+    must_call(&api, TABLE_ADMIN(DELETE_BACKUP),
+              "{\"name\":\"projects/p/instances/i/clusters/c/backups/b\"}");
+    wait_for_table_bytes(&api, empty);
+    ds_close(&api);
+    cell_down();
+}
+
+static void run_family(void *arg)
+{
+    CH_FIBER_ENTRY();
+    shrink_table(TABLE_ADMIN(MODIFY_COLUMN_FAMILIES),
+                 "\"modifications\":[{\"id\":\"f\",\"drop\":true}]");
+}
+
+static void run_range(void *arg)
+{
+    CH_FIBER_ENTRY();
+    shrink_table(TABLE_ADMIN(DROP_ROW_RANGE), "\"rowKeyPrefix\":\"0000\"");
+}
+
+static void run_rule(void *arg)
+{
+    CH_FIBER_ENTRY();
+    shrink_table(
+        TABLE_ADMIN(MODIFY_COLUMN_FAMILIES),
+        "\"modifications\":[{\"id\":\"f\",\"update\":{\"gcRule\":{\"maxNumVersions\":1}}}]");
+}
+
+static CH_WAITS void must_administer(struct ds_api *api, size_t index, const char *json)
+{
+    struct ds_api datastore = *api;
+    datastore.tablets = api->servers[0];
+    must_call(&datastore, &google__firestore__admin__v1__firestore_admin__service.methods[index],
+              json);
+}
+
+/* The kinds Filling and Small get different shards. */
+static CH_WAITS void shard(struct ds_api *api)
+{
+    struct txn_client_options options = { api->naming[0], "/local/txserver" };
+    struct txn_client *txn = txn_client_new(cell_env(), &options);
+    struct base_buf cut = { 0 };
+    base_buf_put_ordered(&cut, BASE_BYTES_EMPTY);
+    base_buf_put_ordered(&cut, BASE_BYTES_LIT("G"));
+    const struct base_bytes bounds[] = { BASE_BYTES_EMPTY, base_buf_bytes(&cut), BASE_BYTES_EMPTY };
+    for (uint32_t i = 0; i < 2; i++) {
+        struct base_status status =
+            txn_move(txn, "p/", bounds[i], bounds[i + 1], i, ch_in(cell_env(), 30 * CH_S));
+        MUST(!base_failed(status), "%s", base_status_text(&status));
+    }
+    base_buf_free(&cut);
+    txn_client_free(txn);
+}
+
+#define DATABASE_ADMIN(NAME) GOOGLE__FIRESTORE__ADMIN__V1__FIRESTORE_ADMIN__##NAME
+#define DEFAULT_DATABASE "\"name\":\"projects/p/databases/(default)\""
+#define PITR(state)                    \
+    "{\"database\":{" DEFAULT_DATABASE \
+    ",\"pointInTimeRecoveryEnablement\":\"POINT_IN_TIME_RECOVERY_" state "\"}}"
+
+static void run_kind(void *arg)
+{
+    CH_FIBER_ENTRY();
+    struct ds_api api;
+    cell_up();
+    ds_open(&api, cell_env(), 0);
+    must_administer(&api, DATABASE_ADMIN(UPDATE_DATABASE), PITR("ENABLED"));
+    write_small(&api);
+    limit_disks();
+    fill_for_good(&api, 0);
+    shard(&api);
+    must_administer(&api, DATABASE_ADMIN(BULK_DELETE_DOCUMENTS),
+                    "{" DEFAULT_DATABASE ",\"collectionIds\":[\"Filling\",\"Small\"]}");
+    cell_rest(5 * CH_S, 6 * CH_S);
+    MUST(write_one(&api, 0, false) == DS_FAILED, "there is room while the history is kept");
+    must_administer(&api, DATABASE_ADMIN(UPDATE_DATABASE), PITR("DISABLED"));
+    wait_for_room(&api);
     ds_close(&api);
     cell_down();
 }
@@ -273,7 +390,27 @@ Test(sim_cell, full_disks_are_freed_by_deleting_a_database, .timeout = 600)
     simulate(run_database);
 }
 
+Test(sim_cell, full_disks_are_freed_by_deleting_a_sharded_kind_and_its_history, .timeout = 600)
+{
+    simulate(run_kind);
+}
+
 Test(sim_cell, full_disks_are_freed_by_deleting_a_table, .timeout = 600)
 {
     simulate(run_table);
+}
+
+Test(sim_cell, full_disks_are_freed_by_dropping_a_family, .timeout = 600)
+{
+    simulate(run_family);
+}
+
+Test(sim_cell, full_disks_are_freed_by_dropping_a_row_range, .timeout = 600)
+{
+    simulate(run_range);
+}
+
+Test(sim_cell, full_disks_are_freed_by_a_stricter_gc_rule, .timeout = 600)
+{
+    simulate(run_rule);
 }

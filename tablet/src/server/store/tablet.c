@@ -138,9 +138,31 @@ void tab_tablet_unref(struct tab_tablet *tablet)
     free(tablet);
 }
 
+static bool is_same_rule(const struct tab_gc *a, const struct tab_gc *b)
+{
+    bool same = a->kind == b->kind && a->versions == b->versions && a->age_us == b->age_us &&
+                a->rule_count == b->rule_count;
+    for (size_t i = 0; same && i < a->rule_count; i++)
+        same = is_same_rule(&a->rules[i], &b->rules[i]);
+    return same;
+}
+
+static bool has_new_rule(const struct tab_schema *old, const struct tab_schema *schema)
+{
+    for (size_t i = 0; i < old->family_count; i++) {
+        const struct tab_family *family = tab_schema_family(schema, old->families[i].name);
+        if (family && !is_same_rule(&family->gc, &old->families[i].gc))
+            return true;
+    }
+    return false;
+}
+
 void tab_tablet_set_schema(struct tab_tablet *tablet, struct tab_schema *schema)
 {
     struct tab_schema *old = tablet->schema;
+    /* No estimate of garbage counts surplus versions, so they could fill the disks for weeks. */
+    if (old && tablet->store->space.full && has_new_rule(old, schema))
+        tablet->want_flush = tablet->want_major = true;
     tablet->schema = tab_schema_ref(schema);
     tab_schema_unref(old);
 }
