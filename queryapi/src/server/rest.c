@@ -114,8 +114,7 @@ static CH_WAITS struct base_status transfer_await(struct qry_server *server,
     wait.timeout = &timeout;
     wait.name = ((const qry_operation *)*answer)->name;
     if (base_status_drop(qry_method_run(server, method, &wait, from, &later)) != BASE_OK)
-        return qry_shutdown_check(
-            server); /* else the work goes on, and the client needs its name */
+        return qry_shutdown_check(server); /* else the work goes on, and its name is the answer */
     const qry_operation *operation = *answer = later;
     if (operation->result_case != GOOGLE__LONGRUNNING__OPERATION__RESULT_ERROR)
         return BASE_STATUS_OK;

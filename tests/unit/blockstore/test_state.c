@@ -2,6 +2,7 @@
  * since fencing rests on it. After each command the state goes through a snapshot and back: both
  * must say the same. A snapshot that was begun before the command must not show it. */
 
+#include "state/replay.h"
 #include "state/state.h"
 #include "test.h"
 
@@ -462,4 +463,19 @@ Test(state, nonsense, .init = setup, .fini = teardown)
     }
     base_buf_free(&bytes);
     through_snapshot();
+}
+
+Test(state, a_recovery_refuses_an_unknown_command, .init = setup, .fini = teardown)
+{
+    struct base_bytes unknown = BASE_BYTES_LIT("\x08\x01\x9a\x06\x00"); /* field 99 */
+    struct blk__replay replay = { &state };
+    int64_t now_us;
+    for (int gaps = 0; gaps < 2; gaps++) {
+        cr_assert_eq(base_status_drop(blk__replay_command(&replay, unknown, &now_us)),
+                     BASE_FAILED_PRECONDITION);
+        cr_assert_eq(base_status_drop(blk__replay_command(&replay, BASE_BYTES_EMPTY, &now_us)),
+                     BASE_DATA_LOSS);
+        blk__replay_gap(&replay);
+    }
+    blk__replay_end(&replay);
 }

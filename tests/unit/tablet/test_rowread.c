@@ -289,6 +289,34 @@ static void read_malformed(void *arg)
     tab_memtable_unref(memtable);
 }
 
+static void repeated_entries(void *arg)
+{
+    CH_FIBER_ENTRY();
+    static const char *const keys[] = { "abd", "bcd", "bde" };
+    struct tab_memtable *sources[3];
+    struct tab_iter *iters[3];
+    char seen[10] = "", *end = seen;
+    for (size_t i = 0; i < 3; i++) {
+        sources[i] = tab_memtable_new();
+        for (size_t k = 0; k < 3; k++)
+            tab_memtable_put(sources[i], base_bytes(keys[i] + k, 1), BASE_BYTES_EMPTY);
+        iters[i] = tab_memtable_iter(sources[i]);
+    }
+    struct tab_merge *merge = tab_merge_new(iters, 3);
+    for (tab_merge_seek(merge, BASE_BYTES_EMPTY); tab_merge_at(merge); tab_merge_next(merge))
+        *end++ = (char)tab_merge_at(merge)->key.data[0];
+    cr_assert_str_eq(seen, "abcde");
+    tab_merge_free(merge);
+    for (size_t i = 0; i < 3; i++)
+        tab_memtable_unref(sources[i]);
+}
+
+/* A tablet that a recovery has rebuilt may have an entry in several files. */
+Test(rowread, a_merge_shows_an_entry_once)
+{
+    in_fiber(repeated_entries);
+}
+
 /* A scan must not end at an entry it cannot read as if there were no more rows. */
 Test(rowread, a_malformed_key_is_data_loss)
 {
