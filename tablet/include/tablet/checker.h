@@ -2,7 +2,7 @@
  * read.
  *
  * It reads tablet by tablet, so one that fails does not hide the next. Tables that are being
- * created, restored or deleted cause no finding. */
+ * created, restored or deleted cause no finding. The ranges of a table come in key order. */
 #ifndef TABLET_CHECKER_H
 #define TABLET_CHECKER_H
 
@@ -20,6 +20,7 @@ struct tab_check {
     void (*unreadable)(void *self, struct base_bytes table, struct base_bytes start,
                        struct base_bytes end, const char *reason);
     void *self;
+    bool exact; /* `prefix` is the whole name of one table */
 };
 /* Adds the number of tables that it read to *tables. It fails if they cannot be listed. */
 struct base_status tab_check_tables(const struct tab_check *check,

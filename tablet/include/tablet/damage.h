@@ -29,6 +29,8 @@ struct base_status tab_damage_wait(struct ch_env *env, struct ch_naming *naming,
 struct base_status tab_damage_list(struct ch_naming *naming, const char *cell, ch_time deadline,
                                    struct base_arena *arena, struct tab_damage **list,
                                    size_t *count) CH_WAITS BASE_MUST_CHECK;
+/* A watch with one entry for each record. The caller frees it. */
+struct ch_name_watch *tab_damage_watch(struct ch_naming *naming, const char *cell);
 /* NOT_FOUND: there is no such record. */
 struct base_status tab_damage_clear(struct ch_naming *naming, const char *cell, const char *id,
                                     ch_time deadline) CH_WAITS BASE_MUST_CHECK;

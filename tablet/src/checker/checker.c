@@ -1,6 +1,8 @@
 /* checker.c: see tablet/checker.h. */
 #include "tablet/checker.h"
 
+#include <sys/param.h>
+
 #include "chassis/fiber.h"
 #include "metadata/metadata.h"
 
@@ -11,6 +13,9 @@ enum {
     SHORT_PATIENCE_S = 3, /* after so many tablets in a row have not answered: */
     SILENT_TABLETS = 3,
     FEW_ROWS = 256,
+    PROBES_MAX = 4096,      /* for the rows between the corrupt blocks of one tablet */
+    PROBE_EXTRA_BYTES = 32, /* by which a probe's key is longer than the bounds of its range */
+    PROBE_BYTES_MAX = 4096, /* the longest row key */
 };
 
 struct walk {
@@ -20,7 +25,16 @@ struct walk {
     const table_meta *table;
     struct base_buf start, end; /* of the rows of one tablet that are not read yet */
     bool reversed, advanced;
-    unsigned silent;
+    unsigned silent, probes;
+};
+
+/* A key, and why a read fails there. */
+struct bound {
+    struct base_bytes key;
+    const char *failure;
+};
+struct range {
+    struct bound start, end;
 };
 
 static ch_time deadline(const struct walk *w)
@@ -130,6 +144,99 @@ static CH_WAITS bool is_deleted(struct walk *w, struct base_arena *arena)
     return code == BASE_NOT_FOUND || (code == BASE_OK && now->id != w->table->id);
 }
 
+/* The mean of two keys, as numbers of `width` bytes. An empty `high` is the greatest. */
+static struct base_bytes key_between(struct base_bytes low, struct base_bytes high, size_t width,
+                                     struct base_arena *arena)
+{
+    uint8_t *key = base_arena_alloc(arena, width);
+    unsigned carry = 0, padding = high.len ? 0 : UINT8_MAX;
+    for (size_t i = width; i-- > 0; carry >>= 8) {
+        carry += (i < low.len ? low.data[i] : 0U) + (i < high.len ? high.data[i] : padding);
+        key[i] = (uint8_t)carry;
+    }
+    for (size_t i = 0; i < width; i++, carry &= 1) {
+        carry = carry << 8 | key[i];
+        key[i] = (uint8_t)(carry >> 1);
+    }
+    return base_bytes(key, width);
+}
+
+/* Bisects a range that fails at both ends, breadth first. True: it has read a row in between, and
+ * *found is the range that this read has covered. A failure names its file and offset. So two keys
+ * with the same failure need the same block, and so do all keys between them. */
+static CH_WAITS bool read_between(struct walk *w, struct range whole, struct base_arena *arena,
+                                  struct range *found)
+{
+    size_t width = MIN(MAX(whole.start.key.len, whole.end.key.len) + PROBE_EXTRA_BYTES,
+                       PROBE_BYTES_MAX),
+           count = 0;
+    struct range *queue = NULL;
+    BASE_GROW(arena, queue, count);
+    queue[count++] = whole;
+    for (size_t i = 0; i < count && w->probes < PROBES_MAX; i++) {
+        struct range range = queue[i];
+        struct bound middle = { key_between(range.start.key, range.end.key, width, arena) };
+        if (strcmp(range.start.failure, range.end.failure) == 0 ||
+            base_bytes_cmp(middle.key, range.start.key) <= 0 ||
+            !tab_range_holds(range.start.key, range.end.key, middle.key))
+            continue;
+        base_buf_set(&w->start, middle.key);
+        base_buf_set(&w->end, whole.end.key);
+        w->reversed = w->advanced = false;
+        w->probes++;
+        struct base_status status = read_once(w, 1);
+        middle.failure = base_failed(status) ? base_arena_strdup(arena, base_status_text(&status))
+                                             : range.end.failure;
+        enum base_code code = base_status_drop(status);
+        if (w->advanced)
+            *found = (struct range){ middle, { base_bytes_dup(arena, base_buf_bytes(&w->start)) } };
+        if (w->advanced || (code != BASE_OK && code != BASE_DATA_LOSS))
+            return w->advanced;
+        BASE_GROW(arena, queue, count);
+        queue[count++] = (struct range){ range.start, middle };
+        BASE_GROW(arena, queue, count);
+        queue[count++] = (struct range){ middle, range.end };
+    }
+    return false;
+}
+
+/* Moves one bound of a range inwards as far as rows can be read. False: nothing is left of it. */
+static CH_WAITS bool narrow(struct walk *w, struct range *range, bool reversed,
+                            struct base_arena *arena)
+{
+    struct bound *bound = reversed ? &range->end : &range->start;
+    if (bound->failure)
+        return true;
+    base_buf_set(&w->start, range->start.key);
+    base_buf_set(&w->end, range->end.key);
+    struct base_status status = read_range(w, reversed);
+    bound->key = base_bytes_dup(arena, base_buf_bytes(reversed ? &w->end : &w->start));
+    bound->failure = base_arena_strdup(arena, base_status_text(&status));
+    return base_status_drop(status) != BASE_OK;
+}
+
+/* A read has failed at w->start. Reads what it can up to w->end, and reports the rest. */
+static CH_WAITS void read_around(struct walk *w, const char *failure, struct base_arena *arena)
+{
+    struct range *stack = BASE_NEW_ARRAY(arena, struct range, PROBES_MAX + 1), found;
+    stack[0] = (struct range){ { base_bytes_dup(arena, base_buf_bytes(&w->start)), failure },
+                               { base_bytes_dup(arena, base_buf_bytes(&w->end)),
+                                 w->silent ? failure : NULL } };
+    w->probes = 0;
+    for (size_t count = 1; count > 0;) {
+        struct range range = stack[--count];
+        if (!narrow(w, &range, false, arena) || !narrow(w, &range, true, arena))
+            continue;
+        if (read_between(w, range, arena, &found)) {
+            stack[count++] = (struct range){ { found.end.key }, range.end };
+            stack[count++] = (struct range){ range.start, { found.start.key } };
+        } else if (w->check->unreadable) {
+            w->check->unreadable(w->check->self, ch_bytes_of(w->table->name), range.start.key,
+                                 range.end.key, range.start.failure);
+        }
+    }
+}
+
 /* Reads one tablet from w->start on, and moves that behind it. Returns whether another follows. */
 static CH_WAITS bool check_tablet(struct walk *w, struct base_arena *arena)
 {
@@ -139,11 +246,8 @@ static CH_WAITS bool check_tablet(struct walk *w, struct base_arena *arena)
         status = read_range(w, false);
     w->silent = is_silence(status.code) ? w->silent + 1 : 0;
     bool over = base_failed(status) && (ch_cancelled() || is_deleted(w, arena));
-    /* A read from the other end finds where the damage stops. */
-    if (base_failed(status) && !over &&
-        (w->silent || base_status_drop(read_range(w, true)) != BASE_OK) && w->check->unreadable)
-        w->check->unreadable(w->check->self, ch_bytes_of(w->table->name), base_buf_bytes(&w->start),
-                             base_buf_bytes(&w->end), base_status_text(&status));
+    if (base_failed(status) && !over)
+        read_around(w, base_status_text(&status), arena);
     base_status_free(&status);
     base_buf_set(&w->start, end);
     return !over && !base_bytes_eq(end, w->check->end);
@@ -162,6 +266,8 @@ static CH_WAITS struct base_status check_tables(struct walk *w, struct base_aren
                                  &message));
         w->table = (const table_meta *)message;
         if (w->table->creating || (w->table->restore && w->table->restore->source) ||
+            (w->check->exact &&
+             !base_bytes_eq_str(ch_bytes_of(w->table->name), w->check->prefix)) ||
             (w->check->except && base_bytes_eq_str(ch_bytes_of(w->table->name), w->check->except)))
             continue;
         base_buf_set(&w->start, w->check->start);

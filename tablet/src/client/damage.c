@@ -84,6 +84,14 @@ struct base_status tab_damage_list(struct ch_naming *naming, const char *cell, c
     return BASE_STATUS_OK;
 }
 
+struct ch_name_watch *tab_damage_watch(struct ch_naming *naming, const char *cell)
+{
+    struct base_arena arena = { 0 };
+    struct ch_name_watch *watch = ch_name_watch(naming, base_arena_printf(&arena, DIRECTORY, cell));
+    base_arena_free(&arena);
+    return watch;
+}
+
 struct base_status tab_damage_clear(struct ch_naming *naming, const char *cell, const char *id,
                                     ch_time deadline)
 {

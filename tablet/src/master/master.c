@@ -15,7 +15,9 @@
 #include "master/salvage/salvage.h"
 #include "chassis/event.h"
 #include "chassis/log.h"
+#include "chassis/metrics.h"
 #include "strata/tablet/v1/tablet.strata.h"
+#include "tablet/damage.h"
 
 void tab_master_poke(struct tab_master *master)
 {
@@ -175,6 +177,22 @@ static void watch_servers(void *arg)
         tab_master_poke(master);
 }
 
+static void watch_damage(void *arg)
+{
+    CH_FIBER_ENTRY();
+    struct tab_master *master = arg;
+    struct ch_gauge *ranges = ch_gauge(master->env, "strata_tabletmaster_damaged_ranges", "",
+                                       "Damaged key ranges that await strata check accept");
+    struct ch_name_watch *watch = tab_damage_watch(master->naming, master->cell);
+    uint64_t generation = 0;
+    while (ch_name_watch_wait(watch, &generation, CH_NEVER) == CH_OK) {
+        size_t count;
+        ch_name_watch_entries(watch, &count);
+        ranges->value = (int64_t)count;
+    }
+    ch_name_watch_free(watch);
+}
+
 static void lead(void *arg)
 {
     CH_FIBER_ENTRY();
@@ -203,6 +221,8 @@ static void lead(void *arg)
         ch_gate_spawn(&master->gate, "passes", tab_master_pass_fiber, master);
     if (!base_failed(status))
         status = ch_gate_spawn(&master->gate, "servers", watch_servers, master);
+    if (!base_failed(status))
+        status = ch_gate_spawn(&master->gate, "damage", watch_damage, master);
     if (!base_failed(status))
         status = ch_gate_spawn(&master->gate, "backups", tab_backup_worker_fiber, master);
     if (!base_failed(status) && ch_lock_wait_lost(master->lock, CH_NEVER) == CH_CLOSED)

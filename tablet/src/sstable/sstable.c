@@ -134,8 +134,12 @@ static CH_WAITS bool read_block(cursor_t *cursor, uint64_t offset, void *data, s
     if (!tab_ahead_get(ahead, offset, data, len) && !join_fetch(file, offset, data, len)) {
         if (!tab_ahead_plan(ahead, offset, len, file->table_length))
             return fetch(cursor, offset, data, len, is_block);
-        if (!fetch(cursor, offset, ahead->data.data, ahead->data.len, is_checked_later))
-            return false;
+        if (!fetch(cursor, offset, ahead->data.data, ahead->data.len, is_checked_later)) {
+            /* The lost bytes may belong to a later block, which the reader may never need. */
+            cursor->base.status = base_status_unless(cursor->base.status, BASE_DATA_LOSS);
+            tab_ahead_drop(ahead);
+            return !base_failed(cursor->base.status) && fetch(cursor, offset, data, len, is_block);
+        }
         tab_ahead_get(ahead, offset, data, len);
     }
     return is_block(base_bytes(data, len)) || fetch(cursor, offset, data, len, is_block);
