@@ -140,6 +140,10 @@ groups:
         expr: increase(strata_blockserver_bad_chunks_total[1h]) > 0
         labels: { severity: ticket }
         annotations: { summary: "{{ $labels.process }} has read corrupt data. Check the disks of {{ $labels.machine }}." }
+      - alert: StrataDamagedRanges
+        expr: max by (cell) (strata_tabletmaster_damaged_ranges) > 0
+        labels: { severity: page }
+        annotations: { summary: "A recovery has left damaged key ranges in cluster {{ $labels.cell }}. See strata check." }
       - alert: StrataBackupFails
         expr: strata_backup_failures > 0
         for: 1h

@@ -327,10 +327,23 @@ static void backups_ask(void *arg)
     base_status_free(&status);
 }
 
+static void damage_ask(void *arg)
+{
+    CH_FIBER_ENTRY();
+    struct inquiry *q = arg;
+    struct base_status status = tab_damage_list(q->cell->naming, q->cell->name,
+                                                ch_in(q->cell->env, CONSOLE_MASTER_PATIENCE),
+                                                q->arena, &q->seen.damage, &q->seen.damage_count);
+
+    if (base_failed(status))
+        q->seen.damage_unread = base_arena_strdup(q->arena, base_status_text(&status));
+    base_status_free(&status);
+}
+
 static CH_WAITS void inquire(struct inquiry *q)
 {
-    static ch_fiber_fn *const questions[] = { troubles_ask, versions_ask, builds_ask,
-                                              blocks_ask,   heat_ask,     backups_ask };
+    static ch_fiber_fn *const questions[] = { troubles_ask, versions_ask, builds_ask, blocks_ask,
+                                              heat_ask,     backups_ask,  damage_ask };
     struct ch_gather gather;
 
     ch_gather_init(&gather, "evidence");

@@ -10,6 +10,7 @@
 #include "console/zones.h"
 #include "strata/chassis/v1/process.strata.h"
 #include "strata/queryapi/v1/indexes.strata.h"
+#include "tablet/damage.h"
 
 #define PROCESS_PB(Type) Strata__Chassis__V1__##Type
 #define PROCESS_METHOD(NAME) \
@@ -73,6 +74,9 @@ struct console__evidence {
     struct console_zones zones; /* as this cell's txservers see them */
     struct bak_plan backups;
     const char *backups_unread; /* why */
+    struct tab_damage *damage;
+    size_t damage_count;
+    const char *damage_unread; /* why */
     const CONSOLE_PB(GetHeatReply) * heat;
     struct console__readings figures[FIGURES];
 };

@@ -158,6 +158,8 @@ tests:
       - { series: 'strata_blockserver_bad_chunks_total{cell="good"}', values: 1x70 }
       - { series: 'strata_machine_clock_offset_ms{cell="bad"}', values: -90000x70 }
       - { series: 'strata_machine_clock_offset_ms{cell="good"}', values: 50000x62 7200000x8 }
+      - { series: 'strata_tabletmaster_damaged_ranges{cell="bad"}', values: 2x70 }
+      - { series: 'strata_tabletmaster_damaged_ranges{cell="good"}', values: 2x60 0x10 }
       - { series: 'strata_backup_failures{cell="bad"}', values: 2x70 }
       - { series: 'strata_backup_failures{cell="good"}', values: 0x40 1x30 }
     promql_expr_test:
@@ -168,4 +170,5 @@ tests:
           - { labels: '{alertname="StrataCopiesMissing", cell="bad"}', value: 1 }
           - { labels: '{alertname="StrataClockWrong", cell="bad"}', value: 1 }
           - { labels: '{alertname="StrataDamagedData", cell="bad"}', value: 1 }
+          - { labels: '{alertname="StrataDamagedRanges", cell="bad"}', value: 1 }
           - { labels: '{alertname="StrataBackupFails", cell="bad"}', value: 1 }
