@@ -72,7 +72,7 @@ struct base_status bak_part_check(struct base_bytes name, bool table) BASE_MUST_
 /* Makes a backup. *name is its name, in `arena`. When it was killed, the next one finds the chunks
  * that were written. Databases without a slash in their names are left out: there servers keep
  * notes for each other. Parts that are unavailable, or that a restore has not finished, are left
- * out too, and the backup is partial. The call fails if no part remains. */
+ * out too, and the backup is partial. So is a backup of damaged data, which has all rows that can be read. The call fails if no part remains. If the target is full, it deletes the chunks that no backup needs. */
 struct base_status bak_create(struct bak_store *store, const struct bak_cell *cell,
                               const struct bak_options *options, struct base_arena *arena,
                               const char **name) CH_WAITS BASE_MUST_CHECK;
@@ -98,6 +98,14 @@ struct base_status bak_list(struct bak_store *store, struct base_arena *arena, c
 struct base_status bak_manifest_read(struct bak_store *store, const char *name,
                                      struct base_arena *arena,
                                      bak_manifest **manifest) CH_WAITS BASE_MUST_CHECK;
+
+/* Whether damage has cost the backup rows of this database or table; NULL: of any. */
+bool bak_is_damaged(const bak_manifest *manifest, const char *part);
+/* Chooses the backup to restore one part from. That is *name, unless damage has cost it some or all
+ * of the part. Then *name becomes the newest backup with a sound copy, if there is one. */
+struct base_status bak_prefer_sound(struct bak_store *store, const char *part,
+                                    struct base_arena *arena,
+                                    const char **name) CH_WAITS BASE_MUST_CHECK;
 
 /* Reads a whole backup. DATA_LOSS names the first chunk that is damaged or missing. */
 struct base_status bak_verify(struct bak_store *store, const char *name,

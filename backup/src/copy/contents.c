@@ -9,6 +9,7 @@
 #include <stdlib.h>
 #include <sys/param.h>
 
+#include "damage.h"
 #include "part.h"
 #include "txlayer/generations.h"
 #include "txlayer/listing.h"
@@ -30,10 +31,13 @@ bool bak__is_unavailable(const struct base_status *status)
            !ch_cancelled();
 }
 
-static void note_left_out(struct bak__contents *contents, struct base_bytes name,
-                          const char *reason)
+void bak__note_left_out(struct bak__contents *contents, struct base_bytes name, const char *reason)
 {
     struct base_arena *arena = contents->arena;
+    for (size_t i = 0; i < contents->left_out_count; i++)
+        if (base_bytes_eq(ch_bytes_of(contents->left_out[i]->name), name) &&
+            base_bytes_eq_str(ch_bytes_of(contents->left_out[i]->reason), reason))
+            return;
     Strata__Backup__V1__LeftOut *one =
         CH_MESSAGE(arena, Strata__Backup__V1__LeftOut, strata__backup__v1__left_out);
     one->name = ch_data_of(name);
@@ -45,7 +49,7 @@ static void note_left_out(struct bak__contents *contents, struct base_bytes name
 struct base_status bak__leave_out(struct bak__contents *contents, struct base_bytes name,
                                   const struct base_status *reason)
 {
-    note_left_out(contents, name, base_status_text(reason));
+    bak__note_left_out(contents, name, base_status_text(reason));
     if (!bak__is_unavailable(reason) || ++contents->timeouts <= TIMEOUTS_MAX)
         return BASE_STATUS_OK;
     return base_status_wrap(base_status_copy(reason),
@@ -169,12 +173,18 @@ static CH_WAITS struct base_status add_all_databases(struct choosing *c)
 {
     struct bak__contents *contents = c->contents;
     struct base_arena *arena = contents->arena;
+    bool corrupt = false;
     BASE_TRY(txn_databases_available(c->cell->txn, SHARD_S * CH_S, arena, &c->listing));
     for (size_t i = 0; i < c->listing.skipped_count; i++) {
         const struct txn_skipped *skipped = &c->listing.skipped[i];
         const char *name = base_arena_printf(arena, "the databases of shard %u", skipped->shard);
-        note_left_out(contents, base_bytes_str(name), skipped->reason);
+        corrupt |= skipped->corrupt;
+        if (!skipped->corrupt)
+            bak__note_left_out(contents, base_bytes_str(name), skipped->reason);
     }
+    if (corrupt)
+        BASE_TRY(
+            bak__databases_find(c->env, c->cell, contents, &c->listing.names, &c->listing.count));
     for (size_t i = 0; i < c->listing.count; i++)
         BASE_TRY(add_database(c, name_of(arena, c->listing.names[i]), 0));
     BASE_TRY(unify_timestamps(c));

@@ -24,6 +24,8 @@ struct base_status bak__contents_choose(struct ch_env *env, const struct bak_cel
 
 /* Whether a read has failed because the servers of its part do not answer. */
 bool bak__is_unavailable(const struct base_status *status);
+/* Adds an entry to left_out, unless it is there. `name` must live as long as the arena. */
+void bak__note_left_out(struct bak__contents *contents, struct base_bytes name, const char *reason);
 /* Notes that the backup lacks a part. It fails when so many parts were unavailable that waiting for
  * each of the rest makes no sense. */
 struct base_status bak__leave_out(struct bak__contents *contents, struct base_bytes name,

@@ -10,6 +10,7 @@
 #include <time.h>
 
 #include "contents.h"
+#include "damage.h"
 #include "part.h"
 #include "resources.h"
 #include "rows.h"
@@ -17,7 +18,8 @@
 #include "unfinished.h"
 #include "work.h"
 
-enum { LONG_CHUNKS = 2 }; /* a span that has had so many since it was divided is worth dividing */
+enum { LONG_CHUNKS = 2 };  /* a span that has had so many since it was divided is worth dividing */
+enum { GAP_SEARCHES = 3 }; /* for one span; then its rest counts as unreadable */
 
 /* A chunk that was stored. */
 struct piece {
@@ -30,6 +32,7 @@ struct pieces {
     uint64_t rows, bytes;
     bool deleted; /* somebody deleted the table while the backup ran */
     bool left_out;
+    struct bak__gaps gaps; /* known once a read has met one */
 };
 
 struct span {
@@ -137,7 +140,9 @@ static bool take_row(void *self, struct base_bytes key, struct base_bytes value)
     return !base_failed(span->creating->work.status);
 }
 
-static CH_WAITS struct base_status read_rows(struct span *span, const bak_part *part)
+/* An empty `end` is the end of the span. */
+static CH_WAITS struct base_status read_until(struct span *span, const bak_part *part,
+                                              struct base_bytes end)
 {
     struct creating *c = span->creating;
     struct base_status status;
@@ -146,11 +151,51 @@ static CH_WAITS struct base_status read_rows(struct span *span, const bak_part *
         struct base_buf start = { 0 };
         base_buf_put_bytes(&start, base_buf_bytes(&span->at));
         seen = span->seen;
-        status = bak__part_read(c->work.env, c->cell, part, part->timestamp, base_buf_bytes(&start),
-                                take_row, span);
+        status = bak__part_read(c->work.env, c->cell, part, part->timestamp,
+                                (struct txn_range){ base_buf_bytes(&start), end }, take_row, span);
         base_buf_free(&start);
     } while (status.code == BASE_DEADLINE_EXCEEDED && span->seen > seen &&
              (base_status_free(&status), true));
+    return status;
+}
+
+static bool is_before(struct base_bytes key, struct base_bytes end)
+{
+    return !end.len || base_bytes_cmp(key, end) < 0;
+}
+
+/* Reads the rest of a span that has met a corrupt block. */
+static CH_WAITS struct base_status read_around_gaps(struct span *span, const bak_part *part)
+{
+    struct creating *c = span->creating;
+    struct bak__gaps *known = &c->pieces[span->part].gaps;
+    if (!known->count)
+        BASE_TRY(bak__gaps_find(c->work.env, c->cell, part, c->contents.arena, known));
+    const struct bak__gaps gaps = *known;
+    for (size_t i = 0; i < gaps.count; i++) {
+        struct txn_range gap = gaps.all[i];
+        if (!is_before(base_buf_bytes(&span->at), gap.end))
+            continue;
+        if (base_bytes_cmp(base_buf_bytes(&span->at), gap.start) < 0)
+            BASE_TRY(read_until(span, part, gap.start));
+        bak__note_gap(&c->contents, part, gap);
+        if (!gap.end.len || !is_before(gap.end, base_buf_bytes(&span->end)))
+            return BASE_STATUS_OK;
+        base_buf_set(&span->at, gap.end);
+    }
+    return read_until(span, part, BASE_BYTES_EMPTY);
+}
+
+static CH_WAITS struct base_status read_rows(struct span *span, const bak_part *part)
+{
+    struct creating *c = span->creating;
+    struct base_status status = read_until(span, part, BASE_BYTES_EMPTY);
+    for (int i = 0; i < GAP_SEARCHES && status.code == BASE_DATA_LOSS; i++) {
+        base_status_free(&status);
+        if (i > 0) /* a cache has hidden a corrupt block from the last search */
+            c->pieces[span->part].gaps.count = 0;
+        status = read_around_gaps(span, part);
+    }
     if (status.code == BASE_NOT_FOUND && part->table) {
         bool deleted = false;
         base_status_drop(bak__part_is_free(c->work.env, c->cell, part, &deleted));
@@ -177,6 +222,11 @@ static CH_WAITS void read_span(struct span *span)
     bool unfinished = status.code == BASE_FAILED_PRECONDITION;
     if (!base_failed(status))
         status = read_rows(span, part);
+    if (status.code == BASE_DATA_LOSS) {
+        bak__note_gap(&c->contents, part,
+                      (struct txn_range){ base_buf_bytes(&span->at), base_buf_bytes(&span->end) });
+        base_status_free(&status);
+    }
     if (!base_failed(status) && part->table) { /* a restore may have replaced it meanwhile */
         status = check_finished(c, part);
         unfinished = status.code == BASE_FAILED_PRECONDITION;
@@ -242,8 +292,9 @@ static CH_WAITS struct span *divide(struct creating *c, struct span *span)
     if (!base_failed(status) &&
         base_bytes_cmp(base_buf_bytes(&span->at), base_buf_bytes(&last)) < 0) {
         bak__middle(base_buf_bytes(&span->at), base_buf_bytes(&last), &middle);
-        status = bak__part_read(c->work.env, c->cell, part, part->timestamp,
-                                base_buf_bytes(&middle), find_border, &border);
+        status =
+            bak__part_read(c->work.env, c->cell, part, part->timestamp,
+                           (struct txn_range){ base_buf_bytes(&middle) }, find_border, &border);
     }
     base_buf_put_u8(&border.key, 0);
     if (border.found &&
@@ -358,12 +409,16 @@ static CH_WAITS struct base_status copy_all(struct creating *c, struct base_aren
 {
     BASE_TRY(bak__contents_choose(c->work.env, c->cell, c->work.options, arena, &c->contents));
     c->pieces = BASE_NEW_ARRAY(arena, struct pieces, c->contents.count);
-    return bak__work_run(&c->work, run_worker, c);
+    /* Twice, because damage may be accepted, or a recovery may end, while the rows are read. */
+    bool whole = !c->work.options->database && !c->work.options->table;
+    BASE_TRY(bak__note_recorded(c->work.env, c->cell, whole, &c->contents));
+    BASE_TRY(bak__work_run(&c->work, run_worker, c));
+    return bak__note_recorded(c->work.env, c->cell, whole, &c->contents);
 }
 
-struct base_status bak_create(struct bak_store *store, const struct bak_cell *cell,
-                              const struct bak_options *options, struct base_arena *arena,
-                              const char **name)
+static CH_WAITS struct base_status create(struct bak_store *store, const struct bak_cell *cell,
+                                          const struct bak_options *options,
+                                          struct base_arena *arena, const char **name)
 {
     struct creating c = { .work = { .env = store->env, .options = options },
                           .store = store,
@@ -386,5 +441,17 @@ struct base_status bak_create(struct bak_store *store, const struct bak_cell *ce
     }
     txn_hold_free(c.contents.hold);
     bak__lease_free(&lease);
+    return status;
+}
+
+struct base_status bak_create(struct bak_store *store, const struct bak_cell *cell,
+                              const struct bak_options *options, struct base_arena *arena,
+                              const char **name)
+{
+    struct base_status status = create(store, cell, options, arena, name);
+    bool kept;
+    /* After any other failure the chunks stay, for the next backup to reuse. */
+    if (status.reason == BASE_REASON_NO_SPACE)
+        base_status_drop(bak__clean(store, &kept));
     return status;
 }

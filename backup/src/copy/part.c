@@ -162,10 +162,14 @@ static CH_WAITS struct base_status read_table(struct ch_env *env, const struct b
     struct table_read read = { .fn = fn, .self = self };
     range.start_key_case = GOOGLE__BIGTABLE__V2__ROW_RANGE__START_KEY_START_KEY_CLOSED;
     range.start_key_closed = ch_data_of(scan.start);
+    if (scan.end.len) {
+        range.end_key_case = GOOGLE__BIGTABLE__V2__ROW_RANGE__END_KEY_END_KEY_OPEN;
+        range.end_key_open = ch_data_of(scan.end);
+    }
     rows.row_ranges = &ranges;
     rows.n_row_ranges = 1;
     request.table_name = table;
-    request.rows = scan.start.len ? &rows : NULL;
+    request.rows = scan.start.len || scan.end.len ? &rows : NULL;
     request.rows_limit = (int64_t)scan.limit;
     request.reversed = scan.descending;
     struct base_status status =
@@ -215,10 +219,11 @@ static CH_WAITS struct base_status read_part(struct ch_env *env, const struct ba
 }
 
 struct base_status bak__part_read(struct ch_env *env, const struct bak_cell *cell,
-                                  const bak_part *part, uint64_t timestamp, struct base_bytes start,
+                                  const bak_part *part, uint64_t timestamp, struct txn_range range,
                                   bak__row_fn *fn, void *self)
 {
-    return read_part(env, cell, part, timestamp, (struct txn_scan){ .start = start }, fn, self);
+    return read_part(env, cell, part, timestamp, (struct txn_scan){ range.start, range.end }, fn,
+                     self);
 }
 
 static bool keep_key(void *self, struct base_bytes key, struct base_bytes value)

@@ -349,8 +349,9 @@ static void size_clone(void *arg)
     CH_FIBER_ENTRY();
     struct sizing *s = arg;
     struct bak__work *work = &s->reading->work;
-    struct base_status status = bak__part_read(work->env, s->reading->cell, s->from,
-                                               work->options->at, BASE_BYTES_EMPTY, size_row, s);
+    struct base_status status =
+        bak__part_read(work->env, s->reading->cell, s->from, work->options->at,
+                       (struct txn_range){ 0 }, size_row, s);
     if (base_status_drop(status) == BASE_OK && !ch_cancelled())
         work->done.total_bytes = s->bytes;
     base_buf_free(&s->row);
@@ -373,8 +374,8 @@ static CH_WAITS struct base_status copy_past(struct cloning *c, const bak_part *
     ch_gate_init(&beside, work->env, "clone size");
     if (work->options->tell && !work->options->rate) /* the second read would exceed a rate */
         base_status_drop(ch_gate_spawn_inherit(&beside, "clone size", size_clone, &sizing));
-    bak__work_fail(work,
-                   bak__part_read(work->env, r->cell, from, at, BASE_BYTES_EMPTY, take_cloned, c));
+    bak__work_fail(work, bak__part_read(work->env, r->cell, from, at, (struct txn_range){ 0 },
+                                        take_cloned, c));
     ch_gate_stop(&beside);
     if (!base_failed(work->status))
         write_cloned(c);

@@ -157,6 +157,18 @@ static CH_WAITS struct base_status back_up(struct scheduler *s, struct bak_store
                             "the backup is good, but old ones stay");
 }
 
+/* Expiry follows a new backup, so a full target would stay full. Returns whether any expired. */
+static CH_WAITS bool make_room(struct scheduler *s)
+{
+    bool freed;
+    s->doing = "deleting expired backups";
+    struct base_status status = bak__expire_when_full(s->store, &s->plan, &freed);
+    if (base_failed(status))
+        ch_warn(s->env, "old backups stay: %s", base_status_text(&status));
+    base_status_free(&status);
+    return freed;
+}
+
 /* Reports a try that hangs, as on a dead mount or behind another process's deletion. The record
  * shows only tries that end, and the warning about an overdue backup comes hours later. */
 static void watch_try(void *arg)
@@ -215,6 +227,10 @@ static CH_WAITS struct base_status try_once(struct scheduler *s)
         outcome = open_target(s);
     if (!base_failed(outcome))
         outcome = back_up(s, s->store);
+    if (outcome.reason == BASE_REASON_NO_SPACE && s->store && make_room(s)) {
+        base_status_free(&outcome);
+        outcome = back_up(s, s->store);
+    }
     ch_gate_stop(&watching);
     bak_store_close(s->store);
     s->store = NULL;

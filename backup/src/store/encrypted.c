@@ -39,6 +39,12 @@ static CH_WAITS struct base_status mark(struct encrypted *e)
     return status;
 }
 
+/* It must take no space (lease.h), and a forged one can only make others wait. */
+static bool is_empty_lease(const char *name, size_t bytes)
+{
+    return !bytes && base_bytes_starts_with(base_bytes_str(name), BASE_BYTES_LIT(BAK__LEASES "/"));
+}
+
 static CH_WAITS struct base_status put(struct bak_store *store, const char *name,
                                        struct base_bytes bytes)
 {
@@ -46,7 +52,8 @@ static CH_WAITS struct base_status put(struct bak_store *store, const char *name
     struct base_buf object = { 0 };
     if (!e->marked)
         BASE_TRY(mark(e));
-    bak__encrypt(&e->key, name, bytes, &object);
+    if (!is_empty_lease(name, bytes.len))
+        bak__encrypt(&e->key, name, bytes, &object);
     struct base_status status = e->inner->kind->put(e->inner, name, base_buf_bytes(&object));
     base_buf_free(&object);
     return status;
@@ -57,7 +64,8 @@ static CH_WAITS struct base_status get(struct bak_store *store, const char *name
 {
     struct base_buf object = { 0 };
     struct base_status status = inner_of(store)->kind->get(inner_of(store), name, &object);
-    if (!base_failed(status) && !bak__decrypt(store->key, name, base_buf_bytes(&object), out))
+    if (!base_failed(status) && !is_empty_lease(name, object.len) &&
+        !bak__decrypt(store->key, name, base_buf_bytes(&object), out))
         status = base_status_make(BASE_DATA_LOSS,
                                   "%s/%s fails authentication: it is damaged, forged or renamed. "
                                   "Replace it by an intact copy, or delete it",

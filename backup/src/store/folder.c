@@ -30,8 +30,9 @@ static CH_WAITS struct base_status put_once(struct bak_store *store, const char 
 {
     const char *unfinished = base_arena_printf(arena, "%s/" UNFINISHED "/%016" PRIx64, store->where,
                                                ch_random(store->env));
-    BASE_TRY(write_file(store, unfinished, bytes));
-    struct base_status status = ch_file_rename(store->env, unfinished, path);
+    struct base_status status = write_file(store, unfinished, bytes);
+    if (!base_failed(status))
+        status = ch_file_rename(store->env, unfinished, path);
     if (status.code == BASE_NOT_FOUND) { /* the folder is missing */
         base_status_free(&status);
         status = ch_dir_make(store->env, parent);

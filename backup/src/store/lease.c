@@ -4,13 +4,35 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-#define LEASES "leases"
-
 enum { LOOK_MS = 500 };
 
 static bool is_trusted(const struct bak__lease *lease)
 {
     return ch_now(lease->store->env) - lease->renewed < BAK__TRUST_S * CH_S;
+}
+
+static void new_name(const struct bak__lease *lease, char name[BAK__NAME_MAX])
+{
+    snprintf(name, BAK__NAME_MAX, BAK__LEASES "/%s-%016" PRIx64, lease->kind,
+             ch_random(lease->store->env));
+}
+
+static CH_WAITS void remove_former(struct bak__lease *lease)
+{
+    if (*lease->former)
+        base_status_drop(lease->store->kind->remove(lease->store, lease->former));
+}
+
+/* The last name stays for one more period. Otherwise a listing under way could miss both. */
+static CH_WAITS struct base_status renew_empty(struct bak__lease *lease)
+{
+    char name[BAK__NAME_MAX];
+    new_name(lease, name);
+    remove_former(lease);
+    BASE_TRY(lease->store->kind->put(lease->store, name, BASE_BYTES_EMPTY));
+    memcpy(lease->former, lease->name, sizeof(name));
+    memcpy(lease->name, name, sizeof(name));
+    return BASE_STATUS_OK;
 }
 
 static CH_WAITS struct base_status renew(struct bak__lease *lease)
@@ -20,6 +42,10 @@ static CH_WAITS struct base_status renew(struct bak__lease *lease)
     uint64_t value = ch_random(env);
     struct base_status status =
         lease->store->kind->put(lease->store, lease->name, base_bytes(&value, sizeof(value)));
+    if (status.reason == BASE_REASON_NO_SPACE && strcmp(lease->kind, "delete") == 0) {
+        base_status_free(&status);
+        status = renew_empty(lease);
+    }
     if (!base_failed(status) && is_trusted(lease)) /* after a lapse, chunks may be gone */
         lease->renewed = now;
     return status;
@@ -37,9 +63,8 @@ static void run_renewing(void *arg)
 struct base_status bak__lease_take(struct bak__lease *lease, struct bak_store *store,
                                    const char *kind)
 {
-    *lease = (struct bak__lease){ .store = store, .renewed = ch_now(store->env) };
-    snprintf(lease->name, sizeof(lease->name), LEASES "/%s-%016" PRIx64, kind,
-             ch_random(store->env));
+    *lease = (struct bak__lease){ .store = store, .kind = kind, .renewed = ch_now(store->env) };
+    new_name(lease, lease->name);
     ch_gate_init(&lease->gate, store->env, "backup lease");
     BASE_TRY(renew(lease));
     return ch_gate_spawn(&lease->gate, "backup lease", run_renewing, lease);
@@ -58,6 +83,7 @@ struct base_status bak__lease_check(const struct bak__lease *lease)
 void bak__lease_free(struct bak__lease *lease)
 {
     ch_gate_stop(&lease->gate);
+    remove_former(lease);
     base_status_drop(lease->store->kind->remove(lease->store, lease->name));
 }
 
@@ -101,14 +127,14 @@ struct base_status bak__lease_others(struct bak_store *store, const char *kind, 
         size_t count;
         found = 0;
         *others = false;
-        status = store->kind->list(store, LEASES, &arena, &names, &count);
+        status = store->kind->list(store, BAK__LEASES, &arena, &names, &count);
         for (size_t i = 0; i < count && !base_failed(status) && !*others; i++) {
             size_t len = strlen(kind);
             if (strncmp(names[i], kind, len) != 0 || names[i][len] != '-' ||
                 !bak__is_hex(names[i] + len + 1, BAK__ID_DIGITS))
                 continue;
             found++;
-            status = watch(store, base_arena_printf(&arena, LEASES "/%s", names[i]), others);
+            status = watch(store, base_arena_printf(&arena, BAK__LEASES "/%s", names[i]), others);
         }
         base_arena_free(&arena);
     } while (!base_failed(status) && until_gone && found);

@@ -5,7 +5,10 @@
  * leases/KIND-ID first, and only then looks for the other kind, so of two at least one sees the
  * other. It renews the object every RENEW_S. A process that finds another's object unchanged for
  * DEAD_S assumes that its owner is dead, and removes the object. No clocks are compared. An owner
- * that could not renew its lease for TRUST_S never trusts it again. */
+ * that could not renew its lease for TRUST_S never trusts it again.
+ *
+ * On a full disk a deletion's lease is an empty object, which needs no space. That cannot change,
+ * so each renewal takes a new ID. A backup waits until it lists no such lease at all. */
 #ifndef BACKUP_LEASE_H
 #define BACKUP_LEASE_H
 
@@ -15,7 +18,9 @@ enum { BAK__RENEW_S = 3, BAK__TRUST_S = 15, BAK__DEAD_S = 30 };
 
 struct bak__lease {
     struct bak_store *store;
+    const char *kind;
     char name[BAK__NAME_MAX];
+    char former[BAK__NAME_MAX]; /* the name before the last new ID, or empty */
     ch_time renewed;
     struct ch_gate gate;
 };

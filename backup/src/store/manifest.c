@@ -114,6 +114,51 @@ struct base_status bak_check_complete(struct bak_store *store, const char *name)
     return status;
 }
 
+/* ---- damaged copies ---- */
+
+bool bak_is_damaged(const bak_manifest *manifest, const char *part)
+{
+    const struct base_bytes mark = BASE_BYTES_LIT(BAK__ROWS_OF);
+    for (size_t i = 0; i < manifest->n_left_out; i++) {
+        struct base_bytes name = ch_bytes_of(manifest->left_out[i]->name);
+        if (base_bytes_starts_with(name, mark) &&
+            (!part ||
+             base_bytes_eq_str(base_bytes(name.data + mark.len, name.len - mark.len), part)))
+            return true;
+    }
+    return false;
+}
+
+static bool has_sound_copy(const bak_manifest *manifest, const char *part)
+{
+    for (size_t i = 0; i < manifest->n_parts; i++)
+        if (base_bytes_eq_str(ch_bytes_of(manifest->parts[i]->name), part))
+            return !bak_is_damaged(manifest, part);
+    return false;
+}
+
+struct base_status bak_prefer_sound(struct bak_store *store, const char *part,
+                                    struct base_arena *arena, const char **name)
+{
+    bak_manifest *manifest;
+    char **names;
+    size_t count;
+    BASE_TRY(bak_manifest_read(store, *name, arena, &manifest));
+    if (!bak_is_damaged(manifest, NULL) || has_sound_copy(manifest, part))
+        return BASE_STATUS_OK;
+    BASE_TRY(bak_list(store, arena, &names, &count));
+    for (bool found = false; !found && count > 0;) {
+        struct base_arena scratch = { 0 };
+        struct base_status status = bak_manifest_read(store, names[--count], &scratch, &manifest);
+        found = !base_failed(status) && has_sound_copy(manifest, part);
+        base_arena_free(&scratch);
+        BASE_TRY(base_status_unless(base_status_unless(status, BASE_DATA_LOSS), BASE_NOT_FOUND));
+        if (found)
+            *name = names[count];
+    }
+    return BASE_STATUS_OK;
+}
+
 /* ---- deleting ---- */
 
 static int by_digest(const void *a, const void *b)
@@ -203,23 +248,26 @@ static CH_WAITS struct base_status remove_backup(struct bak_store *store, const 
     return status;
 }
 
+struct base_status bak__clean(struct bak_store *store, bool *kept)
+{
+    struct bak__lease lease;
+    /* Or a power cut could bring a deleted backup back, without its chunks. */
+    BASE_TRY(store->kind->settle(store));
+    BASE_TRY(bak__lease_take(&lease, store, "delete"));
+    struct base_status status = bak__lease_others(store, "backup", false, kept);
+    if (!base_failed(status) && !*kept)
+        status = clean(store, &lease);
+    bak__lease_free(&lease);
+    return status;
+}
+
 struct base_status bak__delete_all(struct bak_store *store, const char *const *names, size_t count,
                                    bool *kept)
 {
-    struct bak__lease lease;
     for (size_t i = 0; i < count; i++)
         BASE_TRY(base_status_wrap(remove_backup(store, names[i]), "delete backup %s", names[i]));
-    /* Or a power cut could bring one back, without its chunks. */
-    struct base_status status = store->kind->settle(store);
-    if (!base_failed(status))
-        status = bak__lease_take(&lease, store, "delete");
-    if (!base_failed(status)) {
-        status = bak__lease_others(store, "backup", false, kept);
-        if (!base_failed(status) && !*kept)
-            status = base_status_wrap(clean(store, &lease), "it is deleted, but chunks stay");
-        bak__lease_free(&lease);
-    }
-    return base_status_wrap(status, "delete backup %s", names[count - 1]);
+    return base_status_wrap(bak__clean(store, kept),
+                            "delete backup %s: it is deleted, but chunks stay", names[count - 1]);
 }
 
 struct base_status bak_delete(struct bak_store *store, const char *name, bool *kept)

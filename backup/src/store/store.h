@@ -52,6 +52,8 @@ struct base_status bak__s3_open(struct ch_env *env, const char *url, const bak_s
 /* ---- names (names.c) ---- */
 #define BAK__PLAIN "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789.-_"
 #define BAK__PARTIAL "-partial" /* the end of a partial backup's name */
+#define BAK__ROWS_OF "rows of " /* begins the name of a LeftOut that is a damaged range */
+#define BAK__LEASES "leases"
 /* INVALID_ARGUMENT: no backup can have this name. */
 struct base_status bak__name_check(const char *name) BASE_MUST_CHECK;
 /* Only objects with such names are ever cleaned away. A folder of the target may have been replaced
@@ -76,6 +78,8 @@ struct base_status bak__manifest_write(struct bak_store *store, const char *name
 /* FAILED_PRECONDITION, with `begin` and then what the manifest lacks, and why. */
 struct base_status bak__left_out_status(const bak_manifest *manifest,
                                         const char *begin) BASE_MUST_CHECK;
+/* Deletes the chunks that no backup needs. *kept is as in bak_delete. */
+struct base_status bak__clean(struct bak_store *store, bool *kept) CH_WAITS BASE_MUST_CHECK;
 /* bak_delete for several backups. It looks for unneeded chunks only once. */
 struct base_status bak__delete_all(struct bak_store *store, const char *const *names, size_t count,
                                    bool *kept) CH_WAITS BASE_MUST_CHECK;

@@ -161,6 +161,11 @@ static CH_WAITS struct base_status restore(struct backing *b)
         if (manifest->parts[i]->table || options->table ||
             (options->database && strcmp(name, options->database) != 0))
             continue;
+        if (bak_is_damaged(manifest, name))
+            say(b, base_arena_printf(b->arena,
+                                     "warning: the copy of %s is damaged, so its indexes may be "
+                                     "wrong. Run strata check --repair",
+                                     name));
         if (b->options.as)
             name = b->options.as;
         BASE_TRY(qry_restored_note(b->cli->env, b->cell.txn,
@@ -222,6 +227,9 @@ static CH_WAITS struct base_status list(struct backing *b)
 
             cli_table_row(&table, cells);
         }
+        b->name = names[i];
+        if (bak_is_damaged(manifest, NULL))
+            warn_if_partial(b);
     }
     cli_table_print(&table, stdout);
     return unread ? base_status_make(BASE_DATA_LOSS, "%zu of %zu backups cannot be read", unread,
@@ -306,6 +314,19 @@ struct verb {
 
 /* ---- the command ---- */
 
+static CH_WAITS struct base_status prefer_sound(struct backing *b, const char *part)
+{
+    const char *damaged = b->name;
+
+    BASE_TRY(bak_prefer_sound(b->store, part, b->arena, &b->name));
+    if (strcmp(damaged, b->name) != 0)
+        fprintf(stderr,
+                "strata: warning: %s is damaged or missing in the newest backup, %s. This restores "
+                "the older, sound copy in %s. Name a backup to choose another\n",
+                part, damaged, b->name);
+    return BASE_STATUS_OK;
+}
+
 /* Nobody should restore less data or older data than they expect, only because they named no
  * backup. */
 static CH_WAITS struct base_status newest(struct backing *b, const struct verb *verb)
@@ -324,8 +345,10 @@ static CH_WAITS struct base_status newest(struct backing *b, const struct verb *
         fprintf(stderr,
                 "strata: warning: backup %s is dated in the future, so another may be newer\n",
                 b->name);
-    if (verb->run != restore || options->database || options->table || !bak_is_partial(b->name))
+    if (verb->run != restore || !bak_is_partial(b->name))
         return BASE_STATUS_OK;
+    if (options->database || options->table)
+        return prefer_sound(b, options->table ? options->table : options->database);
     while (count && bak_is_partial(names[count - 1]))
         count--;
     warn_if_partial(b);

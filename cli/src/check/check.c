@@ -241,6 +241,12 @@ static CH_WAITS void check_all(struct checking *c)
     note_failure(c, NULL, read_tables(c));
     struct base_status status =
         txn_databases_available(c->txn, SHARD_S * CH_S, &c->cli->arena, &listing);
+    size_t silent = 0;
+
+    for (size_t i = 0; i < listing.skipped_count; i++)
+        if (!listing.skipped[i].corrupt) /* the data table has named the databases of the others */
+            listing.skipped[silent++] = listing.skipped[i];
+    listing.skipped_count = silent;
     bool all_listed = !base_failed(status) && listing.skipped_count == 0;
 
     if (listing.count)

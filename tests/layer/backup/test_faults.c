@@ -492,3 +492,52 @@ Test(backup_faults, the_scheduler_reports_a_stall_and_a_partial_backup)
 {
     tell(scheduled, 1);
 }
+
+/* Changes a large row of two databases, and has the scheduler try once. */
+static CH_WAITS void try_changed(bak_schedule *schedule)
+{
+    static char text[20000];
+    for (int part = 0; part < 2; part++) {
+        for (size_t i = 0; i + 1 < sizeof(text); i++)
+            text[i] = (char)('a' + ch_random_below(env(), 26));
+        write_row(part ? SHOP : BLOG, "a", text);
+    }
+    schedule->extra++;
+    OK(ch_name_set(cell.naming, "/local/settings/secrets/backups",
+                   ch_proto_bytes(&arena, &schedule->base), CH_NAME_ANY, false, soon(), NULL));
+    rest(45 * CH_S);
+}
+
+static void target_full(void *arg)
+{
+    CH_FIBER_ENTRY();
+    bak_schedule schedule = STRATA__BACKUP__V1__SCHEDULE__INIT;
+    schedule.target = ch_data_str("/nightly");
+    schedule.owner = ch_data_str("me");
+    schedule.every_s = schedule.keep_s = 86400;
+    schedule.id = 1;
+    struct ch_sim_node *node = ch_sim_node(world->sim, "scheduler", "10.0.0.99");
+    ch_sim_start(node, scheduler_main, NULL);
+    rest(CH_S);
+    ch_gate_stop(&deletion.gate);
+    try_changed(&schedule);
+    try_changed(&schedule);
+    uint64_t used = ch_sim_disk_used(node);
+    ch_sim_disk_limit(node, used + used / 3); /* one of the two new chunks fits */
+    try_changed(&schedule);
+    cr_assert_eq(record_now()->failures, 1);
+    cr_assert_eq(ch_sim_disk_used(node), used);
+
+    schedule.keep_s = 1;
+    schedule.id++;
+    try_changed(&schedule);
+    cr_assert(record_now()->good.len && !record_now()->failures);
+    cr_assert_lt(ch_sim_disk_used(node), used);
+    ch_sim_stop_begin(node);
+    rest(10 * CH_S);
+}
+
+Test(backup_faults, a_full_target_keeps_no_stray_chunks_and_is_freed_by_expiry)
+{
+    tell(target_full, 1);
+}

@@ -28,11 +28,25 @@ shows '{"n": 1}' gql 'SELECT COUNT(*) AS n FROM City' --json
 refuses 'no such database' check --database typo
 refuses 'Illegal string' check --project 'a/b'
 
+shows made backup create "$dir/vault"
+sound=$(ls "$dir/vault/backups") q='projects/q/databases/(default)'
 "$lose_row" "$masters" q/ E damaged || fail "no damage was recorded"
 refuses 'from entity City/Chur in projects/q/databases/(default) up to the end of projects/q/databases/(default) are damaged: a test says so' check --repair
 refuses '"databases": ["projects/q/databases/(default)"]' check --json
 shows 'nothing is wrong' check --project p
+refuses 'not healthy: a recovery has left 1 damaged key range' status
+refuses "Datastore's data: a test says so" status
+refuses data_damaged status --json
+"$strata" up >/dev/null || fail "up refuses a damaged cluster"
+refuses "-partial lacks rows of $q" backup create "$dir/vault"
+refuses 'is damaged: a test says so' backup verify "$dir/vault"
+shows "lacks rows of $q" backup list "$dir/vault"
+refuses "The newest complete one is $sound" backup restore "$dir/vault"
+shows "restored $sound" backup restore "$dir/vault" --database "$q" --as projects/r/databases/sound
+shows 'Run strata check --repair' backup restore "$dir/vault" "$(basename "$dir"/vault/backups/*-partial)" --database "$q" --as projects/r/databases/damaged
 refuses --yes check accept
 shows City/Chur check accept --yes
 shows 'nothing is wrong' check
+soon 'is healthy' status
+shows made backup create "$dir/vault"
 exit $failed

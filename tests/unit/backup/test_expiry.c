@@ -5,7 +5,7 @@
 #include "schedule/expiry.h"
 
 enum { DAY_S = 86400, KEEP_DAYS = 3 };
-enum outcome { GOOD, UNVERIFIED, LACKS_ONE, LACKS_OTHER };
+enum outcome { GOOD, UNVERIFIED, LACKS_ONE, LACKS_OTHER, DAMAGED, DAMAGE_GROWS, OTHER_DAMAGED };
 
 static struct ch_sim *sim;
 static struct bak_store *store;
@@ -21,6 +21,10 @@ static CH_WAITS const char *try_on(int day, enum outcome outcome)
     const char *name =
         base_arena_printf(&arena, "%04d%s", day, outcome >= LACKS_ONE ? BAK__PARTIAL : "");
     left.name = ch_data_str(outcome == LACKS_ONE ? "one" : "other");
+    if (outcome >= DAMAGED)
+        left.name =
+            ch_data_str(outcome == OTHER_DAMAGED ? BAK__ROWS_OF "other" : BAK__ROWS_OF "one");
+    left.reason = ch_data_str(outcome == DAMAGE_GROWS ? name : "");
     manifest.begun_us = (int64_t)day * DAY_S * 1000000;
     manifest.schedule = schedule.owner;
     manifest.left_out = &lefts;
@@ -90,6 +94,48 @@ Test(backup_expiry, partial_backups_push_out_no_good_one_and_no_last_copy)
 {
     /* Backup 15 has the last copy of "other". */
     simulate(partial);
+}
+
+static void damaged(void *arg)
+{
+    CH_FIBER_ENTRY();
+    try_from(7, 15, DAMAGED);
+    EXPECT("0003 0004 0005 0006 0012-partial 0013-partial 0014-partial 0015-partial");
+    try_from(16, 40, DAMAGE_GROWS);
+    try_from(41, 50, OTHER_DAMAGED);
+    EXPECT("0003 0004 0005 0006 0015-partial 0016-partial 0017-partial 0018-partial 0019-partial "
+           "0020-partial 0021-partial 0040-partial 0047-partial 0048-partial 0049-partial "
+           "0050-partial");
+    try_on(60, GOOD);
+    EXPECT("0004 0005 0006 0060");
+}
+
+Test(backup_expiry, damaged_backups_push_out_no_sound_one_and_stay_few)
+{
+    /* Backup 40 has the last sound copy of "other". */
+    simulate(damaged);
+}
+
+static void full(void *arg)
+{
+    CH_FIBER_ENTRY();
+    const struct bak_plan plan = { &schedule, &record };
+    bool freed, kept;
+    record.tried_s = (int64_t)100 * DAY_S;
+    OK(bak__expire_when_full(store, &plan, &freed));
+    cr_assert(!freed);
+    schedule.keep_s = 1;
+    OK(bak_delete(store, "0006", &kept));
+    cr_assert_eq(base_status_drop(bak__expire_when_full(store, &plan, &freed)), BASE_NOT_FOUND);
+    EXPECT("0003 0004 0005");
+    record.good = ch_data_str("");
+    OK(bak__expire_when_full(store, &plan, &freed));
+    EXPECT("0005");
+}
+
+Test(backup_expiry, a_full_target_loses_only_what_a_verified_backup_replaces)
+{
+    simulate(full);
 }
 
 static void unverified(void *arg)

@@ -4,6 +4,7 @@
 
 #include <stdio.h>
 
+#include "backup/key.h"
 #include "chassis/sim.h"
 #include "seeds.h"
 #include "store/lease.h"
@@ -296,6 +297,62 @@ Test(backup_store, a_lease_that_ran_out_stays_lost)
     struct ch_sim *sim = ch_sim_new(ch_sim_seed(1));
     ch_sim_do(sim, outage, ch_sim_tester_env(sim), 600 * CH_S);
     ch_sim_free(sim);
+}
+
+/* ---- a full disk ---- */
+
+static struct ch_sim_node *full_node;
+
+static void await_deletions(void *store)
+{
+    CH_FIBER_ENTRY();
+    bool others;
+    ch_time begun = ch_now(ch_fiber_env());
+    OK(bak__lease_others(store, "delete", true, &others));
+    cr_assert_gt(ch_now(ch_fiber_env()) - begun, 2 * CH_S * BAK__DEAD_S);
+}
+
+static int full_main(struct ch_env *env, void *key)
+{
+    CH_FIBER_ENTRY();
+    bak_manifest manifest = STRATA__BACKUP__V1__MANIFEST__INIT;
+    struct base_arena arena = { 0 };
+    struct bak_store *store;
+    struct bak__lease lease;
+    struct ch_gather backup;
+    const char *warning;
+    bool kept;
+    OK(bak_target_open(env, TARGET, NULL, key, &arena, &store, &warning));
+    OK(bak__manifest_write(store, "a", &manifest));
+    OK(bak__lease_take(&lease, store, "backup"));
+    ch_gate_stop(&lease.gate); /* a backup was killed, so the deletion must wait */
+    ch_sim_disk_limit(full_node, 1);
+
+    OK(bak__lease_take(&lease, store, "delete"));
+    ch_gather_init(&backup, "backup");
+    ch_gather_add(&backup, await_deletions, store);
+    (void)!ch_sleep_until(env, ch_in(env, 3 * CH_S * BAK__DEAD_S));
+    bak__lease_free(&lease);
+    ch_gather_wait(&backup);
+
+    OK(bak_delete(store, "a", &kept));
+    cr_assert_eq(ch_sim_disk_used(full_node), 0);
+    bak_store_close(store);
+    base_arena_free(&arena);
+    return 0;
+}
+
+Test(backup_store, a_deletion_needs_no_space_and_still_keeps_backups_waiting)
+{
+    struct bak_key key = { 0 };
+    for (int encrypted = 0; encrypted <= 1; encrypted++) {
+        struct ch_sim *sim = ch_sim_new(ch_sim_seed(1));
+        full_node = ch_sim_node(sim, "backups", "10.0.0.1");
+        memset(key.id, 'a', BAK_KEY_ID_DIGITS);
+        ch_sim_start(full_node, full_main, encrypted ? &key : NULL);
+        cr_assert(ch_sim_run(sim, is_over, full_node, CH_NEVER));
+        ch_sim_free(sim);
+    }
 }
 
 /* ---- damage ---- */

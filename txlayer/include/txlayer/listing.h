@@ -7,6 +7,7 @@
 struct txn_skipped {
     uint32_t shard;
     const char *reason;
+    bool corrupt; /* the shard answers, but a corrupt block of the data table ends its list */
 };
 struct txn_listing {
     const char **names;

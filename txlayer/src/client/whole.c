@@ -113,7 +113,8 @@ static CH_WAITS struct base_status list_available(struct txn_client *client, siz
             client, shard, most_each, MIN(ch_in(client->env, timeout), deadline), arena, listing);
         if (!base_failed(status))
             continue;
-        if (!is_unavailable(&status) ||
+        bool corrupt = status.code == BASE_DATA_LOSS;
+        if (!(corrupt || is_unavailable(&status)) ||
             base_status_drop(list_shard(client, UINT32_MAX, 0,
                                         MIN(ch_in(client->env, timeout), deadline), arena,
                                         listing)) != BASE_OUT_OF_RANGE)
@@ -121,7 +122,8 @@ static CH_WAITS struct base_status list_available(struct txn_client *client, siz
         listing->count = before;
         BASE_GROW(arena, listing->skipped, listing->skipped_count);
         listing->skipped[listing->skipped_count++] =
-            (struct txn_skipped){ shard, base_arena_strdup(arena, base_status_text(&status)) };
+            (struct txn_skipped){ shard, base_arena_strdup(arena, base_status_text(&status)),
+                                  corrupt };
         base_status_free(&status);
     }
 }
