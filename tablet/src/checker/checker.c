@@ -13,9 +13,10 @@ enum {
     SHORT_PATIENCE_S = 3, /* after so many tablets in a row have not answered: */
     SILENT_TABLETS = 3,
     FEW_ROWS = 256,
-    PROBES_MAX = 4096,      /* for the rows between the corrupt blocks of one tablet */
-    PROBE_EXTRA_BYTES = 32, /* by which a probe's key is longer than the bounds of its range */
-    PROBE_BYTES_MAX = 4096, /* the longest row key */
+    PROBES_MAX = 4096,       /* for the rows between the corrupt blocks of one tablet */
+    SEARCH_PROBES_MAX = 512, /* of one search; adjacent corrupt blocks use them all */
+    PROBE_EXTRA_BYTES = 32,  /* by which a probe's key is longer than the bounds of its range */
+    PROBE_BYTES_MAX = 4096,  /* the longest row key */
 };
 
 struct walk {
@@ -170,10 +171,11 @@ static CH_WAITS bool read_between(struct walk *w, struct range whole, struct bas
     size_t width = MIN(MAX(whole.start.key.len, whole.end.key.len) + PROBE_EXTRA_BYTES,
                        PROBE_BYTES_MAX),
            count = 0;
+    unsigned most = MIN(w->probes + SEARCH_PROBES_MAX, PROBES_MAX);
     struct range *queue = NULL;
     BASE_GROW(arena, queue, count);
     queue[count++] = whole;
-    for (size_t i = 0; i < count && w->probes < PROBES_MAX; i++) {
+    for (size_t i = 0; i < count && w->probes < most; i++) {
         struct range range = queue[i];
         struct bound middle = { key_between(range.start.key, range.end.key, width, arena) };
         if (strcmp(range.start.failure, range.end.failure) == 0 ||

@@ -28,12 +28,13 @@ static ch_time soon(void)
 static int txserver_main(struct ch_env *node, void *arg)
 {
     CH_FIBER_ENTRY();
-    char *argv[] = { "txserver",          "--listen=" TX_ADDRESS, "--names=10.0.0.2:7000",
-                     "--task=txserver/0", "--data-dir=/data",     "--cell=local",
-                     "--cache-bytes=3KiB" };
+    char *argv[] = { "txserver",          "--listen",
+                     TX_ADDRESS,          "--names=10.0.0.2:7000",
+                     "--task=txserver/0", "--data-dir=/data",
+                     "--cell=local",      "--cache-bytes=3KiB" };
     ch_cell_level_learn(node, BASE_BYTES_LIT("4"));
     return ch_service_main(
-        node, &(struct ch_service_args){ .def = &txn__service, .argc = 7, .argv = argv });
+        node, &(struct ch_service_args){ .def = &txn__service, .argc = 8, .argv = argv });
 }
 
 /* NULL: the part is a table. */
@@ -68,8 +69,8 @@ static CH_WAITS uint64_t readable_rows(const char *part)
     uint64_t count = 0;
     for (int row = 0; row < STORED; row++) {
         struct txn_key key = key_at(row);
-        struct txn_value value;
-        struct tab_row *found;
+        struct txn_value value = { 0 };
+        struct tab_row *found = NULL;
         struct base_status status =
             database_of(part)
                 ? txn_get(source.txn, database_of(part), 0, &key, 1, soon(), &arena, &value, NULL)
