@@ -134,6 +134,23 @@ const byUser = async () => (await post('runQuery', { gqlQuery: { queryString: 'S
 const audited = () => `${spawnSync(`${bin}/strata`, ['audit', '--json', '--resource', 'strata entity-groups']).stdout}`.split('\n').filter(Boolean)
   .map(line => JSON.parse(line)).map(({ sequence, time, details }) => [sequence, time, details]);
 
+// Level 5: two kept copies of one name, which expire after seven days.
+async function makeDeleted() {
+  const gone = table.instance.table('gone');
+  for (const key of ['first', 'second']) {
+    await gone.create({ families: ['cf'] });
+    await gone.insert({ key, data: { cf: { q: key } } });
+    await gone.delete();
+  }
+}
+async function compareDeleted(written) {
+  if (nowS() - written > 6 * DAY_S) return;
+  for (const id of ['second', 'first']) {
+    strata('table', 'undelete', 'gone', '--as', id);
+    assert.deepStrictEqual((await rowsOf(id)).map(([key]) => key), [id]);
+  }
+}
+
 // An archive has the answers of its release. So a question may be added here, but not changed.
 async function answers() {
   const cities = () => datastore.createQuery('City'), entities = async query => (await query.run())[0].map(found => [found[datastore.KEY].path, found]);
@@ -145,6 +162,7 @@ async function answers() {
     byCompositeIndex: await keys(cities().filter(new PropertyFilter('country', '=', 'c1')).order('population', { descending: true })),
     byUser: await byUser(),
     audited: audited(),
+    deleted: true, // marks an archive that has makeDeleted's copies
     rows: await rowsOf('events'),
     copies: await rowsOf('copies').catch(missing),
     restored: await rowsOf('restored').catch(missing),
@@ -181,6 +199,7 @@ async function write(folder) {
   await makeCounts();
   await count(1);
   await makeCopies();
+  await makeDeleted();
   await makeAccounts();
   await addUser();
   await transfer(8);
@@ -218,6 +237,7 @@ async function compare(folder, archive) {
   await change(2);
   if (then.counts) await count(3);
   if (then.copies) await compareCopies(then, Math.floor(fs.statSync(`${folder}/answers.json`).mtimeMs / 1000));
+  if (then.deleted) await compareDeleted(fs.statSync(`${folder}/answers.json`).mtimeMs / 1000);
   if (then.accounts) await compareAccounts(then);
   const later = await answers();
   assert.strictEqual(later.entities.length, then.entities.length + 29);

@@ -100,6 +100,29 @@ async function main() {
     await refused(/cluster itself/, 'import', 'txdata', file('empty.avro'));
     await refused(/not a local file/, 'export', 'all', file('shards'));
   });
+  await check('`strata table` lists the copies of deleted tables, and restores any of them', async () => {
+    const name = `${parent}/tables/small`, copies = async () => JSON.parse(await strata('table', 'deleted', '--json')).copies ?? [];
+    const exported = id => strata('table', 'export', id, file(`undeleted-${id}.avro`)), before = await exported('small');
+    await admin.deleteTable({ name });
+    await create('small');
+    await admin.deleteTable({ name });
+    await create('small');
+    assert.match(await strata('table', 'deleted'), /tables\/small .* empty\n.*tables\/small .*B\n/);
+    const [empty] = await copies();
+    await refused(/--as/, 'undelete', 'small');
+    await refused(/no such copy/, 'undelete', 'small', '--copy', '999');
+    await refused(/Invalid table_id/, 'undelete', 'small', '--as', 'a/b');
+    await strata('table', 'undelete', name, '--copy', empty.copy, '--as', 'second');
+    assert.match(await exported('second'), / 0 rows/);
+    await strata('table', 'undelete', 'small', '--as', 'first');
+    assert.strictEqual(await exported('first'), before);
+    await refused(/--yes/, 'discard', 'small');
+    await refused(/cluster itself/, 'discard', 'txdata', '--yes');
+    await refused(/protect/, 'discard', 'first', '--yes');
+    await strata('table', 'discard', 'small', '--yes');
+    await refused(/no table/, 'tablets', 'small');
+    assert.deepStrictEqual(await copies(), []);
+  });
 }
 
 script(main);

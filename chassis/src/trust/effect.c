@@ -25,7 +25,7 @@ static const struct service {
     { "strata.consensus.v1.Consensus", "GetGroup" },
     { "strata.blockstore.v1.BlockMaster", "GetLayout Stat List GetSpace GetStatus" },
     { "strata.blockstore.v1.BlockServer", "GetReplicas", "Read ReadBatch" },
-    { "strata.tablet.v1.Tabletmaster", "ListTablets" },
+    { "strata.tablet.v1.Tabletmaster", "ListTablets ListDeletedTables" },
     { "strata.tablet.v1.Tabletserver", "Locate Report", "ReadRow MetaScan" },
     { "strata.txlayer.v1.Placement", "ListShards" },
     { "strata.txlayer.v1.Recovery", "InspectShard" },

@@ -5,6 +5,7 @@
 #include "common/cli.h"
 #include "console/data.h"
 #include "google/bigtable/admin/v2/bigtable_table_admin.strata.h"
+#include "google/longrunning/operations.strata.h"
 #include "strata/tablet/v1/tablet.strata.h"
 #include "table_files.h"
 
@@ -12,7 +13,7 @@
 #define MASTER(NAME) \
     (&strata__tablet__v1__tabletmaster__service.methods[STRATA__TABLET__V1__TABLETMASTER__##NAME])
 
-enum { PATIENCE_MS = 70000, ROW_SHOWN = 4096 };
+enum { PATIENCE_MS = 70000, POLL_MS = 200, ROW_SHOWN = 4096 };
 
 struct order {
     struct cli *cli;
@@ -65,6 +66,21 @@ static const char *task_text(struct cli *cli, ProtobufCBinaryData server)
                : "-";
 }
 
+/* Makes `table` the order's table if `name` is its ID or its whole name. */
+static struct base_status table_match(struct order *order, const char *name,
+                                      ProtobufCBinaryData table)
+{
+    const char *whole = cli_str(order->cli, table);
+    if (strcmp(whole, name) != 0 && strcmp(strrchr(whole, '/') + 1, name) != 0)
+        return BASE_STATUS_OK;
+    if (order->table.len && !base_bytes_eq_str(ch_bytes_of(order->table), whole))
+        return base_status_make(BASE_INVALID_ARGUMENT,
+                                "several tables are called %s; give the whole name, such as %s",
+                                name, whole);
+    order->table = table;
+    return BASE_STATUS_OK;
+}
+
 static CH_WAITS struct base_status table_find(struct order *order, const char *name)
 {
     Google__Bigtable__Admin__V2__ListTablesRequest request =
@@ -77,16 +93,8 @@ static CH_WAITS struct base_status table_find(struct order *order, const char *n
                  &google__bigtable__admin__v2__bigtable_table_admin__service
                       .methods[GOOGLE__BIGTABLE__ADMIN__V2__BIGTABLE_TABLE_ADMIN__LIST_TABLES],
                  &request, &all));
-    for (size_t i = 0; i < all->n_tables; i++) {
-        const char *whole = cli_str(order->cli, all->tables[i]->name);
-        if (strcmp(whole, name) != 0 && strcmp(strrchr(whole, '/') + 1, name) != 0)
-            continue;
-        if (order->table.len)
-            return base_status_make(BASE_INVALID_ARGUMENT,
-                                    "several tables are called %s; give the whole name, such as %s",
-                                    name, whole);
-        order->table = all->tables[i]->name;
-    }
+    for (size_t i = 0; i < all->n_tables; i++)
+        BASE_TRY(table_match(order, name, all->tables[i]->name));
     return order->table.len
                ? BASE_STATUS_OK
                : base_status_make(BASE_NOT_FOUND, "there is no table %s; see `strata table list`",
@@ -204,14 +212,20 @@ static CH_WAITS struct base_status locality(const struct order *order)
     return BASE_STATUS_OK;
 }
 
+static struct base_status check_not_own(const struct order *order)
+{
+    if (!order->table.len ||
+        base_bytes_starts_with(ch_bytes_of(order->table), BASE_BYTES_LIT(TAB_OWN_INSTANCE "/")))
+        return base_status_make(BASE_INVALID_ARGUMENT, "that table belongs to the cluster itself");
+    return BASE_STATUS_OK;
+}
+
 static CH_WAITS struct base_status transfer(const struct order *order, bool import)
 {
     Google__Bigtable__Admin__V2__GetTableRequest request =
         GOOGLE__BIGTABLE__ADMIN__V2__GET_TABLE_REQUEST__INIT;
     tab_table_schema *table;
-    if (!order->table.len ||
-        base_bytes_starts_with(ch_bytes_of(order->table), BASE_BYTES_LIT(TAB_OWN_INSTANCE "/")))
-        return base_status_make(BASE_INVALID_ARGUMENT, "that table belongs to the cluster itself");
+    BASE_TRY(check_not_own(order));
     request.name = order->table;
     BASE_TRY(ask(order,
                  &google__bigtable__admin__v2__bigtable_table_admin__service
@@ -221,7 +235,7 @@ static CH_WAITS struct base_status transfer(const struct order *order, bool impo
                   : cli_table_export(order->cli, table, order->words[0]);
 }
 
-/* Finds the tabletmaster, and the table that the first word names. */
+/* Finds the tabletmaster, and the table that the first word names. `args` may be NULL. */
 static CH_WAITS struct base_status order_open(struct order *order, struct cli *cli,
                                               const struct cli_args *args)
 {
@@ -231,7 +245,7 @@ static CH_WAITS struct base_status order_open(struct order *order, struct cli *c
     if (master.len == 0)
         return base_status_make(BASE_UNAVAILABLE, "no tabletmaster is the leader");
     *order = (struct order){ cli, base_bytes_cstr(&cli->arena, master) };
-    if (args->count == 0)
+    if (!args || args->count == 0)
         return BASE_STATUS_OK;
     order->words = args->words + 1;
     order->word_count = args->count - 1;
@@ -294,6 +308,114 @@ static CH_WAITS int import_run(struct cli *cli, const struct cli_args *args)
     return cli_exit(cli, base_failed(status) ? status : transfer(&order, true));
 }
 
+/* ---- deleted tables ---- */
+
+static CH_WAITS struct base_status copies_open(struct order *order, struct cli *cli,
+                                               TAB_PB(ListDeletedTablesReply) * *all)
+{
+    TAB_PB(ListDeletedTablesRequest)
+    request = STRATA__TABLET__V1__LIST_DELETED_TABLES_REQUEST__INIT;
+    BASE_TRY(order_open(order, cli, NULL));
+    return ask(order, MASTER(LIST_DELETED_TABLES), &request, all);
+}
+
+static CH_WAITS int deleted_run(struct cli *cli, const struct cli_args *args)
+{
+    TAB_PB(ListDeletedTablesReply) * all;
+    struct order order;
+    struct cli_table out;
+    struct base_status status = copies_open(&order, cli, &all);
+    if (base_failed(status))
+        return cli_exit(cli, status);
+    if (cli_has(args, "--json"))
+        return cli_json_print(cli, all);
+    cli_table_init(&out, &cli->arena, 5,
+                   (const char *[]){ "TABLE", "COPY", "DELETED", "EXPIRES", "SIZE" });
+    for (size_t i = 0; i < all->n_copies; i++) {
+        const TAB_PB(DeletedTable) *copy = all->copies[i];
+        cli_table_row(&out,
+                      (const char *[]){
+                          cli_str(cli, copy->table), count_text(cli, copy->copy),
+                          cli_time_text(cli, (uint64_t)copy->delete_time->seconds * 1000000),
+                          cli_time_text(cli, (uint64_t)copy->expire_time->seconds * 1000000),
+                          copy->has_rows ? size_text(cli, (double)copy->size_bytes) : "empty" });
+    }
+    cli_table_print(&out, stdout);
+    return CLI_OK;
+}
+
+static CH_WAITS struct base_status operation_wait(struct cli *cli, ProtobufCBinaryData name)
+{
+    Google__Longrunning__GetOperationRequest request =
+        GOOGLE__LONGRUNNING__GET_OPERATION_REQUEST__INIT;
+    Google__Longrunning__Operation *operation;
+    struct order order;
+    request.name = name;
+    do {
+        BASE_TRY(order_open(&order, cli, NULL));
+        BASE_TRY(ask(&order,
+                     &google__longrunning__operations__service
+                          .methods[GOOGLE__LONGRUNNING__OPERATIONS__GET_OPERATION],
+                     &request, &operation));
+    } while (!operation->done && cli_poll(cli, POLL_MS, CH_NEVER));
+    return operation->done ? BASE_STATUS_OK : base_status_make(BASE_CANCELLED, "interrupted");
+}
+
+static CH_WAITS struct base_status undelete(struct cli *cli, const struct cli_args *args)
+{
+    TAB_PB(RestoreDeletedTableRequest)
+    request = STRATA__TABLET__V1__RESTORE_DELETED_TABLE_REQUEST__INIT;
+    TAB_PB(RestoreDeletedTableReply) * begun;
+    TAB_PB(ListDeletedTablesReply) * all;
+    struct order order;
+    request.id = (uint64_t)cli_number(args, "--copy", 0);
+    request.table_id = ch_data_str(cli_text(args, "--as", ""));
+    BASE_TRY(copies_open(&order, cli, &all));
+    for (size_t i = 0; i < all->n_copies; i++)
+        if (!request.id || request.id == all->copies[i]->copy)
+            BASE_TRY(table_match(&order, args->words[0], all->copies[i]->table));
+    if (!order.table.len)
+        return base_status_make(BASE_NOT_FOUND,
+                                "there is no %s copy of %s; see `strata table deleted`",
+                                request.id ? "such" : "kept", args->words[0]);
+    request.table = order.table;
+    struct base_status status = ask(&order, MASTER(RESTORE_DELETED_TABLE), &request, &begun);
+    BASE_TRY(status.code == BASE_ALREADY_EXISTS
+                 ? base_status_wrap(status, "choose another ID with --as")
+                 : status);
+    BASE_TRY(base_status_wrap(operation_wait(cli, begun->operation),
+                              "the restore has begun, but waiting for its end failed"));
+    printf("restored copy %s as %s, with deletion protection\n", count_text(cli, begun->copy),
+           cli_str(cli, begun->table));
+    return BASE_STATUS_OK;
+}
+
+static CH_WAITS int undelete_run(struct cli *cli, const struct cli_args *args)
+{
+    return cli_exit(cli, undelete(cli, args));
+}
+
+static CH_WAITS struct base_status discard(const struct order *order, bool yes)
+{
+    TAB_PB(DiscardTableRequest) request = STRATA__TABLET__V1__DISCARD_TABLE_REQUEST__INIT;
+    TAB_PB(DiscardTableReply) * done;
+    const char *name = cli_str(order->cli, order->table);
+    BASE_TRY(check_not_own(order));
+    if (!cli_agreed(yes, "%s loses all its rows, and cannot be undeleted", name))
+        return base_status_make(BASE_CANCELLED, "nothing has changed");
+    request.table = order->table;
+    BASE_TRY(ask(order, MASTER(DISCARD_TABLE), &request, &done));
+    printf("deleted %s without a copy\n", name);
+    return BASE_STATUS_OK;
+}
+
+static CH_WAITS int discard_run(struct cli *cli, const struct cli_args *args)
+{
+    struct order order;
+    struct base_status status = order_open(&order, cli, args);
+    return cli_exit(cli, base_failed(status) ? status : discard(&order, cli_has(args, "--yes")));
+}
+
 /* A row key may begin with a dash. */
 #define TRAITS (CLI_CLUSTER | CLI_RUNNING | CLI_DASH_WORDS)
 
@@ -319,5 +441,15 @@ const struct cli_command cli_table_commands[] = {
     { "table import", "TABLE PATH...", "Store the cells of Avro files in an existing table",
       "table import events events.avro", import_run, CLI_CLUSTER | CLI_RUNNING | CLI_ANNOUNCED,
       .details = "A directory stands for its *.avro files." },
+    { "table deleted", NULL, "List the kept copies of deleted tables", "table deleted", deleted_run,
+      CLI_CLUSTER | CLI_RUNNING, CLI_FLAGS(CLI_FLAG_JSON) },
+    { "table undelete", "TABLE", "Restore a deleted table from a kept copy",
+      "table undelete events --copy 17 --as old-events", undelete_run, CLI_CLUSTER | CLI_RUNNING,
+      CLI_FLAGS({ "--copy", CLI_NUMBER, "N",
+                  "Restore this copy. The default is the newest one that has rows.", 1, INT64_MAX },
+                { "--as", CLI_TEXT, "ID", "Give the table this ID, in the same instance." }) },
+    { "table discard", "TABLE", "Delete a table without keeping a copy", "table discard events",
+      discard_run, CLI_CLUSTER | CLI_RUNNING, CLI_FLAGS(CLI_FLAG_YES),
+      .details = "It works when DeleteTable fails because the table cannot be copied." },
     { 0 },
 };

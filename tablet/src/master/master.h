@@ -66,6 +66,7 @@ struct tab_master {
     struct ch_name_watch *servers;
     struct ch_mutex schema; /* for one change of tables or instances at a time */
     uint64_t doubt;         /* see server/doubt.h; 0: the next pass chooses a new one */
+    uint64_t deleting;      /* the table that a running request may have closed; 0: none */
     struct tab_admin_entry *admin_entries;
     /* Only a pass adds to these two or frees them. Other fibers keep no pointer over a wait. */
     struct tab_atlas atlas;
@@ -174,6 +175,7 @@ struct tab_dead { /* a dead incarnation that left a log */
     char server[TAB_SERVER_BYTES];  /* "name@epoch" */
     char sorter[TAB_ADDRESS_BYTES]; /* the live server that sorts its log; "": none now */
     bool sorted;                    /* its tablets may be assigned to others */
+    bool damaged;                   /* the last attempt to sort it met lost bytes */
     bool removed;
     struct ch_gate gate;
     struct base_arena arena; /* memory of what follows */

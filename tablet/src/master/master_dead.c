@@ -210,6 +210,7 @@ static void recover_fiber(void *arg)
     if (!base_failed(status) && dead->segment_count)
         status = sort_log(dead);
     dead->sorted = !base_failed(status);
+    dead->damaged = status.code == BASE_DATA_LOSS;
     if (dead->sorted)
         ch_info(master->env, "sorted the log of %s: %zu segments, %zu tablets, %lld ms",
                 dead->server, dead->segment_count, dead->redo_count,

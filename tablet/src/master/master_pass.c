@@ -6,7 +6,8 @@
  *    users' tablets in the gaps. It keeps that order, because each level is read through the one
  *    above. If a tablet's server is dead, or it has none, it is assigned to a live one, with its
  *    redo file. If its live server does not know it, it is loaded there.
- * 3. It completes half-made tables, and has servers drop the tablets of deleted ones.
+ * 3. It completes half-made tables, and has servers drop the tablets of deleted ones. It reopens
+ *    a table whose deletion has failed.
  * 4. If nothing was wrong, it removes the logs of dead servers, and lets sweep and balance begin.
  * A pass runs when something changed, after a failure, and every TAB_PASS_S seconds. */
 #include <stdio.h>
@@ -16,6 +17,7 @@
 #include "chassis/startup.h"
 #include "chassis/trouble.h"
 #include "master.h"
+#include "master/backup/deletion.h"
 #include "master/salvage/salvage.h"
 
 enum {
@@ -304,6 +306,13 @@ static CH_WAITS void complete_tables(struct pass *pass)
     }
 }
 
+static CH_WAITS void reopen_tables(struct tab_master *master)
+{
+    for (size_t i = 0; i < master->tables.count; i++)
+        if (master->tables.all[i]->closed && master->tables.all[i]->id != master->deleting)
+            tab_deletion_reopen(master, ch_bytes_of(master->tables.all[i]->name));
+}
+
 struct reading {
     struct pass *pass;
     struct tab_gap *gaps; /* still to be read */
@@ -407,7 +416,7 @@ static bool must_read_tables(const struct tab_master *master)
 {
     bool must = master->dead || master->salvage || master->tables.read <= master->tables_changed;
     for (size_t i = 0; i < master->tables.count && !must; i++)
-        must = master->tables.all[i]->creating;
+        must = master->tables.all[i]->creating || master->tables.all[i]->closed;
     for (size_t i = 0; i < master->atlas.count && !must; i++)
         must = is_stray(master, master->atlas.tablets[i]);
     return must;
@@ -429,6 +438,7 @@ static CH_WAITS struct base_status put_right(struct pass *pass)
     BASE_TRY(tab_salvage_tables(master));
     if (read_tables)
         BASE_TRY(tab_tables_read(master, step(master), &master->tables));
+    reopen_tables(master);
     BASE_TRY(pass_gaps(pass));
     complete_tables(pass);
     drop_strays(pass);

@@ -58,8 +58,13 @@ static CH_WAITS struct base_status ask(void *self, size_t index)
         tab_master_call(master, live->address, STRATA__TABLET__V1__TABLETSERVER__REPORT, &request,
                         ch_in(master->env, REPORT_TIMEOUT_MS * CH_MS), &arena, (void **)&reply);
     if (base_status_drop(status) == BASE_OK &&
-        base_bytes_eq_str(ch_bytes_of(reply->server), live->server))
+        base_bytes_eq_str(ch_bytes_of(reply->server), live->server)) {
         take_answer(survey, index, reply);
+        if (reply->closed && !master->deleting) { /* one of the two has missed a late write */
+            tab_master_tables_changed(master, false);
+            master->doubt = 0;
+        }
+    }
     base_arena_free(&arena);
     return BASE_STATUS_OK;
 }

@@ -2,7 +2,7 @@
  * for the `strata` command and tests. */
 #include "chassis/version.h"
 #include "master.h"
-#include "master/admin/master_admin.h"
+#include "master/backup/backup.h"
 #include "strata/tablet/v1/tablet.strata.h"
 
 enum { MOVING_MS = 50 };  /* before a moving tablet is looked up again */
@@ -292,6 +292,7 @@ void tab_register_master(struct tab_master *master)
     const struct ch_service *service = &strata__tablet__v1__tabletmaster__service;
     const struct ch_method *methods = service->methods;
     ch_server_add_service(master->rpc, service);
+    tab_register_deleted(master);
     ch_server_handle(master->rpc, &methods[STRATA__TABLET__V1__TABLETMASTER__SET_LOCALITY],
                      on_set_locality, master);
     ch_server_handle(master->rpc, &methods[STRATA__TABLET__V1__TABLETMASTER__WAKE], on_wake,

@@ -12,7 +12,7 @@
  * | be64 1, "p", app profile name | google.bigtable.admin.v2.AppProfile |
  * | be64 1, "a", name of an instance or table | google.iam.v1.Policy: its access policy |
  * | be64 1, "b", backup name | BackupMeta |
- * | be64 1, "d", table name | BackupMeta of a deleted table |
+ * | be64 1, "d", table name, from level 5 "/" and its number | BackupMeta of a deleted table |
  * | be64 1, "o", operation name | google.longrunning.Operation |
  * | be64 1, "n" | the next table number (be64) |
  *

@@ -70,6 +70,11 @@ static inline int64_t tab_schema_round(const struct tab_schema *schema, int64_t 
 {
     return schema->meta && schema->meta->micros ? time_us : time_us - time_us % 1000;
 }
+/* Whether the table takes no writes, because it is being deleted (master/backup/deletion.h). */
+static inline bool tab_schema_is_closed(const struct tab_schema *schema)
+{
+    return schema->meta && schema->meta->closed;
+}
 /* The least age at which a family's rules drop a cell; 0: no rule drops by age. */
 int64_t tab_schema_lifetime_us(const struct tab_schema *schema);
 /* Changes from this time on can be read. */

@@ -183,6 +183,8 @@ struct base_status tab_on_report(void *self, struct ch_call *call, const void *m
         return BASE_STATUS_OK;
     add_load(reports, report, arena);
     report->settled_files = settled_files(server);
+    for (size_t i = 0; i < server->tablet_count; i++)
+        report->closed |= tab_schema_is_closed(server->tablets[i]->schema);
     report->partial = request->since && request->since == reports->number;
     report->number = ++reports->number;
     keep_changes(reports, report, arena);

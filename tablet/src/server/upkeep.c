@@ -189,6 +189,7 @@ static CH_WAITS void merge_above(struct tab_server *server, size_t least)
         ch_work_for_writers();
         tablet->merge_deletes = deletes_of(tablet);
         struct base_status status = tab_tablet_compact(tablet);
+        tablet->damaged = status.code == BASE_DATA_LOSS || status.code == BASE_NOT_FOUND;
         done(server, tablet, MERGE, &tablet->merge_after, status);
     }
 }

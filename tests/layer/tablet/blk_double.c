@@ -154,7 +154,8 @@ static CH_WAITS struct base_status trip(struct blk_client *client, const char *w
         return base_status_make(BASE_CANCELLED, "%s %s: cancelled", what, path);
     if (store.faults.refused && strcmp(what, store.faults.refused) == 0 &&
         strncmp(path, store.faults.refused_below, strlen(store.faults.refused_below)) == 0)
-        return base_status_make(BASE_UNAVAILABLE, "%s %s: refused", what, path);
+        return base_status_make(store.faults.lost ? BASE_DATA_LOSS : BASE_UNAVAILABLE,
+                                "%s %s: refused", what, path);
     if (chance(client, store.faults.fail_other))
         return base_status_make(BASE_UNAVAILABLE, "%s %s: injected", what, path);
     return BASE_STATUS_OK;

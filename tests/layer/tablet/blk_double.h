@@ -20,6 +20,7 @@ struct blk_double_faults {
     bool damage_records; /* the first replica that blk_read_record asks has a wrong byte */
     /* Calls of this kind ("delete", "link", "list") fail for paths with this prefix; NULL: none. */
     const char *refused, *refused_below;
+    bool lost; /* they fail with DATA_LOSS, not with UNAVAILABLE */
 };
 /* One at a time is current. */
 void blk_double_new(void);

@@ -114,9 +114,10 @@ struct base_status tab_start_stream(struct tab_admin *admin,
                                     Strata__Tablet__V1__TableMeta **table) CH_WAITS BASE_MUST_CHECK;
 
 /* ---- shared by handlers ---- */
-/* Deletes a table, its tablets and its policy. Only for methods that run `alone`. */
+/* Deletes a table, its tablets and its policy. Only for methods that run `alone`. UNAVAILABLE: the
+ * table no longer has the version of `known`. */
 struct base_status tab_delete_table(struct tab_admin *admin,
-                                    struct base_bytes name) CH_WAITS BASE_MUST_CHECK;
+                                    Strata__Tablet__V1__TableMeta *known) CH_WAITS BASE_MUST_CHECK;
 /* The handler of GetAuthorizedView. */
 struct base_status tab_get_view(struct tab_admin *admin, const void *message,
                                 void **reply) CH_WAITS BASE_MUST_CHECK;

@@ -195,7 +195,7 @@ static CH_WAITS struct base_status delete_tables(struct tab_admin *admin, struct
     if (!base_failed(status))
         status = tab_backups_make_way(admin, name);
     for (size_t i = 0; i < count && !base_failed(status); i++)
-        status = tab_delete_table(admin, ch_bytes_of(tables[i]->name));
+        status = tab_delete_table(admin, tables[i]);
     return status;
 }
 

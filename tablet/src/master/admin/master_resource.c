@@ -82,7 +82,7 @@ struct base_status tab_resource_create(struct tab_admin *admin,
                                        const void *message)
 {
     struct base_buf key = { 0 };
-    if (kind != &tab_operations) /* old ones make way for them */
+    if (kind != &tab_operations && kind != &tab_deleted_tables) /* old ones make way for them */
         BASE_TRY(tab_quota_record(admin->master, kind->letter, kind->what, true,
                                   protobuf_c_message_get_packed_size(message), admin->deadline));
     tab_meta_schema_key(&key, kind->letter, name);

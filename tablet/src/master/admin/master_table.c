@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "master/backup/backup.h"
+#include "master/backup/deletion.h"
 #include "google/bigtable/admin/v2/bigtable_table_admin.strata.h"
 #include "master_quota.h"
 #include "master_resource.h"
@@ -204,15 +205,20 @@ static CH_WAITS void drop_tablets(struct tab_master *master, uint64_t table, ch_
 static struct base_status mark_deleted(void *self, table_meta *table, struct base_arena *arena,
                                        bool *keep)
 {
+    const table_meta *known = self;
+    if (table->id != known->id || table->version != known->version)
+        return base_status_make(BASE_UNAVAILABLE,
+                                "The table was changed during its deletion. Try again");
     table->deleted = true;
     return tab_check_unprotected(table);
 }
 
-struct base_status tab_delete_table(struct tab_admin *admin, struct base_bytes name)
+struct base_status tab_delete_table(struct tab_admin *admin, table_meta *known)
 {
+    struct base_bytes name = ch_bytes_of(known->name);
     struct tab_master *master = admin->master;
     table_meta *table;
-    BASE_TRY(tab_master_change_table(master, name, mark_deleted, NULL, admin->deadline,
+    BASE_TRY(tab_master_change_table(master, name, mark_deleted, known, admin->deadline,
                                      admin->arena, &table));
     base_status_drop(tab_master_tell_servers(master, table, admin->deadline));
     drop_tablets(master, table->id, admin->deadline, admin->arena);
@@ -229,14 +235,8 @@ static CH_WAITS struct base_status delete_table(struct tab_admin *admin, const v
                                                 void **reply)
 {
     const Google__Bigtable__Admin__V2__DeleteTableRequest *request = message;
-    struct base_bytes name = ch_bytes_of(request->name);
-    table_meta *table;
     *reply = CH_MESSAGE(admin->arena, Google__Protobuf__Empty, google__protobuf__empty);
-    BASE_TRY(tab_admin_table(admin, name, &table));
-    BASE_TRY(tab_check_unprotected(table));
-    BASE_TRY(tab_backups_make_way(admin, name));
-    BASE_TRY(tab_keep_deleted(admin, table));
-    return tab_delete_table(admin, name);
+    return tab_deletion_run(admin, ch_bytes_of(request->name), true);
 }
 
 /* ---- ModifyColumnFamilies, UpdateTable ---- */

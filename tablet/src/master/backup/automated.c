@@ -7,6 +7,7 @@
 #include "chassis/clock.h"
 #include "chassis/event.h"
 #include "metadata/times.h"
+#include "tablet/damage.h"
 
 enum { DAYS_MIN = 3, DAYS_MAX = 90, TABLE_ID_SHOWN = 24 };
 
@@ -106,4 +107,21 @@ struct base_status tab_backup_begin_due(struct tab_admin *admin, struct base_byt
     BASE_TRY(base_status_unless(status, BASE_RESOURCE_EXHAUSTED));
     return tab_master_change_table(admin->master, name, set_backed_up, &now_us, admin->deadline,
                                    admin->arena, &table);
+}
+
+struct base_status tab_backup_is_held(struct tab_admin *admin, const tab_backup *backup, bool *held)
+{
+    struct tab_damage *damage;
+    size_t count;
+    *held = false;
+    if (!backup->automated || backup->shown->state != TAB_BACKUP_READY)
+        return BASE_STATUS_OK;
+    BASE_TRY(tab_master_check(admin->master)); /* a recovery may have more to record */
+    BASE_TRY(tab_damage_list(admin->master->naming, admin->master->cell, admin->deadline,
+                             admin->arena, &damage, &count));
+    for (size_t i = 0; i < count; i++)
+        *held |= backup->created_us <= damage[i].found_us &&
+                 (strcmp(damage[i].table, TAB_DAMAGE_METADATA) == 0 ||
+                  base_bytes_eq_str(ch_bytes_of(backup->table->name), damage[i].table));
+    return BASE_STATUS_OK;
 }

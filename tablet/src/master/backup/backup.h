@@ -49,16 +49,15 @@ struct base_status tab_backup_restore(struct tab_admin *admin, const tab_backup 
                                       Strata__Tablet__V1__TableMeta *table,
                                       void **reply) CH_WAITS BASE_MUST_CHECK;
 
-/* ---- deleted.c. No other request may change a record meanwhile. ---- */
-/* Tries to keep a table that is about to be deleted. Afterwards no earlier table of that name is
- * kept. */
-struct base_status tab_keep_deleted(struct tab_admin *admin,
-                                    Strata__Tablet__V1__TableMeta *table) CH_WAITS BASE_MUST_CHECK;
+/* ---- deleted.c: the kept copies of deleted tables, which deletion.h makes ---- */
 tab_admin_fn tab_undelete_table CH_WAITS;
-/* Deletes the records that have expired, and returns the others. Lowers *next_us to the time of the
- * next call. */
-struct base_status tab_expire_deleted(struct tab_admin *admin, struct tab_resource **kept,
-                                      size_t *count, int64_t *next_us) CH_WAITS BASE_MUST_CHECK;
+void tab_register_deleted(struct tab_master *master);
+bool tab_disks_are_full(struct tab_admin *admin) CH_WAITS;
+/* Of the records below `prefix`, deletes those that have expired or exceed their project's limits,
+ * and returns the others. No request may change a record meanwhile. */
+struct base_status tab_expire_deleted(struct tab_admin *admin, const char *prefix,
+                                      struct tab_resource **kept,
+                                      size_t *count) CH_WAITS BASE_MUST_CHECK;
 
 /* ---- automated.c ---- */
 /* NULL or an empty policy turns automated backups off. */
@@ -70,6 +69,10 @@ int64_t tab_backup_due_us(const Strata__Tablet__V1__TableMeta *table);
 /* Begins that backup if it is still due. No request may change a record meanwhile. */
 struct base_status tab_backup_begin_due(struct tab_admin *admin,
                                         struct base_bytes table) CH_WAITS BASE_MUST_CHECK;
+/* Whether the backup is automated, and older than damage of its table that nobody has accepted. It
+ * may have the only copy of the lost rows, so it does not expire. */
+struct base_status tab_backup_is_held(struct tab_admin *admin, const tab_backup *backup,
+                                      bool *held) CH_WAITS BASE_MUST_CHECK;
 
 /* ---- worker.c ---- */
 void tab_backup_worker_wake(struct tab_master *master);
@@ -78,7 +81,7 @@ void tab_backup_worker_wait(struct tab_master *master, ch_time deadline) CH_WAIT
 
 /* ---- files.c. Each step has a deadline of its own. ---- */
 /* Fills the backup's directory from its source. Sets its size and its number of tablets. No step
- * lasts beyond `until`. */
+ * lasts beyond `until`. DATA_LOSS: a tablet is damaged, so a later attempt would fail too. */
 struct base_status tab_backup_fill(struct tab_master *master, tab_backup *backup, ch_time until,
                                    struct base_arena *arena) CH_WAITS BASE_MUST_CHECK;
 struct base_status tab_backup_manifest(

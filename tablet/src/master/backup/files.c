@@ -17,6 +17,9 @@
 #define DIRECTORY ROOT "%016" PRIx64 "/"
 
 enum { SIDE_BY_SIDE = 8, STEP_S = 60, AGAIN_MS = 200, LIST_PAGE = 500 };
+/* A compaction may have replaced a missing file, and bytes may be damaged in transit. So a tablet
+ * counts as damaged only after so many such failures. */
+enum { LOSSES_MAX = 8 };
 
 typedef Strata__Tablet__V1__TabletMeta part_t;
 typedef Strata__Tablet__V1__BackupManifest manifest_t;
@@ -137,6 +140,7 @@ static CH_WAITS struct base_status add_tablet(struct filling *filling, const cha
     Strata__Tablet__V1__CheckpointRequest request = STRATA__TABLET__V1__CHECKPOINT_REQUEST__INIT;
     part_t *tablet;
     request.table = filling->backup->table->id;
+    request.closed = filling->backup->table->closed;
     request.row = ch_data_of(rows->start);
     BASE_TRY(tab_master_call(filling->master, address, STRATA__TABLET__V1__TABLETSERVER__CHECKPOINT,
                              &request, deadline, filling->arena, (void **)&tablet));
@@ -144,17 +148,58 @@ static CH_WAITS struct base_status add_tablet(struct filling *filling, const cha
     return add_part(filling, tablet, *rows);
 }
 
+/* DATA_LOSS: damage is the reason why nobody serves the tablet that ends at `end`. */
+static CH_WAITS struct base_status check_loadable(struct filling *filling, struct base_bytes end,
+                                                  ch_time deadline)
+{
+    struct tab_master *master = filling->master;
+    struct base_arena *arena = filling->arena;
+    const Strata__Tablet__V1__TableMeta *table = filling->backup->table;
+    uint8_t version[TAB_META_VERSION_BYTES];
+    part_t *tablet;
+    if (base_status_drop(tab_meta_get_tablet(master->metadata, table->id, end, deadline, arena,
+                                             &tablet, version)) != BASE_OK)
+        return BASE_STATUS_OK;
+    struct base_bytes server = ch_bytes_of(tablet->server);
+    const struct tab_dead *dead = tab_master_dead(master, server);
+    if (dead && dead->damaged)
+        return base_status_make(BASE_DATA_LOSS, "the log of tabletserver %s is damaged",
+                                dead->server);
+    if (!server.len || tab_metadata_is_dead(master->metadata, server))
+        return BASE_STATUS_OK;
+    struct base_status status =
+        tab_master_load(master, tablet, base_bytes_cstr(arena, ch_bytes_of(table->name)),
+                        base_bytes_cstr(arena, ch_bytes_of(tablet->address)), deadline);
+    if (status.code != BASE_DATA_LOSS)
+        base_status_free(&status);
+    return status;
+}
+
+/* Takes over the status of a failed attempt. Returns DATA_LOSS if damage may have caused it. */
+static CH_WAITS struct base_status diagnose(struct filling *filling, struct base_status status,
+                                            struct base_bytes end, ch_time deadline)
+{
+    if (status.code == BASE_NOT_FOUND) /* a file, or the tablet's record */
+        status.code = BASE_DATA_LOSS;
+    if (status.code != BASE_OUT_OF_RANGE && status.code != BASE_UNAVAILABLE)
+        return status;
+    struct base_status cause = check_loadable(filling, end, deadline);
+    if (!base_failed(cause))
+        return status;
+    base_status_free(&status);
+    return cause;
+}
+
 static CH_WAITS struct base_status add_span(struct filling *filling, struct tab_span left)
 {
     struct tab_master *master = filling->master;
     uint64_t table = filling->backup->table->id;
+    int losses = 0;
     for (ch_time deadline = step_until(master, filling->until);;) {
         struct tab_span rows = left;
         struct tab_location location;
         struct base_status status = tab_metadata_locate(master->metadata, table, rows.start,
                                                         deadline, filling->arena, &location);
-        if (status.code == BASE_NOT_FOUND)
-            return status;
         if (!base_failed(status))
             status = add_tablet(filling, location.address, &rows, deadline);
         tab_metadata_forget(master->metadata, table, rows.start);
@@ -163,9 +208,15 @@ static CH_WAITS struct base_status add_span(struct filling *filling, struct tab_
                 return status;
             left.start = rows.end;
             deadline = step_until(master, filling->until);
-        } else if (ch_now(master->env) >= deadline ||
-                   ch_sleep_until(master->env, ch_in(master->env, AGAIN_MS * CH_MS)) !=
-                       CH_TIMEOUT) {
+            losses = 0;
+            continue;
+        }
+        status = diagnose(filling, status, left.end, deadline);
+        if (status.code == BASE_DATA_LOSS && ++losses == LOSSES_MAX)
+            return status;
+        if (ch_now(master->env) >= deadline ||
+            ch_sleep_until(master->env, ch_in(master->env, AGAIN_MS * CH_MS)) != CH_TIMEOUT) {
+            status.code = BASE_UNAVAILABLE;
             return status;
         }
         base_status_free(&status);

@@ -206,6 +206,7 @@ struct base_status tab_backup_begin(struct tab_admin *admin, tab_backup *backup,
     BASE_TRY(tab_metadata_spans(admin->master->metadata, backup->table->id, (struct tab_span){ 0 },
                                 admin->deadline, admin->arena, &spans, &count));
     backup->tablets = count;
+    backup->table->closed = false; /* a failed deletion may have left it so for a moment */
     return begin(admin, backup, reply);
 }
 
@@ -280,6 +281,7 @@ struct base_status tab_backup_restore(struct tab_admin *admin, const tab_backup 
     table->restore->source = backup->directory;
     table->restore->tablets = backup->tablets;
     table->stream = NULL;
+    table->closed = false;
     BASE_TRY(tab_set_cluster(admin, table));
     tab_backup_worker_wake(admin->master);
     BASE_TRY(tab_master_put_table(admin->master, table, admin->deadline));

@@ -15,6 +15,7 @@
 #define TROUBLE "backups of tables"
 
 enum { AGAIN_S = 2, AGAIN_S_MAX = 30, RESTORE_BATCH = 32 };
+enum { LOOK_S = 60 }; /* between two looks for full disks, or for accepted damage */
 
 typedef Strata__Tablet__V1__TableMeta table_meta;
 
@@ -195,20 +196,26 @@ static CH_WAITS struct base_status restore(struct tab_admin *admin, void *self)
 static CH_WAITS struct base_status read_and_expire(struct tab_admin *admin, void *self)
 {
     struct round *round = self;
+    int64_t now_us = ch_expiry_us(admin->master->env), look_us = now_us + LOOK_S * TAB_SECOND_US;
     size_t count;
     BASE_TRY(tab_resource_list(admin, &tab_backups, "", &round->backups, &count));
     for (size_t i = 0; i < count; i++) {
         const tab_backup *backup = round->backups[i].message;
         int64_t expire_us = TAB_US_OF(backup->shown->expire_time);
-        if (expire_us > ch_expiry_us(admin->master->env)) {
-            round->next_us = MIN(round->next_us, expire_us);
+        bool held = false;
+        if (expire_us <= now_us)
+            BASE_TRY(tab_backup_is_held(admin, backup, &held));
+        if (expire_us > now_us || held) {
+            round->next_us = MIN(round->next_us, held ? look_us : expire_us);
             round->backups[round->backup_count++] = round->backups[i];
             continue;
         }
         BASE_TRY(tab_policy_forget(admin, ch_bytes_of(backup->shown->name)));
         BASE_TRY(tab_resource_delete(admin, &round->backups[i]));
     }
-    BASE_TRY(tab_expire_deleted(admin, &round->deleted, &round->deleted_count, &round->next_us));
+    BASE_TRY(tab_expire_deleted(admin, "", &round->deleted, &round->deleted_count));
+    if (round->deleted_count)
+        round->next_us = MIN(round->next_us, look_us);
     BASE_TRY(tab_master_tables(admin->master, "", admin->deadline, admin->arena, &round->tables,
                                &round->table_count));
     return tab_master_check(admin->master); /* so no other master has changed them meanwhile */

@@ -243,6 +243,17 @@ static bool all_decided(const struct batch *batch)
     return true;
 }
 
+/* NOT_FOUND: the table was deleted. */
+static CH_WAITS struct base_status renew_schema(struct batch *batch)
+{
+    struct tab_schema *schema;
+    BASE_TRY(tab_server_schema(batch->server, base_bytes_str(batch->schema->name), true,
+                               batch->deadline, &schema));
+    tab_schema_unref(batch->schema);
+    batch->schema = schema;
+    return BASE_STATUS_OK;
+}
+
 static CH_WAITS void run_rounds(struct batch *batch)
 {
     for (int attempt = 0; !all_decided(batch); attempt++) {
@@ -253,10 +264,12 @@ static CH_WAITS void run_rounds(struct batch *batch)
             base_status_free(&status);
             return;
         }
-        if (!base_failed(status) || status.code == BASE_NOT_FOUND) {
+        if (status.code == BASE_NOT_FOUND) {
             base_status_free(&status);
-            status = base_status_make(BASE_OUT_OF_RANGE, "the row's tablet is moving");
+            status = renew_schema(batch);
         }
+        if (!base_failed(status))
+            status = base_status_make(BASE_OUT_OF_RANGE, "the row's tablet is moving");
         if (!tab_route_again(batch->server, &status, false, attempt, batch->deadline)) {
             if (status.code == BASE_OUT_OF_RANGE)
                 status.code = BASE_UNAVAILABLE;

@@ -129,6 +129,7 @@ struct tab_tablet {
     size_t redo_count;
     struct tab_room_share share;      /* of its level's room */
     ch_time flush_after, merge_after; /* after a failure: not before, to let others go first */
+    bool damaged;                     /* its last compaction met a damaged or missing file */
     uint64_t unsplit_bytes;           /* no row to split at; look again above this size */
     uint64_t reads, writes;
     struct tab_load load;
@@ -204,7 +205,8 @@ struct tab_write {
 };
 /* Waits while the tablet is paused, and locks the row: `alone` for a write that reads it first. It
  * takes `entries` times the row's length of the store's key_copies, at most all. An empty `row`
- * makes a mark (changes/record.h). OUT_OF_RANGE: the tablet is gone, so look up the row again. */
+ * makes a mark (changes/record.h). OUT_OF_RANGE: the tablet is gone or its table is closed, so look
+ * up the row again. */
 struct base_status tab_write_begin(struct tab_tablet *tablet, struct base_bytes row, size_t entries,
                                    bool alone, ch_time deadline,
                                    struct tab_write **write) CH_WAITS BASE_MUST_CHECK;

@@ -2,11 +2,24 @@
 #include "chassis/fault.h"
 #include "server/internal.h"
 
-static CH_WAITS struct base_status checkpoint(struct tab_tablet *tablet, ch_time deadline,
-                                              struct base_arena *arena, void **reply)
+/* Flushes the writes that entered the tablet before its table was closed. */
+static CH_WAITS struct base_status flush_last_writes(struct tab_tablet *tablet, ch_time deadline)
+{
+    if (!tab_schema_is_closed(tablet->schema))
+        return base_status_make(BASE_UNAVAILABLE, "the table is not closed here");
+    BASE_TRY(tab_tablet_pause(tablet, deadline));
+    tab_tablet_resume(tablet);
+    return tab_tablet_flush(tablet, true, deadline);
+}
+
+static CH_WAITS struct base_status checkpoint(struct tab_tablet *tablet, bool closed,
+                                              ch_time deadline, struct base_arena *arena,
+                                              void **reply)
 {
     if (tablet)
         BASE_TRY(tab_tablet_flush(tablet, true, deadline));
+    if (tablet && closed) /* after a flush, because those writes may wait for memory */
+        BASE_TRY(flush_last_writes(tablet, deadline));
     if (!tablet || tablet->state != TAB_SERVING || !tab_store_alive(tablet->store))
         return base_status_make(BASE_OUT_OF_RANGE, "the row is not served here");
     /* Not flushed_seq: a range that was deleted since may have left some of the files already. */
@@ -26,8 +39,8 @@ CH_WAITS struct base_status tab_on_checkpoint(void *self, struct ch_call *call, 
     const Strata__Tablet__V1__CheckpointRequest *request = message;
     BASE_TRY(ch_fault(server->env, "tablet_checkpoint"));
     struct tab_tablet *tablet = tab_server_find(server, request->table, ch_bytes_of(request->row));
-    struct base_status status =
-        checkpoint(tablet, tab_call_deadline(server, call), ch_call_arena(call), reply);
+    struct base_status status = checkpoint(tablet, request->closed, tab_call_deadline(server, call),
+                                           ch_call_arena(call), reply);
     tab_tablet_unref(tablet);
     return status;
 }

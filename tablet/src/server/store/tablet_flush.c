@@ -281,7 +281,7 @@ static CH_WAITS struct base_status flush_frozen(struct tab_tablet *tablet, bool 
         return BASE_STATUS_OK;
     if (tab_tablet_shape(tablet).depth >= TAB_DEPTH_MAX ||
         tablet->view->file_count > TAB_FILES_MAX - 2 * TAB_GROUPS_MAX)
-        return base_status_make(BASE_RESOURCE_EXHAUSTED,
+        return base_status_make(tablet->damaged ? BASE_DATA_LOSS : BASE_RESOURCE_EXHAUSTED,
                                 "tablet %llx has %d files and must be compacted first",
                                 (unsigned long long)tablet->id, (int)tablet->view->file_count);
     struct base_status status = flush_oldest(tablet, memtables, deadline);

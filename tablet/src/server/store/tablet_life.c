@@ -123,6 +123,8 @@ struct base_status tab_tablet_load(struct tab_store *store,
     tablet->root_version = root_version;
     struct base_status status =
         meta->borrowed ? tab__adopt_files(tablet, deadline) : replay(tablet, deadline);
+    if (status.code == BASE_NOT_FOUND) /* a file that its record names */
+        status.code = BASE_DATA_LOSS;
     if (base_failed(status)) {
         tab_tablet_end(tablet, false);
         tab_tablet_unref(tablet);

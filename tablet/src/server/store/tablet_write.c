@@ -185,6 +185,14 @@ static struct base_status check_serving(const struct tab_tablet *tablet)
                             (unsigned long long)tablet->id);
 }
 
+/* The request is repeated as after a move, until the table is gone or open again. */
+static struct base_status check_open(const struct tab_tablet *tablet)
+{
+    if (tab_schema_is_closed(tablet->schema))
+        return base_status_make(BASE_OUT_OF_RANGE, "the table is being deleted");
+    return check_serving(tablet);
+}
+
 static struct tab_write *write_new(struct tab_tablet *tablet, uint8_t kind, bool alone)
 {
     struct tab_write *write = base_malloc(sizeof(*write));
@@ -204,7 +212,7 @@ struct base_status tab_write_begin(struct tab_tablet *tablet, struct base_bytes 
         BASE_TRY(ch_outcome_status(CH_TRACE_WAIT("a tablet that splits or moves",
                                                  ch_cond_wait(&tablet->changed, deadline)),
                                    "waiting for a tablet that splits or moves"));
-    BASE_TRY(check_serving(tablet));
+    BASE_TRY(row.len ? check_open(tablet) : check_serving(tablet));
     BASE_TRY(tab_store_check(store));
     store->served++;
     struct tab_write *write = *result = write_new(tablet, TAB_RECORD_ENTRIES, alone);
@@ -300,7 +308,7 @@ struct base_status tab_write_finish(struct tab_write *write, struct base_status 
 
 static struct base_status may_drop(struct tab_tablet *tablet)
 {
-    BASE_TRY(check_serving(tablet));
+    BASE_TRY(check_open(tablet));
     if (tablet->view->ranges->count < TAB_RANGES_MAX - 1)
         return BASE_STATUS_OK;
     tablet->want_flush = tablet->want_major = true;

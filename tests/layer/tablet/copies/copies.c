@@ -43,7 +43,12 @@ void revive(void)
 
 void raise_level(void)
 {
-    cell->level = "4";
+    set_level("5");
+}
+
+void set_level(const char *level)
+{
+    cell->level = level;
     ch_cell_level_learn(cell->masters[0].env, base_bytes_str(cell->level));
 }
 

@@ -1,6 +1,7 @@
 /* A backup policy makes one backup a day, whatever crashes, and each expires in its time. */
 #include "copies.h"
 #include "google/bigtable/admin/v2/bigtable_instance_admin.strata.h"
+#include "tablet/damage.h"
 
 #define POLICY "'automatedBackupPolicy':{'retentionPeriod':'259200s'}"
 
@@ -54,6 +55,39 @@ static CH_WAITS void daily_story(void)
 Test(automated, a_backup_is_made_each_day)
 {
     story_run(daily_story, 1, NULL, NULL);
+}
+
+static const char *damaged;
+
+static CH_WAITS void damage_story(void)
+{
+    struct ch_naming *naming = cell_naming(cell);
+    struct tab_damage *list;
+    size_t count;
+    raise_level();
+    cr_assert_eq(update(POLICY, "automatedBackupPolicy"), BASE_OK);
+    struct base_bytes first = ch_bytes_of(backups()->backups[0]->name);
+    struct tab_damage damage = { .table = damaged, .cause = "test", .found_us = ch_wall_us(env) };
+    OK(tab_damage_record(naming, "local", &damage, ch_in(env, 10 * CH_S)));
+    cr_assert_eq(backups_after(24), 2);
+    cr_assert_eq(update("'automatedBackupPolicy':{}", "automatedBackupPolicy"), BASE_OK);
+    size_t held = strcmp(damaged, CELL_TABLE "2") != 0;
+    cr_assert_eq(backups_after(100), held, "%s", damaged);
+    cr_assert(!held || base_bytes_eq(ch_bytes_of(backups()->backups[0]->name), first));
+    OK(tab_damage_list(naming, "local", ch_in(env, 10 * CH_S), &arena, &list, &count));
+    OK(tab_damage_accept(naming, "local", list, count, ch_in(env, 10 * CH_S)));
+    pass_time(60 * CH_S);
+    cr_assert_eq(backups()->n_backups, 0);
+    ch_naming_free(naming);
+}
+
+Test(automated, a_backup_from_before_damage_stays_until_that_is_accepted)
+{
+    static const char *const tables[] = { CELL_TABLE, TAB_DAMAGE_METADATA, CELL_TABLE "2" };
+    for (size_t i = 0; i < sizeof(tables) / sizeof(tables[0]); i++) {
+        damaged = tables[i];
+        story_run(damage_story, i, NULL, NULL);
+    }
 }
 
 #define INSTANCES(NAME)                                             \
