@@ -171,11 +171,16 @@ static CH_WAITS struct base_status copy_and_commit(struct tab_admin *admin, tabl
         key = base_bytes_str(
             base_arena_printf(admin->arena, "%.*s/%" PRIu64, BASE_FMT(name), table->id));
     }
-    /* The copy of a failed attempt lacks later writes. Below level 5 a name has only one copy. */
+    /* The copy of a failed attempt lacks later writes. Below level 5 a name has only one copy, which
+     * an empty table must not replace. */
     for (size_t i = 0; i < count; i++) {
-        const table_meta *copied = ((const tab_backup *)earlier[i].message)->table;
-        if (copied->id == table->id ||
-            (keep && !copied->closed && base_bytes_eq(ch_bytes_of(copied->name), key)))
+        const tab_backup *copy = earlier[i].message;
+        bool own = copy->table->id == table->id;
+        bool in_the_way =
+            keep && !copy->table->closed && base_bytes_eq(ch_bytes_of(copy->table->name), key);
+        if (in_the_way && !own && copy->shown->size_bytes && is_empty(admin, table))
+            keep = false;
+        else if (in_the_way || own)
             BASE_TRY(tab_resource_delete(admin, &earlier[i]));
     }
     if (keep)

@@ -256,6 +256,8 @@ static CH_WAITS void same_name_story(void)
     set_level("4"); /* the first copy is as version 1.2.0 keeps it */
     write_rows(0, 5);
     delete_table("t");
+    OK(cell_make_table(client, env, 1));
+    delete_table("t");
     raise_level();
     make_table();
     delete_table("t");
