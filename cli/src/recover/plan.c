@@ -357,9 +357,13 @@ static CH_WAITS size_t paths_list(struct cli *cli, const char *dir, const char *
 static CH_WAITS void shard_print(struct cli *cli, const char *dir)
 {
     struct txn_log_survey log = { 0 };
+    struct base_status status = txn_recovery_survey(cli->env, dir, &cli->arena, &log);
 
-    if (base_status_drop(txn_recovery_survey(cli->env, dir, &cli->arena, &log)) != BASE_OK)
-        log = (struct txn_log_survey){ .damage = "it cannot be read" };
+    if (base_failed(status)) {
+        printf("  %s: %s\n", strrchr(dir, '/') + 1, base_status_text(&status));
+        base_status_free(&status);
+        return;
+    }
     printf("  %s: %s%s\n", strrchr(dir, '/') + 1,
            log.safe_until ? "it keeps the commits before " : "its log gives no such time",
            log.safe_until ? cli_time_text(cli, log.safe_until) : "");

@@ -108,6 +108,42 @@ struct base_status txn__entry_decode(struct base_bytes bytes, struct txn__entry 
     return BASE_STATUS_OK;
 }
 
+void txn__pieces_drop(struct txn__pieces *pieces)
+{
+    base_buf_free(&pieces->body);
+    *pieces = (struct txn__pieces){ 0 };
+}
+
+struct base_status txn__entry_take(struct txn__pieces *pieces, uint64_t index,
+                                   struct base_bytes bytes, struct txn__taken *taken)
+{
+    struct txn__entry *entry = &taken->entry;
+    struct base_bytes steps;
+    taken->commits = taken->steps = (struct base_buf){ 0 };
+    BASE_TRY(txn__entry_decode(bytes, entry, &taken->zones));
+    if (pieces->term != entry->term) /* its leader ended before the last piece */
+        txn__pieces_drop(pieces);
+    pieces->term = entry->term;
+    taken->first = pieces->first = pieces->first ? pieces->first : index;
+    if (entry->body.len)
+        base_buf_put_bytes(&pieces->body, entry->body);
+    if (entry->more)
+        return BASE_STATUS_OK;
+    struct base_buf body = pieces->body;
+    *pieces = (struct txn__pieces){ 0 };
+    if (!entry->steps) {
+        taken->commits = body;
+        return BASE_STATUS_OK;
+    }
+    bool has_steps = txn__body_take_steps(&body, &steps);
+    if (has_steps) { /* the commits are kept for long, so they get memory of their own size */
+        base_buf_put_bytes(&taken->commits, base_buf_bytes(&body));
+        base_buf_put_bytes(&taken->steps, steps);
+    }
+    base_buf_free(&body);
+    return has_steps ? BASE_STATUS_OK : base_status_make(BASE_DATA_LOSS, "a batch lacks its steps");
+}
+
 void txn__logged_begin(const struct txn__logged *txn, struct base_buf *body)
 {
     base_buf_put_le64(body, txn->timestamp);

@@ -67,6 +67,24 @@ uint32_t txn__entry_level(struct base_bytes bytes);
 struct base_status txn__entry_decode(struct base_bytes bytes, struct txn__entry *entry,
                                      struct txn__zones *zones) BASE_MUST_CHECK;
 
+/* The pieces of a batch whose last has not come. All zeros: there are none. */
+struct txn__pieces {
+    uint64_t term, first;
+    struct base_buf body;
+};
+/* An entry, and the batch that it ends unless `entry.more`. */
+struct txn__taken {
+    struct txn__entry entry;
+    struct txn__zones zones;
+    uint64_t first;                 /* the index of the batch's first entry */
+    struct base_buf commits, steps; /* given; they have no memory if there is no batch */
+};
+/* Takes the log's next entry (L2). Members and recovery both read the log by this function. */
+struct base_status txn__entry_take(struct txn__pieces *pieces, uint64_t index,
+                                   struct base_bytes bytes,
+                                   struct txn__taken *taken) BASE_MUST_CHECK;
+void txn__pieces_drop(struct txn__pieces *pieces);
+
 /* A transaction as the log keeps it: its writes, not its reads. */
 struct txn__logged_write {
     bool is_delete;

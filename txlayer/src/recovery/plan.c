@@ -111,12 +111,13 @@ static bool has_majority(const struct txn_recovery *recovery, const told_t *told
     return 2 * there > voters && (!old_voters || 2 * old_there > old_voters);
 }
 
-/* Raft's order of logs. Without any log, a server that is a member is preferred. */
+/* Raft's order of logs. Of equal ones a sound log is preferred, and then a server that is a member. */
 static bool is_newer(const told_t *a, const told_t *b)
 {
-    return a->last_term != b->last_term ? a->last_term > b->last_term
-           : a->last != b->last         ? a->last > b->last
-                                        : a->member && !b->member;
+    return a->last_term != b->last_term                  ? a->last_term > b->last_term
+           : a->last != b->last                          ? a->last > b->last
+           : a->last && !a->damage.len != !b->damage.len ? !a->damage.len
+                                                         : a->member && !b->member;
 }
 
 /* The server with the newest log. `running`: of those whose member has its log and is not old. */

@@ -1,11 +1,18 @@
 /* salvage.c: see salvage.h.
  *
  * A member's last entries may never have been committed, and then say nothing about what another
- * leader acknowledged. So the bound comes from the last entry that the log calls written. */
+ * leader acknowledged. So the bound comes from the last entry that the log calls written.
+ *
+ * A commit has its own timestamp and whole rows, so a gap before it does not change its meaning. But
+ * the first entry behind a gap may be a later piece of a batch (L2), and begin inside a user's value.
+ * Its commits count only if the log shows that a batch begins there. Its steps always count, because
+ * they are found from the batch's end. */
 #include "salvage.h"
 
+#include <inttypes.h>
 #include <sys/param.h>
 
+#include "base/codec.h"
 #include "txlayer/recovery.h"
 
 /* A commit of a sharded database gets its timestamp from another shard, and may enter the log this
@@ -15,6 +22,17 @@
 typedef Strata__Txlayer__V1__Agreed__Database database_t;
 
 /* ---- reading ---- */
+
+struct reading {
+    struct txn__salvage *salvage;
+    const struct con_entry **entries;
+    size_t count;
+    uint64_t *ends;   /* for each entry, the index that it calls written; no batch spans one */
+    uint64_t written; /* the data table has all rows up to this index */
+    struct txn__pieces pieces;
+    bool torn;                      /* the batch may have begun in an entry that is lost */
+    uint64_t lost_first, lost_last; /* of the unusable entries above `written`; 0: there are none */
+};
 
 /* All entries that can be read, by index. One that was written later replaces all from its index
  * on. */
@@ -35,13 +53,6 @@ static const struct con_entry **entries_of(const struct con_survey *survey,
     return entries;
 }
 
-static bool decodes(const struct con_entry *logged, struct txn__entry *entry,
-                    struct txn__zones *zones)
-{
-    return logged->kind == CON_ENTRY_COMMAND &&
-           base_status_drop(txn__entry_decode(logged->data, entry, zones)) == BASE_OK;
-}
-
 static uint64_t written_of(struct txn__salvage *salvage, const struct txn__zones *zones)
 {
     salvage->has_zones = zones->count > 1;
@@ -55,74 +66,179 @@ static void commit_add(struct txn__salvage *salvage, const struct txn__logged *t
     salvage->limit = MAX(salvage->limit, txn->timestamp);
 }
 
-static void batch_take(struct txn__salvage *salvage, struct base_buf *body, bool has_steps,
-                       uint64_t index, bool written)
+/* Makes a commit of a prepare record. False: it has none. */
+static bool share_add(struct txn__salvage *salvage, const Strata__Txlayer__V1__Prepared *own,
+                      uint64_t timestamp, bool written)
 {
-    struct base_bytes steps = BASE_BYTES_EMPTY;
-    struct txn__logged *txns;
-    size_t count;
-    if ((has_steps && !txn__body_take_steps(body, &steps)) ||
-        base_status_drop(txn__body_decode(base_bytes_dup(&salvage->arena, base_buf_bytes(body)),
-                                          &salvage->arena, &txns, &count)) != BASE_OK)
-        return;
-    for (size_t i = 0; i < count; i++)
-        commit_add(salvage, &txns[i], written);
-    /* It fails for a decision whose prepare record is lost. The partners know that one. */
-    base_status_drop(txn__agreed_take(&salvage->agreed, index, steps, NULL, NULL));
+    struct base_arena *arena = &salvage->arena;
+    struct txn__logged txn;
+    if (!txn__logged_decode(base_bytes_dup(arena, ch_bytes_of(own->op->transaction)), arena, &txn))
+        return false;
+    txn.timestamp = timestamp;
+    commit_add(salvage, &txn, written);
+    return true;
 }
 
-/* Returns the index up to which the data table has all rows. */
-static uint64_t image_take(struct txn__salvage *salvage, const struct con_survey *survey)
+/* The commits that a torn batch decides are also in their prepare records. */
+static struct base_status shares_take(struct txn__salvage *salvage, struct base_bytes steps,
+                                      bool written)
 {
+    for (struct base_bytes bytes; base_take_lenbytes(&steps, &bytes);) {
+        ProtobufCMessage *message;
+        BASE_TRY(ch_proto_decode(&strata__txlayer__v1__step__descriptor, bytes, &salvage->arena,
+                                 &message));
+        const txn__step *step = (txn__step *)message;
+        if (step->step_case != TXN__STEP(DECIDED) || !step->decided->timestamp)
+            continue;
+        const struct txn__prepared *own =
+            txn__agreed_prepared(&salvage->agreed, ch_bytes_of(step->decided->attempt));
+        if (own)
+            share_add(salvage, own->step, step->decided->timestamp, written);
+    }
+    return BASE_STATUS_OK;
+}
+
+static struct base_status commits_take(struct txn__salvage *salvage, struct base_bytes body,
+                                       bool written)
+{
+    struct txn__logged *txns;
+    size_t count;
+    BASE_TRY(
+        txn__body_decode(base_bytes_dup(&salvage->arena, body), &salvage->arena, &txns, &count));
+    for (size_t i = 0; i < count; i++)
+        commit_add(salvage, &txns[i], written);
+    return BASE_STATUS_OK;
+}
+
+static void loss_note(struct reading *reading, uint64_t first, uint64_t last)
+{
+    if (last <= reading->written)
+        return;
+    if (!reading->lost_first)
+        reading->lost_first = MAX(first, reading->written + 1);
+    reading->lost_last = last;
+}
+
+static bool begins_batch(const struct reading *reading, uint64_t index)
+{
+    for (size_t i = 0; i < reading->count; i++)
+        if (reading->ends[i] + 1 == index)
+            return true;
+    return false;
+}
+
+static struct base_status command_take(struct reading *reading, const struct con_entry *logged)
+{
+    struct txn__salvage *salvage = reading->salvage;
+    struct txn__taken taken;
+    bool written = logged->index <= reading->written;
+    struct base_status status =
+        txn__entry_take(&reading->pieces, logged->index, logged->data, &taken);
+    if (reading->torn && (base_failed(status) || taken.commits.len))
+        loss_note(reading, taken.first, logged->index);
+    if (reading->torn) /* its head decodes (heads_read), but its steps may begin in a lost piece */
+        status = base_status_unless(status, BASE_DATA_LOSS);
+    if (base_failed(status) || taken.entry.more)
+        return status;
+    struct base_bytes steps = base_buf_bytes(&taken.steps);
+    status = reading->torn ? shares_take(salvage, steps, written)
+                           : commits_take(salvage, base_buf_bytes(&taken.commits), written);
+    if (!base_failed(status))
+        status = txn__agreed_take(&salvage->agreed, logged->index, steps, NULL, NULL);
+    if (written)
+        salvage->closed = MAX(salvage->closed, taken.entry.closed);
+    reading->torn = false;
+    base_buf_free(&taken.commits);
+    base_buf_free(&taken.steps);
+    return status;
+}
+
+/* A term begins with an empty entry. If a stranded term does not, then its first entries are lost,
+ * and those before it are ones that they had replaced. */
+static struct base_status entry_take(struct reading *reading, const struct con_entry *logged,
+                                     bool stranded)
+{
+    struct txn__salvage *salvage = reading->salvage;
+    bool begins_term = logged->kind == CON_ENTRY_NO_OP;
+    if (logged->index != salvage->last + 1 ||
+        (stranded && logged->term != salvage->last_term && !begins_term)) {
+        loss_note(reading, reading->pieces.first ?: MIN(salvage->last + 1, logged->index - 1),
+                  logged->index - 1);
+        txn__pieces_drop(&reading->pieces);
+        reading->torn = salvage->agreed.has_gap = true;
+    }
+    if (reading->torn && (begins_term || begins_batch(reading, logged->index)))
+        reading->torn = false;
+    salvage->last = logged->index;
+    salvage->last_term = logged->term;
+    return logged->kind == CON_ENTRY_COMMAND ? command_take(reading, logged) : BASE_STATUS_OK;
+}
+
+static struct base_status image_take(struct reading *reading, struct base_bytes state)
+{
+    struct txn__salvage *salvage = reading->salvage;
     struct txn__image image;
     struct txn__zones zones;
-    if (!survey->snapshot_index ||
-        base_status_drop(txn__image_decode(survey->state, &image, &zones)) != BASE_OK)
-        return 0;
+    BASE_TRY(txn__image_decode(state, &image, &zones));
     salvage->limit = image.limit;
     salvage->closed = image.timestamp;
     salvage->ids = image.ids;
-    base_status_drop(txn__agreed_load(&salvage->agreed, image.agreed));
-    return written_of(salvage, &zones);
+    reading->written = written_of(salvage, &zones);
+    return txn__agreed_load(&salvage->agreed, image.agreed);
 }
 
-void txn__salvage_read(const struct con_survey *survey, struct txn__salvage *salvage)
+/* Only later entries tell whether the data table has an entry's rows. */
+static struct base_status heads_read(struct reading *reading)
 {
-    struct txn__entry entry;
-    struct txn__zones zones;
-    struct base_buf body = { 0 };
-    size_t count;
-    uint64_t term = 0;
-    bool torn = false; /* the batch may have begun in an entry that is lost */
+    struct txn__salvage *salvage = reading->salvage;
+    reading->ends = BASE_NEW_ARRAY(&salvage->arena, uint64_t, reading->count);
+    for (size_t i = 0; i < reading->count; i++) {
+        const struct con_entry *logged = reading->entries[i];
+        struct txn__entry entry;
+        struct txn__zones zones;
+        if (logged->kind != CON_ENTRY_COMMAND)
+            continue;
+        BASE_TRY(base_status_wrap(txn__entry_decode(logged->data, &entry, &zones), "entry %" PRIu64,
+                                  logged->index));
+        reading->ends[i] = written_of(salvage, &zones);
+        reading->written = MAX(reading->written, reading->ends[i]);
+        salvage->limit = MAX(salvage->limit, entry.limit);
+    }
+    return BASE_STATUS_OK;
+}
+
+static const char *damage_text(const struct reading *reading, const char *damage)
+{
+    struct base_arena *arena = &reading->salvage->arena;
+    if (!damage || !reading->salvage->agreed.has_gap)
+        return damage;
+    if (!reading->lost_first)
+        return base_arena_printf(arena, "%s; the commits in the gap had reached the data table",
+                                 damage);
+    return base_arena_printf(arena, "%s; commits of entries %" PRIu64 " to %" PRIu64 " may be lost",
+                             damage, reading->lost_first, reading->lost_last);
+}
+
+struct base_status txn__salvage_read(const struct con_survey *survey, struct txn__salvage *salvage)
+{
+    struct reading reading = { .salvage = salvage };
     *salvage =
         (struct txn__salvage){ .last = survey->snapshot_index, .last_term = survey->snapshot_term };
-    const struct con_entry **entries = entries_of(survey, &salvage->arena, &count);
-    uint64_t written = image_take(salvage, survey);
-    for (size_t i = 0; i < count; i++)
-        if (decodes(entries[i], &entry, &zones))
-            written = MAX(written, written_of(salvage, &zones));
-    for (size_t i = 0; i < count; i++) {
-        uint64_t index = entries[i]->index;
-        torn |= index != salvage->last + 1;
-        salvage->last = index;
-        salvage->last_term = entries[i]->term;
-        if (!decodes(entries[i], &entry, &zones))
-            continue;
-        if (entry.term != term) /* L2 */
-            base_buf_clear(&body);
-        term = entry.term;
-        salvage->limit = MAX(salvage->limit, entry.limit);
-        base_buf_put_bytes(&body, entry.body);
-        if (entry.more)
-            continue;
-        if (!torn)
-            batch_take(salvage, &body, entry.steps, index, index <= written);
-        if (index <= written)
-            salvage->closed = MAX(salvage->closed, entry.closed);
-        base_buf_clear(&body);
-        torn = false;
+    reading.entries = entries_of(survey, &salvage->arena, &reading.count);
+    struct base_status status =
+        survey->snapshot_index ? image_take(&reading, survey->state) : BASE_STATUS_OK;
+    if (!base_failed(status))
+        status = heads_read(&reading);
+    for (size_t i = 0; i < reading.count && !base_failed(status); i++) {
+        const struct con_entry *logged = reading.entries[i];
+        bool stranded = survey->stranded_count && logged->index >= survey->stranded[0].index;
+        status = base_status_wrap(entry_take(&reading, logged, stranded), "entry %" PRIu64,
+                                  logged->index);
     }
-    base_buf_free(&body);
+    txn__pieces_drop(&reading.pieces);
+    salvage->damage = damage_text(&reading, survey->damage);
+    return base_status_wrap(status, "this version of Strata cannot use the log in %s",
+                            survey->source);
 }
 
 void txn__salvage_free(struct txn__salvage *salvage)
@@ -147,11 +263,13 @@ struct base_status txn_recovery_survey(struct ch_env *env, const char *dir,
                                        struct base_arena *arena, struct txn_log_survey *survey)
 {
     struct con_survey log;
-    struct txn__salvage salvage;
+    struct txn__salvage salvage = { 0 };
     struct base_status status = con_survey(env, dir, &log);
-    txn__salvage_read(&log, &salvage);
-    *survey = (struct txn_log_survey){ log.damage ? base_arena_strdup(arena, log.damage) : NULL,
-                                       salvage.last, txn__salvage_safe_until(&salvage) };
+    if (!base_failed(status))
+        status = txn__salvage_read(&log, &salvage);
+    *survey =
+        (struct txn_log_survey){ salvage.damage ? base_arena_strdup(arena, salvage.damage) : NULL,
+                                 salvage.last, txn__salvage_safe_until(&salvage) };
     txn__salvage_free(&salvage);
     con_survey_free(&log);
     return status;
@@ -190,7 +308,7 @@ txn__partner *txn__partner_of(const struct txn__agreed *agreed, uint32_t from, u
                 decided_new(arena, attempt->id.data, at->step->timestamp);
     }
     for (const struct txn__committed *at = agreed->committed; at; at = at->hh.next)
-        if (is_among(at->shards, at->shard_count, to))
+        if (!at->shard_count || is_among(at->shards, at->shard_count, to))
             partner->committed[partner->n_committed++] =
                 decided_new(arena, at->attempt, at->timestamp);
     /* All maps: one that no longer names the shard tells it that it has left. */
@@ -232,21 +350,36 @@ static uint64_t decision_of(const Strata__Txlayer__V1__Prepared *own, uint32_t s
     return all_prepared ? greatest : 0;
 }
 
+static void drop_note(struct txn__salvage *salvage, uint64_t timestamp)
+{
+    if (!salvage->least_dropped || timestamp < salvage->least_dropped)
+        salvage->least_dropped = timestamp;
+}
+
+/* The prepare records of a partner's attempts may have been in a gap. If the decision has survived,
+ * it must stay until the partner has it (P6). If not, this shard's part may be lost. */
+static void attempts_match(struct txn__salvage *salvage, uint32_t partner,
+                           txn__decided *const *list, size_t count)
+{
+    for (size_t i = 0; i < count; i++) {
+        struct base_bytes id = ch_bytes_of(list[i]->attempt);
+        struct txn__committed *committed = txn__agreed_committed(&salvage->agreed, id);
+        if (!committed && !txn__agreed_prepared(&salvage->agreed, id))
+            drop_note(salvage, list[i]->timestamp);
+        else if (committed && !is_among(committed->shards, committed->shard_count, partner))
+            txn__agreed_add_shard(&salvage->agreed, committed, partner);
+    }
+}
+
 static void attempt_decide(struct txn__salvage *salvage, const Strata__Txlayer__V1__Prepared *own,
                            uint64_t timestamp)
 {
     struct base_arena *arena = &salvage->arena;
     struct base_buf steps = { 0 };
-    struct txn__logged txn;
     txn__step step = STRATA__TXLAYER__V1__STEP__INIT;
-    if (timestamp &&
-        txn__logged_decode(base_bytes_dup(arena, ch_bytes_of(own->op->transaction)), arena, &txn)) {
-        txn.timestamp = timestamp;
-        commit_add(salvage, &txn, false);
-    } else if (!salvage->least_dropped || own->timestamp < salvage->least_dropped) {
-        /* It may have happened, and the partners have forgotten it since (P6). */
-        salvage->least_dropped = own->timestamp;
-    }
+    /* It may have happened, and the partners have forgotten it since (P6). */
+    if (!timestamp || !share_add(salvage, own, timestamp, false))
+        drop_note(salvage, own->timestamp);
     step.step_case = TXN__STEP(DECIDED);
     step.decided = decided_new(arena, own->op->attempt->id.data, timestamp);
     txn__step_put(&step, &steps);
@@ -258,6 +391,11 @@ static void attempt_decide(struct txn__salvage *salvage, const Strata__Txlayer__
 void txn__salvage_settle(struct txn__salvage *salvage, uint32_t shard,
                          txn__partner *const *partners, size_t count)
 {
+    for (size_t i = 0; i < count && salvage->agreed.has_gap; i++) {
+        const txn__partner *partner = partners[i];
+        attempts_match(salvage, partner->shard, partner->prepared, partner->n_prepared);
+        attempts_match(salvage, partner->shard, partner->committed, partner->n_committed);
+    }
     while (salvage->agreed.prepared) {
         const Strata__Txlayer__V1__Prepared *own = salvage->agreed.prepared->step;
         attempt_decide(salvage, own, decision_of(own, shard, partners, count));

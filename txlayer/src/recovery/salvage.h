@@ -15,6 +15,7 @@ struct txn__salvaged {
 
 struct txn__salvage {
     struct base_arena arena;
+    const char *damage;       /* the survey's, and what it costs; NULL: none */
     uint64_t last, last_term; /* of the last entry that can be read, also behind damage */
     uint64_t limit;           /* the log has used no timestamp above */
     uint64_t closed;          /* of the last entry that is known to be in the table; 0: none is */
@@ -26,8 +27,10 @@ struct txn__salvage {
     uint64_t least_dropped; /* of the prepared attempts that were given up; 0: none was */
 };
 
-/* Takes all that decodes. The survey must outlive the result. */
-void txn__salvage_read(const struct con_survey *survey, struct txn__salvage *salvage);
+/* DATA_LOSS: the snapshot or an entry is one that a member would refuse. The survey must outlive
+ * the result. Free the result in any case. */
+struct base_status txn__salvage_read(const struct con_survey *survey,
+                                     struct txn__salvage *salvage) BASE_MUST_CHECK;
 void txn__salvage_free(struct txn__salvage *salvage);
 
 /* What `agreed` of shard `from` has in common with the shard `to`, in `arena`. */

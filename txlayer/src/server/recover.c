@@ -28,9 +28,9 @@ static const char *dir_of(const struct txn__shard *shard, struct base_arena *are
 static CH_WAITS struct base_status remains_read(const struct txn__shard *shard,
                                                 struct base_arena *arena, struct remains *remains)
 {
-    struct base_status status = con_survey(shard->env, dir_of(shard, arena), &remains->survey);
-    txn__salvage_read(&remains->survey, &remains->salvage);
-    return status;
+    remains->salvage = (struct txn__salvage){ 0 };
+    BASE_TRY(con_survey(shard->env, dir_of(shard, arena), &remains->survey));
+    return txn__salvage_read(&remains->survey, &remains->salvage);
 }
 
 static void remains_free(struct remains *remains)
@@ -116,7 +116,7 @@ static CH_WAITS struct base_status logs_tell(struct txn__shard *shard, struct ba
     struct txn__server *server = shard->server;
     struct remains remains;
     struct base_status status = remains_read(shard, arena, &remains);
-    told->damage = ch_data_str(base_arena_strdup(arena, remains.survey.damage ?: ""));
+    told->damage = ch_data_str(base_arena_strdup(arena, remains.salvage.damage ?: ""));
     told->last = remains.salvage.last;
     told->last_term = remains.salvage.last_term;
     remains_free(&remains);

@@ -123,15 +123,6 @@ bool txn__shard_far_behind(const struct txn__shard *shard, uint64_t index)
 
 /* ---- taking entries ---- */
 
-static struct txn__batch *part_begin(const struct txn__arrival *arrival, uint64_t term)
-{
-    struct txn__batch *batch = base_calloc(1, sizeof(*batch));
-    batch->term = term;
-    batch->least = UINT64_MAX;
-    batch->first = arrival->index;
-    return batch;
-}
-
 /* Remembers the ids of the batch's transactions. */
 static struct base_status take_ids(struct txn__shard *shard, struct txn__batch *batch)
 {
@@ -177,12 +168,19 @@ static void take_zones(struct txn__shard *shard, struct txn__zones *zones)
     ch_cond_broadcast(&shard->turn);
 }
 
-static CH_WAITS struct base_status take_commits(struct txn__shard *shard, struct txn__batch *batch)
+static CH_WAITS struct base_status take_commits(struct txn__shard *shard, struct txn__taken *taken,
+                                                uint64_t index)
 {
-    if (!batch->body.len) {
-        batch_free(batch);
+    if (!taken->commits.len) {
+        base_buf_free(&taken->commits);
         return BASE_STATUS_OK;
     }
+    struct txn__batch *batch = base_malloc(sizeof(*batch));
+    *batch = (struct txn__batch){ .body = taken->commits,
+                                  .term = taken->entry.term,
+                                  .first = taken->first,
+                                  .last = index,
+                                  .least = UINT64_MAX };
     TAILQ_INSERT_TAIL(&shard->batches, batch, link);
     shard->unwritten = shard->unwritten ? shard->unwritten : batch;
     shard->batched = batch->last;
@@ -190,57 +188,26 @@ static CH_WAITS struct base_status take_commits(struct txn__shard *shard, struct
     return shard->lead ? txn__lead_take(shard->lead, batch) : BASE_STATUS_OK;
 }
 
-/* The steps come last, because a decision lets reads go on that need its rows. The batch keeps only
- * its commits. */
-static CH_WAITS struct base_status take_with_steps(struct txn__shard *shard,
-                                                   struct txn__batch *batch)
-{
-    struct base_buf all = batch->body;
-    struct base_bytes steps;
-    uint64_t index = batch->last;
-    if (!txn__body_take_steps(&all, &steps)) {
-        batch_free(batch);
-        return base_status_make(BASE_DATA_LOSS, "a batch lacks its steps");
-    }
-    batch->body = (struct base_buf){ 0 };
-    base_buf_put_bytes(&batch->body, base_buf_bytes(&all));
-    struct base_status status = take_commits(shard, batch);
-    if (!base_failed(status))
-        status = txn__agreed_take(&shard->agreed, index, steps,
-                                  shard->lead ? txn__claims_step : NULL, shard->lead);
-    base_buf_free(&all);
-    return status;
-}
-
+/* The steps come last, because a decision lets reads go on that need its rows. */
 static CH_WAITS struct base_status take_entry(struct txn__shard *shard,
                                               const struct txn__arrival *arrival)
 {
-    struct txn__entry entry;
-    struct txn__zones zones;
-    BASE_TRY(txn__entry_decode(base_bytes(arrival->bytes, arrival->len), &entry, &zones));
+    struct txn__taken taken;
+    BASE_TRY(txn__entry_take(&shard->pieces, arrival->index,
+                             base_bytes(arrival->bytes, arrival->len), &taken));
     measure(shard, arrival);
-    if (shard->part &&
-        shard->part->term != entry.term) { /* its leader ended before the last piece */
-        batch_free(shard->part);
-        shard->part = NULL;
-    }
-    shard->limit = MAX(shard->limit, entry.limit);
-    if (entry.more || entry.body.len) {
-        if (!shard->part)
-            shard->part = part_begin(arrival, entry.term);
-        base_buf_put_bytes(&shard->part->body, entry.body);
-    }
-    if (entry.more)
+    shard->limit = MAX(shard->limit, taken.entry.limit);
+    if (taken.entry.more)
         return BASE_STATUS_OK;
-    struct txn__batch *batch = shard->part;
-    shard->part = NULL;
-    if (batch) {
-        batch->last = arrival->index;
-        BASE_TRY(entry.steps ? take_with_steps(shard, batch) : take_commits(shard, batch));
-    }
+    struct base_status status = take_commits(shard, &taken, arrival->index);
+    if (!base_failed(status))
+        status = txn__agreed_take(&shard->agreed, arrival->index, base_buf_bytes(&taken.steps),
+                                  shard->lead ? txn__claims_step : NULL, shard->lead);
+    base_buf_free(&taken.steps);
+    BASE_TRY(status);
     shard->whole = arrival->index;
-    shard->closed = MAX(shard->closed, entry.closed);
-    take_zones(shard, &zones);
+    shard->closed = MAX(shard->closed, taken.entry.closed);
+    take_zones(shard, &taken.zones);
     if (shard->lead)
         txn__log_taken(shard->lead, arrival->index);
     return BASE_STATUS_OK;
@@ -252,9 +219,7 @@ static void forget_all(struct txn__shard *shard)
         txn__shard_batch_written(shard);
     while (!TAILQ_EMPTY(&shard->batches))
         forget_first(shard);
-    if (shard->part)
-        batch_free(shard->part);
-    shard->part = NULL;
+    txn__pieces_drop(&shard->pieces);
 }
 
 static struct base_status take_image(struct txn__shard *shard, const struct txn__arrival *arrival)

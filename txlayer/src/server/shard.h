@@ -126,7 +126,7 @@ struct txn__shard {
 
     /* ---- what it has brought and is not taken yet ---- */
     TAILQ_HEAD(, txn__arrival) arrivals;
-    struct txn__batch *part; /* pieces of a batch whose last has not come */
+    struct txn__pieces pieces;
     struct ch_cond arrived, taken;
     bool taking; /* the taker is inside an entry, and uses the lead */
 

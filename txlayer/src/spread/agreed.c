@@ -54,7 +54,8 @@ static void add_committed(struct txn__agreed *agreed, const txn__decided *decide
 {
     struct txn__committed *committed = base_calloc(1, sizeof(*committed) + count * sizeof(*shards));
     memcpy(committed->attempt, decided->attempt.data, TXN__ID_BYTES);
-    memcpy(committed->shards, shards, count * sizeof(*shards));
+    if (count)
+        memcpy(committed->shards, shards, count * sizeof(*shards));
     committed->shard_count = count;
     committed->index = agreed->index;
     committed->timestamp = decided->timestamp;
@@ -92,6 +93,16 @@ void txn__agreed_adopt(struct txn__agreed *agreed, const database_t *database)
     put_mapped(agreed, &own);
 }
 
+void txn__agreed_add_shard(struct txn__agreed *agreed, struct txn__committed *committed,
+                           uint32_t shard)
+{
+    HASH_DEL(agreed->committed, committed);
+    committed =
+        base_realloc(committed, sizeof(*committed) + (committed->shard_count + 1) * sizeof(shard));
+    committed->shards[committed->shard_count++] = shard;
+    HASH_ADD(hh, agreed->committed, attempt, TXN__ID_BYTES, committed);
+}
+
 void txn__agreed_free(struct txn__agreed *agreed)
 {
     while (agreed->prepared)
@@ -114,8 +125,13 @@ void txn__step_put(const txn__step *step, struct base_buf *steps)
 static struct base_status decide(struct txn__agreed *agreed, const txn__decided *decided)
 {
     struct txn__prepared *prepared = txn__agreed_prepared(agreed, ch_bytes_of(decided->attempt));
-    if (!prepared)
+    if (!prepared && !agreed->has_gap)
         return base_status_make(BASE_DATA_LOSS, "a decision is of no prepared attempt");
+    if (!prepared) {
+        if (decided->timestamp)
+            add_committed(agreed, decided, NULL, 0);
+        return BASE_STATUS_OK;
+    }
     const txn__commit_op *op = prepared->step->op;
     if (decided->timestamp)
         add_committed(agreed, decided, op->attempt->shards, op->attempt->n_shards);

@@ -20,8 +20,8 @@ struct txn__committed {
     UT_hash_handle hh;
     uint8_t attempt[TXN__ID_BYTES];
     uint64_t timestamp;
-    uint64_t index; /* its decision is in the log up to here */
-    size_t shard_count;
+    uint64_t index;     /* its decision is in the log up to here */
+    size_t shard_count; /* 0: a recovery has not found the prepare record */
     uint32_t shards[];
 };
 /* A former owner keeps the map in which it left, for clients that come late. */
@@ -37,6 +37,7 @@ struct txn__agreed {
     struct txn__prepared *prepared;
     struct txn__committed *committed; /* oldest first */
     struct txn__mapped *mapped;
+    bool has_gap; /* set by a recovery: steps are lost, so a decision may lack its prepare record */
 };
 
 void txn__agreed_free(struct txn__agreed *agreed);
@@ -60,6 +61,10 @@ struct base_status txn__agreed_take(struct txn__agreed *agreed, uint64_t index,
 /* For a recovery: takes a copy of another shard's map as this shard's. */
 void txn__agreed_adopt(struct txn__agreed *agreed,
                        const Strata__Txlayer__V1__Agreed__Database *database);
+
+/* For a recovery: names a further shard of a committed attempt, whose record it replaces. */
+void txn__agreed_add_shard(struct txn__agreed *agreed, struct txn__committed *committed,
+                           uint32_t shard);
 
 /* Appends nothing if there never was a step. */
 void txn__agreed_save(const struct txn__agreed *agreed, struct base_buf *out);
