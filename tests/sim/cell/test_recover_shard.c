@@ -1,13 +1,14 @@
 /* test_recover_shard.c: shards lose most or all of their logs under load, and are recovered
- * (txlayer/recovery.h). Every acknowledged commit up to the time that the plan gave is there
- * afterwards, timestamps go on above all earlier ones, and old members that return are refused. In
- * every second world the database is on several shards. */
+ * (txlayer/recovery.h). The injected fault alone says which acknowledged commits may be lost
+ * (may_be_lost), and the plan must warn of each that is. Timestamps go on above all earlier ones, and
+ * old members that return are refused. In every second world the database is on several shards. */
 #include <sys/param.h>
 
 #include "cell.h"
 #include "chassis/naming.h"
 #include "checker/checker.h"
 #include "consensus/journal.h"
+#include "excused.h"
 #include "google/datastore/v1/datastore.strata.h"
 #include "seeds.h"
 #include "swarm.h"
@@ -19,7 +20,14 @@
 #define DS_NEW(arena, Type, prefix) CH_MESSAGE(arena, DS(Type), google__datastore__v1__##prefix)
 
 enum { SHARDS = 4, WRITERS = 3, WRITES_MAX = 4000, TAGS = 12, PATIENCE_S = 120, RUN_S = 2000 };
-enum failure { TWO_LOGS, ALL_LOGS, TWO_LOGS_AND_DAMAGE, TWO_SERVERS, FAILURES };
+enum {
+    IN_FLIGHT_MS = 50, /* a member that does not lag has an acknowledged commit after this time */
+    APPLIED_MS = 1000, /* and so has a data table that is not stalled */
+    LATE_S = 10, /* a commit whose outcome is unknown takes effect within this time, or never */
+};
+enum failure { TWO_LOGS, ALL_LOGS, TWO_LOGS_AND_A_BIT, TWO_SERVERS, TWO_LOGS_AND_A_GAP, FAILURES };
+static const char *const FAILURE_NAMES[] = { "two logs", "all logs", "two logs and a bit",
+                                             "two servers", "two logs and a gap" };
 
 /* Commit n writes a new Account, and sets its writer's Transfer to n. */
 static struct {
@@ -31,8 +39,17 @@ static struct {
     size_t writes, acked;
     uint64_t timestamps[WRITES_MAX]; /* 0: not acknowledged */
     uint8_t writer_of[WRITES_MAX];
-    uint64_t safe_until;
-    size_t checked; /* the commits before this one may be lost */
+    ch_time ended[WRITES_MAX], think;
+    size_t rank[WRITES_MAX]; /* in the order of acknowledgements, from 1 */
+    bool seen[WRITES_MAX];   /* after the recovery */
+    size_t checked;          /* the commits before this one were sent before the recovery */
+
+    /* What was injected. Without a stall or a lag, its time is that of the next fault. */
+    ch_time lag_from, stall_from;
+    size_t gap_rank; /* of the commit whose entry was destroyed; 0: none was */
+    bool lags, snapshot_lost;
+
+    uint64_t safe_until; /* what the plans said; it excuses nothing */
 } world;
 
 #define UNTIL(cond, ...)                                               \
@@ -75,6 +92,7 @@ static CH_WAITS void write_one(size_t writer, struct base_arena *arena)
 
     MUST(n < WRITES_MAX, "too many writes");
     world.writer_of[n] = (uint8_t)writer;
+    world.ended[n] = options.deadline;
     request->project_id = ch_data_str("p");
     request->mode = GOOGLE__DATASTORE__V1__COMMIT_REQUEST__MODE__TRANSACTIONAL;
     request->transaction_selector_case =
@@ -89,7 +107,8 @@ static CH_WAITS void write_one(size_t writer, struct base_arena *arena)
         return;
     world.timestamps[n] = (uint64_t)reply->commit_time->seconds * 1000000 +
                           (uint64_t)reply->commit_time->nanos / 1000;
-    world.acked++;
+    world.ended[n] = ch_now(cell_env());
+    world.rank[n] = ++world.acked;
 }
 
 static void run_writer(void *writer)
@@ -100,7 +119,7 @@ static void run_writer(void *writer)
 
         write_one((size_t)(uintptr_t)writer, &arena);
         base_arena_free(&arena);
-        cell_rest(0, 200 * CH_MS);
+        cell_rest(0, world.think ?: 200 * CH_MS);
     }
 }
 
@@ -163,19 +182,12 @@ static int log_remove_main(struct ch_env *env, void *program)
 }
 
 /* Flips a bit in the used part of the newest snapshot or of some segment. */
-static int log_damage_main(struct ch_env *env, void *arg)
+static void bit_flip(struct cell_program *program, char **names, size_t count)
 {
-    CH_FIBER_ENTRY();
-    struct cell_program *program = arg;
-    struct con_journal *journal;
     struct base_buf bytes = { 0 };
     const char *path = NULL;
-    char **names;
-    size_t count, used = 0;
+    size_t used = 0;
 
-    MUST(!base_failed(con_journal_open(env, data_dir(program), 0, &journal)), "no journal");
-    con_journal_close(journal); /* its replay would mend the damage */
-    MUST(!base_failed(ch_dir_list(env, shard_dir(program), &cell.arena, &names, &count)), "no log");
     while (used < 1024) {
         path =
             base_arena_printf(&cell.arena, "%s/%s", shard_dir(program), names[cell_below(count)]);
@@ -185,7 +197,48 @@ static int log_damage_main(struct ch_env *env, void *arg)
             used--;
     }
     ch_sim_disk_flip(program->node, path, cell_below(used - 512), 1);
+    world.snapshot_lost = strstr(path, "/snapshot") != NULL;
     base_buf_free(&bytes);
+}
+
+/* Changes two bytes of commit n, if the file has it. The checksum would correct one. */
+static bool commit_destroy(struct cell_program *program, const char *file, size_t n)
+{
+    const char *path = base_arena_printf(&cell.arena, "%s/%s", shard_dir(program), file);
+    const char *name = account_name(&cell.arena, n);
+    struct base_buf bytes = { 0 };
+
+    (void)ch_sim_disk_peek(program->node, path, &bytes);
+    const uint8_t *at = bytes.len ? memmem(bytes.data, bytes.len, name, strlen(name) + 1) : NULL;
+    bool found = at != NULL;
+
+    for (size_t i = 0; found && i < 2; i++)
+        ch_sim_disk_flip(program->node, path, (size_t)(at - bytes.data) + i, 4);
+    base_buf_free(&bytes);
+    return found;
+}
+
+/* It takes one of the last commits, which the data table may lack. */
+static void gap_make(struct cell_program *program, char **names, size_t count)
+{
+    for (size_t n = world.writes - cell_below(20); n-- > 0 && !world.gap_rank;)
+        for (size_t i = 0; i < count && world.rank[n] && !world.gap_rank; i++)
+            if (strstr(names[i], "segment-") && commit_destroy(program, names[i], n))
+                world.gap_rank = world.rank[n];
+}
+
+static int log_damage_main(struct ch_env *env, void *arg)
+{
+    CH_FIBER_ENTRY();
+    struct cell_program *program = arg;
+    struct con_journal *journal;
+    char **names;
+    size_t count;
+
+    MUST(!base_failed(con_journal_open(env, data_dir(program), 0, &journal)), "no journal");
+    con_journal_close(journal); /* its replay would mend the damage */
+    MUST(!base_failed(ch_dir_list(env, shard_dir(program), &cell.arena, &names, &count)), "no log");
+    (world.failure == TWO_LOGS_AND_A_BIT ? bit_flip : gap_make)(program, names, count);
     return 0;
 }
 
@@ -197,14 +250,29 @@ static void run_holder(void *program)
         ch_sim_kill(((struct cell_program *)program)->node);
 }
 
-/* The survivor may lag by seconds, and may have been the leader. */
+static void table_stall(bool stalls)
+{
+    for (size_t i = 0; i < cell.program_count; i++)
+        if (strstr(cell.programs[i]->name, "blockserver"))
+            ch_sim_pause(cell.programs[i]->node, stalls);
+}
+
+/* The survivor may lag by seconds, and may have been the leader. The data table may stall before,
+ * so that only the logs have the last commits. */
 static CH_WAITS void fail(size_t survivor)
 {
     struct cell_program *lasting = txserver(survivor);
+    bool stalls = cell_below(3) > 0;
 
-    ch_sim_pause(lasting->node, true);
-    cell_rest(0, (ch_time)cell_below(3) * 2 * CH_S);
+    world.stall_from = ch_now(cell_env());
+    table_stall(stalls);
+    cell_rest(0, stalls ? 2 * CH_S : 0);
+    world.lags = cell_below(2);
+    world.lag_from = ch_now(cell_env());
+    ch_sim_pause(lasting->node, world.lags);
+    cell_rest(0, world.lags ? 4 * CH_S : 0);
     ch_sim_pause(lasting->node, false);
+    table_stall(false);
     for (size_t task = 0; task < CELL_MACHINES; task++) {
         struct cell_program *program = txserver(task);
 
@@ -214,7 +282,7 @@ static CH_WAITS void fail(size_t survivor)
                  "spawn");
         else if (task != survivor || world.failure == ALL_LOGS)
             ch_sim_start(program->node, log_remove_main, program);
-        else if (world.failure == TWO_LOGS_AND_DAMAGE)
+        else if (world.failure == TWO_LOGS_AND_A_BIT || world.failure == TWO_LOGS_AND_A_GAP)
             ch_sim_start(program->node, log_damage_main, program);
     }
 }
@@ -262,6 +330,10 @@ static CH_WAITS void recover(uint32_t shard, size_t survivor)
     MUST(world.failure == ALL_LOGS || recovery.survivor == &recovery.servers[survivor] ||
              !recovery.survivor->told->last,
          "another log was chosen");
+    MUST(world.failure == TWO_LOGS_AND_A_BIT ||
+             (recovery.servers[survivor].told->damage.len > 0) == (world.gap_rank > 0),
+         "the plan is wrong about damage: '%.*s'",
+         BASE_FMT(ch_bytes_of(recovery.servers[survivor].told->damage)));
     if (recovery.outlook->table->database_count || shard == world.shard)
         world.safe_until = MIN(world.safe_until, recovery.outlook->safe_until);
     ch_gate_init(&attempt, cell_env(), "attempt");
@@ -317,6 +389,58 @@ static CH_WAITS uint64_t index_rows_wrong(bool repair)
     return totals.left;
 }
 
+/* Whether the injected fault can have taken an acknowledged commit from both the table and the log.
+ * A gap costs its own batch and the next, and each has at most one commit of each writer. The ranks do
+ * not tell the batches of a sharded database, whose snapshots also hold prepare records. */
+static bool may_be_lost(size_t n)
+{
+    if (n >= world.checked || world.ended[n] < world.stall_from - APPLIED_MS * CH_MS)
+        return false;
+    if (world.failure == ALL_LOGS || world.ended[n] >= world.lag_from - IN_FLIGHT_MS * CH_MS)
+        return true;
+    if (cell.options.spread)
+        return world.gap_rank || world.snapshot_lost;
+    return world.gap_rank && world.rank[n] + WRITERS > world.gap_rank &&
+           world.rank[n] < world.gap_rank + (size_t)2 * WRITERS;
+}
+
+/* `transfer` is the value of the Transfer of commit n's writer. */
+static void commit_check(size_t n, bool there, int64_t transfer)
+{
+    /* An earlier commit of the writer whose outcome was unknown may have come later. */
+    bool whole = there && (transfer >= (int64_t)n ||
+                           (transfer >= 0 && !world.timestamps[transfer] &&
+                            world.ended[transfer] + LATE_S * CH_S > world.ended[n]));
+
+    MUST(there || !world.seen[n], "commit %zu was recovered, and is lost now", n);
+    world.seen[n] = there;
+    if (!world.timestamps[n])
+        return;
+    MUST(whole || may_be_lost(n), "%s: commit %zu is lost%s, from %" PRId64 " ms before the %s",
+         FAILURE_NAMES[world.failure], n, there ? " in part" : "",
+         (int64_t)((world.lag_from - world.ended[n]) / CH_MS), world.lags ? "lag" : "failure");
+    MUST(whole || world.timestamps[n] > world.safe_until,
+         "commit %zu at %" PRIu64 " is lost; the bound is %" PRIu64, n, world.timestamps[n],
+         world.safe_until);
+    if (n < world.checked && world.timestamps[n] <= world.safe_until)
+        ch_sim_probe(cell_env(), "recovery promised a commit");
+}
+
+static void losses_count(void)
+{
+    size_t excused = 0, lost = 0;
+
+    for (size_t n = 0; n < world.checked; n++) {
+        excused += world.timestamps[n] && may_be_lost(n);
+        lost += world.timestamps[n] && !world.seen[n];
+    }
+    excused_add("acknowledged commits", excused, world.acked);
+    if (getenv("STRATA_VERBOSE"))
+        fprintf(stderr, "seed %" PRIu64 ": %s, %s: %zu commits, %zu excused, %zu lost\n", cell.seed,
+                FAILURE_NAMES[world.failure], world.lags ? "lag" : "no lag", world.acked, excused,
+                lost);
+}
+
 /* Returns a checksum of what lookups find. */
 static CH_WAITS uint64_t check(void)
 {
@@ -336,23 +460,11 @@ static CH_WAITS uint64_t check(void)
         sum = sum * 31 + (uint64_t)transfers[i];
     }
     for (size_t n = 0; n < world.writes; n++) {
-        bool there = lookup(&arena, "Account", account_name(&arena, n)),
-             promised = world.timestamps[n] &&
-                        (n >= world.checked || world.timestamps[n] <= world.safe_until);
+        bool there = lookup(&arena, "Account", account_name(&arena, n));
 
-        MUST(there || !promised, "commit %zu at %" PRIu64 " is lost; the bound is %" PRIu64, n,
-             world.timestamps[n], world.safe_until);
-        /* An earlier commit of the writer whose outcome was unknown may have come later. */
-        int64_t transfer = transfers[world.writer_of[n]];
-
-        MUST(!promised || transfer >= (int64_t)n || (transfer >= 0 && !world.timestamps[transfer]),
-             "the overwrite of commit %zu is lost", n);
+        commit_check(n, there, transfers[world.writer_of[n]]);
         MUST(!there || (found < listed_count && ds_int(listed[found++], "n") == (int64_t)n),
              "a query lacks account %zu", n);
-        if (world.timestamps[n] && n < world.checked)
-            ch_sim_probe(cell_env(), promised ? "recovery promised a commit"
-                                     : there  ? "recovery kept a commit without a promise"
-                                              : "recovery lost a commit");
         sum = sum * 31 + there;
     }
     MUST(found == listed_count, "a query finds %zu accounts, and lookups %zu", listed_count, found);
@@ -393,6 +505,26 @@ static CH_WAITS void world_down(void)
     txn_client_free(world.txn);
     ds_close(&world.api);
     cell_down();
+}
+
+/* The database is deleted once, and check() would find the account from before. Then servers
+ * restart under load. The seed's small limits add compactions, splits and snapshots of logs. */
+static CH_WAITS void live(void)
+{
+    ds_mutation *old = upsert(&cell.arena, "Account", "deleted", WRITES_MAX);
+
+    MUST(ds_commit(&world.api, &cell.arena, BASE_BYTES_EMPTY, &old, 1, NULL) == DS_DONE, "%s",
+         world.api.said);
+    world.api.database = "(default)";
+    MUST(ds_delete_database(&world.api, &cell.arena) == DS_DONE, "%s", world.api.said);
+    world.api.database = "";
+    world.think = 2 * CH_S;
+    writers_start();
+    cell_faults(FAULT_MOVE | FAULT_KILL | FAULT_STOP | FAULT_POWER_ALL, 5 * CH_S, 2 * CH_S);
+    cell_wait_healthy(PATIENCE_S * CH_S);
+    writes_go_on(5);
+    writers_stop();
+    world.think = 0;
 }
 
 static CH_WAITS void shard_choose(void)
@@ -448,6 +580,7 @@ static void run(void *arg)
     uint64_t read_at;
 
     world_up();
+    live();
     clocks_step(ahead_s);
     if (ahead_s)
         election_watch();
@@ -469,6 +602,7 @@ static void run(void *arg)
     MUST(index_rows_wrong(true) == 0, "index rows are not repaired");
     uint64_t sum = check();
 
+    losses_count();
     ch_sim_crash(txserver(survivor)->node); /* nothing was right only in a leader's memory */
     MUST(check() == sum, "the data changes without a commit");
     writers_start();
@@ -508,6 +642,7 @@ Test(sim_cell, shards_are_recovered, .timeout = 30000)
     else
         cr_assert_eq(swarm_run(seeds_first(12000), count, run_seed), 0u);
     cr_assert(count == 1 || swarm_reached("recovery promised a commit"));
+    cr_assert(excused_judge());
 }
 
 static CH_WAITS void name_set(const char *path, const char *value)
