@@ -8,6 +8,7 @@
 
 #include "base/codec.h"
 #include "cell_store.h"
+#include "excused.h"
 #include "expect.h"
 #include "seeds.h"
 
@@ -110,6 +111,7 @@ static CH_WAITS void do_position(struct chaos *chaos, int writer)
     snprintf(value, sizeof(value), "w%d", writer);
     struct base_status status = cell_set_if_empty(chaos->client, key, base_bytes_str(value),
                                                   cell_in(chaos->cell, 5 * CH_S), &empty);
+    chaos->failed += base_failed(status);
     if (!base_failed(status)) {
         chaos->acknowledged++;
         if (empty) {
@@ -404,6 +406,7 @@ static void one_seed(uint64_t seed)
     fprintf(stderr, "seed %llu: %llu acknowledged, %llu failed, %zu rows set\n",
             (unsigned long long)seed, (unsigned long long)chaos->acknowledged,
             (unsigned long long)chaos->failed, chaos->set_count);
+    excused_add("writes", chaos->failed, chaos->failed + chaos->acknowledged);
     cell_store_tell(chaos->cell);
     cell_free(chaos->cell);
     free(chaos);
@@ -415,6 +418,7 @@ Test(tablet_chaos, seeds)
 {
     FOR_SEEDS (seed, 1000, CHAOS_SEEDS)
         one_seed(seed);
+    cr_assert(excused_judge());
 }
 
 /* With the real blockstore, this seed makes its table when the root tablet is served and does not

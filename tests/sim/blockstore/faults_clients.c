@@ -1,5 +1,6 @@
 /* faults_clients.c: writers that append, pipelined, and take files from each other; readers of
  * what was acknowledged. */
+#include "excused.h"
 #include "faults_world.h"
 
 /* ---- writers ---- */
@@ -23,6 +24,7 @@ static CH_WAITS void append_one(struct appending *a, struct ch_env *env)
                                    base_bytes(data + len / 2, len - len / 2) };
     a->next += len;
     struct base_status status = blk_append(a->writer, parts, 2, ch_in(env, 4 * CH_S), &offset);
+    excused_add("appends", base_failed(status), 1);
     if (base_failed(status)) {
         a->failed = true;
         w.failed_appends++;
@@ -112,6 +114,7 @@ static CH_WAITS void read_once(struct ch_env *env, struct blk_reader *reader, st
     offset = tail && acked > cap / 2 ? acked - cap / 2 : ch_random_below(env, acked + 1);
     size_t len = 1 + ch_random_below(env, cap);
     status = blk_read(reader, offset, buffer, len, ch_in(env, 2 * CH_S), &got);
+    excused_add("reads", base_failed(status), 1);
     if (!base_failed(status)) {
         uint64_t must = acked > offset ? acked - offset : 0;
         MUST(got >= (must < len ? must : len), "%s: read %zu of %zu at %llu, %llu was acknowledged",

@@ -7,6 +7,7 @@
  * Each seed is a world of its own (faults_world.h); a failing one is named with the line that
  * replays it. Every other one has three masters, of which one leads; every fourth begins as a cell
  * of one machine, and others join while faults go on. */
+#include "excused.h"
 #include "faults_world.h"
 #include "seeds.h"
 #include "test.h"
@@ -21,6 +22,7 @@ Test(blockstore_faults, no_acknowledged_byte_is_lost)
         appends += w.appends;
     }
     cr_assert_gt(appends, 2 * seeds_count(40), "the writers hardly got through");
+    cr_assert(excused_judge());
 }
 
 /* A master adds its counters to the world's probes when it ends. */
@@ -48,4 +50,5 @@ Test(blockstore_faults, nor_while_blocks_move)
     }
     fprintf(stderr, "%llu replicas moved during faults\n", (unsigned long long)moves);
     cr_assert(getenv("STRATA_SEED") || moves >= seeds_count(4));
+    cr_assert(excused_judge());
 }

@@ -8,6 +8,7 @@
 
 #include "base/codec.h"
 #include "chassis/sim.h"
+#include "excused.h"
 #include "seeds.h"
 #include "server/store_int.h"
 #include "test.h"
@@ -106,7 +107,9 @@ static void check(struct block *b)
     if (!is_wanted(b))
         return;
     EXPECT(b, w.damaged || !(doubts || info.bad));
-    if (doubts || (info.bad && b->final)) /* no recovery asks about a sealed block */
+    bool excused = doubts || (info.bad && b->final); /* no recovery asks about a sealed block */
+    excused_add("checks of replicas", excused, 1);
+    if (excused)
         return;
     EXPECT(b, info.sealed ? info.length == b->final : info.length >= b->length && !b->sealed);
     EXPECT(b, info.length == 0 || info.start == start_of(b));
@@ -128,6 +131,7 @@ static CH_WAITS void check_read(struct block *b, bool whole)
     blk__store_info(w.store, b->id, &after);
     bool wanted = before.generation >= b->unwanted,
          replaced = after.generation != before.generation;
+    excused_add("reads", !read, 1);
     if (read)
         EXPECT(b, memcmp(got, bytes_of(b, offset), len) == 0);
     else
@@ -413,4 +417,5 @@ Test(store_model, keeps_what_it_has_told)
         run(seed);
     run(308135418); /* a removal ends while a checkpoint runs */
     run(905839430); /* a segment ends with a damaged record and a damaged batch */
+    cr_assert(excused_judge());
 }

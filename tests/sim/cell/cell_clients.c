@@ -1,6 +1,7 @@
 /* cell_clients.c: clients, each a program of its own on a machine of its own: one step of a load
  * after the other, chosen by the seed, until they are told to stop. */
 #include "cell.h"
+#include "excused.h"
 
 static const struct cell_load *const loads[LOADS] = {
     &bank_load,  &items_load,   &lists_load, &registers_load, &rows_load,
@@ -72,8 +73,11 @@ static int client_main(struct ch_env *env, void *arg)
         bool hurry = cell.seed % 3 == 0 && cell.value_max < BIG && client->done < HURRY_STEPS;
         uint64_t think_ms = hurry ? HURRY_MS : THINK_MS;
         struct base_arena arena = { 0 };
+        bool done = loads[load]->step(&api, &arena, client);
 
-        if (loads[load]->step(&api, &arena, client)) {
+        /* A step that fails gives its checker nothing that must be there. */
+        excused_add(base_arena_printf(&arena, "steps of %s", loads[load]->name), !done, 1);
+        if (done) {
             client->done++;
             client->kinds_done |= UINT64_C(1) << load;
         }

@@ -3,8 +3,13 @@
  * member with the number of the founder that it has read. Each snapshot is checked:
  * 1. All members have their founder's number, so no transaction has spanned a deletion.
  * 2. A founder that was known before an acknowledged deletion is not seen after it.
- * 3. An acknowledged write is seen, unless a deletion may have followed it. */
+ * 3. An acknowledged write is seen, unless a deletion may have followed it.
+ * 4. Each founder that is gone has a deletion of its own. So a deletion whose outcome is unknown
+ *    excuses one loss, and not all later ones. */
+#include <sys/param.h>
+
 #include "cell.h"
+#include "excused.h"
 
 enum { EVENTS_MAX = 4000, MEMBERS = 6, FOUNDER = MEMBERS, DELETES_ONE_IN = 8 };
 
@@ -17,8 +22,10 @@ static struct {
         struct span span;
         int64_t number;
         size_t member;
+        bool seen; /* by a snapshot that had to show it */
     } writes[EVENTS_MAX];
     ch_time known_at[EVENTS_MAX]; /* by a founder's number: when it was first seen; 0: never */
+    struct span ends[EVENTS_MAX]; /* by its number: it went in this time; an end of 0: it has not */
     size_t deletion_count, write_count;
     int64_t numbers;
 } model;
@@ -31,14 +38,20 @@ static void begin(struct ds_api *api)
     memset(&model, 0, sizeof(model));
 }
 
-static void know(int64_t number, ch_time now)
+/* At some moment of the span the database had this founder, or none if the number is 0. */
+static void know(int64_t number, struct span span)
 {
     if (number && !model.known_at[number])
-        model.known_at[number] = now;
+        model.known_at[number] = span.end;
+    model.ends[number].start = MAX(model.ends[number].start, span.start);
+    for (int64_t old = 1; old <= model.numbers; old++)
+        if (old != number && model.known_at[old] && !model.ends[old].end &&
+            (old < number || model.known_at[old] < span.start))
+            model.ends[old].end = span.end;
 }
 
 static CH_WAITS bool founder_read(struct ds_api *api, struct base_arena *arena,
-                                  struct base_bytes token, int64_t *number)
+                                  struct base_bytes token, ch_time begun, int64_t *number)
 {
     ds_key *key = ds_key_new(arena, "Account", "founder");
     ds_entity *found;
@@ -46,7 +59,7 @@ static CH_WAITS bool founder_read(struct ds_api *api, struct base_arena *arena,
     if (!ds_lookup(api, arena, token, &key, 1, &found))
         return false;
     *number = found ? ds_int(found, "number") : 0;
-    know(*number, ch_now(api->env));
+    know(*number, (struct span){ begun, ch_now(api->env) });
     return true;
 }
 
@@ -56,7 +69,8 @@ static CH_WAITS bool write_one(struct ds_api *api, struct base_arena *arena)
                          .member = ch_random_below(api->env, MEMBERS) };
     struct base_bytes token;
 
-    if (!ds_begin(api, arena, DS_READ_WRITE, &token) || !founder_read(api, arena, token, &w.number))
+    if (!ds_begin(api, arena, DS_READ_WRITE, &token) ||
+        !founder_read(api, arena, token, w.span.start, &w.number))
         return false;
     if (!w.number) {
         MUST(model.numbers + 1 < EVENTS_MAX, "too many founders");
@@ -72,7 +86,7 @@ static CH_WAITS bool write_one(struct ds_api *api, struct base_arena *arena)
     if (ds_commit(api, arena, token, &mutation, 1, NULL) != DS_DONE)
         return false;
     w.span.end = ch_now(api->env);
-    know(w.number, w.span.end);
+    know(w.number, w.span);
     MUST(model.write_count < EVENTS_MAX, "too many writes");
     model.writes[model.write_count++] = w;
     return true;
@@ -101,7 +115,7 @@ static void judge(struct span read, int64_t number, const bool *has)
         MUST(model.deletions[i].start <= model.known_at[number] ||
                  model.deletions[i].end >= read.start,
              "founder %" PRId64 " has outlived a deletion", number);
-    for (const struct written *w = model.writes; w < model.writes + model.write_count; w++) {
+    for (struct written *w = model.writes; w < model.writes + model.write_count; w++) {
         bool may_be_gone = w->span.end >= read.start;
 
         for (size_t i = 0; i < model.deletion_count && w->number != number; i++)
@@ -110,6 +124,29 @@ static void judge(struct span read, int64_t number, const bool *has)
         MUST(may_be_gone || (w->number == number && has[w->member]),
              "write %zu of founder %" PRId64 " is lost; the founder is %" PRId64, w->member,
              w->number, number);
+        w->seen |= !may_be_gone;
+    }
+}
+
+/* Founders go in the order of their numbers. Each takes the deletion that ends first. */
+static void ends_judge(void)
+{
+    bool used[EVENTS_MAX] = { 0 };
+
+    for (int64_t number = 1; number <= model.numbers; number++) {
+        const struct span *gone = &model.ends[number], *best = NULL;
+
+        if (!gone->end)
+            continue;
+        for (size_t i = 0; i < model.deletion_count; i++) {
+            const struct span *at = &model.deletions[i];
+
+            if (!used[i] && at->start <= gone->end && at->end >= gone->start &&
+                (!best || at->end < best->end))
+                best = at;
+        }
+        MUST(best, "founder %" PRId64 " is gone without a deletion", number);
+        used[best - model.deletions] = true;
     }
 }
 
@@ -124,7 +161,7 @@ static CH_WAITS bool read_all(struct ds_api *api, struct base_arena *arena)
 
     if (!ds_begin(api, arena, DS_READ_ONLY, &token) ||
         !ds_query(api, arena, token, &(struct ds_asked){ .kind = "List" }, &members, &count) ||
-        !founder_read(api, arena, token, &number))
+        !founder_read(api, arena, token, read.start, &number))
         return false;
     read.end = ch_now(api->env);
     for (size_t i = 0; i < count; i++) {
@@ -157,6 +194,9 @@ static CH_WAITS void check(struct ds_api *api, struct base_arena *arena)
     while (!read_all(api, arena))
         base_arena_reset(arena);
     api->database = "";
+    ends_judge();
+    for (size_t i = 0; i < model.write_count; i++)
+        excused_add("writes between deletions", !model.writes[i].seen, 1);
 }
 
 const struct cell_load databases_load = { "databases", begin, step, check };

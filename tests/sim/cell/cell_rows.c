@@ -8,11 +8,12 @@
  *  3. what was deleted before a read began is not in it.
  *
  * A mutation of unknown outcome may happen at any later time. So versions have timestamps of their
- * own, and deletions name the times that they are about, but for that of a whole row: after an
- * unknown one of those, nothing must be in the row any more. */
+ * own, and deletions name the times that they are about, but for that of a whole row. An
+ * unknown one of those excuses a missing version only if the version that it wrote may be there. */
 #include "cell.h"
 
 #include "base/codec.h"
+#include "excused.h"
 #include "google/bigtable/admin/v2/bigtable_table_admin.strata.h"
 #include "google/bigtable/v2/bigtable.strata.h"
 #include "tablet/tablet.h"
@@ -36,9 +37,10 @@ enum {
 
 struct version {
     int64_t time;
-    ch_time done_at; /* acknowledged; 0: the outcome is not known */
-    ch_time cut_at;  /* its deletion was acknowledged; 0: it was not */
-    bool once;       /* it was sent once: nothing of it can arrive later */
+    ch_time done_at;  /* acknowledged; 0: the outcome is not known */
+    ch_time cut_at;   /* its deletion was acknowledged; 0: it was not */
+    bool once;        /* it was sent once: nothing of it can arrive later */
+    bool may_replace; /* it deletes the whole row, and its outcome is not known */
 };
 
 struct row {
@@ -51,6 +53,7 @@ struct row {
 static struct rows {
     struct row rows[ROWS]; /* in the order of their keys */
     size_t writes, unknown, reads, scans;
+    size_t versions, excused; /* acknowledged and not surely deleted, summed over all reads */
 } * the_rows;
 
 static const struct {
@@ -219,7 +222,6 @@ static CH_WAITS bool replace_row(struct ds_api *api, struct base_arena *arena, s
     BT(CheckAndMutateRowRequest) *request =
         BT_NEW(arena, CheckAndMutateRowRequest, check_and_mutate_row_request);
     struct version *version = version_new(row);
-    int64_t cut = row->cut;
     void *reply;
     bool unknown = false, ok;
 
@@ -235,15 +237,14 @@ static CH_WAITS bool replace_row(struct ds_api *api, struct base_arena *arena, s
         request->true_mutations[1 + i] = set_new(arena, row, i, version->time);
     request->n_true_mutations = request->n_false_mutations = 1 + COLUMNS;
     request->false_mutations = request->true_mutations;
-    row->cut = INT64_MAX; /* until it is known to be over */
+    version->may_replace = true;
     ok = bt_call(api, METHOD(CHECK_AND_MUTATE_ROW), request, arena, &reply, &unknown);
     if (ok) {
         version->done_at = ch_now(api->env);
         cut_done(row, version, version->time, version->done_at);
-        row->cut = cut == INT64_MAX ? cut : version->time;
-    } else if (!unknown) {
-        row->cut = cut;
+        row->cut = version->time;
     }
+    version->may_replace = !ok && unknown;
     the_rows->unknown += unknown;
     return ok;
 }
@@ -354,6 +355,17 @@ static const char *view_text(const struct view *view)
                              view->newest ? "newest cells" : "all cells", view->before / 1000);
 }
 
+/* Whether the read shows a version that has replaced the row, or could not show it. */
+static bool may_be_replaced(const struct row *row, const struct seen *seen, const struct view *view)
+{
+    for (const struct version *at = row->versions; at < row->versions + row->count; at++)
+        if (at->may_replace &&
+            (has(seen, at->time) || at->time < row->cut || at->time >= view->before ||
+             (view->newest && seen->count > 0 && seen->times[0] > at->time)))
+            return true;
+    return false;
+}
+
 static void row_check(const struct row *row, const struct tab_row *found, const struct view *view)
 {
     struct seen seen[COLUMNS] = { 0 };
@@ -369,12 +381,19 @@ static void row_check(const struct row *row, const struct tab_row *found, const 
                  "row %s is torn: version %" PRId64 " of %zu is in column %zu and not in 0 (%s)",
                  row->key, seen[c].times[i] / 1000, row->count, c, view_text(view));
     }
+    bool replaced = may_be_replaced(row, &seen[0], view);
+
     for (size_t i = 0; i < row->count; i++) {
         const struct version *version = &row->versions[i];
 
-        if (!version->done_at || version->done_at > view->begun || version->time < row->cut ||
+        if (!version->done_at || version->done_at > view->begun || version->cut_at ||
             version->time >= view->before)
             continue;
+        the_rows->versions++;
+        if (replaced || version->time < row->cut) {
+            the_rows->excused++;
+            continue;
+        }
         for (size_t c = 0; c < COLUMNS; c++)
             MUST(has(&seen[c], version->time) || hidden(row, c, version->time) ||
                      (view->newest && seen[c].count > 0 && seen[c].times[0] > version->time),
@@ -487,6 +506,7 @@ static CH_WAITS void check(struct ds_api *api, struct base_arena *arena)
         while (!read_rows(api, arena, 0, ROWS,
                           (struct view){ .before = i & 2 ? 5000 : INT64_MAX, .newest = i & 1 }))
             base_arena_reset(arena);
+    excused_add("versions of rows", the_rows->excused, the_rows->versions);
     if (getenv("STRATA_VERBOSE"))
         fprintf(stderr, "seed %" PRIu64 ": rows: %zu writes, %zu unknown, %zu reads, %zu scans\n",
                 cell.seed, the_rows->writes, the_rows->unknown, the_rows->reads, the_rows->scans);

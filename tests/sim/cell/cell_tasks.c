@@ -73,14 +73,14 @@ static CH_WAITS bool put(struct ds_api *api, struct base_arena *arena)
 }
 
 /* All that were there when the transaction began, and that nobody may have taken, are due later. */
-static void first_check(const struct task *first, ch_time begun)
+static void first_check(int64_t due, ch_time begun)
 {
     for (size_t i = 0; i < the_tasks->count; i++) {
         const struct task *task = &the_tasks->tasks[i];
 
-        MUST(!task->put_at || task->put_at > begun || task->taking || task->due >= first->due,
-             "task %zu is due at %" PRId64 ", and one of %" PRId64 " was taken", i, task->due,
-             first->due);
+        MUST(!task->put_at || task->put_at > begun || task->taking || task->due >= due,
+             "task %zu is due at %" PRId64 ", and a query found none before %" PRId64, i, task->due,
+             due);
     }
 }
 
@@ -99,6 +99,7 @@ static CH_WAITS bool take(struct ds_api *api, struct base_arena *arena)
         !ds_query(api, arena, token, &first, &found, &count))
         return false;
     if (count == 0) {
+        first_check(DUE_MAX, begun);
         ds_rollback(api, arena, token);
         return true;
     }
@@ -108,7 +109,7 @@ static CH_WAITS bool take(struct ds_api *api, struct base_arena *arena)
     outcome = ds_commit(api, arena, token, &mutation, 1, NULL);
     if (outcome == DS_DONE) {
         MUST(task->taken++ == 0, "task %td is taken twice", task - the_tasks->tasks);
-        first_check(task, begun);
+        first_check(task->due, begun);
         the_tasks->taken++;
     } else if (outcome == DS_FAILED) {
         task->taking--;

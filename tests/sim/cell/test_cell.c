@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "cell.h"
+#include "excused.h"
 #include "swarm.h"
 #include "seeds.h"
 #include "test.h"
@@ -96,6 +97,7 @@ Test(sim_cell, in_fair_weather, .timeout = 300)
 {
     /* Without faults everything succeeds and every check holds: the loads themselves are sound. */
     run_seed(ch_sim_seed(1), (struct plan){ 0, 5 * CH_S, CH_S, 0 }, honest);
+    cr_assert(excused_judge());
 }
 
 /* ---- faults ---- */
@@ -107,6 +109,7 @@ static void swarm(uint64_t first, uint64_t count, void (*run_one)(uint64_t seed)
         run_one(first);
     else
         cr_assert_eq(swarm_run(first, count, run_one), 0u);
+    cr_assert(excused_judge());
 }
 
 static uint64_t mix(uint64_t seed)

@@ -4,6 +4,7 @@
  * */
 #include "cell.h"
 #include "chassis/leader.h"
+#include "excused.h"
 #include "strata/blockstore/v1/blockstore.strata.h"
 #include "strata/clustermgr/v1/cell.strata.h"
 #include "test.h"
@@ -151,4 +152,5 @@ Test(sim_cell, machines_come_and_go, .timeout = 600)
     cell_begin(ch_sim_seed(1), &honest);
     ch_sim_do(cell.sim, run, NULL, RUN_S * CH_S);
     cell_end();
+    cr_assert(excused_judge());
 }

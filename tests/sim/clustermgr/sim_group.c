@@ -10,6 +10,7 @@
 #include "chassis/naming.h"
 #include "chassis/service.h"
 #include "chassis/sim.h"
+#include "excused.h"
 #include "master/master.h"
 #include "seeds.h"
 #include "test.h"
@@ -123,6 +124,7 @@ static CH_WAITS void write_one(struct writer *self, struct ch_naming *naming, st
     snprintf(value, sizeof(value), "%" PRIu64, ++self->tried);
     status = ch_name_set(naming, self->path, base_bytes_str(value), (int64_t)self->version, false,
                          ch_in(env, 5 * CH_S), &version);
+    excused_add("writes", base_failed(status), 1);
     while (base_failed(status) && !ch_cancelled()) {
         struct ch_name_entry entry;
         struct base_arena arena = { 0 };
@@ -417,6 +419,7 @@ Test(sim_group, nothing_is_lost_and_no_lock_is_held_twice)
         ch_sim_free(w.sim);
     }
     fprintf(stderr, "%" PRIu64 " writes acknowledged\n", total);
+    cr_assert(excused_judge());
 }
 
 static int by_size(const void *a, const void *b)

@@ -8,5 +8,5 @@ if(TARGET consensus)
   endforeach()
   strata_test(sim_con_store SOURCES ${here}/sim_store.c DEPS con_worlds PRIVATE_OF consensus LABEL sim
     SEEDED many_lives many_lives_in_memory SLOW_CASES many_lives_with_large_writes a_full_disk_is_no_damage)
-  strata_test(sim_con_group_faults SOURCES ${here}/sim_group_faults.c DEPS con_worlds LABEL sim TIMEOUT 300)
+  strata_test(sim_con_group_faults SOURCES ${here}/sim_group_faults.c DEPS con_worlds excused LABEL sim TIMEOUT 300)
 endif()

@@ -5,7 +5,7 @@ if(TARGET consensus_raft)
     target_sources(raft_world PRIVATE ${CMAKE_CURRENT_LIST_DIR}/raft_${part}.c)
   endforeach()
   target_include_directories(raft_world PUBLIC ${CMAKE_CURRENT_LIST_DIR} ${CMAKE_SOURCE_DIR}/tests/support ${CMAKE_SOURCE_DIR}/consensus/src)
-  target_link_libraries(raft_world PUBLIC consensus_raft history_checker base)
+  target_link_libraries(raft_world PUBLIC consensus_raft history_checker excused base)
   add_executable(raft_sim ${CMAKE_CURRENT_LIST_DIR}/raft_sim.c)
   target_link_libraries(raft_sim PRIVATE raft_world)
   strata_check(raft_sim COMMAND $<TARGET_FILE:raft_sim> --all-probes

@@ -12,6 +12,7 @@
 
 #include "base/codec.h"
 #include "checker.h"
+#include "excused.h"
 
 enum {
     OP_BYTES = 8 * 5,
@@ -326,7 +327,10 @@ static void key_check(struct rw_group *group, uint32_t key)
             .end_ns = op->end,
         };
     }
-    if (count <= 64 && unknown <= UNKNOWN_MAX && !check_cas(ops, count, 0))
+    bool searched = count <= 64 && unknown <= UNKNOWN_MAX;
+
+    excused_add("operations", searched ? unknown : count, count);
+    if (searched && !check_cas(ops, count, 0))
         rw_fail(group->world, "g%d: the history of register %u is not linearizable", group->number,
                 key);
 }

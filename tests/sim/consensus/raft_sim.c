@@ -14,6 +14,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "excused.h"
 #include "seeds.h"
 
 struct sim {
@@ -93,7 +94,7 @@ static int report(const struct sim *sim, const struct rw_result *sum, uint64_t s
         fprintf(stderr, "%d rare paths were never taken\n", missing);
         return 1;
     }
-    return 0;
+    return excused_judge() ? 0 : 1;
 }
 
 int main(int argc, char **argv)

@@ -9,6 +9,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+#include "excused.h"
 #include "group_world.h"
 #include "seeds.h"
 #include "test.h"
@@ -198,6 +199,8 @@ static void run_seeds(uint64_t first, uint64_t seeds, int count, bool memory)
     printf("%" PRIu64 " acknowledged, %" PRIu64 " reads, %" PRIu64 " unknown, %" PRIu64
            " refused\n",
            totals[0], totals[1], totals[2], totals[3]);
+    excused_add("commands", totals[2], totals[0] + totals[2]);
+    cr_assert(excused_judge());
     cr_assert(totals[0] > 100 * seeds_count(seeds) && totals[1] > 50 * seeds_count(seeds));
 }
 

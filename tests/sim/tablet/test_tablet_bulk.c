@@ -6,6 +6,7 @@
 #include <stdlib.h>
 
 #include "cell_store.h"
+#include "excused.h"
 #include "seeds.h"
 #include "test.h"
 
@@ -74,6 +75,7 @@ static void writer_fiber(void *arg)
         ch_time begin = ch_now(bulk->env);
         struct base_status status = write_batch(bulk, batch);
         bulk->acknowledged[batch] = !base_failed(status);
+        excused_add("batches", base_failed(status), 1);
         bulk->in_peace += bulk->peace && !base_failed(status);
         if (ch_now(bulk->env) - begin > bulk->longest)
             bulk->longest = ch_now(bulk->env) - begin;
@@ -161,4 +163,5 @@ Test(tablet_bulk, seeds)
 {
     FOR_SEEDS (seed, 1, 2)
         one_seed(seed);
+    cr_assert(excused_judge());
 }

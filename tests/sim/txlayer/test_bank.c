@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "base/codec.h"
+#include "excused.h"
 #include "nemesis.h"
 #include "seeds.h"
 #include "test.h"
@@ -101,6 +102,7 @@ static CH_WAITS bool audit(int64_t *found)
     }
     base_arena_free(&arena);
     cr_assert(page.more || sum == 0, "%lld were made", (long long)sum);
+    excused_add("audits", page.more, 1);
     audits += !page.more;
     return !page.more;
 }
@@ -172,4 +174,5 @@ Test(bank, no_money_is_made_and_none_is_lost, .timeout = 30000)
     }
     fprintf(stderr, "%zu transfers, %zu faults, %zu moves, %zu audits\n", done, faults, moves,
             audits);
+    cr_assert(excused_judge());
 }

@@ -1,6 +1,7 @@
 /* test_placement_sim.c: plans change every few seconds, under load and faults, without waiting for
  * the last change. All transactions still fit one order, and in the end the last plan holds. */
 
+#include "excused.h"
 #include "nemesis.h"
 #include "placed.h"
 #include "seeds.h"
@@ -41,7 +42,7 @@ static void run_world(void *arg)
         ch_sim_crash(world->servers[i].node);
     for (size_t i = 0; i < world->server_count; i++)
         world_start(world, i);
-    work_judge(&work, &report);
+    work_judge(&work, nemesis.kinds, &report);
     cr_assert(report.len == 0, "%.*s", (int)report.len, (char *)report.data);
     cr_assert_gt(work.ok, 20);
     base_buf_free(&report);
@@ -57,6 +58,7 @@ static void run_seeds(uint64_t first, uint64_t count, size_t zones)
         ch_sim_do(world->sim, run_world, world, 2000 * CH_S);
         world_free(world);
     }
+    cr_assert(excused_judge());
 }
 
 Test(placement_sim, one_zone)

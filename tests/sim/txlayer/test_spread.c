@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "excused.h"
 #include "nemesis.h"
 #include "seeds.h"
 #include "swarm.h"
@@ -36,7 +37,7 @@ static void run_world(void *arg)
         ch_sim_crash(run->world->servers[i].node);
     for (size_t i = 0; i < run->world->server_count; i++)
         world_start(run->world, i);
-    work_judge(&work, &report);
+    work_judge(&work, run->kinds, &report);
     if (getenv("STRATA_VERBOSE") || report.len)
         fprintf(stderr, "faults %x: %zu ok, %zu aborted, %zu unknown, %zu reads, %zu moves\n%.*s",
                 run->kinds, work.ok, work.failed, work.unknown, work.reads, work.moves,
@@ -69,6 +70,7 @@ Test(spread_sim, commits_over_several_shards_are_strictly_serializable, .timeout
     if (getenv("STRATA_SEED"))
         return run_seed(seeds_first(1));
     cr_assert_eq(swarm_run(seeds_first(1), seeds_count(40), run_seed), 0u);
+    cr_assert(excused_judge());
     cr_assert(swarm_reached("txlayer share prepared") && swarm_reached("txlayer attempt overdue"));
     cr_assert(swarm_reached("txlayer attempt fenced") && swarm_reached("txlayer skip used"));
 }

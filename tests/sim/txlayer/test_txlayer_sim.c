@@ -1,6 +1,7 @@
 /* test_txlayer_sim.c: random transactions, random faults, one verdict: every acknowledged commit
  * is there once, and all that was read and written fits one order that respects real time and
  * the timestamps. STRATA_SEED=n replays one. */
+#include "excused.h"
 #include "nemesis.h"
 #include "seeds.h"
 #include "test.h"
@@ -41,7 +42,7 @@ static void run_world(void *arg)
         ch_sim_crash(run->world->servers[i].node);
     for (size_t i = 0; i < run->world->server_count; i++)
         world_start(run->world, i);
-    work_judge(&run->work, &run->report);
+    work_judge(&run->work, run->kinds, &run->report);
     work_free(&run->work);
 }
 
@@ -84,6 +85,7 @@ static void run_seeds(uint64_t first, size_t count, size_t zones, unsigned alway
         run_seed(seed, zones,
                  always | ((unsigned)(mix >> 40) & (unsigned)(mix >> 50) & NEMESIS_ALL));
     }
+    cr_assert(excused_judge());
     if (!getenv("STRATA_SEED"))
         cr_assert_gt(gaps_skipped, 100 * seeds_count(count),
                      "scans hardly jumped over deleted rows");
@@ -94,6 +96,7 @@ Test(txlayer_sim, in_fair_weather)
     /* Without faults nothing may be unknown or lost: the workload itself is sound. */
     run_seed(7, 1, 0);
     run_seed(8, 3, 0);
+    cr_assert(excused_judge());
 }
 
 Test(txlayer_sim, leaders_crash_and_pause)

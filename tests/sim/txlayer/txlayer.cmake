@@ -1,10 +1,10 @@
 # The transaction layer under faults, from seeds, judged by the checker.
 if(TARGET txlayer_doubles AND TARGET history_checker)
   strata_test(test_txlayer_sim SOURCES ${CMAKE_CURRENT_LIST_DIR}/test_txlayer_sim.c ${CMAKE_CURRENT_LIST_DIR}/workload.c
-    ${CMAKE_CURRENT_LIST_DIR}/nemesis.c DEPS txlayer_doubles history_checker LABEL sim TIMEOUT 300 SEEDED *)
+    ${CMAKE_CURRENT_LIST_DIR}/nemesis.c DEPS txlayer_doubles history_checker excused LABEL sim TIMEOUT 300 SEEDED *)
   strata_test(sim_txlayer_spread SOURCES ${CMAKE_CURRENT_LIST_DIR}/test_spread.c ${CMAKE_CURRENT_LIST_DIR}/test_bank.c ${CMAKE_CURRENT_LIST_DIR}/workload.c
-    ${CMAKE_CURRENT_LIST_DIR}/nemesis.c ${CMAKE_SOURCE_DIR}/tests/support/swarm.c DEPS txlayer_doubles history_checker LABEL sim TIMEOUT 600
+    ${CMAKE_CURRENT_LIST_DIR}/nemesis.c ${CMAKE_SOURCE_DIR}/tests/support/swarm.c DEPS txlayer_doubles history_checker excused LABEL sim TIMEOUT 600
     SEEDED commits_over_several_shards_are_strictly_serializable)
   strata_test(test_txlayer_placement_sim SOURCES ${CMAKE_CURRENT_LIST_DIR}/test_placement_sim.c ${CMAKE_CURRENT_LIST_DIR}/workload.c ${CMAKE_CURRENT_LIST_DIR}/nemesis.c
-    ${CMAKE_SOURCE_DIR}/tests/layer/txlayer/placed.c DEPS txlayer_doubles history_checker LABEL sim TIMEOUT 300 PRIVATE_OF txlayer SLOW)
+    ${CMAKE_SOURCE_DIR}/tests/layer/txlayer/placed.c DEPS txlayer_doubles history_checker excused LABEL sim TIMEOUT 300 PRIVATE_OF txlayer SLOW)
 endif()

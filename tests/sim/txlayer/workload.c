@@ -6,6 +6,9 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "excused.h"
+#include "nemesis.h"
+
 enum { OPS_MAX = 4, PLACES = 20 };
 
 static const char *const databases[WORK_DATABASES] = { "lists/one", "lists/two" };
@@ -423,29 +426,34 @@ static CH_WAITS void resolve(struct workload *work)
 
 /* The faults are over, so a read must succeed, though the leaders may be just starting. Only old
  * versions may be gone: after a clock has jumped, or after zones have copied the table. */
-static CH_WAITS void read_all(struct workload *work, size_t database, uint64_t at)
+static CH_WAITS void read_all(struct workload *work, size_t database, uint64_t at, unsigned faults)
 {
     int process = work->next_process++;
     for (int tries = 0;; tries++) {
         enum base_code code =
             base_status_drop(read_snapshot(work, database, process, 0, WORK_KEYS, at));
-        if (code == BASE_OK ||
-            (at && (code == BASE_INVALID_ARGUMENT || work->world->zone_count > 1)))
+        bool excused = at && ((code == BASE_INVALID_ARGUMENT && faults & NEMESIS_CLOCK) ||
+                              ((code == BASE_INVALID_ARGUMENT || code == BASE_UNAVAILABLE) &&
+                               work->world->zone_count > 1));
+        if (code == BASE_OK || excused) {
+            excused_add("final reads", code != BASE_OK, 1);
             return;
+        }
         BASE_ASSERT(tries < 10);
     }
 }
 
-void work_judge(struct workload *work, struct base_buf *report)
+void work_judge(struct workload *work, unsigned faults, struct base_buf *report)
 {
     struct check_options options = { .final_reads = true, .timestamps = true };
     resolve(work);
+    excused_add("commits", work->unknown - work->resolved, work->ok + work->unknown);
     for (size_t d = 0; d < WORK_DATABASES; d++) {
         struct check_result result;
-        read_all(work, d, 0);
+        read_all(work, d, 0, faults);
         for (size_t i = 0; i < WORK_PAST_MAX; i++)
             if (work->past[d][i])
-                read_all(work, d, work->past[d][i]);
+                read_all(work, d, work->past[d][i], faults);
         check_run(work->histories[d], &options, &result);
         if (!result.valid)
             check_report(&result, report);

@@ -34,8 +34,8 @@ void work_start(struct workload *work, struct world *world, size_t clients, ch_t
 void work_move(struct workload *work, uint32_t shards);
 void work_join(struct workload *work) CH_WAITS;
 /* Asks again for every open commit, reads everything a last time, and judges: empty when all is
- * well, else the report. */
-void work_judge(struct workload *work, struct base_buf *report) CH_WAITS;
+ * well, else the report. `faults` are the kinds that were injected (nemesis.h). */
+void work_judge(struct workload *work, unsigned faults, struct base_buf *report) CH_WAITS;
 void work_free(struct workload *work) CH_WAITS;
 
 #endif

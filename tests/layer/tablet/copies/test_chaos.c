@@ -7,6 +7,7 @@
 #include <stdio.h>
 
 #include "copies.h"
+#include "excused.h"
 #include "metadata/metadata_key.h"
 #include "seeds.h"
 
@@ -208,8 +209,10 @@ static void writer_fiber(void *arg)
         int row = below(KEYS);
         struct tab_row found;
         request->row_key = ch_data_str(world.keys[row]);
-        if (!base_status_drop(
-                tab_read_modify_write(client, request, ch_in(env, 2 * CH_S), &arena, &found)))
+        enum base_code code = base_status_drop(
+            tab_read_modify_write(client, request, ch_in(env, 2 * CH_S), &arena, &found));
+        excused_add("writes", code != BASE_OK, 1);
+        if (code == BASE_OK)
             world.acknowledged[row] =
                 MAX(world.acknowledged[row], (int64_t)base_get_be64(found.cells[0].value.data));
     }
@@ -322,6 +325,7 @@ Test(chaos, seeds)
     }
     fprintf(stderr, "%d changes, %d resumes, %d splits, %d merges, %d backups\n", seen.changes,
             seen.resumes, seen.splits, seen.merges, seen.backups);
+    cr_assert(excused_judge());
     cr_assert(seen.changes && seen.resumes &&
               (seeds_count(SEEDS) < SEEDS || (seen.splits && seen.merges)));
 }

@@ -12,6 +12,7 @@
 #include <unistd.h>
 
 #include "blk_double.h"
+#include "excused.h"
 #include "seeds.h"
 #include "swarm.h"
 #include "test.h"
@@ -151,6 +152,7 @@ static CH_WAITS void settle(struct write *write, enum base_code code, const char
 {
     must(code == write->code || is_unknown(code), write->json, TEXT("code %d", write->code),
          TEXT("code %d %s", code, error));
+    excused_add("writes", is_unknown(code), 1);
     if (write->code)
         reached(write->code == BASE_PERMISSION_DENIED ? "write outside of a view"
                                                       : "write refused");
@@ -468,6 +470,7 @@ Test(tablet_model, seeds)
                                           "write without an answer, not applied" };
     uint64_t count = seeds_count(SEEDS);
     cr_assert_eq(swarm_run(seeds_first(1), count, run), 0);
+    cr_assert(excused_judge());
     for (size_t i = 0; count >= SEEDS && i < sizeof(probes) / sizeof(probes[0]); i++)
         cr_expect(swarm_reached(probes[i]), "no seed had this: %s", probes[i]);
 }
