@@ -65,6 +65,7 @@ static int client_main(struct ch_env *env, void *arg)
     CH_FIBER_ENTRY();
     struct cell_client *client = arg;
     struct ds_api api;
+    ch_time counts_from = 0;
 
     ds_open(&api, env, client->index);
     while (!cell.stop && !ch_cancelled()) {
@@ -75,8 +76,12 @@ static int client_main(struct ch_env *env, void *arg)
         struct base_arena arena = { 0 };
         bool done = loads[load]->step(&api, &arena, client);
 
-        /* A step that fails gives its checker nothing that must be there. */
-        excused_add(base_arena_printf(&arena, "steps of %s", loads[load]->name), !done, 1);
+        /* A step that fails gives its checker nothing that must be there. In an outage steps fail
+         * at once, so only one a second counts. */
+        if (done || ch_now(env) >= counts_from) {
+            excused_add(base_arena_printf(&arena, "steps of %s", loads[load]->name), !done, 1);
+            counts_from = done ? 0 : ch_in(env, CH_S);
+        }
         if (done) {
             client->done++;
             client->kinds_done |= UINT64_C(1) << load;
