@@ -26,15 +26,15 @@ static struct blk__heard *reporter(const struct blk__master *master, uint64_t se
     return live && heard->full ? heard : NULL;
 }
 
-/* The log also knows the servers of disks that have failed, and those never report. */
+/* The log also knows the servers of disks that have failed, and those never report. A server whose address was in a gap of the log may be on a lost machine. */
 static bool is_gone(const struct blk__master *master, const struct blk__server *server)
 {
     ch_time now = ch_now(master->env);
     if (blk__reports_health(&master->reports, server->id, now) != BLK_DEAD)
         return false;
     for (const struct blk__server *s = master->state.servers; s; s = s->hh.next)
-        if (strcmp(s->machine, server->machine) == 0 && reporter(master, s->id) &&
-            now - master->reports.since >= DISK_WAIT_S * CH_S)
+        if ((!*server->address || strcmp(s->machine, server->machine) == 0) &&
+            reporter(master, s->id) && now - master->reports.since >= DISK_WAIT_S * CH_S)
             return true;
     return server->block_count == 0;
 }

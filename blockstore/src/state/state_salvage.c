@@ -56,7 +56,8 @@ static bool survives(const BLK_PB(BeginSalvage) * begin, const struct blk__serve
     for (size_t i = 0; i < begin->n_survivors; i++)
         if (base_bytes_eq_str(ch_bytes_of(begin->survivors[i]), server->machine))
             return true;
-    return begin->n_survivors == 0;
+    /* A gap may have cost the entry that says where the server is. */
+    return begin->n_survivors == 0 || (begin->keep_files && !*server->address);
 }
 
 static void give_up(struct blk__state *state, struct blk__server *server)

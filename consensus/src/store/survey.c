@@ -368,7 +368,9 @@ static CH_WAITS struct base_status journal_read(struct reading *reading, const c
         dir = aside_at(&live, arena, n);
     }
     con_survey_free(&names);
-    if (reading->journal.member != mark || reading->journal.damage)
+    if (reading->journal.member == mark && reading->journal.corrected)
+        correction_note(reading->survey, reading->journal.source);
+    else if (reading->journal.member != mark || reading->journal.damage)
         damage_note(reading->survey,
                     base_status_make(BASE_DATA_LOSS,
                                      "%s: its newest writes are in a journal that is damaged or "

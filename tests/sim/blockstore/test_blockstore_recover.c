@@ -283,3 +283,23 @@ Test(recover, entries_behind_a_gap_apply_only_with_their_own_meaning)
         bed_end();
     }
 }
+
+Test(recover, a_server_whose_entry_is_in_a_gap_is_not_given_up)
+{
+    static const char segment[] = "/data/log/segment-00000000000000000001";
+    struct base_buf log = { 0 };
+    begin(1, 3);
+    bed_connect();
+    struct bed_file *file = bed_write(1000);
+    bed_pass(CH_S);
+    cr_assert(ch_sim_disk_peek(bed.cluster.masters[0].node, segment, &log));
+    const uint8_t *entry = memmem(log.data, log.len, server(0)->listen, strlen(server(0)->listen));
+    cr_assert(entry);
+    for (size_t i = 0; i < 8; i++)
+        ch_sim_disk_flip(bed.cluster.masters[0].node, segment, (size_t)(entry - log.data) + i, 1);
+    base_buf_free(&log);
+    recover(3);
+    cr_assert(report.has_gap && report.servers_lost == 0);
+    cr_assert_neq(bed_read(file, 0, 1000), CH_NEVER);
+    bed_end();
+}
