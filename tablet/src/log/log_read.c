@@ -84,6 +84,9 @@ static CH_WAITS struct base_status give_records(struct base_bytes rest, tab_reco
         if (!base_take_lenbytes(&rest, &one) || !tab_record_parse(one, &parsed))
             return base_status_make(BASE_DATA_LOSS,
                                     "a log record has the right checksum but cannot be parsed");
+        if (parsed.kind < TAB_RECORD_ENTRIES || parsed.kind > TAB_RECORD_ROOT)
+            return base_status_make(BASE_FAILED_PRECONDITION,
+                                    "a log record has the unknown kind %d", parsed.kind);
         status = record(self, &parsed);
         ch_yield_if_long();
     }

@@ -10,8 +10,7 @@
 
 enum { KEYS_MAX = 4000, WRITERS = 4, VALUE_BYTES = 600 };
 enum { CREATED = 1, OVERWRITTEN, DELETED }; /* after so many writes */
-static const char *const TABLES[] = { "projects/p/instances/i/tables/quiet",
-                                      "projects/p/instances/i/tables/a", BT_TABLE };
+static const char *const TABLES[] = { QUIET_TABLE, "projects/p/instances/i/tables/a", BT_TABLE };
 enum { TABLE_COUNT = 3, DATASTORE = TABLE_COUNT };
 
 static struct {

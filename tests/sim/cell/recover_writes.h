@@ -6,6 +6,7 @@
 #include "cell.h"
 #include "tablet/damage.h"
 
+#define QUIET_TABLE "projects/p/instances/i/tables/quiet"
 #define OK(call)                                                                  \
     do {                                                                          \
         struct base_status failure = (call);                                      \
@@ -20,7 +21,7 @@ static inline ch_time recover_deadline(void)
 /* Creates the tables that are missing, and writes once to each place. */
 void writes_everywhere(struct ds_api *api) CH_WAITS;
 void writes_start(void);
-/* From now on nobody writes to one of the tables. */
+/* From now on nobody writes to QUIET_TABLE. */
 void writes_leave_one_table(void);
 void writes_stop(void) CH_WAITS;
 
@@ -38,5 +39,10 @@ struct writes_loss {
 /* Reads every key. What it finds is settled, so the next check accepts nothing else. `loss` is NULL
  * if nothing may be lost. */
 void writes_check(struct ds_api *api, const struct writes_loss *loss) CH_WAITS;
+
+/* recover_backup.c: a backup of QUIET_TABLE, which is made in the background until the writes stop. */
+void backup_start(void);
+/* If the backup is still there, it can be restored. Only the fault may have taken it or its rows. */
+void backup_check(struct ds_api *api, const struct writes_loss *loss) CH_WAITS;
 
 #endif

@@ -337,6 +337,30 @@ static CH_WAITS void damage_sectors(struct cell_program *master)
     damage(master, log_of(master), "segment-", cell_below(2) ? 16 : 7 * SECTOR);
 }
 
+/* Destroys all entries that name a file of the backup, or some of them. */
+static CH_WAITS void damage_the_backup(struct cell_program *master)
+{
+    static const char name[] = "/tablet/backup/";
+    struct used *files = BASE_NEW_ARRAY(&cell.arena, struct used, FILES_MAX);
+    uint64_t one_in = 1 + cell_below(2);
+
+    cell_rest(2 * CH_S, 2 * CH_S);
+    size_t count = list_used(master, "/log", files);
+
+    power(false);
+    for (size_t i = 0; i < count; i++) {
+        struct base_buf bytes = { 0 };
+
+        if (strstr(files[i].path, "segment-"))
+            ch_sim_disk_peek(master->node, files[i].path, &bytes);
+        for (size_t at = 0; at + sizeof(name) < bytes.len; at++)
+            if (memcmp(bytes.data + at, name, sizeof(name) - 1) == 0 && !cell_below(one_in))
+                for (size_t k = 0; k < sizeof(name); k++)
+                    ch_sim_disk_flip(master->node, files[i].path, at + k, 4);
+        base_buf_free(&bytes);
+    }
+}
+
 static CH_WAITS void damage_the_journal(struct cell_program *blockserver)
 {
     damage(blockserver, "/journal", "journal", 1);
@@ -408,6 +432,7 @@ static CH_WAITS void lose_the_root(struct cell_program *unused)
 static const struct fault DAMAGES[] = {
     { "a byte of the blockmaster's log", damage_a_byte, "blockmaster", true },
     { "sectors of the blockmaster's log", damage_sectors, "blockmaster", true },
+    { "a backup's entries in that log", damage_the_backup, "blockmaster", true },
     { "sectors of the clustermaster's log", damage_sectors, "clustermaster", true },
     { "a byte of the blockserver's journal", damage_the_journal, "blockserver" },
     { "a byte of each commit log", damage_commit_logs, "blockserver" },
@@ -558,9 +583,12 @@ static void run(void *arg)
     ds_open(&api, cell_env(), 0);
     live(&api);
     world.survivor = cell_below(world.machines);
+    backup_start();
+    cell_rest(0, cell_below(4) ? 0 : 2 * CH_S);
     fail(fault);
     writes_stop();
     recover(&api);
+    backup_check(&api, &world.loss);
     writes_everywhere(&api);
     writes_check(&api, &world.loss);
     MUST(fault->program || world.loss.damage_count == 0, "%s, but %s is damaged: %s", fault->name,
@@ -627,5 +655,5 @@ Test(sim_cell, one_of_two_machines_is_lost, .timeout = 1200)
 
 Test(sim_cell, the_only_machine_has_a_damaged_log, .timeout = 1200)
 {
-    run_seeds(1, DAMAGES, sizeof(DAMAGES) / sizeof(DAMAGES[0]), 7);
+    run_seeds(1, DAMAGES, sizeof(DAMAGES) / sizeof(DAMAGES[0]), 8);
 }

@@ -6,15 +6,19 @@
  *
  * Invariants:
  * 1. A record names a directory before anything is put there. Each attempt takes a new directory.
- * 2. A backup is READY only after its manifest is sealed. Then its directory never changes.
+ * 2. A backup is READY only after its manifest is sealed. Then only a recovery changes its directory.
  * 3. A directory is deleted when no record names it: as its own, or as the source of a copy or a
  *    restore. That one rule cleans up after deletion, expiry and every crash.
  * 4. A restored tablet serves only under names of its own for its files. */
 #ifndef TAB_BACKUP_H
 #define TAB_BACKUP_H
 
+#include <inttypes.h>
+
 #include "master/admin/master_resource.h"
 
+#define TAB_BACKUP_ROOT "/tablet/backup/"
+#define TAB_BACKUP_DIRECTORY TAB_BACKUP_ROOT "%016" PRIx64 "/"
 #define TAB_BACKUP_READY GOOGLE__BIGTABLE__ADMIN__V2__BACKUP__STATE__READY
 #define TAB_ADMIN_NEW(admin, Type, type)                            \
     CH_MESSAGE((admin)->arena, Google__Bigtable__Admin__V2__##Type, \
@@ -84,6 +88,12 @@ void tab_backup_worker_wait(struct tab_master *master, ch_time deadline) CH_WAIT
  * lasts beyond `until`. DATA_LOSS: a tablet is damaged, so a later attempt would fail too. */
 struct base_status tab_backup_fill(struct tab_master *master, tab_backup *backup, ch_time until,
                                    struct base_arena *arena) CH_WAITS BASE_MUST_CHECK;
+struct base_status tab_manifest_write(struct tab_master *master, const char *path,
+                                      Strata__Tablet__V1__TabletMeta **parts, size_t count,
+                                      ch_time until) CH_WAITS BASE_MUST_CHECK;
+struct base_status tab_manifest_read(
+    struct tab_master *master, const char *path, struct base_arena *arena,
+    Strata__Tablet__V1__BackupManifest **manifest) CH_WAITS BASE_MUST_CHECK;
 struct base_status tab_backup_manifest(
     struct tab_master *master, uint64_t directory, struct base_arena *arena,
     Strata__Tablet__V1__BackupManifest **manifest) CH_WAITS BASE_MUST_CHECK;

@@ -13,9 +13,6 @@
 #include "metadata/spans.h"
 #include "strata/tablet/v1/tablet.strata.h"
 
-#define ROOT "/tablet/backup/"
-#define DIRECTORY ROOT "%016" PRIx64 "/"
-
 enum { SIDE_BY_SIDE = 8, STEP_S = 60, AGAIN_MS = 200, LIST_PAGE = 500 };
 /* A compaction may have replaced a missing file, and bytes may be damaged in transit. So a tablet
  * counts as damaged only after so many such failures. */
@@ -38,11 +35,11 @@ static ch_time step_until(struct tab_master *master, ch_time until)
 
 static const char *manifest_path(uint64_t directory, struct base_arena *arena)
 {
-    return base_arena_printf(arena, DIRECTORY "manifest", directory);
+    return base_arena_printf(arena, TAB_BACKUP_DIRECTORY "manifest", directory);
 }
 
-static CH_WAITS struct base_status write_manifest(struct tab_master *master, const char *path,
-                                                  part_t **parts, size_t count, ch_time until)
+struct base_status tab_manifest_write(struct tab_master *master, const char *path, part_t **parts,
+                                      size_t count, ch_time until)
 {
     struct blk_append_options options = { .create = true, .exclusive = true };
     struct base_status status = BASE_STATUS_OK;
@@ -67,14 +64,14 @@ static CH_WAITS struct base_status write_manifest(struct tab_master *master, con
     return status;
 }
 
-struct base_status tab_backup_manifest(struct tab_master *master, uint64_t directory,
-                                       struct base_arena *arena, manifest_t **manifest)
+struct base_status tab_manifest_read(struct tab_master *master, const char *path,
+                                     struct base_arena *arena, manifest_t **manifest)
 {
     struct blk_reader *file;
     struct base_buf bytes = { 0 };
     uint64_t length = 0;
     size_t got;
-    BASE_TRY(blk_open_read(master->blk, manifest_path(directory, arena), step(master), &file));
+    BASE_TRY(blk_open_read(master->blk, path, step(master), &file));
     struct base_status status = blk_reader_length(file, step(master), &length);
     if (!base_failed(status))
         status = blk_read(file, 0, base_buf_extend(&bytes, length), length, step(master), &got);
@@ -84,6 +81,12 @@ struct base_status tab_backup_manifest(struct tab_master *master, uint64_t direc
                                  base_buf_bytes(&bytes), arena, (ProtobufCMessage **)manifest);
     base_buf_free(&bytes);
     return status;
+}
+
+struct base_status tab_backup_manifest(struct tab_master *master, uint64_t directory,
+                                       struct base_arena *arena, manifest_t **manifest)
+{
+    return tab_manifest_read(master, manifest_path(directory, arena), arena, manifest);
 }
 
 /* ---- filling ---- */
@@ -118,8 +121,8 @@ static CH_WAITS struct base_status add_part(struct filling *filling, part_t *tab
         if (base_bytes_cmp(ch_bytes_of(file->last_row), rows.start) < 0 ||
             !tab_range_holds(BASE_BYTES_EMPTY, rows.end, ch_bytes_of(file->first_row)))
             continue;
-        const char *path =
-            base_arena_printf(arena, DIRECTORY "%zu", filling->backup->directory, filling->names++);
+        const char *path = base_arena_printf(arena, TAB_BACKUP_DIRECTORY "%zu",
+                                             filling->backup->directory, filling->names++);
         BASE_TRY(ch_fault(master->env, "backup_link"));
         BASE_TRY(blk_link(master->blk, base_bytes_cstr(arena, ch_bytes_of(file->path)), path,
                           step_until(master, filling->until)));
@@ -256,8 +259,8 @@ struct base_status tab_backup_fill(struct tab_master *master, tab_backup *backup
         part_t **parts = (void *)filling.parts.data;
         backup->tablets = filling.parts.len / sizeof(*parts);
         qsort(parts, backup->tablets, sizeof(*parts), by_start);
-        status = write_manifest(master, manifest_path(backup->directory, arena), parts,
-                                backup->tablets, until);
+        status = tab_manifest_write(master, manifest_path(backup->directory, arena), parts,
+                                    backup->tablets, until);
     }
     base_buf_free(&filling.parts);
     return status;
@@ -272,10 +275,11 @@ struct base_status tab_backup_directories(struct tab_master *master, struct base
     struct blk_stat *file;
     size_t count;
     for (const char *after = "";;) {
-        status = blk_list(master->blk, ROOT, after, 1, step(master), &arena, &file, &count);
+        status =
+            blk_list(master->blk, TAB_BACKUP_ROOT, after, 1, step(master), &arena, &file, &count);
         if (base_failed(status) || count == 0)
             break;
-        uint64_t directory = strtoull(file->path + strlen(ROOT), NULL, 16);
+        uint64_t directory = strtoull(file->path + strlen(TAB_BACKUP_ROOT), NULL, 16);
         base_buf_put(out, &directory, sizeof(directory));
         after = manifest_path(directory, &arena); /* the last name there */
         if (strcmp(after, file->path) < 0)
@@ -291,8 +295,8 @@ struct base_status tab_backup_remove(struct tab_master *master, uint64_t directo
     for (size_t count = 1; count && !base_failed(status);) {
         struct base_arena arena = { 0 };
         struct blk_stat *files;
-        status = blk_list(master->blk, base_arena_printf(&arena, DIRECTORY, directory), "",
-                          LIST_PAGE, step(master), &arena, &files, &count);
+        status = blk_list(master->blk, base_arena_printf(&arena, TAB_BACKUP_DIRECTORY, directory),
+                          "", LIST_PAGE, step(master), &arena, &files, &count);
         for (size_t i = 0; !base_failed(status) && i < count; i++) {
             status = blk_delete(master->blk, files[i].path, step(master));
             base_status_drop(ch_fault(master->env, "backup_remove"));

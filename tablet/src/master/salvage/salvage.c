@@ -302,6 +302,7 @@ static CH_WAITS struct base_status salvage_tables(struct tab_salvage *s, struct 
     uint64_t version;
     BASE_TRY(tab_tables_read(master, tab__salvage_deadline(s), &master->tables));
     BASE_TRY(jump_table_numbers(s, arena));
+    BASE_TRY(tab__salvage_backups(s, arena));
     for (size_t i = 0; i < master->tables.count; i++) {
         const Strata__Tablet__V1__TableMeta *table = s->table = master->tables.all[i];
         BASE_TRY(salvage_table(s, table->id, BASE_BYTES_EMPTY,

@@ -58,8 +58,13 @@ struct base_status tab__find_file(struct tab_salvage *s, const sstable_meta *fil
     }
     for (size_t i = 0; i < s->kept_count && !whole && file->checksum; i++) {
         path = s->kept[i].path;
-        if (s->kept[i].length == file->length)
+        if (s->kept[i].length != file->length)
+            continue;
+        BASE_TRY(has_length(s, path, file->length, arena, &whole));
+        if (!whole) { /* a sound tablet has given up the kept name */
+            path = tab__own_path(&s->kept[i]);
             BASE_TRY(has_length(s, path, file->length, arena, &whole));
+        }
         if (whole)
             BASE_TRY(has_checksum(s, path, file, &whole));
     }

@@ -13,6 +13,7 @@
 #include "client/rowset.h"
 #include "log/record_file.h"
 #include "salvage_int.h"
+#include "sstable/change.h"
 
 typedef Strata__Tablet__V1__RangeDeletion range_deletion;
 
@@ -21,6 +22,8 @@ struct rebuild {
     const tablet_meta *old;
     struct base_arena *arena;
     tablet_meta *meta;            /* the new record */
+    const char *directory;        /* of the backup that it is a part of; NULL: it is a tablet */
+    uint64_t seq_max;             /* of the writes that it may have */
     const tablet_meta **versions; /* with any of its rows, the newest first */
     size_t version_count;
     uint64_t *tablets; /* their ids */
@@ -66,7 +69,7 @@ static void list_versions(struct rebuild *r)
     for (size_t i = 0; i <= s->history_count; i++) {
         const tablet_meta *version = i < s->history_count ? s->history[i] : r->old;
         struct tab_span span = span_of(version);
-        if (version->table != r->old->table || !clip(r, &span))
+        if (version->table != r->old->table || version->flushed_seq > r->seq_max || !clip(r, &span))
             continue;
         BASE_GROW(r->arena, r->versions, r->version_count);
         r->versions[r->version_count++] = version;
@@ -78,7 +81,7 @@ static void list_versions(struct rebuild *r)
 static void add_ranges(struct rebuild *r, const tablet_meta *from, uint64_t after_seq)
 {
     for (size_t i = 0; i < from->n_ranges && r->meta->n_ranges < TAB_RANGES_MAX; i++)
-        if (from->ranges[i]->seq > after_seq)
+        if (from->ranges[i]->seq > after_seq && from->ranges[i]->seq <= r->seq_max)
             r->meta->ranges[r->meta->n_ranges++] = from->ranges[i];
 }
 
@@ -90,7 +93,8 @@ static CH_WAITS struct base_status take_files(struct rebuild *r, const tablet_me
     struct tab_span span;
     *whole = version->n_files <= TAB_FILES_MAX;
     for (size_t i = 0; i < version->n_files && *whole; i++) {
-        if (!rows_of(r, version->files[i], &span))
+        if (!rows_of(r, version->files[i], &span) ||
+            (r->directory && version->files[i]->group == TAB_CHANGES))
             continue;
         BASE_TRY(tab__find_file(r->s, version->files[i], r->arena, &meta->files[meta->n_files]));
         *whole = meta->files[meta->n_files++] != NULL;
@@ -235,7 +239,8 @@ static CH_WAITS struct base_status link_files(struct rebuild *r, const char *nam
 {
     for (size_t i = 0; i < r->meta->n_files; i++) {
         sstable_meta *file = r->meta->files[i];
-        const char *path = base_arena_printf(r->arena, "/tablet/sst/%s-%zu", name, i);
+        const char *path =
+            base_arena_printf(r->arena, "%s%s-%zu", r->directory ?: "/tablet/sst/", name, i);
         BASE_TRY(blk_link(r->s->master->blk, base_bytes_cstr(r->arena, ch_bytes_of(file->path)),
                           path, tab__salvage_deadline(r->s)));
         file->path = ch_data_str(path);
@@ -270,27 +275,48 @@ static CH_WAITS struct base_status rebuild(struct rebuild *r)
     BASE_TRY(tab__history_read(r->s));
     list_versions(r);
     BASE_TRY(choose_base(r));
-    find_runs(r);
+    if (r->directory) {
+        r->exact_seq = r->meta->flushed_seq;
+        r->last_seq = r->old->flushed_seq;
+    } else {
+        find_runs(r);
+    }
     if (r->exact_seq < r->last_seq)
         BASE_TRY(add_later_files(r));
     BASE_TRY(link_files(r, name));
-    return write_redo(r, name);
+    if (!r->directory)
+        return write_redo(r, name);
+    r->meta->borrowed = r->meta->n_files > 0;
+    r->meta->flushed_seq = MAX(r->exact_seq, r->last_seq);
+    for (size_t i = 0; i < r->meta->n_ranges; i++) /* none may cover a write after the restore */
+        r->meta->flushed_seq = MAX(r->meta->flushed_seq, r->meta->ranges[i]->seq);
+    return BASE_STATUS_OK;
 }
 
-struct base_status tab__rebuild(struct tab_salvage *s, const tablet_meta *meta,
-                                struct base_bytes start, struct base_arena *arena,
-                                tablet_meta **rebuilt)
+struct base_status tab__rebuild_part(struct tab_salvage *s, const tablet_meta *part,
+                                     struct base_bytes start, const char *directory,
+                                     struct base_arena *arena, tablet_meta **rebuilt)
 {
-    struct rebuild r = { s, meta, arena,
-                         CH_MESSAGE(arena, tablet_meta, strata__tablet__v1__tablet_meta) };
-    r.meta->id = s->step == TAB_SALVAGE_ROOT ? meta->id : ch_random(s->master->env) | 1;
-    r.meta->table = meta->table;
+    struct rebuild r = {
+        s,         part,
+        arena,     CH_MESSAGE(arena, tablet_meta, strata__tablet__v1__tablet_meta),
+        directory, directory && part->flushed_seq ? part->flushed_seq : UINT64_MAX
+    };
+    r.meta->id = s->step == TAB_SALVAGE_ROOT ? part->id : ch_random(s->master->env) | 1;
+    r.meta->table = part->table;
     r.meta->start = ch_data_of(start);
-    r.meta->end = meta->end;
+    r.meta->end = part->end;
     r.meta->files = BASE_NEW_ARRAY(arena, sstable_meta *, TAB_FILES_MAX);
     r.meta->ranges = BASE_NEW_ARRAY(arena, range_deletion *, TAB_RANGES_MAX);
     struct base_status status = rebuild(&r);
     free(r.runs.all);
     *rebuilt = r.meta;
     return status;
+}
+
+struct base_status tab__rebuild(struct tab_salvage *s, const tablet_meta *meta,
+                                struct base_bytes start, struct base_arena *arena,
+                                tablet_meta **rebuilt)
+{
+    return tab__rebuild_part(s, meta, start, NULL, arena, rebuilt);
 }
