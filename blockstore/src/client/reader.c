@@ -478,9 +478,12 @@ struct base_status blk_read_record(struct blk_reader *reader, uint64_t offset, v
 {
     size_t got;
     struct blk__fetch how = { .deadline = deadline, .unchecked = true, .old_layout = true };
-    if (reader->layout->sealed &&
-        base_status_drop(read_some(reader, offset, data, len, how, &got)) == BASE_OK &&
-        got == len && is_whole(base_bytes(data, len)))
+    size_t done = 0;
+    while (reader->layout->sealed && done < len &&
+           base_status_drop(read_some(reader, offset + done, (uint8_t *)data + done, len - done,
+                                      how, &got)) == BASE_OK)
+        done += got;
+    if (done == len && is_whole(base_bytes(data, len)))
         return BASE_STATUS_OK;
     BASE_TRY(blk_read(reader, offset, data, len, deadline, &got));
     if (got == len && is_whole(base_bytes(data, len)))

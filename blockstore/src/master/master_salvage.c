@@ -75,6 +75,13 @@ struct piece { /* what is left of a block */
     bool short_end;              /* bytes after it are lost, or may be */
 };
 
+/* A sealed replica with a corrupt chunk still has all its other bytes. */
+static bool is_full_length(const struct blk__block *block, const struct blk__report *report)
+{
+    return report && block->sealed && report->sealed && !report->missing_at &&
+           report->length == block->length;
+}
+
 static bool is_whole(const struct blk__master *master, struct blk__block *block)
 {
     size_t parts = 0;
@@ -112,6 +119,11 @@ static struct piece piece_of(const struct blk__master *master, struct blk__block
         best.server = s->id;
         best.generation = report->generation;
         best.fixed = report->sealed;
+    }
+    for (size_t i = 0; i < block->replica_count && !best.server; i++) {
+        const struct blk__heard *heard = reporter(master, block->replicas[i].server);
+        if (heard && is_full_length(block, blk__ids_get(&heard->reports, block->id)))
+            return (struct piece){ block->id, block->start, block->length, .fixed = true };
     }
     /* An empty block that lists a survivor is a spare, or has just begun: a writer that gives up a
      * server goes on in a block without it. */

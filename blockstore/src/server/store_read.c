@@ -179,8 +179,8 @@ bool blk__store_read_unchecked(struct blk__store *store, uint64_t block, uint64_
     struct blk__replica *r = blk__replica_find(store, block);
     struct ch_file *file;
     size_t got = 0;
-    if (blk__store_failed(store) || !r || r->phase != BLK_FINISHED || r->bad ||
-        offset > r->length || len > r->length - offset)
+    if (blk__store_failed(store) || !r || r->phase != BLK_FINISHED || offset > r->length ||
+        len > r->length - offset)
         return false;
     r->refs++;
     bool read = base_status_drop(blk__replica_file(store, r, false, &file)) == BASE_OK;

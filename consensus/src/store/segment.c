@@ -23,6 +23,7 @@
 #include "segment.h"
 
 #include "base/codec.h"
+#include "base/correct.h"
 
 enum {
     END_MARK = 0x5a,
@@ -115,35 +116,13 @@ static bool sector_zero(const uint8_t *sector)
     return memcmp(sector, zeros, CON_SECTOR) == 0;
 }
 
-/* A CRC is linear. So the difference of the two checksums, run backwards to the wrong byte, is the
- * difference of that byte. */
 bool con__byte_correct(uint8_t *bytes, size_t len, uint32_t seed)
 {
-    static const uint32_t polynomial = 0x82f63b78;
-    uint32_t difference = base_get_le32(bytes) ^ base_crc32c(seed, bytes + 4, len - 4);
-    size_t fits = 0, wrong = 0;
-    uint8_t change = 0;
+    uint32_t checksum = base_get_le32(bytes);
+    bool corrected = base_crc32c_correct(seed, bytes + 4, len - 4, &checksum);
 
-    if (difference == 0)
-        return false;
-    for (size_t at = 0; at < 4; at++)
-        if ((difference & ~(UINT32_C(0xff) << 8 * at)) == 0) { /* in the checksum itself */
-            fits++;
-            wrong = at;
-            change = (uint8_t)(difference >> 8 * at);
-        }
-    for (size_t at = len; at-- > 4;) {
-        for (int bit = 0; bit < 8; bit++)
-            difference = difference >> 31 ? (difference ^ polynomial) << 1 | 1 : difference << 1;
-        if (difference <= UINT8_MAX) {
-            fits++;
-            wrong = at;
-            change = (uint8_t)difference;
-        }
-    }
-    if (fits == 1)
-        bytes[wrong] ^= change;
-    return fits == 1;
+    base_put_le32(bytes, checksum);
+    return corrected;
 }
 
 size_t con__sectors_correct(uint8_t *segment, size_t len)

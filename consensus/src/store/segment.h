@@ -74,8 +74,7 @@ enum con_scan con__batch_take(struct base_bytes rest, uint64_t sequence, struct 
 /* After damage at the beginning of `rest`: the offset of the next batch that begins with a whole
  * sector, and its sequence. rest.len: there is none. It is 0 only for another sequence. */
 size_t con__batch_find(struct base_bytes rest, uint64_t *sequence);
-/* For a recovery. `bytes` begin with the checksum of their rest. True: they had one wrong byte, which
- * is corrected. Worse damage is taken for that with a chance of len / 2^24. */
+/* For a recovery: base_crc32c_correct of bytes that begin with the checksum of their rest. */
 bool con__byte_correct(uint8_t *bytes, size_t len, uint32_t seed);
 /* Corrects the sectors that have one wrong byte. Returns the offset of the first
  * such sector; `len`: there is none. */

@@ -22,23 +22,29 @@ struct log_reader {
     ch_time deadline;
 };
 
-/* Reads zeros where no replica has good bytes. The frames behind them are found by their offsets. */
+static bool is_checked_later(struct base_bytes frames)
+{
+    return true;
+}
+
+/* Takes damaged bytes as they are, and zeros for those that no replica gives. Each frame has its own
+ * checksum, and those behind the damage are found by their offsets. */
 static CH_WAITS struct base_status read_around_damage(struct log_reader *reader, uint64_t offset,
                                                       uint8_t *into, size_t want, size_t *done)
 {
-    size_t step = want, got;
+    size_t step = want;
     for (*done = 0; *done < want;) {
         step = MIN(step, want - *done);
-        struct base_status status =
-            blk_read(reader->file, offset + *done, into + *done, step, reader->deadline, &got);
+        struct base_status status = blk_read_record(reader->file, offset + *done, into + *done,
+                                                    step, is_checked_later, reader->deadline);
         bool damaged = status.code == BASE_DATA_LOSS;
         BASE_TRY(base_status_unless(status, BASE_DATA_LOSS));
         if (damaged && step > SKIP_BYTES) {
             step /= 2;
             continue;
         }
-        got = damaged ? 0 : got;
-        memset(into + *done + got, 0, step - got);
+        if (damaged)
+            memset(into + *done, 0, step);
         *done += step;
         step = damaged ? SKIP_BYTES : 2 * step;
     }

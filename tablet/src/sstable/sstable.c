@@ -12,19 +12,22 @@
 #include <stdlib.h>
 
 #include "bloom.h"
+#include "base/correct.h"
 #include "chassis/log.h"
 #include "chassis/trace.h"
 #include "key.h"
 #include "sstable_int.h"
 
 enum { READ_TIMEOUT_S = 20, KEY_SEARCH_MAX = 256 };
+enum { FOOTER_BYTES = 48 /* LevelDB's, which has no checksum */, CORRECTED_BYTES_MAX = 64 << 10 };
+static const uint32_t CRC_MASK = 0xa282ead8;
 
 struct tab_sstable_cursor {
     struct tab_iter base;
     struct tab_sstable *file;
     struct tab_bridge_iter *bridge; /* NULL: it has not moved yet */
     struct tab_ahead ahead;
-    bool fill_cache;
+    bool fill_cache, skips_damage;
     struct tab_claim *claim; /* may be NULL */
     uint64_t claimed;        /* the size of the block that it fetched last */
 };
@@ -64,11 +67,20 @@ static bool is_sound(cursor_t *cursor, bool sound, const char *otherwise)
     return sound || goes_on(cursor, base_status_make(BASE_DATA_LOSS, "%s", otherwise));
 }
 
+/* The bounds of blocks that are read ahead are not known yet. read_block checks each one. */
+static bool is_checked_later(struct base_bytes blocks)
+{
+    return true;
+}
+
 static CH_WAITS bool read_range(cursor_t *cursor, uint64_t offset, void *data, size_t len)
 {
     struct tab_sstable *file = cursor->file;
     size_t got = 0;
     ch_count(file->shelf->bytes_read, len);
+    if (cursor->skips_damage)
+        return goes_on(cursor, blk_read_record(file->reader, offset, data, len, is_checked_later,
+                                               patience(file)));
     return goes_on(cursor, blk_read(file->reader, offset, data, len, patience(file), &got)) &&
            is_sound(cursor, got == len, "it is shorter than METADATA says");
 }
@@ -79,13 +91,23 @@ static bool is_block(struct base_bytes block)
     if (block.len < 4)
         return false;
     uint32_t crc = base_crc32c(0, block.data, block.len - 4);
-    return (crc >> 15 | crc << 17) + 0xa282ead8 == base_get_le32(block.data + block.len - 4);
+    return (crc >> 15 | crc << 17) + CRC_MASK == base_get_le32(block.data + block.len - 4);
 }
 
-/* The bounds of blocks that are read ahead are not known yet. read_block checks each one. */
-static bool is_checked_later(struct base_bytes blocks)
+/* False without a status: LevelDB goes on with the next block. */
+static CH_WAITS bool read_damaged(cursor_t *cursor, uint64_t offset, uint8_t *data, size_t len)
 {
-    return true;
+    if (len < 4 || !read_range(cursor, offset, data, len)) {
+        cursor->base.status = base_status_unless(cursor->base.status, BASE_DATA_LOSS);
+        return false;
+    }
+    uint32_t rotated = base_get_le32(data + len - 4) - CRC_MASK,
+             crc = rotated << 15 | rotated >> 17;
+    if (offset + FOOTER_BYTES == cursor->file->table_length)
+        return true;
+    if (len <= CORRECTED_BYTES_MAX)
+        base_crc32c_correct(0, data, len - 4, &crc);
+    return is_block(base_bytes(data, len));
 }
 
 /* Waits for another cursor's read that covers this one. False: there is none, or it failed. */
@@ -127,6 +149,8 @@ static CH_WAITS bool read_block(cursor_t *cursor, uint64_t offset, void *data, s
 {
     struct tab_sstable *file = cursor->file;
     struct tab_ahead *ahead = &cursor->ahead;
+    if (cursor->skips_damage)
+        return read_damaged(cursor, offset, data, len);
     if (!file->table) {
         file->index_bytes += len;
         return read_range(cursor, offset, data, len);
@@ -207,7 +231,8 @@ static CH_WAITS bool filter_read(cursor_t *cursor)
     if (!read_range(cursor, file->table_length, file->filter, file->filter_length))
         return false;
     uint32_t crc = base_crc32c(base_crc32c(0, file->filter, file->filter_length), trailer, 16);
-    return is_sound(cursor, crc == base_get_le32(trailer + 16), "the filter's checksum is wrong");
+    return is_sound(cursor, cursor->skips_damage || crc == base_get_le32(trailer + 16),
+                    "the filter's checksum is wrong");
 }
 
 static void warm_fiber(void *arg)
@@ -360,7 +385,8 @@ static CH_WAITS void move(struct tab_iter *iter, enum tab_bridge_move how, struc
         return;
     cursor->file->moving = cursor;
     const char *error = tab_bridge_iter_move(cursor->bridge, how, key.data, key.len, &at);
-    iter->valid = !base_failed(iter->status) && is_sound(cursor, !error, error) && at.key;
+    iter->valid = !base_failed(iter->status) &&
+                  is_sound(cursor, !error || cursor->skips_damage, error) && at.key;
     iter->key = base_bytes(at.key, at.key_len);
     iter->value = base_bytes(at.value, at.value_len);
 }
@@ -408,6 +434,11 @@ struct tab_iter *tab_sstable_iter(struct tab_sstable *file, bool fill_cache)
                           .ahead.budget = &file->shelf->ahead,
                           .fill_cache = fill_cache };
     return &cursor->base;
+}
+
+void tab_sstable_skip_damage(struct tab_iter *iter)
+{
+    ((cursor_t *)iter)->skips_damage = true;
 }
 
 void tab_sstable_limit(struct tab_iter *iter, struct tab_claim *claim)

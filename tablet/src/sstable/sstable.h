@@ -74,6 +74,9 @@ bool tab_sstable_may_hold(const struct tab_sstable *file, struct base_bytes row,
 struct tab_iter *tab_sstable_iter(struct tab_sstable *file, bool fill_cache);
 /* A new cursor takes its large blocks from `claim`, which is lent until the cursor is freed. */
 void tab_sstable_limit(struct tab_iter *iter, struct tab_claim *claim);
+/* For a recovery: a new cursor corrects one wrong byte in a block, and skips a block with worse
+ * damage. Its file must be on a shelf of its own, because the row filter is not checked. */
+void tab_sstable_skip_damage(struct tab_iter *iter);
 /* Begins to fetch the index and filter, the first time it is called. So a read of a tablet that has
  * just moved waits for its files side by side, not for one after the other. */
 void tab_sstable_prefetch(struct tab_sstable *file);

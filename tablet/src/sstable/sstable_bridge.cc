@@ -293,13 +293,13 @@ const char *tab_bridge_iter_move(tab_bridge_iter *bridge, tab_bridge_move how, c
     else
         iter->SeekToLast();
     *at = {};
-    // After a block that it cannot read, LevelDB is valid at the next one.
-    if (!iter->status().ok())
-        return (bridge->error = iter->status().ToString()).c_str();
     if (iter->Valid()) {
         leveldb::Slice k = iter->key(), v = iter->value();
         *at = { k.data(), v.data(), k.size(), v.size() };
     }
+    // After a block that it cannot read, LevelDB is valid at the next one.
+    if (!iter->status().ok())
+        return (bridge->error = iter->status().ToString()).c_str();
     return nullptr;
 }
 

@@ -254,7 +254,7 @@ static const struct fault LAGS[] = {
     { "the machine is cut off", cut_off, "clusteragent" },
 };
 
-/* ---- damage: it hits only what was written after the fault began ---- */
+/* ---- damage: in logs it hits only what was written after the fault began ---- */
 
 /* The tablets are flushed, and their new server begins a new log. */
 static CH_WAITS void restart_the_tabletserver(void)
@@ -417,6 +417,26 @@ static CH_WAITS void damage_commit_logs(struct cell_program *blockserver)
     }
 }
 
+/* Flips a bit in the first entry of every finished SSTable, however old. */
+static CH_WAITS void damage_sstables(struct cell_program *blockserver)
+{
+    struct used *files = BASE_NEW_ARRAY(&cell.arena, struct used, FILES_MAX);
+    struct base_bytes magic = BASE_BYTES_LIT("\x57\xfb\x80\x8b\x24\x75\x47\xdb"); /* LevelDB's */
+
+    restart_the_tabletserver();
+    writes_stop(); /* a client must never get DATA_LOSS in this cell */
+    for (size_t i = list_used(blockserver, "/blocks", files); i-- > 0;) {
+        struct base_buf bytes = { 0 };
+
+        if (strstr(files[i].path, ".blk") && files[i].bytes > 300 &&
+            ch_sim_disk_peek(blockserver->node, files[i].path, &bytes) &&
+            memmem(bytes.data, bytes.len, magic.data, magic.len))
+            ch_sim_disk_flip(blockserver->node, files[i].path, 10, 4);
+        base_buf_free(&bytes);
+    }
+    cell_rest(0, 3 * CH_S);
+}
+
 /* As when the clustermaster's snapshot is damaged. */
 static CH_WAITS void lose_the_root(struct cell_program *unused)
 {
@@ -437,6 +457,7 @@ static const struct fault DAMAGES[] = {
     { "a byte of the blockserver's journal", damage_the_journal, "blockserver" },
     { "a byte of each commit log", damage_commit_logs, "blockserver" },
     { "a byte of a long commit log", damage_commit_logs, "blockserver", false, true },
+    { "a byte of each SSTable", damage_sstables, "blockserver", true },
     { "the root tablet's record", lose_the_root, "clustermaster", true },
 };
 
@@ -655,5 +676,5 @@ Test(sim_cell, one_of_two_machines_is_lost, .timeout = 1200)
 
 Test(sim_cell, the_only_machine_has_a_damaged_log, .timeout = 1200)
 {
-    run_seeds(1, DAMAGES, sizeof(DAMAGES) / sizeof(DAMAGES[0]), 8);
+    run_seeds(1, DAMAGES, sizeof(DAMAGES) / sizeof(DAMAGES[0]), 9);
 }

@@ -63,6 +63,8 @@ static CH_WAITS struct base_status add_part(struct repair *r, tablet_meta *old, 
 {
     for (size_t i = 0; i < old->n_files && whole; i++)
         BASE_TRY(tab__is_whole(r->s, old->files[i], &whole));
+    for (size_t i = 0; i < old->n_files && whole; i++)
+        BASE_TRY(tab__is_readable(r->s, old->files[i], &whole));
     r->changed |= !whole;
     old->table = r->backup->table->id;
     struct base_bytes start = ch_bytes_of(old->start);

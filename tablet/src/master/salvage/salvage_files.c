@@ -41,8 +41,26 @@ static CH_WAITS struct base_status has_checksum(struct tab_salvage *s, const cha
     }
     free(bytes);
     blk_reader_close(reader);
-    *has = !base_failed(status) && checksum == file->checksum;
+    *has = !base_failed(status) && (!file->checksum || checksum == file->checksum);
     return base_status_unless(status, BASE_DATA_LOSS);
+}
+
+/* Backups and the halves of a split share files under different names. Each is read once. */
+struct base_status tab__is_readable(struct tab_salvage *s, const sstable_meta *file, bool *readable)
+{
+    uint64_t traits[] = { file->length, (uint64_t)file->written_us, file->seq_max, file->checksum };
+    uint64_t hash =
+        base_hash(file->first_row.data, file->first_row.len, base_hash(traits, sizeof(traits), 0));
+    *readable = true;
+    for (size_t i = 0; i < s->readable_count; i++)
+        if (s->readable[i] == hash)
+            return BASE_STATUS_OK;
+    BASE_TRY(has_checksum(s, base_bytes_cstr(&s->arena, ch_bytes_of(file->path)), file, readable));
+    if (*readable) {
+        BASE_GROW(&s->arena, s->readable, s->readable_count);
+        s->readable[s->readable_count++] = hash;
+    }
+    return BASE_STATUS_OK;
 }
 
 struct base_status tab__find_file(struct tab_salvage *s, const sstable_meta *file,

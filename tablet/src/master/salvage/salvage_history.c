@@ -5,14 +5,10 @@
 #include <stdlib.h>
 
 #include "salvage_int.h"
-#include "sstable/sstable.h"
-
-enum { CACHE_BYTES = 8 << 20 };
 
 struct reading {
     struct tab_salvage *s;
     struct base_arena arena;
-    struct tab_shelf shelf;
     struct tab_runs runs;
     uint64_t *tablets; /* of the level that is being read */
     size_t tablet_count;
@@ -62,6 +58,12 @@ static struct base_status on_record(void *self, const struct tab_record *record)
     return BASE_STATUS_OK;
 }
 
+static struct base_status on_entry(void *self, const struct tab_iter *at, const struct tab_key *key)
+{
+    take_entry(self, at->key, at->value);
+    return BASE_STATUS_OK;
+}
+
 static CH_WAITS struct base_status read_file(struct reading *r, const sstable_meta *named)
 {
     sstable_meta *found;
@@ -71,19 +73,7 @@ static CH_WAITS struct base_status read_file(struct reading *r, const sstable_me
     BASE_GROW(&r->arena, r->files, r->file_count);
     r->files[r->file_count++] = named;
     BASE_TRY(tab__find_file(r->s, named, &r->arena, &found));
-    if (!found)
-        return BASE_STATUS_OK;
-    found->in_memory = false;
-    struct tab_sstable *file = tab_sstable_new(&r->shelf, found);
-    struct tab_iter *at = tab_sstable_iter(file, false);
-    for (tab_iter_seek(at, BASE_BYTES_EMPTY); at->valid; tab_iter_next(at)) {
-        take_entry(r->s, at->key, at->value);
-        ch_yield_if_long();
-    }
-    struct base_status status = base_status_copy(&at->status);
-    tab_iter_free(at);
-    tab_sstable_unref(file);
-    return base_status_unless(status, BASE_DATA_LOSS);
+    return found ? tab__read_entries(r->s, found, on_entry, r->s) : BASE_STATUS_OK;
 }
 
 /* Reads the root, or the other tablets of METADATA. */
@@ -109,10 +99,7 @@ struct base_status tab__history_read(struct tab_salvage *s)
 {
     for (; s->history_step < s->step; s->history_step++) {
         struct reading r = { s };
-        tab_shelf_init(&r.shelf, s->master->env, s->master->blk,
-                       (struct tab_shelf_limits){ CACHE_BYTES, 0, CACHE_BYTES });
         struct base_status status = read_level(&r, s->history_step == TAB_SALVAGE_ROOT);
-        tab_shelf_destroy(&r.shelf);
         free(r.runs.all);
         base_arena_free(&r.arena);
         BASE_TRY(status);

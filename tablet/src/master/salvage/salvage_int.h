@@ -4,6 +4,8 @@
 
 #include "log/log_format.h"
 #include "salvage.h"
+#include "sstable/iter.h"
+#include "sstable/key.h"
 
 #define TAB_LOG_LOST "a part of its commit log is lost"
 typedef Strata__Tablet__V1__TabletMeta tablet_meta;
@@ -43,6 +45,8 @@ struct tab_salvage {
     struct tab_runs runs;  /* of all segments, by tablet */
     struct blk_stat *kept; /* the files below BLK_KEPT_PATH */
     size_t kept_count;
+    uint64_t *readable; /* hashes of the SSTables that were read without an error */
+    size_t readable_count;
     tablet_meta **history; /* versions of tablets' records, in no order */
     size_t history_count;
     enum tab_salvage_step history_step; /* it has those that this step needs */
@@ -73,10 +77,23 @@ struct base_status tab__salvage_damage(struct tab_salvage *s, struct base_bytes 
 /* Whether the SSTable is whole under its own name. */
 struct base_status tab__is_whole(struct tab_salvage *s, const sstable_meta *file,
                                  bool *whole) CH_WAITS BASE_MUST_CHECK;
+/* Reads all of a whole SSTable. *readable: it passes the blockstore's checksums. */
+struct base_status tab__is_readable(struct tab_salvage *s, const sstable_meta *file,
+                                    bool *readable) CH_WAITS BASE_MUST_CHECK;
 /* Looks for it under any name. *found is a copy of `file` with that name, or NULL. */
 struct base_status tab__find_file(struct tab_salvage *s, const sstable_meta *file,
                                   struct base_arena *arena,
                                   sstable_meta **found) CH_WAITS BASE_MUST_CHECK;
+
+/* salvage_corrupt.c */
+typedef struct base_status tab__entry_fn(void *self, const struct tab_iter *at,
+                                         const struct tab_key *key);
+/* Calls `entry`, which may wait, for each entry of the file that can be read. */
+struct base_status tab__read_entries(struct tab_salvage *s, const sstable_meta *named,
+                                     tab__entry_fn *entry, void *self) CH_WAITS BASE_MUST_CHECK;
+/* Writes those entries to `path`. *file then describes the new file. */
+struct base_status tab__copy_readable(struct tab_salvage *s, sstable_meta *file, const char *path,
+                                      struct base_arena *arena) CH_WAITS BASE_MUST_CHECK;
 
 /* salvage_history.c */
 void tab__history_add(struct tab_salvage *s, struct base_bytes record);

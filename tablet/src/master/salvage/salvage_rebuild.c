@@ -234,17 +234,41 @@ static CH_WAITS struct base_status add_later_files(struct rebuild *r)
 
 /* ---- the new tablet ---- */
 
+static CH_WAITS struct base_status replace_corrupt(struct rebuild *r, sstable_meta *file,
+                                                   const char *path)
+{
+    const sstable_meta old = *file;
+    struct tab_span rows;
+    BASE_TRY(tab__copy_readable(r->s, file, path, r->arena));
+    if (!rows_of(r, &old, &rows))
+        return BASE_STATUS_OK;
+    return tab__salvage_damage(r->s, rows.start, rows.end,
+                               base_arena_printf(r->arena,
+                                                 "the file %.*s is corrupt; %" PRIu64
+                                                 " of its %" PRIu64 " entries could be read",
+                                                 BASE_FMT(ch_bytes_of(old.path)), file->entries,
+                                                 old.entries));
+}
+
 /* No other tablet may have the same name for a file. */
 static CH_WAITS struct base_status link_files(struct rebuild *r, const char *name)
 {
+    size_t count = 0;
     for (size_t i = 0; i < r->meta->n_files; i++) {
         sstable_meta *file = r->meta->files[i];
         const char *path =
             base_arena_printf(r->arena, "%s%s-%zu", r->directory ?: "/tablet/sst/", name, i);
-        BASE_TRY(blk_link(r->s->master->blk, base_bytes_cstr(r->arena, ch_bytes_of(file->path)),
-                          path, tab__salvage_deadline(r->s)));
+        bool readable;
+        BASE_TRY(tab__is_readable(r->s, file, &readable));
+        BASE_TRY(readable ? blk_link(r->s->master->blk,
+                                     base_bytes_cstr(r->arena, ch_bytes_of(file->path)), path,
+                                     tab__salvage_deadline(r->s))
+                          : replace_corrupt(r, file, path));
         file->path = ch_data_str(path);
+        if (readable || file->entries > 0)
+            r->meta->files[count++] = file;
     }
+    r->meta->n_files = count;
     return BASE_STATUS_OK;
 }
 

@@ -86,6 +86,8 @@ static CH_WAITS struct base_status examine(struct exam *e)
         return BASE_STATUS_OK;
     for (size_t i = 0; i < meta->n_files && e->sound; i++)
         BASE_TRY(tab__is_whole(e->s, meta->files[i], &e->sound));
+    for (size_t i = 0; i < meta->n_files && e->sound; i++)
+        BASE_TRY(tab__is_readable(e->s, meta->files[i], &e->sound));
     for (size_t i = 0; i < meta->n_redo; i++)
         BASE_TRY(check_redo(e, ch_bytes_of(meta->redo[i])));
     check_log(e);
