@@ -3,6 +3,7 @@
 #include "check.h"
 
 #include <stdlib.h>
+#include <unistd.h>
 
 #include "base/search.h"
 #include "chassis/fiber.h"
@@ -324,6 +325,10 @@ static CH_WAITS int accept_run(struct cli *cli, const struct cli_args *args)
     size_t count;
     struct base_status status = damage_list(cli, &list, &count);
 
+    if (!base_failed(status) && access(cli_path(cli, CLI_RECOVERY_STARTED), F_OK) == 0)
+        status =
+            base_status_make(BASE_FAILED_PRECONDITION,
+                             "a recovery did not finish; complete it with strata recover cluster");
     if (base_failed(status))
         return cli_fail(cli, status);
     for (size_t i = 0; i < count; i++) {

@@ -5,10 +5,6 @@
 #include "common/cli.h"
 #include "zones/zones.h"
 
-/* Notes in DIR of a recovery that has not finished (recover/plan.h). */
-#define CLI_RECOVERY_STOPPED "recovery.stopped"
-#define CLI_RECOVERY_STARTED "recovery.started"
-
 /* ---- the groups of masters (masters.c) ---- */
 /* NULL: every master is a full member of its group. Else what is still missing. */
 const char *cli_masters_missing(struct cli *cli) CH_WAITS;

@@ -7,6 +7,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "backup/schedule.h"
 #include "chassis/startup.h"
 #include "chassis/version.h"
 #include "cluster.h"
@@ -34,6 +35,7 @@ enum {
 struct up {
     struct cli *cli;
     ch_time deadline, began, told;
+    bool only_placed; /* it waits for no task that lacks a machine */
     struct cli_up_jobs jobs;
     int wanted_machines, wanted_masters; /* 0: not given */
     const char *wanted_state;
@@ -389,7 +391,10 @@ static CH_WAITS const char *missing(struct up *up, struct base_status *status)
     for (size_t i = 0; i < reply->n_tasks; i++) {
         const CLI_PB(Task) *task = reply->tasks[i];
 
-        if (task->for_later)
+        /* Clients do not need the scheduler of backups, whose machine may be lost. */
+        bool optional = up->only_placed || base_bytes_eq_str(ch_bytes_of(task->job), BAK_SCHEDULER);
+
+        if (task->for_later || (task->state == CLI_TASK(PENDING) && optional))
             continue;
         bool starts = task->state != CLI_TASK(PENDING) && task->restarts == 0;
         if (text && starts) /* one of these is enough to name */
@@ -551,7 +556,8 @@ int cli_machines_up(struct cli *cli, size_t count)
 
 struct base_status cli_tasks_wait(struct cli *cli, ch_time deadline)
 {
-    return tasks_wait(&(struct up){ .cli = cli, .began = ch_now(cli->env), .deadline = deadline });
+    return tasks_wait(&(struct up){
+        .cli = cli, .began = ch_now(cli->env), .deadline = deadline, .only_placed = true });
 }
 
 struct base_status cli_up_for_emulator(struct cli *cli, const struct cli_args *args,

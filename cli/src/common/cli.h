@@ -75,6 +75,9 @@ struct base_status cli_cell_enter(struct cli *cli, const char *dir) CH_WAITS BAS
 /* Gets an administrator's roster anew, and a certificate when one is due. Loads the cell again. */
 struct base_status cli_cell_refresh(struct cli *cli) CH_WAITS BASE_MUST_CHECK;
 const char *cli_path(struct cli *cli, const char *name); /* DIR/name */
+/* Notes in DIR of a recovery that has not finished (recover/plan.h). */
+#define CLI_RECOVERY_STOPPED "recovery.stopped"
+#define CLI_RECOVERY_STARTED "recovery.started"
 /* From here on all new files are private too. Refuses a folder of another user. */
 struct base_status cli_private_dir_make(struct cli *cli, const char *path) CH_WAITS BASE_MUST_CHECK;
 /* Renames a folder that is no longer used to FOLDER.removed-TIME. */

@@ -240,7 +240,8 @@ static CH_WAITS int recover(struct cli *cli, const struct cli_args *args)
                "unused ones: strata check accept\n");
     }
     if (*plan.lost)
-        printf("Make a backup now. Then add machines: strata %s\n",
+        printf("Make a backup now, and set its schedule again if that ran on a lost machine. Then "
+               "add machines: strata %s\n",
                cli_is_fleet(cli) ? "machine token" : "up --machines 3");
     return exit_code;
 }

@@ -261,7 +261,8 @@ bool cli_recovery_replaces(const struct cli_recovery *plan)
 {
     return plan->stage == CLI_RECOVERY_REPLACING ||
            (plan->stage == CLI_RECOVERY_NEW &&
-            (*plan->lost || plan->master_damage || plan->report.damage));
+            (*plan->lost || plan->master_damage || plan->report.damage ||
+             plan->master.survivor_count == 1 /* its blocks may be damaged */));
 }
 
 /* ---- in words ---- */

@@ -37,6 +37,7 @@ recovers() {
   must "$strata" recover cluster --yes "$@" | tee "$dir/said" || exit 1
   verify "$dir/said" "$fault"
   shows 'are being deleted' check accept --yes
+  [ ! -d "$dir/backups" ] || shows 'every' backup schedule "$dir/backups" --machine m1 # its machine is lost
   eventually "$strata" status
   shows 'nothing to recover' recover
 }
@@ -100,7 +101,7 @@ story_two() {
   up --machines 2
   load_start
   mkdir "$dir/backups"
-  shows 'every' backup schedule "$dir/backups"
+  shows 'every' backup schedule "$dir/backups" --machine m2
   soon 'last good [^n]' backup schedule
   fault_begins
   must "$strata" down --kill
@@ -137,8 +138,15 @@ story_damage() {
     [ "$log" != master ] || refuses 'see strata recover' up --timeout 1s
     recovers
   done
-  step "damage in the snapshots of both masters"
+  step "a wrong byte in each SSTable, while the masters' logs are sound"
   fault=Infinity
+  must "$strata" down
+  while read -r file; do
+    printf '\252' | must dd of="$file" bs=1 seek=10 conv=notrunc status=none
+  done < <(LC_ALL=C grep -rlaP '\x57\xfb\x80\x8b\x24\x75\x47\xdb' --include='*.blk' "$STRATA_DIR/machines/m1") # LevelDB's magic
+  recovers
+  must grep -q 'is corrupt' "$dir/said"
+  step "damage in the snapshots of both masters"
   must "$strata" down --kill
   for file in "$STRATA_DIR"/machines/m1/{master,agent/tasks/blockmaster/0/log}/snapshot-*; do
     printf 'damage' | must dd of="$file" bs=1 seek=$(($(stat -c %s "$file") / 2)) conv=notrunc status=none
