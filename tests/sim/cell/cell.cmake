@@ -5,7 +5,7 @@ if(TARGET clustermgr_core AND TARGET blockstore_core AND TARGET tablet_core AND 
     ${here}/cell_entities.c ${here}/cell_clients.c ${here}/cell_watch.c ${CMAKE_SOURCE_DIR}/tests/support/swarm.c ${here}/cell_faults.c ${here}/cell_bank.c ${here}/cell_items.c ${here}/cell_lists.c
     ${here}/cell_registers.c ${here}/cell_rows.c ${here}/cell_tasks.c ${here}/cell_indexes.c ${here}/cell_wide.c ${here}/cell_shards.c
     ${here}/cell_databases.c ${here}/cell_clocks.c ${here}/test_clocks.c
-    ${here}/test_recover_machines.c ${here}/recover_writes.c ${here}/recover_backup.c
+    ${here}/test_recover_machines.c ${here}/recover_faults.c ${here}/recover_writes.c ${here}/recover_backup.c
     DEPS clustermgr_core queryapi_core queryapi_checker txlayer_core txlayer_client tablet_core tablet_client blockstore_core blockstore_client consensus chassis
          history_checker excused base proto_firestore_admin_v1
     PRIVATE_OF chassis queryapi LABEL sim TIMEOUT 1200
