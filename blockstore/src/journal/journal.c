@@ -319,3 +319,8 @@ void blk__journal_release(struct blk__journal *j, uint64_t seq)
             j->segments[i].seq = 0;
     ch_cond_signal(&j->changed);
 }
+
+void blk__journal_end_segment(struct blk__journal *j)
+{
+    j->at = j->segment_bytes;
+}

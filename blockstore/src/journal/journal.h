@@ -46,5 +46,7 @@ uint64_t blk__journal_seq(const struct blk__journal *journal);
 uint32_t blk__journal_live(const struct blk__journal *journal, uint32_t *segments);
 /* Nothing in segments below `seq` is needed any more. */
 void blk__journal_release(struct blk__journal *journal, uint64_t seq);
+/* The next record begins a new segment. Only that makes a release hold after a restart. */
+void blk__journal_end_segment(struct blk__journal *journal);
 
 #endif

@@ -373,6 +373,9 @@ struct base_status blk__store_replay(struct blk__store *store)
                 " bytes of it are to be written out",
                 store->dir, HASH_COUNT(store->table), (double)(ch_now(store->env) - begin) / 1e9,
                 store->unwritten_bytes);
+        /* Each later start would meet the damage again, and doubt the blocks of its own time. */
+        if (replay.damaged && base_status_drop(blk__store_checkpoint(store)) == BASE_OK)
+            blk__journal_end_segment(store->journal);
     } else {
         for (r = store->table; r; r = r->hh.next)
             if (!STAILQ_EMPTY(&r->extents))
