@@ -223,7 +223,8 @@ static struct base_status kind_check(struct cli *cli)
         zones |= strcmp(cli->cell.roster.holders[i].identity.cell, cli->cell.cell) != 0;
     if (zones)
         return REFUSE("this is one of several zones. Remove it in another zone with strata zone "
-                      "remove, and add a new one; if no other zone has all rows, " RESTORE);
+                      "remove, which loses its Bigtable tables, and add a new one; if no other "
+                      "zone has all rows, " RESTORE);
     if (*cli->cell.state)
         return REFUSE("the clustermasters' state is in etcd, which this command cannot change. If "
                       "most machines are lost, " RESTORE);

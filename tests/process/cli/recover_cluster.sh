@@ -34,7 +34,8 @@ up() { must "$strata" up --datastore-port 0 --bigtable-port 0 "$@" >/dev/null; e
 fault=Infinity
 fault_begins() { writes_go_on 40; fault=$(($(date +%s%3N) - 1000)); }
 recovers() {
-  must "$strata" recover cluster --yes "$@" | tee "$dir/said" || exit 1
+  "$strata" recover cluster --yes "$@" | tee "$dir/said"
+  must test $? = "${damaged:-0}"
   verify "$dir/said" "$fault"
   shows 'are being deleted' check accept --yes
   [ ! -d "$dir/backups" ] || shows 'every' backup schedule "$dir/backups" --machine m1 # its machine is lost
@@ -144,7 +145,7 @@ story_damage() {
   while read -r file; do
     printf '\252' | must dd of="$file" bs=1 seek=10 conv=notrunc status=none
   done < <(LC_ALL=C grep -rlaP '\x57\xfb\x80\x8b\x24\x75\x47\xdb' --include='*.blk' "$STRATA_DIR/machines/m1") # LevelDB's magic
-  recovers
+  damaged=1 recovers
   must grep -q 'is corrupt' "$dir/said"
   step "damage in the snapshots of both masters"
   must "$strata" down --kill

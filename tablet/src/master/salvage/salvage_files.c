@@ -1,5 +1,6 @@
-/* salvage_files.c: finds an SSTable by its name, by a name that it had, or by its checksum. */
+/* salvage_files.c: finds an SSTable by its name, by a name that it had, or by its contents. */
 #include <stdlib.h>
+#include <sys/param.h>
 
 #include "salvage_int.h"
 
@@ -63,6 +64,51 @@ struct base_status tab__is_readable(struct tab_salvage *s, const sstable_meta *f
     return BASE_STATUS_OK;
 }
 
+struct match {
+    const sstable_meta *file;
+    uint64_t entries, seq_min, seq_max;
+    bool has_first_row;
+};
+
+static struct base_status match_entry(void *self, const struct tab_iter *at,
+                                      const struct tab_key *key)
+{
+    struct match *m = self;
+    struct base_buf scratch = { 0 };
+    m->entries++;
+    m->seq_min = MIN(m->seq_min, key->seq);
+    m->seq_max = MAX(m->seq_max, key->seq);
+    m->has_first_row |=
+        base_bytes_eq(tab_key_plain(key->row, true, &scratch), ch_bytes_of(m->file->first_row));
+    base_buf_free(&scratch);
+    return BASE_STATUS_OK;
+}
+
+/* A record from below feature level 5 has no checksum. Tables with the same keys may have files that
+ * look alike, so exactly one file must fit all that it says. *path is NULL otherwise. */
+static CH_WAITS struct base_status find_unnamed(struct tab_salvage *s, const sstable_meta *file,
+                                                const char **path)
+{
+    size_t fits = 0;
+    for (size_t i = 0; i < s->kept_count; i++) {
+        struct match m = { file, .seq_min = UINT64_MAX };
+        sstable_meta other = *file;
+        if (s->kept[i].length != file->length ||
+            !tab__has_prefix(tab__own_path(&s->kept[i]), BLK_UNNAMED))
+            continue;
+        other.path = ch_data_str(s->kept[i].path);
+        BASE_TRY(tab__read_entries(s, &other, match_entry, &m));
+        if (m.entries == file->entries && m.seq_min == file->seq_min &&
+            m.seq_max == file->seq_max && m.has_first_row) {
+            fits++;
+            *path = s->kept[i].path;
+        }
+    }
+    if (fits != 1)
+        *path = NULL;
+    return BASE_STATUS_OK;
+}
+
 struct base_status tab__find_file(struct tab_salvage *s, const sstable_meta *file,
                                   struct base_arena *arena, sstable_meta **found)
 {
@@ -85,6 +131,10 @@ struct base_status tab__find_file(struct tab_salvage *s, const sstable_meta *fil
         }
         if (whole)
             BASE_TRY(has_checksum(s, path, file, &whole));
+    }
+    if (!whole && !file->checksum) {
+        BASE_TRY(find_unnamed(s, file, &path));
+        whole = path != NULL;
     }
     *found = whole ? base_arena_memdup(arena, file, sizeof(*file)) : NULL;
     if (whole)
