@@ -3,6 +3,7 @@
 
 #include "base/codec.h"
 #include "google/bigtable/admin/v2/bigtable_table_admin.strata.h"
+#include "google/longrunning/operations.strata.h"
 #include "recover_writes.h"
 #include "tablet/tablet.h"
 
@@ -13,6 +14,7 @@
 static struct {
     struct ch_gate gate;
     int64_t ready_us; /* 0: it was not seen to be ready */
+    const Google__Longrunning__Operation *restoring;
 } backup;
 
 /* NULL: the call has failed. */
@@ -63,6 +65,40 @@ void backup_start(void)
     OK(ch_gate_spawn(&backup.gate, "backup", backup_fiber, NULL));
 }
 
+static CH_WAITS void restore(struct ds_api *api)
+{
+    backup.restoring =
+        call(api, METHOD(RESTORE_TABLE),
+             "{\"parent\":\"" INSTANCE "\",\"tableId\":\"restored\",\"backup\":\"" BACKUP "\"}");
+    MUST(backup.restoring, "%s", api->said);
+}
+
+static CH_WAITS bool is_restored(struct ds_api *api)
+{
+    Google__Longrunning__GetOperationRequest request =
+        GOOGLE__LONGRUNNING__GET_OPERATION_REQUEST__INIT;
+    Google__Longrunning__Operation *operation;
+    bool unknown;
+
+    request.name = backup.restoring->name;
+    return bt_call(api,
+                   &google__longrunning__operations__service
+                        .methods[GOOGLE__LONGRUNNING__OPERATIONS__GET_OPERATION],
+                   &request, &cell.arena, (void **)&operation, &unknown) &&
+           operation->done;
+}
+
+void backup_restore_and_delete(void)
+{
+    struct ds_api api;
+
+    ch_gate_join_always(&backup.gate);
+    ds_open(&api, cell_env(), 0);
+    restore(&api);
+    MUST(call(&api, METHOD(DELETE_BACKUP), "{\"name\":\"" BACKUP "\"}"), "%s", api.said);
+    ds_close(&api);
+}
+
 static CH_WAITS uint64_t checksum_of(struct ds_api *api, const char *table)
 {
     Google__Bigtable__V2__ReadRowsRequest request = GOOGLE__BIGTABLE__V2__READ_ROWS_REQUEST__INIT;
@@ -85,13 +121,14 @@ void backup_check(struct ds_api *api, const struct writes_loss *loss)
 
     for (size_t i = 0; i < loss->damage_count; i++)
         warned |= strcmp(loss->damages[i].table, BACKUP) == 0;
-    if (!is_ready(api)) {
+    if (!backup.restoring && !is_ready(api)) {
         MUST(may_be_lost, "%s: the backup is lost: %s", loss->fault, api->said);
         return;
     }
-    MUST(call(api, METHOD(RESTORE_TABLE),
-              "{\"parent\":\"" INSTANCE "\",\"tableId\":\"restored\",\"backup\":\"" BACKUP "\"}"),
-         "%s", api->said);
+    if (!backup.restoring)
+        restore(api);
+    for (ch_time deadline = recover_deadline(); !is_restored(api); cell_rest(CH_S, CH_S))
+        MUST(ch_now(cell_env()) < deadline, "%s: the restore does not end", loss->fault);
     MUST(checksum_of(api, INSTANCE "/tables/restored") == checksum_of(api, QUIET_TABLE) ||
              (may_be_lost && warned),
          "%s: the backup differs from its table", loss->fault);

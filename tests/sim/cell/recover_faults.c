@@ -1,6 +1,8 @@
 /* recover_faults.c: see recover_faults.h. */
 #include "recover_faults.h"
 
+#include "chassis/fault.h"
+
 enum { IN_FLIGHT_US = 50000, SECTOR = 512, FILES_MAX = 4000 };
 enum { APPLY_US = 100000 }; /* a txserver gathers commits for so long */
 
@@ -196,6 +198,12 @@ static CH_WAITS void damage_the_backup(struct cell_program *master)
     uint64_t one_in = 1 + cell_below(2);
 
     cell_rest(2 * CH_S, 2 * CH_S);
+    for (size_t i = 0; cell.seed % 2 == 0 && i < cell.program_count; i++)
+        if (strstr(cell.programs[i]->name, "tabletmaster") &&
+            ch_sim_running(cell.programs[i]->node))
+            OK(ch_fault_set(cell.programs[i]->env, "backup_restore", "fail"));
+    if (cell.seed % 2 == 0) /* only a restore that has not ended needs the files */
+        backup_restore_and_delete();
     size_t count = list_used(master, "/log", files);
 
     power(false);

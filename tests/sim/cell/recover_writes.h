@@ -42,6 +42,8 @@ void writes_check(struct ds_api *api, const struct writes_loss *loss) CH_WAITS;
 
 /* recover_backup.c: a backup of QUIET_TABLE, which is made in the background until the writes stop. */
 void backup_start(void);
+/* Begins its restore now, and deletes it. */
+void backup_restore_and_delete(void) CH_WAITS;
 /* If the backup is still there, it can be restored. Only the fault may have taken it or its rows. */
 void backup_check(struct ds_api *api, const struct writes_loss *loss) CH_WAITS;
 

@@ -8,13 +8,14 @@
 enum { MANIFEST_BYTES_MAX = 32 << 20 };
 
 typedef Strata__Tablet__V1__BackupManifest manifest_t;
+typedef Strata__Tablet__V1__TableMeta table_meta;
 
 struct repair {
     struct tab_salvage *s;
     struct base_arena arena;
-    tab_backup *backup;
-    const char *directory;
-    manifest_t *manifest; /* NULL: it is lost */
+    uint64_t table;               /* whose older files may replace lost ones */
+    const char *directory, *path; /* the second is the manifest's */
+    manifest_t *manifest;         /* NULL: it is lost */
     bool changed;
     tablet_meta **parts; /* of the new manifest */
     size_t count;
@@ -66,7 +67,7 @@ static CH_WAITS struct base_status add_part(struct repair *r, tablet_meta *old, 
     for (size_t i = 0; i < old->n_files && whole; i++)
         BASE_TRY(tab__is_readable(r->s, old->files[i], &whole));
     r->changed |= !whole;
-    old->table = r->backup->table->id;
+    old->table = r->table;
     struct base_bytes start = ch_bytes_of(old->start);
     do {
         tablet_meta *part = old;
@@ -79,16 +80,31 @@ static CH_WAITS struct base_status add_part(struct repair *r, tablet_meta *old, 
     return BASE_STATUS_OK;
 }
 
-/* Without its manifest, a deleted table is what its tablets last had. A backup's time is unknown. */
-static CH_WAITS struct base_status repair(struct repair *r, struct tab_resource *record,
-                                          bool deleted)
+static CH_WAITS struct base_status read_directory(struct repair *r, uint64_t directory)
 {
-    struct tab_master *master = r->s->master;
-    struct tab_admin admin = { master, .arena = &r->arena };
-    const char *path = base_arena_printf(&r->arena, "%smanifest", r->directory);
-    BASE_TRY(find_manifest(r, path));
+    r->directory = base_arena_printf(&r->arena, TAB_BACKUP_DIRECTORY, directory);
+    r->path = base_arena_printf(&r->arena, "%smanifest", r->directory);
+    BASE_TRY(find_manifest(r, r->path));
     for (size_t i = 0; r->manifest && i < r->manifest->n_parts; i++)
         BASE_TRY(add_part(r, r->manifest->parts[i], true));
+    return BASE_STATUS_OK;
+}
+
+static CH_WAITS struct base_status replace_manifest(struct repair *r)
+{
+    struct tab_master *master = r->s->master;
+    BASE_TRY(base_status_unless(blk_delete(master->blk, r->path, tab__salvage_deadline(r->s)),
+                                BASE_NOT_FOUND));
+    return tab_manifest_write(master, r->path, r->parts, r->count, CH_NEVER);
+}
+
+/* Without its manifest, a deleted table is what its tablets last had. A backup's time is unknown. */
+static CH_WAITS struct base_status repair_backup(struct repair *r, struct tab_resource *record,
+                                                 bool deleted)
+{
+    struct tab_admin admin = { r->s->master, .arena = &r->arena };
+    tab_backup *backup = record->message;
+    BASE_TRY(read_directory(r, backup->directory));
     if (!r->manifest) {
         tablet_meta *all = CH_MESSAGE(&r->arena, tablet_meta, strata__tablet__v1__tablet_meta);
         BASE_TRY(tab__salvage_damage(r->s, BASE_BYTES_EMPTY, BASE_BYTES_EMPTY,
@@ -96,23 +112,21 @@ static CH_WAITS struct base_status repair(struct repair *r, struct tab_resource 
                                              : "its manifest is lost, so the backup is deleted"));
         admin.deadline = tab__salvage_deadline(r->s);
         if (!deleted) {
-            BASE_TRY(tab_policy_forget(&admin, ch_bytes_of(r->backup->shown->name)));
+            BASE_TRY(tab_policy_forget(&admin, ch_bytes_of(backup->shown->name)));
             return tab_resource_delete(&admin, record);
         }
         BASE_TRY(add_part(r, all, false));
     }
     if (!r->changed)
         return BASE_STATUS_OK;
-    BASE_TRY(base_status_unless(blk_delete(master->blk, path, tab__salvage_deadline(r->s)),
-                                BASE_NOT_FOUND));
-    BASE_TRY(tab_manifest_write(master, path, r->parts, r->count, CH_NEVER));
-    r->backup->tablets = r->count;
+    BASE_TRY(replace_manifest(r));
+    backup->tablets = r->count;
     admin.deadline = tab__salvage_deadline(r->s);
     return tab_resource_put(&admin, record);
 }
 
-static CH_WAITS struct base_status repair_all(struct tab_salvage *s, bool deleted,
-                                              struct base_arena *arena)
+static CH_WAITS struct base_status repair_backups(struct tab_salvage *s, bool deleted,
+                                                  struct base_arena *arena)
 {
     struct tab_admin admin = { s->master, tab__salvage_deadline(s), arena };
     struct tab_resource *records;
@@ -120,16 +134,16 @@ static CH_WAITS struct base_status repair_all(struct tab_salvage *s, bool delete
     BASE_TRY(tab_resource_list(&admin, deleted ? &tab_deleted_tables : &tab_backups, "", &records,
                                &count));
     for (size_t i = 0; i < count; i++) {
-        struct repair r = { s, .backup = records[i].message };
-        if (r.backup->shown->state != TAB_BACKUP_READY)
+        const tab_backup *backup = records[i].message;
+        if (backup->shown->state != TAB_BACKUP_READY)
             continue;
-        Strata__Tablet__V1__TableMeta table = *r.backup->table;
+        table_meta table = *backup->table;
+        struct repair r = { s, .table = table.id };
         table.name = deleted ? ch_data_str(base_arena_printf(arena, "%.*s (deleted)",
                                                              BASE_FMT(ch_bytes_of(table.name))))
-                             : r.backup->shown->name;
-        r.directory = base_arena_printf(arena, TAB_BACKUP_DIRECTORY, r.backup->directory);
+                             : backup->shown->name;
         s->table = &table;
-        struct base_status status = repair(&r, &records[i], deleted);
+        struct base_status status = repair_backup(&r, &records[i], deleted);
         s->table = NULL;
         base_arena_free(&r.arena);
         BASE_TRY(status);
@@ -137,8 +151,39 @@ static CH_WAITS struct base_status repair_all(struct tab_salvage *s, bool delete
     return BASE_STATUS_OK;
 }
 
+static struct base_status end_restore(void *self, table_meta *table, struct base_arena *arena,
+                                      bool *keep)
+{
+    table->restore->source = 0;
+    return BASE_STATUS_OK;
+}
+
+/* The source of a restore may have no record any more. Without its manifest the restore ends, and
+ * the tablets that it has not made count as lost. */
+static CH_WAITS struct base_status repair_source(struct repair *r, table_meta *table)
+{
+    table_meta *changed;
+    BASE_TRY(read_directory(r, table->restore->source));
+    if (r->manifest)
+        return r->changed ? replace_manifest(r) : BASE_STATUS_OK;
+    table->restore->source = 0;
+    return tab_master_change_table(r->s->master, ch_bytes_of(table->name), end_restore, NULL,
+                                   tab__salvage_deadline(r->s), &r->arena, &changed);
+}
+
 struct base_status tab__salvage_backups(struct tab_salvage *s, struct base_arena *arena)
 {
-    BASE_TRY(repair_all(s, false, arena));
-    return repair_all(s, true, arena);
+    BASE_TRY(repair_backups(s, false, arena));
+    BASE_TRY(repair_backups(s, true, arena));
+    for (size_t i = 0; i < s->master->tables.count; i++) {
+        table_meta *table = s->master->tables.all[i];
+        struct repair r = { s, .table = UINT64_MAX }; /* so the parts keep their bounds */
+        if (!table->restore || !table->restore->source)
+            continue;
+        s->table = table;
+        struct base_status status = repair_source(&r, table);
+        base_arena_free(&r.arena);
+        BASE_TRY(status);
+    }
+    return BASE_STATUS_OK;
 }

@@ -43,18 +43,47 @@ static CH_WAITS struct base_status copy_entry(void *self, const struct tab_iter 
     return tab_sstable_add(copy->writer, at, key, tab__salvage_deadline(copy->s));
 }
 
-struct base_status tab__copy_readable(struct tab_salvage *s, sstable_meta *file, const char *path,
-                                      struct base_arena *arena)
-{
-    struct copy copy = { s };
+struct tab_copy {
+    struct tab_copy *next;
+    uint64_t hash; /* of the corrupt file */
     sstable_meta made;
+};
+
+static CH_WAITS struct base_status write_copy(struct tab_salvage *s, const sstable_meta *file,
+                                              const char *path)
+{
+    struct tab_copy *done = BASE_NEW(&s->arena, struct tab_copy);
+    struct copy copy = { s };
     BASE_TRY(tab_sstable_create(s->master->env, s->master->blk, path, 0, tab__salvage_deadline(s),
                                 &copy.writer));
     struct base_status status = tab__read_entries(s, file, copy_entry, &copy);
     if (!base_failed(status))
-        status = tab_sstable_finish(copy.writer, tab__salvage_deadline(s), arena, &made);
+        status = tab_sstable_finish(copy.writer, tab__salvage_deadline(s), &s->arena, &done->made);
     tab_sstable_writer_free(copy.writer);
-    BASE_TRY(status);
+    if (base_failed(status)) { /* the next attempt may need its space */
+        base_status_drop(blk_delete(s->master->blk, path, tab__salvage_deadline(s)));
+        return status;
+    }
+    done->hash = tab__file_hash(file);
+    done->next = s->copies;
+    s->copies = done;
+    return BASE_STATUS_OK;
+}
+
+/* All names of a file share one copy. */
+struct base_status tab__copy_readable(struct tab_salvage *s, sstable_meta *file, const char *path)
+{
+    const struct tab_copy *copy = s->copies;
+    while (copy && copy->hash != tab__file_hash(file))
+        copy = copy->next;
+    if (!copy || base_status_drop(blk_link(s->master->blk,
+                                           base_bytes_cstr(&s->arena, ch_bytes_of(copy->made.path)),
+                                           path, tab__salvage_deadline(s))) != BASE_OK) {
+        BASE_TRY(write_copy(s, file, path));
+        copy = s->copies;
+    }
+    sstable_meta made = copy->made;
+    made.path = ch_data_str(path);
     made.clean_seq = file->clean_seq;
     made.written_us = file->written_us;
     made.group = file->group;

@@ -46,12 +46,16 @@ static CH_WAITS struct base_status has_checksum(struct tab_salvage *s, const cha
     return base_status_unless(status, BASE_DATA_LOSS);
 }
 
-/* Backups and the halves of a split share files under different names. Each is read once. */
-struct base_status tab__is_readable(struct tab_salvage *s, const sstable_meta *file, bool *readable)
+uint64_t tab__file_hash(const sstable_meta *file)
 {
     uint64_t traits[] = { file->length, (uint64_t)file->written_us, file->seq_max, file->checksum };
-    uint64_t hash =
-        base_hash(file->first_row.data, file->first_row.len, base_hash(traits, sizeof(traits), 0));
+    return base_hash(file->first_row.data, file->first_row.len,
+                     base_hash(traits, sizeof(traits), 0));
+}
+
+struct base_status tab__is_readable(struct tab_salvage *s, const sstable_meta *file, bool *readable)
+{
+    uint64_t hash = tab__file_hash(file);
     *readable = true;
     for (size_t i = 0; i < s->readable_count; i++)
         if (s->readable[i] == hash)

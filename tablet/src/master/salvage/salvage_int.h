@@ -45,7 +45,8 @@ struct tab_salvage {
     struct tab_runs runs;  /* of all segments, by tablet */
     struct blk_stat *kept; /* the files below BLK_KEPT_PATH */
     size_t kept_count;
-    uint64_t *readable; /* hashes of the SSTables that were read without an error */
+    struct tab_copy *copies; /* of corrupt SSTables */
+    uint64_t *readable;      /* hashes of the SSTables that were read without an error */
     size_t readable_count;
     tablet_meta **history; /* versions of tablets' records, in no order */
     size_t history_count;
@@ -77,6 +78,8 @@ struct base_status tab__salvage_damage(struct tab_salvage *s, struct base_bytes 
 /* Whether the SSTable is whole under its own name. */
 struct base_status tab__is_whole(struct tab_salvage *s, const sstable_meta *file,
                                  bool *whole) CH_WAITS BASE_MUST_CHECK;
+/* Backups and the halves of a split share files. This is the same for all names of one. */
+uint64_t tab__file_hash(const sstable_meta *file);
 /* Reads all of a whole SSTable. *readable: it passes the blockstore's checksums. */
 struct base_status tab__is_readable(struct tab_salvage *s, const sstable_meta *file,
                                     bool *readable) CH_WAITS BASE_MUST_CHECK;
@@ -92,8 +95,8 @@ typedef struct base_status tab__entry_fn(void *self, const struct tab_iter *at,
 struct base_status tab__read_entries(struct tab_salvage *s, const sstable_meta *named,
                                      tab__entry_fn *entry, void *self) CH_WAITS BASE_MUST_CHECK;
 /* Writes those entries to `path`. *file then describes the new file. */
-struct base_status tab__copy_readable(struct tab_salvage *s, sstable_meta *file, const char *path,
-                                      struct base_arena *arena) CH_WAITS BASE_MUST_CHECK;
+struct base_status tab__copy_readable(struct tab_salvage *s, sstable_meta *file,
+                                      const char *path) CH_WAITS BASE_MUST_CHECK;
 
 /* salvage_history.c */
 void tab__history_add(struct tab_salvage *s, struct base_bytes record);

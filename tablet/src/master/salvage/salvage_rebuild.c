@@ -239,7 +239,7 @@ static CH_WAITS struct base_status replace_corrupt(struct rebuild *r, sstable_me
 {
     const sstable_meta old = *file;
     struct tab_span rows;
-    BASE_TRY(tab__copy_readable(r->s, file, path, r->arena));
+    BASE_TRY(tab__copy_readable(r->s, file, path));
     if (!rows_of(r, &old, &rows))
         return BASE_STATUS_OK;
     return tab__salvage_damage(r->s, rows.start, rows.end,
