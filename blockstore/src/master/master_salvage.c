@@ -97,12 +97,10 @@ static bool is_whole(const struct blk__master *master, struct blk__block *block)
     return parts >= block->stripe->data;
 }
 
-/* The longest replica, or a sealed one: the lost members have fixed its length. */
+/* The longest replica, or a sealed one: the lost members have fixed its length. A damaged replica counts if no file has the block, because its good chunks may be of use. */
 static struct piece piece_of(const struct blk__master *master, struct blk__block *block, bool lags)
 {
     struct piece best = { .block = block->id, .start = block->start };
-    bool block_is_unplaced =
-        !block->file; /* then the good chunks of a damaged replica are of use */
     if (is_whole(master, block)) {
         best.length = block->length;
         best.fixed = true;
@@ -111,7 +109,7 @@ static struct piece piece_of(const struct blk__master *master, struct blk__block
     for (const struct blk__server *s = master->state.servers; s && !best.fixed; s = s->hh.next) {
         const struct blk__heard *heard = reporter(master, s->id);
         const struct blk__report *report = heard ? blk__ids_get(&heard->reports, block->id) : NULL;
-        if (!report || (report->bad && !block_is_unplaced) || report->missing_at ||
+        if (!report || (report->bad && block->file) || report->missing_at ||
             (report->sealed ? block->sealed && report->length > block->length
                             : report->length <= best.length))
             continue;
@@ -127,7 +125,8 @@ static struct piece piece_of(const struct blk__master *master, struct blk__block
     }
     /* An empty block that lists a survivor is a spare, or has just begun: a writer that gives up a
      * server goes on in a block without it. */
-    bool may_be_removed = lags && block->file->sealed_count < block->file->block_count &&
+    bool may_be_removed = lags && block->file &&
+                          block->file->sealed_count < block->file->block_count &&
                           block == block->file->blocks[block->file->sealed_count];
     for (size_t i = 0; i < block->replica_count && !best.server && !may_be_removed; i++) {
         const struct blk__heard *heard = reporter(master, block->replicas[i].server);
