@@ -72,7 +72,9 @@ struct base_status bak_part_check(struct base_bytes name, bool table) BASE_MUST_
 /* Makes a backup. *name is its name, in `arena`. When it was killed, the next one finds the chunks
  * that were written. Databases without a slash in their names are left out: there servers keep
  * notes for each other. Parts that are unavailable, or that a restore has not finished, are left
- * out too, and the backup is partial. So is a backup of damaged data, which has all rows that can be read. The call fails if no part remains. If the target is full, it deletes the chunks that no backup needs. */
+ * out too, and the backup is partial. So is a backup of damaged data, which has all rows that can
+ * be read. The call fails if no part remains. If the target is full, it deletes the chunks that no
+ * backup needs. */
 struct base_status bak_create(struct bak_store *store, const struct bak_cell *cell,
                               const struct bak_options *options, struct base_arena *arena,
                               const char **name) CH_WAITS BASE_MUST_CHECK;

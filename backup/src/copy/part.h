@@ -8,8 +8,8 @@
 /* Called for each row in the order of keys. False ends the read. May wait. */
 typedef bool bak__row_fn(void *self, struct base_bytes key, struct base_bytes value);
 
-/* Reads the rows of a range; an empty end is open. A database is read at `timestamp`. DEADLINE_EXCEEDED, with rows seen:
- * go on behind them. */
+/* Reads the rows of a range; an empty end is open. A database is read at `timestamp`.
+ * DEADLINE_EXCEEDED, with rows seen: go on behind them. */
 struct base_status bak__part_read(struct ch_env *env, const struct bak_cell *cell,
                                   const bak_part *part, uint64_t timestamp, struct txn_range range,
                                   bak__row_fn *fn, void *self) CH_WAITS BASE_MUST_CHECK;

@@ -20,7 +20,8 @@ enum { BAK__DAMAGED_KEPT = 8 };
 struct base_status bak__expire(struct bak_store *store, const struct bak_plan *plan,
                                const char *newest) CH_WAITS BASE_MUST_CHECK;
 /* The same when the target has no room for a new backup. After a change of the schedule the record
- * names no good backup. Then the newest complete one counts, if it verifies. *freed: some expired. */
+ * names no good backup. Then the newest complete one counts, if it verifies. *freed: some
+ * expired. */
 struct base_status bak__expire_when_full(struct bak_store *store, const struct bak_plan *plan,
                                          bool *freed) CH_WAITS BASE_MUST_CHECK;
 

@@ -81,7 +81,8 @@ struct base_status blk_open_read(struct blk_client *client, const char *path, ch
 struct base_status blk_read(struct blk_reader *reader, uint64_t offset, void *data, size_t len,
                             ch_time deadline, size_t *got) CH_WAITS BASE_MUST_CHECK;
 /* Reads a record that has a checksum of its own. The disk then reads these bytes alone, not whole
- * chunks of 64 KiB. If `is_whole` refuses them, they are read again as by blk_read. */
+ * chunks of 64 KiB. If `is_whole` refuses them, they are read again as by blk_read. A recovery
+ * passes NULL, and may then get corrupt bytes. */
 struct base_status blk_read_record(struct blk_reader *reader, uint64_t offset, void *data,
                                    size_t len, bool (*is_whole)(struct base_bytes record),
                                    ch_time deadline) CH_WAITS BASE_MUST_CHECK;

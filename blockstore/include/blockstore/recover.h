@@ -41,9 +41,9 @@ struct blk_recover_report {
     size_t incomplete_count;
     /* Every write to a table that was acknowledged before this time survives, unless its row lies
      * in a range that is recorded as damaged. 0: no such time is known. It is the time of the log's
-     * last command before any gap, less ten seconds. A writer gives up a replica that is silent for a second, and
-     * the log then shows the hole. The exception is a replica that was slow for longer and never
-     * silent: it may lack up to 16 MiB at the end of a commit log. */
+     * last command before any gap, less ten seconds. A writer gives up a replica that is silent for
+     * a second, and the log then shows the hole. The exception is a replica that was slow for
+     * longer and never silent: it may lack up to 16 MiB at the end of a commit log. */
     int64_t safe_before_us;
 };
 

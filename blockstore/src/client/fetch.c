@@ -144,6 +144,7 @@ static CH_WAITS BASE_MUST_CHECK struct base_status source_read(struct source *so
     request.offset = source->offset;
     request.length = (uint32_t)race->len;
     request.unchecked = race->fetch->unchecked;
+    request.damaged_too = race->fetch->damaged_too;
     BASE_TRY(blk__batch_read(&fetcher->batcher, server, &request, source->deadline, &race->arena,
                              &source->data));
     if (source->data.len)

@@ -30,8 +30,8 @@ struct blk__fetch {
     struct blk__fetcher *fetcher;
     const BLK_PB(Block) * block; /* it has passed blk__block_check */
     ch_time deadline;
-    uint32_t spread; /* chooses among equal servers */
-    bool unchecked;  /* as in ReadRequest */
+    uint32_t spread;             /* chooses among equal servers */
+    bool unchecked, damaged_too; /* as in ReadRequest */
     /* The block may have moved. So once a server lacks it, a silent one is not waited for. */
     bool old_layout;
     /* Results. */

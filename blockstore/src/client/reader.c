@@ -477,16 +477,18 @@ struct base_status blk_read_record(struct blk_reader *reader, uint64_t offset, v
                                    ch_time deadline)
 {
     size_t got;
-    struct blk__fetch how = { .deadline = deadline, .unchecked = true, .old_layout = true };
+    struct blk__fetch how = {
+        .deadline = deadline, .unchecked = true, .damaged_too = !is_whole, .old_layout = true
+    };
     size_t done = 0;
     while (reader->layout->sealed && done < len &&
            base_status_drop(read_some(reader, offset + done, (uint8_t *)data + done, len - done,
                                       how, &got)) == BASE_OK)
         done += got;
-    if (done == len && is_whole(base_bytes(data, len)))
+    if (done == len && (!is_whole || is_whole(base_bytes(data, len))))
         return BASE_STATUS_OK;
     BASE_TRY(blk_read(reader, offset, data, len, deadline, &got));
-    if (got == len && is_whole(base_bytes(data, len)))
+    if (got == len && (!is_whole || is_whole(base_bytes(data, len))))
         return BASE_STATUS_OK;
     return base_status_make(BASE_DATA_LOSS, "there is no whole record at %llu",
                             (unsigned long long)offset);

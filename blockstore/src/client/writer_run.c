@@ -376,7 +376,8 @@ static ch_time next_look(const struct blk_writer *w, ch_time now)
     TAILQ_FOREACH(block, &w->blocks, link)
     busy = busy || block->ended;
     ch_time soon = now + LOOK_MS * CH_MS;
-    /* Rule 7 holds for an idle writer too: a recovery takes a spare without the survivor for lost. */
+    /* Rule 7 holds for an idle writer too: a recovery takes a spare without the survivor for
+     * lost. */
     if (w->spare &&
         (blk__wblock_ready(w->spare) < w->spare->count || w->spare->count < w->replicas))
         busy = true;

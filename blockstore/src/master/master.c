@@ -54,7 +54,8 @@ static struct base_status machine_restore(void *self, struct base_bytes snapshot
     return blk__state_load(&((struct blk__master *)self)->state, snapshot);
 }
 
-/* Takes ids that neither the state nor a proposal in flight has. 0: commands cannot name ids yet. */
+/* Takes ids that neither the state nor a proposal in flight has. 0: commands cannot name ids
+ * yet. */
 static uint64_t take_ids(struct blk__master *master, uint64_t *next, uint64_t applied, size_t count)
 {
     *next = MAX(*next, applied) + count;

@@ -49,8 +49,8 @@ struct blk__master {
         .change_case = STRATA__BLOCKSTORE__V1__COMMAND__CHANGE_##CASE,                 \
         .field = (change) })
 
-/* Sets the command's now_us and its new ids, and puts it through the log. A failed Result comes back as its status.
- * `result` (may be NULL) gets the numbers of the Result. */
+/* Sets the command's now_us and its new ids, and puts it through the log. A failed Result comes
+ * back as its status. `result` (may be NULL) gets the numbers of the Result. */
 struct base_status blk__master_propose(struct blk__master *master, BLK_PB(Command) * command,
                                        ch_time deadline,
                                        BLK_PB(Result) * result) CH_WAITS BASE_MUST_CHECK;

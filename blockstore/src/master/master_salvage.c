@@ -26,7 +26,8 @@ static struct blk__heard *reporter(const struct blk__master *master, uint64_t se
     return live && heard->full ? heard : NULL;
 }
 
-/* The log also knows the servers of disks that have failed, and those never report. A server whose address was in a gap of the log may be on a lost machine. */
+/* The log also knows the servers of disks that have failed, and those never report. A server whose
+ * address was in a gap of the log may be on a lost machine. */
 static bool is_gone(const struct blk__master *master, const struct blk__server *server)
 {
     ch_time now = ch_now(master->env);
@@ -97,7 +98,8 @@ static bool is_whole(const struct blk__master *master, struct blk__block *block)
     return parts >= block->stripe->data;
 }
 
-/* The longest replica, or a sealed one: the lost members have fixed its length. A damaged replica counts if no file has the block, because its good chunks may be of use. */
+/* The longest replica, or a sealed one: the lost members have fixed its length. A damaged replica
+ * counts if no file has the block, because its good chunks may be of use. */
 static struct piece piece_of(const struct blk__master *master, struct blk__block *block, bool lags)
 {
     struct piece best = { .block = block->id, .start = block->start };

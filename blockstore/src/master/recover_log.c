@@ -1,4 +1,5 @@
-/* recover_log.c: see blockstore/recover.h. The state that survives becomes the snapshot of the new group. */
+/* recover_log.c: see blockstore/recover.h. The state that survives becomes the snapshot of the new
+ * group. */
 #include <sys/param.h>
 
 #include "base/codec.h"

@@ -79,8 +79,9 @@ static CH_WAITS BASE_MUST_CHECK struct base_status read_range(struct blk__blocks
         return base_status_make(BASE_INVALID_ARGUMENT, "a read of %u bytes", request->length);
     uint8_t *bytes = base_arena_alloc(arena, request->length);
     struct base_status status = BASE_STATUS_OK;
-    if (!request->unchecked || !blk__store_read_unchecked(self->store, request->block,
-                                                          request->offset, request->length, bytes))
+    if (!request->unchecked ||
+        !blk__store_read_unchecked(self->store, request->block, request->offset, request->length,
+                                   request->damaged_too, bytes))
         status =
             blk__store_read(self->store, request->block, request->offset, request->length, bytes);
     if (status.code == BASE_DATA_LOSS)

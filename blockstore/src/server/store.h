@@ -92,7 +92,7 @@ void blk__copy_abandon(struct blk__copy *copy) CH_WAITS;
 /* ---- reading ---- */
 /* Reads from the file of a finished block, for a caller that checks. False: use blk__store_read. */
 bool blk__store_read_unchecked(struct blk__store *store, uint64_t block, uint64_t offset,
-                               size_t len, uint8_t *out) CH_WAITS;
+                               size_t len, bool damaged_too, uint8_t *out) CH_WAITS;
 /* Reads [offset, offset+len) into `out`, verified. With DATA_LOSS the replica is marked bad. */
 struct base_status blk__store_read(struct blk__store *store, uint64_t block, uint64_t offset,
                                    size_t len, uint8_t *out) CH_WAITS BASE_MUST_CHECK;

@@ -174,13 +174,13 @@ struct base_status blk__store_read(struct blk__store *store, uint64_t block, uin
 }
 
 bool blk__store_read_unchecked(struct blk__store *store, uint64_t block, uint64_t offset,
-                               size_t len, uint8_t *out)
+                               size_t len, bool damaged_too, uint8_t *out)
 {
     struct blk__replica *r = blk__replica_find(store, block);
     struct ch_file *file;
     size_t got = 0;
-    if (blk__store_failed(store) || !r || r->phase != BLK_FINISHED || offset > r->length ||
-        len > r->length - offset)
+    if (blk__store_failed(store) || !r || r->phase != BLK_FINISHED || (r->bad && !damaged_too) ||
+        offset > r->length || len > r->length - offset)
         return false;
     r->refs++;
     bool read = base_status_drop(blk__replica_file(store, r, false, &file)) == BASE_OK;

@@ -163,8 +163,8 @@ static inline size_t blk__replicas_wanted(const struct blk__block *block)
                ? blk__parts_worth(block->stripe, block->stripe->count)
                : block->file->replicas;
 }
-/* Whether a file from the id `from_file` on was deleted at *before_us or earlier. Lowers that time until such files have about
- * `blocks` blocks, so that one purge does not hold the master up. */
+/* Whether a file from the id `from_file` on was deleted at *before_us or earlier. Lowers that time
+ * until such files have about `blocks` blocks, so that one purge does not hold the master up. */
 bool blk__state_trash_due(struct blk__state *state, size_t blocks, uint64_t from_file,
                           int64_t *before_us);
 

@@ -63,8 +63,8 @@ static uint64_t condition_relax(const struct clu_state *state, const char *path,
     return version + 1;
 }
 
-/* Of the commands behind a gap, only those of lasting names, jobs and audit records still have a meaning. The
- * others refer to sessions and incarnations by numbers that have shifted. */
+/* Of the commands behind a gap, only those of lasting names, jobs and audit records still have a
+ * meaning. The others refer to sessions and incarnations by numbers that have shifted. */
 static void stranded_apply(struct clu_state *state, CLU_PB(Command) * command,
                            struct base_arena *arena)
 {

@@ -1,7 +1,8 @@
 /* survey.c: reads what can be read of a store, damaged or not (consensus/recover.h).
  *
  * A load stops at the first damage. The survey looks for whole batches at every sector, so damage
- * among entries that the snapshot covers costs nothing. Neither does one wrong byte in a sector, or in a block of the snapshot.
+ * among entries that the snapshot covers costs nothing. Neither does one wrong byte in a sector, or
+ * in a block of the snapshot.
  *
  * Invariants
  * 1. The surviving entries are a log that some leader had. A lost batch may have replaced entries,

@@ -3,7 +3,8 @@
  * old, and deleted ones may be back. Link tablet_client.
  *
  * The tabletmaster writes each record to the name service, below /CELL/tablet/damage, before it
- * serves the range. A record stays until an administrator clears it. The files of the recovery (BLK_KEPT_PATH) stay until none is left. If it found no damage, /CELL/tablet/kept keeps them. */
+ * serves the range. A record stays until an administrator clears it. The files of the recovery
+ * (BLK_KEPT_PATH) stay until none is left. If it found no damage, /CELL/tablet/kept keeps them. */
 #ifndef TABLET_DAMAGE_H
 #define TABLET_DAMAGE_H
 

@@ -22,13 +22,8 @@ struct log_reader {
     ch_time deadline;
 };
 
-static bool is_checked_later(struct base_bytes frames)
-{
-    return true;
-}
-
-/* Takes damaged bytes as they are, and zeros for those that no replica gives. Each frame has its own
- * checksum, and those behind the damage are found by their offsets. */
+/* Takes damaged bytes as they are, and zeros for those that no replica gives. Each frame has its
+ * own checksum, and those behind the damage are found by their offsets. */
 static CH_WAITS struct base_status read_around_damage(struct log_reader *reader, uint64_t offset,
                                                       uint8_t *into, size_t want, size_t *done)
 {
@@ -36,7 +31,7 @@ static CH_WAITS struct base_status read_around_damage(struct log_reader *reader,
     for (*done = 0; *done < want;) {
         step = MIN(step, want - *done);
         struct base_status status = blk_read_record(reader->file, offset + *done, into + *done,
-                                                    step, is_checked_later, reader->deadline);
+                                                    step, NULL, reader->deadline);
         bool damaged = status.code == BASE_DATA_LOSS;
         BASE_TRY(base_status_unless(status, BASE_DATA_LOSS));
         if (damaged && step > SKIP_BYTES) {

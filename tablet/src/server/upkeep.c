@@ -244,8 +244,8 @@ static void flush_settled(struct tab_server *server)
     }
 }
 
-/* While a tablet's new record is only in the log, damage of the log takes the tablet back to its old
- * files. So METADATA, and then the root, are flushed before the blockstore frees those. */
+/* While a tablet's new record is only in the log, damage of the log takes the tablet back to its
+ * old files. So METADATA, and then the root, are flushed before the blockstore frees those. */
 static void flush_metadata(struct tab_server *server)
 {
     for (size_t i = 0; i < server->tablet_count; i++) {

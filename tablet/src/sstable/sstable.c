@@ -67,20 +67,14 @@ static bool is_sound(cursor_t *cursor, bool sound, const char *otherwise)
     return sound || goes_on(cursor, base_status_make(BASE_DATA_LOSS, "%s", otherwise));
 }
 
-/* The bounds of blocks that are read ahead are not known yet. read_block checks each one. */
-static bool is_checked_later(struct base_bytes blocks)
-{
-    return true;
-}
-
 static CH_WAITS bool read_range(cursor_t *cursor, uint64_t offset, void *data, size_t len)
 {
     struct tab_sstable *file = cursor->file;
     size_t got = 0;
     ch_count(file->shelf->bytes_read, len);
     if (cursor->skips_damage)
-        return goes_on(cursor, blk_read_record(file->reader, offset, data, len, is_checked_later,
-                                               patience(file)));
+        return goes_on(cursor,
+                       blk_read_record(file->reader, offset, data, len, NULL, patience(file)));
     return goes_on(cursor, blk_read(file->reader, offset, data, len, patience(file), &got)) &&
            is_sound(cursor, got == len, "it is shorter than METADATA says");
 }
@@ -108,6 +102,12 @@ static CH_WAITS bool read_damaged(cursor_t *cursor, uint64_t offset, uint8_t *da
     if (len <= CORRECTED_BYTES_MAX)
         base_crc32c_correct(0, data, len - 4, &crc);
     return is_block(base_bytes(data, len));
+}
+
+/* The bounds of blocks that are read ahead are not known yet. read_block checks each one. */
+static bool is_checked_later(struct base_bytes blocks)
+{
+    return true;
 }
 
 /* Waits for another cursor's read that covers this one. False: there is none, or it failed. */

@@ -1,4 +1,5 @@
-/* recover_backup.c: see recover_writes.h. Nobody writes to the table, so its backup must equal it. */
+/* recover_backup.c: see recover_writes.h. Nobody writes to the table, so its backup must equal
+ * it. */
 #include <time.h>
 
 #include "base/codec.h"

@@ -144,8 +144,8 @@ static CH_WAITS size_t list_used(struct cell_program *program, const char *below
     return count;
 }
 
-/* Lets the cell go on, and cuts the power. Then it changes `len` bytes at the beginning of a sector,
- * in the newest file with `word` in its name that has grown meanwhile. */
+/* Lets the cell go on, and cuts the power. Then it changes `len` bytes at the beginning of a
+ * sector, in the newest file with `word` in its name that has grown meanwhile. */
 static CH_WAITS void damage(struct cell_program *program, const char *below, const char *word,
                             size_t len)
 {

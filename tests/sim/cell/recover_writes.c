@@ -188,7 +188,8 @@ static CH_WAITS size_t writes_survived(struct ds_api *api, const struct key *key
 
 static bool may_be_lost(const struct writes_loss *loss, const struct key *key, size_t write)
 {
-    /* Garbage collection after the fault's end removes a version that a lost commit had replaced. */
+    /* Garbage collection after the fault's end removes a version that a lost commit had
+     * replaced. */
     if (key->place == DATASTORE && loss->possible_until_us < INT64_MAX)
         write = key->acknowledged - 1;
     int64_t done_us = key->done_us[write];

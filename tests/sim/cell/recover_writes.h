@@ -27,7 +27,8 @@ void writes_stop(void) CH_WAITS;
 
 struct writes_loss {
     const char *fault;
-    /* From the injected fault alone: a write that was acknowledged outside these times must survive. */
+    /* From the injected fault alone: a write that was acknowledged outside these times must
+     * survive. */
     int64_t possible_from_us, possible_until_us;
     int64_t
         apply_us; /* so much earlier for a commit, which may have been on its way to the table */
@@ -40,11 +41,13 @@ struct writes_loss {
  * if nothing may be lost. */
 void writes_check(struct ds_api *api, const struct writes_loss *loss) CH_WAITS;
 
-/* recover_backup.c: a backup of QUIET_TABLE, which is made in the background until the writes stop. */
+/* recover_backup.c: a backup of QUIET_TABLE, which is made in the background until the writes
+ * stop. */
 void backup_start(void);
 /* Begins its restore now, and deletes it. */
 void backup_restore_and_delete(void) CH_WAITS;
-/* If the backup is still there, it can be restored. Only the fault may have taken it or its rows. */
+/* If the backup is still there, it can be restored. Only the fault may have taken it or its
+ * rows. */
 void backup_check(struct ds_api *api, const struct writes_loss *loss) CH_WAITS;
 
 #endif

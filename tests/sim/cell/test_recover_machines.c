@@ -1,7 +1,7 @@
 /* test_recover_machines.c: a cell with a past loses two of three machines, or one of two, or its
  * only machine has a damaged log. The recovery keeps every write from before the fault began, warns
- * of each later one that it loses, and reports no damage if the survivor did not lag. The data stays
- * when the damage is accepted, and new machines restore the three replicas. */
+ * of each later one that it loses, and reports no damage if the survivor did not lag. The data
+ * stays when the damage is accepted, and new machines restore the three replicas. */
 #include <sys/param.h>
 
 #include "blockstore/blockstore.h"

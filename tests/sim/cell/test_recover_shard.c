@@ -1,7 +1,8 @@
 /* test_recover_shard.c: shards lose most or all of their logs under load, and are recovered
  * (txlayer/recovery.h). The injected fault alone says which acknowledged commits may be lost
- * (may_be_lost), and the plan must warn of each that is. Timestamps go on above all earlier ones, and
- * old members that return are refused. In every second world the database is on several shards. */
+ * (may_be_lost), and the plan must warn of each that is. Timestamps go on above all earlier ones,
+ * and old members that return are refused. In every second world the database is on several
+ * shards. */
 #include <sys/param.h>
 
 #include "cell.h"
@@ -390,8 +391,8 @@ static CH_WAITS uint64_t index_rows_wrong(bool repair)
 }
 
 /* Whether the injected fault can have taken an acknowledged commit from both the table and the log.
- * A gap costs its own batch and the next, and each has at most one commit of each writer. The ranks do
- * not tell the batches of a sharded database, whose snapshots also hold prepare records. */
+ * A gap costs its own batch and the next, and each has at most one commit of each writer. The ranks
+ * do not tell the batches of a sharded database, whose snapshots also hold prepare records. */
 static bool may_be_lost(size_t n)
 {
     if (n >= world.checked || world.ended[n] < world.stall_from - APPLIED_MS * CH_MS)

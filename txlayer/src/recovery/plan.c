@@ -111,7 +111,8 @@ static bool has_majority(const struct txn_recovery *recovery, const told_t *told
     return 2 * there > voters && (!old_voters || 2 * old_there > old_voters);
 }
 
-/* Raft's order of logs. Of equal ones a sound log is preferred, and then a server that is a member. */
+/* Raft's order of logs. Of equal ones a sound log is preferred, and then a server that is a
+ * member. */
 static bool is_newer(const told_t *a, const told_t *b)
 {
     return a->last_term != b->last_term                  ? a->last_term > b->last_term

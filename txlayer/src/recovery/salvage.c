@@ -3,10 +3,10 @@
  * A member's last entries may never have been committed, and then say nothing about what another
  * leader acknowledged. So the bound comes from the last entry that the log calls written.
  *
- * A commit has its own timestamp and whole rows, so a gap before it does not change its meaning. But
- * the first entry behind a gap may be a later piece of a batch (L2), and begin inside a user's value.
- * Its commits count only if the log shows that a batch begins there. Its steps always count, because
- * they are found from the batch's end. */
+ * A commit has its own timestamp and whole rows, so a gap before it does not change its meaning.
+ * But the first entry behind a gap may be a later piece of a batch (L2), and begin inside a user's
+ * value. Its commits count only if the log shows that a batch begins there. Its steps always count,
+ * because they are found from the batch's end. */
 #include "salvage.h"
 
 #include <inttypes.h>

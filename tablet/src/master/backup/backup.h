@@ -6,7 +6,8 @@
  *
  * Invariants:
  * 1. A record names a directory before anything is put there. Each attempt takes a new directory.
- * 2. A backup is READY only after its manifest is sealed. Then only a recovery changes its directory.
+ * 2. A backup is READY only after its manifest is sealed. Then only a recovery changes its
+ * directory.
  * 3. A directory is deleted when no record names it: as its own, or as the source of a copy or a
  *    restore. That one rule cleans up after deletion, expiry and every crash.
  * 4. A restored tablet serves only under names of its own for its files. */

@@ -171,8 +171,8 @@ static CH_WAITS struct base_status copy_and_commit(struct tab_admin *admin, tabl
         key = base_bytes_str(
             base_arena_printf(admin->arena, "%.*s/%" PRIu64, BASE_FMT(name), table->id));
     }
-    /* The copy of a failed attempt lacks later writes. Below level 5 a name has only one copy, which
-     * an empty table must not replace. */
+    /* The copy of a failed attempt lacks later writes. Below level 5 a name has only one copy,
+     * which an empty table must not replace. */
     for (size_t i = 0; i < count; i++) {
         const tab_backup *copy = earlier[i].message;
         bool own = copy->table->id == table->id;

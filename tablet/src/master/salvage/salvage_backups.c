@@ -1,7 +1,8 @@
 /* salvage_backups.c: makes table backups and the kept copies of deleted tables restorable again.
  *
- * A manifest's parts are records of tablets, so one that lacks a file is rebuilt as a tablet is. The
- * manifest is replaced in its directory, because a restore or a copy may be reading from there. */
+ * A manifest's parts are records of tablets, so one that lacks a file is rebuilt as a tablet is.
+ * The manifest is replaced in its directory, because a restore or a copy may be reading from
+ * there. */
 #include "master/backup/backup.h"
 #include "salvage_int.h"
 
@@ -98,7 +99,8 @@ static CH_WAITS struct base_status replace_manifest(struct repair *r)
     return tab_manifest_write(master, r->path, r->parts, r->count, CH_NEVER);
 }
 
-/* Without its manifest, a deleted table is what its tablets last had. A backup's time is unknown. */
+/* Without its manifest, a deleted table is what its tablets last had. A backup's time is
+ * unknown. */
 static CH_WAITS struct base_status repair_backup(struct repair *r, struct tab_resource *record,
                                                  bool deleted)
 {

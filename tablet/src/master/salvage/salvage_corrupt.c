@@ -1,5 +1,5 @@
-/* salvage_corrupt.c: SSTables whose only replica fails its checksums. No read or compaction gets past
- * such a block. So the entries that can be read go into a new file. */
+/* salvage_corrupt.c: SSTables whose only replica fails its checksums. No read or compaction gets
+ * past such a block. So the entries that can be read go into a new file. */
 #include "salvage_int.h"
 #include "sstable/sstable.h"
 

@@ -88,8 +88,8 @@ static struct base_status match_entry(void *self, const struct tab_iter *at,
     return BASE_STATUS_OK;
 }
 
-/* A record from below feature level 5 has no checksum. Tables with the same keys may have files that
- * look alike, so exactly one file must fit all that it says. *path is NULL otherwise. */
+/* A record from below feature level 5 has no checksum. Tables with the same keys may have files
+ * that look alike, so exactly one file must fit all that it says. *path is NULL otherwise. */
 static CH_WAITS struct base_status find_unnamed(struct tab_salvage *s, const sstable_meta *file,
                                                 const char **path)
 {

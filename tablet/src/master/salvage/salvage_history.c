@@ -1,7 +1,7 @@
 /* salvage_history.c: collects every version of the tablets' records that has survived.
  *
- * The root's are its copies in the blockstore. The others are cells of METADATA, overwritten or not,
- * in the logs and in the files that any version of the level above names. */
+ * The root's are its copies in the blockstore. The others are cells of METADATA, overwritten or
+ * not, in the logs and in the files that any version of the level above names. */
 #include <stdlib.h>
 
 #include "salvage_int.h"

@@ -132,8 +132,8 @@ struct base_status tab__examine(struct tab_salvage *s, const tablet_meta *meta,
 struct base_status tab__rebuild(struct tab_salvage *s, const tablet_meta *meta,
                                 struct base_bytes start, struct base_arena *arena,
                                 tablet_meta **rebuilt) CH_WAITS BASE_MUST_CHECK;
-/* The same for a part of a backup, whose files it links into `directory`. A part has no redo file, so
- * no log is used. It gets no write beyond the part's flushed_seq, unless that is 0. */
+/* The same for a part of a backup, whose files it links into `directory`. A part has no redo file,
+ * so no log is used. It gets no write beyond the part's flushed_seq, unless that is 0. */
 struct base_status tab__rebuild_part(struct tab_salvage *s, const tablet_meta *part,
                                      struct base_bytes start, const char *directory,
                                      struct base_arena *arena,

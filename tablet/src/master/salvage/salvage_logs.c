@@ -1,4 +1,5 @@
-/* salvage_logs.c: finds which records of which tablets the dead servers' logs and the kept files still have. */
+/* salvage_logs.c: finds which records of which tablets the dead servers' logs and the kept files
+ * still have. */
 #include <stdlib.h>
 #include <sys/param.h>
 
@@ -81,7 +82,8 @@ static struct base_status on_record(void *self, const struct tab_record *record)
     return BASE_STATUS_OK;
 }
 
-/* A segment is read as a redo file that has no list of parts. No load reads a deleted one, so it may have damage. */
+/* A segment is read as a redo file that has no list of parts. No load reads a deleted one, so it
+ * may have damage. */
 static CH_WAITS struct base_status read_runs(struct tab_salvage *s, struct base_bytes redo,
                                              size_t segment, uint64_t tablet, struct tab_runs *runs)
 {

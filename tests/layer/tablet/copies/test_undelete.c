@@ -1,5 +1,5 @@
-/* A deleted table comes back whole until its time is over, and leaves no file behind. Damage and full
- * disks never hold up a deletion, but an outage does. */
+/* A deleted table comes back whole until its time is over, and leaves no file behind. Damage and
+ * full disks never hold up a deletion, but an outage does. */
 #include "copies.h"
 #include "metadata/metadata_key.h"
 
