@@ -76,6 +76,13 @@ static uint64_t not_flushing_bytes(const struct tab_server *server, enum tab_lev
     return bytes;
 }
 
+/* The long pause of a flush that found no room ends when the disks have some. */
+static bool is_resting(const struct tab_tablet *tablet, ch_time now)
+{
+    return tablet->flush_after > now &&
+           (tablet->store->space.full || tablet->flush_after <= now + FAILED_MS * CH_MS);
+}
+
 /* Picks the tablet with the most memory, of those of the level that want a flush. If the level's
  * memory or the disks are short of room, all of them do: many small memtables fill memory as well
  * as a few full ones. Returns a reference. */
@@ -89,8 +96,8 @@ static struct tab_tablet *next_to_flush(struct tab_server *server, enum tab_leve
     ch_time now = ch_now(server->env);
     for (size_t i = 0; i < server->tablet_count; i++) {
         struct tab_tablet *tablet = server->tablets[i];
-        if (level_of(tablet) != level || !tab_tablet_may_flush(tablet) ||
-            tablet->flush_after > now || !(all || tab_tablet_wants_flush(tablet)))
+        if (level_of(tablet) != level || !tab_tablet_may_flush(tablet) || is_resting(tablet, now) ||
+            !(all || tab_tablet_wants_flush(tablet)))
             continue;
         if (!best || tab_tablet_memory_bytes(tablet) > tab_tablet_memory_bytes(best))
             best = tablet;
@@ -111,7 +118,9 @@ static void done(struct tab_server *server, struct tab_tablet *tablet, const cha
     } else if (going_on(server) && tablet->state != TAB_GONE) {
         char name[64];
         trouble_name(name, sizeof(name), tablet, work);
-        bool later = work == MERGE && status.code == BASE_RESOURCE_EXHAUSTED;
+        bool too_large = tab_space_flush_limit(&server->store.space,
+                                               tab_tablet_memory_bytes(tablet)) < UINT64_MAX;
+        bool later = (work == MERGE || too_large) && status.code == BASE_RESOURCE_EXHAUSTED;
         *after = ch_in(server->env, (later ? NO_SPACE_MS : FAILED_MS) * CH_MS);
         ch_trouble_because(server->env, name, status.reason, "%s", base_status_text(&status));
     }

@@ -251,6 +251,7 @@ static void run_table(void *arg)
     ds_open(&api, cell_env(), 0);
     uint64_t empty = write_table(&api, MANY);
     fill_with_other_files(&api);
+    cell_rest(15 * CH_S, 16 * CH_S); /* a flush is tried, for which there is no room */
     must_call(&api, MUTATE_ROW,
               "{\"tableName\":\"" BT_TABLE "\",\"rowKey\":\"00000000\","
               "\"mutations\":[{\"deleteFromRow\":{}}]}");

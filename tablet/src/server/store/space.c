@@ -76,6 +76,11 @@ bool tab_space_ends_merge(const struct tab_space *space, uint64_t written)
     return space->full && written > space->bytes_free;
 }
 
+uint64_t tab_space_flush_limit(const struct tab_space *space, uint64_t bytes)
+{
+    return space->full && bytes > space->bytes_free ? space->bytes_free / 3 : UINT64_MAX;
+}
+
 bool tab_mutations_add(Google__Bigtable__V2__Mutation *const *mutations, size_t count)
 {
     for (size_t i = 0; i < count; i++)

@@ -35,6 +35,9 @@ bool tab_space_is_short(const struct tab_space *space, uint64_t bytes);
 /* The disks are nearly full, and a merge that has written so many bytes would take more than half
  * of what was free. It is given up: logs and flushes need room as well. */
 bool tab_space_ends_merge(const struct tab_space *space, uint64_t written);
+/* How much the flush of a memtable of so many bytes may write. If it is larger than the free space
+ * of full disks, it fits only if it shrinks. An attempt must leave room for the log of deletes. */
+uint64_t tab_space_flush_limit(const struct tab_space *space, uint64_t bytes);
 /* Whether the mutations add data: one of them is no delete. */
 bool tab_mutations_add(Google__Bigtable__V2__Mutation *const *mutations, size_t count);
 

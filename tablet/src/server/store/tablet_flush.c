@@ -213,6 +213,7 @@ struct flush {
     struct tab_rewrite_pace pace;
     uint64_t served; /* when this step began */
     ch_time begun;
+    uint64_t bytes_max;
 };
 
 /* Writers wait for a flush when memory is short. A tablet that is being loaded, unloaded or split
@@ -230,6 +231,10 @@ static CH_WAITS struct base_status rest(void *self, uint64_t written)
     struct flush *flush = self;
     struct tab_store *store = flush->tablet->store;
     ch_time now = ch_now(store->env);
+    if (written > flush->bytes_max && store->space.full)
+        return base_status_because(
+            base_status_make(BASE_RESOURCE_EXHAUSTED, "%s", store->space.full),
+            BASE_REASON_NO_SPACE);
     flush->pace.urgent = is_urgent(flush->tablet);
     if (flush->served != store->served && !flush->pace.urgent)
         ch_sleep_until(store->env, now + MIN(now - flush->begun, REST_MS_MAX * CH_MS));
@@ -251,6 +256,7 @@ static CH_WAITS struct base_status flush_oldest(struct tab_tablet *tablet, size_
     Strata__Tablet__V1__Rewritten *done = NULL;
     struct tab_file_change change = { job, .flushed_memtables = memtables };
     char path[256];
+    uint64_t bytes = 0;
     tab__file_path(store, path, sizeof(path));
     job->path = ch_data_str(path);
     for (size_t i = 0; i < memtables; i++) {
@@ -258,7 +264,9 @@ static CH_WAITS struct base_status flush_oldest(struct tab_tablet *tablet, size_
             tablet->view->memtables[tablet->view->memtable_count - 1 - i];
         sources[i] = tab_memtable_iter(memtable);
         change.flushed_seq = MAX(change.flushed_seq, tab_memtable_seq_max(memtable));
+        bytes += tab_memtable_used(memtable);
     }
+    flush.bytes_max = tab_space_flush_limit(&store->space, bytes);
     struct base_status status =
         tab_rewrite(&store->shelf, job, sources, memtables, &flush.pace, &arena, &done);
     change.done = done;
