@@ -55,13 +55,16 @@ static BASE_MUST_CHECK struct base_status check_reports(const struct blk__master
     return BASE_STATUS_OK;
 }
 
-/* Whether the servers have blocks that the log does not know. The lost members may then have gone
- * on for long, and have had replicas removed that the log still lists. */
+/* Whether the servers have sealed blocks that the log does not know. The lost members may then have
+ * gone on for long, and have had replicas removed that the log still lists. An unsealed block shows
+ * no more than an entry in flight. */
 static bool log_lags(const struct blk__master *master)
 {
+    const struct blk__report *report;
     for (const struct blk__heard *heard = master->reports.servers; heard; heard = heard->hh.next)
-        for (uint64_t id = 0; blk__ids_from(&heard->reports, &id); id++)
-            if (!blk__state_block(&master->state, id) && blk__state_keeps(&master->state, id))
+        for (uint64_t id = 0; (report = blk__ids_from(&heard->reports, &id)); id++)
+            if (report->sealed && !blk__state_block(&master->state, id) &&
+                blk__state_keeps(&master->state, id))
                 return true;
     return false;
 }
