@@ -79,8 +79,9 @@ static uint64_t not_flushing_bytes(const struct tab_server *server, enum tab_lev
 /* The long pause of a flush that found no room ends when the disks have some. */
 static bool is_resting(const struct tab_tablet *tablet, ch_time now)
 {
-    return tablet->flush_after > now &&
-           (tablet->store->space.full || tablet->flush_after <= now + FAILED_MS * CH_MS);
+    bool for_room =
+        tablet->flush_after > now + FAILED_MS * CH_MS && tablet->flush_after != CH_NEVER;
+    return for_room ? tablet->store->space.full != NULL : tablet->flush_after > now;
 }
 
 /* Picks the tablet with the most memory, of those of the level that want a flush. If the level's
