@@ -215,7 +215,8 @@ static uint64_t blocks_bytes(void)
     return sum;
 }
 
-/* Makes a table of `rows` rows, whose versions have twice the ROOM. Returns the blocks' bytes without them. */
+/* Makes a table of `rows` rows, whose versions have twice the ROOM. Returns the blocks' bytes
+ * without them. */
 static CH_WAITS uint64_t write_table(struct ds_api *api, uint64_t rows)
 {
     struct base_arena arena = { 0 };
