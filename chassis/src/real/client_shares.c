@@ -2,16 +2,21 @@
 #include "client_shares.h"
 
 #include <netinet/in.h>
+#include <search.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/random.h>
 #include <sys/resource.h>
 
-#include "base/codec.h"
+#include "base/heap.h"
 #include "base/status.h"
 #include "fiber/clock.h"
 
 static const int64_t LOOK_EVERY_MS = 100; /* so refusing costs little */
+
+struct ch__address_count {
+    uint8_t key[1 + 8]; /* the length of the address or prefix, and its bytes */
+    size_t held;
+};
 
 void ch__shares_init(struct ch__shares *shares, size_t wanted, size_t files_each)
 {
@@ -25,15 +30,21 @@ void ch__shares_init(struct ch__shares *shares, size_t wanted, size_t files_each
     size_t max = files.rlim_cur < needed ? files.rlim_cur / files_each : wanted;
     size_t share = max / CH__SHARE < CH__SHARE_MAX ? max / CH__SHARE : CH__SHARE_MAX;
     *shares = (struct ch__shares){ .max = max, .share = share };
-    BASE_ASSERT(getrandom(&shares->seed, sizeof(shares->seed), 0) == sizeof(shares->seed));
 }
 
 void ch__shares_free(struct ch__shares *shares)
 {
+    tdestroy(shares->counts, free);
     free(shares->places);
 }
 
-static uint32_t group_of(const struct ch__shares *shares, const struct sockaddr_storage *client)
+static int by_key(const void *a, const void *b)
+{
+    const struct ch__address_count *left = a, *right = b;
+    return memcmp(left->key, right->key, sizeof(left->key));
+}
+
+static struct ch__address_count zero_count(const struct sockaddr_storage *client)
 {
     const struct in6_addr *v6 = &((const struct sockaddr_in6 *)client)->sin6_addr;
     const void *address = &((const struct sockaddr_in *)client)->sin_addr;
@@ -44,7 +55,18 @@ static uint32_t group_of(const struct ch__shares *shares, const struct sockaddr_
         address = v6;
         len = 8;
     }
-    return (uint32_t)(base_hash(address, len, shares->seed) % CH__ADDRESS_GROUPS);
+    struct ch__address_count count = { .key = { (uint8_t)len } };
+    memcpy(count.key + 1, address, len);
+    return count;
+}
+
+/* Returns NULL for a client without connections. */
+static struct ch__address_count *count_of(const struct ch__shares *shares,
+                                          const struct sockaddr_storage *client)
+{
+    struct ch__address_count wanted = zero_count(client);
+    struct ch__address_count **found = tfind(&wanted, &shares->counts, by_key);
+    return found ? *found : NULL;
 }
 
 static uint64_t cookie_of(int fd)
@@ -56,13 +78,14 @@ static uint64_t cookie_of(int fd)
 
 size_t ch__shares_of_client(const struct ch__shares *shares, const struct sockaddr_storage *client)
 {
-    return shares->held[group_of(shares, client)];
+    const struct ch__address_count *count = count_of(shares, client);
+    return count ? count->held : 0;
 }
 
 size_t ch__shares_of_connection(const struct ch__shares *shares, int fd)
 {
     bool counted = (size_t)fd < shares->place_count && shares->places[fd].cookie != 0;
-    return counted ? shares->held[shares->places[fd].group] : 0;
+    return counted ? shares->places[fd].count->held : 0;
 }
 
 void ch__shares_give_back(struct ch__shares *shares, int fd)
@@ -70,7 +93,11 @@ void ch__shares_give_back(struct ch__shares *shares, int fd)
     if ((size_t)fd >= shares->place_count || shares->places[fd].cookie == 0)
         return;
     shares->places[fd].cookie = 0;
-    shares->held[shares->places[fd].group]--;
+    struct ch__address_count *count = shares->places[fd].count;
+    if (--count->held == 0) {
+        tdelete(count, &shares->counts, by_key);
+        free(count);
+    }
     shares->total--;
 }
 
@@ -86,9 +113,9 @@ static void look(struct ch__shares *shares)
             ch__shares_give_back(shares, (int)fd);
 }
 
-static enum ch__room room(const struct ch__shares *shares, uint32_t group)
+static enum ch__room room(const struct ch__shares *shares, const struct sockaddr_storage *client)
 {
-    if (shares->held[group] >= shares->share)
+    if (ch__shares_of_client(shares, client) >= shares->share)
         return CH__NO_SHARE;
     return shares->total >= shares->max ? CH__FULL : CH__ROOM;
 }
@@ -96,14 +123,13 @@ static enum ch__room room(const struct ch__shares *shares, uint32_t group)
 enum ch__room ch__shares_take(struct ch__shares *shares, int fd,
                               const struct sockaddr_storage *client)
 {
-    uint32_t group = group_of(shares, client);
     uint64_t cookie = cookie_of(fd);
     ch__shares_give_back(shares, fd); /* of an earlier connection, which is closed */
     if (cookie == 0)
         return CH__ROOM; /* some sandboxes have no such numbers: there is no counting there */
-    if (room(shares, group) != CH__ROOM)
+    if (room(shares, client) != CH__ROOM)
         look(shares);
-    enum ch__room answer = room(shares, group);
+    enum ch__room answer = room(shares, client);
     if (answer != CH__ROOM)
         return answer;
     if ((size_t)fd >= shares->place_count) {
@@ -113,8 +139,14 @@ enum ch__room ch__shares_take(struct ch__shares *shares, int fd,
                (count - shares->place_count) * sizeof(shares->places[0]));
         shares->place_count = count;
     }
-    shares->places[fd] = (struct ch__place){ .cookie = cookie, .group = group };
-    shares->held[group]++;
+    struct ch__address_count *count = count_of(shares, client);
+    if (!count) {
+        count = base_calloc(1, sizeof(*count));
+        *count = zero_count(client);
+        BASE_ASSERT(tsearch(count, &shares->counts, by_key));
+    }
+    shares->places[fd] = (struct ch__place){ .cookie = cookie, .count = count };
+    count->held++;
     shares->total++;
     return CH__ROOM;
 }

@@ -13,21 +13,21 @@
 #include <sys/socket.h>
 
 enum {
-    CH__SHARE = 4,             /* one client address gets a fourth of the connections */
-    CH__SHARE_MAX = 2048,      /* and no more than these */
-    CH__ADDRESS_GROUPS = 4096, /* addresses are counted by hash: few share a number */
+    CH__SHARE = 4,        /* one client address gets a fourth of the connections */
+    CH__SHARE_MAX = 2048, /* and no more than these */
 };
 
 struct ch__shares {
     size_t max, share, total;
-    uint64_t seed; /* of the hash: nobody can choose whose number to use up */
     int64_t looked_ms;
     struct ch__place {
         uint64_t cookie; /* 0: free */
-        uint32_t group;
+        struct ch__address_count *count;
     } * places; /* by descriptor */
     size_t place_count;
-    uint32_t held[CH__ADDRESS_GROUPS];
+    /* The addresses that have connections, in a tree of tsearch(3). Clients choose these keys, and
+     * could make them collide in a hash table. */
+    void *counts;
 };
 
 enum ch__room { CH__ROOM, CH__NO_SHARE, CH__FULL };

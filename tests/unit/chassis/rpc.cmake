@@ -5,10 +5,10 @@ if(TARGET chassis)
   set(slow_rpc_load overload_is_shed)
   set(slow_rpc_tls stalled_clients_end many_over_tls)
   set(slow_rpc_frames only_a_strangers_flood_is_slowed)
-  # qemu-user 7.2 cannot run these cases, and `./dev arm64` leaves out slow ones. The first three need
+  # qemu-user 7.2 cannot run these cases, and `./dev arm64` leaves out slow ones. The first four need
   # SO_COOKIE. In the last, qemu aborts when a forked process starts a thread.
   if(CMAKE_CROSSCOMPILING)
-    list(APPEND slow_rpc_tls shares_over_tls shares_of_a_plain_port)
+    list(APPEND slow_rpc_tls shares_over_tls shares_of_a_plain_port addresses_are_counted_apart)
     list(APPEND slow_rpc_frames an_address_gets_its_share_of_connections)
     set(slow_rpc_wire killed_client)
   endif()

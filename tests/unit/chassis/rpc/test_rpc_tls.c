@@ -12,6 +12,7 @@
 
 #include "chassis/http.h"
 #include "chassis/trouble.h"
+#include "real/client_shares.h"
 #include "real/transport_grpc_int.h"
 #include "rpc_echo.h"
 
@@ -640,6 +641,28 @@ RPC_TEST_REAL(shares_of_a_plain_port)
     ch_offload(t->env, one_takes_all, &grpc);
     ch_offload(t->env, one_takes_all, &http);
     ch_offload(t->env, many_take_all, &silent);
+}
+
+/* The connections of one address count against no other. Nothing connects here. */
+Test(client_shares, addresses_are_counted_apart)
+{
+    struct ch__shares shares;
+    ch__shares_init(&shares, CH__SHARE, 1);
+    struct sockaddr_storage client = { .ss_family = AF_INET };
+    struct in_addr *address = &((struct sockaddr_in *)&client)->sin_addr;
+    int held = socket(AF_INET, SOCK_STREAM, 0), next = socket(AF_INET, SOCK_STREAM, 0);
+    address->s_addr = htonl(INADDR_LOOPBACK);
+    cr_assert_eq(ch__shares_take(&shares, held, &client), CH__ROOM);
+    cr_assert_eq(ch__shares_take(&shares, next, &client), CH__NO_SHARE);
+    size_t refused = 0;
+    for (uint32_t i = 1; i <= 100000; i++) {
+        address->s_addr = htonl(INADDR_LOOPBACK + i);
+        refused += ch__shares_take(&shares, next, &client) != CH__ROOM;
+    }
+    cr_assert_eq(refused, 0, "%zu addresses without a connection were refused", refused);
+    ch__shares_free(&shares);
+    close(held);
+    close(next);
 }
 
 /* ---- stop ---- */
