@@ -97,6 +97,8 @@ struct blk_writer {
     bool fetching, closing, spare_stale;
     bool fetch_unknown;  /* the master may have given a block without this writer knowing */
     ch_time fetch_after; /* do not ask the master before */
+    /* Before this time, the writer asks for a spare only when it needs one. */
+    ch_time early_spare_after;
     unsigned fetch_retries, spare_retries;
     ch_time ack_ns;      /* smoothed time of an append */
     ch_time stall;       /* patience after a stall, until something is acknowledged; 0: no stall */

@@ -20,7 +20,9 @@
  *    end.
  * 6. Its slower replicas have caught up, or 1 s has passed since it ended (BLK_LINGER_MS).
  * 7. A server of the spare fails, gives trouble elsewhere or is not ready in 250 ms (BLK_READY_MS),
- *    or the spare has lacked a replica for 5 s (BLK_SUSPECT_MS). It ends unused.
+ *    or the spare has lacked a replica for 5 s (BLK_SUSPECT_MS). It ends unused. A spare that
+ *    lacks a replica ends at once while the current block is healthy, and the writer then does not
+ *    ask early for 5 s. A recovery on the missing server could not tell that it was never used.
  *
  * Patience is 10 times what an append usually takes, from 50 ms to 2 s (BLK_STALL_MS_MIN, _MAX).
  * Each stall doubles it until something is acknowledged. With 10 used blocks not REPORTED
@@ -130,12 +132,26 @@ static void back_off(struct blk_writer *w, unsigned *retries, ch_time now)
         w->fetch_after = until;
 }
 
+static bool stands_still(const struct blk__wblock *block, ch_time now)
+{
+    return block->sent_max > block->acked && now >= blk__wblock_still_at(block);
+}
+
+static bool wants_spare(const struct blk_writer *w, ch_time now)
+{
+    const struct blk__wblock *c = w->current;
+    bool early = c->sent_max - c->start >= BLK_SPARE_BYTES && now >= w->early_spare_after;
+    return !w->spare && (blk__wblock_live(c) < w->replicas || stands_still(c, now) || early ||
+                         c->sent_max >= c->stop);
+}
+
 static void fetch_main(void *arg)
 {
     CH_FIBER_ENTRY();
     struct blk_writer *w = arg;
     struct blk__wblock *block = 0;
-    bool want = !w->spare;
+    ch_time now = ch_now(w->env);
+    bool want = now < w->early_spare_after ? wants_spare(w, now) : !w->spare;
     struct base_status status =
         blk__writer_extend(w, want, false, ch_in(w->env, FETCH_MS * CH_MS), &block);
     w->fetching = false;
@@ -202,9 +218,14 @@ static void judge_replica(struct blk_writer *w, struct blk__wblock *block, struc
     blk__wreplica_fail(r);
 }
 
-static bool stands_still(const struct blk__wblock *block, ch_time now)
+/* Whether the current block has room and all its replicas, and each of them answers. */
+static bool current_is_healthy(const struct blk_writer *w, ch_time now)
 {
-    return block->sent_max > block->acked && now >= blk__wblock_still_at(block);
+    const struct blk__wblock *block = w->current;
+    for (size_t i = 0; i < block->count; i++)
+        if (blk__wreplica_silent(&block->replicas[i], now))
+            return false;
+    return block->count >= w->replicas && block->sent_max < block->stop && !w->stall;
 }
 
 /* Gives back a spare that has lost a server, has one that gave trouble since, or is short of
@@ -222,6 +243,10 @@ static void judge_spare(struct blk_writer *w, ch_time now)
         blk__wblock_end(spare, 0);
         w->spare = 0;
         back_off(w, &w->spare_retries, now);
+    } else if (spare->count < w->replicas && current_is_healthy(w, now)) {
+        blk__wblock_end(spare, 0);
+        w->spare = 0;
+        w->early_spare_after = now + BLK_SUSPECT_MS * CH_MS;
     }
 }
 
@@ -325,13 +350,6 @@ static void judge_current(struct blk_writer *w, ch_time now)
 }
 
 /* ---- what follows ---- */
-
-static bool wants_spare(const struct blk_writer *w, ch_time now)
-{
-    const struct blk__wblock *c = w->current;
-    return !w->spare && (blk__wblock_live(c) < w->replicas || stands_still(c, now) ||
-                         c->sent_max - c->start >= BLK_SPARE_BYTES || c->sent_max >= c->stop);
-}
 
 static void fetch(struct blk_writer *w, ch_time now)
 {

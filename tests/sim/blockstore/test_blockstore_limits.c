@@ -392,7 +392,8 @@ static void fill_and_free(void *arg)
     for (size_t i = 0; i < cluster.server_count; i++)
         leave_room(i, ROOM);
     cr_assert_not(is_full(client, false, &arena, &space), "%s", space.full);
-    for (size_t bytes = 0; bytes < ROOM; bytes += 64 << 10)
+    /* New blocks avoid the disk that looks full first, so it takes more than ROOM to fill all. */
+    for (size_t bytes = 0; bytes < ROOM + RESERVE / 8; bytes += 64 << 10)
         append(writer, 64 << 10);
     struct ch_env *env = ch_fiber_env();
     (void)!ch_sleep_until(env, ch_in(env, CH_S)); /* until every server has reported */

@@ -196,6 +196,27 @@ Test(recover, what_follows_a_hole_becomes_a_file)
     bed_end();
 }
 
+/* The server pauses while the writer gets its spare block, so the next spare avoids it. */
+Test(recover, a_short_pause_of_the_survivor_leaves_no_lost_end)
+{
+    begin(1, 3);
+    blk_cluster_node_set(&bed.cluster.masters[0], "block-bytes", "4MiB");
+    bed_connect();
+    ch_sim_pause(server(0)->node, true);
+    bed_do(append_main, "a");
+    bed_pass(500 * CH_MS);
+    ch_sim_pause(server(0)->node, false);
+    bed_pass(500 * CH_MS);
+    bed_do(append_main, "b");
+    bed_pass(500 * CH_MS);
+    ch_sim_crash(bed.cluster.masters[0].node);
+    bed_do(close_main, NULL);
+    recover(1);
+    cr_assert_eq(files[0].length, 2u * BLOCK);
+    cr_assert_str_eq(files[1].path, BLK_RECOVERED_PATH, "%s marks a lost end", files[1].path);
+    bed_end();
+}
+
 /* Any three of the five fragments are enough. */
 Test(recover, a_coded_block_survives_with_enough_fragments)
 {
