@@ -23,7 +23,11 @@ struct reading {
 
 static size_t line_of(const struct reading *r)
 {
+#if XML_MAJOR_VERSION * 100 + XML_MINOR_VERSION >= 209
+    return XML_GetCurrentLineNumber64(r->parser);
+#else
     return XML_GetCurrentLineNumber(r->parser);
+#endif
 }
 #define BAD_HERE(r, fmt, ...) BAD("line %zu: " fmt, line_of(r), ##__VA_ARGS__)
 

@@ -138,7 +138,7 @@ static bool cut(struct sql_query *query, struct base_bytes key, size_t index,
     uint8_t *memory = ordered ? base_arena_alloc(query->work.arena, key.len + 1) : NULL;
     *wanted = key;
     for (size_t i = 0; i < schema->n_fields && !ENCODED(schema, SINGLETON); i++) {
-        struct base_bytes field;
+        struct base_bytes field = { 0 };
         if (ordered ? !take_ordered(i + 1 == schema->n_fields, &key, memory, &field)
                     : !take_delimited(schema, i, &key, &field))
             return false;
