@@ -18,6 +18,14 @@ typedef Google__Protobuf__Compiler__CodeGeneratorResponse__File gen_output;
 
 void gen_fail(const char *fmt, ...) BASE_PRINTF(1, 2) __attribute__((noreturn));
 
+/* Fails because protoc-gen-c wrote what this program does not expect. */
+#define GEN_UNSUPPORTED(fmt, ...)                                                                 \
+    gen_fail(                                                                                     \
+        "this version of protobuf-c is not supported, because Strata cannot patch the code that " \
+        "its protoc-gen-c writes. Install protobuf-c 1.4 or 1.5, and put its protoc-gen-c first " \
+        "on PATH. (" fmt ")",                                                                     \
+        __VA_ARGS__)
+
 /* main.c: a protobuf-c allocator over an arena; unpacked messages live as long as it. */
 ProtobufCAllocator gen_allocator(struct base_arena *arena);
 

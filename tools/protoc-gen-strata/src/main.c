@@ -67,7 +67,7 @@ static void patch_outputs(struct base_arena *arena, const gen_request *request,
         while (at < response->n_file && strcmp(response->file[at]->name, source) != 0)
             at++;
         if (at == response->n_file)
-            gen_fail("protoc-gen-c did not write %s", source);
+            GEN_UNSUPPORTED("protoc-gen-c did not write %s", source);
         gen_output *output = response->file[at];
         output->content = gen_patch(arena, find_file(request, name), output->content);
     }

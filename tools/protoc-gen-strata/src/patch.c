@@ -86,8 +86,8 @@ static void start_array(struct patcher *p, struct base_bytes line)
     p->message =
         find_message(p, p->file->package, p->file->message_type, p->file->n_message_type, symbol);
     if (!p->message)
-        gen_fail("%s: protoc-gen-c wrote fields of an unknown message %.*s", p->file->name,
-                 BASE_FMT(symbol));
+        GEN_UNSUPPORTED("%s: protoc-gen-c wrote fields of an unknown message %.*s", p->file->name,
+                        BASE_FMT(symbol));
 }
 
 /* `    "name",` names the field whose initialiser follows. */
@@ -96,7 +96,8 @@ static void start_field(struct patcher *p, struct base_bytes line)
     struct base_bytes name = base_bytes(line.data + 5, line.len - 7);
     p->field = find_field(p->message, name);
     if (!p->field)
-        gen_fail("%s: protoc-gen-c wrote an unknown field %.*s", p->file->name, BASE_FMT(name));
+        GEN_UNSUPPORTED("%s: protoc-gen-c wrote an unknown field %.*s", p->file->name,
+                        BASE_FMT(name));
 }
 
 static bool is_field_name(struct base_bytes line)
@@ -134,7 +135,7 @@ char *gen_patch(struct base_arena *arena, const gen_file *file, const char *text
     }
     size_t expected = count_fields(file->message_type, file->n_message_type);
     if (p.fields_patched != expected)
-        gen_fail("%s: %zu fields, and protoc-gen-c wrote %zu that could be marked", file->name,
-                 expected, p.fields_patched);
+        GEN_UNSUPPORTED("%s: %zu fields, and protoc-gen-c wrote %zu that could be marked",
+                        file->name, expected, p.fields_patched);
     return base_buf_keep_str(arena, &p.out);
 }
