@@ -1,10 +1,11 @@
 // A newcomer who types what docs/start.md shows must see what it promises.
-//   node start_page.js BUILD_DIR
+//   node start_page.js BUILD_DIR      follows the page from a checkout
+//   node start_page.js --installed    follows it from the installed packages, and replaces nothing
 // The page's sh blocks run in order in one shell. A js block is saved under the name that the text
-// before it gives. A text block is the output of the sh block before it.
+// before it gives. A text block is all that the sh block before it prints, on stderr too.
 //
-// Two commands would install software, so they are replaced. `./dev run` only starts a cluster, of
-// one machine on free ports, and `npm install` links the package that the other tests use.
+// From a checkout, two commands would install software, so they are replaced. `./dev run` only starts
+// one machine on free ports and loads the sample, and `npm install` links the other tests' package.
 const { spawnSync } = require('child_process');
 const fs = require('fs');
 const os = require('os');
@@ -12,14 +13,18 @@ const path = require('path');
 const { assert, check, script } = require('./check');
 const { dependencies } = require('./package.json');
 
-const bin = path.resolve(process.argv[2], 'bin');
-const page = fs.readFileSync(path.join(__dirname, '../../docs/start.md'), 'utf8');
+const installed = process.argv[2] === '--installed';
+const bin = installed ? '/usr/bin' : path.resolve(process.argv[2], 'bin');
+const page = installed
+  ? fs.readFileSync('/usr/share/doc/strata/docs/start.md', 'utf8').replace(/^### From a checkout.*?(?=^##)/ms, '')
+  : fs.readFileSync(`${__dirname}/../../docs/start.md`, 'utf8').replace(/^### From the packages.*?(?=^##)/ms, '');
 const blocks = [...page.matchAll(/^```(\w*)\n(.*?)^```$/gms)];
 const client = '@google-cloud/datastore';
-const PRELUDE = `set -e
+const REPLACEMENTS = `
 ./dev() {
   [ "$*" = run ] || exit 1
   build/dev/bin/strata up --machines 1 --datastore-port 0 --bigtable-port 0 --console-port 0
+  build/dev/bin/strata sample '${__dirname}/../../samples/cities.tsv'
 }
 npm() {
   [ "$*" = 'init -y' ] && return
@@ -28,7 +33,7 @@ npm() {
 }`;
 
 function shellOf({ 1: language, 2: body, index: offset }, number) {
-  if (language === 'sh') return `{\n${body}} >"$HOME/output-${number}"`;
+  if (language === 'sh') return `{\n${body}} &>"$HOME/output-${number}"`;
   if (language === 'js') {
     const [, name] = /Save this as `([^`]+)`[^`]*$/.exec(page.slice(0, offset));
     return `cat >${name} <<'PROGRAM'\n${body}PROGRAM`;
@@ -47,10 +52,12 @@ async function follow(home) {
   const options = { cwd: checkout, env: { ...env, HOME: home }, encoding: 'utf8' };
 
   await check('every command succeeds', () => {
-    const text = [PRELUDE, ...blocks.map(shellOf)].join('\n');
-    const shell = spawnSync('bash', ['-xc', text], { ...options, timeout: 100000 });
+    const text = ['set -e', installed ? '' : REPLACEMENTS, ...blocks.map(shellOf)].join('\n');
+    const shell = spawnSync('bash', ['-c', text], { ...options, timeout: installed ? 600000 : 100000 });
     if (shell.status === 0) return;
     spawnSync(`${bin}/strata`, ['down', '--kill', '--dir', `${checkout}/.strata`], options);
+    for (const name of fs.readdirSync(home).filter(name => name.startsWith('output-')))
+      console.log(fs.readFileSync(`${home}/${name}`, 'utf8'));
     console.log(shell.stderr);
     assert.fail(`the shell ended with ${shell.signal ?? shell.status}`);
   });
