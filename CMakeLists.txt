@@ -18,6 +18,12 @@ include(StrataLayer)
 include(StrataProto)
 enable_testing()
 
+# Without Criterion only the binaries are built. One failing test keeps ctest from reporting success.
+if(NOT CRITERION_FOUND)
+  list(REMOVE_ITEM STRATA_LAYERS tests bench)
+  strata_check(criterion COMMAND sh -c "echo 'Install Criterion and configure again to get the tests.' && false")
+endif()
+
 foreach(layer IN LISTS STRATA_LAYERS)
   if(EXISTS ${CMAKE_SOURCE_DIR}/${layer}/CMakeLists.txt)
     add_subdirectory(${layer})

@@ -6,8 +6,8 @@ ARG BASE=debian:bookworm-slim
 
 FROM $BASE AS build
 WORKDIR /src
-COPY tools/packages.txt tools/
-RUN apt-get update && sed 's/#.*//' tools/packages.txt | DEBIAN_FRONTEND=noninteractive \
+COPY tools/need tools/packages.txt tools/
+RUN apt-get update && tools/need --list build node package | DEBIAN_FRONTEND=noninteractive \
       xargs apt-get install -y --no-install-recommends ca-certificates git
 # Behind a proxy with a CA of its own, this names a file with that CA for npm.
 ARG NODE_EXTRA_CA_CERTS

@@ -70,6 +70,9 @@ endfunction()
 #   SEEDED      the same, for cases that loop over many seeds (tests/support/seeds.h); * names all cases.
 #               The quick test NAME.few_seeds runs them with FEW_SEEDS other seeds, by default 2
 function(strata_test name)
+  if(NOT CRITERION_FOUND)
+    return()
+  endif()
   cmake_parse_arguments(A "SLOW;WAITS" "LABEL;LAYER;TIMEOUT;FEW_SEEDS" "SOURCES;DEPS;NEEDS;PRIVATE_OF;SLOW_CASES;SEEDED" ${ARGN})
   add_executable(${name} ${A_SOURCES})
   target_include_directories(${name} PRIVATE ${CMAKE_SOURCE_DIR}/tests/support)

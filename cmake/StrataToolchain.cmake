@@ -10,7 +10,7 @@ set(CMAKE_CXX_FLAGS_RELWITHDEBINFO "-O1 -g")
 set(CMAKE_RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/bin)
 
 add_compile_definitions(_GNU_SOURCE)
-option(STRATA_WERROR "Treat the compiler's warnings as errors" ON)
+option(STRATA_WERROR "Treat the compiler's warnings as errors" OFF)
 add_compile_options(-Wall -Wextra $<$<BOOL:${STRATA_WERROR}>:-Werror> -Wno-unused-parameter -Wno-missing-field-initializers
                     -fno-omit-frame-pointer -fno-strict-aliasing)
 # The same results on amd64 and arm64. By default, arm64 has an unsigned char, and rounds a * b + c once.
@@ -51,7 +51,7 @@ pkg_check_modules(GRPC REQUIRED IMPORTED_TARGET grpc)
 pkg_check_modules(OPENSSL REQUIRED IMPORTED_TARGET openssl)
 pkg_check_modules(ABSL REQUIRED IMPORTED_TARGET absl_synchronization)
 pkg_check_modules(ISAL REQUIRED IMPORTED_TARGET libisal)
-pkg_check_modules(CRITERION REQUIRED IMPORTED_TARGET criterion)
+pkg_check_modules(CRITERION IMPORTED_TARGET criterion) # only tests need it
 pkg_check_modules(CRYPTO REQUIRED IMPORTED_TARGET libcrypto)
 pkg_check_modules(JANSSON REQUIRED IMPORTED_TARGET jansson)
 pkg_check_modules(YAML REQUIRED IMPORTED_TARGET yaml-0.1)

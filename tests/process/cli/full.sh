@@ -7,7 +7,7 @@ export STRATA_DIR=$dir/disk/cell STRATA_JOBS_DIR=$dir/jobs DATASTORE_PROJECT_ID=
 . "$(dirname "$0")/expect.sh"
 unmount() { umount "$dir/disk" 2>/dev/null || umount -l "$dir/disk"; }
 mkdir "$dir/disk" "$dir/jobs"
-mount -t tmpfs -o size=800m tmpfs "$dir/disk" 2>/dev/null || { echo "skipped: this user cannot mount a disk"; exit 0; }
+mount -t tmpfs -o size=800m tmpfs "$dir/disk" 2>/dev/null || { echo "skipped: this user cannot mount a disk"; rm -r "$dir"; exit 77; }
 trap '"$strata" down --kill >/dev/null 2>&1; unmount; rm -rf "$dir"' EXIT
 
 # What is deleted leaves the disk after an hour; here, after seconds. The logs of the shards must be small for such a disk.

@@ -5,7 +5,7 @@ set -uo pipefail
 # Its time runs out before ctest's does, whose end is a SIGKILL: time to clean up.
 [ "${2:-}" = timed ] || exec timeout --kill-after=40 "${SECONDS_MAX:-220}" bash "$0" "$1" timed
 bin=$(readlink -f "$1")
-[ -x /usr/bin/etcd ] || { echo "FAILED: etcd-server is not installed (tools/packages-test.txt)"; exit 1; }
+[ -x /usr/bin/etcd ] || { echo "FAILED: etcd-server is not installed (tools/packages.txt)"; exit 1; }
 dir=$(mktemp -d "${TMPDIR:-/tmp}/strata-etcd-XXXXXX")
 pids=() over=''
 # However this ends, nothing is left behind, and a run that failed shows what was said. (A trap of TERM would wait for the command that
