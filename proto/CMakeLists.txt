@@ -65,8 +65,5 @@ foreach(service IN LISTS services)
     PROTOS ${protos_of_${service}} DEPS proto_wkt ${deps_of_${service}})
 endforeach()
 
-# The restated protocols against the public ones, where Google's Node.js clients are installed.
-find_program(NODE node)
-if(NODE)
-  strata_check(proto_parity COMMAND ${NODE} ${CMAKE_SOURCE_DIR}/tools/check-proto-parity LABEL client WAITS)
-endif()
+# The restated protocols against the public ones, which Google's Node.js clients carry.
+strata_check(proto_parity COMMAND ${CMAKE_SOURCE_DIR}/tools/check-proto-parity LABEL client WAITS)

@@ -1,10 +1,16 @@
-# What a machine can check of the sources, and the linters' choice of files.
+# What a machine can check of the sources, and tests of the tools themselves.
 set(STRATA_TESTED_LAYER tools)
 if(TARGET strata AND NOT STRATA_SANITIZE)
   strata_check(walls COMMAND ${CMAKE_SOURCE_DIR}/tools/check-walls ${CMAKE_BINARY_DIR} NEEDS programs)
   strata_check(reference_pages COMMAND ${CMAKE_SOURCE_DIR}/tools/generate-reference --check)
-  strata_check(style COMMAND ${CMAKE_SOURCE_DIR}/tools/check-style SLOW TIMEOUT 600)
+  strata_check(style COMMAND ${CMAKE_SOURCE_DIR}/tools/check-style)
+  strata_check(format COMMAND ${CMAKE_SOURCE_DIR}/tools/format --check SLOW TIMEOUT 600)
   strata_check(docs COMMAND ${CMAKE_SOURCE_DIR}/tools/check-docs)
   strata_check(test_check_docs COMMAND ${CMAKE_CURRENT_LIST_DIR}/docs.sh)
+  strata_check(test_check_walls COMMAND ${CMAKE_CURRENT_LIST_DIR}/walls.sh)
+  strata_check(test_missing_input COMMAND ${CMAKE_CURRENT_LIST_DIR}/missing_input.sh)
+  strata_check(test_need COMMAND ${CMAKE_CURRENT_LIST_DIR}/need.sh)
+  strata_check(test_generator COMMAND ${CMAKE_CURRENT_LIST_DIR}/generator.sh $<TARGET_FILE:protoc-gen-strata> NEEDS protoc-gen-strata)
+  strata_check(test_configure COMMAND ${CMAKE_CURRENT_LIST_DIR}/configure.sh SLOW)
   strata_check(test_lint COMMAND ${CMAKE_CURRENT_LIST_DIR}/lint.sh ${CMAKE_BINARY_DIR} SLOW)
 endif()
