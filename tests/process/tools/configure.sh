@@ -5,7 +5,7 @@
 printf '#!/bin/sh\ncase "$*" in *criterion*) exit 1 ;; esac\nexec pkg-config "$@"\n' >no-criterion
 chmod +x no-criterion
 PKG_CONFIG=$PWD/no-criterion cmake -S "$repo" -B build -G Ninja >/dev/null
-ninja -C build -t commands programs >commands
-grep -q 'bin/queryserver' commands || fail "the binaries are not built"
-! grep -m1 -E -e '-Werror |-lcriterion' commands || fail "this command would stop a user's build"
+ninja -C build -t commands programs >planned
+grep -q 'bin/queryserver' planned || fail "the binaries are not built"
+! grep -m1 -E -e '-Werror |-lcriterion' planned || fail "this command would stop a user's build"
 refuses 'Install Criterion' ctest --test-dir build --output-on-failure -R criterion
