@@ -48,6 +48,8 @@ async function main() {
     await data.mutateRow({ ...again, rowKey, mutations: [add('sum', 1)] });
     assert.strictEqual((await values(again))[3], 5052n);
   });
+
+  await require('./bigtable/guide')();
 }
 
 script(main);
