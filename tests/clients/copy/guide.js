@@ -1,4 +1,5 @@
 // The commands of docs/guide/migrate.md must move data from Google's emulators to a secured cluster and back, because readers paste them.
+// They must print what the page shows, apart from times and generated names.
 // Only the addresses differ from the page, and the emulators get no key.   guide.js STRATA
 const { spawnSync } = require('child_process');
 const { once } = require('events');
@@ -6,6 +7,7 @@ const fs = require('fs');
 const net = require('net');
 const path = require('path');
 const { assert, check, range, script } = require('../check');
+const { sectionsOf, stepsOf } = require('../transcript');
 
 const GOOGLE = process.env.GOOGLE_EMULATORS ?? '/usr/lib/google-cloud-sdk/platform';
 const JAR = `${GOOGLE}/cloud-datastore-emulator/CloudDatastore.jar`, BIGTABLE = `${GOOGLE}/bigtable-emulator/cbtemulator`;
@@ -26,12 +28,22 @@ async function emulator(argv) {
 
 // The page's commands, by the headings above them.
 function sections(google, strata) {
-  const page = fs.readFileSync(path.join(__dirname, '../../../docs/guide/migrate.md'), 'utf8').replace(/\\\n */g, '')
+  const local = command => command
     .replace(/(datastore|bigtable)\.googleapis\.com:443 --\w+-key google\.json/g, (_, api) => google[api])
     .replaceAll('db.example.com:8081', strata.datastore).replaceAll('db.example.com:8086', strata.bigtable);
-  const all = page.split(/^## /m).slice(1).map(section => section.match(/^ {4}.*/gm).map(line => line.trim()));
-  for (const [, address] of all.flat().join(' ').matchAll(/--(?:from|to) (\S+)/g)) assert.match(address, /^127\.0\.0\.1:/);
+  const all = Object.values(sectionsOf('migrate.md')).slice(1)
+    .map(section => stepsOf(section).map(({ command, output }) => ({ command: local(command), output })));
+  for (const { command } of all.flat())
+    for (const [, address] of command.matchAll(/--(?:from|to) (\S+)/g)) assert.match(address, /^127\.0\.0\.1:/);
   return all;
+}
+
+// Workers print in any order. With a line "…", the command may print more than the page shows.
+function compare(log, { output }) {
+  const linesOf = text => text.replace(/\d+\.\d s\b/g, 'TIME').replace(/\b[0-9a-f]{8,}\b/g, 'ID').trimEnd().split('\n').sort();
+  const printed = linesOf(log), shown = linesOf(output);
+  if (!shown.includes('…')) assert.deepStrictEqual(printed, shown);
+  for (const line of shown) assert(line === '…' || printed.includes(line), `"${line}" is not in:\n${log}`);
 }
 
 script(async () => {
@@ -39,15 +51,17 @@ script(async () => {
     emulator(port => ['java', '-XX:TieredStopAtLevel=1', '-XX:+UseSerialGC', '-cp', JAR, 'com.google.cloud.datastore.emulator.CloudDatastore', 'start',
       '--host=127.0.0.1', `--port=${port}`, '--testing']),
     emulator(port => [BIGTABLE, '-host', '127.0.0.1', '-port', `${port}`]), cluster('new', { secured: true })]);
-  const google = side({ datastore, bigtable }), orders = tableOf('shop', 'orders'), [prepare, follow, change, back] = sections(google, strata);
-  const functions = prepare.filter(line => line.includes('() {')).join('\n').replaceAll('{ strata', '{ exec strata');
+  const google = side({ datastore, bigtable }), orders = tableOf('shop', 'orders');
+  const [prepare, survey, follow, verify, change, back] = sections(google, strata);
+  const functions = prepare.map(step => step.command).filter(line => line.includes('() {')).join('\n').replaceAll('{ strata', '{ exec strata');
   const env = { ...process.env, STRATA_DIR: strata.home, PATH: `${path.dirname(program)}:${process.env.PATH}` };
   const begin = line => start(['bash', '-c', `${functions}\n${line}`], { env });
-  async function run(lines) {
+  async function run(steps) {
     let log = '';
-    for (const line of lines) {
-      const command = begin(line);
-      assert.strictEqual(await command.ended, 0, `${line}\n${command.log}`);
+    for (const step of steps) {
+      const command = begin(step.command), code = /^strata: /m.test(step.output) ? 1 : 0;
+      assert.strictEqual(await command.ended, code, `${step.command}\n${command.log}`);
+      compare(command.log, step);
       log += command.log;
     }
     return log;
@@ -69,17 +83,18 @@ script(async () => {
   await google.call('CreateTable', { parent: instanceOf('shop'), tableId: 'orders', table: { columnFamilies: { cf: { gcRule: { maxNumVersions: 1 } } } } });
   await mutate(google, orders, range(400).map(i => [`row${i + 1}`, setCell('cf', 'item', 'first', 1000), setCell('cf', 'item', 'past its rule', 0)]));
 
-  await check('the check names what is left out', async () => assert.match(await run(prepare), /the source has no admin API[^]*would copy the table orders/));
+  await check('the check names what is left out', async () => assert.match(await run([...prepare, ...survey]), /the source has no admin API[^]*would copy the table orders/));
   await check('both commands copy, and follow', async () => {
-    for (const command of follow.map(begin)) {
-      await command.says(/40[01] \w+ written[^]*caught up/);
+    for (const [step, command] of follow.map(step => [step, begin(step.command)])) {
+      await command.says(/40[01] \w+ written[^]*caught up.*\n/);
       command.child.kill('SIGINT');
       await command.ended;
+      compare(command.log, step);
     }
   });
   await check('after the switch the cluster has the last writes', async () => {
     await write(google, 10, 'last at Google');
-    assert.match(await run(change), /equal: 400 entities[^]*equal: 399 rows/);
+    assert.match(await run([...verify, ...change]), /equal: 400 entities[^]*equal: 399 rows/);
     await has(strata, 10, 'last at Google');
   });
   await check("the way back brings the cluster's writes", async () => {
