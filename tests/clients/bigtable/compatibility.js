@@ -145,7 +145,7 @@ const sections = {
       const codes = async some => (await call('MutateRows', { table_name: table, entries: some })).flatMap(reply => reply.entries).map(entry => entry.status.code || 0);
       same([await codes(entries), await codes(entries.slice(0, 2))], [[5, 5, 5], [0, 0]]);
     }],
-    ['A request may have 32 MiB, and a cell 64 KiB less.', async () => {
+    ['A request may have up to 32 MiB. A cell may have up to 32 MiB less 64 KiB, also after appends.', async () => {
       const { name: table_name } = await create('large');
       const send = (count, mutation) => call('MutateRows', { table_name, entries: [{ row_key: B('a'), mutations: [set('x', Buffer.alloc(11 << 20)), ...Array(count).fill(mutation)] }] });
       same((await send(20, set('y', Buffer.alloc(1 << 20))))[0].entries[0].status.code || 0, 0);
@@ -153,10 +153,10 @@ const sections = {
       await refuses(8, /more than 2000000 fields/, () => call('ReadRows', { table_name, rows: { row_keys: Array(2000000).fill(B('a')) } }));
       await call('DeleteTable', { name: table_name });
     }, 'takes cells of 100 MiB'],
-    ['A row\'s mutations times its key length may be 16 MiB, so a 4 KiB key allows 4,096.', () =>
+    ['A row\'s key is stored with each mutation, and these copies may take 16 MiB in one request. So a 4 KiB key allows 4,096 mutations.', () =>
       refuses(3, /4096/, () => call('MutateRow', { table_name: table, row_key: Buffer.alloc(4096, 'k'), mutations: Array(4097).fill({ delete_from_row: {} }) })),
     'allows 100,000 with any key'],
-    ['A regular expression that is too costly gets RESOURCE_EXHAUSTED. `[ab]*a[ab]{1000}` handles a value of 130 KB, and `.*foo.*` any value.', async () => {
+    ['A regular expression gets RESOURCE_EXHAUSTED if its compiled instructions times the bytes to match exceed 2^27, unless it has at most 14 instructions. `[ab]*a[ab]{1000}` handles a value of 130 KB, and `.*foo.*` any value.', async () => {
       const { name: table_name } = await create('costly');
       const match = pattern => read({ table_name, filter: { value_regex_filter: B(pattern) } });
       await write('a', set('x', 'b'.repeat(200000)), { table_name });
@@ -175,7 +175,7 @@ const sections = {
       const { request_stats } = (await call('ReadRows', { table_name: table, request_stats_view: 'REQUEST_STATS_FULL' })).pop();
       same(request_stats.full_read_stats_view.read_iteration_stats.rows_returned_count, '3');
     }],
-    ['With `BIGTABLE_EMULATOR_HOST`, `cbt` and Python\'s data client accept rows of at most 4 MiB. A filter may grow a row to four times its size plus 64 MiB, and then gets RESOURCE_EXHAUSTED.', () =>
+    ['With `BIGTABLE_EMULATOR_HOST`, `cbt` and Python\'s data client accept rows of at most 4 MiB. A filter may grow a row to four times its size plus 64 MiB by duplicating cells. Beyond that the read gets RESOURCE_EXHAUSTED.', () =>
       refuses(8, /^(?!.*ReadRows to).*too many copies/, () => read({ filter: chain(...Array(40).fill(interleave({ pass_all_filter: true }, { pass_all_filter: true })), { block_all_filter: true }) }))],
     ['Both are atomic.', async () => {
       const row = { table_name: table, row_key: B('d') }, claim = () => call('CheckAndMutateRow', { ...row, false_mutations: [set('x', '4')] });
@@ -187,7 +187,7 @@ const sections = {
       await call('DropRowRange', { name: table, row_key_prefix: B('d') });
       same(await read(), 'a=1 b=2 c=3');
     }],
-    ['A family can keep sums, minima or maxima.', async () => {
+    ['An [aggregate family](../guide/bigtable.md#aggregates) can keep sums, minima or maxima.', async () => {
       for (const [id, result] of [['sum', 'a'], ['min', '0'], ['max', '1']]) {
         await modify({ id, create: { value_type: { aggregate_type: { input_type: { int64_type: { encoding: { big_endian_bytes: {} } } }, [id]: {} } } } });
         for (const int_value of B('01'))
@@ -202,7 +202,7 @@ const sections = {
       assert(replies[0].results.proto_rows_batch.batch_data.includes('1,2,3'));
       same([unprepared[0].metadata, unprepared[1].results.proto_rows_batch], [metadata, replies[0].results.proto_rows_batch]);
     }, 'has more functions'],
-    ['An authorized view shows only its rows and columns. A write outside them gets PERMISSION_DENIED.', async () => {
+    ['An [authorized view](../guide/bigtable.md#authorized-views) shows only its rows and columns. A write outside them gets PERMISSION_DENIED.', async () => {
       const only = prefix => ({ subset_view: { row_prefixes: [B(prefix)], family_subsets: { f: { qualifiers: [B('x')] } } } });
       const { name } = await operate('CreateAuthorizedView', { parent: table, authorized_view_id: 'v', authorized_view: only('a') });
       await operate('UpdateAuthorizedView', { authorized_view: { name, ...only('b') }, ...mask('subset_view') });
@@ -211,7 +211,7 @@ const sections = {
       same(ids((await call('ListAuthorizedViews', { parent: table })).authorized_views), ['v']);
       await deletes('AuthorizedView', name);
     }],
-    ["A table's change stream has its writes, by partition.", async () => {
+    ["A table's [change stream](../guide/bigtable.md#change-streams) returns its writes, with one partition for each tablet.", async () => {
       const { name: table_name } = await create('watched', { change_stream_config: { retention_period: { seconds: 86400 } } });
       const time = ms => ({ seconds: Math.floor(ms / 1000), nanos: ms % 1000 * 1e6 }), start = Date.now() + 1;
       const [{ partition }] = await call('GenerateInitialChangeStreamPartitions', { table_name });
@@ -244,7 +244,7 @@ const sections = {
       same((await call('GetTable', { name: tableOf('restored') })).column_families.old.gc_rule?.max_age, undefined);
       await deletes('Backup', copy.name);
     }],
-    ['A snapshot is a backup under its older name.', async () => {
+    ['The snapshot methods are an older API for the same backups.', async () => {
       const { name } = await operate('SnapshotTable', { name: table, cluster, snapshot_id: 'old' });
       same(ids((await call('ListSnapshots', { parent: cluster })).snapshots), ['old']);
       await call('DropRowRange', { name: table, delete_all_data_from_table: true });
@@ -252,15 +252,15 @@ const sections = {
       same([await read(), await read({ table_name: tableOf('again') })], ['', 'a=1 b=2 c=3']);
       await deletes('Snapshot', name);
     }],
-    ['A backup policy makes a daily backup in one cluster.', async () => {
+    ['A backup policy makes a daily backup in one Bigtable cluster of the instance.', async () => {
       const policy = (days, hours) => ({ automated_backup_policy: { retention_period: { seconds: String(days * 86400) }, frequency: { seconds: String(hours * 3600) }, locations: [] } });
       for (const bad of [policy(2, 24), policy(91, 24), policy(3, 12)]) await refuses(3, /automated_backup_policy/, () => create('daily', bad));
       const { name } = await create('daily', policy(3, 24));
       const changed = await operate('UpdateTable', { table: { name, ...policy(7, 0) }, ...mask('automated_backup_policy.retention_period') });
       same(changed.automated_backup_policy, policy(7, 24).automated_backup_policy);
       await until('the first backup', async () => (await call('ListBackups', { parent: cluster })).backups[0]?.source_table === name);
-    }, 'makes one in each'],
-    ['A deleted table comes back with deletion protection.', async () => {
+    }, 'makes a backup in each cluster'],
+    ['[UndeleteTable](../guide/bigtable.md#undeleting-a-table) restores a deleted table, and turns on its deletion protection.', async () => {
       const name = tableOf('again');
       await call('DeleteTable', { name });
       assert((await operate('UndeleteTable', { name })).deletion_protection);

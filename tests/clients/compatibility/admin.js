@@ -29,7 +29,7 @@ row('DatastoreAdmin.GetIndex GetIndexRequest.index_id Index.project_id Index.ind
   assert.deepStrictEqual([got.project_id, got.kind, got.state, got.properties.length], ['compat', 'Got', 'READY', 2]);
   await refused('INVALID_ARGUMENT', 'is not an index id', 'GetIndex', { index_id: 'x' });
 });
-row('DatastoreAdmin.ListIndexes ListIndexesRequest.page_size ListIndexesRequest.page_token ListIndexesResponse.indexes ListIndexesResponse.next_page_token', 'Lists by id, all at once without a page size.', async () => {
+row('DatastoreAdmin.ListIndexes ListIndexesRequest.page_size ListIndexesRequest.page_token ListIndexesResponse.indexes ListIndexesResponse.next_page_token', 'Lists the indexes in the order of their ids. Without a page size, one response has them all.', async () => {
   await wait(await create('Listed', 'a', 'b'));
   await wait(await create('Listed', 'b', 'a'));
   const all = (await call('ListIndexes')).indexes.map(i => i.index_id), paged = [];
@@ -111,7 +111,7 @@ const transfer = async (method, request) => {
   assert(done.done && !done.error, done.error && done.error.message);
   return done;
 };
-row('DatastoreAdmin.ExportEntities ExportEntitiesRequest.output_url_prefix ExportEntitiesResponse.output_url ExportEntitiesMetadata.output_url_prefix ExportEntitiesMetadata.common ExportEntitiesMetadata.progress_entities ExportEntitiesMetadata.progress_bytes CommonMetadata.start_time CommonMetadata.end_time Progress.work_completed Progress.work_estimated', 'Writes one snapshot of the default database in Google\'s format. `gs://BUCKET/PATH` is a local directory, or a place in S3. It goes on after a restart, from feature level 4.', async () => {
+row('DatastoreAdmin.ExportEntities ExportEntitiesRequest.output_url_prefix ExportEntitiesResponse.output_url ExportEntitiesMetadata.output_url_prefix ExportEntitiesMetadata.common ExportEntitiesMetadata.progress_entities ExportEntitiesMetadata.progress_bytes CommonMetadata.start_time CommonMetadata.end_time Progress.work_completed Progress.work_estimated', 'Writes one snapshot of the default database in Google\'s format. `gs://BUCKET/PATH` is a local directory, or a place in S3. From feature level 4 on, an export resumes after a restart of its server.', async () => {
   await commit([1, 2, 3].map(i => upsert(key('Exported', i), { n: int(i) })));
   const done = await transfer('ExportEntities', { output_url_prefix: 'gs://b/all' });
   const { common, progress_entities: progress } = unpack(done.metadata);
@@ -172,7 +172,7 @@ row('FirestoreAdmin.ListDatabases ListDatabasesRequest.parent ListDatabasesReque
   assert(databases.some(database => database.name === DATABASE));
 });
 const FIELD = `${DATABASE}/collectionGroups/Expiring/fields/until`;
-row('FirestoreAdmin.GetField GetFieldRequest.name FirestoreAdmin.UpdateField UpdateFieldRequest.field UpdateFieldRequest.update_mask Field.name Field.ttl_config Field.TtlConfig.state Field.TtlConfig.expiration_offset FieldOperationMetadata.field FieldOperationMetadata.state FieldOperationMetadata.ttl_config_delta FieldOperationMetadata.TtlConfigDelta.change_type FieldOperationMetadata.TtlConfigDelta.expiration_offset', 'With `ttl_config`, entities are deleted some minutes after the property\'s timestamp plus the offset. With an unindexed property it may take an hour.', async () => {
+row('FirestoreAdmin.GetField GetFieldRequest.name FirestoreAdmin.UpdateField UpdateFieldRequest.field UpdateFieldRequest.update_mask Field.name Field.ttl_config Field.TtlConfig.state Field.TtlConfig.expiration_offset FieldOperationMetadata.field FieldOperationMetadata.state FieldOperationMetadata.ttl_config_delta FieldOperationMetadata.TtlConfigDelta.change_type FieldOperationMetadata.TtlConfigDelta.expiration_offset', 'With `ttl_config`, entities are deleted by a search that runs every 5 minutes, after the property\'s timestamp plus the offset. With an unindexed property it may take an hour.', async () => {
   const set = ttl_config => call('UpdateField', { field: { name: FIELD, ttl_config }, update_mask: { paths: ['ttl_config'] } });
   const { field, ttl_config_delta: delta } = unpack((await set({ expiration_offset: { seconds: 3600 } })).metadata);
   assert.deepStrictEqual([field, delta.change_type, delta.expiration_offset.seconds], [FIELD, 'ADD', '3600']);

@@ -6,7 +6,7 @@ const {
 const methods = ['Lookup', 'RunQuery', 'RunAggregationQuery', 'BeginTransaction', 'Commit', 'Rollback', 'AllocateIds', 'ReserveIds'];
 
 section('Every request');
-row('project_id', 'Required: letters, digits, dots, hyphens and underscores. A project needs no creation.', async () => {
+row('project_id', 'Required: letters, digits, dots, hyphens and underscores. A project exists without being created.', async () => {
   for (const method of [...methods, 'CreateIndex', 'GetIndex', 'ListIndexes', 'DeleteIndex'])
     await refused('INVALID_ARGUMENT', 'project_id is empty', method, { project_id: '' });
   assert.strictEqual((await lookup(key('K', 'a'), { project_id: 'never-seen' })).missing.length, 1);
@@ -16,7 +16,7 @@ row('request_options RequestOptions.request_tags', 'Ignored.', async () => {
   for (const method of methods) await refused('INVALID_ARGUMENT', 'project_id is empty', method, { project_id: '', request_options });
   assert.strictEqual((await lookup(key('K', 'never'), { request_options })).missing.length, 1);
 });
-row('database_id', 'Empty for the default database. A named database needs no creation.', async () => {
+row('database_id', 'Empty for the default database. A named database exists without being created.', async () => {
   for (const method of methods) await refused('INVALID_ARGUMENT', '"(default)" is an invalid database id.', method, { database_id: '(default)' });
   await commit(upsert(key('Db', 'a')), { mode: 'NON_TRANSACTIONAL', database_id: 'other' });
   assert.strictEqual((await lookup(key('Db', 'a'), { database_id: 'other' })).found.length, 1);
@@ -77,7 +77,7 @@ row('Value.blob_value Value.geo_point_value Value.key_value', 'Blobs sort among 
   const other = { key_value: { partition_id: { project_id: 'other' }, ...key('K', 'a') } };
   assert.strictEqual((await keeps('key', other)).key_value.partition_id.project_id, 'other');
 });
-row('Value.entity_value', 'Properties are indexed as `outer.inner`. Only a [user](../guide/datastore.md#queries) is also indexed whole. A key without a project gets the request\'s. **The key is not indexed, and a filter on `outer.__key__` is refused.**', async () => {
+row('Value.entity_value', 'Properties are indexed as `outer.inner`. Only an [App Engine user](../guide/datastore.md#queries) can also be compared as a whole. A key without a project gets the request\'s. **The key is not indexed, and a filter on `outer.__key__` is refused.**', async () => {
   await put(key('Nested', 'a'), { v: ent({ q: int(1) }) });
   await put(key('Nested', 'b'), { v: { entity_value: { key: { path: [{ kind: 'Inner', name: 'i' }] } } } });
   const { found } = await call('Lookup', { keys: [key('Nested', 'b')] });
@@ -96,13 +96,13 @@ row('Value.array_value ArrayValue.values', 'Each element is indexed. Arrays do n
   assert.strictEqual(await names({ kind: kind('Array'), order: [{ property: { name: 'v' }, direction: 'DESCENDING' }] }), 'a b');
   await refused('INVALID_ARGUMENT', 'another list_value', 'Commit', { mode: 'NON_TRANSACTIONAL', mutations: [upsert(key('Array', 'c'), { v: list(list()) })] });
 });
-row('Value.exclude_from_indexes', 'No query finds the value. In an array, set it on the elements, or on a vector (meaning 31).', async () => {
+row('Value.exclude_from_indexes', 'No query finds the value. For an array, set the flag on each element. Only a vector (meaning 31) may have it on the array itself.', async () => {
   assert((await keeps('vector', { ...unindexed(list(dbl(1))), meaning: 31 })).exclude_from_indexes);
   await put(key('Hidden', 'a'), { v: unindexed(int(1)) });
   assert.strictEqual(await names({ kind: kind('Hidden'), filter: where('v', 'EQUAL', int(1)) }), '');
   await refused('INVALID_ARGUMENT', 'set it on its elements', 'Commit', { mode: 'NON_TRANSACTIONAL', mutations: [upsert(key('Hidden', 'b'), { v: unindexed(list()) })] });
 });
-row('Value.meaning', 'Stored as sent. Writing a projected value (meaning 18) is INVALID_ARGUMENT. Such values from 1.1.0 are still read and exported, and an import drops the meaning.', async () => {
+row('Value.meaning', 'Stored as sent. Writing a projected value (meaning 18) is INVALID_ARGUMENT. Projected values that version 1.1.0 has stored are still read and exported, and an import drops the meaning.', async () => {
   assert.strictEqual((await keeps('meaning', { ...int(1), meaning: 7 })).meaning, 7);
   await assert.rejects(keeps('meaning', { ...int(1), meaning: 18 }), /from a projection/);
 });
@@ -226,7 +226,7 @@ row('CommitRequest.mutations Mutation.insert Mutation.update Mutation.upsert Mut
   await commit({ delete: at });
   assert.strictEqual(await get(at), undefined);
 });
-row('Mutation.base_version Mutation.update_time Mutation.conflict_resolution_strategy MutationResult.conflict_detected', 'On a mismatch, `SERVER_VALUE` (the default) keeps the stored entity and reports a conflict. `FAIL` refuses the commit. A missing entity matches only the version from a Lookup that missed it in the last hour.', async () => {
+row('Mutation.base_version Mutation.update_time Mutation.conflict_resolution_strategy MutationResult.conflict_detected', 'On a mismatch, `SERVER_VALUE` (the default) keeps the stored entity and reports a conflict. `FAIL` refuses the commit. If the entity does not exist, the only matching version is one that a Lookup of the last hour returned for the missing entity.', async () => {
   const at = key('Base', 'a'), first = (await put(at, { v: int(1) })).mutation_results[0];
   await put(at, { v: int(2) }, { base_version: first.version });
   for (const stale of [{ base_version: first.version }, { update_time: first.update_time }]) {
@@ -241,14 +241,14 @@ row('Mutation.base_version Mutation.update_time Mutation.conflict_resolution_str
   assert(!(await put(gone, {}, { base_version: missing[0].version })).mutation_results[0].conflict_detected);
   await refused('INVALID_ARGUMENT', 'needs a base_version or an update_time', 'Commit', { mode: 'NON_TRANSACTIONAL', mutations: [{ ...upsert(at), conflict_resolution_strategy: 'FAIL' }] });
 });
-row('Mutation.property_mask', 'Writes only these properties, and removes those that the entity lacks.', async () => {
+row('Mutation.property_mask', 'Writes only these properties. A property that is in the mask but not in the sent entity is removed.', async () => {
   await put(key('Merge', 'a'), { v: int(1), w: int(1), x: int(1) });
   await put(key('Merge', 'a'), { v: int(2), x: int(2) }, { property_mask: { paths: ['v', 'w'] } });
   assert.deepStrictEqual(Object.entries(await get(key('Merge', 'a'))).map(([k, v]) => k + v.integer_value).sort(), ['v2', 'x1']);
   await put(key('Merge', 'a'), { e: { ...ent({ q: int(1) }), exclude_from_indexes: true } }, { property_mask: { paths: ['e.q'] } });
   assert((await get(key('Merge', 'a'))).e.exclude_from_indexes);
 });
-row('Mutation.property_transforms PropertyTransform.property PropertyTransform.increment PropertyTransform.maximum PropertyTransform.minimum MutationResult.transform_results', 'Applied in order after the write, regardless of the mask. Integer sums saturate. A number stays indexed or unindexed. Other types are replaced.', async () => {
+row('Mutation.property_transforms PropertyTransform.property PropertyTransform.increment PropertyTransform.maximum PropertyTransform.minimum MutationResult.transform_results', 'Applied in order after the write, regardless of the mask. An integer sum that would overflow stops at the largest or smallest integer. A number stays indexed or unindexed. A value that is not a number is replaced.', async () => {
   await put(key('Trans', 'a'), { v: int(5) });
   const property_transforms = [{ increment: int(2) }, { maximum: int(9) }, { minimum: dbl(1.5) }, { increment: int('9223372036854775807') }].map(t => ({ property: 'v', ...t }));
   const reply = await commit({ ...upsert(key('Trans', 'a'), { v: int(5) }), property_transforms });
@@ -262,7 +262,7 @@ row('PropertyTransform.set_to_server_value', '`REQUEST_TIME` is the same for the
   assert.deepStrictEqual(a, b);
   assert.strictEqual((a.nanos || 0) % 1000000, 0);
 });
-row('PropertyTransform.append_missing_elements PropertyTransform.remove_all_from_array', 'Numbers are compared by value, so 1 equals 1.0. The result is null.', async () => {
+row('PropertyTransform.append_missing_elements PropertyTransform.remove_all_from_array', 'Numbers are compared by value, so 1 equals 1.0. The result of the transform in the response is null.', async () => {
   const property_transforms = [{ property: 'v', append_missing_elements: { values: [dbl(1), int(3)] } }, { property: 'v', remove_all_from_array: { values: [int(2)] } }];
   const reply = await commit({ ...upsert(key('Trans', 'd'), { v: list(int(1), int(2)) }), property_transforms });
   assert.strictEqual(reply.mutation_results[0].transform_results[0].null_value, 'NULL_VALUE');
@@ -282,7 +282,7 @@ row('Datastore.AllocateIds AllocateIdsRequest.keys AllocateIdsResponse.keys', 'R
   assert.notStrictEqual(keys[0].path[0].id, keys[1].path[0].id);
   await refused('INVALID_ARGUMENT', 'Key must be incomplete', 'AllocateIds', { keys: [key('X', 1)] });
 });
-row('Datastore.ReserveIds ReserveIdsRequest.keys', 'Only validates the keys. Ids are random and large, and an insert whose id is taken draws another.', async () => {
+row('Datastore.ReserveIds ReserveIdsRequest.keys', 'Only validates the keys. Nothing is reserved, because generated ids have 52 random bits, and an insert whose generated id is taken gets another.', async () => {
   await call('ReserveIds', { keys: [key('X', 1), key('X', 'name')] });
   await refused('INVALID_ARGUMENT', 'must not be incomplete', 'ReserveIds', { keys: [key('X')] });
 }, 'never allocates a reserved id');

@@ -17,7 +17,7 @@ row([of('FirestoreAdmin', 'CreateIndex GetIndex ListIndexes DeleteIndex'), of('F
   of('FirestoreListIndexesRequest', 'parent filter page_size page_token'), of('FirestoreListIndexesResponse', 'indexes next_page_token'),
   'FirestoreGetIndexRequest.name FirestoreDeleteIndexRequest.name', of('FirestoreIndexOperationMetadata', 'index state'),
   of('FirestoreIndex', 'name query_scope api_scope fields state'), of('FirestoreIndex.IndexField', 'field_path order')].join(' '),
-'An index needs `DATASTORE_MODE_API`. Filters are refused.', async () => {
+'An index needs `DATASTORE_MODE_API`. ListIndexes refuses a filter.', async () => {
   const made = await operate('CreateIndex', index([by('a'), by('b')]));
   await operate('CreateIndex', index([by('a')], { query_scope: 'COLLECTION_RECURSIVE' }));
   same([made.state, (await call('FirestoreAdmin.GetIndex', { name: made.index })).state], ['SUCCESSFUL', 'READY']);
@@ -48,24 +48,24 @@ const kept = {
   database_edition: 'ENTERPRISE', realtime_updates_mode: 'REALTIME_UPDATES_MODE_DISABLED', firestore_data_access_mode: 'DATA_ACCESS_MODE_DISABLED',
   mongodb_compatible_data_access_mode: 'DATA_ACCESS_MODE_DISABLED',
 };
-row(`${of('Database', Object.keys(kept).join(' '))} ${of('Database.CmekConfig', 'kms_key_name active_key_version')}`, 'Kept and given back, like `type`, without effect. Nothing is encrypted.', async () => {
+row(`${of('Database', Object.keys(kept).join(' '))} ${of('Database.CmekConfig', 'kms_key_name active_key_version')}`, 'These fields and `type` are stored and returned, but have no effect. Nothing is encrypted.', async () => {
   await operate('UpdateDatabase', { database: { name: NAMED, ...kept } });
   const got = await call('GetDatabase', { name: NAMED });
   same({ ...got, ...kept }, got);
 });
-row('Database.etag', 'An update with a stale one is ABORTED.', async () => {
+row('Database.etag', 'An update with a stale etag is ABORTED.', async () => {
   const { etag } = await call('GetDatabase', { name: NAMED });
   await operate('UpdateDatabase', { database: { name: NAMED, etag, location_id: 'eur3' } });
   await refused('ABORTED', 'etag', 'UpdateDatabase', { database: { name: NAMED, etag, location_id: 'nam5' } });
 });
-row(['Field.index_config', of('Field.IndexConfig', 'indexes uses_ancestor_config ancestor_field')].join(' '), 'Kept and given back, without effect.', async () => {
+row(['Field.index_config', of('Field.IndexConfig', 'indexes uses_ancestor_config ancestor_field')].join(' '), 'Stored and returned, without effect.', async () => {
   const name = `${parent}/fields/text`;
   assert((await call('GetField', { name })).index_config.uses_ancestor_config);
   const { response } = await operate('UpdateField', { field: { name, index_config: { indexes: [{ fields: [by('text')] }] } } });
   same(response.index_config.indexes, [{ fields: [{ ...by('text') }], state: 'READY' }]);
 });
 row(['FirestoreIndex.IndexField.vector_config', of('FirestoreIndex.IndexField.VectorConfig', 'dimension flat'), of('FirestoreIndex', 'density multikey shard_count search_index_options'),
-  of('FirestoreIndex.SearchIndexOptions', 'text_language text_language_override_field_path')].join(' '), 'The same.', async () => {
+  of('FirestoreIndex.SearchIndexOptions', 'text_language text_language_override_field_path')].join(' '), 'Stored and returned, without effect.', async () => {
   const request = index([{ field_path: 'v', vector_config: { dimension: 3, flat: {} } }],
     { density: 'DENSE', multikey: true, shard_count: 2, search_index_options: { text_language: 'en', text_language_override_field_path: 'l' } });
   const { response } = await operate('CreateIndex', request);

@@ -20,7 +20,7 @@ row(`FirestoreAdmin.CreateDatabase ${of('CreateDatabaseRequest', 'parent databas
     await refused('ALREADY_EXISTS', 'exists already', 'CreateDatabase', request);
   });
 row(`FirestoreAdmin.DeleteDatabase ${of('DeleteDatabaseRequest', 'name etag')} ${of('Database', 'delete_protection_state delete_time')}`,
-  'One commit. The name is free at once. **`show_deleted` lists no deleted database.**', async () => {
+  'Deletes a database of any size in one commit. Its name can be used again at once. **`show_deleted` lists no deleted database.**', async () => {
     const name = database('deleted');
     const protect = state => operate('UpdateDatabase', { database: { name, delete_protection_state: `DELETE_PROTECTION_${state}` } });
     await write('deleted', 'Old', 'a');
@@ -50,7 +50,7 @@ row([`FirestoreAdmin.CloneDatabase ${of('CloneDatabaseRequest', 'parent database
 });
 row([`FirestoreAdmin.BulkDeleteDocuments ${of('BulkDeleteDocumentsRequest', 'name collection_ids namespace_ids')}`,
   of('BulkDeleteDocumentsMetadata', 'start_time end_time operation_state progress_documents collection_ids namespace_ids snapshot_time')].join(' '),
-'Deletes the entities that have not changed since it began.', async () => {
+'Deletes the entities of the given kinds and namespaces. An entity that is written after the operation began stays.', async () => {
   for (const name of ['Gone', 'Kept']) await write('bulk', name, 'a');
   const done = await operate('BulkDeleteDocuments', { name: database('bulk'), collection_ids: ['Gone'], namespace_ids: [''] });
   same([done.progress_documents.completed_work, await found('bulk', 'Gone'), await found('bulk', 'Kept')], ['1', '', 'a']);

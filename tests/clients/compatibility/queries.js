@@ -46,7 +46,7 @@ row('Filter.composite_filter CompositeFilter.op CompositeFilter.filters', '`AND`
   assert.strictEqual(await found({ filter: or(where('v', 'EQUAL', int(1)), and(where('odd', 'EQUAL', { boolean_value: true }), where('w', 'EQUAL', int(1)))) }), 'a e');
   await refused('INVALID_ARGUMENT', 'at least one sub-filter', 'RunQuery', { query: { kind: K, filter: and() } });
 });
-row('Query.order PropertyOrder.property PropertyOrder.direction', 'Entities without an indexed value are left out. An array sorts by its first value in that direction. Inequality properties break ties, then the key.', async () => {
+row('Query.order PropertyOrder.property PropertyOrder.direction', 'Entities without an indexed value are left out. An array sorts by its smallest value in ascending order, and by its largest in descending order. Inequality properties break ties, then the key.', async () => {
   assert.strictEqual(await found({ order: [{ ...prop('v'), direction: 'DESCENDING' }] }), 'e d c b a');
   assert.strictEqual(await found({ order: [prop('missing')] }), '');
 });
@@ -58,7 +58,7 @@ row('Query.projection Projection.property', 'Projected properties must be indexe
   assert.strictEqual((await batch({ projection: [prop('__key__')] })).entity_result_type, 'KEY_ONLY');
   await refused('INVALID_ARGUMENT', 'cannot use projection on a property with an equality filter', 'RunQuery', { query: { kind: K, projection: byV, filter: where('v', 'EQUAL', int(1)) } });
 });
-row('Query.distinct_on', 'Returns the first result of each combination. These properties must sort first.', async () => {
+row('Query.distinct_on', 'Returns the first result of each combination. These properties must come first among the sort orders.', async () => {
   assert.strictEqual(await found({ distinct_on: [{ name: 'odd' }], order: [prop('odd'), prop('v')] }), 'b a');
   await refused('INVALID_ARGUMENT', 'must come first in the sort orders', 'RunQuery', { query: { kind: K, distinct_on: [{ name: 'odd' }], order: byV } });
 });
@@ -68,7 +68,7 @@ row('Query.offset Query.limit QueryResultBatch.skipped_results QueryResultBatch.
   await refused('INVALID_ARGUMENT', 'Limit must be non-negative.', 'RunQuery', { query: { kind: K, limit: { value: -1 } } });
   await refused('INVALID_ARGUMENT', 'Offset must be non-negative.', 'RunQuery', { query: { kind: K, offset: -1 } });
 });
-row('Query.start_cursor Query.end_cursor QueryResultBatch.end_cursor', 'A cursor holds with other filters, projections and directions. Another namespace, kind or sort property refuses it, and projected properties sort too. Python (2.23) forgets `end_cursor` after the first batch.', async () => {
+row('Query.start_cursor Query.end_cursor QueryResultBatch.end_cursor', 'A cursor stays valid with other filters, projections and directions. A query with another namespace, kind or sort property refuses it. A projected property counts as a sort property, unless `__key__` sorts before it. Python (2.23) forgets `end_cursor` after the first batch.', async () => {
   const { end_cursor } = await batch({ order: byV, limit: { value: 2 } });
   assert.strictEqual(await found({ order: byV, start_cursor: end_cursor }), 'c d e');
   assert.strictEqual(await found({ order: byV, end_cursor }), 'a b');
@@ -77,7 +77,7 @@ row('Query.start_cursor Query.end_cursor QueryResultBatch.end_cursor', 'A cursor
   assert.strictEqual(await found({ filter: where('v', 'LESS_THAN', int(5)), projection: byV, start_cursor: end_cursor }), 'c d');
   assert.strictEqual(await found({ order: backwards, start_cursor: (await batch({ limit: { value: 2 } })).end_cursor }), 'b a');
 }, 'may return an entity again after a cursor or in a projection, at another value of its array');
-row('QueryResultBatch.entity_result_type QueryResultBatch.entity_results QueryResultBatch.more_results', 'A batch ends as `NOT_FINISHED` after 300 entities, 4,000 keys, about 1 MiB or some seconds.', async () => {
+row('QueryResultBatch.entity_result_type QueryResultBatch.entity_results QueryResultBatch.more_results', 'A batch ends as `NOT_FINISHED` after 300 entities, 4,000 keys, about 1 MiB or at most 5 s. The client continues from its cursor.', async () => {
   await commit(Array.from({ length: 301 }, (_, i) => upsert(key('Many', i + 1))));
   assert.deepStrictEqual([(await run({ kind: kind('Many') })).batch.entity_results.length, (await run({ kind: kind('Many') })).batch.more_results], [300, 'NOT_FINISHED']);
   const { end_cursor } = await batch({ limit: { value: 2 } });
@@ -106,7 +106,7 @@ row('FindNearest.distance_result_property FindNearest.distance_threshold', 'The 
 
 section('Aggregations');
 row('Datastore.RunAggregationQuery RunAggregationQueryRequest.aggregation_query AggregationQuery.nested_query AggregationQuery.aggregations RunAggregationQueryResponse.batch AggregationResultBatch.aggregation_results AggregationResultBatch.more_results AggregationResultBatch.read_time',
-  'The query\'s offset and limit apply. Summed and averaged properties sort its results before the key. Metadata kinds are refused.', async () => {
+  'The query\'s offset and limit apply. A summed or averaged property also acts as a sort order, before the key. Metadata kinds are refused.', async () => {
     await prepare();
     assert.strictEqual((await aggregate({ kind: K, offset: 1, limit: { value: 3 } }, { alias: 'n', count: {} })).n.integer_value, '3');
     const { batch: got } = await call('RunAggregationQuery', { aggregation_query: { nested_query: { kind: K }, aggregations: [{ count: {} }] } });
@@ -120,7 +120,7 @@ row('AggregationQuery.Aggregation.count AggregationQuery.Aggregation.Count.up_to
   await refused('INVALID_ARGUMENT', 'greater than zero', 'RunAggregationQuery', { aggregation_query: { nested_query: { kind: K }, aggregations: [{ count: { up_to: { value: 0 } } }] } });
 });
 row('AggregationQuery.Aggregation.sum AggregationQuery.Aggregation.Sum.property AggregationQuery.Aggregation.avg AggregationQuery.Aggregation.Avg.property',
-  'An entity without an indexed value is left out of all the query\'s aggregations. Non-numbers are skipped, but a timestamp counts as microseconds, as in Firestore\'s emulator. An array counts if it has one distinct number, or as the value that an equality filter matched. A sum of integers stays an integer if it fits. An empty sum is 0, and an empty average null.', async () => {
+  'An entity without an indexed value is left out of all the query\'s aggregations. Non-numbers are skipped, but a timestamp counts as microseconds, as in Firestore\'s emulator. An array with only one distinct number counts as that number. An array that an equality filter has matched counts as the value in that filter. A sum of integers stays an integer if it fits. An empty sum is 0, and an empty average null.', async () => {
     await commit([upsert(key('Sum', 'a'), { v: int(2) }), upsert(key('Sum', 'b'), { v: list(int(4)) }), upsert(key('Sum', 'c'), { v: str('x') }), upsert(key('Sum', 'd'))]);
     const all = [{ alias: 's', sum: prop('v') }, { alias: 'a', avg: prop('v') }, { alias: 'n', count: {} }];
     const { s, a, n } = await aggregate({ kind: kind('Sum') }, all);
@@ -163,7 +163,7 @@ row('RunQueryRequest.explain_options RunAggregationQueryRequest.explain_options 
   const counted = await call('RunAggregationQuery', { explain_options: { analyze: true }, aggregation_query: { nested_query: { kind: K }, aggregations: [{ count: {} }] } });
   assert(counted.batch && counted.explain_metrics.execution_stats);
 });
-row('ExplainMetrics.execution_stats ExecutionStats.results_returned ExecutionStats.execution_duration ExecutionStats.read_operations ExecutionStats.debug_stats', 'Counts what this batch read, and clients show the last batch. Bills come from [usage](../operate/usage.md), not from these counts.', async () => {
+row('ExplainMetrics.execution_stats ExecutionStats.results_returned ExecutionStats.execution_duration ExecutionStats.read_operations ExecutionStats.debug_stats', 'Counts what one batch has read. Clients show only the counts of the last batch. Bills come from [usage](../operate/usage.md), not from these counts.', async () => {
   await prepare();
   const { execution_stats: stats } = (await run({ kind: K }, { explain_options: { analyze: true } })).explain_metrics;
   assert.deepStrictEqual([stats.results_returned, stats.read_operations, stats.debug_stats.fields.documents_scanned.stringValue], ['5', '5', '5']);
@@ -180,6 +180,6 @@ row('__namespace__ __kind__ __property__', 'List names in order, with filters on
   const [found] = results(await run({ kind: kind('__property__'), filter }));
   assert.strictEqual(found.entity.properties.property_representation.array_value.values[0].string_value, 'INT64');
 });
-row('__Stat_Total__ __Stat_Kind__ __Stat_Ns_Total__ __Stat_Ns_Kind__', 'Counts and sizes, first computed some minutes after the first write. If a queryserver stops within a minute of a write, the update may wait for the next write.', async () => {
+row('__Stat_Total__ __Stat_Kind__ __Stat_Ns_Total__ __Stat_Ns_Kind__', 'Counts and sizes of entities. They are computed some minutes after the first write, and then every 4 hours. Until then such a query finds nothing. If a queryserver stops within a minute of a write, the update may wait for the next write.', async () => {
   assert.strictEqual(await names({ kind: kind('__Stat_Kind__') }), '');
 }, 'has more statistics');

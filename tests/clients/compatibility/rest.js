@@ -16,7 +16,7 @@ function send(method, path, body = {}, type = 'application/json') {
 const url = method => `/v1/projects/${PROJECT}:${method}`;
 
 section('REST');
-row('POST:/v1/projects/PROJECT:METHOD', 'All `Datastore` methods, on the gRPC port, in JSON or `application/x-protobuf`. JSON may be lenient, but a repeated key, NUL in a key, trailing text, a lone surrogate and February 30 are refused. Beyond 10 MiB of body the server answers 413 and closes.', async () => {
+row('POST:/v1/projects/PROJECT:METHOD', 'All `Datastore` methods, on the gRPC port, in JSON or `application/x-protobuf`. The JSON parser accepts some malformed input, but a repeated key, NUL in a key, trailing text, a lone surrogate and February 30 are refused. Beyond 10 MiB of body the server answers 413 and closes the connection.', async () => {
   const typed = async text => (await send('POST', url('runQuery'), Buffer.from(text))).code;
   assert.deepStrictEqual([await typed('{query: {limit: 0}}'), await typed('{query: {limit: 0, limit: 1}}')], [200, 400]);
   await put(key('Rest', 'a'), { v: str('x') });
