@@ -5,13 +5,13 @@
 
 #include "command.h"
 
-enum { SHORT_TEXT = 30, COMMON_USES = 10 };
+enum { COMMON_USES = 10 };
 
 struct format {
     /* The markup before and after each kind of text. */
     const char *section[2], *command[2], *paragraph[2], *flag[2], *flag_text[2], *example[2];
     void (*text_put)(const char *text, bool is_code, FILE *out);
-    bool brief; /* no examples, and common flags are explained once, at the top */
+    bool brief; /* common flags are explained once, at the top */
 };
 
 static const char introduction[] =
@@ -38,8 +38,10 @@ static void roff_put(const char *text, bool is_code, FILE *out)
 
 static void markdown_put(const char *text, bool is_code, FILE *out)
 {
-    for (; *text; text++) {
-        if (!is_code && strchr("\\*<$`", *text))
+    for (char last = 0; *text; last = *text++) {
+        bool doubled = *text == '_' && (last == '_' || text[1] == '_'); /* __key__ would be bold */
+
+        if (!is_code && (strchr("\\*<$`", *text) || doubled))
             fputc('\\', out);
         fputc(!is_code && *text == '\n' ? ' ' : *text, out);
     }
@@ -61,6 +63,7 @@ static const struct format markdown = {
     .paragraph = { "", "\n" },
     .flag = { "- `", "`: " },
     .flag_text = { "", "\n" },
+    .example = { "\n```sh\nstrata ", "\n```\n" },
     .text_put = markdown_put,
     .brief = true,
 };
@@ -109,35 +112,13 @@ static bool is_common(const struct page *page, const struct cli_flag *flag)
     return page->format->brief && uses >= COMMON_USES;
 }
 
-/* A flag that several subcommands share is explained at the first of them, unless its text is
- * short. NULL: it is explained at `command`. */
-static const struct cli_command *explained_at(const struct page *page,
-                                              const struct cli_command *command,
-                                              const struct cli_flag *flag)
-{
-    for (const struct cli_command **at = page->all; command && *at != command; at++)
-        if (strlen(flag->about) > SHORT_TEXT && takes(*at, flag))
-            return *at;
-    return NULL;
-}
-
-static void flags_put(struct page *page, const struct cli_command *command,
-                      const struct cli_flag *flags)
+static void flags_put(struct page *page, const struct cli_flag *flags)
 {
     for (const struct cli_flag *flag = flags; flag && flag->name; flag++) {
         if (!flag->about || is_common(page, flag))
             continue;
-        const struct cli_command *first = explained_at(page, command, flag);
-        const char *names = first ? flag->name : cli_flag_synopsis(flag, &page->arena);
-
-        while (first && flag[1].name && flag[1].about && !is_common(page, flag + 1) &&
-               explained_at(page, command, flag + 1) == first)
-            names = base_arena_printf(&page->arena, "%s %s", names, (++flag)->name);
-        put(page, page->format->flag, names, true);
-        put(page, page->format->flag_text,
-            first ? base_arena_printf(&page->arena, "See strata %s.", first->name)
-                  : with_old_name(page, flag->about, flag->old_name),
-            false);
+        put(page, page->format->flag, cli_flag_synopsis(flag, &page->arena), true);
+        put(page, page->format->flag_text, with_old_name(page, flag->about, flag->old_name), false);
     }
 }
 
@@ -183,9 +164,9 @@ static void command_put(struct page *page, const struct cli_command *command)
 
     put(page, page->format->command, heading(page, command), true);
     put(page, page->format->paragraph, with_old_name(page, text, command->old_name), false);
-    flags_put(page, command, command->flags);
-    flags_put(page, command, command->more_flags);
-    if (!page->format->brief && command->example && strcmp(command->example, command->name) != 0)
+    flags_put(page, command->flags);
+    flags_put(page, command->more_flags);
+    if (command->example && strcmp(command->example, command->name) != 0)
         put(page, page->format->example, command->example, true);
 }
 
@@ -197,7 +178,8 @@ static void page_put(const struct cli_section *table, const struct format *forma
     page.all = cli_commands_all(table, &page.arena);
     put(&page, format->paragraph, introduction, false);
     put(&page, format->paragraph, cli_directory_help, false);
-    flags_put(&page, NULL, cli_global_flags);
+    put(&page, format->paragraph, "Every command takes these flags:", false);
+    flags_put(&page, cli_global_flags);
     if (format->brief) {
         fputs("\nA command takes these flags if its heading names them:\n", out);
         common_flags_put(&page);
@@ -229,7 +211,7 @@ void cli_markdown_print(const struct cli_section *table, FILE *out)
 {
     fputs("# The `strata` command\n"
           "`strata manual markdown` generates this page. `strata help COMMAND` and `man strata` "
-          "have the same text, with examples.\n\n",
+          "have the same text.\n\n",
           out);
     page_put(table, &markdown, out);
 }

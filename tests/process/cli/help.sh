@@ -42,6 +42,26 @@ refuses 'no command "\u001b[2J"' $'\e[2J'
 "$strata" manual markdown | diff "$here/../../../docs/reference/cli.md" - >changes ||
   fail "run: strata manual markdown > docs/reference/cli.md; $(head changes)"
 
+# The page has the example of each command's help, unless that is only the command's name.
+"$strata" manual markdown >reference
+examples=0
+examples_check() { # COMMAND, and then its verbs
+  local words text example verb
+  read -ra words <<<"$1"
+  text=$("$strata" help "${words[@]}") || fail "help $1: exit code $?"
+  example=${text##*$'\nExample:\n  '}
+  if [ "$example" != "$text" ] && [ "$example" != "strata $1" ]; then
+    grep -qxF "$example" reference || fail "the reference page lacks the example: $example"
+    examples=$((examples + 1))
+  fi
+  [[ $text == *$'\nCommands:\n'* ]] || return 0
+  while read -r verb; do examples_check "$verb"; done < <(grep -oE "^  $1 [a-z-]+" <<<"$text")
+}
+while read -r name; do examples_check "$name"; done < <("$strata" help | grep -oE '^  [a-z][a-z-]*')
+[ $examples -gt 0 ] || fail "the help has no examples"
+[ $examples = "$(grep -c '^```sh' reference)" ] || fail "the page does not have $examples examples"
+grep -iP '(^|[.:;,] |\()see (?!\[[^]]+\]\()' reference && fail 'the page says "see" without a link'
+
 "$strata" manual man >strata.1 || fail "manual man: exit code $?"
 if command -v groff >/dev/null; then
   groff -man -ww -Tascii -P-cbou strata.1 >page 2>warnings || fail "groff: exit code $?"
