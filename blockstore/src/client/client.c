@@ -15,12 +15,13 @@ struct blk_client *blk_client_new(struct ch_env *env, const struct blk_client_op
     client->peers =
         ch_client_cache_new(env, &(struct ch_client_options){ .no_retry = true, .carried = true });
     blk__fetcher_init(&client->fetcher, env, client->peers, options->near);
-    client->switches = ch_counter(env, "strata_blockstore_block_switches_total", "",
-                                  "blocks left early because of a replica");
+    client->switches =
+        ch_counter(env, "strata_blockstore_block_switches_total", "",
+                   "Blocks that a writer ended early because replicas failed or stalled");
     client->append_ns =
         ch_histogram(env, "strata_blockstore_append_ns", "", "latency of an append");
     client->stalled = ch_gauge(env, "strata_blockstore_writers_stalled", "",
-                               "writers without an acknowledgment for seconds");
+                               "Writers that have waited 2 s or more for an acknowledgment");
     base_arena_free(&arena);
     return client;
 }

@@ -56,7 +56,8 @@ void blk__fetcher_init(struct blk__fetcher *fetcher, struct ch_env *env,
         snprintf(fetcher->host, sizeof fetcher->host, "%.*s:", (int)(colon - near), near);
     fetcher->failovers = ch_counter(env, "strata_blockstore_read_failovers_total", "",
                                     "reads retried at another replica");
-    fetcher->hedges = ch_counter(env, "strata_blockstore_read_hedges_total", "", "hedged reads");
+    fetcher->hedges = ch_counter(env, "strata_blockstore_read_hedges_total", "",
+                                 "Slow reads that were also sent to another replica");
     fetcher->rebuilds = ch_counter(env, "strata_blockstore_read_rebuilds_total", "",
                                    "reads reconstructed from a coded block");
 }

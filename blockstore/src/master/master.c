@@ -357,7 +357,9 @@ static void repair_gauges(struct ch_env *env, void *self)
         (int64_t)(totals.replicas_wanted - totals.replicas_held);
     ch_gauge(env, "strata_blockmaster_repairs", "", "replicas being copied")->value =
         (int64_t)master->upkeep.running[BLK_JOB_COPY];
-    ch_gauge(env, "strata_blockmaster_repairs_limit", "", "further copies wait")->value =
+    ch_gauge(env, "strata_blockmaster_repairs_limit", "",
+             "Most replicas that may be copied at once")
+        ->value =
         (int64_t)MIN(master->options.copies_max, BLK_COPIES_IN * master->upkeep.sites.count);
 }
 
@@ -387,7 +389,8 @@ struct base_status blk__master_open(struct ch_env *env, const struct blk__master
     master->surveys =
         ch_counter(env, "strata_blockmaster_surveys_total", "", "checks of a block's replicas");
     ch_gauges_on_read(env, repair_gauges, master);
-    master->leads = ch_gauge(env, "strata_blockmaster_leads", "", "1: this member leads");
+    master->leads = ch_gauge(env, "strata_blockmaster_leads", "",
+                             "1 if this blockmaster is the leader, else 0");
     master->reports.dead_after = options->dead_after;
     struct con_log_options log_options = { .dir = options->dir,
                                            .snapshot_bytes_min = options->snapshot_bytes_min,

@@ -30,22 +30,26 @@ static const struct ch_config_key keys[] = {
     CH_CONFIG(config, trash_keep, "trash-keep", CH_CONFIG_DURATION, "60s",
               "how long the blocks of a deleted file are kept"),
     CH_CONFIG(config, trash_keep_lagging, "trash-keep-lagging", CH_CONFIG_DURATION, "168h",
-              "how long they are kept at most while a machine lags, and the disks have room"),
+              "longest time that the blocks of a deleted file are kept while a machine is down or "
+              "lags, if the disks have room"),
     CH_CONFIG(config, repair_every, "repair-every", CH_CONFIG_DURATION, "1s",
               "interval between checks for dead and unbalanced servers"),
     { "copies-max", CH_CONFIG_INT, offsetof(struct config, copies_max), "2000",
-      "concurrent repair copies in the cluster; each server takes two", 1, 4000 },
+      "most replicas that repair copies at once in the cluster; one blockserver takes two at a "
+      "time",
+      1, 4000 },
     CH_CONFIG(config, balance_bytes, "balance-bytes-per-second", CH_CONFIG_SIZE, "32MiB",
               "rate of rebalancing to or from one server; 0: off"),
-    CH_CONFIG_LIVE(
-        config, cold_after, "cold-after", CH_CONFIG_DURATION, "24h",
-        "age at which a sealed file is Reed-Solomon coded, from five machines on; 0s: never"),
+    CH_CONFIG_LIVE(config, cold_after, "cold-after", CH_CONFIG_DURATION, "24h",
+                   "age at which a sealed file is Reed-Solomon coded, in a cluster of five or more "
+                   "machines; 0s: never"),
     CH_CONFIG(config, coded_bytes_min, "coded-bytes-min", CH_CONFIG_SIZE, "1MiB",
-              "smaller blocks are not coded"),
+              "size of the smallest block that is Reed-Solomon coded"),
     CH_CONFIG(config, snapshot_bytes, "snapshot-bytes", CH_CONFIG_SIZE, "8MiB",
               "size of the Raft log at which a snapshot is saved"),
     CH_CONFIG(config, members, "members", CH_CONFIG_STRING, "",
-              "without --names: all members as host:port,...; empty: always alone"),
+              "without --names: all blockmasters as host:port,...; empty: this is the only "
+              "blockmaster, and no other can join"),
     CH_CONFIG(config, one_machine, "one-machine", CH_CONFIG_BOOL, "false",
               "keep one replica of each block until a second machine joins, then three"),
     CH_CONFIG(config, found, "found", CH_CONFIG_BOOL, "false",

@@ -521,8 +521,9 @@ struct base_status blk__store_open(struct ch_env *env, const struct blk__store_o
         ch_counter(env, "strata_blockserver_checkpoints_total", "", "journal checkpoints");
     store->unwritten_gauge = ch_gauge(env, "strata_blockserver_unwritten_bytes", "",
                                       "journaled bytes not yet in block files");
-    ch_gauge(env, "strata_blockserver_unwritten_limit_bytes", "", "further appends wait")->value =
-        (int64_t)store->options.unwritten_bytes_max;
+    ch_gauge(env, "strata_blockserver_unwritten_limit_bytes", "",
+             "Journaled bytes not yet in block files at which appends wait")
+        ->value = (int64_t)store->options.unwritten_bytes_max;
     store->late_gauge = ch_gauge(env, "strata_blockserver_oldest_append_ms", "",
                                  "age of the oldest append not yet durable");
     struct base_status status = open_dirs(store);

@@ -74,8 +74,9 @@ static CH_WAITS void follow(void *arg)
 
 static struct ch_counter *counter(struct ch_env *env, const char *outcome)
 {
-    return ch_counter(env, "strata_keys_tokens_total", outcome,
-                      "Client tokens, by outcome: remembered, checked, refused.");
+    return ch_counter(
+        env, "strata_keys_tokens_total", outcome,
+        "Client tokens, by outcome: remembered (found in the cache), checked, refused.");
 }
 
 struct ch_keys *ch_keys_new(struct ch_env *env, struct ch_naming *naming, const char *cell)

@@ -78,7 +78,7 @@ static struct registry *registry_of(struct ch_env *env)
     registry = ch__env_ext(env, CH_EXT_METRICS, sizeof(*registry), registry_free);
     registry->refused[HISTOGRAM].histogram = ch_histogram_new();
     registry->refused_count = ch_counter(env, "strata_chassis_metrics_refused_total", "",
-                                         "Series dropped: the registry is full.");
+                                         "Metric series dropped because the process has too many.");
     return registry;
 }
 

@@ -63,7 +63,8 @@ void ch_server_reserve(struct ch_server *server, const char *resource)
 static void over_share_count(struct ch_server *server)
 {
     ch_count(ch_counter(server->env, "strata_rpc_server_over_share_total", "",
-                        "Calls beyond a project's or address's share."),
+                        "Calls refused or ended because a project or an IP address had used up its "
+                        "share of the server."),
              1);
 }
 

@@ -19,19 +19,25 @@ struct ch_loop_times ch_loop_times(struct ch_env *env)
 
 static void admission_gauges(struct ch_env *env, const struct ch_admission *admission)
 {
-    ch_gauge(env, "strata_admission_running", "", "Admitted calls.")->value =
-        (int64_t)admission->running;
-    ch_gauge(env, "strata_admission_running_limit", "", "Further calls wait.")->value =
-        (int64_t)admission->calls_max;
+    ch_gauge(env, "strata_admission_running", "", "Calls that were admitted and still run.")
+        ->value = (int64_t)admission->running;
+    ch_gauge(env, "strata_admission_running_limit", "",
+             "Number of running calls at which new calls wait.")
+        ->value = (int64_t)admission->calls_max;
     ch_gauge(env, "strata_admission_queued", "", "Calls that wait for admission.")->value =
         (int64_t)admission->queued;
-    ch_gauge(env, "strata_admission_queued_limit", "", "Further calls are shed.")->value =
-        (int64_t)admission->queued_max;
-    ch_gauge(env, "strata_admission_held_bytes", "", "Size of running requests.")->value =
-        (int64_t)admission->bytes;
-    ch_gauge(env, "strata_admission_held_limit_bytes", "", "Further calls wait.")->value =
-        (int64_t)admission->bytes_max;
-    ch_counter(env, "strata_admission_shed_total", "", "Calls shed.")->value = admission->shed;
+    ch_gauge(env, "strata_admission_queued_limit", "",
+             "Number of waiting calls at which calls are refused.")
+        ->value = (int64_t)admission->queued_max;
+    ch_gauge(env, "strata_admission_held_bytes", "",
+             "Memory that the requests of running calls hold.")
+        ->value = (int64_t)admission->bytes;
+    ch_gauge(env, "strata_admission_held_limit_bytes", "",
+             "Memory of running requests at which new calls wait.")
+        ->value = (int64_t)admission->bytes_max;
+    ch_counter(env, "strata_admission_shed_total", "",
+               "Calls refused because the server was overloaded.")
+        ->value = admission->shed;
 }
 
 static void trouble_count(void *gauge, const char *what, const char *why, enum base_reason reason,
@@ -53,22 +59,24 @@ static void process_gauges(struct ch_env *env, void *self)
     ch_counter(env, "strata_process_cpu_ns_total", "", "CPU time of all threads.")->value =
         (uint64_t)ch__clock_read(CLOCK_PROCESS_CPUTIME_ID);
     ch_counter(env, "strata_chassis_loop_busy_ns_total", "",
-               "CPU time of the event loop; one core saturates it.")
+               "CPU time of the event loop, which can use at most one core.")
         ->value = loop.busy_ns;
     ch_counter(env, "strata_chassis_loop_starved_ns_total", "",
                "Time the event loop waited for a core.")
         ->value = loop.starved_ns;
     ch_gauge(env, "strata_chassis_loop_delay_ns", "",
-             "Wait of ready fibers; above 50 ms admission slows.")
+             "Time that ready fibers wait to run. Above 50 ms, fewer calls are admitted.")
         ->value = ch_loop_delay(env->loop);
     ch_gauge(env, "strata_chassis_fibers", "", "Live fibers.")->value = (int64_t)env->loop->live;
-    ch_gauge(env, "strata_chassis_fibers_limit", "", "No more can start.")->value = CH_FIBERS_MAX;
+    ch_gauge(env, "strata_chassis_fibers_limit", "", "Most fibers that can exist at once.")->value =
+        CH_FIBERS_MAX;
     ch_counter(env, "strata_chassis_fiber_switches_total", "", "Fiber switches.")->value =
         env->loop->switches;
     ch_gauge(env, "strata_chassis_uptime_seconds", "", "Uptime.")->value =
         (ch_now(env) - service->begun) / CH_S;
     struct ch_gauge *stuck =
-        ch_gauge(env, "strata_chassis_troubles", "", "Kinds of stalled work; see strata status.");
+        ch_gauge(env, "strata_chassis_troubles", "",
+                 "Kinds of background work that are stalled, which strata status names.");
     stuck->value = 0;
     ch_trouble_each(env, trouble_count, stuck);
     if (service->server)

@@ -226,8 +226,9 @@ static void set(struct ch__usage *usage, const struct ch_quota_setting *setting)
     project->limits[setting->quota] = setting->limit;
     ch_label(labels, sizeof(labels), "project", project->name);
     ch_label(labels, sizeof(labels), "quota", ch_quota_names[setting->quota]);
-    project->refused[setting->quota] = ch_counter(usage->env, "strata_quota_refused_total", labels,
-                                                  "Refusals, by project and quota.");
+    project->refused[setting->quota] =
+        ch_counter(usage->env, "strata_quota_refused_total", labels,
+                   "Calls that a quota refused, by project and quota.");
 }
 
 void ch__quotas_set(struct ch__usage *usage, const struct ch_quota_setting *settings, size_t count)

@@ -276,8 +276,10 @@ static CH_WAITS int admin_rotate(struct cli *cli, const struct cli_args *args)
 enum { TRAITS = CLI_SECURED | CLI_TIMED };
 // clang-format off
 #define FLAG_TIMEOUT { "--timeout", CLI_DURATION, "DURATION", \
-                       "Stop watching after this time. The default is 2m.", 1, CLI_DAY_S }
-#define FLAG_FORCE { "--force", CLI_SWITCH, NULL, "Lock out administrators who are not ready." }
+    "Stop waiting for the change to finish after this time. The default is 2m.", 1, CLI_DAY_S }
+#define FLAG_FORCE { "--force", CLI_SWITCH, NULL, \
+    "Continue although some administrators have not run strata ca since the last step. They are " \
+    "locked out, and must join again." }
 // clang-format on
 
 const struct cli_command cli_ca_commands[] = {

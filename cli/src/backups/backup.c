@@ -569,8 +569,12 @@ static CH_WAITS int clone_run(struct cli *cli, const struct cli_args *args)
 #define DATABASE { "--database", CLI_TEXT, "NAME", "Only this database." }
 #define TABLE { "--table", CLI_TEXT, "NAME", "Only this table." }
 #define RESUME { "--resume", CLI_SWITCH, NULL, "Continue after an interruption." }
-#define REPLACE { "--replace", CLI_SWITCH, NULL, "Replace the database in one step, at the end." }
-#define SKEW_YES { "--yes", CLI_SWITCH, NULL, "Accept commit timestamps far ahead of the clock." }
+#define REPLACE { "--replace", CLI_SWITCH, NULL, \
+    "Replace an existing database. Clients get its old data until one commit at the end " \
+    "switches to the new data." }
+#define SKEW_YES { "--yes", CLI_SWITCH, NULL, \
+    "Use --at even if a wrong clock has put the commit timestamps far ahead. The result lacks " \
+    "all writes since they jumped." }
 // clang-format on
 #define LIVE (CLI_CLUSTER | CLI_TIMED)
 
@@ -594,8 +598,9 @@ const struct cli_command cli_backup_commands[] = {
     { "backup restore", "TARGET [BACKUP]", "Restore a backup, by default the newest",
       "backup restore /mnt/backups", restore_run, LIVE | CLI_ANNOUNCED,
       CLI_FLAGS(DATABASE, TABLE,
-                { "--as", CLI_TEXT, "NAME", "A new name for that database or table." }, RESUME,
-                REPLACE, CLI_FLAG_KEY, CLI_FLAG_RATE, CLI_FLAG_JSON, CLI_FLAG_YES) },
+                { "--as", CLI_TEXT, "NAME",
+                  "Restore what --database or --table names under this new name." },
+                RESUME, REPLACE, CLI_FLAG_KEY, CLI_FLAG_RATE, CLI_FLAG_JSON, CLI_FLAG_YES) },
     { "backup delete", "TARGET BACKUP", "Delete a backup",
       "backup delete /mnt/backups 2026-12-24T02-00-00-000Z-1f3a", delete_run, CLI_TIMED, key_only },
     { "backup history", "[on|off]", "Show or set a database's point-in-time recovery (7 days)",

@@ -7,7 +7,8 @@
 
 /* Its type is not CLI_SIZE, because released versions answer a wrong rate with CLI_FAILED. */
 // clang-format off
-#define CLI_FLAG_RATE { "--rate", CLI_TEXT, "SIZE", "The most bytes a second, such as 50MiB." }
+#define CLI_FLAG_RATE \
+    { "--rate", CLI_TEXT, "SIZE", "Transfer at most SIZE bytes a second, such as 50MiB." }
 #define CLI_FLAG_KEY { "--key-file", CLI_PATH, "FILE", "The key of an encrypted target." }
 // clang-format on
 

@@ -101,6 +101,7 @@ static CH_WAITS int keygen_run(struct cli *cli, const struct cli_args *args)
 
 const struct cli_command cli_backup_key_commands[] = {
     { "backup keygen", "FILE", "Write a new key for encrypted backups", "backup keygen backup.key",
-      keygen_run, .details = "FILE must not exist. The other verbs take it as --key-file." },
+      keygen_run,
+      .details = "FILE must not exist. The other backup commands take it as --key-file." },
     { 0 },
 };

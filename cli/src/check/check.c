@@ -356,7 +356,7 @@ const struct cli_command cli_check_commands[] = {
                 { "--database", CLI_TEXT, "ID", "Only this database, such as (default)." },
                 CLI_FLAG_JSON),
       .details = "It is safe while clients write. The exit code is 1 if a problem remains." },
-    { "check accept", NULL, "Forget a recovery's damaged ranges, and delete the files that it kept",
+    { "check accept", NULL, "Accept the damage that a recovery found, and delete the files it kept",
       "check accept", accept_run, CLI_CLUSTER | CLI_RUNNING, CLI_FLAGS(CLI_FLAG_YES) },
     { 0 },
 };

@@ -9,7 +9,7 @@
     { "--etcd", CLI_LIST, "HOST:PORT,...", "The etcd that keeps the clustermasters' state." }, \
     { "--etcd-ca", CLI_PATH, "FILE", "The CA that has signed etcd's certificates." }, \
     { "--etcd-cert", CLI_PATH, "FILE", "The client certificate for etcd." }, \
-    { "--etcd-key", CLI_PATH, "FILE", "The key of that certificate." }
+    { "--etcd-key", CLI_PATH, "FILE", "The private key of the client certificate for etcd." }
 // clang-format on
 
 /* For `strata up --state`: gives a new local cluster its keys in etcd. Unless cli->cell.state names

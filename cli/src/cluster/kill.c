@@ -84,7 +84,7 @@ static CH_WAITS int kill_run(struct cli *cli, const struct cli_args *args)
 const struct cli_command cli_kill_commands[] = {
     { "kill", "PROCESS [NAME] [-SIGNAL]", "Send a signal to a process, for experiments",
       "kill tabletserver/0 -9", kill_run, CLI_CLUSTER | CLI_DASH_WORDS,
-      .details = "PROCESS is JOB/INDEX or master:MACHINE. The default signal is TERM. strata kill "
-                 "machine NAME is strata machine stop." },
+      .details = "PROCESS is JOB/INDEX or master:MACHINE. The default signal is TERM. The form "
+                 "strata kill machine NAME does the same as strata machine stop NAME." },
     { 0 },
 };

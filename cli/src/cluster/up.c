@@ -650,34 +650,36 @@ static CH_WAITS int cluster_init(struct cli *cli, const struct cli_args *args)
       "The Bigtable port. The default is 8086, and 0 takes any free port.", 0, UINT16_MAX }, \
     { "--allow-reset", CLI_SWITCH, NULL, "Let POST /reset delete all entities, for tests." }, \
     { "--jobs", CLI_PATH, "DIR", "Use the job files of this directory." }, \
-    { "--timeout", CLI_DURATION, "DURATION", "How long to wait. The default is 90s.", \
+    { "--timeout", CLI_DURATION, "DURATION", \
+      "How long to wait for the cluster to start. The default is 90s.", \
       1, CLI_DURATION_MAX, .old_name = "--wait" }
 // clang-format on
 
 const struct cli_command cli_up_commands[] = {
     { "up", NULL, "Start a local cluster, or the missing parts of one", "up --machines 1",
       up_command, CLI_ALL_ZONES | CLI_THIS_HOST,
-      CLI_FLAGS(
-          { "--machines", CLI_NUMBER, "N",
-            "The number of machines, all on this host. The default is 3.", 1, CLI_MACHINES_MAX },
-          { "--enforce-indexes", CLI_SWITCH, NULL,
-            "Refuse a query that lacks its composite index, instead of building the index." },
-          START_FLAGS, CLI_WEB_ACCESS_FLAGS,
-          { "--console-port", CLI_NUMBER, "PORT", "The console's port. The default is 8090.", 0,
-            UINT16_MAX },
-          { "--cpu", CLI_TEXT, "CORES", "The cores that each machine declares. The default is 4." },
-          { "--memory", CLI_TEXT, "SIZE",
-            "The memory that each machine declares. The default is 8GiB." },
-          { "--masters", CLI_NUMBER, "N", "The number of clustermasters of a new cluster.", 1,
-            CLI_MASTERS_MAX },
-          { "--state", CLI_TEXT, "etcd://HOST:PORT,...[/PREFIX]",
-            "Keep the clustermasters' state in etcd. The default prefix is random." },
-          { "--zones", CLI_NUMBER, "N", "Start this many zones.", 1, CLI_ZONES_MAX },
-          { "--witness", CLI_SWITCH, NULL,
-            "Make the last zone a witness, which votes and stores no data." },
-          { "--zone-delay", CLI_TEXT, "DURATION",
-            "Delay each message between zones, for example by 30ms." }),
-      .details = "On a host of a larger cluster, it starts that host's machine." },
+      CLI_FLAGS({ "--machines", CLI_NUMBER, "N",
+                  "The number of machines, all on this host. The default is 3.", 1,
+                  CLI_MACHINES_MAX },
+                { "--enforce-indexes", CLI_SWITCH, NULL,
+                  "Refuse a query that lacks its composite index, instead of building the index." },
+                START_FLAGS, CLI_WEB_ACCESS_FLAGS,
+                { "--console-port", CLI_NUMBER, "PORT", "The console's port. The default is 8090.",
+                  0, UINT16_MAX },
+                { "--cpu", CLI_TEXT, "CORES",
+                  "The cores that each machine offers to tasks. The default is 4." },
+                { "--memory", CLI_TEXT, "SIZE",
+                  "The memory that each machine offers to tasks. The default is 8GiB." },
+                { "--masters", CLI_NUMBER, "N", "The number of clustermasters of a new cluster.", 1,
+                  CLI_MASTERS_MAX },
+                { "--state", CLI_TEXT, "etcd://HOST:PORT,...[/PREFIX]",
+                  "Keep the clustermasters' state in etcd. The default prefix is random." },
+                { "--zones", CLI_NUMBER, "N", "Start this many zones.", 1, CLI_ZONES_MAX },
+                { "--witness", CLI_SWITCH, NULL,
+                  "Make the last zone a witness, which votes and stores no data." },
+                { "--zone-delay", CLI_TEXT, "DURATION",
+                  "Delay each message between zones, for example by 30ms." }),
+      .details = "In a cluster on several hosts, it starts only this host's machine." },
     { 0 },
 };
 
@@ -693,7 +695,7 @@ const struct cli_command cli_cluster_commands[] = {
                 { "--zone-of", CLI_TEXT, "NAME",
                   "Create a further zone of the cluster whose first zone has this name." },
                 { "--witness", CLI_SWITCH, NULL,
-                  "Make that zone a witness, which votes and stores no data." },
+                  "Make the new zone a witness, which votes and stores no data." },
                 { "--certificate-lifetime", CLI_DURATION, "DURATION",
                   "The lifetime of the machines' certificates. The default is 365d.", 10,
                   CLI_DURATION_MAX },

@@ -211,7 +211,8 @@ struct base_status cli_bulk_delete(struct cli_db *db, const struct cli_args *arg
 
 static const struct cli_flag project[] = {
     { "--project", CLI_TEXT, "ID",
-      "The default is $DATASTORE_PROJECT_ID, else $GOOGLE_CLOUD_PROJECT, else strata." },
+      "The project. The default is $DATASTORE_PROJECT_ID, else $GOOGLE_CLOUD_PROJECT, else "
+      "strata." },
     { 0 },
 };
 
@@ -221,11 +222,13 @@ const struct cli_command cli_database_commands[] = {
     { "database list", NULL, "List the databases", "database list", database_run, CLI_DB_TRAITS,
       NULL, project },
     { "database create", "ID", "Create an empty database", "database create orders", database_run,
-      CLI_DB_TRAITS, CLI_FLAGS({ "--delete-protection", CLI_SWITCH, NULL, "Refuse to delete it." }),
+      CLI_DB_TRAITS,
+      CLI_FLAGS(
+          { "--delete-protection", CLI_SWITCH, NULL, "Protect the database against deletion." }),
       project },
     { "database protect", "ID", "Turn a database's delete protection on or off",
       "database protect orders --off", database_run, CLI_DB_TRAITS,
-      CLI_FLAGS({ "--off", CLI_SWITCH, NULL, "Let it be deleted." }), project },
+      CLI_FLAGS({ "--off", CLI_SWITCH, NULL, "Turn the protection off." }), project },
     { "database delete", "ID", "Delete a database, with its indexes and settings",
       "database delete orders", database_run, CLI_DB_TRAITS, CLI_FLAGS(CLI_FLAG_YES), project },
     { 0 },

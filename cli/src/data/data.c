@@ -187,6 +187,7 @@ const struct cli_command cli_data_commands[] = {
                   "All entities in these namespaces. The default one is (default)." },
                 CLI_FLAG_YES, CLI_FLAG_JSON_IGNORED),
       cli_db_flags,
-      "Alone, --kinds deletes in all namespaces. Entities that are written after it began stay." },
+      "Unless you name namespaces, --kinds deletes in all of them. Entities that are written after "
+      "the deletion began are kept." },
     { 0 },
 };

@@ -12,7 +12,8 @@ enum { PATIENCE_S = 60, WORDS_MAX = 1000, NAMESPACES_MAX = 10000 };
 
 const struct cli_flag cli_db_flags[] = {
     { "--project", CLI_TEXT, "ID",
-      "The default is $DATASTORE_PROJECT_ID, else $GOOGLE_CLOUD_PROJECT, else strata." },
+      "The project. The default is $DATASTORE_PROJECT_ID, else $GOOGLE_CLOUD_PROJECT, else "
+      "strata." },
     { "--database", CLI_TEXT, "ID", "The database, if not the default one." },
     { "--namespace", CLI_TEXT, "NAME", "The namespace, if not the default one." },
     { 0 },

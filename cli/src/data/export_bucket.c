@@ -63,7 +63,7 @@ static CH_WAITS int run(struct cli *cli, const struct cli_args *args)
 const struct cli_command cli_export_bucket_commands[] = {
     { "export-bucket", "[URL]", "Show or set the S3 bucket for exports through the API",
       "export-bucket s3://vault/exports", run, CLI_CLUSTER | CLI_RUNNING,
-      .details =
-          "URL is s3://BUCKET/PREFIX, or none. The cluster keeps the settings from $AWS_*." },
+      .details = "URL is s3://BUCKET/PREFIX, or none. The cluster stores the S3 settings that your "
+                 "AWS_* environment variables give." },
     { 0 },
 };

@@ -356,19 +356,24 @@ const struct cli_command cli_import_commands[] = {
           { "--kind", CLI_TEXT, "KIND", "The kind of rows that have no full key." },
           { "--key", CLI_TEXT, "COLUMN", "The column of IDs or names." },
           { "--types", CLI_LIST, "NAME:TYPE,...",
-            "text, integer, double, boolean, timestamp, blob, key, point or json." },
+            "The types of these columns: text, integer, double, boolean, timestamp, blob, key, "
+            "point or json." },
           { "--unindexed", CLI_LIST, "NAME,...", "Exclude these columns from indexes." },
           { "--dry-run", CLI_SWITCH, NULL, "Show types and counts, and store nothing." },
-          { "--keep-last", CLI_SWITCH, NULL, "Accept duplicates in --key. The last row stays." },
+          { "--keep-last", CLI_SWITCH, NULL,
+            "Accept rows with the same value in the --key column, and store the last of them." },
           { "--decimal", CLI_CHOICE, "point|comma", "The decimal mark." },
-          { "--date-order", CLI_CHOICE, "dmy|mdy", "How to read 03/04/2026." },
-          { "--encoding", CLI_TEXT, "NAME", "As iconv names it." },
-          { "--separator", CLI_TEXT, "CHAR", "A character, or tab." },
+          { "--date-order", CLI_CHOICE, "dmy|mdy",
+            "Whether the day or the month comes first in a date such as 03/04/2026." },
+          { "--encoding", CLI_TEXT, "NAME",
+            "The file's character encoding, by a name that iconv -l lists." },
+          { "--separator", CLI_TEXT, "CHAR",
+            "The character between columns, or the word tab. By default it is detected." },
           { "--header-line", CLI_NUMBER, "N", "The line that names the columns.", 1, INT32_MAX },
           CLI_FLAG_KINDS, CLI_FLAG_JSON),
       cli_db_flags,
-      "PATH is an export, a table or JSON objects, or - for standard input. Rows go into "
-      "--namespace, and get new IDs unless --key or a column __key__ has keys. For .jsonl and "
-      "managed exports, --namespace is a filter." },
+      "PATH is an export, a CSV or TSV file, a file of JSON objects, or - for standard input. Rows "
+      "go into --namespace, and get new IDs unless --key or a column __key__ has keys. For .jsonl "
+      "and managed exports, --namespace is a filter." },
     { 0 },
 };

@@ -180,10 +180,9 @@ const struct cli_command cli_sql_commands[] = {
       CLI_FLAGS(CLI_FLAG_JSON, { "--project", CLI_TEXT, "ID", "The project of the instance." },
                 { "--instance", CLI_TEXT, "ID", "The instance that has the table." }),
       .details =
-          "The flags are needed only if several instances have tables. Without --project, "
-          "those of $DATASTORE_PROJECT_ID, else $GOOGLE_CLOUD_PROJECT, else strata are "
-          "preferred.\n"
-          "In BYTES, \\xNN is one byte. --json prints an object for each row, one on a line. "
-          "If the query fails after some rows, the exit code is 1." },
+          "The flags are needed only if several instances have tables. Without --project, the "
+          "instances of the project $DATASTORE_PROJECT_ID, else $GOOGLE_CLOUD_PROJECT, else strata "
+          "are preferred.\nIn a value of type BYTES, \\xNN is one byte. --json prints an object "
+          "for each row, one on a line. If the query fails after some rows, the exit code is 1." },
     { 0 },
 };

@@ -434,8 +434,8 @@ const struct cli_command cli_table_commands[] = {
     { "table locality", "TABLE FAMILY shared|own|memory",
       "Set the locality group of a column family", "table locality events stats own", locality_run,
       TRAITS,
-      .details = "With own, the family has its own files. With memory, servers also keep those "
-                 "files in memory." },
+      .details = "With shared, the family is stored with the table's other families. With own, it "
+                 "has its own files. With memory, servers also keep those files in memory." },
     { "table export", "TABLE FILE", "Write a table's cells to an Avro file",
       "table export events events.avro", export_run, CLI_CLUSTER | CLI_RUNNING },
     { "table import", "TABLE PATH...", "Store the cells of Avro files in an existing table",

@@ -239,8 +239,7 @@ const struct cli_command cli_emulator_commands[] = {
     { "emulator", "[datastore|bigtable]", "Run in the foreground, in place of Google's emulators",
       "emulator datastore --host-port 0.0.0.0:8081", emulator_run, CLI_THIS_HOST | CLI_ALL_ZONES,
       cli_emulator_flags,
-      .details =
-          "Without a name it serves both APIs and the console. It also takes the other flags "
-          "of Google's emulators. SIGTERM, SIGINT and POST /shutdown stop it." },
+      .details = "Unless you name an API, it serves both APIs and the console. It also takes the "
+                 "other flags of Google's emulators. SIGTERM, SIGINT and POST /shutdown stop it." },
     { 0 },
 };

@@ -136,7 +136,7 @@ static CH_WAITS int diagnose(struct cli *cli, const struct cli_args *args)
 const struct cli_command cli_recover_commands[] = {
     { "recover", NULL, "Say what has lost its majority, and how to recover it", "recover", diagnose,
       .details = "It changes nothing. The exit code is 1 if something is wrong." },
-    { "recover shard", "N", "Found a shard again that has lost most or all of its logs",
+    { "recover shard", "N", "Rebuild a shard that has lost most or all of its Raft logs",
       "recover shard 2 --dry-run", cli_recover_shard_command,
       CLI_CLUSTER | CLI_RUNNING | CLI_ANNOUNCED, CLI_FLAGS(CLI_RECOVER_FLAGS),
       .details = "It may lose acknowledged writes." },

@@ -322,7 +322,8 @@ const struct cli_command cli_shard_commands[] = {
     { "shards move", "SHARD TASK", "Make another txserver the leader of a shard",
       "shards move shard-0 txserver/1", shards_move, CLI_ALL_ZONES },
     { "shards add", "N", "Add N shards", "shards add 4", shards_add, CLI_CLUSTER,
-      .details = "Only one zone can add shards, and a refusal names it." },
+      .details = "In a cluster with several zones, only one zone can add shards. In the other "
+                 "zones the command fails, and names that zone." },
     { "shards servers", "N", "Run N txservers and distribute the shards over them",
       "shards servers 5", shards_servers, CLI_CLUSTER,
       .details = "Each txserver needs a machine of its own." },

@@ -742,7 +742,7 @@ const struct cli_command cli_zone_commands[] = {
       CLI_ALL_ZONES, .old_name = "mend" },
     { "zone remove", "NAME", "Remove a zone for good", "zone remove zone-c", zone_remove,
       CLI_ALL_ZONES, CLI_FLAGS(CLI_FLAG_YES),
-      .details = "Its Bigtable tables are in no other zone. On several hosts, run this command in "
-                 "each zone that stays." },
+      .details = "Its Bigtable tables are lost, because no other zone has them. On several hosts, "
+                 "run this command in each zone that stays." },
     { 0 },
 };

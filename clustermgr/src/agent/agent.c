@@ -50,9 +50,11 @@ static const struct ch_config_key keys[] = {
     KEY(history_bytes, "history-bytes", CH_CONFIG_SIZE, "64MiB",
         "disk space for six hours of this machine's metrics; 0: none"),
     KEY(ballast_dir, "ballast-dir", CH_CONFIG_STRING, "",
-        "directory of the ballast; empty: no disk has one"),
+        "directory of the ballast file, which reserves disk space; empty: no disk gets such a "
+        "file"),
     KEY(ballast_bytes, "ballast-bytes", CH_CONFIG_SIZE, "1GiB",
-        "space held for a full disk, up to 12 % of each disk"),
+        "size of each disk's ballast file, whose space is released when the disk is full; at most "
+        "12 % of the disk"),
 };
 
 /* ---- tasks ---- */
@@ -466,8 +468,9 @@ static void metrics_init(struct clu_agent *agent)
         ch_counter(env, "strata_clusteragent_task_starts_total", "", "Processes started.");
     agent->metrics.exits =
         ch_counter(env, "strata_clusteragent_task_exits_total", "", "Processes that ended.");
-    agent->metrics.adoptions = ch_counter(env, "strata_clusteragent_task_adoptions_total", "",
-                                          "Running processes taken over.");
+    agent->metrics.adoptions =
+        ch_counter(env, "strata_clusteragent_task_adoptions_total", "",
+                   "Running tasks that the agent took over after its own restart.");
     agent->metrics.health_failures =
         ch_counter(env, "strata_clusteragent_health_failures_total", "", "Health checks failed.");
     agent->metrics.tasks = ch_gauge(env, "strata_clusteragent_tasks", "", "Tasks on this machine.");

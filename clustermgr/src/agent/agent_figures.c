@@ -49,7 +49,7 @@ static CH_WAITS void disk_gauges(struct ch_env *env, const char *folder)
     ch_gauge(env, "strata_machine_disk_used_bytes", labels, "Used or reserved space, by disk.")
         ->value = (int64_t)(total - available);
     ch_gauge(env, "strata_machine_disk_limit_bytes", labels,
-             "Size, by disk; 0: the disk is missing.")
+             "Size of each disk, or 0 if it is missing.")
         ->value = (int64_t)total;
 }
 
@@ -64,8 +64,9 @@ static CH_WAITS void machine_gauges(struct clu_agent_figures *figures, struct ba
         ->value = (int64_t)clu_host_memory_used(&figures->host, arena);
     ch_gauge(env, "strata_machine_memory_limit_bytes", "", "Memory of the machine or container.")
         ->value = (int64_t)figures->host.memory_bytes;
-    ch_gauge(env, "strata_machine_cpu_limit_millis", "", "Thousandths of a core.")->value =
-        (int64_t)figures->host.cpu_millis;
+    ch_gauge(env, "strata_machine_cpu_limit_millis", "",
+             "CPU capacity of the machine, in thousandths of a core.")
+        ->value = (int64_t)figures->host.cpu_millis;
 }
 
 /* ---- sources ---- */

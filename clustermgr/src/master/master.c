@@ -19,15 +19,19 @@
     CH_CONFIG(clu_master_config, field, name, type, fallback, doc)
 static const struct ch_config_key keys[] = {
     KEY(fronts, "fronts", CH_CONFIG_STRING, "",
-        "client endpoints, name=host:port,...; a job's `front` names one"),
+        "client endpoints as name=host:port,...; the field `front` of a job file chooses among "
+        "these names"),
     KEY(machine_dead_after, "machine-dead-after", CH_CONFIG_DURATION, "2500ms",
         "silence after which a machine is dead and its unpinned tasks move"),
     { "moves-per-second", CH_CONFIG_INT, offsetof(struct clu_master_config, moves_per_second), "10",
-      "rate at which tasks leave dead machines, which may only be partitioned", 1, 100000 },
+      "most tasks moved off dead machines each second; it is limited because a machine that seems "
+      "dead may only be partitioned",
+      1, 100000 },
     { "reports-per-second", CH_CONFIG_INT, offsetof(struct clu_master_config, reports_per_second),
       "2000",
-      "heartbeats of all agents together. More machines report less often, and "
-      "--machine-dead-after and --moves-per-second grow by that factor",
+      "most heartbeats a second of all agents together. In a cluster that would exceed it, the "
+      "interval between heartbeats grows, and --machine-dead-after and --moves-per-second grow by "
+      "the same factor",
       100, 100000 },
     { "election-ms", CH_CONFIG_INT, offsetof(struct clu_master_config, election_ms), "700",
       "Raft election timeout; thousands of machines need more. It must be equal on "
@@ -36,16 +40,18 @@ static const struct ch_config_key keys[] = {
     KEY(snapshot_bytes, "snapshot-bytes", CH_CONFIG_SIZE, "8MiB",
         "size of the Raft log at which a snapshot is saved"),
     KEY(members, "members", CH_CONFIG_STRING, "",
-        "all clustermasters as host:port,...; empty: always alone"),
+        "all clustermasters as host:port,...; empty: this is the only clustermaster, and no other "
+        "can join"),
     KEY(found, "found", CH_CONFIG_BOOL, "false",
         "with --members: create the cluster if no member knows of one. Set it on one "
         "member, once"),
     KEY(state, "state", CH_CONFIG_STRING, "",
         "etcd://host:port,... that stores the cluster's state; empty: --data-dir"),
     KEY(state_owner, "state-owner", CH_CONFIG_STRING, "",
-        "with --state: the cluster's id in etcd, without which the state there is not used"),
+        "with --state: the cluster's id; state in etcd is used only if it has this id"),
     KEY(credentials, "credentials", CH_CONFIG_STRING, "",
-        "directory with the CA's key; empty: no list of members is kept"),
+        "directory with the CA's key; empty: the cluster issues no certificates, and keeps no list "
+        "of their holders"),
 };
 
 /* A clustermaster has the cell's feature level in its own state. */
@@ -102,13 +108,14 @@ static void metrics_init(struct clu_master *master)
     master->metrics.tasks_pending =
         ch_gauge(env, "strata_clustermaster_tasks_pending", "", "Unplaced tasks.");
     master->metrics.version =
-        ch_gauge(env, "strata_clustermaster_version", "", "Version of the state.");
-    master->metrics.leads =
-        ch_gauge(env, "strata_clustermaster_leads", "", "1: this member leads.");
+        ch_gauge(env, "strata_clustermaster_version", "",
+                 "Version of the cluster's state, which grows as the state changes.");
+    master->metrics.leads = ch_gauge(env, "strata_clustermaster_leads", "",
+                                     "1 if this clustermaster is the leader, else 0.");
     master->metrics.schedule_ns =
         ch_histogram(env, "strata_clustermaster_schedule_ns", "", "Time of a scheduling pass.");
     master->metrics.propose_ns = ch_histogram(env, "strata_clustermaster_propose_ns", "",
-                                              "Time of a command, until applied.");
+                                              "Time from proposing a command until it is applied.");
 }
 
 /* "a=host:port,b=host:port" */

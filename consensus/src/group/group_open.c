@@ -239,7 +239,7 @@ static void metrics_init(struct con__group *group)
         ch_counter(env, "strata_consensus_reads_total", l, "Linearizable reads.");
     group->metrics.deferred =
         ch_counter(env, "strata_consensus_appends_deferred_total", "",
-                   "Appends put off because commits did not need the follower.");
+                   "Appends to a follower that were delayed because a majority did not need it.");
     group->metrics.bytes =
         ch_counter(env, "strata_consensus_bytes_total", l, "Log bytes made durable.");
     group->metrics.syncs =
@@ -251,14 +251,16 @@ static void metrics_init(struct con__group *group)
     group->metrics.chunks =
         ch_counter(env, "strata_consensus_snapshot_chunks_sent_total", l, "Snapshot chunks sent.");
     group->metrics.term = ch_gauge(env, "strata_consensus_term", l, "Raft term.");
-    group->metrics.role = ch_gauge(env, "strata_consensus_role", l,
-                                   "0 follower, 1 pre-candidate, 2 candidate, 3 leader.");
-    group->metrics.removed =
-        ch_gauge(env, "strata_consensus_removed", l, "1: removed from its Raft group.");
+    group->metrics.role =
+        ch_gauge(env, "strata_consensus_role", l,
+                 "Raft role: 0 follower, 1 pre-candidate, 2 candidate, 3 leader.");
+    group->metrics.removed = ch_gauge(env, "strata_consensus_removed", l,
+                                      "1 if this member was removed from its Raft group, else 0.");
     group->metrics.waiting =
         ch_gauge(env, "strata_consensus_waiting", l, "Commands proposed and not yet applied.");
-    ch_gauge(env, "strata_consensus_waiting_limit", l, "Further commands are refused.")->value =
-        CON_WAITERS_MAX;
+    ch_gauge(env, "strata_consensus_waiting_limit", l,
+             "Number of unapplied commands at which proposals are refused.")
+        ->value = CON_WAITERS_MAX;
     group->metrics.sync_ns =
         ch_histogram(env, "strata_consensus_sync_ns", "", "Time of a durable log write.");
     group->metrics.commit_ns =

@@ -38,7 +38,7 @@ void con__peer_init(struct con__peer_way *peer, struct con_node *node, const cha
     peer->metrics.messages = ch_counter(node->env, "strata_consensus_messages_sent_total", labels,
                                         "Messages sent, by peer.");
     peer->metrics.deliveries = ch_counter(node->env, "strata_consensus_deliveries_sent_total",
-                                          labels, "Batches of messages, by peer.");
+                                          labels, "Batches of Raft messages sent, by peer.");
     peer->metrics.dropped = ch_counter(node->env, "strata_consensus_messages_dropped_total", labels,
                                        "Messages dropped, by peer.");
     peer->metrics.streams =

@@ -283,7 +283,8 @@ static void sweep(void *arg)
 static struct ch_counter *guess_counter(struct ch_env *env, const char *labels)
 {
     return ch_counter(env, "strata_queryapi_guessed_commits_total", labels,
-                      "Commits sent without a read before, by whether the guess was right.");
+                      "Commits that guessed the stored rows instead of reading them, by whether "
+                      "the guess was right.");
 }
 
 static void init(struct qry_server *server, const struct ch_service_start *start)
@@ -392,14 +393,16 @@ static const struct ch_config_key keys[] = {
                    "let POST /reset delete all entities, for tests"),
     CH_CONFIG(qry_config, shutdown_file, "shutdown-file", CH_CONFIG_STRING, "",
               "file that POST /shutdown writes, for strata emulator; empty: refuse the request"),
-    CH_CONFIG_LIVE(qry_config, project_databases, "project-databases", CH_CONFIG_INT, "100",
-                   "named databases of a project, if clients need credentials"),
+    CH_CONFIG_LIVE(
+        qry_config, project_databases, "project-databases", CH_CONFIG_INT, "100",
+        "most named databases that a project may have; it applies only with --client-keys"),
     CH_CONFIG_LIVE(qry_config, ttl_every, "ttl-every", CH_CONFIG_DURATION, "300s",
                    "interval between searches for expired entities; 0s: never"),
     CH_CONFIG_LIVE(qry_config, collect_every, "collect-every", CH_CONFIG_DURATION, "60s",
                    "interval between searches for the rows of deleted databases; 0s: never"),
-    CH_CONFIG_LIVE(qry_config, statistics_every, "statistics-every", CH_CONFIG_DURATION, "14400s",
-                   "interval between updates of the __Stat_ kinds; 0s: never"),
+    CH_CONFIG_LIVE(
+        qry_config, statistics_every, "statistics-every", CH_CONFIG_DURATION, "14400s",
+        "interval between updates of the statistics, such as `__Stat_Total__`; 0s: never"),
 };
 
 const struct ch_service_def qry_service = {

@@ -287,7 +287,8 @@ static const struct ch_config_key keys[] = {
     CH_CONFIG(tab_master_config, sweep_interval, "sweep-interval", CH_CONFIG_DURATION, "3600s",
               "interval between searches for orphaned files"),
     CH_CONFIG_LIVE(tab_master_config, project_tables, "project-tables", CH_CONFIG_INT, "1000",
-                   "tables of a project; also its instances, clusters, app profiles and policies"),
+                   "most tables that a project may have. Its instances, clusters, app profiles and "
+                   "policies each have the same limit"),
     CH_CONFIG_LIVE(tab_master_config, project_tablets, "project-tablets", CH_CONFIG_INT, "5000",
                    "tablets that a project may reach by initial splits"),
 };

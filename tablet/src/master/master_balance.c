@@ -60,9 +60,11 @@ static CH_WAITS struct base_status take_step(struct task *task)
 static struct ch_counter *counter_of(struct ch_env *env, enum tab_step step)
 {
     if (step == TAB_MOVE)
-        return ch_counter(env, "strata_tabletmaster_moves_total", "", "Moves for balance");
+        return ch_counter(env, "strata_tabletmaster_moves_total", "",
+                          "Tablets moved to balance the servers");
     if (step == TAB_SPLIT)
-        return ch_counter(env, "strata_tabletmaster_splits_total", "", "Splits by load");
+        return ch_counter(env, "strata_tabletmaster_splits_total", "",
+                          "Tablets split because of their load");
     return ch_counter(env, "strata_tabletmaster_merges_total", "", "Merges of cold tablets");
 }
 

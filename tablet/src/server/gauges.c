@@ -20,11 +20,14 @@ static void merge_gauges(struct ch_env *env, const struct tab_server *server)
     ch_gauge(env, "strata_tablet_compaction_backlog", "", "Tablets due for compaction")->value =
         (int64_t)backlog;
     ch_gauge(env, "strata_tablet_files", "", "Most SSTables of any tablet")->value = (int64_t)most;
-    ch_gauge(env, "strata_tablet_files_limit", "", "A tablet with this many cannot flush")->value =
-        TAB_DEPTH_MAX;
-    ch_gauge(env, "strata_tablet_file_bytes", "", "All SSTables; shared ones count for each tablet")
+    ch_gauge(env, "strata_tablet_files_limit", "",
+             "Number of SSTables at which a tablet cannot flush")
+        ->value = TAB_DEPTH_MAX;
+    ch_gauge(env, "strata_tablet_file_bytes", "",
+             "Size of all SSTables. A shared file counts once for each of its tablets")
         ->value = (int64_t)bytes;
-    ch_gauge(env, "strata_tablet_base_bytes", "", "Largest SSTable of each locality group, summed")
+    ch_gauge(env, "strata_tablet_base_bytes", "",
+             "Total size of the largest SSTable of each locality group")
         ->value = (int64_t)base_bytes;
 }
 
@@ -32,26 +35,31 @@ void tab_server_gauges(struct ch_env *env, void *self)
 {
     const struct tab_server *server = self;
     const struct tab_room *room = &server->store.rooms[TAB_LEVEL_USERS];
-    ch_gauge(env, "strata_tablet_memtable_bytes", "", "Memtables")->value =
+    ch_gauge(env, "strata_tablet_memtable_bytes", "", "Memory that all memtables use")->value =
         (int64_t)(room->memory + room->writing);
-    ch_gauge(env, "strata_tablet_memtable_limit_bytes", "", "Further writers wait")->value =
-        (int64_t)room->bytes_max;
+    ch_gauge(env, "strata_tablet_memtable_limit_bytes", "",
+             "Memory of all memtables at which writers wait")
+        ->value = (int64_t)room->bytes_max;
     ch_gauge(env, "strata_tablet_writers_waiting", "", "Writers stalled by full memtables")->value =
         (int64_t)room->waiting;
-    ch_gauge(env, "strata_tablet_writers_waiting_limit", "", "Further writers are refused")->value =
-        TAB_ROOM_WAITING_MAX;
-    ch_gauge(env, "strata_tablet_cache_bytes", "", "Block cache")->value =
+    ch_gauge(env, "strata_tablet_writers_waiting_limit", "",
+             "Number of stalled writers at which writes are refused")
+        ->value = TAB_ROOM_WAITING_MAX;
+    ch_gauge(env, "strata_tablet_cache_bytes", "", "Memory that the block cache uses")->value =
         (int64_t)tab_bridge_cache_used(server->store.shelf.cache);
-    ch_gauge(env, "strata_tablet_cache_limit_bytes", "", "Its capacity")->value =
+    ch_gauge(env, "strata_tablet_cache_limit_bytes", "", "Capacity of the block cache")->value =
         (int64_t)server->config->shelf.cache_bytes;
     const struct tab_shelf *shelf = &server->store.shelf;
     ch_gauge(env, "strata_tablet_index_bytes", "", "Cached indexes and Bloom filters")->value =
         (int64_t)shelf->index_bytes;
-    ch_gauge(env, "strata_tablet_index_limit_bytes", "", "Their capacity")->value =
-        (int64_t)shelf->limits.index_bytes;
-    ch_gauge(env, "strata_tablet_in_memory_bytes", "", "Cache of in-memory families")->value =
-        (int64_t)tab_bridge_cache_used(shelf->in_memory);
-    ch_gauge(env, "strata_tablet_in_memory_limit_bytes", "", "Its capacity")->value =
-        (int64_t)shelf->limits.in_memory_bytes;
+    ch_gauge(env, "strata_tablet_index_limit_bytes", "",
+             "Capacity of the cache of indexes and Bloom filters")
+        ->value = (int64_t)shelf->limits.index_bytes;
+    ch_gauge(env, "strata_tablet_in_memory_bytes", "",
+             "Memory that the cache of in-memory families uses")
+        ->value = (int64_t)tab_bridge_cache_used(shelf->in_memory);
+    ch_gauge(env, "strata_tablet_in_memory_limit_bytes", "",
+             "Capacity of the cache of in-memory families")
+        ->value = (int64_t)shelf->limits.in_memory_bytes;
     merge_gauges(env, server);
 }

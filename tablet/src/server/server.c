@@ -249,9 +249,10 @@ static void init_compactions(struct tab_server *server)
     all->resolver = ch_naming_resolver(server->naming);
     snprintf(all->target, sizeof(all->target), "/%s/compactor", server->cell);
     for (int remote = 0; remote < 2; remote++)
-        all->done[remote] = ch_counter(server->env, "strata_tablet_compactions_total",
-                                       remote ? "by=\"compactor\"" : "by=\"tabletserver\"",
-                                       "Compactions; `by` is compactor or tabletserver");
+        all->done[remote] = ch_counter(
+            server->env, "strata_tablet_compactions_total",
+            remote ? "by=\"compactor\"" : "by=\"tabletserver\"",
+            "Compactions. The label `by` says where they ran: compactor or tabletserver");
 }
 
 static void init_store(struct tab_server *server)
@@ -270,18 +271,19 @@ static void init_store(struct tab_server *server)
     store->rows_written =
         ch_counter(server->env, "strata_tablet_rows_written_total", "", "Row writes acknowledged");
     store->flushes = ch_counter(server->env, "strata_tablet_flushes_total", "", "Memtable flushes");
-    store->bytes_flushed =
-        ch_counter(server->env, "strata_tablet_flushed_bytes_total", "", "Written by flushes");
+    store->bytes_flushed = ch_counter(server->env, "strata_tablet_flushed_bytes_total", "",
+                                      "Bytes written by memtable flushes");
     store->bytes_rewritten = ch_counter(server->env, "strata_tablet_rewritten_bytes_total", "",
-                                        "Written by compactions");
+                                        "Bytes written by compactions");
     store->cursors =
         ch_counter(server->env, "strata_tablet_reads_total", "", "Reads of a row or range");
     store->cursor_files = ch_counter(server->env, "strata_tablet_files_read_total", "",
                                      "SSTables that reads consulted");
-    store->bytes_compacted =
-        ch_counter(server->env, "strata_tablet_bytes_compacted_total", "", "Read by compactions");
-    store->passed_unary = ch_counter(server->env, "strata_tablet_reads_passed_unary_total", "",
-                                     "Forwarded reads of one row that needed no stream");
+    store->bytes_compacted = ch_counter(server->env, "strata_tablet_bytes_compacted_total", "",
+                                        "Bytes read by compactions");
+    store->passed_unary =
+        ch_counter(server->env, "strata_tablet_reads_passed_unary_total", "",
+                   "Reads of one row forwarded to another server by a unary call");
     store->passed_on = ch_counter(server->env, "strata_tablet_requests_passed_on_total", "",
                                   "Requests forwarded to another server");
     server->tablets_served = ch_gauge(server->env, "strata_tablet_tablets", "", "Tablets served");
@@ -461,8 +463,9 @@ static const struct ch_config_key keys[] = {
               "32MiB", "size at which a METADATA tablet splits"),
     CH_CONFIG_LIVE(tab_server_config, busy_requests, "busy-requests-per-second", CH_CONFIG_INT, "0",
                    "request rate that counts as full load; 0: only CPU time counts"),
-    CH_CONFIG(tab_server_config, large_rows_bytes, "large-rows-bytes", CH_CONFIG_SIZE, "128MiB",
-              "memory for rows over 1 MiB in replies; one row may take 256 MiB more"),
+    CH_CONFIG(
+        tab_server_config, large_rows_bytes, "large-rows-bytes", CH_CONFIG_SIZE, "128MiB",
+        "memory for rows over 1 MiB in replies; one row at a time may exceed it, by up to 256 MiB"),
 };
 
 const struct ch_service_def tab_tabletserver_def = {

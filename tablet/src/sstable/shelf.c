@@ -13,7 +13,7 @@ void tab_shelf_init(struct tab_shelf *shelf, struct ch_env *env, struct blk_clie
         .ahead.bytes_max = limits.cache_bytes / 4,
         .large = { env, .bytes_max = limits.cache_bytes / 2 },
         .bytes_read = ch_counter(env, "strata_tablet_file_bytes_read_total", "",
-                                 "Fetched from the blockstore"),
+                                 "Bytes of SSTables fetched from the blockstore"),
         .index_loads =
             ch_counter(env, "strata_tablet_index_loads_total", "", "SSTable indexes fetched"),
     };

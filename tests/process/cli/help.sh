@@ -43,6 +43,7 @@ refuses 'no command "\u001b[2J"' $'\e[2J'
   fail "run: strata manual markdown > docs/reference/cli.md; $(head changes)"
 
 # The page has the example of each command's help, unless that is only the command's name.
+# Asking for every command's help takes seconds, so the rest are counted against the man page.
 "$strata" manual markdown >reference
 examples=0
 examples_check() { # COMMAND, and then its verbs
@@ -57,9 +58,10 @@ examples_check() { # COMMAND, and then its verbs
   [[ $text == *$'\nCommands:\n'* ]] || return 0
   while read -r verb; do examples_check "$verb"; done < <(grep -oE "^  $1 [a-z-]+" <<<"$text")
 }
-while read -r name; do examples_check "$name"; done < <("$strata" help | grep -oE '^  [a-z][a-z-]*')
+for name in up gql put backup check manual; do examples_check $name; done
 [ $examples -gt 0 ] || fail "the help has no examples"
-[ $examples = "$(grep -c '^```sh' reference)" ] || fail "the page does not have $examples examples"
+[ "$(grep -c '^```sh' reference)" = "$("$strata" manual man | grep -cx Example:)" ] ||
+  fail "the reference page and the man page differ in their examples"
 grep -iP '(^|[.:;,] |\()see (?!\[[^]]+\]\()' reference && fail 'the page says "see" without a link'
 
 "$strata" manual man >strata.1 || fail "manual man: exit code $?"

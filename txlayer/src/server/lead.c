@@ -39,18 +39,18 @@ void txn__metrics_init(struct ch_env *env, struct txn__metrics *metrics)
         ch_counter(env, "strata_txlayer_table_reads_total", "", "keys read from the data table");
     metrics->pruned = ch_counter(env, "strata_txlayer_pruned_rows_total", "",
                                  "rows pruned by MVCC garbage collection");
-    metrics->gap_skips =
-        ch_counter(env, "strata_txlayer_gap_skips_total", "", "jumps of scans over tombstones");
+    metrics->gap_skips = ch_counter(env, "strata_txlayer_gap_skips_total", "",
+                                    "Ranges of tombstones that scans skipped without reading them");
     metrics->cached_scans = ch_counter(env, "strata_txlayer_cached_scans_total", "",
-                                       "scans answered from the cache of pages");
+                                       "Scans answered from the cache of scan results");
     metrics->prepares =
         ch_counter(env, "strata_txlayer_prepares_total", "", "prepares of two-phase commits");
     metrics->resolved = ch_counter(env, "strata_txlayer_resolved_total", "",
-                                   "two-phase commits finished by a shard");
+                                   "Overdue two-phase commits that a participating shard finished");
     metrics->stamps = ch_counter(env, "strata_txlayer_stamp_requests_total", "",
-                                 "timestamp requests to a first shard");
-    metrics->maps =
-        ch_counter(env, "strata_txlayer_map_changes_total", "", "changes to maps of entity groups");
+                                 "Requests to the shard that is a database's timestamp oracle");
+    metrics->maps = ch_counter(env, "strata_txlayer_map_changes_total", "",
+                               "Changes to the assignment of entity groups to shards");
     metrics->log_ns = ch_histogram(env, "strata_txlayer_log_ns", "", "time to commit a log entry");
     metrics->batch_txns = ch_histogram(env, "strata_txlayer_batch_transactions", "",
                                        "transactions that share a batch");

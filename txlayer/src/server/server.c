@@ -18,34 +18,40 @@ static const struct ch_config_key keys[] = {
     CH_CONFIG(txn__config, instance, "instance", CH_CONFIG_STRING, TAB_OWN_INSTANCE,
               "the Bigtable instance that holds the table txdata"),
     { "shards", CH_CONFIG_INT, offsetof(struct txn__config, shards), "4",
-      "shards for new databases; equal on all txservers, and never to be changed", 1,
-      TXN_PLAN_SHARDS_MAX },
+      "number of shards for new databases; it must be equal on all txservers, and must never "
+      "change",
+      1, TXN_PLAN_SHARDS_MAX },
     CH_CONFIG(txn__config, retention, "retention", CH_CONFIG_DURATION, "3600s",
-              "how far back reads may go, unless a database keeps more"),
+              "how far into the past reads may go, unless a database keeps its versions longer"),
     CH_CONFIG_AUTO(txn__config, cache_bytes, "cache-bytes", CH_CONFIG_SIZE, "auto",
                    "row cache of each member of a shard", 64, 64, 512),
     CH_CONFIG(txn__config, conflict_bytes, "conflict-bytes", CH_CONFIG_SIZE, "128MiB",
-              "a member's memory for conflict checks; beyond it long transactions may abort"),
+              "memory for conflict checks in each member of a shard; when it is full, long "
+              "transactions may abort"),
     CH_CONFIG(txn__config, log_bytes, "log-bytes", CH_CONFIG_SIZE, "32MiB",
               "size of a shard's Raft log at which a member truncates it"),
     CH_CONFIG(txn__config, behind_bytes, "behind-bytes", CH_CONFIG_SIZE, "256MiB",
-              "log kept for an absent zone; beyond it the zone must copy the data"),
+              "size of the Raft log that is kept for an unreachable zone; a zone that falls "
+              "further behind must copy the data"),
     CH_CONFIG(txn__config, sweep_every, "sweep-every", CH_CONFIG_DURATION, "600s",
               "pause between rounds of MVCC garbage collection"),
     CH_CONFIG(txn__config, sweep_behind, "sweep-behind", CH_CONFIG_DURATION, "60s",
-              "grace period after the retention; less is safe only in tests"),
+              "how long after --retention old versions are deleted; less than the default is safe "
+              "only in tests"),
     CH_CONFIG(txn__config, sweep_off, "sweep-off", CH_CONFIG_BOOL, "false",
               "turn off MVCC garbage collection"),
     { "spread-commits", CH_CONFIG_INT, offsetof(struct txn__config, spread_commits), "5000",
-      "commits a second of a database in one shard at which entity groups move to "
-      "another; 0: never",
+      "commits a second that a database may make in one shard before some of its entity groups "
+      "move to another shard; 0: they never move",
       0, INT32_MAX, true },
     { "spread-every", CH_CONFIG_DURATION, offsetof(struct txn__config, spread_every), "10s",
-      "period over which those commits are counted", 100 * CH_MS, 600 * CH_S, true },
+      "period over which the rate for --spread-commits is measured", 100 * CH_MS, 600 * CH_S,
+      true },
     CH_CONFIG(txn__config, witness, "witness", CH_CONFIG_BOOL, "false",
               "only vote and keep logs, in a zone without data"),
     CH_CONFIG(txn__config, alone, "alone", CH_CONFIG_BOOL, "false",
-              "there is never another txserver, so create the Raft groups without asking"),
+              "create the Raft groups without looking for other txservers; only for a cluster that "
+              "will never have a second txserver"),
 };
 
 static CH_WAITS struct base_status open_shards(struct txn__server *server,
