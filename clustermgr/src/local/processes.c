@@ -4,6 +4,7 @@
  * A process without the mark is never touched. */
 #include <dirent.h>
 #include <fcntl.h>
+#include <limits.h>
 #include <poll.h>
 #include <signal.h>
 #include <stdio.h>
@@ -67,6 +68,17 @@ static bool same_directory(const char *a, const char *b)
                                  x.st_dev == y.st_dev && x.st_ino == y.st_ino);
 }
 
+/* Whether the path leads the process to another directory than us, as it does in a container. */
+static bool sees_other_directory(const char *pid, const char *path)
+{
+    char theirs[PATH_MAX];
+    struct stat x, y;
+
+    snprintf(theirs, sizeof(theirs), "/proc/%s/root%s", pid, path);
+    return stat(theirs, &x) == 0 &&
+           (stat(path, &y) != 0 || x.st_dev != y.st_dev || x.st_ino != y.st_ino);
+}
+
 /* Whether the process has ended and its parent has not waited for it yet. */
 static bool zombie(const char *pid)
 {
@@ -94,8 +106,9 @@ static struct process *processes_list(const struct clu_dir *dir, const char *mac
         if (process.pid <= 0 || process.pid == getpid())
             continue;
         len = proc_read(entry->d_name, "environ", text, ENVIRON_MAX);
-        if (len == 0 || !same_directory(variable(text, len, "STRATA_CELL_DIR"), dir->path) ||
-            zombie(entry->d_name))
+        const char *path = variable(text, len, "STRATA_CELL_DIR");
+        if (len == 0 || !same_directory(path, dir->path) ||
+            sees_other_directory(entry->d_name, path) || zombie(entry->d_name))
             continue;
         snprintf(process.role, sizeof(process.role), "%s",
                  *variable(text, len, "STRATA_TASK") ? "task" : variable(text, len, "STRATA_ROLE"));
