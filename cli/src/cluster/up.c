@@ -693,7 +693,7 @@ const struct cli_command cli_cluster_commands[] = {
                 { "--name", CLI_TEXT, "NAME", "The cluster's name. The default is main." },
                 { "--machine", CLI_TEXT, "NAME", "This machine's name. The default is m1." },
                 { "--zone-of", CLI_TEXT, "NAME",
-                  "Create a further zone of the cluster whose first zone has this name." },
+                  "Create a further zone of the cluster that has a zone of this name." },
                 { "--witness", CLI_SWITCH, NULL,
                   "Make the new zone a witness, which votes and stores no data." },
                 { "--certificate-lifetime", CLI_DURATION, "DURATION",
