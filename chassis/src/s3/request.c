@@ -1,11 +1,9 @@
-/* request.c: one HTTP request to S3 or STS, and what its answer means. libcurl signs it
- * (AWS4-HMAC-SHA256). Redirects are never followed, so a key reaches only the chosen service.
+/* request.c: one HTTP request to S3 or STS, and what its answer means. Redirects are never followed,
+ * so a key reaches only the chosen service.
  *
  * libcurl must not block the loop. So a fiber drives its request in small steps and sleeps in
  * between. A request has a connection of its own, which is kept for the next one. */
 #include <curl/curl.h>
-#include <openssl/err.h>
-#include <openssl/evp.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/param.h>
@@ -21,8 +19,6 @@ enum {
     PAUSE_MAX_MS = 3200,
     ERROR_SHOWN = 500,
     XML_MAX = 16 << 20, /* of an error or a page of a list */
-    SHA256_BYTES = 32,
-    MD5_BYTES = 16,
 };
 
 struct ch__s3_connection {
@@ -56,50 +52,16 @@ static struct ch__s3_connection *connection_take(struct ch__s3_http *http)
     return connection;
 }
 
-static struct curl_slist *header_add(struct curl_slist *headers, const char *name,
-                                     const char *value)
-{
-    struct base_arena arena = { 0 };
-    headers = curl_slist_append(headers, base_arena_printf(&arena, "%s:%s", name, value));
-    base_arena_free(&arena);
-    return headers;
-}
-
-/* A bucket with Object Lock refuses a PUT without a checksum. Content-MD5 is the one that all
- * services know, but OpenSSL has no MD5 in FIPS mode. */
-static struct curl_slist *checksum_add(struct curl_slist *headers, struct base_bytes body,
-                                       const uint8_t sha256[SHA256_BYTES])
-{
-    uint8_t md5[EVP_MAX_MD_SIZE], text[2 * SHA256_BYTES];
-    bool has_md5 = EVP_Digest(body.data, body.len, md5, NULL, EVP_md5(), NULL);
-    ERR_clear_error();
-    EVP_EncodeBlock(text, has_md5 ? md5 : sha256, has_md5 ? MD5_BYTES : SHA256_BYTES);
-    return header_add(headers, has_md5 ? "Content-MD5" : "x-amz-checksum-sha256", (char *)text);
-}
-
-/* No header may be empty here: libcurl 7.88 would sign it, and not send it. */
 static struct curl_slist *headers_of(const struct ch__s3_request *request)
 {
-    uint8_t digest[EVP_MAX_MD_SIZE];
-    char hex[2 * SHA256_BYTES + 1];
-    if (!request->key)
-        return header_add(NULL, "Content-Type", "application/x-www-form-urlencoded");
-    BASE_ASSERT(
-        EVP_Digest(request->body.data, request->body.len, digest, NULL, EVP_sha256(), NULL));
-    for (size_t i = 0; i < SHA256_BYTES; i++)
-        snprintf(hex + 2 * i, 3, "%02x", digest[i]);
-    struct curl_slist *headers = header_add(NULL, "x-amz-content-sha256", hex);
-    headers = header_add(headers, "Content-Type", "application/octet-stream");
-    if (strcmp(request->method, "PUT") == 0)
-        headers = checksum_add(headers, request->body, digest);
-    const char *token = request->key->session_token;
-    return *token ? header_add(headers, "x-amz-security-token", token) : headers;
+    if (request->key)
+        return ch__s3_signed_headers(request);
+    return curl_slist_append(NULL, "Content-Type:application/x-www-form-urlencoded");
 }
 
 static void options_set(CURL *easy, const struct ch__s3_http *http, struct ch__s3_request *request)
 {
     struct curl_blob pem = { (void *)http->ca_pem.data, http->ca_pem.len, CURL_BLOB_NOCOPY };
-    char scope[2 * CH__S3_NAME_MAX];
     curl_easy_reset(easy);
     curl_easy_setopt(easy, CURLOPT_URL, request->url);
     curl_easy_setopt(easy, CURLOPT_NOSIGNAL, 1L);
@@ -113,12 +75,6 @@ static void options_set(CURL *easy, const struct ch__s3_http *http, struct ch__s
         curl_easy_setopt(easy, CURLOPT_CAINFO_BLOB, &pem);
     else if (*http->ca_file)
         curl_easy_setopt(easy, CURLOPT_CAINFO, http->ca_file);
-    if (request->key) {
-        snprintf(scope, sizeof(scope), "aws:amz:%s:s3", request->region);
-        curl_easy_setopt(easy, CURLOPT_AWS_SIGV4, scope);
-        curl_easy_setopt(easy, CURLOPT_USERNAME, request->key->id);
-        curl_easy_setopt(easy, CURLOPT_PASSWORD, request->key->secret);
-    }
     if (strcmp(request->method, "HEAD") == 0) {
         curl_easy_setopt(easy, CURLOPT_NOBODY, 1L);
         return;

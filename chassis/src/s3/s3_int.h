@@ -66,6 +66,11 @@ struct base_status ch__s3_send(struct ch__s3_http *http,
 bool ch__s3_back_off(struct ch_env *env, unsigned tries, struct base_status *status) CH_WAITS;
 void ch__s3_http_end(struct ch__s3_http *http);
 
+/* ---- sign.c ---- */
+/* All headers of a request that has a key. The caller frees them. NULL: the URL is malformed, which
+ * libcurl reports when the request is sent. */
+struct curl_slist *ch__s3_signed_headers(const struct ch__s3_request *request);
+
 /* ---- identity.c ---- */
 struct ch__s3_identity {
     struct ch__s3_key key;
