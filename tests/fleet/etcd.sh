@@ -57,7 +57,7 @@ etcd_start() {
 etcd=$net.254:23790
 {
   ca_make ca && ca_make ca2 && ca_make ca3 && issue server ca && issue first ca &&
-    issue expired ca -1 && issue second ca2 && issue third ca3
+    issue expired ca 0 && issue second ca2 && issue third ca3
 } 2>openssl.log || { cat openssl.log; exit 1; }
 cat ca.pem ca2.pem >both.pem
 etcd_start both
@@ -79,6 +79,7 @@ endpoints=http://$etcd init_refuses 'neither HOST:PORT'
 init_refuses '--etcd-prefix: must be' --etcd-prefix 'a b'
 ca=ca.key init_refuses 'has no certificate'
 key=second.key init_refuses 'is not the key of'
+eventually sh -c '! openssl x509 -checkend 0 -in expired.pem'
 cert=expired.pem key=expired.key init_refuses 'has expired'
 ca=ca3.pem init_refuses 'a certificate of --etcd-ca'
 address=$net.99 init_refuses 'no such address' --etcd-prefix prod

@@ -4,6 +4,7 @@
 . "$(dirname "$0")/expect.sh"
 printf '#!/bin/sh\ncase "$*" in *criterion*) exit 1 ;; esac\nexec pkg-config "$@"\n' >no-criterion
 chmod +x no-criterion
+export PKG_CONFIG_MAXIMUM_TRAVERSE_DEPTH=2 # saves a minute on Debian 13
 PKG_CONFIG=$PWD/no-criterion cmake -S "$repo" -B build -G Ninja >/dev/null
 ninja -C build -t commands programs >planned
 grep -q 'bin/queryserver' planned || fail "the binaries are not built"
