@@ -1,5 +1,5 @@
-/* request.c: one HTTP request to S3 or STS, and what its answer means. Redirects are never followed,
- * so a key reaches only the chosen service.
+/* request.c: one HTTP request to S3 or STS, and what its answer means. Redirects are never
+ * followed, so a key reaches only the chosen service.
  *
  * libcurl must not block the loop. So a fiber drives its request in small steps and sleeps in
  * between. A request has a connection of its own, which is kept for the next one. */
