@@ -1,7 +1,7 @@
-# strata_library(NAME SOURCES … PUBLIC_DEPS … DEPS … [INCLUDE dir]): one archive of a layer. INCLUDE (default `include`) is
-# the only folder others may include from; src/ is private to the layer.
+# strata_library(NAME SOURCES … PUBLIC_DEPS … DEPS … [OPEN_TO_TESTS] [INCLUDE dir]): one archive of a layer. Others include only
+# from its include/. With OPEN_TO_TESTS, the tests and benchmarks that link it see src/ too. INCLUDE is for users' own services.
 function(strata_library name)
-  cmake_parse_arguments(A "" "INCLUDE" "SOURCES;PUBLIC_DEPS;DEPS" ${ARGN})
+  cmake_parse_arguments(A "OPEN_TO_TESTS" "INCLUDE" "SOURCES;PUBLIC_DEPS;DEPS" ${ARGN})
   if(NOT A_INCLUDE)
     set(A_INCLUDE include)
   endif()
@@ -11,6 +11,29 @@ function(strata_library name)
   endif()
   target_include_directories(${name} PRIVATE ${CMAKE_CURRENT_SOURCE_DIR}/src)
   target_link_libraries(${name} PUBLIC ${A_PUBLIC_DEPS} PRIVATE ${A_DEPS})
+  if(A_OPEN_TO_TESTS)
+    foreach(user tests bench)
+      target_include_directories(${name} INTERFACE
+        $<$<STREQUAL:$<TARGET_PROPERTY:SOURCE_DIR>,${CMAKE_SOURCE_DIR}/${user}>:${CMAKE_CURRENT_SOURCE_DIR}/src>)
+    endforeach()
+  endif()
+endfunction()
+
+# Stops the build if a target of the layer exports a src/ directory, or includes from that of another layer.
+function(strata_check_privacy layer)
+  get_directory_property(targets DIRECTORY ${layer} BUILDSYSTEM_TARGETS)
+  foreach(target IN LISTS targets)
+    get_property(used TARGET ${target} PROPERTY INCLUDE_DIRECTORIES)
+    get_property(exported TARGET ${target} PROPERTY INTERFACE_INCLUDE_DIRECTORIES)
+    string(REPLACE "${CMAKE_SOURCE_DIR}/" "" used "${used}")
+    string(REPLACE "${CMAKE_SOURCE_DIR}/" "" exported "${exported}")
+    list(FILTER used EXCLUDE REGEX "^${layer}/src(/|$)")
+    foreach(directory IN LISTS used exported)
+      if(directory MATCHES "^([a-z]+/\\.\\./)?[a-z]+/src(/|$)")
+        message(FATAL_ERROR "${target} exposes or uses ${directory}, which is private. Put shared headers into include/.")
+      endif()
+    endforeach()
+  endforeach()
 endfunction()
 
 # What --version shows, and a package's version: "0.1.0-20261217.2104.6765b7421", with the commit's time, so that later builds sort
@@ -38,7 +61,7 @@ function(strata_daemon name)
   endif()
 endfunction()
 
-# strata_part(NAME PUBLIC_DEPS … DEPS … [INCLUDE dir]): the archive <layer>_<NAME> of all in src/NAME but the programs' main files.
+# strata_part(NAME PUBLIC_DEPS … DEPS … [OPEN_TO_TESTS]): the archive <layer>_<NAME> of all in src/NAME but the programs' main files.
 # tools/layers.txt says which parts it may use.
 function(strata_part name)
   get_filename_component(layer ${CMAKE_CURRENT_SOURCE_DIR} NAME)

@@ -1,7 +1,7 @@
 # queryapi: queryserver. Its interface is google.datastore.v1 and strata.queryapi.v1, so there is no client library of its own. The
 # txlayer's client is linked by the daemon, or its double by tests.
 include_directories(${CMAKE_SOURCE_DIR}/txlayer/include)
-strata_part(entity INCLUDE src PUBLIC_DEPS chassis proto_datastore_v1 DEPS m)
+strata_part(entity OPEN_TO_TESTS PUBLIC_DEPS chassis proto_datastore_v1 DEPS m)
 strata_part(transfer PUBLIC_DEPS queryapi_entity chassis_s3)
 strata_part(index PUBLIC_DEPS queryapi_entity proto_strata_queryapi DEPS PkgConfig::YAML)
 target_include_directories(queryapi_index PUBLIC ${CMAKE_SOURCE_DIR}/txlayer/include)

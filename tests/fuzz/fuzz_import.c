@@ -3,10 +3,10 @@
  * functions below stand in for the connection to the cluster. */
 #include "data/csv.h"
 #include "data/transfer.h"
-#include "entity/check.h"
+#include "queryapi/check.h"
 #include "fuzz_sim.h"
-#include "transfer/export_folder.h"
-#include "transfer/import_files.h"
+#include "queryapi/export_folder.h"
+#include "queryapi/import_files.h"
 
 #define FOLDER "/export"
 #define MUST(call) BASE_ASSERT(!base_failed(call))

@@ -3,7 +3,7 @@
 #include <stdio.h>
 
 #include "fuzz.h"
-#include "index/index.h"
+#include "queryapi/index.h"
 
 static const char *const samples[] = {
     "indexes:\n- kind: City\n  ancestor: yes\n  properties:\n  - name: country\n  - name: a\n"

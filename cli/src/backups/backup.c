@@ -9,8 +9,7 @@
 #include "base/codec.h"
 #include "base/units.h"
 #include "console/cell.h"
-#include "entity/rows.h"
-#include "transfer/restored.h"
+#include "queryapi/restored.h"
 
 enum { CALL_S = 60, US_A_SECOND = 1000000, SKEW_S = 60 };
 
@@ -114,14 +113,6 @@ static struct base_status change_row(void *self, const char *database, struct ba
     struct qry_scope scope = scope_of(arena, database);
 
     return qry_restored_row(&scope, key, value, arena);
-}
-
-/* Index definitions, settings and their version must appear together, because queryservers cache
- * them by that version. They must also follow the entities, or an index that was being built could
- * be completed without some of these. */
-static bool is_definition(struct base_bytes key)
-{
-    return key.len && key.data[0] == QRY_ROWS_META;
 }
 
 static CH_WAITS void warn_if_partial(struct backing *b)
@@ -405,7 +396,7 @@ static CH_WAITS struct base_status run_marked(struct backing *b, const struct ve
     b->mark = base_arena_printf(b->arena, "/%s/restores/%016" PRIx64, b->cli->cell.cell,
                                 base_hash(what, strlen(what), 0));
     b->options.begins = b->options.replace ? replacement_note : mark_set;
-    b->options.comes_last = is_definition;
+    b->options.comes_last = qry_is_definition;
     b->options.self = b;
     if (b->options.replace)
         return verb->run(b);

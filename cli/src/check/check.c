@@ -5,11 +5,11 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+#include "base/codec.h"
 #include "base/search.h"
 #include "chassis/fiber.h"
 #include "console/cell.h"
-#include "entity/check.h"
-#include "entity/rows.h"
+#include "queryapi/check.h"
 #include "findings.h"
 #include "tablet/checker.h"
 #include "tablet/damage.h"
@@ -279,10 +279,13 @@ int cli_check(struct cli *cli, const struct cli_check_options *options)
     };
 
     if (options->project) {
+        struct base_buf behind = { 0 };
+
         c.wanted = base_bytes_str(base_arena_printf(&cli->arena, "%s/%s", options->project,
                                                     options->database ? options->database : ""));
         c.wanted.len += options->database != NULL; /* the NUL */
-        c.behind = qry_prefix_end(&cli->arena, c.wanted);
+        BASE_ASSERT(base_prefix_end(c.wanted, &behind));
+        c.behind = base_buf_keep(&cli->arena, &behind);
         c.tables = base_arena_printf(&cli->arena, "projects/%s/", options->project);
     }
     c.txn = txn_client_new(cli->env, &client);

@@ -3,7 +3,7 @@
 #define CLI_FINDINGS_H
 
 #include "check.h"
-#include "checker/checker.h"
+#include "queryapi/checker.h"
 
 struct cli_findings {
     const struct cli_check_options *options;

@@ -1,11 +1,11 @@
 /* datastore.c: entities as the items of a copy. A set is a kind in a namespace. An item's key is
- * the ordered form of the entity's path (entity/rows.h), and its value is the Entity message. */
+ * the ordered form of the entity's path (queryapi/path.h), and its value is the Entity message. */
 #include "datastore.h"
 
 #include <stdlib.h>
 
-#include "entity/key_text.h"
-#include "entity/rows.h"
+#include "queryapi/key_text.h"
+#include "queryapi/path.h"
 
 #define PB(Type) Google__Datastore__V1__##Type
 #define METHOD(NAME) \

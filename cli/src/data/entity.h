@@ -1,12 +1,12 @@
 /* entity.h: entities of the Datastore API as people write and read them. Private to cli.
  *
- * A key is a path (entity/key_text.h).
+ * A key is a path (queryapi/key_text.h).
  * Properties are plain JSON: {"name": "Bern", "size": 3, "tags": ["a", "b"]}. */
 #ifndef CLI_ENTITY_H
 #define CLI_ENTITY_H
 
 #include "common/cli.h"
-#include "entity/key_text.h"
+#include "queryapi/key_text.h"
 
 #define DS_PB(Type) Google__Datastore__V1__##Type
 

@@ -6,7 +6,7 @@
 #include "csv.h"
 #include "snapshot.h"
 #include "transfer.h"
-#include "transfer/export_folder.h"
+#include "queryapi/export_folder.h"
 
 enum { WRITE_BYTES = 1 << 20 };
 

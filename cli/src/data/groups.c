@@ -4,7 +4,7 @@
 
 #include "console/cell.h"
 #include "database.h"
-#include "entity/rows.h"
+#include "queryapi/path.h"
 #include "txlayer/txlayer.h"
 
 enum { PATIENCE_S = 20 };

@@ -8,12 +8,12 @@
 #include <inttypes.h>
 #include <sys/stat.h>
 
-#include "entity/rows.h"
+#include "queryapi/check.h"
+#include "queryapi/path.h"
 #include "import/commits.h"
 #include "import/source.h"
 #include "transfer.h"
-#include "transfer/entity_proto.h"
-#include "transfer/import_files.h"
+#include "queryapi/import_files.h"
 
 enum { KEYS_IN_MEMORY = 1 << 18, PROGRESS_EVERY = 64 };
 
@@ -76,7 +76,8 @@ static struct base_status check(struct importing *im, const struct qry_scope *sc
         return BASE_STATUS_OK;
     struct base_buf row = { 0 };
 
-    qry_put_entity_row(&row, entity->key);
+    base_buf_put_ordered(&row, qry_name_space_of(entity->key));
+    qry_put_path(&row, entity->key);
     return cli_duplicates_add(&im->duplicates, base_buf_keep(&im->batch, &row), place);
 }
 

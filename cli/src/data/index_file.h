@@ -3,7 +3,7 @@
 #define CLI_INDEX_FILE_H
 
 #include "database.h"
-#include "index/index_list.h"
+#include "queryapi/index_list.h"
 #include "strata/queryapi/v1/indexes.pb-c.h"
 
 enum { CLI_INDEX_BUILD_S = 600 };

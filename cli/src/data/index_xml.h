@@ -3,7 +3,7 @@
 #ifndef CLI_INDEX_XML_H
 #define CLI_INDEX_XML_H
 
-#include "index/index_list.h"
+#include "queryapi/index_list.h"
 
 /* Whether the first character that is not blank is "<". No index.yaml begins so. */
 bool cli_index_is_xml(struct base_bytes text);

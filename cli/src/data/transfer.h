@@ -3,7 +3,7 @@
 #define CLI_TRANSFER_H
 
 #include "database.h"
-#include "transfer/volume.h"
+#include "queryapi/volume.h"
 
 #define CLI_KEY_COLUMN "__key__"
 // clang-format off

@@ -10,8 +10,8 @@
 
 #include "console/data.h"
 #include "data/transfer.h"
-#include "transfer/export_folder.h"
-#include "transfer/import_files.h"
+#include "queryapi/export_folder.h"
+#include "queryapi/import_files.h"
 
 #define PREFIX "datastore_export_"
 

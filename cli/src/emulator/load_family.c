@@ -3,7 +3,7 @@
 #include <inttypes.h>
 
 #include "base/units.h"
-#include "entity/ds.h"
+#include "queryapi/ds.h"
 #include "load_tables.h"
 
 enum { TEXT_MAX = 500, NESTING_MAX = 4, NS_PER_S = 1000000000 };

@@ -2,7 +2,7 @@
  * the first that does not fit, so deep nesting and aliases cost nothing. */
 #include <yaml.h>
 
-#include "entity/ds.h"
+#include "queryapi/ds.h"
 #include "load_tables.h"
 
 /* All but the first are limits of the service, which has the last word. */

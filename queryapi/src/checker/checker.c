@@ -7,7 +7,7 @@
  * 3. A scan of the index rows in the buckets that are still not 0 looks up each row's entity.
  *
  * A checksum only selects what is looked up. Every finding comes from a comparison of rows. */
-#include "checker.h"
+#include "queryapi/checker.h"
 
 #include <stdlib.h>
 

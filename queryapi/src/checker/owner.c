@@ -3,8 +3,8 @@
 
 #include <inttypes.h>
 
-#include "checker.h"
-#include "entity/key_text.h"
+#include "queryapi/checker.h"
+#include "queryapi/key_text.h"
 #include "entity/rows.h"
 #include "entity/stored.h"
 #include "request/server.h"

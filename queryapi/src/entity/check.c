@@ -1,6 +1,6 @@
 /* check.c: see check.h. The limits are those of ds.h. Where clients rely on texts, these are the
  * public service's. */
-#include "check.h"
+#include "queryapi/check.h"
 
 #include <math.h>
 #include <stdio.h>

@@ -1,5 +1,5 @@
 /* key_text.c: see key_text.h. */
-#include "key_text.h"
+#include "queryapi/key_text.h"
 
 #include <inttypes.h>
 #include <stdio.h>

@@ -3,7 +3,7 @@
 #ifndef QUERYAPI_MASK_H
 #define QUERYAPI_MASK_H
 
-#include "ds.h"
+#include "queryapi/ds.h"
 
 struct qry_path {
     struct base_bytes *names;

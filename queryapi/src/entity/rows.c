@@ -1,7 +1,7 @@
 /* rows.c: see rows.h. */
 #include "rows.h"
 
-#include "check.h"
+#include "queryapi/check.h"
 #include "user.h"
 
 enum { ID = 1, NAME = 2 };

@@ -3,7 +3,7 @@
 #ifndef QUERYAPI_SAME_H
 #define QUERYAPI_SAME_H
 
-#include "ds.h"
+#include "queryapi/ds.h"
 
 struct qry_value_set { /* zeroed: an empty one */
     struct qry_value_seen *seen;

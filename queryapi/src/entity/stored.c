@@ -1,7 +1,7 @@
 /* stored.c: see stored.h. */
 #include "stored.h"
 
-#include "check.h"
+#include "queryapi/check.h"
 #include "mask.h"
 
 enum { FORMAT = 1, ENTITY_FIELD = 1 };

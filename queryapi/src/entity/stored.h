@@ -11,7 +11,7 @@
 #define QUERYAPI_STORED_H
 
 #include "base/codec.h"
-#include "ds.h"
+#include "queryapi/ds.h"
 #include "txlayer/txlayer.h"
 
 struct qry_stored {

@@ -3,7 +3,7 @@
  * numbers the stored one stays. */
 #include "transform.h"
 
-#include "check.h"
+#include "queryapi/check.h"
 #include "same.h"
 
 #define TRANSFORM(type) GOOGLE__DATASTORE__V1__PROPERTY_TRANSFORM__TRANSFORM_TYPE_##type

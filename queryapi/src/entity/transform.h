@@ -2,7 +2,7 @@
 #ifndef QUERYAPI_TRANSFORM_H
 #define QUERYAPI_TRANSFORM_H
 
-#include "check.h"
+#include "queryapi/check.h"
 #include "mask.h"
 
 /* Checks operands (in place), without an entity. */

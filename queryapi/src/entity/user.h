@@ -5,7 +5,7 @@
 #define QUERYAPI_USER_H
 
 #include "base/codec.h"
-#include "ds.h"
+#include "queryapi/ds.h"
 
 enum { QRY_USER = 20 };
 

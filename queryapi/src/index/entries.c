@@ -10,7 +10,7 @@
 
 #include <stdlib.h>
 
-#include "entity/check.h"
+#include "queryapi/check.h"
 #include "entity/rows.h"
 #include "entity/user.h"
 

@@ -13,8 +13,8 @@
 #define QUERYAPI_ENTRIES_H
 
 #include "base/codec.h"
-#include "entity/ds.h"
-#include "index.h"
+#include "queryapi/ds.h"
+#include "queryapi/index.h"
 #include "txlayer/txlayer.h"
 
 struct qry_entry {

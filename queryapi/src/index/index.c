@@ -1,9 +1,9 @@
 /* index.c: see index.h. __key__ as the last property only states the key's direction. Without it,
  * that is the direction of the last property. An index is stored without __key__. */
-#include "index.h"
+#include "queryapi/index.h"
 
 #include "chassis/proto.h"
-#include "entity/ds.h"
+#include "queryapi/ds.h"
 
 typedef Strata__Queryapi__V1__Index__Property index_property_proto;
 

@@ -1,5 +1,5 @@
 /* index_list.c: see index_list.h. */
-#include "index_list.h"
+#include "queryapi/index_list.h"
 
 enum outcome { BUILT_IN, REPEATED, ADDED }; /* the highest of an entry's indexes is the entry's */
 

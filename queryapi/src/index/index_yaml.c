@@ -7,7 +7,7 @@
 #include <strings.h>
 #include <yaml.h>
 
-#include "index_list.h"
+#include "queryapi/index_list.h"
 
 enum { NESTING_MAX = 20 /* an index needs 7 */, DIRECTIVES_MAX = 20 };
 

@@ -7,7 +7,7 @@
 #ifndef QUERYAPI_GQL_H
 #define QUERYAPI_GQL_H
 
-#include "entity/ds.h"
+#include "queryapi/ds.h"
 
 enum { QRY_GQL_BYTES_MAX = 256 << 10 }; /* of the text; bindings are not part of it */
 

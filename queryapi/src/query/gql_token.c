@@ -1,7 +1,7 @@
 /* gql_token.c: see gql_token.h. */
 #include "gql_token.h"
 
-#include "entity/ds.h"
+#include "queryapi/ds.h"
 
 static bool is_digit(uint8_t c)
 {

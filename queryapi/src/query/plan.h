@@ -15,7 +15,7 @@
 #ifndef QUERYAPI_PLAN_H
 #define QUERYAPI_PLAN_H
 
-#include "index/index.h"
+#include "queryapi/index.h"
 #include "query.h"
 
 enum { QRY_SCANS_MAX = 100 };

@@ -19,7 +19,7 @@
 #ifndef QUERYAPI_QUERY_H
 #define QUERYAPI_QUERY_H
 
-#include "entity/check.h"
+#include "queryapi/check.h"
 #include "txlayer/txlayer.h"
 
 enum {

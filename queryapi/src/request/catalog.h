@@ -9,7 +9,7 @@
 #ifndef QUERYAPI_CATALOG_H
 #define QUERYAPI_CATALOG_H
 
-#include "index/index.h"
+#include "queryapi/index.h"
 #include "strata/queryapi/v1/indexes.pb-c.h"
 #include "txlayer/txlayer.h"
 

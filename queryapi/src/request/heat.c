@@ -2,7 +2,7 @@
 #include "heat.h"
 
 #include "chassis/heat.h"
-#include "entity/key_text.h"
+#include "queryapi/key_text.h"
 
 void qry_heat_count(struct qry_request *request, const qry_key *key, struct txn_key row, bool write)
 {

@@ -3,7 +3,7 @@
 #define QUERYAPI_SERVER_H
 
 #include "catalog.h"
-#include "entity/check.h"
+#include "queryapi/check.h"
 #include "guesses.h"
 #include "chassis/quota.h"
 #include "chassis/service.h"

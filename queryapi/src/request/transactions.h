@@ -21,7 +21,7 @@
 
 #include "chassis/env.h"
 #include "base/codec.h"
-#include "entity/ds.h"
+#include "queryapi/ds.h"
 #include "txlayer/txlayer.h"
 
 #define QRY_OVER "The referenced transaction has expired or is no longer valid."

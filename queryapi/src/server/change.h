@@ -13,7 +13,7 @@
 #define QUERYAPI_CHANGE_H
 
 #include "chassis/fiber.h"
-#include "entity/check.h"
+#include "queryapi/check.h"
 #include "entity/stored.h"
 #include "request/server.h"
 

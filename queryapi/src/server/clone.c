@@ -13,7 +13,7 @@
 #include "ledger/ledger.h"
 #include "lifecycle.h"
 #include "settings.h"
-#include "transfer/restored.h"
+#include "queryapi/restored.h"
 #include "upkeep/upkeep.h"
 
 #define ADMIN(Type) Google__Firestore__Admin__V1__##Type

@@ -2,7 +2,7 @@
  * some hundreds each, as if a client had sent them: they are checked, and indexed as this database
  * has it. An import that fails leaves what it has stored. Doing it again changes nothing more. */
 #include "transfer/entity_proto.h"
-#include "transfer/import_files.h"
+#include "queryapi/import_files.h"
 #include "transfer/location.h"
 #include "transfers.h"
 

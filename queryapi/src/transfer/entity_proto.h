@@ -12,16 +12,12 @@
 #ifndef QUERYAPI_ENTITY_PROTO_H
 #define QUERYAPI_ENTITY_PROTO_H
 
-#include "entity/check.h"
+#include "queryapi/check.h"
 
 void qry_entity_proto_put(struct base_buf *out, const qry_entity *entity);
 /* The inverse, in `arena`; text is borrowed from `bytes`. Nothing but the format is checked.
  * INVALID_ARGUMENT says what is wrong. */
 struct base_status qry_entity_proto_take(struct base_bytes bytes, struct base_arena *arena,
                                          qry_entity **entity) BASE_MUST_CHECK;
-
-/* Moves an entity to another project and database, in place: its key, and every key inside it that
- * names the place the entity comes from. Keys of other places stay. */
-void qry_entity_move(qry_entity *entity, const struct qry_scope *scope);
 
 #endif

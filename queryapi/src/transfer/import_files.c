@@ -1,11 +1,11 @@
 /* import_files.c: see import_files.h. */
-#include "import_files.h"
+#include "queryapi/import_files.h"
 
 #include <ctype.h>
 #include <stdlib.h>
 
 #include "entity_proto.h"
-#include "export_folder.h"
+#include "queryapi/export_folder.h"
 #include "wire.h"
 
 enum {

@@ -3,7 +3,7 @@
 #ifndef QUERYAPI_KEY_PROTO_H
 #define QUERYAPI_KEY_PROTO_H
 
-#include "entity/ds.h"
+#include "queryapi/ds.h"
 #include "wire.h"
 
 enum qry_key_form { QRY_KEY_OF_ENTITY, QRY_KEY_AS_VALUE };

@@ -1,5 +1,5 @@
 /* restored.c: see restored.h. */
-#include "restored.h"
+#include "queryapi/restored.h"
 
 #include "entity/rows.h"
 #include "entity/stored.h"
@@ -53,4 +53,12 @@ struct base_status qry_restored_note(struct ch_env *env, struct txn_client *txn,
                       deadline);
     base_arena_free(&arena);
     return base_status_wrap(status, "note the restored database %s", database);
+}
+
+/* Index definitions, settings and their version must appear together, because queryservers cache
+ * them by that version. They must also follow the entities, or an index that was being built could
+ * be completed without some of these. */
+bool qry_is_definition(struct base_bytes key)
+{
+    return key.len && key.data[0] == QRY_ROWS_META;
 }

@@ -1,5 +1,5 @@
 /* volume.c: see volume.h. */
-#include "volume.h"
+#include "queryapi/volume.h"
 
 struct base_status qry_volume_size(struct qry_volume volume, const char *path, uint64_t *size)
 {

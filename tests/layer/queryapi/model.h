@@ -4,7 +4,7 @@
 #define QUERYAPI_MODEL_H
 
 #include "base/bytes.h"
-#include "entity/ds.h"
+#include "queryapi/ds.h"
 
 enum { MODEL_ENTITIES = 60, MODEL_PROPERTIES = 4, MODEL_VALUES = 3, MODEL_RESULTS = 4000 };
 extern const char *const model_names[MODEL_PROPERTIES]; /* in their order; the first is nested */

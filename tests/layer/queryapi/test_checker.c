@@ -2,8 +2,8 @@
  * commits would have written, also while clients write and indexes come and go. */
 #include "bed.h"
 #include "chassis/version.h"
-#include "checker/checker.h"
-#include "entity/key_text.h"
+#include "queryapi/checker.h"
+#include "queryapi/key_text.h"
 #include "entity/rows.h"
 #include "entity/stored.h"
 #include "strata/queryapi/v1/indexes.strata.h"

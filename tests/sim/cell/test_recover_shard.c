@@ -7,7 +7,7 @@
 
 #include "cell.h"
 #include "chassis/naming.h"
-#include "checker/checker.h"
+#include "queryapi/checker.h"
 #include "consensus/journal.h"
 #include "excused.h"
 #include "google/datastore/v1/datastore.strata.h"

@@ -2,7 +2,7 @@
 #ifndef QUERYAPI_SAMPLE_H
 #define QUERYAPI_SAMPLE_H
 
-#include "entity/check.h"
+#include "queryapi/check.h"
 #include "test.h"
 
 static struct base_arena arena; /* of the test: each runs in a process of its own */

@@ -1,5 +1,5 @@
 /* index.yaml: what the public tools write is read; what is wrong is refused with its line. */
-#include "index/index_list.h"
+#include "queryapi/index_list.h"
 
 #include "test.h"
 

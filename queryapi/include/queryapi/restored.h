@@ -7,13 +7,14 @@
 #ifndef QUERYAPI_RESTORED_H
 #define QUERYAPI_RESTORED_H
 
-#include "entity/check.h"
+#include "queryapi/check.h"
 #include "txlayer/txlayer.h"
 
 /* Moves an entity to this scope, when the row is one: *value becomes its new value, in `arena`. */
 struct base_status qry_restored_row(const struct qry_scope *scope, struct base_bytes key,
                                     struct base_bytes *value,
                                     struct base_arena *arena) BASE_MUST_CHECK;
+bool qry_is_definition(struct base_bytes key);
 /* `database`: its name in the transaction layer. */
 struct base_status qry_restored_note(struct ch_env *env, struct txn_client *txn,
                                      const char *database,

@@ -6,7 +6,7 @@
 #ifndef QUERYAPI_KEY_TEXT_H
 #define QUERYAPI_KEY_TEXT_H
 
-#include "ds.h"
+#include "queryapi/ds.h"
 
 /* INVALID_ARGUMENT: the text is no key. */
 struct base_status qry_key_from_text(struct base_arena *arena, const char *text,

@@ -2,9 +2,9 @@
 #ifndef QUERYAPI_IMPORT_FILES_H
 #define QUERYAPI_IMPORT_FILES_H
 
-#include "entity/ds.h"
-#include "record_log.h"
-#include "volume.h"
+#include "queryapi/ds.h"
+#include "queryapi/record_log.h"
+#include "queryapi/volume.h"
 
 /* The files in a folder and in those below it, sorted; in `arena`. Those of an export that lies
  * inside another one are left out. */

@@ -18,8 +18,8 @@
 #ifndef QUERYAPI_EXPORT_FOLDER_H
 #define QUERYAPI_EXPORT_FOLDER_H
 
-#include "entity/ds.h"
-#include "volume.h"
+#include "queryapi/ds.h"
+#include "queryapi/volume.h"
 
 #define QRY_OVERALL_METADATA ".overall_export_metadata"
 #define QRY_UNFINISHED ".unfinished"

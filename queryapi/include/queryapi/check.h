@@ -4,7 +4,7 @@
 #ifndef QUERYAPI_CHECK_H
 #define QUERYAPI_CHECK_H
 
-#include "ds.h"
+#include "queryapi/ds.h"
 
 /* The project and database of a request; borrowed. */
 struct qry_scope {
@@ -43,6 +43,10 @@ enum { QRY_PROJECTED = 18 };
 /* Takes that meaning off all values. Earlier releases stored it, so old entities and exports may
  * have it. */
 void qry_entity_unproject(qry_entity *entity);
+
+/* Moves an entity to another project and database, in place: its key, and every key inside it that
+ * names the place the entity comes from. Keys of other places stay. */
+void qry_entity_move(qry_entity *entity, const struct qry_scope *scope);
 
 /* A vector in Google's form is an array of this meaning that is itself excluded from indexes. Any
  * other array is indexed element by element, whatever its meaning. */

@@ -4,8 +4,8 @@
 #ifndef QUERYAPI_INDEX_LIST_H
 #define QUERYAPI_INDEX_LIST_H
 
-#include "entity/ds.h"
-#include "index.h"
+#include "queryapi/ds.h"
+#include "queryapi/index.h"
 
 enum { QRY_INDEX_FILE_MAX = 1 << 20 };
 
