@@ -11,6 +11,7 @@
 #define BACKUP_BACKUP_H
 
 #include "chassis/rpc_client.h"
+#include "queryapi/run.h"
 #include "strata/backup/v1/backup.pb-c.h"
 #include "tablet/tablet.h"
 #include "txlayer/txlayer.h"
@@ -61,6 +62,8 @@ struct bak_options {
     /* Told after each chunk. May be NULL. */
     void (*tell)(void *self, const struct bak_progress *progress);
     void *self;
+    void (*note)(void *self, const char *text); /* gets lines for the operator; may be NULL */
+    struct qry_origin origin;
 };
 
 /* The transaction layer's name for "projects/P/databases/D": "P/D", and "P/" for "(default)". NULL:
@@ -116,28 +119,19 @@ struct base_status bak_verify(struct bak_store *store, const char *name,
 struct bak_restore {
     struct bak_options options;
     const char *as; /* another name, for the one part that `options` name; else NULL */
-    /* Goes on with the same restore, which was ended. A chunk whose last row is there counts as
-     * written, so the caller must know that nothing else has filled the parts. */
+    /* Goes on with the same restore, and fences its earlier runs. It leaves the parts alone that
+     * are there without its mark. FAILED_PRECONDITION: all are. */
     bool resume;
     /* The one database that is written may have rows. They stay until all new ones replace them in
      * one commit (txlayer/generations.h). Its retention stays too. This cannot be resumed. */
     bool replace;
-    /* Changes a database's row before it is written; the new value may be in `arena`. NULL: none
-     * does. */
-    struct base_status (*change)(void *self, const char *database, struct base_bytes key,
-                                 struct base_bytes *value, struct base_arena *arena);
-    /* Chooses the few rows of a database that are written after all others, in one commit. NULL:
-     * none are. */
-    bool (*comes_last)(struct base_bytes key);
     /* Called when all parts were found free, before anything is written. May be NULL. */
     struct base_status (*begins)(void *self) CH_WAITS_SLOT;
-    /* Told a line for the operator about resources (below). May be NULL. */
-    void (*note)(void *self, const char *text);
     void *self;
 };
 /* Writes a backup's parts into a cell. FAILED_PRECONDITION: one of them is there and not empty;
- * nothing was written. Nobody else should write to them until it returns. Backups leave them out
- * until it has succeeded.
+ * nothing was written. Until it has succeeded, backups leave them out, the databases refuse
+ * clients' writes, and nobody else should write to the tables.
  *
  * A table comes with its authorized views, policies and locality groups. A whole restore also adds
  * Bigtable's instances, quotas, prices and usage records. The cell keeps those of these *resources*

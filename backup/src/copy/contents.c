@@ -68,12 +68,9 @@ static void add_part(struct bak__contents *contents, bak_part *part)
 /* The inverse of bak_database. Empty: the database belongs to no client. */
 static struct base_bytes name_of(struct base_arena *arena, const char *database)
 {
-    const char *slash = strchr(database, '/');
-    if (!slash)
+    if (!strchr(database, '/'))
         return BASE_BYTES_EMPTY;
-    struct base_bytes name = base_bytes_str(base_arena_printf(arena, "projects/%.*s/databases/%s",
-                                                              (int)(slash - database), database,
-                                                              slash[1] ? slash + 1 : "(default)"));
+    struct base_bytes name = base_bytes_str(qry_database_resource(arena, database));
     return bak_database(arena, name) ? name : BASE_BYTES_EMPTY;
 }
 
@@ -216,7 +213,6 @@ struct base_status bak__contents_choose(struct ch_env *env, const struct bak_cel
     *contents = (struct bak__contents){ .arena = arena };
     if (options->table)
         return add_tables(&c, options->table);
-    BASE_TRY(txn_hold_new(cell->txn, CH_NEVER, &contents->hold));
     if (options->database) {
         BASE_TRY(bak_part_check(base_bytes_str(options->database), false));
         BASE_TRY(add_database(&c, base_bytes_str(options->database), options->at));

@@ -6,11 +6,10 @@
 #include "store/store.h"
 
 struct bak__contents {
-    struct base_arena *arena; /* holds all below but the hold */
+    struct base_arena *arena; /* holds all below */
     bak_part **parts;         /* each database has its timestamp */
     size_t count;
-    uint64_t timestamp;    /* the least of those */
-    struct txn_hold *hold; /* NULL for a single table; the caller frees it, also after a failure */
+    uint64_t timestamp; /* the least of those */
     Strata__Backup__V1__LeftOut **left_out;
     size_t left_out_count;
     size_t timeouts; /* parts that were left out because they were unavailable */

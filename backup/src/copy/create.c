@@ -18,6 +18,7 @@
 #include "unfinished.h"
 #include "work.h"
 
+enum { CALL_S = 60 };
 enum { LONG_CHUNKS = 2 };  /* a span that has had so many since it was divided is worth dividing */
 enum { GAP_SEARCHES = 3 }; /* for one span; then its rest counts as unreadable */
 
@@ -106,19 +107,19 @@ static CH_WAITS void end_chunk(struct span *span)
     struct base_status status =
         bak__chunk_put(c->store, base_buf_bytes(&span->rows), digest, &stored);
     if (base_failed(status)) {
-        bak__work_fail(&c->work, status);
+        qry_run_fail(&c->work.run, status);
         return;
     }
     add_piece(pieces, &span->first, digest);
     pieces->rows += rows;
     pieces->bytes += bytes;
-    c->work.done.new_chunks += stored > 0;
-    c->work.done.new_bytes += stored;
+    c->work.run.new_pages += stored > 0;
+    c->work.new_bytes += stored;
     base_buf_clear(&span->rows);
     span->row_count = 0;
     span->chunks++;
     ch_cond_broadcast(&c->changed);
-    bak__work_did(&c->work, rows, bytes);
+    qry_run_count(&c->work.run, rows, bytes);
 }
 
 static bool take_row(void *self, struct base_bytes key, struct base_bytes value)
@@ -137,7 +138,7 @@ static bool take_row(void *self, struct base_bytes key, struct base_bytes value)
     base_buf_put_u8(&span->at, 0);
     if (bak__ends_chunk(key, value.len) || span->rows.len >= BAK__CHUNK_MAX)
         end_chunk(span);
-    return !base_failed(span->creating->work.status);
+    return !base_failed(span->creating->work.run.failure);
 }
 
 /* An empty `end` is the end of the span. */
@@ -198,7 +199,7 @@ static CH_WAITS struct base_status read_rows(struct span *span, const bak_part *
     }
     if (status.code == BASE_NOT_FOUND && part->table) {
         bool deleted = false;
-        base_status_drop(bak__part_is_free(c->work.env, c->cell, part, &deleted));
+        base_status_drop(bak__table_is_free(c->work.env, c->cell, part, &deleted));
         c->pieces[span->part].deleted |= deleted;
         if (deleted)
             base_status_free(&status);
@@ -209,8 +210,15 @@ static CH_WAITS struct base_status read_rows(struct span *span, const bak_part *
 static CH_WAITS struct base_status check_finished(struct creating *c, const bak_part *part)
 {
     struct base_bytes name = ch_bytes_of(part->name);
-    return part->table ? bak__table_check(c->work.env, c->cell, name)
-                       : bak__database_check(c->work.env, c->cell, name, part->timestamp);
+    struct base_arena *arena = &c->work.run.arena;
+    const char *mark;
+    if (!part->table)
+        return qry_database_ask((struct qry_database){ c->work.env, c->cell->txn,
+                                                       bak_database(arena, name),
+                                                       ch_in(c->work.env, CALL_S * CH_S), arena },
+                                QRY_DO_COPY, part->timestamp, NULL);
+    BASE_TRY(bak__table_mark_read(c->work.env, c->cell, name, arena, &mark));
+    return *mark ? qry_unfinished("it", mark) : BASE_STATUS_OK;
 }
 
 static CH_WAITS void read_span(struct span *span)
@@ -233,19 +241,19 @@ static CH_WAITS void read_span(struct span *span)
     }
     if (unfinished || bak__is_unavailable(&status)) {
         if (!pieces->left_out)
-            bak__work_fail(&c->work,
-                           bak__leave_out(&c->contents, ch_bytes_of(part->name), &status));
+            qry_run_fail(&c->work.run,
+                         bak__leave_out(&c->contents, ch_bytes_of(part->name), &status));
         pieces->left_out = true;
         base_status_free(&status);
         return;
     }
     if (!base_failed(status))
-        status = bak__hold_check(c->contents.hold);
-    if (!base_failed(status) && !base_failed(c->work.status))
+        status = qry_run_check(&c->work.run);
+    if (!base_failed(status) && !base_failed(c->work.run.failure))
         end_chunk(span);
     if (base_failed(status))
-        bak__work_fail(&c->work,
-                       base_status_wrap(status, "%.*s", BASE_FMT(ch_bytes_of(part->name))));
+        qry_run_fail(&c->work.run,
+                     base_status_wrap(status, "%.*s", BASE_FMT(ch_bytes_of(part->name))));
 }
 
 /* ---- dividing ---- */
@@ -317,7 +325,7 @@ static CH_WAITS struct span *divide(struct creating *c, struct span *span)
 /* NULL: all is read, or being read by others to its end. */
 static CH_WAITS struct span *next_span(struct creating *c)
 {
-    while (!base_failed(c->work.status)) {
+    while (!base_failed(c->work.run.failure)) {
         if (c->next < c->contents.count)
             return span_new(c, c->next++, BASE_BYTES_EMPTY, BASE_BYTES_EMPTY);
         if (TAILQ_EMPTY(&c->spans))
@@ -407,12 +415,18 @@ static const char *new_name(struct ch_env *env, struct base_arena *arena, int64_
 
 static CH_WAITS struct base_status copy_all(struct creating *c, struct base_arena *arena)
 {
+    if (!c->work.options->table)
+        BASE_TRY(qry_run_hold(&c->work.run));
     BASE_TRY(bak__contents_choose(c->work.env, c->cell, c->work.options, arena, &c->contents));
     c->pieces = BASE_NEW_ARRAY(arena, struct pieces, c->contents.count);
+    for (size_t i = 0; i < c->contents.count; i++)
+        if (!c->contents.parts[i]->table)
+            qry_run_add(&c->work.run, bak_database(arena, ch_bytes_of(c->contents.parts[i]->name)));
     /* Twice, because damage may be accepted, or a recovery may end, while the rows are read. */
     bool whole = !c->work.options->database && !c->work.options->table;
     BASE_TRY(bak__note_recorded(c->work.env, c->cell, whole, &c->contents));
-    BASE_TRY(bak__work_run(&c->work, run_worker, c));
+    ch_gather_many("backup", BAK__WORKERS, run_worker, c);
+    BASE_TRY(base_status_copy(&c->work.run.failure));
     return bak__note_recorded(c->work.env, c->cell, whole, &c->contents);
 }
 
@@ -420,15 +434,18 @@ static CH_WAITS struct base_status create(struct bak_store *store, const struct 
                                           const struct bak_options *options,
                                           struct base_arena *arena, const char **name)
 {
-    struct creating c = { .work = { .env = store->env, .options = options },
-                          .store = store,
-                          .cell = cell };
+    struct creating c = { .store = store, .cell = cell };
     struct bak__lease lease;
     int64_t begun_us = ch_wall_us(store->env);
     bool others;
     TAILQ_INIT(&c.spans);
     *name = new_name(store->env, arena, begun_us);
     BASE_TRY(bak__lease_take(&lease, store, "backup"));
+    bak__work_init(&c.work, store->env, cell, options, "backup");
+    c.work.run.origin.details =
+        base_arena_printf(arena, "%s%s%s", *name, options->origin.details ? " in " : "",
+                          options->origin.details ? options->origin.details : "");
+    qry_run_begin(&c.work.run);
     struct base_status status = bak__lease_others(store, "delete", true, &others);
     if (!base_failed(status))
         status = copy_all(&c, arena);
@@ -439,9 +456,8 @@ static CH_WAITS struct base_status create(struct bak_store *store, const struct 
             base_buf_free(&c.pieces[i].all[k].first);
         free(c.pieces[i].all);
     }
-    txn_hold_free(c.contents.hold);
     bak__lease_free(&lease);
-    return status;
+    return qry_run_end(&c.work.run, status);
 }
 
 struct base_status bak_create(struct bak_store *store, const struct bak_cell *cell,

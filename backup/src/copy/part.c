@@ -6,8 +6,6 @@
 #include "google/bigtable/admin/v2/bigtable_table_admin.strata.h"
 #include "rows.h"
 #include "tablet/writer.h"
-#include "txlayer/generations.h"
-#include "unfinished.h"
 
 #define ADMIN_METHOD(NAME)                                       \
     (&google__bigtable__admin__v2__bigtable_table_admin__service \
@@ -18,7 +16,6 @@ typedef Google__Bigtable__Admin__V2__Table bt_table;
 enum {
     PAGE_S = 60,
     STREAM_S = 300, /* of one request that reads a table */
-    WRITE_S = 300,
 };
 
 void bak_cell_open(struct bak_cell *cell, struct ch_env *env, struct ch_naming *naming,
@@ -45,15 +42,6 @@ void bak_cell_close(struct bak_cell *cell)
 
 /* ---- databases ---- */
 
-struct base_status bak__hold_check(const struct txn_hold *hold)
-{
-    if (!hold || txn_hold_lives(hold))
-        return BASE_STATUS_OK;
-    return base_status_make(BASE_ABORTED, "the clustermasters were unreachable for seconds, so the "
-                                          "old state may be gone. Run this again: what was stored "
-                                          "stays");
-}
-
 static CH_WAITS struct base_status read_database(struct ch_env *env, const struct bak_cell *cell,
                                                  const char *database, uint64_t timestamp,
                                                  struct txn_scan scan, bak__row_fn *fn, void *self)
@@ -74,26 +62,6 @@ static CH_WAITS struct base_status read_database(struct ch_env *env, const struc
     base_arena_free(&pages[0]);
     base_arena_free(&pages[1]);
     return status;
-}
-
-static CH_WAITS struct base_status write_database(struct ch_env *env, const struct bak_cell *cell,
-                                                  const char *database, const struct bak__row *rows,
-                                                  size_t count, const char *mark,
-                                                  const uint64_t *generation,
-                                                  struct base_arena *arena)
-{
-    struct txn_write *writes = BASE_NEW_ARRAY(arena, struct txn_write, count + 1);
-    uint64_t id[2] = { ch_random(env), ch_random(env) }, at;
-    struct txn_commit commit = { .writes = writes,
-                                 .write_count = count + 1,
-                                 .idempotency_id = base_bytes(id, sizeof(id)),
-                                 .generation = generation };
-    for (size_t i = 0; i < count; i++)
-        writes[i] = (struct txn_write){ .key = { .key = rows[i].key }, .value = rows[i].value };
-    writes[count] = (struct txn_write){ .key = { .key = BAK__UNFINISHED_KEY },
-                                        .is_delete = !mark,
-                                        .value = base_bytes_str(mark ? mark : "") };
-    return txn_commit(cell->txn, database, &commit, ch_in(env, WRITE_S * CH_S), &at);
 }
 
 /* ---- tables ---- */
@@ -181,15 +149,15 @@ static CH_WAITS struct base_status read_table(struct ch_env *env, const struct b
     return read.status;
 }
 
-static CH_WAITS struct base_status write_table(struct ch_env *env, const struct bak_cell *cell,
-                                               const bak_part *part, const struct bak__row *rows,
-                                               size_t count, struct base_arena *arena)
+struct base_status bak__table_write(struct ch_env *env, const struct bak_cell *cell,
+                                    const bak_part *part, const struct txn_row *rows, size_t count,
+                                    struct base_arena *arena)
 {
     struct tab_writer writer = { env, cell->tablet, part->name, part->table, arena };
     for (size_t i = 0; i < count; i++) {
         struct base_bytes cells = rows[i].value;
         struct tab_cell one;
-        if (i == count - 1) /* a request's rows are written in any order; see bak__part_has */
+        if (i == count - 1) /* a request's rows are written in any order; see bak__table_has */
             BASE_TRY(tab_writer_flush(&writer));
         while (cells.len) {
             if (!cell_take(&cells, &one))
@@ -240,22 +208,9 @@ struct base_status bak__part_last(struct ch_env *env, const struct bak_cell *cel
     return read_part(env, cell, part, timestamp, scan, keep_key, key);
 }
 
-struct base_status bak__part_write(struct ch_env *env, const struct bak_cell *cell,
-                                   const bak_part *part, const struct bak__row *rows, size_t count,
-                                   const char *mark, const uint64_t *generation)
-{
-    struct base_arena arena = { 0 };
-    struct base_status status =
-        part->table ? write_table(env, cell, part, rows, count, &arena)
-                    : write_database(env, cell, bak_database(&arena, ch_bytes_of(part->name)), rows,
-                                     count, mark, generation, &arena);
-    base_arena_free(&arena);
-    return status;
-}
-
 /* The last row that was written: when it is there as a whole, so are those before it. */
 struct wanted_row {
-    const struct bak__row *row;
+    const struct txn_row *row;
     bool found;
 };
 
@@ -267,9 +222,9 @@ static bool compare(void *self, struct base_bytes key, struct base_bytes value)
     return false;
 }
 
-struct base_status bak__part_has(struct ch_env *env, const struct bak_cell *cell,
-                                 const bak_part *part, const struct bak__row *rows, size_t count,
-                                 bool *has)
+struct base_status bak__table_has(struct ch_env *env, const struct bak_cell *cell,
+                                  const bak_part *part, const struct txn_row *rows, size_t count,
+                                  bool *has)
 {
     struct wanted_row wanted = { .row = &rows[count - 1] };
     struct txn_scan scan = { .start = wanted.row->key, .limit = 1 };
@@ -314,44 +269,29 @@ struct base_status bak__tables_find(struct ch_env *env, const struct bak_cell *c
 
 /* ---- before a restore ---- */
 
-struct base_status bak__part_is_free(struct ch_env *env, const struct bak_cell *cell,
-                                     const bak_part *part, bool *free)
+struct base_status bak__table_is_free(struct ch_env *env, const struct bak_cell *cell,
+                                      const bak_part *part, bool *free)
 {
     struct base_arena arena = { 0 };
-    struct base_buf last = { 0 };
     Google__Bigtable__Admin__V2__GetTableRequest request =
         GOOGLE__BIGTABLE__ADMIN__V2__GET_TABLE_REQUEST__INIT;
     void *reply;
-    struct base_status status;
-    if (part->table) {
-        request.name = part->name;
-        request.view = GOOGLE__BIGTABLE__ADMIN__V2__TABLE__VIEW__NAME_ONLY;
-        status = call_admin(env, cell, ADMIN_METHOD(GET_TABLE), &request, &arena, &reply);
-        *free = status.code == BASE_NOT_FOUND;
-        if (*free)
-            base_status_free(&status);
-    } else {
-        struct txn_generation generation = { 0 };
-        status = txn_generation_get(cell->txn, bak_database(&arena, ch_bytes_of(part->name)), 0,
-                                    ch_in(env, PAGE_S * CH_S), &generation);
-        if (!base_failed(status) && !generation.deleted)
-            status = bak__part_last(env, cell, part, 0, &last);
-        *free = last.len == 0;
-    }
-    base_buf_free(&last);
+    request.name = part->name;
+    request.view = GOOGLE__BIGTABLE__ADMIN__V2__TABLE__VIEW__NAME_ONLY;
+    struct base_status status =
+        call_admin(env, cell, ADMIN_METHOD(GET_TABLE), &request, &arena, &reply);
+    *free = status.code == BASE_NOT_FOUND;
     base_arena_free(&arena);
-    return status;
+    return base_status_unless(status, BASE_NOT_FOUND);
 }
 
-struct base_status bak__part_make(struct ch_env *env, const struct bak_cell *cell,
-                                  const bak_part *part)
+struct base_status bak__table_make(struct ch_env *env, const struct bak_cell *cell,
+                                   const bak_part *part)
 {
     struct base_arena arena = { 0 };
     Google__Bigtable__Admin__V2__CreateTableRequest request =
         GOOGLE__BIGTABLE__ADMIN__V2__CREATE_TABLE_REQUEST__INIT;
     void *reply;
-    if (!part->table)
-        return BASE_STATUS_OK;
     const char *name = base_bytes_cstr(&arena, ch_bytes_of(part->name)),
                *id = strrchr(name, '/') + 1;
     bt_table schema = *(bt_table *)ch_proto_copy(&part->table->base, &arena);

@@ -112,8 +112,8 @@ struct restoring {
 
 static void note(const struct restoring *w, const char *text)
 {
-    if (w->restore->note)
-        w->restore->note(w->restore->self, text);
+    if (w->restore->options.note)
+        w->restore->options.note(w->restore->options.self, text);
 }
 
 static bool is_of_table(struct base_bytes name)

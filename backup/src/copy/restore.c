@@ -1,165 +1,160 @@
 /* restore.c: reads a backup's chunks, to write them into a cell, or only to see that they are
- * whole. Workers take one chunk after the other, and any order is good. A clone takes its
- * chunks from the cell's own past instead. Each part is marked as unfinished until all are written
- * (unfinished.h). A database that is replaced needs no mark, because its new rows are staged. */
+ * whole. Each chunk is a page of the run, and any order is good. A database's pages go to a fill
+ * (queryapi/fill.h). A table has a mark too, which is checked before each of its pages. */
 #include "part.h"
+#include "queryapi/fill.h"
 #include "resources.h"
 #include "rows.h"
-#include "txlayer/generations.h"
 #include "unfinished.h"
 #include "work.h"
 
-enum { WRITE_S = 300 };
-
-/* The rows of a database that wait for its last commit. */
-struct last_rows {
-    struct bak__row *rows;
-    size_t count;
-};
+enum { CLONE_WORKERS = 2 };
 
 struct reading {
     struct bak__work work;
     struct bak_store *store;
-    const struct bak_cell *cell;       /* NULL: only to verify */
-    const struct bak_restore *restore; /* with a cell */
     bak_part **parts;
     size_t count, part, chunk; /* the next chunk */
-    /* With a cell: */
-    const char *mark;
-    struct last_rows *last; /* of each part */
-    uint64_t *generations;  /* that each database is written to, so that a deletion ends the work */
-    struct base_arena *arena;
+    /* Unless it only verifies: */
+    const struct bak_cell *cell;
+    const struct bak_restore *restore;
+    struct qry_work what;
+    struct qry_fill *fills; /* of each part that is a database */
 };
 
-static size_t rows_in(struct base_bytes chunk)
+static enum qry_action action_of(const struct bak_restore *restore)
 {
-    struct base_bytes key, value;
-    size_t count = 0;
-    while (bak__row_take(&chunk, &key, &value))
-        count++;
-    return chunk.len ? 0 : count;
+    BASE_ASSERT(!restore->replace || (restore->options.database && !restore->resume));
+    return restore->replace ? QRY_DO_REPLACE : restore->resume ? QRY_DO_RESUME : QRY_DO_FILL;
 }
 
-static void keep_for_last(struct reading *r, size_t index, struct bak__row row)
+static void work_init(struct bak__work *work, struct ch_env *env, const struct bak_cell *cell,
+                      const struct bak_restore *restore, const char *kind)
 {
-    struct last_rows *last = &r->last[index];
-    BASE_GROW(r->arena, last->rows, last->count);
-    last->rows[last->count++] =
-        (struct bak__row){ base_bytes_dup(r->arena, row.key), base_bytes_dup(r->arena, row.value) };
+    bak__work_init(work, env, cell, &restore->options, kind);
+    if (!restore->replace)
+        work->run.marks = base_arena_printf(&work->run.arena, BAK__MARKS, cell->name);
 }
 
-static const char *database_of(const struct reading *r, size_t index, struct base_arena *arena)
+/* ---- tables ---- */
+
+/* ALREADY_EXISTS: the table is not this restore's. */
+static CH_WAITS struct base_status table_begin(struct reading *r, const bak_part *part)
 {
-    return bak_database(arena, ch_bytes_of(r->parts[index]->name));
+    struct qry_run *run = &r->work.run;
+    struct base_bytes name = ch_bytes_of(part->name);
+    const char *mark;
+    bool free;
+    BASE_TRY(bak__table_is_free(r->work.env, r->cell, part, &free));
+    BASE_TRY(bak__table_mark_read(r->work.env, r->cell, name, &run->arena, &mark));
+    if (!free && !(r->restore->resume && qry_mark_is_of(&run->arena, mark, r->what)))
+        return base_status_make(BASE_ALREADY_EXISTS, "%.*s is there already", BASE_FMT(name));
+    BASE_TRY(
+        bak__table_mark(r->work.env, r->cell, name, qry_mark_of(&run->arena, r->what, run->id)));
+    return bak__table_make(r->work.env, r->cell, part);
 }
 
-static struct txn_write *writes_of(const struct bak__row *rows, size_t count,
-                                   struct base_arena *arena)
+static CH_WAITS struct base_status table_owner_check(struct reading *r, const bak_part *part,
+                                                     struct base_arena *arena)
 {
-    struct txn_write *writes = BASE_NEW_ARRAY(arena, struct txn_write, count);
-    for (size_t i = 0; i < count; i++)
-        writes[i] = (struct txn_write){ .key.key = rows[i].key, .value = rows[i].value };
-    return writes;
+    const char *mark;
+    BASE_TRY(bak__table_mark_read(r->work.env, r->cell, ch_bytes_of(part->name), arena, &mark));
+    return strcmp(mark, qry_mark_of(arena, r->what, r->work.run.id)) == 0
+               ? BASE_STATUS_OK
+               : base_status_make(BASE_NOT_FOUND,
+                                  "its restore was abandoned, or another has taken it over");
 }
 
-/* `most`: the number of rows in the chunk. */
-static CH_WAITS struct base_status write_rows(struct reading *r, size_t index,
-                                              struct base_bytes chunk, size_t most,
-                                              struct base_arena *arena)
+static CH_WAITS struct base_status table_write(struct reading *r, const bak_part *part,
+                                               struct qry_page *page)
 {
-    const struct bak_restore *restore = r->restore;
-    const bak_part *part = r->parts[index];
-    struct bak__row *rows = BASE_NEW_ARRAY(arena, struct bak__row, most), row;
-    const char *name = base_bytes_cstr(arena, ch_bytes_of(part->name));
-    size_t count = 0;
     bool there = false;
-    while (bak__row_take(&chunk, &row.key, &row.value)) {
-        if (restore->replace && (!row.key.len || !row.key.data[0])) /* a note of the txlayer */
-            continue;
-        if (restore->change && !part->table)
-            BASE_TRY(restore->change(restore->self, name, row.key, &row.value, arena));
-        if (restore->comes_last && !part->table && restore->comes_last(row.key))
-            keep_for_last(r, index, row);
-        else
-            rows[count++] = row;
-        ch_yield_if_long();
-    }
-    if (restore->resume && count)
-        BASE_TRY(bak__part_has(r->work.env, r->cell, part, rows, count, &there));
+    if (r->restore->resume)
+        BASE_TRY(bak__table_has(r->work.env, r->cell, part, page->items, page->count, &there));
     if (there)
         return BASE_STATUS_OK;
-    r->work.done.new_chunks++;
-    if (restore->replace)
-        return txn_stage_write(r->cell->txn, database_of(r, index, arena), r->generations[index],
-                               writes_of(rows, count, arena), count,
-                               ch_in(r->work.env, WRITE_S * CH_S));
-    return bak__part_write(r->work.env, r->cell, part, rows, count, r->mark,
-                           &r->generations[index]);
+    BASE_TRY(table_owner_check(r, part, &page->arena));
+    r->work.run.new_pages++;
+    return bak__table_write(r->work.env, r->cell, part, page->items, page->count, &page->arena);
 }
 
-/* A release that does not know the mark backs it up like any other row. */
-static bool begins_with_mark(struct base_bytes chunk)
+static CH_WAITS struct base_status table_finish(struct reading *r, const bak_part *part)
 {
-    struct base_bytes key, value;
-    return bak__row_take(&chunk, &key, &value) && base_bytes_eq(key, BAK__UNFINISHED_KEY);
+    BASE_TRY(table_owner_check(r, part, &r->work.run.arena));
+    return base_status_unless(bak__table_mark(r->work.env, r->cell, ch_bytes_of(part->name), NULL),
+                              BASE_NOT_FOUND);
 }
 
-static CH_WAITS struct base_status read_chunk(struct reading *r, size_t index,
-                                              const uint8_t *digest, struct base_arena *arena,
-                                              struct base_buf *chunk)
+/* ---- chunks ---- */
+
+struct chunk {
+    size_t part;
+    const uint8_t *digest;
+};
+
+/* It leaves the reading to the sink, so that the workers do that side by side. */
+static struct base_status chunk_choose(void *self, struct qry_page *page)
 {
-    BASE_TRY(bak__chunk_get(r->store, digest, chunk));
-    size_t count = rows_in(base_buf_bytes(chunk));
-    if (!count)
-        return base_status_make(BASE_DATA_LOSS, "a chunk is of another version");
-    if (!r->parts[index]->table && begins_with_mark(base_buf_bytes(chunk)))
-        return base_status_make(BASE_DATA_LOSS,
-                                "it was backed up during a restore. Use another backup");
-    if (r->cell)
-        BASE_TRY(write_rows(r, index, base_buf_bytes(chunk), count, arena));
-    bak__work_did(&r->work, count, chunk->len);
+    struct reading *r = self;
+    for (; r->part < r->count && r->chunk * BAK__DIGEST >= r->parts[r->part]->chunks.len; r->part++)
+        r->chunk = 0;
+    page->last = r->part == r->count;
+    if (page->last)
+        return BASE_STATUS_OK;
+    struct chunk *chunk = page->items = BASE_NEW(&page->arena, struct chunk);
+    *chunk = (struct chunk){ r->part, r->parts[r->part]->chunks.data + r->chunk++ * BAK__DIGEST };
     return BASE_STATUS_OK;
 }
 
-static void run_worker(void *arg)
+static CH_WAITS struct base_status rows_take(struct reading *r, size_t index,
+                                             struct base_bytes bytes, struct qry_page *page)
 {
-    CH_FIBER_ENTRY();
-    struct reading *r = arg;
-    struct base_arena arena = { 0 };
-    struct base_buf chunk = { 0 };
-    while (!base_failed(r->work.status) && r->part < r->count) {
-        const bak_part *part = r->parts[r->part];
-        if (r->chunk * BAK__DIGEST >= part->chunks.len) {
-            r->part++;
-            r->chunk = 0;
-            continue;
-        }
-        const uint8_t *digest = part->chunks.data + r->chunk++ * BAK__DIGEST;
-        struct base_status status = read_chunk(r, r->part, digest, &arena, &chunk);
-        if (base_failed(status))
-            bak__work_fail(&r->work,
-                           base_status_wrap(status, "%.*s", BASE_FMT(ch_bytes_of(part->name))));
-        base_arena_reset(&arena);
-        base_buf_clear(&chunk);
-    }
-    base_buf_free(&chunk);
-    base_arena_free(&arena);
+    struct base_bytes rest = bytes, key, value;
+    while (bak__row_take(&rest, &key, &value))
+        page->count++;
+    if (rest.len || !page->count)
+        return base_status_make(BASE_DATA_LOSS, "a chunk is of another version");
+    struct txn_row *rows = page->items = BASE_NEW_ARRAY(&page->arena, struct txn_row, page->count);
+    page->bytes = bytes.len;
+    for (size_t i = 0; i < page->count; i++)
+        bak__row_take(&bytes, &rows[i].key, &rows[i].value);
+    if (r->parts[index]->table)
+        return r->cell ? table_write(r, r->parts[index], page) : BASE_STATUS_OK;
+    BASE_TRY(qry_fill_page_check(page));
+    return r->cell ? qry_fill_page(&r->fills[index], page) : BASE_STATUS_OK;
+}
+
+static CH_WAITS struct base_status chunk_take(void *self, struct qry_page *page)
+{
+    struct reading *r = self;
+    const struct chunk *chunk = page->items;
+    struct base_buf bytes = { 0 };
+    if (!chunk)
+        return BASE_STATUS_OK;
+    struct base_status status = bak__chunk_get(r->store, chunk->digest, &bytes);
+    if (!base_failed(status))
+        status = rows_take(r, chunk->part, base_buf_bytes(&bytes), page);
+    base_buf_free(&bytes);
+    return base_status_wrap(status, "%.*s", BASE_FMT(ch_bytes_of(r->parts[chunk->part]->name)));
 }
 
 static CH_WAITS struct base_status read_parts(struct reading *r)
 {
-    for (size_t i = 0; i < r->count; i++)
-        r->work.done.total_bytes += r->parts[i]->bytes;
-    return bak__work_run(&r->work, run_worker, r);
+    for (size_t i = 0; i < r->count; i++) {
+        r->work.run.total += r->parts[i]->rows;
+        r->work.run.total_bytes += r->parts[i]->bytes;
+    }
+    return qry_run_pages(&r->work.run, (struct qry_stage){ chunk_choose, r },
+                         (struct qry_stage){ chunk_take, r }, BAK__WORKERS);
 }
 
 struct base_status bak_verify(struct bak_store *store, const char *name,
                               const struct bak_options *options)
 {
-    struct base_arena arena = { 0 };
-    struct reading r = { .work = { .env = store->env, .options = options }, .store = store };
+    struct reading r = { .store = store };
     bak_manifest *manifest;
-    struct base_status status = bak_manifest_read(store, name, &arena, &manifest);
+    bak__work_init(&r.work, store->env, NULL, options, NULL);
+    struct base_status status = bak_manifest_read(store, name, &r.work.run.arena, &manifest);
     for (size_t i = 0; !base_failed(status) && i < manifest->n_parts; i++)
         status = bak_part_check(ch_bytes_of(manifest->parts[i]->name),
                                 manifest->parts[i]->table != NULL);
@@ -168,249 +163,164 @@ struct base_status bak_verify(struct bak_store *store, const char *name,
         r.count = manifest->n_parts;
         status = base_status_wrap(read_parts(&r), "backup %s", name);
     }
-    base_arena_free(&arena);
-    return status;
+    return qry_run_end(&r.work.run, status);
 }
 
 /* ---- restoring ---- */
 
-/* Leaves the parts that are wanted, under their new name. */
-static struct base_status choose(struct reading *r)
+/* Takes the parts that are wanted, under their new name. */
+static struct base_status choose(struct reading *r, const bak_manifest *manifest)
 {
     const struct bak_restore *restore = r->restore;
+    struct qry_run *run = &r->work.run;
     const char *one =
         restore->options.database ? restore->options.database : restore->options.table;
-    size_t kept = 0;
-    for (size_t i = 0; i < r->count; i++) {
-        bak_part *part = r->parts[i];
+    r->what.source = restore->as ? one : NULL;
+    r->parts = BASE_NEW_ARRAY(&run->arena, bak_part *, manifest->n_parts);
+    r->fills = BASE_NEW_ARRAY(&run->arena, struct qry_fill, manifest->n_parts);
+    for (size_t i = 0; i < manifest->n_parts; i++) {
+        bak_part *part = manifest->parts[i];
         if (one && (!base_bytes_eq_str(ch_bytes_of(part->name), one) ||
                     !part->table != !restore->options.table))
             continue;
         if (restore->as)
             part->name = ch_data_str(restore->as);
         BASE_TRY(bak_part_check(ch_bytes_of(part->name), part->table != NULL));
-        r->parts[kept++] = part;
+        const char *database = bak_database(&run->arena, ch_bytes_of(part->name));
+        if (database)
+            qry_run_add(run, database);
+        r->fills[r->count] =
+            (struct qry_fill){ run, database, action_of(restore), r->what, restore->as != NULL };
+        r->parts[r->count++] = part;
     }
-    r->count = kept;
-    return kept ? BASE_STATUS_OK
-                : base_status_make(BASE_NOT_FOUND, "%s is not in it", one ? one : "any data");
+    return r->count ? BASE_STATUS_OK
+                    : base_status_make(BASE_NOT_FOUND, "%s is not in it", one ? one : "any data");
 }
 
-static CH_WAITS struct base_status choose_generation(struct reading *r, size_t index)
+static CH_WAITS struct base_status fill_allowed(const struct qry_fill *fill)
 {
-    const char *database = database_of(r, index, r->arena);
-    ch_time deadline = ch_in(r->work.env, WRITE_S * CH_S);
-    struct txn_generation current;
-    if (r->restore->replace)
-        return txn_stage(r->cell->txn, database, deadline, &r->generations[index]);
-    BASE_TRY(txn_generation_get(r->cell->txn, database, 0, deadline, &current));
-    r->generations[index] = current.id;
-    return BASE_STATUS_OK;
+    return qry_database_ask(qry_run_database(fill->run, fill->database, &fill->run->arena),
+                            fill->action, 0, NULL);
 }
 
 /* Nothing is written before all parts are known to be free. */
-static CH_WAITS struct base_status prepare(struct reading *r)
+static CH_WAITS struct base_status all_allowed(struct reading *r)
 {
-    BASE_ASSERT(!r->restore->replace || (r->restore->options.database && !r->restore->resume));
-    for (size_t i = 0; i < r->count && !r->restore->resume && !r->restore->replace; i++) {
-        struct base_bytes name = ch_bytes_of(r->parts[i]->name);
-        bool free;
-        BASE_TRY(bak__part_is_free(r->work.env, r->cell, r->parts[i], &free));
+    for (size_t i = 0; i < r->count; i++) {
+        bool free = true;
+        BASE_TRY(r->parts[i]->table ? bak__table_is_free(r->work.env, r->cell, r->parts[i], &free)
+                                    : fill_allowed(&r->fills[i]));
         if (!free)
             return base_status_make(
                 BASE_FAILED_PRECONDITION,
-                "%.*s is there already. Nothing was written. %s under another "
-                "name, or resume the restore that it is from",
-                BASE_FMT(name), r->parts[i]->table ? "Delete it, restore" : "Replace it, restore");
+                "%.*s is there already. Nothing was written. Delete it, restore "
+                "under another name, or resume the restore that it is from",
+                BASE_FMT(ch_bytes_of(r->parts[i]->name)));
     }
-    if (r->restore->begins && !r->restore->resume)
-        BASE_TRY(r->restore->begins(r->restore->self));
-    r->last = BASE_NEW_ARRAY(r->arena, struct last_rows, r->count);
-    r->generations = BASE_NEW_ARRAY(r->arena, uint64_t, r->count);
-    for (size_t i = 0; i < r->count; i++) {
-        const bak_part *part = r->parts[i];
-        BASE_TRY(part->table
-                     ? bak__table_mark(r->work.env, r->cell, ch_bytes_of(part->name), r->mark)
-                     : choose_generation(r, i));
-        BASE_TRY(bak__part_make(r->work.env, r->cell, part));
-    }
-    return BASE_STATUS_OK;
+    return r->restore->begins ? r->restore->begins(r->restore->self) : BASE_STATUS_OK;
 }
 
-/* Writes the rows that come last, and deletes the marks. */
-static CH_WAITS struct base_status finish(struct reading *r)
+static struct base_status nothing_to_resume(void)
 {
-    if (r->restore->replace)
-        return txn_replace(
-            r->cell->txn, database_of(r, 0, r->arena),
-            &(struct txn_replacement){ .staged = r->generations[0] },
-            &(struct txn_commit){ .writes = writes_of(r->last->rows, r->last->count, r->arena),
-                                  .write_count = r->last->count },
-            ch_in(r->work.env, WRITE_S * CH_S));
-    for (size_t i = 0; i < r->count; i++) {
-        const bak_part *part = r->parts[i];
-        struct base_bytes name = ch_bytes_of(part->name);
-        struct base_status status =
-            part->table ? base_status_unless(bak__table_mark(r->work.env, r->cell, name, NULL),
-                                             BASE_NOT_FOUND)
-                        : bak__part_write(r->work.env, r->cell, part, r->last[i].rows,
-                                          r->last[i].count, NULL, &r->generations[i]);
-        BASE_TRY(base_status_wrap(status, "%.*s", BASE_FMT(name)));
+    return base_status_make(BASE_FAILED_PRECONDITION,
+                            "nothing is left to resume: the destination has been finished, "
+                            "abandoned or replaced since. Nothing was written");
+}
+
+/* A resumed restore drops the parts that are no longer its own. */
+static CH_WAITS struct base_status all_begin(struct reading *r)
+{
+    size_t all = r->count;
+    r->count = 0;
+    for (size_t i = 0; i < all; i++) {
+        const bak_part *part = r->parts[r->count] = r->parts[i];
+        struct qry_fill *fill = &r->fills[r->count++];
+        *fill = r->fills[i];
+        struct base_status status = part->table ? table_begin(r, part) : qry_fill_begin(fill);
+        if (status.code != BASE_ALREADY_EXISTS || !r->restore->resume) {
+            BASE_TRY(status);
+            continue;
+        }
+        base_status_free(&status);
+        r->count--;
+        qry_run_note(&r->work.run,
+                     "warning: %.*s is left as it is, because it does not wait for this restore",
+                     BASE_FMT(ch_bytes_of(part->name)));
     }
+    return r->count ? BASE_STATUS_OK : nothing_to_resume();
+}
+
+static CH_WAITS struct base_status restore_all(struct reading *r, const bak_manifest *manifest)
+{
+    BASE_TRY(choose(r, manifest));
+    if (!r->restore->resume)
+        BASE_TRY(all_allowed(r));
+    qry_run_begin(&r->work.run);
+    BASE_TRY(all_begin(r));
+    /* These come before the rows, which then go to their locality groups. */
+    BASE_TRY(bak__resources_write(r->work.env, r->cell, r->restore, manifest, r->parts, r->count));
+    BASE_TRY(read_parts(r));
+    for (size_t i = 0; i < r->count; i++)
+        BASE_TRY(base_status_wrap(r->parts[i]->table ? table_finish(r, r->parts[i])
+                                                     : qry_fill_finish(&r->fills[i]),
+                                  "%.*s", BASE_FMT(ch_bytes_of(r->parts[i]->name))));
     return BASE_STATUS_OK;
 }
 
 struct base_status bak_restore(struct bak_store *store, const struct bak_cell *cell,
                                const char *name, const struct bak_restore *restore)
 {
-    struct base_arena arena = { 0 };
-    struct reading r = { .work = { .env = store->env, .options = &restore->options },
-                         .store = store,
-                         .cell = cell,
-                         .restore = restore,
-                         .mark = base_arena_printf(&arena, "the restore of backup %s", name),
-                         .arena = &arena };
+    struct reading r = { .store = store, .cell = cell, .restore = restore };
+    struct qry_run *run = &r.work.run;
     bak_manifest *manifest;
-    struct base_status status = bak_manifest_read(store, name, &arena, &manifest);
-    if (!base_failed(status)) {
-        r.parts = manifest->parts;
-        r.count = manifest->n_parts;
-        status = choose(&r);
-        if (!base_failed(status))
-            status = prepare(&r);
-        if (!base_failed(status)) /* before the rows, which then go to their locality groups */
-            status = bak__resources_write(store->env, cell, restore, manifest, r.parts, r.count);
-        if (!base_failed(status))
-            status = read_parts(&r);
-        if (!base_failed(status))
-            status = finish(&r);
-        status = base_status_wrap(status, "backup %s", name);
-    }
-    base_arena_free(&arena);
-    return status;
+    work_init(&r.work, store->env, cell, restore, "restore");
+    r.what.what = base_arena_printf(&run->arena, "the restore of backup %s", name);
+    struct base_status status = bak_manifest_read(store, name, &run->arena, &manifest);
+    if (!base_failed(status))
+        status = base_status_wrap(restore_all(&r, manifest), "backup %s", name);
+    /* Once any part has rows, the empty ones keep their marks too, and wait for --resume. */
+    for (size_t i = 0; i < r.count && (restore->replace || (!restore->resume && !run->pages)); i++)
+        qry_fill_release(&r.fills[i]);
+    return qry_run_end(run, status);
 }
 
 /* ---- cloning ---- */
 
-struct cloning {
-    struct reading reading; /* its one part is the new database */
-    struct txn_hold *hold;
-    struct base_buf chunk;
-    size_t rows;
-};
-
-static CH_WAITS void write_cloned(struct cloning *c)
+static CH_WAITS struct base_status clone_database(struct qry_run *run,
+                                                  const struct bak_restore *restore)
 {
-    struct reading *r = &c->reading;
-    struct base_arena arena = { 0 };
-    struct base_status status = bak__hold_check(c->hold);
-    if (!base_failed(status) && c->rows)
-        status = write_rows(r, 0, base_buf_bytes(&c->chunk), c->rows, &arena);
-    if (base_failed(status))
-        bak__work_fail(&r->work, status);
-    else if (c->rows)
-        bak__work_did(&r->work, c->rows, c->chunk.len);
-    base_arena_free(&arena);
-    base_buf_clear(&c->chunk);
-    c->rows = 0;
-}
-
-static bool take_cloned(void *self, struct base_bytes key, struct base_bytes value)
-{
-    CH_FIBER_ENTRY();
-    struct cloning *c = self;
-    bak__row_put(&c->chunk, key, value);
-    c->rows++;
-    if (c->chunk.len >= BAK__CHUNK_BYTES)
-        write_cloned(c);
-    return !base_failed(c->reading.work.status);
-}
-
-/* A clone learns its total by reading the database a second time, beside the copy. Reading is much
- * faster than writing, so the total is known early. */
-struct sizing {
-    struct reading *reading;
-    const bak_part *from;
-    struct base_buf row;
-    uint64_t bytes;
-};
-
-static bool size_row(void *self, struct base_bytes key, struct base_bytes value)
-{
-    struct sizing *s = self;
-    bak__row_put(&s->row, key, value);
-    s->bytes += s->row.len;
-    base_buf_clear(&s->row);
-    return !ch_cancelled();
-}
-
-static void size_clone(void *arg)
-{
-    CH_FIBER_ENTRY();
-    struct sizing *s = arg;
-    struct bak__work *work = &s->reading->work;
-    struct base_status status =
-        bak__part_read(work->env, s->reading->cell, s->from, work->options->at,
-                       (struct txn_range){ 0 }, size_row, s);
-    if (base_status_drop(status) == BASE_OK && !ch_cancelled())
-        work->done.total_bytes = s->bytes;
-    base_buf_free(&s->row);
-}
-
-static CH_WAITS struct base_status copy_past(struct cloning *c, const bak_part *from)
-{
-    struct reading *r = &c->reading;
-    struct bak__work *work = &r->work;
-    uint64_t at = work->options->at;
-    struct sizing sizing = { r, from };
-    struct ch_gate beside;
-    BASE_TRY(txn_hold_new(r->cell->txn, CH_NEVER, &c->hold));
-    BASE_TRY(bak__database_check(work->env, r->cell, ch_bytes_of(from->name), at));
-    struct txn_generation then;
-    BASE_TRY(txn_generation_get(r->cell->txn, bak_database(r->arena, ch_bytes_of(from->name)), at,
-                                ch_in(work->env, WRITE_S * CH_S), &then));
-    if (then.deleted)
-        return base_status_make(BASE_NOT_FOUND, "it was deleted before that time");
-    ch_gate_init(&beside, work->env, "clone size");
-    if (work->options->tell && !work->options->rate) /* the second read would exceed a rate */
-        base_status_drop(ch_gate_spawn_inherit(&beside, "clone size", size_clone, &sizing));
-    bak__work_fail(work, bak__part_read(work->env, r->cell, from, at, (struct txn_range){ 0 },
-                                        take_cloned, c));
-    ch_gate_stop(&beside);
-    if (!base_failed(work->status))
-        write_cloned(c);
-    BASE_TRY(work->status);
-    return work->done.rows ? finish(r)
-                           : base_status_make(BASE_NOT_FOUND, "it was empty at that time");
+    const char *from = restore->options.database;
+    uint64_t at = restore->options.at;
+    struct qry_fill fill = { run, bak_database(&run->arena, base_bytes_str(restore->as)),
+                             action_of(restore) };
+    fill.work.what = base_arena_printf(&run->arena, "the clone of %s at %s", from,
+                                       bak_time_text(&run->arena, at));
+    if (!restore->resume)
+        BASE_TRY(fill_allowed(&fill));
+    BASE_TRY(
+        qry_run_snapshot(run, bak_database(&run->arena, base_bytes_str(from)), QRY_DO_CLONE, &at));
+    if (restore->begins && !restore->resume)
+        BASE_TRY(restore->begins(restore->self));
+    qry_run_add(run, fill.database);
+    qry_run_begin(run);
+    struct base_status status = qry_fill_begin(&fill);
+    if (status.code != BASE_ALREADY_EXISTS)
+        return base_failed(status) ? status : qry_fill_clone(&fill, CLONE_WORKERS);
+    base_status_free(&status);
+    return nothing_to_resume();
 }
 
 struct base_status bak_clone(struct ch_env *env, const struct bak_cell *cell,
                              const struct bak_restore *restore)
 {
     const struct bak_options *options = &restore->options;
-    bak_part from = STRATA__BACKUP__V1__PART__INIT, to = from, *parts = &to;
-    struct base_arena arena = { 0 };
-    struct cloning c = { .reading = { .work = { .env = env, .options = options },
-                                      .cell = cell,
-                                      .restore = restore,
-                                      .parts = &parts,
-                                      .count = 1,
-                                      .arena = &arena } };
+    struct bak__work work;
     BASE_ASSERT(options->at);
-    from.name = ch_data_str(options->database);
-    to.name = ch_data_str(restore->as);
-    BASE_TRY(bak_part_check(ch_bytes_of(from.name), false));
-    BASE_TRY(bak_part_check(ch_bytes_of(to.name), false));
+    BASE_TRY(bak_part_check(base_bytes_str(options->database), false));
+    BASE_TRY(bak_part_check(base_bytes_str(restore->as), false));
     if (strcmp(options->database, restore->as) == 0 && !restore->replace)
         return base_status_make(BASE_INVALID_ARGUMENT, "a clone needs another name than %s",
                                 restore->as);
-    c.reading.mark = base_arena_printf(&arena, "the clone of %s at %s", options->database,
-                                       bak_time_text(&arena, options->at));
-    struct base_status status = prepare(&c.reading);
-    if (!base_failed(status))
-        status = base_status_wrap(copy_past(&c, &from), "clone %s", options->database);
-    txn_hold_free(c.hold);
-    base_buf_free(&c.chunk);
-    base_arena_free(&arena);
-    return status;
+    work_init(&work, env, cell, restore, "clone");
+    return qry_run_end(&work.run, clone_database(&work.run, restore));
 }

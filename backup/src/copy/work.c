@@ -1,32 +1,31 @@
 /* work.c: see work.h. */
 #include "work.h"
 
-struct base_status bak__work_run(struct bak__work *work, ch_fiber_fn *fn, void *arg)
+static void tell(const struct qry_run *run)
 {
-    ch_gather_many("backup", BAK__WORKERS, fn, arg);
-    return work->status;
-}
-
-void bak__work_fail(struct bak__work *work, struct base_status status)
-{
-    if (base_failed(work->status))
-        base_status_free(&status);
-    else
-        work->status = status;
-}
-
-void bak__work_did(struct bak__work *work, uint64_t rows, uint64_t bytes)
-{
-    ch_time now = ch_now(work->env);
-    work->done.chunks++;
-    work->done.rows += rows;
-    work->done.bytes += bytes;
+    const struct bak__work *work = run->self;
     if (work->options->tell)
-        work->options->tell(work->options->self, &work->done);
-    if (!work->options->rate)
-        return;
-    work->next = (work->next > now ? work->next : now) +
-                 (ch_time)((double)bytes / (double)work->options->rate * (double)CH_S);
-    if (ch_sleep_until(work->env, work->next) == CH_CANCELLED)
-        bak__work_fail(work, ch_outcome_status(CH_CANCELLED, "keep to the rate"));
+        work->options->tell(work->options->self,
+                            &(struct bak_progress){ run->done, run->bytes, run->pages,
+                                                    run->new_pages, work->new_bytes,
+                                                    run->total_bytes });
+}
+
+static void note(const struct qry_run *run, const char *text)
+{
+    const struct bak__work *work = run->self;
+    if (work->options->note)
+        work->options->note(work->options->self, text);
+}
+
+void bak__work_init(struct bak__work *work, struct ch_env *env, const struct bak_cell *cell,
+                    const struct bak_options *options, const char *kind)
+{
+    *work = (struct bak__work){
+        { { env }, kind, "rows", options->origin, NULL, options->rate, tell, note, work },
+        env,
+        options
+    };
+    if (cell)
+        work->run.cluster = (struct qry_cluster){ env, cell->txn, cell->naming, cell->name };
 }

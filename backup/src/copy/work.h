@@ -1,5 +1,4 @@
-/* work.h: what making, verifying and restoring a backup share: several fibers do the work, at a
- * given rate, until the first failure. */
+/* work.h: making, verifying and restoring a backup are runs (queryapi/run.h). */
 #ifndef BACKUP_WORK_H
 #define BACKUP_WORK_H
 
@@ -8,18 +7,13 @@
 enum { BAK__WORKERS = 4 };
 
 struct bak__work {
+    struct qry_run run; /* its pages are chunks */
     struct ch_env *env;
     const struct bak_options *options;
-    struct bak_progress done;
-    struct base_status status; /* the first failure */
-    ch_time next;              /* when the rate allows more */
+    uint64_t new_bytes; /* as in struct bak_progress */
 };
-/* Runs fn(arg) on BAK__WORKERS fibers. Returns the first failure. */
-struct base_status bak__work_run(struct bak__work *work, ch_fiber_fn *fn,
-                                 void *arg) CH_WAITS BASE_MUST_CHECK;
-/* Keeps the first failure; takes the status. Workers end when there is one. */
-void bak__work_fail(struct bak__work *work, struct base_status status);
-/* A chunk is done. Waits as the rate wants it. */
-void bak__work_did(struct bak__work *work, uint64_t rows, uint64_t bytes) CH_WAITS;
+/* `cell` and `kind` may be NULL. End it with qry_run_end. */
+void bak__work_init(struct bak__work *work, struct ch_env *env, const struct bak_cell *cell,
+                    const struct bak_options *options, const char *kind);
 
 #endif

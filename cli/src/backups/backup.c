@@ -8,8 +8,9 @@
 #include "backups.h"
 #include "base/codec.h"
 #include "base/units.h"
+#include "common/origin.h"
 #include "console/cell.h"
-#include "queryapi/restored.h"
+#include "queryapi/check.h"
 
 enum { CALL_S = 60, US_A_SECOND = 1000000, SKEW_S = 60 };
 
@@ -107,14 +108,6 @@ static struct qry_scope scope_of(struct base_arena *arena, const char *database)
                                .database = base_bytes_str(slash + 1) };
 }
 
-static struct base_status change_row(void *self, const char *database, struct base_bytes key,
-                                     struct base_bytes *value, struct base_arena *arena)
-{
-    struct qry_scope scope = scope_of(arena, database);
-
-    return qry_restored_row(&scope, key, value, arena);
-}
-
 static CH_WAITS void warn_if_partial(struct backing *b)
 {
     struct base_status status = bak_check_complete(b->store, b->name);
@@ -132,20 +125,14 @@ static void say(void *self, const char *text)
     fprintf(stderr, "strata: %s\n", cli_one_line(b->arena, base_bytes_str(text)));
 }
 
-/* Notes the databases that were restored for what queryservers do in the background. */
 static CH_WAITS struct base_status restore(struct backing *b)
 {
     const struct bak_options *options = &b->options.options;
-    ch_time deadline;
     bak_manifest *manifest;
 
-    if (b->options.as && options->database)
-        b->options.change = change_row;
-    b->options.note = say;
     warn_if_partial(b);
     BASE_TRY(bak_restore(b->store, &b->cell, b->name, &b->options));
     BASE_TRY(bak_manifest_read(b->store, b->name, b->arena, &manifest));
-    deadline = ch_in(b->cli->env, CALL_S * CH_S);
     for (size_t i = 0; i < manifest->n_parts; i++) {
         const char *name = cli_str(b->cli, manifest->parts[i]->name);
 
@@ -157,10 +144,6 @@ static CH_WAITS struct base_status restore(struct backing *b)
                                      "warning: the copy of %s is damaged, so its indexes may be "
                                      "wrong. Run strata check --repair",
                                      name));
-        if (b->options.as)
-            name = b->options.as;
-        BASE_TRY(qry_restored_note(b->cli->env, b->cell.txn,
-                                   bak_database(b->arena, base_bytes_str(name)), deadline));
     }
     return BASE_STATUS_OK;
 }
@@ -173,6 +156,7 @@ static CH_WAITS struct base_status abandon(struct backing *b)
     if (!cli_agreed(b->yes, "%s stays incomplete, and backups will contain it as it is", part))
         return base_status_make(BASE_CANCELLED, "nothing has changed");
     BASE_TRY(bak_abandon(b->cli->env, &b->cell, options));
+    cli_progress_clear();
     printf("backups include %s again\n", part);
     return BASE_STATUS_OK;
 }
@@ -289,11 +273,7 @@ static CH_WAITS struct base_status history(struct backing *b)
 static CH_WAITS struct base_status clone_database(struct backing *b)
 {
     b->name = b->options.as;
-    b->options.change = change_row;
-    BASE_TRY(bak_clone(b->cli->env, &b->cell, &b->options));
-    return qry_restored_note(b->cli->env, b->cell.txn,
-                             bak_database(b->arena, base_bytes_str(b->name)),
-                             ch_in(b->cli->env, CALL_S * CH_S));
+    return bak_clone(b->cli->env, &b->cell, &b->options);
 }
 
 /* What a subcommand does after its arguments are read. */
@@ -370,20 +350,18 @@ static CH_WAITS struct base_status mark_set(void *self)
     return cli_name_set(b->cli, b->mark, BASE_BYTES_LIT("begun"));
 }
 
-static CH_WAITS struct base_status replacement_note(void *self)
+static CH_WAITS struct base_status replacement_confirm(void *self)
 {
     struct backing *b = self;
     const char *name = b->options.as ? b->options.as : b->options.options.database;
 
     if (!cli_agreed(b->yes, "%s loses its present entities, indexes and settings", name))
         return base_status_make(BASE_CANCELLED, "nothing has changed");
-    return qry_replacement_note(b->cli->env, b->cell.txn,
-                                bak_database(b->arena, base_bytes_str(name)),
-                                ch_in(b->cli->env, CALL_S * CH_S));
+    return BASE_STATUS_OK;
 }
 
-/* Only what the same command has begun can be resumed. Over other rows it would skip chunks, and
- * leave indexes that do not fit the entities. */
+/* Only what the same command has begun can be resumed. The marks of 1.2.0 do not say which part of
+ * a backup they are from. */
 static CH_WAITS struct base_status run_marked(struct backing *b, const struct verb *verb)
 {
     const struct bak_options *options = &b->options.options;
@@ -395,8 +373,7 @@ static CH_WAITS struct base_status run_marked(struct backing *b, const struct ve
 
     b->mark = base_arena_printf(b->arena, "/%s/restores/%016" PRIx64, b->cli->cell.cell,
                                 base_hash(what, strlen(what), 0));
-    b->options.begins = b->options.replace ? replacement_note : mark_set;
-    b->options.comes_last = qry_is_definition;
+    b->options.begins = b->options.replace ? replacement_confirm : mark_set;
     b->options.self = b;
     if (b->options.replace)
         return verb->run(b);
@@ -432,6 +409,26 @@ struct base_status cli_rate_take(const struct cli_args *args, uint64_t *rate)
                                   text);
 }
 
+/* The command to resume names the backup and the time, because "newest" and an age will differ. */
+static struct qry_origin origin_of(struct backing *b, const struct verb *verb,
+                                   const struct cli_args *args)
+{
+    const struct bak_options *options = &b->options.options;
+    const char *details = b->target, *more = "", *at = cli_time_text(b->cli, options->at);
+
+    if (b->at)
+        more = base_arena_printf(b->arena, " --at %s", at);
+    if (verb->run == clone_database)
+        details = base_arena_printf(b->arena, "%s at %s", options->database, at);
+    if (verb->run == restore)
+        details = base_arena_printf(b->arena, "%s in %s", b->name, b->target);
+    if (verb->run == restore && args->count == 1)
+        more = base_arena_printf(b->arena, " %s", cli_shell_word(b->arena, b->name));
+    if (verb->run != create && !b->options.replace)
+        more = base_arena_printf(b->arena, "%s --resume", more);
+    return cli_origin(b->cli, verb->run == abandon ? NULL : args, details, more);
+}
+
 static CH_WAITS struct base_status run(struct backing *b, const struct verb *verb,
                                        const struct cli_args *args)
 {
@@ -449,6 +446,7 @@ static CH_WAITS struct base_status run(struct backing *b, const struct verb *ver
         bak_cell_open(&b->cell, b->cli->env, cli_observed(b->cli)->naming, b->cli->cell.cell);
     if (b->at)
         BASE_TRY(take_time(b));
+    b->options.options.origin = origin_of(b, verb, args);
     return verb->run == restore || verb->run == clone_database ? run_marked(b, verb) : verb->run(b);
 }
 
@@ -478,7 +476,7 @@ static CH_WAITS int verb_run(struct cli *cli, const struct cli_args *args, const
     struct bak_options *options = &b.options.options;
 
     *options = (struct bak_options){ given(args, "--database"), given(args, "--table"),
-                                     .tell = tell, .self = &b };
+                                     .tell = tell, .self = &b, .note = say };
     if (verb->run == history)
         b.turn = args->words[0];
     else
@@ -533,7 +531,7 @@ static CH_WAITS int delete_run(struct cli *cli, const struct cli_args *args)
 
 static CH_WAITS int abandon_run(struct cli *cli, const struct cli_args *args)
 {
-    return verb_run(cli, args, &(struct verb){ "abandon", .run = abandon });
+    return verb_run(cli, args, &(struct verb){ "abandon", "repairing", .run = abandon });
 }
 
 static CH_WAITS int history_run(struct cli *cli, const struct cli_args *args)

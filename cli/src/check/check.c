@@ -8,12 +8,12 @@
 #include "base/codec.h"
 #include "base/search.h"
 #include "chassis/fiber.h"
+#include "common/origin.h"
 #include "console/cell.h"
 #include "queryapi/check.h"
 #include "findings.h"
 #include "tablet/checker.h"
 #include "tablet/damage.h"
-#include "txlayer/generations.h"
 #include "txlayer/listing.h"
 
 enum { SHARD_S = 15, CALL_S = 60 };
@@ -24,11 +24,9 @@ struct checking {
     struct base_bytes wanted; /* the prefix of the wanted databases' rows in the data table */
     struct base_bytes behind; /* all of these; empty: the end */
     const char *tables;       /* the prefix of the wanted tables' names */
-    struct txn_client *txn;
-    struct txn_hold *hold;
+    struct qry_run run;
     struct cli_findings findings;
     struct cli_progress bar;
-    uint64_t rows_before; /* that were read for the bar before the current database */
     const char **databases;
     size_t database_count;
     struct cli_bad_range *ranges;
@@ -66,7 +64,7 @@ static void on_table_row(void *self, struct base_bytes table, struct base_bytes 
         c->findings.table_rows++;
     else if (nul && is_wanted(c, (const char *)key.data))
         database_add(c, base_bytes_str((const char *)key.data));
-    cli_progress_update(&c->bar, (double)++c->rows_before, 0, "tables");
+    cli_progress_update(&c->bar, (double)++c->run.done, 0, "tables");
 }
 
 static void on_unreadable(void *self, struct base_bytes table, struct base_bytes start,
@@ -165,40 +163,23 @@ static void on_finding(void *self, const struct qry_finding *finding)
     cli_found_row(&((struct checking *)self)->findings, finding);
 }
 
-static void on_progress(void *self, const struct qry_check_totals *totals)
+static void on_progress(const struct qry_run *run)
 {
-    struct checking *c = self;
+    struct checking *c = run->self;
 
-    cli_progress_update(&c->bar, (double)(c->rows_before + totals->rows_read), 0,
-                        c->findings.database);
+    cli_progress_update(&c->bar, (double)run->done, 0, c->findings.database);
 }
 
 static CH_WAITS struct base_status check_database(struct checking *c, const char *database)
 {
-    struct qry_check check = { c->cli->env, c->txn,      database, c->options->repair,
-                               on_finding,  on_progress, c };
-    struct txn_generation generation;
+    struct qry_check check = { &c->run, database, c->options->repair, on_finding, c };
     struct qry_check_totals totals;
 
-    BASE_TRY(
-        txn_generation_get(c->txn, database, 0, ch_in(c->cli->env, CALL_S * CH_S), &generation));
-    if (generation.deleted)
-        return BASE_STATUS_OK;
-    if (c->hold && !txn_hold_lives(c->hold)) {
-        txn_hold_free(c->hold);
-        c->hold = NULL;
-    }
-    if (!c->hold)
-        BASE_TRY(txn_hold_new(c->txn, CH_NEVER, &c->hold));
     c->findings.database = database;
+    qry_run_add(&c->run, database);
     struct base_status status = qry_check_database(&check, &totals);
-    c->rows_before += totals.rows_read;
     cli_found_totals(&c->findings, &totals);
-    BASE_TRY(status);
-    if (!txn_hold_lives(c->hold))
-        return base_status_make(BASE_ABORTED, "the clustermasters were unreachable for seconds, so "
-                                              "its snapshot may not have lasted. Check it again");
-    c->findings.databases += !totals.restoring;
+    c->findings.databases += !base_failed(status) && !totals.restoring && !totals.deleted;
     return status;
 }
 
@@ -216,7 +197,8 @@ static bool is_listed(const struct txn_listing *listing, const char *database)
 static CH_WAITS void check_databases(struct checking *c, const struct txn_listing *listing,
                                      bool all_listed)
 {
-    for (size_t i = 0; i < c->database_count && !ch_cancelled(); i++) {
+    for (size_t i = 0; i < c->database_count && !ch_cancelled() && !base_failed(c->run.failure);
+         i++) {
         const char *database = c->databases[i];
 
         if (all_listed || is_listed(listing, database))
@@ -241,7 +223,7 @@ static CH_WAITS void check_all(struct checking *c)
 
     note_failure(c, NULL, read_tables(c));
     struct base_status status =
-        txn_databases_available(c->txn, SHARD_S * CH_S, &c->cli->arena, &listing);
+        txn_databases_available(c->run.cluster.txn, SHARD_S * CH_S, &c->cli->arena, &listing);
     size_t silent = 0;
 
     for (size_t i = 0; i < listing.skipped_count; i++)
@@ -258,7 +240,7 @@ static CH_WAITS void check_all(struct checking *c)
     note_failure(c, NULL, status);
     note_failure(c, NULL, report_ranges(c));
     check_databases(c, &listing, all_listed);
-    if (ch_cancelled())
+    if (ch_cancelled() || base_failed(c->run.failure))
         cli_found_unchecked(&c->findings, NULL, "the rest, because the check was interrupted");
     else if (c->options->project && !c->findings.left && !c->findings.tables && !c->database_count)
         cli_found_unchecked(&c->findings, NULL,
@@ -273,10 +255,6 @@ int cli_check(struct cli *cli, const struct cli_check_options *options)
                           .tables = "",
                           .findings.options = options,
                           .bar = { cli->env, "checking", "rows" } };
-    struct txn_client_options client = {
-        cli_observed(cli)->naming, base_arena_printf(&cli->arena, "/%s/txserver", cli->cell.cell),
-        .generations = true
-    };
 
     if (options->project) {
         struct base_buf behind = { 0 };
@@ -288,11 +266,18 @@ int cli_check(struct cli *cli, const struct cli_check_options *options)
         c.behind = base_buf_keep(&cli->arena, &behind);
         c.tables = base_arena_printf(&cli->arena, "projects/%s/", options->project);
     }
-    c.txn = txn_client_new(cli->env, &client);
+    c.run = (struct qry_run){ cli_cluster_open(cli),
+                              options->repair ? "repair" : NULL,
+                              "rows",
+                              cli_origin(cli, options->args, NULL, ""),
+                              .tell = on_progress,
+                              .self = &c };
+    qry_run_begin(&c.run);
     check_all(&c);
-    if (c.hold)
-        txn_hold_free(c.hold);
-    txn_client_free(c.txn);
+    base_status_drop(qry_run_end(&c.run, c.findings.left
+                                             ? base_status_make(BASE_DATA_LOSS, "problems remain")
+                                             : BASE_STATUS_OK));
+    txn_client_free(c.run.cluster.txn);
     return cli_findings_end(&c.findings);
 }
 
@@ -300,7 +285,7 @@ static CH_WAITS int check_run(struct cli *cli, const struct cli_args *args)
 {
     struct cli_check_options options = { cli_has(args, "--repair"), cli_has(args, "--json"),
                                          cli_text(args, "--project", NULL),
-                                         cli_text(args, "--database", NULL) };
+                                         cli_text(args, "--database", NULL), args };
 
     if (options.database && strcmp(options.database, "(default)") == 0)
         options.database = "";

@@ -12,7 +12,7 @@
 #ifndef QUERYAPI_CHECKER_H
 #define QUERYAPI_CHECKER_H
 
-#include "txlayer/txlayer.h"
+#include "queryapi/run.h"
 
 enum qry_flaw {
     QRY_FLAW_ENTITY,  /* an entity does not decode; no repair changes it or its index rows */
@@ -30,23 +30,20 @@ struct qry_finding {
 struct qry_check_totals {
     uint64_t timestamp; /* of the snapshot */
     uint64_t entities, index_rows;
-    uint64_t rows_read; /* a database with findings is read up to three times */
     uint64_t found[QRY_FLAWS], repaired;
-    uint64_t left;  /* found and not repaired */
-    bool restoring; /* a restore has not finished the database, so it was not checked */
+    uint64_t left;           /* found and not repaired */
+    bool restoring, deleted; /* why the database was not checked */
 };
 struct qry_check {
-    struct ch_env *env;
-    struct txn_client *txn; /* with the option `generations` */
-    const char *database;   /* "project/database" */
+    struct qry_run
+        *run; /* which counts rows. A database with findings is read up to three times. */
+    const char *database; /* "project/database" */
     bool repair;
-    /* Both may be NULL. What they get is valid until they return. */
+    /* May be NULL. What it gets is valid until it returns. */
     void (*found)(void *self, const struct qry_finding *finding);
-    void (*progress)(void *self, const struct qry_check_totals *totals);
     void *self;
 };
-/* Findings are no failure. After a failure, *totals has what was found until then. A check that may
- * outlast the database's retention needs a hold of the caller (txn_hold_new). */
+/* Findings are no failure. After a failure, *totals has what was found until then. */
 struct base_status qry_check_database(const struct qry_check *check,
                                       struct qry_check_totals *totals) CH_WAITS BASE_MUST_CHECK;
 

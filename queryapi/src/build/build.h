@@ -55,6 +55,8 @@ struct base_status qry_build_find(struct build *b, const struct qry_index *of,
 /* ---- builds.c: which databases have work, kept in the store ---- */
 /* Records that the request's database has work. Call it before and after the definitions say so. */
 struct base_status qry_builds_add(struct qry_request *request) CH_WAITS BASE_MUST_CHECK;
+/* The same without a server, and without the limit on a project's databases. */
+struct base_status qry_builds_note(struct qry_database database) CH_WAITS BASE_MUST_CHECK;
 /* Stores b->progress now and then, for the server that takes the build up. */
 void qry_builds_checkpoint(struct build *b) CH_WAITS;
 /* Works on a database's indexes in the background, unless this server does so already. */

@@ -36,15 +36,18 @@ static struct txn_key key_of(const char *database)
 }
 
 /* Full disks take the row, because the work may be a removal. They refuse a new definition. */
+struct base_status qry_builds_note(struct qry_database d)
+{
+    struct txn_write write = { .key = key_of(d.name), .value = qry_commit_id(d.env, d.arena) };
+    d.name = home;
+    return base_status_wrap(qry_database_write(d, (struct txn_commit){ .frees = true }, &write, 1),
+                            "note the index build");
+}
+
 struct base_status qry_builds_add(struct qry_request *request)
 {
-    struct ch_env *env = request->server->env;
     BASE_TRY(qry_database_admit(request)); /* a query can make an index, too */
-    struct txn_write write = { .key = key_of(request->database),
-                               .value = qry_commit_id(env, request->arena) };
-    struct txn_commit commit = { .writes = &write, .write_count = 1, .frees = true };
-    return base_status_wrap(qry_write(request->server, home, commit, request->deadline),
-                            "note the index build");
+    return qry_builds_note(qry_database_of(request));
 }
 
 static CH_WAITS struct base_status read_note(struct qry_request *request, struct txn_value *note,

@@ -23,12 +23,8 @@ enum {
     BATCH_BYTES = 4 << 20,
     REPAIR_BYTES = 32 << 20, /* of memory; with more, a batch is divided */
     READ_BYTES = 4 << 20,
-    CALL_S = 60,
     REPAIR_TRIES = 50, /* of one row whose entity is written all the time */
 };
-
-/* The mark of a database that a restore has not finished (backup/src/copy/unfinished.h). */
-#define RESTORING_KEY BASE_BYTES_LIT("\0restoring")
 
 /* What an entity demands of an index row. */
 enum demand { DEMAND_NOTHING, DEMAND_ABSENT, DEMAND_PRESENT };
@@ -46,6 +42,8 @@ struct batch {
     size_t count, bytes;
 };
 
+struct checker;
+typedef struct base_status row_fn(struct checker *c, const struct txn_row *row);
 struct checker {
     const struct qry_check *check;
     struct qry_check_totals *totals;
@@ -54,11 +52,12 @@ struct checker {
     bool selected[BUCKETS];
     struct batch batch;
     struct base_arena scratch; /* of one row of a scan */
+    row_fn *take;              /* of that scan */
 };
 
-static ch_time deadline(const struct checker *c)
+static struct qry_database database_of(const struct checker *c, struct base_arena *arena)
 {
-    return ch_in(c->check->env, CALL_S * CH_S);
+    return qry_run_database(c->check->run, c->check->database, arena);
 }
 
 static size_t bucket_of(const struct checker *c, struct base_bytes entity_row)
@@ -87,34 +86,27 @@ static void report(struct checker *c, enum qry_flaw flaw, struct base_bytes row,
 
 /* ---- reading ---- */
 
-typedef struct base_status row_fn(struct checker *c, const struct txn_row *row);
+static CH_WAITS struct base_status take_page(void *self, struct qry_page *page)
+{
+    struct checker *c = self;
+    const struct txn_row *rows = page->items;
+    for (size_t i = 0; i < page->count; i++) {
+        base_arena_reset(&c->scratch);
+        BASE_TRY(c->take(c, &rows[i]));
+        ch_yield_if_long();
+    }
+    return BASE_STATUS_OK;
+}
 
 /* Calls `fn` for each row of the snapshot in the spaces from `first` through `last` (rows.h). */
 static CH_WAITS struct base_status scan_rows(struct checker *c, uint8_t first, uint8_t last,
                                              row_fn *fn)
 {
-    struct base_arena pages[2] = { { 0 }, { 0 } }; /* a scan borrows from the page before */
     uint8_t end = (uint8_t)(last + 1);
     struct txn_scan scan = { .start = base_bytes(&first, 1), .end = base_bytes(&end, 1) };
-    struct txn_page page = { .more = true };
-    struct base_status status = BASE_STATUS_OK;
-    for (size_t turn = 0; page.more && !base_failed(status); turn ^= 1) {
-        base_arena_reset(&pages[turn]);
-        status = txn_scan(c->check->txn, c->check->database, c->totals->timestamp, &scan,
-                          deadline(c), &pages[turn], &page);
-        for (size_t i = 0; !base_failed(status) && i < page.count; i++) {
-            base_arena_reset(&c->scratch);
-            c->totals->rows_read++;
-            status = fn(c, &page.rows[i]);
-            ch_yield_if_long();
-        }
-        txn_scan_advance(&scan, &page);
-        if (c->check->progress)
-            c->check->progress(c->check->self, c->totals);
-    }
-    base_arena_free(&pages[0]);
-    base_arena_free(&pages[1]);
-    return status;
+    c->take = fn;
+    return qry_run_rows(c->check->run, c->check->database, c->totals->timestamp, scan,
+                        (struct qry_stage){ take_page, c }, 1);
 }
 
 /* Reads the keys, a few MiB at a time. It calls `fn` once for each, in any order. */
@@ -135,8 +127,9 @@ static CH_WAITS struct base_status read_each(struct checker *c, uint64_t timesta
         size_t left = 0;
         for (size_t i = 0; i < count; i++)
             asked[i] = keys[unread[i]];
-        status = txn_get_some(c->check->txn, c->check->database, timestamp, asked, count,
-                              READ_BYTES, deadline(c), &arena, values, &timestamp);
+        struct qry_database d = database_of(c, &arena);
+        status = txn_get_some(d.txn, d.name, timestamp, asked, count, READ_BYTES, d.deadline,
+                              &arena, values, &timestamp);
         for (size_t i = 0; i < count && !base_failed(status); i++) {
             if (values[i].unread)
                 unread[left++] = unread[i];
@@ -149,23 +142,6 @@ static CH_WAITS struct base_status read_each(struct checker *c, uint64_t timesta
     free(unread);
     base_arena_free(&arena);
     return status;
-}
-
-/* Begins a snapshot: *timestamp becomes the present. */
-static CH_WAITS struct base_status read_present(struct checker *c, uint64_t *timestamp,
-                                                bool *restoring,
-                                                struct qry_definitions **definitions)
-{
-    struct base_arena arena = { 0 };
-    struct txn_value mark = { 0 };
-    struct base_status status =
-        txn_get(c->check->txn, c->check->database, 0, &(struct txn_key){ .key = RESTORING_KEY }, 1,
-                deadline(c), &arena, &mark, timestamp);
-    base_arena_free(&arena);
-    BASE_TRY(status);
-    *restoring = mark.found;
-    return qry_definitions_read(c->check->txn, c->check->database, *timestamp, deadline(c),
-                                definitions);
 }
 
 /* ---- what entities demand of some index rows ---- */
@@ -269,29 +245,27 @@ static CH_WAITS struct base_status write_demands(struct checker *c, struct judgi
             add_write(j, (struct txn_write){ key, .is_delete = true });
     }
     j->owners[j->owner_count] = qry_version_key();
-    j->owners[j->owner_count + 1] = (struct txn_key){ .key = RESTORING_KEY };
+    j->owners[j->owner_count + 1] = (struct txn_key){ .key = QRY_MARK_ROW };
     struct txn_commit commit = { .read_timestamp = j->definitions->read_at,
                                  .read_keys = j->owners,
-                                 .read_key_count = j->owner_count + 2,
-                                 .writes = j->writes,
-                                 .write_count = j->write_count,
-                                 .idempotency_id = qry_commit_id(c->check->env, j->arena) };
-    uint64_t at;
-    return j->write_count ? txn_commit(c->check->txn, c->check->database, &commit, deadline(c), &at)
-                          : BASE_STATUS_OK;
+                                 .read_key_count = j->owner_count + 2 };
+    return j->write_count
+               ? qry_database_write(database_of(c, j->arena), commit, j->writes, j->write_count)
+               : BASE_STATUS_OK;
 }
 
 static CH_WAITS struct base_status try_repair(struct checker *c, struct suspect *rows, size_t count)
 {
-    struct qry_definitions *definitions;
+    struct qry_definitions *definitions = NULL;
     struct base_arena arena = { 0 };
-    struct base_status status = BASE_STATUS_OK;
-    uint64_t now;
-    bool restoring;
-    BASE_TRY(read_present(c, &now, &restoring, &definitions));
+    struct qry_database d = database_of(c, &arena);
+    struct qry_state state;
+    /* A database that was deleted meanwhile demands no rows. */
+    struct base_status status =
+        base_status_unless(qry_database_ask(d, QRY_DO_MAINTAIN, 0, &state), BASE_NOT_FOUND);
+    if (!base_failed(status))
+        status = qry_definitions_read(d.txn, d.name, state.read_at, d.deadline, &definitions);
     struct judging j = { definitions, &arena, rows, count, .snapshot = c->totals->timestamp };
-    if (restoring)
-        status = base_status_make(BASE_FAILED_PRECONDITION, "a restore has begun to write it");
     if (!base_failed(status))
         status = judge(c, &j);
     if (!base_failed(status))
@@ -454,9 +428,16 @@ static CH_WAITS struct base_status take_index_row(struct checker *c, const struc
 
 static CH_WAITS struct base_status run(struct checker *c)
 {
-    BASE_TRY(read_present(c, &c->totals->timestamp, &c->totals->restoring, &c->definitions));
-    if (c->totals->restoring)
-        return BASE_STATUS_OK;
+    struct qry_database d = database_of(c, &c->scratch);
+    struct base_status status =
+        qry_run_snapshot(c->check->run, d.name, QRY_DO_MAINTAIN, &c->totals->timestamp);
+    c->totals->restoring = status.code == BASE_FAILED_PRECONDITION && !status.inner;
+    c->totals->deleted = status.code == BASE_NOT_FOUND && !status.inner;
+    if (c->totals->restoring || c->totals->deleted)
+        return base_status_unless(status, status.code);
+    BASE_TRY(status);
+    BASE_TRY(
+        qry_definitions_read(d.txn, d.name, c->totals->timestamp, d.deadline, &c->definitions));
     BASE_TRY(scan_rows(c, QRY_ROWS_COMPOSITE, QRY_ROWS_PROPERTY, sum_row));
     if (!select_buckets(c))
         return BASE_STATUS_OK;
@@ -476,8 +457,10 @@ struct base_status qry_check_database(const struct qry_check *check,
     *totals = (struct qry_check_totals){ 0 };
     c->check = check;
     c->totals = totals;
-    c->seed = ch_random(check->env);
+    c->seed = ch_random(check->run->cluster.env);
     struct base_status status = run(c);
+    if (!base_failed(status) && c->definitions)
+        status = qry_run_check(check->run);
     qry_definitions_drop(c->definitions);
     base_arena_free(&c->batch.arena);
     base_arena_free(&c->scratch);

@@ -10,14 +10,11 @@ struct qry_catalog_entry {
     UT_hash_handle hh;
 };
 
-/* These rows have no group, so each shard of the database has them: every commit reads the
- * version. */
-static const char version_row[] = "MV", settings_row[] = "MW", rows_end[] = "MY";
 static const uint8_t index_rows[] = { 'M', 'X' };
 
 struct txn_key qry_version_key(void)
 {
-    return (struct txn_key){ .key = base_bytes_str(version_row) };
+    return (struct txn_key){ .key = QRY_VERSION_ROW };
 }
 
 uint64_t qry_version_of(const struct txn_value *value)
@@ -95,11 +92,12 @@ static struct base_status take_users(struct qry_definitions *definitions, const 
 static struct base_status take_row(struct qry_definitions *definitions, const struct txn_row *row)
 {
     ProtobufCMessage *message;
-    if (base_bytes_eq_str(row->key, version_row)) {
+    if (base_bytes_eq(row->key, QRY_VERSION_ROW)) {
         definitions->version = row->timestamp;
+        definitions->filling = base_bytes_eq(row->value, QRY_VERSION_FILLING);
         return BASE_STATUS_OK;
     }
-    if (base_bytes_eq_str(row->key, settings_row)) {
+    if (base_bytes_eq(row->key, QRY_SETTINGS_ROW)) {
         BASE_TRY(ch_proto_decode(&strata__queryapi__v1__settings__descriptor,
                                  base_bytes_dup(&definitions->arena, row->value),
                                  &definitions->arena, &message));
@@ -124,8 +122,7 @@ static CH_WAITS struct base_status load(struct txn_client *txn, const char *data
                                         ch_time deadline, struct base_arena *pages,
                                         struct qry_definitions *definitions)
 {
-    struct txn_scan scan = { .start = base_bytes_str(version_row),
-                             .end = base_bytes_str(rows_end) };
+    struct txn_scan scan = { .start = QRY_VERSION_ROW, .end = QRY_DEFINITIONS_END };
     struct txn_page page = { .more = true };
     definitions->settings =
         CH_MESSAGE(&definitions->arena, qry_settings, strata__queryapi__v1__settings);
@@ -205,6 +202,13 @@ struct base_status qry_catalog_get(struct qry_request *request,
 
 /* ---- changes ---- */
 
+struct base_status qry_write_check(const struct qry_request *request,
+                                   const struct qry_definitions *definitions)
+{
+    return definitions->filling ? qry_database_ask(qry_database_of(request), QRY_DO_WRITE, 0, NULL)
+                                : BASE_STATUS_OK;
+}
+
 /* Every commit loads the definitions. So a row that cannot be loaded would end all writing to its
  * database, and also the request that could remove the row. */
 static struct base_status check_loadable(const struct txn_write *write)
@@ -222,9 +226,10 @@ static CH_WAITS struct base_status store(struct qry_request *request,
                                          struct txn_write *writes, size_t count, bool frees)
 {
     struct txn_key version = qry_version_key();
+    BASE_TRY(qry_write_check(request, definitions));
     for (size_t i = 0; i < count; i++)
         BASE_TRY(check_loadable(&writes[i]));
-    writes[count] = (struct txn_write){ .key = version, .value = BASE_BYTES_LIT("1") };
+    writes[count] = (struct txn_write){ .key = version, .value = QRY_VERSION_PLAIN };
     struct txn_commit commit = { .read_timestamp = definitions->read_at,
                                  .read_keys = &version,
                                  .read_key_count = 1,
@@ -256,15 +261,14 @@ struct base_status qry_settings_store(struct qry_request *request,
                                       const struct qry_definitions *definitions,
                                       const qry_settings *settings)
 {
-    struct txn_write writes[2] = { { .key = { .key = base_bytes_str(settings_row) },
+    struct txn_write writes[2] = { { .key = { .key = QRY_SETTINGS_ROW },
                                      .value = ch_proto_bytes(request->arena, &settings->base) } };
     return store(request, definitions, writes, 1, request->frees);
 }
 
 struct base_status qry_definitions_rewrite(struct qry_request *request, struct txn_commit *commit)
 {
-    struct txn_scan scan = { .start = base_bytes_str(version_row),
-                             .end = base_bytes_str(rows_end) };
+    struct txn_scan scan = { .start = QRY_VERSION_ROW, .end = QRY_DEFINITIONS_END };
     struct txn_key *version = BASE_NEW_ARRAY(request->arena, struct txn_key, 1);
     struct txn_write *writes = NULL;
     struct txn_page page = { .more = true };
@@ -277,6 +281,8 @@ struct base_status qry_definitions_rewrite(struct qry_request *request, struct t
             BASE_GROW(request->arena, writes, count);
             writes[count++] =
                 (struct txn_write){ .key.key = page.rows[i].key, .value = page.rows[i].value };
+            if (base_bytes_eq(page.rows[i].key, QRY_VERSION_ROW))
+                writes[count - 1].value = QRY_VERSION_PLAIN;
         }
     }
     *commit = (struct txn_commit){ .read_timestamp = page.read_at,

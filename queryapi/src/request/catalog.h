@@ -21,6 +21,7 @@ struct qry_definitions {
     size_t refs;
     uint64_t version; /* 0: the database has no definitions */
     uint64_t read_at;
+    bool filling; /* a fill has written this version (state/state.h) */
     struct base_arena arena;
     struct qry_index *indexes;
     size_t count;
@@ -55,6 +56,10 @@ struct base_status qry_definitions_read(
     struct qry_definitions **definitions) CH_WAITS BASE_MUST_CHECK;
 void qry_definitions_drop(struct qry_definitions *definitions);
 
+/* Whether the database's state allows a commit that has this version in its read set. */
+struct base_status qry_write_check(const struct qry_request *request,
+                                   const struct qry_definitions *definitions) CH_WAITS
+    BASE_MUST_CHECK;
 /* Stores definitions (those that are GONE are removed) and the version row. ABORTED when
  * `definitions` is no longer what is stored. INVALID_ARGUMENT: one could not be loaded again. */
 struct base_status qry_definitions_store(struct qry_request *request,

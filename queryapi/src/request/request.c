@@ -155,19 +155,8 @@ struct base_bytes qry_commit_id(struct ch_env *env, struct base_arena *arena)
 struct base_status qry_write(struct qry_server *server, const char *database,
                              struct txn_commit commit, ch_time deadline)
 {
-    uint64_t id[2], at;
-    id[0] = ch_random(server->env);
-    id[1] = ch_random(server->env);
-    commit.idempotency_id = base_bytes(id, sizeof(id));
-    return txn_commit(server->txn, database, &commit, deadline, &at);
-}
-
-bool qry_try_again(struct base_status *status, int *tries)
-{
-    if (status->code != BASE_ABORTED || ++*tries == QRY_COMMIT_TRIES)
-        return false;
-    base_status_free(status);
-    return true;
+    return qry_database_write((struct qry_database){ server->env, server->txn, database, deadline },
+                              commit, commit.writes, commit.write_count);
 }
 
 /* Each commit has an arena of its own, so that those that fail do not add up. It works on a copy of

@@ -9,14 +9,13 @@
 #include "chassis/service.h"
 #include "strata/queryapi/v1/indexes.strata.h"
 #include "transactions.h"
-#include "txlayer/generations.h"
+#include "state/state.h"
 
 enum {
-    QRY_DEADLINE_S = 60,             /* of a request, at most */
-    QRY_LOAD_DEADLINE_S = 24 * 3600, /* the same of the Indexes service, which waits for builds */
-    QRY_COMMIT_TRIES = 20,   /* of a commit that is retried here (no transaction of the client's) */
-    QRY_BATCH_RESULTS = 300, /* of whole entities in one reply */
-    QRY_BATCH_KEYS = 4000,   /* of keys only */
+    QRY_DEADLINE_S = 60,               /* of a request, at most */
+    QRY_LOAD_DEADLINE_S = 24 * 3600,   /* the same of the Indexes service, which waits for builds */
+    QRY_BATCH_RESULTS = 300,           /* of whole entities in one reply */
+    QRY_BATCH_KEYS = 4000,             /* of keys only */
     QRY_BATCH_BYTES = 1 << 20,         /* of a batch, about: clients refuse messages over 4 MiB */
     QRY_COMMITS_BYTES = 128 << 20,     /* memory that large commits take at once; others wait */
     QRY_COMMIT_SMALL = 2 << 20,        /* a commit that needs less does not wait */
@@ -88,6 +87,12 @@ struct qry_request {
 /* Fills in scope and database, both checked. */
 struct base_status qry_request_open(struct qry_request *request, ProtobufCBinaryData project,
                                     ProtobufCBinaryData database) BASE_MUST_CHECK;
+
+static inline struct qry_database qry_database_of(const struct qry_request *request)
+{
+    return (struct qry_database){ request->server->env, request->server->txn, request->database,
+                                  request->deadline, request->arena };
+}
 
 /* The size of a request does not tell how much memory a commit, a search for vectors or a page of
  * an index will take. So they tell between their steps how many bytes they hold, and release them
@@ -192,8 +197,6 @@ struct base_status qry_first_row(struct qry_request *request, uint64_t read_at, 
 struct base_status qry_next_name_space(struct qry_request *request, uint64_t read_at, uint8_t rows,
                                        struct base_buf *from, struct base_buf *name_space,
                                        bool *found) CH_WAITS BASE_MUST_CHECK;
-/* Whether to try once more after ABORTED. Then it frees the status. *tries begins at 0. */
-bool qry_try_again(struct base_status *status, int *tries);
 /* Commits mutations as a client would. What is too much for one commit becomes several. Adds to
  * *done how many took effect, and had no conflict. */
 struct base_status qry_mutate(const struct qry_request *request, qry_mutation **mutations,

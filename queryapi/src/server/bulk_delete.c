@@ -31,13 +31,6 @@ void qry_bulk_delete_translate(struct base_arena *arena, const qry_transfer_meta
         operation->response = ch_any_of(arena, &response.base);
 }
 
-static CH_WAITS struct base_status page_begin(struct qry_bulk *bulk)
-{
-    struct qry_transfer *t = bulk->self;
-    t->metadata->progress_entities->work_completed = (int64_t)bulk->deleted;
-    return qry_transfer_step(t);
-}
-
 static CH_WAITS struct base_status run(struct qry_transfer *t)
 {
     const qry_entity_filter *filter = t->metadata->entity_filter;
@@ -47,11 +40,8 @@ static CH_WAITS struct base_status run(struct qry_transfer *t)
                              .name_spaces = filter->namespace_ids,
                              .name_space_count = filter->n_namespace_ids,
                              .written_until = t->read_at,
-                             .step = page_begin,
-                             .self = t };
-    struct base_status status = qry_bulk_delete(&bulk);
-    t->metadata->progress_entities->work_completed = (int64_t)bulk.deleted;
-    return status;
+                             .run = &t->run };
+    return qry_bulk_delete(&bulk);
 }
 
 struct base_status qry_documents_delete(struct qry_request *request, void *message, void **reply)
@@ -80,7 +70,7 @@ struct base_status qry_documents_delete(struct qry_request *request, void *messa
     BASE_TRY(qry_transfer_new_inside(request, QRY_BULK_DELETE, &filter, &t));
     t->read_at = now;
     t->request.frees = true;
-    t->run = run;
+    t->work = run;
     struct base_status status = qry_transfer_begin(request, t, (qry_operation **)reply);
     if (!base_failed(status))
         return qry_transfer_translate(request, *reply);

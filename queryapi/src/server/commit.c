@@ -310,6 +310,8 @@ static CH_WAITS struct base_status compute(struct committing *c)
         status = qry_catalog_get(request, &c->definitions);
     if (!base_failed(status))
         status = read_old(c);
+    if (!base_failed(status) && !c->happened_at)
+        status = qry_write_check(request, c->definitions);
     if (!base_failed(status))
         status = qry_changes_apply(request, &c->changes, c->in->mutations, c->in->n_mutations,
                                    c->request_us);

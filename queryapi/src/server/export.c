@@ -49,7 +49,7 @@ static CH_WAITS struct base_status scan_page(struct exporting *e, struct txn_sca
                                              struct txn_page *page)
 {
     struct qry_request *request = &e->t->request;
-    BASE_TRY(qry_transfer_step(e->t));
+    BASE_TRY(qry_run_check(&e->t->run));
     base_arena_reset(&e->t->page);
     return too_late(txn_scan(request->server->txn, request->database, e->t->read_at, scan,
                              request->deadline, &e->t->page, page));
@@ -77,14 +77,14 @@ static CH_WAITS struct base_status save(struct exporting *e, struct base_bytes r
         saved->bytes = part->bytes;
     }
     BASE_TRY(qry_transfer_save(e->t));
-    return qry_transfer_wanted(e->t); /* these writes may leave no step a turn to look */
+    return qry_run_wanted(&e->t->run); /* these writes may leave no step a turn to look */
 }
 
 /* `row` is the scanned key that has led to it. */
 static CH_WAITS struct base_status put_entity(struct exporting *e, struct base_bytes row,
                                               const struct txn_value *value)
 {
-    qry_transfer_metadata *metadata = e->t->metadata;
+    struct qry_run *run = &e->t->run;
     struct qry_stored stored;
     qry_entity *entity;
     BASE_TRY(qry_stored_decode(value, &stored));
@@ -96,8 +96,8 @@ static CH_WAITS struct base_status put_entity(struct exporting *e, struct base_b
     if (qry_is_statistic(entity->key))
         return BASE_STATUS_OK;
     BASE_TRY(qry_export_put(&e->t->export, entity));
-    metadata->progress_entities->work_completed = (int64_t)e->t->export.entities;
-    metadata->progress_bytes->work_completed = (int64_t)e->t->export.bytes;
+    run->done = e->t->export.entities;
+    run->bytes = e->t->export.bytes;
     ch_yield_if_long();
     return qry_export_is_stored(&e->t->export) ? save(e, row) : BASE_STATUS_OK;
 }
@@ -138,7 +138,7 @@ static CH_WAITS struct base_status export_keys(struct exporting *e, const struct
         struct base_arena arena = { 0 };
         size_t count = MIN(most, page->count - done), i = 0;
         uint64_t read_at;
-        status = qry_transfer_step(e->t);
+        status = qry_run_check(&e->t->run);
         if (!base_failed(status))
             status =
                 txn_get_some(request->server->txn, request->database, e->t->read_at, keys + done,
@@ -210,7 +210,7 @@ static CH_WAITS struct base_status export_everywhere(struct exporting *e,
     struct base_status status = BASE_STATUS_OK;
     bool found = true;
     while (found && !base_failed(status)) {
-        status = qry_transfer_step(e->t);
+        status = qry_run_check(&e->t->run);
         if (base_failed(status))
             break;
         struct qry_request looking = e->t->request;
@@ -278,7 +278,7 @@ static CH_WAITS struct base_status put_all(struct exporting *e)
                                  : export_everywhere(e, part.kind));
     }
     BASE_TRY(qry_export_cut(&e->t->export));
-    BASE_TRY(qry_transfer_step(e->t));
+    BASE_TRY(qry_run_check(&e->t->run));
     if (e->t->checkpoint)
         e->t->checkpoint->all_put = true;
     return save(e, BASE_BYTES_EMPTY);
@@ -289,7 +289,7 @@ static CH_WAITS struct base_status export_all(struct exporting *e)
     struct qry_transfer *t = e->t;
     struct qry_server *server = t->request.server;
     while (t->volume.bucket && server->bucket_exports == BUCKET_EXPORTS) {
-        BASE_TRY(qry_transfer_step(t));
+        BASE_TRY(qry_run_check(&t->run));
         if (ch_sleep_until(server->env, ch_in(server->env, CH_S)) == CH_CANCELLED)
             return ch_outcome_status(CH_CANCELLED, "wait for other exports");
     }
@@ -335,7 +335,7 @@ static CH_WAITS struct base_status take_over(struct exporting *e)
     if (checkpoint->failure_code)
         return base_status_make((enum base_code)checkpoint->failure_code, "%.*s",
                                 BASE_FMT(ch_bytes_of(checkpoint->failure_text)));
-    BASE_TRY(qry_transfer_wanted(t));
+    BASE_TRY(qry_run_wanted(&t->run));
     if (!e->has_files) /* a server on another host may have them */
         return base_status_make(BASE_UNAVAILABLE, "this server does not see the export's files");
     if (++checkpoint->idle_attempts > IDLE_ATTEMPTS_MAX)
@@ -343,7 +343,7 @@ static CH_WAITS struct base_status take_over(struct exporting *e)
                                 "The export was interrupted %d times without progress. The logs of "
                                 "the queryservers say why.",
                                 IDLE_ATTEMPTS_MAX);
-    ch_info(t->request.server->env, "%s: going on, in attempt %u", t->id, checkpoint->attempt);
+    ch_info(t->request.server->env, "%s: going on, in attempt %u", t->run.id, checkpoint->attempt);
     return qry_transfer_save(t);
 }
 
@@ -368,10 +368,11 @@ struct base_status qry_export_run(struct qry_transfer *t)
     struct base_status status = e.has_files ? BASE_STATUS_OK : take_over(&e);
     if (!base_failed(status))
         status = export_all(&e);
-    status = qry_for_client(t->request.server, t->id, status);
+    status = qry_for_client(t->request.server, t->run.id, status);
     t->interrupted = base_failed(status) && !is_final(t, &status);
     if (t->interrupted && e.has_files)
-        ch_info(t->request.server->env, "%s is interrupted: %s", t->id, base_status_text(&status));
+        ch_info(t->request.server->env, "%s is interrupted: %s", t->run.id,
+                base_status_text(&status));
     if (base_failed(status) && !t->interrupted && e.has_files)
         qry_export_abandon(&t->export);
     qry_export_close(&t->export);
@@ -409,7 +410,7 @@ struct base_status qry_export_begin(struct qry_request *request, struct qry_tran
                                     struct base_bytes url, qry_operation **operation)
 {
     struct qry_location location;
-    t->run = qry_export_run;
+    t->work = qry_export_run;
     t->metadata->output_url_prefix = ch_data_of(base_bytes_dup(&t->arena, url));
     struct base_status status =
         qry_location_new(t->buckets, url, ch_wall_us(request->server->env), &t->arena, &location);

@@ -19,7 +19,7 @@ struct importing {
 /* Stores the batch and begins the next. */
 static CH_WAITS struct base_status store(struct importing *im, const struct qry_import *file)
 {
-    qry_transfer_metadata *metadata = im->t->metadata;
+    struct qry_run *run = &im->t->run;
     size_t done = 0;
     struct base_status status = ch_quota_write(0, im->count > 0);
     if (!base_failed(status))
@@ -28,12 +28,12 @@ static CH_WAITS struct base_status store(struct importing *im, const struct qry_
         return base_status_wrap(status, "%s, bytes %llu to %llu", file->path,
                                 (unsigned long long)im->begun_at,
                                 (unsigned long long)file->log.offset);
-    metadata->progress_entities->work_completed += (int64_t)im->count;
-    metadata->progress_bytes->work_completed = (int64_t)(im->bytes_done + file->log.offset);
+    run->done += im->count;
+    run->bytes = (im->bytes_done + file->log.offset);
     im->begun_at = file->log.offset;
     im->count = 0;
     base_arena_reset(&im->t->page);
-    return qry_transfer_step(im->t);
+    return qry_run_check(&im->t->run);
 }
 
 static struct base_status add(struct importing *im, qry_entity *entity)
@@ -89,12 +89,12 @@ struct base_status qry_import_begin(struct qry_request *request, struct qry_tran
 {
     const char *path;
     uint64_t bytes = 0;
-    t->run = run;
+    t->work = run;
     t->metadata->output_url_prefix = ch_data_of(base_bytes_dup(&t->arena, url)); /* input_url */
     struct base_status status = qry_location_of(t->buckets, url, &t->arena, &path);
     if (!base_failed(status))
         status = qry_import_find(t->volume, path, &t->arena, &t->files, &t->file_count, &bytes);
-    t->metadata->progress_bytes->work_estimated = (int64_t)bytes;
+    t->run.total_bytes = bytes;
     if (!base_failed(status))
         status = qry_transfer_begin(request, t, operation);
     if (base_failed(status))

@@ -42,28 +42,6 @@ struct base_status qry_lifecycle_operation(struct qry_request *request, const ch
 
 /* ---- creating ---- */
 
-static struct base_status exists_already(struct qry_request *request)
-{
-    return base_status_make(BASE_ALREADY_EXISTS, "The database %s exists already.",
-                            qry_database_name(request));
-}
-
-struct base_status qry_database_is_free(struct qry_request *request, uint64_t read_at)
-{
-    struct txn_generation generation;
-    struct txn_scan scan = { .start = BASE_BYTES_LIT("A"), .keys_only = true, .limit = 1 };
-    BASE_TRY(txn_generation_get(request->server->txn, request->database, read_at, request->deadline,
-                                &generation));
-    for (struct txn_page page = { .more = !generation.deleted }; page.more;) {
-        BASE_TRY(txn_scan(request->server->txn, request->database, read_at, &scan,
-                          request->deadline, request->arena, &page));
-        if (page.count > 0)
-            return exists_already(request);
-        txn_scan_advance(&scan, &page);
-    }
-    return BASE_STATUS_OK;
-}
-
 /* Of two requests at once, the etag lets only one store its settings. */
 struct base_status qry_database_create(struct qry_request *request, void *message, void **reply)
 {
@@ -76,12 +54,13 @@ struct base_status qry_database_create(struct qry_request *request, void *messag
     if (!wanted.type)
         wanted.type = DATABASE(DATABASE_TYPE__DATASTORE_MODE);
     BASE_TRY(qry_database_describe(request, &database));
-    BASE_TRY(qry_database_is_free(request, 0));
+    BASE_TRY(qry_database_ask(qry_database_of(request), QRY_DO_CREATE, 0, NULL));
     wanted.etag = database->etag;
     struct base_status status = qry_database_configure(request, &wanted, NULL);
     if (status.code == BASE_ABORTED) {
         base_status_free(&status);
-        return exists_already(request);
+        return base_status_make(BASE_ALREADY_EXISTS, "The database %s exists already.",
+                                qry_database_name(request));
     }
     BASE_TRY(status);
     return qry_lifecycle_operation(request, creation, (qry_operation **)reply);
@@ -96,7 +75,7 @@ static CH_WAITS struct base_status use_check(struct qry_request *request)
     size_t count;
     if (request->scope.database.len == 0)
         return BASE_STATUS_OK;
-    struct base_status status = qry_database_is_free(request, 0);
+    struct base_status status = qry_database_ask(qry_database_of(request), QRY_DO_CREATE, 0, NULL);
     if (base_failed(status))
         return base_status_unless(status, BASE_ALREADY_EXISTS);
     BASE_TRY(
@@ -111,22 +90,16 @@ static CH_WAITS struct base_status use_check(struct qry_request *request)
 static CH_WAITS struct base_status try_delete(struct qry_request *request, struct base_bytes etag,
                                               ADMIN(Database) * *database)
 {
-    const struct txn_key version = qry_version_key();
-    struct txn_commit commit = { .read_keys = &version, .read_key_count = 1 };
-    BASE_TRY(txn_read_timestamp(request->server->txn, request->database, request->deadline,
-                                &commit.read_timestamp));
-    BASE_TRY(qry_database_get(request, NULL, (void **)database));
-    if ((*database)->delete_protection_state ==
-        DATABASE(DELETE_PROTECTION_STATE__DELETE_PROTECTION_ENABLED))
-        return base_status_make(BASE_FAILED_PRECONDITION,
-                                "The database %s has delete protection. Disable that first.",
-                                qry_database_name(request));
+    struct qry_state state;
+    BASE_TRY(qry_database_ask(qry_database_of(request), QRY_DO_DELETE, 0, &state));
+    BASE_TRY(qry_database_describe(request, database));
     if (etag.len > 0 && !base_bytes_eq(etag, ch_bytes_of((*database)->etag)))
         return base_status_make(BASE_FAILED_PRECONDITION,
                                 "The database has changed since its etag was read.");
-    BASE_TRY(qry_upkeep_replaces(request));
+    BASE_TRY(qry_upkeep_replaces(qry_database_of(request)));
     return txn_replace(request->server->txn, request->database,
-                       &(struct txn_replacement){ .deleted = true }, &commit, request->deadline);
+                       &(struct txn_replacement){ .deleted = true }, &state.commit,
+                       request->deadline);
 }
 
 struct base_status qry_database_delete(struct qry_request *request, void *message, void **reply)

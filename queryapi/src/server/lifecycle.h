@@ -11,9 +11,6 @@
 /* ---- lifecycle.c ---- */
 qry_method_fn qry_database_create CH_WAITS;
 qry_method_fn qry_database_delete CH_WAITS;
-/* ALREADY_EXISTS: the request's database has rows at `read_at` (0: now). */
-struct base_status qry_database_is_free(struct qry_request *request,
-                                        uint64_t read_at) CH_WAITS BASE_MUST_CHECK;
 /* *out: NULL unless `id` is that of a creation or a deletion. These are done when answered. */
 struct base_status qry_lifecycle_operation(struct qry_request *request, const char *id,
                                            qry_operation **out) CH_WAITS BASE_MUST_CHECK;

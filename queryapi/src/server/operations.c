@@ -102,7 +102,7 @@ struct base_status qry_operation_cancel(struct qry_request *request, void *messa
                                 "Only exports and imports can be cancelled. Delete the index.");
     BASE_TRY(look(request, in->name, &now));
     *reply = CH_MESSAGE(request->arena, Google__Protobuf__Empty, google__protobuf__empty);
-    return now->done ? BASE_STATUS_OK : qry_transfer_cancel(request, id_of(request, in->name));
+    return now->done ? BASE_STATUS_OK : qry_transfer_cancel(request, now);
 }
 
 /* Of an index's operation there is nothing to forget: it is told from the index. */

@@ -7,8 +7,7 @@
 
 #include "google/longrunning/operations.strata.h"
 #include "request/server.h"
-
-typedef Google__Longrunning__Operation qry_operation;
+#include "run/records.h"
 
 struct qry_operation_list {
     qry_operation **all;
@@ -42,7 +41,7 @@ struct base_status qry_transfer_operation(struct qry_request *request, const cha
 struct base_status qry_transfer_operations(
     struct qry_request *request, struct qry_operation_list *list) CH_WAITS BASE_MUST_CHECK;
 struct base_status qry_transfer_cancel(struct qry_request *request,
-                                       const char *id) CH_WAITS BASE_MUST_CHECK;
+                                       const qry_operation *operation) CH_WAITS BASE_MUST_CHECK;
 struct base_status qry_transfer_forget(struct qry_request *request,
                                        const char *id) CH_WAITS BASE_MUST_CHECK;
 

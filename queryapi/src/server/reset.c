@@ -8,16 +8,16 @@
 #include "upkeep/bulk.h"
 #include "upkeep/upkeep.h"
 
-static CH_WAITS struct base_status page_begin(struct qry_bulk *bulk)
+static CH_WAITS struct base_status delete_by_pages(struct qry_request *request)
 {
-    bulk->request->deadline = ch_in(bulk->request->server->env, QRY_DEADLINE_S * CH_S);
-    return BASE_STATUS_OK;
+    struct qry_run run = { { request->server->env, request->server->txn } };
+    return qry_run_end(&run, qry_bulk_delete(&(struct qry_bulk){ request, &run }));
 }
 
 static CH_WAITS struct base_status try_replace(struct qry_request *request)
 {
     struct txn_commit commit;
-    BASE_TRY(qry_upkeep_replaces(request));
+    BASE_TRY(qry_upkeep_replaces(qry_database_of(request)));
     BASE_TRY(qry_definitions_rewrite(request, &commit));
     return txn_replace(request->server->txn, request->database, &(struct txn_replacement){ 0 },
                        &commit, request->deadline);
@@ -25,7 +25,6 @@ static CH_WAITS struct base_status try_replace(struct qry_request *request)
 
 static CH_WAITS struct base_status empty(struct qry_request *request)
 {
-    struct qry_bulk bulk = { request, .step = page_begin };
     struct base_bytes first;
     struct base_status status;
     int tries = 0;
@@ -34,7 +33,7 @@ static CH_WAITS struct base_status empty(struct qry_request *request)
     if (first.len == 0)
         return BASE_STATUS_OK;
     if (ch_cell_level(request->server->env) < 4)
-        return qry_bulk_delete(&bulk);
+        return delete_by_pages(request);
     do
         status = try_replace(request);
     while (qry_try_again(&status, &tries));
@@ -43,7 +42,7 @@ static CH_WAITS struct base_status empty(struct qry_request *request)
     if (status.inner) /* the commit may still happen */
         return status;
     base_status_free(&status);
-    return qry_bulk_delete(&bulk);
+    return delete_by_pages(request);
 }
 
 struct base_status qry_reset(struct qry_server *server, const char *only)

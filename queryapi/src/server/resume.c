@@ -42,10 +42,10 @@ void qry_resumable_unlock(struct qry_server *server, const char *id, struct ch_l
 struct base_status qry_resumable_begin(struct qry_transfer *t, ch_time deadline)
 {
     struct qry_server *server = t->request.server;
-    struct txn_lasting hold = { t->id, base_bytes_cstr(&t->arena, t->request.scope.project) };
+    struct txn_lasting hold = { t->run.id, base_bytes_cstr(&t->arena, t->request.scope.project) };
     if (!can_resume(server))
         return BASE_STATUS_OK;
-    BASE_TRY(lock_take(server, t->id, deadline, &t->lock));
+    BASE_TRY(lock_take(server, t->run.id, deadline, &t->lock));
     struct base_status status = txn_lasting_begin(server->txn, hold, deadline);
     if (!base_failed(status))
         t->checkpoint =
@@ -56,7 +56,7 @@ struct base_status qry_resumable_begin(struct qry_transfer *t, ch_time deadline)
 void qry_resumable_end(struct qry_transfer *t)
 {
     struct qry_server *server = t->request.server;
-    base_status_drop(txn_lasting_end(server->txn, t->id, ch_in(server->env, CALL_S * CH_S)));
+    base_status_drop(txn_lasting_end(server->txn, t->run.id, ch_in(server->env, CALL_S * CH_S)));
 }
 
 /* ---- looking for exports without a server ---- */
@@ -79,7 +79,7 @@ static CH_WAITS struct base_status adopt(struct qry_server *server, struct txn_l
         return status;
     }
     t->lock = lock;
-    t->run = qry_export_run;
+    t->work = qry_export_run;
     status = qry_transfer_spawn(t);
     if (base_failed(status))
         qry_transfer_free(t);

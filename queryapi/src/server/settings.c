@@ -37,10 +37,7 @@ static const struct base_bytes of_database = { (const uint8_t *)"update-database
 
 const char *qry_database_name(struct qry_request *request)
 {
-    struct base_bytes id = request->scope.database;
-    return base_arena_printf(request->arena, "projects/%.*s/databases/%.*s",
-                             BASE_FMT(request->scope.project),
-                             BASE_FMT(id.len > 0 ? id : LIT("(default)")));
+    return qry_database_resource(request->arena, request->database);
 }
 
 bool qry_cut(struct base_bytes text, struct base_bytes mark, bool last, struct base_bytes *before,
@@ -307,20 +304,10 @@ struct base_status qry_database_describe(struct qry_request *request, ADMIN(Data
     return BASE_STATUS_OK;
 }
 
-static CH_WAITS struct base_status deletion_check(struct qry_request *request)
-{
-    struct txn_generation generation;
-    BASE_TRY(txn_generation_get(request->server->txn, request->database, 0, request->deadline,
-                                &generation));
-    return generation.deleted ? base_status_make(BASE_NOT_FOUND, "The database %s was deleted.",
-                                                 qry_database_name(request))
-                              : BASE_STATUS_OK;
-}
-
 struct base_status qry_database_get(struct qry_request *request, void *message, void **reply)
 {
     (void)message; /* its name is the request's scope */
-    BASE_TRY(deletion_check(request));
+    BASE_TRY(qry_database_ask(qry_database_of(request), QRY_DO_DESCRIBE, 0, NULL));
     return qry_database_describe(request, (ADMIN(Database) **)reply);
 }
 
@@ -441,7 +428,7 @@ struct base_status qry_database_update(struct qry_request *request, void *messag
     const ADMIN(UpdateDatabaseRequest) *in = message;
     if (!in->database)
         return BAD("The update names no database.");
-    BASE_TRY(deletion_check(request));
+    BASE_TRY(qry_database_ask(qry_database_of(request), QRY_DO_DESCRIBE, 0, NULL));
     request->frees = releases_data(in, request->arena);
     BASE_TRY(qry_database_configure(request, in->database, in->update_mask));
     return database_operation(request, reply);

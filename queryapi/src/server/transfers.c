@@ -1,14 +1,9 @@
-/* transfers.c: see transfers.h. Rows of the database "operations":
- *
- *   'O' project id   the google.longrunning.Operation, as it is sent to clients; then perhaps an
- *                    ExportTrailer
- *   'C' project id   somebody wants it cancelled
- *
- * with the project in the ordered form of base/codec.h. */
+/* transfers.c: see transfers.h. */
 #include "transfers.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
+#include <sys/param.h>
 
 #include "chassis/rights.h"
 #include "entity/rows.h"
@@ -19,26 +14,14 @@
 #define STATE(name) GOOGLE__DATASTORE__ADMIN__V1__COMMON_METADATA__STATE__##name
 #define RESULT(name) GOOGLE__LONGRUNNING__OPERATION__RESULT_##name
 
-static const char home[] = "operations", group[] = "O";
-
-enum { OPERATION = 'O', CANCEL = 'C', CALL_S = 30, PAGE_ROWS = 100, LIST_BYTES = 2 << 20 };
-
-static struct txn_key key_of(struct base_arena *arena, char space, struct base_bytes project,
-                             const char *id)
-{
-    struct base_buf key = { 0 };
-    base_buf_put_u8(&key, (uint8_t)space);
-    base_buf_put_ordered(&key, project);
-    base_buf_put_str(&key, id);
-    return (struct txn_key){ base_bytes_str(group), base_buf_keep(arena, &key) };
-}
+enum { CALL_S = 30, PAGE_ROWS = 100, LIST_BYTES = 2 << 20 };
 
 static CH_WAITS struct base_status write_rows(struct qry_request *request,
                                               const struct txn_write *writes, size_t count,
                                               bool frees)
 {
     struct txn_commit commit = { .writes = writes, .write_count = count, .frees = frees };
-    return base_status_wrap(qry_write(request->server, home, commit, request->deadline),
+    return base_status_wrap(qry_write(request->server, QRY_OPERATIONS, commit, request->deadline),
                             "record the operation");
 }
 
@@ -67,7 +50,10 @@ static void set_metadata(struct base_arena *arena, qry_operation *operation,
 static qry_operation *operation_of(struct qry_transfer *t, struct base_arena *arena)
 {
     qry_operation *out = CH_MESSAGE(arena, qry_operation, google__longrunning__operation);
-    out->name = ch_data_str(base_arena_printf(arena, "%s/operations/%s", t->parent, t->id));
+    out->name = ch_data_str(base_arena_printf(arena, "%s/operations/%s", t->parent, t->run.id));
+    t->metadata->progress_entities->work_completed = (int64_t)t->run.done;
+    t->metadata->progress_bytes->work_completed = (int64_t)t->run.bytes;
+    t->metadata->progress_bytes->work_estimated = (int64_t)t->run.total_bytes;
     set_metadata(arena, out, t->metadata, t->is_import);
     return out;
 }
@@ -98,18 +84,12 @@ static struct base_status read_checkpoint(struct base_arena *arena, struct base_
 static struct base_status read_operation(struct base_arena *arena, struct base_bytes bytes,
                                          uint64_t written, uint64_t read_at, qry_operation **out)
 {
-    ProtobufCMessage *message;
-    BASE_TRY(ch_proto_decode(&google__longrunning__operation__descriptor, bytes, arena, &message));
-    qry_operation *operation = *out = (qry_operation *)message;
-    uint64_t dead_s = message->n_unknown_fields ? QRY_TRANSFER_ORPHAN_S : QRY_TRANSFER_DEAD_S;
-    message->n_unknown_fields = 0; /* the trailer is not for clients */
-    if (operation->done || read_at < written + dead_s * UINT64_C(1000000))
+    struct qry_api_row row;
+    BASE_TRY(qry_api_row_read(arena, bytes, written, read_at, &row));
+    qry_operation *operation = *out = row.operation;
+    qry_transfer_metadata *metadata = row.metadata;
+    if (!row.dead)
         return BASE_STATUS_OK;
-    BASE_TRY(ch_proto_decode(&google__datastore__admin__v1__export_entities_metadata__descriptor,
-                             operation->metadata ? ch_bytes_of(operation->metadata->value)
-                                                 : BASE_BYTES_EMPTY,
-                             arena, &message));
-    qry_transfer_metadata *metadata = (qry_transfer_metadata *)message;
     if (metadata->common) {
         metadata->common->state = STATE(FAILED);
         metadata->common->end_time = qry_time_of(arena, written);
@@ -135,8 +115,8 @@ static CH_WAITS struct base_status read_resumable(struct qry_request *request, s
 {
     struct txn_value row;
     *checkpoint = NULL;
-    BASE_TRY(
-        txn_get(request->server->txn, home, 0, &key, 1, request->deadline, arena, &row, read_at));
+    BASE_TRY(txn_get(request->server->txn, QRY_OPERATIONS, 0, &key, 1, request->deadline, arena,
+                     &row, read_at));
     if (!row.found)
         return BASE_STATUS_OK;
     BASE_TRY(read_operation(arena, row.value, row.timestamp, *read_at, operation));
@@ -172,7 +152,7 @@ static CH_WAITS struct base_status write_resumable(struct qry_transfer *t, struc
     base_buf_put_bytes(&row, write.value);
     base_buf_put_bytes(&row, ch_proto_bytes(arena, &trailer.base));
     write.value = base_buf_keep(arena, &row);
-    BASE_TRY(qry_write(t->request.server, home, commit, t->request.deadline));
+    BASE_TRY(qry_write(t->request.server, QRY_OPERATIONS, commit, t->request.deadline));
     t->stored_attempt = t->checkpoint->attempt;
     return BASE_STATUS_OK;
 }
@@ -183,7 +163,8 @@ static CH_WAITS struct base_status write_operation(struct qry_transfer *t,
 {
     struct qry_request *request = &t->request;
     ch_time now = ch_now(request->server->env);
-    struct txn_write write = { .key = key_of(arena, OPERATION, request->scope.project, t->id),
+    struct txn_write write = { .key = qry_record_key(arena, QRY_API_ROW, request->scope.project,
+                                                     t->run.id),
                                .value = ch_proto_bytes(arena, &operation->base) };
     struct base_status status =
         t->checkpoint ? write_resumable(t, write, operation, arena)
@@ -195,20 +176,6 @@ static CH_WAITS struct base_status write_operation(struct qry_transfer *t,
     return status;
 }
 
-struct base_status qry_transfer_wanted(struct qry_transfer *t)
-{
-    struct base_arena arena = { 0 };
-    struct txn_key key = key_of(&arena, CANCEL, t->request.scope.project, t->id);
-    struct txn_value value;
-    uint64_t read_at;
-    struct base_status status = txn_get(t->request.server->txn, home, 0, &key, 1,
-                                        t->request.deadline, &arena, &value, &read_at);
-    base_arena_free(&arena);
-    return !base_failed(status) && value.found
-               ? base_status_make(BASE_CANCELLED, "The operation was cancelled.")
-               : status;
-}
-
 struct base_status qry_transfer_save(struct qry_transfer *t)
 {
     struct base_arena arena = { 0 };
@@ -217,17 +184,17 @@ struct base_status qry_transfer_save(struct qry_transfer *t)
     return status;
 }
 
-struct base_status qry_transfer_step(struct qry_transfer *t)
+static CH_WAITS struct base_status keep(struct qry_run *run)
 {
+    struct qry_transfer *t = run->self;
     struct ch_env *env = t->request.server->env;
-    ch_yield_if_long();
     if (t->lock && !ch_lock_held(t->lock))
         return base_status_make(BASE_ABORTED, "The export's lock is lost.");
     if (t->checkpoint) /* an upload may have taken any time */
         t->request.deadline = ch_in(env, QRY_TRANSFER_STEP_S * CH_S);
     if (ch_now(env) < t->written_at + QRY_TRANSFER_BEAT_S * CH_S)
         return BASE_STATUS_OK;
-    BASE_TRY(qry_transfer_wanted(t));
+    BASE_TRY(qry_run_wanted(&t->run));
     return qry_transfer_save(t);
 }
 
@@ -259,14 +226,14 @@ static void run(void *arg)
     struct qry_transfer *t = arg;
     ch_work_for(t->request.scope.project, t->request.scope.database);
     struct ch_env *env = t->request.server->env;
-    struct base_status status = qry_for_client(t->request.server, t->id, t->run(t)),
+    struct base_status status = qry_for_client(t->request.server, t->run.id, t->work(t)),
                        recorded = t->interrupted ? BASE_STATUS_OK : finish(t, &status);
     if (t->checkpoint && !t->interrupted && !base_failed(recorded))
         qry_resumable_end(t);
     if (base_failed(status) && status.code != BASE_CANCELLED && !t->interrupted)
-        ch_warn(env, "%s: %s", t->id, base_status_text(&status));
+        ch_warn(env, "%s: %s", t->run.id, base_status_text(&status));
     if (base_failed(recorded) && !ch_cancelled())
-        ch_warn(env, "%s: %s", t->id, base_status_text(&recorded));
+        ch_warn(env, "%s: %s", t->run.id, base_status_text(&recorded));
     base_status_free(&status);
     base_status_free(&recorded);
     qry_transfer_free(t);
@@ -294,12 +261,18 @@ static struct base_status transfer_new(struct qry_request *request, const char *
     struct qry_transfer *t = *out = base_calloc(1, sizeof(*t));
     struct base_arena *arena = &t->arena;
     t->is_import = is_import;
+    t->run = (struct qry_run){ { request->server->env, request->server->txn },
+                               .self = t,
+                               .keep = keep,
+                               .deadline = &t->request.deadline };
     t->parent = base_arena_printf(arena, "projects/%.*s", BASE_FMT(request->scope.project));
-    t->id = base_arena_printf(arena, "%s-%016" PRIx64, kind, ch_random(request->server->env));
+    t->run.id = base_arena_printf(arena, "%s-%016" PRIx64, kind, ch_random(request->server->env));
     t->request = (struct qry_request){ .server = request->server,
                                        .arena = arena,
                                        .database = base_arena_strdup(arena, request->database) };
-    t->request.scope.project = base_bytes_dup(arena, request->scope.project);
+    t->request.deadline =
+        MIN(request->deadline, ch_in(request->server->env, QRY_DEADLINE_S * CH_S));
+    t->run.project = t->request.scope.project = base_bytes_dup(arena, request->scope.project);
     t->request.scope.database = base_bytes_dup(arena, request->scope.database);
     qry_transfer_metadata *metadata = t->metadata = CH_MESSAGE(
         arena, qry_transfer_metadata, google__datastore__admin__v1__export_entities_metadata);
@@ -368,7 +341,7 @@ struct base_status qry_transfer_new(struct qry_request *request, bool is_import,
 struct base_status qry_transfer_load(struct qry_request *request, const char *id,
                                      struct qry_transfer **out)
 {
-    struct txn_key key = key_of(request->arena, OPERATION, request->scope.project, id);
+    struct txn_key key = qry_record_key(request->arena, QRY_API_ROW, request->scope.project, id);
     qry_operation *operation;
     qry_checkpoint *checkpoint;
     ProtobufCMessage *metadata;
@@ -383,12 +356,14 @@ struct base_status qry_transfer_load(struct qry_request *request, const char *id
     BASE_TRY(
         qry_request_open(request, ch_data_of(request->scope.project), checkpoint->database_id));
     BASE_TRY(qry_transfer_new(request, false, NULL, 0, &t));
-    t->id = base_arena_strdup(&t->arena, id);
+    t->run.id = base_arena_strdup(&t->arena, id);
     if (qry_names_database(operation->name))
         t->parent = qry_database_name(&t->request);
     t->metadata = (qry_transfer_metadata *)ch_proto_copy(metadata, &t->arena);
     t->checkpoint = (qry_checkpoint *)ch_proto_copy(&checkpoint->base, &t->arena);
     t->stored_attempt = checkpoint->attempt;
+    t->run.done = (uint64_t)t->metadata->progress_entities->work_completed;
+    t->run.bytes = (uint64_t)t->metadata->progress_bytes->work_completed;
     t->request.deadline = request->deadline;
     *out = t;
     return BASE_STATUS_OK;
@@ -417,7 +392,8 @@ void qry_transfer_label(struct qry_transfer *t, ProtobufCBinaryData key, Protobu
 
 void qry_transfer_free(struct qry_transfer *t)
 {
-    qry_resumable_unlock(t->request.server, t->id, t->lock);
+    qry_resumable_unlock(t->request.server, t->run.id, t->lock);
+    base_status_drop(qry_run_end(&t->run, BASE_STATUS_OK));
     ch_s3_close(t->volume.bucket);
     base_arena_free(&t->page);
     base_arena_free(&t->arena);
@@ -427,12 +403,13 @@ void qry_transfer_free(struct qry_transfer *t)
 /* A scan of the project's operations with ids greater than `after`. */
 static struct txn_scan scan_of(struct qry_request *request, const char *after)
 {
-    struct base_bytes all = key_of(request->arena, OPERATION, request->scope.project, "").key;
+    struct base_bytes all =
+        qry_record_key(request->arena, QRY_API_ROW, request->scope.project, "").key;
     struct txn_scan scan = { .start = all,
                              .end = qry_prefix_end(request->arena, all),
                              .limit = PAGE_ROWS };
     if (*after) { /* an id has no NUL, so the next key is this one with its NUL */
-        scan.start = key_of(request->arena, OPERATION, request->scope.project, after).key;
+        scan.start = qry_record_key(request->arena, QRY_API_ROW, request->scope.project, after).key;
         scan.start = base_bytes(base_bytes_cstr(request->arena, scan.start), scan.start.len + 1);
     }
     return scan;
@@ -441,8 +418,8 @@ static struct txn_scan scan_of(struct qry_request *request, const char *after)
 static CH_WAITS struct base_status read_page(struct qry_request *request, struct txn_scan *scan,
                                              struct txn_page *page)
 {
-    struct base_status status =
-        txn_scan(request->server->txn, home, 0, scan, request->deadline, request->arena, page);
+    struct base_status status = txn_scan(request->server->txn, QRY_OPERATIONS, 0, scan,
+                                         request->deadline, request->arena, page);
     if (!base_failed(status))
         txn_scan_advance(scan, page);
     return status;
@@ -452,22 +429,16 @@ static CH_WAITS struct base_status read_page(struct qry_request *request, struct
 static CH_WAITS struct base_status sweep_page(struct qry_request *request,
                                               const struct txn_page *page, size_t *running)
 {
-    struct txn_write *writes = BASE_NEW_ARRAY(request->arena, struct txn_write, page->count * 2);
-    size_t count = 0;
+    struct qry_database operations = qry_database_of(request);
+    operations.name = QRY_OPERATIONS;
     for (size_t i = 0; i < page->count; i++) {
         const struct txn_row *row = &page->rows[i];
         qry_operation *operation;
         BASE_TRY(
             read_operation(request->arena, row->value, row->timestamp, page->read_at, &operation));
         *running += !operation->done;
-        if (page->read_at < row->timestamp + QRY_TRANSFER_KEEP_S * UINT64_C(1000000))
-            continue;
-        struct base_bytes cancel = base_bytes_dup(request->arena, row->key);
-        ((uint8_t *)cancel.data)[0] = CANCEL;
-        writes[count++] = (struct txn_write){ { base_bytes_str(group), row->key }, true };
-        writes[count++] = (struct txn_write){ { base_bytes_str(group), cancel }, true };
     }
-    return count > 0 ? write_rows(request, writes, count, true) : BASE_STATUS_OK;
+    return qry_records_expire(operations, page);
 }
 
 /* RESOURCE_EXHAUSTED: too many operations are under way. It holds one page of them at a time, in
@@ -496,11 +467,14 @@ static CH_WAITS struct base_status make_room(struct qry_request *request, struct
 struct base_status qry_transfer_begin(struct qry_request *request, struct qry_transfer *t,
                                       qry_operation **operation)
 {
+    struct qry_state state = { 0 };
     struct base_status status = make_room(request, t);
     if (!base_failed(status))
-        status = txn_generation_get(request->server->txn, request->database, 0, request->deadline,
-                                    &t->generation);
-    t->request.generation = &t->generation.id;
+        status =
+            qry_database_ask(qry_database_of(request), t->is_import ? QRY_DO_WRITE : QRY_DO_COPY,
+                             t->is_import ? 0 : t->read_at, &state);
+    t->generation = state.generation;
+    t->request.generation = &t->generation;
     t->request.deadline = request->deadline;
     *operation = operation_of(t, request->arena);
     if (!base_failed(status))
@@ -520,12 +494,12 @@ struct base_status qry_transfer_begin(struct qry_request *request, struct qry_tr
 struct base_status qry_transfer_operation(struct qry_request *request, const char *id,
                                           qry_operation **out)
 {
-    struct txn_key key = key_of(request->arena, OPERATION, request->scope.project, id);
+    struct txn_key key = qry_record_key(request->arena, QRY_API_ROW, request->scope.project, id);
     struct txn_value value;
     uint64_t read_at;
     *out = NULL;
-    BASE_TRY(txn_get(request->server->txn, home, 0, &key, 1, request->deadline, request->arena,
-                     &value, &read_at));
+    BASE_TRY(txn_get(request->server->txn, QRY_OPERATIONS, 0, &key, 1, request->deadline,
+                     request->arena, &value, &read_at));
     if (!value.found)
         return BASE_STATUS_OK;
     BASE_TRY(read_operation(request->arena, value.value, value.timestamp, read_at, out));
@@ -567,18 +541,24 @@ struct base_status qry_transfer_operations(struct qry_request *request,
     return BASE_STATUS_OK;
 }
 
-struct base_status qry_transfer_cancel(struct qry_request *request, const char *id)
+struct base_status qry_transfer_cancel(struct qry_request *request, const qry_operation *operation)
 {
-    struct txn_write write = { .key = key_of(request->arena, CANCEL, request->scope.project, id) };
-    return write_rows(request, &write, 1, true);
+    ProtobufCBinaryData name = operation->name; /* which names its database too */
+    qry_record record = STRATA__QUERYAPI__V1__RECORD__INIT;
+    record.id = ch_data_str(strrchr(base_bytes_cstr(request->arena, ch_bytes_of(name)), '/') + 1);
+    record.project = ch_data_of(request->scope.project);
+    record.databases = &name;
+    record.n_databases = 1;
+    return qry_operations_cancel((struct qry_cluster){ request->server->env, request->server->txn },
+                                 &record, request->deadline);
 }
 
 struct base_status qry_transfer_forget(struct qry_request *request, const char *id)
 {
     struct base_bytes project = request->scope.project;
     struct txn_write writes[] = {
-        { .key = key_of(request->arena, OPERATION, project, id), .is_delete = true },
-        { .key = key_of(request->arena, CANCEL, project, id), .is_delete = true },
+        { .key = qry_record_key(request->arena, QRY_API_ROW, project, id), .is_delete = true },
+        { .key = qry_record_key(request->arena, QRY_CANCEL_ROW, project, id), .is_delete = true },
     };
     return write_rows(request, writes, 2, true);
 }

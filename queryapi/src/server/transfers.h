@@ -9,7 +9,7 @@
  *    begins anew.
  * 2. No step of the work lasts longer than that: its deadline follows from the last write. So work
  *    that was reported as failed does not succeed later.
- * 3. A request to cancel is a row of its own, since the other belongs to the worker.
+ * 3. Only the worker writes the row (run/records.h).
  * 4. A resumable export (resume.h) has a checkpoint in its row, and QRY_TRANSFER_ORPHAN_S in place
  *    of that time. Its worker writes the row only while it is under way, and in its own attempt.
  * 5. Full disks refuse the row of work that needs space, which ends that work. They always take a
@@ -25,31 +25,27 @@
 enum {
     QRY_TRANSFER_BEAT_S = 5,  /* how often the row is written */
     QRY_TRANSFER_STEP_S = 45, /* of work, after a write */
-    QRY_TRANSFER_DEAD_S = 60, /* without a write */
-    QRY_TRANSFER_ORPHAN_S = 3600,
-    QRY_TRANSFERS_MAX = 50, /* under way in a project */
+    QRY_TRANSFERS_MAX = 50,   /* under way in a project */
     QRY_TRANSFER_LABELS_MAX = 64,
-    QRY_TRANSFER_FILTER_MAX = 100,      /* pairs of a namespace and a kind */
-    QRY_TRANSFER_KEEP_S = 7 * 24 * 3600 /* for so long, ended ones are remembered */
+    QRY_TRANSFER_FILTER_MAX = 100, /* pairs of a namespace and a kind */
 };
 
 typedef Google__Datastore__Admin__V1__EntityFilter qry_entity_filter;
-/* The metadata of imports have the same fields. */
-typedef Google__Datastore__Admin__V1__ExportEntitiesMetadata qry_transfer_metadata;
 typedef Strata__Queryapi__V1__ExportCheckpoint qry_checkpoint;
 
 struct qry_transfer {
+    struct qry_run run;            /* it has the id, and its checks write the row */
     struct qry_request request;    /* its own; the deadline is that of the current step */
     struct base_arena arena, page; /* of the whole; of a step */
     const char *buckets;           /* the folder that gs:// means */
     struct qry_volume volume;      /* of that folder; the transfer owns its bucket */
     bool is_import;
-    const char *parent, *id;          /* of the operation; its parent is a project or a database */
-    qry_transfer_metadata *metadata;  /* kept up by the worker: its progress */
-    ch_time written_at;               /* the row */
-    struct txn_generation generation; /* when it began */
+    const char *parent;              /* of the operation: a project or a database */
+    qry_transfer_metadata *metadata; /* it gets the run's progress */
+    ch_time written_at;              /* the row */
+    uint64_t generation;             /* when it began */
     struct qry_clone *clone;
-    struct base_status (*run)(struct qry_transfer *transfer) CH_WAITS_SLOT;
+    struct base_status (*work)(struct qry_transfer *transfer) CH_WAITS_SLOT;
     /* ---- export.c ---- */
     struct qry_export export;
     const char *output_url;
@@ -57,7 +53,7 @@ struct qry_transfer {
     qry_checkpoint *checkpoint; /* NULL: it is not resumable */
     struct ch_lock *lock;       /* of a resumable one */
     uint32_t stored_attempt;    /* that the row has; 0: there is no row */
-    bool interrupted;           /* the failure of `run` leaves the export to another attempt */
+    bool interrupted;           /* the failure of `work` leaves the export to another attempt */
     /* ---- import.c ---- */
     const char **files;
     size_t file_count;
@@ -76,7 +72,7 @@ struct base_status qry_transfer_new_inside(struct qry_request *request, const ch
  * under way. */
 struct base_status qry_transfer_load(struct qry_request *request, const char *id,
                                      struct qry_transfer **transfer) CH_WAITS BASE_MUST_CHECK;
-/* Begins the work, `run`, on a fiber of its own. The transfer is given after a success. */
+/* Begins the work, `work`, on a fiber of its own. The transfer is given after a success. */
 struct base_status qry_transfer_spawn(struct qry_transfer *transfer) BASE_MUST_CHECK;
 void qry_transfer_free(struct qry_transfer *transfer) CH_WAITS;
 void qry_transfer_label(struct qry_transfer *transfer, ProtobufCBinaryData key,
@@ -91,7 +87,7 @@ struct base_status qry_export_begin(struct qry_request *request, struct qry_tran
 struct base_status qry_import_begin(struct qry_request *request, struct qry_transfer *transfer,
                                     struct base_bytes url,
                                     qry_operation **operation) CH_WAITS BASE_MUST_CHECK;
-/* The `run` of an export, new or loaded. */
+/* The `work` of an export, new or loaded. */
 struct base_status qry_export_run(struct qry_transfer *transfer) CH_WAITS BASE_MUST_CHECK;
 /* Puts an operation whose parent is a database in FirestoreAdmin's terms. */
 struct base_status qry_transfer_translate(struct qry_request *request,
@@ -99,11 +95,7 @@ struct base_status qry_transfer_translate(struct qry_request *request,
 /* INVALID_ARGUMENT: the request's database cannot be read at that time. */
 struct base_status qry_snapshot_check(struct qry_request *request, const qry_time *time,
                                       uint64_t *read_at) CH_WAITS BASE_MUST_CHECK;
-/* To be called between steps. A failure ends the work: CANCELLED, or the row cannot be written. */
-struct base_status qry_transfer_step(struct qry_transfer *transfer) CH_WAITS BASE_MUST_CHECK;
-/* Its two halves, which do not wait for their time: CANCELLED if a client has asked for that; and
- * the write of the row. ABORTED: another server has taken the export over. */
-struct base_status qry_transfer_wanted(struct qry_transfer *transfer) CH_WAITS BASE_MUST_CHECK;
+/* Writes the row now. ABORTED: another server has taken the export over. */
 struct base_status qry_transfer_save(struct qry_transfer *transfer) CH_WAITS BASE_MUST_CHECK;
 
 /* Whether an entity's namespace and kind are in the filter. */

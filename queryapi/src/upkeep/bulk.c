@@ -10,8 +10,7 @@ enum { PAGE = 50 }; /* so many of the largest entities fit into one txn_get */
 struct walk {
     struct qry_bulk *bulk;
     struct base_bytes name_space;
-    struct base_buf prefix, from;
-    struct base_arena page;
+    struct base_buf prefix, end;
 };
 
 /* Keeps the deletions of the entities that are old enough, and makes them conditional on that. */
@@ -38,32 +37,32 @@ static CH_WAITS struct base_status keep_old(struct qry_request *request, uint64_
     return BASE_STATUS_OK;
 }
 
-static CH_WAITS struct base_status delete_page(struct walk *w)
+static struct qry_request request_for(const struct qry_bulk *bulk, struct base_arena *arena)
 {
-    BASE_TRY(w->bulk->step(w->bulk));
-    struct qry_request request = *w->bulk->request;
-    struct txn_page page;
+    struct qry_request request = *bulk->request;
+    request.arena = arena;
+    request.deadline = qry_run_database(bulk->run, request.database, arena).deadline;
+    return request;
+}
+
+static CH_WAITS struct base_status delete_page(void *self, struct qry_page *page)
+{
+    const struct walk *w = self;
+    const struct txn_row *rows = page->items;
+    struct qry_request request = request_for(w->bulk, &page->arena);
+    qry_mutation **mutations = BASE_NEW_ARRAY(&page->arena, qry_mutation *, page->count + 1);
     size_t count = 0;
-    base_arena_reset(&w->page);
-    request.arena = &w->page;
-    struct txn_scan scan = { .start = base_buf_bytes(&w->from),
-                             .end = qry_prefix_end(&w->page, base_buf_bytes(&w->prefix)),
-                             .keys_only = true,
-                             .limit = PAGE };
-    BASE_TRY(txn_scan(request.server->txn, request.database, 0, &scan, request.deadline, &w->page,
-                      &page));
-    qry_mutation **mutations = BASE_NEW_ARRAY(&w->page, qry_mutation *, page.count + 1);
-    for (size_t i = 0; i < page.count; i++) {
-        struct base_bytes key = page.rows[i].key;
+    for (size_t i = 0; i < page->count; i++) {
+        struct base_bytes key = rows[i].key;
         BASE_TRY(qry_deletion(w->name_space,
                               base_bytes(key.data + w->prefix.len, key.len - w->prefix.len),
-                              &w->page, &mutations[count]));
+                              &page->arena, &mutations[count]));
         count += request.scope.own || !qry_is_statistic(mutations[count]->delete_);
     }
-    base_buf_set(&w->from, page.more ? page.next : BASE_BYTES_EMPTY);
     if (count && w->bulk->written_until)
         BASE_TRY(keep_old(&request, w->bulk->written_until, mutations, &count));
-    return qry_mutate(&request, mutations, count, &w->bulk->deleted);
+    page->count = page->bytes = 0;
+    return qry_mutate(&request, mutations, count, &page->count);
 }
 
 static CH_WAITS struct base_status delete_in(struct qry_bulk *bulk, struct base_bytes name_space)
@@ -76,13 +75,15 @@ static CH_WAITS struct base_status delete_in(struct qry_bulk *bulk, struct base_
             qry_put_kind_prefix(&w.prefix, name_space, ch_bytes_of(bulk->kinds[k]));
         else
             qry_put_space(&w.prefix, QRY_ROWS_ENTITY, name_space);
-        base_buf_set(&w.from, base_buf_bytes(&w.prefix));
-        while (w.from.len > 0 && !base_failed(status))
-            status = delete_page(&w);
+        base_buf_clear(&w.end);
+        BASE_ASSERT(base_prefix_end(base_buf_bytes(&w.prefix), &w.end));
+        struct txn_scan scan = { base_buf_bytes(&w.prefix), base_buf_bytes(&w.end),
+                                 .keys_only = true, .limit = PAGE };
+        status = qry_run_rows(bulk->run, bulk->request->database, 0, scan,
+                              (struct qry_stage){ delete_page, &w }, 1);
     }
     base_buf_free(&w.prefix);
-    base_buf_free(&w.from);
-    base_arena_free(&w.page);
+    base_buf_free(&w.end);
     return status;
 }
 
@@ -94,8 +95,7 @@ struct base_status qry_bulk_delete(struct qry_bulk *bulk)
         BASE_TRY(delete_in(bulk, ch_bytes_of(bulk->name_spaces[i])));
     for (bool found = !bulk->name_space_count; found && !base_failed(status);) {
         struct base_arena arena = { 0 };
-        struct qry_request looking = *bulk->request;
-        looking.arena = &arena;
+        struct qry_request looking = request_for(bulk, &arena);
         status = qry_next_name_space(&looking, 0, QRY_ROWS_ENTITY, &from, &name_space, &found);
         base_arena_free(&arena);
         if (!base_failed(status) && found)

@@ -4,18 +4,16 @@
 #ifndef QUERYAPI_BULK_H
 #define QUERYAPI_BULK_H
 
+#include "queryapi/run.h"
 #include "request/server.h"
 
 struct qry_bulk {
     struct qry_request *request;
+    struct qry_run *run; /* which gives each page its deadline, and counts the deleted entities */
     const ProtobufCBinaryData *kinds, *name_spaces;
     size_t kind_count, name_space_count; /* 0: all */
     uint64_t
         written_until; /* entities that were written later stay; 0: only those behind the walk */
-    size_t deleted;
-    /* Called before each page. It may move the request's deadline, and a failure ends the work. */
-    struct base_status (*step)(struct qry_bulk *bulk) CH_WAITS_SLOT;
-    void *self;
 };
 struct base_status qry_bulk_delete(struct qry_bulk *bulk) CH_WAITS BASE_MUST_CHECK;
 

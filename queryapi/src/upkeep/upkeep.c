@@ -54,24 +54,29 @@ static struct txn_key key_of(struct base_arena *arena, uint8_t letter, struct ba
     return (struct txn_key){ base_bytes_str(group), base_bytes(key, database.len + 1) };
 }
 
-static CH_WAITS struct base_status list(struct qry_request *request, const struct work *work)
+static CH_WAITS struct base_status list(struct qry_database d, const struct work *work)
 {
-    struct txn_write write = {
-        .key = key_of(request->arena, work->listed, base_bytes_str(request->database)),
-        .value = BASE_BYTES_LIT("1"),
-    };
-    struct txn_commit commit = { .writes = &write, .write_count = 1, .frees = true };
-    return qry_write(request->server, home, commit, request->deadline);
+    struct txn_write write = { key_of(d.arena, work->listed, base_bytes_str(d.name)),
+                               .value = BASE_BYTES_LIT("1") };
+    d.name = home;
+    return base_status_wrap(qry_database_write(d, (struct txn_commit){ .frees = true }, &write, 1),
+                            "list the database for %s", work->name);
 }
 
 struct base_status qry_upkeep_expires(struct qry_request *request)
 {
-    return base_status_wrap(list(request, &works[EXPIRY]), "note that entities expire");
+    return list(qry_database_of(request), &works[EXPIRY]);
 }
 
-struct base_status qry_upkeep_replaces(struct qry_request *request)
+struct base_status qry_upkeep_replaces(struct qry_database database)
 {
-    return base_status_wrap(list(request, &works[COLLECTION]), "note that rows will be garbage");
+    return list(database, &works[COLLECTION]);
+}
+
+struct base_status qry_upkeep_filled(struct qry_database database)
+{
+    BASE_TRY(list(database, &works[EXPIRY]));
+    return list(database, &works[STATISTICS]);
 }
 
 /* ---- databases that are written to ---- */
@@ -258,11 +263,15 @@ static CH_WAITS struct base_status run_in_generation(struct qry_round *round,
                                                      const struct work *work)
 {
     struct qry_request *request = &round->request;
-    BASE_TRY(txn_generation_get(request->server->txn, request->database, 0, request->deadline,
-                                &round->generation));
-    request->generation = &round->generation.id;
-    if (round->generation.deleted && work->for_changes)
+    struct qry_state state;
+    struct base_status status =
+        qry_database_ask(qry_database_of(request), QRY_DO_MAINTAIN, 0, &state);
+    if (state.phase == QRY_LIVE)
+        BASE_TRY(status);
+    else if (base_status_drop(status) != BASE_OK && work->for_changes)
         return BASE_STATUS_OK;
+    round->generation = state.generation;
+    request->generation = &round->generation;
     return base_status_unless(work->run(round), BASE_NOT_FOUND);
 }
 

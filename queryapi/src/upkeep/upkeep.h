@@ -34,7 +34,7 @@ struct qry_round {
     struct base_buf state;      /* what the last round left for this one, and this for the next */
     struct base_buf place;      /* the same, in a row of its own that is gone while this is empty */
     uint64_t listed;            /* when the database was last listed for this work */
-    struct txn_generation generation;
+    uint64_t generation;
     bool over; /* there is no such work in this database any more */
 };
 
@@ -49,9 +49,11 @@ struct base_status qry_deletion(struct base_bytes name_space, struct base_bytes 
 /* Records that entities of the request's database expire. To be called before the settings say
  * so. */
 struct base_status qry_upkeep_expires(struct qry_request *request) CH_WAITS BASE_MUST_CHECK;
-/* Records that a generation of the request's database ends, or that one is staged, within the next
+/* Records that a generation of the database ends, or that one is staged, within the next
  * QRY_DEADLINE_S. */
-struct base_status qry_upkeep_replaces(struct qry_request *request) CH_WAITS BASE_MUST_CHECK;
+struct base_status qry_upkeep_replaces(struct qry_database database) CH_WAITS BASE_MUST_CHECK;
+/* Records that a fill has given the database entities and settings. */
+struct base_status qry_upkeep_filled(struct qry_database database) CH_WAITS BASE_MUST_CHECK;
 /* Remembers that the request's database has been written to. */
 void qry_upkeep_changed(struct qry_request *request);
 /* Starts the fibers. */

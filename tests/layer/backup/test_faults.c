@@ -132,15 +132,36 @@ static CH_WAITS void expect_in(const char *name, const char *database, const cha
 
 /* ---- unfinished restores ---- */
 
-static bool begins_with_m(struct base_bytes key)
+struct command {
+    struct ch_gate gate;
+    const char *backup; /* NULL: a clone */
+    struct bak_restore restore;
+};
+
+static void press_ctrl_c(void *command, const struct bak_progress *progress)
 {
-    return key.data[0] == 'M';
+    if (progress->rows)
+        ch_gate_cancel(&((struct command *)command)->gate);
 }
 
-static struct base_status fail_at_z(void *self, const char *database, struct base_bytes key,
-                                    struct base_bytes *value, struct base_arena *memory)
+static void command_run(void *arg)
 {
-    return key.data[0] == 'z' ? base_status_make(BASE_INTERNAL, "killed") : BASE_STATUS_OK;
+    CH_FIBER_ENTRY();
+    struct command *c = arg;
+    FAILS(BASE_CANCELLED, c->backup ? bak_restore(store, &cell, c->backup, &c->restore)
+                                    : bak_clone(env(), &cell, &c->restore));
+}
+
+/* Runs a restore or a clone until its first page is written. */
+static CH_WAITS void interrupt(const char *backup, struct bak_restore restore)
+{
+    struct command command = { .backup = backup, .restore = restore };
+    command.restore.options.tell = press_ctrl_c;
+    command.restore.options.self = &command;
+    ch_gate_init(&command.gate, env(), "command");
+    OK(ch_gate_spawn(&command.gate, "command", command_run, &command));
+    ch_gate_join_always(&command.gate);
+    rest(CH_S); /* for the commits in flight */
 }
 
 /* Gives SHOP rows for two chunks, with a row "M…" in each. Returns a backup of it. */
@@ -156,7 +177,7 @@ static CH_WAITS const char *back_up_two_chunks(void)
     for (int i = 0; i < 4 || manifest_of(name)->parts[0]->chunks.len < (size_t)CHUNKS * BAK__DIGEST;
          i++) {
         write_row(SHOP, base_arena_printf(&arena, "MW%d", i), "setting");
-        write_row(SHOP, base_arena_printf(&arena, "P%d", i), large);
+        write_row(SHOP, base_arena_printf(&arena, "Q%d", i), large);
         name = i >= 3 ? back_up(SHOP) : NULL;
     }
     return name;
@@ -173,12 +194,10 @@ static void half_restored(void *arg)
 {
     CH_FIBER_ENTRY();
     const char *source = back_up_two_chunks(), *name;
-    struct bak_restore restore = {
-        .options.database = SHOP, .as = COPY, .change = fail_at_z, .comes_last = begins_with_m
-    };
-    FAILS_WITH(BASE_INTERNAL, "killed", bak_restore(store, &cell, source, &restore));
-    cr_assert(read_row(COPY, "P0").found);
-    cr_assert(!read_row(COPY, "MV").found);
+    struct bak_restore restore = { .options.database = SHOP, .as = COPY };
+    interrupt(source, restore);
+    cr_assert(read_row(COPY, "Q0").found);
+    cr_assert(!read_row(COPY, "MX").found);
     uint64_t meanwhile = present_of(COPY);
 
     name = back_up(NULL);
@@ -187,7 +206,6 @@ static void half_restored(void *arg)
     FAILS_WITH(BASE_FAILED_PRECONDITION, "lacks " COPY " (the restore of backup 2",
                bak_check_complete(store, name));
 
-    restore.change = NULL;
     restore.resume = true;
     OK(bak_restore(store, &cell, source, &restore));
     cr_assert_eq(read_row(COPY, "MV").timestamp, read_row(COPY, "MX").timestamp);
@@ -215,16 +233,15 @@ static void half_cloned(void *arg)
     CH_FIBER_ENTRY();
     back_up_two_chunks();
     struct bak_restore clone = { .options = { .database = SHOP, .at = present_of(SHOP) },
-                                 .as = COPY,
-                                 .change = fail_at_z };
+                                 .as = COPY };
     struct bak_options copy = { .database = COPY };
-    FAILS_WITH(BASE_INTERNAL, "killed", bak_clone(env(), &cell, &clone));
+    interrupt(NULL, clone);
     FAILS_WITH(BASE_FAILED_PRECONDITION, "lacks " COPY " (the clone of " SHOP,
                bak_check_complete(store, back_up(NULL)));
     OK(bak_abandon(env(), &cell, &copy));
     FAILS(BASE_NOT_FOUND, bak_abandon(env(), &cell, &copy));
     OK(bak_check_complete(store, back_up(NULL)));
-    cr_assert(read_row(COPY, "P0").found);
+    cr_assert(read_row(COPY, "Q0").found);
 }
 
 Test(backup_faults, a_half_made_clone_is_left_out_until_it_is_abandoned)
@@ -459,15 +476,13 @@ static void scheduled(void *arg)
 {
     CH_FIBER_ENTRY();
     bak_schedule schedule = STRATA__BACKUP__V1__SCHEDULE__INIT;
-    bak_part copy = STRATA__BACKUP__V1__PART__INIT;
     schedule.target = ch_data_str("/nightly");
     schedule.owner = ch_data_str("me");
     schedule.every_s = schedule.keep_s = 86400;
     schedule.id = 1;
     OK(ch_name_set(cell.naming, "/local/settings/secrets/backups",
                    ch_proto_bytes(&arena, &schedule.base), CH_NAME_ANY, false, soon(), NULL));
-    copy.name = ch_data_str(COPY);
-    OK(bak__part_write(env(), &cell, &copy, NULL, 0, "a restore", NULL));
+    interrupt(back_up(SHOP), (struct bak_restore){ .options.database = SHOP, .as = COPY });
     struct ch_sim_node *node = ch_sim_node(world->sim, "scheduler", "10.0.0.99");
     struct ch_env *there = ch_sim_start(node, scheduler_main, NULL);
     rest(500 * CH_S);

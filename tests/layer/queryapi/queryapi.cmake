@@ -1,11 +1,12 @@
 # queryapi over an in-memory txlayer.
 if(TARGET queryapi_core)
-  add_library(txn_double STATIC ${CMAKE_CURRENT_LIST_DIR}/txn_double.c
+  add_library(txn_double OBJECT ${CMAKE_CURRENT_LIST_DIR}/txn_double.c
     ${CMAKE_SOURCE_DIR}/txlayer/src/client/generations.c ${CMAKE_SOURCE_DIR}/txlayer/src/client/replace.c
     ${CMAKE_SOURCE_DIR}/txlayer/src/client/mapping.c)
   target_include_directories(txn_double PUBLIC ${CMAKE_CURRENT_LIST_DIR} ${CMAKE_SOURCE_DIR}/txlayer/include
     PRIVATE ${CMAKE_SOURCE_DIR}/txlayer/src)
   target_link_libraries(txn_double PUBLIC base chassis txlayer_memory)
+  target_sources(txn_double INTERFACE $<TARGET_OBJECTS:txn_double>)
   add_library(qry_bed STATIC ${CMAKE_CURRENT_LIST_DIR}/bed.c)
   target_include_directories(qry_bed PUBLIC ${CMAKE_SOURCE_DIR}/tests/support)
   target_link_libraries(qry_bed PUBLIC queryapi_core txn_double names_double)

@@ -92,11 +92,15 @@ static void on_finding(void *self, const struct qry_finding *finding)
     last_text = base_arena_strdup(&((struct bed *)self)->arena, finding->text);
 }
 
+static uint64_t rows_read;
+
 static CH_WAITS struct base_status try_check(struct bed *t, bool repair)
 {
-    return qry_check_database(
-        &(struct qry_check){ t->env, t->server->txn, "p/", repair, on_finding, .self = t },
-        &totals);
+    struct qry_run run = { { t->env, t->server->txn } };
+    struct base_status status =
+        qry_check_database(&(struct qry_check){ &run, "p/", repair, on_finding, t }, &totals);
+    rows_read = run.done;
+    return qry_run_end(&run, status);
 }
 
 static CH_WAITS uint64_t found(struct bed *t, bool repair)
@@ -113,7 +117,7 @@ BED_TEST(every_index_row_is_checked)
     uint64_t gets = t->store.gets;
     cr_assert_eq(found(t, true), 0u);
     cr_assert(totals.entities == 2 && totals.index_rows == 2 * (1 + 7 + 1 + 8));
-    cr_assert(totals.rows_read == good.count && t->store.gets <= gets + 2, "one scan is enough");
+    cr_assert(rows_read == good.count && t->store.gets <= gets + 2, "one scan is enough");
     for (size_t i = 0; i < 2 * good.count; i++) {
         struct base_bytes row = good.rows[i / 2].key;
         if (row.data[0] == QRY_ROWS_ENTITY || row.data[0] == QRY_ROWS_META)

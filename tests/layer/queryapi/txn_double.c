@@ -445,7 +445,7 @@ static struct base_status check_guess(struct double_store *store, const char *da
     return base_status_inner(base_status_make(BASE_ABORTED, "a guess is wrong"));
 }
 
-/* Only the checker reads the mark of a restore. */
+/* Clients' commits do not read the mark of a restore. */
 static bool is_repair(const struct txn_commit *commit)
 {
     for (size_t i = 0; i < commit->read_key_count; i++)
@@ -637,8 +637,7 @@ struct base_status txn_databases(struct txn_client *client, ch_time deadline,
     return BASE_STATUS_OK;
 }
 
-struct base_status txn_lasting_begin(struct txn_client *client, struct txn_lasting hold,
-                                     ch_time deadline)
+static struct double_hold *hold_begin(struct txn_client *client, struct txn_lasting hold)
 {
     struct double_hold *slot = client->store->holds;
     while (slot->at)
@@ -646,6 +645,13 @@ struct base_status txn_lasting_begin(struct txn_client *client, struct txn_lasti
     snprintf(slot->id, sizeof(slot->id), "%s", hold.id);
     snprintf(slot->note, sizeof(slot->note), "%s", hold.note);
     slot->at = now(client->store);
+    return slot;
+}
+
+struct base_status txn_lasting_begin(struct txn_client *client, struct txn_lasting hold,
+                                     ch_time deadline)
+{
+    hold_begin(client, hold);
     return BASE_STATUS_OK;
 }
 
@@ -657,7 +663,7 @@ struct base_status txn_lasting_list(struct txn_client *client, ch_time deadline,
     *holds = BASE_NEW_ARRAY(arena, struct txn_lasting, DOUBLE_HOLDS);
     *count = 0;
     for (size_t i = 0; i < DOUBLE_HOLDS; i++)
-        if (slots[i].at)
+        if (slots[i].at && *slots[i].id)
             (*holds)[(*count)++] = (struct txn_lasting){ base_arena_strdup(arena, slots[i].id),
                                                          base_arena_strdup(arena, slots[i].note) };
     return BASE_STATUS_OK;
@@ -669,4 +675,22 @@ struct base_status txn_lasting_end(struct txn_client *client, const char *id, ch
         if (strcmp(client->store->holds[i].id, id) == 0)
             client->store->holds[i].at = 0;
     return BASE_STATUS_OK;
+}
+
+/* It is a lasting hold without an id. A test loses it by clearing its slot. */
+struct base_status txn_hold_new(struct txn_client *client, ch_time deadline, struct txn_hold **hold)
+{
+    *hold = (struct txn_hold *)hold_begin(client, (struct txn_lasting){ "", "" });
+    return BASE_STATUS_OK;
+}
+
+bool txn_hold_lives(const struct txn_hold *hold)
+{
+    return ((const struct double_hold *)hold)->at != 0;
+}
+
+void txn_hold_free(struct txn_hold *hold)
+{
+    if (hold)
+        ((struct double_hold *)hold)->at = 0;
 }

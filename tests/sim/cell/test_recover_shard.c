@@ -381,10 +381,12 @@ static CH_WAITS ds_entity *lookup(struct base_arena *arena, const char *kind, co
 
 static CH_WAITS uint64_t index_rows_wrong(bool repair)
 {
-    struct qry_check check = { cell_env(), world.txn, "p/", repair };
+    struct qry_run run = { { cell_env(), world.txn } };
+    struct qry_check check = { &run, "p/", repair };
     struct qry_check_totals totals;
 
     UNTIL(base_status_drop(qry_check_database(&check, &totals)) == BASE_OK, "no check");
+    base_status_drop(qry_run_end(&run, BASE_STATUS_OK));
     if (totals.repaired)
         ch_sim_probe(cell_env(), "recovery left index rows to repair");
     return totals.left;

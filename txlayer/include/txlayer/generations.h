@@ -24,6 +24,11 @@ struct base_status txn_generation_get(struct txn_client *client, const char *dat
 enum { TXN_STAGED_IDLE_S = 3600 };
 struct base_status txn_stage(struct txn_client *client, const char *database, ch_time deadline,
                              uint64_t *staged) CH_WAITS BASE_MUST_CHECK;
+/* The same with the name of its owner, by which anybody can end it. To end none is no failure. */
+struct base_status txn_stage_for(struct txn_client *client, const char *database, const char *owner,
+                                 ch_time deadline, uint64_t *staged) CH_WAITS BASE_MUST_CHECK;
+struct base_status txn_unstage(struct txn_client *client, const char *database, const char *owner,
+                               ch_time deadline) CH_WAITS BASE_MUST_CHECK;
 /* No key may begin with 00. NOT_FOUND: that generation has ended. */
 struct base_status txn_stage_write(struct txn_client *client, const char *database, uint64_t staged,
                                    const struct txn_write *writes, size_t count,

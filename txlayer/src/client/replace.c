@@ -17,6 +17,7 @@ struct state {
     struct base_arena arena;
     uint64_t read_at, current;
     uint64_t staged, written_at; /* 0: none is staged */
+    struct base_bytes owner;     /* of that one: the value of WRITTEN_KEY, which 1.2.0 ignores */
 };
 
 static CH_WAITS struct base_status state_read(struct state *s, uint64_t timestamp)
@@ -32,6 +33,7 @@ static CH_WAITS struct base_status state_read(struct state *s, uint64_t timestam
     s->current = known.generation.id;
     s->staged = rows[1].found && rows[1].value.len == 8 ? base_get_be64(rows[1].value.data) : 0;
     s->written_at = rows[2].found ? rows[2].timestamp : 0;
+    s->owner = rows[2].found ? rows[2].value : BASE_BYTES_EMPTY;
     return BASE_STATUS_OK;
 }
 
@@ -87,11 +89,12 @@ static bool conflicted(struct state *s, struct base_status *status)
 
 /* ---- staging ---- */
 
-static CH_WAITS struct base_status stage(struct state *s)
+static CH_WAITS struct base_status stage(struct state *s, const char *owner)
 {
     uint8_t id[8];
     const struct txn_write writes[] = { { .key.key = STAGED_KEY, .value = base_bytes(id, 8) },
-                                        { .key.key = WRITTEN_KEY } };
+                                        { .key.key = WRITTEN_KEY,
+                                          .value = base_bytes_str(owner) } };
     BASE_TRY(state_read(s, 0));
     base_put_be64(id, s->read_at);
     return write_stored(s, BASE_BYTES_EMPTY, writes, 2);
@@ -100,11 +103,17 @@ static CH_WAITS struct base_status stage(struct state *s)
 struct base_status txn_stage(struct txn_client *client, const char *database, ch_time deadline,
                              uint64_t *staged)
 {
+    return txn_stage_for(client, database, "", deadline, staged);
+}
+
+struct base_status txn_stage_for(struct txn_client *client, const char *database, const char *owner,
+                                 ch_time deadline, uint64_t *staged)
+{
     struct state s = { client, database, deadline };
     struct base_status status;
     BASE_TRY(txn__zones_level_needed(client, database, LEVEL, deadline));
     do
-        status = stage(&s);
+        status = stage(&s, owner);
     while (conflicted(&s, &status));
     *staged = s.read_at;
     return state_end(&s, status);
@@ -116,7 +125,7 @@ static CH_WAITS struct base_status stage_write(struct state *s, uint64_t staged,
     BASE_TRY(state_read(s, 0));
     BASE_TRY(staged_check(s, staged));
     struct txn_write *writes = txn__commit_map(&s->arena, commit, 0, staged, 1).writes;
-    writes[commit->write_count] = (struct txn_write){ .key.key = WRITTEN_KEY };
+    writes[commit->write_count] = (struct txn_write){ .key.key = WRITTEN_KEY, .value = s->owner };
     return write_stored(s, BASE_BYTES_EMPTY, writes, commit->write_count + 1);
 }
 
@@ -131,6 +140,26 @@ struct base_status txn_stage_write(struct txn_client *client, const char *databa
         status =
             stage_write(&s, staged, &(struct txn_commit){ .writes = writes, .write_count = count });
     while (conflicted(&s, &status));
+    return state_end(&s, status);
+}
+
+static CH_WAITS struct base_status staged_end(struct state *s, struct base_bytes read)
+{
+    const struct txn_write deletes[] = { { .key.key = STAGED_KEY, .is_delete = true },
+                                         { .key.key = WRITTEN_KEY, .is_delete = true } };
+    return write_stored(s, read, deletes, 2);
+}
+
+struct base_status txn_unstage(struct txn_client *client, const char *database, const char *owner,
+                               ch_time deadline)
+{
+    struct state s = { client, database, deadline };
+    struct base_status status;
+    do {
+        status = state_read(&s, 0);
+        if (!base_failed(status) && s.staged && base_bytes_eq_str(s.owner, owner))
+            status = staged_end(&s, BASE_BYTES_EMPTY);
+    } while (conflicted(&s, &status));
     return state_end(&s, status);
 }
 
@@ -229,11 +258,9 @@ static bool ended_range(struct state *s, struct base_bytes start, struct txn_sca
 
 static CH_WAITS struct base_status idle_staged_end(struct state *s)
 {
-    const struct txn_write deletes[] = { { .key.key = STAGED_KEY, .is_delete = true },
-                                         { .key.key = WRITTEN_KEY, .is_delete = true } };
     if (!s->staged || s->read_at < s->written_at + (uint64_t)TXN_STAGED_IDLE_S * US_A_SECOND)
         return BASE_STATUS_OK;
-    return base_status_unless(write_stored(s, WRITTEN_KEY, deletes, 2), BASE_ABORTED);
+    return base_status_unless(staged_end(s, WRITTEN_KEY), BASE_ABORTED);
 }
 
 static CH_WAITS struct base_status collect(struct state *s, struct base_buf *from)

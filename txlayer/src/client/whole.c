@@ -199,13 +199,15 @@ static CH_WAITS struct base_status latest_present(struct txn_client *client, ch_
 struct base_status txn_hold_new(struct txn_client *client, ch_time deadline, struct txn_hold **out)
 {
     uint64_t timestamp;
-    BASE_TRY(latest_present(client, &deadline, &timestamp));
     const char *zone;
+    struct ch_naming *naming = txn__naming_of(client->leaders, &zone);
+    if (!naming || !*zone)
+        return base_status_make(BASE_UNIMPLEMENTED, "a hold needs the name service");
+    BASE_TRY(latest_present(client, &deadline, &timestamp));
     struct txn_hold *hold = base_calloc(1, sizeof(*hold));
     char value[24];
     hold->env = client->env;
-    hold->naming = txn__naming_of(client->leaders, &zone);
-    BASE_ASSERT(hold->naming && *zone);
+    hold->naming = naming;
     snprintf(hold->path, sizeof(hold->path), TXN__HOLDS "/%016" PRIx64, zone,
              ch_random(client->env));
     snprintf(value, sizeof(value), "%" PRIu64, timestamp);

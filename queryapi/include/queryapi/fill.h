@@ -1,0 +1,53 @@
+/* queryapi/fill.h: writes the rows of a backup or of a snapshot into a database.
+ *
+ * Invariants
+ * 1. A fill has one owner, its run. Each commit checks that. So finishing, abandoning, cancelling,
+ *    resuming, replacing or deleting fences all earlier runs.
+ * 2. No row of a client is overwritten, except by a replacement.
+ * 3. The definitions come in the last commit. Queryservers cache them by their version, so they
+ *    must appear together. And an index must not be built from only some of the entities.
+ * 4. The destination keeps its own retention, because writing that row would end its history. */
+#ifndef QUERYAPI_FILL_H
+#define QUERYAPI_FILL_H
+
+#include "queryapi/run.h"
+
+struct qry_fill {
+    /* ---- The caller sets these, and zeroes the rest. All are lent. ---- */
+    struct qry_run *run;  /* which has an id */
+    const char *database; /* the txlayer's name */
+    /* QRY_DO_FILL and QRY_DO_RESUME write in place, under a mark. What is written is the
+     * checkpoint. QRY_DO_CREATE and QRY_DO_REPLACE stage a generation, which appears whole or not
+     * at all. They need feature level 4. */
+    enum qry_action action;
+    struct qry_work work; /* for the mark */
+    bool moves;           /* the entities come from a database of another name */
+
+    uint64_t generation; /* of a staged fill */
+
+    /* ---- private ---- */
+    const char *mark;
+    bool open, met_clients;
+    struct txn_write *last; /* for the last commit */
+    size_t last_count;
+};
+
+/* Makes the run the owner. It fails as qry_database_ask does. QRY_DO_RESUME also gives
+ * ALREADY_EXISTS if the mark is that of other work. */
+struct base_status qry_fill_begin(struct qry_fill *fill) CH_WAITS BASE_MUST_CHECK;
+/* DATA_LOSS: the page is of a database that was being filled, which 1.1.0 backs up as any other. */
+struct base_status qry_fill_page_check(const struct qry_page *page) BASE_MUST_CHECK;
+/* A sink for pages of struct txn_row, each in the order of keys. NOT_FOUND: the run is fenced. */
+struct base_status qry_fill_page(void *fill, struct qry_page *page) CH_WAITS BASE_MUST_CHECK;
+/* The database becomes live. */
+struct base_status qry_fill_finish(struct qry_fill *fill) CH_WAITS BASE_MUST_CHECK;
+/* Call it after a failure. It ends a staged generation, and unmarks a database that is empty. */
+void qry_fill_release(struct qry_fill *fill) CH_WAITS;
+
+/* Fills from the run's snapshot, and finishes or releases the fill. */
+struct base_status qry_fill_clone(struct qry_fill *fill, size_t workers) CH_WAITS BASE_MUST_CHECK;
+/* Makes a database live with what a fill has written, and repairs its indexes. It begins the run. */
+struct base_status qry_fill_abandon(struct qry_run *run,
+                                    const char *database) CH_WAITS BASE_MUST_CHECK;
+
+#endif

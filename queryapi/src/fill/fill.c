@@ -1,0 +1,324 @@
+/* fill.c: see queryapi/fill.h. Each transition reads the state, asks the rules, and commits with
+ * that state as its read set. After a conflict it begins again. */
+#include "queryapi/fill.h"
+
+#include "base/search.h"
+#include "build/build.h"
+#include "entity/rows.h"
+#include "entity/stored.h"
+#include "queryapi/checker.h"
+#include "upkeep/upkeep.h"
+
+#define RETENTION_ROW BASE_BYTES_LIT("\0retention") /* txn_retention_set */
+
+enum { RELEASE_S = 5 };
+
+/* One commit of a fill. */
+struct step {
+    struct qry_fill *fill;
+    const struct txn_write *rows;
+    size_t count;
+    struct qry_database database;
+    struct qry_state state;
+};
+
+static CH_WAITS struct base_status step_run(struct step s,
+                                            struct base_status (*try)(struct step *s) CH_WAITS_SLOT)
+{
+    struct base_arena arena = { 0 };
+    struct base_status status;
+    int tries = 0;
+    s.database = qry_run_database(s.fill->run, s.fill->database, &arena);
+    do {
+        base_arena_reset(&arena);
+        status = try(&s);
+    } while (qry_try_again(&status, &tries));
+    base_arena_free(&arena);
+    if (status.code != BASE_NOT_FOUND)
+        return status;
+    struct base_status wanted = qry_run_wanted(s.fill->run); /* which may explain the fence */
+    bool cancelled = wanted.code == BASE_CANCELLED;
+    base_status_free(cancelled ? &status : &wanted);
+    return cancelled ? wanted : status;
+}
+
+static bool is_staged(const struct qry_fill *fill)
+{
+    return fill->action == QRY_DO_CREATE || fill->action == QRY_DO_REPLACE;
+}
+
+static CH_WAITS struct base_status owner_check(struct step *s)
+{
+    BASE_TRY(qry_state_read(s->database, 0, &s->state));
+    if (strcmp(s->state.mark, s->fill->mark) == 0)
+        return BASE_STATUS_OK;
+    return base_status_make(BASE_NOT_FOUND, "The database was deleted or replaced meanwhile, or "
+                                            "this work was abandoned, or resumed elsewhere.");
+}
+
+/* Lists the database for all background work. What turns out to be none is forgotten. */
+static CH_WAITS struct base_status work_list(struct step *s)
+{
+    BASE_TRY(qry_builds_note(s->database));
+    return qry_upkeep_filled(s->database);
+}
+
+/* ---- beginning ---- */
+
+static CH_WAITS struct base_status try_begin(struct step *s)
+{
+    struct qry_fill *fill = s->fill;
+    struct qry_database d = s->database;
+    BASE_TRY(qry_database_ask(d, fill->action, 0, &s->state));
+    if (is_staged(fill)) {
+        BASE_TRY(qry_upkeep_replaces(d));
+        return txn_stage_for(d.txn, d.name, fill->run->id, d.deadline, &fill->generation);
+    }
+    if (*s->state.mark && !qry_mark_is_of(d.arena, s->state.mark, fill->work))
+        return base_status_make(BASE_ALREADY_EXISTS, "Another restore or clone is writing %s.",
+                                qry_database_resource(d.arena, d.name));
+    const struct txn_write writes[] = {
+        { .key.key = QRY_MARK_ROW, .value = base_bytes_str(fill->mark) },
+        { .key.key = QRY_VERSION_ROW, .value = QRY_VERSION_FILLING },
+    };
+    s->state.commit.stays_deleted = true;
+    return qry_database_write(d, s->state.commit, writes, 2);
+}
+
+struct base_status qry_fill_begin(struct qry_fill *fill)
+{
+    if (!is_staged(fill))
+        fill->mark = qry_mark_of(&fill->run->arena, fill->work, fill->run->id);
+    struct base_status status = step_run((struct step){ fill }, try_begin);
+    /* An earlier run may have died right after its last commit. */
+    if (status.code == BASE_ALREADY_EXISTS && fill->action == QRY_DO_RESUME)
+        base_status_drop(step_run((struct step){ fill }, work_list));
+    BASE_TRY(status);
+    fill->open = true;
+    return qry_run_wanted(fill->run);
+}
+
+/* ---- pages ---- */
+
+/* Copies the step's rows that the database lacks into `missing`. An entity that is there and
+ * differs is a client's, whose write the servers of 1.2.0 have let in. */
+static CH_WAITS struct base_status missing_find(struct step *s, struct txn_write *missing,
+                                                size_t *count)
+{
+    struct qry_database d = s->database;
+    struct base_bytes last = s->rows[s->count - 1].key.key;
+    struct txn_range *range = BASE_NEW(d.arena, struct txn_range);
+    bool *there = BASE_NEW_ARRAY(d.arena, bool, s->count);
+    *range = (struct txn_range){ s->rows[0].key.key,
+                                 base_bytes(base_bytes_cstr(d.arena, last), last.len + 1) };
+    s->state.commit.read_ranges = range;
+    s->state.commit.read_range_count = 1;
+    struct txn_scan scan = { range->start, range->end };
+    for (struct txn_page page = { .more = true }; page.more; txn_scan_advance(&scan, &page)) {
+        BASE_TRY(txn_scan(d.txn, d.name, s->state.read_at, &scan, d.deadline, d.arena, &page));
+        for (const struct txn_row *row = page.rows; row < page.rows + page.count; row++) {
+            size_t at = BASE_SEARCH(i, s->count, base_bytes_cmp(s->rows[i].key.key, row->key) < 0);
+            bool wanted = at < s->count && base_bytes_eq(s->rows[at].key.key, row->key);
+            if (wanted)
+                there[at] = true;
+            if (row->key.data[0] != QRY_ROWS_META &&
+                !(wanted && base_bytes_eq(s->rows[at].value, row->value)))
+                s->fill->met_clients = true;
+        }
+    }
+    *count = 0;
+    for (size_t i = 0; i < s->count; i++)
+        if (!there[i])
+            missing[(*count)++] = s->rows[i];
+    return BASE_STATUS_OK;
+}
+
+static CH_WAITS struct base_status try_write(struct step *s)
+{
+    struct qry_fill *fill = s->fill;
+    struct qry_database d = s->database;
+    const struct txn_write *rows = s->rows;
+    size_t count = s->count;
+    if (!is_staged(fill))
+        BASE_TRY(owner_check(s));
+    if (fill->action == QRY_DO_RESUME) {
+        struct txn_write *missing = BASE_NEW_ARRAY(d.arena, struct txn_write, count);
+        BASE_TRY(missing_find(s, missing, &count));
+        rows = missing;
+    }
+    if (!count)
+        return BASE_STATUS_OK;
+    BASE_TRY(is_staged(fill)
+                 ? txn_stage_write(d.txn, d.name, fill->generation, rows, count, d.deadline)
+                 : qry_database_write(d, s->state.commit, rows, count));
+    fill->run->new_pages++;
+    return BASE_STATUS_OK;
+}
+
+/* Only the entities know which project and database they are in. */
+static struct base_status entity_move(const char *database, struct base_bytes *value,
+                                      struct base_arena *arena)
+{
+    const char *slash = strchr(database, '/');
+    const struct qry_scope scope = { base_bytes(database, (size_t)(slash - database)),
+                                     base_bytes_str(slash + 1) };
+    struct qry_stored stored;
+    qry_entity *entity;
+    BASE_TRY(qry_stored_decode(&(struct txn_value){ true, *value }, &stored));
+    BASE_TRY(qry_stored_entity(&stored, arena, &entity));
+    qry_entity_move(entity, &scope);
+    *value = qry_stored_encode(stored.created, entity, arena);
+    return BASE_STATUS_OK;
+}
+
+static void last_add(struct qry_fill *fill, const struct txn_row *row)
+{
+    struct base_arena *arena = &fill->run->arena;
+    BASE_GROW(arena, fill->last, fill->last_count);
+    fill->last[fill->last_count++] =
+        (struct txn_write){ .key.key = base_bytes_dup(arena, row->key),
+                            .value = base_bytes_eq(row->key, QRY_VERSION_ROW)
+                                         ? QRY_VERSION_PLAIN
+                                         : base_bytes_dup(arena, row->value) };
+}
+
+struct base_status qry_fill_page_check(const struct qry_page *page)
+{
+    const struct txn_row *first = page->items;
+    return page->count && base_bytes_eq(first->key, QRY_MARK_ROW)
+               ? base_status_make(BASE_DATA_LOSS,
+                                  "it was backed up during a restore. Use another backup")
+               : BASE_STATUS_OK;
+}
+
+struct base_status qry_fill_page(void *self, struct qry_page *page)
+{
+    struct qry_fill *fill = self;
+    const struct txn_row *rows = page->items;
+    struct txn_write *writes = BASE_NEW_ARRAY(&page->arena, struct txn_write, page->count);
+    size_t count = 0;
+    for (size_t i = 0; i < page->count; i++) {
+        struct txn_write write = { .key.key = rows[i].key, .value = rows[i].value };
+        if (base_bytes_cmp(write.key.key, QRY_FIRST_ROW) < 0) {
+            if (base_bytes_eq(write.key.key, RETENTION_ROW) && !is_staged(fill))
+                last_add(fill, &rows[i]);
+        } else if (write.key.key.data[0] == QRY_ROWS_META) {
+            last_add(fill, &rows[i]);
+        } else {
+            if (fill->moves && write.key.key.data[0] == QRY_ROWS_ENTITY)
+                BASE_TRY(entity_move(fill->database, &write.value, &page->arena));
+            writes[count++] = write;
+        }
+        ch_yield_if_long();
+    }
+    if (!count)
+        return BASE_STATUS_OK;
+    if (fill->run->project.len)
+        BASE_TRY(ch_quota_write(0, true));
+    return step_run((struct step){ fill, writes, count }, try_write);
+}
+
+/* ---- ending ---- */
+
+/* Deletes the mark of the state that was read, and writes the step's rows. The version changes in
+ * any case, and a database without definitions has none. */
+static CH_WAITS struct base_status unmark(struct step *s, bool has_definitions)
+{
+    struct qry_database d = s->database;
+    struct txn_write *writes = BASE_NEW_ARRAY(d.arena, struct txn_write, s->count + 2);
+    size_t count = 0;
+    for (size_t i = 0; i < s->count; i++) {
+        struct txn_value own = { 0 };
+        if (base_bytes_eq(s->rows[i].key.key, RETENTION_ROW))
+            BASE_TRY(txn_get(d.txn, d.name, s->state.read_at, &s->rows[i].key, 1, d.deadline,
+                             d.arena, &own, NULL));
+        if (base_bytes_eq(s->rows[i].key.key, QRY_VERSION_ROW))
+            has_definitions = true;
+        else if (!own.found)
+            writes[count++] = s->rows[i];
+    }
+    writes[count++] = (struct txn_write){ .key.key = QRY_MARK_ROW, .is_delete = true };
+    writes[count++] =
+        (struct txn_write){ .key.key = QRY_VERSION_ROW,
+                            .is_delete = !has_definitions,
+                            .value = has_definitions ? QRY_VERSION_PLAIN : BASE_BYTES_EMPTY };
+    s->state.commit.frees = true;
+    return qry_database_write(d, s->state.commit, writes, count);
+}
+
+static CH_WAITS struct base_status try_finish(struct step *s)
+{
+    const struct txn_range definitions = { QRY_SETTINGS_ROW, QRY_DEFINITIONS_END };
+    struct qry_fill *fill = s->fill;
+    struct qry_database d = s->database;
+    bool has_definitions;
+    BASE_TRY(fill->mark ? owner_check(s) : qry_database_ask(d, fill->action, 0, &s->state));
+    if (is_staged(fill)) {
+        s->state.commit.writes = s->rows;
+        s->state.commit.write_count = s->count;
+        return txn_replace(d.txn, d.name, &(struct txn_replacement){ .staged = fill->generation },
+                           &s->state.commit, d.deadline);
+    }
+    BASE_TRY(qry_state_has_rows(d, &s->state, definitions, &has_definitions));
+    fill->met_clients = fill->met_clients || has_definitions;
+    return unmark(s, has_definitions);
+}
+
+/* The database is live whether or not this succeeds. */
+static CH_WAITS void indexes_repair(struct qry_fill *fill, struct qry_run *run)
+{
+    struct qry_check check = { run, fill->database, .repair = true };
+    struct qry_check_totals totals;
+    struct base_status status = qry_check_database(&check, &totals);
+    if (base_failed(status) || totals.left)
+        qry_run_note(fill->run,
+                     "warning: indexes of %s may be wrong%s%s. Run strata check --repair",
+                     qry_database_resource(&run->arena, fill->database),
+                     base_failed(status) ? ": " : "", base_failed(status) ? status.text : "");
+    base_status_free(&status);
+}
+
+struct base_status qry_fill_finish(struct qry_fill *fill)
+{
+    BASE_TRY(step_run((struct step){ fill, fill->last, fill->last_count }, try_finish));
+    fill->open = false;
+    if (fill->met_clients) {
+        struct qry_run repair = { fill->run->cluster };
+        qry_run_note(fill->run,
+                     "warning: clients have written to %s while it was unfinished. Its indexes are "
+                     "being repaired",
+                     qry_database_resource(&repair.arena, fill->database));
+        indexes_repair(fill, &repair);
+        base_status_drop(qry_run_end(&repair, BASE_STATUS_OK));
+    }
+    return step_run((struct step){ fill }, work_list);
+}
+
+struct base_status qry_fill_abandon(struct qry_run *run, const char *database)
+{
+    struct qry_fill fill = { run, database, QRY_DO_ABANDON };
+    BASE_TRY(step_run((struct step){ &fill }, try_finish));
+    qry_run_add(run, database);
+    qry_run_begin(run);
+    indexes_repair(&fill, run);
+    return BASE_STATUS_OK;
+}
+
+static CH_WAITS struct base_status try_release(struct step *s)
+{
+    struct qry_database *d = &s->database;
+    bool has_rows;
+    d->deadline = ch_in(d->env, RELEASE_S * CH_S);
+    if (is_staged(s->fill))
+        return txn_unstage(d->txn, d->name, s->fill->run->id, d->deadline);
+    BASE_TRY(owner_check(s));
+    BASE_TRY(qry_state_has_rows(*d, &s->state, (struct txn_range){ QRY_FIRST_ROW }, &has_rows));
+    return has_rows ? BASE_STATUS_OK : unmark(s, false);
+}
+
+void qry_fill_release(struct qry_fill *fill)
+{
+    if (fill->open)
+        base_status_drop(step_run((struct step){ fill }, try_release));
+    fill->open = false;
+}

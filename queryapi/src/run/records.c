@@ -1,0 +1,164 @@
+/* records.c: see records.h. */
+#include "records.h"
+
+#include <stdlib.h>
+
+#include "base/codec.h"
+#include "chassis/env.h"
+#include "chassis/version.h"
+#include "state/state.h"
+
+#define GROUP BASE_BYTES_LIT("O")
+
+enum { LEVEL = 5, US_A_SECOND = 1000000, CALL_S = 5, EXPIRED_AT_ONCE = 10, TEXT_MAX = 4000 };
+
+struct txn_key qry_record_key(struct base_arena *arena, char row, struct base_bytes project,
+                              const char *id)
+{
+    struct base_buf key = { 0 };
+    const char *digits = project.len ? NULL : strrchr(id, '-');
+    base_buf_put_u8(&key, (uint8_t)row);
+    base_buf_put_ordered(&key, project);
+    base_buf_put_str(&key, digits ? digits + 1 : id);
+    return (struct txn_key){ GROUP, base_buf_keep(arena, &key) };
+}
+
+struct base_status qry_records_expire(struct qry_database operations, const struct txn_page *page)
+{
+    struct txn_write *writes = BASE_NEW_ARRAY(operations.arena, struct txn_write, page->count * 2);
+    size_t count = 0;
+    for (const struct txn_row *row = page->rows; row < page->rows + page->count; row++) {
+        if (page->read_at < row->timestamp + (uint64_t)QRY_RECORD_KEEP_S * US_A_SECOND)
+            continue;
+        struct base_bytes cancel = base_bytes_dup(operations.arena, row->key);
+        ((uint8_t *)cancel.data)[0] = QRY_CANCEL_ROW;
+        writes[count++] = (struct txn_write){ { GROUP, row->key }, true };
+        writes[count++] = (struct txn_write){ { GROUP, cancel }, true };
+    }
+    return count ? qry_database_write(operations, (struct txn_commit){ 0 }, writes, count)
+                 : BASE_STATUS_OK;
+}
+
+struct base_status qry_api_row_read(struct base_arena *arena, struct base_bytes value,
+                                    uint64_t written_at, uint64_t read_at, struct qry_api_row *row)
+{
+    BASE_TRY(ch_proto_decode(&google__longrunning__operation__descriptor, value, arena,
+                             (ProtobufCMessage **)&row->operation));
+    qry_operation *operation = row->operation;
+    uint64_t dead_s =
+        operation->base.n_unknown_fields ? QRY_TRANSFER_ORPHAN_S : QRY_TRANSFER_DEAD_S;
+    operation->base.n_unknown_fields = 0;
+    row->dead = !operation->done && read_at >= written_at + dead_s * US_A_SECOND;
+    return ch_proto_decode(&google__datastore__admin__v1__export_entities_metadata__descriptor,
+                           operation->metadata ? ch_bytes_of(operation->metadata->value)
+                                               : BASE_BYTES_EMPTY,
+                           arena, (ProtobufCMessage **)&row->metadata);
+}
+
+/* ---- the record of a run ---- */
+
+static struct qry_database operations_of(const struct qry_run *run, struct base_arena *arena)
+{
+    struct qry_database operations = qry_run_database(run, QRY_OPERATIONS, arena);
+    if (!run->keep)
+        operations.deadline = ch_in(operations.env, CALL_S * CH_S);
+    return operations;
+}
+
+struct base_status qry_run_wanted(struct qry_run *run)
+{
+    if (!run->keep && !run->may_be_recorded)
+        return BASE_STATUS_OK;
+    struct base_arena arena = { 0 };
+    struct qry_database d = operations_of(run, &arena);
+    struct txn_key key = qry_record_key(&arena, QRY_CANCEL_ROW, run->project, run->id);
+    struct txn_value request;
+    struct base_status status =
+        txn_get(d.txn, d.name, 0, &key, 1, d.deadline, &arena, &request, NULL);
+    base_arena_free(&arena);
+    if (!base_failed(status) && request.found)
+        return base_status_make(BASE_CANCELLED, "The operation was cancelled.");
+    if (!run->keep)
+        base_status_free(&status);
+    return status;
+}
+
+/* A file's name need not be UTF-8, and the record must decode. */
+static ProtobufCBinaryData text_of(struct base_arena *arena, const char *text)
+{
+    struct base_bytes bytes = base_bytes_str(text ? text : "");
+    return base_is_utf8(bytes) && bytes.len <= TEXT_MAX
+               ? ch_data_of(bytes)
+               : ch_data_str(base_bytes_show(arena, bytes, TEXT_MAX));
+}
+
+/* Full disks take the updates of a record that they have, so it does not seem to be interrupted. */
+static CH_WAITS struct base_status record_write(struct qry_run *run, bool is_update,
+                                                struct base_arena *arena)
+{
+    qry_record record = run->record;
+    record.base =
+        (ProtobufCMessage)PROTOBUF_C_MESSAGE_INIT(&strata__queryapi__v1__record__descriptor);
+    record.id = ch_data_str(run->id);
+    record.kind = ch_data_str(run->kind);
+    record.unit = text_of(arena, run->unit);
+    record.marks = text_of(arena, run->marks);
+    record.runner = text_of(arena, run->origin.runner);
+    record.details = text_of(arena, run->origin.details);
+    record.resume = text_of(arena, run->origin.resume);
+    record.failure = text_of(arena, run->failure.text);
+    record.updated_us = ch_wall_us(run->cluster.env);
+    record.done = run->done;
+    record.total = run->total;
+    record.bytes = run->bytes;
+    record.total_bytes = run->total_bytes;
+    struct txn_write write = { qry_record_key(arena, QRY_COMMAND_ROW, run->project, run->id),
+                               .value = ch_proto_bytes(arena, &record.base) };
+    /* With the row in its read set, a write that has timed out cannot undo a later one. */
+    struct txn_commit commit = { .read_keys = &write.key, .read_key_count = 1, .frees = is_update };
+    struct qry_database d = operations_of(run, arena);
+    BASE_TRY(txn_read_timestamp(d.txn, d.name, d.deadline, &commit.read_timestamp));
+    return qry_database_write(d, commit, &write, 1);
+}
+
+static CH_WAITS struct base_status oldest_expire(struct qry_database d)
+{
+    const struct txn_scan scan = { BASE_BYTES_LIT("R"), BASE_BYTES_LIT("S"), .keys_only = true,
+                                   .limit = EXPIRED_AT_ONCE };
+    struct txn_page page;
+    BASE_TRY(txn_scan(d.txn, d.name, 0, &scan, d.deadline, d.arena, &page));
+    return qry_records_expire(d, &page);
+}
+
+/* A command does not follow the feature level as a service does. */
+static CH_WAITS bool has_level(struct qry_cluster cluster, struct base_arena *arena)
+{
+    struct ch_name_entry level;
+    return base_status_drop(
+               ch_name_get(cluster.naming, base_arena_printf(arena, CH_LEVEL_NAME, cluster.cell),
+                           ch_in(cluster.env, CALL_S * CH_S), arena, &level)) == BASE_OK &&
+           strtol(base_bytes_cstr(arena, level.value), NULL, 10) >= LEVEL;
+}
+
+void qry_heartbeat_fiber(void *arg)
+{
+    CH_FIBER_ENTRY();
+    struct qry_run *run = arg;
+    struct ch_env *env = run->cluster.env;
+    struct base_arena arena = { 0 };
+    bool stored = false, last;
+    do {
+        base_arena_reset(&arena);
+        run->may_be_recorded = run->may_be_recorded || has_level(run->cluster, &arena);
+        last = run->ended.set;
+        if (run->may_be_recorded &&
+            base_status_drop(record_write(run, stored, &arena)) == BASE_OK && !stored) {
+            stored = true;
+            base_status_drop(oldest_expire(operations_of(run, &arena)));
+        }
+        if (ch_done_wait(&run->ended, ch_in(env, QRY_RECORD_BEAT_S * CH_S)) == CH_TIMEOUT)
+            qry_run_fail(run, qry_run_wanted(run));
+    } while (!last && !ch_cancelled());
+    base_arena_free(&arena);
+    ch_done_set(&run->recorded);
+}

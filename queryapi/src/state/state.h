@@ -1,0 +1,39 @@
+/* state.h: the rows that hold a database's state (queryapi/database.h).
+ *
+ * The mark of a fill is a note of the txlayer, so deleting or replacing the database removes it.
+ * Whoever sets the mark also writes QRY_VERSION_FILLING into the definitions' version. Every commit
+ * of a client reads that row anyway, and asks for the state only if it finds this value. */
+#ifndef QUERYAPI_STATE_H
+#define QUERYAPI_STATE_H
+
+#include "queryapi/database.h"
+
+#define QRY_MARK_ROW BASE_BYTES_LIT("\0restoring")
+#define QRY_FIRST_ROW BASE_BYTES_LIT("\2") /* behind the txlayer's notes */
+/* These rows have no group, so each shard of the database has them. */
+#define QRY_VERSION_ROW BASE_BYTES_LIT("MV")
+#define QRY_SETTINGS_ROW BASE_BYTES_LIT("MW")
+#define QRY_DEFINITIONS_END BASE_BYTES_LIT("MY")
+#define QRY_VERSION_PLAIN BASE_BYTES_LIT("1")
+#define QRY_VERSION_FILLING BASE_BYTES_LIT("filling")
+
+/* The state now, or at a timestamp. It does not tell QRY_ABSENT from QRY_LIVE. */
+struct base_status qry_state_read(struct qry_database database, uint64_t timestamp,
+                                  struct qry_state *state) CH_WAITS BASE_MUST_CHECK;
+/* Whether the range has a row other than the version. It joins the state's read set, in place of
+ * any earlier range. */
+struct base_status qry_state_has_rows(struct qry_database database, struct qry_state *state,
+                                      struct txn_range range, bool *has) CH_WAITS BASE_MUST_CHECK;
+/* Commits under a fresh id. */
+struct base_status qry_database_write(struct qry_database database, struct txn_commit commit,
+                                      const struct txn_write *writes,
+                                      size_t count) CH_WAITS BASE_MUST_CHECK;
+/* No commit of this operation's fill succeeds afterwards. One in place can still be resumed. */
+struct base_status qry_database_fence(struct qry_database database,
+                                      const char *operation) CH_WAITS BASE_MUST_CHECK;
+
+/* Whether to try once more after ABORTED. Then it frees the status. *tries begins at 0. */
+enum { QRY_COMMIT_TRIES = 20 };
+bool qry_try_again(struct base_status *status, int *tries);
+
+#endif
