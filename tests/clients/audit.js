@@ -153,6 +153,14 @@ async function local() {
     assert.strictEqual((await consoleCall(`http://${address}:${fronts.console}`, 'google.datastore.v1.Datastore/Commit', commit('three'))).status, 200);
     await recorded({ action: 'Datastore.Commit', who: 'anonymous', via: 'console', from: /^127\..*:\d+$/, server: 'console/0' });
   });
+  await check('an edit that loses a conflict and a refused setting are not recorded as changes', async () => {
+    const stale = commit('three');
+    stale.mutations[0].baseVersion = '1';
+    assert.strictEqual((await consoleCall(`http://${address}:${fronts.console}`, 'google.datastore.v1.Datastore/Commit', stale)).status, 200);
+    await recorded({ outcome: 'ABORTED', details: /conflicts=all skipped upsert kind=Task name=three$/ });
+    await assert.rejects(strata('page', 'txserver/0', 'configz', 'log-level=loud'));
+    await recorded({ action: 'Pages.Post', details: 'log-level', outcome: 'INVALID_ARGUMENT' });
+  });
   await check('without clustermasters a change goes on, and its record follows', async () => {
     const signal = name => Promise.all(['m1', 'm2', 'm3'].map(machine => strata('kill', `master:${machine}`, name)));
     const page = `http://${(await strata('status')).match(/^queryserver\/0 .* \S+:\d+ +(\S+:\d+) +\S+:\d+/m)[1]}`;

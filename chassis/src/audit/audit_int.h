@@ -18,8 +18,9 @@ struct base_status ch__audit_start(struct ch_env *env, ch__audit_append_fn *appe
                                    const char *server) BASE_MUST_CHECK;
 
 /* ---- describe.c ---- */
-/* A record without outcome, time, id and server, in `arena`. NULL: the call changes nothing. */
-ch__audit_record *ch__audit_describe(const struct ch_audit_call *call, struct base_arena *arena);
+/* A record without time, id and server, in `arena`. NULL: the call changes nothing. */
+ch__audit_record *ch__audit_describe(const struct ch_audit_call *call, enum base_code outcome,
+                                     struct base_arena *arena);
 /* A caller's text, cut to about `max` bytes and with \xNN for all but printable ASCII. */
 ProtobufCBinaryData ch__audit_text(struct base_arena *arena, const char *text, size_t max);
 

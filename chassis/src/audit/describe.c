@@ -78,13 +78,14 @@ static const char scalars[] =
     " arguments ";
 static const char messages[] =
     " spec table column_families modifications create update instance cluster app_profile"
-    " authorized_view backup database field index update_mask entity_filter mutations insert upsert"
+    " authorized_view backup database field index update_mask entity_filter insert upsert"
     " delete key partition_id path ";
 
 struct description {
     struct base_arena *arena;
     const char *resource;
     struct base_buf details;
+    enum base_code outcome;
 };
 
 static bool is_listed(const char *list, const char *name)
@@ -186,11 +187,17 @@ static void message_add(struct description *d, const ProtobufCMessage *message, 
     }
 }
 
+static const ProtobufCFieldDescriptor *field_named(const ProtobufCMessage *message,
+                                                   const char *name)
+{
+    return message ? protobuf_c_message_descriptor_get_field_by_name(message->descriptor, name)
+                   : NULL;
+}
+
 /* The slot of a singular field that is set, or NULL. */
 static const void *slot_named(const ProtobufCMessage *message, const char *name, ProtobufCType type)
 {
-    const ProtobufCFieldDescriptor *field =
-        message ? protobuf_c_message_descriptor_get_field_by_name(message->descriptor, name) : NULL;
+    const ProtobufCFieldDescriptor *field = field_named(message, name);
 
     return field && field->type == type && ch__slot_count(message, field) == 1
                ? ch__slot_get(message, field, 0)
@@ -256,6 +263,44 @@ static void newcomer_add(struct description *d, const struct ch_audit_call *call
             d->arena, "%s:%s", ch_identity_kind_name(facts.identity.kind), facts.identity.name);
 }
 
+static bool is_conflict(const ProtobufCMessage *reply, size_t i)
+{
+    const ProtobufCFieldDescriptor *results = field_named(reply, "mutation_results");
+
+    return results && i < ch__slot_count(reply, results) &&
+           slot_named(*(ProtobufCMessage *const *)ch__slot_get(reply, results, i),
+                      "conflict_detected", PROTOBUF_C_TYPE_BOOL);
+}
+
+/* A Datastore commit skips each mutation whose condition fails, and still answers OK. */
+static void mutations_add(struct description *d, const struct ch_audit_call *call)
+{
+    const ProtobufCFieldDescriptor *field = field_named(call->request, "mutations");
+    size_t count = ch__slot_count(call->request, field), conflicts = 0;
+
+    for (size_t i = 0; i < count; i++)
+        conflicts += is_conflict(call->reply, i);
+    if (conflicts) /* not a number, which would make similar records differ for the rate limit */
+        detail_add(d, "conflicts", conflicts == count ? "all" : "some");
+    if (conflicts && conflicts == count)
+        d->outcome = BASE_ABORTED;
+    for (size_t i = 0; !call->bulk && i < count && d->details.len <= DETAILS_MAX; i++) {
+        if (is_conflict(call->reply, i))
+            detail_add(d, "skipped", NULL);
+        message_add(d, *(ProtobufCMessage *const *)ch__slot_get(call->request, field, i),
+                    DEPTH_MAX - 1);
+    }
+}
+
+/* A page refuses a change by the HTTP status in its reply. */
+static void page_outcome_take(struct description *d, const ProtobufCMessage *reply)
+{
+    const uint32_t *code = slot_named(reply, "code", PROTOBUF_C_TYPE_UINT32);
+
+    if (code && *code >= 400)
+        d->outcome = *code == 404 ? BASE_NOT_FOUND : BASE_INVALID_ARGUMENT;
+}
+
 /* False: the request changes nothing that lasts. */
 static bool request_add(struct description *d, const struct ch_audit_call *call)
 {
@@ -263,12 +308,16 @@ static bool request_add(struct description *d, const struct ch_audit_call *call)
     enum ch_audit_rule rule = ch_audit_rule_of(call->method);
 
     message_add(d, call->request, call->bulk ? 1 : DEPTH_MAX);
+    if (rule == CH_AUDIT_EDITS)
+        mutations_add(d, call);
     if (rule == CH_AUDIT_ANYBODY)
         newcomer_add(d, call);
     if (strcmp(path, "/strata.clustermgr.v1.Agent/Drain") == 0 && call->reply)
         return slot_named(call->reply, "stopped", PROTOBUF_C_TYPE_UINT32) != NULL;
-    if (strcmp(path, "/strata.chassis.v1.Pages/Post") == 0)
+    if (strcmp(path, "/strata.chassis.v1.Pages/Post") == 0) {
         setting_add(d, bytes_named(call->request, "query"));
+        page_outcome_take(d, call->reply);
+    }
     if (strncmp(path, "/strata.chassis.v1.Names/", strlen("/strata.chassis.v1.Names/")) != 0)
         return rule != CH_AUDIT_EDITS || ch_role_needed(call->method, call->request) != CH_READER;
     if (bytes_named(call->request, "value").len > 0)
@@ -294,11 +343,12 @@ ProtobufCBinaryData ch__audit_text(struct base_arena *arena, const char *text, s
                max);
 }
 
-ch__audit_record *ch__audit_describe(const struct ch_audit_call *call, struct base_arena *arena)
+ch__audit_record *ch__audit_describe(const struct ch_audit_call *call, enum base_code outcome,
+                                     struct base_arena *arena)
 {
     ch__audit_record *record =
         CH_MESSAGE(arena, Strata__Chassis__V1__AuditRecord, strata__chassis__v1__audit_record);
-    struct description d = { .arena = arena };
+    struct description d = { .arena = arena, .outcome = outcome };
     bool changes = !call->method || !call->request || request_add(&d, call);
     bool local = call->peer && strncmp(call->peer, "unix:", strlen("unix:")) == 0;
 
@@ -313,6 +363,7 @@ ch__audit_record *ch__audit_describe(const struct ch_audit_call *call, struct ba
     record->resource = d.resource ? cut(arena, base_bytes_str(d.resource), RESOURCE_MAX)
                                   : ch__audit_text(arena, call->resource, RESOURCE_MAX);
     record->details = cut(arena, base_buf_bytes(&d.details), DETAILS_MAX);
+    record->outcome = ch_data_str(base_code_name(d.outcome));
     base_buf_free(&d.details);
     return changes ? record : NULL;
 }

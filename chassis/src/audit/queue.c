@@ -247,11 +247,9 @@ void ch_audit_record(struct ch_env *env, const struct ch_audit_call *call, enum 
 {
     struct audit *audit = audit_running(env);
     struct base_arena arena = { 0 };
-    ch__audit_record *record = audit ? ch__audit_describe(call, &arena) : NULL;
+    ch__audit_record *record = audit ? ch__audit_describe(call, outcome, &arena) : NULL;
     ch_time now = ch_now(env);
 
-    if (record)
-        record->outcome = ch_data_str(base_code_name(outcome));
     if (record && call->bulk && !ch__audit_passes(&audit->bulk, record, now)) {
         ch_count(audit->suppressed, 1);
         record = NULL;
@@ -275,14 +273,13 @@ void ch_audit_refusal(struct ch_env *env, const struct ch_audit_call *call, enum
     if (!audit)
         return;
     brief.bulk = true;
-    ch__audit_record *record = ch__audit_describe(&brief, &arena);
+    ch__audit_record *record = ch__audit_describe(&brief, outcome, &arena);
 
     if (!record) {
         brief.request = NULL;
-        record = ch__audit_describe(&brief, &arena);
+        record = ch__audit_describe(&brief, outcome, &arena);
     }
     record->kind = CH__AUDIT_KIND(REFUSED);
-    record->outcome = ch_data_str(base_code_name(outcome));
     record->details = ch__audit_text(&arena, why, WHY_MAX);
     if (ch__audit_passes(&audit->refusals, record, ch_now(env)))
         enqueue(audit, record);

@@ -163,9 +163,11 @@ struct base_status console__method_call(const struct console_server *server, con
     if (server->data_only && route->answer == by_console_list_tables)
         ((CONSOLE_PB(ListTablesRequest) *)in)->users_only = true;
     struct base_status status = route->answer(server->cell, method, in, arena, &out);
-    const struct ch_audit_call call = {
-        .peer = request->peer, .via = "console", .method = method, .request = in
-    };
+    const struct ch_audit_call call = { .peer = request->peer,
+                                        .via = "console",
+                                        .method = method,
+                                        .request = in,
+                                        .reply = base_failed(status) ? NULL : out };
 
     if (server->audits && ch_audit_rule_of(method) != CH_AUDIT_NEVER)
         ch_audit_record(server->cell->env, &call, status.code);

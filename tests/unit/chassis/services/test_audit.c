@@ -167,6 +167,47 @@ Test(audit, a_record_has_names_and_no_values)
     simulate((struct story){ names, "4" });
 }
 
+/* "OUTCOME DETAILS" of a call whose status was OK. */
+static const char *answered(struct ch_audit_call call, const char *request, const char *reply)
+{
+    ProtobufCMessage *in, *out;
+
+    OK(ch_proto_from_json(call.method->request, base_bytes_str(request), &store.arena, &in));
+    OK(ch_proto_from_json(call.method->reply, base_bytes_str(reply), &store.arena, &out));
+    call.request = in;
+    call.reply = out;
+    const ch__audit_record *record = ch__audit_describe(&call, BASE_OK, &store.arena);
+
+    return base_arena_printf(&store.arena, "%s %s", text(record->outcome), text(record->details));
+}
+
+Test(audit, a_change_that_the_reply_refuses_is_not_recorded_as_made)
+{
+    struct ch_audit_call commit = { .method = method_of(&google__datastore__v1__datastore__service,
+                                                        "Commit") };
+    struct ch_audit_call post = { .method =
+                                      method_of(&strata__chassis__v1__pages__service, "Post") };
+    const char *two = "{\"mode\": 1, \"mutations\": [{\"delete\": {\"path\": [{\"id\": 1}]}}, "
+                      "{\"update\": {\"key\": {\"path\": [{\"id\": 2}]}}}]}";
+    const char *none = "{\"mutationResults\": [{}, {}]}";
+    const char *second = "{\"mutationResults\": [{}, {\"conflictDetected\": true}]}";
+    const char *both =
+        "{\"mutationResults\": [{\"conflictDetected\": true}, {\"conflictDetected\": true}]}";
+
+    cr_assert_str_eq(answered(commit, two, none), "OK mode=TRANSACTIONAL delete id=1 update id=2");
+    cr_assert_str_eq(answered(commit, two, second),
+                     "OK mode=TRANSACTIONAL conflicts=some delete id=1 skipped update id=2");
+    cr_assert_str_eq(
+        answered(commit, two, both),
+        "ABORTED mode=TRANSACTIONAL conflicts=all skipped delete id=1 skipped update id=2");
+    commit.bulk = true;
+    cr_assert_str_eq(answered(commit, two, both), "ABORTED mode=TRANSACTIONAL conflicts=all");
+    cr_assert_str_eq(answered(post, "{\"query\": \"a=1\"}", "{\"code\": 200}"), "OK a");
+    cr_assert_str_eq(answered(post, "{\"query\": \"a=1\"}", "{\"code\": 400}"),
+                     "INVALID_ARGUMENT a");
+    base_arena_free(&store.arena);
+}
+
 Test(audit, a_new_method_is_recorded_and_a_data_call_is_not)
 {
     const struct ch_service *datastore = &google__datastore__v1__datastore__service;
