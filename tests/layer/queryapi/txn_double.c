@@ -95,6 +95,11 @@ struct txn_client *txn_client_new(struct ch_env *env, const struct txn_client_op
     return client;
 }
 
+/* Only the audit log of a real txserver uses the label. */
+void txn_client_label(struct txn_client *client, const char *operation)
+{
+}
+
 void txn_client_free(struct txn_client *client)
 {
     double_free(&client->own);

@@ -23,6 +23,9 @@ struct txn_client_options {
 };
 struct txn_client *txn_client_new(struct ch_env *env, const struct txn_client_options *options);
 void txn_client_free(struct txn_client *client) CH_WAITS;
+/* Names the operation of all commits that the client sends from now on. The name appears in the
+ * audit record of an administrator's writes. Its first 100 bytes are copied. NULL: none. */
+void txn_client_label(struct txn_client *client, const char *operation);
 
 enum {
     TXN_KEY_MAX = 8 << 10,     /* bytes of a row key */

@@ -86,7 +86,7 @@ struct txn__route {
     struct ch_client *leader;
     struct ch_gate *gate; /* of messages that calls share */
     struct txn__combiner combiners[TXN__KINDS];
-    const char *zone; /* of this client */
+    const char *zone, *label; /* of this client */
     size_t refs;
     char key[]; /* its way, shard and database */
 };

@@ -39,6 +39,7 @@ static void *make_request(const struct txn__combiner *combiner, struct txn__call
     commit_request_t *request =
         CH_MESSAGE(arena, commit_request_t, strata__txlayer__v1__commit_request);
     request->zone = ch_data_str(combiner->route->zone);
+    request->label = ch_data_str(combiner->route->label);
     request->ops = (Strata__Txlayer__V1__CommitOp **)ops;
     request->n_ops = count;
     return request;

@@ -1,16 +1,20 @@
 /* leaders.c: remembers which server leads which shard of a database and which one answers its
  * reads, and keeps the connections. An outdated memory costs one trip. In the leader's zone both
  * are the same server. */
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "client_int.h"
+
+enum { LABEL_MAX = 100 };
 
 struct txn__leaders {
     struct ch_env *env;
     struct ch_client *any; /* any txserver */
     struct ch_naming *naming;
     char *zone; /* of the target */
+    char label[LABEL_MAX + 1];
     struct txn__route *routes;
     struct ch_client_cache *servers;
     struct ch_gate gate; /* messages that calls share */
@@ -30,6 +34,11 @@ struct txn__leaders *txn__leaders_new(struct ch_env *env, const struct txn_clien
     client.no_retry = true;
     leaders->servers = ch_client_cache_new(env, &client);
     return leaders;
+}
+
+void txn_client_label(struct txn_client *client, const char *operation)
+{
+    snprintf(client->leaders->label, LABEL_MAX + 1, "%s", operation ? operation : "");
 }
 
 void txn__route_drop(struct txn__route *route)
@@ -85,6 +94,7 @@ static struct txn__route *remember(struct txn__leaders *leaders, const char *key
     route->leader = leader;
     route->gate = &leaders->gate;
     route->zone = leaders->zone;
+    route->label = leaders->label;
     route->refs = 1;
     for (int kind = 0; kind < TXN__KINDS; kind++)
         txn__combiner_init(&route->combiners[kind], route,
