@@ -1,6 +1,6 @@
 // The audit log says who changed what and from where, and holds no secret or value. It survives the loss of a machine and a restart, and a cluster
-// that cannot store a record goes on and says so.   node audit.js STRATA
-const { spawn } = require('child_process');
+// that cannot store a record goes on and says so.   node audit.js STRATA LOSE_ROW
+const { execFileSync, spawn } = require('child_process');
 const crypto = require('crypto');
 const { once } = require('events');
 const fs = require('fs');
@@ -77,6 +77,15 @@ async function secured() {
     }
     await anna('backup', 'history', '--database', orders);
     await recorded({ resource: 'strata backup history' });
+    await recorded({ who: 'admin:anna', action: 'TxLayer.Commit', resource: `${orders}2`, outcome: 'OK', server: /^txserver/ });
+  });
+  await check("a program with an administrator's certificate is recorded, though it announces nothing", async () => {
+    const after = (await records()).at(-1).sequence, master = (await strata('masters')).split('\n')[1].split(' ')[0];
+    const env = { STRATA_CREDENTIALS: `${process.env.STRATA_DIR}/admin`, CELL: 'prod' };
+    execFileSync(process.argv[3], [master, 'shop/orders2', 'E'], { env });
+    assert.deepStrictEqual((await records('--after', after)).map(({ who, via, action, resource }) => [who, via, action, resource]),
+      [['admin:admin', undefined, 'TxLayer.Commit', 'projects/shop/databases/orders2']]);
+    await recorded({ details: 'operation=lose-row' });
   });
   await check("a client's admin calls are recorded once, by gRPC and REST, and its reads and writes are not", async () => {
     await until(async () => await rest('/v1/projects/shop:lookup', reader.token) !== 401);

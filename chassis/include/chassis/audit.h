@@ -1,6 +1,6 @@
 /* chassis/audit.h: a process's side of the audit log (ADR 0038). It makes records (audit.proto),
  * and appends them at the clustermasters. Servers do so by themselves for gRPC and REST calls, so
- * only code with an HTTP handler of its own needs this header.
+ * only code with an HTTP handler or a rule of its own needs this header.
  *
  * The log fails open. A record that cannot be stored at once is written to the process's log and
  * waits in a bounded queue, and the process reports a trouble. Before ch_audit_start, and in a
@@ -11,6 +11,7 @@
 #include "chassis/env.h"
 #include "chassis/proto.h"
 
+struct ch_call;
 struct ch_leader;
 
 enum {
@@ -42,9 +43,18 @@ struct ch_audit_call {
     const struct ch_method *method; /* NULL: `action` and `resource` say what was asked for */
     const ProtobufCMessage *request, *reply;
     const char *action, *resource;
+    const char *operation; /* the caller's own name for its work */
+    const char *note;      /* the server's addition to the details */
     /* Such calls come by the thousand, so their records are rate-limited, and name no keys. */
     bool bulk;
+    /* Not 0: of the calls with the same caller, resource, operation and outcome, only the first in
+     * an hour is recorded, for each connection or for all together. */
+    enum { CH_AUDIT_ONCE_PER_CONNECTION = 1, CH_AUDIT_ONCE_PER_CALLER } once;
 };
+
+/* For a handler that records its own calls. False: one of the cluster's tasks calls. Otherwise it
+ * fills `facts` with the caller and the method, in the call's arena. */
+bool ch_audit_person(struct ch_call *call, struct ch_audit_call *facts);
 
 /* Which calls of a method are recorded, besides refused ones. */
 enum ch_audit_rule {

@@ -47,4 +47,24 @@ bool ch__audit_passes(struct ch__audit_repeats *repeats, const ch__audit_record 
 ch_time ch__audit_windows_close(struct ch__audit_repeats *repeats, ch_time now,
                                 void (*fn)(void *self, ch__audit_record *summary), void *self);
 
+/* ---- once.c: remembers the calls that are recorded once an hour (ch_audit_call.once). ---- */
+enum {
+    CH__AUDIT_ONCE_S = 3600,
+    CH__AUDIT_ONCE_MAX = 4096,        /* remembered by a process */
+    CH__AUDIT_ONCE_CALLER_MAX = 1024, /* of one caller */
+};
+struct ch__audit_once {
+    uint64_t seed; /* random, so that no caller can choose two names with one hash */
+    struct ch__audit_seen {
+        uint64_t key, caller;
+        ch_time ends;
+    } * seen; /* oldest first; the owner frees it */
+    size_t count;
+};
+enum ch__audit_novelty { CH__AUDIT_FIRST, CH__AUDIT_AGAIN, CH__AUDIT_TOO_MANY };
+/* Remembers the call if it is the first. */
+enum ch__audit_novelty ch__audit_once_see(struct ch__audit_once *once,
+                                          const struct ch_audit_call *call, enum base_code outcome,
+                                          ch_time now);
+
 #endif

@@ -27,7 +27,7 @@ static const struct {
     /* Data. */
     { "/google.datastore.v1.Datastore/", CH_AUDIT_NEVER },
     { "/google.bigtable.v2.Bigtable/", CH_AUDIT_NEVER },
-    { "/strata.txlayer.v1.TxLayer/", CH_AUDIT_NEVER },
+    { "/strata.txlayer.v1.TxLayer/", CH_AUDIT_NEVER }, /* Commit's handler records by itself */
     { "/strata.tablet.v1.Tabletserver/", CH_AUDIT_NEVER },
     { "/strata.blockstore.v1.BlockMaster/", CH_AUDIT_NEVER },
     { "/strata.blockstore.v1.BlockServer/", CH_AUDIT_NEVER },
@@ -352,6 +352,12 @@ ch__audit_record *ch__audit_describe(const struct ch_audit_call *call, enum base
     bool changes = !call->method || !call->request || request_add(&d, call);
     bool local = call->peer && strncmp(call->peer, "unix:", strlen("unix:")) == 0;
 
+    if (call->note)
+        detail_add(&d, call->note, NULL);
+    if (call->operation &&
+        *call->operation) /* last, so that it cannot pass for the server's text */
+        detail_add(&d, "operation",
+                   base_bytes_show(arena, base_bytes_str(call->operation), NAME_MAX_BYTES));
     record->kind = call->client ? CH__AUDIT_KIND(PROJECT) : CH__AUDIT_KIND(CLUSTER);
     record->who = ch__audit_text(arena, call->who ? call->who : "anonymous", NAME_MAX_BYTES);
     record->key_id = ch__audit_text(arena, call->key_id, NAME_MAX_BYTES);

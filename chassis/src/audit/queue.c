@@ -45,6 +45,7 @@ struct audit {
     ch_time lost_at; /* 0: none was lost lately */
     struct ch_cond work, progress;
     struct ch__audit_repeats refusals, bulk;
+    struct ch__audit_once once;
     struct ch_counter *stored, *suppressed, *lost;
     struct ch_gauge *queued;
 };
@@ -247,10 +248,21 @@ void ch_audit_record(struct ch_env *env, const struct ch_audit_call *call, enum 
 {
     struct audit *audit = audit_running(env);
     struct base_arena arena = { 0 };
-    ch__audit_record *record = audit ? ch__audit_describe(call, outcome, &arena) : NULL;
+    struct ch_audit_call facts = *call;
     ch_time now = ch_now(env);
+    enum ch__audit_novelty novelty = audit && call->once
+                                         ? ch__audit_once_see(&audit->once, call, outcome, now)
+                                         : CH__AUDIT_FIRST;
 
-    if (record && call->bulk && !ch__audit_passes(&audit->bulk, record, now)) {
+    if (!audit || novelty == CH__AUDIT_AGAIN)
+        return;
+    if (novelty == CH__AUDIT_TOO_MANY) {
+        facts.bulk = true;
+        facts.operation = NULL; /* or a flood of names would take the windows of the resources */
+    }
+    ch__audit_record *record = ch__audit_describe(&facts, outcome, &arena);
+
+    if (record && facts.bulk && !ch__audit_passes(&audit->bulk, record, now)) {
         ch_count(audit->suppressed, 1);
         record = NULL;
     }
@@ -313,6 +325,7 @@ struct base_status ch__audit_start(struct ch_env *env, ch__audit_append_fn *appe
         .running = true,
         .self = self,
         .server = base_strdup(server),
+        .once.seed = ch_random(env),
         .stored = counter(env, "outcome=\"stored\""),
         .suppressed = counter(env, "outcome=\"suppressed\""),
         .lost = counter(env, "outcome=\"lost\""),
@@ -344,5 +357,6 @@ void ch_audit_stop(struct ch_env *env)
     windows_close(audit, CH_NEVER);
     dequeue(audit, SIZE_MAX, ch_cell_level(env) >= LEVEL);
     audit->running = false;
+    free(audit->once.seen);
     free(audit->server);
 }

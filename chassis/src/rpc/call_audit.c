@@ -66,6 +66,14 @@ static bool is_for_person(struct ch_call *call)
            ch_call_metadata(call, CH__VIA_HEADER).len > 0;
 }
 
+bool ch_audit_person(struct ch_call *call, struct ch_audit_call *facts)
+{
+    if (!is_for_person(call))
+        return false;
+    *facts = of_call(call, NULL);
+    return true;
+}
+
 /* A handler may change its request. A brief record needs only the request's own fields. */
 static const ProtobufCMessage *kept(const ProtobufCMessage *request, bool brief,
                                     struct base_arena *arena)

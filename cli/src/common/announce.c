@@ -1,5 +1,5 @@
-/* announce.c: puts a command into the audit log whose own calls are those of the data path, which
- * servers do not record. */
+/* announce.c: puts a command's name and arguments into the audit log. Servers see only its calls
+ * of the data path, and of those they record only commits. */
 #include "cli.h"
 #include "strata/chassis/v1/audit.strata.h"
 

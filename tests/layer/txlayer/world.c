@@ -26,6 +26,8 @@ static CH_WAITS void zones_write(const struct world *world, struct ch_env *env)
     base_buf_free(&text);
 }
 
+void (*world_on_start)(struct ch_env *env, const struct world_server *server);
+
 static int server_main(struct ch_env *env, void *arg)
 {
     CH_FIBER_ENTRY();
@@ -35,6 +37,8 @@ static int server_main(struct ch_env *env, void *arg)
                                     .argv = server->argv };
     if (server->world->zone_count > 1)
         zones_write(server->world, env);
+    if (world_on_start)
+        world_on_start(env, server);
     return ch_service_main(env, &args);
 }
 

@@ -38,6 +38,9 @@ struct world {
     const char *extra[8]; /* flags of the servers */
 };
 
+/* If set, each server calls it when its process starts. */
+extern void (*world_on_start)(struct ch_env *env, const struct world_server *server);
+
 /* Among the flags: the servers of the last zone are witnesses. */
 #define WORLD_WITNESS "last-zone-is-a-witness"
 

@@ -96,6 +96,7 @@ static void fly(struct txn__flight *flight, struct txn__op *op)
 {
     op->state = TXN__OP_FLYING;
     op->flight = flight;
+    op->flown = true;
     TAILQ_INSERT_TAIL(&flight->ops, op, link);
 }
 

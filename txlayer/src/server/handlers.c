@@ -210,6 +210,7 @@ static CH_WAITS struct base_status commit(void *self, struct ch_call *call, cons
     for (size_t i = 0; i < count; i++)
         if (leads[i])
             finish_commit(leads[i], &ops[i], deadline, &traced, arena, answer->results[i]);
+    txn__audit_commits(server->env, call, request, ops, answer);
     return BASE_STATUS_OK;
 }
 

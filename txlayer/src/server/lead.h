@@ -82,6 +82,7 @@ struct txn__op {
     Strata__Txlayer__V1__CommitResult__Standing standing;
     uint64_t index;   /* of the entry that decided it; 0: none did */
     ch_time launched; /* that entry */
+    bool flown;       /* it joined a batch, so it may happen whatever its status says */
     bool repeated;    /* its id was known: it has the first outcome */
     struct base_status status;
     struct ch_done done;

@@ -72,6 +72,13 @@ struct base_status txn__keeper_start(struct txn__shard *shard) BASE_MUST_CHECK;
  * A server that is no member names one, which knows more. Borrowed until the next wait. */
 const char *txn__shard_leader(const struct txn__shard *shard);
 
+/* ---- audit.c ---- */
+/* Records the finished commits of a request, if an administrator has sent it. */
+void txn__audit_commits(struct ch_env *env, struct ch_call *call,
+                        const Strata__Txlayer__V1__CommitRequest *request,
+                        const struct txn__op *ops,
+                        const Strata__Txlayer__V1__CommitReply *reply) CH_WAITS;
+
 /* ---- handlers.c ---- */
 void txn__handlers_register(struct txn__server *server, struct ch_server *rpc);
 

@@ -267,6 +267,57 @@ Test(audit, refusals_are_rate_limited_and_all_counted)
     simulate((struct story){ floods, "4" });
 }
 
+/* Returns how many records it has caused. */
+static CH_WAITS size_t write_as(const char *who, const char *peer, const char *resource,
+                                int operation)
+{
+    const struct ch_audit_call call = { .who = who,
+                                        .peer = peer,
+                                        .resource = resource,
+                                        .operation =
+                                            base_arena_printf(&store.arena, "%d", operation),
+                                        .once = CH_AUDIT_ONCE_PER_CONNECTION };
+    size_t before = store.count;
+
+    ch_audit_record(store.env, &call, BASE_OK);
+    return store.count - before;
+}
+
+static CH_WAITS void reused_name(struct ch_env *env)
+{
+    for (int minute = 0; minute < 150; minute++) {
+        cr_assert_eq(write_as("anna", "h:1", "db", 0), minute % 60 == 0, "minute %d", minute);
+        ch_sleep_until(env, ch_in(env, 60 * CH_S));
+    }
+    cr_assert_eq(write_as("anna", "h:2", "db", 0), 1);
+    cr_assert_eq(write_as("bob", "h:1", "db", 0), 1);
+}
+
+Test(audit, an_operation_is_recorded_again_each_hour_and_on_each_connection)
+{
+    simulate((struct story){ reused_name, "4" });
+}
+
+static CH_WAITS void many_names(struct ch_env *env)
+{
+    for (int i = 0; i < 5000; i++)
+        write_as("anna", "h:1", "db", i);
+    cr_assert_eq(store.count, CH__AUDIT_ONCE_CALLER_MAX + 1);
+    cr_assert_eq(write_as("anna", "h:1", "usage", 0), 1);
+    cr_assert_eq(write_as("bob", "h:1", "db", 7), 1);
+    cr_assert_str_eq(text(store.records[store.count - 1]->details), "operation=7");
+    for (int i = 0; i < 5000; i++)
+        write_as(base_arena_printf(&store.arena, "admin%d", i), "h:1", "db", 0);
+    ch_sleep_until(env, ch_in(env, (CH__AUDIT_WINDOW_S + 1) * CH_S));
+    cr_assert_leq(store.count, CH__AUDIT_ONCE_MAX + 2 * (CH__AUDIT_HOST_WINDOWS + 1));
+    cr_assert_eq(calls_recorded(), 10002);
+}
+
+Test(audit, a_flood_of_operations_is_counted_and_hides_no_other_caller)
+{
+    simulate((struct story){ many_names, "4" });
+}
+
 /* ---- outages ---- */
 
 static CH_WAITS void change(const char *project)
