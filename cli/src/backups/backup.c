@@ -444,6 +444,9 @@ static CH_WAITS struct base_status run(struct backing *b, const struct verb *ver
         BASE_TRY(newest(b, verb));
     if (args->command->traits & CLI_CLUSTER)
         bak_cell_open(&b->cell, b->cli->env, cli_observed(b->cli)->naming, b->cli->cell.cell);
+    if (b->cell.txn) /* for writes that come before any operation, or without one */
+        txn_client_label(b->cell.txn, base_arena_printf(b->arena, "%s-%016" PRIx64, verb->name,
+                                                        ch_random(b->cli->env)));
     if (b->at)
         BASE_TRY(take_time(b));
     b->options.options.origin = origin_of(b, verb, args);

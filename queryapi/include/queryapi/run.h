@@ -62,7 +62,8 @@ struct qry_run {
 /* Names a database in the record, by the txlayer's name. Call it before qry_run_begin for each
  * database that the run fills. */
 void qry_run_add(struct qry_run *run, const char *database);
-/* Gives the run its id, and starts to record it. The run must not move afterwards. */
+/* Gives the run its id, which also labels the commits of its client, and starts to record it. The
+ * run must not move afterwards. */
 void qry_run_begin(struct qry_run *run);
 /* Records the outcome, which it returns, and frees the run. Call it also if it has not begun. */
 struct base_status qry_run_end(struct qry_run *run,

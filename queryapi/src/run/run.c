@@ -35,6 +35,7 @@ void qry_run_begin(struct qry_run *run)
     run->id =
         base_arena_printf(&run->arena, "%s-%08" PRIx32 "%08" PRIx32, run->kind,
                           (uint32_t)(run->record.begun_us / US_A_SECOND), (uint32_t)ch_random(env));
+    txn_client_label(run->cluster.txn, run->id);
     ch_gate_init(&run->heartbeat, env, "operation");
     base_status_drop(ch_gate_spawn(&run->heartbeat, "record", qry_heartbeat_fiber, run));
 }
