@@ -1,14 +1,17 @@
 /* restore.c: reads a backup's chunks, to write them into a cell, or only to see that they are
  * whole. Each chunk is a page of the run, and any order is good. A database's pages go to a fill
  * (queryapi/fill.h). A table has a mark too, which is checked before each of its pages. */
+#include <inttypes.h>
+
 #include "part.h"
 #include "queryapi/fill.h"
 #include "resources.h"
 #include "rows.h"
+#include "tablet/locality.h"
 #include "unfinished.h"
 #include "work.h"
 
-enum { CLONE_WORKERS = 2 };
+enum { CLONE_WORKERS = 2, CALL_S = 60 };
 
 struct reading {
     struct bak__work work;
@@ -38,31 +41,55 @@ static void work_init(struct bak__work *work, struct ch_env *env, const struct b
 
 /* ---- tables ---- */
 
+/* A mark outlives its table. So it names the table's id as soon as there is one, and does not pass
+ * for the mark of a table that a client has created since. */
+struct table_state {
+    uint64_t id;
+    const char *mark, *own; /* `own`: the mark if this run is the owner */
+    struct qry_work work;
+};
+
+static CH_WAITS struct base_status table_read(struct reading *r, const bak_part *part,
+                                              struct base_arena *arena, struct table_state *table)
+{
+    struct base_bytes name = ch_bytes_of(part->name);
+    BASE_TRY(tab_table_id_read(r->work.env, r->cell->naming, r->cell->name, name,
+                               ch_in(r->work.env, CALL_S * CH_S), &table->id));
+    table->work = r->what;
+    if (table->id)
+        table->work.what =
+            base_arena_printf(arena, "%s into table %" PRIu64, r->what.what, table->id);
+    table->own = qry_mark_of(arena, table->work, r->work.run.id);
+    return bak__table_mark_read(r->work.env, r->cell, name, arena, &table->mark);
+}
+
 /* ALREADY_EXISTS: the table is not this restore's. */
 static CH_WAITS struct base_status table_begin(struct reading *r, const bak_part *part)
 {
-    struct qry_run *run = &r->work.run;
+    struct base_arena *arena = &r->work.run.arena;
     struct base_bytes name = ch_bytes_of(part->name);
-    const char *mark;
-    bool free;
-    BASE_TRY(bak__table_is_free(r->work.env, r->cell, part, &free));
-    BASE_TRY(bak__table_mark_read(r->work.env, r->cell, name, &run->arena, &mark));
-    if (!free && !(r->restore->resume && qry_mark_is_of(&run->arena, mark, r->what)))
+    struct table_state table;
+    BASE_TRY(table_read(r, part, arena, &table));
+    if (!table.id) {
+        BASE_TRY(bak__table_mark(r->work.env, r->cell, name, table.own));
+        BASE_TRY(bak__table_make(r->work.env, r->cell, part));
+        BASE_TRY(table_read(r, part, arena, &table));
+    } else if (!r->restore->resume || !(qry_mark_is_of(arena, table.mark, table.work) ||
+                                        qry_mark_is_of(arena, table.mark, r->what))) {
         return base_status_make(BASE_ALREADY_EXISTS, "%.*s is there already", BASE_FMT(name));
-    BASE_TRY(
-        bak__table_mark(r->work.env, r->cell, name, qry_mark_of(&run->arena, r->what, run->id)));
-    return bak__table_make(r->work.env, r->cell, part);
+    }
+    return bak__table_mark(r->work.env, r->cell, name, table.own);
 }
 
 static CH_WAITS struct base_status table_owner_check(struct reading *r, const bak_part *part,
                                                      struct base_arena *arena)
 {
-    const char *mark;
-    BASE_TRY(bak__table_mark_read(r->work.env, r->cell, ch_bytes_of(part->name), arena, &mark));
-    return strcmp(mark, qry_mark_of(arena, r->what, r->work.run.id)) == 0
+    struct table_state table;
+    BASE_TRY(table_read(r, part, arena, &table));
+    return strcmp(table.mark, table.own) == 0
                ? BASE_STATUS_OK
-               : base_status_make(BASE_NOT_FOUND,
-                                  "its restore was abandoned, or another has taken it over");
+               : base_status_make(BASE_NOT_FOUND, "it was deleted meanwhile, or its restore was "
+                                                  "abandoned, or resumed elsewhere");
 }
 
 static CH_WAITS struct base_status table_write(struct reading *r, const bak_part *part,
