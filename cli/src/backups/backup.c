@@ -410,8 +410,8 @@ struct base_status cli_rate_take(const struct cli_args *args, uint64_t *rate)
 }
 
 /* The command to resume names the backup and the time, because "newest" and an age will differ. */
-static struct qry_origin origin_of(struct backing *b, const struct verb *verb,
-                                   const struct cli_args *args)
+static CH_WAITS struct qry_origin origin_of(struct backing *b, const struct verb *verb,
+                                            const struct cli_args *args)
 {
     const struct bak_options *options = &b->options.options;
     const char *details = b->target, *more = "", *at = cli_time_text(b->cli, options->at);

@@ -46,7 +46,7 @@ void qry_fill_release(struct qry_fill *fill) CH_WAITS;
 
 /* Fills from the run's snapshot, and finishes or releases the fill. */
 struct base_status qry_fill_clone(struct qry_fill *fill, size_t workers) CH_WAITS BASE_MUST_CHECK;
-/* Makes a database live with what a fill has written, and repairs its indexes. It begins the run. */
+/* Makes a half-filled database live, and begins the run to repair its indexes. */
 struct base_status qry_fill_abandon(struct qry_run *run,
                                     const char *database) CH_WAITS BASE_MUST_CHECK;
 

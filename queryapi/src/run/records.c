@@ -60,7 +60,7 @@ struct base_status qry_api_row_read(struct base_arena *arena, struct base_bytes 
 static struct qry_database operations_of(const struct qry_run *run, struct base_arena *arena)
 {
     struct qry_database operations = qry_run_database(run, QRY_OPERATIONS, arena);
-    if (!run->keep)
+    if (!run->deadline)
         operations.deadline = ch_in(operations.env, CALL_S * CH_S);
     return operations;
 }

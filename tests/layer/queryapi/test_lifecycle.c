@@ -215,14 +215,15 @@ BED_TEST(a_clone_holds_its_snapshot_until_it_ends_or_is_cancelled)
 {
     begin(t);
     put(t, "", "A", 1, 20);
+    const char *then = now_json(t);
     t->store.looks_max = 4;
     t->store.scan_us = 1000000;
     t->store.kept_us = 5000000;
-    qry_operation *clone = waited_for(t, CALL(qry_database_clone, CLONE("e"), now_json(t)));
+    qry_operation *clone = waited_for(t, CALL(qry_database_clone, CLONE("e"), then));
     cr_assert_eq(clone->result_case, GOOGLE__LONGRUNNING__OPERATION__RESULT_RESPONSE);
 
     t->store.kept_us = 0;
-    clone = CALL(qry_database_clone, CLONE("f"), now_json(t));
+    clone = CALL(qry_database_clone, CLONE("f"), then);
     t->store.looks_max = 0; /* so it would end before it next looks for a request to cancel */
     CALL(qry_operation_cancel, "{'name':'%.*s'}", BASE_FMT(ch_bytes_of(clone->name)));
     cr_assert_eq(waited_for(t, clone)->error->code, BASE_CANCELLED);
