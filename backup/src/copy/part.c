@@ -153,16 +153,18 @@ struct base_status bak__table_write(struct ch_env *env, const struct bak_cell *c
                                     const bak_part *part, const struct txn_row *rows, size_t count,
                                     struct base_arena *arena)
 {
-    struct tab_writer writer = { env, cell->tablet, part->name, part->table, arena };
+    struct tab_writer writer = { env, cell->tablet, part->name, part->table };
     for (size_t i = 0; i < count; i++) {
         struct base_bytes cells = rows[i].value;
         struct tab_cell one;
         if (i == count - 1) /* a request's rows are written in any order; see bak__table_has */
             BASE_TRY(tab_writer_flush(&writer));
         while (cells.len) {
-            if (!cell_take(&cells, &one))
+            if (!cell_take(&cells, &one)) {
+                tab_writer_drop(&writer);
                 return base_status_make(BASE_DATA_LOSS, "row %s does not decode",
                                         base_bytes_show(arena, rows[i].key, 64));
+            }
             /* A family that the schema lacks was added after the backup had begun. */
             if (tab_family_find(part->table, one.family))
                 BASE_TRY(tab_writer_add(&writer, rows[i].key, &one));

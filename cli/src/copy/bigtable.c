@@ -16,10 +16,7 @@
 
 enum {
     PAGE_BYTES_MAX = 8 << 20,
-    REQUEST_BYTES = 3 << 20,
-    REQUEST_CELLS = 50000,
-    ENTRY_CELLS = 4000, /* Strata takes 4,096 mutations with the longest row key */
-    CELL_BYTES = 16,    /* beside its qualifier and value */
+    CELL_BYTES = 16, /* beside its qualifier and value */
     KEY_TEXT_BYTES = 4096
 };
 
@@ -153,7 +150,7 @@ static bool row_take(void *self, const struct tab_row *read)
 
         newer = i && column_order(cell - 1, cell) == 0 ? newer + 1 : 0;
         if (!i || !base_bytes_eq(cell[-1].family, cell->family))
-            family = copy_family_find(table_of(reading->query->set)->source, cell->family);
+            family = tab_family_find(table_of(reading->query->set)->source, cell->family);
         if (family && is_garbage(family->gc_rule, newer,
                                  ((double)reading->now_us - (double)cell->timestamp_us) / 1e6))
             continue;
@@ -228,10 +225,9 @@ static CH_WAITS struct base_status page_read(struct copy *copy, struct copy_side
 
 struct writing {
     struct copy *copy;
-    const struct copy_table *table;
     struct base_arena *arena;
-    PB(MutateRowsRequest) request;
-    size_t bytes, cells, confirmed;
+    const PB(MutateRowsRequest) * request;
+    size_t confirmed;
 };
 
 static struct base_status results_take(void *self, void *message, bool *enough)
@@ -243,136 +239,57 @@ static struct base_status results_take(void *self, void *message, bool *enough)
         const Google__Rpc__Status *result = reply->entries[i]->status;
         uint64_t index = (uint64_t)reply->entries[i]->index;
 
-        if (index >= writing->request.n_entries)
+        if (index >= writing->request->n_entries)
             return base_status_make(BASE_INTERNAL, "MutateRows answers for an unknown entry");
         if (result && result->code)
             return base_status_make(
                 (unsigned)result->code <= BASE_UNAUTHENTICATED ? result->code : BASE_UNKNOWN,
                 "row %s: %.*s",
                 base_bytes_show(writing->arena,
-                                ch_bytes_of(writing->request.entries[index]->row_key),
+                                ch_bytes_of(writing->request->entries[index]->row_key),
                                 KEY_TEXT_BYTES),
                 BASE_FMT(ch_bytes_of(result->message)));
     }
     return BASE_STATUS_OK;
 }
 
-static CH_WAITS struct base_status request_send(struct writing *writing)
+static CH_WAITS struct base_status request_send(void *self, const PB(MutateRowsRequest) * request)
 {
-    PB(MutateRowsRequest) *request = &writing->request;
+    struct writing *writing = self;
 
-    if (!request->n_entries)
-        return BASE_STATUS_OK;
-    request->table_name = writing->table->name;
+    writing->request = request;
+    writing->confirmed = 0;
     BASE_TRY(
         copy_stream(&writing->copy->target, METHOD(MUTATE_ROWS), request, results_take, writing));
     if (writing->confirmed < request->n_entries)
         return base_status_make(BASE_UNAVAILABLE, "the target did not confirm all rows");
-    request->entries = NULL;
-    request->n_entries = writing->bytes = writing->cells = writing->confirmed = 0;
     return BASE_STATUS_OK;
 }
 
-static PB(Value) * raw_value(struct base_arena *arena, struct base_bytes bytes)
-{
-    PB(Value) *value = NEW(arena, Value, value);
-
-    value->kind_case = NAME(VALUE__KIND_RAW_VALUE);
-    value->raw_value = ch_data_of(bytes);
-    return value;
-}
-
-static bool is_aggregate(const struct writing *writing, const struct tab_cell *cell)
-{
-    return copy_family_aggregate(copy_family_find(writing->table->source, cell->family)) != 0;
-}
-
-static PB(Mutation) * cell_mutation(struct writing *writing, const struct tab_cell *cell)
-{
-    struct base_arena *arena = writing->arena;
-    PB(Mutation) *mutation = NEW(arena, Mutation, mutation);
-
-    if (is_aggregate(writing, cell)) {
-        PB(Mutation__MergeToCell) *merge =
-            NEW(arena, Mutation__MergeToCell, mutation__merge_to_cell);
-
-        mutation->mutation_case = NAME(MUTATION__MUTATION_MERGE_TO_CELL);
-        mutation->merge_to_cell = merge;
-        merge->family_name = ch_data_of(cell->family);
-        merge->column_qualifier = raw_value(arena, cell->qualifier);
-        merge->input = raw_value(arena, cell->value);
-        merge->timestamp = NEW(arena, Value, value);
-        merge->timestamp->kind_case = NAME(VALUE__KIND_RAW_TIMESTAMP_MICROS);
-        merge->timestamp->raw_timestamp_micros = cell->timestamp_us;
-        return mutation;
-    }
-    mutation->mutation_case = NAME(MUTATION__MUTATION_SET_CELL);
-    mutation->set_cell = NEW(arena, Mutation__SetCell, mutation__set_cell);
-    mutation->set_cell->family_name = ch_data_of(cell->family);
-    mutation->set_cell->column_qualifier = ch_data_of(cell->qualifier);
-    mutation->set_cell->timestamp_micros = cell->timestamp_us;
-    mutation->set_cell->value = ch_data_of(cell->value);
-    return mutation;
-}
-
-static PB(MutateRowsRequest__Entry) * entry_add(struct writing *writing, struct base_bytes key)
-{
-    PB(MutateRowsRequest__Entry) *entry =
-        NEW(writing->arena, MutateRowsRequest__Entry, mutate_rows_request__entry);
-
-    entry->row_key = ch_data_of(key);
-    return COPY_APPEND(writing->arena, &writing->request, entries, entry);
-}
-
-/* A row with aggregates is always deleted first, so that a retry does not add to them. Entries of
- * one request run in any order, so each part of a large row has a request of its own. */
-static CH_WAITS struct base_status row_write(struct writing *writing, const struct copy_item *item)
-{
-    const struct tab_row *row = item->value;
-    size_t count = row ? row->cell_count : 0;
-    bool clear = item->replaces;
-
-    if (writing->bytes + item->bytes > REQUEST_BYTES || writing->cells > REQUEST_CELLS)
-        BASE_TRY(request_send(writing));
-    PB(MutateRowsRequest__Entry) *entry = entry_add(writing, item->key);
-
-    for (size_t i = 0; i < count && !clear; i++)
-        clear = is_aggregate(writing, &row->cells[i]);
-    if (clear) {
-        PB(Mutation) *mutation = NEW(writing->arena, Mutation, mutation);
-
-        mutation->mutation_case = NAME(MUTATION__MUTATION_DELETE_FROM_ROW);
-        mutation->delete_from_row =
-            NEW(writing->arena, Mutation__DeleteFromRow, mutation__delete_from_row);
-        COPY_APPEND(writing->arena, entry, mutations, mutation);
-    }
-    for (size_t i = 0; i < count; i++, writing->cells++) {
-        size_t bytes = cell_bytes(&row->cells[i]);
-
-        if (i && (entry->n_mutations == ENTRY_CELLS || writing->bytes + bytes > REQUEST_BYTES)) {
-            BASE_TRY(request_send(writing));
-            entry = entry_add(writing, item->key);
-        }
-        COPY_APPEND(writing->arena, entry, mutations, cell_mutation(writing, &row->cells[i]));
-        writing->bytes += bytes;
-    }
-    return BASE_STATUS_OK;
-}
-
+/* A retry repeats whole rows, because a part of a split row would add to its aggregates again. */
 static CH_WAITS struct base_status items_write(struct copy *copy, const struct copy_set *set,
                                                const struct copy_item *items, size_t count,
                                                struct base_arena *arena)
 {
+    struct writing writing = { copy, arena };
+    struct tab_writer writer = { .table = table_of(set)->name,
+                                 .schema = table_of(set)->source,
+
+                                 .send = request_send,
+                                 .self = &writing };
     struct base_status status = BASE_STATUS_OK;
     unsigned tries = 0;
 
     do {
-        struct writing writing = { copy, table_of(set), arena, NAME(MUTATE_ROWS_REQUEST__INIT) };
+        for (size_t i = 0; i < count && !base_failed(status); i++) {
+            struct tab_row row =
+                items[i].value ? *(struct tab_row *)items[i].value : (struct tab_row){ 0 };
 
-        for (size_t i = 0; i < count && !base_failed(status); i++)
-            status = row_write(&writing, &items[i]);
+            row.key = items[i].key;
+            status = tab_writer_add_row(&writer, &row, items[i].replaces);
+        }
         if (!base_failed(status))
-            status = request_send(&writing);
+            status = tab_writer_flush(&writer);
     } while (copy_retry(&copy->target, &status, &tries));
     return status;
 }

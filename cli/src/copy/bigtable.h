@@ -4,6 +4,7 @@
 
 #include "copy.h"
 #include "google/bigtable/admin/v2/bigtable_table_admin.strata.h"
+#include "tablet/writer.h"
 
 typedef Google__Bigtable__Admin__V2__ColumnFamily copy_family;
 
@@ -16,11 +17,6 @@ struct copy_table {
 /* ---- bigtable_schema.c ---- */
 struct base_status copy_bigtable_survey(struct copy *copy) CH_WAITS BASE_MUST_CHECK;
 struct base_status copy_bigtable_schema(struct copy *copy) CH_WAITS BASE_MUST_CHECK;
-/* NULL: the table has no such family. */
-const copy_family *copy_family_find(const Google__Bigtable__Admin__V2__Table *table,
-                                    struct base_bytes name);
-/* Says which aggregate a family keeps. 0: none, or `family` is NULL. */
-int copy_family_aggregate(const copy_family *family);
 
 /* ---- bigtable.c ---- */
 /* The source's sample of row keys, in order, and the table's size. */

@@ -12,21 +12,11 @@
 
 enum { SPLITS_MAX = 100 };
 
-const copy_family *copy_family_find(const PB(Table) * table, struct base_bytes name)
+/* Says which aggregate a family keeps. 0: none. */
+static int aggregate_of(const copy_family *family)
 {
-    for (size_t i = 0; i < table->n_column_families; i++)
-        if (base_bytes_eq(ch_bytes_of(table->column_families[i]->key), name))
-            return table->column_families[i]->value;
-    return NULL;
-}
-
-int copy_family_aggregate(const copy_family *family)
-{
-    const PB(Type) *type = family ? family->value_type : NULL;
-
-    return type && type->kind_case == NAME(TYPE__KIND_AGGREGATE_TYPE)
-               ? (int)type->aggregate_type->aggregator_case
-               : 0;
+    return tab_has_aggregate_type(family) ? (int)family->value_type->aggregate_type->aggregator_case
+                                          : 0;
 }
 
 static const char *instance_name(struct copy *copy)
@@ -182,13 +172,13 @@ static CH_WAITS struct base_status family_copy(struct copy *copy, const struct c
                                                ProtobufCBinaryData name, const copy_family *wanted)
 {
     const struct copy_table *table = set->schema;
-    const copy_family *present = copy_family_find(table->target, ch_bytes_of(name));
+    const copy_family *present = tab_family_find(table->target, ch_bytes_of(name));
     PB(ModifyColumnFamiliesRequest) request = NAME(MODIFY_COLUMN_FAMILIES_REQUEST__INIT);
     PB(ModifyColumnFamiliesRequest__Modification) change = MODIFICATION(INIT);
     copy_family family = *wanted;
     void *reply;
 
-    if (present && copy_family_aggregate(present) != copy_family_aggregate(wanted))
+    if (present && aggregate_of(present) != aggregate_of(wanted))
         return base_status_make(BASE_FAILED_PRECONDITION,
                                 "%s has another type in the target; delete it there",
                                 family_text(copy, set, "", name));
@@ -222,7 +212,7 @@ struct base_status copy_bigtable_schema(struct copy *copy)
             BASE_TRY(family_copy(copy, set, source->column_families[i]->key,
                                  source->column_families[i]->value));
         for (size_t i = 0; i < target->n_column_families; i++)
-            if (!copy_family_find(source, ch_bytes_of(target->column_families[i]->key)))
+            if (!tab_family_find(source, ch_bytes_of(target->column_families[i]->key)))
                 copy_difference(copy, "only in the target",
                                 family_text(copy, set, "", target->column_families[i]->key));
     }

@@ -15,11 +15,8 @@
 #define INVALID(...) base_status_make(BASE_INVALID_ARGUMENT, __VA_ARGS__)
 
 enum {
-    STREAM_S = 120, /* of one request that reads the table */
-    KEY_MAX = 4 << 10,
-    QUALIFIER_MAX = 16 << 10,
+    STREAM_S = 120,      /* of one request that reads the table */
     CELLS_A_TURN = 4096, /* between two looks for Ctrl-C */
-    SHOWN = 100,
 };
 
 static struct tab_client *client_new(struct cli *cli)
@@ -214,49 +211,18 @@ static CH_WAITS struct base_status path_add(struct importing *im, const char *pa
 
 /* ---- import ---- */
 
-static struct base_status cell_check(const struct tab_writer *writer, struct base_bytes key,
-                                     const struct tab_cell *cell)
-{
-    if (!tab_family_find(writer->schema, cell->family))
-        return INVALID("the table has no family %s; create it first, with its GC rule",
-                       base_bytes_show(writer->arena, cell->family, SHOWN));
-    if (key.len == 0 || key.len > KEY_MAX)
-        return INVALID("a row key must have 1 to %d bytes", KEY_MAX);
-    if (cell->qualifier.len > QUALIFIER_MAX || cell->value.len > TAB_WRITER_CELL_MAX)
-        return INVALID("a qualifier may have %d bytes, and a value %d", QUALIFIER_MAX,
-                       TAB_WRITER_CELL_MAX);
-    if (cell->timestamp_us < 0 || cell->timestamp_us % tab_timestamp_step(writer->schema))
-        return INVALID("the timestamp %" PRId64 " is negative, or finer than the table's "
-                       "granularity",
-                       cell->timestamp_us);
-    return BASE_STATUS_OK;
-}
-
 static CH_WAITS struct base_status cell_take(void *self, struct base_bytes key,
                                              const struct tab_cell *cell)
 {
     struct importing *im = self;
-    struct base_arena *arena = im->writer.arena;
-    struct base_status status = cell_check(&im->writer, key, cell);
 
-    if (base_failed(status))
-        return base_status_wrap(status, "row \"%s\"", base_bytes_show(arena, key, SHOWN));
     if (++im->cells % CELLS_A_TURN == 0)
         ch_yield();
     if (ch_cancelled())
         return base_status_make(BASE_CANCELLED, "interrupted");
     cli_progress_update(&im->progress, (double)(im->read + im->reader.offset), (double)im->size,
                         NULL);
-    if (!im->writer.client)
-        return BASE_STATUS_OK;
-    struct tab_cell copy = { base_bytes_dup(arena, cell->family),
-                             base_bytes_dup(arena, cell->qualifier),
-                             base_bytes_dup(arena, cell->value), cell->timestamp_us };
-
-    BASE_TRY(tab_writer_add(&im->writer, base_bytes_dup(arena, key), &copy));
-    if (im->writer.cells == 0) /* it has sent the batch */
-        base_arena_reset(arena);
-    return BASE_STATUS_OK;
+    return tab_writer_add(&im->writer, key, cell);
 }
 
 static CH_WAITS struct base_status files_read(struct importing *im, const char *what)
@@ -280,8 +246,7 @@ static CH_WAITS struct base_status files_read(struct importing *im, const char *
 struct base_status cli_table_import(struct cli *cli, const tab_table_schema *table, char **paths,
                                     size_t count)
 {
-    struct base_arena batch = { 0 };
-    struct importing im = { cli, .writer = { cli->env, NULL, table->name, table, &batch } };
+    struct importing im = { cli, .writer = { cli->env, NULL, table->name, table } };
     struct base_status status = BASE_STATUS_OK;
 
     for (size_t i = 0; i < count && !base_failed(status); i++)
@@ -295,7 +260,7 @@ struct base_status cli_table_import(struct cli *cli, const tab_table_schema *tab
                                   "some cells may be stored, and the import can be repeated");
         tab_client_free(im.writer.client);
     }
-    base_arena_free(&batch);
+    tab_writer_drop(&im.writer);
     cli_progress_clear();
     if (!base_failed(status))
         done_print("imported", im.rows, im.cells);

@@ -107,15 +107,6 @@ static struct base_status id_check(const struct parse *p, const char *what, cons
 
 /* ---- a table ---- */
 
-const ADMIN_PB(ColumnFamily) *
-    cli_schema_family(const ADMIN_PB(Table) * table, struct base_bytes name)
-{
-    for (size_t i = 0; i < table->n_column_families; i++)
-        if (base_bytes_eq(ch_bytes_of(table->column_families[i]->key), name))
-            return table->column_families[i]->value;
-    return NULL;
-}
-
 static struct base_status family_add(struct parse *p, const char *name, const char *text)
 {
     ADMIN_PB(Table) *table = p->table->table;
@@ -123,7 +114,7 @@ static struct base_status family_add(struct parse *p, const char *name, const ch
         ADMIN_NEW(p->arena, Table__ColumnFamiliesEntry, table__column_families_entry);
 
     BASE_TRY(id_check(p, "family", name, FAMILY_ID_MAX));
-    if (cli_schema_family(table, base_bytes_str(name)))
+    if (tab_family_find(table, base_bytes_str(name)))
         return BAD("the family %s is given twice", name);
     if (table->n_column_families == FAMILIES_MAX)
         return BAD("a table has at most %d families", FAMILIES_MAX);

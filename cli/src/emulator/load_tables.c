@@ -9,25 +9,15 @@
 
 #include "load_tables.h"
 
+#include "base/codec.h"
 #include "data/csv.h"
 #include "google/bigtable/admin/v2/bigtable_table_admin.strata.h"
 
 #define ADMIN(NAME)                                             \
     &google__bigtable__admin__v2__bigtable_table_admin__service \
          .methods[GOOGLE__BIGTABLE__ADMIN__V2__BIGTABLE_TABLE_ADMIN__##NAME]
-#define DATA_PB(Type) Google__Bigtable__V2__##Type
-#define DATA_NEW(arena, Type, lower) \
-    CH_MESSAGE(arena, Google__Bigtable__V2__##Type, google__bigtable__v2__##lower)
 
-enum {
-    TIMEOUT_MS = 300000,
-    BATCH_ROWS = 1000,
-    BATCH_CELLS = 20000,
-    BATCH_BYTES = 1 << 20,
-    KEY_MAX = 4 << 10, /* this and the next are limits of the service */
-    QUALIFIER_MAX = 16 << 10,
-    SHOWN_MAX = 64
-};
+enum { TIMEOUT_MS = 300000, SHOWN_MAX = 64 };
 
 static const char *address_of(struct cli *cli)
 {
@@ -51,7 +41,7 @@ static CH_WAITS struct base_status families_add(struct cli *cli, const ADMIN_PB(
 
     request->name = present->name;
     for (size_t i = 0; i < wanted->n_column_families; i++) {
-        if (cli_schema_family(present, ch_bytes_of(wanted->column_families[i]->key)))
+        if (tab_family_find(present, ch_bytes_of(wanted->column_families[i]->key)))
             continue;
         ADMIN_PB(ModifyColumnFamiliesRequest__Modification) *change =
             ADMIN_NEW(&cli->arena, ModifyColumnFamiliesRequest__Modification,
@@ -95,16 +85,13 @@ struct column {
 
 struct rows {
     struct cli *cli;
-    const cli_table_schema *table;
-    struct tab_client *client; /* NULL: the rows are only checked */
+    struct tab_writer writer;
     struct cli_reader reader;
     struct column *columns; /* the first is that of the keys */
     size_t column_count;
     int64_t time_us; /* of all cells, so that a write may be repeated */
     uint64_t count;
-    struct base_arena batch;
-    DATA_PB(MutateRowsRequest) request;
-    size_t cells, bytes; /* of the batch */
+    struct base_arena line;
 };
 
 static struct base_status head_read(struct rows *rows, struct cli_csv_cell **cells, size_t *count)
@@ -127,7 +114,7 @@ static struct base_status head_take(struct rows *rows)
 
     for (size_t i = 1; i < count; i++) {
         struct base_bytes name = cells[i].text.len ? cells[i].text : families[i - 1].family;
-        const ADMIN_PB(ColumnFamily) *family = cli_schema_family(rows->table->table, name);
+        const ADMIN_PB(ColumnFamily) *family = tab_family_find(rows->writer.schema, name);
 
         if (!family)
             return BAD("the table has no family \"%s\"", base_bytes_show(arena, name, SHOWN_MAX));
@@ -138,94 +125,50 @@ static struct base_status head_take(struct rows *rows)
     for (size_t i = 1; i < rows->column_count; i++) {
         rows->columns[i] = families[i < count ? i : count - 1];
         rows->columns[i].qualifier = cells[i].text;
-        if (cells[i].text.len > QUALIFIER_MAX)
-            return BAD("qualifier %zu is longer than %d bytes", i, QUALIFIER_MAX);
+        if (cells[i].text.len > TAB_WRITER_QUALIFIER_MAX)
+            return BAD("qualifier %zu is longer than %d bytes", i, TAB_WRITER_QUALIFIER_MAX);
     }
     return BASE_STATUS_OK;
 }
 
-static struct base_status addition_of(struct rows *rows, const struct column *column,
-                                      struct base_bytes value, DATA_PB(Mutation) * mutation)
+static CH_WAITS struct base_status cell_add(struct rows *rows, struct base_bytes key,
+                                            const struct column *column, struct base_bytes value)
 {
-    DATA_PB(Mutation__AddToCell) *add =
-        DATA_NEW(&rows->batch, Mutation__AddToCell, mutation__add_to_cell);
-    char *text = base_bytes_cstr(&rows->batch, value), *end;
+    struct tab_cell cell = { column->family, column->qualifier, value, rows->time_us };
+    uint8_t integer[8];
 
-    mutation->mutation_case = GOOGLE__BIGTABLE__V2__MUTATION__MUTATION_ADD_TO_CELL;
-    mutation->add_to_cell = add;
-    add->family_name = ch_data_of(column->family);
-    add->column_qualifier = DATA_NEW(&rows->batch, Value, value);
-    add->column_qualifier->kind_case = GOOGLE__BIGTABLE__V2__VALUE__KIND_RAW_VALUE;
-    add->column_qualifier->raw_value = ch_data_of(column->qualifier);
-    add->timestamp = DATA_NEW(&rows->batch, Value, value);
-    add->timestamp->kind_case = GOOGLE__BIGTABLE__V2__VALUE__KIND_RAW_TIMESTAMP_MICROS;
-    add->timestamp->raw_timestamp_micros = rows->time_us;
-    add->input = DATA_NEW(&rows->batch, Value, value);
-    add->input->kind_case = GOOGLE__BIGTABLE__V2__VALUE__KIND_INT_VALUE;
-    errno = 0;
-    add->input->int_value = strtoll(text, &end, 10);
-    if (errno || end != text + value.len)
-        return BAD("the family %.*s takes 64-bit integers, not \"%s\"", BASE_FMT(column->family),
-                   base_bytes_show(&rows->batch, value, SHOWN_MAX));
-    return BASE_STATUS_OK;
+    if (column->aggregate) {
+        char *text = base_bytes_cstr(&rows->line, value), *end;
+
+        errno = 0;
+        base_put_be64(integer, (uint64_t)strtoll(text, &end, 10));
+        if (errno || end != text + value.len)
+            return BAD("the family %.*s takes 64-bit integers, not \"%s\"",
+                       BASE_FMT(column->family), base_bytes_show(&rows->line, value, SHOWN_MAX));
+        cell.value = base_bytes(integer, sizeof(integer));
+    }
+    return tab_writer_add(&rows->writer, key, &cell);
 }
 
-static struct base_status mutation_of(struct rows *rows, const struct column *column,
-                                      struct base_bytes value, DATA_PB(Mutation) * *mutation)
+static CH_WAITS struct base_status row_add(struct rows *rows, const struct cli_csv_cell *cells,
+                                           size_t count)
 {
-    *mutation = DATA_NEW(&rows->batch, Mutation, mutation);
-    if (column->aggregate)
-        return addition_of(rows, column, value, *mutation);
-    DATA_PB(Mutation__SetCell) *set = DATA_NEW(&rows->batch, Mutation__SetCell, mutation__set_cell);
+    bool has_value = false;
 
-    (*mutation)->mutation_case = GOOGLE__BIGTABLE__V2__MUTATION__MUTATION_SET_CELL;
-    (*mutation)->set_cell = set;
-    set->family_name = ch_data_of(column->family);
-    set->column_qualifier = ch_data_of(column->qualifier);
-    set->timestamp_micros = rows->time_us;
-    set->value = ch_data_of(value);
-    return BASE_STATUS_OK;
-}
-
-static struct base_status row_add(struct rows *rows, const struct cli_csv_cell *cells, size_t count)
-{
-    DATA_PB(MutateRowsRequest__Entry) *entry =
-        DATA_NEW(&rows->batch, MutateRowsRequest__Entry, mutate_rows_request__entry);
-
-    if (cells[0].text.len == 0 || cells[0].text.len > KEY_MAX)
-        return BAD("the first cell must be a row key of 1 to %d bytes", KEY_MAX);
+    if (cells[0].text.len == 0 || cells[0].text.len > TAB_WRITER_KEY_MAX)
+        return BAD("the first cell must be a row key of 1 to %d bytes", TAB_WRITER_KEY_MAX);
     if (count < rows->column_count)
         return BAD("it has only %zu of the %zu cells that the line of qualifiers has", count,
                    rows->column_count);
-    entry->row_key = ch_data_of(cells[0].text);
-    entry->mutations = BASE_NEW_ARRAY(&rows->batch, DATA_PB(Mutation) *, count);
     for (size_t i = 1; i < count; i++) {
         if (cells[i].text.len == 0)
             continue;
         if (i >= rows->column_count || rows->columns[i].qualifier.len == 0)
             return BAD("cell %zu has a value, but no qualifier", i + 1);
-        BASE_TRY(mutation_of(rows, &rows->columns[i], cells[i].text,
-                             &entry->mutations[entry->n_mutations++]));
+        BASE_TRY(cell_add(rows, cells[0].text, &rows->columns[i], cells[i].text));
+        has_value = true;
     }
-    rows->cells += count;
-    rows->bytes += ch_proto_size(&entry->base);
-    if (entry->n_mutations > 0) {
-        rows->request.entries[rows->request.n_entries++] = entry;
-        rows->count++;
-    }
-    return BASE_STATUS_OK;
-}
-
-static CH_WAITS struct base_status batch_store(struct rows *rows)
-{
-    ch_yield(); /* a signal also ends a reading that stores nothing */
-    if (ch_cancelled())
-        return base_status_make(BASE_CANCELLED, "interrupted");
-    if (rows->client && rows->request.n_entries > 0)
-        BASE_TRY(tab_mutate_rows(rows->client, &rows->request,
-                                 ch_in(rows->cli->env, TIMEOUT_MS * CH_MS)));
-    rows->request.n_entries = rows->cells = rows->bytes = 0;
-    base_arena_reset(&rows->batch);
+    rows->count += has_value;
     return BASE_STATUS_OK;
 }
 
@@ -235,40 +178,39 @@ static CH_WAITS struct base_status rows_read(struct rows *rows)
     size_t count;
 
     BASE_TRY(head_take(rows));
-    for (;;) {
-        BASE_TRY(cli_read_row(&rows->reader, &rows->batch, &cells, &count));
+    while (!ch_cancelled()) {
+        base_arena_reset(&rows->line);
+        BASE_TRY(cli_read_row(&rows->reader, &rows->line, &cells, &count));
         if (count == 0)
-            return batch_store(rows);
+            return tab_writer_flush(&rows->writer);
         BASE_TRY(row_add(rows, cells, count));
-        if (rows->request.n_entries == BATCH_ROWS || rows->cells >= BATCH_CELLS ||
-            rows->bytes >= BATCH_BYTES)
-            BASE_TRY(batch_store(rows));
+        ch_yield_if_long(); /* a signal also ends a reading that stores nothing */
     }
+    return base_status_make(BASE_CANCELLED, "interrupted");
 }
 
 struct base_status cli_rows_load(struct cli *cli, const cli_table_schema *table, const char *path,
                                  bool store, uint64_t *count)
 {
-    struct rows rows = { cli, table, .reader = { fopen(path, "re") },
-                         .request = GOOGLE__BIGTABLE__V2__MUTATE_ROWS_REQUEST__INIT };
+    struct rows rows = { cli,
+                         { cli->env, NULL, name_of(cli, table), table->table, .adds = true },
+                         .reader = { fopen(path, "re") } };
 
     if (!rows.reader.file)
         return base_status_errno(errno, path);
     if (store)
-        rows.client = tab_client_new(
+        rows.writer.client = tab_client_new(
             cli->env, &(struct tab_client_options){ .target = address_of(cli), .outside = true });
     rows.time_us = ch_wall_us(cli->env) / 1000 * 1000;
-    rows.request.table_name = name_of(cli, table);
-    rows.request.entries =
-        BASE_NEW_ARRAY(&cli->arena, DATA_PB(MutateRowsRequest__Entry) *, BATCH_ROWS);
     struct base_status status = rows_read(&rows);
 
     if (store)
-        tab_client_free(rows.client);
+        tab_client_free(rows.writer.client);
     fclose(rows.reader.file);
     base_buf_free(&rows.reader.text);
     base_buf_free(&rows.reader.cells);
-    base_arena_free(&rows.batch);
+    base_arena_free(&rows.line);
+    tab_writer_drop(&rows.writer);
     *count = rows.count;
     return base_status_wrap(status, "%s, line %" PRIu64, path, rows.reader.line);
 }

@@ -13,7 +13,7 @@
 #define CLI_EMULATOR_LOAD_TABLES_H
 
 #include "common/cli.h"
-#include "tablet/tablet.h"
+#include "tablet/writer.h"
 
 #define ADMIN_PB(Type) Google__Bigtable__Admin__V2__##Type
 #define ADMIN_NEW(arena, Type, lower) \
@@ -27,9 +27,6 @@ typedef ADMIN_PB(CreateTableRequest) cli_table_schema;
 struct base_status cli_schemas_parse(struct base_bytes yaml, const char *project,
                                      struct base_arena *arena, cli_table_schema ***tables,
                                      size_t *count) BASE_MUST_CHECK;
-/* NULL: the table has no such family. */
-const ADMIN_PB(ColumnFamily) *
-    cli_schema_family(const ADMIN_PB(Table) * table, struct base_bytes name);
 
 /* ---- load_family.c; pure ---- */
 
