@@ -42,9 +42,10 @@ recovers() {
   eventually "$strata" status
   shows 'nothing to recover' recover
 }
-# Each group has three voters, and each block three replicas.
+# Each group has three voters, and each block three replicas. That one disk may fail shows only two.
 whole() {
   "$strata" status >"$dir/status" && grep '1 of the disks without loss of data, 1 of the machines' "$dir/status" &&
+    grep -E '^blocks: ([0-9]+) of \1 replicas of sealed blocks are available$' "$dir/status" &&
     [ "$("$strata" masters | grep -cE ' (leader|voter) .* answers')" = 6 ]
 }
 # killed_at COMMAND…: a recovery is killed as soon as the command succeeds.

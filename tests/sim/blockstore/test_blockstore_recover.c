@@ -217,6 +217,58 @@ Test(recover, a_short_pause_of_the_survivor_leaves_no_lost_end)
     bed_end();
 }
 
+static bool is_replicated(void)
+{
+    const BLK_PB(GetStatusReply) *status = bed_status();
+    return status->blocks_growing_short == 0 && status->replicas_held == status->replicas_wanted;
+}
+
+/* A restart breaks the writer's streams, as the rotation of a machine's key does. The writer then
+ * avoids that server for 5 s. One disk may still fail, which says nothing about two. */
+static void append_after_broken_streams(void)
+{
+    begin(1, 3);
+    blk_cluster_node_set(&bed.cluster.masters[0], "block-bytes", "4MiB");
+    bed_connect();
+    bed_do(append_main, "a");
+    bed_pass(CH_S);
+    ch_sim_crash(server(0)->node);
+    blk_cluster_node_start(server(0));
+    bed_pass(3 * CH_S);
+    bed_do(append_main, "b");
+    cr_assert(bed_status()->failures_survived >= 1 && bed_status()->blocks_growing_alone == 0);
+    cr_assert_not(is_replicated());
+}
+
+static void recover_while_writing(void)
+{
+    ch_sim_crash(bed.cluster.masters[0].node);
+    bed_do(close_main, NULL);
+    recover(1);
+}
+
+Test(recover, what_an_avoided_survivor_lacks_is_reported_as_lost)
+{
+    append_after_broken_streams();
+    recover_while_writing();
+    cr_assert(report.blocks_lost > 0 && files[0].length == BLOCK);
+    cr_assert_str_neq(files[1].path, BLK_RECOVERED_PATH);
+    bed_end();
+}
+
+Test(recover, an_avoided_survivor_has_everything_as_soon_as_the_status_says_so)
+{
+    append_after_broken_streams();
+    for (int ms = 0; !is_replicated(); ms += 10) {
+        cr_assert_lt(ms, 5000, "the idle writer's blocks stay under-replicated");
+        bed_pass(10 * CH_MS);
+    }
+    recover_while_writing();
+    cr_assert(report.blocks_lost == 0 && files[0].length == 2u * BLOCK);
+    cr_assert_str_eq(files[1].path, BLK_RECOVERED_PATH, "%s marks a lost end", files[1].path);
+    bed_end();
+}
+
 /* Any three of the five fragments are enough. */
 Test(recover, a_coded_block_survives_with_enough_fragments)
 {
