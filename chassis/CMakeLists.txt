@@ -23,6 +23,6 @@ strata_part(http2 PUBLIC_DEPS chassis_real DEPS PkgConfig::NGHTTP2 PkgConfig::OP
 strata_part(rpc PUBLIC_DEPS chassis_audit chassis_usage chassis_real chassis_http chassis_http2 DEPS PkgConfig::OPENSSL proto_health proto_reflection proto_strata_chassis proto_wkt)
 strata_part(names PUBLIC_DEPS chassis_rpc chassis_trust DEPS proto_strata_chassis proto_health PkgConfig::CRYPTO PkgConfig::JANSSON)
 pkg_check_modules(CURL REQUIRED IMPORTED_TARGET GLOBAL libcurl)
-strata_part(s3 PUBLIC_DEPS chassis_env proto_strata_s3 DEPS PkgConfig::CURL PkgConfig::CRYPTO) # not in `chassis`: only its users load libcurl
+strata_part(s3 PUBLIC_DEPS chassis_env proto_strata_s3 DEPS PkgConfig::CURL PkgConfig::CRYPTO PkgConfig::EXPAT) # not in `chassis`: only its users load libcurl
 strata_part(service PUBLIC_DEPS chassis_names chassis_sim DEPS proto_strata_chassis proto_otlp PkgConfig::JANSSON PkgConfig::YAML)
 strata_whole(chassis chassis_service)

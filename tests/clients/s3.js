@@ -26,8 +26,9 @@ function list(objects, query) {
   const prefix = query.get('prefix'), after = query.get('continuation-token') || '';
   const names = [...objects.keys()].filter(name => name.startsWith(prefix) && name > after).sort();
   const size = Number(query.get('max-keys') ?? PAGE), page = names.slice(0, size), more = names.length > size;
-  return `<?xml version="1.0"?><ListBucketResult><IsTruncated>${more}</IsTruncated>${page.map(name => `<Contents><Key>${xml(name)}</Key><Size>${objects.get(name).length}</Size></Contents>`).join('')}` +
-    `${more ? `<NextContinuationToken>${xml(page.at(-1))}</NextContinuationToken>` : ''}</ListBucketResult>`;
+  const encoded = query.get('encoding-type') === 'url', key = name => encoded ? encodeURIComponent(name).replace(/%20/g, '+') : name;
+  return `<?xml version="1.0"?><ListBucketResult><IsTruncated>${more}</IsTruncated>${page.map(name => `<Contents><Key>${xml(key(name))}</Key><Size>${objects.get(name).length}</Size></Contents>`).join('')}` +
+    `${more ? `<NextContinuationToken>${xml(page.at(-1))}</NextContinuationToken>` : ''}${encoded ? '<EncodingType>url</EncodingType>' : ''}</ListBucketResult>`;
 }
 
 // Serves one bucket. Returns { port, objects, requests }. A PUT waits for s3.beforePut(name), if the test sets that.

@@ -55,11 +55,22 @@ async function refusals() {
     s3.intercept = null;
     const name = await backUp(KEY), chunks = () => [...s3.objects.keys()].filter(key => key.includes('/chunks/')), before = chunks();
     const truncated = token => `<ListBucketResult><IsTruncated>true</IsTruncated>${token}</ListBucketResult>`;
-    for (const text of [truncated(''), truncated('<NextContinuationToken>same</NextContinuationToken>'), '<html>Welcome</html>']) {
+    for (const text of [truncated(''), truncated('<NextContinuationToken>same</NextContinuationToken>'), '<html>Welcome</html>',
+      '<ListBucketResult><Contents></ListBucketResult>']) {
       s3.intercept = ({ url }) => url.searchParams.get('prefix') === 'prod/backups/' && [200, text];
       await assert.rejects(strata(KEY, 'backup', 'delete', TARGET, name), /is truncated|is not a listing/);
     }
     assert.deepStrictEqual(chunks(), before);
+  });
+  await check('any key can be listed, whether or not the service encodes keys', async () => {
+    const target = 's3://vault/a b+%41&é';
+    s3.intercept = null;
+    await strata(KEY, 'export', target, '--project', 'shop');
+    s3.intercept = ({ url }) => url.searchParams.delete('encoding-type');
+    assert.match(await strata(KEY, 'import', target, '--project', 'plain'), /imported 1 /);
+    s3.intercept = null;
+    s3.objects.set('a b+%41&é/\x01', Buffer.alloc(0));
+    assert.match(await strata(KEY, 'import', target, '--project', 'encoded'), /imported 1 /);
   });
   await check('403 for a missing object means that it is missing only if a listing says so', async () => {
     const denied = [403, error('AccessDenied')], hidesMissing = ({ request, name }) => name && /HEAD|GET/.test(request.method) && !s3.objects.has(name) && denied;

@@ -9,14 +9,16 @@
 enum { TOKEN_BYTES_MAX = 64 << 10, RENEW_AGAIN_S = 30, LIFE_MAX_S = 12 * 3600 };
 
 static struct base_status key_take(struct ch__s3_identity *identity, struct ch_env *env,
-                                   const char *xml)
+                                   const char *reply)
 {
     struct base_arena arena = { 0 };
+    struct ch__s3_xml xml = ch__s3_xml_read(&arena, reply);
     struct tm end = { 0 };
-    struct ch__s3_key key = { ch__s3_text_of(&arena, xml, "AccessKeyId"),
-                              ch__s3_text_of(&arena, xml, "SecretAccessKey"),
-                              ch__s3_trimmed(ch__s3_text_of(&arena, xml, "SessionToken")) };
-    if (!strptime(ch__s3_text_of(&arena, xml, "Expiration"), "%Y-%m-%dT%H:%M:%S", &end) ||
+    struct ch__s3_key key = {
+        ch__s3_text_of(xml, "AccessKeyId"), ch__s3_text_of(xml, "SecretAccessKey"),
+        ch__s3_trimmed(base_arena_strdup(&arena, ch__s3_text_of(xml, "SessionToken")))
+    };
+    if (!xml.whole || !strptime(ch__s3_text_of(xml, "Expiration"), "%Y-%m-%dT%H:%M:%S", &end) ||
         !*key.id || !*key.secret || ch__s3_has_control(key.id) ||
         ch__s3_has_control(key.session_token)) {
         base_arena_free(&arena);

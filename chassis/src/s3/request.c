@@ -145,15 +145,16 @@ static bool is_repeatable(const struct ch__s3_request *request)
 static struct base_status refusal_of(struct ch__s3_request *request, const char *hidden)
 {
     struct base_arena arena = { 0 };
-    const char *xml = (const char *)request->reply.data,
-               *region = ch__s3_text_of(&arena, xml, "Region");
-    snprintf(request->error, sizeof(request->error), "%s", ch__s3_text_of(&arena, xml, "Code"));
+    const char *reply = (const char *)request->reply.data;
+    struct ch__s3_xml xml = ch__s3_xml_read(&arena, reply);
+    const char *region = ch__s3_text_of(xml, "Region");
+    snprintf(request->error, sizeof(request->error), "%s", ch__s3_text_of(xml, "Code"));
     if (!*request->bucket_region && ch__s3_is_region(region))
         snprintf(request->bucket_region, sizeof(request->bucket_region), "%s", region);
     enum base_code code = request->code == 404     ? BASE_NOT_FOUND
                           : is_repeatable(request) ? BASE_UNAVAILABLE
                                                    : BASE_FAILED_PRECONDITION;
-    const char *text = *request->error ? ch__s3_text_of(&arena, xml, "Message") : xml;
+    const char *text = *request->error ? ch__s3_text_of(xml, "Message") : reply;
     if (*hidden && strstr(text, hidden))
         text = "(the text is left out, because it repeats the token)";
     struct base_status status =

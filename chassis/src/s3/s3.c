@@ -92,15 +92,30 @@ struct listing {
     size_t count;
 };
 
-/* A listing that silently lacks a backup would let a deletion remove that backup's chunks. */
-static struct base_status page_take(const struct ch_s3 *s3, const char *xml,
-                                    struct base_arena *page, struct listing *listing)
+/* XML cannot carry every key, so listings ask for URL encoding. Some services ignore that. */
+static char *url_of(const struct ch_s3 *s3, const char *key, bool encoded, struct base_arena *arena)
 {
-    struct base_bytes contents;
-    const char *truncated = ch__s3_text_of(page, xml, "IsTruncated"),
-               *token = ch__s3_text_of(listing->arena, xml, "NextContinuationToken");
+    char *url = base_arena_printf(arena, "%s%s", s3->bucket, key);
+    if (!encoded)
+        return url;
+    for (char *plus = url; (plus = strchr(plus, '+'));)
+        *plus = ' ';
+    char *plain = curl_easy_unescape(NULL, url, 0, NULL);
+    BASE_ASSERT(plain);
+    memcpy(url, plain, strlen(plain) + 1);
+    curl_free(plain);
+    return url;
+}
+
+/* A listing that silently lacks a backup would let a deletion remove that backup's chunks. */
+static struct base_status page_take(const struct ch_s3 *s3, struct ch__s3_xml xml,
+                                    struct listing *listing)
+{
+    const char *truncated = ch__s3_text_of(xml, "IsTruncated"),
+               *token = ch__s3_text_of(xml, "NextContinuationToken");
+    bool encoded = strcmp(ch__s3_text_of(xml, "EncodingType"), "url") == 0;
     bool more = *truncated ? strcmp(truncated, "false") != 0 : *token;
-    if (!strstr(xml, "</ListBucketResult>"))
+    if (!xml.whole || strcmp(xml.elements[xml.count - 1].name, "ListBucketResult") != 0)
         return base_status_make(
             BASE_FAILED_PRECONDITION,
             "list %s%s: the answer is not a listing; check the endpoint and the "
@@ -111,15 +126,17 @@ static struct base_status page_take(const struct ch_s3 *s3, const char *xml,
                                 "list %s%s: the listing is truncated, and the service does not say "
                                 "how it continues; it must support ListObjectsV2",
                                 s3->bucket, listing->prefix);
-    listing->token = more ? token : "";
-    for (const char *at = xml; ch__s3_take_tag(&at, "Contents", &contents);) {
-        const char *object = base_bytes_cstr(page, contents);
+    listing->token = more ? base_arena_strdup(listing->arena, token) : "";
+    for (size_t i = 0, first = 0; i < xml.count; i++) {
+        if (strcmp(xml.elements[i].name, "Contents") != 0)
+            continue;
+        struct ch__s3_xml object = { xml.elements + first, i - first };
         BASE_GROW(listing->arena, listing->objects, listing->count);
         listing->objects[listing->count++] = (struct ch_s3_object){
-            base_arena_printf(listing->arena, "%s%s", s3->bucket,
-                              ch__s3_text_of(page, object, "Key")),
-            strtoull(ch__s3_text_of(page, object, "Size"), NULL, 10),
+            url_of(s3, ch__s3_text_of(object, "Key"), encoded, listing->arena),
+            strtoull(ch__s3_text_of(object, "Size"), NULL, 10),
         };
+        first = i;
     }
     return BASE_STATUS_OK;
 }
@@ -131,12 +148,12 @@ static CH_WAITS struct base_status page_read(struct ch_s3 *s3, struct listing *l
     const char *token = listing->token;
     /* The parameters are in the order of their names, as the signature wants them. */
     const char *query = base_arena_printf(
-        &page, "?%s%s%slist-type=2&%sprefix=%s", *token ? "continuation-token=" : "",
-        ch__s3_escaped(&page, token, ""), *token ? "&" : "",
+        &page, "?%s%s%sencoding-type=url&list-type=2&%sprefix=%s",
+        *token ? "continuation-token=" : "", ch__s3_escaped(&page, token, ""), *token ? "&" : "",
         listing->first_only ? "max-keys=1&" : "", ch__s3_escaped(&page, listing->prefix, ""));
     struct base_status status = run(s3, query, &request);
     if (!base_failed(status))
-        status = page_take(s3, (const char *)request.reply.data, &page, listing);
+        status = page_take(s3, ch__s3_xml_read(&page, (const char *)request.reply.data), listing);
     else if (strcmp(request.error, "AccessDenied") == 0)
         status = base_status_wrap(status, "s3:ListBucket is needed for %s%s", s3->bucket,
                                   listing->prefix);

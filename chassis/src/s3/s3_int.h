@@ -28,10 +28,17 @@ const char *ch__s3_sts_address(const char *region, struct base_arena *arena);
 const char *ch__s3_escaped(struct base_arena *arena, const char *text, const char *also_plain);
 
 /* ---- xml.c: pure ---- */
-/* The text between <tag> and </tag> from *at on, which moves behind it. False: there is none. */
-bool ch__s3_take_tag(const char **at, const char *tag, struct base_bytes *text);
-/* The text of the first such element, with its references replaced. "": there is none. */
-char *ch__s3_text_of(struct base_arena *arena, const char *xml, const char *tag);
+struct ch__s3_xml {
+    struct ch__s3_element {
+        const char *name, *text;
+    } * elements; /* in the order of their ends, so each follows its children */
+    size_t count;
+    bool whole; /* false: these are only the elements before an error */
+};
+/* A DOCTYPE is an error, so no entity is ever declared or fetched. */
+struct ch__s3_xml ch__s3_xml_read(struct base_arena *arena, const char *text);
+/* The text of the first such element. "": there is none. */
+const char *ch__s3_text_of(struct ch__s3_xml xml, const char *name);
 
 /* ---- request.c ---- */
 struct ch__s3_key {

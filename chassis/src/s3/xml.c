@@ -1,48 +1,67 @@
-/* xml.c: reads the few plain elements that S3 and STS answer with. See s3_int.h. */
-#include <stdio.h>
-#include <stdlib.h>
+/* xml.c: reads the answers of S3 and STS with Expat. See s3_int.h. */
+#include <expat.h>
 
 #include "s3_int.h"
 
-bool ch__s3_take_tag(const char **at, const char *tag, struct base_bytes *text)
+enum { DEPTH_MAX = 32, ELEMENTS_MAX = 1 << 20 };
+
+struct reading {
+    XML_Parser parser;
+    struct base_arena *arena;
+    struct ch__s3_xml xml;
+    struct base_buf text; /* since the last tag */
+    size_t depth;
+};
+
+static void XMLCALL on_start(void *self, const char *name, const char **attributes)
 {
-    char open[64], close[64];
-    snprintf(open, sizeof(open), "<%s>", tag);
-    snprintf(close, sizeof(close), "</%s>", tag);
-    const char *from = strstr(*at, open), *to = from ? strstr(from, close) : NULL;
-    if (!to)
-        return false;
-    from += strlen(open);
-    *text = base_bytes(from, (size_t)(to - from));
-    *at = to + strlen(close);
-    return true;
+    struct reading *r = self;
+    base_buf_clear(&r->text);
+    if (++r->depth > DEPTH_MAX || r->xml.count >= ELEMENTS_MAX)
+        XML_StopParser(r->parser, XML_FALSE);
 }
 
-/* Replaces XML's references to ASCII characters. Services send all others as they are. */
-static char *unescaped(struct base_arena *arena, struct base_bytes xml)
+static void XMLCALL on_text(void *self, const char *text, int len)
 {
-    static const char *const names[] = { "&amp;", "&lt;", "&gt;", "&quot;", "&apos;" };
-    char *text = base_bytes_cstr(arena, xml), *to = text;
-    for (char *at = text, *end; *at; at = end + 1) {
-        long c = (uint8_t)*at;
-        end = at;
-        for (size_t i = 0; *at == '&' && i < sizeof(names) / sizeof(names[0]); i++)
-            if (strncmp(at, names[i], strlen(names[i])) == 0) {
-                c = (uint8_t) "&<>\"'"[i];
-                end = strchr(at, ';');
-            }
-        if (at[0] == '&' && at[1] == '#' && strchr(at, ';')) {
-            c = at[2] == 'x' ? strtol(at + 3, NULL, 16) : strtol(at + 2, NULL, 10);
-            end = strchr(at, ';');
-        }
-        *to++ = (char)c;
-    }
-    *to = 0;
-    return text;
+    base_buf_put(&((struct reading *)self)->text, text, (size_t)len);
 }
 
-char *ch__s3_text_of(struct base_arena *arena, const char *xml, const char *tag)
+static void XMLCALL on_end(void *self, const char *name)
 {
-    struct base_bytes text;
-    return unescaped(arena, ch__s3_take_tag(&xml, tag, &text) ? text : BASE_BYTES_EMPTY);
+    struct reading *r = self;
+    BASE_GROW(r->arena, r->xml.elements, r->xml.count);
+    r->xml.elements[r->xml.count++] =
+        (struct ch__s3_element){ base_arena_strdup(r->arena, name),
+                                 base_bytes_cstr(r->arena, base_buf_bytes(&r->text)) };
+    base_buf_clear(&r->text);
+    r->depth--;
+}
+
+static void XMLCALL on_doctype(void *self, const char *name, const char *system, const char *public,
+                               int has_declarations)
+{
+    XML_StopParser(((struct reading *)self)->parser, XML_FALSE);
+}
+
+struct ch__s3_xml ch__s3_xml_read(struct base_arena *arena, const char *text)
+{
+    struct reading r = { XML_ParserCreate("UTF-8"), arena };
+    BASE_ASSERT(r.parser);
+    XML_SetUserData(r.parser, &r);
+    XML_SetElementHandler(r.parser, on_start, on_end);
+    XML_SetCharacterDataHandler(r.parser, on_text);
+    XML_SetStartDoctypeDeclHandler(r.parser, on_doctype);
+    text += strspn(text, " \t\r\n"); /* Expat takes none before the declaration */
+    r.xml.whole = XML_Parse(r.parser, text, (int)strlen(text), XML_TRUE) == XML_STATUS_OK;
+    XML_ParserFree(r.parser);
+    base_buf_free(&r.text);
+    return r.xml;
+}
+
+const char *ch__s3_text_of(struct ch__s3_xml xml, const char *name)
+{
+    for (size_t i = 0; i < xml.count; i++)
+        if (strcmp(xml.elements[i].name, name) == 0)
+            return xml.elements[i].text;
+    return "";
 }
