@@ -4,8 +4,7 @@
 #include <stdarg.h>
 #include <stdio.h>
 
-enum { TRIES = 5, PATIENCE_S = 10, KEY_BYTES = 512, PRUNE_ROWS = 1000, MARK_DAYS = 30 };
-static const char home[] = "usage";
+enum { TRIES = 5, PATIENCE_S = 10, PRUNE_ROWS = 1000, MARK_DAYS = 30 };
 
 static ch_time patience(const struct qry_server *server)
 {
@@ -14,14 +13,7 @@ static ch_time patience(const struct qry_server *server)
 
 static struct txn_key key_of(const char *key)
 {
-    return (struct txn_key){ base_bytes_str(home), base_bytes_str(key) };
-}
-
-static struct base_status decode(struct base_bytes value, struct base_arena *arena,
-                                 qry_ledger_entry **entry)
-{
-    return ch_proto_decode(&strata__queryapi__v1__ledger_entry__descriptor, value, arena,
-                           (ProtobufCMessage **)entry);
+    return qry_ledger_key(base_bytes_str(key));
 }
 
 void qry_book_open(struct qry_book *book, struct qry_server *server)
@@ -46,7 +38,7 @@ static struct qry_book_row *row_keep(struct qry_book *book, struct base_bytes ke
     row = BASE_NEW(&book->arena, struct qry_book_row);
     row->key = base_bytes_cstr(&book->arena, key);
     if (!base_failed(book->status) && value.len > 0)
-        book->status = decode(value, &book->arena, &row->entry);
+        book->status = qry_ledger_decode(value, &book->arena, &row->entry);
     if (!row->entry)
         row->entry = CH_MESSAGE(&book->arena, qry_ledger_entry, strata__queryapi__v1__ledger_entry);
     HASH_ADD_KEYPTR(hh, book->rows, row->key, key.len, row);
@@ -60,7 +52,7 @@ void qry_book_load(struct qry_book *book, const char *prefix)
                                  base_arena_printf(&book->arena, "%s\xff", prefix)) };
     struct txn_page page = { .more = true };
     while (page.more && !base_failed(book->status)) {
-        book->status = txn_scan(book->server->txn, home, book->read_at, &scan,
+        book->status = txn_scan(book->server->txn, QRY_LEDGER, book->read_at, &scan,
                                 patience(book->server), &book->arena, &page);
         if (base_failed(book->status))
             return;
@@ -73,7 +65,7 @@ void qry_book_load(struct qry_book *book, const char *prefix)
 
 qry_ledger_entry *qry_book_change(struct qry_book *book, const char *fmt, ...)
 {
-    char text[KEY_BYTES];
+    char text[QRY_LEDGER_KEY_MAX];
     struct qry_book_row *row;
     struct txn_value value = { 0 };
     va_list args;
@@ -84,7 +76,7 @@ qry_ledger_entry *qry_book_change(struct qry_book *book, const char *fmt, ...)
     ch_yield_if_long();
     HASH_FIND_STR(book->rows, text, row);
     if (!row && !base_failed(book->status))
-        book->status = txn_get(book->server->txn, home, book->read_at, &key, 1,
+        book->status = txn_get(book->server->txn, QRY_LEDGER, book->read_at, &key, 1,
                                patience(book->server), &book->arena, &value, &book->read_at);
     if (!row)
         row = row_keep(book, key.key, value.found ? value.value : BASE_BYTES_EMPTY);
@@ -96,7 +88,7 @@ static CH_WAITS struct base_status commit(struct qry_book *book)
 {
     struct txn_write *writes =
         BASE_NEW_ARRAY(&book->arena, struct txn_write, HASH_COUNT(book->rows));
-    struct txn_key guard = key_of("A");
+    struct txn_key guard = key_of(QRY_LEDGER_HEAD);
     struct txn_commit commit = { .read_timestamp = book->read_at,
                                  .read_keys = &guard,
                                  .read_key_count = 1,
@@ -110,7 +102,7 @@ static CH_WAITS struct base_status commit(struct qry_book *book)
         else if (row->state == QRY_ROW_DELETED)
             writes[commit.write_count++] =
                 (struct txn_write){ .key = key_of(row->key), .is_delete = true };
-    return qry_write(book->server, home, commit, patience(book->server));
+    return qry_write(book->server, QRY_LEDGER, commit, patience(book->server));
 }
 
 struct base_status qry_book_run(struct qry_server *server, qry_book_fn *fn, void *arg)
@@ -118,7 +110,7 @@ struct base_status qry_book_run(struct qry_server *server, qry_book_fn *fn, void
     for (int tries = 1;; tries++) {
         struct qry_book book;
         qry_book_open(&book, server);
-        qry_book_change(&book, "A");
+        qry_book_change(&book, QRY_LEDGER_HEAD);
         fn(&book, arg);
         if (!base_failed(book.status))
             book.status = commit(&book);
@@ -139,7 +131,7 @@ static CH_WAITS struct base_status prune_page(struct qry_server *server, struct 
                              .keys_only = true,
                              .limit = PRUNE_ROWS };
     struct txn_page page;
-    BASE_TRY(txn_scan(server->txn, home, 0, &scan, patience(server), arena, &page));
+    BASE_TRY(txn_scan(server->txn, QRY_LEDGER, 0, &scan, patience(server), arena, &page));
     base_buf_set(from, page.more ? page.next : BASE_BYTES_EMPTY);
     struct txn_key *keys = BASE_NEW_ARRAY(arena, struct txn_key, page.count + 1);
     struct txn_write *writes = BASE_NEW_ARRAY(arena, struct txn_write, page.count + 1);
@@ -147,7 +139,7 @@ static CH_WAITS struct base_status prune_page(struct qry_server *server, struct 
     for (size_t i = 0; i < page.count; i++) {
         if (page.rows[i].timestamp + MARK_DAYS * QRY_DAY_US > page.read_at)
             continue;
-        keys[count] = (struct txn_key){ base_bytes_str(home), page.rows[i].key };
+        keys[count] = qry_ledger_key(page.rows[i].key);
         writes[count] = (struct txn_write){ .key = keys[count], .is_delete = true };
         count++;
     }
@@ -156,7 +148,7 @@ static CH_WAITS struct base_status prune_page(struct qry_server *server, struct 
                                  .read_key_count = count,
                                  .writes = writes,
                                  .write_count = count };
-    return count > 0 ? qry_write(server, home, commit, patience(server)) : BASE_STATUS_OK;
+    return count > 0 ? qry_write(server, QRY_LEDGER, commit, patience(server)) : BASE_STATUS_OK;
 }
 
 struct base_status qry_ledger_prune(struct qry_server *server)
@@ -178,17 +170,14 @@ struct base_status qry_book_days(struct qry_server *server,
                                  struct base_arena *arena,
                                  Strata__Queryapi__V1__ReadLedgerReply *reply)
 {
-    struct txn_scan scan = {
-        .start = base_bytes_str(base_arena_printf(arena, "D%08x", request->first_day)),
-        .end = base_bytes_str(base_arena_printf(arena, "D%08x\xff", request->last_day)),
-    };
+    struct txn_scan scan = qry_ledger_days(arena, request->first_day, request->last_day);
     struct txn_page page;
     if (request->from.len > 0)
         scan.start = ch_bytes_of(request->from);
-    BASE_TRY(txn_scan(server->txn, home, 0, &scan, patience(server), arena, &page));
+    BASE_TRY(txn_scan(server->txn, QRY_LEDGER, 0, &scan, patience(server), arena, &page));
     reply->days = BASE_NEW_ARRAY(arena, qry_ledger_entry *, page.count);
     for (size_t i = 0; i < page.count; i++)
-        BASE_TRY(decode(page.rows[i].value, arena, &reply->days[reply->n_days++]));
+        BASE_TRY(qry_ledger_decode(page.rows[i].value, arena, &reply->days[reply->n_days++]));
     if (page.more)
         reply->next = ch_data_of(page.next);
     return BASE_STATUS_OK;

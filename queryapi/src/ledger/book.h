@@ -5,7 +5,7 @@
  * |---|---|
  * | A | at_us: storage is charged up to then; number: the ledger's id, or 0 |
  * | D day(8 hex) project | day, accounts: what its databases have used |
- * | the same, 00, be64 id | restored from another ledger (backup/src/copy/usage.c); only read |
+ * | the same, 00, be64 id | restored from another ledger (usage.c); only read |
  * | M run(16 hex) | number: of the last report that was entered; kept for 30 days |
  * | S project/database | bytes; at_us: last counted; number: reports of growth since |
  * | T project/instance/cell | bytes of its tables in that cell; at_us: last heard |
@@ -28,6 +28,33 @@ typedef Strata__Queryapi__V1__LedgerEntry qry_ledger_entry;
 
 #define QRY_MINUTE_US ((int64_t)60 * 1000000)
 #define QRY_DAY_US (24 * 60 * QRY_MINUTE_US)
+
+#define QRY_LEDGER "usage"
+#define QRY_LEDGER_HEAD "A"
+#define QRY_LEDGER_DAY "D%08x" /* begins the keys of a day */
+enum { QRY_LEDGER_KEY_MAX = 512 };
+
+/* These are inline, so that a program with usage.c links nothing of the server. */
+static inline struct txn_key qry_ledger_key(struct base_bytes key)
+{
+    return (struct txn_key){ BASE_BYTES_LIT(QRY_LEDGER), key };
+}
+
+static inline struct txn_scan qry_ledger_days(struct base_arena *arena, uint32_t first,
+                                              uint32_t last)
+{
+    return (
+        struct txn_scan){ base_bytes_str(base_arena_printf(arena, QRY_LEDGER_DAY, first)),
+                          base_bytes_str(base_arena_printf(arena, QRY_LEDGER_DAY "\xff", last)) };
+}
+
+static inline struct base_status qry_ledger_decode(struct base_bytes value,
+                                                   struct base_arena *arena,
+                                                   qry_ledger_entry **entry)
+{
+    return ch_proto_decode(&strata__queryapi__v1__ledger_entry__descriptor, value, arena,
+                           (ProtobufCMessage **)entry);
+}
 
 struct qry_book_row {
     const char *key;

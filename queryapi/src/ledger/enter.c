@@ -68,7 +68,7 @@ static CH_WAITS double *amounts_of(struct qry_book *book, int64_t at_us, struct 
                                    struct base_bytes database)
 {
     uint32_t number = (uint32_t)(at_us / QRY_DAY_US);
-    qry_ledger_entry *day = qry_book_change(book, "D%08x%.*s", number, BASE_FMT(project));
+    qry_ledger_entry *day = qry_book_change(book, QRY_LEDGER_DAY "%.*s", number, BASE_FMT(project));
     QRY_METER(Account) *account = account_find(day, database);
     day->day = number;
     if (!account && day->n_accounts >= CH_DATABASES_MAX) {
@@ -152,7 +152,7 @@ static CH_WAITS void table_enter(struct qry_book *book, const QRY_METER(Account)
 
 static CH_WAITS void storage_charge(struct qry_book *book, struct qry_sizes *projects)
 {
-    qry_ledger_entry *charged = qry_book_change(book, "A");
+    qry_ledger_entry *charged = qry_book_change(book, QRY_LEDGER_HEAD);
     int64_t gap_us = book->now_us - charged->at_us;
     double seconds = gap_us > 0 && gap_us <= GAP_US_MAX ? (double)gap_us / 1e6 : 0;
     struct qry_sizes tenants = { 0 };
@@ -190,8 +190,8 @@ static CH_WAITS void enter_all(struct qry_book *book, void *arg)
     struct entering *e = arg;
     qry_book_load(book, "S");
     qry_book_load(book, "T");
-    qry_book_load(book,
-                  base_arena_printf(&book->arena, "D%08x", (uint32_t)(book->now_us / QRY_DAY_US)));
+    qry_book_load(book, base_arena_printf(&book->arena, QRY_LEDGER_DAY,
+                                          (uint32_t)(book->now_us / QRY_DAY_US)));
     tables_forget(book);
     qry_ledger_entry *written = qry_book_change(book, "W");
     for (size_t i = 0; i < e->count; i++)
