@@ -51,7 +51,12 @@ struct base_status ch__s3_bucket_address(const char *endpoint, const char *regio
                                 region);
     const char *url = *endpoint ? endpoint : amazon_address("s3", region, arena);
     const char *host = strstr(url, "://") ? strstr(url, "://") + 3 : url;
-    int len = (int)strlen(url), scheme_len = (int)(host - url);
+    int scheme_len = (int)(host - url);
+    /* The signature takes the place of a user and password, and errors quote the address. */
+    const char *at = memrchr(host, '@', strcspn(host, "/"));
+    url = base_arena_printf(arena, "%.*s%s", scheme_len, url, at ? at + 1 : host);
+    host = url + scheme_len;
+    int len = (int)strlen(url);
     len -= len > scheme_len && url[len - 1] == '/';
     if (in_host && (!fits_host_name(bucket) || is_ip_address(host)))
         return base_status_make(BASE_INVALID_ARGUMENT,
