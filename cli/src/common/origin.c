@@ -7,6 +7,8 @@
 
 #include "console/cell.h"
 
+enum { COMMAND_MAX = 4000 }; /* a record cuts longer texts, and a cut command does something else */
+
 struct qry_cluster cli_cluster_open(struct cli *cli)
 {
     struct txn_client_options options = {
@@ -18,17 +20,18 @@ struct qry_cluster cli_cluster_open(struct cli *cli)
                                  cli->cell.cell };
 }
 
+/* Only a text that a terminal cannot show gets $'…', which some shells lack. */
 const char *cli_shell_word(struct base_arena *arena, const char *text)
 {
     struct base_buf word = { 0 };
-    bool plain = *text, printable = true;
+    bool plain = *text, printable = strcmp(cli_one_line(arena, base_bytes_str(text)), text) == 0;
 
     for (const unsigned char *c = (const unsigned char *)text; *c; c++) {
-        bool escaped = *c < ' ' || *c > '~' || strchr("'\\", *c);
-
-        plain = plain && !escaped && (isalnum(*c) || strchr("-_./:,", *c));
-        printable = printable && !escaped;
-        base_buf_printf(&word, escaped ? "\\%03o" : "%c", *c);
+        plain = plain && (isalnum(*c) || strchr("-_./:,", *c));
+        if (!printable && (*c < ' ' || *c > '~' || strchr("'\\", *c)))
+            base_buf_printf(&word, "\\%03o", *c);
+        else
+            base_buf_printf(&word, *c == '\'' ? "'\\%c'" : "%c", *c);
     }
     struct base_bytes quoted = base_buf_keep(arena, &word);
 
@@ -36,19 +39,19 @@ const char *cli_shell_word(struct base_arena *arena, const char *text)
                  : base_arena_printf(arena, "%s'%.*s'", printable ? "" : "$", BASE_FMT(quoted));
 }
 
-static const char *command_line(struct base_arena *arena, const struct cli_args *args,
-                                const char *more)
+/* The line always names its cluster, because the shell that repeats it may default to another. */
+static const char *command_line(struct cli *cli, const struct cli_args *args, const char *more)
 {
+    struct base_arena *arena = &cli->arena;
     const char *path = args->count ? args->words[0] : "/";
+    bool relative = *path != '/' && !strstr(path, "://");
     struct base_buf line = { 0 };
     char directory[PATH_MAX];
 
-    if ((*path != '/' || (cli_takes(args, "--key-file") && cli_has(args, "--key-file"))) &&
-        getcwd(directory, sizeof(directory)))
-        base_buf_printf(&line, "cd %s && ", cli_shell_word(arena, directory));
     base_buf_printf(&line, "strata %s", args->command->name);
     for (size_t i = 0; i < args->count; i++)
-        base_buf_printf(&line, " %s", cli_shell_word(arena, args->words[i]));
+        base_buf_printf(&line, " %s%s", *args->words[i] == '-' ? "./" : "",
+                        cli_shell_word(arena, args->words[i]));
     base_buf_put_str(&line, more);
     for (const struct cli_given *given = args->given; given < args->given + args->given_count;
          given++) {
@@ -57,11 +60,18 @@ static const char *command_line(struct base_arena *arena, const struct cli_args 
         if (strcmp(name, "--yes") == 0 || strcmp(name, "--resume") == 0 ||
             strcmp(name, "--at") == 0)
             continue;
+        relative = relative || (given->flag->type == CLI_PATH && *given->text != '/');
         base_buf_printf(&line, " %s", name);
         if (given->flag->value)
             base_buf_printf(&line, " %s", cli_shell_word(arena, given->text));
     }
-    return base_bytes_cstr(arena, base_buf_keep(arena, &line));
+    if (!cli_has(args, "--dir") && !cli_has(args, "--context"))
+        base_buf_printf(&line, " --dir %s", cli_shell_word(arena, cli->given_dir));
+    const char *text = base_bytes_cstr(arena, base_buf_keep(arena, &line));
+
+    if (relative && getcwd(directory, sizeof(directory)))
+        text = base_arena_printf(arena, "cd %s && %s", cli_shell_word(arena, directory), text);
+    return strlen(text) <= COMMAND_MAX && strcmp(path, "-") != 0 ? text : NULL;
 }
 
 struct qry_origin cli_origin(struct cli *cli, const struct cli_args *args, const char *details,
@@ -72,5 +82,5 @@ struct qry_origin cli_origin(struct cli *cli, const struct cli_args *args, const
     gethostname(host, HOST_NAME_MAX);
     return (struct qry_origin){ base_arena_printf(&cli->arena, "strata on %s, process %d", host,
                                                   (int)getpid()),
-                                details, args ? command_line(&cli->arena, args, more) : NULL };
+                                details, args ? command_line(cli, args, more) : NULL };
 }
