@@ -6,7 +6,7 @@ strata_part(usage PUBLIC_DEPS console_cell proto_strata_queryapi DEPS m)
 set(prices ${CMAKE_CURRENT_SOURCE_DIR}/prices.json)
 set_source_files_properties(src/usage/usage.c PROPERTIES OBJECT_DEPENDS ${prices} COMPILE_DEFINITIONS PRICES="${prices}")
 strata_part(data PUBLIC_DEPS console_cell proto_bigtable_v2 DEPS tablet_client txlayer_client proto_strata_tablet m)
-strata_part(operations PUBLIC_DEPS console_cell backup_schedule)
+strata_part(operations PUBLIC_DEPS console_cell backup_schedule queryapi_run)
 strata_part(traces PUBLIC_DEPS console_cell)
 strata_whole(console_answers console_cell console_figures console_health console_traces console_usage console_data console_operations)
 

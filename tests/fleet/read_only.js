@@ -38,6 +38,7 @@ async function consoleStart(...flags) {
   };
 }
 const CHANGING = ['strata.console.v1.Operations/StartBackup', 'strata.console.v1.Operations/RestartTask', 'strata.clustermgr.v1.Cell/SetMachine',
+  'strata.console.v1.Operations/CancelOperation',
   'google.datastore.v1.Datastore/Commit', 'google.datastore.v1.Datastore/AllocateIds', 'strata.queryapi.v1.Indexes/Load', 'strata.queryapi.v1.Indexes/Delete'];
 const LOOKUP = ['google.datastore.v1.Datastore/Lookup', { projectId: 'shop', keys: [{ path: [{ kind: 'Task', id: '1' }] }] }];
 

@@ -130,7 +130,7 @@ static CH_WAITS struct base_status back_up(struct scheduler *s, struct bak_store
     const char *name;
     BASE_TRY(check_folder(s, store));
     s->doing = "copying";
-    options.origin.runner = BAK_SCHEDULER;
+    options.origin = (struct qry_origin){ BAK_SCHEDULER, text_of(s, s->plan.schedule->target) };
     bak_cell_open(&cell, s->env, s->naming, s->common->cell);
     struct base_status status = bak_create(store, &cell, &options, &s->arena, &name);
     bak_cell_close(&cell);

@@ -37,7 +37,7 @@ static const struct service {
     { "strata.console.v1.Data", "ListDatabases ListTables FindTables", "BrowseRows RunSql" },
     { "strata.console.v1.Figures", "GetFigures GetMap" },
     { "strata.console.v1.Health", "GetStatus ListEvents GetHeat" },
-    { "strata.console.v1.Operations", "GetBackups GetUpgrade GetLog" },
+    { "strata.console.v1.Operations", "GetBackups GetUpgrade GetLog", "ListOperations" },
     { "strata.console.v1.Traces", "ListTraces GetTrace" },
     { "strata.console.v1.Usage", "GetUsage" },
 

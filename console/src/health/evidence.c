@@ -10,7 +10,7 @@
 
 typedef Strata__Consensus__V1__GetGroupReply group_reply;
 
-enum { MASTER_GROUPS = 2, SHARDS_MAX = 1024, SHARDS_AT_ONCE = 16 };
+enum { MASTER_GROUPS = 2, SHARDS_MAX = 1024, SHARDS_AT_ONCE = 16, OPERATIONS_MAX = 100 };
 
 static const struct figure {
     const char *metric, *subject, *detail; /* the last two are labels, or NULL */
@@ -38,6 +38,7 @@ struct inquiry {
     struct base_arena *arena;
     struct console__evidence seen;
     size_t next_figure;
+    size_t restores; /* names that unfinished restores and clones have left */
 };
 
 /* ---- groups ---- */
@@ -340,10 +341,23 @@ static void damage_ask(void *arg)
     base_status_free(&status);
 }
 
+static void restores_ask(void *arg)
+{
+    CH_FIBER_ENTRY();
+    struct inquiry *q = arg;
+    struct ch_name_entry *names;
+
+    base_status_drop(ch_name_list(
+        q->cell->naming, base_arena_printf(q->arena, "/%s/restores", q->cell->name),
+        ch_in(q->cell->env, CONSOLE_PROCESS_PATIENCE), q->arena, &names, &q->restores));
+}
+
 static CH_WAITS void inquire(struct inquiry *q)
 {
-    static ch_fiber_fn *const questions[] = { troubles_ask, versions_ask, builds_ask, blocks_ask,
-                                              heat_ask,     backups_ask,  damage_ask };
+    static ch_fiber_fn *const questions[] = {
+        troubles_ask, versions_ask, builds_ask, blocks_ask,
+        heat_ask,     backups_ask,  damage_ask, restores_ask
+    };
     struct ch_gather gather;
 
     ch_gather_init(&gather, "evidence");
@@ -368,6 +382,10 @@ struct base_status console_get_status(struct console_cell *cell,
     else
         inquire(&q);
     base_status_free(&status);
+    /* Reading the records would wake an idle shard, and would wait for a broken one. */
+    if (q.restores && console__judge(&q.seen, arena)->healthy)
+        base_status_drop(console_records_read(cell, NULL, OPERATIONS_MAX, CONSOLE_PROCESS_PATIENCE,
+                                              arena, &q.seen.operations, &q.seen.operation_count));
     *reply = console__judge(&q.seen, arena);
     return BASE_STATUS_OK;
 }

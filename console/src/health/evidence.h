@@ -7,6 +7,7 @@
 
 #include "backup/schedule.h"
 #include "console/health.h"
+#include "console/operations.h"
 #include "console/zones.h"
 #include "strata/chassis/v1/process.strata.h"
 #include "strata/queryapi/v1/indexes.strata.h"
@@ -74,6 +75,8 @@ struct console__evidence {
     struct console_zones zones; /* as this cell's txservers see them */
     struct bak_plan backups;
     const char *backups_unread; /* why */
+    qry_record **operations;
+    size_t operation_count;
     struct tab_damage *damage;
     size_t damage_count;
     const char *damage_unread; /* why */

@@ -1,5 +1,5 @@
 /* work.c: the rules about work that does not get done: the processes' troubles
- * (chassis/trouble.h), index builds, backups, an upgrade. */
+ * (chassis/trouble.h), index builds, backups, restores, an upgrade. */
 #include <inttypes.h>
 
 #include "verdict.h"
@@ -109,6 +109,16 @@ static void backups_judge(struct verdict *v)
             "strata backup schedule", "operations");
 }
 
+static void operation_judge(struct verdict *v, const qry_record *record)
+{
+    const char *id = STR(v, record->id);
+
+    if (record->marks.len && record->resume.len)
+        SAY(v, "restore_unfinished", WARNING, id, TEXT(v, "%s has stopped before its end", id),
+            "its unfinished databases refuse clients' writes until you resume or abandon it",
+            TEXT(v, "strata operations show %s", id), "operations");
+}
+
 static void versions_judge(struct verdict *v)
 {
     const char *first = NULL;
@@ -138,6 +148,8 @@ void console__judge_work(struct verdict *v)
         for (size_t k = 0; seen->builds[i] && k < seen->builds[i]->n_builds; k++)
             build_judge(v, seen->builds[i]->builds[k]);
     }
+    for (size_t i = 0; i < seen->operation_count; i++)
+        operation_judge(v, seen->operations[i]);
     backups_judge(v);
     versions_judge(v);
 }

@@ -19,24 +19,26 @@
 static const ch_time QUERY_PATIENCE = 20 * CH_S;
 
 /* This layer's own methods: service, method, function. */
-#define OWN_METHODS(X)                               \
-    X(traces, ListTraces, console_list_traces)       \
-    X(traces, GetTrace, console_get_trace)           \
-    X(figures, GetFigures, console_get_figures)      \
-    X(figures, GetMap, console_get_map)              \
-    X(health, GetStatus, console_get_status)         \
-    X(health, ListEvents, console_list_events)       \
-    X(health, GetHeat, console_get_heat)             \
-    X(data, ListDatabases, console_list_databases)   \
-    X(data, ListTables, console_list_tables)         \
-    X(data, FindTables, console_find_tables)         \
-    X(data, BrowseRows, console_browse_rows)         \
-    X(data, RunSql, console_run_sql)                 \
-    X(usage, GetUsage, console_get_usage)            \
-    X(operations, GetBackups, console_get_backups)   \
-    X(operations, StartBackup, console_start_backup) \
-    X(operations, GetUpgrade, console_get_upgrade)   \
-    X(operations, GetLog, console_get_log)           \
+#define OWN_METHODS(X)                                       \
+    X(traces, ListTraces, console_list_traces)               \
+    X(traces, GetTrace, console_get_trace)                   \
+    X(figures, GetFigures, console_get_figures)              \
+    X(figures, GetMap, console_get_map)                      \
+    X(health, GetStatus, console_get_status)                 \
+    X(health, ListEvents, console_list_events)               \
+    X(health, GetHeat, console_get_heat)                     \
+    X(data, ListDatabases, console_list_databases)           \
+    X(data, ListTables, console_list_tables)                 \
+    X(data, FindTables, console_find_tables)                 \
+    X(data, BrowseRows, console_browse_rows)                 \
+    X(data, RunSql, console_run_sql)                         \
+    X(usage, GetUsage, console_get_usage)                    \
+    X(operations, ListOperations, console_list_operations)   \
+    X(operations, CancelOperation, console_cancel_operation) \
+    X(operations, GetBackups, console_get_backups)           \
+    X(operations, StartBackup, console_start_backup)         \
+    X(operations, GetUpgrade, console_get_upgrade)           \
+    X(operations, GetLog, console_get_log)                   \
     X(operations, RestartTask, console_restart_task)
 
 #define OWN_ANSWER(service, Method, function)                                           \

@@ -121,17 +121,17 @@ static CH_WAITS bool may_have_mark(struct listing *l, const qry_record *record,
     return false;
 }
 
-static bool is_running(const qry_record *record)
+bool qry_record_runs(const qry_record *record)
 {
     return record->state == QRY_RECORD(RUNNING) || record->state == QRY_RECORD(CANCELLING);
 }
 
 /* Work that has left no mark is repeated from its beginning, and only after an interruption. Newer
- * records were read before this one. */
+ * records were read before this one. A cancelled fill is fenced, so its process need not have ended. */
 static CH_WAITS bool can_resume(struct listing *l, const qry_record *record,
                                 struct base_arena *arena)
 {
-    if (is_running(record) || record->state == QRY_RECORD(SUCCEEDED))
+    if (record->state == QRY_RECORD(RUNNING) || record->state == QRY_RECORD(SUCCEEDED))
         return false;
     if (record->marks.len)
         return may_have_mark(l, record, arena);
@@ -150,7 +150,7 @@ static CH_WAITS struct base_status record_add(struct listing *l, qry_record *rec
         BASE_TRY(txn_get(l->cluster.txn, QRY_OPERATIONS, l->now, &key, 1, l->deadline, arena,
                          &cancel, NULL));
     if (cancel.found)
-        record->state = is_running(record) ? QRY_RECORD(CANCELLING) : QRY_RECORD(CANCELLED);
+        record->state = qry_record_runs(record) ? QRY_RECORD(CANCELLING) : QRY_RECORD(CANCELLED);
     if (record->resume.len && !can_resume(l, record, arena))
         record->resume.len = 0;
     BASE_RESERVE(l->records, l->capacity, l->count + 1);
@@ -163,7 +163,8 @@ static CH_WAITS struct base_status record_add(struct listing *l, qry_record *rec
 static int by_urgency(const void *a, const void *b)
 {
     const qry_record *left = *(qry_record *const *)a, *right = *(qry_record *const *)b;
-    int order = (is_running(right) || right->resume.len) - (is_running(left) || left->resume.len);
+    int order =
+        (qry_record_runs(right) || right->resume.len) - (qry_record_runs(left) || left->resume.len);
     return order ? order : (left->begun_us < right->begun_us) - (left->begun_us > right->begun_us);
 }
 

@@ -139,6 +139,12 @@ export type Upgrade = {
   level?: number;
   processes?: { process: string; version?: string }[];
 };
+export type Operation = Record<'id' | 'kind' | 'state' | 'unit' | 'begunUs', string> &
+  Partial<Record<'details' | 'runner' | 'failure' | 'resume' | 'marks', string>> &
+  Partial<Record<'done' | 'total' | 'bytes' | 'totalBytes', string>> & { databases?: string[] };
+type OperationList = { operations?: Operation[]; more?: boolean; incomplete?: string; nowUs: string };
+export const ListOperations: Method<{}, OperationList> = own('Operations/ListOperations');
+export const CancelOperation: Method<{ id: string }, Operation> = own('Operations/CancelOperation');
 export type TaskName = { job: string; index?: number };
 export const GetBackups: Method<{}, Backups> = own('Operations/GetBackups');
 export const StartBackup: Method<{}, {}> = own('Operations/StartBackup');
