@@ -2,6 +2,8 @@
 if(TARGET strata)
   strata_check(client_kill_under_load COMMAND ${CMAKE_CURRENT_LIST_DIR}/run ${CMAKE_BINARY_DIR} kill_under_load.js --machines 3
     NEEDS programs check_history LABEL client TIMEOUT 900)
+  strata_check(client_operations COMMAND ${CMAKE_CURRENT_LIST_DIR}/run ${CMAKE_BINARY_DIR} operations.js --machines 1
+    NEEDS programs LABEL client SLOW WAITS TIMEOUT 300)
   foreach(script datastore_cities datastore_size datastore_export export_bucket s3_access table_files bigtable_basic bigtable_admin bigtable_cells bigtable_copies bad_input burst usage survival one_machine compatibility backup zones shards traces large_machine)
     set(cell --machines 3)
     if(script MATCHES "^(one_machine|compatibility|backup|export_bucket|s3_access|table_files)$")

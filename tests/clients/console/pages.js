@@ -169,6 +169,7 @@ async function data() {
   await at('/data/indexes?database=atlas/', 'an index shows how far its build is, and can be deleted', async () => {
     await audit();
     await shows('Index builds', /City \(admin, name\) in atlas.*00 of about 4,000 entities/);
+    assert.match(await strata('operations'), /index \d+ on City in project atlas/);
     await strata('page', 'queryserver/0', 'faultz', 'queryapi.build=off');
     await built;
     await act('Delete', row('Composite indexes', 'admin, name'));
@@ -259,6 +260,20 @@ async function actions() {
     await act('Back up now');
     await audit();
     await until(async () => await newest() !== before);
+  });
+  await at('/operations', 'backups have their age, and a restore can be cancelled', async () => {
+    const vault = `${dir}/<img src=x>`, from = ['--database', 'projects/atlas/databases/(default)'], to = 'projects/atlas/databases/copy';
+    await strata('backup', 'create', vault, ...from);
+    await shows('Recent backups', /succeeded.*<img src=x>.*\d+ s ago.*\/backups.*backupscheduler/);
+    const ended = strata('backup', 'restore', vault, ...from, '--as', to, '--rate', '1KiB').catch(error => error.stderr);
+    await shows('Recent operations', /running.* [1-9][\d,]* rows/);
+    await act('Stop restore');
+    assert.match(await ended, /was cancelled/);
+    await shows('Recent operations', /cancelled.*strata backup restore '.*<img src=x>' .*--resume.*refuse clients' writes/);
+    await audit();
+    await until(async () => /CancelOperation.*restore-/.test(await strata('audit')));
+    await strata('backup', 'abandon', '--database', to, '--yes');
+    await page.getByText('To finish it').waitFor({ state: 'hidden' });
   });
   await at('/operations', 'without a scheduler, a backup is refused', async () => {
     await strata('job', 'kill', 'backupscheduler', '--yes');

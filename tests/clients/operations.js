@@ -1,0 +1,119 @@
+// An operator must find all long work in `strata operations`, and be able to stop it or to finish it with the printed command, whatever has happened
+// to its process. Records show no secret, and a name cannot become a command or move the cursor.
+const { execFile } = require('child_process');
+const fs = require('fs');
+const path = require('path');
+const { promisify } = require('util');
+const { assert, check, range, script, strata, until } = require('./check');
+const serveS3 = require('./s3');
+
+const program = path.resolve(process.env.STRATA), dir = `${process.env.STRATA_DIR}/it's "a" $(touch planted) é`;
+const COUNT = 300; // of 100 KB each, so a restore has more chunks than workers
+const VAULT = '-a\x1b[2J\n`touch planted`', KEY = ['--key-file', 'my key'];
+const database = name => `projects/shop/databases/${name}`;
+const list = async () => JSON.parse(await strata('operations', 'list', '--json')).operations ?? [];
+const show = async id => JSON.parse(await strata('operations', 'show', id, '--json'));
+const count = async name => Number((await strata('gql', '--database', name, 'SELECT COUNT(*) AS n FROM Item')).match(/\d+/)[0]);
+const warned = async () => (JSON.parse(await strata('status', '--json')).messages ?? []).filter(({ name }) => name === 'restore_unfinished').map(({ subject }) => subject);
+
+const children = [];
+process.on('exit', () => children.forEach(child => child.kill('SIGKILL')));
+function start(...args) {
+  const ended = promisify(execFile)(program, args, { cwd: dir });
+  children.push(ended.child);
+  ended.catch(() => {});
+  return ended;
+}
+
+// Leaves a restore unfinished. Its rate keeps it from ending before the signal.
+async function restore(name, signal, ...flags) {
+  const ended = start('backup', 'restore', ...KEY, '--database', database('main'), '--as', database(name), '--rate', '1KiB', ...flags, '--', VAULT);
+  const { id } = await until(async () => (await list()).find(one => one.runner.endsWith(` ${ended.child.pid}`) && one.done));
+  ended.child.kill(signal);
+  return { id, ended };
+}
+
+async function restores() {
+  const [killed, stopped, replacing] = await Promise.all([restore('killed', 'SIGKILL'), restore('stopped', 'SIGSTOP'), restore('live', 'SIGSTOP', '--replace', '--yes')]);
+  await check('a stopped restore writes nothing after it is cancelled', async () => {
+    assert.match(await strata('operations', 'cancel', stopped.id), /--resume[^]*refuse clients' writes[^]*backup abandon/);
+    const before = await count('stopped');
+    assert(before < COUNT);
+    stopped.ended.child.kill('SIGCONT');
+    await assert.rejects(stopped.ended, { stderr: /was cancelled/ });
+    assert.strictEqual(await count('stopped'), before);
+    await assert.rejects(strata('put', 'Item/1', '{}', '--database', 'stopped'), /restore/);
+    await assert.rejects(strata('operations', 'watch', stopped.id), { code: 1, stdout: /state +cancelled/ });
+    assert.match(await strata('audit', '--resource', stopped.id), /strata operations cancel/);
+    assert((await warned()).includes(stopped.id));
+    await strata('backup', 'abandon', '--database', database('stopped'), '--yes');
+    assert(!(await warned()).includes(stopped.id));
+  });
+  await check('a cancelled replacement leaves the database as it was', async () => {
+    assert.match(await strata('operations', 'cancel', replacing.id), /stays as it was/);
+    replacing.ended.child.kill('SIGCONT');
+    await assert.rejects(replacing.ended, { stderr: /was cancelled/ });
+    assert.strictEqual(await count('live'), 1);
+  });
+  return killed.id;
+}
+
+async function bucket() {
+  const s3 = await serveS3('vault', 'PLANTED-KEY', { busy: false });
+  Object.assign(process.env, { AWS_ACCESS_KEY_ID: 'PLANTED-ID', AWS_SECRET_ACCESS_KEY: 'PLANTED-KEY', AWS_ENDPOINT_URL: `http://me:PLANTED@127.0.0.1:${s3.port}` });
+  await check('an operation of the API is listed and cancelled', async () => {
+    await strata('export-bucket', 's3://vault/api');
+    let release;
+    const held = new Promise(done => { release = done; });
+    s3.beforePut = name => name.endsWith('output-0') && held;
+    const api = (name, options) => fetch(`http://${process.env.DATASTORE_EMULATOR_HOST}/v1/${name}`, options).then(reply => reply.json());
+    const { name } = await api(`${database('main')}:exportDocuments`, { method: 'POST', headers: { 'content-type': 'application/json' }, body: '{"outputUriPrefix": "gs://b/night"}' });
+    const id = path.basename(name);
+    assert.match(await strata('operations'), new RegExp(`${id} +running .* ${database('main')}`));
+    await strata('operations', 'cancel', id);
+    release();
+    await assert.rejects(strata('operations', 'watch', id), { code: 1, stdout: /state +cancelled[^]*gs:\/\/b\/night/ });
+    assert.strictEqual((await api(name)).error.code, 1);
+  });
+  await check('no record has a secret', async () => {
+    process.env.AWS_SESSION_TOKEN = 'PLANTED-TOKEN';
+    s3.intercept = ({ request, name }) => request.method === 'PUT' && name.includes('chunks') && [403, 'no PLANTED-TOKEN here'];
+    await assert.rejects(start('backup', 'create', 's3://vault/b', '--database', database('live'), ...KEY), /403/);
+    await assert.rejects(start('backup', 'create', 's3://me:PLANTED@vault/b'), /a target is/);
+    const all = JSON.stringify(await list());
+    assert.match(all, /"FAILED"[^}]*s3:\/\/vault\/b[^}]*403/);
+    for (const secret of ['PLANTED', fs.readFileSync(`${dir}/my key`, 'utf8').trim().slice(-20)]) assert(!all.includes(secret), all);
+  });
+}
+
+async function main() {
+  process.env.DATASTORE_PROJECT_ID = 'shop';
+  fs.mkdirSync(dir);
+  fs.writeFileSync(`${dir}/items.csv`, `__key__,text\n${range(COUNT).map(i => `${i + 1},${'x'.repeat(100000)}\n`).join('')}`);
+  assert.deepStrictEqual(await list(), []);
+  await start('import', 'items.csv', '--kind', 'Item', '--database', 'main');
+  await strata('put', 'Item/1', '{}', '--database', 'live');
+  await start('backup', 'keygen', 'my key');
+  await start('backup', 'create', ...KEY, '--', VAULT);
+  await check('what has ended or is unknown cannot be cancelled', async () => {
+    const [{ id }] = await list();
+    assert.match(await strata('operations', 'watch', id), /state +succeeded[^]*\ndetails .*2J.*touch planted/);
+    await assert.rejects(strata('operations', 'cancel', id), /has ended already/);
+    for (const verb of ['show', 'watch', 'cancel']) await assert.rejects(strata('operations', verb, ''), /there is no operation/);
+  });
+  const id = await restores();
+  await bucket();
+  await check('the printed command finishes a killed restore, from any directory', async () => {
+    await assert.rejects(strata('operations', 'watch', id), { code: 1, stdout: /state +interrupted/ });
+    assert.deepStrictEqual(await warned(), [id]);
+    const text = await strata('operations', '--limit', '1');
+    assert(!text.includes('\x1b') && text.includes('There are more'), text);
+    assert(await count('killed') < COUNT);
+    const env = { ...process.env, STRATA_DIR: `${dir}/other`, PATH: `${path.dirname(program)}:${process.env.PATH}` };
+    await promisify(execFile)('bash', ['-c', text.match(/on its host:\n(.*)/)[1].replace('1KiB', '1GiB')], { env, cwd: process.env.STRATA_DIR });
+    assert.deepStrictEqual([await count('killed'), (await show(id)).resume, await warned()], [COUNT, undefined, []]);
+    assert(!fs.existsSync(`${dir}/planted`) && !fs.existsSync(`${dir}/../planted`));
+  });
+}
+
+script(main);
