@@ -368,6 +368,15 @@ static CH_WAITS void inquire(struct inquiry *q)
     ch_gather_wait(&gather);
 }
 
+/* Reading the operations' records would wake an idle shard, and would wait for a broken one. */
+static bool records_are_due(struct inquiry *q)
+{
+    for (size_t i = 0; q->restores && i < q->seen.census.count; i++)
+        if (!q->seen.troubles[i])
+            return false;
+    return q->restores && console__judge(&q->seen, q->arena)->healthy;
+}
+
 struct base_status console_get_status(struct console_cell *cell,
                                       const CONSOLE_PB(GetStatusRequest) * request,
                                       struct base_arena *arena, CONSOLE_PB(Status) * *reply)
@@ -382,8 +391,7 @@ struct base_status console_get_status(struct console_cell *cell,
     else
         inquire(&q);
     base_status_free(&status);
-    /* Reading the records would wake an idle shard, and would wait for a broken one. */
-    if (q.restores && console__judge(&q.seen, arena)->healthy)
+    if (records_are_due(&q))
         base_status_drop(console_records_read(cell, NULL, OPERATIONS_MAX, CONSOLE_PROCESS_PATIENCE,
                                               arena, &q.seen.operations, &q.seen.operation_count));
     *reply = console__judge(&q.seen, arena);

@@ -127,7 +127,7 @@ bool qry_record_runs(const qry_record *record)
 }
 
 /* Work that has left no mark is repeated from its beginning, and only after an interruption. Newer
- * records were read before this one. A cancelled fill is fenced, so its process need not have ended. */
+ * records were read before this one. A cancelled fill is fenced, so its process may live on. */
 static CH_WAITS bool can_resume(struct listing *l, const qry_record *record,
                                 struct base_arena *arena)
 {
