@@ -430,6 +430,19 @@ static CH_WAITS struct base_status copy_all(struct creating *c, struct base_aren
     return bak__note_recorded(c->work.env, c->cell, whole, &c->contents);
 }
 
+static const char *details_of(struct base_arena *arena, const char *name,
+                              const struct bak_options *options)
+{
+    const char *text = name, *one = options->table ? options->table : options->database;
+    if (options->origin.details)
+        text = base_arena_printf(arena, "%s in %s", text, options->origin.details);
+    if (one)
+        text = base_arena_printf(arena, "%s, only %s", text, one);
+    return options->at
+               ? base_arena_printf(arena, "%s as of %s", text, bak_time_text(arena, options->at))
+               : text;
+}
+
 static CH_WAITS struct base_status create(struct bak_store *store, const struct bak_cell *cell,
                                           const struct bak_options *options,
                                           struct base_arena *arena, const char **name)
@@ -442,9 +455,7 @@ static CH_WAITS struct base_status create(struct bak_store *store, const struct 
     *name = new_name(store->env, arena, begun_us);
     BASE_TRY(bak__lease_take(&lease, store, "backup"));
     bak__work_init(&c.work, store->env, cell, options, "backup");
-    c.work.run.origin.details =
-        base_arena_printf(arena, "%s%s%s", *name, options->origin.details ? " in " : "",
-                          options->origin.details ? options->origin.details : "");
+    c.work.run.origin.details = details_of(arena, *name, options);
     qry_run_begin(&c.work.run);
     struct base_status status = bak__lease_others(store, "delete", true, &others);
     if (!base_failed(status))
@@ -457,7 +468,12 @@ static CH_WAITS struct base_status create(struct bak_store *store, const struct 
         free(c.pieces[i].all);
     }
     bak__lease_free(&lease);
-    return qry_run_end(&c.work.run, status);
+    if (base_failed(status) || !bak_is_partial(*name))
+        return qry_run_end(&c.work.run, status);
+    /* The record of a partial backup fails, as its command does, and says what is missing. */
+    c.work.run.origin.details = details_of(arena, *name, options);
+    base_status_drop(qry_run_end(&c.work.run, bak_check_complete(store, *name)));
+    return BASE_STATUS_OK;
 }
 
 struct base_status bak_create(struct bak_store *store, const struct bak_cell *cell,

@@ -270,6 +270,8 @@ async function actions() {
     await act('Stop restore');
     assert.match(await ended, /was cancelled/);
     await shows('Recent operations', /cancelled.*strata backup restore '.*<img src=x>' .*--resume.*refuse clients' writes/);
+    await assert.rejects(strata('backup', 'create', vault), /lacks/);
+    await shows('Recent backups', /Backuppartial.*lacks.*databases\/copy.*succeeded.*, only projects\/atlas/);
     await audit();
     await until(async () => /CancelOperation.*restore-/.test(await strata('audit')));
     await strata('backup', 'abandon', '--database', to, '--yes');
