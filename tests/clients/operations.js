@@ -80,7 +80,7 @@ async function bucket() {
     s3.intercept = ({ request, name }) => request.method === 'PUT' && name.includes('chunks') && [403, 'no PLANTED-TOKEN here'];
     await assert.rejects(start('backup', 'create', 's3://vault/b', '--database', database('live'), ...KEY), /403/);
     await assert.rejects(start('backup', 'create', 's3://me:PLANTED@vault/b'), /a target is/);
-    const all = JSON.stringify(await list());
+    const all = JSON.stringify(await list()) + await strata('audit');
     assert.match(all, /"FAILED"[^}]*s3:\/\/vault\/b[^}]*403/);
     for (const secret of ['PLANTED', fs.readFileSync(`${dir}/my key`, 'utf8').trim().slice(-20)]) assert(!all.includes(secret), all);
   });

@@ -1,6 +1,7 @@
-/* announce.c: puts a command's name and arguments into the audit log. Servers see only its calls
- * of the data path, and of those they record only commits. */
+/* announce.c: puts a command and its arguments into the audit log. The servers see only its calls,
+ * which are those of the data path. */
 #include "cli.h"
+#include "queryapi/operations.h"
 #include "strata/chassis/v1/audit.strata.h"
 
 enum { ANNOUNCE_MS = 3000 };
@@ -16,6 +17,7 @@ void cli_announce(struct cli *cli, const struct cli_args *args)
                                  *args->given[i].text ? " " : "", args->given[i].text);
     for (size_t i = 0; i < args->count; i++)
         line = base_arena_printf(&cli->arena, "%s %s", line, args->words[i]);
+    line = qry_without_passwords(&cli->arena, line);
     request.name = ch_data_str(base_arena_printf(&cli->arena, "strata %s", args->command->name));
     /* A file's name need not be UTF-8. */
     request.arguments =

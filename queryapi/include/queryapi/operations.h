@@ -28,6 +28,8 @@ struct base_status qry_operations_list(struct qry_cluster cluster, const char *i
                                        ch_time deadline, struct base_arena *arena,
                                        qry_record ***records,
                                        size_t *count) CH_WAITS BASE_MUST_CHECK;
+/* A copy of a text without the user and password of any URL, as records store it. */
+const char *qry_without_passwords(struct base_arena *arena, const char *text);
 /* Whether its state is RUNNING or CANCELLING. */
 bool qry_record_runs(const qry_record *record);
 /* Asks an operation to end, also if its process is stopped or gone. After this, a restore or clone

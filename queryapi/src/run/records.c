@@ -83,10 +83,22 @@ struct base_status qry_run_wanted(struct qry_run *run)
     return status;
 }
 
+const char *qry_without_passwords(struct base_arena *arena, const char *text)
+{
+    char *copy = base_arena_strdup(arena, text);
+    for (char *host = copy; (host = strstr(host, "://"));) {
+        host += strlen("://");
+        const char *at = memrchr(host, '@', strcspn(host, "/ "));
+        if (at)
+            memmove(host, at + 1, strlen(at));
+    }
+    return copy;
+}
+
 /* A file's name need not be UTF-8, and the record must decode. */
 static ProtobufCBinaryData text_of(struct base_arena *arena, const char *text)
 {
-    struct base_bytes bytes = base_bytes_str(text ? text : "");
+    struct base_bytes bytes = base_bytes_str(qry_without_passwords(arena, text ? text : ""));
     return base_is_utf8(bytes) && bytes.len <= TEXT_MAX
                ? ch_data_of(bytes)
                : ch_data_str(base_bytes_show(arena, bytes, TEXT_MAX));
