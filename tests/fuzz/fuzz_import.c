@@ -156,7 +156,7 @@ static CH_WAITS void export_write(struct ch_env *env, struct base_arena *arena)
     ProtobufCMessage *entity;
     MUST(ch_proto_from_json(&google__datastore__v1__entity__descriptor, base_bytes_str(lines[0]),
                             arena, &entity));
-    MUST(qry_export_open(&export, (struct qry_volume){ env }, FOLDER, "export"));
+    MUST(qry_export_open(&export, (struct ch_objects){ env }, FOLDER, "export"));
     MUST(qry_export_part(&export, NULL, NULL));
     MUST(qry_export_put(&export, (qry_entity *)entity));
     MUST(qry_export_finish(&export));
@@ -167,18 +167,18 @@ static CH_WAITS bool import_folder(void)
     struct ch_env *env = ch_fiber_env();
     struct base_arena arena = { 0 };
     struct base_buf bytes = { 0 };
-    const char **files;
+    struct ch_s3_object *files;
     size_t count;
     export_write(env, &arena);
     BASE_ASSERT(import(CLI_FOLDER, FOLDER) && stored == 1);
-    MUST(qry_files_below((struct qry_volume){ env }, FOLDER, &arena, &files, &count));
-    const char *file = files[fuzz_below(count)];
+    MUST(qry_files_below((struct ch_objects){ env }, FOLDER, &arena, &files, &count));
+    const char *file = files[fuzz_below(count)].url;
     MUST(ch_file_read_all(env, file, 1 << 20, &bytes));
     fuzz_damage(&bytes);
     MUST(ch_file_write_all(env, file, base_buf_keep(&arena, &bytes)));
     bool accepted = import(CLI_FOLDER, fuzz_below(2) ? FOLDER : file);
     for (size_t i = 0; i < count; i++)
-        MUST(ch_file_remove(env, files[i]));
+        MUST(ch_file_remove(env, files[i].url));
     base_arena_free(&arena);
     return accepted;
 }

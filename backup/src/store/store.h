@@ -1,4 +1,4 @@
-/* store.h: a place for objects: a folder (folder.c) or a bucket (s3.c), and what lies in it.
+/* store.h: a place for objects: a directory or a bucket, and what lies in it.
  *
  *   chunks/ab/ab12…     content, compressed by zlib; its name is the content's SHA-256, in hex
  *   backups/NAME        the SHA-256 of the manifest, which is a chunk itself
@@ -43,11 +43,6 @@ struct bak_store {
     uint64_t steps; /* grows with each chunk that is stored, read or considered for deletion */
     const struct bak_key *key; /* of an encrypted store; else NULL */
 };
-struct base_status bak__folder_open(struct ch_env *env, const char *path,
-                                    struct bak_store **store) CH_WAITS BASE_MUST_CHECK;
-/* `access` NULL: the user's settings. */
-struct base_status bak__s3_open(struct ch_env *env, const char *url, const bak_s3_access *access,
-                                struct bak_store **store) CH_WAITS BASE_MUST_CHECK;
 
 /* ---- names (names.c) ---- */
 #define BAK__PLAIN "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789.-_"

@@ -1,20 +1,18 @@
 /* export_bucket.c: strata export-bucket: the place in S3 that gs:// means to the queryservers. */
 #include "common/cli.h"
 #include "strata/queryapi/v1/exports.pb-c.h"
-#include "queryapi/volume.h"
+#include "queryapi/export_folder.h"
 
 typedef Strata__Queryapi__V1__ExportBucket export_bucket;
 
 /* Only an administrator's keys and endpoint reach the servers, and only if they work from here. */
-static CH_WAITS struct base_status bucket_set(struct cli *cli, const char *name, char *url)
+static CH_WAITS struct base_status bucket_set(struct cli *cli, const char *name, const char *url)
 {
     struct ch_s3_access access;
     export_bucket bucket = STRATA__QUERYAPI__V1__EXPORT_BUCKET__INIT;
     struct cli_record record;
     struct ch_s3 *s3;
 
-    for (size_t len = strlen(url); len > strlen(CH_S3_SCHEME) && url[len - 1] == '/'; len--)
-        url[len - 1] = '\0';
     BASE_TRY(cli_record_read(cli, &record));
     if (record.level < 4)
         return base_status_make(BASE_FAILED_PRECONDITION,
@@ -46,7 +44,7 @@ static CH_WAITS struct base_status bucket_run(struct cli *cli, const struct cli_
     if (args->count && strcmp(args->words[0], "none") == 0)
         BASE_TRY(base_status_unless(cli_name_delete(cli, name), BASE_NOT_FOUND));
     else if (args->count)
-        BASE_TRY(bucket_set(cli, name, base_arena_strdup(&cli->arena, args->words[0])));
+        BASE_TRY(bucket_set(cli, name, ch_objects_trim(&cli->arena, args->words[0])));
     BASE_TRY(cli_name_get(cli, name, &value));
     BASE_TRY(ch_proto_decode(&strata__queryapi__v1__export_bucket__descriptor, value, &cli->arena,
                              &bucket));

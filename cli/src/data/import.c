@@ -112,11 +112,10 @@ static CH_WAITS struct base_status add(struct importing *im, qry_entity *entity)
 
 static CH_WAITS struct base_status import_records(struct importing *im, const char *path)
 {
-    struct qry_import file;
+    struct qry_import file = { { cli_transfer_volume(&im->t), path } };
     qry_entity *entity = NULL;
     struct base_status status;
 
-    BASE_TRY(qry_import_open(&file, cli_transfer_volume(&im->t), path));
     do {
         uint64_t before = file.log.offset;
 

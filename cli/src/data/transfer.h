@@ -3,7 +3,7 @@
 #define CLI_TRANSFER_H
 
 #include "database.h"
-#include "queryapi/volume.h"
+#include "chassis/objects.h"
 
 #define CLI_KEY_COLUMN "__key__"
 // clang-format off
@@ -25,9 +25,9 @@ struct cli_transfer {
     struct ch_s3 *bucket; /* of a path s3://BUCKET/PATH; else NULL */
 };
 
-static inline struct qry_volume cli_transfer_volume(const struct cli_transfer *t)
+static inline struct ch_objects cli_transfer_volume(const struct cli_transfer *t)
 {
-    return (struct qry_volume){ t->db.cli->env, t->bucket };
+    return (struct ch_objects){ t->db.cli->env, t->bucket };
 }
 
 /* Sets the path, and the format and separator that go with it. */

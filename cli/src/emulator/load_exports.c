@@ -70,7 +70,7 @@ struct base_status cli_exports_find(struct cli *cli, const char *path, const cha
     if (listing.newest || !listing.has_visible)
         return BASE_STATUS_OK;
     struct base_status status =
-        qry_import_find((struct qry_volume){ cli->env }, path, &cli->arena, &files, &count, &bytes);
+        qry_import_find((struct ch_objects){ cli->env }, path, &cli->arena, &files, &count, &bytes);
 
     *export = base_failed(status) ? NULL : path;
     return base_status_unless(status, BASE_NOT_FOUND);

@@ -19,7 +19,11 @@
 #define QUERYAPI_EXPORT_FOLDER_H
 
 #include "queryapi/ds.h"
-#include "queryapi/volume.h"
+#include "chassis/objects.h"
+
+/* The name that holds the cluster's ExportBucket (exports.proto); %s is the cell. Only
+ * administrators can write it. */
+#define QRY_BUCKET_NAME "/%s/settings/secrets/exports"
 
 #define QRY_OVERALL_METADATA ".overall_export_metadata"
 #define QRY_UNFINISHED ".unfinished"
@@ -41,26 +45,25 @@ struct qry_export_plan {
 };
 
 struct qry_export {
-    struct qry_volume volume;
+    struct ch_objects volume;
     struct base_arena arena;
     const char *folder, *name;
     struct qry_export_plan plan;
     uint32_t attempt;
     uint64_t entities, bytes;      /* so far */
     struct qry_export_part *parts; /* newest first */
-    struct ch_file *file;          /* under way in a directory, or NULL */
-    uint64_t size, written;        /* of the file under way: in all; given to the file system */
-    struct base_buf pending;       /* the rest */
+    struct ch_object file;         /* under way */
+    uint64_t size;                 /* of that file */
 };
 
 /* Begins an export. ALREADY_EXISTS: the folder has files. After a success, end it by _finish,
  * _abandon or _close. */
-struct base_status qry_export_open(struct qry_export *export, struct qry_volume volume,
+struct base_status qry_export_open(struct qry_export *export, struct ch_objects volume,
                                    const char *folder, const char *name) CH_WAITS BASE_MUST_CHECK;
 /* Begins a further attempt, whose number is greater than all before. The caller then repeats the
  * calls of _part, each followed by _skip. NOT_FOUND: the export is not in this folder. `all_put`:
  * the last attempt may have finished it. End it as above, also after a failure. */
-struct base_status qry_export_reopen(struct qry_export *export, struct qry_volume volume,
+struct base_status qry_export_reopen(struct qry_export *export, struct ch_objects volume,
                                      const char *folder, const char *name,
                                      struct qry_export_plan plan, uint32_t attempt,
                                      bool all_put) CH_WAITS BASE_MUST_CHECK;

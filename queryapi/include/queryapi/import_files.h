@@ -4,32 +4,26 @@
 
 #include "queryapi/ds.h"
 #include "queryapi/record_log.h"
-#include "queryapi/volume.h"
+#include "chassis/objects.h"
 
 /* The files in a folder and in those below it, sorted; in `arena`. Those of an export that lies
  * inside another one are left out. */
-struct base_status qry_files_below(struct qry_volume volume, const char *folder,
-                                   struct base_arena *arena, const char ***files,
+struct base_status qry_files_below(struct ch_objects volume, const char *folder,
+                                   struct base_arena *arena, struct ch_s3_object **files,
                                    size_t *count) CH_WAITS BASE_MUST_CHECK;
 
 /* Finds the files with entities. `path` is an export's folder, a folder in it, a metadata file
  * (which stands for its folder), or one file with entities. NOT_FOUND: there is no export.
  * FAILED_PRECONDITION: the export is unfinished or lacks files, or there are several. */
-struct base_status qry_import_find(struct qry_volume volume, const char *path,
+struct base_status qry_import_find(struct ch_objects volume, const char *path,
                                    struct base_arena *arena, const char ***files, size_t *count,
                                    uint64_t *bytes) CH_WAITS BASE_MUST_CHECK;
 
-/* Reads one of them. */
+/* Reads one of them. Set the store and the path of `file`, and zero the rest. */
 struct qry_import {
-    struct ch_s3 *bucket;
-    struct ch_file *file; /* NULL in a bucket */
-    const char *path;     /* borrowed */
-    uint64_t read;        /* bytes */
-    struct base_buf chunk;
+    struct ch_object file;
     struct qry_log_reader log;
 };
-struct base_status qry_import_open(struct qry_import *import, struct qry_volume volume,
-                                   const char *path) CH_WAITS BASE_MUST_CHECK;
 /* The next entity, in `arena`; NULL: that was the last. Errors name the file and the place. */
 struct base_status qry_import_next(struct qry_import *import, struct base_arena *arena,
                                    qry_entity **entity) CH_WAITS BASE_MUST_CHECK;

@@ -25,7 +25,7 @@ static CH_WAITS struct base_status store(struct importing *im, const struct qry_
     if (!base_failed(status))
         status = qry_mutate(&im->t->request, im->mutations, im->count, &done);
     if (base_failed(status))
-        return base_status_wrap(status, "%s, bytes %llu to %llu", file->path,
+        return base_status_wrap(status, "%s, bytes %llu to %llu", file->file.path,
                                 (unsigned long long)im->begun_at,
                                 (unsigned long long)file->log.offset);
     run->done += im->count;
@@ -55,9 +55,8 @@ static struct base_status add(struct importing *im, qry_entity *entity)
 
 static CH_WAITS struct base_status import_file(struct importing *im, const char *path)
 {
-    struct qry_import file;
+    struct qry_import file = { { im->t->volume, path } };
     qry_entity *entity = NULL;
-    BASE_TRY(qry_import_open(&file, im->t->volume, path));
     struct base_status status;
     im->begun_at = 0;
     do {

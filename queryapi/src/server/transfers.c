@@ -394,7 +394,7 @@ void qry_transfer_free(struct qry_transfer *t)
 {
     qry_resumable_unlock(t->request.server, t->run.id, t->lock);
     base_status_drop(qry_run_end(&t->run, BASE_STATUS_OK));
-    ch_s3_close(t->volume.bucket);
+    ch_objects_close(t->volume);
     base_arena_free(&t->page);
     base_arena_free(&t->arena);
     free(t);

@@ -38,7 +38,7 @@ struct qry_transfer {
     struct qry_request request;    /* its own; the deadline is that of the current step */
     struct base_arena arena, page; /* of the whole; of a step */
     const char *buckets;           /* the folder that gs:// means */
-    struct qry_volume volume;      /* of that folder; the transfer owns its bucket */
+    struct ch_objects volume;      /* of that folder; the transfer owns its bucket */
     bool is_import;
     const char *parent;              /* of the operation: a project or a database */
     qry_transfer_metadata *metadata; /* it gets the run's progress */

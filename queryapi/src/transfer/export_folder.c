@@ -13,35 +13,9 @@
 #include "wire.h"
 
 /* An import takes only so many files. So a part's files grow after every GROWTH_FILES. */
-enum { WRITE_BYTES = 1 << 20, PART_NAME_MAX = 100, GROWTH_FILES = 4096 };
+enum { PART_NAME_MAX = 100, GROWTH_FILES = 4096 };
 
 /* ---- files ---- */
-
-/* Makes the folders that a path lacks, each on stable storage. */
-static CH_WAITS struct base_status make_folders(struct qry_export *export, const char *path)
-{
-    struct ch_env *env = export->volume.env;
-    struct base_arena *arena = &export->arena;
-    char *part = base_arena_strdup(arena, path);
-    struct base_status status = BASE_STATUS_OK;
-    for (char *at = part + 1; !export->volume.bucket && !base_failed(status); at++) {
-        char here = *at;
-        char **names;
-        size_t count;
-        if (here && here != '/')
-            continue;
-        *at = 0;
-        status = ch_dir_list(env, part, arena, &names, &count);
-        if (status.code == BASE_NOT_FOUND) {
-            base_status_free(&status);
-            status = ch_dir_make_durable(env, part);
-        }
-        *at = here;
-        if (!here)
-            break;
-    }
-    return status;
-}
 
 static const char *overall_path(struct qry_export *export)
 {
@@ -74,49 +48,23 @@ static const char *temporary_path(struct qry_export *export, uint32_t attempt)
                              export->folder, export->plan.id, attempt);
 }
 
-static CH_WAITS struct base_status sync_folder_of(struct qry_export *export, const char *path)
+static struct ch_object *file_of(struct qry_export *export)
 {
-    struct base_bytes folder = base_bytes(path, (size_t)(strrchr(path, '/') - path));
-    return export->volume.bucket
-               ? BASE_STATUS_OK
-               : ch_dir_sync(export->volume.env, base_bytes_cstr(&export->arena, folder));
-}
-
-static CH_WAITS struct base_status write_pending(struct qry_export *export, bool durable)
-{
-    struct base_bytes bytes = base_buf_bytes(&export->pending);
-    if (!export->file)
-        BASE_TRY(ch_file_open(export->volume.env, temporary_path(export, export->attempt),
-                              CH_FILE_WRITE | CH_FILE_CREATE | CH_FILE_TRUNCATE, &export->file));
-    struct base_status status = ch_file_write(export->file, export->written, &bytes, 1, durable);
-    export->written += bytes.len;
-    base_buf_clear(&export->pending);
-    return status;
+    if (!export->file.path)
+        export->file =
+            (struct ch_object){ export->volume, temporary_path(export, export->attempt) };
+    return &export->file;
 }
 
 /* Gives the file under way its name. */
 static CH_WAITS struct base_status close_file(struct qry_export *export, const char *path)
 {
-    struct ch_s3 *bucket = export->volume.bucket;
-    BASE_TRY(bucket ? ch_s3_put(bucket, path, base_buf_bytes(&export->pending))
-                    : write_pending(export, true));
-    ch_file_close(export->file);
-    export->file = NULL;
-    if (!bucket) {
-        const char *temporary = temporary_path(export, export->attempt);
-        BASE_TRY(ch_file_rename(export->volume.env, temporary, path));
-        BASE_TRY(sync_folder_of(export, temporary));
-    }
-    export->size = export->written = 0;
-    base_buf_clear(&export->pending);
-    return sync_folder_of(export, path);
-}
-
-static CH_WAITS struct base_status write_file(struct qry_export *export, const char *path,
-                                              struct base_bytes bytes)
-{
-    base_buf_put_bytes(&export->pending, bytes);
-    return close_file(export, path);
+    struct base_bytes folder = base_bytes(path, (size_t)(strrchr(path, '/') - path));
+    BASE_TRY(ch_object_commit(file_of(export), path));
+    export->file.path = NULL; /* the attempt may change */
+    export->size = 0;
+    BASE_TRY(ch_objects_sync(export->volume, export->folder));
+    return ch_objects_sync(export->volume, base_bytes_cstr(&export->arena, folder));
 }
 
 /* ---- metadata ---- */
@@ -124,23 +72,20 @@ static CH_WAITS struct base_status write_file(struct qry_export *export, const c
 static CH_WAITS struct base_status write_part_metadata(struct qry_export *export,
                                                        const struct qry_export_part *part)
 {
-    struct base_buf out = { 0 };
-    size_t start = qry_wire_open(&out, QRY_TAG(1, BYTES));
-    qry_wire_put_bytes(&out, QRY_TAG(1, BYTES), base_bytes_str(export->name));
-    qry_wire_put_number(&out, QRY_TAG(2, VARINT), (uint64_t) export->plan.begun_us);
-    qry_wire_put_number(&out, QRY_TAG(3, VARINT), (uint64_t)ch_wall_us(export->volume.env));
-    qry_wire_close(&out, start);
-    start = qry_wire_open(&out, QRY_TAG(2, BYTES));
-    qry_wire_put_bytes(&out, QRY_TAG(1, BYTES), BASE_BYTES_EMPTY);
+    struct base_buf *out = &file_of(export)->buffer;
+    size_t start = qry_wire_open(out, QRY_TAG(1, BYTES));
+    qry_wire_put_bytes(out, QRY_TAG(1, BYTES), base_bytes_str(export->name));
+    qry_wire_put_number(out, QRY_TAG(2, VARINT), (uint64_t) export->plan.begun_us);
+    qry_wire_put_number(out, QRY_TAG(3, VARINT), (uint64_t)ch_wall_us(export->volume.env));
+    qry_wire_close(out, start);
+    start = qry_wire_open(out, QRY_TAG(2, BYTES));
+    qry_wire_put_bytes(out, QRY_TAG(1, BYTES), BASE_BYTES_EMPTY);
     for (size_t i = 0; i < part->files; i++) {
         const char *name = base_arena_printf(&export->arena, "output-%zu", i);
-        qry_wire_put_bytes(&out, QRY_TAG(2, BYTES), base_bytes_str(name));
+        qry_wire_put_bytes(out, QRY_TAG(2, BYTES), base_bytes_str(name));
     }
-    qry_wire_close(&out, start);
-    struct base_status status =
-        write_file(export, metadata_path(export, part), base_buf_bytes(&out));
-    base_buf_free(&out);
-    return status;
+    qry_wire_close(out, start);
+    return close_file(export, metadata_path(export, part));
 }
 
 static void put_part_summary(struct qry_export *export, const struct qry_export_part *part,
@@ -165,16 +110,14 @@ static void put_part_summary(struct qry_export *export, const struct qry_export_
 /* These are records, too: a version, then a list of the parts. */
 static CH_WAITS struct base_status write_overall_metadata(struct qry_export *export)
 {
-    struct base_buf list = { 0 }, out = { 0 };
+    struct base_buf list = { 0 }, *out = &file_of(export)->buffer;
     uint64_t offset = 0;
     if (export->parts)
         put_part_summary(export, export->parts, &list);
-    qry_log_put(&out, &offset, BASE_BYTES_LIT("3"));
-    qry_log_put(&out, &offset, base_buf_bytes(&list));
-    struct base_status status = write_file(export, overall_path(export), base_buf_bytes(&out));
+    qry_log_put(out, &offset, BASE_BYTES_LIT("3"));
+    qry_log_put(out, &offset, base_buf_bytes(&list));
     base_buf_free(&list);
-    base_buf_free(&out);
-    return status;
+    return close_file(export, overall_path(export));
 }
 
 /* ---- the export ---- */
@@ -182,19 +125,17 @@ static CH_WAITS struct base_status write_overall_metadata(struct qry_export *exp
 /* Removes the temporary files of the attempts from `first` up to this one. */
 static CH_WAITS struct base_status remove_temporaries(struct qry_export *export, uint32_t first)
 {
-    for (uint32_t i = first; i <= export->attempt && !export->volume.bucket; i++)
-        BASE_TRY(qry_volume_remove(export->volume, temporary_path(export, i)));
+    for (uint32_t i = first; i <= export->attempt; i++)
+        BASE_TRY(ch_object_discard(export->volume, temporary_path(export, i)));
     return BASE_STATUS_OK;
 }
 
 void qry_export_close(struct qry_export *export)
 {
-    ch_file_close(export->file);
+    ch_object_close(&export->file);
     if (export->folder)
         base_status_drop(remove_temporaries(export, export->attempt));
-    base_buf_free(&export->pending);
     base_arena_free(&export->arena);
-    export->file = NULL;
     export->parts = NULL;
     export->folder = NULL;
 }
@@ -202,7 +143,7 @@ void qry_export_close(struct qry_export *export)
 /* ALREADY_EXISTS: the folder has more than `most` files. */
 static CH_WAITS struct base_status check_alone(struct qry_export *export, size_t most)
 {
-    const char **files;
+    struct ch_s3_object *files;
     size_t count;
     BASE_TRY(qry_files_below(export->volume, export->folder, &export->arena, &files, &count));
     if (count <= most)
@@ -212,7 +153,7 @@ static CH_WAITS struct base_status check_alone(struct qry_export *export, size_t
                             export->folder);
 }
 
-static void init(struct qry_export *export, struct qry_volume volume, const char *folder,
+static void init(struct qry_export *export, struct ch_objects volume, const char *folder,
                  const char *name, struct qry_export_plan plan)
 {
     *export = (struct qry_export){ .volume = volume, .plan = plan };
@@ -222,39 +163,39 @@ static void init(struct qry_export *export, struct qry_volume volume, const char
 
 /* Not every service can create an object only if it is missing. So an export looks again after it
  * has made its mark: of two that begin at once, at least one sees the other. */
-struct base_status qry_export_open(struct qry_export *export, struct qry_volume volume,
+struct base_status qry_export_open(struct qry_export *export, struct ch_objects volume,
                                    const char *folder, const char *name)
 {
     struct qry_export_plan plan = { ch_random(volume.env),
                                     volume.bucket ? QRY_EXPORT_OBJECT_BYTES : QRY_EXPORT_FILE_BYTES,
                                     ch_wall_us(volume.env) };
     init(export, volume, folder, name, plan);
-    struct base_status status = make_folders(export, folder);
+    struct base_status status = ch_objects_make(export->volume, folder);
     if (!base_failed(status))
         status = check_alone(export, 0);
     if (!base_failed(status)) {
-        status = write_file(export, mark_path(export), BASE_BYTES_EMPTY);
+        status = close_file(export, mark_path(export));
         if (!base_failed(status))
             status = check_alone(export, 1);
         if (base_failed(status))
-            base_status_drop(qry_volume_remove(volume, mark_path(export)));
+            base_status_drop(ch_object_remove(volume, mark_path(export)));
     }
     if (base_failed(status))
         qry_export_close(export);
     return status;
 }
 
-struct base_status qry_export_reopen(struct qry_export *export, struct qry_volume volume,
+struct base_status qry_export_reopen(struct qry_export *export, struct ch_objects volume,
                                      const char *folder, const char *name,
                                      struct qry_export_plan plan, uint32_t attempt, bool all_put)
 {
     uint64_t size;
     init(export, volume, folder, name, plan);
     export->attempt = attempt;
-    struct base_status status = qry_volume_size(volume, mark_path(export), &size);
+    struct base_status status = ch_object_size(volume, mark_path(export), &size);
     if (status.code == BASE_NOT_FOUND && all_put) {
         base_status_free(&status);
-        status = qry_volume_size(volume, overall_path(export), &size);
+        status = ch_object_size(volume, overall_path(export), &size);
     }
     return base_failed(status) ? status : remove_temporaries(export, 0);
 }
@@ -291,8 +232,8 @@ struct base_status qry_export_part(struct qry_export *export, const struct base_
     part->name = base_arena_printf(&export->arena, "%s_%s", spaces, kinds);
     part->next = export->parts;
     export->parts = part;
-    return make_folders(export,
-                        base_arena_printf(&export->arena, "%s/%s", export->folder, part->folder));
+    return ch_objects_make(
+        export->volume, base_arena_printf(&export->arena, "%s/%s", export->folder, part->folder));
 }
 
 void qry_export_skip(struct qry_export *export, size_t files, uint64_t entities, uint64_t bytes)
@@ -319,14 +260,12 @@ struct base_status qry_export_put(struct qry_export *export, const qry_entity *e
     uint64_t before = export->size;
     BASE_ASSERT(export->parts);
     qry_entity_proto_put(&record, entity);
-    qry_log_put(&export->pending, &export->size, base_buf_bytes(&record));
+    qry_log_put(&file_of(export)->buffer, &export->size, base_buf_bytes(&record));
     base_buf_free(&record);
     qry_export_skip(export, 0, 1, export->size - before);
     if (export->size >= export->plan.file_bytes * (1 + export->parts->files / GROWTH_FILES))
         return qry_export_cut(export);
-    return export->volume.bucket || export->pending.len < WRITE_BYTES
-               ? BASE_STATUS_OK
-               : write_pending(export, false);
+    return ch_object_write(&export->file);
 }
 
 struct base_status qry_export_finish(struct qry_export *export)
@@ -336,8 +275,8 @@ struct base_status qry_export_finish(struct qry_export *export)
         BASE_TRY(write_part_metadata(export, part));
     BASE_TRY(write_overall_metadata(export));
     BASE_TRY(remove_temporaries(export, 0));
-    BASE_TRY(qry_volume_remove(export->volume, mark_path(export)));
-    BASE_TRY(sync_folder_of(export, mark_path(export)));
+    BASE_TRY(ch_object_remove(export->volume, mark_path(export)));
+    BASE_TRY(ch_objects_sync(export->volume, export->folder));
     qry_export_close(export);
     return BASE_STATUS_OK;
 }
@@ -346,13 +285,13 @@ struct base_status qry_export_finish(struct qry_export *export)
  * have one file more than it has counted. The mark goes last: what is left is unfinished. */
 static CH_WAITS struct base_status remove_all(struct qry_export *export)
 {
-    BASE_TRY(qry_volume_remove(export->volume, overall_path(export)));
+    BASE_TRY(ch_object_remove(export->volume, overall_path(export)));
     for (const struct qry_export_part *part = export->parts; part; part = part->next) {
         for (size_t i = 0; i <= part->files; i++)
-            BASE_TRY(qry_volume_remove(export->volume, output_path(export, part, i)));
-        BASE_TRY(qry_volume_remove(export->volume, metadata_path(export, part)));
+            BASE_TRY(ch_object_remove(export->volume, output_path(export, part, i)));
+        BASE_TRY(ch_object_remove(export->volume, metadata_path(export, part)));
     }
-    return qry_volume_remove(export->volume, mark_path(export));
+    return ch_object_remove(export->volume, mark_path(export));
 }
 
 void qry_export_abandon(struct qry_export *export)

@@ -8,12 +8,7 @@
 #include "queryapi/export_folder.h"
 #include "wire.h"
 
-enum {
-    CHUNK = 32 * QRY_LOG_BLOCK,
-    DEPTH_MAX = 8,
-    FILES_MAX = 100000,
-    METADATA_BYTES_MAX = 16 << 20
-};
+enum { CHUNK = 32 * QRY_LOG_BLOCK, FILES_MAX = 100000, METADATA_BYTES_MAX = 16 << 20 };
 
 static bool ends_with(const char *text, const char *end)
 {
@@ -22,54 +17,6 @@ static bool ends_with(const char *text, const char *end)
 }
 
 /* ---- finding ---- */
-
-struct walk {
-    struct ch_env *env;
-    struct base_arena *arena;
-    const char **files;
-    size_t count;
-    uint64_t *sizes; /* of the files, in a bucket */
-};
-
-static struct base_status add_file(struct walk *walk, const char *path)
-{
-    if (walk->count == FILES_MAX)
-        return base_status_make(BASE_RESOURCE_EXHAUSTED, "%s and others: more than %d files", path,
-                                FILES_MAX);
-    BASE_GROW(walk->arena, walk->files, walk->count);
-    walk->files[walk->count++] = path;
-    return BASE_STATUS_OK;
-}
-
-static bool is_export(char **names, size_t count)
-{
-    for (size_t i = 0; i < count; i++)
-        if (strstr(names[i], QRY_OVERALL_METADATA))
-            return true;
-    return false;
-}
-
-/* The walk takes a path that it cannot list for a file. It skips an export that lies in the folder
- * of another one. `inside`: a folder above this one is an export. */
-static CH_WAITS struct base_status list(struct walk *walk, const char *folder, int depth,
-                                        bool inside)
-{
-    char **names;
-    size_t count;
-    struct base_status status = ch_dir_list(walk->env, folder, walk->arena, &names, &count);
-    bool is_file = base_failed(status) && status.code != BASE_NOT_FOUND && depth > 0;
-    if (is_file) {
-        base_status_free(&status);
-        return add_file(walk, folder);
-    }
-    bool export = !base_failed(status) && is_export(names, count);
-    if (export && inside)
-        return status;
-    for (size_t i = 0; i < count && depth < DEPTH_MAX && !base_failed(status); i++)
-        status = list(walk, base_arena_printf(walk->arena, "%s/%s", folder, names[i]), depth + 1,
-                      inside || export);
-    return status;
-}
 
 /* The length of the path of the folder that `url` makes an export, with its slash; else 0. */
 static size_t export_marked_by(const char *url)
@@ -92,43 +39,25 @@ static bool is_nested(const char *url, const struct base_bytes *exports, size_t 
     return false;
 }
 
-/* The same as `list`. An object whose name ends with a slash stands for an empty folder. */
-static CH_WAITS struct base_status list_bucket(struct walk *walk, struct ch_s3 *bucket,
-                                               const char *folder)
+/* An object whose name ends with a slash stands for an empty folder. */
+struct base_status qry_files_below(struct ch_objects volume, const char *folder,
+                                   struct base_arena *arena, struct ch_s3_object **files,
+                                   size_t *count)
 {
-    struct ch_s3_object *objects;
-    size_t count, export_count = 0;
-    BASE_TRY(ch_s3_list(bucket, folder, FILES_MAX, walk->arena, &objects, &count));
-    struct base_bytes *exports = BASE_NEW_ARRAY(walk->arena, struct base_bytes, count + 1);
-    walk->sizes = BASE_NEW_ARRAY(walk->arena, uint64_t, count + 1);
-    for (size_t i = 0; i < count; i++)
-        if (export_marked_by(objects[i].url))
-            exports[export_count++] = base_bytes(objects[i].url, export_marked_by(objects[i].url));
-    for (size_t i = 0; i < count; i++) {
+    size_t listed, export_count = 0;
+    *count = 0;
+    BASE_TRY(ch_objects_below(volume, folder, FILES_MAX, arena, files, &listed));
+    struct ch_s3_object *all = *files;
+    struct base_bytes *exports = BASE_NEW_ARRAY(arena, struct base_bytes, listed + 1);
+    for (size_t i = 0; i < listed; i++)
+        if (export_marked_by(all[i].url))
+            exports[export_count++] = base_bytes(all[i].url, export_marked_by(all[i].url));
+    for (size_t i = 0; i < listed; i++) {
         ch_yield_if_long();
-        if (ends_with(objects[i].url, "/") || is_nested(objects[i].url, exports, export_count))
-            continue;
-        walk->sizes[walk->count] = objects[i].size;
-        BASE_TRY(add_file(walk, objects[i].url));
+        if (!ends_with(all[i].url, "/") && !is_nested(all[i].url, exports, export_count))
+            all[(*count)++] = all[i];
     }
     return BASE_STATUS_OK;
-}
-
-static CH_WAITS struct base_status walk_below(struct qry_volume volume, const char *folder,
-                                              struct base_arena *arena, struct walk *walk)
-{
-    *walk = (struct walk){ volume.env, arena };
-    return volume.bucket ? list_bucket(walk, volume.bucket, folder) : list(walk, folder, 0, false);
-}
-
-struct base_status qry_files_below(struct qry_volume volume, const char *folder,
-                                   struct base_arena *arena, const char ***files, size_t *count)
-{
-    struct walk walk;
-    struct base_status status = walk_below(volume, folder, arena, &walk);
-    *files = walk.files;
-    *count = walk.count;
-    return status;
 }
 
 /* An archive made on Windows may unpack to files that have their whole path, with backslashes, as
@@ -174,11 +103,12 @@ static int path_cmp(const void *a, const void *b)
     return strcmp(*(const char *const *)a, *(const char *const *)b);
 }
 
-static struct contents contents_of(const char **files, size_t count, struct base_arena *arena)
+static struct contents contents_of(const struct ch_s3_object *files, size_t count,
+                                   struct base_arena *arena)
 {
     struct contents contents = { BASE_NEW_ARRAY(arena, const char *, count + 1), count };
     for (size_t i = 0; i < count; i++)
-        contents.paths[i] = path_plain(arena, files[i]);
+        contents.paths[i] = path_plain(arena, files[i].url);
     qsort(contents.paths, count, sizeof(*contents.paths), path_cmp);
     return contents;
 }
@@ -192,7 +122,7 @@ static bool contents_have(const struct contents *contents, const char *folder, c
          found = false;
     const char *plain = path_plain(&arena, name), *end = plain + strlen(plain);
     folder = path_plain(&arena, folder);
-    for (int depth = 0; depth < DEPTH_MAX && end > plain && !found; depth++) {
+    for (int depth = 0; depth < CH_OBJECTS_DEPTH && end > plain && !found; depth++) {
         end = absolute ? memrchr(plain, '/', (size_t)(end - plain)) : plain;
         const char *path = base_arena_printf(&arena, "%s%s", folder, end);
         found = bsearch(&path, contents->paths, contents->count, sizeof(path), path_cmp) != NULL;
@@ -231,7 +161,7 @@ static struct base_status check_named(const struct contents *contents, const cha
 }
 
 /* Checks that every file exists which the metadata at `path` name. */
-static CH_WAITS struct base_status check_whole(struct qry_volume volume,
+static CH_WAITS struct base_status check_whole(struct ch_objects volume,
                                                const struct contents *contents, const char *path)
 {
     struct base_arena arena = { 0 };
@@ -239,7 +169,7 @@ static CH_WAITS struct base_status check_whole(struct qry_volume volume,
     struct qry_log_reader log = { 0 };
     struct base_bytes record;
     bool overall = ends_with(path, QRY_OVERALL_METADATA), found;
-    struct base_status status = qry_volume_read(volume, path, METADATA_BYTES_MAX, &file);
+    struct base_status status = ch_object_get(volume, path, METADATA_BYTES_MAX, &file);
     if (!base_failed(status) && !overall)
         status = check_named(contents, path, base_buf_bytes(&file), 2, &arena);
     qry_log_give(&log, base_buf_bytes(&file));
@@ -252,18 +182,18 @@ static CH_WAITS struct base_status check_whole(struct qry_volume volume,
     return status;
 }
 
-struct base_status qry_import_find(struct qry_volume volume, const char *path,
+struct base_status qry_import_find(struct ch_objects volume, const char *path,
                                    struct base_arena *arena, const char ***files, size_t *count,
                                    uint64_t *bytes)
 {
-    char *folder = base_arena_strdup(arena, path), *slash = strrchr(folder, '/');
+    char *folder = ch_objects_trim(arena, path), *slash = strrchr(folder, '/');
     bool metadata = ends_with(path, "export_metadata"), found = metadata;
-    struct walk walk;
-    size_t exports = 0;
+    struct ch_s3_object *all;
+    size_t exports = 0, listed;
     *count = 0;
     *bytes = 0;
     if (metadata) {
-        BASE_TRY(qry_volume_size(volume, path, bytes)); /* it must be there */
+        BASE_TRY(ch_object_size(volume, path, bytes)); /* it must be there */
         *bytes = 0;
         if (slash)
             *slash = 0;
@@ -272,67 +202,46 @@ struct base_status qry_import_find(struct qry_volume volume, const char *path,
     } else if (has_entities(path)) {
         *files = BASE_NEW(arena, const char *);
         (*files)[(*count)++] = folder;
-        return qry_volume_size(volume, path, bytes);
+        return ch_object_size(volume, path, bytes);
     }
-    if (volume.bucket && ends_with(folder, "/"))
-        folder[strlen(folder) - 1] = 0;
-    struct base_status status = walk_below(volume, folder, arena, &walk);
-    const char **all = walk.files;
-    struct contents contents = contents_of(all, walk.count, arena);
-    *files = all; /* those with entities move to the front */
-    for (size_t i = 0; i < walk.count && !base_failed(status); i++) {
-        if (ends_with(all[i], QRY_UNFINISHED))
+    BASE_TRY(qry_files_below(volume, folder, arena, &all, &listed));
+    struct contents contents = contents_of(all, listed, arena);
+    *files = BASE_NEW_ARRAY(arena, const char *, listed + 1);
+    for (size_t i = 0; i < listed; i++) {
+        if (ends_with(all[i].url, QRY_UNFINISHED))
             return base_status_make(BASE_FAILED_PRECONDITION,
                                     "%s is there: the export is under way, or was interrupted",
-                                    all[i]);
-        exports += ends_with(all[i], QRY_OVERALL_METADATA);
+                                    all[i].url);
+        exports += ends_with(all[i].url, QRY_OVERALL_METADATA);
         if (exports > 1)
             return base_status_make(BASE_FAILED_PRECONDITION, "%s holds several exports: name one",
                                     folder);
-        if (ends_with(all[i], "export_metadata"))
-            BASE_TRY(check_whole(volume, &contents, all[i]));
-        found = found || exports > 0 || has_entities(all[i]);
-        if (!has_entities(all[i]))
+        if (ends_with(all[i].url, "export_metadata"))
+            BASE_TRY(check_whole(volume, &contents, all[i].url));
+        found = found || exports > 0 || has_entities(all[i].url);
+        if (!has_entities(all[i].url))
             continue;
-        uint64_t size = walk.sizes ? walk.sizes[i] : 0;
-        if (!walk.sizes)
-            status = qry_volume_size(volume, all[i], &size);
-        *bytes += size;
-        (*files)[(*count)++] = all[i];
+        if (!all[i].size)
+            BASE_TRY(ch_object_size(volume, all[i].url, &all[i].size));
+        *bytes += all[i].size;
+        (*files)[(*count)++] = all[i].url;
     }
-    if (!base_failed(status) && !found)
-        return base_status_make(BASE_NOT_FOUND, "there is no export in %s", folder);
-    return status;
+    return found ? BASE_STATUS_OK
+                 : base_status_make(BASE_NOT_FOUND, "there is no export in %s", folder);
 }
 
 /* ---- reading ---- */
 
-struct base_status qry_import_open(struct qry_import *import, struct qry_volume volume,
-                                   const char *path)
-{
-    *import = (struct qry_import){ .bucket = volume.bucket, .path = path };
-    return volume.bucket ? BASE_STATUS_OK
-                         : ch_file_open(volume.env, path, CH_FILE_READ, &import->file);
-}
-
 static CH_WAITS struct base_status read_chunk(struct qry_import *import, bool *end)
 {
-    size_t got = 0;
-    base_buf_clear(&import->chunk);
-    bool more =
-        import->read % CHUNK == 0; /* a short read was the last, even if the file grew since */
-    if (more && import->bucket) {
-        BASE_TRY(ch_s3_read(import->bucket, import->path, import->read, CHUNK, &import->chunk));
-        got = import->chunk.len;
-    } else if (more) {
-        BASE_TRY(ch_file_read(import->file, import->read, base_buf_extend(&import->chunk, CHUNK),
-                              CHUNK, &got));
-    }
-    import->read += got;
-    *end = got == 0;
+    struct ch_object *file = &import->file;
+    base_buf_clear(&file->buffer);
+    if (file->offset % CHUNK == 0) /* a short read was the last, even if the file grew since */
+        BASE_TRY(ch_object_read(file, CHUNK));
+    *end = file->buffer.len == 0;
     if (*end)
         return qry_log_end(&import->log);
-    qry_log_give(&import->log, base_bytes(import->chunk.data, got));
+    qry_log_give(&import->log, base_buf_bytes(&file->buffer));
     return BASE_STATUS_OK;
 }
 
@@ -352,12 +261,11 @@ struct base_status qry_import_next(struct qry_import *import, struct base_arena 
         status =
             base_status_wrap(qry_entity_proto_take(base_bytes_dup(arena, record), arena, entity),
                              "the record before byte %llu", (unsigned long long)import->log.offset);
-    return base_status_wrap(status, "%s", import->path);
+    return base_status_wrap(status, "%s", import->file.path);
 }
 
 void qry_import_close(struct qry_import *import)
 {
-    ch_file_close(import->file);
-    base_buf_free(&import->chunk);
+    ch_object_close(&import->file);
     qry_log_reader_free(&import->log);
 }

@@ -350,16 +350,17 @@ static size_t hold_count(const struct bed *t)
 /* The names of the files in /exports/b/NAME, and the contents of those with entities. */
 static CH_WAITS struct base_bytes contents_of(struct bed *t, const char *name)
 {
-    const char *folder = base_arena_printf(&t->arena, "/exports/b/%s", name), **files;
+    const char *folder = base_arena_printf(&t->arena, "/exports/b/%s", name);
+    struct ch_s3_object *files;
     struct base_buf all = { 0 }, one = { 0 };
     size_t file_count;
-    OK(qry_files_below((struct qry_volume){ t->server->env }, folder, &t->arena, &files,
+    OK(qry_files_below((struct ch_objects){ t->server->env }, folder, &t->arena, &files,
                        &file_count));
     for (size_t i = 0; i < file_count; i++) {
         base_buf_clear(&one);
-        cr_assert(ch_sim_disk_peek(t->node, files[i], &one));
-        base_buf_put_str(&all, files[i] + strlen(folder));
-        if (strstr(files[i], "/output-"))
+        cr_assert(ch_sim_disk_peek(t->node, files[i].url, &one));
+        base_buf_put_str(&all, files[i].url + strlen(folder));
+        if (strstr(files[i].url, "/output-"))
             base_buf_put_bytes(&all, base_buf_bytes(&one));
     }
     base_buf_free(&one);
@@ -493,11 +494,10 @@ static CH_WAITS void append(struct bed *t, struct ch_env *env, const char *path,
 /* Somebody still copies the file. The reader ends where the file did, and the server lives. */
 BED_TEST(file_that_grows_while_it_is_read)
 {
-    struct qry_import file;
+    struct qry_import file = { { { t->env }, "/output-0" } };
     qry_entity *entity;
     uint64_t size = 0;
     append(t, t->env, "/output-0", &size, "");
-    OK(qry_import_open(&file, (struct qry_volume){ t->env }, "/output-0"));
     OK(qry_import_next(&file, &t->arena, &entity));
     append(t, t->env, "/output-0", &size, "");
     OK(qry_import_next(&file, &t->arena, &entity));
