@@ -2,7 +2,7 @@
 # backups and the console share with it. Tests may link a double in front of the txlayer's client.
 include_directories(${CMAKE_SOURCE_DIR}/txlayer/include)
 strata_part(entity OPEN_TO_TESTS PUBLIC_DEPS chassis proto_datastore_v1 DEPS m)
-strata_part(transfer PUBLIC_DEPS queryapi_entity chassis_objects)
+strata_part(transfer PUBLIC_DEPS queryapi_run chassis_objects)
 strata_part(index PUBLIC_DEPS queryapi_entity proto_strata_queryapi DEPS PkgConfig::YAML)
 target_include_directories(queryapi_index PUBLIC ${CMAKE_SOURCE_DIR}/txlayer/include)
 strata_part(query PUBLIC_DEPS queryapi_index)

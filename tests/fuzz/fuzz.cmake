@@ -26,7 +26,7 @@ endif()
 if(TARGET strata)
   set(STRATA_TESTED_LAYER cli)
   strata_fuzzer(fuzz_import ROUNDS 1000 DEPS cli_output queryapi_transfer clustermgr_local proto_strata_clustermgr PkgConfig::JANSSON ZLIB::ZLIB)
-  foreach(source data/import data/csv data/entity data/import/columns data/import/commits data/import/duplicates data/import/input
+  foreach(source data/import data/csv data/entity data/import/columns data/import/duplicates data/import/input
           data/import/records data/import/source data/import/spelling data/import/summary)
     target_sources(fuzz_import PRIVATE ${CMAKE_SOURCE_DIR}/cli/src/${source}.c)
   endforeach()

@@ -1,6 +1,7 @@
 /* `strata import` of a file from anywhere: a table, JSON lines, or an export's folder. Nothing
  * crashes, a file of lines that is refused has stored nothing, and no value keeps meaning 18. The
  * functions below stand in for the connection to the cluster. */
+#include "common/origin.h"
 #include "data/csv.h"
 #include "data/transfer.h"
 #include "queryapi/check.h"
@@ -45,9 +46,13 @@ int cli_usage(const struct cli_args *args, const char *fmt, ...)
     abort();
 }
 
-int cli_db_close(struct cli_db *db, struct base_status status)
+struct qry_cluster cli_cluster_open(struct cli *cli)
 {
-    abort();
+    return (struct qry_cluster){ cli->env };
+}
+
+void cli_transfer_begin(struct cli_transfer *t, const char *kind, const struct cli_args *again)
+{
 }
 
 int cli_transfer_open(struct cli_transfer *t, struct cli *cli, const struct cli_args *args)
@@ -59,7 +64,7 @@ int cli_transfer_open(struct cli_transfer *t, struct cli *cli, const struct cli_
 
 int cli_transfer_close(struct cli_transfer *t, struct base_status status, const char *done)
 {
-    return (int)base_status_drop(status);
+    return (int)base_status_drop(qry_run_end(&t->run, status));
 }
 
 struct base_status cli_db_commit(struct cli_db *db, qry_mutation **mutations, size_t count)
@@ -85,7 +90,7 @@ struct base_status cli_db_commit(struct cli_db *db, qry_mutation **mutations, si
 static CH_WAITS bool import(int format, const char *path)
 {
     struct cli cli = { .env = ch_fiber_env() };
-    given = (struct cli_transfer){ .path = path, .format = format };
+    given = (struct cli_transfer){ .path = path, .format = format, .store = { cli.env } };
     stored = 0;
     enum base_code code = (enum base_code)cli_import_commands[0].run(&cli, NULL);
     BASE_ASSERT(code == BASE_OK || format == CLI_FOLDER ||

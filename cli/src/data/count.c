@@ -4,14 +4,15 @@
 enum { DELAY_MS = 500 };
 
 /* `kind` NULL: all. */
-static CH_WAITS struct base_status kind_count(struct cli_db *db, const char *kind, int64_t *sum)
+static CH_WAITS struct base_status kind_count(struct cli_db *db, const struct base_bytes *kind,
+                                              int64_t *sum)
 {
     struct base_buf gql = { 0 };
     qry_entity *numbers;
 
     base_buf_put_str(&gql, kind ? "SELECT COUNT(*) FROM `" : "SELECT COUNT(*)");
-    for (const char *c = kind; c && *c; c++)
-        base_buf_printf(&gql, "%s%c", *c == '`' || *c == '\\' ? "\\" : "", *c);
+    for (size_t i = 0; kind && i < kind->len; i++)
+        base_buf_printf(&gql, "%s%c", strchr("`\\", kind->data[i]) ? "\\" : "", kind->data[i]);
     base_buf_put_str(&gql, kind ? "`" : "");
     BASE_TRY(cli_db_aggregate(db, base_buf_keep_str(&db->cli->arena, &gql), &numbers));
     *sum += numbers->n_properties ? numbers->properties[0]->value->integer_value : 0;
@@ -28,8 +29,9 @@ static CH_WAITS struct base_status all_count(struct cli_count *count)
         BASE_TRY(cli_db_namespaces(&count->db, NULL, &spaces, &space_count));
     for (size_t i = 0; i < space_count; i++) {
         count->db.name_space = spaces[i];
-        for (size_t k = 0; k == 0 || k < count->kind_count; k++)
-            BASE_TRY(kind_count(&count->db, count->kind_count ? count->kinds[k] : NULL, &sum));
+        for (size_t k = 0; k == 0 || k < count->kinds.count; k++)
+            BASE_TRY(
+                kind_count(&count->db, count->kinds.count ? &count->kinds.names[k] : NULL, &sum));
     }
     count->total = sum;
     return BASE_STATUS_OK;
@@ -58,4 +60,5 @@ void cli_count_stop(struct cli_count *count)
 {
     if (count->db.cli)
         ch_gate_stop(&count->gate);
+    count->db.cli = NULL;
 }

@@ -2,152 +2,191 @@
  * what is written is a snapshot. */
 #include <inttypes.h>
 
+#include "common/origin.h"
 #include "count.h"
 #include "csv.h"
-#include "snapshot.h"
 #include "transfer.h"
-#include "queryapi/export_folder.h"
 
-enum { WRITE_BYTES = 1 << 20 };
+enum { STATE_S = 5, OUTAGE_S = 180, PAUSE_MS = 500 };
 
 struct exporting {
     struct cli_transfer t;
+    /* NULL for a managed export */
     struct base_status (*put)(struct exporting *e, const qry_entity *entity) CH_WAITS_SLOT;
-    DS_PB(ReadOptions) * snapshot; /* NULL until the first reply */
-    struct cli_snapshot held;
-    const char **spaces; /* the namespaces to export */
+    struct qry_exporter exporter;
+    DS_PB(ReadOptions) * snapshot;
+    DS_PB(RunQueryRequest) * request; /* under way */
+    const char **spaces;              /* the namespaces to export */
     size_t space_count;
     struct cli_count count;
-    uint64_t read; /* entities, in this pass */
-    struct qry_export folder;
     struct cli_columns columns; /* of a table, after the key */
     bool needs_types;           /* it needs the column CLI_TYPES_COLUMN */
     uint64_t lost;              /* values that an import would not give back */
     const char *first_lost;
-    struct ch_file *file;
-    uint64_t written;
-    struct base_buf pending;
+    struct ch_object file;
 };
 
 /* ---- reading ---- */
 
-/* One query, to its end. */
-static CH_WAITS struct base_status query(struct exporting *e, const char *name_space,
-                                         const char *kind)
+/* The command repeats the call for some minutes while no queryserver answers. */
+static CH_WAITS struct base_status page_read(void *self, struct qry_page *page)
 {
-    DS_PB(RunQueryRequest) request = cli_db_request(&e->t.db, name_space);
-    DS_PB(Query) query = GOOGLE__DATASTORE__V1__QUERY__INIT;
-    DS_PB(KindExpression) of = GOOGLE__DATASTORE__V1__KIND_EXPRESSION__INIT, *kinds = &of;
-    const qry_batch *batch;
+    struct exporting *e = self;
+    struct cli_db *db = &e->t.db;
+    ProtobufCBinaryData *cursor = &e->request->query->start_cursor;
+    ch_time until = ch_in(db->cli->env, OUTAGE_S * CH_S);
+    const qry_batch *batch = NULL;
+    bool more = false;
 
-    of.name = ch_data_str(kind ? kind : "");
-    query.kind = &kinds;
-    query.n_kind = kind ? 1 : 0;
-    request.query_type_case = GOOGLE__DATASTORE__V1__RUN_QUERY_REQUEST__QUERY_TYPE_QUERY;
-    request.query = &query;
-    for (bool more = true; more;) {
-        request.read_options = e->snapshot;
-        BASE_TRY(cli_snapshot_next(&e->held, &e->t.db, &request, &batch, &more));
-        cli_db_snapshot_keep(&e->t.db, batch, &e->snapshot);
-        for (size_t i = 0; i < batch->n_entity_results; i++)
-            BASE_TRY(e->put(e, batch->entity_results[i]->entity));
-        e->read += batch->n_entity_results;
-        if (!e->t.quiet)
-            cli_progress_update(&e->t.progress, (double)e->read, (double)e->count.total, NULL);
+    /* The cursor lies in the last reply, which a failed call frees too. */
+    *cursor = ch_data_of(base_bytes_dup(&page->arena, ch_bytes_of(*cursor)));
+    for (;;) {
+        struct base_status status = cli_db_next(db, e->request, &batch, &more);
+        struct ch_client *old = db->client;
+
+        page->items = (void *)batch;
+        page->last = !more;
+        if ((status.code != BASE_UNAVAILABLE && status.code != BASE_DEADLINE_EXCEEDED) ||
+            !e->t.run.kind || !cli_poll(db->cli, PAUSE_MS, until))
+            return status;
+        base_status_free(&status);
+        BASE_TRY(base_status_copy(&e->t.run.failure));
+        cli_count_stop(&e->count); /* it uses the old client */
+        if (base_status_drop(cli_db_connect(db)) == BASE_OK)
+            ch_client_free(old);
     }
+}
+
+static CH_WAITS struct base_status page_put(void *self, struct qry_page *page)
+{
+    struct exporting *e = self;
+    struct qry_run *run = &e->t.run;
+    const qry_batch *batch = page->items;
+
+    for (size_t i = 0; i < batch->n_entity_results; i++) {
+        const qry_entity *entity = batch->entity_results[i]->entity;
+
+        BASE_TRY(e->put ? e->put(e, entity)
+                        : qry_exporter_put(&e->exporter, entity, BASE_BYTES_EMPTY));
+    }
+    if (e->put) {
+        run->done += batch->n_entity_results;
+        run->bytes = e->file.offset + e->file.buffer.len;
+    }
+    run->total = (uint64_t)e->count.total;
+    e->t.entities = run->done;
+    if (!e->t.quiet)
+        cli_progress_update(&e->t.progress, (double)run->done, (double)run->total, NULL);
     return BASE_STATUS_OK;
 }
 
+/* At most one namespace is selected, so each part has all of `spaces`. */
+static CH_WAITS struct base_status part_read(void *self, const struct base_bytes *name_space,
+                                             const struct base_bytes *kind)
+{
+    struct exporting *e = self;
+    struct base_status status = BASE_STATUS_OK;
+
+    for (size_t i = 0; i < e->space_count && !base_failed(status); i++) {
+        DS_PB(RunQueryRequest) request = cli_db_request(&e->t.db, e->spaces[i]);
+        DS_PB(Query) query = GOOGLE__DATASTORE__V1__QUERY__INIT;
+        DS_PB(KindExpression) of = GOOGLE__DATASTORE__V1__KIND_EXPRESSION__INIT, *kinds = &of;
+
+        of.name = ch_data_of(kind ? *kind : BASE_BYTES_EMPTY);
+        query.kind = &kinds;
+        query.n_kind = kind ? 1 : 0;
+        request.query_type_case = GOOGLE__DATASTORE__V1__RUN_QUERY_REQUEST__QUERY_TYPE_QUERY;
+        request.query = &query;
+        request.read_options = e->snapshot;
+        e->request = &request;
+        status = qry_run_pages(&e->t.run, (struct qry_stage){ page_read, e },
+                               (struct qry_stage){ page_put, e }, 1);
+        e->request = NULL;
+    }
+    return status;
+}
+
+static CH_WAITS struct base_status read_all(struct exporting *e, const char *what)
+{
+    e->t.run.done = 0;
+    e->t.progress = (struct cli_progress){ e->t.db.cli->env, what, "entities" };
+    e->exporter = (struct qry_exporter){ &e->t.run, e->t.selection, e, part_read };
+    return e->put ? qry_exporter_read(&e->exporter)
+                  : qry_exporter_write(&e->exporter, e->t.store, e->t.path);
+}
+
+/* ---- the snapshot ---- */
+
+/* The first reply gives the snapshot its time. */
 static CH_WAITS struct base_status find_spaces(struct exporting *e)
 {
+    DS_PB(RunQueryRequest) any = cli_db_gql(&e->t.db, "SELECT __key__ LIMIT 1");
+    const qry_batch *batch;
+    bool more;
+
     if (!e->count.name_space)
         return cli_db_namespaces(&e->t.db, &e->snapshot, &e->spaces, &e->space_count);
     e->spaces = &e->t.db.name_space;
     e->space_count = 1;
+    BASE_TRY(cli_db_next(&e->t.db, &any, &batch, &more));
+    cli_db_snapshot_keep(&e->t.db, batch, &e->snapshot);
     return BASE_STATUS_OK;
 }
 
-/* All entities that are wanted, one part of the export after the other. */
-static CH_WAITS struct base_status read_all(struct exporting *e, const char *what)
+/* The database has just answered through the API. So txservers that do not answer soon are out of
+ * this command's reach, and the run does without them. */
+static CH_WAITS struct base_status snapshot_find(struct exporting *e, struct qry_state *state)
 {
-    struct base_bytes space = base_bytes_str(e->t.db.name_space);
+    struct qry_run *run = &e->t.run;
 
-    e->read = 0;
-    e->t.progress = (struct cli_progress){ e->t.db.cli->env, what, "entities" };
-    for (size_t k = 0; k == 0 || k < e->t.kind_count; k++) {
-        const char *kind = e->t.kind_count ? e->t.kinds[k] : NULL;
-        struct base_bytes name = base_bytes_str(kind ? kind : "");
+    BASE_TRY(find_spaces(e));
+    if (!e->snapshot)
+        return base_status_make(BASE_INTERNAL, "the answer has no read time");
+    run->cluster = cli_cluster_open(e->t.db.cli);
+    struct qry_database database = qry_run_database(run, cli_transfer_database(&e->t), &run->arena);
 
-        if (e->t.format == CLI_FOLDER)
-            BASE_TRY(qry_export_part(&e->folder, e->t.db.all_namespaces ? NULL : &space,
-                                     kind ? &name : NULL));
-        for (size_t i = 0; i < e->space_count; i++)
-            BASE_TRY(query(e, e->spaces[i], kind));
-    }
-    return cli_snapshot_check(&e->held);
-}
+    database.deadline = ch_in(database.env, STATE_S * CH_S);
+    struct base_status status = qry_database_ask(
+        database, QRY_DO_COPY, (uint64_t)qry_time_us(e->snapshot->read_time), state);
 
-/* ---- a folder ---- */
-
-static CH_WAITS struct base_status put_record(struct exporting *e, const qry_entity *entity)
-{
-    e->t.entities++;
-    return qry_export_put(&e->folder, entity);
-}
-
-static CH_WAITS struct base_status export_folder(struct exporting *e)
-{
-    char *path = base_arena_strdup(&e->t.db.cli->arena, e->t.path);
-    const char *name;
-    struct base_status status;
-
-    for (size_t len = strlen(path); len > 1 && path[len - 1] == '/'; len--)
-        path[len - 1] = '\0';
-    name = strrchr(path, '/') ? strrchr(path, '/') + 1 : path;
-    if (strspn(name, ".") == strlen(name)) /* ".", "..", "/" */
-        name = "export";
-    BASE_TRY(qry_export_open(&e->folder, cli_transfer_volume(&e->t), path, name));
-    e->put = put_record;
-    status = read_all(e, "exporting");
-    if (!base_failed(status))
-        status = qry_export_finish(&e->folder);
-    if (base_failed(status))
-        qry_export_abandon(&e->folder);
-    return status;
+    if (!base_failed(status) || *state->mark || ch_cancelled())
+        return status;
+    base_status_free(&status);
+    txn_client_free(run->cluster.txn);
+    run->cluster.txn = NULL;
+    fputs("note: this command cannot use the txservers, so the export must end within the "
+          "database's retention, and does not notice an unfinished restore\n",
+          stderr);
+    return BASE_STATUS_OK;
 }
 
 struct base_status cli_export_all(struct cli_transfer *t)
 {
     struct exporting e = { *t };
-    struct base_status status = find_spaces(&e);
+    struct qry_state state = { .mark = "" };
+    struct base_status status = snapshot_find(&e, &state);
 
+    if (*state.mark) {
+        fprintf(stderr, "Skipped %s: a restore or clone has not finished writing it\n",
+                qry_database_resource(&e.t.run.arena, cli_transfer_database(t)));
+        base_status_free(&status);
+        e.space_count = 0;
+    }
     if (!base_failed(status))
-        status = export_folder(&e);
+        status = read_all(&e, "exporting");
+    status = qry_run_end(&e.t.run, status);
+    txn_client_free(e.t.run.cluster.txn);
     *t = e.t;
     return status;
 }
 
 /* ---- one file ---- */
 
-static CH_WAITS struct base_status write_pending(struct exporting *e, size_t at_least)
-{
-    struct base_bytes bytes = base_buf_bytes(&e->pending);
-    struct base_status status = BASE_STATUS_OK;
-
-    if (bytes.len < at_least)
-        return status;
-    status = ch_file_write(e->file, e->written, &bytes, 1, at_least == 0);
-    e->written += bytes.len;
-    base_buf_clear(&e->pending);
-    return status;
-}
-
 static CH_WAITS struct base_status put_line(struct exporting *e, const qry_entity *entity)
 {
-    BASE_TRY(ch_proto_to_json(&entity->base, false, &e->pending));
-    base_buf_put_u8(&e->pending, '\n');
-    e->t.entities++;
-    return write_pending(e, WRITE_BYTES);
+    BASE_TRY(ch_proto_to_json(&entity->base, false, &e->file.buffer));
+    base_buf_put_u8(&e->file.buffer, '\n');
+    return ch_object_write(&e->file);
 }
 
 static struct base_status note_columns(struct exporting *e, const qry_entity *entity)
@@ -158,11 +197,12 @@ static struct base_status note_columns(struct exporting *e, const qry_entity *en
     e->needs_types |= cli_csv_is_formula(base_bytes_str(qry_key_to_text(arena, entity->key)));
     for (size_t i = 0; i < entity->n_properties && !e->needs_types; i++) {
         const qry_property *property = entity->properties[i];
-        struct cli_csv_needs needs = cli_csv_put(arena, property->value, entity->key, &e->pending);
+        struct cli_csv_needs needs =
+            cli_csv_put(arena, property->value, entity->key, &e->file.buffer);
 
         e->needs_types =
             needs.type || needs.escape || cli_csv_is_formula(ch_bytes_of(property->key));
-        base_buf_clear(&e->pending);
+        base_buf_clear(&e->file.buffer);
     }
     return BASE_STATUS_OK;
 }
@@ -173,15 +213,15 @@ static CH_WAITS struct base_status put_row(struct exporting *e, const qry_entity
     const char *key = qry_key_to_text(arena, entity->key);
     qry_entity *types = cli_entity_new(arena, entity->n_properties);
 
-    cli_csv_put_text(&e->pending, base_bytes_str(key), false);
+    cli_csv_put_text(&e->file.buffer, base_bytes_str(key), false);
     for (size_t i = 0; i < e->columns.count; i++) {
         struct base_bytes name = e->columns.names[i];
         const qry_value *value = cli_entity_get(entity, name);
 
-        base_buf_put_u8(&e->pending, (uint8_t)e->t.separator);
+        base_buf_put_u8(&e->file.buffer, (uint8_t)e->t.separator);
         if (!value)
             continue;
-        struct cli_csv_needs needs = cli_csv_put(arena, value, entity->key, &e->pending);
+        struct cli_csv_needs needs = cli_csv_put(arena, value, entity->key, &e->file.buffer);
 
         if (needs.type && memchr(name.data, 0, name.len)) /* the JSON parser refuses such a name */
             needs.lost = true;
@@ -194,12 +234,11 @@ static CH_WAITS struct base_status put_row(struct exporting *e, const qry_entity
                                   cli_one_line(arena, base_bytes_str(key)));
     }
     if (e->needs_types)
-        base_buf_put_u8(&e->pending, (uint8_t)e->t.separator);
+        base_buf_put_u8(&e->file.buffer, (uint8_t)e->t.separator);
     if (types->n_properties > 0)
-        cli_csv_put_text(&e->pending, base_bytes_str(cli_entity_show(arena, types)), true);
-    base_buf_put_str(&e->pending, "\r\n");
-    e->t.entities++;
-    return write_pending(e, WRITE_BYTES);
+        cli_csv_put_text(&e->file.buffer, base_bytes_str(cli_entity_show(arena, types)), true);
+    base_buf_put_str(&e->file.buffer, "\r\n");
+    return ch_object_write(&e->file);
 }
 
 /* The head of a table needs the names of all properties: the entities are read twice. */
@@ -210,45 +249,65 @@ static CH_WAITS struct base_status put_head(struct exporting *e)
     if (e->columns.count + 2 > CLI_COLUMNS_MAX)
         fprintf(stderr, "note: strata import takes no more than %d columns; .jsonl has no limit\n",
                 CLI_COLUMNS_MAX);
-    base_buf_put_str(&e->pending, CLI_KEY_COLUMN);
+    base_buf_put_str(&e->file.buffer, CLI_KEY_COLUMN);
     for (size_t i = 0; i < e->columns.count; i++) {
-        base_buf_put_u8(&e->pending, (uint8_t)e->t.separator);
-        cli_csv_put_text(&e->pending, e->columns.names[i], false);
+        base_buf_put_u8(&e->file.buffer, (uint8_t)e->t.separator);
+        cli_csv_put_text(&e->file.buffer, e->columns.names[i], false);
     }
     if (e->needs_types)
-        base_buf_printf(&e->pending, "%c" CLI_TYPES_COLUMN, e->t.separator);
-    base_buf_put_str(&e->pending, "\r\n");
+        base_buf_printf(&e->file.buffer, "%c" CLI_TYPES_COLUMN, e->t.separator);
+    base_buf_put_str(&e->file.buffer, "\r\n");
     return BASE_STATUS_OK;
+}
+
+static CH_WAITS struct base_status file_write(struct exporting *e)
+{
+    BASE_TRY(ch_object_discard(e->t.store, e->file.path));
+    BASE_TRY(ch_object_write(&e->file));
+    if (e->t.format == CLI_CSV)
+        BASE_TRY(put_head(e));
+    e->put = e->t.format == CLI_CSV ? put_row : put_line;
+    BASE_TRY(read_all(e, "exporting"));
+    if (e->lost)
+        fprintf(stderr,
+                "note: CSV does not keep the type, meaning or indexing of %" PRIu64
+                " value%s, such as %s; .jsonl keeps all\n",
+                e->lost, e->lost == 1 ? "" : "s", e->first_lost);
+    return ch_object_commit(&e->file, e->t.path);
 }
 
 /* The file is whole, or it is as it was. */
 static CH_WAITS struct base_status export_file(struct exporting *e)
 {
-    struct ch_env *env = e->t.db.cli->env;
-    const char *path = base_arena_printf(&e->t.db.cli->arena, "%s" QRY_UNFINISHED, e->t.path);
-    struct base_status status;
+    e->file = (struct ch_object){ e->t.store, base_arena_printf(&e->t.run.arena,
+                                                                "%s" QRY_UNFINISHED, e->t.path) };
+    struct base_status status = file_write(e);
 
-    BASE_TRY(ch_file_open(env, path, CH_FILE_WRITE | CH_FILE_CREATE | CH_FILE_TRUNCATE, &e->file));
-    status = e->t.format == CLI_CSV ? put_head(e) : BASE_STATUS_OK;
-    e->put = e->t.format == CLI_CSV ? put_row : put_line;
-    if (!base_failed(status))
-        status = read_all(e, "exporting");
-    if (!base_failed(status))
-        status = write_pending(e, 0);
-    ch_file_close(e->file);
-    base_buf_free(&e->pending);
-    if (!base_failed(status) && e->lost)
-        fprintf(stderr,
-                "note: CSV does not keep the type, meaning or indexing of %" PRIu64
-                " value%s, such as %s; .jsonl keeps all\n",
-                e->lost, e->lost == 1 ? "" : "s", e->first_lost);
-    if (!base_failed(status))
-        return ch_file_rename(env, path, e->t.path);
-    base_status_drop(ch_file_remove(env, path));
+    ch_object_close(&e->file);
+    if (base_failed(status))
+        base_status_drop(ch_object_discard(e->t.store, e->file.path));
     return status;
 }
 
 /* ---- the command ---- */
+
+static void note_show(const struct qry_run *run, const char *text)
+{
+    fprintf(stderr, "note: %s\n", text);
+}
+
+static CH_WAITS struct base_status export(struct exporting *e, const struct cli_args *args)
+{
+    struct qry_state state = { .mark = "" };
+
+    BASE_TRY(snapshot_find(e, &state));
+    e->t.run.note = note_show;
+    /* The files of an interrupted export are in the way of a second one into that directory. */
+    cli_transfer_begin(&e->t, "export", e->t.format == CLI_FOLDER ? NULL : args);
+    BASE_TRY(
+        qry_run_snapshot(&e->t.run, cli_transfer_database(&e->t), QRY_DO_COPY, &state.read_at));
+    return e->t.format == CLI_FOLDER ? read_all(e, "exporting") : export_file(e);
+}
 
 static CH_WAITS int export_run(struct cli *cli, const struct cli_args *args)
 {
@@ -260,15 +319,11 @@ static CH_WAITS int export_run(struct cli *cli, const struct cli_args *args)
     /* The keys in a CSV file name no namespace. */
     bool all_namespaces = e.t.db.all_namespaces && e.t.format != CLI_CSV;
 
-    e.count =
-        (struct cli_count){ all_namespaces ? NULL : e.t.db.name_space, e.t.kinds, e.t.kind_count };
+    e.count = (struct cli_count){ all_namespaces ? NULL : e.t.db.name_space, e.t.selection.kinds };
     cli_count_start(&e.count, &e.t.db);
-    cli_snapshot_hold(&e.held, cli);
-    struct base_status status = find_spaces(&e);
-    if (!base_failed(status))
-        status = e.t.format == CLI_FOLDER ? export_folder(&e) : export_file(&e);
+    struct base_status status = export(&e, args);
+
     cli_count_stop(&e.count);
-    cli_snapshot_release(&e.held);
     return cli_transfer_close(&e.t, status, "exported");
 }
 

@@ -1,7 +1,7 @@
 /* export_bucket.c: strata export-bucket: the place in S3 that gs:// means to the queryservers. */
 #include "common/cli.h"
 #include "strata/queryapi/v1/exports.pb-c.h"
-#include "queryapi/export_folder.h"
+#include "queryapi/transfer.h"
 
 typedef Strata__Queryapi__V1__ExportBucket export_bucket;
 

@@ -8,14 +8,12 @@
 #include <inttypes.h>
 #include <sys/stat.h>
 
-#include "queryapi/check.h"
-#include "queryapi/path.h"
-#include "import/commits.h"
+#include "common/origin.h"
 #include "import/source.h"
+#include "queryapi/path.h"
 #include "transfer.h"
-#include "queryapi/import_files.h"
 
-enum { KEYS_IN_MEMORY = 1 << 18, PROGRESS_EVERY = 64 };
+enum { KEYS_IN_MEMORY = 1 << 18, PROGRESS_EVERY = 64, COMMIT_ENTITIES = 2000, COMMITS_MAX = 4 };
 
 struct importing {
     struct cli_transfer t;
@@ -26,141 +24,108 @@ struct importing {
     struct cli_source source; /* unless it is a folder */
     struct cli_schema schema;
     struct cli_duplicates duplicates;
-    struct cli_commits commits;
-    struct base_arena batch;   /* has the entities that are not sent yet */
-    uint64_t wanted, left_out; /* entities of this reading */
-    uint64_t read, size;       /* bytes of all files, for the progress */
+    struct qry_importer importer;
+    bool at_entity;            /* the source has given one, so a failed check is about its line */
+    bool makes_ids;            /* some entity has no complete key */
+    struct base_arena checked; /* of one entity */
+    struct ch_sem commits;     /* that may yet be in flight */
+    uint64_t unsure;           /* entities of the commits whose outcome is not known */
 };
 
 /* ---- checking and storing ---- */
 
-static void progress_begin(struct importing *im, uint64_t size)
+static void progress_show(const struct qry_run *run)
 {
-    im->t.progress =
-        (struct cli_progress){ im->t.db.cli->env, im->checking ? "checking" : "importing" };
-    im->size = size;
-}
-
-static void progress_show(struct importing *im)
-{
+    struct importing *im = run->self;
     char note[40];
 
-    if (im->t.quiet)
+    if (im->t.quiet || (im->checking && run->done % PROGRESS_EVERY && !im->importer.left_out))
         return;
     if (!im->is_folder)
-        im->read = (uint64_t)ftello(im->source.reader.file);
-    snprintf(note, sizeof(note), "%" PRIu64 " entities", im->commits.stored);
-    cli_progress_update(&im->t.progress, (double)im->read, (double)im->size,
+        im->t.run.bytes = (uint64_t)ftello(im->source.reader.file);
+    snprintf(note, sizeof(note), "%" PRIu64 " entities", run->done);
+    cli_progress_update(&im->t.progress, (double)run->bytes, (double)run->total_bytes,
                         im->checking ? NULL : note);
 }
 
-static bool is_wanted(const struct cli_transfer *t, const qry_key *key)
+static struct base_status source_next(void *self, struct base_arena *arena, qry_entity **entity)
 {
-    struct base_bytes space =
-        key->partition_id ? ch_bytes_of(key->partition_id->namespace_id) : BASE_BYTES_EMPTY;
-    bool kind = t->kind_count == 0;
+    struct importing *im = self;
+    struct base_status status = cli_source_next(&im->source, arena, entity);
 
-    for (size_t i = 0; i < t->kind_count; i++)
-        kind |= base_bytes_eq_str(ch_bytes_of(key->path[key->n_path - 1]->kind), t->kinds[i]);
-    return kind && (t->db.all_namespaces || base_bytes_eq_str(space, t->db.name_space));
+    im->at_entity = !base_failed(status);
+    return status;
 }
 
-static struct base_status check(struct importing *im, const struct qry_scope *scope,
-                                qry_entity *entity)
+/* It gets one entity at a time, so the source is still at its line. */
+static struct base_status check(void *self, qry_mutation **upserts, size_t count)
 {
+    struct importing *im = self;
+    qry_entity *entity = upserts[0]->upsert;
     struct cli_place place = { im->source.reader.line, im->source.record };
 
-    BASE_TRY(qry_check_entity(scope, entity, &im->batch));
-    cli_summary_add(&im->schema, &im->batch, entity);
+    base_arena_reset(&im->checked);
+    if (!im->is_folder)
+        BASE_TRY(qry_check_entity(&im->importer.scope, entity, &im->checked));
+    cli_summary_add(&im->schema, &im->checked, entity);
+    im->makes_ids |= qry_key_is_incomplete(entity->key);
     if (im->is_folder || qry_key_is_incomplete(entity->key))
         return BASE_STATUS_OK;
     struct base_buf row = { 0 };
 
     base_buf_put_ordered(&row, qry_name_space_of(entity->key));
     qry_put_path(&row, entity->key);
-    return cli_duplicates_add(&im->duplicates, base_buf_keep(&im->batch, &row), place);
+    return cli_duplicates_add(&im->duplicates, base_buf_keep(&im->checked, &row), place);
 }
 
-/* Checks or stores an entity that lies in the arena `batch`. */
-static CH_WAITS struct base_status add(struct importing *im, qry_entity *entity)
+/* A batch that has waited for its turn is not sent after a failure. */
+static CH_WAITS struct base_status commit(void *self, qry_mutation **upserts, size_t count)
 {
-    struct qry_scope scope = { base_bytes_str(im->t.db.project),
-                               base_bytes_str(im->t.db.database) };
+    struct importing *im = self;
 
-    if (!entity->key || entity->key->n_path == 0)
-        return BAD("an entity has no key");
-    if (is_wanted(&im->t, entity->key)) {
-        im->wanted++;
-        qry_entity_move(entity, &scope);
-        qry_entity_unproject(entity);
-        if (im->checking)
-            BASE_TRY(check(im, &scope, entity));
-    } else {
-        im->left_out++;
-        entity = NULL;
+    BASE_TRY(ch_outcome_status(ch_sem_acquire(&im->commits, 1, CH_NEVER), "wait for a commit"));
+    struct base_status status = qry_run_check(&im->t.run);
+
+    if (!base_failed(status)) {
+        status = cli_db_commit(&im->t.db, upserts, count);
+        if (base_failed(status) && status.code != BASE_INVALID_ARGUMENT &&
+            status.code != BASE_PERMISSION_DENIED)
+            im->unsure += count;
+        qry_run_fail(&im->t.run, base_status_copy(&status));
     }
-    if (im->checking)
-        base_arena_reset(&im->batch);
+    ch_sem_release(&im->commits, 1);
+    return status;
+}
+
+/* With duplicates, one commit is in flight, so that a key's last entity stays. A further worker
+ * reads the next batch meanwhile. */
+static CH_WAITS struct base_status read_all(struct importing *im, bool checking)
+{
+    struct cli_transfer *t = &im->t;
+    size_t commits = im->duplicates.count ? 1 : COMMITS_MAX;
+
+    ch_sem_init(&im->commits, commits);
+    im->checking = checking;
+    im->importer =
+        (struct qry_importer){ &t->run,
+                               t->selection,
+                               { base_bytes_str(t->db.project), base_bytes_str(t->db.database) },
+                               im,
+                               .store = checking ? check : commit,
+                               .batch = checking ? 1 : COMMIT_ENTITIES,
+                               .workers = checking ? 1 : commits + 1,
+                               .next = im->is_folder ? NULL : source_next };
+    t->progress = (struct cli_progress){ t->db.cli->env, checking ? "checking" : "importing" };
+    t->run.total = t->run.done; /* as the check has counted */
+    t->run.done = t->run.bytes = 0;
+    if (im->is_folder)
+        BASE_TRY(base_status_wrap(
+            qry_import_find(t->store, t->path, &t->db.cli->arena, &im->importer.files),
+            "a name without .csv, .tsv or .jsonl must be an export's directory"));
     else
-        BASE_TRY(cli_commits_add(&im->commits, &im->batch, entity));
-    if ((im->wanted + im->left_out) % PROGRESS_EVERY == 0)
-        progress_show(im);
-    return cli_import_pause();
-}
-
-/* ---- an export's files ---- */
-
-static CH_WAITS struct base_status import_records(struct importing *im, const char *path)
-{
-    struct qry_import file = { { cli_transfer_volume(&im->t), path } };
-    qry_entity *entity = NULL;
-    struct base_status status;
-
-    do {
-        uint64_t before = file.log.offset;
-
-        status = qry_import_next(&file, &im->batch, &entity);
-        im->read += file.log.offset - before;
-        if (!base_failed(status) && entity)
-            status = add(im, entity);
-    } while (!base_failed(status) && entity);
-    qry_import_close(&file);
-    /* A later file may have the same keys, so its commits must not overtake these. */
-    return cli_commits_finish(&im->commits, &im->batch, status);
-}
-
-static CH_WAITS struct base_status import_folder(struct importing *im)
-{
-    struct cli *cli = im->t.db.cli;
-    const char **files;
-    size_t count;
-    uint64_t bytes;
-
-    BASE_TRY(base_status_wrap(qry_import_find(cli_transfer_volume(&im->t), im->t.path, &cli->arena,
-                                              &files, &count, &bytes),
-                              "a name without .csv, .tsv or .jsonl must be an export's directory"));
-    progress_begin(im, bytes);
-    for (size_t i = 0; i < count; i++)
-        BASE_TRY(import_records(im, files[i]));
-    return BASE_STATUS_OK;
-}
-
-/* ---- a table or JSON ---- */
-
-static CH_WAITS struct base_status import_file(struct importing *im)
-{
-    qry_entity *entity;
-
-    BASE_TRY(cli_source_start(&im->source));
-    progress_begin(im, im->source.size);
-    for (;;) {
-        BASE_TRY(cli_source_next(&im->source, &im->batch, &entity));
-        if (!entity)
-            return BASE_STATUS_OK;
-        struct base_status status = add(im, entity);
-
-        BASE_TRY(im->checking ? cli_source_blame(&im->source, status) : status);
-    }
+        BASE_TRY(cli_source_start(&im->source));
+    t->run.total_bytes = im->is_folder ? im->importer.files.bytes : im->source.size;
+    return qry_importer_run(&im->importer);
 }
 
 static CH_WAITS struct base_status duplicates_judge(struct importing *im)
@@ -183,7 +148,6 @@ static CH_WAITS struct base_status duplicates_judge(struct importing *im)
         return BAD("%s: %s; --keep-last stores the last entity of each key",
                    cli_source_name(&im->source), text);
     cli_schema_note(&im->schema, "%s; the last entity of each key is kept", text);
-    im->commits.ordered = true;
     return BASE_STATUS_OK;
 }
 
@@ -220,7 +184,7 @@ static CH_WAITS struct base_status import_open(struct importing *im)
     im->schema = (struct cli_schema){ &im->t.db.cli->arena, flags, im->t.db.name_space };
     im->source = (struct cli_source){ im->t.path, .schema = &im->schema };
     im->duplicates.capacity = KEYS_IN_MEMORY;
-    im->commits.db = &im->t.db;
+    im->t.run = (struct qry_run){ { im->t.db.cli->env }, .tell = progress_show, .self = im };
     im->is_folder = !is_file(&im->t, &im->source.format);
     if (!im->is_folder)
         BASE_TRY(cli_source_open(&im->source));
@@ -235,35 +199,32 @@ static void import_close(struct importing *im)
 {
     cli_source_close(&im->source);
     cli_duplicates_free(&im->duplicates);
-    base_arena_free(&im->batch);
+    base_arena_free(&im->checked);
 }
 
 static CH_WAITS struct base_status check_all(struct importing *im)
 {
-    im->checking = true;
-    BASE_TRY(im->is_folder ? base_status_wrap(import_folder(im), "%s", im->t.path)
-                           : import_file(im));
+    struct base_status status = read_all(im, true);
+
+    if (im->is_folder)
+        return base_status_wrap(status, "%s", im->t.path);
+    BASE_TRY(im->at_entity ? cli_source_blame(&im->source, status) : status);
     return duplicates_judge(im);
 }
 
 static CH_WAITS struct base_status store_all(struct importing *im)
 {
-    const struct cli_commits *commits = &im->commits;
+    struct base_status status = read_all(im, false);
+    uint64_t stored = im->t.run.done;
 
-    im->checking = false;
-    im->wanted = im->left_out = 0;
-    struct base_status status = im->is_folder ? import_folder(im) : import_file(im);
-
-    status = cli_commits_finish(&im->commits, &im->batch, status);
-    im->t.entities = commits->stored - im->duplicates.count;
-    if (commits->unsure)
+    im->t.entities = stored - im->duplicates.count;
+    if (im->unsure)
         return base_status_wrap(status,
                                 "%" PRIu64 " entities are stored, and perhaps %" PRIu64 " more",
-                                commits->stored, commits->unsure);
-    return commits->stored
-               ? base_status_wrap(status, "%" PRIu64 " entities are stored, but not the rest",
-                                  commits->stored)
-               : base_status_wrap(status, "nothing is stored");
+                                stored, im->unsure);
+    return stored ? base_status_wrap(status, "%" PRIu64 " entities are stored, but not the rest",
+                                     stored)
+                  : base_status_wrap(status, "nothing is stored");
 }
 
 struct base_status cli_import_check(const struct cli_transfer *t, const char *kind)
@@ -274,7 +235,7 @@ struct base_status cli_import_check(const struct cli_transfer *t, const char *ki
     if (!base_failed(status))
         status = check_all(&im);
     import_close(&im);
-    return status;
+    return qry_run_end(&im.t.run, status);
 }
 
 struct base_status cli_import_store(struct cli_transfer *t, const char *kind)
@@ -285,13 +246,27 @@ struct base_status cli_import_store(struct cli_transfer *t, const char *kind)
     if (!base_failed(status))
         status = store_all(&im);
     import_close(&im);
-    *t = im.t;
-    return status;
+    t->db = im.t.db;
+    t->entities = im.t.entities;
+    return qry_run_end(&im.t.run, status);
 }
 
 /* ---- the command ---- */
 
-static CH_WAITS struct base_status import(struct importing *im, bool dry_run)
+/* A pipe cannot be read again, and entities without ids would be stored twice. A path such as
+ * /dev/stdin may lead to a regular file, but only in this process. */
+static bool can_repeat(const struct importing *im)
+{
+    struct stat file;
+
+    return im->is_folder ||
+           (!im->makes_ids &&
+            fnmatch("@(-|/dev/stdin|/dev/fd/*|/proc/*)", im->t.path, FNM_EXTMATCH) != 0 &&
+            stat(im->t.path, &file) == 0 && S_ISREG(file.st_mode));
+}
+
+static CH_WAITS struct base_status import(struct importing *im, const struct cli_args *args,
+                                          bool dry_run)
 {
     const struct cli_schema *schema = &im->schema;
     struct base_status status = import_open(im);
@@ -303,14 +278,18 @@ static CH_WAITS struct base_status import(struct importing *im, bool dry_run)
     if (schema->note_count > CLI_NOTES_MAX)
         fprintf(stderr, "note: and %zu more\n", schema->note_count - CLI_NOTES_MAX);
     BASE_TRY(base_status_wrap(status, "nothing is stored"));
-    im->t.entities = im->wanted - im->duplicates.count;
-    if (!dry_run)
+    im->t.entities = im->t.run.done - im->duplicates.count;
+    if (!dry_run) {
+        im->t.run.cluster = cli_cluster_open(im->t.db.cli);
+        cli_transfer_begin(&im->t, "import", can_repeat(im) ? args : NULL);
         BASE_TRY(store_all(im));
+    }
     if (im->t.entities && !im->t.db.json &&
         (dry_run || !(im->is_folder || im->source.format == CLI_FORMAT_REST)))
         cli_summary_print(schema, dry_run ? stdout : stderr);
-    if (im->left_out)
-        fprintf(stderr, "left out: %" PRIu64 " of other kinds or namespaces\n", im->left_out);
+    if (im->importer.left_out)
+        fprintf(stderr, "left out: %" PRIu64 " of other kinds or namespaces\n",
+                im->importer.left_out);
     return BASE_STATUS_OK;
 }
 
@@ -340,13 +319,13 @@ static CH_WAITS int import_run(struct cli *cli, const struct cli_args *args)
     if (failed)
         return failed;
     im.t.db.in_transactions = true;
-    struct base_status status = import(&im, dry_run);
+    struct base_status status = import(&im, args, dry_run);
 
     import_close(&im);
     if (base_failed(status) || !dry_run || !im.t.db.json)
         return cli_transfer_close(&im.t, status, dry_run ? "would import" : "imported");
     cli_summary_print_json(&im.schema, im.t.entities);
-    return cli_db_close(&im.t.db, status);
+    return cli_transfer_close(&im.t, status, NULL);
 }
 
 const struct cli_command cli_import_commands[] = {

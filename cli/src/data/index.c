@@ -53,7 +53,7 @@ typedef Strata__Queryapi__V1__Build build_proto;
 struct watch {
     struct cli_db db;
     uint64_t index; /* the id of the one that is shown */
-    char *kind;
+    struct base_bytes kind;
     struct cli_count count;
     struct cli_progress progress;
 };
@@ -83,8 +83,8 @@ static CH_WAITS void build_show(struct watch *watch, const build_proto *build)
     if (build->index->id != watch->index) {
         cli_count_stop(&watch->count);
         watch->index = build->index->id;
-        watch->kind = base_bytes_cstr(&cli->arena, ch_bytes_of(build->index->kind));
-        watch->count = (struct cli_count){ NULL, &watch->kind, 1 };
+        watch->kind = base_bytes_dup(&cli->arena, ch_bytes_of(build->index->kind));
+        watch->count = (struct cli_count){ NULL, { &watch->kind, 1 } };
         cli_count_start(&watch->count, &watch->db);
         watch->progress = (struct cli_progress){
             cli->env, base_arena_printf(&cli->arena, "building index %" PRIu64, watch->index),

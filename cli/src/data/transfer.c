@@ -4,6 +4,8 @@
 #include <inttypes.h>
 #include <strings.h>
 
+#include "common/origin.h"
+
 static bool ends_with(const char *path, const char *end)
 {
     const char *dot = strrchr(path, '.');
@@ -20,18 +22,14 @@ void cli_transfer_path_set(struct cli_transfer *t, const char *path)
                                                                             : CLI_FOLDER;
 }
 
-static CH_WAITS struct base_status bucket_open(struct cli_transfer *t)
+static CH_WAITS struct base_status store_open(struct cli_transfer *t)
 {
-    struct cli *cli = t->db.cli;
-    struct ch_s3_access access;
-
-    if (!ch_s3_is_url(t->path) || t->format != CLI_FOLDER)
+    if (strstr(t->path, "://") && (!ch_s3_is_url(t->path) || t->format != CLI_FOLDER))
         return base_status_make(BASE_INVALID_ARGUMENT,
                                 "%s is not a local file or directory; only a managed export can "
                                 "be in a bucket, as s3://BUCKET/PATH",
                                 t->path);
-    BASE_TRY(ch_s3_access_find(cli->env, &cli->arena, &access));
-    return ch_s3_open(cli->env, t->path, access, &t->bucket);
+    return ch_objects_open(t->db.cli->env, t->path, NULL, &t->store);
 }
 
 int cli_transfer_open(struct cli_transfer *t, struct cli *cli, const struct cli_args *args)
@@ -42,30 +40,52 @@ int cli_transfer_open(struct cli_transfer *t, struct cli *cli, const struct cli_
     if (failed)
         return failed;
     cli_transfer_path_set(t, args->words[0]);
-    struct base_status status = strstr(t->path, "://") ? bucket_open(t) : BASE_STATUS_OK;
+    struct base_status status = store_open(t);
     if (base_failed(status))
         return cli_db_close(&t->db, status);
-    t->kinds = BASE_NEW_ARRAY(&cli->arena, char *, strlen(kinds) + 1);
+    if (!t->db.all_namespaces)
+        qry_names_add(&cli->arena, &t->selection.spaces, base_bytes_str(t->db.name_space));
     while (kinds) {
         char *kind = strsep(&kinds, ",");
-        bool again = false;
 
-        kind += t->kind_count > 0 ? strspn(kind, " ") : 0;
-        for (size_t i = 0; i < t->kind_count; i++)
-            again = again || strcmp(t->kinds[i], kind) == 0;
-        if (*kind && !again)
-            t->kinds[t->kind_count++] = kind;
+        kind += t->selection.kinds.count > 0 ? strspn(kind, " ") : 0;
+        if (*kind)
+            qry_names_add(&cli->arena, &t->selection.kinds, base_bytes_str(kind));
     }
     return CLI_OK;
+}
+
+const char *cli_transfer_database(const struct cli_transfer *t)
+{
+    return base_arena_printf(&t->db.cli->arena, "%s/%s", t->db.project, t->db.database);
+}
+
+void cli_transfer_begin(struct cli_transfer *t, const char *kind, const struct cli_args *again)
+{
+    struct cli *cli = t->db.cli;
+    struct qry_scope scope = { base_bytes_str(t->db.project), base_bytes_str(t->db.database) };
+    const char *project = "";
+
+    if (again && !cli_has(again, "--project")) /* another shell may have another default */
+        project = base_arena_printf(&cli->arena, " --project %s",
+                                    cli_shell_word(&cli->arena, t->db.project));
+    t->run.kind = kind;
+    t->run.unit = "entities";
+    t->run.origin = cli_origin(cli, again, t->path, project);
+    if (base_status_drop(qry_check_scope(&scope)) == BASE_OK)
+        qry_run_add(&t->run, cli_transfer_database(t));
+    qry_run_begin(&t->run);
 }
 
 int cli_transfer_close(struct cli_transfer *t, struct base_status status, const char *done)
 {
     cli_progress_clear();
-    ch_s3_close(t->bucket);
-    if (!base_failed(status) && t->db.json)
+    status = qry_run_end(&t->run, status);
+    txn_client_free(t->run.cluster.txn);
+    ch_objects_close(t->store);
+    if (done && !base_failed(status) && t->db.json)
         printf("{\"entities\": %" PRIu64 "}\n", t->entities);
-    else if (!base_failed(status))
+    else if (done && !base_failed(status))
         printf("%s %" PRIu64 " entit%s\n", done, t->entities, t->entities == 1 ? "y" : "ies");
     return cli_db_close(&t->db, status);
 }

@@ -3,7 +3,7 @@
 #define CLI_TRANSFER_H
 
 #include "database.h"
-#include "chassis/objects.h"
+#include "queryapi/transfer.h"
 
 #define CLI_KEY_COLUMN "__key__"
 // clang-format off
@@ -17,27 +17,27 @@ struct cli_transfer {
      * file of one. */
     enum { CLI_FOLDER, CLI_JSONL, CLI_CSV } format;
     char separator; /* that goes with that end */
-    char **kinds;
-    size_t kind_count; /* 0: all */
+    struct qry_selection selection;
+    struct qry_run run;
     uint64_t entities;
     struct cli_progress progress;
-    bool quiet;           /* no progress is shown */
-    struct ch_s3 *bucket; /* of a path s3://BUCKET/PATH; else NULL */
+    bool quiet;              /* no progress is shown */
+    struct ch_objects store; /* that the path lies in */
 };
-
-static inline struct ch_objects cli_transfer_volume(const struct cli_transfer *t)
-{
-    return (struct ch_objects){ t->db.cli->env, t->bucket };
-}
 
 /* Sets the path, and the format and separator that go with it. */
 void cli_transfer_path_set(struct cli_transfer *t, const char *path);
 
-/* As cli_db_open and cli_db_close. A success is told with the word `done`. */
+/* As cli_db_open and cli_db_close. A success is told with the word `done`, unless that is NULL. */
 int cli_transfer_open(struct cli_transfer *t, struct cli *cli,
                       const struct cli_args *args) CH_WAITS;
 int cli_transfer_close(struct cli_transfer *t, struct base_status status,
                        const char *done) CH_WAITS;
+/* Begins the run and its record. `again` is the command line, or NULL if repeating it is of no use
+ * or does harm. cli_transfer_close ends the run, and frees its client. */
+void cli_transfer_begin(struct cli_transfer *t, const char *kind, const struct cli_args *again);
+/* The database's name in the txlayer. */
+const char *cli_transfer_database(const struct cli_transfer *t);
 
 /* The work of the two commands, for other callers. `kind` is that of a table's rows. The check
  * needs no connection, and also applies the service's rules for entities. */
@@ -45,7 +45,8 @@ struct base_status cli_import_check(const struct cli_transfer *t,
                                     const char *kind) CH_WAITS BASE_MUST_CHECK;
 struct base_status cli_import_store(struct cli_transfer *t,
                                     const char *kind) CH_WAITS BASE_MUST_CHECK;
-/* Writes all namespaces into a directory, in the format of Google's managed export. */
+/* Writes all namespaces into a directory, in the format of Google's managed export. A half-filled
+ * database gives a warning and an empty export. */
 struct base_status cli_export_all(struct cli_transfer *t) CH_WAITS BASE_MUST_CHECK;
 
 #endif

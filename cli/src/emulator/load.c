@@ -214,7 +214,8 @@ static struct cli_transfer transfer_of(struct cli *cli, const struct file *file)
     struct cli_transfer t = { { cli, file->project, file->database, "", .all_namespaces = true,
                                 .in_transactions = true, .patience = CLI_INDEX_BUILD_S * CH_S },
                               file->path,
-                              .quiet = true };
+                              .quiet = true,
+                              .store = { cli->env } };
 
     if (!file->is_export)
         cli_transfer_path_set(&t, file->path);

@@ -10,8 +10,6 @@
 
 #include "console/data.h"
 #include "data/transfer.h"
-#include "queryapi/export_folder.h"
-#include "queryapi/import_files.h"
 
 #define PREFIX "datastore_export_"
 
@@ -50,9 +48,7 @@ struct base_status cli_exports_find(struct cli *cli, const char *path, const cha
 {
     struct listing listing;
     struct stat file;
-    const char **files;
-    size_t count;
-    uint64_t bytes;
+    struct qry_import_files files;
 
     *export = NULL;
     if (stat(path, &file) != 0)
@@ -70,7 +66,7 @@ struct base_status cli_exports_find(struct cli *cli, const char *path, const cha
     if (listing.newest || !listing.has_visible)
         return BASE_STATUS_OK;
     struct base_status status =
-        qry_import_find((struct ch_objects){ cli->env }, path, &cli->arena, &files, &count, &bytes);
+        qry_import_find((struct ch_objects){ cli->env }, path, &cli->arena, &files);
 
     *export = base_failed(status) ? NULL : path;
     return base_status_unless(status, BASE_NOT_FOUND);
@@ -113,7 +109,8 @@ static CH_WAITS struct base_status database_write(struct cli *cli, const char *p
     struct cli_transfer t = { { cli, project, database, "", .all_namespaces = true,
                                 .patience = TIMEOUT_S * CH_S },
                               path,
-                              .quiet = true };
+                              .quiet = true,
+                              .store = { cli->env } };
 
     BASE_TRY(cli_db_connect(&t.db));
     struct base_status status = cli_export_all(&t);

@@ -18,15 +18,7 @@
 #ifndef QUERYAPI_EXPORT_FOLDER_H
 #define QUERYAPI_EXPORT_FOLDER_H
 
-#include "queryapi/ds.h"
-#include "chassis/objects.h"
-
-/* The name that holds the cluster's ExportBucket (exports.proto); %s is the cell. Only
- * administrators can write it. */
-#define QRY_BUCKET_NAME "/%s/settings/secrets/exports"
-
-#define QRY_OVERALL_METADATA ".overall_export_metadata"
-#define QRY_UNFINISHED ".unfinished"
+#include "queryapi/transfer.h"
 
 /* The size after which the next file begins. A file for a bucket is in memory until it is whole. */
 enum { QRY_EXPORT_FILE_BYTES = 256 << 20, QRY_EXPORT_OBJECT_BYTES = 8 << 20 };
@@ -87,5 +79,8 @@ struct base_status qry_export_finish(struct qry_export *export) CH_WAITS BASE_MU
 void qry_export_abandon(struct qry_export *export) CH_WAITS;
 /* Leaves the files to another attempt. */
 void qry_export_close(struct qry_export *export) CH_WAITS;
+
+/* Begins the next part of an exporter's files (exporter.c). */
+struct base_status qry_exporter_part(struct qry_exporter *exporter) CH_WAITS BASE_MUST_CHECK;
 
 #endif

@@ -2,22 +2,14 @@
 #ifndef QUERYAPI_IMPORT_FILES_H
 #define QUERYAPI_IMPORT_FILES_H
 
-#include "queryapi/ds.h"
+#include "queryapi/transfer.h"
 #include "queryapi/record_log.h"
-#include "chassis/objects.h"
 
 /* The files in a folder and in those below it, sorted; in `arena`. Those of an export that lies
  * inside another one are left out. */
 struct base_status qry_files_below(struct ch_objects volume, const char *folder,
                                    struct base_arena *arena, struct ch_s3_object **files,
                                    size_t *count) CH_WAITS BASE_MUST_CHECK;
-
-/* Finds the files with entities. `path` is an export's folder, a folder in it, a metadata file
- * (which stands for its folder), or one file with entities. NOT_FOUND: there is no export.
- * FAILED_PRECONDITION: the export is unfinished or lacks files, or there are several. */
-struct base_status qry_import_find(struct ch_objects volume, const char *path,
-                                   struct base_arena *arena, const char ***files, size_t *count,
-                                   uint64_t *bytes) CH_WAITS BASE_MUST_CHECK;
 
 /* Reads one of them. Set the store and the path of `file`, and zero the rest. */
 struct qry_import {

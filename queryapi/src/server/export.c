@@ -1,7 +1,6 @@
 /* export.c: ExportEntities. An export is one snapshot: everything is read at the time it began. It
  * goes through its parts, and through each part in the order of its rows. A resumable export
- * (resume.h) saves a checkpoint whenever a file is whole. Any other fails when its server stops, or
- * when it takes longer than the store keeps old states. */
+ * (resume.h) saves a checkpoint whenever a file is whole. Any other fails when its server stops. */
 #include <sys/param.h>
 
 #include "entity/rows.h"
@@ -19,19 +18,16 @@ enum {
     IDLE_ATTEMPTS_MAX = 20 /* so an export that stops its server does not stop all for ever */
 };
 
-/* NULL stands for all. */
-struct part {
-    const struct base_bytes *name_space, *kind;
-};
-
 struct exporting {
     struct qry_transfer *t;
-    struct part parts[QRY_TRANSFER_FILTER_MAX];
-    size_t part_count, begun;
-    bool has_files;           /* t->export is in its folder, and this attempt may remove it */
-    struct base_buf last_row; /* of the checkpoint */
-    struct base_arena values; /* of some entities */
-    struct base_arena saved;  /* the parts of the checkpoint */
+    struct qry_exporter exporter;
+    struct base_bytes name_space; /* of the scan */
+    size_t prefix;                /* of its rows in the index of kinds; 0: its rows are entities */
+    bool put_failed;              /* so the scan has not */
+    bool has_files;               /* t->export is in its folder, and this attempt may remove it */
+    struct base_buf last_row;     /* of the checkpoint */
+    struct base_arena values;     /* of some entities */
+    struct base_arena saved;      /* the parts of the checkpoint */
 };
 
 /* The store refuses to read a state that is too old. */
@@ -45,30 +41,21 @@ static struct base_status too_late(struct base_status status)
                             "kinds at a time.");
 }
 
-static CH_WAITS struct base_status scan_page(struct exporting *e, struct txn_scan *scan,
-                                             struct txn_page *page)
-{
-    struct qry_request *request = &e->t->request;
-    BASE_TRY(qry_run_check(&e->t->run));
-    base_arena_reset(&e->t->page);
-    return too_late(txn_scan(request->server->txn, request->database, e->t->read_at, scan,
-                             request->deadline, &e->t->page, page));
-}
-
 /* Saves how far the whole files reach. `row` is the last scanned key in them, of the last part. */
-static CH_WAITS struct base_status save(struct exporting *e, struct base_bytes row)
+static CH_WAITS struct base_status save(void *self, struct base_bytes row)
 {
+    struct exporting *e = self;
     typedef Strata__Queryapi__V1__ExportCheckpoint__Part saved_part;
     qry_checkpoint *checkpoint = e->t->checkpoint;
-    size_t i = e->begun;
+    size_t i = e->exporter.begun;
     base_buf_set(&e->last_row, row);
     if (!checkpoint)
         return BASE_STATUS_OK;
     base_arena_reset(&e->saved);
     checkpoint->last_row = ch_data_of(base_buf_bytes(&e->last_row));
     checkpoint->idle_attempts = 0;
-    checkpoint->n_parts = e->begun;
-    checkpoint->parts = BASE_NEW_ARRAY(&e->saved, saved_part *, e->begun);
+    checkpoint->n_parts = e->exporter.begun;
+    checkpoint->parts = BASE_NEW_ARRAY(&e->saved, saved_part *, e->exporter.begun);
     for (const struct qry_export_part *part = e->t->export.parts; part; part = part->next) {
         saved_part *saved = checkpoint->parts[--i] =
             CH_MESSAGE(&e->saved, saved_part, strata__queryapi__v1__export_checkpoint__part);
@@ -84,7 +71,6 @@ static CH_WAITS struct base_status save(struct exporting *e, struct base_bytes r
 static CH_WAITS struct base_status put_entity(struct exporting *e, struct base_bytes row,
                                               const struct txn_value *value)
 {
-    struct qry_run *run = &e->t->run;
     struct qry_stored stored;
     qry_entity *entity;
     BASE_TRY(qry_stored_decode(value, &stored));
@@ -93,46 +79,23 @@ static CH_WAITS struct base_status put_entity(struct exporting *e, struct base_b
         return BASE_STATUS_OK;
     base_arena_reset(&e->values);
     BASE_TRY(qry_stored_entity(&stored, &e->values, &entity));
-    if (qry_is_statistic(entity->key))
-        return BASE_STATUS_OK;
-    BASE_TRY(qry_export_put(&e->t->export, entity));
-    run->done = e->t->export.entities;
-    run->bytes = e->t->export.bytes;
-    ch_yield_if_long();
-    return qry_export_is_stored(&e->t->export) ? save(e, row) : BASE_STATUS_OK;
+    return qry_exporter_put(&e->exporter, entity, row);
 }
 
 /* ---- one namespace ---- */
 
-static CH_WAITS struct base_status export_space(struct exporting *e, struct txn_scan *scan)
-{
-    struct txn_page page = { .more = true };
-    struct base_buf start = { 0 };
-    struct base_status status = BASE_STATUS_OK;
-    while (page.more && !base_failed(status)) {
-        status = scan_page(e, scan, &page);
-        for (size_t i = 0; i < page.count && !base_failed(status); i++)
-            status = put_entity(e, page.rows[i].key,
-                                &(struct txn_value){ .found = true,
-                                                     .value = page.rows[i].value,
-                                                     .timestamp = page.rows[i].timestamp });
-        if (base_failed(status) || !page.more)
-            break;
-        base_buf_clear(&start); /* the page's memory is used again */
-        base_buf_put_bytes(&start, page.next);
-        scan->start = base_buf_bytes(&start);
-    }
-    base_buf_free(&start);
-    return status;
-}
-
 /* Puts the entities of these keys in their order, which must be the same in every attempt. What has
  * come behind an unread one is read again, so fewer keys are asked for then. */
-static CH_WAITS struct base_status export_keys(struct exporting *e, const struct txn_key *keys,
-                                               const struct txn_page *page)
+static CH_WAITS struct base_status export_keys(struct exporting *e, struct qry_page *page)
 {
     struct qry_request *request = &e->t->request;
-    struct txn_value *values = BASE_NEW_ARRAY(&e->t->page, struct txn_value, page->count + 1);
+    struct txn_value *values = BASE_NEW_ARRAY(&page->arena, struct txn_value, page->count + 1);
+    struct txn_key *keys = BASE_NEW_ARRAY(&page->arena, struct txn_key, page->count + 1);
+    const struct txn_row *rows = page->items;
+    for (size_t i = 0; i < page->count; i++)
+        keys[i] =
+            qry_row_of_path(&page->arena, e->name_space,
+                            base_bytes(rows[i].key.data + e->prefix, rows[i].key.len - e->prefix));
     struct base_status status = BASE_STATUS_OK;
     for (size_t done = 0, most = KEYS; done < page->count && !base_failed(status);) {
         struct base_arena arena = { 0 };
@@ -144,7 +107,7 @@ static CH_WAITS struct base_status export_keys(struct exporting *e, const struct
                 txn_get_some(request->server->txn, request->database, e->t->read_at, keys + done,
                              count, VALUE_BYTES, request->deadline, &arena, values, &read_at);
         for (; i < count && !base_failed(status) && !values[i].unread; i++)
-            status = put_entity(e, page->rows[done + i].key, &values[i]);
+            status = put_entity(e, rows[done + i].key, &values[i]);
         done += i;
         most = i == count ? 2 * count : MAX(i, 1);
         base_arena_free(&arena);
@@ -152,32 +115,22 @@ static CH_WAITS struct base_status export_keys(struct exporting *e, const struct
     return status;
 }
 
-/* A kind's entities are found by the index of kinds. */
-static CH_WAITS struct base_status export_kind(struct exporting *e, struct base_bytes name_space,
-                                               size_t prefix, struct txn_scan *scan)
+static CH_WAITS struct base_status export_page(void *self, struct qry_page *page)
 {
-    struct txn_page page = { .more = true };
-    struct base_buf start = { 0 };
-    struct base_status status = BASE_STATUS_OK;
-    scan->keys_only = true;
-    scan->limit = KEYS;
-    while (page.more && !base_failed(status)) {
-        status = scan_page(e, scan, &page);
-        if (base_failed(status))
-            break;
-        base_buf_set(&start, page.next);
-        struct txn_key *keys = BASE_NEW_ARRAY(&e->t->page, struct txn_key, page.count + 1);
-        for (size_t i = 0; i < page.count; i++)
-            keys[i] = qry_row_of_path(
-                &e->t->page, name_space,
-                base_bytes(page.rows[i].key.data + prefix, page.rows[i].key.len - prefix));
-        status = export_keys(e, keys, &page);
-        scan->start = base_buf_bytes(&start);
-    }
-    base_buf_free(&start);
+    struct exporting *e = self;
+    const struct txn_row *rows = page->items;
+    struct base_status status = e->prefix ? export_keys(e, page) : BASE_STATUS_OK;
+    for (size_t i = 0; !e->prefix && i < page->count && !base_failed(status); i++)
+        status =
+            put_entity(e, rows[i].key,
+                       &(struct txn_value){
+                           .found = true, .value = rows[i].value, .timestamp = rows[i].timestamp });
+    page->bytes = page->count = 0; /* the progress is that of the files */
+    e->put_failed = base_failed(status);
     return status;
 }
 
+/* A kind's entities are found by the index of kinds. */
 static CH_WAITS struct base_status export_pair(struct exporting *e, struct base_bytes name_space,
                                                const struct base_bytes *kind)
 {
@@ -187,18 +140,21 @@ static CH_WAITS struct base_status export_pair(struct exporting *e, struct base_
     else
         qry_put_space(&start, QRY_ROWS_ENTITY, name_space);
     BASE_ASSERT(base_prefix_end(base_buf_bytes(&start), &end));
-    size_t prefix = start.len;
+    e->name_space = name_space;
+    e->prefix = kind ? start.len : 0;
     if (base_bytes_cmp(base_buf_bytes(&e->last_row), base_buf_bytes(&start)) >= 0) {
         base_buf_set(&start, base_buf_bytes(&e->last_row)); /* an earlier attempt came so far */
         base_buf_put_u8(&start, 0);
     }
-    struct txn_scan scan = { .start = base_buf_bytes(&start), .end = base_buf_bytes(&end) };
-    struct base_status status = base_bytes_cmp(scan.start, scan.end) >= 0 ? BASE_STATUS_OK
-                                : kind ? export_kind(e, name_space, prefix, &scan)
-                                       : export_space(e, &scan);
+    struct txn_scan scan = { base_buf_bytes(&start), base_buf_bytes(&end),
+                             .keys_only = kind != NULL, .limit = kind ? KEYS : 0 };
+    struct base_status status = BASE_STATUS_OK;
+    if (base_bytes_cmp(scan.start, scan.end) < 0)
+        status = qry_run_rows(&e->t->run, e->t->request.database, e->t->read_at, scan,
+                              (struct qry_stage){ export_page, e }, 1);
     base_buf_free(&start);
     base_buf_free(&end);
-    return status;
+    return e->put_failed ? status : too_late(status);
 }
 
 /* ---- all namespaces ---- */
@@ -228,57 +184,15 @@ static CH_WAITS struct base_status export_everywhere(struct exporting *e,
 
 /* ---- the whole ---- */
 
-/* The i-th of a filter's names; *again: it was there before. NULL: the list is empty, so all. */
-static const struct base_bytes *name_at(const ProtobufCBinaryData *names, size_t count, size_t i,
-                                        struct base_arena *arena, bool *again)
+static CH_WAITS struct base_status export_part(void *self, const struct base_bytes *name_space,
+                                               const struct base_bytes *kind)
 {
-    if (count == 0)
-        return NULL;
-    struct base_bytes *name = BASE_NEW(arena, struct base_bytes);
-    *name = ch_bytes_of(names[i]);
-    for (size_t k = 0; k < i; k++)
-        *again = *again || base_bytes_eq(ch_bytes_of(names[k]), *name);
-    return name;
+    return name_space ? export_pair(self, *name_space, kind) : export_everywhere(self, kind);
 }
 
-static void list_parts(struct exporting *e)
-{
-    static const qry_entity_filter all = GOOGLE__DATASTORE__ADMIN__V1__ENTITY_FILTER__INIT;
-    const qry_entity_filter *filter = e->t->metadata->entity_filter;
-    struct base_arena *arena = &e->t->arena;
-    filter = filter ? filter : &all;
-    for (size_t s = 0; s == 0 || s < filter->n_namespace_ids; s++)
-        for (size_t k = 0; k == 0 || k < filter->n_kinds; k++) {
-            bool again = false;
-            struct part part;
-            part.name_space =
-                name_at(filter->namespace_ids, filter->n_namespace_ids, s, arena, &again);
-            part.kind = name_at(filter->kinds, filter->n_kinds, k, arena, &again);
-            if (!again)
-                e->parts[e->part_count++] = part;
-        }
-}
-
-static CH_WAITS struct base_status begin_part(struct exporting *e)
-{
-    struct part part = e->parts[e->begun++];
-    return qry_export_part(&e->t->export, part.name_space, part.kind);
-}
-
-/* Goes on with the part that has begun, if there is one. */
 static CH_WAITS struct base_status put_all(struct exporting *e)
 {
-    for (size_t i = e->begun ? e->begun - 1 : 0; i < e->part_count; i++) {
-        struct part part = e->parts[i];
-        if (i == e->begun) {
-            BASE_TRY(begin_part(e));
-            BASE_TRY(save(e, BASE_BYTES_EMPTY));
-        }
-        BASE_TRY(part.name_space ? export_pair(e, *part.name_space, part.kind)
-                                 : export_everywhere(e, part.kind));
-    }
-    BASE_TRY(qry_export_cut(&e->t->export));
-    BASE_TRY(qry_run_check(&e->t->run));
+    BASE_TRY(qry_exporter_read(&e->exporter));
     if (e->t->checkpoint)
         e->t->checkpoint->all_put = true;
     return save(e, BASE_BYTES_EMPTY);
@@ -317,8 +231,8 @@ static CH_WAITS struct base_status reopen(struct exporting *e)
     BASE_TRY(qry_location_of(t->buckets, url, &t->arena, &folder));
     BASE_TRY(qry_export_reopen(&t->export, t->volume, folder, strrchr(folder, '/') + 1, plan,
                                checkpoint->attempt, checkpoint->all_put));
-    for (size_t i = 0; i < checkpoint->n_parts && i < e->part_count; i++) {
-        BASE_TRY(begin_part(e));
+    for (size_t i = 0; i < checkpoint->n_parts; i++) {
+        BASE_TRY(qry_exporter_part(&e->exporter));
         qry_export_skip(&t->export, checkpoint->parts[i]->files, checkpoint->parts[i]->entities,
                         checkpoint->parts[i]->bytes);
     }
@@ -364,7 +278,8 @@ static CH_WAITS bool is_final(struct qry_transfer *t, const struct base_status *
 struct base_status qry_export_run(struct qry_transfer *t)
 {
     struct exporting e = { .t = t, .has_files = t->export.folder != NULL };
-    list_parts(&e);
+    e.exporter = (struct qry_exporter){ &t->run,   qry_transfer_selection(t), &e, export_part, save,
+                                        &t->export };
     struct base_status status = e.has_files ? BASE_STATUS_OK : take_over(&e);
     if (!base_failed(status))
         status = export_all(&e);
@@ -391,6 +306,8 @@ static CH_WAITS struct base_status begin(struct qry_request *request, struct qry
     if (request->server->export_file_bytes)
         plan->file_bytes = request->server->export_file_bytes;
     BASE_TRY(qry_resumable_begin(t, request->deadline));
+    if (!t->checkpoint)
+        BASE_TRY(qry_run_snapshot(&t->run, request->database, QRY_DO_COPY, &t->read_at));
     if (!t->read_at)
         BASE_TRY(txn_read_timestamp(request->server->txn, request->database, request->deadline,
                                     &t->read_at));

@@ -565,18 +565,13 @@ struct base_status qry_transfer_forget(struct qry_request *request, const char *
 
 /* ---- what is taken ---- */
 
-static bool has(const ProtobufCBinaryData *all, size_t count, struct base_bytes one)
+struct qry_selection qry_transfer_selection(struct qry_transfer *t)
 {
-    for (size_t i = 0; i < count; i++)
-        if (base_bytes_eq(ch_bytes_of(all[i]), one))
-            return true;
-    return count == 0;
-}
-
-bool qry_filter_has(const qry_entity_filter *filter, const qry_key *key)
-{
-    if (!filter)
-        return true;
-    return has(filter->kinds, filter->n_kinds, ch_bytes_of(key->path[key->n_path - 1]->kind)) &&
-           has(filter->namespace_ids, filter->n_namespace_ids, qry_name_space_of(key));
+    const qry_entity_filter *filter = t->metadata->entity_filter;
+    struct qry_selection selection = { 0 };
+    for (size_t i = 0; filter && i < filter->n_namespace_ids; i++)
+        qry_names_add(&t->arena, &selection.spaces, ch_bytes_of(filter->namespace_ids[i]));
+    for (size_t i = 0; filter && i < filter->n_kinds; i++)
+        qry_names_add(&t->arena, &selection.kinds, ch_bytes_of(filter->kinds[i]));
+    return selection;
 }

@@ -55,8 +55,7 @@ struct qry_transfer {
     uint32_t stored_attempt;    /* that the row has; 0: there is no row */
     bool interrupted;           /* the failure of `work` leaves the export to another attempt */
     /* ---- import.c ---- */
-    const char **files;
-    size_t file_count;
+    struct qry_import_files files;
 };
 
 /* A new transfer for a request: its metadata and arena are there to be filled. FAILED_PRECONDITION:
@@ -98,7 +97,7 @@ struct base_status qry_snapshot_check(struct qry_request *request, const qry_tim
 /* Writes the row now. ABORTED: another server has taken the export over. */
 struct base_status qry_transfer_save(struct qry_transfer *transfer) CH_WAITS BASE_MUST_CHECK;
 
-/* Whether an entity's namespace and kind are in the filter. */
-bool qry_filter_has(const qry_entity_filter *filter, const qry_key *key);
+/* The filter of its metadata. */
+struct qry_selection qry_transfer_selection(struct qry_transfer *transfer);
 
 #endif

@@ -183,30 +183,28 @@ static CH_WAITS struct base_status check_whole(struct ch_objects volume,
 }
 
 struct base_status qry_import_find(struct ch_objects volume, const char *path,
-                                   struct base_arena *arena, const char ***files, size_t *count,
-                                   uint64_t *bytes)
+                                   struct base_arena *arena, struct qry_import_files *files)
 {
     char *folder = ch_objects_trim(arena, path), *slash = strrchr(folder, '/');
     bool metadata = ends_with(path, "export_metadata"), found = metadata;
     struct ch_s3_object *all;
     size_t exports = 0, listed;
-    *count = 0;
-    *bytes = 0;
+    *files = (struct qry_import_files){ volume };
     if (metadata) {
-        BASE_TRY(ch_object_size(volume, path, bytes)); /* it must be there */
-        *bytes = 0;
+        BASE_TRY(ch_object_size(volume, path, &files->bytes)); /* it must be there */
+        files->bytes = 0;
         if (slash)
             *slash = 0;
         else
             folder = base_arena_strdup(arena, ".");
     } else if (has_entities(path)) {
-        *files = BASE_NEW(arena, const char *);
-        (*files)[(*count)++] = folder;
-        return ch_object_size(volume, path, bytes);
+        files->paths = BASE_NEW(arena, const char *);
+        files->paths[files->count++] = folder;
+        return ch_object_size(volume, path, &files->bytes);
     }
     BASE_TRY(qry_files_below(volume, folder, arena, &all, &listed));
     struct contents contents = contents_of(all, listed, arena);
-    *files = BASE_NEW_ARRAY(arena, const char *, listed + 1);
+    files->paths = BASE_NEW_ARRAY(arena, const char *, listed + 1);
     for (size_t i = 0; i < listed; i++) {
         if (ends_with(all[i].url, QRY_UNFINISHED))
             return base_status_make(BASE_FAILED_PRECONDITION,
@@ -223,8 +221,8 @@ struct base_status qry_import_find(struct ch_objects volume, const char *path,
             continue;
         if (!all[i].size)
             BASE_TRY(ch_object_size(volume, all[i].url, &all[i].size));
-        *bytes += all[i].size;
-        (*files)[(*count)++] = all[i].url;
+        files->bytes += all[i].size;
+        files->paths[files->count++] = all[i].url;
     }
     return found ? BASE_STATUS_OK
                  : base_status_make(BASE_NOT_FOUND, "there is no export in %s", folder);

@@ -257,8 +257,8 @@ BED_TEST(server_dies)
     bed_fails(t, IMPORT, BASE_FAILED_PRECONDITION, "interrupted", "{'inputUrl':'gs://b/x'}");
 }
 
-/* An export that fails says why, and leaves no files: when the disk is full, and when it takes
- * longer than the store keeps its snapshot. */
+/* An export that fails says why, and leaves no files: when the disk is full, and when it has lost
+ * the hold that lets it outlast the retention. */
 BED_TEST(failed_export)
 {
     switch_on(t);
@@ -271,7 +271,11 @@ BED_TEST(failed_export)
     t->store.looks_max = 5;
     t->store.scan_us = 1000000;
     t->store.kept_us = 6000000;
-    o = wait_for(t, bed_call(t, EXPORT, "{'outputUrlPrefix':'gs://b/x'}"));
+    export(t, "{'outputUrlPrefix':'gs://b/held'}");
+    o = bed_call(t, EXPORT, "{'outputUrlPrefix':'gs://b/x'}");
+    for (size_t i = 0; i < DOUBLE_HOLDS; i++)
+        t->store.holds[i].at = 0;
+    o = wait_for(t, o);
     cr_assert(o->error && o->error->code == BASE_FAILED_PRECONDITION);
     cr_assert(strstr(base_bytes_cstr(&t->arena, ch_bytes_of(o->error->message)), "took longer"));
     t->store.kept_us = t->store.scan_us = 0;

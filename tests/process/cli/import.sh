@@ -183,4 +183,13 @@ put lost.jsonl '{"key": {"path": [{"kind": "L", "id": "1"}]}, "properties": {"m"
   "t": {"arrayValue": {"values": [{"timestampValue": "2024-03-05T10:00:00Z"}]}}}}'
 shows 'imported 1' import lost.jsonl
 shows '2 values, such as m of L/1' export lost.csv --kinds L
+
+# Statistics belong to the service, so an import leaves them out.
+put stat.jsonl '{"key": {"path": [{"kind": "__Stat_Total__", "name": "t"}]}}\n{"key": {"path": [{"kind": "S", "id": "1"}]}}'
+shows 'left out: 1 of other kinds or namespaces imported 1 entity' import stat.jsonl
+# An export replaces what an interrupted one has left, and does not write through a link.
+ln -s stat.jsonl s.jsonl.unfinished
+shows 'exported 1 entity' export s.jsonl --kinds S
+grep -q __Stat_ stat.jsonl || fail "an export has overwritten another file"
+shows 'exported 0 entities' export none.csv --project empty
 exit "$failed"

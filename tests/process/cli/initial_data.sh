@@ -35,7 +35,18 @@ shows order-5 table tablets orders
 shows '"item": {"name": "cup, large"}, "totals": {"count": 6}' sql 'SELECT * FROM orders' --json
 "$strata" delete Task/milk || fail delete
 "$strata" put Note/1 '{"text": "elsewhere"}' --project q --database other --namespace n || fail put
+# A half-filled database is never exported, and does not cost the others their export.
+half=projects/p/databases/half
+"$strata" backup clone --database 'projects/p/databases/(default)' --at 0s --as $half --rate 1 &
+soon Task gql 'SELECT __key__ LIMIT 1' --database half
+kill -9 $!
+wait $! 2>/dev/null
+for file in half half.csv; do
+  refuses "has not finished writing $half" export "$dir/$file" --database half
+  [ ! -e "$dir/$file" ] || fail "a refused export has left $file"
+done
 stop
+said "Skipped $half"
 said 'Exported 4 entities'
 
 start --data-dir "$dir/data"
