@@ -3,7 +3,7 @@
  * as the same bytes. */
 #include "fuzz.h"
 #include "transfer/entity_proto.h"
-#include "queryapi/record_log.h"
+#include "transfer/record_log.h"
 #include "transfer/wire.h"
 
 /* Returns whether it was accepted. */

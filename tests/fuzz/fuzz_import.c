@@ -6,8 +6,8 @@
 #include "data/transfer.h"
 #include "queryapi/check.h"
 #include "fuzz_sim.h"
-#include "queryapi/export_folder.h"
-#include "queryapi/import_files.h"
+#include "transfer/export_folder.h"
+#include "transfer/import_files.h"
 
 #define FOLDER "/export"
 #define MUST(call) BASE_ASSERT(!base_failed(call))

@@ -20,7 +20,7 @@
 #include "google/datastore/admin/v1/datastore_admin.strata.h"
 #include "operations.h"
 #include "strata/queryapi/v1/exports.pb-c.h"
-#include "queryapi/export_folder.h"
+#include "transfer/export_folder.h"
 
 enum {
     QRY_TRANSFER_BEAT_S = 5,  /* how often the row is written */

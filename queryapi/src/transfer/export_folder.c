@@ -3,13 +3,13 @@
  * The metadata have no published description. These are the fields of exports that the public tools
  * have written. What they say of the chosen namespace and kind is known for "all" only, and that is
  * what stands here for every part. Imports here read only the names of files in them. */
-#include "queryapi/export_folder.h"
+#include "export_folder.h"
 
 #include <inttypes.h>
 
 #include "entity_proto.h"
-#include "queryapi/import_files.h"
-#include "queryapi/record_log.h"
+#include "import_files.h"
+#include "record_log.h"
 #include "wire.h"
 
 /* An import takes only so many files. So a part's files grow after every GROWTH_FILES. */

@@ -1,7 +1,7 @@
 /* exporter.c: see queryapi/transfer.h. Checkpoints depend on the order of the parts. */
 #include <sys/param.h>
 
-#include "queryapi/export_folder.h"
+#include "export_folder.h"
 
 static const struct base_bytes *name_at(struct qry_names list, size_t i)
 {

@@ -1,11 +1,11 @@
 /* import_files.c: see import_files.h. */
-#include "queryapi/import_files.h"
+#include "import_files.h"
 
 #include <ctype.h>
 #include <stdlib.h>
 
 #include "entity_proto.h"
-#include "queryapi/export_folder.h"
+#include "export_folder.h"
 #include "wire.h"
 
 enum { CHUNK = 32 * QRY_LOG_BLOCK, FILES_MAX = 100000, METADATA_BYTES_MAX = 16 << 20 };

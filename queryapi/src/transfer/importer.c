@@ -1,7 +1,7 @@
 /* importer.c: see queryapi/transfer.h. A page of the run is one batch. */
 #include <inttypes.h>
 
-#include "queryapi/import_files.h"
+#include "import_files.h"
 #include "queryapi/path.h"
 
 /* A batch may pass these by one entity. */

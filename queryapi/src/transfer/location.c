@@ -3,7 +3,7 @@
 
 #include <time.h>
 
-#include "queryapi/export_folder.h"
+#include "export_folder.h"
 
 static const char scheme[] = "gs://";
 

@@ -1,5 +1,5 @@
 /* record_log.c: see record_log.h. */
-#include "queryapi/record_log.h"
+#include "record_log.h"
 
 enum { WHOLE = 1, FIRST, MIDDLE, LAST };
 

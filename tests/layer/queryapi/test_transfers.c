@@ -6,7 +6,7 @@
 #include "google/longrunning/operations.pb-c.h"
 #include "names_double.h"
 #include "transfer/entity_proto.h"
-#include "queryapi/import_files.h"
+#include "transfer/import_files.h"
 
 typedef Google__Longrunning__Operation operation;
 typedef Google__Datastore__Admin__V1__ExportEntitiesMetadata metadata;

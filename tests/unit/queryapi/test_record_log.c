@@ -1,5 +1,5 @@
 /* The records of an export's files: what is written is read back, and damage is found and named. */
-#include "queryapi/record_log.h"
+#include "transfer/record_log.h"
 
 #include "test.h"
 

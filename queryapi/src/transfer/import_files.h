@@ -3,7 +3,7 @@
 #define QUERYAPI_IMPORT_FILES_H
 
 #include "queryapi/transfer.h"
-#include "queryapi/record_log.h"
+#include "record_log.h"
 
 /* The files in a folder and in those below it, sorted; in `arena`. Those of an export that lies
  * inside another one are left out. */
