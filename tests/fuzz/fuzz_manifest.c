@@ -38,10 +38,10 @@ static const char *chunk_name(const struct base_buf *digests, size_t i)
 static CH_WAITS bool object_damage(const char *name)
 {
     struct base_buf bytes = { 0 };
-    MUST(store->kind->get(store, name, &bytes));
+    MUST(bak__get(store, name, &bytes));
     struct base_bytes before = base_bytes_dup(&arena, base_buf_bytes(&bytes));
     fuzz_damage(&bytes);
-    MUST(store->kind->put(store, name, base_buf_bytes(&bytes)));
+    MUST(bak__put(store, name, base_buf_bytes(&bytes)));
     return !base_bytes_eq(before, base_buf_keep(&arena, &bytes));
 }
 
@@ -65,8 +65,8 @@ static CH_WAITS void backup_write(enum damage damage, struct base_buf *digests)
     manifest.n_parts = 1;
     ch_proto_encode(&manifest.base, &bytes);
     maybe_damaged_put(&bytes, damage == MANIFEST, digests);
-    MUST(store->kind->put(store, "backups/" NAME,
-                          base_bytes_str(strrchr(chunk_name(digests, 1), '/') + 1)));
+    MUST(
+        bak__put(store, "backups/" NAME, base_bytes_str(strrchr(chunk_name(digests, 1), '/') + 1)));
 }
 
 static CH_WAITS bool try_backup(void)
@@ -81,7 +81,7 @@ static CH_WAITS bool try_backup(void)
     bool whole = base_status_drop(bak_verify(store, NAME, &(struct bak_options){ 0 })) == BASE_OK;
     BASE_ASSERT(damage == NOTHING ? whole : !(changed && whole));
     for (size_t i = 0; i < 2; i++)
-        MUST(store->kind->remove(store, chunk_name(&digests, i)));
+        MUST(bak__remove(store, chunk_name(&digests, i)));
     bak_store_close(store);
     base_buf_free(&digests);
     return whole;

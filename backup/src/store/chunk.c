@@ -97,11 +97,11 @@ struct base_status bak__chunk_put(struct bak_store *store, struct base_bytes con
                                 content.len);
     digest_of(store, content, digest);
     bak__chunk_name(digest, name);
-    BASE_TRY(store->kind->has(store, name, &there));
+    BASE_TRY(bak__has(store, name, &there));
     if (there)
         return BASE_STATUS_OK;
     compress_into(&packed, content);
-    struct base_status status = store->kind->put(store, name, base_buf_bytes(&packed));
+    struct base_status status = bak__put(store, name, base_buf_bytes(&packed));
     *stored = packed.len;
     base_buf_free(&packed);
     return status;
@@ -116,7 +116,7 @@ struct base_status bak__chunk_get(struct bak_store *store, const uint8_t digest[
     size_t before = out->len;
     store->steps++;
     bak__chunk_name(digest, name);
-    struct base_status status = store->kind->get(store, name, &packed);
+    struct base_status status = bak__get(store, name, &packed);
     if (status.code == BASE_NOT_FOUND) {
         base_status_free(&status);
         status = base_status_make(BASE_DATA_LOSS, "%s/%s is missing", store->where, name);

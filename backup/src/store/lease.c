@@ -20,7 +20,7 @@ static void new_name(const struct bak__lease *lease, char name[BAK__NAME_MAX])
 static CH_WAITS void remove_former(struct bak__lease *lease)
 {
     if (*lease->former)
-        base_status_drop(lease->store->kind->remove(lease->store, lease->former));
+        base_status_drop(bak__remove(lease->store, lease->former));
 }
 
 /* The last name stays for one more period. Otherwise a listing under way could miss both. */
@@ -29,7 +29,7 @@ static CH_WAITS struct base_status renew_empty(struct bak__lease *lease)
     char name[BAK__NAME_MAX];
     new_name(lease, name);
     remove_former(lease);
-    BASE_TRY(lease->store->kind->put(lease->store, name, BASE_BYTES_EMPTY));
+    BASE_TRY(bak__put(lease->store, name, BASE_BYTES_EMPTY));
     memcpy(lease->former, lease->name, sizeof(name));
     memcpy(lease->name, name, sizeof(name));
     return BASE_STATUS_OK;
@@ -41,7 +41,7 @@ static CH_WAITS struct base_status renew(struct bak__lease *lease)
     ch_time now = ch_now(env);
     uint64_t value = ch_random(env);
     struct base_status status =
-        lease->store->kind->put(lease->store, lease->name, base_bytes(&value, sizeof(value)));
+        bak__put(lease->store, lease->name, base_bytes(&value, sizeof(value)));
     if (status.reason == BASE_REASON_NO_SPACE && strcmp(lease->kind, "delete") == 0) {
         base_status_free(&status);
         status = renew_empty(lease);
@@ -84,7 +84,7 @@ void bak__lease_free(struct bak__lease *lease)
 {
     ch_gate_stop(&lease->gate);
     remove_former(lease);
-    base_status_drop(lease->store->kind->remove(lease->store, lease->name));
+    base_status_drop(bak__remove(lease->store, lease->name));
 }
 
 /* ---- others ---- */
@@ -94,18 +94,18 @@ static CH_WAITS struct base_status watch(struct bak_store *store, const char *na
 {
     struct base_buf first = { 0 }, now = { 0 };
     ch_time dead = ch_in(store->env, BAK__DEAD_S * CH_S);
-    struct base_status status = store->kind->get(store, name, &first);
+    struct base_status status = bak__get(store, name, &first);
     *alive = false;
     while (!base_failed(status) && !*alive) {
         if (ch_now(store->env) >= dead) {
-            status = store->kind->remove(store, name);
+            status = bak__remove(store, name);
             break;
         }
         if (ch_sleep_until(store->env, ch_in(store->env, LOOK_MS * CH_MS)) == CH_CANCELLED)
             status = ch_outcome_status(CH_CANCELLED, "watch a lease");
         base_buf_clear(&now);
         if (!base_failed(status))
-            status = store->kind->get(store, name, &now);
+            status = bak__get(store, name, &now);
         *alive =
             !base_failed(status) && !base_bytes_eq(base_buf_bytes(&first), base_buf_bytes(&now));
     }
@@ -127,7 +127,7 @@ struct base_status bak__lease_others(struct bak_store *store, const char *kind, 
         size_t count;
         found = 0;
         *others = false;
-        status = store->kind->list(store, BAK__LEASES, &arena, &names, &count);
+        status = bak__list(store, BAK__LEASES, &arena, &names, &count);
         for (size_t i = 0; i < count && !base_failed(status) && !*others; i++) {
             size_t len = strlen(kind);
             if (strncmp(names[i], kind, len) != 0 || names[i][len] != '-' ||

@@ -25,14 +25,13 @@ struct base_status bak__manifest_write(struct bak_store *store, const char *name
     ch_proto_encode(&manifest->base, &bytes);
     struct base_status status = bak__chunk_put(store, base_buf_bytes(&bytes), digest, &stored);
     if (!base_failed(status)) /* the chunks first */
-        status = store->kind->settle(store);
+        status = bak__settle(store);
     if (!base_failed(status)) {
         bak__chunk_name(digest, chunk);
-        status = store->kind->put(store, object_of(&arena, name),
-                                  base_bytes_str(strrchr(chunk, '/') + 1));
+        status = bak__put(store, object_of(&arena, name), base_bytes_str(strrchr(chunk, '/') + 1));
     }
     if (!base_failed(status))
-        status = store->kind->settle(store);
+        status = bak__settle(store);
     base_buf_free(&bytes);
     base_arena_free(&arena);
     return base_status_wrap(status, "write the manifest");
@@ -42,7 +41,7 @@ struct base_status bak_list(struct bak_store *store, struct base_arena *arena, c
                             size_t *count)
 {
     size_t kept = 0;
-    BASE_TRY(store->kind->list(store, BACKUPS, arena, names, count));
+    BASE_TRY(bak__list(store, BACKUPS, arena, names, count));
     for (size_t i = 0; i < *count; i++) /* other programs leave files such as .DS_Store */
         if (base_status_drop(bak__name_check((*names)[i])) == BASE_OK)
             (*names)[kept++] = (*names)[i];
@@ -56,7 +55,7 @@ static CH_WAITS struct base_status read_manifest(struct bak_store *store, const 
 {
     struct base_buf bytes = { 0 };
     BASE_TRY(bak__name_check(name));
-    struct base_status status = store->kind->get(store, object_of(arena, name), &bytes);
+    struct base_status status = bak__get(store, object_of(arena, name), &bytes);
     if (status.code == BASE_NOT_FOUND) {
         base_status_free(&status);
         return base_status_make(BASE_NOT_FOUND, "there is no such backup in %s", store->where);
@@ -200,7 +199,7 @@ static CH_WAITS struct base_status clean_folder(struct bak_store *store, const c
     struct base_arena arena = { 0 };
     char **names;
     size_t count = 0;
-    struct base_status status = store->kind->list(store, folder, &arena, &names, &count);
+    struct base_status status = bak__list(store, folder, &arena, &names, &count);
     for (size_t i = 0; i < count && !base_failed(status); i++) {
         uint8_t digest[BAK__DIGEST];
         store->steps++;
@@ -211,8 +210,7 @@ static CH_WAITS struct base_status clean_folder(struct bak_store *store, const c
             continue;
         status = bak__lease_check(lease);
         if (!base_failed(status))
-            status =
-                store->kind->remove(store, base_arena_printf(&arena, "%s/%s", folder, names[i]));
+            status = bak__remove(store, base_arena_printf(&arena, "%s/%s", folder, names[i]));
     }
     base_arena_free(&arena);
     return status;
@@ -239,11 +237,11 @@ static CH_WAITS struct base_status remove_backup(struct bak_store *store, const 
     struct base_arena arena = { 0 };
     const char *object = object_of(&arena, name);
     bool there = false;
-    struct base_status status = store->kind->has(store, object, &there);
+    struct base_status status = bak__has(store, object, &there);
     if (!base_failed(status) && !there)
         status = base_status_make(BASE_NOT_FOUND, "there is no such backup in %s", store->where);
     if (!base_failed(status))
-        status = store->kind->remove(store, object);
+        status = bak__remove(store, object);
     base_arena_free(&arena);
     return status;
 }
@@ -252,7 +250,7 @@ struct base_status bak__clean(struct bak_store *store, bool *kept)
 {
     struct bak__lease lease;
     /* Or a power cut could bring a deleted backup back, without its chunks. */
-    BASE_TRY(store->kind->settle(store));
+    BASE_TRY(bak__settle(store));
     BASE_TRY(bak__lease_take(&lease, store, "delete"));
     struct base_status status = bak__lease_others(store, "backup", false, kept);
     if (!base_failed(status) && !*kept)

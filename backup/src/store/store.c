@@ -3,24 +3,14 @@
 #include "store.h"
 
 #include <inttypes.h>
+#include <stdio.h>
 #include <stdlib.h>
 
-#include "chassis/objects.h"
+#include "cipher.h"
 
 #define UNFINISHED "unfinished"
 
 enum { PUT_TRIES = 3 };
-
-struct plain {
-    struct bak_store store;
-    struct ch_objects objects;
-    struct base_arena arena;
-};
-
-static struct ch_objects objects_of(struct bak_store *store)
-{
-    return ((struct plain *)store)->objects;
-}
 
 static const char *path_of(struct bak_store *store, struct base_arena *arena, const char *name)
 {
@@ -38,80 +28,99 @@ static CH_WAITS struct base_status put(struct bak_store *store, const char *name
         const char *temporary = base_arena_printf(&arena, "%s/" UNFINISHED "/%016" PRIx64,
                                                   store->where, ch_random(store->env));
         base_status_free(&status);
-        status = ch_object_put(objects_of(store), path_of(store, &arena, name), temporary, bytes);
+        status = ch_object_put(store->objects, path_of(store, &arena, name), temporary, bytes);
     } while (status.code == BASE_NOT_FOUND && ++tries < PUT_TRIES);
     base_arena_free(&arena);
     return status;
 }
 
-static CH_WAITS struct base_status get(struct bak_store *store, const char *name,
-                                       struct base_buf *out)
+/* It must take no space (lease.h), and a forged one can only make others wait. */
+static bool is_empty_lease(const char *name, size_t bytes)
+{
+    return !bytes && base_bytes_starts_with(base_bytes_str(name), BASE_BYTES_LIT(BAK__LEASES "/"));
+}
+
+/* Only the first write names the key, so a command that reads needs no right to write. */
+struct base_status bak__put(struct bak_store *store, const char *name, struct base_bytes bytes)
+{
+    struct base_buf object = { 0 };
+    char mark[BAK__NAME_MAX];
+    if (store->key && !store->marked) {
+        snprintf(mark, sizeof(mark), BAK__KEYS "/%s", store->key->id);
+        BASE_TRY(put(store, mark, BASE_BYTES_EMPTY));
+        store->marked = true;
+    }
+    if (!store->key || is_empty_lease(name, bytes.len))
+        return put(store, name, bytes);
+    bak__encrypt(store->key, name, bytes, &object);
+    struct base_status status = put(store, name, base_buf_bytes(&object));
+    base_buf_free(&object);
+    return status;
+}
+
+struct base_status bak__get(struct bak_store *store, const char *name, struct base_buf *out)
 {
     struct base_arena arena = { 0 };
-    struct base_status status =
-        ch_object_get(objects_of(store), path_of(store, &arena, name), BAK__OBJECT_MAX, out);
+    struct base_buf object = { 0 };
+    struct base_status status = ch_object_get(store->objects, path_of(store, &arena, name),
+                                              BAK__OBJECT_MAX, store->key ? &object : out);
+    if (!base_failed(status) && store->key && !is_empty_lease(name, object.len) &&
+        !bak__decrypt(store->key, name, base_buf_bytes(&object), out))
+        status = base_status_make(BASE_DATA_LOSS,
+                                  "%s/%s fails authentication: it is damaged, forged or renamed. "
+                                  "Replace it by an intact copy, or delete it",
+                                  store->where, name);
+    base_buf_free(&object);
     base_arena_free(&arena);
     return status;
 }
 
-static CH_WAITS struct base_status has(struct bak_store *store, const char *name, bool *has)
+struct base_status bak__has(struct bak_store *store, const char *name, bool *has)
 {
     struct base_arena arena = { 0 };
     uint64_t size;
-    struct base_status status =
-        ch_object_size(objects_of(store), path_of(store, &arena, name), &size);
+    struct base_status status = ch_object_size(store->objects, path_of(store, &arena, name), &size);
     base_arena_free(&arena);
     *has = !base_failed(status);
     return base_status_unless(status, BASE_NOT_FOUND);
 }
 
-static CH_WAITS struct base_status remove_object(struct bak_store *store, const char *name)
+struct base_status bak__remove(struct bak_store *store, const char *name)
 {
     struct base_arena arena = { 0 };
-    struct base_status status = ch_object_remove(objects_of(store), path_of(store, &arena, name));
+    struct base_status status = ch_object_remove(store->objects, path_of(store, &arena, name));
     base_arena_free(&arena);
     return status;
 }
 
-static CH_WAITS struct base_status list(struct bak_store *store, const char *folder,
-                                        struct base_arena *arena, char ***names, size_t *count)
+struct base_status bak__list(struct bak_store *store, const char *folder, struct base_arena *arena,
+                             char ***names, size_t *count)
 {
-    return ch_objects_names(objects_of(store), path_of(store, arena, folder), arena, names, count);
+    return ch_objects_names(store->objects, path_of(store, arena, folder), arena, names, count);
 }
 
 /* Each file's content was synced before the file got its name. This syncs the names: the folders,
  * in an order in which a removed name cannot come back. */
-static CH_WAITS struct base_status settle(struct bak_store *store)
+struct base_status bak__settle(struct bak_store *store)
 {
     struct base_arena arena = { 0 };
     char **names;
     size_t count;
-    if (objects_of(store).bucket) /* there, the list would have every chunk */
+    if (store->objects.bucket) /* there, the list would have every chunk */
         return BASE_STATUS_OK;
-    struct base_status status =
-        ch_objects_sync(objects_of(store), path_of(store, &arena, UNFINISHED));
+    struct base_status status = ch_objects_sync(store->objects, path_of(store, &arena, UNFINISHED));
     if (!base_failed(status))
-        status = list(store, "chunks", &arena, &names, &count);
+        status = bak__list(store, "chunks", &arena, &names, &count);
     for (size_t i = 0; !base_failed(status) && i < count; i++)
-        status = ch_objects_sync(objects_of(store),
+        status = ch_objects_sync(store->objects,
                                  base_arena_printf(&arena, "%s/chunks/%s", store->where, names[i]));
     const char *const folders[] = { path_of(store, &arena, "chunks"),
                                     path_of(store, &arena, "backups"), store->where };
     for (size_t i = 0; i < 3 && !base_failed(status); i++)
-        status = base_status_unless(ch_objects_sync(objects_of(store), folders[i]), BASE_NOT_FOUND);
+        status = base_status_unless(ch_objects_sync(store->objects, folders[i]), BASE_NOT_FOUND);
     base_arena_free(&arena);
     return status;
 }
-
-static void close_plain(struct bak_store *store)
-{
-    ch_objects_close(objects_of(store));
-    base_arena_free(&((struct plain *)store)->arena);
-    free(store);
-}
-
-static const struct bak__store_kind plain_kind = { put,  get,    has,        remove_object,
-                                                   list, settle, close_plain };
 
 /* ---- opening ---- */
 
@@ -141,9 +150,9 @@ struct base_status bak_s3_for_cluster(struct ch_env *env, uint32_t level, struct
     return BASE_STATUS_OK;
 }
 
-static CH_WAITS struct base_status plain_open(struct plain *p, const bak_s3_access *s3)
+static CH_WAITS struct base_status objects_open(struct bak_store *s, const bak_s3_access *s3)
 {
-    const char *where = p->store.where;
+    const char *where = s->where;
     struct ch_s3_access given;
     if (ch_s3_is_url(where) && (!strcspn(where + strlen(CH_S3_SCHEME), "/") ||
                                 where[strspn(where, BAK__PLAIN ":/")] || strstr(where, "/.")))
@@ -154,11 +163,11 @@ static CH_WAITS struct base_status plain_open(struct plain *p, const bak_s3_acce
         given = (struct ch_s3_access){ ch_bytes_of(s3->endpoint),      ch_bytes_of(s3->region),
                                        ch_bytes_of(s3->key_id),        ch_bytes_of(s3->secret),
                                        ch_bytes_of(s3->session_token), s3->options };
-    BASE_TRY(ch_objects_open(p->store.env, where, s3 ? &given : NULL, &p->objects));
-    BASE_TRY(ch_objects_make(p->objects, where));
+    BASE_TRY(ch_objects_open(s->env, where, s3 ? &given : NULL, &s->objects));
+    BASE_TRY(ch_objects_make(s->objects, where));
     /* This needs no sync, which a read-only medium may refuse. */
-    return p->objects.bucket ? BASE_STATUS_OK
-                             : ch_dir_make(p->store.env, path_of(&p->store, &p->arena, UNFINISHED));
+    return s->objects.bucket ? BASE_STATUS_OK
+                             : ch_dir_make(s->env, path_of(s, &s->arena, UNFINISHED));
 }
 
 struct base_status bak_store_open(struct ch_env *env, const char *target, const bak_s3_access *s3,
@@ -167,18 +176,22 @@ struct base_status bak_store_open(struct ch_env *env, const char *target, const 
     if (strstr(target, "://") && !ch_s3_is_url(target))
         return base_status_make(BASE_INVALID_ARGUMENT,
                                 "%s is neither a directory nor s3://BUCKET/PREFIX", target);
-    struct plain *p = base_calloc(1, sizeof(*p));
-    p->store = (struct bak_store){ &plain_kind, env, ch_objects_trim(&p->arena, target) };
-    struct base_status status = plain_open(p, s3);
+    struct bak_store *s = base_calloc(1, sizeof(*s));
+    s->env = env;
+    s->where = ch_objects_trim(&s->arena, target);
+    struct base_status status = objects_open(s, s3);
     if (base_failed(status))
-        close_plain(&p->store);
+        bak_store_close(s);
     else
-        *store = &p->store;
+        *store = s;
     return base_status_wrap(status, "open the backups in %s", target);
 }
 
 void bak_store_close(struct bak_store *store)
 {
-    if (store)
-        store->kind->close(store);
+    if (!store)
+        return;
+    ch_objects_close(store->objects);
+    base_arena_free(&store->arena);
+    free(store);
 }

@@ -10,6 +10,7 @@
 #define BACKUP_STORE_H
 
 #include "backup/backup.h"
+#include "chassis/objects.h"
 
 enum {
     BAK__DIGEST = 32,
@@ -18,37 +19,35 @@ enum {
     BAK__OBJECT_MAX = 1 << 30,
 };
 
-struct bak__store_kind {
-    struct base_status (*put)(struct bak_store *store, const char *name,
-                              struct base_bytes bytes) CH_WAITS_SLOT;
-    /* Appends the object to `out`. NOT_FOUND: there is none. */
-    struct base_status (*get)(struct bak_store *store, const char *name,
-                              struct base_buf *out) CH_WAITS_SLOT;
-    struct base_status (*has)(struct bak_store *store, const char *name, bool *has) CH_WAITS_SLOT;
-    /* OK when it is gone already. */
-    struct base_status (*remove)(struct bak_store *store, const char *name) CH_WAITS_SLOT;
-    /* What lies in a folder: names without it, sorted, in `arena`. */
-    struct base_status (*list)(struct bak_store *store, const char *folder,
-                               struct base_arena *arena, char ***names,
-                               size_t *count) CH_WAITS_SLOT;
-    /* Makes durable what others see now: objects that are there, whoever wrote them, and removals.
-     * A process that was killed may have left some that a power cut would undo. */
-    struct base_status (*settle)(struct bak_store *store) CH_WAITS_SLOT;
-    void (*close)(struct bak_store *store) CH_WAITS_SLOT;
-};
 struct bak_store {
-    const struct bak__store_kind *kind;
     struct ch_env *env;
     char *where;    /* as the user gave it, without a slash at its end */
     uint64_t steps; /* grows with each chunk that is stored, read or considered for deletion */
     const struct bak_key *key; /* of an encrypted store; else NULL */
+    bool marked;               /* the object that names this key is there */
+    struct ch_objects objects;
+    struct base_arena arena;
 };
+/* As in chassis/objects.h, with names below the target. With a key, they encrypt and decrypt. */
+struct base_status bak__put(struct bak_store *store, const char *name,
+                            struct base_bytes bytes) CH_WAITS BASE_MUST_CHECK;
+struct base_status bak__get(struct bak_store *store, const char *name,
+                            struct base_buf *out) CH_WAITS BASE_MUST_CHECK;
+struct base_status bak__has(struct bak_store *store, const char *name,
+                            bool *has) CH_WAITS BASE_MUST_CHECK;
+struct base_status bak__remove(struct bak_store *store, const char *name) CH_WAITS BASE_MUST_CHECK;
+struct base_status bak__list(struct bak_store *store, const char *folder, struct base_arena *arena,
+                             char ***names, size_t *count) CH_WAITS BASE_MUST_CHECK;
+/* Makes durable what others see now: objects that are there, whoever wrote them, and removals. A
+ * process that was killed may have left some that a power cut would undo. */
+struct base_status bak__settle(struct bak_store *store) CH_WAITS BASE_MUST_CHECK;
 
 /* ---- names (names.c) ---- */
 #define BAK__PLAIN "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789.-_"
 #define BAK__PARTIAL "-partial" /* the end of a partial backup's name */
 #define BAK__ROWS_OF "rows of " /* begins the name of a LeftOut that is a damaged range */
 #define BAK__LEASES "leases"
+#define BAK__KEYS "keys"
 /* INVALID_ARGUMENT: no backup can have this name. */
 struct base_status bak__name_check(const char *name) BASE_MUST_CHECK;
 /* Only objects with such names are ever cleaned away. A folder of the target may have been replaced

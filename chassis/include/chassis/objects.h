@@ -55,7 +55,7 @@ struct ch_object {
 };
 /* Sets the buffer to the next `len` bytes, or fewer at the end. */
 struct base_status ch_object_read(struct ch_object *object, size_t len) CH_WAITS BASE_MUST_CHECK;
-/* Call it after appending to the buffer. An object for a bucket stays in memory until it is whole. */
+/* Call it after appending to the buffer. For a bucket, all stays in memory until the commit. */
 struct base_status ch_object_write(struct ch_object *object) CH_WAITS BASE_MUST_CHECK;
 /* Gives the written object its name. The next one may then be written. */
 struct base_status ch_object_commit(struct ch_object *object,

@@ -30,7 +30,7 @@ static CH_WAITS struct bak_store *raw_open(const char *below)
 static CH_WAITS struct base_bytes object_of(struct bak_store *raw, const char *name)
 {
     struct base_buf bytes = { 0 };
-    OK(raw->kind->get(raw, name, &bytes));
+    OK(bak__get(raw, name, &bytes));
     return base_buf_keep(&arena, &bytes);
 }
 
@@ -85,7 +85,7 @@ static void known_object(void *arg)
         "373e7cf24ce3116d0233584f9cc7f0b2bbd1ddf671803fcdf9f490",
         &len);
     cr_assert_str_eq(key.id, "4888380e1db1000a");
-    OK(raw->kind->put(raw, name, base_bytes(known, (size_t)len)));
+    OK(bak__put(raw, name, base_bytes(known, (size_t)len)));
     OK(open_with(&key, &store));
     cr_assert_str_eq(back_up(store, "a", ROWS), name);
     cr_assert(base_bytes_eq(object_of(raw, name), base_bytes(known, (size_t)len)), "written again");
@@ -127,7 +127,7 @@ Test(backup_encrypted, no_two_objects_share_a_key_stream)
 static CH_WAITS void refused_as(struct bak_store *store, struct bak_store *raw, const char *name,
                                 struct base_bytes bytes)
 {
-    OK(raw->kind->put(raw, name, bytes));
+    OK(bak__put(raw, name, bytes));
     FAILS_WITH(BASE_DATA_LOSS, base_arena_printf(&arena, "%s fails authentication", name),
                read_back(store, "a", ROWS));
 }
@@ -154,7 +154,7 @@ static void changes(void *arg)
         refused_as(store, raw, names[k], base_bytes(copy, intact.len + 1));
         refused_as(store, raw, names[k], object_of(raw, others[k]));
         refused_as(store, raw, names[k], object_of(plain, plains[k]));
-        OK(raw->kind->put(raw, names[k], intact));
+        OK(bak__put(raw, names[k], intact));
         OK(read_back(store, "a", ROWS));
     }
     bak_store_close(store);
@@ -180,7 +180,7 @@ static void wrong_keys(void *arg)
     FAILS_WITH(BASE_FAILED_PRECONDITION, key.id, open_with(NULL, &store));
     FAILS_WITH(BASE_FAILED_PRECONDITION, key.id, open_with(&other_key, &store));
 
-    OK(raw->kind->remove(raw, mark));
+    OK(bak__remove(raw, mark));
     FAILS_WITH(BASE_FAILED_PRECONDITION, "is encrypted", open_with(NULL, &store));
     FAILS_WITH(BASE_FAILED_PRECONDITION, "wrong key", open_with(&other_key, &store));
     OK(open_with(&key, &store));
@@ -224,7 +224,7 @@ static void beside_plain(void *arg)
     OK(bak_delete(old, "planted", &kept));
     OK(read_back(store, "a", "other rows"));
     OK(bak_delete(store, "a", &kept));
-    OK(store->kind->has(store, chunk, &there));
+    OK(bak__has(store, chunk, &there));
     cr_assert(!there);
     OK(read_back(store, "b", ROWS));
     bak_store_close(store);

@@ -74,16 +74,16 @@ static void paths(void *env)
     FAILS(BASE_INVALID_ARGUMENT, bak_store_open(env, "gs://vault/one", NULL, &store));
     OK(bak_store_open(env, "/t", NULL, &store));
     for (size_t i = 0; i < 4; i++)
-        OK(store->kind->put(store, others[i], LIT("precious")));
+        OK(bak__put(store, others[i], LIT("precious")));
     for (size_t i = 0; i < sizeof(tricks) / sizeof(tricks[0]); i++) {
         FAILS(BASE_INVALID_ARGUMENT, bak_manifest_read(store, tricks[i], &arena, &manifest));
         FAILS(BASE_INVALID_ARGUMENT, bak_delete(store, tricks[i], &kept));
     }
-    OK(store->kind->put(store, "backups/b", LIT("../../key")));
+    OK(bak__put(store, "backups/b", LIT("../../key")));
     FAILS(BASE_DATA_LOSS, bak_manifest_read(store, "b", &arena, &manifest));
     OK(bak_delete(store, "b", &kept));
     for (size_t i = 0; i < 4; i++) {
-        OK(store->kind->has(store, others[i], &there));
+        OK(bak__has(store, others[i], &there));
         cr_assert(there, "%s was deleted", others[i]);
     }
     bak_store_close(store);

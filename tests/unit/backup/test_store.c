@@ -121,7 +121,7 @@ static size_t chunks_on_disk(struct bak_store *store)
         char folder[16], **names;
         size_t count;
         snprintf(folder, sizeof(folder), "chunks/%02x", i);
-        OK(store->kind->list(store, folder, &arena, &names, &count));
+        OK(bak__list(store, folder, &arena, &names, &count));
         all += count;
         base_arena_free(&arena);
     }
@@ -259,12 +259,6 @@ Test(backup_store, backups_and_deletions_leave_each_other_whole)
     }
 }
 
-static struct base_status put_fails(struct bak_store *store, const char *name,
-                                    struct base_bytes bytes)
-{
-    return base_status_make(BASE_UNAVAILABLE, "the target is out of reach");
-}
-
 static void outage(void *arg)
 {
     CH_FIBER_ENTRY();
@@ -274,16 +268,16 @@ static void outage(void *arg)
     bool others;
     OK(bak_store_open(env, TARGET, NULL, &store));
     OK(bak__lease_take(&lease, store, "backup"));
-    const struct bak__store_kind *folder = store->kind;
-    struct bak__store_kind cut_off = *folder;
-    cut_off.put = put_fails;
+    struct bak_store *other;
+    OK(bak_store_open(env, TARGET, NULL, &other));
     (void)!ch_sleep_until(env, ch_in(env, 2 * BAK__DEAD_S * CH_S));
     OK(bak__lease_check(&lease));
-    store->kind = &cut_off;
+    store->where = base_arena_strdup(&store->arena, "/unmounted");
     (void)!ch_sleep_until(env, ch_in(env, CH_S));
-    OK(bak__lease_others(store, "backup", false, &others));
+    OK(bak__lease_others(other, "backup", false, &others));
     cr_assert(!others);
-    store->kind = folder;
+    bak_store_close(other);
+    store->where = base_arena_strdup(&store->arena, TARGET);
     (void)!ch_sleep_until(env, ch_in(env, 3 * BAK__RENEW_S * CH_S));
     cr_assert_eq(base_status_drop(bak__lease_check(&lease)), BASE_ABORTED);
     bak__lease_free(&lease);
@@ -375,18 +369,18 @@ static void damage(void *arg)
     OK(bak__chunk_get(store, digest, &out));
     cr_assert(base_bytes_eq(base_buf_bytes(&text), base_buf_bytes(&out)));
     bak__chunk_name(digest, name);
-    OK(store->kind->get(store, name, &file));
+    OK(bak__get(store, name, &file));
     for (size_t i = 0; i < file.len; i++) { /* each byte once, and each length */
         file.data[i] ^= 1;
-        OK(store->kind->put(store, name, base_buf_bytes(&file)));
+        OK(bak__put(store, name, base_buf_bytes(&file)));
         file.data[i] ^= 1;
         base_buf_clear(&out);
         cr_assert_eq(base_status_drop(bak__chunk_get(store, digest, &out)), BASE_DATA_LOSS);
-        OK(store->kind->put(store, name, base_bytes(file.data, i)));
+        OK(bak__put(store, name, base_bytes(file.data, i)));
         base_buf_clear(&out);
         cr_assert_eq(base_status_drop(bak__chunk_get(store, digest, &out)), BASE_DATA_LOSS);
     }
-    OK(store->kind->remove(store, name));
+    OK(bak__remove(store, name));
     cr_assert_eq(base_status_drop(bak__chunk_get(store, digest, &out)), BASE_DATA_LOSS);
     base_buf_free(&text);
     base_buf_free(&file);
