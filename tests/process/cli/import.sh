@@ -192,4 +192,11 @@ ln -s stat.jsonl s.jsonl.unfinished
 shows 'exported 1 entity' export s.jsonl --kinds S
 grep -q __Stat_ stat.jsonl || fail "an export has overwritten another file"
 shows 'exported 0 entities' export none.csv --project empty
+
+# Both commands need only the Datastore API. The queryserver keeps its connection to the txserver.
+txserver=$("$strata" names /local/txserver | grep -o '127.0.0.1:[0-9]*')
+rm "${STRATA_SOCKETS:-$STRATA_DIR/sockets}/$txserver" || fail "the txserver has no socket"
+"$strata" import s.jsonl --project apart &
+shows 'does not notice an unfinished restore exported 1 entity' export apart --kinds S
+wait $! || fail "an import needs the txservers"
 exit "$failed"
