@@ -1,5 +1,6 @@
 // Managed exports go straight to an S3 bucket and come back from it, through the API and through `strata`. They keep their snapshot and go
 // on when the queryserver is killed. The stand-in for S3 stops an upload, so the kill comes at a known point.
+const fs = require('fs');
 const { Datastore } = require('@google-cloud/datastore');
 const { assert, check, range, refuses, script, strata, until } = require('./check');
 const serveS3 = require('./s3');
@@ -44,6 +45,33 @@ async function main() {
     await assert.rejects(strata('export', 's3://vault/x.csv'), /only a managed export/);
     await assert.rejects(strata('import', 's3://vault/nothing'), /there is no export/);
     await datastore.save(book(COUNT - 1, 1));
+  });
+  await check('both commands have a record, and can be cancelled', async () => {
+    const records = async () => JSON.parse(await strata('operations', 'list', '--json')).operations;
+    const record = async id => (await records()).find(one => one.id === id);
+    const cancelled = [];
+    s3.beforePut = null;
+    // The request for the second file waits until the command has heard that it is cancelled.
+    s3.intercept = async ({ request, name }) => {
+      const kind = { PUT: 'export', GET: 'import' }[request.method];
+      if (!kind || !name.endsWith('output-1') || cancelled.some(id => id.startsWith(kind))) return;
+      const { id } = await until(async () => (await records()).find(one => one.kind === kind && one.state === 'RUNNING'));
+      cancelled.push(id);
+      await strata('operations', 'cancel', id);
+      await until(async () => (await record(id)).failure);
+    };
+    await Promise.all([
+      assert.rejects(strata('export', 's3://vault/own/two', '--project', 'shop'), /was cancelled/),
+      assert.rejects(strata('import', 's3://vault/own/one', '--project', 'part'), /42 entities are stored, but not the rest.*was cancelled/),
+    ]);
+    s3.intercept = null;
+    assert.deepStrictEqual(below('own/two'), []);
+    for (const { state, done } of await Promise.all(cancelled.map(record))) assert(state === 'CANCELLED' && done > 0, `${state} ${done}`);
+    const file = `${process.env.STRATA_DIR}/dry.csv`;
+    fs.writeFileSync(file, 'a\n1\n');
+    await strata('import', file, '--kind', 'A', '--dry-run');
+    await assert.rejects(strata('export', 's3://me:PLANTED@vault/x'));
+    assert.doesNotMatch(JSON.stringify(await records()), /dry.csv|PLANTED/);
   });
   await check('an administrator chooses the bucket', async () => {
     await assert.rejects(strata('export-bucket', 's3://other/x'), /NoSuchBucket/);

@@ -41,7 +41,7 @@ module.exports = async function serve(bucket, secret, { tls, busy = true } = {})
     const body = Buffer.concat(parts), answer = (code, text = '', headers) => response.writeHead(code, headers).end(text);
     const url = new URL(request.headers.host.startsWith(`${bucket}.`) ? `/${bucket}${request.url}` : request.url, 'http://s3');
     const name = decodeURIComponent(url.pathname).slice(bucket.length + 2);
-    const intercepted = s3.intercept?.({ request, url, name, body });
+    const intercepted = await s3.intercept?.({ request, url, name, body });
     if (intercepted) return answer(...intercepted);
     if (!request.headers.authorization || !request.headers.authorization.endsWith(`Signature=${signature(request, secret)}`)) return answer(403, '<Error><Code>SignatureDoesNotMatch</Code><Message>Check your key.</Message></Error>');
     if (sha256(body) !== request.headers['x-amz-content-sha256']) return answer(400, '<Code>XAmzContentSHA256Mismatch</Code>');
