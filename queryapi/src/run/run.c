@@ -94,7 +94,8 @@ struct base_status qry_run_snapshot(struct qry_run *run, const char *database,
         txn_hold_free(run->hold);
         run->hold = NULL;
         ch_time deadline = MIN(source.deadline, ch_in(source.env, HOLD_S * CH_S));
-        if (base_status_drop(txn_hold_new(source.txn, deadline, &run->hold)) != BASE_OK)
+        if (base_status_drop(txn_hold_new(source.txn, deadline, &run->hold)) != BASE_OK &&
+            !ch_cancelled())
             qry_run_note(run, "the cluster cannot hold the snapshot, so this must end within the "
                               "database's retention");
     }
