@@ -1,8 +1,8 @@
 /* queryapi/transfer.h: exports and imports of entities, on a run (queryapi/run.h).
  *
  * The caller brings the database's side: a queryserver its rows, and a command the public API. The
- * other side is a managed export in an object store, or a format of the caller's. Statistics never
- * go into a managed export, and are never imported. All pointers in the structs are lent. */
+ * other side is a managed export in an object store, or a format of the caller's. Statistics are
+ * never imported. All pointers in the structs are lent. */
 #ifndef QUERYAPI_TRANSFER_H
 #define QUERYAPI_TRANSFER_H
 

@@ -79,7 +79,8 @@ static CH_WAITS struct base_status put_entity(struct exporting *e, struct base_b
         return BASE_STATUS_OK;
     base_arena_reset(&e->values);
     BASE_TRY(qry_stored_entity(&stored, &e->values, &entity));
-    return qry_exporter_put(&e->exporter, entity, row);
+    return qry_is_statistic(entity->key) ? BASE_STATUS_OK
+                                         : qry_exporter_put(&e->exporter, entity, row);
 }
 
 /* ---- one namespace ---- */

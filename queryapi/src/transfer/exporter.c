@@ -27,8 +27,6 @@ struct base_status qry_exporter_part(struct qry_exporter *e)
 struct base_status qry_exporter_put(struct qry_exporter *e, const qry_entity *entity,
                                     struct base_bytes position)
 {
-    if (qry_is_statistic(entity->key))
-        return BASE_STATUS_OK;
     BASE_TRY(qry_export_put(e->files, entity));
     e->run->done = e->files->entities;
     e->run->bytes = e->files->bytes;
