@@ -122,6 +122,9 @@ struct bak_restore {
     /* Goes on with the same restore, and fences its earlier runs. It leaves the parts alone that
      * are there without its mark. FAILED_PRECONDITION: all are. */
     bool resume;
+    /* With `resume`: the cell does not remember that this restore has begun, as when another zone
+     * began it. Then `options` must name one database, whose destination has the mark. */
+    bool marked_only;
     /* The one database that is written may have rows. They stay until all new ones replace them in
      * one commit (txlayer/generations.h). Its retention stays too. This cannot be resumed. */
     bool replace;

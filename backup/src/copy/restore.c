@@ -247,6 +247,25 @@ static CH_WAITS struct base_status all_allowed(struct reading *r)
     return r->restore->begins ? r->restore->begins(r->restore->self) : BASE_STATUS_OK;
 }
 
+/* FAILED_PRECONDITION: the database has no mark that names this work and its source. */
+static CH_WAITS struct base_status mark_check(const struct bak_restore *restore,
+                                              const struct qry_fill *fill)
+{
+    struct qry_run *run = fill->run;
+    struct qry_state state = { 0 };
+    if (restore->options.database)
+        BASE_TRY(
+            base_status_unless(qry_database_ask(qry_run_database(run, fill->database, &run->arena),
+                                                QRY_DO_DESCRIBE, 0, &state),
+                               BASE_NOT_FOUND));
+    if (state.phase == QRY_FILLING && qry_mark_is_of(&run->arena, state.mark, fill->work))
+        return BASE_STATUS_OK;
+    return base_status_make(BASE_FAILED_PRECONDITION,
+                            "--resume: no such %s is unfinished in this cluster. Name the same "
+                            "backup and flags as the first time, or one of its databases",
+                            run->kind);
+}
+
 static struct base_status nothing_to_resume(void)
 {
     return base_status_make(BASE_FAILED_PRECONDITION,
@@ -282,6 +301,8 @@ static CH_WAITS struct base_status restore_all(struct reading *r, const bak_mani
     BASE_TRY(choose(r, manifest));
     if (!r->restore->resume)
         BASE_TRY(all_allowed(r));
+    if (r->restore->marked_only)
+        BASE_TRY(mark_check(r->restore, &r->fills[0]));
     qry_run_begin(&r->work.run);
     BASE_TRY(all_begin(r));
     /* These come before the rows, which then go to their locality groups. */
@@ -324,6 +345,8 @@ static CH_WAITS struct base_status clone_database(struct qry_run *run,
                                        bak_time_text(&run->arena, at));
     if (!restore->resume)
         BASE_TRY(fill_allowed(&fill));
+    if (restore->marked_only)
+        BASE_TRY(mark_check(restore, &fill));
     BASE_TRY(
         qry_run_snapshot(run, bak_database(&run->arena, base_bytes_str(from)), QRY_DO_CLONE, &at));
     if (restore->begins && !restore->resume)

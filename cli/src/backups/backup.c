@@ -360,8 +360,8 @@ static CH_WAITS struct base_status replacement_confirm(void *self)
     return BASE_STATUS_OK;
 }
 
-/* Only what the same command has begun can be resumed. The marks of 1.2.0 do not say which part of
- * a backup they are from. */
+/* A name says that the same command has begun. Without it, an empty destination may never have been
+ * asked for, and a mark of 1.2.0 may be from another part of the backup. */
 static CH_WAITS struct base_status run_marked(struct backing *b, const struct verb *verb)
 {
     const struct bak_options *options = &b->options.options;
@@ -378,11 +378,7 @@ static CH_WAITS struct base_status run_marked(struct backing *b, const struct ve
     if (b->options.replace)
         return verb->run(b);
     BASE_TRY(cli_name_get(b->cli, b->mark, &begun));
-    if (b->options.resume && begun.len == 0)
-        return base_status_make(BASE_FAILED_PRECONDITION,
-                                "--resume: no such %s is unfinished in this cluster. Name the same "
-                                "backup and flags as the first time",
-                                verb->name);
+    b->options.marked_only = b->options.resume && begun.len == 0;
     BASE_TRY(verb->run(b));
     return base_status_unless(cli_name_delete(b->cli, b->mark), BASE_NOT_FOUND);
 }

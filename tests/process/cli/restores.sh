@@ -46,4 +46,17 @@ shows open get Order/1 --database blog
 shows '' put Order/3 '{}' --database blog
 shows '' check
 shows 'operation=restore-' audit --resource $shop
+
+# A database's own mark suffices to resume it. Another zone knows nothing else of the first command.
+for id in shop blog; do shows '' database delete $id --yes; done
+refuses 'no such restore' backup restore "$vault" --database $shop --resume
+refuses 'no such clone' backup clone --database $shop --at "$moment" --as projects/p/databases/new --resume
+"$strata" backup restore "$vault" --rate 1 &
+soon Order gql 'SELECT __key__' --database shop
+kill -9 $!
+wait $! 2>/dev/null
+refuses 'no such restore' backup restore "$vault" --database projects/p/databases/blog --as $shop --resume
+shows restored backup restore "$vault" --database $shop --resume
+shows '' put Order/4 '{}' --database shop
+refuses 'has not finished' put Order/4 '{}' --database blog
 exit "$failed"
