@@ -304,6 +304,7 @@ static CH_WAITS struct base_status restore_all(struct reading *r, const bak_mani
     if (r->restore->marked_only)
         BASE_TRY(mark_check(r->restore, &r->fills[0]));
     qry_run_begin(&r->work.run);
+    size_t wanted = r->count;
     BASE_TRY(all_begin(r));
     /* These come before the rows, which then go to their locality groups. */
     BASE_TRY(bak__resources_write(r->work.env, r->cell, r->restore, manifest, r->parts, r->count));
@@ -312,6 +313,12 @@ static CH_WAITS struct base_status restore_all(struct reading *r, const bak_mani
         BASE_TRY(base_status_wrap(r->parts[i]->table ? table_finish(r, r->parts[i])
                                                      : qry_fill_finish(&r->fills[i]),
                                   "%.*s", BASE_FMT(ch_bytes_of(r->parts[i]->name))));
+    for (size_t i = 0; i < r->count && r->count < wanted; i++)
+        if (r->fills[i].was_unowned)
+            return base_status_make(
+                BASE_FAILED_PRECONDITION,
+                "all is restored but the parts that were left as they are. Version 1.2.0 may never "
+                "have reached those. Unless you have restored them since, use --replace or --as");
     return BASE_STATUS_OK;
 }
 

@@ -89,7 +89,7 @@ static CH_WAITS struct base_status commit(void *self, qry_mutation **upserts, si
     if (!base_failed(status)) {
         status = cli_db_commit(&im->t.db, upserts, count);
         if (base_failed(status) && status.code != BASE_INVALID_ARGUMENT &&
-            status.code != BASE_PERMISSION_DENIED)
+            status.code != BASE_PERMISSION_DENIED && status.code != BASE_FAILED_PRECONDITION)
             im->unsure += count;
         qry_run_fail(&im->t.run, base_status_copy(&status));
     }

@@ -7,7 +7,9 @@
  *    queryservers for that, and those of 1.2.0 refuse no writes.
  * 3. The definitions come in the last commit. Queryservers cache them by their version, so they
  *    must appear together. And an index must not be built from only some of the entities.
- * 4. The destination keeps its own retention, because writing that row would end its history. */
+ * 4. The destination keeps its own retention, because writing that row would end its history.
+ * 5. A run can outlive a recovery, which loses acknowledged commits. So it looks up the first and
+ *    the last row of each page before it finishes. */
 #ifndef QUERYAPI_FILL_H
 #define QUERYAPI_FILL_H
 
@@ -25,12 +27,15 @@ struct qry_fill {
     bool moves;           /* the entities come from a database of another name */
 
     uint64_t generation; /* of a staged fill */
+    bool was_unowned;    /* it has taken over from the command of 1.2.0 */
 
     /* ---- private ---- */
     const char *mark;
     bool open, met_clients;
     struct txn_write *last; /* for the last commit */
     size_t last_count;
+    struct txn_key *probes; /* invariant 5 */
+    size_t probe_count;
 };
 
 /* Makes the run the owner. It fails as qry_database_ask does. QRY_DO_RESUME also gives
@@ -40,7 +45,7 @@ struct base_status qry_fill_begin(struct qry_fill *fill) CH_WAITS BASE_MUST_CHEC
 struct base_status qry_fill_page_check(const struct qry_page *page) BASE_MUST_CHECK;
 /* A sink for pages of struct txn_row, each in the order of keys. NOT_FOUND: the run is fenced. */
 struct base_status qry_fill_page(void *fill, struct qry_page *page) CH_WAITS BASE_MUST_CHECK;
-/* The database becomes live. */
+/* The database becomes live. DATA_LOSS: rows that were written are gone. */
 struct base_status qry_fill_finish(struct qry_fill *fill) CH_WAITS BASE_MUST_CHECK;
 /* Call it after a failure. It ends a staged generation, and unmarks a database that is empty. */
 void qry_fill_release(struct qry_fill *fill) CH_WAITS;

@@ -2,6 +2,8 @@
  * that state as its read set. After a conflict it begins again. */
 #include "queryapi/fill.h"
 
+#include <sys/param.h>
+
 #include "base/search.h"
 #include "build/build.h"
 #include "entity/rows.h"
@@ -11,7 +13,7 @@
 
 #define RETENTION_ROW BASE_BYTES_LIT("\0retention") /* txn_retention_set */
 
-enum { RELEASE_S = 5 };
+enum { RELEASE_S = 5, LIST_S = 60, PROBES_AT_ONCE = TXN_GET_MAX / TXN_VALUE_MAX };
 
 /* One commit of a fill. */
 struct step {
@@ -59,6 +61,7 @@ static CH_WAITS struct base_status owner_check(struct step *s)
 /* Lists the database for all background work. What turns out to be none is forgotten. */
 static CH_WAITS struct base_status work_list(struct step *s)
 {
+    s->database.deadline = MIN(s->database.deadline, ch_in(s->database.env, LIST_S * CH_S));
     BASE_TRY(qry_builds_note(s->database));
     return qry_upkeep_filled(s->database);
 }
@@ -81,6 +84,7 @@ static CH_WAITS struct base_status try_begin(struct step *s)
         { .key.key = QRY_MARK_ROW, .value = base_bytes_str(fill->mark) },
         { .key.key = QRY_VERSION_ROW, .value = QRY_VERSION_FILLING },
     };
+    fill->was_unowned = s->state.phase == QRY_UNOWNED;
     s->state.commit.stays_deleted = true;
     return qry_database_write(d, s->state.commit, writes, 2);
 }
@@ -182,6 +186,15 @@ static void last_add(struct qry_fill *fill, const struct txn_row *row)
                                          : base_bytes_dup(arena, row->value) };
 }
 
+static void probe_add(struct qry_fill *fill, struct base_bytes key)
+{
+    struct base_arena *arena = &fill->run->arena;
+    BASE_GROW(arena, fill->probes, fill->probe_count);
+    fill->probes[fill->probe_count++] =
+        (struct txn_key){ .key = is_staged(fill) ? txn_staged_key(arena, fill->generation, key)
+                                                 : base_bytes_dup(arena, key) };
+}
+
 struct base_status qry_fill_page_check(const struct qry_page *page)
 {
     const struct txn_row *first = page->items;
@@ -215,10 +228,34 @@ struct base_status qry_fill_page(void *self, struct qry_page *page)
         return BASE_STATUS_OK;
     if (fill->run->project.len)
         BASE_TRY(ch_quota_write(0, true));
+    probe_add(fill, writes[0].key.key);
+    probe_add(fill, writes[count - 1].key.key);
     return step_run((struct step){ fill, writes, count }, try_write);
 }
 
 /* ---- ending ---- */
+
+static CH_WAITS struct base_status try_probe(struct step *s)
+{
+    struct qry_fill *fill = s->fill;
+    struct qry_database d = s->database;
+    struct txn_value values[PROBES_AT_ONCE];
+    size_t count = MIN(fill->probe_count, PROBES_AT_ONCE), found = 0;
+    BASE_TRY(txn_get(d.txn, d.name, 0, fill->probes + fill->probe_count - count, count, d.deadline,
+                     d.arena, values, NULL));
+    for (size_t i = 0; i < count; i++)
+        found += values[i].found;
+    if (found == count) {
+        fill->probe_count -= count;
+        return BASE_STATUS_OK;
+    }
+    /* A run that is fenced misses its rows too. */
+    BASE_TRY(is_staged(fill) ? txn_stage_write(d.txn, d.name, fill->generation, NULL, 0, d.deadline)
+                             : owner_check(s));
+    return base_status_make(
+        BASE_DATA_LOSS, "Rows that were written are gone, as after a recovery. Run this again%s.",
+        is_staged(fill) ? "" : " with --resume");
+}
 
 /* Deletes the mark of the state that was read, and writes the step's rows. The version changes in
  * any case, and a database without definitions has none. */
@@ -280,6 +317,11 @@ static CH_WAITS void indexes_repair(struct qry_fill *fill, struct qry_run *run)
 
 struct base_status qry_fill_finish(struct qry_fill *fill)
 {
+    while (fill->probe_count) {
+        BASE_TRY(step_run((struct step){ fill }, try_probe));
+        if (fill->probe_count)
+            BASE_TRY(qry_run_check(fill->run));
+    }
     BASE_TRY(step_run((struct step){ fill, fill->last, fill->last_count }, try_finish));
     fill->open = false;
     if (fill->met_clients) {
@@ -291,7 +333,8 @@ struct base_status qry_fill_finish(struct qry_fill *fill)
         indexes_repair(fill, &repair);
         base_status_drop(qry_run_end(&repair, BASE_STATUS_OK));
     }
-    return step_run((struct step){ fill }, work_list);
+    return base_status_wrap(step_run((struct step){ fill }, work_list),
+                            "it is complete, but its expiry and index builds may not have started");
 }
 
 struct base_status qry_fill_abandon(struct qry_run *run, const char *database)

@@ -157,7 +157,7 @@ void qry_run_count(struct qry_run *run, uint64_t count, uint64_t bytes)
         return;
     run->next = MAX(run->next, now) + (ch_time)((double)bytes / (double)run->rate * (double)CH_S);
     if (ch_done_wait(&run->failed, run->next) == CH_CANCELLED)
-        qry_run_fail(run, ch_outcome_status(CH_CANCELLED, "keep to the rate"));
+        qry_run_fail(run, base_status_make(BASE_CANCELLED, "interrupted"));
 }
 
 void qry_run_note(struct qry_run *run, const char *format, ...)

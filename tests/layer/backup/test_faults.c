@@ -249,6 +249,69 @@ Test(backup_faults, a_half_made_clone_is_left_out_until_it_is_abandoned)
     tell(half_cloned, 1);
 }
 
+/* ---- rows that a recovery has lost ---- */
+
+static void lose_rows(void *self, const struct bak_progress *progress)
+{
+    CH_FIBER_ENTRY();
+    struct txn_page page;
+    OK(txn_scan(client, inner_name(COPY), 0, &(struct txn_scan){ BASE_BYTES_LIT("\1") }, soon(),
+                &arena, &page));
+    for (size_t i = 0; i < page.count; i++) {
+        uint64_t id[2] = { 1, ++next_id }, at;
+        struct txn_write lost = { .key.key = page.rows[i].key, .is_delete = true };
+        struct txn_commit commit = { .writes = &lost,
+                                     .write_count = 1,
+                                     .idempotency_id = base_bytes(id, sizeof(id)) };
+        if (base_bytes_eq_str(page.rows[i].value, "before"))
+            OK(txn_commit(client, inner_name(COPY), &commit, soon(), &at));
+    }
+}
+
+static void rows_lost(void *arg)
+{
+    CH_FIBER_ENTRY();
+    const char *name = back_up(SHOP);
+    struct bak_restore restore = { { SHOP, .tell = lose_rows }, COPY };
+    world_raise_level(world);
+    FAILS_WITH(BASE_DATA_LOSS, "with --resume", bak_restore(store, &cell, name, &restore));
+    OK(bak_restore(store, &cell, name, &(struct bak_restore){ { SHOP }, COPY, .resume = true }));
+    cr_assert(read_row(COPY, "a").found);
+    restore.replace = true;
+    FAILS_WITH(BASE_DATA_LOSS, "are gone", bak_restore(store, &cell, name, &restore));
+    restore.options.tell = NULL;
+    OK(bak_restore(store, &cell, name, &restore));
+}
+
+Test(backup_faults, a_restore_that_has_lost_written_rows_does_not_finish)
+{
+    tell(rows_lost, 1);
+}
+
+static void never_reached(void *arg)
+{
+    CH_FIBER_ENTRY();
+    const char *name = back_up(NULL);
+    uint64_t id[2] = { 1, ++next_id }, at;
+    struct txn_write writes[] = {
+        { .key.key = BASE_BYTES_LIT("\0restoring"),
+          .value = base_bytes_str(base_arena_printf(&arena, "the restore of backup %s", name)) },
+        { key_of("a"), .is_delete = true }
+    };
+    struct txn_commit commit = { .writes = writes,
+                                 .write_count = 2,
+                                 .idempotency_id = base_bytes(id, sizeof(id)) };
+    OK(txn_commit(client, inner_name(SHOP), &commit, soon(), &at));
+    FAILS_WITH(BASE_FAILED_PRECONDITION, "may never have reached",
+               bak_restore(store, &cell, name, &(struct bak_restore){ .resume = true }));
+    expect_in(back_up(SHOP), SHOP, "before");
+}
+
+Test(backup_faults, resuming_a_restore_of_1_2_0_fails_if_it_must_skip_a_database)
+{
+    tell(never_reached, 1);
+}
+
 /* ---- progress ---- */
 
 static void progress_keep(void *last, const struct bak_progress *progress)

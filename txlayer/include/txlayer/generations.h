@@ -33,6 +33,8 @@ struct base_status txn_unstage(struct txn_client *client, const char *database, 
 struct base_status txn_stage_write(struct txn_client *client, const char *database, uint64_t staged,
                                    const struct txn_write *writes, size_t count,
                                    ch_time deadline) CH_WAITS BASE_MUST_CHECK;
+/* The key by which txn_get finds a row of a staged generation, in `arena`. */
+struct base_bytes txn_staged_key(struct base_arena *arena, uint64_t staged, struct base_bytes key);
 
 struct txn_replacement {
     uint64_t staged; /* the next generation; 0: a new, empty one */

@@ -143,6 +143,11 @@ struct base_status txn_stage_write(struct txn_client *client, const char *databa
     return state_end(&s, status);
 }
 
+struct base_bytes txn_staged_key(struct base_arena *arena, uint64_t staged, struct base_bytes key)
+{
+    return txn__stored_key(arena, staged, key);
+}
+
 static CH_WAITS struct base_status staged_end(struct state *s, struct base_bytes read)
 {
     const struct txn_write deletes[] = { { .key.key = STAGED_KEY, .is_delete = true },
