@@ -156,11 +156,12 @@ static CH_WAITS void drop_deleted(struct choosing *c)
     size_t kept = 0;
     for (size_t i = 0; i < contents->count; i++) {
         bak_part *part = contents->parts[i];
-        struct txn_generation generation = { 0 };
-        base_status_drop(
-            txn_generation_get(c->cell->txn, bak_database(contents->arena, ch_bytes_of(part->name)),
-                               part->timestamp, ch_in(c->env, CALL_S * CH_S), &generation));
-        if (!generation.deleted)
+        struct qry_database database = { c->env, c->cell->txn,
+                                         bak_database(contents->arena, ch_bytes_of(part->name)),
+                                         ch_in(c->env, CALL_S * CH_S), contents->arena };
+        struct qry_state state;
+        base_status_drop(qry_database_ask(database, QRY_DO_COPY, part->timestamp, &state));
+        if (state.phase != QRY_DELETED)
             contents->parts[kept++] = part;
     }
     contents->count = kept;
