@@ -324,12 +324,14 @@ struct base_status qry_fill_finish(struct qry_fill *fill)
     }
     BASE_TRY(step_run((struct step){ fill, fill->last, fill->last_count }, try_finish));
     fill->open = false;
-    if (fill->met_clients) {
-        struct qry_run repair = { fill->run->cluster };
+    if (fill->met_clients)
         qry_run_note(fill->run,
                      "warning: clients have written to %s while it was unfinished. Its indexes are "
                      "being repaired",
-                     qry_database_resource(&repair.arena, fill->database));
+                     qry_database_resource(&fill->run->arena, fill->database));
+    /* A resumed run does not meet the rows between its pages, or those written behind it. */
+    if (fill->met_clients || fill->action == QRY_DO_RESUME) {
+        struct qry_run repair = { fill->run->cluster, .rate = fill->run->rate };
         indexes_repair(fill, &repair);
         base_status_drop(qry_run_end(&repair, BASE_STATUS_OK));
     }
