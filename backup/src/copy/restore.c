@@ -361,8 +361,11 @@ static CH_WAITS struct base_status clone_database(struct qry_run *run,
     qry_run_add(run, fill.database);
     qry_run_begin(run);
     struct base_status status = qry_fill_begin(&fill);
+    if (!base_failed(status))
+        return qry_fill_clone(&fill, CLONE_WORKERS);
+    qry_fill_release(&fill);
     if (status.code != BASE_ALREADY_EXISTS)
-        return base_failed(status) ? status : qry_fill_clone(&fill, CLONE_WORKERS);
+        return status;
     base_status_free(&status);
     return nothing_to_resume();
 }
