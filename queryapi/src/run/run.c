@@ -100,6 +100,14 @@ struct base_status qry_run_snapshot(struct qry_run *run, const char *database,
                               "database's retention");
     }
     BASE_TRY(qry_database_ask(source, action, *at, &state));
+    /* An older time is readable while other work holds it, but this run's hold does not keep it. */
+    struct txn_history history = { 0 };
+    if (action == QRY_DO_CLONE)
+        BASE_TRY(txn_history(source.txn, database, source.deadline, &history));
+    if (state.read_at < history.earliest)
+        return base_status_make(BASE_INVALID_ARGUMENT,
+                                "That time is too old for the retention of %s. Choose a later one.",
+                                qry_database_resource(&run->arena, database));
     run->held = base_arena_strdup(&run->arena, database);
     run->held_at = *at = state.read_at;
     return BASE_STATUS_OK;
