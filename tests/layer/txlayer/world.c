@@ -11,9 +11,11 @@
 
 #define ZONES_FILE "/zones"
 
+const char *world_stamp = CH_STAMP_MARK "4 test";
+
 const char *ch_stamp(void)
 {
-    return CH_STAMP_MARK "4 test";
+    return world_stamp;
 }
 
 static CH_WAITS void zones_write(const struct world *world, struct ch_env *env)

@@ -38,6 +38,8 @@ struct world {
     const char *extra[8]; /* flags of the servers */
 };
 
+/* The feature level and the version of all programs (chassis/version.h). */
+extern const char *world_stamp;
 /* If set, each server calls it when its process starts. */
 extern void (*world_on_start)(struct ch_env *env, const struct world_server *server);
 

@@ -1,0 +1,168 @@
+/* outcome.c: a job that reports success has done all its work, and one that fails had a reason. */
+#include "backup/backup.h"
+#include "simulation.h"
+
+enum { PATIENCE_S = 20 }; /* a job that is delayed for longer may miss a deadline */
+
+/* The states that a database has had while the job ran. */
+#define FOR_STATES(s, job, d) \
+    for (const struct state *(s) = model[d]; (s) != (job)->first[d]->before; (s) = (s)->before)
+
+/* An update that asks for what is set already writes nothing, so even a fill does not refuse it. */
+static bool changes_nothing(const struct job *job, const struct state *s)
+{
+    return s->contents.has_settings &&
+           ((job->kind == PROTECT && job->on == s->contents.protected) ||
+            (job->kind == RETAIN && job->on == (s->retained_since != 0)));
+}
+
+static bool was_allowed(const struct job *job, int d)
+{
+    FOR_STATES(s, job, d)
+    {
+        if (model_allows(job, d, s) || changes_nothing(job, s))
+            return true;
+    }
+    return false;
+}
+
+static bool had_value(const struct job *job, int key, uint32_t value)
+{
+    FOR_STATES(s, job, job->database)
+    {
+        if (s->contents.values[key] == value)
+            return true;
+    }
+    return false;
+}
+
+/* ---- success ---- */
+
+static void backup_check(const struct job *job, int d)
+{
+    if (job->parts[d]) {
+        DEMAND(!job->parts[d]->fill.unfinished, "a backup has an unfinished database");
+        DEMAND(job->parts[d]->at >= job->first[d]->at, "a backup lacks an earlier commit");
+        return;
+    }
+    if (model[d]->fill.unfinished)
+        probe("a backup leaves out an unfinished database");
+    FOR_STATES(s, job, d)
+    {
+        if (bak_is_partial(job->name) && (s->fill.unfinished || job->harmed))
+            return;
+        if (!s->fill.unfinished && !model_is_occupied(s))
+            return;
+    }
+    violated("a backup lacks a database");
+}
+
+static void entity_check(const struct job *job, int d, int key)
+{
+    if (job->kind == IMPORT) {
+        uint32_t value = model_source(job->other, d)->contents.values[key];
+        DEMAND(!value || had_value(job, key, value), "an export or its import lacks an entity");
+    } else if (job->kind == BULK_DELETE) {
+        DEMAND(!model[d]->contents.values[key] || model[d]->written_at[key] > job->first[d]->at ||
+                   job->first[d]->contents.flaw || job->first[d]->fill.unfinished,
+               "a bulk delete leaves an entity");
+    } else if ((job->kind == WRITE || job->kind == OLD_WRITE) && key == job->key) {
+        DEMAND(had_value(job, key, job->value), "an acknowledged write was not committed");
+    }
+}
+
+static void source_check(const struct job *job, int d)
+{
+    const struct state *source = model_source(job, d);
+    DEMAND(!source->fill.unfinished, "an unfinished database is copied");
+    if (!job_fills(job))
+        return;
+    DEMAND(source->used, "an absent or deleted database is cloned");
+    if (job->source_readable &&
+        !model_is_readable(job->work.from, job->work.at + US_A_SECOND * 2ULL))
+        probe("a clone outlives the retention");
+}
+
+static void success_check(struct job *job, int d)
+{
+    if (job->resume && job->database == ALL && !job->began[d]) {
+        DEMAND(job->disturbed || !model[d]->fill.unfinished || !model_allows(job, d, model[d]),
+               "a resume leaves out a database that waits for it");
+        return;
+    }
+    DEMAND(was_allowed(job, d), "%s succeeds, and had to be refused", kind_names[job->kind]);
+    if (job_fills(job) || job->kind == DELETE || job->kind == ABANDON)
+        DEMAND(job->finished[d], "%s succeeds without its last commit", kind_names[job->kind]);
+    if (job->kind == BACKUP)
+        backup_check(job, d);
+    if (job->work.at)
+        source_check(job, d);
+    for (int k = 0; k < KEYS; k++)
+        entity_check(job, d, k);
+    if (job->repairs[d] == model[d]->contents.flaw && (job->kind == REPAIR || !job->harmed))
+        model[d]->contents.flaw = 0;
+}
+
+/* ---- failure ---- */
+
+/* The model does not know whether a database without entities still has index rows. */
+static bool may_refuse(const struct job *job, int d)
+{
+    const struct state *s = job->first[d];
+    if (!model_allows(job, d, s) || !job->source_readable)
+        return true;
+    if (job->work.at && (model_source(job, d)->fill.unfinished ||
+                         (job_fills(job) && !model_is_occupied(model_source(job, d)))))
+        return true;
+    switch (job->kind) {
+    case RESTORE:
+    case CLONE:
+    case API_CLONE:
+    case CREATE:
+        return !job->replace && s->contents.flaw;
+    case BACKUP:
+        return s->fill.unfinished || !model_is_occupied(s);
+    case DELETE:
+        return !s->fill.unfinished && !model_is_occupied(s);
+    case INDEX:
+        return s->contents.index;
+    case CANCEL:
+        return job->status.code == BASE_NOT_FOUND;
+    default:
+        return job->kind == OLD_MARK;
+    }
+}
+
+static void failure_check(const struct job *job)
+{
+    bool late = ch_now(env()) > job->begun + PATIENCE_S * CH_S;
+    bool excused = job->harmed || job->disturbed || late;
+    bool must_release = !job->faulted;
+    for (int d = 0; d < DATABASES; d++) {
+        excused = excused || (job_concerns(job, d) && may_refuse(job, d));
+        DEMAND(!must_release || model[d]->stager != job, "a failed run leaves its staged rows");
+        DEMAND(!must_release || model[d]->fill.owner != job || job->wrote || job->resume ||
+                   job->database == ALL || late,
+               "a run that has written nothing leaves its mark");
+    }
+    DEMAND(excused, "%s fails without a reason: %s", kind_names[job->kind], job->status.text);
+}
+
+void outcome_check(struct job *job)
+{
+    int filled = 0;
+    probe(TEXT("%s %s", kind_names[job->kind], base_failed(job->status) ? "fails" : "succeeds"));
+    if (base_failed(job->status)) {
+        failure_check(job);
+        return;
+    }
+    if (job->kind == CANCEL || job->kind == API_CANCEL)
+        job->other->cancelled = true;
+    for (int d = 0; d < DATABASES; d++) {
+        if (job_concerns(job, d))
+            success_check(job, d);
+        filled += job->finished[d];
+    }
+    if (filled > 1)
+        probe("a restore fills several databases");
+}

@@ -1,0 +1,128 @@
+/* scenes.c: overlaps that need too many steps to come by chance. A scene has no checks of its own.
+ * It begins in whatever state the random jobs have left, and they go on with its stopped jobs. */
+#include "simulation.h"
+
+struct scene {
+    int here, there;  /* two databases, which were deleted if that was possible */
+    struct work work; /* a restore */
+};
+
+#define RUN(...) plan_job((struct job){ __VA_ARGS__ })
+
+static CH_WAITS void half_restore(struct scene s)
+{
+    RUN(RESTORE, s.here, s.work, .trap = { AT_WRITE, below(4), KILL });
+}
+
+static CH_WAITS void old_servers_write_during_a_resume(struct scene s)
+{
+    half_restore(s);
+    RUN(RESTORE, s.here, s.work, .resume = true, .trap = { chance(50) ? AT_WRITE : AT_END });
+    plan_writes(OLD_WRITE, s.here);
+}
+
+static CH_WAITS void clients_use_a_restore_of_the_old_command(struct scene s)
+{
+    half_restore(s);
+    RUN(OLD_MARK, s.here, s.work);
+    RUN(chance(50) ? INDEX : PROTECT, s.here, .on = true);
+    plan_writes(WRITE, s.here);
+}
+
+static CH_WAITS void a_fill_begins_during_a_repair(struct scene s)
+{
+    half_restore(s);
+    struct job *repair = RUN(ABANDON, s.here, .trap = { AT_WRITE });
+    if (chance(50)) {
+        RUN(OLD_MARK, s.here, s.work, .resume = true);
+    } else {
+        RUN(DELETE, s.here);
+        half_restore(s);
+    }
+    host_clear(repair->host);
+}
+
+static CH_WAITS void a_clone_is_deleted_as_it_appears(struct scene s)
+{
+    RUN(RESTORE, s.here, s.work);
+    RUN(API_CLONE, s.there, plan_snapshot(s.here), .trap = { AFTER_END });
+    RUN(DELETE, s.there);
+}
+
+/* The database is empty but not deleted, so the client changes none of the rows of its state. */
+static CH_WAITS void a_client_comes_first(struct scene s)
+{
+    RUN(RESTORE, s.here, s.work);
+    RUN(OLD_MARK, s.there, s.work);
+    RUN(ABANDON, s.there);
+    RUN(ABANDON, s.there); /* nothing is unfinished any more */
+    struct job *fill = chance(50)
+                           ? RUN(RESTORE, s.there, s.work, .trap = { AT_BEGIN })
+                           : RUN(API_CLONE, s.there, plan_snapshot(s.here), .trap = { AT_END });
+    plan_writes(WRITE, s.there);
+    host_clear(fill->host);
+}
+
+static CH_WAITS void a_run_is_cancelled(struct scene s)
+{
+    RUN(RESTORE, s.here, s.work);
+    bool api = chance(40);
+    struct job *clone = RUN(api ? API_CLONE : CLONE, s.there, plan_snapshot(s.here),
+                            .trap = { chance(50) ? AT_END
+                                      : api      ? AT_WRITE
+                                                 : AT_BEGIN });
+    rest(50 * CH_MS); /* for its record */
+    if (clone->id)
+        RUN(api ? API_CANCEL : CANCEL, s.there, .other = clone);
+}
+
+/* A paused command loses its hold, and a delayed one keeps it. */
+static CH_WAITS void a_snapshot_grows_old(struct scene s)
+{
+    struct trap trap = { AT_READ, 0, chance(50) ? PAUSE : DELAY };
+    RUN(RESTORE, s.here, s.work);
+    RUN(RETAIN, s.here, .on = false);
+    struct job *copy = chance(50) ? RUN(BACKUP, s.here, .trap = trap)
+                                  : RUN(CLONE, s.there, plan_snapshot(s.here), .trap = trap);
+    if (copy->kind == CLONE)
+        plan_writes(WRITE, s.here);
+    rest(CH_S * 2 * RETENTION_S);
+    if (copy->kind == CLONE && chance(50))
+        RUN(CLONE, s.here, copy->work, .replace = true);
+    host_clear(copy->host);
+}
+
+static CH_WAITS void all_is_restored(struct scene s)
+{
+    RUN(DELETE, (s.there + 1) % DATABASES);
+    RUN(RESTORE, ALL, { s.work.backup, ALL },
+        .trap = { AT_WRITE, below(8), (enum fault)below(FAULTS) });
+}
+
+void scene_play(const struct job *backup)
+{
+    static void (*const scenes[])(struct scene) CH_WAITS_SLOT = {
+        old_servers_write_during_a_resume,
+        clients_use_a_restore_of_the_old_command,
+        a_fill_begins_during_a_repair,
+        a_clone_is_deleted_as_it_appears,
+        a_client_comes_first,
+        a_run_is_cancelled,
+        a_snapshot_grows_old,
+        all_is_restored,
+    };
+    struct scene s = { (int)below(DATABASES), .work.backup = backup };
+    s.there = (s.here + 1) % DATABASES;
+    do
+        s.work.from = (int)below(DATABASES);
+    while (!backup->parts[s.work.from]);
+    for (int i = 0; i < HOSTS; i++)
+        host_clear(&hosts[i]);
+    for (int i = 0; i < 2; i++) {
+        int d = i ? s.there : s.here;
+        if (model[d]->contents.protected)
+            RUN(PROTECT, d, .on = false);
+        RUN(DELETE, d);
+    }
+    scenes[below(sizeof(scenes) / sizeof(*scenes))](s);
+}
