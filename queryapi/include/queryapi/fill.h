@@ -3,7 +3,7 @@
  * Invariants
  * 1. A fill has one owner, its run. Each commit checks that. So finishing, abandoning, cancelling,
  *    resuming, replacing or deleting fences all earlier runs.
- * 2. No row of a client is overwritten, except by a replacement. QRY_DO_FILL relies on the
+ * 2. No entity of a client is overwritten, except by a replacement. QRY_DO_FILL relies on the
  *    queryservers for that, and those of 1.2.0 refuse no writes.
  * 3. The definitions come in the last commit. Queryservers cache them by their version, so they
  *    must appear together. And an index must not be built from only some of the entities.

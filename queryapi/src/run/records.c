@@ -90,7 +90,7 @@ const char *qry_without_passwords(struct base_arena *arena, const char *text)
         host += strlen("://");
         const char *at = memrchr(host, '@', strcspn(host, "/ "));
         if (at)
-            memmove(host, at + 1, strlen(at));
+            memmove(host, at + 1, strlen(at + 1) + 1);
     }
     return copy;
 }

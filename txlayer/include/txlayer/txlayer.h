@@ -141,7 +141,7 @@ struct base_status txn_retention_set(struct txn_client *client, const char *data
 struct base_status txn_databases(struct txn_client *client, ch_time deadline,
                                  struct base_arena *arena, const char ***names,
                                  size_t *count) CH_WAITS BASE_MUST_CHECK;
-/* A hold keeps readable all that is readable when it begins, in every database. It ends with this
+/* A hold keeps readable what is within each database's retention when it begins. It ends with this
  * process, or when the process has not reached the cell's masters for seconds. So what was read
  * counts only if the hold still lives afterwards. It is for reads in this client's zone, and needs
  * naming. */
