@@ -38,6 +38,7 @@ struct tab_read_hint {
      * all. */
     uint32_t column_cells;
     bool costly; /* the caller may work long on a cell, so other fibers get a turn before each */
+    bool bulk;   /* part of a long walk, which must not evict the blocks that others use */
     /* These two only choose what is fetched. */
     const uint32_t *unwanted; /* ids of families whose cells the caller drops */
     size_t unwanted_count;

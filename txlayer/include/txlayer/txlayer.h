@@ -90,6 +90,12 @@ struct txn_scan {
     struct base_bytes start, end;
     bool descending;
     bool keys_only;
+    /* The page has its `count`, but no `rows`. Without a limit, the count may be far greater than
+     * the rows that fit a page, because an ascending range is counted where it is stored. */
+    bool count_only;
+    /* The scan is part of a long walk. It evicts nothing from the caches, and its mapping may bring
+     * 4,000 rows and 4 MiB instead of 1,000 rows and 1 MiB. */
+    bool bulk;
     size_t limit;            /* 0: as much as fits a page */
     struct base_bytes group; /* of all rows in the range, so that one shard is enough; or empty */
     /* Further rows to read in the same round trip. The txserver may leave any of them unread. */

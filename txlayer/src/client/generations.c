@@ -311,7 +311,8 @@ struct base_status txn_scan(struct txn_client *client, const char *database, uin
         txn__generations_of(client)->used
             ? scan_generation(client, database, timestamp, scan, deadline, arena, page)
             : txn__stored_scan(client, database, timestamp, scan, deadline, arena, page, NULL));
-    page->mapped_count = scan->mapping ? page->mapped_count : 0;
+    page->rows = scan->count_only ? NULL : page->rows;
+    page->mapped_count = scan->mapping && page->rows ? page->mapped_count : 0;
     page->mapped_keys = BASE_NEW_ARRAY(arena, struct base_bytes, page->mapped_count);
     for (size_t i = 0; i < page->mapped_count; i++)
         page->mapped_keys[i] = txn__mapped_key(scan->mapping, page->rows[i].key, arena);
