@@ -57,9 +57,9 @@ static void run_share(void *arg)
     CH_FIBER_ENTRY();
     struct txn__share *share = arg;
     struct txn__tries *whole = &share->of->whole;
-    struct txn__call call = { .op = &share->op.base,
-                              .bytes = whole->bytes,
-                              .arena = &share->of->arena };
+    struct ch_combined call = { .op = &share->op.base,
+                                .bytes = whole->bytes,
+                                .arena = &share->of->arena };
     tries_begin(share);
     share->tries.bytes = whole->bytes;
     share->tries.patience_ms = whole->patience_ms;
@@ -100,7 +100,7 @@ static void run_telling(void *arg)
     txn__tries_init(&tries, telling->client, telling->database, op.to, TXN__WAY_WRITE,
                     ch_in(telling->client->env, TELL_MS * CH_MS));
     txn__tries_combine(&tries, TXN__DECISIONS,
-                       (struct txn__call){ .op = &op.base, .arena = &arena });
+                       (struct ch_combined){ .op = &op.base, .arena = &arena });
     base_status_free(&tries.status);
     base_arena_free(&arena);
     free(telling);

@@ -6,18 +6,13 @@
 #include <bsd/sys/queue.h>
 #include <uthash.h>
 
-#include "chassis/rpc_client.h"
+#include "chassis/combine.h"
 #include "message.h"
 #include "shards.h"
 #include "stored.h"
 
 enum {
-    TXN__WINDOW =
-        3, /* messages of one kind in flight for a database before operations wait to share one */
-    TXN__COMBINE_OPS_MAX = 256,
-    TXN__COMBINE_BYTES_MAX = 2 << 20,
     TXN__GET_PAGE_BYTES = 16 << 20, /* bytes a get asks for at once */
-    TXN__WAITING_MAX = 20000,       /* operations waiting for a message */
     TXN__DATABASES_MAX = 4096,      /* databases whose leaders are remembered */
     /* The first two tries; each next one may take twice as long. When a leader falls silent, it
      * takes one to two seconds until there is another one: calls that went to the first should
@@ -30,41 +25,8 @@ enum {
     TXN__MOVED_PAUSE_MS = 20,
 };
 
-/* One operation for a leader. It lives in the memory of the fiber that waits for it. */
-struct txn__call {
-    TAILQ_ENTRY(txn__call) link;
-    enum { TXN__CALL_WAITING = 1, TXN__CALL_ALONE, TXN__CALL_TAKEN, TXN__CALL_DONE } state;
-    struct ch_cond changed;
-    ch_time deadline;
-    bool apart;         /* it may wait long, so it shares no message and keeps none back */
-    size_t bytes, keys; /* of the operation; keys: of a get */
-    const struct ch_context *context; /* of the caller */
-    struct base_buf *spans;           /* of the caller */
-    struct ch_account *account;
-    ProtobufCMessage *op;
-    struct txn__call **place;  /* when taken: its slot in the message */
-    void *result;              /* of the reply; lives in `arena` */
-    struct base_arena *arena;  /* for the result */
-    struct base_status status; /* of the trip */
-};
-TAILQ_HEAD(txn__call_list, txn__call);
-
 /* Decisions have messages of their own, because commits may wait for them. */
 enum txn__kind { TXN__GETS, TXN__COMMITS, TXN__DECISIONS, TXN__KINDS };
-
-/* Operations of one kind for one database and shard. */
-struct txn__combiner {
-    struct txn__route *route;
-    const struct ch_method *method;
-    size_t under_way, waiting;
-    struct txn__call_list calls;
-};
-void txn__combiner_init(struct txn__combiner *combiner, struct txn__route *route,
-                        const struct ch_method *method);
-/* Sends call->op, alone or with others. On OK, call->result is the operation's own result, in
- * call->arena. A failed status is the trip's, and the operation's outcome is unknown. */
-struct base_status txn__combine(struct txn__combiner *combiner,
-                                struct txn__call *call) CH_WAITS BASE_MUST_CHECK;
 
 /* The servers of a database. In the leader's zone they are the same one. */
 enum txn__way {
@@ -84,12 +46,15 @@ struct txn__goal {
 struct txn__route {
     UT_hash_handle hh;
     struct ch_client *leader;
-    struct ch_gate *gate; /* of messages that calls share */
-    struct txn__combiner combiners[TXN__KINDS];
+    struct ch_combiner combiners[TXN__KINDS];
     const char *zone, *label; /* of this client */
     size_t refs;
     char key[]; /* its way, shard and database */
 };
+
+/* ---- messages.c ---- */
+/* Shared messages run in `gate`, and hold a reference to the route. */
+void txn__combiners_init(struct txn__route *route, struct ch_env *env, struct ch_gate *gate);
 
 /* ---- leaders.c ---- */
 struct txn__leaders;
@@ -152,7 +117,7 @@ void txn__tries_init(struct txn__tries *tries, struct txn_client *client, const 
 void *txn__tries_call(struct txn__tries *tries, const struct ch_method *method, const void *request,
                       struct base_arena *arena) CH_WAITS;
 void *txn__tries_combine(struct txn__tries *tries, enum txn__kind kind,
-                         struct txn__call call) CH_WAITS;
+                         struct ch_combined call) CH_WAITS;
 void txn__tries_pause(struct txn__tries *tries) CH_WAITS;
 /* If so, the status is freed. */
 bool txn__tries_moved(struct txn__tries *tries);

@@ -92,13 +92,10 @@ static struct txn__route *remember(struct txn__leaders *leaders, const char *key
     route = base_calloc(1, sizeof(*route) + strlen(key) + 1);
     memcpy(route->key, key, strlen(key) + 1);
     route->leader = leader;
-    route->gate = &leaders->gate;
     route->zone = leaders->zone;
     route->label = leaders->label;
     route->refs = 1;
-    for (int kind = 0; kind < TXN__KINDS; kind++)
-        txn__combiner_init(&route->combiners[kind], route,
-                           kind == TXN__GETS ? TXN__METHOD(GET) : TXN__METHOD(COMMIT));
+    txn__combiners_init(route, leaders->env, &leaders->gate);
     if (old)
         forget(leaders, old);
     else if (HASH_COUNT(leaders->routes) >= TXN__DATABASES_MAX)

@@ -8,7 +8,7 @@
 struct share {
     struct txn__tries tries;
     Strata__Txlayer__V1__GetOp op;
-    struct txn__call call;
+    struct ch_combined call;
     struct txn_value **values; /* the caller's */
 };
 
@@ -70,7 +70,7 @@ static size_t share_out(const struct txn__tries *whole, const struct txn_key *ke
         share->op.keys = BASE_NEW_ARRAY(arena, Strata__Txlayer__V1__Key *, counts[place]);
         share->values = BASE_NEW_ARRAY(arena, struct txn_value *, counts[place]);
         share->call =
-            (struct txn__call){ .op = &share->op.base, .keys = counts[place], .arena = arena };
+            (struct ch_combined){ .op = &share->op.base, .keys = counts[place], .arena = arena };
         txn__tries_init(&share->tries, whole->client, whole->goal.database, share->op.to,
                         TXN__WAY_READ, whole->deadline);
         for (size_t i = 0; i < count; i++)

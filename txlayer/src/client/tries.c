@@ -160,11 +160,11 @@ void *txn__tries_call(struct txn__tries *tries, const struct ch_method *method, 
     return base_failed(tries->status) ? NULL : reply;
 }
 
-void *txn__tries_combine(struct txn__tries *tries, enum txn__kind kind, struct txn__call call)
+void *txn__tries_combine(struct txn__tries *tries, enum txn__kind kind, struct ch_combined call)
 {
     for (bool again = true; again && try_begin(tries);) {
         call.deadline = tries->until;
-        struct base_status trip = txn__combine(&tries->route->combiners[kind], &call);
+        struct base_status trip = ch_combine(&tries->route->combiners[kind], &call);
         again = try_again(tries, trip, call.result);
     }
     return base_failed(tries->status) ? NULL : call.result;

@@ -1,0 +1,71 @@
+/* chassis/combine.h: operations for one server that wait at the same time share one message. There
+ * is no timer: the first ones go at once, and the rest gathers while they are in flight.
+ *
+ * A single operation is sent on its caller's own fiber. A shared message has its own fiber, the
+ * latest deadline of its operations, and the context that all its callers have in common. So a
+ * caller that is cancelled or out of time leaves, and the others notice nothing. */
+#ifndef CHASSIS_COMBINE_H
+#define CHASSIS_COMBINE_H
+
+#include <sys/queue.h>
+
+#include "chassis/rpc_client.h"
+#include "chassis/sync.h"
+
+enum { CH_COMBINE_OPS_MAX = 256 };
+
+/* One operation. It lives in the memory of the fiber that waits for it. */
+struct ch_combined {
+    ProtobufCMessage *op;
+    size_t bytes, keys; /* what it counts against the limits of a message */
+    ch_time deadline;
+    bool apart;               /* it may wait long, so it shares no message and keeps none back */
+    struct base_arena *arena; /* for the result */
+    void *result;
+    /* The rest is private. */
+    TAILQ_ENTRY(ch_combined) link;
+    int state;
+    struct ch_cond changed;
+    const struct ch_context *context;
+    struct base_buf *spans;
+    struct ch_account *account;
+    struct ch_combined **place; /* when taken: its slot in the message */
+    struct base_status status;
+};
+
+struct ch_combined_message {
+    ProtobufCMessage **ops;
+    size_t count;
+    struct ch_call_options options;
+    struct base_arena *arena;
+    ProtobufCMessage **results; /* set by `send`, in `arena` */
+    size_t result_count;
+};
+
+struct ch_combiner_kind {
+    const char *waits_for;               /* the name of the wait in a trace */
+    size_t ops_max, bytes_max, keys_max; /* of a message */
+    /* Makes the call. It must not use the operations after its first wait, as ch_client_call does
+     * not, because their callers may have left by then. */
+    struct base_status (*send)(void *self, struct ch_combined_message *message) CH_WAITS_SLOT;
+    /* NULL, or called when a shared message begins and ends to need the combiner. */
+    void (*hold)(void *self, bool held);
+};
+
+struct ch_combiner {
+    const struct ch_combiner_kind *kind;
+    void *self;
+    struct ch_env *env;
+    struct ch_gate *gate;
+    size_t under_way, waiting;
+    TAILQ_HEAD(, ch_combined) calls;
+};
+/* Shared messages run in `gate`. Everything is borrowed, and there is nothing to free. */
+void ch_combiner_init(struct ch_combiner *combiner, const struct ch_combiner_kind *kind, void *self,
+                      struct ch_env *env, struct ch_gate *gate);
+/* Sends call->op, alone or with others. On OK, call->result is the operation's own result. A failed
+ * status is that of the message, and the operation's outcome is unknown. */
+struct base_status ch_combine(struct ch_combiner *combiner,
+                              struct ch_combined *call) CH_WAITS BASE_MUST_CHECK;
+
+#endif

@@ -1,0 +1,209 @@
+/* combine.c: see chassis/combine.h. */
+#include "chassis/combine.h"
+
+#include "chassis/trace.h"
+#include "chassis/usage.h"
+
+enum {
+    WINDOW = 3,          /* messages in flight before operations wait to share one */
+    WAITING_MAX = 20000, /* operations waiting for a message */
+    RETRY_MS = 400,      /* for an operation beyond those */
+};
+enum { CALL_WAITING = 1, CALL_ALONE, CALL_TAKEN, CALL_DONE };
+
+void ch_combiner_init(struct ch_combiner *combiner, const struct ch_combiner_kind *kind, void *self,
+                      struct ch_env *env, struct ch_gate *gate)
+{
+    *combiner = (struct ch_combiner){ .kind = kind, .self = self, .env = env, .gate = gate };
+    TAILQ_INIT(&combiner->calls);
+}
+
+static CH_WAITS struct base_status send_calls(struct ch_combiner *combiner,
+                                              struct ch_combined *const *calls, size_t count,
+                                              ch_time deadline, struct base_arena *arena,
+                                              ProtobufCMessage ***results)
+{
+    struct ch_combined_message message = { .ops = BASE_NEW_ARRAY(arena, ProtobufCMessage *, count),
+                                           .count = count,
+                                           .options = { .deadline = deadline, .no_retry = true },
+                                           .arena = arena };
+    for (size_t i = 0; i < count; i++)
+        message.ops[i] = calls[i]->op;
+    BASE_TRY(combiner->kind->send(combiner->self, &message));
+    *results = message.results;
+    if (message.result_count != count)
+        return base_status_make(BASE_INTERNAL, "%zu operations, but %zu results", count,
+                                message.result_count);
+    return BASE_STATUS_OK;
+}
+
+static void hold(struct ch_combiner *combiner, bool held)
+{
+    if (combiner->kind->hold)
+        combiner->kind->hold(combiner->self, held);
+}
+
+/* ---- shared ---- */
+
+static void finish(struct ch_combined *call, struct base_status status)
+{
+    call->status = status;
+    call->state = CALL_DONE;
+    ch_cond_signal(&call->changed);
+}
+
+static bool same_client(const struct ch_combined *one, const struct ch_combined *other)
+{
+    const struct ch_context *a = one->context, *b = other->context;
+    return one->account == other->account &&
+           (a == b || (a && b && a->criticality == b->criticality));
+}
+
+/* Takes the first waiting operation and those that may share its message. */
+static size_t gather(struct ch_combiner *combiner, struct ch_combined **calls)
+{
+    size_t count = 0, bytes = 0, keys = 0;
+    struct ch_combined *call, *next, *first = TAILQ_FIRST(&combiner->calls);
+    for (call = first; call && count < combiner->kind->ops_max; call = next) {
+        next = TAILQ_NEXT(call, link);
+        if (!same_client(call, first))
+            continue;
+        if (count && (bytes + call->bytes > combiner->kind->bytes_max ||
+                      keys + call->keys > combiner->kind->keys_max))
+            break;
+        TAILQ_REMOVE(&combiner->calls, call, link);
+        combiner->waiting--;
+        call->state = CALL_TAKEN;
+        call->place = &calls[count];
+        bytes += call->bytes;
+        keys += call->keys;
+        calls[count++] = call;
+    }
+    return count;
+}
+
+/* A message is sampled if one of its operations is. */
+static const struct ch_context *context_for(struct ch_combined *const *calls, size_t count)
+{
+    for (size_t i = 1; i < count; i++)
+        if (calls[i]->spans && calls[i]->context->trace.sampled)
+            return calls[i]->context;
+    return calls[0]->context;
+}
+
+static void start_next(struct ch_combiner *combiner);
+
+static void run_message(void *arg)
+{
+    CH_FIBER_ENTRY();
+    struct ch_combiner *combiner = arg;
+    struct ch_combined *calls[CH_COMBINE_OPS_MAX];
+    size_t count = gather(combiner, calls);
+    if (count) {
+        struct base_arena arena = { 0 };
+        ProtobufCMessage **results = NULL;
+        ch_time deadline = 0;
+        for (size_t i = 0; i < count; i++)
+            deadline = calls[i]->deadline > deadline ? calls[i]->deadline : deadline;
+        ch_context_share(context_for(calls, count));
+        ch_account_enter(calls[0]->account);
+        struct base_status status = send_calls(combiner, calls, count, deadline, &arena, &results);
+        for (size_t i = 0; i < count; i++) {
+            if (!calls[i]) /* its caller has left */
+                continue;
+            if (!base_failed(status))
+                calls[i]->result = ch_proto_copy(results[i], calls[i]->arena);
+            if (ch_spans())
+                ch_spans_copy(calls[i]->spans, base_buf_bytes(ch_spans()));
+            finish(calls[i], base_status_copy(&status));
+        }
+        base_status_free(&status);
+        base_arena_free(&arena);
+    }
+    combiner->under_way--;
+    start_next(combiner);
+    hold(combiner, false);
+}
+
+/* A message has ended: starts the next one. A single operation goes on its caller's fiber. */
+static void start_next(struct ch_combiner *combiner)
+{
+    struct ch_combined *call = TAILQ_FIRST(&combiner->calls);
+    if (!call)
+        return;
+    combiner->under_way++;
+    if (combiner->waiting > 1) {
+        hold(combiner, true);
+        struct base_status status =
+            ch_gate_spawn(combiner->gate, "shared message", run_message, combiner);
+        if (!base_failed(status))
+            return;
+        base_status_free(&status); /* too many fibers: use the caller's */
+        hold(combiner, false);
+    }
+    TAILQ_REMOVE(&combiner->calls, call, link);
+    combiner->waiting--;
+    call->state = CALL_ALONE;
+    ch_cond_signal(&call->changed);
+}
+
+/* ---- callers ---- */
+
+/* Waits until the call is done or must be sent alone. Gives up at its deadline. */
+static CH_WAITS void wait_turn(struct ch_combiner *combiner, struct ch_combined *call)
+{
+    call->state = CALL_WAITING;
+    TAILQ_INSERT_TAIL(&combiner->calls, call, link);
+    combiner->waiting++;
+    while (call->state == CALL_WAITING || call->state == CALL_TAKEN) {
+        enum ch_outcome outcome =
+            CH_TRACE_WAIT(combiner->kind->waits_for, ch_cond_wait(&call->changed, call->deadline));
+        if (outcome == CH_OK)
+            continue;
+        if (call->state == CALL_WAITING) {
+            TAILQ_REMOVE(&combiner->calls, call, link);
+            combiner->waiting--;
+            finish(call, ch_outcome_status(outcome, "wait for a message to the server"));
+        } else if (call->state == CALL_TAKEN) {
+            *call->place = NULL;
+            finish(call, ch_outcome_status(outcome, "wait for the server's answer"));
+        }
+    }
+}
+
+static CH_WAITS struct base_status send_alone(struct ch_combiner *combiner,
+                                              struct ch_combined *call)
+{
+    ProtobufCMessage **results = NULL;
+    BASE_TRY(send_calls(combiner, &call, 1, call->deadline, call->arena, &results));
+    call->result = results[0];
+    return BASE_STATUS_OK;
+}
+
+struct base_status ch_combine(struct ch_combiner *combiner, struct ch_combined *call)
+{
+    if (call->apart)
+        return send_alone(combiner, call);
+    if (combiner->waiting >= WAITING_MAX)
+        return base_status_retry_in(base_status_make(BASE_RESOURCE_EXHAUSTED,
+                                                     "%d operations wait for the server",
+                                                     WAITING_MAX),
+                                    RETRY_MS);
+    call->changed = (struct ch_cond){ 0 };
+    call->context = ch_context_current();
+    call->spans = ch_spans();
+    call->account = ch_account_current();
+    call->status = BASE_STATUS_OK;
+    if (combiner->under_way < WINDOW && !combiner->waiting) {
+        call->state = CALL_ALONE;
+        combiner->under_way++;
+    } else {
+        wait_turn(combiner, call);
+    }
+    if (call->state == CALL_ALONE) {
+        call->status = send_alone(combiner, call);
+        combiner->under_way--;
+        start_next(combiner);
+    }
+    return call->status;
+}

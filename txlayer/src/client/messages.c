@@ -1,0 +1,62 @@
+/* messages.c: the kinds of messages that the operations of a route share (chassis/combine.h). */
+#include "client_int.h"
+
+enum { MESSAGE_BYTES_MAX = 2 << 20 };
+#define WAITS_FOR "a shared message to the txserver"
+
+static CH_WAITS struct base_status send_gets(void *self, struct ch_combined_message *message)
+{
+    const struct txn__route *route = self;
+    Strata__Txlayer__V1__GetRequest request = STRATA__TXLAYER__V1__GET_REQUEST__INIT;
+    Strata__Txlayer__V1__GetReply *reply = NULL;
+    request.ops = (Strata__Txlayer__V1__GetOp **)message->ops;
+    request.n_ops = message->count;
+    BASE_TRY(ch_client_call(route->leader, TXN__METHOD(GET), &request, &message->options,
+                            message->arena, (void **)&reply));
+    message->results = (ProtobufCMessage **)reply->results;
+    message->result_count = reply->n_results;
+    return BASE_STATUS_OK;
+}
+
+static CH_WAITS struct base_status send_commits(void *self, struct ch_combined_message *message)
+{
+    const struct txn__route *route = self;
+    Strata__Txlayer__V1__CommitRequest request = STRATA__TXLAYER__V1__COMMIT_REQUEST__INIT;
+    Strata__Txlayer__V1__CommitReply *reply = NULL;
+    request.zone = ch_data_str(route->zone);
+    request.label = ch_data_str(route->label);
+    request.ops = (Strata__Txlayer__V1__CommitOp **)message->ops;
+    request.n_ops = message->count;
+    BASE_TRY(ch_client_call(route->leader, TXN__METHOD(COMMIT), &request, &message->options,
+                            message->arena, (void **)&reply));
+    message->results = (ProtobufCMessage **)reply->results;
+    message->result_count = reply->n_results;
+    return BASE_STATUS_OK;
+}
+
+static void hold(void *self, bool held)
+{
+    struct txn__route *route = self;
+    if (held)
+        route->refs++;
+    else
+        txn__route_drop(route);
+}
+
+void txn__combiners_init(struct txn__route *route, struct ch_env *env, struct ch_gate *gate)
+{
+    static const struct ch_combiner_kind gets = { .waits_for = WAITS_FOR,
+                                                  .ops_max = CH_COMBINE_OPS_MAX,
+                                                  .bytes_max = MESSAGE_BYTES_MAX,
+                                                  .keys_max = TXN__MESSAGE_KEYS_MAX,
+                                                  .send = send_gets,
+                                                  .hold = hold };
+    static const struct ch_combiner_kind commits = { .waits_for = WAITS_FOR,
+                                                     .ops_max = CH_COMBINE_OPS_MAX,
+                                                     .bytes_max = MESSAGE_BYTES_MAX,
+                                                     .send = send_commits,
+                                                     .hold = hold };
+    ch_combiner_init(&route->combiners[TXN__GETS], &gets, route, env, gate);
+    ch_combiner_init(&route->combiners[TXN__COMMITS], &commits, route, env, gate);
+    ch_combiner_init(&route->combiners[TXN__DECISIONS], &commits, route, env, gate);
+}
