@@ -45,6 +45,10 @@ struct ch_combined_message {
 struct ch_combiner_kind {
     const char *waits_for;               /* the name of the wait in a trace */
     size_t ops_max, bytes_max, keys_max; /* of a message */
+    /* For reads of which a few may be slow, and must not hold up the others. A full message goes at
+     * once. An operation is sent alone, perhaps for a second time, when it has waited 200 ms, or
+     * when its shared message was refused as too large or unknown. */
+    bool impatient;
     /* Makes the call. It must not use the operations after its first wait, as ch_client_call does
      * not, because their callers may have left by then. */
     struct base_status (*send)(void *self, struct ch_combined_message *message) CH_WAITS_SLOT;
@@ -58,6 +62,8 @@ struct ch_combiner {
     struct ch_env *env;
     struct ch_gate *gate;
     size_t under_way, waiting;
+    ch_time begun;       /* the last message that counts as under way */
+    ch_time alone_until; /* the server knows no shared messages */
     TAILQ_HEAD(, ch_combined) calls;
 };
 /* Shared messages run in `gate`. Everything is borrowed, and there is nothing to free. */
@@ -67,5 +73,10 @@ void ch_combiner_init(struct ch_combiner *combiner, const struct ch_combiner_kin
  * status is that of the message, and the operation's outcome is unknown. */
 struct base_status ch_combine(struct ch_combiner *combiner,
                               struct ch_combined *call) CH_WAITS BASE_MUST_CHECK;
+
+/* The other way round: runs `fn` on each of `count` items of `size` bytes, side by side, and waits
+ * as ch_gather_wait does. A single item runs on the caller's fiber. */
+void ch_gather_each(const char *name, ch_fiber_fn *fn, void *items, size_t count,
+                    size_t size) CH_WAITS;
 
 #endif

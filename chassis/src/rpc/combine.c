@@ -1,6 +1,9 @@
 /* combine.c: see chassis/combine.h. */
 #include "chassis/combine.h"
 
+#include <sys/param.h>
+
+#include "chassis/sim.h"
 #include "chassis/trace.h"
 #include "chassis/usage.h"
 
@@ -8,6 +11,8 @@ enum {
     WINDOW = 3,          /* messages in flight before operations wait to share one */
     WAITING_MAX = 20000, /* operations waiting for a message */
     RETRY_MS = 400,      /* for an operation beyond those */
+    PATIENCE_MS = 200,
+    UNKNOWN_S = 60, /* before a server that knows no shared messages is tried again */
 };
 enum { CALL_WAITING = 1, CALL_ALONE, CALL_TAKEN, CALL_DONE };
 
@@ -93,6 +98,19 @@ static const struct ch_context *context_for(struct ch_combined *const *calls, si
 
 static void start_next(struct ch_combiner *combiner);
 
+static void begin_message(struct ch_combiner *combiner)
+{
+    combiner->under_way++;
+    combiner->begun = ch_now(combiner->env);
+}
+
+static void end_message(struct ch_combiner *combiner)
+{
+    combiner->under_way -= combiner->under_way > 0; /* a slow one may no longer count */
+    if (combiner->under_way < WINDOW)
+        start_next(combiner);
+}
+
 static void run_message(void *arg)
 {
     CH_FIBER_ENTRY();
@@ -120,18 +138,17 @@ static void run_message(void *arg)
         base_status_free(&status);
         base_arena_free(&arena);
     }
-    combiner->under_way--;
-    start_next(combiner);
+    end_message(combiner);
     hold(combiner, false);
 }
 
-/* A message has ended: starts the next one. A single operation goes on its caller's fiber. */
+/* Starts the next message. A single operation goes on its caller's fiber. */
 static void start_next(struct ch_combiner *combiner)
 {
     struct ch_combined *call = TAILQ_FIRST(&combiner->calls);
     if (!call)
         return;
-    combiner->under_way++;
+    begin_message(combiner);
     if (combiner->waiting > 1) {
         hold(combiner, true);
         struct base_status status =
@@ -155,9 +172,15 @@ static CH_WAITS void wait_turn(struct ch_combiner *combiner, struct ch_combined 
     call->state = CALL_WAITING;
     TAILQ_INSERT_TAIL(&combiner->calls, call, link);
     combiner->waiting++;
+    ch_time until = call->deadline;
+    if (combiner->kind->impatient) {
+        until = MIN(until, ch_in(combiner->env, PATIENCE_MS * CH_MS));
+        if (combiner->waiting % combiner->kind->ops_max == 0)
+            start_next(combiner);
+    }
     while (call->state == CALL_WAITING || call->state == CALL_TAKEN) {
         enum ch_outcome outcome =
-            CH_TRACE_WAIT(combiner->kind->waits_for, ch_cond_wait(&call->changed, call->deadline));
+            CH_TRACE_WAIT(combiner->kind->waits_for, ch_cond_wait(&call->changed, until));
         if (outcome == CH_OK)
             continue;
         if (call->state == CALL_WAITING) {
@@ -180,9 +203,22 @@ static CH_WAITS struct base_status send_alone(struct ch_combiner *combiner,
     return BASE_STATUS_OK;
 }
 
+/* Whether an operation that a shared message has not answered is to be sent alone. */
+static bool tries_alone(struct ch_combiner *combiner, const struct ch_combined *call)
+{
+    enum base_code code = call->status.code;
+    if (code == BASE_OK || !combiner->kind->impatient || ch_now(combiner->env) >= call->deadline)
+        return false;
+    if (code == BASE_UNIMPLEMENTED)
+        combiner->alone_until = ch_in(combiner->env, UNKNOWN_S * CH_S);
+    return code == BASE_UNIMPLEMENTED || code == BASE_DEADLINE_EXCEEDED ||
+           (code == BASE_RESOURCE_EXHAUSTED && !call->status.retry_ms);
+}
+
 struct base_status ch_combine(struct ch_combiner *combiner, struct ch_combined *call)
 {
-    if (call->apart)
+    ch_time now = ch_now(combiner->env);
+    if (call->apart || now < combiner->alone_until)
         return send_alone(combiner, call);
     if (combiner->waiting >= WAITING_MAX)
         return base_status_retry_in(base_status_make(BASE_RESOURCE_EXHAUSTED,
@@ -194,16 +230,36 @@ struct base_status ch_combine(struct ch_combiner *combiner, struct ch_combined *
     call->spans = ch_spans();
     call->account = ch_account_current();
     call->status = BASE_STATUS_OK;
+    if (combiner->kind->impatient && now - combiner->begun >= PATIENCE_MS * CH_MS) {
+        combiner->under_way = 0;
+        start_next(combiner);
+    }
     if (combiner->under_way < WINDOW && !combiner->waiting) {
         call->state = CALL_ALONE;
-        combiner->under_way++;
+        begin_message(combiner);
     } else {
         wait_turn(combiner, call);
     }
     if (call->state == CALL_ALONE) {
         call->status = send_alone(combiner, call);
-        combiner->under_way--;
-        start_next(combiner);
+        end_message(combiner);
+    } else if (tries_alone(combiner, call)) {
+        ch_sim_probe(combiner->env, "combined operation sent alone");
+        base_status_free(&call->status);
+        call->status = send_alone(combiner, call);
     }
     return call->status;
+}
+
+void ch_gather_each(const char *name, ch_fiber_fn *fn, void *items, size_t count, size_t size)
+{
+    struct ch_gather gather;
+    if (count == 1) {
+        fn(items);
+        return;
+    }
+    ch_gather_init(&gather, name);
+    for (size_t i = 0; i < count; i++)
+        ch_gather_add(&gather, fn, (uint8_t *)items + i * size);
+    ch_gather_wait(&gather);
 }
