@@ -26,11 +26,11 @@ static const struct service {
     { "strata.blockstore.v1.BlockMaster", "GetLayout Stat List GetSpace GetStatus" },
     { "strata.blockstore.v1.BlockServer", "GetReplicas", "Read ReadBatch" },
     { "strata.tablet.v1.Tabletmaster", "ListTablets ListDeletedTables" },
-    { "strata.tablet.v1.Tabletserver", "Locate Report", "ReadRow MetaScan" },
+    { "strata.tablet.v1.Tabletserver", "Locate Report", "ReadRow ReadPages MetaScan" },
     { "strata.txlayer.v1.Placement", "ListShards" },
     { "strata.txlayer.v1.Recovery", "InspectShard" },
     { "strata.txlayer.v1.TxLayer", "Locate ListDatabases Survey",
-      "ReadTimestamp Get Scan Recent ListPrepared" },
+      "ReadTimestamp Get Scan ScanMany Recent ListPrepared" },
     { "strata.queryapi.v1.Indexes", "List ListBuilds" },
     { "strata.queryapi.v1.Ledger", "Read" },
     /* The console answers these itself, by calling others. */

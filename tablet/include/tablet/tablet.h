@@ -62,9 +62,10 @@ struct base_status tab_read_all(struct tab_client *client,
 struct base_status tab_mutate_row(struct tab_client *client,
                                   const Google__Bigtable__V2__MutateRowRequest *request,
                                   ch_time deadline) CH_WAITS BASE_MUST_CHECK;
-/* Writes all entries. An entry whose mutations carry explicit timestamps is retried until the
- * deadline, because repeating it changes nothing. The status is that of the first entry that failed
- * for good. */
+/* Writes all entries, with one call to each server that has some. An entry whose mutations carry
+ * explicit timestamps is retried until the deadline, because repeating it changes nothing. The
+ * status is that of an entry that failed for good. Others may have been written, even after a
+ * refusal. */
 struct base_status tab_mutate_rows(struct tab_client *client,
                                    const Google__Bigtable__V2__MutateRowsRequest *request,
                                    ch_time deadline) CH_WAITS BASE_MUST_CHECK;

@@ -12,10 +12,10 @@
 #include "base/backoff.h"
 #include "chassis/trace.h"
 #include "tablet/client_chunks.h"
-#include "chassis/rpc_client.h"
+#include "chassis/combine.h"
 #include "google/bigtable/admin/v2/bigtable_table_admin.strata.h"
 #include "google/bigtable/v2/bigtable.strata.h"
-#include "owners.h"
+#include "client_int.h"
 
 enum { BACKOFF_MS_MIN = 10, BACKOFF_MS_MAX = 500 };
 
@@ -24,12 +24,6 @@ enum { BACKOFF_MS_MIN = 10, BACKOFF_MS_MAX = 500 };
 #define ADMIN_METHOD(NAME)                                       \
     (&google__bigtable__admin__v2__bigtable_table_admin__service \
           .methods[GOOGLE__BIGTABLE__ADMIN__V2__BIGTABLE_TABLE_ADMIN__##NAME])
-
-struct tab_client {
-    struct ch_env *env;
-    struct ch_client *rpc;
-    struct tab_owners *owners;
-};
 
 struct tab_client *tab_client_new(struct ch_env *env, const struct tab_client_options *options)
 {
@@ -41,6 +35,7 @@ struct tab_client *tab_client_new(struct ch_env *env, const struct tab_client_op
     client->env = env;
     client->rpc = ch_client_new(env, options->target, &rpc);
     client->owners = tab_owners_new(env, client->rpc);
+    ch_gate_init(&client->gate, env, "tablet reads");
     return client;
 }
 
@@ -48,6 +43,7 @@ void tab_client_free(struct tab_client *client)
 {
     if (!client)
         return;
+    tab_page_servers_free(client);
     tab_owners_free(client->owners);
     ch_client_free(client->rpc);
     free(client);
@@ -329,14 +325,11 @@ static CH_WAITS struct base_status mutate_once(
     return status;
 }
 
-struct base_status tab_mutate_rows(struct tab_client *client,
-                                   const Google__Bigtable__V2__MutateRowsRequest *request,
-                                   ch_time deadline)
+static CH_WAITS struct base_status mutate_all(
+    struct tab_client *client, const Google__Bigtable__V2__MutateRowsRequest *request,
+    const struct tab_share *entries, ch_time deadline)
 {
-    struct mutating mutating = { .left_count = request->n_entries };
-    mutating.left = base_calloc(request->n_entries + 1, sizeof(*mutating.left));
-    for (size_t i = 0; i < request->n_entries; i++)
-        mutating.left[i] = i;
+    struct mutating mutating = { .left = entries->indexes, .left_count = entries->count };
     struct base_status status = BASE_STATUS_OK;
     for (int attempt = 0; mutating.left_count > 0; attempt++) {
         status = mutate_once(client, request, &mutating, deadline);
@@ -357,7 +350,48 @@ struct base_status tab_mutate_rows(struct tab_client *client,
         base_status_free(&status);
         status = mutating.first;
     }
-    free(mutating.left);
+    return status;
+}
+
+/* The entries that go to one server. */
+struct portion {
+    struct tab_client *client;
+    const Google__Bigtable__V2__MutateRowsRequest *request;
+    const struct tab_share *entries;
+    ch_time deadline;
+    struct base_status status;
+};
+
+static void write_portion(void *arg)
+{
+    CH_FIBER_ENTRY();
+    struct portion *portion = arg;
+    portion->status =
+        mutate_all(portion->client, portion->request, portion->entries, portion->deadline);
+}
+
+struct base_status tab_mutate_rows(struct tab_client *client,
+                                   const Google__Bigtable__V2__MutateRowsRequest *request,
+                                   ch_time deadline)
+{
+    struct base_arena arena = { 0 };
+    struct base_bytes *rows = BASE_NEW_ARRAY(&arena, struct base_bytes, request->n_entries);
+    for (size_t i = 0; i < request->n_entries; i++)
+        rows[i] = ch_bytes_of(request->entries[i]->row_key);
+    struct tab_shares shares = tab_owners_split(client->owners, ch_bytes_of(request->table_name),
+                                                rows, request->n_entries, &arena);
+    struct portion *portions = BASE_NEW_ARRAY(&arena, struct portion, shares.count);
+    for (size_t i = 0; i < shares.count; i++)
+        portions[i] = (struct portion){ client, request, &shares.all[i], deadline };
+    ch_gather_each("tablet writes", write_portion, portions, shares.count, sizeof(*portions));
+    struct base_status status = BASE_STATUS_OK;
+    for (size_t i = 0; i < shares.count; i++) {
+        if (base_failed(status))
+            base_status_free(&portions[i].status);
+        else
+            status = portions[i].status;
+    }
+    base_arena_free(&arena);
     return status;
 }
 

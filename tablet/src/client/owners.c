@@ -92,8 +92,9 @@ static bool number_of(struct tab_owners *owners, struct base_bytes table, uint64
     return true;
 }
 
-const char *tab_owners_find(struct tab_owners *owners, struct base_bytes table,
-                            struct base_bytes row, char address[TAB_ADDRESS_BYTES])
+/* The row's tablet, lent until the next wait, or NULL. Asks about it if that is due. */
+static const struct tab_place *look_up(struct tab_owners *owners, struct base_bytes table,
+                                       struct base_bytes row)
 {
     uint64_t number;
     ch_time now = ch_now(owners->env);
@@ -102,16 +103,60 @@ const char *tab_owners_find(struct tab_owners *owners, struct base_bytes table,
     struct tab_place *place = tab_places_find(&owners->places, number, row);
     bool fresh = place && now - place->learnt <
                               (++place->uses < BUSY_USES ? FRESH_S * CH_S : BUSY_FRESH_MS * CH_MS);
-    if (place)
-        memcpy(address, place->address, TAB_ADDRESS_BYTES);
     if (!fresh && !owners->asking && now >= owners->next) {
         owners->table = number;
-        snprintf(owners->owner, sizeof(owners->owner), "%s", place ? address : "");
+        snprintf(owners->owner, sizeof(owners->owner), "%s", place ? place->address : "");
         base_buf_set(&owners->row, row);
         owners->asking = true;
         struct base_status status = ch_gate_spawn(&owners->gate, "tablet owner", ask, owners);
         owners->asking = !base_failed(status);
         base_status_free(&status);
     }
-    return place ? address : NULL;
+    return place;
+}
+
+const char *tab_owners_find(struct tab_owners *owners, struct base_bytes table,
+                            struct base_bytes row, char address[TAB_ADDRESS_BYTES])
+{
+    const struct tab_place *place = look_up(owners, table, row);
+    return place ? memcpy(address, place->address, TAB_ADDRESS_BYTES) : NULL;
+}
+
+void tab_owners_forget(struct tab_owners *owners, struct base_bytes table, struct base_bytes row)
+{
+    uint64_t number;
+    struct tab_place *place =
+        number_of(owners, table, &number) ? tab_places_find(&owners->places, number, row) : NULL;
+    if (place)
+        tab_places_drop(&owners->places, place);
+}
+
+static size_t share_of(struct tab_shares *shares, const char *address, struct base_arena *arena)
+{
+    for (size_t i = 0; i < shares->count; i++)
+        if (strcmp(shares->all[i].address, address) == 0)
+            return i;
+    BASE_GROW(arena, shares->all, shares->count);
+    memcpy(shares->all[shares->count].address, address, strlen(address) + 1);
+    return shares->count++;
+}
+
+struct tab_shares tab_owners_split(struct tab_owners *owners, struct base_bytes table,
+                                   const struct base_bytes *rows, size_t count,
+                                   struct base_arena *arena)
+{
+    struct tab_shares shares = { .of_row = BASE_NEW_ARRAY(arena, size_t, count) };
+    const struct tab_place *place = NULL;
+    for (size_t i = 0, at = 0; i < count; i++) {
+        /* What is known of two tablets may overlap. A row must still have only one share. */
+        if (!place || tab_places_find(&owners->places, place->table, rows[i]) != place) {
+            place = look_up(owners, table, rows[i]);
+            at = share_of(&shares, place ? place->address : "", arena);
+        }
+        struct tab_share *share = &shares.all[at];
+        BASE_GROW(arena, share->indexes, share->count);
+        share->indexes[share->count++] = i;
+        shares.of_row[i] = at;
+    }
+    return shares;
 }

@@ -122,3 +122,18 @@ Google__Bigtable__V2__RowSet *tab_rowset_make(const struct tab_span *spans, size
     }
     return set;
 }
+
+struct base_bytes tab_key_before(struct base_arena *arena, struct base_bytes end)
+{
+    size_t len = end.len, size = len > TAB_ROW_KEY_MAX ? len : TAB_ROW_KEY_MAX + 1;
+    /* The greatest row below `end`: `end` without its last byte if that is zero, else with its last
+     * byte lowered and FFs appended. */
+    if (len && end.data[len - 1] == 0)
+        return base_bytes(end.data, len - 1);
+    uint8_t *below = memset(base_arena_alloc(arena, size), 0xff, size);
+    if (len) {
+        memcpy(below, end.data, len);
+        below[len - 1]--;
+    }
+    return base_bytes(below, size);
+}

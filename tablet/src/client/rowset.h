@@ -6,6 +6,8 @@
 #include "base/bytes.h"
 #include "chassis/proto.h"
 
+enum { TAB_ROW_KEY_MAX = 4 << 10 };
+
 /* [start, end); an empty end is no end. For a single row `point` is set, and the end is `start` and
  * a zero byte. */
 struct tab_span {
@@ -26,5 +28,7 @@ Google__Bigtable__V2__RowSet *tab_rowset_make(const struct tab_span *spans, size
                                               struct base_arena *arena);
 /* The least key greater than `key`: `key` and a zero byte. */
 struct base_bytes tab_key_after(struct base_arena *arena, struct base_bytes key);
+/* The greatest possible row key below `end`, or of all if `end` is empty. */
+struct base_bytes tab_key_before(struct base_arena *arena, struct base_bytes end);
 
 #endif

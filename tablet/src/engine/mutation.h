@@ -3,11 +3,11 @@
 #ifndef TAB_MUTATION_H
 #define TAB_MUTATION_H
 
+#include "client/rowset.h"
 #include "google/bigtable/v2/bigtable.pb-c.h"
 #include "metadata/schema.h"
 
 enum {
-    TAB_ROW_KEY_MAX = 4 << 10,
     TAB_QUALIFIER_MAX = 16 << 10,
     TAB_CELL_MAX = (32 << 20) - (64 << 10), /* with its names it fits the request of a restore */
     TAB_NEW_VALUES_MAX = 100 << 20,         /* bytes, of one ReadModifyWriteRow */

@@ -366,19 +366,7 @@ static CH_WAITS struct base_status read_elsewhere(struct read *read,
  * the range is open, that is the greatest possible key. */
 static struct base_bytes next_row(struct read *read, const struct tab_span *rest)
 {
-    size_t len = rest->end.len, size = MAX(len, TAB_ROW_KEY_MAX + 1);
-    if (!read->reversed)
-        return rest->start;
-    /* The greatest row below `end`: `end` without its last byte if that is zero, else with its last
-     * byte lowered and FFs appended. */
-    if (len && rest->end.data[len - 1] == 0)
-        return base_bytes(rest->end.data, len - 1);
-    uint8_t *below = memset(base_arena_alloc(&read->piece, size), 0xff, size);
-    if (len) {
-        memcpy(below, rest->end.data, len);
-        below[len - 1]--;
-    }
-    return base_bytes(below, size);
+    return read->reversed ? tab_key_before(&read->piece, rest->end) : rest->start;
 }
 
 static CH_WAITS struct base_status read_here(struct read *read, struct tab_tablet *tablet,

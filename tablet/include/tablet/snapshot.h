@@ -1,0 +1,39 @@
+/* tablet/snapshot.h: reads of the newest cell of each column before a timestamp, as a layer with
+ * MVCC makes them. A tabletserver answers with packed pages, many reads in one call (ReadPages of
+ * tablet.proto). Whatever that call does not serve is read by ReadRows, so the results are the same
+ * on any Bigtable service. Each row is atomic, and rows are as fresh as with ReadRows. */
+#ifndef TABLET_SNAPSHOT_H
+#define TABLET_SNAPSHOT_H
+
+#include "tablet/tablet.h"
+
+struct tab_snapshot_read {
+    struct base_bytes table;
+    int64_t before_us; /* above 0, in whole milliseconds */
+    /* The rows with these keys, which ascend and are distinct. */
+    const struct base_bytes *keys;
+    size_t key_count;
+    /* Without keys: the rows with start <= key < end. An empty end means no end. */
+    struct base_bytes start, end;
+    bool reversed;
+    size_t rows_max; /* of a range; 0: all */
+    size_t bytes;    /* that the caller expects to take, and so the size of a page; 0: not known */
+    bool bulk;       /* part of a long walk: it shares no call, and evicts no cached blocks */
+};
+struct base_status tab_snapshot_rows(struct tab_client *client,
+                                     const struct tab_snapshot_read *read, ch_time deadline,
+                                     tab_row_fn *fn, void *self) CH_WAITS BASE_MUST_CHECK;
+
+struct tab_count {
+    uint64_t cells;
+    struct base_bytes next; /* the rows from here on were not counted; empty: none is left */
+};
+/* Counts the cells with a value of at least `value_min` in a first part of an ascending range. The
+ * part has at most rows_max rows with such cells. Every call makes progress. */
+struct base_status tab_snapshot_count(struct tab_client *client,
+                                      const struct tab_snapshot_read *read,
+                                      struct base_bytes value_min, ch_time deadline,
+                                      struct base_arena *arena,
+                                      struct tab_count *count) CH_WAITS BASE_MUST_CHECK;
+
+#endif
