@@ -5,6 +5,7 @@
 
 enum {
     TXN__MESSAGE_OPS_MAX = 1000,
+    TXN__MESSAGE_SCANS_MAX = 16,
     TXN__MESSAGE_KEYS_MAX = 10000,        /* of all gets in it */
     TXN__MESSAGE_KEY_BYTES_MAX = 8 << 20, /* of these keys; a client asks for the others later */
 };

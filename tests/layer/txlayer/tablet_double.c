@@ -6,6 +6,7 @@
 
 #include "chassis/proto.h"
 #include "chassis/sim.h"
+#include "../../../tablet/src/client/snapshot_plain.h"
 #include "tablet_double_store.h"
 
 enum { PAGE_ROWS = 200, CUTS_MAX = 16 };
@@ -375,6 +376,22 @@ struct base_status tab_read_rows(struct tab_client *client,
     if (!base_failed(status))
         status = travel(client, deadline);
     return status;
+}
+
+/* The double is a plain Bigtable service, so these two take the real client's way for one. */
+struct base_status tab_snapshot_rows(struct tab_client *client,
+                                     const struct tab_snapshot_read *read, ch_time deadline,
+                                     tab_row_fn *fn, void *self)
+{
+    return tab_plain_rows(client, read, deadline, fn, self);
+}
+
+struct base_status tab_snapshot_count(struct tab_client *client,
+                                      const struct tab_snapshot_read *read,
+                                      struct base_bytes value_min, ch_time deadline,
+                                      struct base_arena *arena, struct tab_count *count)
+{
+    return tab_plain_count(client, read, value_min, deadline, arena, count);
 }
 
 struct collector {

@@ -1,6 +1,7 @@
-/* test_scans.c: cached pages, and the rows that come along with a scan. */
+/* test_scans.c: cached pages, counts, and the rows that come along with a scan. */
 #include <stdio.h>
 
+#include "client/page.h"
 #include "groups.h"
 
 static const char *const fixed[] = { "--spread-commits=0", NULL };
@@ -119,4 +120,160 @@ Test(scans, mapped_rows_are_those_of_the_same_snapshot_or_unread)
 {
     /* They are unread beyond their limits, without a valid key, and in a spread database. */
     run(mapped, 3, fixed);
+}
+
+/* ---- counts ---- */
+
+static const char *const counting[] = { "--spread-commits=0", "--count-rows=2", NULL };
+
+/* Counts page by page, and compares each page with a scan of what it has covered. */
+static CH_WAITS size_t count_of(struct txn_scan scan, uint64_t timestamp)
+{
+    struct base_arena arena = { 0 };
+    struct txn_page page = { .more = true, .read_at = timestamp };
+    size_t count = 0;
+    for (scan.count_only = true; page.more; txn_scan_advance(&scan, &page)) {
+        struct txn_scan covered = { .start = scan.start, .end = scan.end };
+        struct txn_page rows;
+        OK(txn_scan(client, "db", page.read_at, &scan, soon(), &arena, &page));
+        if (page.more)
+            *(scan.descending ? &covered.start : &covered.end) = page.next;
+        OK(txn_scan(client, "db", page.read_at, &covered, soon(), &arena, &rows));
+        cr_assert_eq(page.count, rows.count, "%zu counted, %zu scanned", page.count, rows.count);
+        cr_assert(!page.rows && (!scan.limit || page.count <= scan.limit));
+        count += page.count;
+    }
+    base_arena_free(&arena);
+    return count;
+}
+
+static CH_WAITS void count_around_writes(const char *probe)
+{
+    const struct txn_scan all = { .start = BASE_BYTES_LIT("a") };
+    set("a1=1 a2=1 a3=1");
+    uint64_t first = set("b1=1 b2=1 b3=1 c1=1 c2=1 c3=1");
+    rest(CH_S);
+    cr_assert_eq(count_of(all, 0), 9);
+    cr_assert_eq(probes(probe), 1);
+    tablet_double_faults(world->tablet, &(struct tablet_double_faults){ .slow_rows = 3 * CH_S });
+    set("b2= c1= c2= c4=1");
+    cr_assert_eq(count_of(all, 0), 7);
+    cr_assert_eq(probes(probe), 1, "the table lacks a commit");
+    rest(5 * CH_S);
+    cr_assert_eq(count_of(all, 0), 7);
+    cr_assert_eq(count_of(all, first), 9);
+    cr_assert_eq(probes(probe), 3);
+    for (size_t limit = 1; limit < 9; limit++)
+        for (int down = 0; down < 2; down++)
+            cr_assert_eq(
+                count_of((struct txn_scan){ all.start, BASE_BYTES_LIT("c4"), down, .limit = limit },
+                         0),
+                6);
+}
+
+static void counted(void *arg)
+{
+    CH_FIBER_ENTRY();
+    count_around_writes("txlayer range counted by the table");
+}
+
+Test(scans, the_table_counts_only_when_it_has_every_commit)
+{
+    /* R7 */
+    run(counted, 1, counting);
+}
+
+static void counted_spread(void *arg)
+{
+    CH_FIBER_ENTRY();
+    spread_abc();
+    count_around_writes("txlayer spread range counted by the table");
+}
+
+Test(scans, the_table_counts_only_when_it_has_the_commits_of_all_owners)
+{
+    run(counted_spread, 3, counting);
+}
+
+static void counted_long(void *arg)
+{
+    CH_FIBER_ENTRY();
+    static char key[5001];
+    uint64_t at = set("a1=1 a2=1 a3=1 c1=1 c2=1 c3=1");
+    memset(key, 'b', sizeof(key) - 1);
+    for (key[4999] = '1'; key[4999] <= '5'; key[4999]++)
+        OK(put(key, "1", &at));
+    rest(CH_S);
+    key[4999] = '3';
+    for (size_t limit = 0; limit < 12; limit++) {
+        cr_assert_eq(count_of((struct txn_scan){ .limit = limit }, at), 11);
+        cr_assert_eq(count_of((struct txn_scan){ base_bytes_str(key), .limit = limit }, at), 6);
+        cr_assert_eq(count_of((struct txn_scan){ .end = base_bytes_str(key), .limit = limit }, at),
+                     5);
+    }
+}
+
+Test(scans, long_keys_that_share_a_row_of_the_table_count_once_each)
+{
+    run(counted_long, 1, counting);
+}
+
+/* ---- long walks ---- */
+
+static void walked(void *arg)
+{
+    CH_FIBER_ENTRY();
+    struct base_arena arena = { 0 };
+    struct txn_page page;
+    const struct txn_mapping mapping = { BASE_BYTES_LIT("c"), 1, .rows_max = 9, .bytes_max = 99 };
+    struct txn_scan scan = { BASE_BYTES_LIT("b"), BASE_BYTES_LIT("c"), .mapping = &mapping };
+    set("b1=. c1=one");
+    rest(3 * CH_S);
+    restart();
+    present();
+    rest(3 * CH_S);
+    for (int i = 0; i < 4; i++) {
+        uint64_t reads = tablet_double_counts(world->tablet).reads;
+        scan.bulk = i < 2;
+        OK(txn_scan(client, "db", 0, &scan, soon(), &arena, &page));
+        cr_assert(page.mapped_count == 1 && base_bytes_eq_str(page.mapped[0].value, "one"));
+        cr_assert_eq(tablet_double_counts(world->tablet).reads - reads, i < 3 ? 2 : 0, "scan %d",
+                     i);
+    }
+    base_arena_free(&arena);
+}
+
+Test(scans, a_long_walk_fills_neither_the_page_cache_nor_the_row_cache)
+{
+    run(walked, 1, fixed);
+}
+
+Test(scans, a_page_is_the_same_packed_and_as_older_versions_have_it)
+{
+    struct base_arena arena = { 0 };
+    struct txn__page_row rows[] = { { BASE_BYTES_LIT("a"), BASE_BYTES_LIT("1"), 7 },
+                                    { BASE_BYTES_LIT("b"), BASE_BYTES_EMPTY, 8 } };
+    const struct txn__page sent = { .arena = &arena, .rows = rows, .count = 2 };
+    Strata__Txlayer__V1__Value *value = TXN__MESSAGE(&arena, Value, value);
+    value->found = true;
+    value->value = ch_data_str("v");
+    for (int packed = 0; packed < 2; packed++) {
+        Strata__Txlayer__V1__ScanReply reply = STRATA__TXLAYER__V1__SCAN_REPLY__INIT;
+        struct txn_page page;
+        reply.mapped = &value;
+        reply.n_mapped = 1;
+        txn__page_to_reply(&sent, packed, &reply);
+        cr_assert_eq(reply.n_rows, packed ? 0 : 2);
+        OK(txn__page_of_reply(&reply, true, &arena, &page));
+        cr_assert(page.count == 2 && !page.rows);
+        OK(txn__page_of_reply(&reply, false, &arena, &page));
+        cr_assert(page.count == 2 && page.mapped_count == 1 && page.rows[1].timestamp == 8);
+        cr_assert(base_bytes_eq_str(page.rows[0].value, "1") &&
+                  base_bytes_eq_str(page.rows[1].key, "b"));
+        cr_assert(page.mapped[0].found && base_bytes_eq_str(page.mapped[0].value, "v"));
+        while (reply.packed_rows.len--)
+            cr_assert_eq(base_status_drop(txn__page_of_reply(&reply, false, &arena, &page)),
+                         BASE_INTERNAL);
+    }
+    base_arena_free(&arena);
 }

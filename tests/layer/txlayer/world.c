@@ -101,7 +101,7 @@ struct world *world_new(uint64_t seed, size_t zones, size_t servers, const char 
 {
     struct world *world = calloc(1, sizeof(*world));
     world->sim = ch_sim_new(seed);
-    for (size_t i = 0; extra && extra[i] && i < 7; i++)
+    for (size_t i = 0; extra && extra[i] && i < 9; i++)
         world->extra[i] = extra[i];
     world->zone_count = zones;
     for (size_t z = 0; z < zones; z++)

@@ -35,7 +35,7 @@ struct world {
     struct tablet_double *tablet; /* of the first zone */
     struct world_server servers[WORLD_SERVERS_MAX];
     size_t server_count;
-    const char *extra[8]; /* flags of the servers */
+    const char *extra[10]; /* flags of the servers */
 };
 
 /* The feature level and the version of all programs (chassis/version.h). */

@@ -51,6 +51,7 @@ static void run_seed(uint64_t seed)
     uint64_t mix = seed * 0x9e3779b97f4a7c15ULL;
     size_t zones = seed % 2 ? 1 : 3;
     const char *const extra[] = { "--shards=3",
+                                  "--count-rows=1",
                                   seed % 3 ? "--log-bytes=6KiB" : "--log-bytes=32MiB",
                                   seed % 5 < 2 ? "--behind-bytes=4KiB" : "--behind-bytes=256MiB",
                                   seed % 7 < 4 ? "--cache-bytes=3KiB" : "--cache-bytes=64MiB",
@@ -73,4 +74,5 @@ Test(spread_sim, commits_over_several_shards_are_strictly_serializable, .timeout
     cr_assert(excused_judge());
     cr_assert(swarm_reached("txlayer share prepared") && swarm_reached("txlayer attempt overdue"));
     cr_assert(swarm_reached("txlayer attempt fenced") && swarm_reached("txlayer skip used"));
+    cr_assert(swarm_reached("txlayer spread range counted by the table"));
 }

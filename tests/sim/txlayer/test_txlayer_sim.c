@@ -50,6 +50,7 @@ static void run_seed(uint64_t seed, size_t zones, unsigned kinds)
 {
     /* Small limits reach what takes hours otherwise. */
     const char *const extra[] = { "--shards=2",
+                                  "--count-rows=1",
                                   seed % 3 ? "--log-bytes=6KiB" : "--log-bytes=32MiB",
                                   seed % 5 < 2 ? "--behind-bytes=4KiB" : "--behind-bytes=256MiB",
                                   seed % 4 ? "--cache-bytes=3KiB" : "--cache-bytes=64MiB",

@@ -124,6 +124,21 @@ static void txn_free(struct work_open *txn)
     free(txn);
 }
 
+static CH_WAITS struct base_status count_rows(struct workload *work, struct work_open *txn,
+                                              struct txn_scan range, uint64_t *timestamp,
+                                              size_t *count)
+{
+    struct txn_page page = { .more = true };
+    range.descending = false;
+    for (range.count_only = true; page.more; txn_scan_advance(&range, &page)) {
+        BASE_TRY(txn_scan(work->clients[txn->client], databases[txn->database], *timestamp, &range,
+                          op_deadline(work), &txn->arena, &page));
+        *timestamp = page.read_at;
+        *count += page.count;
+    }
+    return BASE_STATUS_OK;
+}
+
 /* Reads all keys of [from, to) at once, or one key. The lists of this transaction are in
  * `lists`. */
 static CH_WAITS struct base_status read_some(struct workload *work, struct work_open *txn,
@@ -142,6 +157,10 @@ static CH_WAITS struct base_status read_some(struct workload *work, struct work_
                                   .descending = ch_random_below(work->env, 2),
                                   .limit = 1 + ch_random_below(work->env, WORK_KEYS) };
         struct txn_page page = { .more = true };
+        bool counts = ch_random_below(work->env, 3) == 0;
+        size_t unseen = 0;
+        if (counts) /* first, while the table may still lack commits */
+            BASE_TRY(count_rows(work, txn, range, &timestamp, &unseen));
         while (page.more) {
             status = txn_scan(client, database, timestamp, &range, op_deadline(work), &txn->arena,
                               &page);
@@ -154,8 +173,10 @@ static CH_WAITS struct base_status read_some(struct workload *work, struct work_
                 decode_list(page.rows[i].value, list);
                 list->row = page.rows[i].key;
             }
+            unseen -= page.count;
             txn_scan_advance(&range, &page);
         }
+        BASE_ASSERT(!counts || !unseen);
         return BASE_STATUS_OK;
     }
     struct txn_key keys[WORK_KEYS];

@@ -242,7 +242,7 @@ void txn__commit_shares(struct txn__committing *c)
     for (;; txn__tries_pause(&c->whole)) {
         if (prepares)
             attempt_begin(c);
-        txn__side_by_side(run_share, c->shares, c->count, sizeof(*c->shares));
+        ch_gather_each("txn shards", run_share, c->shares, c->count, sizeof(*c->shares));
         if (prepares)
             decide(c);
         if (conclude(c))
@@ -259,7 +259,7 @@ struct base_status txn__attempt_finish(struct txn_client *client, const char *da
     c.shares = BASE_NEW_ARRAY(&c.arena, struct txn__share, attempt->n_shards);
     for (size_t i = 0; i < attempt->n_shards; i++)
         txn__share_add(&c, txn__target_new(&c.arena, attempt->shards[i], 0))->op.attempt = attempt;
-    txn__side_by_side(run_inquiry, c.shares, c.count, sizeof(*c.shares));
+    ch_gather_each("txn shards", run_inquiry, c.shares, c.count, sizeof(*c.shares));
     if (!decide(&c))
         conclude(&c);
     shares_free(&c);

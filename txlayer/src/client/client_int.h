@@ -26,7 +26,7 @@ enum {
 };
 
 /* Decisions have messages of their own, because commits may wait for them. */
-enum txn__kind { TXN__GETS, TXN__COMMITS, TXN__DECISIONS, TXN__KINDS };
+enum txn__kind { TXN__GETS, TXN__SCANS, TXN__COMMITS, TXN__DECISIONS, TXN__KINDS };
 
 /* The servers of a database. In the leader's zone they are the same one. */
 enum txn__way {

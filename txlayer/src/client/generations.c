@@ -256,7 +256,7 @@ static CH_WAITS struct base_status scan_rows(struct txn_client *client, const ch
         if (!sure)
             BASE_TRY(txn__generation_learn(client, database, &row, timestamp, &known));
     } while (known.generation.id != used);
-    for (size_t i = 0; used && i < page->count; i++)
+    for (size_t i = 0; used && page->rows && i < page->count; i++)
         page->rows[i].key = without_prefix(page->rows[i].key);
     if (used && page->more)
         page->next = without_prefix(page->next);
@@ -292,6 +292,7 @@ static CH_WAITS struct base_status scan_generation(struct txn_client *client, co
     } else {
         part.common = BASE_BYTES_EMPTY; /* their keys would need the generation */
         part.mapping = NULL;
+        part.count_only = false; /* some notes are left out by their keys */
         part.start = notes ? scan->start : NOTES_END;
         part.end = notes && scan->end.len && is_below(scan->end, NOTES_END) ? scan->end : NOTES_END;
         BASE_TRY(scan_notes(client, database, timestamp, &part, deadline, arena, page));

@@ -18,6 +18,27 @@ static CH_WAITS struct base_status send_gets(void *self, struct ch_combined_mess
     return BASE_STATUS_OK;
 }
 
+/* A single scan goes by the call that every version knows. */
+static CH_WAITS struct base_status send_scans(void *self, struct ch_combined_message *message)
+{
+    const struct txn__route *route = self;
+    Strata__Txlayer__V1__ScanManyRequest request = STRATA__TXLAYER__V1__SCAN_MANY_REQUEST__INIT;
+    Strata__Txlayer__V1__ScanManyReply *reply = NULL;
+    if (message->count == 1) {
+        message->results = BASE_NEW(message->arena, ProtobufCMessage *);
+        message->result_count = 1;
+        return ch_client_call(route->leader, TXN__METHOD(SCAN), message->ops[0], &message->options,
+                              message->arena, (void **)message->results);
+    }
+    request.scans = (Strata__Txlayer__V1__ScanRequest **)message->ops;
+    request.n_scans = message->count;
+    BASE_TRY(ch_client_call(route->leader, TXN__METHOD(SCAN_MANY), &request, &message->options,
+                            message->arena, (void **)&reply));
+    message->results = (ProtobufCMessage **)reply->replies;
+    message->result_count = reply->n_replies;
+    return BASE_STATUS_OK;
+}
+
 static CH_WAITS struct base_status send_commits(void *self, struct ch_combined_message *message)
 {
     const struct txn__route *route = self;
@@ -56,6 +77,12 @@ void txn__combiners_init(struct txn__route *route, struct ch_env *env, struct ch
                                                      .bytes_max = MESSAGE_BYTES_MAX,
                                                      .send = send_commits,
                                                      .hold = hold };
+    static const struct ch_combiner_kind scans = { .waits_for = WAITS_FOR,
+                                                   .ops_max = TXN__MESSAGE_SCANS_MAX,
+                                                   .impatient = true,
+                                                   .send = send_scans,
+                                                   .hold = hold };
+    ch_combiner_init(&route->combiners[TXN__SCANS], &scans, route, env, gate);
     ch_combiner_init(&route->combiners[TXN__GETS], &gets, route, env, gate);
     ch_combiner_init(&route->combiners[TXN__COMMITS], &commits, route, env, gate);
     ch_combiner_init(&route->combiners[TXN__DECISIONS], &commits, route, env, gate);

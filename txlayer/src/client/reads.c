@@ -1,6 +1,7 @@
 /* reads.c: gets and scans of txlayer.h. In a spread database each key goes to its owner. */
 #include "base/codec.h"
 #include "client_int.h"
+#include "page.h"
 
 /* ---- gets ---- */
 
@@ -80,12 +81,6 @@ static size_t share_out(const struct txn__tries *whole, const struct txn_key *ke
     return used;
 }
 
-static struct txn_value value_of(const Strata__Txlayer__V1__Value *value)
-{
-    return (struct txn_value){ value->found, ch_bytes_of(value->value), value->timestamp,
-                               value->unread };
-}
-
 static void run_share(void *arg)
 {
     CH_FIBER_ENTRY();
@@ -105,7 +100,7 @@ static void run_share(void *arg)
         return;
     }
     for (size_t i = 0; i < result->n_values; i++)
-        *share->values[i] = value_of(result->values[i]);
+        *share->values[i] = txn__value_of(result->values[i]);
     share->op.timestamp = result->read_at;
 }
 
@@ -117,7 +112,7 @@ static CH_WAITS void run_shares(struct txn__tries *whole, struct share *shares, 
         shares[i].op.timestamp = timestamp;
         shares[i].op.bytes_max = bytes_max;
     }
-    txn__side_by_side(run_share, shares, count, sizeof(*shares));
+    ch_gather_each("txn shards", run_share, shares, count, sizeof(*shares));
     for (size_t i = 0; i < count; i++) {
         whole->moved = whole->moved || shares[i].tries.moved;
         if (base_failed(whole->status))
@@ -252,27 +247,6 @@ struct base_status txn_history(struct txn_client *client, const char *database, 
 
 /* ---- scans ---- */
 
-static void put_page(const Strata__Txlayer__V1__ScanReply *reply, struct base_arena *arena,
-                     struct txn_page *page)
-{
-    *page = (struct txn_page){ .rows = BASE_NEW_ARRAY(arena, struct txn_row, reply->n_rows),
-                               .count = reply->n_rows,
-                               .more = reply->more,
-                               .next = ch_bytes_of(reply->next),
-                               .read_at = reply->read_at,
-                               .common = { .unread = true } };
-    if (reply->common)
-        page->common = value_of(reply->common);
-    page->mapped_count = reply->n_mapped < reply->n_rows ? reply->n_mapped : reply->n_rows;
-    page->mapped = BASE_NEW_ARRAY(arena, struct txn_value, page->mapped_count);
-    for (size_t i = 0; i < page->mapped_count; i++)
-        page->mapped[i] = value_of(reply->mapped[i]);
-    for (size_t i = 0; i < page->count; i++)
-        page->rows[i] =
-            (struct txn_row){ ch_bytes_of(reply->rows[i]->key), ch_bytes_of(reply->rows[i]->value),
-                              reply->rows[i]->timestamp };
-}
-
 static Strata__Txlayer__V1__Mapping *mapping_of(const struct txn_mapping *mapping,
                                                 struct base_arena *arena)
 {
@@ -309,21 +283,28 @@ struct base_status txn__stored_scan(struct txn_client *client, const char *datab
     request->start = ch_data_of(scan->start);
     request->end = ch_data_of(scan->end);
     request->descending = scan->descending;
-    request->keys_only = scan->keys_only;
+    request->keys_only = scan->keys_only || scan->count_only;
+    request->count_only = scan->count_only;
+    request->bulk = scan->bulk;
+    request->packed = true;
     request->limit = scan->limit < UINT32_MAX ? (uint32_t)scan->limit : UINT32_MAX;
     request->with_generation = generation != NULL;
     request->common = ch_data_of(scan->common);
     request->mapping = scan->mapping ? mapping_of(scan->mapping, arena) : NULL;
     request->own = scan->group.len > 0;
+    const struct ch_combined call = { .op = &request->base,
+                                      .apart = scan->bulk || scan->count_only,
+                                      .arena = arena };
     do {
         const txn__map *map = txn__maps_find(client, database);
         request->to = txn__target_at(arena, map, scanner_of(map, scan));
         txn__tries_init(&tries, client, database, request->to, TXN__WAY_READ, deadline);
-        reply = txn__tries_call(&tries, TXN__METHOD(SCAN), request, arena);
+        reply = txn__tries_combine(&tries, TXN__SCANS, call);
     } while (txn__tries_moved(&tries));
     if (reply)
-        put_page(reply, arena, page);
+        tries.status = txn__page_of_reply(reply, scan->count_only, arena, page);
     if (reply && generation)
-        *generation = reply->generation ? value_of(reply->generation) : (struct txn_value){ 0 };
+        *generation =
+            reply->generation ? txn__value_of(reply->generation) : (struct txn_value){ 0 };
     return txn__tries_result(&tries, "scan");
 }

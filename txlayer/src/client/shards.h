@@ -2,11 +2,10 @@
 #ifndef TXLAYER_CLIENT_SHARDS_H
 #define TXLAYER_CLIENT_SHARDS_H
 
+#include "chassis/combine.h"
 #include "spread/map.h"
 #include "txlayer/txlayer.h"
 
-/* Runs `fn` for each of `count` items of `size` bytes at once, and waits for all. */
-void txn__side_by_side(ch_fiber_fn *fn, void *items, size_t count, size_t size) CH_WAITS;
 /* A server that does not serve the shard counts as UNAVAILABLE. */
 struct base_status txn__outcome_status(const txn__outcome *outcome) BASE_MUST_CHECK;
 

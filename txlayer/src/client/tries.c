@@ -215,22 +215,11 @@ struct base_status txn__ask(const struct txn__asking *asking, struct txn__questi
     struct base_status first = BASE_STATUS_OK;
     for (size_t i = 0; i < count; i++)
         questions[i].asking = asking;
-    txn__side_by_side(run_question, questions, count, sizeof(*questions));
+    ch_gather_each("txn shards", run_question, questions, count, sizeof(*questions));
     for (size_t i = 0; i < count; i++) {
         if (!base_failed(first))
             first = base_status_copy(&questions[i].status);
         base_status_free(&questions[i].status);
     }
     return first;
-}
-
-void txn__side_by_side(ch_fiber_fn *fn, void *items, size_t count, size_t size)
-{
-    struct ch_gather gather;
-    if (count == 1)
-        return fn(items);
-    ch_gather_init(&gather, "txn shards");
-    for (size_t i = 0; i < count; i++)
-        ch_gather_add(&gather, fn, (uint8_t *)items + i * size);
-    ch_gather_wait(&gather);
 }

@@ -3,11 +3,29 @@
 
 #include <stdlib.h>
 
+#include "base/codec.h"
+
 enum { ROW_OVERHEAD = 32 };
 
 bool txn__page_full(const struct txn__page *page)
 {
     return page->count >= page->row_max || page->bytes >= page->byte_max;
+}
+
+void txn__page_pack(const struct txn__page *page, struct base_buf *out)
+{
+    base_buf_reserve(out, page->bytes);
+    for (size_t i = 0; i < page->count; i++) {
+        base_buf_put_le64(out, page->rows[i].timestamp);
+        base_buf_put_lenbytes(out, page->rows[i].key);
+        base_buf_put_lenbytes(out, page->rows[i].value);
+    }
+}
+
+bool txn__page_take_row(struct base_bytes *in, struct txn__page_row *row)
+{
+    return base_take_le64(in, &row->timestamp) && base_take_lenbytes(in, &row->key) &&
+           base_take_lenbytes(in, &row->value);
 }
 
 static void add(struct txn__page *page, struct base_bytes key, const struct txn__seen *seen)

@@ -25,6 +25,10 @@ struct txn__page {
     size_t count, bytes;
 };
 bool txn__page_full(const struct txn__page *page);
+/* Appends each row's le64 timestamp, and its key and value with their lengths. */
+void txn__page_pack(const struct txn__page *page, struct base_buf *out);
+/* Takes one such row, which borrows the bytes. False: there is none. */
+bool txn__page_take_row(struct base_bytes *in, struct txn__page_row *row);
 
 /* A range without a live row, in which `rows` rows were looked at. */
 struct txn__run {

@@ -16,7 +16,7 @@ struct cached {
     uint64_t timestamp;       /* the newest one at which the page is known to be right */
     size_t count, page_bytes; /* as in struct txn__page */
     size_t name_len, rows_len;
-    uint8_t bytes[]; /* its name; then for each row: le64 timestamp, key and value with lengths */
+    uint8_t bytes[]; /* its name; then its rows, packed */
 };
 TAILQ_HEAD(use_list, cached);
 
@@ -106,11 +106,7 @@ void txn__pages_put(struct txn__pages *pages, const struct txn__page_scan *scan,
         evict(pages, cached);
     struct base_buf *all = &pages->name;
     size_t name_len = all->len;
-    for (size_t i = 0; i < page->count; i++) {
-        base_buf_put_le64(all, page->rows[i].timestamp);
-        base_buf_put_lenbytes(all, page->rows[i].key);
-        base_buf_put_lenbytes(all, page->rows[i].value);
-    }
+    txn__page_pack(page, all);
     cached = base_malloc(sizeof(*cached) + all->len);
     *cached = (struct cached){ .timestamp = scan->timestamp,
                                .count = page->count,
@@ -132,11 +128,8 @@ static void copy_rows(const struct cached *cached, struct txn__page *page)
     page->rows = BASE_NEW_ARRAY(page->arena, struct txn__page_row, cached->count);
     page->count = cached->count;
     page->bytes = cached->page_bytes;
-    for (size_t i = 0; i < page->count; i++) {
-        struct txn__page_row *row = &page->rows[i];
-        BASE_ASSERT(base_take_le64(&in, &row->timestamp) && base_take_lenbytes(&in, &row->key) &&
-                    base_take_lenbytes(&in, &row->value));
-    }
+    for (size_t i = 0; i < page->count; i++)
+        BASE_ASSERT(txn__page_take_row(&in, &page->rows[i]));
 }
 
 bool txn__pages_get(struct txn__pages *pages, const struct txn__page_scan *scan,

@@ -1,5 +1,6 @@
 /* handlers.c: the service strata.txlayer.v1.TxLayer. Each operation of a message has its own
  * outcome. The RPC fails as a whole only when the message itself is invalid. */
+#include "chassis/sim.h"
 #include "chassis/version.h"
 #include "memory/database.h"
 #include "message.h"
@@ -42,22 +43,59 @@ static CH_WAITS struct base_status read_timestamp(void *self, struct ch_call *ca
     return BASE_STATUS_OK;
 }
 
+/* ---- scan ---- */
+
+struct scan_call {
+    struct txn__server *server;
+    struct ch_call *call;
+    const Strata__Txlayer__V1__ScanRequest *request;
+    Strata__Txlayer__V1__ScanReply **reply;
+};
+
+static void run_scan(void *arg)
+{
+    CH_FIBER_ENTRY();
+    const struct scan_call *one = arg;
+    const Strata__Txlayer__V1__ScanRequest *request = one->request;
+    struct base_arena *arena = ch_call_arena(one->call);
+    Strata__Txlayer__V1__ScanReply *answer = *one->reply =
+        TXN__MESSAGE(arena, ScanReply, scan_reply);
+    struct txn__lead *lead = txn__reader_for(one->server, request->database, request->to,
+                                             request->timestamp, arena, &answer->outcome);
+    if (!lead)
+        return;
+    ch_time deadline = txn__deadline_of(one->server, one->call);
+    struct base_status status = txn__read_scan(lead, request, deadline, arena, answer);
+    if (!base_failed(status) && request->count_only)
+        status = txn__read_count(lead, request, deadline, arena, answer);
+    answer->outcome = txn__answer(lead, request->database, request->to, arena, status);
+}
+
 static CH_WAITS struct base_status scan(void *self, struct ch_call *call, const void *message,
                                         void **reply)
 {
+    run_scan(&(struct scan_call){ self, call, message, (Strata__Txlayer__V1__ScanReply **)reply });
+    return BASE_STATUS_OK;
+}
+
+static CH_WAITS struct base_status scan_many(void *self, struct ch_call *call, const void *message,
+                                             void **reply)
+{
     struct txn__server *server = self;
-    const Strata__Txlayer__V1__ScanRequest *request = message;
+    const Strata__Txlayer__V1__ScanManyRequest *request = message;
     struct base_arena *arena = ch_call_arena(call);
-    Strata__Txlayer__V1__ScanReply *answer = *reply = TXN__MESSAGE(arena, ScanReply, scan_reply);
-    struct txn__lead *lead = txn__reader_for(server, request->database, request->to,
-                                             request->timestamp, arena, &answer->outcome);
-    if (lead) {
-        ch_time deadline = txn__deadline_of(server, call);
-        struct base_status status = txn__read_scan(lead, request, deadline, arena, answer);
-        if (!base_failed(status))
-            status = txn__read_along(lead, request, deadline, arena, answer);
-        answer->outcome = txn__answer(lead, request->database, request->to, arena, status);
-    }
+    struct scan_call scans[TXN__MESSAGE_SCANS_MAX];
+    if (request->n_scans > TXN__MESSAGE_SCANS_MAX)
+        return base_status_make(BASE_INVALID_ARGUMENT, "%zu scans: the limit is %d",
+                                request->n_scans, TXN__MESSAGE_SCANS_MAX);
+    Strata__Txlayer__V1__ScanManyReply *answer = *reply =
+        TXN__MESSAGE(arena, ScanManyReply, scan_many_reply);
+    answer->n_replies = request->n_scans;
+    answer->replies = BASE_NEW_ARRAY(arena, Strata__Txlayer__V1__ScanReply *, request->n_scans);
+    for (size_t i = 0; i < request->n_scans; i++)
+        scans[i] = (struct scan_call){ server, call, request->scans[i], &answer->replies[i] };
+    ch_gather_each("txn scans", run_scan, scans, request->n_scans, sizeof(*scans));
+    ch_sim_probe(server->env, "txlayer scans shared a message");
     return BASE_STATUS_OK;
 }
 
@@ -295,6 +333,7 @@ void txn__handlers_register(struct txn__server *server, struct ch_server *rpc)
     ch_server_handle(rpc, TXN__METHOD(READ_TIMESTAMP), read_timestamp, server);
     ch_server_handle(rpc, TXN__METHOD(GET), get, server);
     ch_server_handle(rpc, TXN__METHOD(SCAN), scan, server);
+    ch_server_handle(rpc, TXN__METHOD(SCAN_MANY), scan_many, server);
     ch_server_handle(rpc, TXN__METHOD(COMMIT), commit, server);
     ch_server_handle(rpc, TXN__METHOD(LOCK), lock, server);
     ch_server_handle(rpc, TXN__METHOD(UNLOCK), unlock, server);

@@ -331,17 +331,24 @@ struct base_status txn__read_scan(struct txn__lead *lead,
                                   const Strata__Txlayer__V1__ScanRequest *request, ch_time deadline,
                                   struct base_arena *arena,
                                   Strata__Txlayer__V1__ScanReply *reply) CH_WAITS BASE_MUST_CHECK;
-/* ---- along.c ---- */
-/* Follows txn__read_scan: adds the further rows that the request asks for. */
-struct base_status txn__read_along(struct txn__lead *lead,
+/* ---- count.c ---- */
+/* Follows txn__read_scan for a request that only counts: lets the table count on from there. */
+struct base_status txn__read_count(struct txn__lead *lead,
                                    const Strata__Txlayer__V1__ScanRequest *request,
                                    ch_time deadline, struct base_arena *arena,
+                                   Strata__Txlayer__V1__ScanReply *reply) CH_WAITS BASE_MUST_CHECK;
+/* ---- along.c ---- */
+/* Puts a page into the reply, with the further rows that the request asks for. */
+struct base_status txn__read_along(struct txn__lead *lead,
+                                   const Strata__Txlayer__V1__ScanRequest *request,
+                                   const struct txn__page *page, ch_time deadline,
                                    Strata__Txlayer__V1__ScanReply *reply) CH_WAITS BASE_MUST_CHECK;
 /* ---- get.c ---- */
 /* One get of a message, for this lead. The values of all gets are in `arena`. */
 struct txn__get {
     const Strata__Txlayer__V1__GetOp *op;
     Strata__Txlayer__V1__GetResult *result;
+    bool bulk; /* it fills no cache */
     struct base_status status;
     uint64_t timestamp, since;
     size_t read, bytes; /* values so far */

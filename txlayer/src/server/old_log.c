@@ -137,7 +137,7 @@ static CH_WAITS struct base_status page_read(struct replay *replay, struct base_
     txn__read_range(
         arena, request,
         base_bytes_str(base_arena_printf(arena, "%04x/l/%016" PRIx64, shard->index, before + 1)),
-        base_bytes_str(base_arena_printf(arena, "%04x/m", shard->index)), false);
+        base_bytes_str(base_arena_printf(arena, "%04x/m", shard->index)));
     request->rows_limit = PAGE_ROWS;
     BASE_TRY(
         tab_read_rows(shard->tables->client, request, call_deadline(replay), on_entry, replay));

@@ -40,6 +40,9 @@ static const struct ch_config_key keys[] = {
               "only in tests"),
     CH_CONFIG(txn__config, sweep_off, "sweep-off", CH_CONFIG_BOOL, "false",
               "turn off MVCC garbage collection"),
+    { "count-rows", CH_CONFIG_INT, offsetof(struct txn__config, count_rows), "1000",
+      "rows that a count reads itself, before it lets the tabletservers count the rest", 1,
+      TXN__PAGE_ROWS },
     { "spread-commits", CH_CONFIG_INT, offsetof(struct txn__config, spread_commits), "5000",
       "commits a second that a database may make in one shard before some of its entity groups "
       "move to another shard; 0: they never move",

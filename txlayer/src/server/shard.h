@@ -44,6 +44,7 @@ struct txn__config {
     ch_time sweep_every, sweep_behind;
     int64_t spread_commits; /* a second, beyond which a database is spread; 0: none is */
     ch_time spread_every;
+    int64_t count_rows; /* that a count scans before the table counts on */
     bool sweep_off;
     bool witness; /* its members only vote and keep the log */
     bool alone;   /* its job has no other task, and never gets one */

@@ -6,8 +6,10 @@
  *   Cell value: 00 for a delete; 01 and the value otherwise. */
 #include "request.h"
 #include "tables.h"
+#include "tablet/snapshot.h"
 
 enum { MARK_DELETE = 0, MARK_VALUE = 1, SCAN_ROWS_SPARE = 2 };
+enum { ROW_BYTES = 32 }; /* that a row takes in a reply beside its key and value, at most */
 
 static int64_t cell_time(uint64_t timestamp)
 {
@@ -109,25 +111,27 @@ static bool on_get_row(void *arg, const struct tab_row *row)
 
 struct base_status txn__data_get(struct txn__tables *tables, uint64_t timestamp,
                                  const struct base_bytes *keys, size_t count, size_t bytes_max,
-                                 ch_time deadline, struct base_arena *arena, struct txn__seen *seen,
-                                 size_t *got)
+                                 bool bulk, ch_time deadline, struct base_arena *arena,
+                                 struct txn__seen *seen, size_t *got)
 {
     struct getter getter = {
         .arena = arena, .keys = keys, .seen = seen, .count = count, .bytes_max = bytes_max
     };
-    Google__Bigtable__V2__ReadRowsRequest *request = txn__read_request(arena, tables->data_name);
-    request->rows->row_keys = BASE_NEW_ARRAY(arena, ProtobufCBinaryData, count);
-    struct base_bytes last = BASE_BYTES_EMPTY, row, qualifier;
+    struct base_bytes *rows = BASE_NEW_ARRAY(arena, struct base_bytes, count), row, qualifier;
+    struct tab_snapshot_read read = { .table = tables->data_name,
+                                      .before_us = cell_time_after(timestamp),
+                                      .keys = rows,
+                                      .bulk = bulk };
+    read.bytes = bytes_max;
     for (size_t i = 0; i < count; i++) {
         txn__key_split(keys[i], &row, &qualifier);
-        if (!request->rows->n_row_keys || !base_bytes_eq(row, last))
-            request->rows->row_keys[request->rows->n_row_keys++] = ch_data_of(row);
-        last = row;
+        if (!read.key_count || !base_bytes_eq(row, rows[read.key_count - 1]))
+            rows[read.key_count++] = row;
+        read.bytes += keys[i].len + ROW_BYTES;
         seen[i] = (struct txn__seen){ 0 };
     }
-    request->filter = snapshot(arena, timestamp, 1);
     struct base_status status =
-        tab_read_rows(tables->client, request, deadline, on_get_row, &getter);
+        tab_snapshot_rows(tables->client, &read, deadline, on_get_row, &getter);
     *got = getter.full ? getter.at : count; /* both ascend, so all keys before `at` are settled */
     return base_status_wrap(status, "read %zu rows", count);
 }
@@ -175,20 +179,51 @@ struct base_status txn__data_scan(struct txn__tables *tables, const struct txn__
 {
     struct base_bytes from, to, qualifier, to_qualifier;
     struct scanner scanner = { .env = tables->env, .range = range, .arena = arena };
-    Google__Bigtable__V2__ReadRowsRequest *request = txn__read_request(arena, tables->data_name);
     txn__key_split(range->from, &from, &qualifier);
     txn__key_split(range->to, &to, &to_qualifier);
-    txn__read_range(arena, request, from, to, to_qualifier.len > 0);
-    request->filter = snapshot(arena, range->timestamp, 1);
-    request->reversed = range->descending;
-    /* The first and the last row may hold only keys outside the range. */
-    request->rows_limit = (int64_t)range->rows_max + SCAN_ROWS_SPARE;
+    const struct tab_snapshot_read read = {
+        .table = tables->data_name,
+        .before_us = cell_time_after(range->timestamp),
+        .start = from,
+        .end = to_qualifier.len ? txn__place(arena, to, false, true) : to,
+        .reversed = range->descending,
+        /* The first and the last row may hold only keys outside the range. */
+        .rows_max = range->rows_max + SCAN_ROWS_SPARE,
+        .bytes = range->bytes_max + range->rows_max * ROW_BYTES,
+        .bulk = range->bulk,
+    };
     struct base_status status =
-        tab_read_rows(tables->client, request, deadline, on_scan_row, &scanner);
+        tab_snapshot_rows(tables->client, &read, deadline, on_scan_row, &scanner);
     *rows = scanner.rows;
     *count = scanner.count;
-    *complete = !scanner.stopped && scanner.table_rows < (size_t)request->rows_limit;
+    *complete = !scanner.stopped && scanner.table_rows < read.rows_max;
     return base_status_wrap(status, "scan rows");
+}
+
+struct base_status txn__data_count(struct txn__tables *tables, const struct txn__data_range *range,
+                                   ch_time deadline, struct base_arena *arena, size_t *count,
+                                   struct base_bytes *reached)
+{
+    static const uint8_t live = MARK_VALUE;
+    const struct tab_snapshot_read read = { .table = tables->data_name,
+                                            .before_us = cell_time_after(range->timestamp),
+                                            .start = range->from,
+                                            .end = range->to,
+                                            .rows_max = range->found_max,
+                                            .bulk = true };
+    struct tab_count counted;
+    *count = 0;
+    *reached = range->from;
+    if (range->from.len > TXN__ROW_KEY_MAX || range->to.len > TXN__ROW_KEY_MAX)
+        return BASE_STATUS_OK;
+    BASE_TRY(base_status_wrap(
+        tab_snapshot_count(tables->client, &read, base_bytes(&live, 1), deadline, arena, &counted),
+        "count rows"));
+    if (counted.cells > range->found_max || counted.next.len > TXN__ROW_KEY_MAX)
+        return BASE_STATUS_OK;
+    *count = counted.cells;
+    *reached = counted.next.len ? counted.next : range->to;
+    return BASE_STATUS_OK;
 }
 
 /* The database of the first row that a scan finds beyond the database `known`. */
@@ -316,7 +351,7 @@ struct base_status txn__data_garbage(struct txn__tables *tables,
         .env = tables->env, .range = range, .arena = arena, .page = page
     };
     Google__Bigtable__V2__ReadRowsRequest *request = txn__read_request(arena, tables->data_name);
-    txn__read_range(arena, request, range->from, range->to, false);
+    txn__read_range(arena, request, range->from, range->to);
     request->filter = garbage_filter(arena, range->horizon);
     request->rows_limit = (int64_t)range->rows_max;
     *page = (struct txn__garbage_page){ 0 };

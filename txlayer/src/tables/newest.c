@@ -54,7 +54,7 @@ struct base_status txn__data_newest(struct txn__tables *tables, struct base_byte
         Google__Bigtable__V2__ReadRowsRequest *request =
             txn__read_request(&arena, tables->data_name);
         txn__read_range(&arena, request, base_bytes_dup(&arena, base_buf_bytes(&page.next)),
-                        txn__full_end_in(&arena, database, BASE_BYTES_EMPTY), false);
+                        txn__full_end_in(&arena, database, BASE_BYTES_EMPTY));
         txn__filter *filters[] = { txn__filter_newest(&arena, TXN__NEWEST_KEPT),
                                    txn__filter_strip(&arena) };
         request->filter = txn__filter_chain(&arena, filters, 2);

@@ -115,15 +115,12 @@ Google__Bigtable__V2__ReadRowsRequest *txn__read_request(struct base_arena *aren
 }
 
 void txn__read_range(struct base_arena *arena, Google__Bigtable__V2__ReadRowsRequest *request,
-                     struct base_bytes start, struct base_bytes end, bool closed)
+                     struct base_bytes start, struct base_bytes end)
 {
     Google__Bigtable__V2__RowRange *range = MESSAGE(arena, RowRange, row_range);
     range->start_key_case = GOOGLE__BIGTABLE__V2__ROW_RANGE__START_KEY_START_KEY_CLOSED;
     range->start_key_closed = ch_data_of(start);
-    if (end.len && closed) {
-        range->end_key_case = GOOGLE__BIGTABLE__V2__ROW_RANGE__END_KEY_END_KEY_CLOSED;
-        range->end_key_closed = ch_data_of(end);
-    } else if (end.len) {
+    if (end.len) {
         range->end_key_case = GOOGLE__BIGTABLE__V2__ROW_RANGE__END_KEY_END_KEY_OPEN;
         range->end_key_open = ch_data_of(end);
     }

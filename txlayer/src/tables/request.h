@@ -29,9 +29,9 @@ txn__filter *txn__filter_chain(struct base_arena *arena, txn__filter **filters, 
 
 Google__Bigtable__V2__ReadRowsRequest *txn__read_request(struct base_arena *arena,
                                                          struct base_bytes table);
-/* Rows [start, end), or [start, end] when closed. An empty end means no end. */
+/* Rows [start, end). An empty end means no end. */
 void txn__read_range(struct base_arena *arena, Google__Bigtable__V2__ReadRowsRequest *request,
-                     struct base_bytes start, struct base_bytes end, bool closed);
+                     struct base_bytes start, struct base_bytes end);
 
 /* MutateRows, one row at a time. */
 struct txn__mutate {

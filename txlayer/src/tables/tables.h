@@ -1,5 +1,5 @@
 /* tables.h: the table of all committed rows, and every request made to it.
- * Only google.bigtable.v2 is used. A full key is: database NUL key.
+ * Any service of google.bigtable.v2 will do. A full key is: database NUL key.
  * Calls wait; errors say which table and row.
  *
  * - The row key is the first 4,000 bytes of the full key. The column is "d:" and the rest of it,
@@ -64,8 +64,8 @@ struct base_status txn__data_put(struct txn__tables *tables, const struct txn__c
  * are in `arena`. Stops before the values exceed bytes_max bytes, but reads at least one. */
 struct base_status txn__data_get(struct txn__tables *tables, uint64_t timestamp,
                                  const struct base_bytes *keys, size_t count, size_t bytes_max,
-                                 ch_time deadline, struct base_arena *arena, struct txn__seen *seen,
-                                 size_t *got) CH_WAITS BASE_MUST_CHECK;
+                                 bool bulk, ch_time deadline, struct base_arena *arena,
+                                 struct txn__seen *seen, size_t *got) CH_WAITS BASE_MUST_CHECK;
 /* Reads the table's rows of full keys [from, to) at a timestamp, deletes included, in the order of
  * the scan. After at least one row it stops at about `rows_max` rows, `found_max` that are no
  * deletes, `bytes_max` bytes, or at the time `until`. *complete: the range has no more rows. Else
@@ -73,6 +73,7 @@ struct base_status txn__data_get(struct txn__tables *tables, uint64_t timestamp,
 struct txn__data_range {
     struct base_bytes from, to;
     bool descending;
+    bool bulk; /* here and above: as in tablet/snapshot.h */
     uint64_t timestamp;
     size_t rows_max, found_max, bytes_max;
     ch_time until;
@@ -81,6 +82,12 @@ struct base_status txn__data_scan(struct txn__tables *tables, const struct txn__
                                   ch_time deadline, struct base_arena *arena,
                                   struct txn__table_row **rows, size_t *count,
                                   bool *complete) CH_WAITS BASE_MUST_CHECK;
+/* Counts the rows that are no deletes in [from, *reached), a first part of an ascending range with
+ * at most `found_max` of them. The part is empty where it would begin or end among long keys that
+ * share a row of the table. */
+struct base_status txn__data_count(struct txn__tables *tables, const struct txn__data_range *range,
+                                   ch_time deadline, struct base_arena *arena, size_t *count,
+                                   struct base_bytes *reached) CH_WAITS BASE_MUST_CHECK;
 /* The first database behind `after` that has rows, be they deletes; in `arena`. An empty name
  * stands for the beginning, and for the end. */
 struct base_status txn__data_next_database(struct txn__tables *tables, struct base_bytes after,

@@ -1,16 +1,18 @@
-/* along.c: reads the rows that a scan asks for along with its page, at the page's timestamp: the
- * database's generation, a common row, and the rows that the page's keys map to. */
+/* along.c: makes a scan's reply of its page, and of the rows that the scan asks for along with it,
+ * at the page's timestamp: the database's generation, a common row, and the rows that the page's
+ * keys map to. */
 #include <sys/param.h>
 
 #include "chassis/sim.h"
 #include "client/mapping.h"
+#include "client/page.h"
 #include "message.h"
 #include "server/lanes.h"
 
 typedef Strata__Txlayer__V1__ScanRequest scan_request;
 typedef Strata__Txlayer__V1__ScanReply scan_reply;
 
-enum { MAPPED_ROWS_MAX = 1000, MAPPED_TIME_DIVISOR = 2 };
+enum { MAPPED_ROWS_MAX = 1000, BULK_FACTOR = 4, MAPPED_TIME_DIVISOR = 2 };
 
 /* A get at the page's timestamp, with room for `count` keys. */
 static Strata__Txlayer__V1__GetOp *op_new(const scan_request *request, const scan_reply *reply,
@@ -31,12 +33,12 @@ static void add_key(Strata__Txlayer__V1__GetOp *op, struct base_bytes key, struc
 }
 
 static CH_WAITS struct base_status read_op(struct txn__lead *lead,
-                                           const Strata__Txlayer__V1__GetOp *op, ch_time deadline,
-                                           struct base_arena *arena,
+                                           const Strata__Txlayer__V1__GetOp *op, bool bulk,
+                                           ch_time deadline, struct base_arena *arena,
                                            Strata__Txlayer__V1__Value ***values)
 {
     Strata__Txlayer__V1__GetResult result = STRATA__TXLAYER__V1__GET_RESULT__INIT;
-    struct txn__get get = { .op = op, .result = &result };
+    struct txn__get get = { .op = op, .result = &result, .bulk = bulk };
     txn__read_get(lead, &get, 1, deadline, arena);
     *values = result.values;
     return get.status;
@@ -45,34 +47,39 @@ static CH_WAITS struct base_status read_op(struct txn__lead *lead,
 /* A failure only leaves the rows unread. The rest of the time is for the page to reach the caller,
  * who then reads them with a get. */
 static CH_WAITS void read_mapped(struct txn__lead *lead, const scan_request *request,
-                                 ch_time deadline, struct base_arena *arena, scan_reply *reply)
+                                 const struct txn__page *page, ch_time deadline, scan_reply *reply)
 {
+    struct base_arena *arena = page->arena;
     const Strata__Txlayer__V1__Mapping *asked = request->mapping;
     const struct txn_mapping mapping = { .prefix = ch_bytes_of(asked->prefix),
                                          .skip = asked->skip,
                                          .marker = ch_bytes_of(asked->marker),
                                          .trim = asked->trim,
                                          .invert = asked->invert };
-    size_t count = MIN(reply->n_rows, asked->rows_max);
+    size_t factor = request->bulk ? BULK_FACTOR : 1;
+    size_t count = MIN(page->count, asked->rows_max);
     Strata__Txlayer__V1__GetOp *op = op_new(request, reply, count, arena);
-    op->bytes_max = asked->bytes_max ? MIN(asked->bytes_max, TXN__PAGE_BYTES) : 1;
-    for (size_t i = 0; i < count && i < MAPPED_ROWS_MAX; i++) {
-        struct base_bytes key = txn__mapped_key(&mapping, ch_bytes_of(reply->rows[i]->key), arena);
+    op->bytes_max = asked->bytes_max ? MIN(asked->bytes_max, factor * TXN__PAGE_BYTES) : 1;
+    for (size_t i = 0; i < count && i < factor * MAPPED_ROWS_MAX; i++) {
+        struct base_bytes key = txn__mapped_key(&mapping, page->rows[i].key, arena);
         if (!key.len || TXN__KEY_LEN(key) > TXN_KEY_MAX)
             break;
         add_key(op, key, arena);
     }
     ch_time now = ch_now(lead->env);
     ch_time until = now + (deadline - now) / MAPPED_TIME_DIVISOR;
-    if (!op->n_keys || base_status_drop(read_op(lead, op, until, arena, &reply->mapped)) != BASE_OK)
+    if (!op->n_keys ||
+        base_status_drop(read_op(lead, op, request->bulk, until, arena, &reply->mapped)) != BASE_OK)
         return;
     reply->n_mapped = op->n_keys;
     ch_sim_probe(lead->env, "txlayer mapped rows read");
 }
 
 struct base_status txn__read_along(struct txn__lead *lead, const scan_request *request,
-                                   ch_time deadline, struct base_arena *arena, scan_reply *reply)
+                                   const struct txn__page *page, ch_time deadline,
+                                   scan_reply *reply)
 {
+    struct base_arena *arena = page->arena;
     Strata__Txlayer__V1__GetOp *op = op_new(request, reply, 2, arena);
     Strata__Txlayer__V1__Value **values = NULL;
     if (request->with_generation)
@@ -80,12 +87,17 @@ struct base_status txn__read_along(struct txn__lead *lead, const scan_request *r
     if (request->common.len)
         add_key(op, ch_bytes_of(request->common), arena);
     if (op->n_keys) {
-        BASE_TRY(read_op(lead, op, deadline, arena, &values));
+        BASE_TRY(read_op(lead, op, false, deadline, arena, &values));
         reply->generation = request->with_generation ? values[0] : NULL;
         reply->common = request->common.len ? values[op->n_keys - 1] : NULL;
     }
+    if (request->count_only) {
+        reply->count = page->count;
+        return BASE_STATUS_OK;
+    }
     /* In a spread database, other shards may own the mapped rows. */
     if (request->mapping && !txn__lane_if_spread(lead, ch_bytes_of(request->database)))
-        read_mapped(lead, request, deadline, arena, reply);
+        read_mapped(lead, request, page, deadline, reply);
+    txn__page_to_reply(page, request->packed, reply);
     return BASE_STATUS_OK;
 }

@@ -14,6 +14,7 @@
 #include <stdlib.h>
 
 enum { CROWDED_RETRY_MS = 10 };
+enum { BULK_KEYS_MIN = 256 }; /* a get of so many keys is taken for a part of a long walk */
 
 /* A key that memory does not know. */
 struct missing {
@@ -25,7 +26,7 @@ struct missing {
 /* Missing keys of one timestamp, read in one trip to the table. */
 struct trip {
     struct txn__lead *lead;
-    struct base_arena arena; /* of its own: trips run side by side */
+    struct base_arena *arena;
     struct missing *missing;
     size_t count, bytes_max;
     ch_time deadline;
@@ -40,6 +41,11 @@ static size_t budget_of(const struct txn__get *get)
 
 /* ---- from the table ---- */
 
+static bool is_bulk(const struct txn__get *get)
+{
+    return get->bulk || get->op->n_keys >= BULK_KEYS_MIN;
+}
+
 static int order_missing(const void *a, const void *b)
 {
     const struct missing *x = a, *y = b;
@@ -53,15 +59,18 @@ static void run_trip(void *arg)
     CH_FIBER_ENTRY();
     struct trip *trip = arg;
     uint64_t timestamp = trip->missing[0].get->timestamp;
-    struct base_bytes *keys = BASE_NEW_ARRAY(&trip->arena, struct base_bytes, trip->count);
-    struct txn__seen *seen = BASE_NEW_ARRAY(&trip->arena, struct txn__seen, trip->count);
+    struct base_bytes *keys = BASE_NEW_ARRAY(trip->arena, struct base_bytes, trip->count);
+    struct txn__seen *seen = BASE_NEW_ARRAY(trip->arena, struct txn__seen, trip->count);
     size_t distinct = 0, got = 0;
     for (size_t i = 0; i < trip->count; i++)
         if (!distinct || !base_bytes_eq(keys[distinct - 1], trip->missing[i].key))
             keys[distinct++] = trip->missing[i].key;
+    bool bulk = true;
+    for (size_t i = 0; i < trip->count; i++)
+        bulk = bulk && is_bulk(trip->missing[i].get);
     ch_count(trip->lead->shard->metrics->table_reads, distinct);
     trip->status = txn__data_get(trip->lead->shard->tables, timestamp, keys, distinct,
-                                 trip->bytes_max, trip->deadline, &trip->arena, seen, &got);
+                                 trip->bytes_max, bulk, trip->deadline, trip->arena, seen, &got);
     if (base_failed(trip->status) || trip->lead->closed)
         return;
     for (size_t i = 0, k = 0; i < trip->count; i++) {
@@ -73,14 +82,14 @@ static void run_trip(void *arg)
             continue;
         missing->value->found = seen[k].found;
         missing->value->timestamp = seen[k].timestamp;
-        missing->value->value = ch_data_of(seen[k].value); /* moved to the call's arena below */
+        missing->value->value = ch_data_of(seen[k].value);
+        if (!is_bulk(missing->get))
+            txn__rows_fill(trip->lead->rows, keys[k], timestamp, &seen[k]);
     }
-    for (size_t k = 0; k < got; k++)
-        txn__rows_fill(trip->lead->rows, keys[k], timestamp, &seen[k]);
 }
 
-/* Moves a trip's values to its gets, and frees the trip. */
-static void trip_end(struct trip *trip, struct base_arena *arena)
+/* Counts a trip's values for its gets, or gives them its failure. */
+static void trip_end(struct trip *trip)
 {
     for (size_t m = 0; m < trip->count; m++) {
         struct missing *missing = &trip->missing[m];
@@ -89,13 +98,10 @@ static void trip_end(struct trip *trip, struct base_arena *arena)
             get->status = base_status_copy(&trip->status);
         if (base_failed(trip->status) || missing->value->unread)
             continue;
-        missing->value->value =
-            ch_data_of(base_bytes_dup(arena, ch_bytes_of(missing->value->value)));
         get->bytes += missing->value->value.len;
         get->read++;
     }
     base_status_free(&trip->status);
-    base_arena_free(&trip->arena);
 }
 
 /* What a trip may bring: what its gets may still have, within its share of the message's bytes. */
@@ -115,20 +121,26 @@ static size_t trip_bytes(const struct trip *trip, size_t share)
 static CH_WAITS void run_trips(struct txn__lead *lead, struct missing *missing, size_t count,
                                size_t bytes_max, ch_time deadline, struct base_arena *arena)
 {
-    struct trip *trips = BASE_NEW_ARRAY(arena, struct trip, count);
-    size_t n = 0;
-    qsort(missing, count, sizeof(*missing), order_missing);
+    struct trip *trips = NULL;
+    size_t n = 0, sorted = 1;
+    while (sorted < count && order_missing(&missing[sorted - 1], &missing[sorted]) <= 0)
+        sorted++;
+    if (sorted < count)
+        qsort(missing, count, sizeof(*missing), order_missing);
     for (size_t i = 0; i < count; i++) {
-        if (!i || missing[i].get->timestamp != missing[i - 1].get->timestamp)
-            trips[n++] =
-                (struct trip){ .lead = lead, .missing = &missing[i], .deadline = deadline };
+        if (!i || missing[i].get->timestamp != missing[i - 1].get->timestamp) {
+            BASE_GROW(arena, trips, n);
+            trips[n++] = (struct trip){
+                .lead = lead, .arena = arena, .missing = &missing[i], .deadline = deadline
+            };
+        }
         trips[n - 1].count++;
     }
     for (size_t i = 0; i < n; i++)
         trips[i].bytes_max = trip_bytes(&trips[i], bytes_max / n);
-    txn__side_by_side(run_trip, trips, n, sizeof(*trips));
+    ch_gather_each("txn reads", run_trip, trips, n, sizeof(*trips));
     for (size_t i = 0; i < n; i++)
-        trip_end(&trips[i], arena);
+        trip_end(&trips[i]);
 }
 
 /* ---- from memory ---- */

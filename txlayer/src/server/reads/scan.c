@@ -193,6 +193,7 @@ static CH_WAITS struct base_status scan_part(struct scan *scan, struct base_aren
         .from = down ? recent.reached : scan->low,
         .to = down ? scan->high : recent.reached,
         .descending = down,
+        .bulk = scan->request->bulk,
         .timestamp = scan->timestamp,
         .rows_max =
             lacking + (scan->spare ? scan->spare : few(lacking) + likely_dead(scan, lacking)),
@@ -314,27 +315,12 @@ static CH_WAITS struct base_status fill_page(struct scan *scan)
         return BASE_STATUS_OK;
     }
     BASE_TRY(scan_parts(scan));
-    if (!scan->lane && (txn__page_full(&scan->page) || nothing_left(scan)))
+    if (!scan->lane && !scan->request->bulk && (txn__page_full(&scan->page) || nothing_left(scan)))
         txn__pages_put(lead->shard->pages, &asked, &scan->page);
     return BASE_STATUS_OK;
 }
 
 /* ---- the reply ---- */
-
-static void put_rows(const struct txn__page *page, Strata__Txlayer__V1__ScanReply *reply)
-{
-    Strata__Txlayer__V1__ScannedRow *rows =
-        BASE_NEW_ARRAY(page->arena, Strata__Txlayer__V1__ScannedRow, page->count);
-    reply->rows = BASE_NEW_ARRAY(page->arena, Strata__Txlayer__V1__ScannedRow *, page->count);
-    for (size_t i = 0; i < page->count; i++) {
-        strata__txlayer__v1__scanned_row__init(&rows[i]);
-        rows[i].key = ch_data_of(page->rows[i].key);
-        rows[i].value = ch_data_of(page->rows[i].value);
-        rows[i].timestamp = page->rows[i].timestamp;
-        reply->rows[i] = &rows[i];
-    }
-    reply->n_rows = page->count;
-}
 
 /* Where the rest of the range begins; descending: where it ends. */
 static struct base_bytes next_of(struct scan *scan)
@@ -352,7 +338,8 @@ struct base_status txn__read_scan(struct txn__lead *lead,
                                   struct base_arena *arena, Strata__Txlayer__V1__ScanReply *reply)
 {
     struct base_bytes database = ch_bytes_of(request->database);
-    uint32_t limit = request->limit;
+    size_t limit = request->limit;
+    size_t most = request->count_only ? (size_t)lead->shard->config->count_rows : TXN__PAGE_ROWS;
     struct scan scan = {
         .lead = lead,
         .request = request,
@@ -363,7 +350,7 @@ struct base_status txn__read_scan(struct txn__lead *lead,
                   .prefix = database.len + 1,
                   .keys_only = request->keys_only,
                   .byte_max = TXN__PAGE_BYTES,
-                  .row_max = limit && limit < TXN__PAGE_ROWS ? limit : TXN__PAGE_ROWS },
+                  .row_max = limit && limit < most ? limit : most },
     };
     if (TXN__KEY_LEN(request->start) > TXN_KEY_MAX + 1 ||
         TXN__KEY_LEN(request->end) > TXN_KEY_MAX + 1)
@@ -387,6 +374,5 @@ struct base_status txn__read_scan(struct txn__lead *lead,
     reply->more = txn__page_full(&scan.page) || !nothing_left(&scan);
     if (reply->more)
         reply->next = ch_data_of(next_of(&scan));
-    put_rows(&scan.page, reply);
-    return status;
+    return txn__read_along(lead, request, &scan.page, deadline, reply);
 }

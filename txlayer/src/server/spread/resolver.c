@@ -61,7 +61,7 @@ static CH_WAITS void finish_overdue(struct txn__lead *lead, struct base_arena *a
 {
     struct overdue found[AT_ONCE_MAX];
     size_t count = find_overdue(lead, arena, found), stuck = 0;
-    txn__side_by_side(run_overdue, found, count, sizeof(*found));
+    ch_gather_each("txn shards", run_overdue, found, count, sizeof(*found));
     for (size_t i = 0; i < count; i++) {
         if (base_failed(found[i].status) && !stuck++)
             ch_trouble_because(

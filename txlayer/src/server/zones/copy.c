@@ -158,6 +158,7 @@ static CH_WAITS struct base_status delete_others(struct copy *copy, struct txn_p
         .from = txn__full_key_in(arena, database, base_buf_bytes(&copy->start)),
         .to = page->more ? txn__full_key_in(arena, database, page->next)
                          : txn__full_end_in(arena, database, BASE_BYTES_EMPTY),
+        .bulk = true,
         .timestamp = page->read_at,
         .rows_max = TXN__PAGE_LOOKS,
         .found_max = TXN__PAGE_LOOKS,
@@ -191,7 +192,7 @@ static CH_WAITS struct base_status delete_others(struct copy *copy, struct txn_p
 
 static CH_WAITS struct base_status copy_page(struct copy *copy, struct base_arena *arena)
 {
-    struct txn_scan scan = { .start = base_buf_bytes(&copy->start) };
+    struct txn_scan scan = { .start = base_buf_bytes(&copy->start), .bulk = true };
     struct txn_page page;
     BASE_TRY(txn_scan(copy->lead->shard->client,
                       base_bytes_cstr(arena, base_buf_bytes(&copy->database)), 0, &scan,
