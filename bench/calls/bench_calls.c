@@ -5,31 +5,36 @@
  * With --second the calls go to two servers in turns, and each key to both in turns. With --watch
  * it makes no calls, and only reports on the processes. With --flood it goes on after failures and
  * lost connections, until SIGTERM. It then also prints an empty line when the first call has
- * ended. */
+ * ended. With --retry it repeats a call that met a conflict or an overload. With --gated it prints
+ * an empty line after the warm-up, and waits for a byte of input both then and before it
+ * disconnects, so that its parent can take readings. */
 #include <signal.h>
 #include <sys/param.h>
 #include <unistd.h>
 
-#include "operations.h"
 #include "usage.h"
+#include "workload.h"
 
-#define USAGE                                                                                      \
-    "bench_calls ADDRESS:PORT|--watch [--operation empty|lookup|upsert|query|read|write|scan|"     \
-    "fill-entities|create-table|fill-rows] [--project bench] [--rows 2000] [--first-row 0] "       \
-    "[--in-order] [--value-bytes 100] [--outstanding 64] [--connections 1|--second ADDRESS:PORT] " \
-    "[--seconds 1] [--calls MAX] [--ca FILE] [--token JWT] [--source ADDRESS] [--pids PID,...] "   \
-    "[--traced] [--flood]\nRows are a multiple of 100. A value has 8 to 1000000 bytes."
+static const char USAGE[] =
+    "bench_calls ADDRESS:PORT|postgresql://...|--watch|--check-export FILE [--postgres]\n"
+    "[--operation empty|lookup|upsert|query|read|write|scan|fill-entities|create-table|fill-rows|\n"
+    "  orders-{load,warm,lookup,query,ranked,update,count,sum,ycsb-a,ycsb-b,ycsb-e}]\n"
+    "[--project bench] [--rows 2000] [--first-row 0] [--in-order] [--value-bytes 100]\n"
+    "[--outstanding 64] [--connections 1|--second ADDRESS:PORT] [--seconds 1] [--calls MAX]\n"
+    "[--ca FILE] [--token JWT] [--source ADDRESS] [--pids PID,...] [--traced] [--flood] [--retry]\n"
+    "[--gated]\nRows are a multiple of 100. A value has 8 to 1000000 bytes.";
 
 enum { CONNECTIONS_MAX = 512, OUTSTANDING_MAX = 1 << 16, POLL_MS = 100 };
 /* Two servers share so many keys for each outstanding call. They are few, so that the warm-up
  * writes them all, and enough that two calls rarely meet at one. */
 enum { SHARED_KEYS_PER_CALL = 8 };
 static const double WARM_UP_SHARE = 0.15; /* of --seconds and --calls */
+static const double RETRY_PAUSE_S = 0.05, RETRY_S_MAX = 3 * CALL_TIMEOUT_S;
 
 struct client {
     struct load *load;
     struct connection_options options;
-    struct connection *connection;
+    void *connection;
     const struct client *partner; /* with --second, the client of the other server */
     uint64_t started, position;   /* calls so far, and its place in the order of the keys */
 };
@@ -41,17 +46,18 @@ struct extent {
 };
 
 struct load {
-    struct workload *workload;
+    struct workload workload;
+    const struct transport *transport;
     struct client clients[CONNECTIONS_MAX];
     long client_count;
     long outstanding; /* on each connection; with --second, on both together */
     long open;
-    bool flood;
+    bool flood, retries, gated;
     struct base_arena scratch;
     /* The rest belongs to one phase. */
     struct extent extent;
     double begin_s, progress_s;
-    uint64_t started, done, failed;
+    uint64_t started, done, failed, retried;
     struct ch_histogram *latency_ns;
 };
 
@@ -85,27 +91,49 @@ static bool next_call(void *arg, struct call *call)
 {
     struct client *client = arg;
     struct load *load = client->load;
+    if (call->retry_s > 0) {
+        if (bench_now_s() < call->retry_s)
+            return false;
+        call->retry_s = 0;
+        return true;
+    }
     if (!goes_on(load) || !has_turn(client))
         return false;
     client->started++;
     load->started++;
     load->open++;
-    workload_next(load->workload, call, &(client->partner ? client : load->clients)->position);
+    uint64_t *position = &(client->partner ? client : load->clients)->position;
+    load->workload.next(load->workload.self, call, position, &load->scratch);
+    base_arena_reset(&load->scratch);
+    call->begun_s = bench_now_s();
     return true;
 }
 
-static void call_ended(void *arg, const struct call *call)
+static bool is_transient(int status)
+{
+    return status == BASE_ABORTED || status == BASE_DEADLINE_EXCEEDED ||
+           status == BASE_RESOURCE_EXHAUSTED || status == BASE_UNAVAILABLE;
+}
+
+static void call_ended(void *arg, struct call *call)
 {
     struct load *load = ((struct client *)arg)->load;
-    load->open--;
     load->progress_s = bench_now_s();
+    if (load->retries && !load->failed && is_transient(call->status) &&
+        load->progress_s < call->begun_s + RETRY_S_MAX) {
+        call->retry_s = load->progress_s + RETRY_PAUSE_S;
+        load->retried++;
+        return;
+    }
+    load->open--;
     if (load->flood && load->done + load->failed == 0)
         puts("");
-    if (call->status == BASE_OK && workload_check(load->workload, call, &load->scratch)) {
+    if (call->status == BASE_OK &&
+        load->workload.check(load->workload.self, call, &load->scratch)) {
         load->done++;
         ch_observe(load->latency_ns, (uint64_t)((load->progress_s - call->begun_s) * 1e9));
     } else if (load->failed++ == 0 && !terminated) {
-        fprintf(stderr, "%s: status %d, %s\n", workload_path(load->workload), call->status,
+        fprintf(stderr, "%s: status %d, %s\n", call->method, call->status,
                 call->status == BASE_OK ? "but the reply is wrong" : call->message);
     }
     base_arena_reset(&load->scratch);
@@ -117,19 +145,19 @@ static double phase(struct load *load, struct extent extent)
     struct pollfd sockets[CONNECTIONS_MAX];
     load->extent = extent;
     load->begin_s = load->progress_s = bench_now_s();
-    load->started = load->done = 0;
+    load->started = load->done = load->retried = 0;
     if (load->latency_ns)
         ch_histogram_free(load->latency_ns);
     load->latency_ns = ch_histogram_new();
     while (!terminated) {
         for (long i = 0; i < load->client_count; i++)
-            connection_send(load->clients[i].connection, &sockets[i]);
+            load->transport->send(load->clients[i].connection, &sockets[i]);
         if (!load->open && !goes_on(load))
             break;
         if (poll(sockets, (nfds_t)load->client_count, POLL_MS) > 0) {
             for (long i = 0; i < load->client_count; i++)
                 if (sockets[i].revents & ~POLLOUT)
-                    connection_receive(load->clients[i].connection);
+                    load->transport->receive(load->clients[i].connection);
         } else if (!load->flood && bench_now_s() > load->progress_s + 2 * CALL_TIMEOUT_S) {
             bench_must(base_status_make(BASE_DEADLINE_EXCEEDED, "the server does not answer"));
         }
@@ -139,10 +167,16 @@ static double phase(struct load *load, struct extent extent)
 
 /* ---- the run ---- */
 
+static void gate(const struct load *load)
+{
+    if (load->gated && !load->failed && getchar() == EOF)
+        bench_must(base_status_make(BASE_CANCELLED, "the input has ended"));
+}
+
 static void measure(struct load *load, struct extent extent, const char *pids, bool traced)
 {
     struct base_arena arena = { 0 };
-    uint64_t complete = workload_calls(load->workload);
+    uint64_t complete = load->workload.calls;
     if (complete) {
         extent = (struct extent){ .calls_min = complete, .calls_max = complete };
     } else if (!load->flood) {
@@ -152,6 +186,9 @@ static void measure(struct load *load, struct extent extent, const char *pids, b
                                      (uint64_t)(WARM_UP_SHARE * (double)extent.calls_max) });
         extent.calls_max -= load->started;
     }
+    if (load->gated && !load->failed)
+        puts("");
+    gate(load);
     uint64_t warm_up_calls = load->started;
     struct usage *usage = usage_begin(&arena, pids, traced);
     double own_cpu_s = bench_cpu_s(0);
@@ -161,10 +198,11 @@ static void measure(struct load *load, struct extent extent, const char *pids, b
     printf("{");
     usage_end(usage);
     printf(", \"seconds\": %f, \"warm_up_calls\": %llu, \"done\": %llu, \"failed\": %llu, "
-           "\"p50_us\": %f, \"p99_us\": %f, \"cpu_s\": %f}\n",
+           "\"retried\": %llu, \"p50_us\": %f, \"p99_us\": %f, \"cpu_s\": %f}\n",
            seconds, (unsigned long long)warm_up_calls, (unsigned long long)load->done,
-           (unsigned long long)load->failed, bench_us(load->latency_ns, 0.5),
-           bench_us(load->latency_ns, 0.99), own_cpu_s);
+           (unsigned long long)load->failed, (unsigned long long)load->retried,
+           bench_us(load->latency_ns, 0.5), bench_us(load->latency_ns, 0.99), own_cpu_s);
+    gate(load);
     base_arena_free(&arena);
 }
 
@@ -182,9 +220,11 @@ static int watch(double seconds, const char *pids, bool traced)
 
 /* With a second server, its client begins half of the rows ahead of the first. */
 static void clients_open(struct load *load, struct connection_options options, const char *second,
-                         long rows)
+                         const struct workload_options *work)
 {
-    options.path = workload_path(load->workload);
+    load->transport = work->postgres ? &TRANSPORT_LIBPQ : &TRANSPORT_GRPC;
+    if (!load->transport)
+        exit(bench_usage("--postgres needs a build with Debian's package libpq-dev"));
     options.calls = (size_t)(second ? (load->outstanding + 1) / 2 : load->outstanding);
     load->client_count += second != NULL;
     for (long i = 0; i < load->client_count; i++) {
@@ -192,11 +232,19 @@ static void clients_open(struct load *load, struct connection_options options, c
         *client = (struct client){ load, options, .partner = second ? &load->clients[!i] : NULL };
         if (second && i == 1) {
             client->options.target = second;
-            client->position = (uint64_t)rows / 2;
+            client->position = (uint64_t)work->rows / 2;
         }
         client->options.arg = client;
-        client->connection = connection_new(&client->options);
+        client->connection = load->transport->open(&client->options);
     }
+}
+
+static void load_close(struct load *load)
+{
+    for (long i = 0; i < load->client_count; i++)
+        load->transport->close(load->clients[i].connection);
+    ch_histogram_free(load->latency_ns);
+    base_arena_free(&load->scratch);
 }
 
 static bool within(long value, long min, long max)
@@ -211,7 +259,7 @@ int main(int argc, char **argv)
     struct connection_options options = { .next = next_call, .ended = call_ended };
     long calls = LONG_MAX;
     double seconds = 1;
-    const char *pids = "", *second = NULL;
+    const char *pids = "", *second = NULL, *export = NULL;
     bool traced = false, watches = false;
     const struct bench_flag flags[] = {
         { "--operation", .text = &work.operation },
@@ -232,10 +280,15 @@ int main(int argc, char **argv)
         { "--traced", .on = &traced },
         { "--watch", .on = &watches },
         { "--flood", .on = &load.flood },
+        { "--retry", .on = &load.retries },
+        { "--gated", .on = &load.gated },
+        { "--postgres", .on = &work.postgres },
+        { "--check-export", .text = &export },
         { NULL },
     };
     if (!bench_flags(argc, argv, flags, &options.target) || !(seconds > 0) || calls < 1 ||
-        watches == (options.target != NULL) || !within(load.outstanding, 1, OUTSTANDING_MAX) ||
+        watches + !!export + !!options.target != 1 ||
+        !within(load.outstanding, 1, OUTSTANDING_MAX) ||
         !within(load.client_count, 1, second ? 1 : CONNECTIONS_MAX) ||
         !within(work.rows, 1, WORKLOAD_ROWS_MAX) || work.rows % WORKLOAD_FILL_ROWS != 0 ||
         !within(work.first_row, 0, WORKLOAD_ROWS_MAX - work.rows) ||
@@ -243,24 +296,25 @@ int main(int argc, char **argv)
         return bench_usage(USAGE);
     if (watches)
         return watch(seconds, pids, traced);
+    if (export) {
+        bench_must(orders_check_export(&work, export));
+        return 0;
+    }
     if (second) {
         work.rows = MIN(work.rows, SHARED_KEYS_PER_CALL * load.outstanding);
         work.in_order = true;
     }
     struct base_arena arena = { 0 };
-    load.workload = workload_new(&arena, &work);
-    if (!load.workload)
+    if (!operations_open(&arena, &work, &load.workload) &&
+        !orders_open(&arena, &work, &load.workload))
         return bench_usage(USAGE);
 
     setlinebuf(stdout);
     signal(SIGPIPE, SIG_IGN);
     signal(SIGTERM, terminate);
-    clients_open(&load, options, second, work.rows);
+    clients_open(&load, options, second, &work);
     measure(&load, (struct extent){ seconds, 1, (uint64_t)calls }, pids, traced);
-    for (long i = 0; i < load.client_count; i++)
-        connection_free(load.clients[i].connection);
-    ch_histogram_free(load.latency_ns);
-    base_arena_free(&load.scratch);
+    load_close(&load);
     base_arena_free(&arena);
     return load.failed > 0 && !load.flood;
 }

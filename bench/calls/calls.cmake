@@ -1,9 +1,15 @@
 if(TARGET chassis AND TARGET tablet_client AND TARGET proto_datastore_v1)
   add_executable(bench_calls ${CMAKE_CURRENT_LIST_DIR}/bench_calls.c
     ${CMAKE_CURRENT_LIST_DIR}/connection.c ${CMAKE_CURRENT_LIST_DIR}/operations.c
-    ${CMAKE_CURRENT_LIST_DIR}/usage.c)
+    ${CMAKE_CURRENT_LIST_DIR}/usage.c ${CMAKE_CURRENT_LIST_DIR}/orders/orders.c
+    ${CMAKE_CURRENT_LIST_DIR}/orders/datastore.c ${CMAKE_CURRENT_LIST_DIR}/orders/sql.c)
   target_link_libraries(bench_calls PRIVATE
-    bench_common tablet_client proto_datastore_v1 proto_health PkgConfig::NGHTTP2 PkgConfig::OPENSSL)
+    bench_common tablet_client proto_datastore_v1 proto_health PkgConfig::NGHTTP2 PkgConfig::OPENSSL m)
+  pkg_check_modules(LIBPQ QUIET IMPORTED_TARGET libpq)
+  if(LIBPQ_FOUND)
+    target_sources(bench_calls PRIVATE ${CMAKE_CURRENT_LIST_DIR}/orders/libpq.c)
+    target_link_libraries(bench_calls PRIVATE PkgConfig::LIBPQ)
+  endif()
 endif()
 # A small size of it: every operation gets the right reply, plain and over TLS.
 if(TARGET strata AND TARGET bench_calls)

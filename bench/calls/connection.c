@@ -1,4 +1,4 @@
-/* connection.c: see connection.h. */
+/* connection.c: the transport for gRPC (connection.h). */
 #include "connection.h"
 
 #include <arpa/inet.h>
@@ -11,6 +11,7 @@
 #include <unistd.h>
 
 enum { HEADERS_MAX = 10, WINDOW_BYTES = 1 << 30, READ_BYTES = 64 << 10, UNSENT_BYTES = 256 << 10 };
+enum { PATH_HEADER = 2 };
 
 struct connection {
     const struct connection_options *options;
@@ -178,13 +179,15 @@ static void call_start(struct connection *self, struct call *call)
     call->message[0] = '\0';
     call->open = true;
     call->sent = 0;
-    call->begun_s = bench_now_s();
+    self->headers[PATH_HEADER].value = (uint8_t *)call->method;
+    self->headers[PATH_HEADER].valuelen = strlen(call->method);
     BASE_ASSERT(nghttp2_submit_request(self->session, NULL, self->headers, self->header_count,
                                        &body, call) > 0);
 }
 
-void connection_send(struct connection *self, struct pollfd *wanted)
+static void connection_send(void *arg, struct pollfd *wanted)
 {
+    struct connection *self = arg;
     const struct connection_options *options = self->options;
     if (!self->session) {
         socket_open(self);
@@ -200,8 +203,9 @@ void connection_send(struct connection *self, struct pollfd *wanted)
     wanted->events = self->socket_full ? POLLIN | POLLOUT : POLLIN;
 }
 
-void connection_receive(struct connection *self)
+static void connection_receive(void *arg)
 {
+    struct connection *self = arg;
     uint8_t data[READ_BYTES];
     do {
         size_t len = transfer(self, false, data, sizeof(data));
@@ -249,7 +253,7 @@ static void header_add(struct connection *self, const char *name, const char *va
                       NGHTTP2_NV_FLAG_NO_COPY_NAME | NGHTTP2_NV_FLAG_NO_COPY_VALUE };
 }
 
-struct connection *connection_new(const struct connection_options *options)
+static void *connection_new(const struct connection_options *options)
 {
     struct connection *self = base_calloc(1, sizeof(*self));
     struct base_arena *arena = &self->arena;
@@ -260,7 +264,7 @@ struct connection *connection_new(const struct connection_options *options)
     self->tls_context = options->ca ? tls_context_new(options->ca) : NULL;
     header_add(self, ":method", "POST");
     header_add(self, ":scheme", options->ca ? "https" : "http");
-    header_add(self, ":path", options->path);
+    header_add(self, ":path", "");
     header_add(self, ":authority", options->target);
     header_add(self, "te", "trailers");
     header_add(self, "content-type", "application/grpc");
@@ -272,8 +276,9 @@ struct connection *connection_new(const struct connection_options *options)
     return self;
 }
 
-void connection_free(struct connection *self)
+static void connection_free(void *arg)
 {
+    struct connection *self = arg;
     if (self->session)
         disconnect(self, "the client closed it");
     for (size_t i = 0; i < self->options->calls; i++) {
@@ -284,4 +289,32 @@ void connection_free(struct connection *self)
     base_buf_free(&self->unsent);
     base_arena_free(&self->arena);
     free(self);
+}
+
+const struct transport TRANSPORT_GRPC = { connection_new, connection_free, connection_send,
+                                          connection_receive };
+
+/* ---- messages ---- */
+
+void call_set_message(struct call *call, const char *method, struct base_bytes message)
+{
+    uint32_t len = htonl((uint32_t)message.len);
+    call->method = method;
+    base_buf_clear(&call->request);
+    base_buf_put_u8(&call->request, 0);
+    base_buf_put(&call->request, &len, sizeof(len));
+    base_buf_put_bytes(&call->request, message);
+}
+
+bool call_take_message(struct base_bytes *rest, struct base_bytes *message)
+{
+    uint32_t len;
+    if (rest->len < CALL_PREFIX_BYTES)
+        return false;
+    memcpy(&len, rest->data + 1, sizeof(len));
+    *message = base_bytes(rest->data + CALL_PREFIX_BYTES, ntohl(len));
+    if (rest->data[0] != 0 || message->len > rest->len - CALL_PREFIX_BYTES)
+        return false;
+    *rest = base_bytes(message->data + message->len, rest->len - CALL_PREFIX_BYTES - message->len);
+    return true;
 }

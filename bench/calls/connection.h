@@ -1,5 +1,5 @@
-/* connection.h: a gRPC client connection on libnghttp2 and OpenSSL, for a load generator that must
- * cost less than the server. A call sends one message. Nothing blocks: the caller polls. */
+/* connection.h: a client connection for a load generator that must cost less than the server. A
+ * call sends one message. Nothing waits for a reply: the caller polls. */
 #ifndef BENCH_CONNECTION_H
 #define BENCH_CONNECTION_H
 
@@ -14,13 +14,17 @@ enum {
 
 /* A connection has a fixed number of these, and uses each again and again. */
 struct call {
+    const char *method;
     struct base_buf request, reply; /* messages with their prefixes */
     int status;                     /* gRPC's code; UNAVAILABLE if the server sent none */
     char message[200];              /* the status's text */
     bool open;
     size_t sent;
-    double begun_s;
-    uint64_t key; /* the caller's */
+    /* The rest is the caller's. */
+    double begun_s, retry_s; /* the second is 0 unless the call waits to be sent again */
+    uint64_t key, count;
+    unsigned verb;
+    bool follows_update;
 };
 
 struct connection_options {
@@ -28,22 +32,33 @@ struct connection_options {
     const char *source; /* the local IPv4 address; NULL: any */
     const char *ca;     /* the CA's PEM file; NULL: no TLS */
     const char *token;  /* NULL: none */
-    const char *path;   /* the method of all calls */
     size_t calls;
-    /* Fills call->request, or returns false to start no further call. */
+    /* Sets the method and the request, or returns false to start no further call. */
     bool (*next)(void *arg, struct call *call);
-    void (*ended)(void *arg, const struct call *call);
+    void (*ended)(void *arg, struct call *call);
     void *arg;
 };
 
-/* It borrows the options, and ends the program if they are wrong. */
-struct connection *connection_new(const struct connection_options *options);
-void connection_free(struct connection *connection);
+struct transport {
+    /* It borrows the options, and ends the program if they are wrong. */
+    void *(*open)(const struct connection_options *options);
+    void (*close)(void *connection);
+    /* Starts calls in all free places, and writes them at once. Connects first if necessary. Sets
+     * what to poll for. A lost connection ends its calls. */
+    void (*send)(void *connection, struct pollfd *wanted);
+    /* Reads what has arrived, and ends the calls that it completes. */
+    void (*receive)(void *connection);
+};
 
-/* Starts calls in all free places, and writes them at once. Connects first if necessary. Sets
- * what to poll for. A lost connection ends its calls. */
-void connection_send(struct connection *connection, struct pollfd *wanted);
-/* Reads what has arrived, and ends the calls that it completes. */
-void connection_receive(struct connection *connection);
+/* gRPC on libnghttp2 and OpenSSL. */
+extern const struct transport TRANSPORT_GRPC;
+void call_set_message(struct call *call, const char *method, struct base_bytes message);
+/* Takes the first message off a reply. False: there is no whole one. */
+bool call_take_message(struct base_bytes *rest, struct base_bytes *message);
+
+/* Its target is a URL, a method is a statement, and a request has the parameters as C strings. A
+ * reply is one C string: the rows as COPY prints them, or how many were written. A failure ends the
+ * program. The address is NULL in a build without libpq. */
+extern const struct transport TRANSPORT_LIBPQ __attribute__((weak));
 
 #endif

@@ -1,7 +1,5 @@
-/* operations.c: see operations.h. */
-#include "operations.h"
-
-#include <arpa/inet.h>
+/* operations.c: the workloads of small entities and of Bigtable rows. A request is encoded once,
+ * with placeholders. Each call copies those bytes and overwrites the placeholders. */
 #include <sys/random.h>
 
 #include "entities.h"
@@ -10,15 +8,16 @@
 #include "grpc/health/v1/health.pb-c.h"
 #include "grpc/health/v1/health.strata.h"
 #include "mutations.h"
+#include "workload.h"
 
 /* The placeholders. Each has PLACEHOLDER_BYTES, and VALUE is followed by the rest of the value. */
 #define KEY "<key___>"    /* the next row's number */
 #define GROUP "<group_>"  /* that number divided by GROUP_ROWS */
 #define LAST "<last__>"   /* the last row of a scan that begins at that row */
 #define RANDOM "<random>" /* random letters */
-#define VALUE "<value_>"  /* value_bytes random letters */
+#define VALUE "<value_>"  /* value_bytes letters that follow from the row */
 enum { PLACEHOLDER_BYTES = 8, GROUP_ROWS = 20, SCAN_ROWS = 100 };
-enum { LETTERS = 2 * WORKLOAD_VALUE_BYTES_MAX };
+enum { LETTERS = 2 * WORKLOAD_VALUE_BYTES_MAX, VALUE_STRIDE = 618031 };
 
 #define INSTANCE "projects/%s/instances/bench"
 #define BT_METHOD(NAME) \
@@ -29,7 +28,7 @@ struct placeholder {
     enum { IS_KEY, IS_GROUP, IS_LAST, IS_RANDOM, IS_VALUE } kind;
 };
 
-struct workload {
+struct pattern {
     const struct workload_options *options;
     const struct operation *operation;
     const struct ch_method *method;
@@ -37,19 +36,26 @@ struct workload {
     struct base_bytes request;
     struct placeholder *placeholders;
     size_t placeholder_count;
-    uint8_t *letters; /* random; values are cut from them, so that they do not compress away */
     unsigned short random[3];
 };
 
 struct operation {
     const char *name;
-    /* Sets the workload's method, and returns a request with placeholders. */
-    void *(*request)(struct workload *workload);
+    /* Sets the pattern's method, and returns a request with placeholders. */
+    void *(*request)(struct pattern *pattern);
     /* How many right results one message of the reply has, if its first one should have `key`. */
     size_t (*count)(const void *reply, uint64_t key);
     size_t results; /* in a whole reply */
     enum { RANDOM_ROWS, EVERY_ROW, ONCE } extent;
 };
+
+/* Random, and the same in every run. Values are cut from them, so that they do not compress. */
+static uint8_t letters[LETTERS];
+
+static const uint8_t *value_of(uint64_t key)
+{
+    return letters + key * VALUE_STRIDE % (LETTERS - WORKLOAD_VALUE_BYTES_MAX);
+}
 
 static void number_write(uint8_t *out, uint64_t number)
 {
@@ -64,7 +70,7 @@ static bool number_is(ProtobufCBinaryData text, uint64_t number)
     return base_bytes_eq(ch_bytes_of(text), base_bytes(digits, sizeof(digits)));
 }
 
-static const char *value_placeholder(struct workload *self)
+static const char *value_placeholder(struct pattern *self)
 {
     return base_arena_printf(self->arena, "%-*s", (int)self->options->value_bytes, VALUE);
 }
@@ -76,7 +82,7 @@ static size_t any_reply(const void *reply, uint64_t key)
 
 /* ---- health ---- */
 
-static void *empty_request(struct workload *self)
+static void *empty_request(struct pattern *self)
 {
     self->method = &grpc__health__v1__health__service.methods[GRPC__HEALTH__V1__HEALTH__CHECK];
     return ds_request(self->arena, self->method, "{}");
@@ -92,7 +98,7 @@ static size_t empty_count(const void *message, uint64_t key)
 
 #define ENTITY_KEY "{'path': [{'kind': 'Bench', 'name': '" KEY "'}]}"
 
-static void *lookup_request(struct workload *self)
+static void *lookup_request(struct pattern *self)
 {
     self->method = DS_METHOD(LOOKUP);
     return ds_request(self->arena, self->method, "{'projectId': '%s', 'keys': [" ENTITY_KEY "]}",
@@ -111,7 +117,7 @@ static size_t lookup_count(const void *message, uint64_t key)
     return reply->n_found == 1 && entity_is(reply->found[0]->entity, key);
 }
 
-static void *upsert_request(struct workload *self)
+static void *upsert_request(struct pattern *self)
 {
     self->method = DS_METHOD(COMMIT);
     DS(CommitRequest) *one =
@@ -132,7 +138,7 @@ static size_t upsert_count(const void *reply, uint64_t key)
     return ((const DS(CommitResponse) *)reply)->n_mutation_results;
 }
 
-static void *query_request(struct workload *self)
+static void *query_request(struct pattern *self)
 {
     self->method = DS_METHOD(RUN_QUERY);
     return ds_request(self->arena, self->method,
@@ -155,7 +161,7 @@ static size_t query_count(const void *reply, uint64_t key)
 
 /* The family has no garbage rule, because Google's emulator would apply it to all rows again and
  * again. Every write has the same timestamp, so a row keeps one cell. */
-static void *create_table_request(struct workload *self)
+static void *create_table_request(struct pattern *self)
 {
     self->method = &google__bigtable__admin__v2__bigtable_table_admin__service
                         .methods[GOOGLE__BIGTABLE__ADMIN__V2__BIGTABLE_TABLE_ADMIN__CREATE_TABLE];
@@ -165,20 +171,20 @@ static void *create_table_request(struct workload *self)
                       self->options->project);
 }
 
-static void *table_request(struct workload *self, const struct ch_method *method)
+static void *table_request(struct pattern *self, const struct ch_method *method)
 {
     self->method = method;
     return ds_request(self->arena, method, "{'tableName': '" INSTANCE "/tables/calls'}",
                       self->options->project);
 }
 
-static BT(MutateRowsRequest__Entry) * row_entry(struct workload *self)
+static BT(MutateRowsRequest__Entry) * row_entry(struct pattern *self)
 {
     struct base_bytes value = base_bytes_str(value_placeholder(self));
     return bt_entry(self->arena, KEY, bt_set(self->arena, "c", 0, value));
 }
 
-static void *read_request(struct workload *self)
+static void *read_request(struct pattern *self)
 {
     BT(ReadRowsRequest) *request = table_request(self, BT_METHOD(READ_ROWS));
     request->rows_limit = 1;
@@ -188,15 +194,22 @@ static void *read_request(struct workload *self)
     return request;
 }
 
+/* Whether the chunk begins this row. */
+static bool chunk_is(const BT(ReadRowsResponse__CellChunk) * chunk, uint64_t key)
+{
+    size_t len = chunk->value.len;
+    return number_is(chunk->row_key, key) && len > 0 && len <= WORKLOAD_VALUE_BYTES_MAX &&
+           memcmp(chunk->value.data, value_of(key), len) == 0;
+}
+
 static size_t read_count(const void *message, uint64_t key)
 {
     const BT(ReadRowsResponse) *reply = message;
-    return reply->n_chunks > 0 && number_is(reply->chunks[0]->row_key, key) &&
-           reply->chunks[0]->value.len > 0;
+    return reply->n_chunks > 0 && chunk_is(reply->chunks[0], key);
 }
 
 /* The range has an end, because Google's emulator collects all of its rows before it sends one. */
-static void *scan_request(struct workload *self)
+static void *scan_request(struct pattern *self)
 {
     BT(ReadRowsRequest) *request = table_request(self, BT_METHOD(READ_ROWS));
     BT(RowRange) *range = BT_NEW(self->arena, RowRange, row_range);
@@ -215,11 +228,11 @@ static size_t scan_count(const void *message, uint64_t key)
     const BT(ReadRowsResponse) *reply = message;
     size_t count = 0;
     for (size_t i = 0; i < reply->n_chunks; i++)
-        count += number_is(reply->chunks[i]->row_key, key + count);
+        count += chunk_is(reply->chunks[i], key + count);
     return count;
 }
 
-static void *write_request(struct workload *self)
+static void *write_request(struct pattern *self)
 {
     BT(MutateRowRequest) *request = table_request(self, BT_METHOD(MUTATE_ROW));
     const BT(MutateRowsRequest__Entry) *entry = row_entry(self);
@@ -229,7 +242,7 @@ static void *write_request(struct workload *self)
     return request;
 }
 
-static void *fill_rows_request(struct workload *self)
+static void *fill_rows_request(struct pattern *self)
 {
     BT(MutateRowsRequest) *request = table_request(self, BT_METHOD(MUTATE_ROWS));
     request->entries =
@@ -264,7 +277,7 @@ static const struct operation OPERATIONS[] = {
     { NULL },
 };
 
-static void placeholders_find(struct workload *self)
+static void placeholders_find(struct pattern *self)
 {
     static const char *const TEXTS[] = { [IS_KEY] = KEY,
                                          [IS_GROUP] = GROUP,
@@ -281,48 +294,18 @@ static void placeholders_find(struct workload *self)
     }
 }
 
-static uint64_t random_below(struct workload *self, long limit)
+static uint64_t random_below(struct pattern *self, long limit)
 {
     return (uint64_t)(nrand48(self->random) % limit);
 }
 
-static void letters_write(struct workload *self, uint8_t *out, long len)
+static void letters_write(struct pattern *self, uint8_t *out, long len)
 {
-    memcpy(out, self->letters + random_below(self, LETTERS - len), (size_t)len);
-}
-
-struct workload *workload_new(struct base_arena *arena, const struct workload_options *options)
-{
-    const struct operation *operation = OPERATIONS;
-    while (operation->name && strcmp(operation->name, options->operation) != 0)
-        operation++;
-    if (!operation->name)
-        return NULL;
-    struct workload *self = BASE_NEW(arena, struct workload);
-    *self = (struct workload){ .options = options, .operation = operation, .arena = arena };
-    self->request = ch_proto_bytes(arena, operation->request(self));
-    placeholders_find(self);
-    BASE_ASSERT(getrandom(self->random, sizeof(self->random), 0) > 0);
-    self->letters = base_arena_alloc(arena, LETTERS);
-    for (size_t i = 0; i < LETTERS; i++)
-        self->letters[i] = (uint8_t)('0' + random_below(self, 64));
-    return self;
-}
-
-const char *workload_path(const struct workload *self)
-{
-    return self->method->path;
-}
-
-uint64_t workload_calls(const struct workload *self)
-{
-    if (self->operation->extent == EVERY_ROW)
-        return (uint64_t)self->options->rows / WORKLOAD_FILL_ROWS;
-    return self->operation->extent == ONCE;
+    memcpy(out, letters + random_below(self, LETTERS - len), (size_t)len);
 }
 
 /* The next row of a fill, or the first of the rows that another call reads or writes. */
-static uint64_t row_next(struct workload *self, uint64_t *position)
+static uint64_t row_next(struct pattern *self, uint64_t *position)
 {
     const struct workload_options *options = self->options;
     uint64_t first = (uint64_t)options->first_row, rows = (uint64_t)options->rows;
@@ -333,13 +316,10 @@ static uint64_t row_next(struct workload *self, uint64_t *position)
     return first + row % rows / step * step;
 }
 
-void workload_next(struct workload *self, struct call *call, uint64_t *position)
+static void next(void *arg, struct call *call, uint64_t *position, struct base_arena *scratch)
 {
-    uint32_t len = htonl((uint32_t)self->request.len);
-    base_buf_clear(&call->request);
-    base_buf_put_u8(&call->request, 0);
-    base_buf_put(&call->request, &len, sizeof(len));
-    base_buf_put_bytes(&call->request, self->request);
+    struct pattern *self = arg;
+    call_set_message(call, self->method->path, self->request);
     if (self->operation->extent != EVERY_ROW)
         call->key = row_next(self, position);
     for (size_t i = 0; i < self->placeholder_count; i++) {
@@ -360,27 +340,42 @@ void workload_next(struct workload *self, struct call *call, uint64_t *position)
             letters_write(self, out, PLACEHOLDER_BYTES);
             break;
         case IS_VALUE:
-            letters_write(self, out, self->options->value_bytes);
+            memcpy(out, value_of(call->key), (size_t)self->options->value_bytes);
             break;
         }
     }
 }
 
-bool workload_check(const struct workload *self, const struct call *call,
-                    struct base_arena *scratch)
+static bool check(void *arg, const struct call *call, struct base_arena *scratch)
 {
+    const struct pattern *self = arg;
     size_t results = 0;
-    struct base_bytes rest = base_buf_bytes(&call->reply);
-    while (rest.len >= CALL_PREFIX_BYTES) {
-        uint32_t len;
-        memcpy(&len, rest.data + 1, sizeof(len));
-        struct base_bytes message = base_bytes(rest.data + CALL_PREFIX_BYTES, ntohl(len));
-        if (rest.data[0] != 0 || message.len > rest.len - CALL_PREFIX_BYTES)
-            return false;
+    struct base_bytes rest = base_buf_bytes(&call->reply), message;
+    while (call_take_message(&rest, &message)) {
         ProtobufCMessage *reply;
         bench_must(ch_proto_decode(self->method->reply, message, scratch, &reply));
         results += self->operation->count(reply, call->key + results);
-        rest = base_bytes(message.data + message.len, rest.len - CALL_PREFIX_BYTES - message.len);
     }
     return rest.len == 0 && results == self->operation->results;
+}
+
+bool operations_open(struct base_arena *arena, const struct workload_options *options,
+                     struct workload *workload)
+{
+    const struct operation *operation = OPERATIONS;
+    while (operation->name && strcmp(operation->name, options->operation) != 0)
+        operation++;
+    if (!operation->name || options->postgres)
+        return false;
+    struct pattern *self = BASE_NEW(arena, struct pattern);
+    *self = (struct pattern){ .options = options, .operation = operation, .arena = arena };
+    self->request = ch_proto_bytes(arena, operation->request(self));
+    placeholders_find(self);
+    for (size_t i = 0; i < LETTERS; i++) /* before the seed is set */
+        letters[i] = (uint8_t)('0' + random_below(self, 64));
+    BASE_ASSERT(getrandom(self->random, sizeof(self->random), 0) > 0);
+    *workload = (struct workload){ self, operation->extent == ONCE, next, check };
+    if (operation->extent == EVERY_ROW)
+        workload->calls = (uint64_t)options->rows / WORKLOAD_FILL_ROWS;
+    return true;
 }

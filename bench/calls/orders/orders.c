@@ -1,0 +1,220 @@
+/* orders.c: see orders.h. */
+#include "orders.h"
+
+#include <errno.h>
+#include <inttypes.h>
+#include <math.h>
+#include <sys/param.h>
+#include <sys/random.h>
+#include <time.h>
+
+enum { CUSTOMER_ORDERS = 10, CITIES = 1000, TOTAL_MAX = 100000, LOAD_ORDERS = 500 };
+enum { WARM_STRIDE = 10 }; /* fewer orders than an SSTable block or a page of PostgreSQL holds */
+static const uint64_t PRIME = 2654435761; /* multiplying by it permutes any smaller range */
+static const int64_t LOADED_US = 1600000000000000;
+static const double ZIPF_EXPONENT = 0.99; /* YCSB's */
+
+static const struct mix {
+    const char *name;
+    enum { UNIFORM, ZIPFIAN, EVERY_ORDER, EVERY_BLOCK } keys;
+    enum order_verb verb, other;
+    int other_percent;
+} MIXES[] = {
+    { "orders-load", EVERY_ORDER, ORDER_PUT },
+    { "orders-warm", EVERY_BLOCK, ORDER_QUERY },
+    { "orders-lookup", UNIFORM, ORDER_LOOKUP },
+    { "orders-query", UNIFORM, ORDER_QUERY },
+    { "orders-ranked", UNIFORM, ORDER_RANKED },
+    { "orders-update", UNIFORM, ORDER_UPDATE },
+    { "orders-count", UNIFORM, ORDER_COUNT },
+    { "orders-sum", UNIFORM, ORDER_SUM },
+    { "orders-ycsb-a", ZIPFIAN, ORDER_LOOKUP, ORDER_UPDATE, 50 },
+    { "orders-ycsb-b", ZIPFIAN, ORDER_LOOKUP, ORDER_UPDATE, 5 },
+    { "orders-ycsb-e", ZIPFIAN, ORDER_SCAN, ORDER_PUT, 5 },
+    { NULL },
+};
+
+struct orders {
+    const struct workload_options *options;
+    const struct order_dialect *dialect;
+    const struct mix *mix;
+    int64_t sum, begun_us, updates;
+    bool *is_updated; /* by id: an update of this run has been acknowledged */
+    struct order_answer answer;
+    unsigned short random[3];
+};
+
+/* ---- the table ---- */
+
+static uint64_t hash(uint64_t number)
+{
+    for (int i = 0; i < 3; i++)
+        number = (number ^ number >> 29) * PRIME * PRIME + 1;
+    return number ^ number >> 32;
+}
+
+static int64_t total_of(int64_t id)
+{
+    return (int64_t)(hash((uint64_t)id) % TOTAL_MAX);
+}
+
+/* Each tenth of the table has one order of each customer. Later orders have new customers. */
+static uint64_t customer_of(uint64_t rows, uint64_t row)
+{
+    uint64_t customers = rows / CUSTOMER_ORDERS;
+    return row < rows ? (row * PRIME + hash(row / customers) % customers) % customers : row;
+}
+
+struct order order_make(long rows, int64_t id, int64_t updated)
+{
+    static const char *const STATUSES[] = { "placed", "paid", "shipped", "delivered" };
+    uint64_t customer = customer_of((uint64_t)rows, (uint64_t)id - 1);
+    uint64_t bits = hash(hash((uint64_t)id) + (uint64_t)updated);
+    struct order order = { id, total_of(id), updated, STATUSES[bits % 4] };
+    snprintf(order.customer, sizeof(order.customer), "c%08" PRIu64, customer);
+    snprintf(order.city, sizeof(order.city), "city %03" PRIu64, hash(customer) % CITIES);
+    for (int i = 0; i < ORDER_NOTE_BYTES; i++) {
+        bits = bits * PRIME + 1;
+        order.note[i] = (char)('a' + ((bits >> 32) * 26 >> 32));
+    }
+    return order;
+}
+
+/* ---- calls ---- */
+
+/* Inverts the integral of Zipf's density, and scatters the popular rows over the table. */
+static uint64_t zipfian(struct orders *self, uint64_t rows)
+{
+    double power = 1 - ZIPF_EXPONENT, low = pow(0.5, power), high = pow((double)rows + 0.5, power);
+    double rank = pow(low + erand48(self->random) * (high - low), 1 / power);
+    return (uint64_t)llround(rank) * PRIME % rows;
+}
+
+static void call_choose(struct orders *self, struct call *call, uint64_t *position)
+{
+    const struct mix *mix = self->mix;
+    uint64_t rows = (uint64_t)self->options->rows, row, count = 1;
+    call->verb = nrand48(self->random) % 100 < mix->other_percent ? mix->other : mix->verb;
+    if (mix->keys == EVERY_ORDER) {
+        row = (*position)++ * LOAD_ORDERS;
+        count = MIN(LOAD_ORDERS, rows - row);
+    } else if (mix->keys == EVERY_BLOCK) {
+        row = (*position)++ * WARM_STRIDE;
+    } else if (call->verb == ORDER_PUT) {
+        row = rows + (*position)++;
+    } else {
+        row = mix->keys == ZIPFIAN ? zipfian(self, rows) : (uint64_t)nrand48(self->random) % rows;
+    }
+    if (call->verb == ORDER_SCAN) {
+        count = 1 + (uint64_t)nrand48(self->random) % ORDERS_IN_ANSWER_MAX;
+        count = MIN(count, rows - row);
+    }
+    call->key = row + 1;
+    call->count = call->verb == ORDER_QUERY || call->verb == ORDER_RANKED ? CUSTOMER_ORDERS : count;
+    call->follows_update = call->verb == ORDER_LOOKUP && self->is_updated[call->key];
+}
+
+static void next(void *arg, struct call *call, uint64_t *position, struct base_arena *scratch)
+{
+    struct orders *self = arg;
+    call_choose(self, call, position);
+    size_t count = call->verb == ORDER_PUT ? call->count : 1;
+    struct order *orders = BASE_NEW_ARRAY(scratch, struct order, count);
+    for (size_t i = 0; i < count; i++) {
+        int64_t id = (int64_t)(call->key + i);
+        int64_t at = call->verb == ORDER_UPDATE ? self->begun_us + self->updates++ : LOADED_US + id;
+        orders[i] = order_make(self->options->rows, id, at);
+    }
+    struct order_request request = { call->verb, orders, call->count };
+    self->dialect->encode(self->options, &request, call, scratch);
+}
+
+/* Whether the answer's order at this place is one that the call asked for, and in sequence. */
+static bool belongs(const struct orders *self, const struct call *call, size_t place)
+{
+    const struct order *order = &self->answer.orders[place];
+    uint64_t rows = (uint64_t)self->options->rows, id = (uint64_t)order->id;
+    if (call->follows_update && order->updated < self->begun_us)
+        return false;
+    if (call->verb == ORDER_LOOKUP || call->verb == ORDER_SCAN)
+        return id == call->key + place;
+    if (customer_of(rows, id - 1) != customer_of(rows, call->key - 1))
+        return false;
+    if (place > 0 && call->verb == ORDER_RANKED && order[-1].total != order->total)
+        return order[-1].total > order->total;
+    return place == 0 || order[-1].id < order->id;
+}
+
+static bool check(void *arg, const struct call *call, struct base_arena *scratch)
+{
+    struct orders *self = arg;
+    struct order_answer *answer = &self->answer;
+    answer->number = 0;
+    if (!self->dialect->decode(self->options->rows, call, answer, scratch))
+        return false;
+    if (call->verb == ORDER_COUNT || call->verb == ORDER_SUM)
+        return answer->number == (call->verb == ORDER_SUM ? self->sum : self->options->rows);
+    if (answer->number != (int64_t)call->count)
+        return false;
+    if (call->verb == ORDER_UPDATE)
+        self->is_updated[call->key] = true;
+    if (call->verb == ORDER_UPDATE || call->verb == ORDER_PUT)
+        return true;
+    for (size_t i = 0; i < call->count; i++)
+        if (!belongs(self, call, i))
+            return false;
+    return true;
+}
+
+static const struct order_dialect *dialect_of(const struct workload_options *options)
+{
+    return options->postgres ? &ORDERS_SQL : &ORDERS_DATASTORE;
+}
+
+bool orders_open(struct base_arena *arena, const struct workload_options *options,
+                 struct workload *workload)
+{
+    const struct mix *mix = MIXES;
+    while (mix->name && strcmp(mix->name, options->operation) != 0)
+        mix++;
+    if (!mix->name)
+        return false;
+    uint64_t rows = (uint64_t)options->rows;
+    struct orders *self = BASE_NEW(arena, struct orders);
+    *self = (struct orders){ options, dialect_of(options), mix, .begun_us = time(NULL) * 1000000 };
+    self->is_updated = BASE_NEW_ARRAY(arena, bool, rows + 1);
+    BASE_ASSERT(getrandom(self->random, sizeof(self->random), 0) > 0);
+    for (int64_t id = 1; mix->verb == ORDER_SUM && id <= options->rows; id++)
+        self->sum += total_of(id);
+    *workload = (struct workload){ self, 0, next, check };
+    if (mix->keys == EVERY_ORDER)
+        workload->calls = howmany(rows, LOAD_ORDERS);
+    else if (mix->keys == EVERY_BLOCK)
+        workload->calls = rows / CUSTOMER_ORDERS / WARM_STRIDE;
+    return true;
+}
+
+/* ---- exports ---- */
+
+struct base_status orders_check_export(const struct workload_options *options, const char *path)
+{
+    FILE *file = fopen(path, "r");
+    if (!file)
+        return base_status_errno(errno, path);
+    long rows = options->rows, lines = 0;
+    bool *is_seen = base_calloc((size_t)rows + 1, sizeof(bool)), is_right = true;
+    for (char line[2000]; is_right && fgets(line, sizeof(line), file); lines++) {
+        struct order order;
+        is_right = dialect_of(options)->parse(rows, line, &order) && order.id >= 1 &&
+                   order.id <= rows && !is_seen[order.id];
+        if (is_right)
+            is_seen[order.id] = true;
+    }
+    free(is_seen);
+    fclose(file);
+    if (!is_right)
+        return base_status_make(BASE_DATA_LOSS, "line %ld of %s is wrong", lines, path);
+    if (lines != rows)
+        return base_status_make(BASE_DATA_LOSS, "%s has %ld of %ld orders", path, lines, rows);
+    return BASE_STATUS_OK;
+}

@@ -1,0 +1,41 @@
+/* workload.h: what bench_calls asks of a source of calls. */
+#ifndef BENCH_WORKLOAD_H
+#define BENCH_WORKLOAD_H
+
+#include "connection.h"
+
+enum {
+    WORKLOAD_FILL_ROWS = 100, /* in one call of fill-entities or fill-rows */
+    WORKLOAD_ROWS_MAX = 100000000,
+    WORKLOAD_VALUE_BYTES_MIN = 8,
+    WORKLOAD_VALUE_BYTES_MAX = 1000000,
+};
+
+struct workload_options {
+    const char *operation, *project;
+    long first_row, rows; /* the entities or rows that it uses */
+    bool in_order;        /* again and again from the first to the last, instead of at random */
+    long value_bytes;
+    bool postgres;
+};
+
+struct workload {
+    void *self;
+    uint64_t calls; /* after which it is complete, or 0 if it can go on for any time */
+    /* Sets the call's method and request, and advances the caller's position among the rows. */
+    void (*next)(void *self, struct call *call, uint64_t *position, struct base_arena *scratch);
+    /* Whether a call that ended with OK got the right reply. */
+    bool (*check)(void *self, const struct call *call, struct base_arena *scratch);
+};
+
+/* Each makes a workload that lives in the arena, and borrows the options. False: it has no such
+ * operation. */
+bool operations_open(struct base_arena *arena, const struct workload_options *options,
+                     struct workload *workload);
+bool orders_open(struct base_arena *arena, const struct workload_options *options,
+                 struct workload *workload);
+
+/* Fails unless the file has each order once, with the right content. */
+struct base_status orders_check_export(const struct workload_options *options, const char *path);
+
+#endif
