@@ -220,11 +220,8 @@ static int watch(double seconds, const char *pids, bool traced)
 
 /* With a second server, its client begins half of the rows ahead of the first. */
 static void clients_open(struct load *load, struct connection_options options, const char *second,
-                         const struct workload_options *work)
+                         long rows)
 {
-    load->transport = work->postgres ? &TRANSPORT_LIBPQ : &TRANSPORT_GRPC;
-    if (!load->transport)
-        exit(bench_usage("--postgres needs a build with Debian's package libpq-dev"));
     options.calls = (size_t)(second ? (load->outstanding + 1) / 2 : load->outstanding);
     load->client_count += second != NULL;
     for (long i = 0; i < load->client_count; i++) {
@@ -232,7 +229,7 @@ static void clients_open(struct load *load, struct connection_options options, c
         *client = (struct client){ load, options, .partner = second ? &load->clients[!i] : NULL };
         if (second && i == 1) {
             client->options.target = second;
-            client->position = (uint64_t)work->rows / 2;
+            client->position = (uint64_t)rows / 2;
         }
         client->options.arg = client;
         client->connection = load->transport->open(&client->options);
@@ -294,6 +291,9 @@ int main(int argc, char **argv)
         !within(work.first_row, 0, WORKLOAD_ROWS_MAX - work.rows) ||
         !within(work.value_bytes, WORKLOAD_VALUE_BYTES_MIN, WORKLOAD_VALUE_BYTES_MAX))
         return bench_usage(USAGE);
+    load.transport = work.postgres ? &TRANSPORT_LIBPQ : &TRANSPORT_GRPC;
+    if (!load.transport)
+        return bench_usage("--postgres needs a build with Debian's package libpq-dev");
     if (watches)
         return watch(seconds, pids, traced);
     if (export) {
@@ -312,7 +312,7 @@ int main(int argc, char **argv)
     setlinebuf(stdout);
     signal(SIGPIPE, SIG_IGN);
     signal(SIGTERM, terminate);
-    clients_open(&load, options, second, &work);
+    clients_open(&load, options, second, work.rows);
     measure(&load, (struct extent){ seconds, 1, (uint64_t)calls }, pids, traced);
     load_close(&load);
     base_arena_free(&arena);

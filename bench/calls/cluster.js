@@ -1,12 +1,11 @@
 // cluster.js: starts a plain or a secured cluster on this host, and finds its processes. Processes
 // of one host meet at Unix sockets, so a secured cluster of three gets three network namespaces.
 'use strict';
-const { execFile, execFileSync } = require('child_process');
+const { execFileSync } = require('child_process');
 const crypto = require('crypto');
 const fs = require('fs');
 const path = require('path');
-const { promisify } = require('util');
-const { retry, allPids, commandLine, makeDirectory, removeDirectory } = require('./host');
+const { retry, execute, allPids, commandLine, makeDirectory, removeDirectory } = require('./host');
 
 const TOKEN_LIFETIME_S = 3600;
 const FREE_PORTS = ['--datastore-port', '0', '--bigtable-port', '0'];
@@ -26,21 +25,24 @@ function withHosts(script) {
 }
 
 class Cluster {
-  constructor({ programs, secured, machines, secondQueryserver }) {
-    Object.assign(this, { programs, secured, machines, dir: makeDirectory(), keys: {} });
+  constructor({ programs, secured, machines, secondQueryserver, dir = makeDirectory() }) {
+    Object.assign(this, { programs, secured, machines, dir, keys: {} });
     // A secured cluster has fixed ports, so it needs addresses of its own.
     this.network = `127.${crypto.randomInt(1, 128)}.${crypto.randomInt(256)}`;
     this.hosts = Array.from({ length: secured ? machines : 1 }, (_, index) => index + 1);
     this.ca = `${this.dir}/h1/credentials/cell.pem`;
     this.jobs = `${this.dir}/jobs`;
     fs.cpSync(fs.realpathSync(`${programs}/jobs`), this.jobs, { recursive: true, dereference: true });
-    fs.appendFileSync(`${this.jobs}/tabletserver.yaml`, `args: ["--config=${this.dir}/tabletserver.conf"]\n`);
+    for (const job of ['tabletserver', 'txserver']) {
+      fs.appendFileSync(`${this.jobs}/${job}.yaml`, `args: ["--config=${this.dir}/${job}.conf"]\n`);
+      fs.appendFileSync(`${this.dir}/${job}.conf`, '');
+    }
     if (secondQueryserver && !secured) fs.writeFileSync(`${this.jobs}/second.yaml`, SECOND_QUERYSERVER);
   }
 
   // The settings hold from the next start on.
-  configureTabletservers(settings) {
-    fs.writeFileSync(`${this.dir}/tabletserver.conf`, Object.entries(settings).map(([key, value]) => `${key}: ${value}\n`).join(''));
+  configure(job, settings) {
+    fs.writeFileSync(`${this.dir}/${job}.conf`, Object.entries(settings).map(([key, value]) => `${key}: ${value}\n`).join(''));
   }
 
   // The arguments of execFile. Commands have the names that version 1.1.0 knows too.
@@ -63,9 +65,21 @@ class Cluster {
     return this.strata(...args).trim().split('\n').slice(1).map(line => line.split(/\s+/));
   }
 
-  async create() {
+  // Moves each tablet to the task `taskOf(index)`, and returns their number.
+  placeTablets(table, taskOf) {
+    const tablets = () => {
+      const [head, ...lines] = this.strata('table', 'tablets', table).trim().split('\n');
+      return lines.map((line, index) => ({ server: line.split(/\s+/)[1], task: taskOf(index), row: line.slice(head.indexOf('FROM ROW')) }));
+    };
+    for (const { server, task, row } of tablets()) if (server !== task) this.strata('table', 'move', table, row.replace(/^''$/, ''), task);
+    const placed = tablets();
+    if (placed.some(({ server, task }) => server !== task)) throw new Error(`some tablets of ${table} do not move`);
+    return placed.length;
+  }
+
+  async create(...flags) {
     if (this.secured) await this.startHosts();
-    else this.strata('up', '--machines', String(this.machines), ...FREE_PORTS);
+    else this.strata('up', '--machines', String(this.machines), ...FREE_PORTS, ...flags);
     // Rounds are comparable only while the data stays where it is.
     this.strata('setting', 'set', 'spread-commits', '0');
     this.strata('setting', 'set', 'balance', 'false');
@@ -96,7 +110,7 @@ class Cluster {
 
   // Each host waits for the others, so they start together.
   async restart() {
-    await Promise.all(this.hosts.map(host => promisify(execFile)(...this.command(host, ['up']))));
+    await Promise.all(this.hosts.map(host => execute(...this.command(host, ['up']))));
     if (this.hosts.length > 1) await retry(() => this.checkReplicated());
   }
 
@@ -147,10 +161,14 @@ class Cluster {
     return found.sort((a, b) => a.task.localeCompare(b.task));
   }
 
-  // The sum of a metric over the tasks of one kind.
-  metric(kind, name) {
+  // Reads the metrics of the tasks of one kind. Returns a function from a metric's name to its values.
+  metrics(kind) {
     const pages = this.processes().filter(process => process.kind === kind).map(({ task }) => this.strata('page', task, 'metrics'));
-    return [...pages.join('').matchAll(new RegExp(`^${name} (\\S+)`, 'gm'))].reduce((sum, [, value]) => sum + Number(value), 0);
+    return name => [...pages.join('').matchAll(new RegExp(`^${name}(?:{.*})? (\\S+)`, 'gm'))].map(([, value]) => Number(value));
+  }
+
+  metric(kind, name) {
+    return this.metrics(kind)(name).reduce((sum, value) => sum + value, 0);
   }
 
   // What the job of this kind reserves for a task, if it says so.

@@ -1,10 +1,12 @@
 // host.js: the processes and temporary directories of this host, and waiting for them.
 'use strict';
+const { execFile } = require('child_process');
 const fs = require('fs');
 const os = require('os');
 const { setTimeout: sleep } = require('timers/promises');
+const { promisify } = require('util');
 
-const READY_MS_MAX = 180000, POLL_MS = 100;
+const READY_MS_MAX = 180000, POLL_MS = 100, TICKS_PER_S = 100;
 
 // Calls `attempt` until it does not throw.
 async function retry(attempt) {
@@ -34,6 +36,20 @@ const peakMiB = pid => (/^VmHWM:\s*(\d+)/m.exec(procEntry(pid, 'status'))?.[1] ?
 // An agent tells each task its limit. NaN: the process is no task.
 const limitMiB = pid => /(?:^|\0)STRATA_MEMORY_LIMIT=(\d+)/.exec(procEntry(pid, 'environ'))?.[1] / 2 ** 20;
 
+// The CPU time of a process, and that of its children that have ended.
+function cpuSeconds(pid) {
+  const fields = procEntry(pid, 'stat').split(') ').at(-1).split(' ').map(Number);
+  return [11, 13].map(user => (fields[user] + fields[user + 1]) / TICKS_PER_S || 0);
+}
+
+// Like execFile with a promise, but the child does not outlive this process.
+function execute(...args) {
+  const ended = promisify(execFile)(...args), kill = () => ended.child.kill('SIGKILL');
+  process.prependListener('exit', kill);
+  ended.child.on('exit', () => process.off('exit', kill));
+  return ended;
+}
+
 function signalAll(processes, signal) {
   for (const { pid } of processes) {
     try {
@@ -51,4 +67,4 @@ function removeDirectory(dir) {
   else fs.rmSync(dir, { recursive: true, maxRetries: 5 });
 }
 
-module.exports = { retry, allPids, commandLine, workingDirectory, peakMiB, limitMiB, signalAll, makeDirectory, removeDirectory };
+module.exports = { retry, allPids, commandLine, workingDirectory, peakMiB, limitMiB, cpuSeconds, execute, signalAll, makeDirectory, removeDirectory };

@@ -11,6 +11,14 @@ DIR is a build directory, or a directory of programs. Ratios compare with the fi
                                     bigtable  reads, writes and scans beside Google's emulator
                                     tls       a secured cluster beside a plain one
                                     idle      the CPU time and wake-ups of a cluster without calls
+  --suites orders|table           one suite with much data, random keys and deferred work. It takes --generator and these:
+    --rows 1000000                  orders, or Bigtable rows of --table-value-bytes. Several numbers take turns: 500000,5000000
+    --operations all                or some. orders: lookup, query, count, sum, export, update, ycsb-a, ycsb-b, ycsb-e, index, and
+                                    load, which discards kept data if you name it. table: read, scan, write
+    --cache-bytes N                 each tabletserver's block cache; a row cache gets half. The default is each build's own
+    --postgres yes                  whether it takes part in orders. Its buffers equal all caches of the last build together
+    --data DIR                      keep the loaded data there, and use it again for a build of the same NAME
+    --rounds 3, --seconds 3
 Without --suites, these choose what is measured:
   --operations empty,lookup,read  or all, or some of these:
                                     empty (a health check, only without TLS), lookup, query (20 entities by an index),
@@ -46,16 +54,21 @@ const WITHOUT_SUITES = {
 };
 const DEFAULTS = {
   ...WITHOUT_SUITES, suites: '', rounds: '5', seconds: '0.9', rows: '2000', 'value-bytes': '100', 'table-rows': '', 'table-value-bytes': '',
-  'cache-bytes': '', queryservers: '1', forwarded: 'no', resting: 'stopped', generator: '',
+  'cache-bytes': '', queryservers: '1', forwarded: 'no', resting: 'stopped', generator: '', postgres: 'yes', data: '',
 };
 const SUITE_DEFAULTS = { seconds: '0.6', rows: '4000', 'table-rows': '1000000', 'table-value-bytes': '1000' };
+// In the order in which they run: reads see the data as it was loaded, and no write maintains the index.
+const LARGE_OPERATIONS = new Map([
+  ['orders', ['load', 'lookup', 'query', 'count', 'sum', 'export', 'update', 'ycsb-a', 'ycsb-b', 'ycsb-e', 'index']], ['table', ['read', 'scan', 'write']]]);
+const LARGE_DEFAULTS = { rows: '1000000', operations: 'all', rounds: '3', seconds: '3' }, ONLY_LARGE = ['postgres', 'data'];
+const LARGE_FLAGS = [...Object.keys(LARGE_DEFAULTS), ...ONLY_LARGE, 'suites', 'cache-bytes', 'table-value-bytes', 'generator'];
 
 const COUNT = '[1-9]\\d*', list = words => `(${words.join('|')})(,(${words.join('|')}))*`;
 const FORMS = {
   suites: `|${list(SUITES)}`, operations: list(OPERATIONS), outstanding: list([COUNT]), transports: list(['plain', 'tls']), machines: '1|3',
   flood: `|${list(['project', 'anonymous'])}`, 'flood-operation': 'empty|lookup|upsert|query', rounds: COUNT, seconds: '(?=.*[1-9])\\d*\\.?\\d+',
   rows: `${COUNT}00`, 'value-bytes': COUNT, 'table-rows': `${COUNT}00`, 'table-value-bytes': COUNT, 'cache-bytes': `|${COUNT}`,
-  queryservers: '1|2', forwarded: 'yes|no', resting: 'stopped|running',
+  queryservers: '1|2', forwarded: 'yes|no', postgres: 'yes|no', resting: 'stopped|running',
 };
 
 function parseBuild(word) {
@@ -68,16 +81,25 @@ function parseBuild(word) {
 function parse() {
   const { values, positionals } = parseArgs({
     options: Object.fromEntries(Object.keys(DEFAULTS).map(name => [name, { type: 'string' }])), allowPositionals: true });
-  const options = { ...DEFAULTS, ...values.suites && SUITE_DEFAULTS, ...values, builds: positionals.map(parseBuild) };
-  const excluded = options.suites && Object.keys(values).find(name => name in WITHOUT_SUITES);
-  if (excluded) throw new Error(`--${excluded} does not go with --suites`);
+  const large = LARGE_OPERATIONS.get(values.suites);
+  const options = { ...DEFAULTS, ...values.suites && SUITE_DEFAULTS, ...large && LARGE_DEFAULTS, ...values, builds: positionals.map(parseBuild) };
+  const forms = { ...FORMS, ...large && { suites: values.suites, operations: list(large), rows: list([FORMS.rows]) } };
+  const excluded = Object.keys(values).find(name => large ? !LARGE_FLAGS.includes(name) : ONLY_LARGE.includes(name) || options.suites && name in WITHOUT_SUITES);
+  if (excluded) throw new Error(`--${excluded} ${options.suites ? `does not go with --suites ${options.suites}` : 'needs --suites'}`);
+  options.reloads = options.operations.split(',').includes('load');
   if (options.suites === 'all') options.suites = SUITES.join();
-  if (options.operations === 'all') options.operations = OPERATIONS.join();
+  if (options.operations === 'all') options.operations = (large ?? OPERATIONS).join();
   options['table-rows'] ||= options.rows;
   options['table-value-bytes'] ||= options['value-bytes'];
-  for (const [name, form] of Object.entries(FORMS))
+  for (const [name, form] of Object.entries(forms))
     if (!new RegExp(`^(${form})$`).test(options[name])) throw new Error(`--${name} cannot be "${options[name]}"`);
   for (const name of ['suites', 'operations', 'outstanding', 'transports', 'flood']) options[name] = options[name].split(',').filter(Boolean);
+  if (large) {
+    options.sizes = [...new Set(options.rows.split(',').map(Number))];
+    [options.rows] = options.sizes;
+    options.operations = large.filter(operation => options.operations.includes(operation));
+    if (new Set(options.builds.map(build => build.name)).size < options.builds.length) throw new Error('give each build its own NAME');
+  }
   for (const name of ['machines', 'rounds', 'seconds', 'rows', 'table-rows', 'cache-bytes', 'queryservers']) options[name] = Number(options[name]);
   options.forwarded = options.forwarded === 'yes';
   if (!options.builds.length) throw new Error('name at least one directory');

@@ -16,7 +16,7 @@ const VERSIONS = '/usr/lib/postgresql';
 const PROGRAMS = (fs.existsSync(VERSIONS) ? fs.readdirSync(VERSIONS) : []).sort((a, b) => b - a).map(version => `${VERSIONS}/${version}/bin`)
   .find(dir => ['postgres', 'pgbench', 'psql'].every(program => fs.existsSync(`${dir}/${program}`)));
 // A server process plans its first few statements one by one. This much of the log has about ten lines.
-const WARM_UP_LOG_BYTES = 320, WARM_UP_SHARE = 0.15, PGBENCH_S_MAX = 3600;
+const WARM_UP_LOG_BYTES = 320, WARM_UP_SHARE = 0.15, PGBENCH_S_MAX = 3600, START_S_MAX = 600;
 
 // The entities of operations.c. Strata keeps three index rows for each: one for its kind, which is
 // the primary key here, and one for each indexed property. Keys, groups and tags have eight digits.
@@ -59,28 +59,54 @@ class Postgres {
     Object.assign(this, { name: 'PostgreSQL', loads });
   }
 
+  program(name) {
+    return `${PROGRAMS}/${name}`;
+  }
+
   run(program, args, input) {
-    return execFileSync(`${PROGRAMS}/${program}`, args, { ...this.spawnOptions, input, encoding: 'utf8', stdio: 'pipe' });
+    return execFileSync(this.program(program), args, { ...this.spawnOptions, input, encoding: 'utf8', stdio: 'pipe' });
+  }
+
+  sql(statements) {
+    return this.run('psql', ['--no-psqlrc', '--set=ON_ERROR_STOP=1', '--tuples-only'], statements).trim();
+  }
+
+  write(name, text) {
+    const { uid, gid } = owner();
+    fs.writeFileSync(`${this.dir}/${name}`, text);
+    for (const file of ['.', name]) fs.chownSync(`${this.dir}/${file}`, uid, gid);
   }
 
   async open() {
-    const dir = this.dir = makeDirectory(), { uid, gid } = owner();
-    const env = {
-      PATH: process.env.PATH, PGHOST: '127.0.0.1', PGPORT: await freePort(), PGUSER: 'bench', PGDATABASE: 'postgres', PGPASSWORD: crypto.randomUUID() };
-    this.spawnOptions = { uid, gid, env, cwd: dir };
-    const files = { password: env.PGPASSWORD };
-    for (const [operation, statement] of Object.entries(STATEMENTS)) files[`${operation}.sql`] = `${VARIABLES}\n${statement}\n`;
-    for (const [name, text] of Object.entries(files)) fs.writeFileSync(`${dir}/${name}`, text);
-    for (const name of ['.', ...Object.keys(files)]) fs.chownSync(`${dir}/${name}`, uid, gid);
+    this.dir = makeDirectory();
+    for (const [operation, statement] of Object.entries(STATEMENTS)) this.write(`${operation}.sql`, `${VARIABLES}\n${statement}\n`);
+    await this.start();
+    this.sql(SCHEMA);
+  }
 
-    this.run('initdb', ['--pgdata=primary', '--username=bench', '--pwfile=password', '--auth=md5', '--no-locale', '--encoding=UTF8']);
-    // Without the timeouts, replication outlasts the pauses between turns.
-    fs.appendFileSync(`${dir}/primary/postgresql.conf`, ["listen_addresses = '127.0.0.1'", "unix_socket_directories = ''",
-      "synchronous_standby_names = '*'", 'wal_sender_timeout = 0', 'wal_receiver_timeout = 0', ''].join('\n'));
-    this.run('pg_ctl', ['start', '--pgdata=primary', '--log=primary.log']);
-    this.run('pg_basebackup', ['--pgdata=standby', '--write-recovery-conf', '--checkpoint=fast']);
-    this.run('pg_ctl', ['start', '--pgdata=standby', '--log=standby.log', '--options=-c listen_addresses= -c unix_socket_directories=.']);
-    this.run('psql', ['--no-psqlrc', '--set=ON_ERROR_STOP=1'], SCHEMA);
+  // Makes the servers' files if there are none. The standby finds the primary by the environment.
+  async start(flags = '') {
+    const { dir } = this, isNew = !fs.existsSync(`${dir}/primary`);
+    if (isNew) this.write('password', crypto.randomUUID());
+    const env = {
+      PATH: process.env.PATH, PGHOST: '127.0.0.1', PGPORT: await freePort(), PGUSER: 'bench', PGDATABASE: 'postgres',
+      PGPASSWORD: fs.readFileSync(`${dir}/password`, 'utf8'), PGCTLTIMEOUT: START_S_MAX };
+    this.spawnOptions = { ...owner(), env, cwd: dir };
+    if (isNew) {
+      this.run('initdb', ['--pgdata=primary', '--username=bench', '--pwfile=password', '--auth=md5', '--no-locale', '--encoding=UTF8']);
+      // Without the timeouts, replication outlasts the pauses between turns.
+      fs.appendFileSync(`${dir}/primary/postgresql.conf`, ["listen_addresses = '127.0.0.1'", "unix_socket_directories = ''",
+        "synchronous_standby_names = '*'", 'wal_sender_timeout = 0', 'wal_receiver_timeout = 0', ''].join('\n'));
+    }
+    this.run('pg_ctl', ['start', '--pgdata=primary', '--log=primary.log', `--options=${flags}`]);
+    if (isNew) this.run('pg_basebackup', ['--pgdata=standby', '--write-recovery-conf', '--checkpoint=fast', '--create-slot', '--slot=standby']);
+    this.run('pg_ctl', ['start', '--pgdata=standby', '--log=standby.log',
+      `--options=${flags} -c listen_addresses= -c unix_socket_directories=. -c primary_conninfo=user=bench`]);
+  }
+
+  stop(mode = 'fast') {
+    for (const name of ['primary', 'standby'].filter(name => this.processes().some(({ kind }) => kind === name)))
+      this.run('pg_ctl', ['stop', `--pgdata=${name}`, `--mode=${mode}`]);
   }
 
   // Its caches outlast a pause.
@@ -139,8 +165,7 @@ class Postgres {
     if (!this.dir) return;
     this.pgbench?.kill('SIGKILL');
     this.resume();
-    for (const name of ['standby', 'primary'].filter(name => fs.existsSync(`${this.dir}/${name}/postmaster.pid`)))
-      this.run('pg_ctl', ['stop', `--pgdata=${name}`, '--mode=immediate']);
+    this.stop('immediate');
     removeDirectory(this.dir);
   }
 }

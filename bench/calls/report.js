@@ -11,6 +11,8 @@ function show(value) {
   return value >= 100 ? Math.round(value).toLocaleString('en-US') : value.toFixed(value >= 10 ? 1 : 2);
 }
 
+const showMiB = bytes => `${show(bytes / 2 ** 20)} MiB`;
+
 function median(values) {
   const sorted = [...values].sort((a, b) => a - b), middle = (sorted.length - 1) / 2;
   return (sorted[Math.floor(middle)] + sorted[Math.ceil(middle)]) / 2;
@@ -91,4 +93,4 @@ function printComparison(sides, loads) {
   printMemory(sides);
 }
 
-module.exports = { sum, column, show, median, spread, ratios, series, titleOf, printTable, printComparison };
+module.exports = { sum, column, show, showMiB, median, spread, ratios, series, titleOf, printTable, printMemory, printComparison };

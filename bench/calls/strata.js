@@ -19,6 +19,11 @@ const isDatastore = operation => operation !== 'empty' && !isBigtable(operation)
 const usesTwoQueryservers = operation => options.queryservers === 2 && ['lookup', 'query', 'upsert'].includes(operation);
 const needsSecondQueryserver = operation => operation === 'upsert-cold' || usesTwoQueryservers(operation);
 
+function splitTable(cluster, rows, tablets) {
+  for (let tablet = 1; tablet < tablets; tablet++)
+    cluster.strata('table', 'split', TABLE, String(Math.floor(rows * tablet / tablets)).padStart(KEY_DIGITS, '0'));
+}
+
 class Strata {
   constructor(build, { secured = false, machines = 3, cacheBytes = CACHE_BYTES, loads }) {
     Object.assign(this, { build, secured, machines, name: `${build.name} ${secured ? 'tls' : 'plain'}` });
@@ -47,7 +52,7 @@ class Strata {
   }
 
   configure(settings) {
-    this.cluster.configureTabletservers({ 'block-cache-bytes': this.cacheBytes, ...settings });
+    this.cluster.configure('tabletserver', { 'block-cache-bytes': this.cacheBytes, ...settings });
   }
 
   async open() {
@@ -70,8 +75,7 @@ class Strata {
     const rows = options['table-rows'], { tablets } = this;
     await retry(() => this.generate({ operation: 'create-table' }));
     await retry(() => this.placeTablets());
-    for (let tablet = 1; tablet < tablets; tablet++)
-      this.cluster.strata('table', 'split', TABLE, String(Math.floor(rows * tablet / tablets)).padStart(KEY_DIGITS, '0'));
+    splitTable(this.cluster, rows, tablets);
     this.generate({ operation: 'fill-rows', outstanding: 8 });
     if (tablets === 1) return;
     this.configure();
@@ -106,9 +110,7 @@ class Strata {
     const { cluster } = this, [endpoint] = cluster.endpoints('tabletserver');
     const other = () => cluster.processes().filter(({ kind, task }) => kind === 'tabletserver' && task !== endpoint.task)[0];
     const { task } = options.forwarded ? other() : endpoint;
-    const misplaced = () => cluster.table('table', 'tablets', TABLE).filter(([, server]) => server !== task);
-    for (const tablet of misplaced()) cluster.strata('table', 'move', TABLE, tablet.at(-1).replace(/^''$/, ''), task);
-    if (misplaced().length) throw new Error(`some tablets do not move to ${task}`);
+    cluster.placeTablets(TABLE, () => task);
   }
 
   checkCompacted() {
@@ -152,4 +154,4 @@ class Strata {
   }
 }
 
-module.exports = { Strata, CACHE_BYTES };
+module.exports = { Strata, CACHE_BYTES, PROJECT, TABLE, TABLET_BYTES, FILLING, splitTable };

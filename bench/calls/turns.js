@@ -27,8 +27,7 @@ function close(sides = opened) {
 
 // Calls `action(side, round)` for each side in each round, and closes the sides. The order alternates,
 // so that no side always follows the same one. Each side gets `memory`, a map from kinds of process.
-async function inTurns(sides, action) {
-  const rests = sides.length > 1 && options.resting === 'stopped';
+async function inTurns(sides, action, rests = sides.length > 1 && options.resting === 'stopped') {
   for (let round = 0; round < options.rounds; round++) {
     if (process.stderr.isTTY) process.stderr.write(`round ${round + 1} of ${options.rounds}\r`);
     for (const side of round % 2 ? [...sides].reverse() : sides) {
@@ -76,4 +75,4 @@ async function compare(sides) {
   });
 }
 
-module.exports = { inTurns, compare, close };
+module.exports = { inTurns, noteMemory, compare, close };

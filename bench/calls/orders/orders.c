@@ -140,9 +140,12 @@ static bool belongs(const struct orders *self, const struct call *call, size_t p
         return id == call->key + place;
     if (customer_of(rows, id - 1) != customer_of(rows, call->key - 1))
         return false;
-    if (place > 0 && call->verb == ORDER_RANKED && order[-1].total != order->total)
-        return order[-1].total > order->total;
-    return place == 0 || order[-1].id < order->id;
+    if (place == 0)
+        return true;
+    if (call->verb == ORDER_QUERY)
+        return order[-1].id < order->id;
+    return order[-1].total == order->total ? order[-1].id > order->id
+                                           : order[-1].total > order->total;
 }
 
 static bool check(void *arg, const struct call *call, struct base_arena *scratch)

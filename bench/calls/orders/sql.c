@@ -11,7 +11,7 @@ static const char *const STATEMENTS[] = {
     [ORDER_UPDATE] = "UPDATE orders SET doc = $2 WHERE id = $1",
     [ORDER_LOOKUP] = "SELECT id, doc FROM orders WHERE id = $1",
     [ORDER_QUERY] = (OF_CUSTOMER "ORDER BY id"),
-    [ORDER_RANKED] = (OF_CUSTOMER "ORDER BY (doc -> 'total')::bigint DESC, id"),
+    [ORDER_RANKED] = (OF_CUSTOMER "ORDER BY (doc -> 'total')::bigint DESC, id DESC"),
     [ORDER_SCAN] = "SELECT id, doc FROM orders WHERE id >= $1 ORDER BY id LIMIT $2",
     [ORDER_COUNT] = "SELECT count(*) FROM orders",
     [ORDER_SUM] = "SELECT sum((doc -> 'total')::bigint) FROM orders",

@@ -1,0 +1,69 @@
+// measure.js: the duration and CPU time of some work, with what the servers defer until after it.
+'use strict';
+const readline = require('readline');
+const { setTimeout: sleep } = require('timers/promises');
+const { generatorArguments } = require('../generator');
+const { cpuSeconds, execute } = require('../host');
+const options = require('../options');
+const { sum } = require('../report');
+
+const WINDOW_S = Math.min(0.3, options.seconds), QUIET_CORES = 0.2, SETTLING_S_MAX = 1800;
+const BUSY_WINDOWS_MAX = 20; // on a slow host, even idle servers may never be quiet
+
+// The CPU time of an ended process passes to its parent, so none is lost.
+function reading(side) {
+  const cpu = {}, processes = side.processes();
+  for (const { pid, kind } of processes) cpu[kind] = (cpu[kind] ?? 0) + sum(cpuSeconds(pid));
+  return { at: process.uptime(), cpu, all: sum(Object.values(cpu)), processes };
+}
+
+// Waits until the servers are quiet and report no work as due. Returns a reading, with the time when the quiet began.
+async function settle(side) {
+  const end = process.uptime() + SETTLING_S_MAX;
+  for (let before = reading(side), windows = 1; before.at < end; windows++) {
+    await sleep(WINDOW_S * 1000);
+    const now = reading(side), isQuiet = now.all - before.all < QUIET_CORES * (now.at - before.at);
+    if ((isQuiet || windows % BUSY_WINDOWS_MAX === 0) && side.isSettled()) return { ...now, at: before.at };
+    before = now;
+  }
+  throw new Error(`deferred work has not ended after ${SETTLING_S_MAX} s`);
+}
+
+async function usedSince(side, begin, defers) {
+  const end = defers ? await settle(side) : reading(side);
+  const exited = side.build && begin.processes.find(({ pid }) => !end.processes.some(other => other.pid === pid));
+  if (exited) throw new Error(`a ${exited.kind} exited`);
+  const kinds = Object.fromEntries(Object.entries(end.cpu).map(([kind, seconds]) => [kind, seconds - (begin.cpu[kind] ?? 0)]));
+  return { kinds, settled_s: defers ? end.at - begin.at : NaN };
+}
+
+// Returns the generator's report, with `kinds` and `settled_s`. `finish` does deferred work that needs a command.
+async function measureCalls(side, flags, defers, finish) {
+  const ended = execute(options.generator, generatorArguments({ ...flags, gated: true })), { stdin, stdout } = ended.child;
+  const converse = async () => {
+    let begin;
+    for await (const line of readline.createInterface({ input: stdout })) {
+      if (line) {
+        const report = JSON.parse(line);
+        if (report.failed) return;
+        await finish?.();
+        return { ...report, ...await usedSince(side, begin, defers) };
+      }
+      if (defers) await settle(side); // the warm-up's work
+      begin = reading(side);
+      stdin.write('\n');
+    }
+  };
+  stdin.on('error', () => {}); // `ended` tells why the generator has gone
+  const [result] = await Promise.all([converse().finally(() => stdin.end('\n')), ended]);
+  return result;
+}
+
+// Returns a report of the same form.
+async function measureCommand(side, command, defers) {
+  const childrenSeconds = () => cpuSeconds(process.pid)[1], before = childrenSeconds(), begin = reading(side);
+  await command();
+  return { done: 1, seconds: process.uptime() - begin.at, cpu_s: childrenSeconds() - before, ...await usedSince(side, begin, defers) };
+}
+
+module.exports = { settle, measureCalls, measureCommand };

@@ -1,0 +1,112 @@
+// suite.js: the suites orders and table, whose data may be far larger than the caches.
+//
+// Every turn starts the servers on the data as it was loaded, and warms their caches with the same
+// calls. Beside `name`, `rows`, `data` (data.js), processes() and close(), a side has these methods:
+//   create(), start()   start new servers; start them on their data
+//   stop(), rest()      stop them in order; kill them
+//   flags(flags)        complete the generator's flags
+//   exportTo(file), buildIndex()
+//   isSettled()         whether no deferred work is due
+//   describe()          the sizes of its data and caches
+'use strict';
+const fs = require('fs');
+const { generate, generatorArguments } = require('../generator');
+const { execute } = require('../host');
+const options = require('../options');
+const { printMemory } = require('../report');
+const { inTurns, noteMemory } = require('../turns');
+const { settle, measureCalls, measureCommand } = require('./measure');
+const { OrdersPostgres } = require('./postgres');
+const { printResult, printSummary } = require('./report');
+const { OrdersStrata, TableStrata } = require('./strata');
+
+const OUTSTANDING = { load: 8, count: 1, sum: 1, scan: 2 }, OUTSTANDING_OTHERS = 32, INDEX_CHECKS = 500;
+const WRITING = ['load', 'update', 'ycsb-a', 'ycsb-b', 'ycsb-e', 'index', 'write'];
+const isOrders = options.suites[0] === 'orders', operations = options.operations.filter(operation => operation !== 'load');
+
+const flagsOf = (side, operation) => side.flags({
+  operation: isOrders ? `orders-${operation}` : operation, outstanding: OUTSTANDING[operation] ?? OUTSTANDING_OTHERS });
+
+async function measureExport(side) {
+  const file = `${side.data.dir}/export.jsonl`;
+  try {
+    const result = await measureCommand(side, () => side.exportTo(file), false);
+    await execute(options.generator, generatorArguments({ 'check-export': file, rows: side.rows, postgres: !side.build }));
+    return result;
+  } finally {
+    fs.rmSync(file, { force: true });
+  }
+}
+
+async function measure(side, operation) {
+  if (operation === 'export') return measureExport(side);
+  if (operation !== 'index') return measureCalls(side, flagsOf(side, operation), WRITING.includes(operation));
+  const result = await measureCommand(side, () => side.buildIndex(), true);
+  generate({ ...flagsOf(side, 'ranked'), calls: INDEX_CHECKS });
+  return result;
+}
+
+function record(side, operation, result) {
+  (side.results[operation] ??= []).push(result);
+  printResult(side, operation, result);
+}
+
+async function load(side) {
+  const { data } = side;
+  if (data.isLoaded() && !options.reloads) return console.log(`${side.name}: uses the data in ${data.dir}, so its load is not measured`);
+  data.clear();
+  await side.create();
+  if (isOrders) record(side, 'load', await measureCalls(side, flagsOf(side, 'load'), true, () => side.afterLoad?.()));
+  noteMemory(side);
+  side.stop();
+  data.markLoaded();
+}
+
+// A failed operation leaves a gap in the results, and the others go on.
+async function turn(side) {
+  await settle(side);
+  await execute(options.generator, generatorArguments(flagsOf(side, isOrders ? 'warm' : 'read')));
+  console.log(`${side.name}: ${side.description = side.describe()}`);
+  for (const operation of operations) {
+    try {
+      record(side, operation, await measure(side, operation));
+    } catch (error) {
+      console.log(`${side.name}: ${operation} FAILED: ${error.stderr?.trim() || error.message}`);
+      process.exitCode = 1;
+    }
+  }
+}
+
+// Gives the side what turns.js calls. Writes to the Bigtable table keep its content, so it needs no copy.
+function forTurns(side) {
+  const needsCopy = isOrders && operations.some(operation => WRITING.includes(operation)) && (options.data || options.rounds > 1);
+  return Object.assign(side, {
+    results: {},
+    async open() {
+      await load(side);
+      await side.resume();
+    },
+    async resume() {
+      side.data.reset(needsCopy);
+      await side.start();
+    },
+  });
+}
+
+function sidesOf(rows) {
+  const clusters = options.builds.map(build => new (isOrders ? OrdersStrata : TableStrata)(build, rows));
+  const sides = isOrders && options.postgres === 'yes' ? [...clusters, new OrdersPostgres(rows, clusters.at(-1))] : clusters;
+  for (const side of options.sizes.length > 1 ? sides : []) side.name += `, ${rows} rows`;
+  return sides.map(forTurns);
+}
+
+async function runLarge() {
+  const sides = options.sizes.flatMap(sidesOf);
+  process.on('exit', () => { // of an interrupted run too
+    printSummary(sides, ['load', ...operations]);
+    printMemory(sides.filter(side => side.memory));
+  });
+  await inTurns(sides, turn, true);
+}
+
+module.exports = { runLarge };
