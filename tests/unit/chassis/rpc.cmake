@@ -1,4 +1,4 @@
-# Tests of the RPC part. The Echo service (proto_echo) serves bench/rpc too.
+# Tests of the RPC part.
 strata_proto(proto_echo ROOT ${CMAKE_CURRENT_LIST_DIR}/protos PROTOS strata/test/v1/echo.proto DEPS proto_wkt)
 if(TARGET chassis)
   set(rpc_echo ${CMAKE_CURRENT_LIST_DIR}/rpc/rpc_echo.c)
