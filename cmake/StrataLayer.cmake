@@ -52,6 +52,7 @@ configure_file(${CMAKE_CURRENT_LIST_DIR}/version.c.in ${CMAKE_BINARY_DIR}/versio
 function(strata_daemon name)
   cmake_parse_arguments(A "" "" "SOURCES;DEPS" ${ARGN})
   add_executable(${name} ${A_SOURCES} ${CMAKE_BINARY_DIR}/version.c)
+  set_property(TARGET ${name} PROPERTY STRATA_PROGRAM ON)
   if(EXISTS ${CMAKE_CURRENT_SOURCE_DIR}/src)
     target_include_directories(${name} PRIVATE ${CMAKE_CURRENT_SOURCE_DIR}/src)
   endif()

@@ -32,6 +32,17 @@ elseif(STRATA_SANITIZE STREQUAL "thread")
   add_link_options(-fsanitize=thread)
 endif()
 
+# Objects keep their machine code too, and only strata_daemon links the other form: the linker's --wrap, which tests use, misses
+# calls within an optimized whole. Inlining may keep a thread-local's address across a wait, but no fiber ever changes its thread.
+option(STRATA_LTO "Link the programs with link-time optimization" OFF)
+if(STRATA_LTO)
+  if(NOT CMAKE_C_COMPILER_ID STREQUAL "GNU")
+    message(FATAL_ERROR "STRATA_LTO needs gcc.")
+  endif()
+  add_compile_options(-flto -ffat-lto-objects)
+  add_link_options($<IF:$<BOOL:$<TARGET_PROPERTY:STRATA_PROGRAM>>,-flto=auto,-fno-lto>)
+endif()
+
 find_program(CCACHE ccache)
 if(CCACHE)
   # No object names the directory of its checkout, so all clones share the cache. A debugger finds

@@ -21,3 +21,6 @@ set_property(SOURCE src/server/files.c PROPERTY COMPILE_DEFINITIONS WEB="${web}"
 if(pages)
   set_property(SOURCE src/server/files.c APPEND PROPERTY COMPILE_DEFINITIONS BUILT="${CMAKE_SOURCE_DIR}/build/pages")
 endif()
+
+# Link-time optimization would separate the assembler's labels for embedded files from the code that uses them.
+set_property(SOURCE src/server/files.c src/usage/usage.c PROPERTY COMPILE_OPTIONS -fno-lto)
