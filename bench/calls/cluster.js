@@ -33,7 +33,7 @@ class Cluster {
     this.ca = `${this.dir}/h1/credentials/cell.pem`;
     this.jobs = `${this.dir}/jobs`;
     fs.cpSync(fs.realpathSync(`${programs}/jobs`), this.jobs, { recursive: true, dereference: true });
-    for (const job of ['tabletserver', 'txserver']) {
+    for (const job of ['blockmaster', 'tabletserver', 'txserver']) {
       fs.appendFileSync(`${this.jobs}/${job}.yaml`, `args: ["--config=${this.dir}/${job}.conf"]\n`);
       fs.appendFileSync(`${this.dir}/${job}.conf`, '');
     }

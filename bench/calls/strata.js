@@ -154,4 +154,4 @@ class Strata {
   }
 }
 
-module.exports = { Strata, CACHE_BYTES, PROJECT, TABLE, TABLET_BYTES, FILLING, splitTable };
+module.exports = { Strata, CACHE_BYTES, PROJECT, TABLE, FILLING, splitTable };

@@ -75,4 +75,4 @@ async function compare(sides) {
   });
 }
 
-module.exports = { inTurns, noteMemory, compare, close };
+module.exports = { opened, inTurns, noteMemory, compare, close };

@@ -6,31 +6,37 @@ const { generatorArguments } = require('../generator');
 const { cpuSeconds, execute } = require('../host');
 const options = require('../options');
 const { sum } = require('../report');
+const { KINDS } = require('./report');
 
 const WINDOW_S = Math.min(0.3, options.seconds), QUIET_CORES = 0.2, SETTLING_S_MAX = 1800;
-const BUSY_WINDOWS_MAX = 20; // on a slow host, even idle servers may never be quiet
+const BUSY_WINDOWS_MAX = 100; // on a slow host, even idle servers may never be quiet
 
 // The CPU time of an ended process passes to its parent, so none is lost.
 function reading(side) {
   const cpu = {}, processes = side.processes();
   for (const { pid, kind } of processes) cpu[kind] = (cpu[kind] ?? 0) + sum(cpuSeconds(pid));
-  return { at: process.uptime(), cpu, all: sum(Object.values(cpu)), processes };
+  return { at: process.uptime(), cpu, work: sum(KINDS.map(kind => cpu[kind] ?? 0)), processes };
 }
 
-// Waits until the servers are quiet and report no work as due. Returns a reading, with the time when the quiet began.
-async function settle(side) {
+// Waits until the servers have been quiet for so long, and report no work as due. Returns a reading from when the quiet began.
+async function settle(side, quietSeconds = 0) {
   const end = process.uptime() + SETTLING_S_MAX;
-  for (let before = reading(side), windows = 1; before.at < end; windows++) {
+  for (let before = reading(side), quiet, busyWindows = 0; before.at < end;) {
     await sleep(WINDOW_S * 1000);
-    const now = reading(side), isQuiet = now.all - before.all < QUIET_CORES * (now.at - before.at);
-    if ((isQuiet || windows % BUSY_WINDOWS_MAX === 0) && side.isSettled()) return { ...now, at: before.at };
+    const now = reading(side);
+    quiet = now.work - before.work < QUIET_CORES * (now.at - before.at) ? quiet ?? { ...now, at: before.at } : null;
+    if (quiet ? now.at - quiet.at >= quietSeconds : ++busyWindows % BUSY_WINDOWS_MAX === 0) {
+      if (side.isSettled()) return quiet ?? now;
+      quiet = null;
+    }
     before = now;
   }
   throw new Error(`deferred work has not ended after ${SETTLING_S_MAX} s`);
 }
 
+// `defers` is missing after reads. After writes it has `quietSeconds`.
 async function usedSince(side, begin, defers) {
-  const end = defers ? await settle(side) : reading(side);
+  const end = defers ? await settle(side, defers.quietSeconds) : reading(side);
   const exited = side.build && begin.processes.find(({ pid }) => !end.processes.some(other => other.pid === pid));
   if (exited) throw new Error(`a ${exited.kind} exited`);
   const kinds = Object.fromEntries(Object.entries(end.cpu).map(([kind, seconds]) => [kind, seconds - (begin.cpu[kind] ?? 0)]));

@@ -48,4 +48,4 @@ function printSummary(sides, operations) {
   printTable('after the warm-up', sides.map(side => ({ '': side.name, 'one copy of the data, and the caches': side.description })));
 }
 
-module.exports = { printResult, printSummary };
+module.exports = { KINDS, printResult, printSummary };

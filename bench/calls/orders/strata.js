@@ -6,10 +6,11 @@ const { generate } = require('../generator');
 const { retry, execute } = require('../host');
 const options = require('../options');
 const { sum, showMiB } = require('../report');
-const { PROJECT, TABLE, TABLET_BYTES, FILLING, splitTable } = require('../strata');
+const { PROJECT, TABLE, FILLING, splitTable } = require('../strata');
 const { Data } = require('./data');
 
-const MACHINES = 3;
+const MACHINES = 3, UNMERGED_SHARE = 0.1;
+const TABLET_BYTES = 96 << 20; // fits in one memtable while the table is filled
 const INDEX = 'indexes: [{kind: Order, properties: [{name: customer}, {name: total, direction: desc}]}]\n';
 const DUE = { txserver: 'strata_txlayer_unapplied_bytes', tabletserver: 'strata_tablet_compaction_backlog', compactor: 'strata_compactor_jobs' };
 
@@ -21,9 +22,11 @@ class LargeStrata {
   }
 
   // MVCC garbage collection begins at a random time, and would add its cost to whatever is measured then.
+  // So would the deletion of the load's logs, if they stayed in the trash.
   attach(settings) {
     const bytes = options['cache-bytes'];
     this.cluster = new Cluster({ programs: this.build.programs, machines: MACHINES, dir: this.data.work });
+    this.cluster.configure('blockmaster', this.data.isLoaded() ? {} : { 'trash-keep': '5s' });
     this.cluster.configure('tabletserver', { 'block-cache-bytes': bytes || 'auto', ...settings });
     this.cluster.configure('txserver', { 'cache-bytes': Math.floor(bytes / 2) || 'auto', 'sweep-off': true });
   }
@@ -31,7 +34,7 @@ class LargeStrata {
   async start() {
     this.attach();
     await this.cluster.restart();
-    await retry(() => this.spreadTablets());
+    if (this.data.isLoaded()) await retry(() => this.spreadTablets());
   }
 
   // With this, every build and every round has the use of all caches, and forwards the same share of calls.
@@ -45,6 +48,11 @@ class LargeStrata {
 
   isSettled() {
     return Object.entries(DUE).every(([kind, name]) => !this.cluster.metric(kind, name));
+  }
+
+  hasUnmergedFiles() {
+    const metric = this.cluster.metrics('tabletserver');
+    return sum(metric('strata_tablet_base_bytes')) < (1 - UNMERGED_SHARE) * sum(metric('strata_tablet_file_bytes'));
   }
 
   // Only the shard's leader reads, so one row cache counts.

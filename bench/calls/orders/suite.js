@@ -10,27 +10,34 @@
 //   describe()          the sizes of its data and caches
 'use strict';
 const fs = require('fs');
+const { setTimeout: sleep } = require('timers/promises');
 const { generate, generatorArguments } = require('../generator');
 const { execute } = require('../host');
 const options = require('../options');
 const { printMemory } = require('../report');
-const { inTurns, noteMemory } = require('../turns');
+const { opened, inTurns, noteMemory } = require('../turns');
 const { settle, measureCalls, measureCommand } = require('./measure');
 const { OrdersPostgres } = require('./postgres');
-const { printResult, printSummary } = require('./report');
+const { KINDS, printResult, printSummary } = require('./report');
 const { OrdersStrata, TableStrata } = require('./strata');
 
 const OUTSTANDING = { load: 8, count: 1, sum: 1, scan: 2 }, OUTSTANDING_OTHERS = 32, INDEX_CHECKS = 500;
 const WRITING = ['load', 'update', 'ycsb-a', 'ycsb-b', 'ycsb-e', 'index', 'write'];
+// A tablet may put off compactions for some seconds after bulk writes, and merges its files once none is newer than a minute.
+// With few rows, that work is not worth the wait.
+const BULK = ['index', 'write'], BULK_QUIET_S = 7, RESTART_QUIET_S = 2, MERGE_AFTER_S = 60, WAITING_ROWS_MIN = 100000;
 const isOrders = options.suites[0] === 'orders', operations = options.operations.filter(operation => operation !== 'load');
 
 const flagsOf = (side, operation) => side.flags({
   operation: isOrders ? `orders-${operation}` : operation, outstanding: OUTSTANDING[operation] ?? OUTSTANDING_OTHERS });
 
+const compactsLate = side => side.build && side.rows >= WAITING_ROWS_MIN;
+const defers = (side, operation) => WRITING.includes(operation) && { quietSeconds: compactsLate(side) && BULK.includes(operation) ? BULK_QUIET_S : 0 };
+
 async function measureExport(side) {
   const file = `${side.data.dir}/export.jsonl`;
   try {
-    const result = await measureCommand(side, () => side.exportTo(file), false);
+    const result = await measureCommand(side, () => side.exportTo(file));
     await execute(options.generator, generatorArguments({ 'check-export': file, rows: side.rows, postgres: !side.build }));
     return result;
   } finally {
@@ -40,8 +47,8 @@ async function measureExport(side) {
 
 async function measure(side, operation) {
   if (operation === 'export') return measureExport(side);
-  if (operation !== 'index') return measureCalls(side, flagsOf(side, operation), WRITING.includes(operation));
-  const result = await measureCommand(side, () => side.buildIndex(), true);
+  if (operation !== 'index') return measureCalls(side, flagsOf(side, operation), defers(side, operation));
+  const result = await measureCommand(side, () => side.buildIndex(), defers(side, operation));
   generate({ ...flagsOf(side, 'ranked'), calls: INDEX_CHECKS });
   return result;
 }
@@ -51,15 +58,37 @@ function record(side, operation, result) {
   printResult(side, operation, result);
 }
 
+// Runs a stopped cluster until its compactions have ended, and adds them to the cost of its load.
+async function compact(side) {
+  await side.start();
+  const begin = process.uptime(), end = await settle(side, RESTART_QUIET_S), [result] = side.results.load ?? [];
+  if (result) {
+    for (const kind of KINDS.filter(kind => kind in result.kinds)) result.kinds[kind] += end.cpu[kind];
+    result.settled_s += end.at - begin;
+    printResult(side, 'load', result);
+  }
+  side.mergesAt = side.hasUnmergedFiles() && end.at + MERGE_AFTER_S;
+  noteMemory(side);
+  side.rest();
+}
+
 async function load(side) {
   const { data } = side;
   if (data.isLoaded() && !options.reloads) return console.log(`${side.name}: uses the data in ${data.dir}, so its load is not measured`);
   data.clear();
   await side.create();
-  if (isOrders) record(side, 'load', await measureCalls(side, flagsOf(side, 'load'), true, () => side.afterLoad?.()));
+  if (isOrders) record(side, 'load', await measureCalls(side, flagsOf(side, 'load'), defers(side, 'load'), () => side.afterLoad?.()));
   noteMemory(side);
   side.stop();
-  data.markLoaded();
+  if (compactsLate(side)) await compact(side);
+  if (!side.mergesAt) data.markLoaded();
+}
+
+async function finishLoad(side) {
+  if (!side.mergesAt) return;
+  await sleep(Math.max(0, side.mergesAt - process.uptime()) * 1000);
+  await compact(side);
+  side.data.markLoaded();
 }
 
 // A failed operation leaves a gap in the results, and the others go on.
@@ -83,7 +112,7 @@ function forTurns(side) {
   return Object.assign(side, {
     results: {},
     async open() {
-      await load(side);
+      await (side.build ? finishLoad(side) : load(side));
       await side.resume();
     },
     async resume() {
@@ -106,6 +135,11 @@ async function runLarge() {
     printSummary(sides, ['load', ...operations]);
     printMemory(sides.filter(side => side.memory));
   });
+  // The clusters load first, so that one's load or turn fills the other's wait. PostgreSQL needs the size of their caches.
+  for (const side of sides.filter(({ build }) => build)) {
+    opened.add(side);
+    await load(side);
+  }
   await inTurns(sides, turn, true);
 }
 
