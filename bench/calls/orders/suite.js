@@ -18,7 +18,7 @@ const { printMemory } = require('../report');
 const { opened, inTurns, noteMemory } = require('../turns');
 const { settle, measureCalls, measureCommand } = require('./measure');
 const { OrdersPostgres } = require('./postgres');
-const { KINDS, printResult, printSummary } = require('./report');
+const { printResult, printSummary } = require('./report');
 const { OrdersStrata, TableStrata } = require('./strata');
 
 const OUTSTANDING = { load: 8, count: 1, sum: 1, scan: 2 }, OUTSTANDING_OTHERS = 32, INDEX_CHECKS = 500;
@@ -63,7 +63,7 @@ async function compact(side) {
   await side.start();
   const begin = process.uptime(), end = await settle(side, RESTART_QUIET_S), [result] = side.results.load ?? [];
   if (result) {
-    for (const kind of KINDS.filter(kind => kind in result.kinds)) result.kinds[kind] += end.cpu[kind];
+    for (const kind of ['tabletserver', 'compactor', 'blockserver']) result.kinds[kind] += end.cpu[kind];
     result.settled_s += end.at - begin;
     printResult(side, 'load', result);
   }
