@@ -23,6 +23,14 @@ enum ch__wkt ch__wkt_of(const ProtobufCMessageDescriptor *descriptor);
 /* google.protobuf.NullValue, whose JSON is null. */
 bool ch__is_null_value(const ProtobufCFieldDescriptor *field);
 
+/* Writes the last `count` decimal digits of a number, and returns their end. */
+static inline char *ch__put_digits(char *at, uint64_t number, int count)
+{
+    for (int i = count; i-- > 0; number /= 10)
+        at[i] = (char)('0' + number % 10);
+    return at + count;
+}
+
 /* proto_json_wkt.c. Turns one path of a FieldMask from snake_case to lowerCamelCase, or back.
  * False: that would lose something. */
 bool ch__mask_to_json(struct base_bytes path, struct base_buf *out) BASE_MUST_CHECK;

@@ -37,15 +37,16 @@ static int64_t days_before_month(int64_t year, int month)
 
 /* ".500", ".123456" or nothing: three, six or nine digits, as few as hold it. Returns the
  * length. */
-static int put_fraction(char *at, size_t size, int32_t nanos)
+static int put_fraction(char *at, int32_t nanos)
 {
+    int digits = 9;
     if (nanos == 0)
         return 0;
-    if (nanos % 1000000 == 0)
-        return snprintf(at, size, ".%03d", nanos / 1000000);
-    if (nanos % 1000 == 0)
-        return snprintf(at, size, ".%06d", nanos / 1000);
-    return snprintf(at, size, ".%09d", nanos);
+    for (; nanos % 1000 == 0; nanos /= 1000)
+        digits -= 3;
+    *at = '.';
+    ch__put_digits(at + 1, (uint64_t)nanos, digits);
+    return digits + 1;
 }
 
 bool ch__timestamp_to_text(int64_t seconds, int32_t nanos, char text[CH__TIME_TEXT_MAX])
@@ -67,10 +68,13 @@ bool ch__timestamp_to_text(int64_t seconds, int32_t nanos, char text[CH__TIME_TE
     int month = 1;
     while (day >= days_in_month(year, month))
         day -= days_in_month(year, month++);
-    int len = snprintf(text, CH__TIME_TEXT_MAX, "%04d-%02d-%02dT%02d:%02d:%02d", (int)year, month,
-                       (int)day + 1, of_day / 3600, of_day / 60 % 60, of_day % 60);
-    len += put_fraction(text + len, CH__TIME_TEXT_MAX - (size_t)len, nanos);
-    snprintf(text + len, CH__TIME_TEXT_MAX - (size_t)len, "Z");
+    const int64_t parts[] = { month, day + 1, of_day / 3600, of_day / 60 % 60, of_day % 60 };
+    char *at = ch__put_digits(text, (uint64_t)year, 4);
+    for (size_t i = 0; i < sizeof(parts) / sizeof(*parts); i++) {
+        *at = "--T::"[i];
+        at = ch__put_digits(at + 1, (uint64_t)parts[i], 2);
+    }
+    memcpy(at + put_fraction(at, nanos), "Z", 2);
     return true;
 }
 
@@ -151,7 +155,7 @@ bool ch__duration_to_text(int64_t seconds, int32_t nanos, char text[CH__TIME_TEX
     bool negative = seconds < 0 || nanos < 0;
     int64_t whole = seconds < 0 ? -seconds : seconds;
     int len = snprintf(text, CH__TIME_TEXT_MAX, "%s%lld", negative ? "-" : "", (long long)whole);
-    len += put_fraction(text + len, CH__TIME_TEXT_MAX - (size_t)len, nanos < 0 ? -nanos : nanos);
+    len += put_fraction(text + len, nanos < 0 ? -nanos : nanos);
     snprintf(text + len, CH__TIME_TEXT_MAX - (size_t)len, "s");
     return true;
 }

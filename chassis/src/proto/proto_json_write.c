@@ -1,7 +1,6 @@
 /* proto_json_write.c: messages as proto3 JSON. The text is written directly, without a tree. When
  * JSON cannot hold a value (a Timestamp out of range, a string that is not UTF-8), writing fails
  * and leaves `out` as it was. */
-#include <inttypes.h>
 #include <math.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -39,6 +38,62 @@ struct base_status ch_proto_to_json_typed(const ProtobufCMessage *message, bool 
     return status;
 }
 
+/* base_buf_extend, without a call while there is room. */
+static inline char *extend(struct base_buf *out, size_t len)
+{
+    if (out->cap - out->len < len)
+        base_buf_reserve(out, len);
+    out->len += len;
+    return (char *)out->data + out->len - len;
+}
+
+static inline void put_char(struct base_buf *out, char c)
+{
+    *extend(out, 1) = c;
+}
+
+/* `text` needs no escapes. */
+static inline void put_quoted(struct base_buf *out, struct base_bytes text)
+{
+    char *at = extend(out, text.len + 2);
+    at[0] = at[text.len + 1] = '"';
+    if (text.len)
+        memcpy(at + 1, text.data, text.len);
+}
+
+static void put_unsigned(struct base_buf *out, uint64_t number)
+{
+    int digits = 1;
+    for (uint64_t rest = number; rest >= 10; rest /= 10)
+        digits++;
+    ch__put_digits(extend(out, (size_t)digits), number, digits);
+}
+
+static void put_signed(struct base_buf *out, int64_t number)
+{
+    if (number < 0)
+        put_char(out, '-');
+    put_unsigned(out, number < 0 ? 0 - (uint64_t)number : (uint64_t)number);
+}
+
+/* Whether the text is ASCII and needs no escapes. Such bytes make no subtraction borrow. */
+static bool is_plain(struct base_bytes text)
+{
+    const uint64_t each = 0x0101010101010101;
+    size_t i = 0;
+    for (; i + 8 <= text.len; i += 8) {
+        uint64_t word = base_get_le64(text.data + i);
+        uint64_t quote = word ^ (each * '"'), backslash = word ^ (each * '\\');
+        if ((word | (word - each * ' ') | (quote - each) | (backslash - each)) & (each * 0x80))
+            return false;
+    }
+    for (; i < text.len; i++)
+        if (text.data[i] < ' ' || text.data[i] >= 0x80 || text.data[i] == '"' ||
+            text.data[i] == '\\')
+            return false;
+    return true;
+}
+
 /* `text` is UTF-8. */
 static void put_escaped(struct base_buf *out, struct base_bytes text)
 {
@@ -65,6 +120,29 @@ static void put_escaped(struct base_buf *out, struct base_bytes text)
     base_buf_put_u8(out, '"');
 }
 
+/* Writes a number that has up to nine digits before the point and six behind it, or returns false.
+ * A double keeps any 15 digits, so "%.15g" would write the same. */
+static bool put_short_decimal(struct base_buf *out, double value)
+{
+    enum { DECIMALS = 6, SCALE = 1000000 };
+    double size = fabs(value);
+    if (size < 1e-4 || size >= 1e9)
+        return false;
+    uint64_t scaled = ((uint64_t)(size * SCALE * 2) + 1) / 2, fraction = scaled % SCALE;
+    if ((double)scaled / SCALE != size)
+        return false;
+    if (value < 0)
+        put_char(out, '-');
+    put_unsigned(out, scaled / SCALE);
+    if (fraction) {
+        put_char(out, '.');
+        ch__put_digits(extend(out, DECIMALS), fraction, DECIMALS);
+        while (out->data[out->len - 1] == '0')
+            out->len--;
+    }
+    return true;
+}
+
 /* The fewest digits that read back as the same number; NaN and the infinities as strings. */
 static void put_double(struct base_buf *out, double value, bool is_float)
 {
@@ -80,6 +158,8 @@ static void put_double(struct base_buf *out, double value, bool is_float)
         base_buf_put_str(out, "-0.0"); /* many readers drop the sign of "-0" */
         return;
     }
+    if (!is_float && put_short_decimal(out, value))
+        return;
     char text[40];
     int digits = is_float ? 6 : 15, most = is_float ? 9 : 17;
     do
@@ -96,18 +176,22 @@ static void put_enum(struct writer *w, const ProtobufCFieldDescriptor *field, in
     if (ch__is_null_value(field))
         base_buf_put_str(w->out, "null");
     else if (value && !w->enum_numbers)
-        base_buf_printf(w->out, "\"%s\"", value->name);
+        put_quoted(w->out, base_bytes_str(value->name));
     else
-        base_buf_printf(w->out, "%d", number);
+        put_signed(w->out, number);
 }
 
 static struct base_status put_text(struct writer *w, const ProtobufCFieldDescriptor *field,
                                    struct base_bytes bytes)
 {
     if (!(field->reserved_flags & CH_FIELD_STRING)) {
-        base_buf_put_u8(w->out, '"');
+        put_char(w->out, '"');
         ch__base64_put(w->out, bytes);
-        base_buf_put_u8(w->out, '"');
+        put_char(w->out, '"');
+        return BASE_STATUS_OK;
+    }
+    if (is_plain(bytes)) {
+        put_quoted(w->out, bytes);
         return BASE_STATUS_OK;
     }
     if (!base_is_utf8(bytes))
@@ -135,20 +219,24 @@ static struct base_status write_value(struct writer *w, const ProtobufCFieldDesc
     case PROTOBUF_C_TYPE_INT32:
     case PROTOBUF_C_TYPE_SINT32:
     case PROTOBUF_C_TYPE_SFIXED32:
-        base_buf_printf(w->out, "%" PRId32, *(const int32_t *)slot);
+        put_signed(w->out, *(const int32_t *)slot);
         return BASE_STATUS_OK;
     case PROTOBUF_C_TYPE_UINT32:
     case PROTOBUF_C_TYPE_FIXED32:
-        base_buf_printf(w->out, "%" PRIu32, *(const uint32_t *)slot);
+        put_unsigned(w->out, *(const uint32_t *)slot);
         return BASE_STATUS_OK;
     case PROTOBUF_C_TYPE_INT64:
     case PROTOBUF_C_TYPE_SINT64:
     case PROTOBUF_C_TYPE_SFIXED64:
-        base_buf_printf(w->out, "\"%" PRId64 "\"", *(const int64_t *)slot);
+        put_char(w->out, '"');
+        put_signed(w->out, *(const int64_t *)slot);
+        put_char(w->out, '"');
         return BASE_STATUS_OK;
     case PROTOBUF_C_TYPE_UINT64:
     case PROTOBUF_C_TYPE_FIXED64:
-        base_buf_printf(w->out, "\"%" PRIu64 "\"", *(const uint64_t *)slot);
+        put_char(w->out, '"');
+        put_unsigned(w->out, *(const uint64_t *)slot);
+        put_char(w->out, '"');
         return BASE_STATUS_OK;
     case PROTOBUF_C_TYPE_FLOAT:
         put_double(w->out, *(const float *)slot, true);
@@ -184,7 +272,7 @@ static struct base_status write_entry(struct writer *w, const ProtobufCMessage *
         base_buf_put_bytes(w->out, base_buf_bytes(&quoted));
         base_buf_free(&quoted);
     }
-    base_buf_put_u8(w->out, ':');
+    put_char(w->out, ':');
     return write_value(w, value, ch__slot_get(entry, value, 0));
 }
 
@@ -193,17 +281,17 @@ static struct base_status write_many(struct writer *w, const ProtobufCMessage *m
 {
     bool map = field->reserved_flags & CH_FIELD_MAP;
     size_t count = ch__slot_count(message, field);
-    base_buf_put_u8(w->out, map ? '{' : '[');
+    put_char(w->out, map ? '{' : '[');
     for (size_t i = 0; i < count; i++) {
         const void *slot = ch__slot_get(message, field, i);
         if (i)
-            base_buf_put_u8(w->out, ',');
+            put_char(w->out, ',');
         struct base_status status =
             map ? write_entry(w, *(ProtobufCMessage *const *)slot) : write_value(w, field, slot);
         if (base_failed(status))
             return base_status_wrap(status, "%s[%zu]", field->name, i);
     }
-    base_buf_put_u8(w->out, map ? '}' : ']');
+    put_char(w->out, map ? '}' : ']');
     return BASE_STATUS_OK;
 }
 
@@ -223,13 +311,17 @@ static struct base_status write_fields(struct writer *w, const ProtobufCMessage 
         const ProtobufCFieldDescriptor *field = &message->descriptor->fields[i];
         if (ch__slot_count(message, field) == 0)
             continue;
-        base_buf_printf(w->out, "%c\"%s\":", separator, (const char *)field->reserved2);
+        put_char(w->out, separator);
+        put_quoted(w->out, base_bytes_str(field->reserved2));
+        put_char(w->out, ':');
         struct base_status status = write_field(w, message, field);
         if (base_failed(status))
             return base_status_wrap(status, "%s.%s", message->descriptor->short_name, field->name);
         separator = ',';
     }
-    base_buf_put_str(w->out, separator == '{' ? "{}" : "}");
+    if (separator == '{')
+        put_char(w->out, '{');
+    put_char(w->out, '}');
     return BASE_STATUS_OK;
 }
 
@@ -244,7 +336,7 @@ static struct base_status write_time(struct writer *w, const ProtobufCMessage *m
     if (!(duration ? ch__duration_to_text : ch__timestamp_to_text)(seconds, nanos, text))
         return base_status_make(BASE_INVALID_ARGUMENT, "%s out of range",
                                 message->descriptor->short_name);
-    base_buf_printf(w->out, "\"%s\"", text);
+    put_quoted(w->out, base_bytes_str(text));
     return BASE_STATUS_OK;
 }
 
@@ -323,7 +415,7 @@ static struct base_status write_any(struct writer *w, const ProtobufCMessage *me
         return write_unpacked(w, type, ch_bytes_of(*value));
     base_buf_put_str(w->out, ",\"value\":");
     struct base_status status = write_value(w, &fields[1], value);
-    base_buf_put_u8(w->out, '}');
+    put_char(w->out, '}');
     return status;
 }
 

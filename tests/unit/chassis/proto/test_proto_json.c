@@ -1,6 +1,7 @@
 /* JSON is the REST face of every message: what the proto3 JSON mapping says is read and written
  * exactly so, and what it does not say is refused with the name of the culprit. */
 #include <stdio.h>
+#include <stdlib.h>
 #include <time.h>
 
 #include "ok.h"
@@ -38,6 +39,32 @@ static void check_rounds(const struct round *rounds, size_t count)
         check_round(rounds[i].in, rounds[i].out);
 }
 #define CHECK_ROUNDS(rounds) check_rounds((rounds), sizeof(rounds) / sizeof(*(rounds)))
+
+/* Short decimals are written without printf, and must look the same. */
+Test(proto_json, decimals_are_those_of_printf)
+{
+    uint64_t random = 1;
+    for (int i = 0; i < 20000; i++) {
+        char text[64];
+        random = random * 6364136223846793005u + 1442695040888963407u;
+        snprintf(text, sizeof(text), "%s%llue-%d", i % 2 ? "-" : "",
+                 (unsigned long long)(random >> (15 + i % 47)) + 1, i % 11);
+        snprintf(text, sizeof(text), "{\"aDouble\":%.15g}", strtod(text, NULL));
+        check_round(text, NULL);
+    }
+}
+
+/* Strings are searched eight bytes at a time. */
+Test(proto_json, escapes_at_every_offset)
+{
+    static const char *const odd[] = { "\\\"", "\\\\", "\\n", "\\u001f", "\xc3\xa9" };
+    for (int i = 0; i < 5 * 20; i++) {
+        char text[64];
+        snprintf(text, sizeof(text), "{\"aString\":\"%*s%s%*s\"}", i / 5, "", odd[i % 5],
+                 19 - i / 5, "");
+        check_round(text, NULL);
+    }
+}
 
 Test(proto_json, numbers)
 {
