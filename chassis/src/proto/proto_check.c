@@ -22,11 +22,13 @@ struct frame {
 
 struct check {
     const uint8_t *at;
+    struct base_status failure;
     int depth; /* index of the top frame */
     struct frame stack[CH_PROTO_DEPTH_MAX + 1];
 };
 
-static struct base_status check_field(struct check *c);
+/* False, here and below: c->failure says why. */
+static bool check_field(struct check *c);
 
 struct base_status ch__proto_check(const ProtobufCMessageDescriptor *descriptor,
                                    struct base_bytes bytes, size_t fields_max)
@@ -38,7 +40,8 @@ struct base_status ch__proto_check(const ProtobufCMessageDescriptor *descriptor,
     c.stack[0] = (struct frame){ .descriptor = descriptor,
                                  .end = bytes.len ? bytes.data + bytes.len : bytes.data };
     for (size_t fields = 0; fields < fields_max; fields++) {
-        BASE_TRY(check_field(&c));
+        if (!check_field(&c))
+            return c.failure;
         while (c.at == c.stack[c.depth].end && c.stack[c.depth].descriptor)
             if (c.depth-- == 0)
                 return BASE_STATUS_OK;
@@ -48,8 +51,8 @@ struct base_status ch__proto_check(const ProtobufCMessageDescriptor *descriptor,
 }
 
 /* "Entity.properties.value: <what>". `field` may be NULL: the message itself. */
-static struct base_status fail(const struct check *c, const ProtobufCFieldDescriptor *field,
-                               const char *what)
+__attribute__((cold)) static bool fail(struct check *c, const ProtobufCFieldDescriptor *field,
+                                       const char *what)
 {
     char path[512];
     size_t len = 0;
@@ -59,37 +62,38 @@ static struct base_status fail(const struct check *c, const ProtobufCFieldDescri
         int n = snprintf(path + len, sizeof(path) - len, "%s%s", i ? "." : "", name);
         len = len + (size_t)n < sizeof(path) ? len + (size_t)n : sizeof(path) - 1;
     }
-    return base_status_make(BASE_INVALID_ARGUMENT, "%s%s%s: %s", path, field ? "." : "",
-                            field ? field->name : "", what);
+    c->failure = base_status_make(BASE_INVALID_ARGUMENT, "%s%s%s: %s", path, field ? "." : "",
+                                  field ? field->name : "", what);
+    return false;
 }
 
-static struct base_status push(struct check *c, struct frame frame)
+static inline bool push(struct check *c, struct frame frame)
 {
     if (c->depth == CH_PROTO_DEPTH_MAX)
         return fail(c, frame.field, "nested too deep");
     c->stack[++c->depth] = frame;
-    return BASE_STATUS_OK;
+    return true;
 }
 
 /* A packed field's numbers must fill it exactly. */
-static struct base_status check_packed(struct check *c, const ProtobufCFieldDescriptor *field,
-                                       struct base_bytes body)
+static bool check_packed(struct check *c, const ProtobufCFieldDescriptor *field,
+                         struct base_bytes body)
 {
     enum ch__wire wire = ch__wire_of(field->type);
     if (wire != CH__VARINT) {
         if (body.len % (wire == CH__I32 ? 4 : 8))
             return fail(c, field, "packed numbers cut short");
-        return BASE_STATUS_OK;
+        return true;
     }
     const uint8_t *at = body.data, *end = body.data + body.len;
     uint64_t ignored;
     while (at < end)
         if (!ch__take_varint(&at, end, &ignored))
             return fail(c, field, "bad packed number");
-    return BASE_STATUS_OK;
+    return true;
 }
 
-static struct base_status check_len(struct check *c, const ProtobufCFieldDescriptor *field)
+static bool check_len(struct check *c, const ProtobufCFieldDescriptor *field)
 {
     uint64_t len;
     const uint8_t *end = c->stack[c->depth].end;
@@ -105,32 +109,31 @@ static struct base_status check_len(struct check *c, const ProtobufCFieldDescrip
         return check_packed(c, field, body);
     if (fit == CH__FIT_ONE && (field->reserved_flags & CH_FIELD_STRING) && !base_is_utf8(body))
         return fail(c, field, "not valid UTF-8");
-    return BASE_STATUS_OK;
+    return true;
 }
 
-static struct base_status check_fixed(struct check *c, const ProtobufCFieldDescriptor *field,
-                                      size_t size)
+static bool check_fixed(struct check *c, const ProtobufCFieldDescriptor *field, size_t size)
 {
     if ((size_t)(c->stack[c->depth].end - c->at) < size)
         return fail(c, field, "cut short");
     c->at += size;
-    return BASE_STATUS_OK;
+    return true;
 }
 
-static struct base_status check_group_end(struct check *c, uint32_t number)
+static bool check_group_end(struct check *c, uint32_t number)
 {
     const struct frame *top = &c->stack[c->depth];
     if (top->descriptor || top->group != number)
         return fail(c, NULL, "end of a group that did not begin");
     c->depth--;
-    return BASE_STATUS_OK;
+    return true;
 }
 
-static struct base_status check_field(struct check *c)
+static bool check_field(struct check *c)
 {
     const struct frame *top = &c->stack[c->depth];
     if (c->at == top->end && top->descriptor)
-        return BASE_STATUS_OK; /* an empty message */
+        return true; /* an empty message */
     uint64_t tag, ignored;
     if (!ch__take_varint(&c->at, top->end, &tag))
         return fail(c, NULL, top->descriptor ? "bad field tag" : "group without an end");
@@ -143,7 +146,7 @@ static struct base_status check_field(struct check *c)
     case CH__VARINT:
         if (!ch__take_varint(&c->at, top->end, &ignored))
             return fail(c, field, "bad number");
-        return BASE_STATUS_OK;
+        return true;
     case CH__I64:
         return check_fixed(c, field, 8);
     case CH__I32:

@@ -80,7 +80,7 @@ static void finish(struct build *b, const struct frame *frame)
 }
 
 /* Cannot fail: the check has seen the whole varint. */
-static uint64_t take_varint(const uint8_t **at, const uint8_t *end)
+static inline uint64_t take_varint(const uint8_t **at, const uint8_t *end)
 {
     uint64_t value;
     BASE_ASSERT(ch__take_varint(at, end, &value));
@@ -114,8 +114,8 @@ static void set_varint(void *slot, ProtobufCType type, uint64_t value)
 }
 
 /* Reads one number from the wire into its slot. */
-static void take_number(struct build *b, const ProtobufCFieldDescriptor *field, const uint8_t *end,
-                        void *slot)
+static inline void take_number(struct build *b, const ProtobufCFieldDescriptor *field,
+                               const uint8_t *end, void *slot)
 {
     switch (ch__wire_of(field->type)) {
     case CH__I32:

@@ -27,6 +27,10 @@ enum ch__fit {
 static inline bool ch__take_varint(const uint8_t **at, const uint8_t *end, uint64_t *value)
 {
     uint64_t v = 0;
+    if (__builtin_expect(*at < end && **at < 0x80, 1)) {
+        *value = *(*at)++;
+        return true;
+    }
     for (unsigned shift = 0; shift < 64 && *at < end; shift += 7) {
         uint8_t byte = *(*at)++;
         if (shift == 63 && byte > 1)
@@ -67,7 +71,13 @@ static inline const ProtobufCFieldDescriptor *ch__field_of(
 {
     if (number - 1 < message->n_fields && message->fields[number - 1].id == number)
         return &message->fields[number - 1];
-    return protobuf_c_message_descriptor_get_field(message, number);
+    const ProtobufCIntRange *ranges = message->field_ranges; /* a further one marks the end */
+    for (unsigned i = 0; i < message->n_field_ranges; i++) {
+        uint32_t offset = number - (uint32_t)ranges[i].start_value;
+        if (offset < ranges[i + 1].orig_index - ranges[i].orig_index)
+            return &message->fields[ranges[i].orig_index + offset];
+    }
+    return NULL;
 }
 
 /* `field` NULL: the message does not know the number. */
