@@ -22,8 +22,5 @@ bool qry_is_path(struct base_bytes path);
 struct base_bytes qry_name_space_of(const qry_key *key);
 /* The group a key belongs to: namespace and root element, as bytes. */
 void qry_put_group(struct base_buf *out, const qry_key *key);
-/* The same from an encoded path, which must be one. */
-void qry_put_group_of_path(struct base_buf *out, struct base_bytes name_space,
-                           struct base_bytes path);
 
 #endif

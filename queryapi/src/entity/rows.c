@@ -117,15 +117,6 @@ bool qry_is_path(struct base_bytes path)
     return good;
 }
 
-void qry_put_group_of_path(struct base_buf *out, struct base_bytes name_space,
-                           struct base_bytes path)
-{
-    size_t len = qry_path_root_len(path);
-    BASE_ASSERT(len > 0);
-    base_buf_put_ordered(out, name_space);
-    base_buf_put(out, path.data, len);
-}
-
 /* ---- values ---- */
 
 static void put_key_value(struct base_buf *out, const qry_key *key)
@@ -199,37 +190,35 @@ void qry_put_flipped(struct base_buf *out, struct base_bytes plain)
 
 /* ---- taking values apart ---- */
 
-/* Moves one byte from `in`, flipped when descending, to `plain`. */
-static bool take_u8(struct base_bytes *in, uint8_t flip, struct base_buf *plain, uint8_t *byte)
+/* Takes one byte off `in`, flipped when descending. */
+static bool take_u8(struct base_bytes *in, uint8_t flip, uint8_t *byte)
 {
     if (in->len == 0)
         return false;
     *byte = in->data[0] ^ flip;
-    base_buf_put_u8(plain, *byte);
     in->data++;
     in->len--;
     return true;
 }
 
-static bool take_fixed(struct base_bytes *in, uint8_t flip, struct base_buf *plain, size_t len)
+static bool take_fixed(struct base_bytes *in, size_t len)
 {
-    uint8_t byte;
-    while (len-- > 0)
-        if (!take_u8(in, flip, plain, &byte))
-            return false;
+    if (in->len < len)
+        return false;
+    *in = base_bytes(in->data + len, in->len - len);
     return true;
 }
 
 /* An ordered string: up to and with its end, 00 01. */
-static bool take_ordered(struct base_bytes *in, uint8_t flip, struct base_buf *plain)
+static bool take_ordered(struct base_bytes *in, uint8_t flip)
 {
     uint8_t byte;
     for (;;) {
-        if (!take_u8(in, flip, plain, &byte))
+        if (!take_u8(in, flip, &byte))
             return false;
         if (byte != 0)
             continue;
-        if (!take_u8(in, flip, plain, &byte) || (byte != 0x01 && byte != 0xff))
+        if (!take_u8(in, flip, &byte) || (byte != 0x01 && byte != 0xff))
             return false;
         if (byte == 0x01)
             return true;
@@ -237,71 +226,70 @@ static bool take_ordered(struct base_bytes *in, uint8_t flip, struct base_buf *p
 }
 
 /* A key value: namespace, elements, 00 00. */
-static bool take_key_value(struct base_bytes *in, uint8_t flip, struct base_buf *plain)
+static bool take_key_value(struct base_bytes *in, uint8_t flip)
 {
     uint8_t tag;
-    if (!take_ordered(in, flip, plain))
+    if (!take_ordered(in, flip))
         return false;
     for (;;) {
         if (in->len >= 2 && (in->data[0] ^ flip) == 0 && (in->data[1] ^ flip) == 0)
-            return take_fixed(in, flip, plain, 2);
-        if (!take_ordered(in, flip, plain) || !take_u8(in, flip, plain, &tag))
+            return take_fixed(in, 2);
+        if (!take_ordered(in, flip) || !take_u8(in, flip, &tag))
             return false;
         if (tag != ID && tag != NAME)
             return false;
-        if (!(tag == ID ? take_fixed(in, flip, plain, 8) : take_ordered(in, flip, plain)))
+        if (!(tag == ID ? take_fixed(in, 8) : take_ordered(in, flip)))
             return false;
     }
 }
 
-static bool take_point_or_user(struct base_bytes *in, uint8_t flip, struct base_buf *plain)
+static bool take_point_or_user(struct base_bytes *in, uint8_t flip)
 {
     uint8_t byte;
-    if (!take_u8(in, flip, plain, &byte))
+    if (!take_u8(in, flip, &byte))
         return false;
     if (byte != USER_MARK)
-        return take_fixed(in, flip, plain, 15);
+        return take_fixed(in, 15);
     for (int i = 0; i < QRY_USER_FIELDS; i++)
-        if (!take_u8(in, flip, plain, &byte) || byte > 1 ||
-            (byte && !take_ordered(in, flip, plain)))
+        if (!take_u8(in, flip, &byte) || byte > 1 || (byte && !take_ordered(in, flip)))
             return false;
     return true;
+}
+
+bool qry_skip_value(struct base_bytes *in, bool descending)
+{
+    uint8_t flip = descending ? 0xff : 0, tag;
+    switch (take_u8(in, flip, &tag) ? tag : 0) {
+    case TAG_NULL:
+        return true;
+    case TAG_INTEGER:
+    case TAG_DOUBLE:
+        return take_fixed(in, 8);
+    case TAG_BOOLEAN:
+        return take_fixed(in, 1);
+    case TAG_STRING:
+        return take_ordered(in, flip);
+    case TAG_POINT:
+        return take_point_or_user(in, flip);
+    case TAG_KEY:
+        return take_key_value(in, flip);
+    default:
+        return false;
+    }
 }
 
 bool qry_take_value(struct base_bytes *in, bool descending, struct base_buf *plain)
 {
     struct base_bytes rest = *in;
-    size_t keep = plain->len;
-    uint8_t flip = descending ? 0xff : 0, tag;
-    bool good = take_u8(&rest, flip, plain, &tag);
-    if (good)
-        switch (tag) {
-        case TAG_NULL:
-            break;
-        case TAG_INTEGER:
-        case TAG_DOUBLE:
-            good = take_fixed(&rest, flip, plain, 8);
-            break;
-        case TAG_BOOLEAN:
-            good = take_fixed(&rest, flip, plain, 1);
-            break;
-        case TAG_STRING:
-            good = take_ordered(&rest, flip, plain);
-            break;
-        case TAG_POINT:
-            good = take_point_or_user(&rest, flip, plain);
-            break;
-        case TAG_KEY:
-            good = take_key_value(&rest, flip, plain);
-            break;
-        default:
-            good = false;
-        }
-    if (good)
-        *in = rest;
+    if (!qry_skip_value(&rest, descending))
+        return false;
+    struct base_bytes value = base_bytes(in->data, in->len - rest.len);
+    if (descending)
+        qry_put_flipped(plain, value);
     else
-        plain->len = keep;
-    return good;
+        base_buf_put_bytes(plain, value);
+    *in = rest;
+    return true;
 }
 
 static bool decode_text(struct base_bytes *in, struct base_arena *arena, qry_value *value)

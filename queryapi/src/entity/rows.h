@@ -56,6 +56,8 @@ void qry_put_flipped(struct base_buf *out, struct base_bytes plain);
 /* Takes one encoded value off the front of `in` and appends its ascending form to `plain`. The
  * index says which direction it has. This finds where a row's components end. */
 bool qry_take_value(struct base_bytes *in, bool descending, struct base_buf *plain) BASE_MUST_CHECK;
+/* The same without the copy. After a failure, `in` may begin anywhere. */
+bool qry_skip_value(struct base_bytes *in, bool descending) BASE_MUST_CHECK;
 /* A value from its ascending form, as projections return it: timestamps as integers, strings and
  * blobs told apart by UTF-8. */
 bool qry_value_decode(struct base_bytes plain, struct base_arena *arena,

@@ -28,34 +28,39 @@ void qry_rank_put_path(struct base_buf *out, struct base_bytes path, bool descen
         base_buf_put(out, flipped_end, 2);
 }
 
+static struct base_bytes flipped(struct base_bytes bytes, struct base_arena *arena)
+{
+    uint8_t *out = base_arena_alloc(arena, bytes.len);
+    for (size_t i = 0; i < bytes.len; i++)
+        out[i] = (uint8_t)~bytes.data[i];
+    return base_bytes(out, bytes.len);
+}
+
 static struct base_bytes take_path(struct base_bytes rank, bool descending,
                                    struct base_arena *arena)
 {
-    struct base_buf plain = { 0 };
     if (!descending)
         return rank;
     if (rank.len <= 2 || rank.data[rank.len - 1] != 0xff || rank.data[rank.len - 2] != 0xff)
         return BASE_BYTES_EMPTY;
-    qry_put_flipped(&plain, base_bytes(rank.data, rank.len - 2));
-    return base_buf_keep(arena, &plain);
+    return flipped(base_bytes(rank.data, rank.len - 2), arena);
 }
 
 bool qry_rank_take(const struct qry_query *query, struct base_bytes rank, struct base_arena *arena,
                    struct base_bytes **values, struct base_bytes *path)
 {
-    struct base_buf plain = { 0 };
-    bool good = true;
     if (values)
-        *values = BASE_NEW_ARRAY(arena, struct base_bytes, query->order_count);
-    for (size_t i = 0; good && i < query->order_count; i++) {
-        base_buf_clear(&plain);
-        good = qry_take_value(&rank, query->orders[i].descending, &plain);
+        *values = base_arena_alloc(arena, query->order_count * sizeof(**values));
+    for (size_t i = 0; i < query->order_count; i++) {
+        struct base_bytes value = rank;
+        if (!qry_skip_value(&rank, query->orders[i].descending))
+            return false;
+        value.len -= rank.len;
         if (values)
-            (*values)[i] = base_bytes_dup(arena, base_buf_bytes(&plain));
+            (*values)[i] = query->orders[i].descending ? flipped(value, arena) : value;
     }
-    base_buf_free(&plain);
-    *path = good ? take_path(rank, query->key_descending, arena) : BASE_BYTES_EMPTY;
-    return good && qry_is_path(*path);
+    *path = take_path(rank, query->key_descending, arena);
+    return qry_is_path(*path);
 }
 
 /* ---- writing cursors ---- */

@@ -55,8 +55,8 @@ int qry_cursor_compare(const struct qry_cursor *a, const struct qry_cursor *b);
 /* Appends a value or a path as ranks have them. */
 void qry_rank_put(struct base_buf *out, struct base_bytes value, bool descending);
 void qry_rank_put_path(struct base_buf *out, struct base_bytes path, bool descending);
-/* Takes a rank apart: query->order_count values and the path, in ascending form, in `arena`.
- * `values` may be NULL. False: it is none of this query. */
+/* Takes a rank apart: query->order_count values and the path, in ascending form, in `arena` or in
+ * the rank. `values` may be NULL. False: it is none of this query. */
 bool qry_rank_take(const struct qry_query *query, struct base_bytes rank, struct base_arena *arena,
                    struct base_bytes **values, struct base_bytes *path) BASE_MUST_CHECK;
 

@@ -1,6 +1,7 @@
 /* request.c: the context of one request, its memory, its rows, and fresh ids. See server.h. */
 #include <sys/param.h>
 
+#include "chassis/fault.h"
 #include "chassis/memory.h"
 #include "chassis/trace.h"
 #include "entity/rows.h"
@@ -118,11 +119,20 @@ struct txn_key qry_row_of_path(struct base_arena *arena, struct base_bytes name_
     struct base_buf out = { 0 };
     qry_put_space(&out, QRY_ROWS_ENTITY, name_space);
     base_buf_put_bytes(&out, path);
-    struct txn_key row = { .key = base_bytes_dup(arena, base_buf_bytes(&out)) };
-    base_buf_clear(&out);
-    qry_put_group_of_path(&out, name_space, path);
-    row.group = base_buf_keep(arena, &out);
-    return row;
+    return qry_row_with_group(base_buf_keep(arena, &out), path);
+}
+
+struct txn_key qry_row_with_group(struct base_bytes row, struct base_bytes path)
+{
+    size_t root = qry_path_root_len(path);
+    BASE_ASSERT(root > 0);
+    return (struct txn_key){ base_bytes(row.data + 1, row.len - 1 - path.len + root), row };
+}
+
+size_t qry_page_rows(const struct qry_server *server, size_t rows)
+{
+    enum { FEW = 3 };
+    return ch_fault_hit(server->env, "queryapi.small_pages") ? MIN(rows, FEW) : rows;
 }
 
 /* Ids are random, so that servers need not agree on them. Among a billion ids of one parent, the

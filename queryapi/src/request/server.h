@@ -15,7 +15,7 @@ enum {
     QRY_DEADLINE_S = 60,               /* of a request, at most */
     QRY_LOAD_DEADLINE_S = 24 * 3600,   /* the same of the Indexes service, which waits for builds */
     QRY_BATCH_RESULTS = 300,           /* of whole entities in one reply */
-    QRY_BATCH_KEYS = 4000,             /* of keys only */
+    QRY_BATCH_KEYS = 4000,             /* of keys only, or of entities in a long walk */
     QRY_BATCH_BYTES = 1 << 20,         /* of a batch, about: clients refuse messages over 4 MiB */
     QRY_COMMITS_BYTES = 128 << 20,     /* memory that large commits take at once; others wait */
     QRY_COMMIT_SMALL = 2 << 20,        /* a commit that needs less does not wait */
@@ -187,6 +187,10 @@ struct txn_key qry_row_of(struct base_arena *arena, const qry_key *key);
 /* The same from an encoded path. */
 struct txn_key qry_row_of_path(struct base_arena *arena, struct base_bytes name_space,
                                struct base_bytes path);
+/* The same from the entity's row, which ends with `path`. The group is a part of the row. */
+struct txn_key qry_row_with_group(struct base_bytes row, struct base_bytes path);
+/* The size of a page of a long walk: `rows`, unless a test has set the fault point for a few. */
+size_t qry_page_rows(const struct qry_server *server, size_t rows);
 /* Finds the first row from `start` on among those of a space (rows.h), at `read_at` (0: now). *key
  * is in the request's arena; empty: there is none. */
 struct base_status qry_first_row(struct qry_request *request, uint64_t read_at, uint8_t rows,
