@@ -167,23 +167,38 @@ static int64_t most_wanted(const struct aggregating *a)
     return most;
 }
 
-/* Takes the results after the offset, up to the limit and `most`. */
+static struct base_status out_of_time(const struct aggregating *a)
+{
+    return base_status_make(BASE_DEADLINE_EXCEEDED,
+                            "the count had come to %lld when its time was nearly up: set "
+                            "up_to, or count smaller ranges",
+                            (long long)a->found);
+}
+
+static CH_WAITS struct base_status count_rows(struct aggregating *a, struct qry_walk *rows,
+                                              int64_t most)
+{
+    size_t offset = (size_t)a->query.offset;
+    BASE_TRY(qry_walk_count(rows, (size_t)most + offset));
+    a->found = rows->rows > offset ? (int64_t)(rows->rows - offset) : 0;
+    return rows->paused ? out_of_time(a) : BASE_STATUS_OK;
+}
+
+/* Takes up to `most` results after the offset. */
 static CH_WAITS struct base_status walk(struct aggregating *a, int64_t most)
 {
     struct base_arena arena = { 0 };
     struct base_status status = BASE_STATUS_OK;
     int64_t passed = 0;
-    if (a->query.limit >= 0 && a->query.limit < most)
-        most = a->query.limit;
+    struct qry_walk *rows = qry_results_countable(&a->results);
+    if (rows && !a->adds && most > 0)
+        return count_rows(a, rows, most);
     while (!base_failed(status) && a->found < most) {
         struct base_bytes rank;
         bool found;
         status = qry_results_next(&a->results, &rank, &found);
         if (!base_failed(status) && a->results.paused)
-            status = base_status_make(BASE_DEADLINE_EXCEEDED,
-                                      "the count had come to %lld when its time was nearly up: set "
-                                      "up_to, or count smaller ranges",
-                                      (long long)a->found);
+            status = out_of_time(a);
         if (base_failed(status) || !found)
             break;
         if (passed++ < a->query.offset)
@@ -214,7 +229,7 @@ static CH_WAITS struct base_status run(struct aggregating *a)
         find_orders(a);
     }
     if (!base_failed(status) && !a->explained.plan_only)
-        status = walk(a, most);
+        status = walk(a, rows);
     a->explained.results = 1;
     a->explained.rows_read = qry_results_rows(&a->results);
     qry_results_close(&a->results);

@@ -93,20 +93,22 @@ static struct base_status add_from_place(struct making *m, const struct qry_curs
 /* ---- whole entities ---- */
 
 /* How many entities to fetch at once: about a batch's bytes, by the size of recent ones. */
-static size_t fetch_size(const struct qry_server *server)
+static size_t fetch_size(const struct qry_server *server, size_t most)
 {
     size_t count = QRY_BATCH_BYTES / (server->entity_bytes + 100);
-    return count < 1 ? 1 : count > FETCH_MAX ? FETCH_MAX : count;
+    return count < 1 ? 1 : count > most ? most : count;
 }
 
+/* The average falls slowly, unless there are many values. */
 static void weigh(struct qry_server *server, const struct txn_value *values, size_t count)
 {
     size_t bytes = 0;
     for (size_t i = 0; i < count; i++)
         bytes += values[i].value.len;
     size_t mean = count ? bytes / count : 0;
-    server->entity_bytes =
-        mean > server->entity_bytes ? mean : (server->entity_bytes * 7 + mean) / 8;
+    server->entity_bytes = mean > server->entity_bytes || count >= FETCH_MAX
+                               ? mean
+                               : (server->entity_bytes * 7 + mean) / 8;
 }
 
 /* Whether the last entities that a query of this kind found had parents. Kinds may share a flag. */
@@ -120,6 +122,7 @@ static bool *has_parents(const struct qry_request *request, const struct qry_que
 /* Sort values of any length stand before the path, and the txlayer cannot tell where they end. So
  * it looks for the path's first bytes: the ancestor, or else the kind of an entity without one. */
 const struct txn_mapping *qry_output_mapping(struct qry_request *request,
+                                             const struct qry_read *read,
                                              const struct qry_plan *plan)
 {
     const struct qry_query *query = plan->query;
@@ -133,13 +136,13 @@ const struct txn_mapping *qry_output_mapping(struct qry_request *request,
         base_buf_put_ordered(&out, query->kind);
         marker = base_buf_keep(request->arena, &out);
     }
+    size_t bytes = read->bulk ? QRY_BATCH_BYTES : MAPPED_BYTES_MAX;
     struct txn_mapping *mapping = BASE_NEW(request->arena, struct txn_mapping);
-    *mapping =
-        (struct txn_mapping){ .skip = plan->scans[0].prefix.len,
-                              .trim = plan->path_flipped ? 2 : 0,
-                              .invert = plan->path_flipped,
-                              .rows_max = MAPPED_BYTES_MAX / (request->server->entity_bytes + 100),
-                              .bytes_max = MAPPED_BYTES_MAX };
+    *mapping = (struct txn_mapping){ .skip = plan->scans[0].prefix.len,
+                                     .trim = plan->path_flipped ? 2 : 0,
+                                     .invert = plan->path_flipped,
+                                     .rows_max = bytes / (request->server->entity_bytes + 100),
+                                     .bytes_max = bytes };
     qry_rank_put(&out, marker, plan->path_flipped);
     mapping->marker = base_buf_keep(request->arena, &out);
     qry_put_space(&out, QRY_ROWS_ENTITY, query->name_space);
@@ -152,7 +155,7 @@ struct base_status qry_output_read(struct qry_request *request, struct qry_read 
                                    size_t count, struct qry_stored *stored, size_t *got)
 {
     struct base_arena *arena = request->arena;
-    size_t most = fetch_size(request->server);
+    size_t most = fetch_size(request->server, read->bulk ? QRY_BATCH_KEYS : FETCH_MAX);
     count = count < most ? count : most;
     struct txn_key *keys = BASE_NEW_ARRAY(arena, struct txn_key, count);
     struct txn_value *values = BASE_NEW_ARRAY(arena, struct txn_value, count);

@@ -23,6 +23,7 @@ struct base_status qry_output_read(struct qry_request *request, struct qry_read 
 /* A mapping from the rows of the plan's scan to their entities, in the request's
  * arena. It is a guess, which qry_output_read checks by the keys. NULL: it would not pay. */
 const struct txn_mapping *qry_output_mapping(struct qry_request *request,
+                                             const struct qry_read *read,
                                              const struct qry_plan *plan);
 /* The place as clients get it, in the request's arena. */
 ProtobufCBinaryData qry_cursor_issue(struct qry_request *request, const struct qry_query *query,

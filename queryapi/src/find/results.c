@@ -58,7 +58,7 @@ static struct base_status open_walks(struct qry_results *r, enum qry_use use, si
         r->parts[i].walk.until = r->until;
     }
     if (use == QRY_USE_ENTITIES && query->conjunction_count == 1)
-        r->parts[0].walk.mapping = qry_output_mapping(request, r->plans);
+        r->parts[0].walk.mapping = qry_output_mapping(request, r->read, r->plans);
     return BASE_STATUS_OK;
 }
 
@@ -195,7 +195,7 @@ static CH_WAITS struct base_status advance_together(struct qry_results *r)
 
 static CH_WAITS struct base_status advance_all(struct qry_results *r)
 {
-    if (!r->any && r->query->conjunction_count > 1)
+    if (!r->any)
         BASE_TRY(advance_together(r));
     for (size_t i = 0; i < r->query->conjunction_count; i++)
         BASE_TRY(advance(&r->parts[i]));
@@ -321,19 +321,37 @@ static void skip_group(struct qry_results *r)
 
 /* ---- ranks ---- */
 
+/* Moves r->rank to the least one that the parts have. A single part needs no merge. */
+static CH_WAITS struct base_status merge(struct qry_results *r, enum qry_first *first, bool *found)
+{
+    struct base_bytes suffix;
+    if (r->query->conjunction_count != 1) {
+        BASE_TRY(advance_all(r));
+        r->paused = must_pause(r);
+        *found = !r->paused && take_least(r, first);
+        return BASE_STATUS_OK;
+    }
+    struct qry_part *part = r->last = r->parts;
+    BASE_TRY(qry_walk_next(&part->walk, &suffix, first, found));
+    r->paused = part->walk.paused;
+    if (r->paused)
+        return BASE_STATUS_OK;
+    part->ended = !*found;
+    r->rank.len = 0;
+    return part->ended || qry_rank_of(part->walk.plan, suffix, &r->rank) ? BASE_STATUS_OK
+                                                                         : QRY_DAMAGED;
+}
+
 /* Moves r->rank to the next one. */
 static CH_WAITS struct base_status next_rank(struct qry_results *r, bool *found)
 {
     for (*found = false; !*found;) {
         enum qry_first first;
-        BASE_TRY(advance_all(r));
-        r->paused = must_pause(r);
-        if (r->paused || !take_least(r, &first))
-            return BASE_STATUS_OK;
+        BASE_TRY(merge(r, &first, found));
+        if (!*found)
+            break;
         if (first == QRY_MAYBE_FIRST)
             BASE_TRY(find_out_first(r, found));
-        else
-            *found = true;
     }
     return BASE_STATUS_OK;
 }
@@ -411,6 +429,13 @@ struct base_status qry_results_next(struct qry_results *r, struct base_bytes *ra
     BASE_TRY(r->query->trailing_count > 0 ? next_tail(r, found) : next_rank(r, found));
     *rank = last_rank(r);
     return BASE_STATUS_OK;
+}
+
+struct qry_walk *qry_results_countable(struct qry_results *r)
+{
+    const struct qry_query *q = r->query;
+    bool plain = q->conjunction_count == 1 && !q->distinct && q->trailing_count == 0;
+    return plain && qry_walk_is_countable(&r->parts[0].walk) ? &r->parts[0].walk : NULL;
 }
 
 struct qry_cursor qry_results_after(const struct qry_results *r, struct base_arena *arena)

@@ -46,16 +46,18 @@ struct qry_results {
 };
 
 /* Plans the query, with the indexes that are complete in the read's snapshot. Asks for `page` rows
- * at first (0: as many as fit). `until`: when to pause; 0: never. Close the results in any case. */
+ * at first (0: a long walk). `until`: when to pause; 0: never. Close the results in any case. */
 struct base_status qry_results_open(struct qry_results *results, struct qry_request *request,
                                     struct qry_read *read, struct qry_query *query,
                                     enum qry_use use, size_t page,
                                     ch_time until) CH_WAITS BASE_MUST_CHECK;
-void qry_results_close(struct qry_results *results);
+void qry_results_close(struct qry_results *results) CH_WAITS;
 /* The next result's rank (cursor.h), valid until the next call. *found false: there is none, or the
  * search has paused. */
 struct base_status qry_results_next(struct qry_results *results, struct base_bytes *rank,
                                     bool *found) CH_WAITS BASE_MUST_CHECK;
+/* The walk whose rows are exactly the results, for qry_walk_count; or NULL. */
+struct qry_walk *qry_results_countable(struct qry_results *results);
 /* The place right after the last result, in `arena`. */
 struct qry_cursor qry_results_after(const struct qry_results *results, struct base_arena *arena);
 /* Whether the last result's entity has several values for one of the query's orders. The query has

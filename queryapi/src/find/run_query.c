@@ -3,6 +3,9 @@
  * time is NOT_FINISHED. Its end cursor, what it skipped and what it returned tell the client how to
  * go on. A batch cut by time may have no result yet. Its end cursor is then where the search has
  * come to. */
+#include <sys/param.h>
+
+#include "chassis/sim.h"
 #include "entity/mask.h"
 #include "explain.h"
 #include "gql_request.h"
@@ -15,7 +18,8 @@
 
 enum {
     SKIP_MAX = 50000 /* results a batch */,
-    BATCH_MS = 5000, /* of searching; at most half of the time until the deadline */
+    BATCH_MS = 5000,    /* of searching; at most half of the time until the deadline */
+    RESULT_BYTES = 200, /* of a result beside its entity, with room to spare */
     RANK_BYTES_MAX = QRY_BATCH_BYTES
 };
 
@@ -27,7 +31,7 @@ struct running {
     const qry_mask *mask;
     qry_batch *batch;
     struct qry_cursor *places; /* after each result */
-    size_t count;
+    size_t count, most;
     bool cut; /* the batch ends before the query does */
 };
 
@@ -66,15 +70,33 @@ static CH_WAITS struct base_status skip_offset(struct running *r)
     return status;
 }
 
-static size_t most_results(const struct qry_query *query)
+/* Whether the query goes on through all entities of a range of keys, as an export does. These lie
+ * side by side, so reading them past the caches costs little. */
+static bool is_long_walk(const struct running *r)
 {
-    return query->output == QRY_ENTITIES ? QRY_BATCH_RESULTS : QRY_BATCH_KEYS;
+    const struct qry_query *q = &r->query;
+    return q->start_cursor.len > 0 && (q->limit < 0 || q->limit > QRY_BATCH_KEYS) &&
+           q->order_count == 0 && q->conjunction_count == 1 && q->conjunctions->equal_count == 0 &&
+           q->conjunctions->ancestor.len == 0 &&
+           (!r->read.in_transaction || r->read.hold.read_only);
+}
+
+static size_t most_results(const struct running *r)
+{
+    const struct qry_server *server = r->request->server;
+    if (r->query.output != QRY_ENTITIES)
+        return QRY_BATCH_KEYS;
+    if (!r->read.bulk)
+        return QRY_BATCH_RESULTS;
+    ch_sim_probe(server->env, "queryapi batch of a long walk");
+    size_t fitting = QRY_BATCH_BYTES / (server->entity_bytes + RESULT_BYTES);
+    return MAX(QRY_BATCH_RESULTS, MIN(fitting, QRY_BATCH_KEYS));
 }
 
 static CH_WAITS struct base_status collect(struct running *r)
 {
     size_t limit = r->query.limit < 0 ? SIZE_MAX : (size_t)r->query.limit;
-    size_t most = most_results(&r->query), bytes = 0, wanted = limit < most ? limit : most;
+    size_t bytes = 0, wanted = MIN(limit, r->most);
     r->places = BASE_NEW_ARRAY(r->request->arena, struct qry_cursor, wanted + 1);
     while (r->count < wanted && bytes < RANK_BYTES_MAX) {
         struct base_bytes rank;
@@ -128,7 +150,8 @@ static CH_WAITS struct base_status fill_batch(struct running *r)
 
 static CH_WAITS struct base_status run_ordinary(struct running *r, struct qry_explained *explained)
 {
-    size_t most = most_results(&r->query);
+    r->read.bulk = is_long_walk(r);
+    size_t most = r->most = most_results(r);
     size_t page =
         r->query.limit >= 0 && (size_t)r->query.limit < most ? (size_t)r->query.limit : most;
     page += r->query.offset < SKIP_MAX ? (size_t)r->query.offset : SKIP_MAX;

@@ -9,16 +9,31 @@
 #include "scan.h"
 
 #include <stdlib.h>
+#include <sys/param.h>
 
+#include "chassis/sim.h"
 #include "entity/rows.h"
 
 enum {
     PAGE_MIN = 32,
     PAGE_MAX = 4000,
+    COUNT_PAGE_FIRST = 1000,
     JOIN_PAGE_MAX = 1000,
     JOIN_ROWS_MAX = 4000, /* that all streams of a join hold, unless these are very many */
     FEW = 32,             /* rows that cost less than another page, about */
     STEPS_A_LOOK = 64     /* at the clock */
+};
+
+#define HIDDEN_KINDS BASE_BYTES_LIT("__Stat_") /* begin so */
+
+/* The page behind a stream's own, which another fiber reads meanwhile. */
+struct prefetch {
+    struct qry_walk *walk; /* NULL: there is none */
+    struct ch_gather fiber;
+    struct base_arena arena;
+    struct txn_scan scan; /* borrows from the stream's page */
+    struct txn_page page;
+    struct base_status status;
 };
 
 struct qry_stream {
@@ -29,6 +44,8 @@ struct qry_stream {
     size_t stood, stood_at; /* rows of the page that the walk stood at; the last one, and 1 */
     bool started, more;
     struct base_buf next; /* with `more`: everything on this side of it was seen */
+    size_t fetched;       /* rows of all pages */
+    struct prefetch ahead;
 };
 
 /* ---- opening ---- */
@@ -64,7 +81,8 @@ void qry_walk_open(struct qry_walk *walk, struct qry_request *request, struct qr
                    const struct qry_cursor *end, size_t page)
 {
     struct qry_edge edge = { 0 };
-    *walk = (struct qry_walk){ request, read, plan, .page = page ? page : PAGE_MAX };
+    *walk = (struct qry_walk){ request, read, plan, .is_long = page == 0,
+                               .page = page ? page : qry_page_rows(request->server, PAGE_MAX) };
     qry_edge_of(plan, start, &walk->at);
     if (end) {
         qry_edge_of(plan, end, &edge);
@@ -82,6 +100,12 @@ void qry_walk_open(struct qry_walk *walk, struct qry_request *request, struct qr
 void qry_walk_close(struct qry_walk *walk)
 {
     for (size_t i = 0; i < walk->plan->scan_count; i++) {
+        struct prefetch *ahead = &walk->streams[i].ahead;
+        if (ahead->walk) {
+            ch_gate_stop(&ahead->fiber.gate);
+            base_status_free(&ahead->status);
+        }
+        base_arena_free(&ahead->arena);
         base_arena_free(&walk->streams[i].arena);
         base_buf_free(&walk->streams[i].next);
     }
@@ -128,6 +152,8 @@ static struct txn_scan range_left(const struct qry_walk *walk, struct qry_stream
     struct base_bytes target = base_buf_bytes(&walk->at.suffix);
     struct txn_scan scan = { .descending = plan->reverse,
                              .keys_only = plan->query->order_count == 0,
+                             .bulk = walk->read->bulk ||
+                                     (walk->is_long && stream->fetched >= walk->page),
                              .limit = stream->page,
                              .group = group_of(walk, stream) };
     scan.start = join(arena, stream->prefix, plan->lower, false);
@@ -144,6 +170,23 @@ static struct txn_scan range_left(const struct qry_walk *walk, struct qry_stream
     return scan;
 }
 
+static size_t page_max(const struct qry_walk *walk)
+{
+    size_t scans = walk->plan->scan_count;
+    return scans > 1 ? MAX(PAGE_MIN, MIN(JOIN_ROWS_MAX / scans, JOIN_PAGE_MAX)) : walk->page;
+}
+
+static void take_page(struct qry_stream *stream, const struct txn_page *page)
+{
+    stream->started = true;
+    stream->at = stream->stood = stream->stood_at = 0;
+    stream->rows = page->rows;
+    stream->count = page->count;
+    stream->fetched += page->count;
+    stream->more = page->more;
+    base_buf_set(&stream->next, page->next);
+}
+
 /* `version`: NULL, or gets the row with the definitions' version, if it came along. */
 static CH_WAITS struct base_status fetch(struct qry_walk *walk, struct qry_stream *stream,
                                          struct txn_value *version)
@@ -152,22 +195,56 @@ static CH_WAITS struct base_status fetch(struct qry_walk *walk, struct qry_strea
     struct txn_scan scan = range_left(walk, stream);
     scan.mapping = stream->started ? NULL : walk->mapping;
     scan.common = version ? qry_version_key().key : BASE_BYTES_EMPTY;
-    stream->started = true;
-    stream->rows = NULL;
-    stream->count = stream->at = stream->stood = stream->stood_at = 0;
-    stream->more = false;
-    if (base_bytes_cmp(scan.start, scan.end) >= 0)
-        return BASE_STATUS_OK;
-    struct txn_page page;
+    struct txn_page page = { .common.unread = true };
     struct base_arena *arena = scan.mapping ? walk->request->arena : &stream->arena;
-    struct base_status status = qry_read_scan(walk->request, walk->read, &scan, arena, &page);
-    stream->rows = page.rows;
-    stream->count = page.count;
-    stream->more = page.more;
-    base_buf_set(&stream->next, page.next);
+    if (base_bytes_cmp(scan.start, scan.end) < 0)
+        BASE_TRY(qry_read_scan(walk->request, walk->read, &scan, arena, &page));
+    take_page(stream, &page);
     if (version)
         *version = page.common;
-    return status;
+    return BASE_STATUS_OK;
+}
+
+static void prefetch_main(void *arg)
+{
+    CH_FIBER_ENTRY();
+    struct prefetch *ahead = arg;
+    ahead->status = qry_read_scan(ahead->walk->request, ahead->walk->read, &ahead->scan,
+                                  &ahead->arena, &ahead->page);
+}
+
+/* A stream with small pages jumps, so it may not need the next one. A read with locks may advance
+ * its snapshot, so it makes one call at a time. */
+static CH_WAITS void prefetch(struct qry_walk *walk, struct qry_stream *stream)
+{
+    struct prefetch *ahead = &stream->ahead;
+    if (!walk->is_long || walk->read->locks || !stream->more || stream->count == 0 ||
+        stream->page < page_max(walk))
+        return;
+    struct base_bytes next = base_bytes_dup(&stream->arena, base_buf_bytes(&stream->next));
+    ahead->scan = range_left(walk, stream);
+    txn_scan_advance(&ahead->scan, &(struct txn_page){ .next = next });
+    if (base_bytes_cmp(ahead->scan.start, ahead->scan.end) >= 0)
+        return;
+    ahead->walk = walk;
+    base_arena_reset(&ahead->arena);
+    ch_gather_init(&ahead->fiber, "next page");
+    ch_gather_add(&ahead->fiber, prefetch_main, ahead);
+    ch_yield(); /* so that the request leaves before the work on this page */
+}
+
+static CH_WAITS struct base_status take_prefetched(struct qry_walk *walk, struct qry_stream *stream)
+{
+    struct prefetch *ahead = &stream->ahead;
+    ch_gather_wait(&ahead->fiber);
+    ahead->walk = NULL;
+    BASE_TRY(ahead->status);
+    struct base_arena used = stream->arena;
+    stream->arena = ahead->arena;
+    ahead->arena = used;
+    take_page(stream, &ahead->page);
+    ch_sim_probe(walk->request->server->env, "queryapi page prefetched");
+    return BASE_STATUS_OK;
 }
 
 struct base_status qry_walk_read_version(struct qry_walk *walk, uint64_t *version)
@@ -195,9 +272,7 @@ static bool before_target(const struct qry_walk *walk, struct base_bytes suffix)
  * join, over the rest of a group of equal values, over what fails a check. */
 static void choose_page(const struct qry_walk *walk, struct qry_stream *stream)
 {
-    size_t most = JOIN_ROWS_MAX / walk->plan->scan_count;
-    most = most < PAGE_MIN ? PAGE_MIN : most < JOIN_PAGE_MAX ? most : JOIN_PAGE_MAX;
-    most = walk->plan->scan_count > 1 ? most : walk->page;
+    size_t most = page_max(walk);
     if (stream->count == 0)
         return;
     if (stream->stood * FEW >= stream->count)
@@ -243,8 +318,7 @@ static bool is_time_up(struct qry_walk *walk, const struct qry_stream *stream)
  * without a kind finds would be refused these. */
 static bool is_hidden(const struct qry_walk *walk, struct base_bytes suffix)
 {
-    return walk->plan->query->kind.len == 0 &&
-           base_bytes_starts_with(suffix, BASE_BYTES_LIT("__Stat_"));
+    return walk->plan->query->kind.len == 0 && base_bytes_starts_with(suffix, HIDDEN_KINDS);
 }
 
 static bool is_passed_over(const struct qry_walk *walk, const struct qry_stream *stream)
@@ -274,7 +348,8 @@ static CH_WAITS struct base_status seek(struct qry_walk *walk, struct qry_stream
         walk->paused = is_time_up(walk, stream);
         if (walk->paused)
             return BASE_STATUS_OK;
-        BASE_TRY(fetch(walk, stream, NULL));
+        BASE_TRY(stream->ahead.walk ? take_prefetched(walk, stream) : fetch(walk, stream, NULL));
+        prefetch(walk, stream);
     }
 }
 
@@ -409,4 +484,67 @@ bool qry_walk_at_end(const struct qry_walk *walk)
         end = end || (stream->started && !stream->more && stream->at + 1 >= stream->count);
     }
     return end;
+}
+
+/* ---- counting ---- */
+
+/* An array repeats its entity among the values of an order, unless these are projected. */
+bool qry_walk_is_countable(const struct qry_walk *walk)
+{
+    const struct qry_plan *plan = walk->plan;
+    for (size_t i = 0; i < plan->query->order_count; i++)
+        if (!plan->components[i].fixed && !plan->query->orders[i].output)
+            return false;
+    return plan->scan_count == 1 && !plan->checked;
+}
+
+/* The first rows are read as a query's are, so that a small count is served by the caches. */
+static CH_WAITS struct base_status count_range(struct qry_walk *walk, struct txn_scan scan,
+                                               size_t most)
+{
+    struct qry_server *server = walk->request->server;
+    struct qry_stream *stream = walk->streams;
+    struct base_arena *arena = &stream->ahead.arena;
+    struct txn_page page = { .more = true };
+    size_t first = qry_page_rows(server, COUNT_PAGE_FIRST);
+    while (page.more && walk->rows < most && base_bytes_cmp(scan.start, scan.end) < 0) {
+        walk->paused = walk->until && stream->started && ch_now(server->env) >= walk->until;
+        if (walk->paused)
+            break;
+        size_t left = most - walk->rows;
+        scan.bulk = walk->rows >= first;
+        scan.limit = !scan.bulk ? MIN(left, first) : left < INT32_MAX ? left : 0;
+        base_arena_reset(arena);
+        BASE_TRY(qry_read_scan(walk->request, walk->read, &scan, arena, &page));
+        if (scan.bulk)
+            ch_sim_probe(server->env, "queryapi counted in bulk");
+        walk->rows += MIN(page.count, left);
+        stream->started = true;
+        base_buf_set(&stream->next, page.next);
+        scan.start = base_buf_bytes(&stream->next);
+    }
+    return BASE_STATUS_OK;
+}
+
+struct base_status qry_walk_count(struct qry_walk *walk, size_t most)
+{
+    struct qry_stream *stream = walk->streams;
+    if (is_ended(walk))
+        return BASE_STATUS_OK;
+    walk->rows = MIN(stream->count, most); /* a page may have come with the definitions' version */
+    take_progress(walk, stream);
+    if (stream->started && !stream->more)
+        return BASE_STATUS_OK;
+    struct txn_scan scan = range_left(walk, stream);
+    scan.count_only = scan.keys_only = true;
+    scan.descending = false;
+    if (walk->plan->query->kind.len == 0) {
+        struct base_bytes hidden = join(&stream->arena, stream->prefix, HIDDEN_KINDS, false);
+        struct base_bytes behind = qry_prefix_end(&stream->arena, hidden);
+        struct txn_scan before = scan;
+        before.end = base_bytes_cmp(hidden, scan.end) < 0 ? hidden : scan.end;
+        scan.start = base_bytes_cmp(behind, scan.start) > 0 ? behind : scan.start;
+        BASE_TRY(count_range(walk, before, most));
+    }
+    return count_range(walk, scan, most);
 }

@@ -16,12 +16,14 @@ struct qry_walk {
     struct qry_edge scratch;
     ch_time until; /* when the walk pauses, if it has come anywhere; 0: never */
     bool paused;
-    size_t steps, rows;                /* rows: at which all streams have stood */
-    size_t page;                       /* rows to ask for at first; 0: as many as fit */
+    bool is_long;       /* the caller takes very many results, so pages are read ahead */
+    size_t steps, rows; /* rows: at which all streams have stood */
+    size_t page;        /* rows to ask for at first */
     const struct txn_mapping *mapping; /* for the first page of a plan with one scan; or NULL */
 };
 
-/* Begins and ends at these places of the results. Close the walk in any case. */
+/* Begins and ends at these places of the results. `page` 0: the walk is long. Close the walk in
+ * any case. */
 void qry_walk_open(struct qry_walk *walk, struct qry_request *request, struct qry_read *read,
                    struct qry_plan *plan, const struct qry_cursor *start,
                    const struct qry_cursor *end, size_t page);
@@ -29,11 +31,16 @@ void qry_walk_open(struct qry_walk *walk, struct qry_request *request, struct qr
  * definitions, as qry_read_version does. */
 struct base_status qry_walk_read_version(struct qry_walk *walk,
                                          uint64_t *version) CH_WAITS BASE_MUST_CHECK;
-void qry_walk_close(struct qry_walk *walk);
+void qry_walk_close(struct qry_walk *walk) CH_WAITS;
 /* The next result's suffix, valid until the next call; *found false: there is none, or the walk has
  * paused. *first: whether it is its entity's first one (position.h), or may be. */
 struct base_status qry_walk_next(struct qry_walk *walk, struct base_bytes *suffix,
                                  enum qry_first *first, bool *found) CH_WAITS BASE_MUST_CHECK;
+/* Whether each row in the range of the plan's only scan is a result. */
+bool qry_walk_is_countable(const struct qry_walk *walk);
+/* For such a walk, in place of all qry_walk_next: counts up to `most` results into walk->rows. It
+ * may pause, but it has no place then. */
+struct base_status qry_walk_count(struct qry_walk *walk, size_t most) CH_WAITS BASE_MUST_CHECK;
 /* The value of the row at which the walk stands, until the next call. */
 struct base_bytes qry_walk_row_value(const struct qry_walk *walk);
 /* Goes on beyond a place that lies ahead. */

@@ -11,6 +11,7 @@ struct qry_read {
     bool at_given_time; /* the client chose it */
     bool locks;         /* what it reads (locks.h) */
     bool aborted;       /* by a lock: the transaction is over */
+    bool bulk;          /* it is a part of a long walk, as in struct txn_scan */
     uint64_t timestamp; /* 0 until the first read of a strong one */
     struct base_bytes
         begun; /* the token of the transaction that the read options asked for, or empty */

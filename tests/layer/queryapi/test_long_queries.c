@@ -111,6 +111,61 @@ BED_TEST(count_out_of_time)
     base_status_free(&status);
 }
 
+static CH_WAITS qry_aggregate_reply *count(struct bed *t, const char *options, const char *gql,
+                                           int64_t wanted)
+{
+    qry_aggregate_reply *reply = bed_call(
+        t, AGGREGATE, "{%s'gqlQuery':{'allowLiterals':true,'queryString':'%s'}}", options, gql);
+    const qry_value *got = reply->batch->aggregation_results[0]->aggregate_properties[0]->value;
+    cr_assert_eq(got->integer_value, wanted, "%s: %s", gql, bed_json(t, got));
+    return reply;
+}
+
+/* No row travels for a count, but the rows are billed, and a transaction has read their range. */
+BED_TEST(a_count_fetches_no_rows)
+{
+    write_all(t, "insert", 1, TASKS);
+    t->store.scanned = 0;
+    count(t, "", "SELECT COUNT_UP_TO(10) FROM T", 10);
+    cr_assert(t->store.counted == 10 && t->store.bulk_rows == 0);
+    const char *explained = bed_json(t, count(t, "'explainOptions':{'analyze':true},",
+                                              "SELECT COUNT(*) FROM T WHERE a = 1", TASKS / 2 + 1));
+    cr_assert(strstr(explained, "\"index_entries_scanned\":\"2001\""), "%s", explained);
+    qry_aggregate_reply *reply =
+        count(t, "'readOptions':{'newTransaction':{}},", "SELECT COUNT(*) FROM T", TASKS);
+    cr_assert(t->store.scanned < 10 && t->store.bulk_rows > TASKS / 2);
+    write_all(t, "insert", TASKS + 1, TASKS + 1);
+    bed_fails(t, COMMIT, BASE_ABORTED, "",
+              "{'mode':'TRANSACTIONAL','transaction':'%s','mutations':[{'upsert':{'key':{'path':[{'"
+              "kind':'a','id':'1'}]}}}]}",
+              bed_base64(t, reply->transaction));
+}
+
+/* The statistics lie between the kinds T and a. */
+BED_TEST(a_count_of_all_kinds_leaves_out_statistics)
+{
+    write_all(t, "insert", 1, 5);
+    bed_call(t, COMMIT,
+             "{'mode':'NON_TRANSACTIONAL','mutations':[{'upsert':{'key':{'path':[{'kind':'a','id':'"
+             "1'}]}}}]}");
+    while (double_count(&t->store, "p/", BASE_BYTES_LIT("E")) == 6)
+        ch_sleep_until(t->env, ch_in(t->env, 60 * CH_S));
+    count(t, "", "SELECT COUNT(*)", 6);
+}
+
+/* Only a query that goes on through a whole kind gets large batches, and bypasses the caches. */
+BED_TEST(batches_of_a_long_walk)
+{
+    int batches;
+    write_all(t, "insert", 1, TASKS);
+    cr_assert_eq(run(t, "'kind':[{'name':'T'}],'filter':" IS("a"), &batches), TASKS / 2 + 1);
+    cr_assert(batches == 7 && t->store.bulk_rows == 0);
+    t->store.entity_gets = 0;
+    cr_assert_eq(run(t, "'kind':[{'name':'T'}]", &batches), TASKS);
+    cr_assert(batches == 2 && t->store.entity_gets == 0);
+    cr_assert_eq(t->store.bulk_rows, TASKS - QRY_BATCH_RESULTS);
+}
+
 /* Counts the entities whose properties p0, p1 … are all 1. Returns the largest page that the join
  * of so many scans has asked for. */
 static CH_WAITS size_t page_of_join(struct bed *t, int scans, int entities)

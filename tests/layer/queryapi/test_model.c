@@ -8,6 +8,7 @@
 #include <stdlib.h>
 
 #include "bed.h"
+#include "chassis/fault.h"
 #include "chassis/version.h"
 #include "model.h"
 #include "seeds.h"
@@ -301,6 +302,25 @@ static void check_sum(const qry_value *value, const struct model_result *results
               "%g, not %g: %s", got, sum, json);
 }
 
+/* A count alone, with any projection, and a part of the results. */
+static CH_WAITS void check_count(struct world *w)
+{
+    struct base_buf query = { 0 };
+    int sorted_by, all = model_answer(&w->model, &w->query, w->all, &sorted_by);
+    int offset = pick(w, 4), limit = pick(w, 2) ? pick(w, all + 2) : INT32_MAX;
+    int left = all > offset ? all - offset : 0;
+    model_put_query(&query, &w->query, false);
+    const char *json =
+        base_arena_printf(&w->t->arena,
+                          "%s'aggregationQuery':{'aggregations':[{'count':{}}],'nestedQuery':%s,'"
+                          "offset':%d,'limit':%d}}}",
+                          head(w), base_buf_keep_str(&w->t->arena, &query), offset, limit);
+    qry_aggregate_reply *reply = ask(w, AGGREGATE, json);
+    int64_t got =
+        reply->batch->aggregation_results[0]->aggregate_properties[0]->value->integer_value;
+    cr_assert_eq(got, left < limit ? left : limit, "%d of %d: %s", (int)got, all, json);
+}
+
 static CH_WAITS void check_aggregations(struct world *w)
 {
     struct model_query *query = &w->query;
@@ -355,6 +375,7 @@ static CH_WAITS void check_query(struct world *w)
         check_changed_query(w, batch,
                             (enum change)pick(w, query.projected_count ? CHANGES : NO_PROJECTION));
     w->query = query;
+    check_count(w);
     check_aggregations(w);
 }
 
@@ -393,6 +414,7 @@ BED_TEST(random_queries_agree_with_the_model)
                 ch_cell_level_learn(t->server->env, BASE_BYTES_LIT("4"));
             if (pick(w, 3) == 0) /* entities change under the indexes */
                 change_one(w);
+            OK(ch_fault_set(t->server->env, "queryapi.small_pages", i % 2 ? "fail" : "off"));
             check_query(w);
             base_arena_reset(&t->arena);
         }

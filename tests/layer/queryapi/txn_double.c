@@ -370,12 +370,13 @@ struct base_status txn__stored_scan(struct txn_client *client, const char *datab
             page->rows[page->count++] =
                 (struct txn_row){ base_bytes_dup(arena, key), base_bytes_dup(arena, value),
                                   version->timestamp };
-            bytes += key.len + value.len;
+            bytes += scan->count_only ? 0 : key.len + value.len;
         }
         row = scan->descending ? RB_PREV(row_tree, tree_of(store), row)
                                : RB_NEXT(row_tree, tree_of(store), row);
     }
-    store->scanned += page->count;
+    *(scan->count_only ? &store->counted : &store->scanned) += page->count;
+    store->bulk_rows += scan->bulk ? page->count : 0;
     read_along(store, database, scan, arena, page);
     base_buf_free(&start);
     base_buf_free(&end);

@@ -37,6 +37,8 @@ struct double_store {
     } holds[DOUBLE_HOLDS]; /* lasting ones, which kept_us respects */
     /* What was asked: */
     uint64_t gets, entity_gets, scans, scanned, mapped, commits_done, aborted;
+    uint64_t counted,
+        bulk_rows;    /* of scans that only count, which are not `scanned`; of bulk scans */
     size_t limit_max; /* the largest page */
 };
 
