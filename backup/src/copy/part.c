@@ -192,8 +192,8 @@ struct base_status bak__part_read(struct ch_env *env, const struct bak_cell *cel
                                   const bak_part *part, uint64_t timestamp, struct txn_range range,
                                   bak__row_fn *fn, void *self)
 {
-    return read_part(env, cell, part, timestamp, (struct txn_scan){ range.start, range.end }, fn,
-                     self);
+    return read_part(env, cell, part, timestamp,
+                     (struct txn_scan){ range.start, range.end, .bulk = true }, fn, self);
 }
 
 static bool keep_key(void *self, struct base_bytes key, struct base_bytes value)

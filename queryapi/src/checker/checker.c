@@ -103,7 +103,9 @@ static CH_WAITS struct base_status scan_rows(struct checker *c, uint8_t first, u
                                              row_fn *fn)
 {
     uint8_t end = (uint8_t)(last + 1);
-    struct txn_scan scan = { .start = base_bytes(&first, 1), .end = base_bytes(&end, 1) };
+    struct txn_scan scan = { .start = base_bytes(&first, 1),
+                             .end = base_bytes(&end, 1),
+                             .bulk = true };
     c->take = fn;
     return qry_run_rows(c->check->run, c->check->database, c->totals->timestamp, scan,
                         (struct qry_stage){ take_page, c }, 1);

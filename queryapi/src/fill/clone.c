@@ -13,7 +13,7 @@ static void total_find(void *arg)
     CH_FIBER_ENTRY();
     struct qry_run *run = arg, sizing = { run->cluster };
     struct base_status status =
-        qry_run_rows(&sizing, run->held, run->held_at, (struct txn_scan){ 0 },
+        qry_run_rows(&sizing, run->held, run->held_at, (struct txn_scan){ .bulk = true },
                      (struct qry_stage){ page_skip }, 1);
     if (base_status_drop(qry_run_end(&sizing, status)) != BASE_OK)
         return;
@@ -29,8 +29,9 @@ struct base_status qry_fill_clone(struct qry_fill *fill, size_t workers)
     ch_gate_init(&beside, run->cluster.env, "clone size");
     if (!run->rate) /* the second read would exceed it */
         base_status_drop(ch_gate_spawn_inherit(&beside, "clone size", total_find, run));
-    struct base_status status = qry_run_rows(run, run->held, run->held_at, (struct txn_scan){ 0 },
-                                             (struct qry_stage){ qry_fill_page, fill }, workers);
+    struct base_status status =
+        qry_run_rows(run, run->held, run->held_at, (struct txn_scan){ .bulk = true },
+                     (struct qry_stage){ qry_fill_page, fill }, workers);
     ch_gate_stop(&beside);
     if (!base_failed(status))
         status = qry_fill_finish(fill);

@@ -42,7 +42,7 @@ static CH_WAITS struct base_status count(struct qry_server *server, const char *
 {
     for (struct txn_page page = { .more = true }; page.more;) {
         struct base_arena arena = { 0 };
-        struct txn_scan scan = { .start = base_buf_bytes(from) };
+        struct txn_scan scan = { .start = base_buf_bytes(from), .bulk = true };
         struct base_status status;
         ch_time began;
         int tries = 0;

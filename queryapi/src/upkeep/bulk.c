@@ -78,7 +78,7 @@ static CH_WAITS struct base_status delete_in(struct qry_bulk *bulk, struct base_
         base_buf_clear(&w.end);
         BASE_ASSERT(base_prefix_end(base_buf_bytes(&w.prefix), &w.end));
         struct txn_scan scan = { base_buf_bytes(&w.prefix), base_buf_bytes(&w.end),
-                                 .keys_only = true, .limit = PAGE };
+                                 .keys_only = true, .bulk = true, .limit = PAGE };
         status = qry_run_rows(bulk->run, bulk->request->database, 0, scan,
                               (struct qry_stage){ delete_page, &w }, 1);
     }

@@ -195,7 +195,7 @@ static CH_WAITS struct base_status expire_page(struct expiry *x, struct base_buf
 {
     struct qry_request *request = &x->round->request;
     struct txn_scan scan = {
-        .start = base_buf_bytes(at), .end = end, .keys_only = true, .limit = PAGE
+        .start = base_buf_bytes(at), .end = end, .keys_only = true, .bulk = true, .limit = PAGE
     };
     struct txn_page page;
     struct base_buf value = { 0 };

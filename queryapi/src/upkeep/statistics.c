@@ -166,7 +166,9 @@ static CH_WAITS struct base_status count_all(struct counting *c)
     struct base_status status;
     base_buf_put_u8(&at, QRY_ROWS_ENTITY);
     do {
-        struct txn_scan scan = { .start = base_buf_bytes(&at), .end = base_bytes(entities_end, 1) };
+        struct txn_scan scan = { .start = base_buf_bytes(&at),
+                                 .end = base_bytes(entities_end, 1),
+                                 .bulk = true };
         struct txn_page page = { 0 };
         int tries = 0;
         do
