@@ -92,7 +92,9 @@ struct qry_stage {
     void *self;
 };
 /* The source fills one page at a time. The sink takes up to `workers` pages at once, and gets them
- * in order only if that is 1. Returns the first failure, once no page is in flight. */
+ * in order only if that is 1. Returns the first failure, once no page is in flight.
+ * With QRY_READ_AHEAD the sink takes one page at a time, while the source fills the next. */
+#define QRY_READ_AHEAD SIZE_MAX
 struct base_status qry_run_pages(struct qry_run *run, struct qry_stage source,
                                  struct qry_stage sink, size_t workers) CH_WAITS BASE_MUST_CHECK;
 /* The same with a scan as the source, at `timestamp` or with 0 at each page's present. The items

@@ -2,219 +2,298 @@
  * definition makes the index's entries itself (the version row is in its read set, commit.c). An
  * older entity that was changed since has its entries from that commit. The walk below finds the
  * others, and has them in the read set of its own commits. It goes over the kind's rows page by
- * page, each at a fresh snapshot. An entity created behind it has its entries already. */
+ * page, each at a fresh snapshot. An entity created behind it has its entries already.
+ *
+ * Two pages are in flight, and the progress passes only what both have finished. A page is usually
+ * one batch, which is one commit. After a conflict, or when its entities or entries are large, the
+ * rest of the page is read again in smaller batches. */
 #include "build.h"
 
+#include <stdlib.h>
+#include <sys/param.h>
+
 #include "chassis/fault.h"
+#include "chassis/sim.h"
 #include "index/entries.h"
 #include "entity/rows.h"
 #include "entity/stored.h"
+#include "request/kind_walk.h"
 #include "users.h"
 
 enum {
-    PAGE = 200,
-    PAGE_TRIES = 50,
-    PAGE_BYTES = 128 << 20, /* of memory; a page that takes more is tried with fewer entities */
-    REMOVE_PAGE = 2000,
+    PAGES_IN_FLIGHT = 2,
+    PAGE_FIRST = 200, /* entities, whose size is not known yet */
+    BATCH_TRIES = 50,
+    BATCH_ENTRIES = 8000,
+    BATCH_BYTES = QRY_KIND_PAGE_BYTES / 8 * 7, /* of its entities, or of its entries */
 };
 
-/* ---- one page ---- */
+/* A walk over one namespace. b->definitions stay the same during it. */
+struct walk {
+    struct build *b;
+    uint64_t index;
+    struct qry_kind_walk source; /* its limit is that of a batch too */
+    size_t finished;             /* pages */
+    struct ch_cond turn;
+    bool stopped;        /* a page has failed */
+    bool stale;          /* the definitions have changed */
+    const char *failure; /* why the index cannot be built */
+};
 
-struct page {
-    struct txn_row *rows;
-    size_t count, prefix_len;
-    struct base_bytes name_space;
+static struct qry_run run_of(struct build *b)
+{
+    return (struct qry_run){ .cluster = { .env = b->request.server->env,
+                                          .txn = b->request.server->txn },
+                             .deadline = &b->request.deadline };
+}
+
+static void renew_deadline(struct build *b)
+{
+    b->request.deadline = ch_in(b->request.server->env, QRY_BUILD_PAGE_S * CH_S);
+}
+
+/* ---- one batch ---- */
+
+struct batch {
+    struct qry_request request;       /* its own, which counts its memory */
+    struct base_arena arena, scratch; /* the second is of one entity */
+    struct txn_key *keys;             /* with room for that of the version */
+    struct txn_value *values, version;
+    size_t count;
     uint64_t read_at;
-    bool stale;         /* the definitions have changed: nothing was written */
+    struct txn_write *writes;
+    size_t write_count, entity_bytes, entry_bytes;
+    size_t page_bytes;  /* of memory, if the values are the page's */
     bool blamed;        /* a single entity caused the failure */
     const qry_key *key; /* of the last entity */
 };
 
-static struct base_status add_entries(struct build *b, uint64_t id, struct page *page,
-                                      const struct txn_key *key, const struct txn_value *value,
-                                      struct txn_write **writes, size_t *count)
+/* Takes the entities that came with the page if `first`, or reads some from `from` on. */
+static CH_WAITS struct base_status read_batch(const struct walk *walk, const struct qry_page *of,
+                                              size_t from, bool first, struct batch *batch)
 {
-    struct base_arena *arena = &b->page;
-    struct qry_stored stored;
-    struct qry_entries entries;
-    qry_entity *entity;
-    struct base_status status = qry_stored_decode(value, &stored);
-    if (base_failed(status) || !stored.found)
-        return status;
-    status = qry_stored_entity(&stored, arena, &entity);
-    if (!base_failed(status)) {
-        page->key = entity->key;
-        const struct qry_definitions *all = b->definitions;
-        bool users = qry_users_are_indexed(b->request.server, all);
-        status = id == QRY_USERS_INDEX
-                     ? qry_entries_of_users(entity, all->indexes, all->count, arena, &entries)
-                     : qry_entries_of_index(entity, users, all->indexes, all->count, id, arena,
-                                            &entries);
+    const struct qry_kind_page *page = of->items;
+    bool came = first && page->read > 0 && !page->scanned.common.unread;
+    size_t count = batch->count =
+        came ? page->read : MIN(walk->source.limit, page->scanned.count - from);
+    batch->keys = BASE_NEW_ARRAY(&batch->arena, struct txn_key, count + 1);
+    memcpy(batch->keys, page->keys + from, count * sizeof(*batch->keys));
+    if (came) {
+        batch->values = page->values;
+        batch->version = page->scanned.common;
+        batch->read_at = page->scanned.read_at;
+        batch->page_bytes = of->arena.bytes;
+        return BASE_STATUS_OK;
     }
-    page->blamed = base_failed(status);
-    if (base_failed(status))
-        return status;
-    for (size_t i = 0; i < entries.count; i++) {
-        BASE_GROW(arena, *writes, *count);
-        (*writes)[(*count)++] = (struct txn_write){ .key = { key->group, entries.items[i].key },
-                                                    .value = entries.items[i].value };
-    }
-    return status;
-}
-
-static struct base_status keys_of(struct build *b, struct page *page, struct txn_key *keys)
-{
-    struct base_arena *arena = &b->page;
-    for (size_t i = 0; i < page->count; i++) {
-        struct base_bytes path = base_bytes(page->rows[i].key.data + page->prefix_len,
-                                            page->rows[i].key.len - page->prefix_len);
-        if (!qry_is_path(path))
-            return base_status_make(BASE_DATA_LOSS, "a kind's row has no path");
-        keys[i] = qry_row_of_path(arena, page->name_space, path);
-    }
-    keys[page->count] = qry_version_key();
+    batch->keys[count] = qry_version_key();
+    batch->values = BASE_NEW_ARRAY(&batch->arena, struct txn_value, count + 1);
+    BASE_TRY(qry_get_all(&batch->request, 0, batch->keys, count + 1, &batch->arena, batch->values,
+                         &batch->read_at));
+    batch->version = batch->values[count];
     return BASE_STATUS_OK;
 }
 
-static CH_WAITS struct base_status write_page(struct build *b, uint64_t id, struct page *page)
+static struct base_status add_entries(const struct walk *walk, struct batch *batch, size_t i)
 {
-    struct qry_request *request = &b->request;
-    struct txn_key *keys = BASE_NEW_ARRAY(&b->page, struct txn_key, page->count + 1);
-    struct txn_value *values = BASE_NEW_ARRAY(&b->page, struct txn_value, page->count + 1);
-    struct txn_write *writes = NULL;
-    size_t count = 0;
-    struct base_status status = BASE_STATUS_OK;
-    BASE_TRY(keys_of(b, page, keys));
-    BASE_TRY(qry_get_all(request, page->read_at, keys, page->count + 1, &b->page, values,
-                         &page->read_at));
-    page->stale = qry_version_of(&values[page->count]) != b->definitions->version;
-    for (size_t i = 0; i < page->count && !page->stale && !base_failed(status); i++) {
-        if (i > 0 && b->page.bytes > PAGE_BYTES)
-            return base_status_make(BASE_RESOURCE_EXHAUSTED, "a page of entries is too large");
-        status = add_entries(b, id, page, &keys[i], &values[i], &writes, &count);
-        if (!base_failed(status))
-            status = qry_memory_count(request, b->page.bytes);
-        ch_yield_if_long();
-    }
-    if (base_failed(status) || page->stale || count == 0)
+    struct base_arena *arena = &batch->scratch;
+    struct qry_stored stored;
+    struct qry_entries entries;
+    qry_entity *entity;
+    struct base_status status = qry_stored_decode(&batch->values[i], &stored);
+    if (base_failed(status) || !stored.found)
         return status;
-    struct txn_commit commit = { .read_timestamp = page->read_at,
-                                 .read_keys = keys,
-                                 .read_key_count = page->count + 1,
-                                 .writes = writes,
-                                 .write_count = count };
-    status = qry_write(request->server, request->database, commit, request->deadline);
-    for (size_t i = 0; i < count && !base_failed(status); i++) {
-        ch_usage_add(CH_INDEX_ENTRIES, 1);
-        ch_usage_add(CH_BYTES_GROWN, (int64_t)(writes[i].key.key.len + writes[i].value.len));
+    batch->entity_bytes += batch->values[i].value.len;
+    base_arena_reset(arena);
+    (void)base_arena_alloc(arena, 1); /* after a large first chunk, the next would be large too */
+    status = qry_stored_entity(&stored, arena, &entity);
+    if (!base_failed(status)) {
+        batch->key = entity->key;
+        const struct qry_definitions *all = walk->b->definitions;
+        bool users = qry_users_are_indexed(batch->request.server, all);
+        status = walk->index == QRY_USERS_INDEX
+                     ? qry_entries_of_users(entity, all->indexes, all->count, arena, &entries)
+                     : qry_entries_of_index(entity, users, all->indexes, all->count, walk->index,
+                                            arena, &entries);
     }
-    page->blamed = status.code == BASE_INVALID_ARGUMENT && page->count == 1;
-    return page->blamed ? base_status_wrap(status, "entity %s", qry_key_show(&b->page, page->key))
-                        : status;
+    batch->blamed = base_failed(status);
+    if (base_failed(status))
+        return status;
+    for (size_t k = 0; k < entries.count; k++) {
+        const struct qry_entry *entry = &entries.items[k];
+        BASE_GROW(&batch->arena, batch->writes, batch->write_count);
+        batch->writes[batch->write_count++] =
+            (struct txn_write){ .key = { batch->keys[i].group,
+                                         base_bytes_dup(&batch->arena, entry->key) },
+                                .value = base_bytes_dup(&batch->arena, entry->value) };
+        batch->entry_bytes += entry->key.len + entry->value.len;
+    }
+    return qry_memory_count(&batch->request, batch->page_bytes + batch->arena.bytes + arena->bytes);
 }
 
-/* A walk over a kind's rows. */
-struct walk {
-    const struct qry_index *of;
-    struct base_bytes name_space;
-    struct base_buf at, end;
-    size_t prefix_len;
-    size_t limit;
-    bool over; /* all is done, or the index is not to be built any more */
-    const char *failure;
-};
+static int compare_writes(const void *a, const void *b)
+{
+    const struct txn_write *left = a, *right = b;
+    return base_bytes_cmp(left->key.key, right->key.key);
+}
 
-/* Judges a failed page. OK: the page is to be tried again. */
-static struct base_status judge(struct build *b, struct walk *walk, const struct page *page,
+/* It may lessen batch->count. */
+static CH_WAITS struct base_status write_batch(struct walk *walk, struct batch *batch)
+{
+    struct qry_request *request = &batch->request;
+    if (qry_version_of(&batch->version) != walk->b->definitions->version) {
+        walk->stale = true;
+        return base_status_make(BASE_ABORTED, "the definitions have changed");
+    }
+    for (size_t i = 0; i < batch->count; i++) {
+        BASE_TRY(add_entries(walk, batch, i));
+        if (batch->write_count >= BATCH_ENTRIES || batch->entry_bytes >= BATCH_BYTES)
+            batch->count = i + 1;
+        ch_yield_if_long();
+    }
+    if (batch->write_count == 0)
+        return BASE_STATUS_OK;
+    qsort(batch->writes, batch->write_count, sizeof(*batch->writes), compare_writes);
+    batch->keys[batch->count] = qry_version_key();
+    struct txn_commit commit = { .read_timestamp = batch->read_at,
+                                 .read_keys = batch->keys,
+                                 .read_key_count = batch->count + 1,
+                                 .writes = batch->writes,
+                                 .write_count = batch->write_count };
+    struct base_status status =
+        qry_write(request->server, request->database, commit, request->deadline);
+    if (!base_failed(status)) {
+        ch_usage_add(CH_INDEX_ENTRIES, (int64_t)batch->write_count);
+        ch_usage_add(CH_BYTES_GROWN, (int64_t)batch->entry_bytes);
+    }
+    batch->blamed = status.code == BASE_INVALID_ARGUMENT && batch->count == 1;
+    return batch->blamed
+               ? base_status_wrap(status, "entity %s", qry_key_show(&batch->arena, batch->key))
+               : status;
+}
+
+/* After a success the limit grows by half, as far as entities like these fit a batch. */
+static void grow_limit(struct walk *walk, const struct batch *batch)
+{
+    size_t bytes = MAX(batch->entity_bytes, batch->entry_bytes);
+    size_t fitting = MIN(batch->count * BATCH_BYTES / (bytes + 1),
+                         batch->count * BATCH_ENTRIES / (batch->write_count + 1));
+    size_t limit = MIN(walk->source.limit * 3 / 2 + 1, MAX(fitting, 1));
+    walk->source.limit = qry_page_rows(batch->request.server, MIN(limit, QRY_KIND_PAGE_ROWS));
+}
+
+/* Judges a failed batch. OK: its entities are to be tried again. */
+static struct base_status judge(struct walk *walk, const struct batch *batch,
                                 struct base_status status, int tries)
 {
     bool too_much = status.code == BASE_RESOURCE_EXHAUSTED || /* to read, to write, at once */
                     status.code == BASE_INVALID_ARGUMENT;
-    if (page->blamed) {
-        walk->failure = base_arena_strdup(&b->arena, base_status_text(&status));
-        walk->over = true;
-    } else if (too_much && walk->limit > 1) {
-        walk->limit = walk->limit < 4 ? 1 : walk->limit / 4;
-    } else if (status.code != BASE_ABORTED || tries >= PAGE_TRIES) {
+    if (batch->blamed)
+        walk->failure = base_arena_strdup(&walk->b->arena, base_status_text(&status));
+    if (walk->failure || walk->stale)
         return status;
-    } /* else an entity of the page was written meanwhile */
+    if (too_much && (batch->count > 1 || batch->page_bytes > 0)) {
+        walk->source.limit = MAX(batch->count / 4, 1);
+    } else if (status.code == BASE_ABORTED && tries < BATCH_TRIES) { /* an entity was written */
+        walk->source.limit = MAX(batch->count / 2, 1);
+        ch_sim_probe(batch->request.server->env, "queryapi build halved a batch");
+    } else {
+        return status;
+    }
     base_status_free(&status);
     return status;
 }
 
-static void free_page(struct build *b)
+/* ---- one page ---- */
+
+static CH_WAITS void advance(struct build *b, struct base_bytes next, size_t entities)
 {
-    base_arena_free(&b->page);
-    qry_memory_release(&b->request);
+    base_buf_set(&b->progress.next, next);
+    qry_build_advance(b, entities);
+    qry_builds_checkpoint(b);
 }
 
-/* Builds the entries of one page of entities. */
-static CH_WAITS struct base_status build_page(struct build *b, struct walk *walk)
+/* *passed: the entities that the progress counts already. */
+static CH_WAITS struct base_status write_batches(struct walk *walk, const struct qry_page *of,
+                                                 size_t *passed)
 {
-    struct qry_request *request = &b->request;
-    for (int tries = 1; !walk->over; tries++) {
-        struct page page = { .prefix_len = walk->prefix_len, .name_space = walk->name_space };
-        struct txn_scan scan = { .start = base_buf_bytes(&walk->at),
-                                 .end = base_buf_bytes(&walk->end),
-                                 .keys_only = true,
-                                 .limit = walk->limit };
-        const struct qry_index *index;
-        struct txn_page rows = { 0 };
-        free_page(b);
-        request->deadline = ch_in(request->server->env, QRY_BUILD_PAGE_S * CH_S);
-        BASE_TRY(ch_fault(request->server->env, "queryapi.build"));
-        struct base_status status = txn_scan(request->server->txn, request->database, 0, &scan,
-                                             request->deadline, &b->page, &rows);
-        page.rows = rows.rows;
-        page.count = rows.count;
-        page.read_at = rows.read_at;
-        if (!base_failed(status) && page.count > 0)
-            status = write_page(b, walk->of->id, &page);
-        if (!base_failed(status) && page.stale) {
-            status = qry_build_find(b, walk->of, &index);
-            walk->over = !base_failed(status) && !index;
-        } else if (!base_failed(status)) {
-            walk->over = !rows.more;
-            base_buf_set(&walk->at, rows.more ? rows.next : base_buf_bytes(&walk->end));
-            base_buf_set(&b->progress.next, base_buf_bytes(&walk->at));
-            walk->limit = PAGE;
-            qry_build_advance(b, page.count);
-            qry_builds_checkpoint(b);
-            return status;
-        } else {
-            status = judge(b, walk, &page, status, tries);
+    const struct qry_kind_page *page = of->items;
+    struct base_status status = ch_fault(walk->b->request.server->env, "queryapi.build");
+    int tries = 0;
+    for (size_t done = 0; done < page->scanned.count && !base_failed(status) && !walk->stopped;) {
+        if (done > *passed && walk->finished == page->number) {
+            advance(walk->b, page->scanned.rows[done].key, done - *passed);
+            *passed = done;
         }
-        if (base_failed(status))
-            return status;
+        renew_deadline(walk->b);
+        struct batch batch = { walk->b->request };
+        status = read_batch(walk, of, done, done == 0 && tries == 0, &batch);
+        if (!base_failed(status))
+            status = write_batch(walk, &batch);
+        if (base_failed(status)) {
+            status = judge(walk, &batch, status, ++tries);
+        } else {
+            grow_limit(walk, &batch);
+            done += batch.count;
+            tries = 0;
+        }
+        qry_memory_release(&batch.request);
+        base_arena_free(&batch.arena);
+        base_arena_free(&batch.scratch);
     }
-    return BASE_STATUS_OK;
+    return status;
+}
+
+/* A page's outcome counts only after that of the page before. */
+static CH_WAITS struct base_status build_page(void *self, struct qry_page *of)
+{
+    struct walk *walk = self;
+    const struct qry_kind_page *page = of->items;
+    size_t passed = 0;
+    ch_yield(); /* so that the other worker asks for the next page first */
+    struct base_status status = write_batches(walk, of, &passed);
+    while (walk->finished < page->number) {
+        ch_sim_probe(walk->b->request.server->env, "queryapi build page overtook");
+        ch_cond_wait_always(&walk->turn);
+    }
+    walk->stopped = walk->stopped || base_failed(status);
+    if (!walk->stopped)
+        advance(walk->b, page->scanned.next, page->scanned.count - passed);
+    walk->finished++;
+    ch_cond_broadcast(&walk->turn);
+    renew_deadline(walk->b);
+    return status;
 }
 
 /* ---- all namespaces ---- */
 
-static CH_WAITS struct base_status build_kind(struct build *b, const struct qry_index *of,
-                                              struct base_bytes kind, struct base_bytes name_space,
-                                              const char **failure)
+/* *index is of b->definitions. It becomes NULL if the index is no longer to be built. */
+static CH_WAITS struct base_status build_kind(struct build *b, const struct qry_index **index,
+                                              struct base_bytes name_space, const char **failure)
 {
-    struct walk walk = { .of = of, .name_space = name_space, .limit = PAGE };
-    struct base_status status = BASE_STATUS_OK;
-    if (kind.len > 0)
-        qry_put_kind_prefix(&walk.at, name_space, kind);
-    else /* all kinds: the entities' own rows end in paths too */
-        qry_put_space(&walk.at, QRY_ROWS_ENTITY, name_space);
-    walk.prefix_len = walk.at.len;
-    BASE_ASSERT(base_prefix_end(base_buf_bytes(&walk.at), &walk.end));
-    struct base_bytes next = base_buf_bytes(&b->progress.next);
-    if (base_bytes_cmp(next, base_buf_bytes(&walk.at)) > 0)
-        base_buf_set(&walk.at, next);
-    walk.over = base_bytes_cmp(next, base_buf_bytes(&walk.end)) >= 0;
-    while (!walk.over && !base_failed(status))
-        status = build_page(b, &walk);
-    free_page(b);
-    *failure = walk.failure;
-    base_buf_free(&walk.at);
-    base_buf_free(&walk.end);
-    return status;
+    while (*index) {
+        struct qry_index of = **index;
+        struct qry_run run = run_of(b);
+        struct walk walk = { b,
+                             of.id,
+                             { .run = &run,
+                               .database = b->database,
+                               .name_space = name_space,
+                               .kind = of.kind.len > 0 ? &of.kind : NULL,
+                               .from = base_buf_bytes(&b->progress.next),
+                               .limit = qry_page_rows(b->request.server, PAGE_FIRST) } };
+        renew_deadline(b);
+        struct base_status status =
+            qry_run_end(&run, qry_kind_walk(&walk.source, (struct qry_stage){ build_page, &walk },
+                                            PAGES_IN_FLIGHT));
+        if (!walk.stale && !walk.failure)
+            return status;
+        base_status_free(&status);
+        *failure = walk.failure;
+        if (walk.failure)
+            break;
+        BASE_TRY(qry_build_find(b, &of, index));
+    }
+    return BASE_STATUS_OK;
 }
 
 struct base_status qry_build_index(struct build *b, const struct qry_index *of,
@@ -225,18 +304,17 @@ struct base_status qry_build_index(struct build *b, const struct qry_index *of,
     bool found = true;
     *failure = NULL;
     struct base_status status = qry_build_find(b, of, &index);
-    if (base_failed(status) || !index)
-        return status;
-    struct base_bytes kind = base_bytes_dup(&b->arena, index->kind);
     base_buf_set(&from, base_buf_bytes(&b->progress.next));
-    while (!base_failed(status) && found && !*failure) {
+    while (!base_failed(status) && index && found && !*failure) {
+        struct base_arena arena = { 0 };
         struct qry_request looking = b->request;
-        looking.arena = &b->page;
-        base_arena_reset(&b->page);
-        status = qry_next_name_space(&looking, 0, kind.len > 0 ? QRY_ROWS_KIND : QRY_ROWS_ENTITY,
-                                     &from, &name_space, &found);
+        looking.arena = &arena;
+        status =
+            qry_next_name_space(&looking, 0, index->kind.len > 0 ? QRY_ROWS_KIND : QRY_ROWS_ENTITY,
+                                &from, &name_space, &found);
+        base_arena_free(&arena);
         if (!base_failed(status) && found)
-            status = build_kind(b, of, kind, base_buf_bytes(&name_space), failure);
+            status = build_kind(b, &index, base_buf_bytes(&name_space), failure);
     }
     base_buf_free(&from);
     base_buf_free(&name_space);
@@ -269,26 +347,28 @@ struct base_status qry_build_find(struct build *b, const struct qry_index *of,
 
 /* ABORTED: the definitions have changed, so the rows may be another index's. */
 static CH_WAITS struct base_status remove_rows(struct build *b, const struct qry_index *index,
-                                               const struct txn_page *page)
+                                               struct qry_page *page)
 {
+    const struct txn_row *rows = page->items;
     struct qry_request *request = &b->request;
-    struct txn_write *writes = BASE_NEW_ARRAY(&b->page, struct txn_write, page->count);
+    struct txn_write *writes = BASE_NEW_ARRAY(&page->arena, struct txn_write, page->count);
     struct txn_key version = qry_version_key();
     struct txn_value value;
     struct txn_commit commit = {
         .read_keys = &version, .read_key_count = 1, .writes = writes, .write_count = page->count
     };
     size_t bytes = 0;
-    BASE_TRY(txn_get(request->server->txn, request->database, page->read_at, &version, 1,
-                     request->deadline, &b->page, &value, &commit.read_timestamp));
+    BASE_TRY(txn_get(request->server->txn, request->database, 0, &version, 1, request->deadline,
+                     &page->arena, &value, &commit.read_timestamp));
     if (qry_version_of(&value) != b->definitions->version)
         return base_status_make(BASE_ABORTED, "the definitions have changed");
     for (size_t i = 0; i < page->count; i++) {
-        struct base_bytes key = page->rows[i].key, name_space, path;
-        if (!qry_entry_of_index(index, key, &b->page, &name_space, &path))
+        struct base_bytes key = rows[i].key, name_space, path;
+        if (!qry_entry_of_index(index, key, &page->arena, &name_space, &path))
             return QRY_DAMAGED;
-        writes[i] = (struct txn_write){ { qry_row_of_path(&b->page, name_space, path).group, key },
-                                        .is_delete = true };
+        writes[i] =
+            (struct txn_write){ { qry_row_of_path(&page->arena, name_space, path).group, key },
+                                .is_delete = true };
         bytes += key.len;
     }
     BASE_TRY(qry_write(request->server, request->database, commit, request->deadline));
@@ -297,41 +377,37 @@ static CH_WAITS struct base_status remove_rows(struct build *b, const struct qry
     return BASE_STATUS_OK;
 }
 
-/* Removes a page of entries, and moves `at` behind it. */
-static CH_WAITS struct base_status remove_page(struct build *b, const struct qry_index *index,
-                                               struct base_buf *at, struct base_bytes end,
-                                               bool *done)
+struct removal {
+    struct build *b;
+    const struct qry_index *index;
+};
+
+static CH_WAITS struct base_status remove_page(void *self, struct qry_page *page)
 {
-    struct qry_request *request = &b->request;
-    struct txn_scan scan = {
-        .start = base_buf_bytes(at), .end = end, .keys_only = true, .limit = REMOVE_PAGE
-    };
-    struct txn_page page = { 0 };
-    base_arena_reset(&b->page);
-    request->deadline = ch_in(request->server->env, QRY_BUILD_PAGE_S * CH_S);
-    BASE_TRY(txn_scan(request->server->txn, request->database, 0, &scan, request->deadline,
-                      &b->page, &page));
-    if (page.count > 0)
-        BASE_TRY(remove_rows(b, index, &page));
-    *done = !page.more;
+    const struct removal *r = self;
+    if (page->count > 0)
+        BASE_TRY(remove_rows(r->b, r->index, page));
     /* Each try begins with the empty pages that earlier tries have left. */
-    if (page.count > 0 || b->progress.failures == 0)
-        qry_build_advance(b, 0);
-    base_buf_set(at, page.next);
+    if (page->count > 0 || r->b->progress.failures == 0)
+        qry_build_advance(r->b, 0);
+    renew_deadline(r->b);
     return BASE_STATUS_OK;
 }
 
 struct base_status qry_build_remove(struct build *b, const struct qry_index *index, bool *done)
 {
-    struct base_buf at = { 0 };
-    struct base_status status = BASE_STATUS_OK;
-    base_buf_put_u8(&at, QRY_ROWS_COMPOSITE);
-    base_buf_put_be64(&at, index->id);
-    struct base_bytes end = qry_prefix_end(&b->arena, base_buf_bytes(&at));
-    for (*done = false; !*done && !base_failed(status);)
-        status = remove_page(b, index, &at, end, done);
-    if (status.code == BASE_ABORTED)
-        base_status_free(&status);
-    base_buf_free(&at);
-    return status;
+    struct removal removal = { b, index };
+    struct qry_run run = run_of(b);
+    uint8_t prefix[9] = { QRY_ROWS_COMPOSITE };
+    base_put_be64(prefix + 1, index->id);
+    struct txn_scan scan = { .start = base_bytes(prefix, sizeof(prefix)),
+                             .keys_only = true,
+                             .bulk = true,
+                             .limit = qry_page_rows(b->request.server, QRY_KIND_PAGE_ROWS) };
+    scan.end = qry_prefix_end(&run.arena, scan.start);
+    renew_deadline(b);
+    struct base_status status = qry_run_rows(
+        &run, b->database, 0, scan, (struct qry_stage){ remove_page, &removal }, PAGES_IN_FLIGHT);
+    *done = !base_failed(status);
+    return base_status_unless(qry_run_end(&run, status), BASE_ABORTED);
 }

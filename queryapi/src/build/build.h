@@ -27,8 +27,8 @@ struct qry_progress {
 };
 
 struct build {
-    struct qry_request request;    /* its own */
-    struct base_arena arena, page; /* of the whole; of a page */
+    struct qry_request request; /* its own */
+    struct base_arena arena;
     char *database;
     struct qry_definitions *definitions;
     uint64_t swept[QRY_INDEXES_MAX]; /* failed indexes whose entries are surely gone */

@@ -258,7 +258,6 @@ static void run(void *arg)
     free(b->database);
     qry_definitions_drop(b->definitions);
     base_arena_free(&b->arena);
-    base_arena_free(&b->page);
     free(b);
 }
 

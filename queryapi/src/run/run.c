@@ -184,7 +184,8 @@ void qry_run_note(struct qry_run *run, const char *format, ...)
 struct flow {
     struct qry_run *run;
     struct qry_stage source, sink;
-    struct ch_mutex reading;
+    bool reads_ahead;
+    struct ch_mutex reading, writing; /* the second only if it reads ahead */
     bool drained;
     struct base_status failure; /* the first one. The run may go on with other work. */
 };
@@ -196,12 +197,27 @@ static CH_WAITS bool page_read(struct flow *f, struct qry_page *page, struct bas
     bool reads = !f->drained;
     if (reads) {
         *status = f->source.call(f->source.self, page);
-        if (!base_failed(*status))
+        if (!base_failed(*status) && !f->reads_ahead)
             *status = qry_run_check(f->run);
         f->drained = f->drained || page->last || base_failed(*status);
     }
     ch_mutex_unlock(&f->reading);
     return reads && !base_failed(*status);
+}
+
+/* The workers queue for the mutex in the order of their pages. The check takes its turn too,
+ * because it may store the sink's checkpoint. */
+static CH_WAITS struct base_status page_write_in_turn(struct flow *f, struct qry_page *page)
+{
+    ch_mutex_lock_always(&f->writing);
+    struct base_status status = base_status_copy(&f->failure);
+    ch_yield(); /* so that the other worker asks for the next page first */
+    if (!base_failed(status))
+        status = qry_run_check(f->run);
+    if (!base_failed(status))
+        status = f->sink.call(f->sink.self, page);
+    ch_mutex_unlock(&f->writing);
+    return status;
 }
 
 static void worker_run(void *arg)
@@ -211,7 +227,7 @@ static void worker_run(void *arg)
     struct qry_page page = { 0 };
     struct base_status status = BASE_STATUS_OK;
     while (page_read(f, &page, &status)) {
-        status = f->sink.call(f->sink.self, &page);
+        status = f->reads_ahead ? page_write_in_turn(f, &page) : f->sink.call(f->sink.self, &page);
         if (base_failed(status))
             break;
         qry_run_count(f->run, page.count, page.bytes);
@@ -229,11 +245,11 @@ static void worker_run(void *arg)
 struct base_status qry_run_pages(struct qry_run *run, struct qry_stage source,
                                  struct qry_stage sink, size_t workers)
 {
-    struct flow f = { run, source, sink };
+    struct flow f = { run, source, sink, workers == QRY_READ_AHEAD };
     if (workers == 1)
         worker_run(&f);
     else
-        ch_gather_many("pages", workers, worker_run, &f);
+        ch_gather_many("pages", f.reads_ahead ? 2 : workers, worker_run, &f);
     return base_failed(f.failure) ? f.failure : base_status_copy(&run->failure);
 }
 

@@ -5,6 +5,7 @@
 
 #include "entity/rows.h"
 #include "entity/stored.h"
+#include "request/kind_walk.h"
 #include "request/stall.h"
 #include "resume.h"
 #include "settings.h"
@@ -21,13 +22,11 @@ enum {
 struct exporting {
     struct qry_transfer *t;
     struct qry_exporter exporter;
-    struct base_bytes name_space; /* of the scan */
-    size_t prefix;                /* of its rows in the index of kinds; 0: its rows are entities */
-    bool put_failed;              /* so the scan has not */
-    bool has_files;               /* t->export is in its folder, and this attempt may remove it */
-    struct base_buf last_row;     /* of the checkpoint */
-    struct base_arena values;     /* of some entities */
-    struct base_arena saved;      /* the parts of the checkpoint */
+    bool put_failed;          /* so the scan has not */
+    bool has_files;           /* t->export is in its folder, and this attempt may remove it */
+    struct base_buf last_row; /* of the checkpoint */
+    struct base_arena values; /* of some entities */
+    struct base_arena saved;  /* the parts of the checkpoint */
 };
 
 /* The store refuses to read a state that is too old. */
@@ -85,76 +84,55 @@ static CH_WAITS struct base_status put_entity(struct exporting *e, struct base_b
 
 /* ---- one namespace ---- */
 
-/* Puts the entities of these keys in their order, which must be the same in every attempt. What has
+/* Puts the entities of a page in their order, which must be the same in every attempt. What has
  * come behind an unread one is read again, so fewer keys are asked for then. */
-static CH_WAITS struct base_status export_keys(struct exporting *e, struct qry_page *page)
+static CH_WAITS struct base_status export_page(void *self, struct qry_page *of)
 {
+    struct exporting *e = self;
     struct qry_request *request = &e->t->request;
-    struct txn_value *values = BASE_NEW_ARRAY(&page->arena, struct txn_value, page->count + 1);
-    struct txn_key *keys = BASE_NEW_ARRAY(&page->arena, struct txn_key, page->count + 1);
-    const struct txn_row *rows = page->items;
-    for (size_t i = 0; i < page->count; i++)
-        keys[i] =
-            qry_row_of_path(&page->arena, e->name_space,
-                            base_bytes(rows[i].key.data + e->prefix, rows[i].key.len - e->prefix));
+    const struct qry_kind_page *page = of->items;
+    const struct txn_row *rows = page->scanned.rows;
+    size_t all = page->scanned.count, done = 0;
+    struct txn_value *values = BASE_NEW_ARRAY(&of->arena, struct txn_value, all - page->read);
     struct base_status status = BASE_STATUS_OK;
-    for (size_t done = 0, most = KEYS; done < page->count && !base_failed(status);) {
+    for (; done < page->read && !base_failed(status); done++)
+        status = put_entity(e, rows[done].key, &page->values[done]);
+    for (size_t most = KEYS; done < all && !base_failed(status);) {
         struct base_arena arena = { 0 };
-        size_t count = MIN(most, page->count - done), i = 0;
+        size_t count = MIN(most, all - done), i = 0;
         uint64_t read_at;
         status = qry_run_check(&e->t->run);
         if (!base_failed(status))
-            status =
-                txn_get_some(request->server->txn, request->database, e->t->read_at, keys + done,
-                             count, VALUE_BYTES, request->deadline, &arena, values, &read_at);
+            status = txn_get_some(request->server->txn, request->database, e->t->read_at,
+                                  page->keys + done, count, VALUE_BYTES, request->deadline, &arena,
+                                  values, &read_at);
         for (; i < count && !base_failed(status) && !values[i].unread; i++)
             status = put_entity(e, rows[done + i].key, &values[i]);
         done += i;
         most = i == count ? 2 * count : MAX(i, 1);
         base_arena_free(&arena);
     }
-    return status;
-}
-
-static CH_WAITS struct base_status export_page(void *self, struct qry_page *page)
-{
-    struct exporting *e = self;
-    const struct txn_row *rows = page->items;
-    struct base_status status = e->prefix ? export_keys(e, page) : BASE_STATUS_OK;
-    for (size_t i = 0; !e->prefix && i < page->count && !base_failed(status); i++)
-        status =
-            put_entity(e, rows[i].key,
-                       &(struct txn_value){
-                           .found = true, .value = rows[i].value, .timestamp = rows[i].timestamp });
-    page->bytes = page->count = 0; /* the progress is that of the files */
     e->put_failed = base_failed(status);
     return status;
 }
 
-/* A kind's entities are found by the index of kinds. */
 static CH_WAITS struct base_status export_pair(struct exporting *e, struct base_bytes name_space,
                                                const struct base_bytes *kind)
 {
-    struct base_buf start = { 0 }, end = { 0 };
-    if (kind)
-        qry_put_kind_prefix(&start, name_space, *kind);
-    else
-        qry_put_space(&start, QRY_ROWS_ENTITY, name_space);
-    BASE_ASSERT(base_prefix_end(base_buf_bytes(&start), &end));
-    e->name_space = name_space;
-    e->prefix = kind ? start.len : 0;
-    if (base_bytes_cmp(base_buf_bytes(&e->last_row), base_buf_bytes(&start)) >= 0) {
-        base_buf_set(&start, base_buf_bytes(&e->last_row)); /* an earlier attempt came so far */
-        base_buf_put_u8(&start, 0);
-    }
-    struct txn_scan scan = { base_buf_bytes(&start), base_buf_bytes(&end),
-                             .keys_only = kind != NULL, .limit = kind ? KEYS : 0 };
-    struct base_status status = BASE_STATUS_OK;
-    if (base_bytes_cmp(scan.start, scan.end) < 0)
-        status = qry_run_rows(&e->t->run, e->t->request.database, e->t->read_at, scan,
-                              (struct qry_stage){ export_page, e }, 1);
-    base_buf_free(&start);
-    base_buf_free(&end);
+    struct qry_transfer *t = e->t;
+    struct base_buf from = { 0 };
+    base_buf_set(&from, base_buf_bytes(&e->last_row)); /* an earlier attempt came so far */
+    base_buf_put_u8(&from, 0);
+    struct qry_kind_walk walk = { .run = &t->run,
+                                  .database = t->request.database,
+                                  .name_space = name_space,
+                                  .kind = kind,
+                                  .from = base_buf_bytes(&from),
+                                  .timestamp = t->read_at,
+                                  .limit = qry_page_rows(t->request.server, QRY_KIND_PAGE_ROWS) };
+    struct base_status status =
+        qry_kind_walk(&walk, (struct qry_stage){ export_page, e }, QRY_READ_AHEAD);
+    base_buf_free(&from);
     return e->put_failed ? status : too_late(status);
 }
 

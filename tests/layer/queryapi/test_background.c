@@ -2,6 +2,7 @@
  * once ahead, reports its stalls, and leaves nothing behind that grows. */
 #include "bed.h"
 #include "build/build.h"
+#include "chassis/fault.h"
 #include "chassis/naming.h"
 #include "chassis/trouble.h"
 #include "chassis/version.h"
@@ -140,6 +141,43 @@ BED_TEST(a_build_goes_on_after_restarts)
     cr_assert_eq(count(t, "C"), 1400u);
     pass(t, 100);
     build_is_whole(t, 1400);
+}
+
+/* Some entity of any large page is written before the page commits. */
+BED_TEST(writers_do_not_starve_a_build)
+{
+    put(t, "", 400, NUMBER);
+    t->store.delay_us_max = 100000;
+    bed_call(t, ADMIN_CREATE_INDEX, INDEX);
+    for (int i = 0; t->server->builds; i++) {
+        struct base_buf all = { 0 };
+        cr_assert(i < 3000 && t->server->builds->progress.failures == 0);
+        for (int id = 1 + i * 7 % 50; id <= 400; id += 50)
+            base_buf_printf(&all,
+                            "%s{'upsert':{'key':{'path':[{'kind':'A','id':'%d'}]},'properties':{'v'"
+                            ":{'integerValue':'%d'},'at':" NUMBER "}}}",
+                            all.len ? "," : "", id, i);
+        bed_call(t, COMMIT, "{'mode':'NON_TRANSACTIONAL','mutations':[%s]}",
+                 base_buf_keep_str(&t->arena, &all));
+    }
+    cr_assert(ch_sim_probe_count(t->sim, "queryapi build halved a batch") > 0);
+    pass(t, 100);
+    build_is_whole(t, 400);
+}
+
+/* Pages overtake each other and fail, but the progress never passes a missing entry. */
+BED_TEST(progress_passes_only_finished_pages)
+{
+    put(t, "", 300, NUMBER);
+    t->store.delay_us_max = 10000;
+    OK(ch_fault_set(t->server->env, "queryapi.small_pages", "fail"));
+    OK(ch_fault_set(t->server->env, "queryapi.build", "fail@0.2"));
+    bed_call(t, ADMIN_CREATE_INDEX, INDEX);
+    for (; t->server->builds; ch_sleep_until(t->env, ch_in(t->env, 5 * CH_MS)))
+        cr_assert_leq(t->server->builds->progress.entities, count(t, "C"));
+    cr_assert(ch_sim_probe_count(t->sim, "queryapi build page overtook") > 0);
+    pass(t, 100);
+    build_is_whole(t, 300);
 }
 
 BED_TEST(a_stalled_removal_is_reported)

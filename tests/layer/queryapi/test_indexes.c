@@ -241,9 +241,27 @@ BED_TEST(build_of_entities_with_many_entries)
              "{'index':{'kind':'A','ancestor':'NONE','properties':["
              "{'name':'a','direction':'ASCENDING'},{'name':'b','direction':'ASCENDING'}]}}");
     for (; t->server->builds; ch_sleep_until(t->env, ch_in(t->env, CH_MS)))
-        most = t->server->builds->page.bytes > most ? t->server->builds->page.bytes : most;
+        most = t->server->memory > most ? t->server->memory : most;
     cr_assert_eq(count_entries(t), 200u * 36);
     cr_assert(most > 1 << 20 && most < 10 << 20, "%zu", most);
+}
+
+/* A batch ends at its limit of entries, however few entities it has. */
+BED_TEST(build_of_an_exploding_index)
+{
+    for (int i = 1; i <= 12; i++)
+        bed_call(t, COMMIT, WRITE("insert"),
+                 base_arena_printf(&t->arena, "{'key':{'path':[{'kind':'A','id':'%d'}]},%s", i,
+                                   strstr(with_arrays(t, 70), "'properties'")));
+    size_t most = 0;
+    t->store.delay_us_max = 100000;
+    bed_call(t, ADMIN_CREATE_INDEX,
+             "{'index':{'kind':'A','ancestor':'NONE','properties':["
+             "{'name':'a','direction':'ASCENDING'},{'name':'b','direction':'ASCENDING'}]}}");
+    for (; t->server->builds; ch_sleep_until(t->env, ch_in(t->env, CH_MS)))
+        most = t->server->memory > most ? t->server->memory : most;
+    cr_assert_eq(count_entries(t), 12u * 70 * 70);
+    cr_assert_lt(most, 8u << 20, "%zu", most);
 }
 
 /* ---- beside another zone, whose locks are its own ---- */
