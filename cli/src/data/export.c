@@ -5,9 +5,12 @@
 #include "common/origin.h"
 #include "count.h"
 #include "csv.h"
+#include "strata/queryapi/v1/results.pb-c.h"
 #include "transfer.h"
 
-enum { STATE_S = 5, OUTAGE_S = 180, PAUSE_MS = 500 };
+typedef Strata__Queryapi__V1__EncodedResults encoded_results;
+
+enum { STATE_S = 5, OUTAGE_S = 180, PAUSE_MS = 500, ENTITIES_A_TURN = 128 };
 
 struct exporting {
     struct cli_transfer t;
@@ -16,6 +19,9 @@ struct exporting {
     struct qry_exporter exporter;
     DS_PB(ReadOptions) * snapshot;
     DS_PB(RunQueryRequest) * request; /* under way */
+    struct ch_method run_query;       /* whose reply is encoded_results */
+    struct base_buf cursor;           /* of the request */
+    struct base_arena scratch;        /* of one entity */
     const char **spaces;              /* the namespaces to export */
     size_t space_count;
     struct cli_count count;
@@ -28,24 +34,36 @@ struct exporting {
 
 /* ---- reading ---- */
 
+/* The entities stay encoded, so that the next request need not wait for their decoding. */
+static CH_WAITS struct base_status page_ask(struct exporting *e, struct qry_page *page)
+{
+    struct cli_db *db = &e->t.db;
+    encoded_results *reply;
+
+    BASE_TRY(cli_db_call(db, &e->run_query, e->request, &reply));
+    if (!reply->batch)
+        return base_status_make(BASE_INTERNAL, "the answer has no results");
+    base_arena_free(&page->arena);
+    page->arena = db->page;
+    db->page = (struct base_arena){ 0 };
+    page->items = reply->batch;
+    page->last = reply->batch->more_results != MORE(NOT_FINISHED);
+    base_buf_set(&e->cursor, ch_bytes_of(reply->batch->end_cursor));
+    e->request->query->start_cursor = ch_data_of(base_buf_bytes(&e->cursor));
+    return BASE_STATUS_OK;
+}
+
 /* The command repeats the call for some minutes while no queryserver answers. */
 static CH_WAITS struct base_status page_read(void *self, struct qry_page *page)
 {
     struct exporting *e = self;
     struct cli_db *db = &e->t.db;
-    ProtobufCBinaryData *cursor = &e->request->query->start_cursor;
     ch_time until = ch_in(db->cli->env, OUTAGE_S * CH_S);
-    const qry_batch *batch = NULL;
-    bool more = false;
 
-    /* The cursor lies in the last reply, which a failed call frees too. */
-    *cursor = ch_data_of(base_bytes_dup(&page->arena, ch_bytes_of(*cursor)));
     for (;;) {
-        struct base_status status = cli_db_next(db, e->request, &batch, &more);
+        struct base_status status = page_ask(e, page);
         struct ch_client *old = db->client;
 
-        page->items = (void *)batch;
-        page->last = !more;
         if ((status.code != BASE_UNAVAILABLE && status.code != BASE_DEADLINE_EXCEEDED) ||
             !e->t.run.kind || !cli_poll(db->cli, PAUSE_MS, until))
             return status;
@@ -61,10 +79,18 @@ static CH_WAITS struct base_status page_put(void *self, struct qry_page *page)
 {
     struct exporting *e = self;
     struct qry_run *run = &e->t.run;
-    const qry_batch *batch = page->items;
+    const Strata__Queryapi__V1__EncodedResults__Batch *batch = page->items;
 
     for (size_t i = 0; i < batch->n_entity_results; i++) {
-        const qry_entity *entity = batch->entity_results[i]->entity;
+        ProtobufCMessage *message;
+
+        if (i % ENTITIES_A_TURN == 0)
+            ch_yield(); /* for the call that fetches the next page */
+        base_arena_reset(&e->scratch);
+        BASE_TRY(ch_proto_decode(&google__datastore__v1__entity__descriptor,
+                                 ch_bytes_of(batch->entity_results[i]->entity), &e->scratch,
+                                 &message));
+        const qry_entity *entity = (qry_entity *)message;
 
         BASE_TRY(e->put ? e->put(e, entity)
                         : qry_exporter_put(&e->exporter, entity, BASE_BYTES_EMPTY));
@@ -87,6 +113,8 @@ static CH_WAITS struct base_status part_read(void *self, const struct base_bytes
     struct exporting *e = self;
     struct base_status status = BASE_STATUS_OK;
 
+    e->run_query = *CLI_DATASTORE(RUN_QUERY);
+    e->run_query.reply = &strata__queryapi__v1__encoded_results__descriptor;
     for (size_t i = 0; i < e->space_count && !base_failed(status); i++) {
         DS_PB(RunQueryRequest) request = cli_db_request(&e->t.db, e->spaces[i]);
         DS_PB(Query) query = GOOGLE__DATASTORE__V1__QUERY__INIT;
@@ -100,9 +128,11 @@ static CH_WAITS struct base_status part_read(void *self, const struct base_bytes
         request.read_options = e->snapshot;
         e->request = &request;
         status = qry_run_pages(&e->t.run, (struct qry_stage){ page_read, e },
-                               (struct qry_stage){ page_put, e }, 1);
+                               (struct qry_stage){ page_put, e }, QRY_READ_AHEAD);
         e->request = NULL;
     }
+    base_buf_free(&e->cursor);
+    base_arena_free(&e->scratch);
     return status;
 }
 
@@ -191,7 +221,7 @@ static CH_WAITS struct base_status put_line(struct exporting *e, const qry_entit
 
 static struct base_status note_columns(struct exporting *e, const qry_entity *entity)
 {
-    struct base_arena *arena = &e->t.db.page;
+    struct base_arena *arena = &e->scratch;
 
     cli_columns_note(&e->columns, &e->t.db.cli->arena, entity);
     e->needs_types |= cli_csv_is_formula(base_bytes_str(qry_key_to_text(arena, entity->key)));
@@ -209,7 +239,7 @@ static struct base_status note_columns(struct exporting *e, const qry_entity *en
 
 static CH_WAITS struct base_status put_row(struct exporting *e, const qry_entity *entity)
 {
-    struct base_arena *arena = &e->t.db.page;
+    struct base_arena *arena = &e->scratch;
     const char *key = qry_key_to_text(arena, entity->key);
     qry_entity *types = cli_entity_new(arena, entity->n_properties);
 
