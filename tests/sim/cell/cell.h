@@ -201,10 +201,18 @@ struct ds_asked {
         bool descending;
     } order[2];
     int32_t limit;  /* 0: none */
+    int32_t first;  /* without a limit: the rest follows so many, by their cursor; 0: all at once */
     bool in_pieces; /* each batch may show another moment; else more than one needs a transaction */
 };
 bool ds_query(struct ds_api *api, struct base_arena *arena, struct base_bytes token,
               const struct ds_asked *asked, ds_entity ***found, size_t *count) CH_WAITS;
+/* Counts the results, and adds up the integers of the property `added` unless that is NULL. */
+struct ds_totals {
+    int64_t count, sum;
+};
+bool ds_aggregate(struct ds_api *api, struct base_arena *arena, struct base_bytes token,
+                  const struct ds_asked *asked, const char *added,
+                  struct ds_totals *totals) CH_WAITS;
 /* In the transaction, or NON_TRANSACTIONAL. An unknown outcome of a transaction may be asked for
  * again: the answer is then the outcome of the first. `keys`, when not NULL: what the server says
  * each mutation's key is, NULL where it says none. */
@@ -213,6 +221,8 @@ enum ds_outcome ds_commit(struct ds_api *api, struct base_arena *arena, struct b
 void ds_rollback(struct ds_api *api, struct base_arena *arena, struct base_bytes token) CH_WAITS;
 #define CELL_DELETED_DATABASE "again"
 enum ds_outcome ds_delete_database(struct ds_api *api, struct base_arena *arena) CH_WAITS;
+/* Begins to remove an index. True: there is none with this id any more. */
+bool ds_index_is_removed(struct ds_api *api, struct base_arena *arena, uint64_t id) CH_WAITS;
 /* Adds what index.yaml describes, and waits until it is built. */
 bool ds_load_indexes(struct ds_api *api, struct base_arena *arena, const char *yaml,
                      ch_time bound) CH_WAITS;
@@ -248,9 +258,10 @@ struct cell_load {
     void (*free)(void); /* may be NULL */
 };
 extern const struct cell_load bank_load, items_load, lists_load, registers_load, rows_load,
-    tasks_load, indexes_load, wide_load, databases_load;
-enum { LOADS = 9, LOADS_ALL = (1 << LOADS) - 1, LOADS_RARE = 1 << 7 };
+    tasks_load, indexes_load, wide_load, databases_load, tickets_load;
+enum { LOADS = 10, LOADS_ALL = (1 << LOADS) - 1, LOADS_RARE = 1 << 7 };
 enum { LOAD_LISTS = 1 << 2, LOAD_REGISTERS = 1 << 3, LOAD_ROWS = 1 << 4, LOAD_DATABASES = 1 << 8 };
+enum { LOAD_INDEXES = 1 << 6, LOAD_TICKETS = 1 << 9 };
 
 /* Of the world's loads. */
 void cell_loads_begin(struct ds_api *api) CH_WAITS;

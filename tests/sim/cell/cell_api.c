@@ -294,8 +294,10 @@ bool ds_query(struct ds_api *api, struct base_arena *arena, struct base_bytes to
     *count = 0;
     while (more) {
         DS(RunQueryResponse) *reply = NULL;
+        bool first = *count < (size_t)asked->first;
 
-        limit_set(arena, request->query, asked->limit, *count);
+        request->query->limit = NULL;
+        limit_set(arena, request->query, first ? asked->first : asked->limit, *count);
         if (!done(api, call(api, METHOD(RUN_QUERY), request, arena, (void **)&reply)))
             return false;
         if (*count + reply->batch->n_entity_results > cap) {
@@ -309,12 +311,44 @@ bool ds_query(struct ds_api *api, struct base_arena *arena, struct base_bytes to
             (*found)[(*count)++] = reply->batch->entity_results[i]->entity;
         more = reply->batch->more_results ==
                GOOGLE__DATASTORE__V1__QUERY_RESULT_BATCH__MORE_RESULTS_TYPE__NOT_FINISHED;
+        more = more || (first && *count == (size_t)asked->first);
         if (more && token.len == 0 && !asked->in_pieces)
             return done(api, BASE_DEADLINE_EXCEEDED); /* the next batch shows another moment */
         request->query->start_cursor = reply->batch->end_cursor;
     }
     MUST(asked->limit == 0 || *count <= (size_t)asked->limit, "%zu results, %d asked for", *count,
          asked->limit);
+    return true;
+}
+
+bool ds_aggregate(struct ds_api *api, struct base_arena *arena, struct base_bytes token,
+                  const struct ds_asked *asked, const char *added, struct ds_totals *totals)
+{
+    DS(RunAggregationQueryRequest) *request =
+        DS_NEW(arena, RunAggregationQueryRequest, run_aggregation_query_request);
+    DS(RunAggregationQueryResponse) *reply = NULL;
+    const char *sum =
+        added ? base_arena_printf(arena, ",{\"sum\":{\"property\":{\"name\":\"%s\"}}}", added) : "";
+    const char *json =
+        base_arena_printf(arena, "{\"nestedQuery\":{},\"aggregations\":[{\"count\":{}}%s]}", sum);
+    ProtobufCMessage *query;
+
+    BASE_ASSERT(
+        !base_failed(ch_proto_from_json(&google__datastore__v1__aggregation_query__descriptor,
+                                        base_bytes_str(json), arena, &query)));
+    request->project_id = ch_data_str(PROJECT);
+    request->database_id = ch_data_str(api->database);
+    request->read_options = read_options(arena, token);
+    request->query_type_case =
+        GOOGLE__DATASTORE__V1__RUN_AGGREGATION_QUERY_REQUEST__QUERY_TYPE_AGGREGATION_QUERY;
+    request->aggregation_query = (DS(AggregationQuery) *)query;
+    request->aggregation_query->nested_query = query_new(arena, asked);
+    if (!done(api, call(api, METHOD(RUN_AGGREGATION_QUERY), request, arena, (void **)&reply)))
+        return false;
+    const DS(AggregationResult) *result = reply->batch->aggregation_results[0];
+
+    totals->count = result->aggregate_properties[0]->value->integer_value;
+    totals->sum = added ? result->aggregate_properties[1]->value->integer_value : 0;
     return true;
 }
 
@@ -423,6 +457,19 @@ enum ds_outcome ds_delete_database(struct ds_api *api, struct base_arena *arena)
     if (done(api, code))
         return DS_DONE;
     return code == BASE_NOT_FOUND || code == BASE_FAILED_PRECONDITION ? DS_FAILED : DS_UNKNOWN;
+}
+
+bool ds_index_is_removed(struct ds_api *api, struct base_arena *arena, uint64_t id)
+{
+    Strata__Queryapi__V1__DeleteRequest request = STRATA__QUERYAPI__V1__DELETE_REQUEST__INIT;
+    const struct ch_method *methods = strata__queryapi__v1__indexes__service.methods;
+    void *reply;
+
+    request.project_id = ch_data_str(PROJECT);
+    request.database_id = ch_data_str(api->database);
+    request.id = id;
+    return call(api, &methods[STRATA__QUERYAPI__V1__INDEXES__DELETE], &request, arena, &reply) ==
+           BASE_NOT_FOUND;
 }
 
 bool ds_load_indexes(struct ds_api *api, struct base_arena *arena, const char *yaml, ch_time bound)

@@ -3,10 +3,10 @@
 #include "cell.h"
 #include "excused.h"
 
-static const struct cell_load *const loads[LOADS] = {
-    &bank_load,  &items_load,   &lists_load, &registers_load, &rows_load,
-    &tasks_load, &indexes_load, &wide_load,  &databases_load
-};
+static const struct cell_load *const loads[LOADS] = { &bank_load,      &items_load, &lists_load,
+                                                      &registers_load, &rows_load,  &tasks_load,
+                                                      &indexes_load,   &wide_load,  &databases_load,
+                                                      &tickets_load };
 enum { THINK_MS = 300, HURRY_MS = 40, HURRY_STEPS = 200, BIG = 100000, SERVED_POLL_MS = 100 };
 
 static bool is_on(size_t load)

@@ -1,7 +1,8 @@
 /* cell_indexes.c: cards, put in and taken out by everybody, while composite indexes over them are
  * loaded and built. Whatever happens: once an index is said to be built, it shows in every snapshot
- * what a scan of the kind shows there, in its order. */
+ * what a scan of the kind shows there, in its order. Counts and sums agree with the scan too. */
 #include "cell.h"
+#include "chassis/sync.h"
 
 enum { CARDS = 40, VALUES = 6, TAGS_MAX = 4, BUILD_S = 20, INDEXES = 5 };
 
@@ -25,12 +26,6 @@ static struct {
     bool built[INDEXES];
     size_t writes, queries;
 } cards;
-
-static void begin(struct ds_api *api)
-{
-    (void)api;
-    memset(&cards, 0, sizeof(cards));
-}
 
 static CH_WAITS bool write_some(struct ds_api *api, struct base_arena *arena)
 {
@@ -56,6 +51,17 @@ static CH_WAITS bool write_some(struct ds_api *api, struct base_arena *arena)
     return true;
 }
 
+/* So that the first builds have several pages. */
+static CH_WAITS void begin(struct ds_api *api)
+{
+    struct base_arena arena = { 0 };
+
+    memset(&cards, 0, sizeof(cards));
+    for (int i = 0; i < CARDS / 3; i++)
+        write_some(api, &arena);
+    base_arena_free(&arena);
+}
+
 static void order_check(const struct ds_asked *asked, const ds_entity *a, const ds_entity *b)
 {
     for (size_t i = 0; i < 2 && asked->order[i].property; i++) {
@@ -69,11 +75,32 @@ static void order_check(const struct ds_asked *asked, const ds_entity *a, const 
     }
 }
 
+/* A count by a built-in index, or a sum by the composite one. */
+static CH_WAITS bool totals_check(struct ds_api *api, struct base_arena *arena,
+                                  struct base_bytes token, struct ds_asked asked, ds_entity **found,
+                                  size_t count)
+{
+    const char *added = ch_random_below(api->env, 2) ? "b" : NULL;
+    struct ds_totals totals;
+    int64_t sum = 0;
+
+    if (!added)
+        asked.order[0].property = NULL;
+    if (!ds_aggregate(api, arena, token, &asked, added, &totals))
+        return false;
+    for (size_t i = 0; added && i < count; i++)
+        sum += ds_int(found[i], added);
+    MUST(totals.count == (int64_t)count && totals.sum == sum,
+         "%" PRId64 " cards add up to %" PRId64 "; by a scan %zu to %" PRId64, totals.count,
+         totals.sum, count, sum);
+    return true;
+}
+
 /* In one snapshot: by the index and by a scan. */
 static CH_WAITS bool compare(struct ds_api *api, struct base_arena *arena, size_t index,
                              int64_t value)
 {
-    static const struct ds_asked by_kind = { .kind = "Card" };
+    static const struct ds_asked by_kind = { .kind = "Card", .first = 2 };
     struct ds_asked asked = indexes[index].asked;
     struct base_bytes token;
     ds_entity **all, **found;
@@ -98,7 +125,30 @@ static CH_WAITS bool compare(struct ds_api *api, struct base_arena *arena, size_
     for (size_t k = 1; k < count; k++)
         order_check(&asked, found[k - 1], found[k]);
     cards.queries++;
-    return true;
+    return totals_check(api, arena, token, asked, found, count);
+}
+
+static void write_main(void *api)
+{
+    CH_FIBER_ENTRY();
+    struct base_arena arena = { 0 };
+
+    for (int i = 0; i < CARDS / 2 && write_some(api, &arena); i++)
+        base_arena_reset(&arena);
+    base_arena_free(&arena);
+}
+
+/* The other clients write too seldom to meet a page of the build. */
+static CH_WAITS bool load_beside_writes(struct ds_api *api, struct base_arena *arena, size_t index)
+{
+    struct ch_gather writer;
+
+    ch_gather_init(&writer, "writer");
+    ch_gather_add(&writer, write_main, api);
+    bool ok = ds_load_indexes(api, arena, indexes[index].yaml, BUILD_S * CH_S);
+
+    ch_gather_wait(&writer);
+    return ok;
 }
 
 static CH_WAITS bool step(struct ds_api *api, struct base_arena *arena, struct cell_client *client)
@@ -111,23 +161,37 @@ static CH_WAITS bool step(struct ds_api *api, struct base_arena *arena, struct c
     } else if (cards.built[index]) {
         ok = compare(api, arena, index, (int64_t)ch_random_below(api->env, VALUES));
     } else {
-        ok = ds_load_indexes(api, arena, indexes[index].yaml, BUILD_S * CH_S);
+        ok = load_beside_writes(api, arena, index);
         cards.built[index] |= ok;
     }
     return ok;
 }
 
-static CH_WAITS void check(struct ds_api *api, struct base_arena *arena)
+static CH_WAITS void check_all(struct ds_api *api, struct base_arena *arena, int64_t values)
 {
     for (size_t i = 0; i < INDEXES; i++) {
         int tries = 0;
 
         while (!cards.built[i] && !ds_load_indexes(api, arena, indexes[i].yaml, BUILD_S * CH_S))
             MUST(++tries < 5, "index %zu is not built after %d s of peace", i, tries * BUILD_S);
-        for (int64_t value = 0; value < VALUES; value++)
+        for (int64_t value = 0; value < values; value++)
             while (!compare(api, arena, i, value))
                 base_arena_reset(arena);
     }
+}
+
+/* An index that is made again gets the same id, so it would show what a removal has left. */
+static CH_WAITS void check(struct ds_api *api, struct base_arena *arena)
+{
+    check_all(api, arena, VALUES);
+    for (int tries = 0; !ds_index_is_removed(api, arena, INDEXES); tries++) {
+        MUST(tries < 100, "an index is not removed after 30 s of peace");
+        cell_rest(300 * CH_MS, 300 * CH_MS);
+    }
+    for (int i = 0; i < 5; i++)
+        write_some(api, arena);
+    memset(cards.built, 0, sizeof(cards.built));
+    check_all(api, arena, 1);
     if (getenv("STRATA_VERBOSE"))
         fprintf(stderr, "seed %" PRIu64 ": cards: %zu writes, %zu queries by index\n", cell.seed,
                 cards.writes, cards.queries);

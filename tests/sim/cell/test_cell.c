@@ -224,6 +224,28 @@ Test(sim_cell, databases_are_deleted_in_a_swarm_of_faults, .timeout = 30000)
     cr_assert(seeds_count(6) == 1 || swarm_reached("database deleted"));
 }
 
+static void some_kinds_with_walks(uint64_t seed)
+{
+    uint64_t bits = mix(seed);
+    unsigned kinds = FAULT_KILL | ((unsigned)(bits >> 20) & (unsigned)(bits >> 40) & FAULTS_ALL);
+
+    run_seed(seed, (struct plan){ kinds, 6 * CH_S, 3 * CH_S, LOAD_INDEXES | LOAD_TICKETS },
+             (struct cell_options){ .zones = seed % 4 < 2, .spread = seed % 2 == 0 });
+}
+
+Test(sim_cell, long_walks_in_a_swarm_of_faults, .timeout = 30000)
+{
+    /* Counts, sums and index builds beside writes, with and without shards and zones. */
+    static const char *const probes[] = { "queryapi counted in bulk", "queryapi page prefetched",
+                                          "queryapi batch of a long walk",
+                                          "queryapi build halved a batch",
+                                          "queryapi build page overtook" };
+
+    swarm(seeds_first(9000), seeds_count(4), some_kinds_with_walks);
+    for (size_t i = 0; seeds_count(4) >= 4 && i < sizeof(probes) / sizeof(*probes); i++)
+        cr_assert(swarm_reached(probes[i]), "%s", probes[i]);
+}
+
 /* Always wrong clocks and restarts, with a few light loads. */
 static void clocks_and_some_kinds(uint64_t seed)
 {
