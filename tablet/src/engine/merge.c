@@ -73,6 +73,20 @@ void tab_merge_next(struct tab_merge *merge)
     choose(merge);
 }
 
+void tab_merge_advance(struct tab_merge *merge, struct base_bytes key)
+{
+    /* So many steps cost about as much as a seek. A step among large values may fetch a block. */
+    enum { STEPS = 4, SMALL_VALUE = 1024 };
+    for (int step = 0; tab_merge_at(merge) && base_bytes_cmp(merge->best->key, key) < 0; step++) {
+        if (step < STEPS && merge->best->value.len <= SMALL_VALUE) {
+            tab_merge_next(merge);
+        } else {
+            tab_iter_seek(merge->best, key);
+            choose(merge);
+        }
+    }
+}
+
 void tab_merge_skip(struct tab_merge *merge, struct base_bytes key, uint64_t seq)
 {
     bool moved = false;

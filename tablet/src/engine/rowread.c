@@ -47,6 +47,7 @@ void tab_row_reader_destroy(struct tab_row_reader *reader)
 {
     tab_merge_free(reader->merge);
     base_buf_free(&reader->row);
+    base_buf_free(&reader->plain);
     base_buf_free(&reader->column);
     base_buf_free(&reader->scratch);
     base_buf_free(&reader->qualifier);
@@ -59,21 +60,28 @@ void tab_row_reader_destroy(struct tab_row_reader *reader)
 
 /* ---- the rules ---- */
 
-static void enter_row(struct tab_row_reader *reader, struct base_bytes row)
+static void begin_column(struct tab_row_reader *reader)
 {
-    base_buf_set(&reader->row, row);
-    base_buf_clear(&reader->column);
-    base_buf_clear(&reader->family_prefix);
-    reader->row_deleted = reader->family_deleted = 0;
     reader->time_count = 0;
+    reader->version_index = reader->emitted = 0;
     reader->any_in_column = false;
-    reader->family = NULL;
-    reader->family_dropped = true;
+}
+
+/* Enters the row that `key` begins with. *end is as for range_deleted. False: it is malformed. */
+static bool enter_row(struct tab_row_reader *reader, struct base_bytes key, struct base_bytes *end)
+{
+    reader->in_row = tab_key_next_row(key, &reader->row, &reader->plain);
+    reader->malformed |= !reader->in_row;
+    reader->row_deleted = range_deleted(reader, base_buf_bytes(&reader->plain), end);
+    reader->family_deleted = 0;
     reader->at_cell = false;
+    begin_column(reader);
+    return reader->in_row;
 }
 
 static void enter_family(struct tab_row_reader *reader, const struct tab_key *key)
 {
+    base_buf_clear(&reader->column);
     base_buf_set(&reader->family_prefix, key->family);
     base_buf_put_le32(&reader->family_prefix, key->family_id);
     reader->family_deleted = 0;
@@ -91,10 +99,12 @@ static bool same_family(const struct tab_row_reader *reader, const struct tab_ke
 
 static void enter_column(struct tab_row_reader *reader, const struct tab_key *key)
 {
-    base_buf_set(&reader->column, key->column);
-    reader->time_count = 0;
-    reader->version_index = reader->emitted = 0;
-    reader->any_in_column = false;
+    struct base_bytes column =
+        base_bytes(key->column.data + key->row.len, key->column.len - key->row.len);
+    if (base_bytes_eq(column, base_buf_bytes(&reader->column)))
+        return;
+    base_buf_set(&reader->column, column);
+    begin_column(reader);
 }
 
 static void add_time_range(struct tab_row_reader *reader, uint64_t seq, struct base_bytes value)
@@ -122,6 +132,21 @@ static bool deleted(const struct tab_row_reader *reader, const struct tab_key *k
     return false;
 }
 
+/* Applies the next cell of the current column. True: it is live. */
+static bool admit_cell(struct tab_row_reader *reader, const struct tab_key *key)
+{
+    /* An older value of the same cell counts only as a part of an aggregate. */
+    if (reader->any_in_column && reader->last_timestamp == key->timestamp_us)
+        return reader->family->aggregate && reader->last_live && !deleted(reader, key);
+    reader->any_in_column = true;
+    reader->last_timestamp = key->timestamp_us;
+    reader->last_live =
+        !deleted(reader, key) &&
+        !tab_gc_drops(&reader->family->gc, reader->gaps ? 0 : reader->version_index++,
+                      key->timestamp_us, reader->now_us);
+    return reader->last_live;
+}
+
 /* Applies the next entry of the current row. True: it is a live cell. *deletion_live: it is a
  * deletion that no newer one covers. */
 static bool admit(struct tab_row_reader *reader, const struct tab_key *key, struct base_bytes value,
@@ -144,23 +169,13 @@ static bool admit(struct tab_row_reader *reader, const struct tab_key *key, stru
             reader->family_deleted = key->seq;
         return false;
     }
-    if (!base_bytes_eq(key->column, base_buf_bytes(&reader->column)))
-        enter_column(reader, key);
+    enter_column(reader, key);
     if (key->kind == TAB_COLUMN_DELETE) {
         *deletion_live = !deleted(reader, key);
         add_time_range(reader, key->seq, value);
         return false;
     }
-    /* An older value of the same cell counts only as a part of an aggregate. */
-    if (reader->any_in_column && reader->last_timestamp == key->timestamp_us)
-        return reader->family->aggregate && reader->last_live && !deleted(reader, key);
-    reader->any_in_column = true;
-    reader->last_timestamp = key->timestamp_us;
-    reader->last_live =
-        !deleted(reader, key) &&
-        !tab_gc_drops(&reader->family->gc, reader->gaps ? 0 : reader->version_index++,
-                      key->timestamp_us, reader->now_us);
-    return reader->last_live;
+    return admit_cell(reader, key);
 }
 
 struct tab_iter tab_row_reader_fold(struct tab_row_reader *reader, struct tab_merge *merge,
@@ -197,12 +212,9 @@ static bool is_token(const struct tab_key *key)
 bool tab_keep_entry(struct tab_keep *keep, const struct tab_key *key, struct base_bytes value)
 {
     struct tab_row_reader *reader = &keep->reader;
-    if (!base_bytes_eq(key->row, base_buf_bytes(&reader->row))) {
-        enter_row(reader, key->row);
-        struct base_bytes end;
-        reader->row_deleted =
-            range_deleted(reader, tab_key_plain(key->row, true, &reader->scratch), &end);
-    }
+    struct base_bytes end;
+    if (!base_bytes_eq(key->row, base_buf_bytes(&reader->row)))
+        enter_row(reader, key->row, &end);
     bool deletion_live;
     if (admit(reader, key, value, &deletion_live))
         return true;
@@ -217,27 +229,25 @@ void tab_row_reader_seek(struct tab_row_reader *reader, struct base_bytes row)
 {
     base_buf_clear(&reader->scratch);
     tab_key_put_row(&reader->scratch, row);
-    tab_merge_seek(reader->merge, base_buf_bytes(&reader->scratch));
+    struct base_bytes key = base_buf_bytes(&reader->scratch);
+    if (reader->in_row && base_bytes_cmp(key, base_buf_bytes(&reader->row)) > 0)
+        tab_merge_advance(reader->merge, key);
+    else
+        tab_merge_seek(reader->merge, key);
     reader->in_row = false;
 }
 
-/* Leaves the current row: steps a few times, then seeks past it. */
 static CH_WAITS void leave_row(struct tab_row_reader *reader)
 {
-    enum { STEPS = 8 };
-    const struct tab_iter *at;
     reader->in_row = false;
-    for (int step = 0; (at = tab_merge_at(reader->merge)); step++) {
-        if (!base_bytes_starts_with(at->key, base_buf_bytes(&reader->row)))
-            return;
-        if (step == STEPS) {
-            base_buf_set(&reader->scratch, base_buf_bytes(&reader->row));
-            base_buf_put_u8(&reader->scratch, 0xff);
-            tab_merge_seek(reader->merge, base_buf_bytes(&reader->scratch));
-            return;
-        }
+    if (reader->at_cell)
         tab_merge_next(reader->merge);
-    }
+    const struct tab_iter *at = tab_merge_at(reader->merge);
+    if (!at || !base_bytes_starts_with(at->key, base_buf_bytes(&reader->row)))
+        return;
+    base_buf_set(&reader->scratch, base_buf_bytes(&reader->row));
+    base_buf_put_u8(&reader->scratch, 0xff);
+    tab_merge_advance(reader->merge, base_buf_bytes(&reader->scratch));
 }
 
 bool tab_row_reader_next_row(struct tab_row_reader *reader, struct base_bytes *row)
@@ -246,19 +256,10 @@ bool tab_row_reader_next_row(struct tab_row_reader *reader, struct base_bytes *r
         leave_row(reader);
     for (;;) {
         const struct tab_iter *at = tab_merge_at(reader->merge);
-        if (!at)
+        struct base_bytes end = BASE_BYTES_EMPTY;
+        if (!at || !enter_row(reader, at->key, &end))
             return false;
-        struct base_bytes encoded = tab_key_row(at->key);
-        reader->malformed = encoded.len == 0;
-        if (reader->malformed)
-            return false;
-        enter_row(reader, encoded);
-        struct base_bytes plain =
-                              tab_key_plain(base_buf_bytes(&reader->row), true, &reader->scratch),
-                          end;
-        reader->row_deleted = range_deleted(reader, plain, &end);
-        reader->in_row = true;
-        *row = plain;
+        *row = base_buf_bytes(&reader->plain);
         if (reader->row_deleted == 0)
             return true;
         if (end.len == 0)
@@ -278,20 +279,16 @@ bool tab_row_reader_prev_row(struct tab_row_reader *reader, struct base_bytes be
 {
     base_buf_clear(&reader->scratch);
     tab_key_put_row(&reader->scratch, before);
+    reader->in_row = false;
     if (!tab_merge_before(reader->merge, base_buf_bytes(&reader->scratch), from_end,
                           &reader->qualifier) ||
         tab_key_is_change(base_buf_bytes(&reader->qualifier)))
         return false;
-    struct base_bytes encoded = tab_key_row(base_buf_bytes(&reader->qualifier));
-    reader->malformed = encoded.len == 0;
-    if (reader->malformed)
-        return false;
-    enter_row(reader, encoded);
-    tab_merge_seek(reader->merge, base_buf_bytes(&reader->row));
     struct base_bytes end;
-    *row = tab_key_plain(base_buf_bytes(&reader->row), true, &reader->scratch);
-    reader->row_deleted = range_deleted(reader, *row, &end);
-    reader->in_row = true;
+    if (!enter_row(reader, base_buf_bytes(&reader->qualifier), &end))
+        return false;
+    tab_merge_seek(reader->merge, base_buf_bytes(&reader->row));
+    *row = base_buf_bytes(&reader->plain);
     return true;
 }
 
@@ -301,15 +298,14 @@ static bool too_new(const struct tab_row_reader *reader, const struct tab_key *k
 }
 
 /* Jumps over cells that the caller does not need: newer than the hint's bound, or beyond its count
- * for their column. */
-static CH_WAITS bool jump(struct tab_row_reader *reader, const struct tab_key *key)
+ * for their column. `same`: the key is a cell of the current column. */
+static CH_WAITS bool jump(struct tab_row_reader *reader, const struct tab_key *key, bool same)
 {
     const struct tab_read_hint *hint = &reader->hint;
     if (key->kind != TAB_CELL || (!hint->column_cells && !hint->timestamp_end))
         return false;
-    if (!same_family(reader, key))
+    if (!same && !same_family(reader, key))
         enter_family(reader, key);
-    bool same = base_bytes_eq(key->column, base_buf_bytes(&reader->column));
     bool enough = same && hint->column_cells && reader->emitted >= hint->column_cells;
     /* A rule that keeps the newest n versions would not count those that are jumped over. */
     bool counts = !reader->family_dropped && reader->family->gc.kind != TAB_GC_KEEP &&
@@ -321,7 +317,7 @@ static CH_WAITS bool jump(struct tab_row_reader *reader, const struct tab_key *k
     if (!enough)
         base_buf_put_be64(&reader->qualifier,
                           ~((uint64_t)(hint->timestamp_end - 1) ^ (1ULL << 63)));
-    tab_merge_seek(reader->merge, base_buf_bytes(&reader->qualifier));
+    tab_merge_advance(reader->merge, base_buf_bytes(&reader->qualifier));
     return true;
 }
 
@@ -337,16 +333,20 @@ bool tab_row_reader_next_cell(struct tab_row_reader *reader, struct tab_cell_vie
         struct tab_key key;
         if (!base_bytes_starts_with(at->key, base_buf_bytes(&reader->row)))
             return false;
-        reader->malformed = !tab_key_parse(at->key, &key);
+        bool same = reader->column.len &&
+                    tab_key_parse_cell(at->key, reader->row.len, base_buf_bytes(&reader->column),
+                                       reader->family->name.len, &key);
+        reader->malformed |= !same && !tab_key_parse(at->key, &key);
         if (reader->malformed || is_token(&key)) /* no cell follows the tokens */
             return false;
         if (++reader->walked % 256 == 0 || reader->hint.costly)
             ch_yield_if_long();
-        if (jump(reader, &key))
+        if (jump(reader, &key, same))
             continue;
         bool deletion;
         /* A cell that is too new is admitted all the same: the garbage rules count it. */
-        if (key.seq <= reader->snapshot && admit(reader, &key, at->value, &deletion) &&
+        if (key.seq <= reader->snapshot &&
+            (same ? admit_cell(reader, &key) : admit(reader, &key, at->value, &deletion)) &&
             !too_new(reader, &key)) {
             reader->at_cell = !reader->family->aggregate;
             cell->value = reader->at_cell ? at->value

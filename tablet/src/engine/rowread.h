@@ -53,9 +53,11 @@ struct tab_row_reader {
     uint64_t snapshot; /* entries with greater numbers are not seen */
     int64_t now_us;
     struct tab_read_hint hint;
-    /* The current row. `row` and `column` are encoded, `scratch` and `qualifier` hold plain
-     * bytes. */
-    struct base_buf row, column, scratch, qualifier;
+    struct base_buf row, plain; /* the current row, encoded and not */
+    /* What follows the row in the keys of the current column; empty: there is none. The column and
+     * its family stay from row to row, so that rows of one column need no parsing. */
+    struct base_buf column;
+    struct base_buf scratch, qualifier;
     bool in_row, at_cell; /* at_cell: the cursor is still on the cell handed out last */
     /* The greatest numbers of deletions that cover the whole row, or the whole family. */
     uint64_t row_deleted, family_deleted;
@@ -80,7 +82,8 @@ void tab_row_reader_init(struct tab_row_reader *reader, struct tab_merge *merge,
                          const struct tab_schema *schema, const struct tab_range_delete *ranges,
                          size_t range_count, uint64_t snapshot, int64_t now_us);
 void tab_row_reader_destroy(struct tab_row_reader *reader);
-/* Moves to just before the first row at or after `row` (not encoded). */
+/* Moves to just before the first row at or after `row` (not encoded). That is cheapest for a row
+ * shortly after the current one. */
 void tab_row_reader_seek(struct tab_row_reader *reader, struct base_bytes row) CH_WAITS;
 /* Moves to the next row that has entries, though perhaps no live cell. False: the end, or a
  * failure. *row is its key, not encoded, valid until the next row. */

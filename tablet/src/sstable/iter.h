@@ -51,6 +51,9 @@ struct tab_merge *tab_merge_new(struct tab_iter **sources, size_t count);
 void tab_merge_free(struct tab_merge *merge);
 void tab_merge_seek(struct tab_merge *merge, struct base_bytes key) CH_WAITS;
 void tab_merge_next(struct tab_merge *merge) CH_WAITS;
+/* Moves only the sources that stand before `key`. That is a cheaper seek, if the merge has not
+ * passed an entry at or after `key`. */
+void tab_merge_advance(struct tab_merge *merge, struct base_bytes key) CH_WAITS;
 /* Moves every source to `key` that stands before it and has only numbers below `seq`. Jumps over a
  * deleted range. */
 void tab_merge_skip(struct tab_merge *merge, struct base_bytes key, uint64_t seq) CH_WAITS;

@@ -53,6 +53,14 @@ uint64_t tab_key_seq(struct base_bytes key);
 bool tab_key_parse(struct base_bytes key, struct tab_key *parsed) BASE_MUST_CHECK;
 /* The encoded row that a key begins with; empty if the key is malformed. */
 struct base_bytes tab_key_row(struct base_bytes key);
+/* The same into `encoded`, and decoded into `plain`. Both are empty or as the last call left them,
+ * because only the bytes that differ from that row are decoded. False: the key is malformed. */
+bool tab_key_next_row(struct base_bytes key, struct base_buf *encoded,
+                      struct base_buf *plain) BASE_MUST_CHECK;
+/* Parses a key without a search, if it is a cell of a known column. `column` is what follows the
+ * row in that column's keys, and `family_len` is the length of the family's name in it. */
+bool tab_key_parse_cell(struct base_bytes key, size_t row_len, struct base_bytes column,
+                        size_t family_len, struct tab_key *parsed) BASE_MUST_CHECK;
 /* Decodes a row (with its end mark) or a qualifier (without). The result is the encoded memory
  * itself when nothing in it is escaped, else a copy in `scratch`, which is cleared first. */
 struct base_bytes tab_key_plain(struct base_bytes encoded, bool end_mark, struct base_buf *scratch);

@@ -87,3 +87,25 @@ Test(key, metadata_rows_find_their_tablet)
         base_buf_free(&seek);
     }
 }
+
+/* A row is decoded from where it differs from the last one, which may be inside an escaped zero. */
+Test(key, a_row_is_decoded_after_any_other)
+{
+    struct base_buf key = { 0 }, encoded = { 0 }, plain = { 0 };
+    uint8_t row[20] = { 0 };
+    for (uint64_t i = 0; i < 20000; i++) {
+        uint64_t dice = base_hash(&i, sizeof(i), 0);
+        struct base_bytes expected = base_bytes(row, (dice >> 8) % sizeof(row));
+        bool whole = (dice >> 32) % 16;
+        row[(dice >> 16) % sizeof(row)] = (uint8_t)(dice % 3 - 1);
+        base_buf_clear(&key);
+        tab_key_put_row(&key, expected);
+        key.len -= !whole;
+        cr_assert_eq(tab_key_next_row(base_buf_bytes(&key), &encoded, &plain), whole);
+        cr_assert(!whole || (base_bytes_eq(base_buf_bytes(&plain), expected) &&
+                             base_bytes_eq(base_buf_bytes(&encoded), base_buf_bytes(&key))));
+    }
+    base_buf_free(&key);
+    base_buf_free(&encoded);
+    base_buf_free(&plain);
+}

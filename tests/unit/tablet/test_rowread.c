@@ -139,6 +139,31 @@ static CH_WAITS void check_scan(struct world *world, uint64_t snapshot, bool rev
     base_buf_free(&last);
 }
 
+/* One reader seeks forwards and backwards, from before a row, from within it and from its end. */
+static CH_WAITS void check_seeks(struct world *world, uint64_t snapshot)
+{
+    struct tab_row_reader reader;
+    struct tab_cell_view cell;
+    struct base_bytes row;
+    tab_row_reader_init(&reader, merge_of(world), world->schema, world->ranges, world->range_count,
+                        snapshot, 1000000);
+    for (int i = 0; i < 40; i++) {
+        int sought = (int)(next_random(world) % MODEL_ROWS), how = (int)(next_random(world) % 5);
+        tab_row_reader_seek(&reader, model_row(sought));
+        if (how == 0)
+            continue;
+        int found = tab_row_reader_next_row(&reader, &row) ? row_number(row) : MODEL_ROWS;
+        cr_assert_geq(found, sought);
+        for (; sought < found; sought++)
+            cr_assert(!row_has_cells(world, sought, snapshot), "row %d was passed over", sought);
+        if (how == 1)
+            tab_row_reader_next_cell(&reader, &cell);
+        else if (how > 2 && found < MODEL_ROWS)
+            check_row(world, &reader, found, snapshot, (struct wanted){ 0 });
+    }
+    tab_row_reader_destroy(&reader);
+}
+
 static const struct tab_gc keep_all[MODEL_FAMILIES];
 
 static void scans(void *arg)
@@ -148,6 +173,7 @@ static void scans(void *arg)
         struct world *world = calloc(1, sizeof(*world));
         make(world, seed, keep_all);
         uint64_t snapshot = seed % 3 ? UINT64_MAX : 1 + next_random(world) % ACTIONS;
+        check_seeks(world, snapshot);
         check_scan(world, snapshot, false, (struct tab_read_hint){ 0 }, (struct wanted){ 0 });
         check_scan(world, snapshot, true, (struct tab_read_hint){ 0 }, (struct wanted){ 0 });
         check_scan(world, snapshot, false,
