@@ -1,7 +1,8 @@
-# tablet: see README.md. LevelDB's table format and RE2 are reached only through the files *_bridge.cc. The blockstore's client is
+# tablet: see README.md. LevelDB's table builder and RE2 are reached only through the files *_bridge.cc. The blockstore's client is
 # linked by the daemons, or its double by tests.
 pkg_check_modules(RE2 REQUIRED IMPORTED_TARGET re2)
 find_library(LEVELDB_LIBRARY leveldb REQUIRED)
+find_library(SNAPPY_LIBRARY snappy REQUIRED)
 
 strata_part(client PUBLIC_DEPS chassis proto_bigtable_v2 proto_bigtable_admin_v2 proto_strata_tablet)
 strata_part(scalar PUBLIC_DEPS base DEPS PkgConfig::RE2 PkgConfig::JANSSON m)
@@ -11,7 +12,7 @@ strata_part(checker PUBLIC_DEPS tablet_metadata)
 strata_part(placing PUBLIC_DEPS tablet_metadata)
 strata_part(log PUBLIC_DEPS chassis)
 target_include_directories(tablet_log PUBLIC ${CMAKE_SOURCE_DIR}/blockstore/include)
-strata_part(sstable PUBLIC_DEPS tablet_log proto_strata_tablet DEPS ${LEVELDB_LIBRARY} PkgConfig::RE2)
+strata_part(sstable PUBLIC_DEPS tablet_log proto_strata_tablet DEPS ${LEVELDB_LIBRARY} ${SNAPPY_LIBRARY} PkgConfig::RE2)
 strata_part(aggregate PUBLIC_DEPS tablet_metadata)
 strata_part(engine PUBLIC_DEPS tablet_sstable tablet_aggregate)
 strata_part(server PUBLIC_DEPS tablet_sql tablet_placing tablet_engine proto_longrunning)

@@ -46,7 +46,7 @@ void tab_server_gauges(struct ch_env *env, void *self)
              "Number of stalled writers at which writes are refused")
         ->value = TAB_ROOM_WAITING_MAX;
     ch_gauge(env, "strata_tablet_cache_bytes", "", "Memory that the block cache uses")->value =
-        (int64_t)tab_bridge_cache_used(server->store.shelf.cache);
+        (int64_t)server->store.shelf.cache.bytes;
     ch_gauge(env, "strata_tablet_cache_limit_bytes", "", "Capacity of the block cache")->value =
         (int64_t)server->config->shelf.cache_bytes;
     const struct tab_shelf *shelf = &server->store.shelf;
@@ -57,7 +57,7 @@ void tab_server_gauges(struct ch_env *env, void *self)
         ->value = (int64_t)shelf->limits.index_bytes;
     ch_gauge(env, "strata_tablet_in_memory_bytes", "",
              "Memory that the cache of in-memory families uses")
-        ->value = (int64_t)tab_bridge_cache_used(shelf->in_memory);
+        ->value = (int64_t)shelf->in_memory.bytes;
     ch_gauge(env, "strata_tablet_in_memory_limit_bytes", "",
              "Capacity of the cache of in-memory families")
         ->value = (int64_t)shelf->limits.in_memory_bytes;

@@ -3,20 +3,29 @@
 
 #include <sys/param.h>
 
-bool tab_ahead_get(struct tab_ahead *ahead, uint64_t offset, void *data, size_t len)
+const uint8_t *tab_ahead_find(const struct tab_ahead *ahead, uint64_t offset, size_t len)
 {
     if (!ahead->data.len || offset < ahead->offset ||
         offset + len > ahead->offset + ahead->data.len)
+        return NULL;
+    return ahead->data.data + (offset - ahead->offset);
+}
+
+bool tab_ahead_get(struct tab_ahead *ahead, uint64_t offset, void *data, size_t len)
+{
+    const uint8_t *found = tab_ahead_find(ahead, offset, len);
+    if (!found)
         return false;
-    memcpy(data, ahead->data.data + (offset - ahead->offset), len);
+    memcpy(data, found, len);
     ahead->next = offset + len;
     return true;
 }
 
 bool tab_ahead_plan(struct tab_ahead *ahead, uint64_t offset, size_t len, uint64_t file_end)
 {
-    /* A scan leaves out the blocks that are in the cache. */
-    bool onwards = offset >= ahead->next && offset - ahead->next <= ahead->data.len;
+    /* A scan leaves out the blocks that are in the cache, and those between the rows it seeks. */
+    bool onwards =
+        offset >= ahead->next && offset - ahead->next <= MAX(ahead->data.len, TAB_AHEAD_FIRST / 2);
     if (ahead->next)
         ahead->size = onwards ? MAX(ahead->size, TAB_AHEAD_FIRST) : 0;
     size_t want = offset < file_end ? MIN(ahead->size, file_end - offset) : 0;

@@ -22,6 +22,8 @@ struct tab_ahead {
     size_t size; /* of the next fetch; 0: the cursor is not known to scan */
 };
 
+/* The bytes [offset, +len); NULL: they were not read ahead. */
+const uint8_t *tab_ahead_find(const struct tab_ahead *ahead, uint64_t offset, size_t len);
 /* Copies [offset, +len) if it was read ahead. False: it was not. */
 bool tab_ahead_get(struct tab_ahead *ahead, uint64_t offset, void *data, size_t len);
 /* After that has failed. True: fill ahead->data from `offset`, and get again. False: read alone. */

@@ -8,15 +8,21 @@ void tab_shelf_init(struct tab_shelf *shelf, struct ch_env *env, struct blk_clie
         .env = env,
         .blk = blk,
         .limits = limits,
-        .cache = tab_bridge_cache_new(limits.cache_bytes, TAB_LARGE_BLOCK),
-        .in_memory = tab_bridge_cache_new(limits.in_memory_bytes, TAB_LARGE_BLOCK),
         .ahead.bytes_max = limits.cache_bytes / 4,
         .large = { env, .bytes_max = limits.cache_bytes / 2 },
         .bytes_read = ch_counter(env, "strata_tablet_file_bytes_read_total", "",
                                  "Bytes of SSTables fetched from the blockstore"),
         .index_loads =
             ch_counter(env, "strata_tablet_index_loads_total", "", "SSTable indexes fetched"),
+        .fetches = ch_counter(env, "strata_tablet_block_fetches_total", "",
+                              "Reads from the blockstore that missed the block cache"),
+        .scanned = ch_counter(env, "strata_tablet_blocks_scanned_total", "",
+                              "Blocks that long scans read, without evicting others"),
+        .stocked = ch_counter(env, "strata_tablet_blocks_prefetched_total", "",
+                              "Blocks read ahead into free room of the block cache"),
     };
+    tab_cache_init(&shelf->cache, limits.cache_bytes);
+    tab_cache_init(&shelf->in_memory, limits.in_memory_bytes);
     ch_sem_init(&shelf->large.turn, 1);
     ch_gate_init(&shelf->gate, env, "SSTables");
     TAILQ_INIT(&shelf->unused);
@@ -26,6 +32,4 @@ void tab_shelf_destroy(struct tab_shelf *shelf)
 {
     ch_gate_join_always(&shelf->gate);
     BASE_ASSERT(shelf->large.bytes == 0);
-    tab_bridge_cache_free(shelf->cache);
-    tab_bridge_cache_free(shelf->in_memory);
 }

@@ -6,6 +6,7 @@
 
 #include "ahead.h"
 #include "blockstore/blockstore.h"
+#include "cache.h"
 #include "chassis/metrics.h"
 #include "claim.h"
 #include "sstable_bridge.h"
@@ -20,13 +21,13 @@ struct tab_shelf {
     struct ch_env *env;
     struct blk_client *blk;
     struct tab_shelf_limits limits;
-    struct tab_bridge_cache *cache, *in_memory;
+    struct tab_cache cache, in_memory;
     struct tab_ahead_budget ahead;
     struct tab_large_blocks large;
     struct ch_gate gate; /* fibers that close files, or read them into memory */
     uint64_t index_bytes;
     TAILQ_HEAD(, tab_sstable) unused; /* have an index and no cursor; least recently used first */
-    struct ch_counter *bytes_read, *index_loads;
+    struct ch_counter *bytes_read, *index_loads, *fetches, *scanned, *stocked;
 };
 
 void tab_shelf_init(struct tab_shelf *shelf, struct ch_env *env, struct blk_client *blk,

@@ -2,34 +2,40 @@
  *
  * Invariants:
  * 1. A block that several cursors want at once is fetched once. The others copy it.
- * 2. Only fibers of this loop touch the block cache and the table. A fiber that waits inside a read
- *    holds nothing of LevelDB that another one could change.
+ * 2. The index has the slots of the cached blocks, so these leave the cache with it.
  * 3. A file keeps its index while a cursor uses it. Without one it is in the shelf's list.
  * 4. A file is deleted only after its last reference is gone, and only if `garbage` is set. Its
  *    tablet sets that after METADATA no longer names the file. */
 #include "sstable.h"
 
 #include <stdlib.h>
+#include <sys/param.h>
 
+#include "base/search.h"
+#include "block.h"
 #include "bloom.h"
-#include "base/correct.h"
 #include "chassis/log.h"
 #include "chassis/trace.h"
 #include "key.h"
 #include "sstable_int.h"
 
-enum { READ_TIMEOUT_S = 20, KEY_SEARCH_MAX = 256 };
-enum { FOOTER_BYTES = 48 /* LevelDB's, which has no checksum */, CORRECTED_BYTES_MAX = 64 << 10 };
-static const uint32_t CRC_MASK = 0xa282ead8;
+enum {
+    READ_TIMEOUT_S = 20,
+    LONG_SCAN_BYTES = 1 << 20,
+    HOT_PARTS = 16 /* one scan or one large block evicts at most such a part of the cache */
+};
 
 struct tab_sstable_cursor {
     struct tab_iter base;
     struct tab_sstable *file;
-    struct tab_bridge_iter *bridge; /* NULL: it has not moved yet */
+    struct tab_block *block; /* the one that it stands in, or NULL */
+    size_t number;           /* of that block */
+    struct tab_entries entries;
     struct tab_ahead ahead;
-    bool fill_cache, skips_damage;
+    uint64_t walked; /* the size of the blocks that it has left for the next one */
+    bool has_index, fill_cache, bulk, skips_damage;
     struct tab_claim *claim; /* may be NULL */
-    uint64_t claimed;        /* the size of the block that it fetched last */
+    uint64_t claimed;        /* for its block */
 };
 typedef struct tab_sstable_cursor cursor_t;
 
@@ -79,32 +85,18 @@ static CH_WAITS bool read_range(cursor_t *cursor, uint64_t offset, void *data, s
            is_sound(cursor, got == len, "it is shorter than METADATA says");
 }
 
-/* A block of LevelDB's ends in its masked CRC-32C. */
-static bool is_block(struct base_bytes block)
-{
-    if (block.len < 4)
-        return false;
-    uint32_t crc = base_crc32c(0, block.data, block.len - 4);
-    return (crc >> 15 | crc << 17) + CRC_MASK == base_get_le32(block.data + block.len - 4);
-}
-
-/* False without a status: LevelDB goes on with the next block. */
+/* False without a status: the block is lost. */
 static CH_WAITS bool read_damaged(cursor_t *cursor, uint64_t offset, uint8_t *data, size_t len)
 {
-    if (len < 4 || !read_range(cursor, offset, data, len)) {
+    if (!read_range(cursor, offset, data, len)) {
         cursor->base.status = base_status_unless(cursor->base.status, BASE_DATA_LOSS);
         return false;
     }
-    uint32_t rotated = base_get_le32(data + len - 4) - CRC_MASK,
-             crc = rotated << 15 | rotated >> 17;
-    if (offset + FOOTER_BYTES == cursor->file->table_length)
-        return true;
-    if (len <= CORRECTED_BYTES_MAX)
-        base_crc32c_correct(0, data, len - 4, &crc);
-    return is_block(base_bytes(data, len));
+    tab_block_correct(data, len);
+    return tab_block_is_whole(base_bytes(data, len));
 }
 
-/* The bounds of blocks that are read ahead are not known yet. read_block checks each one. */
+/* A block that is read ahead is checked when it is used or cached. */
 static bool is_checked_later(struct base_bytes blocks)
 {
     return true;
@@ -135,6 +127,7 @@ static CH_WAITS bool fetch(cursor_t *cursor, uint64_t offset, void *data, size_t
     struct tab_sstable *file = cursor->file;
     struct tab_fetch mine = { .offset = offset, .len = len };
     LIST_INSERT_HEAD(&file->fetches, &mine, link);
+    ch_count(file->shelf->fetches, 1);
     ch_count(file->shelf->bytes_read, len);
     if (goes_on(cursor, blk_read_record(file->reader, offset, data, len, is_whole, patience(file))))
         mine.data = data;
@@ -145,70 +138,133 @@ static CH_WAITS bool fetch(cursor_t *cursor, uint64_t offset, void *data, size_t
     return mine.data != NULL;
 }
 
+/* Whether the cache has room for blocks that nobody has asked for yet. */
+static bool may_stock(const cursor_t *cursor)
+{
+    const struct tab_cache *cache = cursor->file->cache;
+    return cursor->fill_cache && cache->bytes + TAB_AHEAD_FIRST < cache->bytes_max / 8 * 7;
+}
+
+/* Caches the blocks that were read ahead. So an empty cache fills with far fewer calls. */
+static void stock(cursor_t *cursor)
+{
+    struct tab_sstable *file = cursor->file;
+    for (size_t i = cursor->number + 1; i < file->index->count && may_stock(cursor); i++) {
+        struct tab_handle *handle = &file->index->blocks[i];
+        const uint8_t *data = tab_ahead_find(&cursor->ahead, handle->offset, handle->len);
+        struct base_bytes stored = base_bytes(data, handle->len);
+        if (!data)
+            return;
+        if (handle->cached || !tab_block_is_whole(stored) ||
+            tab_block_unpacked_size(stored) > TAB_LARGE_BLOCK)
+            continue;
+        struct tab_block *block = tab_block_new(stored.len);
+        memcpy(block->stored, data, stored.len);
+        tab_cache_use(file->cache, &handle->cached, block, false);
+        tab_block_unref(block);
+        ch_count(file->shelf->stocked, 1);
+    }
+}
+
 static CH_WAITS bool read_block(cursor_t *cursor, uint64_t offset, void *data, size_t len)
 {
     struct tab_sstable *file = cursor->file;
+    const struct tab_index *index = file->index;
     struct tab_ahead *ahead = &cursor->ahead;
     if (cursor->skips_damage)
         return read_damaged(cursor, offset, data, len);
-    if (!file->table) {
-        file->index_bytes += len;
-        return read_range(cursor, offset, data, len);
-    }
     if (!tab_ahead_get(ahead, offset, data, len) && !join_fetch(file, offset, data, len)) {
-        if (!tab_ahead_plan(ahead, offset, len, file->table_length))
-            return fetch(cursor, offset, data, len, is_block);
+        if (may_stock(cursor) && cursor->number + 1 < index->count &&
+            !index->blocks[cursor->number + 1].cached)
+            ahead->size = MAX(ahead->size, TAB_AHEAD_FIRST);
+        if (!tab_ahead_plan(ahead, offset, len, tab_index_offset(index, index->count)))
+            return fetch(cursor, offset, data, len, tab_block_is_whole);
         if (!fetch(cursor, offset, ahead->data.data, ahead->data.len, is_checked_later)) {
             /* The lost bytes may belong to a later block, which the reader may never need. */
             cursor->base.status = base_status_unless(cursor->base.status, BASE_DATA_LOSS);
             tab_ahead_drop(ahead);
-            return !base_failed(cursor->base.status) && fetch(cursor, offset, data, len, is_block);
+            return !base_failed(cursor->base.status) &&
+                   fetch(cursor, offset, data, len, tab_block_is_whole);
         }
         tab_ahead_get(ahead, offset, data, len);
+        stock(cursor);
     }
-    return is_block(base_bytes(data, len)) || fetch(cursor, offset, data, len, is_block);
+    return tab_block_is_whole(base_bytes(data, len)) ||
+           fetch(cursor, offset, data, len, tab_block_is_whole);
 }
 
-/* The size to which LevelDB will unpack a block; 0: it is not compressed. A block's last five bytes
- * are its kind and its checksum, and snappy's bytes begin with that size. */
-static uint64_t unpacked_size(struct base_bytes block)
+/* ---- the cursor's block. Where it skips damage, false may come without a status. ---- */
+
+static bool is_well_formed(cursor_t *cursor, bool sound)
 {
-    enum { TRAILER = 5, SNAPPY = 1 };
-    uint64_t size;
-    bool packed = block.len > TRAILER && block.data[block.len - TRAILER] == SNAPPY;
-    return packed && base_take_varint(&block, &size) ? size : 0;
+    return is_sound(cursor, sound || cursor->skips_damage, "a malformed block") && sound;
 }
 
-/* LevelDB has allocated `data`, but pages that nobody has written to take no memory. It unpacks the
- * block and lets go of the last one before another fiber runs. */
-static CH_WAITS bool read_claimed(cursor_t *cursor, uint64_t offset, void *data, size_t len)
+/* Replaces what the cursor has claimed. It holds both amounts while it waits. */
+static CH_WAITS bool claim_block(cursor_t *cursor, uint64_t bytes)
 {
-    struct tab_claim *claim = cursor->claim;
-    if (!goes_on(cursor, tab_claim_take(claim, len)))
+    if (!cursor->claim)
+        return true;
+    if (!goes_on(cursor, tab_claim_take(cursor->claim, bytes)))
         return false;
-    bool ok = read_block(cursor, offset, data, len);
-    uint64_t unpacked = ok ? unpacked_size(base_bytes(data, len)) : 0;
-    ok = ok && goes_on(cursor, tab_claim_take(claim, unpacked));
-    if (!ok || unpacked)
-        tab_claim_give(claim, len);
-    if (ok) {
-        tab_claim_give(claim, cursor->claimed);
-        cursor->claimed = unpacked ? unpacked : len;
-    }
-    return ok;
+    tab_claim_give(cursor->claim, cursor->claimed);
+    cursor->claimed = bytes;
+    return true;
 }
 
-/* LevelDB does not say for which iterator it reads. After a failure it tries every further
- * block. */
-static CH_WAITS bool on_read(void *self, uint64_t offset, size_t len, void *data)
+static void block_leave(cursor_t *cursor)
 {
-    struct tab_sstable *file = self;
-    cursor_t *cursor = file->moving;
-    bool ok = !base_failed(cursor->base.status) &&
-              (cursor->claim && file->table ? read_claimed(cursor, offset, data, len)
-                                            : read_block(cursor, offset, data, len));
-    file->moving = cursor;
-    return ok;
+    tab_block_unref(cursor->block);
+    if (cursor->claimed)
+        tab_claim_give(cursor->claim, cursor->claimed);
+    cursor->block = NULL;
+    cursor->claimed = 0;
+}
+
+static CH_WAITS bool block_fetch(cursor_t *cursor, const struct tab_handle *handle)
+{
+    if (!claim_block(cursor, handle->len))
+        return false;
+    cursor->block = tab_block_new(handle->len);
+    if (!read_block(cursor, handle->offset, cursor->block->stored, handle->len))
+        return false;
+    size_t size = tab_block_unpacked_size(base_bytes(cursor->block->stored, handle->len));
+    return size <= TAB_LARGE_BLOCK ||
+           (claim_block(cursor, size) && is_well_formed(cursor, tab_block_expand(&cursor->block)));
+}
+
+static void block_note_use(cursor_t *cursor, struct tab_handle *handle)
+{
+    struct tab_shelf *shelf = cursor->file->shelf;
+    struct tab_cache *cache = cursor->file->cache;
+    uint64_t part = cache->bytes_max / HOT_PARTS;
+    bool cold =
+        cache == &shelf->cache && (cursor->bulk || cursor->walked > MIN(LONG_SCAN_BYTES, part) ||
+                                   cursor->block->len > MAX(TAB_LARGE_BLOCK, part));
+    ch_count(shelf->scanned, cold);
+    tab_cache_use(cache, &handle->cached, cursor->block, !cold);
+}
+
+static CH_WAITS bool block_enter(cursor_t *cursor, size_t number)
+{
+    struct tab_handle *handle = &cursor->file->index->blocks[number];
+    if (cursor->block && number == cursor->number)
+        return true;
+    if (cursor->block && (number == cursor->number + 1 || number + 1 == cursor->number))
+        cursor->walked += cursor->block->contents.len;
+    block_leave(cursor);
+    cursor->number = number;
+    if (handle->cached)
+        cursor->block = tab_block_ref(handle->cached);
+    if ((!cursor->block && !block_fetch(cursor, handle)) ||
+        !is_well_formed(cursor, tab_block_open(cursor->block))) {
+        block_leave(cursor);
+        return false;
+    }
+    if (cursor->fill_cache)
+        block_note_use(cursor, handle);
+    tab_entries_open(&cursor->entries, cursor->block->contents);
+    return true;
 }
 
 /* ---- the index and the row filter ---- */
@@ -233,6 +289,24 @@ static CH_WAITS bool filter_read(cursor_t *cursor)
     uint32_t crc = base_crc32c(base_crc32c(0, file->filter, file->filter_length), trailer, 16);
     return is_sound(cursor, cursor->skips_damage || crc == base_get_le32(trailer + 16),
                     "the filter's checksum is wrong");
+}
+
+static CH_WAITS bool index_read(cursor_t *cursor)
+{
+    struct tab_sstable *file = cursor->file;
+    uint8_t footer[TAB_FOOTER_BYTES];
+    struct tab_handle at = { 0 };
+    if (!is_sound(cursor, file->table_length >= sizeof(footer), "it is too short") ||
+        !read_range(cursor, file->table_length - sizeof(footer), footer, sizeof(footer)) ||
+        !is_sound(cursor, tab_footer_parse(footer, file->table_length, &at), "bad footer"))
+        return false;
+    struct tab_block *block = tab_block_new(at.len);
+    bool read = cursor->skips_damage ? read_damaged(cursor, at.offset, block->stored, at.len)
+                                     : read_range(cursor, at.offset, block->stored, at.len);
+    if (read && tab_block_is_whole(base_bytes(block->stored, at.len)) && tab_block_open(block))
+        file->index = tab_index_parse(block->contents, file->table_length);
+    tab_block_unref(block);
+    return !base_failed(cursor->base.status) && is_sound(cursor, file->index, "bad index");
 }
 
 static void warm_fiber(void *arg)
@@ -260,20 +334,12 @@ static CH_WAITS void index_load(cursor_t *cursor)
     struct tab_sstable *file = cursor->file;
     struct tab_shelf *shelf = file->shelf;
     bool in_memory = file->meta->in_memory && file->meta->length <= shelf->limits.in_memory_bytes;
-    char error[256];
     if ((!file->reader &&
          !goes_on(cursor, blk_open_read(shelf->blk, file->path, patience(file), &file->reader))) ||
-        !filter_read(cursor))
+        !filter_read(cursor) || !index_read(cursor))
         return;
-    file->index_bytes = file->filter_length;
-    file->moving = cursor;
-    file->table =
-        tab_bridge_open(on_read, file, file->table_length,
-                        in_memory ? shelf->in_memory : shelf->cache, error, sizeof(error));
-    if (!file->table) {
-        is_sound(cursor, base_failed(cursor->base.status), error);
-        return;
-    }
+    file->cache = in_memory ? &shelf->in_memory : &shelf->cache;
+    file->index_bytes = file->filter_length + file->index->bytes;
     shelf->index_bytes += file->index_bytes;
     TAILQ_INSERT_TAIL(&shelf->unused, file, link);
     ch_count(shelf->index_loads, 1);
@@ -285,36 +351,38 @@ static void index_drop(struct tab_sstable *file)
 {
     TAILQ_REMOVE(&file->shelf->unused, file, link);
     file->shelf->index_bytes -= file->index_bytes;
-    tab_bridge_close(file->table);
+    for (size_t i = 0; i < file->index->count; i++)
+        tab_cache_evict(file->cache, file->index->blocks[i].cached);
+    free(file->index);
     free(file->filter);
-    file->table = NULL;
+    file->index = NULL;
     file->filter = NULL;
 }
 
 static CH_WAITS bool index_take(cursor_t *cursor)
 {
     struct tab_sstable *file = cursor->file;
-    if (!file->table) {
+    if (!file->index) {
         enum ch_outcome outcome =
             CH_TRACE_WAIT("a file's index", ch_mutex_lock(&file->loading, patience(file)));
         if (!goes_on(cursor, ch_outcome_status(outcome, "waiting for its index")))
             return false;
-        if (!file->table)
+        if (!file->index)
             index_load(cursor);
         ch_mutex_unlock(&file->loading);
     }
-    if (!file->table)
+    if (!file->index)
         return false;
     if (file->cursors++ == 0)
         TAILQ_REMOVE(&file->shelf->unused, file, link);
-    cursor->bridge = tab_bridge_iter_new(file->table, cursor->fill_cache);
+    cursor->has_index = true;
     return true;
 }
 
 static void index_leave(cursor_t *cursor)
 {
     struct tab_shelf *shelf = cursor->file->shelf;
-    tab_bridge_iter_free(cursor->bridge);
+    block_leave(cursor);
     if (--cursor->file->cursors == 0)
         TAILQ_INSERT_TAIL(&shelf->unused, cursor->file, link);
     while (shelf->index_bytes > shelf->limits.index_bytes && !TAILQ_EMPTY(&shelf->unused))
@@ -344,7 +412,7 @@ static void close_fiber(void *arg)
 {
     CH_FIBER_ENTRY();
     struct tab_sstable *file = arg;
-    if (file->table)
+    if (file->index)
         index_drop(file);
     if (file->reader)
         blk_reader_close(file->reader);
@@ -370,55 +438,77 @@ bool tab_sstable_may_hold(const struct tab_sstable *file, struct base_bytes row,
 {
     return base_bytes_cmp(row, ch_bytes_of(file->meta->first_row)) >= 0 &&
            base_bytes_cmp(row, ch_bytes_of(file->meta->last_row)) <= 0 &&
-           (!file->table ||
+           (!file->index ||
             tab_bloom_may_hold(base_bytes(file->filter, file->filter_length), row_hash));
 }
 
 /* ---- cursors ---- */
 
-static CH_WAITS void move(struct tab_iter *iter, enum tab_bridge_move how, struct base_bytes key)
+static CH_WAITS bool may_seek(cursor_t *cursor)
 {
-    cursor_t *cursor = (cursor_t *)iter;
-    struct tab_bridge_entry at;
-    iter->valid = false;
-    if (base_failed(iter->status) || (!cursor->bridge && !index_take(cursor)))
-        return;
-    cursor->file->moving = cursor;
-    const char *error = tab_bridge_iter_move(cursor->bridge, how, key.data, key.len, &at);
-    iter->valid = !base_failed(iter->status) &&
-                  is_sound(cursor, !error || cursor->skips_damage, error) && at.key;
-    iter->key = base_bytes(at.key, at.key_len);
-    iter->value = base_bytes(at.value, at.value_len);
+    cursor->base.valid = false;
+    return !base_failed(cursor->base.status) && (cursor->has_index || index_take(cursor));
 }
 
-static CH_WAITS void iter_seek(struct tab_iter *iter, struct base_bytes key)
+/* Takes the result of a move within a block. False: the search goes on in another block. */
+static bool arrives(cursor_t *cursor, bool found)
 {
-    move(iter, TAB_BRIDGE_SEEK, key);
-}
-
-static CH_WAITS void iter_seek_before(struct tab_iter *iter, struct base_bytes key)
-{
-    move(iter, TAB_BRIDGE_SEEK, key);
-    move(iter, iter->valid ? TAB_BRIDGE_PREV : TAB_BRIDGE_LAST, BASE_BYTES_EMPTY);
-}
-
-static CH_WAITS void iter_seek_last(struct tab_iter *iter)
-{
-    move(iter, TAB_BRIDGE_LAST, BASE_BYTES_EMPTY);
+    cursor->base.valid = found;
+    cursor->base.key = base_buf_bytes(&cursor->entries.key);
+    cursor->base.value = cursor->entries.value;
+    if (!found)
+        is_well_formed(cursor, !cursor->entries.malformed);
+    return found || base_failed(cursor->base.status);
 }
 
 static CH_WAITS void iter_next(struct tab_iter *iter)
 {
-    move(iter, TAB_BRIDGE_NEXT, BASE_BYTES_EMPTY);
+    cursor_t *cursor = (cursor_t *)iter;
+    while (!arrives(cursor, cursor->block && tab_entries_next(&cursor->entries)) &&
+           cursor->number + 1 < cursor->file->index->count)
+        block_enter(cursor, cursor->number + 1);
+}
+
+static CH_WAITS void iter_seek(struct tab_iter *iter, struct base_bytes key)
+{
+    cursor_t *cursor = (cursor_t *)iter;
+    if (!may_seek(cursor))
+        return;
+    size_t number = tab_index_find(cursor->file->index, key, cursor->number);
+    if (number < cursor->file->index->count &&
+        !arrives(cursor, block_enter(cursor, number) && tab_entries_seek(&cursor->entries, key)))
+        iter_next(iter);
+}
+
+/* `key` is as for tab_entries_seek_before. */
+static CH_WAITS void seek_back(cursor_t *cursor, const struct base_bytes *key)
+{
+    if (!may_seek(cursor))
+        return;
+    const struct tab_index *index = cursor->file->index;
+    size_t end = key ? tab_index_find(index, *key, cursor->number) + 1 : index->count;
+    for (size_t i = MIN(end, index->count); i-- > 0;)
+        if (arrives(cursor,
+                    block_enter(cursor, i) && tab_entries_seek_before(&cursor->entries, key)))
+            return;
+}
+
+static CH_WAITS void iter_seek_before(struct tab_iter *iter, struct base_bytes key)
+{
+    seek_back((cursor_t *)iter, &key);
+}
+
+static CH_WAITS void iter_seek_last(struct tab_iter *iter)
+{
+    seek_back((cursor_t *)iter, NULL);
 }
 
 static void iter_free(struct tab_iter *iter)
 {
     cursor_t *cursor = (cursor_t *)iter;
-    if (cursor->bridge)
+    if (cursor->has_index)
         index_leave(cursor);
-    if (cursor->claim)
-        tab_claim_give(cursor->claim, cursor->claimed);
+    base_buf_free(&cursor->entries.key);
     tab_ahead_drop(&cursor->ahead);
     tab_sstable_unref(cursor->file);
     free(cursor);
@@ -439,6 +529,11 @@ struct tab_iter *tab_sstable_iter(struct tab_sstable *file, bool fill_cache)
 void tab_sstable_skip_damage(struct tab_iter *iter)
 {
     ((cursor_t *)iter)->skips_damage = true;
+}
+
+void tab_sstable_bulk(struct tab_iter *iter)
+{
+    ((cursor_t *)iter)->bulk = true;
 }
 
 void tab_sstable_limit(struct tab_iter *iter, struct tab_claim *claim)
@@ -475,24 +570,18 @@ static uint64_t offset_of(const struct tab_sstable *file, struct base_bytes row)
 {
     struct base_buf key = { 0 };
     tab_key_put_row(&key, row);
-    uint64_t offset = tab_bridge_offset(file->table, key.data, key.len);
+    uint64_t offset =
+        tab_index_offset(file->index, tab_index_find(file->index, base_buf_bytes(&key), 0));
     base_buf_free(&key);
     return offset;
 }
 
-/* LevelDB turns only keys into offsets. So this finds the greatest key below `offset` bit by
- * bit. */
-static void key_below(const struct tab_sstable *file, uint64_t offset, struct base_buf *key)
+/* The key that ends the last block that begins below `offset`. */
+static void key_below(const struct tab_index *index, uint64_t offset, struct base_buf *key)
 {
-    do {
-        base_buf_put_u8(key, 0);
-        uint8_t *last = &key->data[key->len - 1];
-        for (uint8_t bit = 0x80; bit; bit >>= 1) {
-            *last |= bit;
-            if (tab_bridge_offset(file->table, key->data, key->len) >= offset)
-                *last ^= bit;
-        }
-    } while (key->len < KEY_SEARCH_MAX);
+    size_t below = BASE_SEARCH(i, index->count, index->blocks[i].offset < offset);
+    if (below)
+        base_buf_set(key, tab_index_key(index, below - 1));
 }
 
 struct base_status tab_sstable_measure(struct tab_sstable *file, struct base_bytes start,
@@ -508,7 +597,7 @@ struct base_status tab_sstable_measure(struct tab_sstable *file, struct base_byt
             *bytes =
                 (file->meta->length - file->meta->foreign_bytes) / (start.len || end.len ? 2 : 1);
         if (middle)
-            key_below(file, low + *bytes / 2, middle);
+            key_below(file->index, low + *bytes / 2, middle);
     }
     struct base_status status = base_status_copy(&iter->status);
     tab_iter_free(iter);

@@ -2,7 +2,7 @@
  *
  * | part | bytes |
  * |---|---|
- * | table | LevelDB's table format (entries of key.h), snappy blocks |
+ * | table | LevelDB's table format (block.h), with the entries of key.h |
  * | filter | bloom.h over the rows |
  * | trailer | table length u64, filter length u64, crc32c of filter and lengths u32, magic u32 |
  *
@@ -55,11 +55,11 @@ struct tab_sstable {
     TAILQ_ENTRY(tab_sstable) link;
     struct blk_reader *reader;
     struct ch_mutex loading;
-    struct tab_bridge_table *table; /* NULL: index and filter are not in memory */
+    struct tab_index *index; /* NULL: index and filter are not in memory */
     uint8_t *filter;
     uint64_t table_length, filter_length, index_bytes;
     LIST_HEAD(, tab_fetch) fetches;
-    struct tab_sstable_cursor *moving;
+    struct tab_cache *cache;
     struct base_arena arena;
 };
 /* Copies `meta`, and reads nothing yet. */
@@ -72,6 +72,9 @@ bool tab_sstable_may_hold(const struct tab_sstable *file, struct base_bytes row,
 /* The cursor holds a reference. A compaction passes false for `fill_cache`, to leave the cache as
  * it is. */
 struct tab_iter *tab_sstable_iter(struct tab_sstable *file, bool fill_cache);
+/* A new cursor is part of a long scan, so its blocks are cold (cache.h). Any other cursor becomes
+ * such a one when it has stepped through 1 MiB, or through a sixteenth of the cache. */
+void tab_sstable_bulk(struct tab_iter *iter);
 /* A new cursor takes its large blocks from `claim`, which is lent until the cursor is freed. */
 void tab_sstable_limit(struct tab_iter *iter, struct tab_claim *claim);
 /* For a recovery: a new cursor corrects one wrong byte in a block, and skips a block with worse

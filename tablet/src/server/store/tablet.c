@@ -354,6 +354,8 @@ void tab_cursor_open(struct tab_cursor *cursor, struct tab_tablet *tablet,
         tab_sstable_prefetch(file);
         sources[count++] = tab_sstable_iter(file, true);
         tab_sstable_limit(sources[count - 1], &cursor->claim);
+        if (hint.bulk)
+            tab_sstable_bulk(sources[count - 1]);
         if (rows) /* the file's share of the rows, and parts of a first and a last block */
             tab_sstable_expect(sources[count - 1],
                                file->meta->length * MIN(hint.rows, rows) / rows +
