@@ -31,6 +31,10 @@ struct clu_host clu_host_detect(const char *proc, struct base_arena *arena);
 /* How much of memory_bytes is in use now. The page cache does not count. */
 uint64_t clu_host_memory_used(const struct clu_host *host, struct base_arena *arena);
 
+/* clusterinit tells its agent in this variable how many bytes all machines of a local cluster have
+ * together. */
+#define CLU_LOCAL_MEMORY "STRATA_LOCAL_MEMORY"
+
 /* ---- limits ---- */
 
 /* Each task gets a cgroup below the one that the agent was started in: PREFIX + its name. */

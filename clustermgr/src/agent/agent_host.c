@@ -12,7 +12,8 @@
 
 enum {
     SYSTEM_SHARE =
-        16, /* one part in so many of the memory is for kernel, agent and clustermaster */
+        16,          /* one part in so many of the memory is for kernel, agent and clustermaster */
+    LOCAL_TASKS = 3, /* of a job with caches, in a local cluster of the default size */
     REMOVE_TRIES = 50,
     REMOVE_MS = 10
 };
@@ -159,8 +160,18 @@ static struct clu_limits limits_of(const struct clu_agent_task *task)
     return limits_at(task, ch_cell_level(task->agent->env));
 }
 
+/* A job's tasks divide three quarters of the host. Their caches take under half of that. */
+static uint64_t local_share(const struct clu_agent_task *task)
+{
+    const char *text = getenv(CLU_LOCAL_MEMORY);
+    uint64_t host = text ? strtoull(text, NULL, 10) : 0;
+
+    return MIN(host / 4 * 3 / MAX(LOCAL_TASKS, task->assignment->spec->tasks),
+               clu__agent_memory_limit(task));
+}
+
 /* Caches keep their size until the task restarts, so they leave room for the tasks that a higher
- * feature level will bring. A local machine of the default size says nothing about its host. */
+ * feature level will bring. A local machine of the default size goes by its host instead. */
 uint64_t clu__agent_memory_share(const struct clu_agent_task *task)
 {
     const struct clu_agent *agent = task->agent;
@@ -168,7 +179,7 @@ uint64_t clu__agent_memory_share(const struct clu_agent_task *task)
         !getenv("STRATA_CREDENTIALS") && agent->config->memory == (uint64_t)CLU_NOMINAL_GIB << 30;
 
     if (nominal && !task->assignment->spec->memory_limit)
-        return 0;
+        return local_share(task);
     return MIN(limits_at(task, CLU_PER_MACHINE_LEVEL).memory_max, agent->host.memory_bytes);
 }
 

@@ -28,6 +28,7 @@ enum {
     SETTLED_MS = 10000,
     STOP_MS = 15000,
     RENEW_MS = 20000,
+    LOCAL_ZONES = 3,  /* so many zones are taken to share a host */
     MEMORY_SHARE = 8, /* a child's memory limit is the host's memory divided by this */
     LOOK_MS = 250     /* at the roster, and for a cluster that the service may run */
 };
@@ -60,7 +61,7 @@ static CH_WAITS struct base_status child_start(struct child *child)
 {
     struct clu_init *init = child->init;
     struct base_arena *arena = init->dir.arena;
-    uint64_t memory = clu_host_detect("/proc/self", arena).memory_bytes / MEMORY_SHARE;
+    uint64_t host = clu_host_detect("/proc/self", arena).memory_bytes, memory = host / MEMORY_SHARE;
     const char *environment[] = { base_arena_printf(arena, "STRATA_ROLE=%s", child->role),
                                   base_arena_printf(arena, "STRATA_MEMORY_LIMIT=%" PRIu64, memory),
                                   NULL, NULL };
@@ -74,6 +75,9 @@ static CH_WAITS struct base_status child_start(struct child *child)
     if (init->cluster.emulator) /* Tasks inherit it, so no time-out runs while one is paused. */
         environment[2] =
             base_arena_printf(arena, "STRATA_SHARED_CLOCK=%s", clu_dir_path(&init->dir, "clock"));
+    else if (!clu_dir_is_multi_host(&init->dir))
+        environment[2] = base_arena_printf(arena, CLU_LOCAL_MEMORY "=%" PRIu64,
+                                           *init->cluster.zones ? host / LOCAL_ZONES : host);
     spec.argv = child->seat ? clu__init_master_argv(init, child->seat) : clu__init_agent_argv(init);
     if (!init->service)
         spec.log_path = base_arena_printf(arena, "%s/%s.log",

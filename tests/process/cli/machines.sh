@@ -25,6 +25,12 @@ three_masters() {
 
 "$strata" up --machines 1 --datastore-port 0 --bigtable-port 0 || { echo "no cell"; exit 1; }
 "$strata" put Written/first '{"n": 1}' || fail put
+step "caches follow the host"
+# clusterinit gives its agent a limit of an eighth of the host, and a tabletserver's share is a quarter.
+agent=$(pgrep -f -- "--data-dir=$STRATA_DIR/machines/m1/agent ")
+share=$(($(tr '\0' '\n' <"/proc/$agent/environ" | sed -n 's/^STRATA_MEMORY_LIMIT=//p') >> 19))
+mib=$((share > 8192 ? 1664 : share > 2048 ? 128 + (share - 2048) / 4 : share / 16))
+shows "block-cache-bytes: $([ "$mib" = 1024 ] && echo 1GiB || echo "${mib}MiB")" page tabletserver/0 configz
 refuses 'only 0 others take tasks' machine drain m1
 step "three machines"
 "$strata" up --machines 3 || fail "up --machines 3"
