@@ -39,10 +39,12 @@ struct tab_read_hint {
     uint32_t column_cells;
     bool costly; /* the caller may work long on a cell, so other fibers get a turn before each */
     bool bulk;   /* part of a long walk, which must not evict the blocks that others use */
-    /* These two only choose what is fetched. */
+    /* These only choose what is fetched. */
     const uint32_t *unwanted; /* ids of families whose cells the caller drops */
     size_t unwanted_count;
     uint64_t rows; /* a scan ends after about so many; 0: not known */
+    /* A forward scan ends before this row, which is lent to the cursor. Empty: not known. */
+    struct base_bytes end;
 };
 
 struct tab_row_reader {

@@ -22,6 +22,7 @@
 enum {
     READ_TIMEOUT_S = 20,
     LONG_SCAN_BYTES = 1 << 20,
+    BULK_AHEAD_BYTES = 128 << 10,
     HOT_PARTS = 16 /* one scan or one large block evicts at most such a part of the cache */
 };
 
@@ -32,7 +33,8 @@ struct tab_sstable_cursor {
     size_t number;           /* of that block */
     struct tab_entries entries;
     struct tab_ahead ahead;
-    uint64_t walked; /* the size of the blocks that it has left for the next one */
+    struct base_bytes end; /* of its reading ahead */
+    uint64_t walked;       /* the size of the blocks that it has left for the next one */
     bool has_index, fill_cache, bulk, skips_damage;
     struct tab_claim *claim; /* may be NULL */
     uint64_t claimed;        /* for its block */
@@ -166,18 +168,42 @@ static void stock(cursor_t *cursor)
     }
 }
 
+static size_t block_of(const struct tab_index *index, struct base_bytes row)
+{
+    struct base_buf key = { 0 };
+    tab_key_put_row(&key, row);
+    size_t number = tab_index_find(index, base_buf_bytes(&key), 0);
+    base_buf_free(&key);
+    return number;
+}
+
+/* As tab_ahead_plan, for the cursor's block. */
+static bool plan_ahead(cursor_t *cursor, uint64_t offset, size_t len)
+{
+    const struct tab_index *index = cursor->file->index;
+    struct tab_ahead *ahead = &cursor->ahead;
+    size_t next = cursor->number + 1;
+    size_t last = cursor->end.len ? block_of(index, cursor->end) : index->count;
+    uint64_t end = tab_index_offset(index, MIN(last + 1, index->count));
+    if (!ahead->next && ahead->size) /* the expected bytes begin and end inside blocks */
+        ahead->size = MIN(ahead->size + len + MIN(ahead->size, len), TAB_AHEAD_MOST);
+    if (cursor->bulk && cursor->walked) /* the walk has rows in this file */
+        ahead->size = MAX(ahead->size, BULK_AHEAD_BYTES);
+    if (may_stock(cursor) && next < index->count && !index->blocks[next].cached) {
+        ahead->size = MAX(ahead->size, TAB_AHEAD_FIRST);
+        end = MIN(MAX(end, offset + TAB_AHEAD_FIRST), tab_index_offset(index, index->count));
+    }
+    return tab_ahead_plan(ahead, offset, len, end);
+}
+
 static CH_WAITS bool read_block(cursor_t *cursor, uint64_t offset, void *data, size_t len)
 {
     struct tab_sstable *file = cursor->file;
-    const struct tab_index *index = file->index;
     struct tab_ahead *ahead = &cursor->ahead;
     if (cursor->skips_damage)
         return read_damaged(cursor, offset, data, len);
     if (!tab_ahead_get(ahead, offset, data, len) && !join_fetch(file, offset, data, len)) {
-        if (may_stock(cursor) && cursor->number + 1 < index->count &&
-            !index->blocks[cursor->number + 1].cached)
-            ahead->size = MAX(ahead->size, TAB_AHEAD_FIRST);
-        if (!tab_ahead_plan(ahead, offset, len, tab_index_offset(index, index->count)))
+        if (!plan_ahead(cursor, offset, len))
             return fetch(cursor, offset, data, len, tab_block_is_whole);
         if (!fetch(cursor, offset, ahead->data.data, ahead->data.len, is_checked_later)) {
             /* The lost bytes may belong to a later block, which the reader may never need. */
@@ -564,16 +590,16 @@ void tab_sstable_expect(struct tab_iter *iter, uint64_t bytes)
     ((cursor_t *)iter)->ahead.size = bytes < TAB_AHEAD_MOST ? bytes : TAB_AHEAD_MOST;
 }
 
+void tab_sstable_expect_end(struct tab_iter *iter, struct base_bytes row)
+{
+    ((cursor_t *)iter)->end = row;
+}
+
 /* ---- what the index alone tells ---- */
 
 static uint64_t offset_of(const struct tab_sstable *file, struct base_bytes row)
 {
-    struct base_buf key = { 0 };
-    tab_key_put_row(&key, row);
-    uint64_t offset =
-        tab_index_offset(file->index, tab_index_find(file->index, base_buf_bytes(&key), 0));
-    base_buf_free(&key);
-    return offset;
+    return tab_index_offset(file->index, block_of(file->index, row));
 }
 
 /* The key that ends the last block that begins below `offset`. */

@@ -85,6 +85,9 @@ void tab_sstable_skip_damage(struct tab_iter *iter);
 void tab_sstable_prefetch(struct tab_sstable *file);
 /* Tells a new cursor how much it will probably read, so that one fetch is enough. */
 void tab_sstable_expect(struct tab_iter *iter, uint64_t bytes);
+/* A new cursor reads nothing ahead beyond this row, which is lent until the cursor is freed. Empty:
+ * there is no such bound. */
+void tab_sstable_expect_end(struct tab_iter *iter, struct base_bytes row);
 /* About how many bytes the rows in [start, end) take. Unless `middle` is NULL, that empty buffer
  * gets a key to seek to, near their middle. Reads only the index. In a file of changes any part of
  * the rows counts as half. */

@@ -143,6 +143,79 @@ Test(tablet_files, indexes_beyond_their_limit_are_dropped_and_come_back)
     run(few_indexes, "--index-cache-bytes=1KiB");
 }
 
+/* ---- the block cache ---- */
+
+/* Returns the number of fetches. */
+static CH_WAITS uint64_t read_every(int step)
+{
+    uint64_t before = counter("strata_tablet_block_fetches_total", "");
+    for (int i = 0; i < LIVE_ROWS; i += step) {
+        struct tab_row *row;
+        OK(cell_read_row(client, key_of(i), cell_in(cell, 60 * CH_S), &arena, &row));
+        cr_assert_eq(base_crc32c(0, row->cells[0].value.data, row->cells[0].value.len), sums[i]);
+    }
+    return counter("strata_tablet_block_fetches_total", "") - before;
+}
+
+static CH_WAITS void scan_between_reads(void)
+{
+    write_all();
+    settle();
+    cr_assert_gt(read_every(100), 0);
+    check_all();
+    cr_assert_eq(read_every(100), 0);
+}
+
+Test(tablet_files, a_long_scan_leaves_the_blocks_of_other_reads_in_the_cache)
+{
+    run(scan_between_reads, "--block-cache-bytes=1MiB");
+}
+
+static CH_WAITS void read_into_empty_cache(void)
+{
+    enum { BLOCKS = LIVE_ROWS / (8192 / VALUE_BYTES + 1) };
+    write_all();
+    settle();
+    cr_assert_lt(read_every(1), BLOCKS * 2 / 3);
+    cr_assert_eq(read_every(1), 0);
+}
+
+Test(tablet_files, a_cache_with_free_room_takes_several_blocks_from_a_fetch)
+{
+    run(read_into_empty_cache, "--block-cache-bytes=16MiB");
+}
+
+static bool count_row(void *count, const struct tab_row *row)
+{
+    return ++*(size_t *)count;
+}
+
+static CH_WAITS void scan_range(void)
+{
+    enum { ROWS = 30 };
+    size_t count = 0;
+    write_all();
+    settle();
+    read_every(10); /* which fills the cache */
+    Google__Bigtable__V2__ReadRowsRequest *request = request_of(
+        DATA(READ_ROWS), "{'tableName':'" CELL_TABLE
+                         "','rows':{'rowRanges':[{'startKeyClosed':'AA==','endKeyOpen':'AA=='}]}}");
+    request->rows->row_ranges[0]->start_key_closed = ch_data_str(key_of(100));
+    request->rows->row_ranges[0]->end_key_open = ch_data_str(key_of(100 + ROWS));
+    uint64_t files = tablet()->n_files, fetches = counter("strata_tablet_block_fetches_total", "");
+    uint64_t bytes = counter("strata_tablet_file_bytes_read_total", "");
+    OK(tab_read_rows(client, request, cell_in(cell, 60 * CH_S), count_row, &count));
+    cr_assert_eq(count, ROWS);
+    cr_assert_leq(counter("strata_tablet_block_fetches_total", "") - fetches, files);
+    cr_assert_leq(counter("strata_tablet_file_bytes_read_total", "") - bytes,
+                  (ROWS + 6 * files) * VALUE_BYTES);
+}
+
+Test(tablet_files, a_short_range_takes_one_fetch_of_its_own_blocks_from_each_file)
+{
+    run(scan_range, "--block-cache-bytes=1MiB");
+}
+
 /* ---- locality groups ---- */
 
 static CH_WAITS void mutate(uint64_t row, const char *mutation)
@@ -153,11 +226,6 @@ static CH_WAITS void mutate(uint64_t row, const char *mutation)
     void *reply;
     request->row_key = ch_data_str(key_of((int)row));
     OK(cell_call(cell, 0, DATA(MUTATE_ROW), request, cell_in(cell, 60 * CH_S), &arena, &reply));
-}
-
-static bool count_row(void *count, const struct tab_row *row)
-{
-    return ++*(size_t *)count;
 }
 
 /* Reads the small family. Returns the bytes that were fetched for that. */

@@ -53,6 +53,10 @@ static bool open_at(struct page *page, struct base_bytes row, bool point, struct
     struct tab_read_hint hint = { .timestamp_end = page->read->before_us,
                                   .column_cells = 1,
                                   .bulk = page->read->bulk };
+    if (!page->read->reversed && !page->read->keys.len) {
+        hint.rows = page->read->rows_max;
+        hint.end = ch_bytes_of(page->read->end);
+    }
     tab_load_count(&tablet->load, row, true);
     tablet->reads++;
     tab_cursor_open(cursor, tablet, point ? &row : NULL, hint);

@@ -180,8 +180,10 @@ static CH_WAITS struct base_status read_span_here(struct read *read, struct tab_
     struct base_bytes row;
     *again = false;
     struct tab_read_hint hint = tab_filter_hint(read->filter);
-    if (read->left > 0 && !read->reversed && base_bytes_eq(span->end, base_buf_bytes(&tablet->end)))
-        hint.rows = (uint64_t)read->left;
+    if (!read->reversed && !span->point) {
+        hint.rows = (uint64_t)MAX(read->left, 0);
+        hint.end = span->end;
+    }
     tab_cursor_open(&cursor, tablet, span->point ? &span->start : NULL, hint);
     tab_loan_begin(&loan, tablet, read->call);
     cursor.claim.impatient = true;

@@ -304,10 +304,13 @@ struct base_status tab__save(struct tab_tablet *tablet, const Strata__Tablet__V1
 
 /* ---- reading ---- */
 
+enum { RANGE_AHEAD_BYTES = 192 << 10 }; /* the first fetch for a range that is read to its end */
+
 static bool is_wanted(const struct tab_sstable *file, const struct tab_read_hint *hint)
 {
     size_t unwanted = 0;
-    if (file->meta->group == TAB_CHANGES)
+    if (file->meta->group == TAB_CHANGES ||
+        (hint->end.len && base_bytes_cmp(ch_bytes_of(file->meta->first_row), hint->end) >= 0))
         return false;
     for (size_t u = 0; u < hint->unwanted_count; u++)
         for (size_t i = 0; i < file->meta->n_families; i++)
@@ -356,10 +359,12 @@ void tab_cursor_open(struct tab_cursor *cursor, struct tab_tablet *tablet,
         tab_sstable_limit(sources[count - 1], &cursor->claim);
         if (hint.bulk)
             tab_sstable_bulk(sources[count - 1]);
-        if (rows) /* the file's share of the rows, and parts of a first and a last block */
+        tab_sstable_expect_end(sources[count - 1], hint.end);
+        if (rows) /* the file's share of the rows */
             tab_sstable_expect(sources[count - 1],
-                               file->meta->length * MIN(hint.rows, rows) / rows +
-                                   3 * TAB_SSTABLE_BLOCK / 2);
+                               file->meta->length * MIN(hint.rows, rows) / rows);
+        else if (!row && hint.end.len)
+            tab_sstable_expect(sources[count - 1], RANGE_AHEAD_BYTES);
     }
     cursor->tablet = tab_tablet_ref(tablet);
     cursor->view = view;
