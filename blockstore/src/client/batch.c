@@ -112,9 +112,9 @@ static CH_WAITS void leave(struct blk__batch *batch)
 
 struct base_status blk__batch_read(struct blk__batcher *batcher, struct ch_client *server,
                                    const BLK_PB(ReadRequest) * request, ch_time deadline,
-                                   struct base_arena *arena, struct base_bytes *data)
+                                   uint8_t *out, bool *served)
 {
-    *data = BASE_BYTES_EMPTY;
+    *served = false;
     if (!request->unchecked || request->length > BLK_BATCH_READ_BYTES_MAX ||
         ch_cell_level(batcher->env) < LEVEL)
         return BASE_STATUS_OK;
@@ -134,7 +134,8 @@ struct base_status blk__batch_read(struct blk__batcher *batcher, struct ch_clien
     const BLK_PB(ReadBatchReply) *reply = batch->reply;
     if (!base_failed(status) && reply && index < reply->n_data &&
         reply->data[index].len == request->length) {
-        *data = base_bytes_dup(arena, ch_bytes_of(reply->data[index]));
+        memcpy(out, reply->data[index].data, request->length);
+        *served = true;
         ch_count(batcher->batched, 1);
     }
     leave(batch);

@@ -35,6 +35,7 @@ struct source {
 struct race {
     struct blk__fetch *fetch;
     size_t len;
+    uint8_t *out;           /* a direct source may put its answer there itself */
     struct source *sources; /* by rank */
     size_t count, asked;
     ch_time asked_at; /* of the latest */
@@ -146,9 +147,11 @@ static CH_WAITS BASE_MUST_CHECK struct base_status source_read(struct source *so
     request.length = (uint32_t)race->len;
     request.unchecked = race->fetch->unchecked;
     request.damaged_too = race->fetch->damaged_too;
-    BASE_TRY(blk__batch_read(&fetcher->batcher, server, &request, source->deadline, &race->arena,
-                             &source->data));
-    if (source->data.len)
+    uint8_t *out = source->part == DIRECT ? race->out : base_arena_alloc(&race->arena, race->len);
+    bool served;
+    source->data = base_bytes(out, race->len);
+    BASE_TRY(blk__batch_read(&fetcher->batcher, server, &request, source->deadline, out, &served));
+    if (served)
         return BASE_STATUS_OK;
     BASE_TRY(ch_client_call(server, BLK_SERVER(READ), &request, &options, &race->arena, &reply));
     const BLK_PB(ReadReply) *read = reply;
@@ -288,7 +291,8 @@ static void finish(struct race *race, uint32_t part, ch_time begin, uint8_t *out
     }
     blk__hedge_note(race->hedge, now - begin, race->hedged && overtaken);
     if (parts[DIRECT]) {
-        memcpy(out, parts[DIRECT], race->len);
+        if (parts[DIRECT] != out)
+            memcpy(out, parts[DIRECT], race->len);
         return;
     }
     blk__code_part(race->fetch->block->data_parts, parts, part, race->len, out);
@@ -308,7 +312,7 @@ static CH_WAITS BASE_MUST_CHECK struct base_status race_for(struct blk__fetch *f
 {
     const BLK_PB(Block) *block = fetch->block;
     struct source sources[SOURCES_MAX];
-    struct race race = { .fetch = fetch, .len = len, .sources = sources };
+    struct race race = { .fetch = fetch, .len = len, .out = out, .sources = sources };
     struct base_status status = BASE_STATUS_OK;
     ch_time begin = ch_now(fetch->fetcher->env);
     race.hedge = len <= BLK_CHUNK_BYTES ? &fetch->fetcher->small : &fetch->fetcher->large;

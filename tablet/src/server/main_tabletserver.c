@@ -6,7 +6,7 @@
  * - The block cache: --block-cache-bytes, and a quarter more for read-ahead. Blocks over 4 MiB,
  *   and as much that a filter holds, take half of that, and what one reader needs.
  * - In-memory families: --in-memory-bytes.
- * - Indexes and Bloom filters, 1.25 bytes a row and 20 to 70 for each block of 8 KiB:
+ * - Indexes and Bloom filters, 1.25 bytes a row and 35 to 120 for each block of 8 KiB:
  *   --index-cache-bytes.
  * - Rows over 1 MiB being sent: --large-rows-bytes, and one row of up to 256 MiB.
  * - SQL: --query-bytes, and 128 KiB for each of 256 queries.

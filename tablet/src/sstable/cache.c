@@ -143,7 +143,8 @@ static void keep_contents(struct tab_cache *cache, struct tab_block *block)
 void tab_cache_use(struct tab_cache *cache, struct tab_block **slot, struct tab_block *block,
                    bool hot)
 {
-    if (block->hot && !hot)
+    bool was_hot = block->hot;
+    if (was_hot && !hot)
         return;
     if (block->slot)
         TAILQ_REMOVE(list_of(cache, block), block, link);
@@ -153,6 +154,8 @@ void tab_cache_use(struct tab_cache *cache, struct tab_block **slot, struct tab_
     block->slot = slot;
     block->hot = hot;
     TAILQ_INSERT_TAIL(list_of(cache, block), block, link);
-    if (hot && block->contents.data != block->stored)
+    /* In a full cache most blocks are read once, so only a second use keeps the contents. */
+    if (hot && block->contents.data != block->stored &&
+        (was_hot || cache->bytes + block->contents.len <= cache->bytes_max))
         keep_contents(cache, block);
 }
