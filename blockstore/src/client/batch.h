@@ -18,9 +18,10 @@ struct blk__batcher {
 };
 void blk__batcher_init(struct blk__batcher *batcher, struct ch_env *env);
 
-/* Fills `out` and sets *served. Otherwise the caller sends the request by itself: the read cannot be
- * batched, no other began with it, or the server could not serve it. An error is that of the shared
- * call, or the caller's own deadline or cancellation, which the other reads do not notice. */
+/* Fills `out` and sets *served. Otherwise the caller sends the request by itself: the read cannot
+ * be batched, no other began with it, or the server could not serve it. An error is that of the
+ * shared call, or the caller's own deadline or cancellation, which the other reads do not
+ * notice. */
 struct base_status blk__batch_read(struct blk__batcher *batcher, struct ch_client *server,
                                    const BLK_PB(ReadRequest) * request, ch_time deadline,
                                    uint8_t *out, bool *served) CH_WAITS BASE_MUST_CHECK;

@@ -38,7 +38,8 @@ struct tab_entries {
     const uint8_t *data;
     size_t next, end, restarts;
 };
-/* Stands before the first entry of `contents`, which is lent. `at` is zeroed, or was used before. */
+/* Stands before the first entry of `contents`, which is lent. `at` is zeroed, or was used
+ * before. */
 void tab_entries_open(struct tab_entries *at, struct base_bytes contents);
 bool tab_entries_next(struct tab_entries *at);
 bool tab_entries_seek(struct tab_entries *at, struct base_bytes key); /* the first entry >= key */

@@ -46,8 +46,8 @@ bool tab_block_open(struct tab_block *block) BASE_MUST_CHECK;
 bool tab_block_expand(struct tab_block **block) BASE_MUST_CHECK;
 
 void tab_cache_init(struct tab_cache *cache, uint64_t bytes_max);
-/* Notes a use of a block that the caller holds, and puts it into *slot if that is empty and there is
- * room. An eviction empties the slot. A block must be open to become hot. */
+/* Notes a use of a block that the caller holds, and puts it into *slot if that is empty and there
+ * is room. An eviction empties the slot. A block must be open to become hot. */
 void tab_cache_use(struct tab_cache *cache, struct tab_block **slot, struct tab_block *block,
                    bool hot);
 /* Evicts a block that nobody holds. NULL is ignored. */

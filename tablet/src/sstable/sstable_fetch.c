@@ -1,5 +1,6 @@
 /* sstable_fetch.c: see sstable_fetch.h. A block comes from the cache, from what was read ahead, or
- * from blockstore. A block that several cursors want at once is fetched once. The others copy it. */
+ * from blockstore. A block that several cursors want at once is fetched once. The others copy
+ * it. */
 #include "sstable_fetch.h"
 
 #include <sys/param.h>

@@ -1,5 +1,5 @@
-/* Strata's reader must find every key in the tables that LevelDB writes, and stay within a malformed
- * block. A table's index must stay short, because a server keeps it in memory. */
+/* Strata's reader must find every key in the tables that LevelDB writes, and stay within a
+ * malformed block. A table's index must stay short, because a server keeps it in memory. */
 #include <stdio.h>
 #include <stdlib.h>
 

@@ -1,5 +1,5 @@
-/* The block cache stays within its size and counts all that it holds. Scans leave the blocks of other
- * readers alone, and compression lets it hold more than its size. */
+/* The block cache stays within its size and counts all that it holds. Scans leave the blocks of
+ * other readers alone, and compression lets it hold more than its size. */
 #include <snappy-c.h>
 
 #include "sstable/block.h"
