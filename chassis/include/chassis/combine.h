@@ -74,9 +74,4 @@ void ch_combiner_init(struct ch_combiner *combiner, const struct ch_combiner_kin
 struct base_status ch_combine(struct ch_combiner *combiner,
                               struct ch_combined *call) CH_WAITS BASE_MUST_CHECK;
 
-/* The other way round: runs `fn` on each of `count` items of `size` bytes, side by side, and waits
- * as ch_gather_wait does. A single item runs on the caller's fiber. */
-void ch_gather_each(const char *name, ch_fiber_fn *fn, void *items, size_t count,
-                    size_t size) CH_WAITS;
-
 #endif

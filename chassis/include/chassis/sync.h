@@ -67,5 +67,8 @@ void ch_gather_add(struct ch_gather *gather, ch_fiber_fn *fn, void *arg) CH_WAIT
 void ch_gather_wait(struct ch_gather *gather) CH_WAITS;
 /* All three, for `count` fibers that share their work through `arg`. */
 void ch_gather_many(const char *name, size_t count, ch_fiber_fn *fn, void *arg) CH_WAITS;
+/* The same for each of `count` items of `size` bytes. A single item runs on the caller's fiber. */
+void ch_gather_each(const char *name, ch_fiber_fn *fn, void *items, size_t count,
+                    size_t size) CH_WAITS;
 
 #endif

@@ -184,3 +184,16 @@ void ch_gather_many(const char *name, size_t count, ch_fiber_fn *fn, void *arg)
         ch_gather_add(&gather, fn, arg);
     ch_gather_wait(&gather);
 }
+
+void ch_gather_each(const char *name, ch_fiber_fn *fn, void *items, size_t count, size_t size)
+{
+    struct ch_gather gather;
+    if (count == 1) {
+        fn(items);
+        return;
+    }
+    ch_gather_init(&gather, name);
+    for (size_t i = 0; i < count; i++)
+        ch_gather_add(&gather, fn, (uint8_t *)items + i * size);
+    ch_gather_wait(&gather);
+}

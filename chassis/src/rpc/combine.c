@@ -3,7 +3,6 @@
 
 #include <sys/param.h>
 
-#include "chassis/sim.h"
 #include "chassis/trace.h"
 #include "chassis/usage.h"
 
@@ -244,22 +243,8 @@ struct base_status ch_combine(struct ch_combiner *combiner, struct ch_combined *
         call->status = send_alone(combiner, call);
         end_message(combiner);
     } else if (tries_alone(combiner, call)) {
-        ch_sim_probe(combiner->env, "combined operation sent alone");
         base_status_free(&call->status);
         call->status = send_alone(combiner, call);
     }
     return call->status;
-}
-
-void ch_gather_each(const char *name, ch_fiber_fn *fn, void *items, size_t count, size_t size)
-{
-    struct ch_gather gather;
-    if (count == 1) {
-        fn(items);
-        return;
-    }
-    ch_gather_init(&gather, name);
-    for (size_t i = 0; i < count; i++)
-        ch_gather_add(&gather, fn, (uint8_t *)items + i * size);
-    ch_gather_wait(&gather);
 }

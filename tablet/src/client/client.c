@@ -12,7 +12,7 @@
 #include "base/backoff.h"
 #include "chassis/trace.h"
 #include "tablet/client_chunks.h"
-#include "chassis/combine.h"
+#include "chassis/rpc_client.h"
 #include "google/bigtable/admin/v2/bigtable_table_admin.strata.h"
 #include "google/bigtable/v2/bigtable.strata.h"
 #include "client_int.h"

@@ -1,7 +1,7 @@
 /* Snapshot reads (tablet/snapshot.h) answer as a model does, by packed pages and by ReadRows. */
 #include <stdlib.h>
 
-#include "chassis/combine.h"
+#include "chassis/sync.h"
 #include "client/packed.h"
 #include "placing/story.h"
 #include "tablet/snapshot.h"

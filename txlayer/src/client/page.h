@@ -1,5 +1,5 @@
-/* page.h: a scan's rows in a ScanReply, for both sides. Versions up to 1.2.0 have a message for each
- * row, and later ones pack the rows if the request allows it. */
+/* page.h: a scan's rows in a ScanReply, for both sides. Versions up to 1.2.0 have a message for
+ * each row, and later ones pack the rows if the request allows it. */
 #ifndef TXLAYER_PAGE_H
 #define TXLAYER_PAGE_H
 

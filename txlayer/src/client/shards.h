@@ -2,7 +2,7 @@
 #ifndef TXLAYER_CLIENT_SHARDS_H
 #define TXLAYER_CLIENT_SHARDS_H
 
-#include "chassis/combine.h"
+#include "chassis/sync.h"
 #include "spread/map.h"
 #include "txlayer/txlayer.h"
 

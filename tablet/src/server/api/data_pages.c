@@ -10,7 +10,6 @@
 #include <sys/param.h>
 
 #include "base/codec.h"
-#include "chassis/combine.h"
 #include "chassis/sim.h"
 #include "client/packed.h"
 #include "data.h"
