@@ -8,15 +8,20 @@
 
 enum { HEIGHT_MAX = 14, BRANCHING_BITS = 2 };
 
+/* A node's links lie before it, the lowest level nearest. So a search finds the link and the start
+ * of the key in the same or the next cache line. */
 struct node {
     uint32_t key_len, value_len;
-    uint8_t *data; /* key, then value */
-    struct node *next[];
+    uint8_t data[]; /* key, then value */
 };
+#define NEXT(from, level) (((struct node **)(void *)(from))[-1 - (level)])
 
 struct tab_memtable {
-    struct base_arena arena; /* of what was written: an empty one counts no bytes */
+    struct base_arena arena;                 /* of what was written: an empty one counts no bytes */
+    struct node *head_links[HEIGHT_MAX + 1]; /* and room for the head itself */
     struct node *head;
+    /* Where the last put ended: on each level, the last node that is not behind finger[0]. */
+    struct node *finger[HEIGHT_MAX];
     int height;
     uint32_t refs;
     uint64_t entries, seq_max, segment, round;
@@ -27,20 +32,17 @@ static struct base_bytes node_key(const struct node *node)
     return base_bytes(node->data, node->key_len);
 }
 
-static size_t node_size(int height)
+static bool is_before(const struct node *node, struct base_bytes key)
 {
-    return sizeof(struct node) + (size_t)height * sizeof(struct node *);
-}
-
-static struct node *node_new(struct base_arena *arena, int height)
-{
-    return base_arena_calloc(arena, 1, node_size(height));
+    return node && base_bytes_cmp(node_key(node), key) < 0;
 }
 
 struct tab_memtable *tab_memtable_new(void)
 {
     struct tab_memtable *memtable = base_calloc(1, sizeof(*memtable));
-    memtable->head = base_calloc(1, node_size(HEIGHT_MAX));
+    memtable->head = (struct node *)&memtable->head_links[HEIGHT_MAX];
+    for (int level = 0; level < HEIGHT_MAX; level++)
+        memtable->finger[level] = memtable->head;
     memtable->height = 1;
     memtable->refs = 1;
     memtable->segment = UINT64_MAX;
@@ -58,26 +60,48 @@ void tab_memtable_unref(struct tab_memtable *memtable)
     if (!memtable || --memtable->refs > 0)
         return;
     base_arena_free(&memtable->arena);
-    free(memtable->head);
     free(memtable);
 }
 
-/* The last node < key. With `path`, also the last node < key on every level. */
-static struct node *find_before(const struct tab_memtable *memtable, struct base_bytes key,
-                                struct node **path)
+/* The last node < key, searched from `at` on so many levels. With `path`, also the last node < key
+ * on each of them. */
+static struct node *descend(struct node *at, int levels, struct base_bytes key, struct node **path)
 {
-    struct node *at = memtable->head;
     struct node *not_less = NULL; /* already compared on a level above */
-    for (int level = memtable->height - 1; level >= 0; level--) {
+    for (int level = levels - 1; level >= 0; level--) {
         struct node *next;
-        while ((next = at->next[level]) && next != not_less &&
-               base_bytes_cmp(node_key(next), key) < 0)
+        while ((next = NEXT(at, level)) != not_less) {
+            if (level > 0)
+                __builtin_prefetch(NEXT(at, level - 1));
+            if (!is_before(next, key))
+                break;
             at = next;
+        }
         not_less = next;
         if (path)
             path[level] = at;
     }
     return at;
+}
+
+static struct node *find_before(const struct tab_memtable *memtable, struct base_bytes key)
+{
+    return descend(memtable->head, memtable->height, key, NULL);
+}
+
+/* A finger search: an ascending key costs the logarithm of its distance from the last one. */
+static void move_finger(struct tab_memtable *memtable, struct base_bytes key)
+{
+    struct node **finger = memtable->finger;
+    if (finger[0] == memtable->head || !is_before(finger[0], key)) {
+        descend(memtable->head, memtable->height, key, finger);
+        return;
+    }
+    int levels = 0;
+    while (levels < memtable->height && is_before(NEXT(finger[levels], levels), key))
+        levels++;
+    if (levels > 0)
+        descend(NEXT(finger[levels - 1], levels - 1), levels, key, finger);
 }
 
 static int pick_height(uint64_t count)
@@ -93,23 +117,26 @@ static int pick_height(uint64_t count)
 
 void tab_memtable_put(struct tab_memtable *memtable, struct base_bytes key, struct base_bytes value)
 {
-    struct node *path[HEIGHT_MAX];
-    struct node *before = find_before(memtable, key, path);
-    if (before->next[0] && base_bytes_eq(node_key(before->next[0]), key))
+    struct node **finger = memtable->finger;
+    move_finger(memtable, key);
+    if (NEXT(finger[0], 0) && base_bytes_eq(node_key(NEXT(finger[0], 0)), key))
         return;
     int height = pick_height(memtable->entries);
-    for (; memtable->height < height; memtable->height++)
-        path[memtable->height] = memtable->head;
-    struct node *node = node_new(&memtable->arena, height);
+    if (memtable->height < height)
+        memtable->height = height;
+    struct node **links =
+        base_arena_alloc(&memtable->arena, (size_t)height * sizeof(struct node *) +
+                                               sizeof(struct node) + key.len + value.len);
+    struct node *node = (struct node *)(links + height);
     node->key_len = (uint32_t)key.len;
     node->value_len = (uint32_t)value.len;
-    node->data = base_arena_alloc(&memtable->arena, key.len + value.len);
     memcpy(node->data, key.data, key.len);
     if (value.len)
         memcpy(node->data + key.len, value.data, value.len);
     for (int level = 0; level < height; level++) {
-        node->next[level] = path[level]->next[level];
-        path[level]->next[level] = node;
+        NEXT(node, level) = NEXT(finger[level], level);
+        NEXT(finger[level], level) = node;
+        finger[level] = node;
     }
     memtable->entries++;
 }
@@ -172,6 +199,7 @@ static void show(struct memtable_iter *iter, struct node *node)
     iter->at = node;
     iter->base.valid = node != NULL && node != iter->memtable->head;
     if (iter->base.valid) {
+        __builtin_prefetch(NEXT(node, 0));
         iter->base.key = node_key(node);
         iter->base.value = base_bytes(node->data + node->key_len, node->value_len);
     }
@@ -180,13 +208,13 @@ static void show(struct memtable_iter *iter, struct node *node)
 static void iter_seek(struct tab_iter *base, struct base_bytes key)
 {
     struct memtable_iter *iter = (struct memtable_iter *)base;
-    show(iter, find_before(iter->memtable, key, NULL)->next[0]);
+    show(iter, NEXT(find_before(iter->memtable, key), 0));
 }
 
 static void iter_seek_before(struct tab_iter *base, struct base_bytes key)
 {
     struct memtable_iter *iter = (struct memtable_iter *)base;
-    show(iter, find_before(iter->memtable, key, NULL));
+    show(iter, find_before(iter->memtable, key));
 }
 
 static void iter_seek_last(struct tab_iter *base)
@@ -194,15 +222,15 @@ static void iter_seek_last(struct tab_iter *base)
     struct memtable_iter *iter = (struct memtable_iter *)base;
     struct node *at = iter->memtable->head;
     for (int level = iter->memtable->height - 1; level >= 0; level--)
-        while (at->next[level])
-            at = at->next[level];
+        while (NEXT(at, level))
+            at = NEXT(at, level);
     show(iter, at);
 }
 
 static void iter_next(struct tab_iter *base)
 {
     struct memtable_iter *iter = (struct memtable_iter *)base;
-    show(iter, iter->at->next[0]);
+    show(iter, NEXT(iter->at, 0));
 }
 
 static void iter_free(struct tab_iter *base)
