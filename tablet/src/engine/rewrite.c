@@ -6,7 +6,10 @@
 #include "rowread.h"
 #include "token.h"
 
-enum { WRITE_TIMEOUT_S = 60 };
+enum {
+    WRITE_TIMEOUT_S = 60,
+    YIELD_BYTES = 4 << 10 /* reading the clock costs a good part of a small entry's time */
+};
 
 typedef Strata__Tablet__V1__SstableMeta file_meta;
 
@@ -159,16 +162,20 @@ static CH_WAITS struct base_status copy_entries(struct work *work, struct tab_me
                                                 struct base_bytes start, struct base_bytes end)
 {
     const struct tab_iter *at;
-    uint64_t step = 0;
+    uint64_t step = 0, unyielded = 0;
     tab_merge_seek(merge, start);
     while ((at = tab_merge_at(merge)) && (!end.len || base_bytes_cmp(at->key, end) < 0)) {
         step += at->key.len + at->value.len;
+        unyielded += at->key.len + at->value.len;
         BASE_TRY(tab_key_is_change(at->key) ? copy_change(work, merge)
                                             : copy_entry(work, merge, keep));
         for (; step >= TAB_REWRITE_STEP_BYTES; step -= TAB_REWRITE_STEP_BYTES) {
             BASE_TRY(pace->step(pace->self, work->written));
             work->deadline = step_deadline(work->shelf, pace);
         }
+        if (unyielded < YIELD_BYTES)
+            continue;
+        unyielded = 0;
         if (pace->urgent)
             ch_yield_if_long();
         else
