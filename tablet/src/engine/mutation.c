@@ -9,6 +9,7 @@
 void tab_edit_free(struct tab_edit *edit)
 {
     base_buf_free(&edit->bytes);
+    base_buf_free(&edit->key);
     edit->count = 0;
 }
 
@@ -87,10 +88,9 @@ void tab_edit_set_cell(struct tab_edit *edit, struct base_bytes row,
                        const struct tab_family *family, struct base_bytes qualifier,
                        int64_t timestamp_us, struct base_bytes value)
 {
-    struct base_buf key = { 0 };
-    tab_key_put_cell(&key, row, family->name, family->id, qualifier, timestamp_us, 0);
-    tab_edit_put(edit, base_buf_bytes(&key), value);
-    base_buf_free(&key);
+    base_buf_clear(&edit->key);
+    tab_key_put_cell(&edit->key, row, family->name, family->id, qualifier, timestamp_us, 0);
+    tab_edit_put(edit, base_buf_bytes(&edit->key), value);
 }
 
 void tab_edit_delete_row(struct tab_edit *edit, struct base_bytes row)

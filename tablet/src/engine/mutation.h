@@ -20,6 +20,7 @@ enum {
 struct tab_edit {
     struct base_buf bytes;
     uint32_t count;
+    struct base_buf key; /* scratch */
 };
 void tab_edit_free(struct tab_edit *edit);
 void tab_edit_put(struct tab_edit *edit, struct base_bytes key, struct base_bytes value);

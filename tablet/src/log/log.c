@@ -246,6 +246,8 @@ static struct batch *take_batch(struct tab_log *log)
     batch->number = log->next_batch++;
     batch->segment = log->segment->number;
     struct tab_op **end = &batch->ops;
+    if (log->queued_bytes <= BATCH_BYTES) /* an eighth more for the records' heads */
+        base_buf_reserve(&batch->payload, log->queued_bytes + log->queued_bytes / 8);
     while (log->queue &&
            (!batch->ops || batch->payload.len + log->queue->record.body.len <= BATCH_BYTES)) {
         struct tab_op *op = log->queue;

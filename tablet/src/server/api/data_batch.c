@@ -2,20 +2,36 @@
  * status.
  *
  * All entries are checked first. An invalid one refuses the whole request, as in the public
- * service. Then come rounds. An entry whose row is here is queued for the log. The others are sent
- * to their servers, one call for each, side by side. An entry whose tablet has moved stays for the
- * next round. */
+ * service. Then come rounds. Entries whose rows are here are queued for the log tablet by tablet,
+ * several in one write where that is possible. The others are sent to their servers, one call for
+ * each, side by side. An entry whose tablet has moved stays for the next round. */
+#include <sys/param.h>
 
+#include "base/search.h"
 #include "client/batch.h"
 #include "data.h"
 
-enum { REPLY_ENTRIES = 5000, PEERS_A_ROUND = 64, ADVICE_PERIOD_S = 10 };
+enum {
+    REPLY_ENTRIES = 5000,
+    PEERS_A_ROUND = 64,
+    ADVICE_PERIOD_S = 10,
+    SEVERAL_BYTES = 64 << 10,     /* a write of this size takes no further row */
+    SEVERAL_KEY_BYTES = 16 << 10, /* an entry with more copies of its key is written by itself */
+    ROUTES_A_YIELD = 256,
+    WRITES_A_YIELD = 16 /* the log appends what is queued at a yield, and an append is costly */
+};
 
 struct entry {
     const Google__Bigtable__V2__MutateRowsRequest__Entry *proto;
     bool decided;
     struct base_status status;
     struct tab_wait *wait; /* queued here */
+    struct entry *next;    /* of its tablet, in this round */
+};
+
+struct tablet_batch {
+    struct tab_tablet *tablet; /* a reference */
+    struct entry *first, *last;
 };
 
 struct peer_batch {
@@ -31,6 +47,8 @@ struct batch {
     struct tab_schema *schema;
     struct entry *entries;
     size_t count;
+    struct tablet_batch *tablets; /* of this round, by id */
+    size_t tablet_count;
     ch_time deadline;
     bool hop;
     double advice; /* for the client's rate: the least of all tablets written to */
@@ -109,22 +127,99 @@ static CH_WAITS struct base_status check_against_schema(struct batch *batch)
 
 /* ---- here ---- */
 
-static CH_WAITS void write_here(struct batch *batch, struct tab_tablet *tablet, size_t index)
+static void add_here(struct batch *batch, struct tab_tablet *tablet, struct entry *entry,
+                     struct base_arena *arena)
 {
-    struct entry *entry = &batch->entries[index];
-    struct tab_wait *wait = tab_wait_new();
-    struct base_status status = tab_blind_queue(tablet, batch->request->authorized_view_name,
-                                                entry->proto, wait, batch->deadline);
-    advise(batch, tab_room_advice(&tablet->share));
-    if (!base_failed(status)) {
-        entry->wait = wait;
+    size_t at = BASE_SEARCH(i, batch->tablet_count, batch->tablets[i].tablet->id < tablet->id);
+    entry->next = NULL;
+    if (at < batch->tablet_count && batch->tablets[at].tablet == tablet) {
+        batch->tablets[at].last->next = entry;
+        batch->tablets[at].last = entry;
         return;
     }
+    BASE_GROW(arena, batch->tablets, batch->tablet_count);
+    memmove(&batch->tablets[at + 1], &batch->tablets[at],
+            (batch->tablet_count++ - at) * sizeof(*batch->tablets));
+    batch->tablets[at] = (struct tablet_batch){ tab_tablet_ref(tablet), entry, entry };
+}
+
+/* An aggregate may have a token, which needs the row's lock. */
+static bool may_share(const struct entry *entry)
+{
+    return entry && entry->proto->n_mutations * entry->proto->row_key.len <= SEVERAL_KEY_BYTES &&
+           !tab_mutations_aggregate(entry->proto->mutations, entry->proto->n_mutations);
+}
+
+/* Encodes entries into the write until it is full. Returns the first one that is left. */
+static struct entry *encode_several(struct batch *batch, struct tab_tablet *tablet,
+                                    struct entry *entry, struct tab_write *write)
+{
+    struct tab_store *store = tablet->store;
+    struct tab_edit *edit = &write->edit;
+    int64_t now_us = ch_wall_us(store->env);
+    size_t bytes_max = MIN(SEVERAL_BYTES, store->memtable_bytes / 2);
+    for (; may_share(entry) && edit->bytes.len <= bytes_max; entry = entry->next) {
+        size_t len = edit->bytes.len;
+        uint32_t count = edit->count;
+        tab_heat_count(store->env, tablet->schema, ch_bytes_of(entry->proto->row_key), true);
+        struct base_status status = tab_blind_encode(
+            tablet->schema, batch->request->authorized_view_name, entry->proto, now_us, edit);
+        if (base_failed(status)) { /* the schema has changed since the check */
+            edit->bytes.len = len;
+            edit->count = count;
+            decide(entry, status);
+        } else {
+            write->rows++;
+        }
+    }
+    return entry;
+}
+
+/* Queues one write, which begins with `entry`. Returns the first entry that is left. */
+static CH_WAITS struct entry *write_some(struct batch *batch, struct tab_tablet *tablet,
+                                         struct entry *entry)
+{
+    struct tab_write *several =
+        may_share(entry) && may_share(entry->next) ? tab_write_begin_several(tablet) : NULL;
+    struct entry *rest = several ? encode_several(batch, tablet, entry, several) : entry->next;
+    struct tab_wait *wait = tab_wait_new();
+    if (several)
+        ch_count(ch_counter(batch->server->env, "strata_tablet_rows_batched_total", "",
+                            "Rows of MutateRows that shared a log record"),
+                 several->rows);
+    struct base_status status =
+        several ? tab_write_queue(several, BASE_STATUS_OK, wait, batch->deadline)
+                : tab_blind_queue(tablet, batch->request->authorized_view_name, entry->proto, wait,
+                                  batch->deadline);
+    bool next_round = status.code == BASE_OUT_OF_RANGE && !batch->hop;
+    advise(batch, tab_room_advice(&tablet->share));
+    for (; entry != rest && !next_round; entry = entry->next) {
+        if (entry->decided)
+            continue;
+        if (base_failed(status)) {
+            decide(entry, base_status_copy(&status));
+        } else {
+            entry->wait = wait;
+            wait->refs++;
+        }
+    }
+    base_status_free(&status);
     tab_wait_unref(wait);
-    if (status.code == BASE_OUT_OF_RANGE && !batch->hop)
-        base_status_free(&status); /* the next round looks again */
-    else
-        decide(entry, status);
+    return rest;
+}
+
+static CH_WAITS void write_here(struct batch *batch)
+{
+    for (size_t i = 0, writes = 0; i < batch->tablet_count; i++) {
+        for (struct entry *entry = batch->tablets[i].first; entry && !ch_cancelled();) {
+            if (++writes % WRITES_A_YIELD == 0 || !may_share(entry))
+                ch_yield_if_long();
+            entry = write_some(batch, batch->tablets[i].tablet, entry);
+        }
+        tab_tablet_unref(batch->tablets[i].tablet);
+    }
+    batch->tablets = NULL;
+    batch->tablet_count = 0;
 }
 
 static CH_WAITS void wait_here(struct batch *batch)
@@ -211,7 +306,7 @@ static CH_WAITS struct base_status one_round(struct batch *batch, struct base_ar
             tab_route_find(batch->server, batch->schema, ch_bytes_of(entry->proto->row_key),
                            batch->hop, batch->deadline, arena, &tablet, &location);
         if (!base_failed(status) && tablet) {
-            write_here(batch, tablet, i);
+            add_here(batch, tablet, entry, arena);
             tab_tablet_unref(tablet);
         } else if (!base_failed(status)) {
             struct peer_batch *peer = peer_of(batch, peers, &peer_count, location.address, arena);
@@ -224,12 +319,14 @@ static CH_WAITS struct base_status one_round(struct batch *batch, struct base_ar
         } else {
             base_status_free(&status);
         }
-        ch_yield_if_long();
+        if (i % ROUTES_A_YIELD == 0)
+            ch_yield_if_long();
     }
     struct ch_gather gather;
     ch_gather_init(&gather, "MutateRows");
     for (size_t i = 0; i < peer_count; i++)
         ch_gather_add(&gather, peer_fiber, &peers[i]);
+    write_here(batch);
     wait_here(batch);
     ch_gather_wait(&gather);
     return first;
@@ -287,6 +384,7 @@ static CH_WAITS struct base_status reply_all(struct batch *batch)
     struct base_status status = BASE_STATUS_OK;
     Google__Bigtable__V2__RateLimitInfo rate = GOOGLE__BIGTABLE__V2__RATE_LIMIT_INFO__INIT;
     Google__Protobuf__Duration period = GOOGLE__PROTOBUF__DURATION__INIT;
+    Google__Rpc__Status ok = GOOGLE__RPC__STATUS__INIT;
     period.seconds = ADVICE_PERIOD_S;
     rate.period = &period;
     rate.factor = batch->advice;
@@ -302,16 +400,18 @@ static CH_WAITS struct base_status reply_all(struct batch *batch)
         response.rate_limit_info = &rate;
         for (size_t i = 0; i < count; i++, at++) {
             struct base_status *result = &batch->entries[at].status;
-            *result = ch_call_for_client(batch->call, *result);
             response.entries[i] =
                 CH_MESSAGE(&arena, Google__Bigtable__V2__MutateRowsResponse__Entry,
                            google__bigtable__v2__mutate_rows_response__entry);
             response.entries[i]->index = (int64_t)at;
+            response.entries[i]->status = &ok;
+            if (!base_failed(*result))
+                continue;
+            *result = ch_call_for_client(batch->call, *result);
             response.entries[i]->status =
                 CH_MESSAGE(&arena, Google__Rpc__Status, google__rpc__status);
             response.entries[i]->status->code = result->code;
-            if (base_failed(*result))
-                response.entries[i]->status->message = ch_data_str(base_status_text(result));
+            response.entries[i]->status->message = ch_data_str(base_status_text(result));
         }
         status = ch_call_send_lazily(batch->call, &response);
         base_arena_reset(&arena);

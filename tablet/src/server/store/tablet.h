@@ -15,7 +15,9 @@
  * 5. A view is immutable, except that its newest memtable grows. Readers hold their view, so
  *    nothing that they use goes away.
  * 6. A tablet stays from tab_write_begin until the write is applied or given up: a split or unload
- *    pauses it, and that waits for all writers inside. */
+ *    pauses it, and that waits for all writers inside.
+ * 7. A write of several rows locks none. It begins only while no write that reads its row is
+ *    inside the tablet, and such a write waits until all writes of several rows are applied. */
 #ifndef TAB_TABLET_H
 #define TAB_TABLET_H
 
@@ -116,8 +118,9 @@ struct tab_tablet {
     struct tab_schema *schema;
     struct tab_view *view;
     uint64_t next_seq, applied_seq, flushed_seq;
-    int64_t stamped_us, changes_us; /* of the last change that was queued, and applied */
-    uint32_t inside;                /* writers and range deletions */
+    int64_t stamped_us, changes_us;        /* of the last change that was queued, and applied */
+    uint32_t inside;                       /* writers and range deletions */
+    uint32_t inside_alone, inside_several; /* of those writers: see invariant 7 */
     bool paused;
     struct ch_cond changed;
     struct ch_mutex commit; /* for one change of the METADATA row at a time */
@@ -193,13 +196,14 @@ void tab_wait_unref(struct tab_wait *wait);
  * outcome is unknown. */
 struct base_status tab_wait_all(struct tab_wait *wait, ch_time deadline) CH_WAITS BASE_MUST_CHECK;
 
-/* One row operation, from its lock to the memtable. */
+/* One row operation, or blind writes of several rows, on the way to the memtable. */
 struct tab_write {
     struct tab_op op;
-    struct tab_edit edit; /* the caller fills it; all else is private */
+    struct tab_edit edit; /* the caller fills it */
+    uint32_t rows;        /* the caller counts them if there are several; all else is private */
     struct tab_tablet *tablet;
     struct tab_rowlock *lock;
-    bool alone;
+    bool alone, several;
     struct tab_wait *wait;
     uint64_t room, keys; /* taken of its tablet's share, and of the store's key_copies */
 };
@@ -210,6 +214,9 @@ struct tab_write {
 struct base_status tab_write_begin(struct tab_tablet *tablet, struct base_bytes row, size_t entries,
                                    bool alone, ch_time deadline,
                                    struct tab_write **write) CH_WAITS BASE_MUST_CHECK;
+/* Begins blind writes of several rows, which share one log record. NULL: the tablet cannot take
+ * that now, so use tab_write_begin. */
+struct tab_write *tab_write_begin_several(struct tab_tablet *tablet);
 /* Takes over the write. Gives it up if the caller's `status` has failed, or its edit is empty. Else
  * waits for room in memory, and queues it for the log. After a failure nothing is written.
  * RESOURCE_EXHAUSTED: there was no room before the deadline. */

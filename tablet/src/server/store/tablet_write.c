@@ -143,6 +143,9 @@ static void write_free(struct tab_write *write)
     if (write->lock)
         tab_rowlock_release(&tablet->store->rowlocks, write->lock, write->alone);
     BASE_ASSERT(tablet->inside > 0);
+    tablet->inside_alone -= write->alone;
+    if (write->several && --tablet->inside_several == 0 && tablet->inside_alone > 0)
+        ch_cond_broadcast(&tablet->changed);
     if (--tablet->inside == 0 && tablet->paused)
         ch_cond_broadcast(&tablet->changed);
     tab_edit_free(&write->edit);
@@ -159,7 +162,7 @@ static void on_applied(struct tab_op *op, uint64_t segment, const struct base_st
     struct base_bytes spans = op->spans;
     if (!base_failed(*status)) {
         tab__replay(tablet, op->record.seq, op->record.kind, op->record.body, segment);
-        tablet->writes++;
+        tablet->writes += write->rows;
         if (tablet->state != TAB_GONE)
             note_growth(tablet);
     } else if (!base_failed(wait->status)) {
@@ -198,9 +201,11 @@ static struct tab_write *write_new(struct tab_tablet *tablet, uint8_t kind, bool
     struct tab_write *write = base_malloc(sizeof(*write));
     *write =
         (struct tab_write){ .op = { .record = { tablet->id, .kind = kind }, .apply = on_applied },
+                            .rows = 1,
                             .tablet = tab_tablet_ref(tablet),
                             .alone = alone };
     tablet->inside++;
+    tablet->inside_alone += alone;
     return write;
 }
 
@@ -217,7 +222,9 @@ struct base_status tab_write_begin(struct tab_tablet *tablet, struct base_bytes 
     store->served++;
     struct tab_write *write = *result = write_new(tablet, TAB_RECORD_ENTRIES, alone);
     enum ch_outcome outcome = CH_OK;
-    if (row.len)
+    while (alone && tablet->inside_several > 0 && outcome == CH_OK)
+        outcome = CH_TRACE_WAIT("a row's lock", ch_cond_wait(&tablet->changed, deadline));
+    if (outcome == CH_OK && row.len)
         outcome =
             tab_rowlock_take(&store->rowlocks, tablet->id, row, alone, deadline, &write->lock);
     /* An edit is made before it gets room. Many that wait for room must not fill the memory. */
@@ -229,6 +236,19 @@ struct base_status tab_write_begin(struct tab_tablet *tablet, struct base_bytes 
     if (outcome != CH_OK)
         write_free(write);
     return ch_outcome_status(outcome, "waiting for the row");
+}
+
+struct tab_write *tab_write_begin_several(struct tab_tablet *tablet)
+{
+    if (tablet->paused || tablet->inside_alone > 0 || tablet->schema->stream ||
+        base_status_drop(check_open(tablet)) != BASE_OK || !tab_store_alive(tablet->store))
+        return NULL;
+    struct tab_write *write = write_new(tablet, TAB_RECORD_ENTRIES, false);
+    write->several = true;
+    write->rows = 0;
+    tablet->inside_several++;
+    tablet->store->served++;
+    return write;
 }
 
 struct base_status tab_tablet_pause(struct tab_tablet *tablet, ch_time deadline)
@@ -267,6 +287,9 @@ static CH_WAITS struct base_status queue_record(struct tab_write *write, struct 
     BASE_TRY(tab_room_take(&tablet->share, edit->bytes.len, deadline));
     write->room = edit->bytes.len;
     BASE_TRY(check_serving(tablet));
+    /* A change is a whole record, and has one row. The caller tries again, as after a move. */
+    if (write->several && tablet->schema->stream)
+        return base_status_make(BASE_OUT_OF_RANGE, "the table's change stream is being enabled");
     record->seq = tablet->next_seq;
     if (record->kind == TAB_RECORD_ENTRIES) {
         if (tablet->schema->stream || edit->count == 0)
@@ -285,9 +308,10 @@ static CH_WAITS struct base_status queue_record(struct tab_write *write, struct 
 struct base_status tab_write_queue(struct tab_write *write, struct base_status status,
                                    struct tab_wait *wait, ch_time deadline)
 {
-    if (!base_failed(status) && (write->edit.count || !write->lock)) {
+    bool is_mark = !write->lock && !write->several;
+    if (!base_failed(status) && (write->edit.count || is_mark)) {
         if (write->op.record.kind == TAB_RECORD_ENTRIES)
-            ch_usage_wrote(1, write->edit.bytes.len);
+            ch_usage_wrote(write->rows, write->edit.bytes.len);
         status = queue_record(write, wait, deadline);
     }
     if (!write->wait)
