@@ -73,16 +73,17 @@ static struct tab_pick take(const struct sized *sorted, size_t first, size_t len
 }
 
 struct tab_pick tab_compaction_pick(const struct tab_pick_file *files, size_t count,
-                                    bool want_major, size_t *picked)
+                                    enum tab_pick_mode mode, size_t *picked)
 {
     struct tab_pick pick = { 0 };
-    if (count == 0)
+    bool major = mode == TAB_PICK_MAJOR || many_deletions(files, count);
+    if (count == 0 || (mode == TAB_PICK_LAZY && !major && count < TAB_PICK_FILES_MAX))
         return pick;
     struct sized *sorted = base_malloc(count * sizeof(*sorted));
     for (size_t i = 0; i < count; i++)
         sorted[i] = (struct sized){ files[i].bytes, i, files[i].group };
     qsort(sorted, count, sizeof(*sorted), by_size);
-    if (want_major || many_deletions(files, count))
+    if (major)
         pick = take(sorted, 0, count, count, picked);
     for (size_t first = 0, end = 0, deepest = 0; first < count && !pick.major; first = end) {
         while (end < count && sorted[end].group == sorted[first].group)
@@ -146,7 +147,9 @@ struct tab_shape tab_compaction_shape(const struct tab_pick_file *files, size_t 
     }
     if (deletions) /* each hides an entry, and is dropped too */
         garbage += part(own, 2 * deletions, entries);
-    garbage += (own - shape.base_bytes) / 2;
+    shape.certain_percent = shape.bytes ? (uint32_t)part(100, garbage, shape.bytes) : 0;
+    shape.upper_bytes = own - shape.base_bytes;
+    garbage += shape.upper_bytes / 2;
     shape.garbage_percent = shape.bytes ? (uint32_t)part(100, garbage, shape.bytes) : 0;
     return shape;
 }
@@ -159,4 +162,16 @@ bool tab_compaction_is_due(struct tab_shape shape, bool stale)
     return oldest_s >= TAB_TIDY_S &&
            (stale || shape.garbage_percent >= TAB_GARBAGE_PERCENT || (settled && loose) ||
             oldest_s >= (shape.has_deletions || shape.depth > 1 ? TAB_DELETED_S : TAB_UNTOUCHED_S));
+}
+
+uint64_t tab_ingest_tick(struct tab_ingest *ingest, uint64_t rows_min)
+{
+    struct tab_ingest next = { .rows_ingested = ingest->rows_ingested + ingest->rows };
+    bool ingested = ingest->seconds_left > 0;
+    if (ingest->rows > rows_min && ingest->rows >= ingest->files_read * TAB_INGEST_ROWS_A_READ)
+        next.seconds_left = TAB_INGEST_S;
+    else if (ingested)
+        next.seconds_left = ingest->seconds_left - 1;
+    *ingest = next.seconds_left ? next : (struct tab_ingest){ 0 };
+    return ingested && !next.seconds_left ? next.rows_ingested : 0;
 }

@@ -25,25 +25,29 @@ enum {
     /* So much garbage is worth a major compaction of a tablet that asks for none. */
     TAB_GARBAGE_PERCENT = 25
 };
+enum tab_pick_mode { TAB_PICK_USUAL, TAB_PICK_MAJOR, TAB_PICK_LAZY };
 /* Fills `picked` with the indexes of the files to merge, ascending. The first rule that fits
  * decides:
- * 1. `want_major`, or more than a quarter of all entries are deletions: all files.
+ * 1. TAB_PICK_MAJOR, or more than a quarter of all entries are deletions: all files.
  * 2. At least TAB_PICK_RUN files of one group and of similar size: the smallest such files, at most
  *    TAB_PICK_RUN_MAX. Similar means at most twice the average of the smaller ones; below
  *    TAB_PICK_SMALL_BYTES all are similar.
  * 3. More than TAB_PICK_FILES_MAX files in a group: its smallest, so that this many are left.
- * A file is rewritten about log2(total / memtable) times. */
+ * A file is rewritten about log2(total / memtable) times. TAB_PICK_LAZY applies rule 2 only from
+ * TAB_PICK_FILES_MAX files on, so that its runs are longer. */
 struct tab_pick tab_compaction_pick(const struct tab_pick_file *files, size_t count,
-                                    bool want_major, size_t *picked);
+                                    enum tab_pick_mode mode, size_t *picked);
 
 /* All files of a tablet together. */
 struct tab_shape {
     size_t depth; /* files of the group that has the most: a scan reads so many side by side */
     uint64_t bytes;
-    uint64_t base_bytes; /* own rows in each group's largest file; the others may replace these */
+    uint64_t base_bytes;  /* own rows in each group's largest file; the others may replace these */
+    uint64_t upper_bytes; /* own rows in the other files */
     /* An estimate of what a major compaction would drop: rows of other tablets, what deletions
      * hide, what has expired, and half of what is not in the base. */
     uint32_t garbage_percent;
+    uint32_t certain_percent; /* the same without that half */
     bool has_deletions;
     int64_t youngest_us, oldest_us; /* ages of files */
 };
@@ -65,5 +69,17 @@ enum {
  * 4. It has deletions or several files, and one is TAB_DELETED_S old.
  * 5. A file is TAB_UNTOUCHED_S old. The garbage rules may have changed since. */
 bool tab_compaction_is_due(struct tab_shape shape, bool stale);
+
+/* A tablet *ingests* while it takes many rows and is hardly read. Merges then help nobody. */
+struct tab_ingest {
+    uint64_t rows, files_read; /* in this second; the tablet counts them */
+    uint64_t rows_ingested;    /* since it began */
+    uint32_t seconds_left;     /* 0: it does not ingest */
+};
+enum { TAB_INGEST_S = 5, TAB_INGEST_ROWS_A_READ = 16 };
+/* Ends a second. One with more than `rows_min` rows, and TAB_INGEST_ROWS_A_READ of them for each
+ * file read, makes the tablet ingest for TAB_INGEST_S. If that time is over now, returns how many
+ * rows it has ingested, else 0. */
+uint64_t tab_ingest_tick(struct tab_ingest *ingest, uint64_t rows_min);
 
 #endif

@@ -407,6 +407,8 @@ static void keeper(void *arg)
         limit_log(server);
         if (second % QUOTA_S == 0 && ch_quota_any(server->env))
             reclaim_quotas(server);
+        for (size_t i = 0; i < server->tablet_count; i++)
+            tab_tablet_watch_ingest(server->tablets[i]);
         trim_log(server);
         tidy(server);
         if (second % TAB_SETTLED_S == 0)

@@ -8,7 +8,7 @@ static struct tab_pick pick(const uint64_t *megabytes, size_t count, bool major,
     struct tab_pick_file files[64];
     for (size_t i = 0; i < count; i++)
         files[i] = (struct tab_pick_file){ megabytes[i] << 20, 1000, 0 };
-    return tab_compaction_pick(files, count, major, picked);
+    return tab_compaction_pick(files, count, major ? TAB_PICK_MAJOR : TAB_PICK_USUAL, picked);
 }
 
 /* Nothing is rewritten without need; four alike are merged; a large one is left alone by small
@@ -49,22 +49,22 @@ Test(compaction, deletions_ask_for_a_major_one)
 {
     struct tab_pick_file files[2] = { { 1 << 20, 100, 40 }, { 100 << 20, 10, 0 } };
     size_t picked[2];
-    struct tab_pick got = tab_compaction_pick(files, 2, false, picked);
+    struct tab_pick got = tab_compaction_pick(files, 2, TAB_PICK_USUAL, picked);
     cr_assert_eq(got.count, 2);
     cr_assert(got.major);
 }
 
-/* A thousand flushes of one size leave few files, and write each byte about log(n) times. */
-Test(compaction, stays_small_over_many_flushes)
+/* How often each byte is rewritten. */
+static double rewrites(int flushes, enum tab_pick_mode mode)
 {
     struct tab_pick_file files[64];
     size_t count = 0, most = 0;
     uint64_t rewritten = 0;
-    for (int flush = 0; flush < 1000; flush++) {
+    for (int flush = 0; flush < flushes; flush++) {
         files[count++] = (struct tab_pick_file){ 8 << 20, 1000, 0 };
         for (;;) {
             size_t picked[64];
-            struct tab_pick got = tab_compaction_pick(files, count, false, picked);
+            struct tab_pick got = tab_compaction_pick(files, count, mode, picked);
             if (got.count == 0)
                 break;
             uint64_t sum = 0;
@@ -78,8 +78,20 @@ Test(compaction, stays_small_over_many_flushes)
         most = count > most ? count : most;
     }
     cr_assert(most <= 16, "%zu files at once", most);
-    cr_assert(rewritten < 10ULL * 1000 * (8 << 20), "each byte was written %llu times",
-              (unsigned long long)(rewritten / 1000 / (8 << 20)));
+    return (double)rewritten / flushes / (8 << 20);
+}
+
+/* A thousand flushes of one size leave few files, and write each byte about log(n) times. */
+Test(compaction, stays_small_over_many_flushes)
+{
+    cr_assert_lt(rewrites(1000, TAB_PICK_USUAL), 10);
+    cr_assert_lt(rewrites(1000, TAB_PICK_LAZY), 10);
+}
+
+Test(compaction, lazy_picks_halve_the_rewriting_between_two_splits)
+{
+    cr_assert_leq(2 * rewrites(60, TAB_PICK_LAZY), rewrites(60, TAB_PICK_USUAL) + 0.25);
+    cr_assert_leq(rewrites(60, TAB_PICK_LAZY), 1);
 }
 
 enum { HOUR = 3600 };
@@ -119,8 +131,8 @@ Test(compaction, files_of_different_groups_stay_apart)
     size_t picked[7];
     for (uint32_t i = 0; i < 7; i++)
         files[i] = (struct tab_pick_file){ 8 << 20, 1000, .group = i % 2 };
-    cr_assert_eq(tab_compaction_pick(files, 6, false, picked).count, 0);
-    struct tab_pick pick = tab_compaction_pick(files, 7, false, picked);
+    cr_assert_eq(tab_compaction_pick(files, 6, TAB_PICK_USUAL, picked).count, 0);
+    struct tab_pick pick = tab_compaction_pick(files, 7, TAB_PICK_USUAL, picked);
     cr_assert(pick.count == 4 && !pick.major && picked[1] == 2 && picked[3] == 6);
     struct tab_shape shape = tab_compaction_shape(files, 2, 0);
     cr_assert(shape.depth == 1 && shape.garbage_percent == 0);

@@ -354,6 +354,7 @@ void tab_cursor_open(struct tab_cursor *cursor, struct tab_tablet *tablet,
         if ((row && !tab_sstable_may_hold(file, *row, hash)) || !is_wanted(file, &hint))
             continue;
         ch_count(tablet->store->cursor_files, 1);
+        tablet->ingest.files_read++;
         tab_sstable_prefetch(file);
         sources[count++] = tab_sstable_iter(file, true);
         tab_sstable_limit(sources[count - 1], &cursor->claim);

@@ -132,10 +132,12 @@ struct tab_tablet {
     size_t redo_count;
     struct tab_room_share share;      /* of its level's room */
     ch_time flush_after, merge_after; /* after a failure: not before, to let others go first */
+    ch_time major_from;               /* until then a merge waits for the flush of ingested rows */
     bool damaged;                     /* its last compaction met a damaged or missing file */
     uint64_t unsplit_bytes;           /* no row to split at; look again above this size */
     uint64_t reads, writes;
     struct tab_load load;
+    struct tab_ingest ingest;
     uint64_t settled_files; /* its work names no new file up to this number */
     uint64_t settling_seq;  /* its applied_seq when upkeep last looked whether it is idle */
 };
@@ -266,6 +268,8 @@ size_t tab_tablet_merge_need(const struct tab_tablet *tablet);
 /* Merges the files that tab_compaction_pick chooses. */
 struct base_status tab_tablet_compact(struct tab_tablet *tablet) CH_WAITS BASE_MUST_CHECK;
 struct tab_shape tab_tablet_shape(const struct tab_tablet *tablet);
+/* Called every second. A tablet that ingests puts merges off, and makes up for that at the end. */
+void tab_tablet_watch_ingest(struct tab_tablet *tablet);
 /* Whether a major compaction is due (tab_compaction_is_due). */
 bool tab_tablet_is_untidy(const struct tab_tablet *tablet);
 uint64_t tab_tablet_file_bytes(const struct tab_tablet *tablet);

@@ -13,7 +13,13 @@
 #include "tablet.h"
 
 static const ch_time SILENCE_MAX = 15 * CH_S, COMPACTORS_REST = 30 * CH_S,
-                     COMMIT_PATIENCE = 60 * CH_S;
+                     COMMIT_PATIENCE = 60 * CH_S, LAST_FLUSH_MAX = 5 * CH_S;
+
+enum {
+    INGEST_BYTES_A_ROW = 256 << 10, /* it takes a row a second for each such part of a memtable */
+    INGEST_MEMTABLES = 8, /* so many bytes beside the base count as new rows, not as overwrites */
+    INGEST_PARTS = 4      /* to ingest such a part of a tablet's rows is worth a major compaction */
+};
 
 /* ---- what to merge ---- */
 
@@ -46,6 +52,33 @@ static bool is_urgent(const struct tab_tablet *tablet)
     return tab_tablet_shape(tablet).depth > TAB_PICK_FILES_MAX;
 }
 
+static bool is_ingesting(const struct tab_tablet *tablet)
+{
+    return tablet->ingest.seconds_left > 0 && !tablet->store->space.full;
+}
+
+void tab_tablet_watch_ingest(struct tab_tablet *tablet)
+{
+    struct tab_store *store = tablet->store;
+    if (tablet->table == TAB_TABLE_METADATA)
+        return;
+    uint64_t ingested =
+                 tab_ingest_tick(&tablet->ingest, store->memtable_bytes / INGEST_BYTES_A_ROW),
+             rows = 0;
+    if (ingested == 0 || store->space.full || tab_tablet_shape(tablet).depth < 2)
+        return;
+    for (size_t i = 0; i < tablet->view->file_count; i++)
+        rows += tablet->view->files[i]->meta->rows;
+    if (ingested < rows / INGEST_PARTS)
+        return;
+    tablet->want_major = true;
+    tablet->want_flush |= !tab_memtable_empty(tablet->view->memtables[0]);
+    tablet->major_from = ch_in(store->env, LAST_FLUSH_MAX);
+    ch_count(ch_counter(store->env, "strata_tablet_bulk_loads_total", "",
+                        "Bulk loads of a tablet that ended with a request for a major compaction"),
+             1);
+}
+
 bool tab_tablet_is_untidy(const struct tab_tablet *tablet)
 {
     const struct tab_view *view = tablet->view;
@@ -55,7 +88,11 @@ bool tab_tablet_is_untidy(const struct tab_tablet *tablet)
                 tab_file_has_old_changes(view->files[i]->meta, tablet->schema,
                                          ch_expiry_us(tablet->store->env)) ||
                 tab_file_has_old_tokens(view->files[i]->meta, ch_expiry_us(tablet->store->env));
-    return tab_compaction_is_due(tab_tablet_shape(tablet), stale);
+    struct tab_shape shape = tab_tablet_shape(tablet);
+    if (is_ingesting(tablet) &&
+        shape.upper_bytes < INGEST_MEMTABLES * tablet->store->memtable_bytes)
+        shape.garbage_percent = shape.certain_percent;
+    return tab_compaction_is_due(shape, stale);
 }
 
 /* What to merge now; count 0: nothing. */
@@ -64,8 +101,11 @@ static struct tab_pick pick(const struct tab_tablet *tablet, size_t *picked)
     struct tab_pick_file files[TAB_FILES_MAX];
     if (tablet->state != TAB_SERVING || tablet->compacting || tablet->splitting)
         return (struct tab_pick){ 0 };
-    struct tab_pick chosen =
-        tab_compaction_pick(files, pick_files(tablet, files), tablet->want_major, picked);
+    if ((tablet->want_flush || tablet->flushing) && ch_now(tablet->store->env) < tablet->major_from)
+        return (struct tab_pick){ 0 };
+    enum tab_pick_mode mode = is_ingesting(tablet) ? TAB_PICK_LAZY : TAB_PICK_USUAL;
+    struct tab_pick chosen = tab_compaction_pick(
+        files, pick_files(tablet, files), tablet->want_major ? TAB_PICK_MAJOR : mode, picked);
     /* On disks that are nearly full, only what drops deleted cells is worth the room. */
     if (tablet->store->space.full && !chosen.major && !is_urgent(tablet))
         chosen.count = 0;

@@ -360,6 +360,8 @@ static struct tab_tablet *open_half(const struct tab_tablet *tablet,
     half->state = TAB_SERVING;
     half->next_seq = tablet->next_seq;
     half->applied_seq = tablet->applied_seq;
+    half->ingest = tablet->ingest;
+    half->ingest.rows_ingested /= 2;
     return half;
 }
 
