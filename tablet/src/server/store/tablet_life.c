@@ -224,6 +224,41 @@ static bool take_row(const struct tab_tablet *tablet, const struct tab_iter *ite
            tab_tablet_holds(tablet, base_buf_bytes(row));
 }
 
+/* By how many bytes the halves of a split at `row` would differ. */
+static CH_WAITS uint64_t imbalance(const struct tab_tablet *tablet, const struct tab_view *view,
+                                   struct base_bytes row)
+{
+    uint64_t left = 0, all = 0;
+    for (size_t i = 0; i < view->file_count; i++) {
+        uint64_t bytes = 0;
+        base_status_drop(
+            tab_sstable_measure(view->files[i], base_buf_bytes(&tablet->start), row, &bytes, NULL));
+        left += bytes;
+        all += tab__own_bytes(tablet, view->files[i]);
+    }
+    return 2 * left > all ? 2 * left - all : all - 2 * left;
+}
+
+/* Ascending writes leave files side by side. The first row of one is then nearer to the tablet's
+ * middle than the middle of the largest is, and a split there cuts no file. */
+static CH_WAITS void try_first_rows(struct tab_tablet *tablet, struct base_buf *row)
+{
+    struct tab_view *view = tab__view_copy(tablet->view);
+    uint64_t least = imbalance(tablet, view, base_buf_bytes(row));
+    for (size_t i = 0; i < view->file_count; i++) {
+        struct base_bytes first = ch_bytes_of(view->files[i]->meta->first_row);
+        if (base_bytes_cmp(first, base_buf_bytes(&tablet->start)) <= 0 ||
+            !tab_tablet_holds(tablet, first))
+            continue;
+        uint64_t bytes = imbalance(tablet, view, first);
+        if (bytes < least / 4 * 3) { /* sizes are estimates, so it must be clearly better */
+            least = bytes;
+            base_buf_set(row, first);
+        }
+    }
+    tab__view_unref(view);
+}
+
 bool tab_tablet_middle(struct tab_tablet *tablet, struct base_buf *row)
 {
     struct base_bytes start = base_buf_bytes(&tablet->start);
@@ -251,6 +286,8 @@ bool tab_tablet_middle(struct tab_tablet *tablet, struct base_buf *row)
     }
     tab_iter_free(iter);
     base_buf_free(&key);
+    if (found)
+        try_first_rows(tablet, row);
     return found;
 }
 
