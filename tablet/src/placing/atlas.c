@@ -69,10 +69,16 @@ struct tab_seen *tab_host_find(const struct tab_host *host, uint64_t tablet)
     return found ? *found : NULL;
 }
 
-static struct tab_seen *seen_new(const tablet_report *report, ch_time now)
+/* Ascending writes never reach the left half of a split. Until a tablet is warm, it counts as at
+ * its door if another one of its table on that server is. */
+static struct tab_seen *seen_new(const struct tab_host *host, const tablet_report *report,
+                                 ch_time now)
 {
     struct tab_seen *seen = base_calloc(1, sizeof(*seen) + report->start.len + report->end.len);
     seen->warm = now;
+    for (size_t i = 0; i < host->count && !seen->at_door; i++)
+        seen->at_door =
+            host->tablets[i]->at_door && host->tablets[i]->report.table == report->table;
     if (report->start.len)
         memcpy(seen->rows, report->start.data, report->start.len);
     if (report->end.len)
@@ -140,7 +146,7 @@ void tab_atlas_learn(struct tab_atlas *atlas, struct tab_host *host,
         if ((seen = tab_host_find(host, report->tablets[i]->id)))
             seen->host = NULL;
         if (!seen || !is_same(&seen->report, report->tablets[i]))
-            seen = host->tablets[host->count + added++] = seen_new(report->tablets[i], now);
+            seen = host->tablets[host->count + added++] = seen_new(host, report->tablets[i], now);
         seen->host = host;
         seen_update(seen, report->tablets[i], now);
     }
