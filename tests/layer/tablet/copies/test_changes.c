@@ -64,6 +64,38 @@ Test(changes, are_kept_for_the_retention_period)
     story_run(retention_story, 1, FLAGS("--memtable-bytes=16KiB"), NULL);
 }
 
+enum { BATCH_ROWS = 500 };
+
+static void large_batch(void *unused)
+{
+    CH_FIBER_ENTRY();
+    write_batch(0, BATCH_ROWS, 1);
+}
+
+static CH_WAITS void batch_story(void)
+{
+    struct ch_gather batch;
+    write_rows(0, 1);
+    slow_appends("/tablet/sst/", 10 * CH_S);
+    ch_gather_init(&batch, "batch");
+    ch_gather_add(&batch, large_batch, NULL);
+    pass_time(CH_S);
+    keep_changes(1);
+    pass_time(CH_S);
+    int64_t start_us = ch_wall_us(env);
+    int left = BATCH_ROWS - (int)row_count(CH_S);
+    cr_assert_gt(left, 0);
+    slow_appends(NULL, 0);
+    ch_gather_wait(&batch);
+    cr_assert_eq(changes_since(start_us), left);
+    check_rows();
+}
+
+Test(changes, begin_while_rows_of_one_log_record_wait_for_memory)
+{
+    story_run(batch_story, 1, FLAGS("--memtable-bytes=16KiB"), NULL);
+}
+
 static CH_WAITS size_t rows_with_age(int days)
 {
     struct tab_row *rows;

@@ -65,6 +65,27 @@ void write_rows(int from, int to)
         write_row(client, from++);
 }
 
+void write_batch(int from, int to, int stride)
+{
+    Google__Bigtable__V2__MutateRowsRequest *request =
+        request_of(DATA(MUTATE_ROWS), "{'tableName':'" CELL_TABLE "'}");
+    for (int row = from; row < to; row += stride) {
+        Google__Bigtable__V2__MutateRowsRequest *one =
+            request_of(DATA(MUTATE_ROWS), "{'entries':[{'mutations':[{'setCell':{'familyName':'f','"
+                                          "columnQualifier':'cQ==','timestampMicros':1000}}]}]}");
+        uint64_t *value = BASE_NEW_ARRAY(&arena, uint64_t, 64);
+        for (size_t i = 0; i < 64; i++)
+            value[i] = ch_random(env) | 1;
+        written[row] = value[0];
+        one->entries[0]->row_key = ch_data_str(key_of(row));
+        one->entries[0]->mutations[0]->set_cell->value =
+            ch_data_of(base_bytes(value, 64 * sizeof(*value)));
+        BASE_GROW(&arena, request->entries, request->n_entries);
+        request->entries[request->n_entries++] = one->entries[0];
+    }
+    OK(tab_mutate_rows(client, request, ch_in(env, 60 * CH_S)));
+}
+
 void check_rows(void)
 {
     struct tab_row *rows;

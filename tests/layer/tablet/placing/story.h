@@ -28,6 +28,7 @@ void pass_time(ch_time ns) CH_WAITS;
 const char *key_of(int row);
 void write_row(struct tab_client *through, int row) CH_WAITS;
 void write_rows(int from, int to) CH_WAITS;
+void write_batch(int from, int to, int stride) CH_WAITS; /* by one MutateRows */
 void check_rows(void) CH_WAITS;
 size_t row_count(ch_time patience) CH_WAITS;
 /* Appends to the files below `prefix` take so much longer. */

@@ -1,0 +1,47 @@
+/* A memtable shows each key once and in order, whatever the order of the puts. Its finger search
+ * depends on that order. */
+#include "base/codec.h"
+#include "engine/memtable.h"
+#include "test.h"
+
+enum { KEYS = 20000, RUNS = 400 };
+
+static void check(struct tab_memtable *memtable, const bool *model)
+{
+    struct tab_iter *scan = tab_memtable_iter(memtable), *seek = tab_memtable_iter(memtable);
+    uint64_t wrong = 0;
+    tab_iter_seek(scan, BASE_BYTES_EMPTY);
+    for (uint64_t number = 0; number < KEYS; number++) {
+        uint8_t key[8];
+        base_put_be64(key, number);
+        tab_iter_seek(seek, base_bytes(key, sizeof(key)));
+        wrong += seek->valid != scan->valid || (seek->valid && seek->key.data != scan->key.data);
+        bool found = scan->valid && base_get_be64(scan->key.data) == number;
+        wrong += found != model[number] ||
+                 (found && !base_bytes_eq(scan->value, base_bytes(key, number % 9)));
+        if (found)
+            tab_iter_next(scan);
+    }
+    cr_assert(wrong == 0 && !scan->valid);
+    tab_iter_free(scan);
+    tab_iter_free(seek);
+}
+
+Test(memtable, runs_of_any_stride_agree_with_a_model)
+{
+    static const uint64_t strides[] = { 0, 1, 2, 17, 400, 7001, KEYS - 1 };
+    static bool model[KEYS];
+    struct tab_memtable *memtable = tab_memtable_new();
+    for (uint64_t run = 1; run <= RUNS; run++) {
+        for (uint64_t i = 0; i < run % 100; i++) {
+            uint64_t number = (base_hash(&run, sizeof(run), 0) + i * strides[run % 7]) % KEYS;
+            uint8_t key[8];
+            base_put_be64(key, number);
+            tab_memtable_put(memtable, base_bytes(key, sizeof(key)), base_bytes(key, number % 9));
+            model[number] = true;
+        }
+        if (run % 50 == 0)
+            check(memtable, model);
+    }
+    tab_memtable_unref(memtable);
+}
