@@ -56,7 +56,10 @@ void blk__window_put(struct blk__window *w, struct base_bytes bytes)
 {
     while (bytes.len > 0) {
         struct blk__piece *piece = STAILQ_LAST(&w->pieces, blk__piece, link);
-        if (!piece || piece->len == piece->cap)
+        /* A message ends with its piece, and each costs the servers a sync. So bytes that fit into
+         * one piece are not divided. The room left unused is less than their length. */
+        size_t need = bytes.len <= BLK_PIECE_BYTES_MAX ? bytes.len : 1;
+        if (!piece || piece->cap - piece->len < need)
             piece = add_piece(w, bytes.len);
         size_t room = piece->cap - piece->len, len = bytes.len < room ? bytes.len : room;
         memcpy(piece->data + piece->len, bytes.data, len);

@@ -6,7 +6,8 @@
 
 #include "blockstore/blockstore.h"
 
-enum { TAB_OUTBOX_PIECE_BYTES = 1 << 20, TAB_OUTBOX_PIECES = 4 };
+/* With the block that fills it, a piece usually fits into one of blockstore's messages. */
+enum { TAB_OUTBOX_PIECE_BYTES = 960 << 10, TAB_OUTBOX_PIECES = 4 };
 
 struct tab_outbox;
 /* `file` is borrowed for the outbox's life. */

@@ -49,3 +49,15 @@ Test(window, gives_back_what_was_put)
     }
     blk__window_free(&w);
 }
+
+Test(window, an_append_that_fits_a_message_is_not_divided)
+{
+    struct blk__window w;
+    uint32_t crc;
+    blk__window_init(&w, 0);
+    for (size_t len = 1000; len <= BLK_PIECE_BYTES_MAX; len += len / 3) {
+        put(&w, len);
+        cr_assert_eq(blk__window_at(&w, w.end - len, SIZE_MAX, &crc).len, len);
+    }
+    blk__window_free(&w);
+}
