@@ -60,8 +60,11 @@ static bool is_ingesting(const struct tab_tablet *tablet)
 void tab_tablet_watch_ingest(struct tab_tablet *tablet)
 {
     struct tab_store *store = tablet->store;
-    if (tablet->table == TAB_TABLE_METADATA)
+    /* Readers of a change stream need few files too, but are not counted. */
+    if (tablet->table == TAB_TABLE_METADATA || tablet->schema->stream) {
+        tablet->ingest = (struct tab_ingest){ 0 };
         return;
+    }
     uint64_t ingested =
                  tab_ingest_tick(&tablet->ingest, store->memtable_bytes / INGEST_BYTES_A_ROW),
              rows = 0;
