@@ -54,7 +54,7 @@ Test(batch, shared_records_are_replayed)
     story_run(crash, 1, NULL, NULL);
 }
 
-/* Eight flushes, in more time than a file must have before a major compaction. Returns the files. */
+/* Eight flushes, over more than TAB_TIDY_S. Returns how many files the tablet then has. */
 static CH_WAITS size_t load(bool with_scans)
 {
     for (int i = 0; i < 30; i++) {

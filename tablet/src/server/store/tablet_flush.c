@@ -315,6 +315,11 @@ struct base_status tab_tablet_flush(struct tab_tablet *tablet, bool all, ch_time
         more = all && !tab_memtable_empty(tablet->view->memtables[0]);
         status = flush_frozen(tablet, !all, deadline);
     }
+    /* A memtable that could not be frozen may have grown to the tablet's whole share of memory.
+     * Then no further write would come to freeze it. */
+    if (tablet->state != TAB_GONE &&
+        tab_memtable_used(tablet->view->memtables[0]) >= tablet->store->memtable_bytes)
+        tab_tablet_freeze(tablet);
     tablet->flushing = false;
     ch_cond_broadcast(&tablet->changed);
     ch_cond_broadcast(&tablet->store->work);
