@@ -61,6 +61,19 @@ struct committing {
 
 /* ---- the tries' steps ---- */
 
+static CH_WAITS struct base_status prepare(struct committing *c)
+{
+    struct base_arena *arena = c->request->arena;
+    c->transactional = c->in->mode != COMMIT_MODE(NON_TRANSACTIONAL);
+    BASE_TRY(qry_changes_lay_out(&c->request->scope, c->in->mutations, c->in->n_mutations,
+                                 c->transactional, c->seed, arena, &c->changes));
+    for (size_t i = 0; i < c->changes.count; i++)
+        qry_heat_count(c->request, c->changes.items[i].key, c->changes.items[i].row, true);
+    c->keys = BASE_NEW_ARRAY(arena, struct txn_key, c->changes.count + 1);
+    c->values = BASE_NEW_ARRAY(arena, struct txn_value, c->changes.count + 1);
+    return BASE_STATUS_OK;
+}
+
 /* Decodes what was read. *again: read again, because a fresh id met an entity, or the definitions
  * have changed. */
 static CH_WAITS struct base_status take_old(struct committing *c, bool *again)
@@ -661,19 +674,6 @@ static struct base_status check_request(const qry_commit_request *in)
         in->single_use_transaction->mode_case ==
             GOOGLE__DATASTORE__V1__TRANSACTION_OPTIONS__MODE_READ_ONLY)
         return BAD("Cannot modify entities in a read-only transaction.");
-    return BASE_STATUS_OK;
-}
-
-static CH_WAITS struct base_status prepare(struct committing *c)
-{
-    struct base_arena *arena = c->request->arena;
-    c->transactional = c->in->mode != COMMIT_MODE(NON_TRANSACTIONAL);
-    BASE_TRY(qry_changes_lay_out(&c->request->scope, c->in->mutations, c->in->n_mutations,
-                                 c->transactional, c->seed, arena, &c->changes));
-    for (size_t i = 0; i < c->changes.count; i++)
-        qry_heat_count(c->request, c->changes.items[i].key, c->changes.items[i].row, true);
-    c->keys = BASE_NEW_ARRAY(arena, struct txn_key, c->changes.count + 1);
-    c->values = BASE_NEW_ARRAY(arena, struct txn_value, c->changes.count + 1);
     return BASE_STATUS_OK;
 }
 
