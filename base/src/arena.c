@@ -8,6 +8,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/arena_mark.h"
+
 enum { CHUNK_MIN = 4096, CHUNK_MAX = 1 << 20, ALIGN = 16 };
 
 struct base_arena_chunk {
@@ -16,9 +18,9 @@ struct base_arena_chunk {
     _Alignas(ALIGN) uint8_t data[];
 };
 
-static void free_chunks(struct base_arena_chunk *chunk)
+static void free_chunks(struct base_arena_chunk *chunk, const struct base_arena_chunk *end)
 {
-    while (chunk) {
+    while (chunk != end) {
         struct base_arena_chunk *next = chunk->next;
         free(chunk);
         chunk = next;
@@ -27,7 +29,7 @@ static void free_chunks(struct base_arena_chunk *chunk)
 
 void base_arena_free(struct base_arena *arena)
 {
-    free_chunks(arena->chunks);
+    free_chunks(arena->chunks, NULL);
     *arena = (struct base_arena){ 0 };
 }
 
@@ -36,11 +38,27 @@ void base_arena_reset(struct base_arena *arena)
     struct base_arena_chunk *keep = arena->chunks;
     if (!keep)
         return;
-    free_chunks(keep->next);
+    free_chunks(keep->next, NULL);
     keep->next = NULL;
     arena->at = keep->data;
     arena->end = keep->data + keep->size;
     arena->bytes = keep->size;
+}
+
+struct base_arena_mark base_arena_mark(const struct base_arena *arena)
+{
+    return (struct base_arena_mark){ *arena, arena->chunks ? arena->chunks->next : NULL };
+}
+
+/* Later chunks lie before the mark's newest, and large allocations also right behind it. */
+void base_arena_rewind(struct base_arena *arena, struct base_arena_mark mark)
+{
+    free_chunks(arena->chunks, mark.arena.chunks);
+    *arena = mark.arena;
+    if (!arena->chunks)
+        return;
+    free_chunks(arena->chunks->next, mark.second);
+    arena->chunks->next = mark.second;
 }
 
 static struct base_arena_chunk *new_chunk(struct base_arena *arena, size_t size)

@@ -81,7 +81,8 @@ struct qry_request {
     size_t memory;        /* as last told to qry_memory_count */
     /* NULL, or the generation in which long work began. Its commits fail in any other. */
     const uint64_t *generation;
-    bool frees; /* it helps to free space, so full disks take its settings and its operation */
+    bool patient; /* a client's commit waits for memory, where long work would send less at once */
+    bool frees;   /* it helps to free space, so full disks take its settings and its operation */
 };
 
 /* Fills in scope and database, both checked. */

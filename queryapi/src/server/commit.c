@@ -16,6 +16,7 @@
  * 5. An entity that a commit would store unchanged is not rewritten and keeps its version.
  * 6. A small commit outside a transaction first guesses what it would read (guesses.h). That try
  *    counts only if the txlayer takes its writes. No other answer comes from a guess. */
+#include "base/arena_mark.h"
 #include "build/users.h"
 #include "change.h"
 #include "chassis/metrics.h"
@@ -37,6 +38,7 @@ enum { ROWS_BYTES_MAX = TXN_COMMIT_MAX / 8 * 3 };
 struct committing {
     struct qry_request *request;
     qry_commit_request *in;
+    struct base_arena_mark start; /* of the request's arena */
     struct qry_changes changes;
     bool transactional;         /* the mode */
     struct qry_hold *hold;      /* the client's transaction, or NULL */
@@ -351,6 +353,46 @@ static CH_WAITS struct base_status attempt(struct committing *c)
     return send(c);
 }
 
+/* Frees all that the commit has allocated. The message was completed in place and points into that
+ * memory, so a copy replaces it. The same seed will give the same ids again. */
+static void free_work(struct committing *c)
+{
+    struct base_arena *arena = c->request->arena, spare = { 0 };
+    for (size_t i = 0; i < c->changes.count; i++) {
+        qry_key *key = c->changes.items[i].key;
+        if (c->changes.items[i].allocated)
+            key->path[key->n_path - 1]->id_type_case = ELEMENT(_NOT_SET);
+    }
+    const ProtobufCMessage *copy = ch_proto_copy(&c->in->base, &spare);
+    base_arena_rewind(arena, c->start);
+    *c->in = *(qry_commit_request *)ch_proto_copy(copy, arena);
+    base_arena_free(&spare);
+    qry_memory_release(c->request);
+    c->write_count = c->write_cap = 0;
+}
+
+/* Google's clients do not retry RESOURCE_EXHAUSTED, so a retry delay is waited out here. Full disks
+ * name no delay, and quotas were checked before. */
+static CH_WAITS struct base_status attempt_patiently(struct committing *c)
+{
+    struct ch_env *env = c->request->server->env;
+    for (;;) {
+        struct base_status status = attempt(c);
+        if (status.code != BASE_RESOURCE_EXHAUSTED || !status.retry_ms || !c->request->patient)
+            return status;
+        ch_time delay = status.retry_ms * CH_MS;
+        ch_time wake = ch_in(env, delay / 2 + (ch_time)ch_random_below(env, (uint64_t)delay));
+        if (wake + delay >= c->request->deadline)
+            return status;
+        base_status_free(&status);
+        free_work(c);
+        enum ch_outcome outcome = CH_TRACE_WAIT("memory for commits", ch_sleep_until(env, wake));
+        BASE_TRY(prepare(c));
+        if (outcome == CH_CANCELLED)
+            return ch_outcome_status(outcome, "wait for memory");
+    }
+}
+
 static bool may_repeat(const struct committing *c)
 {
     const struct qry_reads *reads = c->hold ? qry_transaction_reads(c->hold) : NULL;
@@ -362,7 +404,7 @@ static CH_WAITS struct base_status attempt_all(struct committing *c)
 {
     struct ch_env *env = c->request->server->env;
     for (int tries = 1;; tries++) {
-        struct base_status status = attempt(c);
+        struct base_status status = attempt_patiently(c);
         bool room = c->request->arena->bytes <= QRY_COMMIT_MEMORY_MAX / 2; /* for one more try */
         if (status.code != BASE_ABORTED || c->locked_out || !may_repeat(c) || !room ||
             tries == QRY_COMMIT_TRIES)
@@ -742,7 +784,9 @@ static void charge(const struct committing *c)
 
 struct base_status qry_commit(struct qry_request *request, void *message, void **reply)
 {
-    struct committing c = { .request = request, .in = message };
+    struct committing c = { .request = request,
+                            .in = message,
+                            .start = base_arena_mark(request->arena) };
     struct base_status status = check_request(c.in);
     bool with = c.in->transaction_selector_case == SELECTOR(TRANSACTION);
     size_t bytes = bytes_needed(c.in);

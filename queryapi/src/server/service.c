@@ -169,6 +169,7 @@ static CH_WAITS struct base_status run(struct qry_server *server, const struct q
     ch_time latest = ch_in(server->env, (datastore ? QRY_DEADLINE_S : QRY_LOAD_DEADLINE_S) * CH_S);
     struct qry_request request = { .server = server,
                                    .arena = from->arena,
+                                   .patient = method->run == qry_commit,
                                    .deadline = from->deadline < latest ? from->deadline : latest };
     struct base_status status = BASE_STATUS_OK;
     bool passed = false;

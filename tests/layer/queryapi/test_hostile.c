@@ -215,6 +215,40 @@ BED_TEST(others_hold_all_the_memory)
     ch_server_stop(small, 0);
 }
 
+static void release_memory_later(void *arg)
+{
+    CH_FIBER_ENTRY();
+    struct qry_server *server = arg;
+    (void)!ch_sleep_until(server->env, ch_in(server->env, 3 * CH_S));
+    server->memory -= QRY_MEMORY_MAX;
+}
+
+/* A client's commit waits for memory until its deadline, and its tries do not add up. It still
+ * gets the keys of its new entities. */
+BED_TEST(a_commit_waits_for_memory)
+{
+    const char *mutations = "{'insert':{'key':{'path':[{'kind':'B'}]}}}";
+    for (int id = 1; id <= 6; id++)
+        mutations = TEXT("%s,{'delete':{'path':[{'kind':'A','id':'%d'}]}}", mutations, id);
+    for (int transactional = 0; transactional < 2; transactional++) {
+        struct ch_gather gather;
+        put_large(t);
+        t->server->memory = QRY_MEMORY_MAX;
+        bed_fails(t, COMMIT, BASE_RESOURCE_EXHAUSTED, "try again", AT_ONCE, mutations);
+        const Google__Datastore__V1__BeginTransactionResponse *begun =
+            bed_call(t, bed_method(qry_begin_transaction), "{}");
+        ch_gather_init(&gather, "others");
+        ch_gather_add(&gather, release_memory_later, t->server);
+        const qry_commit_reply *reply =
+            transactional ? bed_call(t, COMMIT, "{'transaction':'%s','mutations':[%s]}",
+                                     bed_base64(t, begun->transaction), mutations)
+                          : bed_call(t, COMMIT, AT_ONCE, mutations);
+        ch_gather_wait(&gather);
+        cr_assert(reply->mutation_results[0]->key && reply->index_updates > 6);
+        cr_assert_eq(t->server->memory, 0);
+    }
+}
+
 /* A commit of a few bytes can read 64 MiB before it knows. Only a few do so at once. */
 BED_TEST(large_reads_take_turns)
 {

@@ -3,7 +3,7 @@
 #include <stdint.h>
 #include <string.h>
 
-#include "base/arena.h"
+#include "base/arena_mark.h"
 #include "base/bytes.h"
 #include "base/search.h"
 #include "test.h"
@@ -82,4 +82,24 @@ Test(bytes, buffer_grows_and_formats)
     cr_assert_eq(buf.len, 3890u);
     cr_assert(base_bytes_starts_with(base_buf_bytes(&buf), BASE_BYTES_LIT("0,1,2,")));
     base_buf_free(&buf);
+}
+
+Test(arena, rewinding_frees_only_what_came_after_the_mark)
+{
+    /* Allocations of all sizes lie on both sides of the mark, or none lies before it. */
+    struct base_arena arena = { 0 };
+    uint8_t *kept[20];
+    for (size_t i = 0; i < 20; i++) {
+        struct base_arena_mark mark = base_arena_mark(&arena);
+        size_t bytes = arena.bytes;
+        for (size_t size = 1 << 20; size; size /= 2)
+            base_arena_calloc(&arena, size, 1);
+        base_arena_rewind(&arena, mark);
+        cr_assert_eq(arena.bytes, bytes);
+        kept[i] = base_arena_alloc(&arena, (size_t)1 << (i * 7 % 20));
+        *kept[i] = 1;
+        for (size_t k = 0; k <= i; k++)
+            cr_assert_eq(*kept[k], 1);
+    }
+    base_arena_free(&arena);
 }
