@@ -43,7 +43,8 @@ static const struct {
     { "txserver",
       3,
       { "--log-bytes=16KiB|256KiB|32MiB", "--cache-bytes=3KiB|64KiB|64MiB", "--retention=30s|3600s",
-        "--sweep-every=3s|600s", "--behind-bytes=64KiB|256MiB", "--count-rows=1|2|5" },
+        "--sweep-every=3s|600s", "--behind-bytes=64KiB|256MiB", "--conflict-bytes=32KiB|128MiB",
+        "--count-rows=1|2|5" },
       true },
     { "queryserver", CELL_QUERYSERVERS, { NULL }, true },
 };

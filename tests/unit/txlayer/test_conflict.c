@@ -37,7 +37,7 @@ static void run(uint64_t seed, size_t bytes_max)
 {
     struct dice dice = { seed };
     struct model model = { { 0 } };
-    struct txn__conflict *conflict = txn__conflict_new(bytes_max, 0, seed);
+    struct txn__conflict *conflict = txn__conflict_new(bytes_max, 0);
     uint64_t now = 0, trimmed = 0;
     bool exact = bytes_max == SIZE_MAX;
     for (int step = 0; step < STEPS; step++) {
@@ -94,7 +94,7 @@ Test(conflict, keeps_what_is_promised_under_heavy_writing)
     /* Several times as many keys as fit: nothing is forgotten, short transactions are judged
      * exactly, and old ones are not disturbed by what is written elsewhere. */
     enum { WRITES = 200000, KINDS = 50 };
-    struct txn__conflict *conflict = txn__conflict_new(4 << 20, 0, 7);
+    struct txn__conflict *conflict = txn__conflict_new(4 << 20, 0);
     struct dice dice = { 9 };
     size_t needless = 0;
     for (uint64_t now = 1; now <= WRITES; now++) {

@@ -20,7 +20,7 @@ static struct store *store_new(size_t conflict_bytes)
         store->keys[i][0] = 'd';
         store->keys[i][1] = (uint8_t)i;
     }
-    store->conflict = txn__conflict_new(conflict_bytes, 0, 1);
+    store->conflict = txn__conflict_new(conflict_bytes, 0);
     return store;
 }
 

@@ -87,7 +87,7 @@ Test(conflict, the_unchanged_part_of_a_range_has_no_later_write)
     struct dice dice = { 3 };
     for (int round = 0; round < 2000; round++) {
         bool exact = round % 2, down = roll(&dice, 2);
-        struct txn__conflict *conflict = txn__conflict_new(exact ? 1 << 20 : 800, 0, 1);
+        struct txn__conflict *conflict = txn__conflict_new(exact ? 1 << 20 : 800, 0);
         uint64_t written[26] = { 0 }, after = roll(&dice, 150);
         for (int i = 0; i < 30; i++) {
             size_t key = roll(&dice, 26);

@@ -1,99 +1,95 @@
-/* test_written.c: the treap of written keys against an array with a slot for each key. */
+/* test_written.c: the tree of written keys against an array with a slot for each key. */
+#include <stdlib.h>
+#include <sys/param.h>
+
 #include "memory/written.h"
 #include "model.h"
 #include "test.h"
 
-enum { KEYS = 256, STEPS = 3000 };
+enum { KEYS = 3000, KEY_BYTES = 40, STEPS = 20000 };
 
-/* A key is one byte. A span lies in the slot of its first key. */
-struct slot {
-    uint64_t timestamp; /* 0: no span begins here */
-    size_t last;
+struct model {
+    struct dice dice;
+    struct base_arena arena;
+    struct base_bytes keys[KEYS]; /* sorted */
+    uint64_t last[KEYS];
+    size_t count;
+    uint64_t old; /* the greatest timestamp that may have been left to a range */
+    struct txn__written written;
 };
 
-static void model_put(struct slot *model, size_t key, uint64_t timestamp)
+/* Keys share prefixes of all lengths, and some differ only by trailing zeros. One is empty. */
+static void make_keys(struct model *m)
 {
-    for (size_t i = 0; i <= key; i++) {
-        if (!model[i].timestamp || model[i].last < key)
-            continue;
-        model[i].timestamp = timestamp > model[i].timestamp ? timestamp : model[i].timestamp;
-        return;
+    for (size_t i = 0; i < KEYS; i++) {
+        uint8_t *key = base_arena_calloc(&m->arena, KEY_BYTES, 1);
+        if (i)
+            memcpy(key, m->keys[roll(&m->dice, i)].data, KEY_BYTES);
+        for (size_t at = roll(&m->dice, KEY_BYTES); at < KEY_BYTES; at++)
+            key[at] = (uint8_t)(roll(&m->dice, 3) - 1);
+        m->keys[i] = base_bytes(key, i ? roll(&m->dice, KEY_BYTES) : 0);
     }
-    model[key] = (struct slot){ timestamp, key };
+    qsort(m->keys, KEYS, sizeof(*m->keys), base_bytes_order);
+    for (size_t i = 0; i < KEYS; i++)
+        if (!i || !base_bytes_eq(m->keys[i], m->keys[m->count - 1]))
+            m->keys[m->count++] = m->keys[i];
 }
 
-/* The set chooses which neighbours to join. The first of them is the span that has grown. */
-static void model_join(struct slot *model, const struct txn__written *written)
+static void check_answer(const struct model *m, uint64_t got, uint64_t want)
 {
-    const struct txn__span *span;
-    TAILQ_FOREACH(span, &written->ages, age)
-    {
-        struct slot *a = &model[span->bytes[0]], *b = a + 1;
-        if (a->last == txn__span_last(span).data[0])
-            continue;
-        while (!b->timestamp)
-            b++;
-        *a = (struct slot){ a->timestamp > b->timestamp ? a->timestamp : b->timestamp, b->last };
-        *b = (struct slot){ 0 };
-        return;
-    }
+    uint64_t floor = m->written.forgotten;
+    BASE_ASSERT(MAX(got, floor) >= want);
+    BASE_ASSERT(got <= MAX(want, MAX(floor, m->old)));
 }
 
-/* Whether a subtree has the model's spans of [from, to) and no others, and keeps the invariants. */
-static bool matches(const struct txn__span *node, const struct txn__span *parent,
-                    const struct slot *model, size_t from, size_t to)
+static void check_range(struct model *m)
 {
-    uint64_t max = 0;
-    for (size_t i = from; i < to; i++)
-        max = model[i].timestamp > max ? model[i].timestamp : max;
-    if (!node)
-        return max == 0;
-    size_t first = node->bytes[0], last = txn__span_last(node).data[0];
-    return from <= first && last < to && node->timestamp == model[first].timestamp &&
-           last == model[first].last && node->max == max && node->parent == parent &&
-           (!parent || node->priority <= parent->priority) &&
-           matches(node->left, node, model, from, first) &&
-           matches(node->right, node, model, last + 1, to);
+    size_t start = roll(&m->dice, m->count - 1), most = 1 + roll(&m->dice, 2) * m->count + 40;
+    size_t end = start + 1 + roll(&m->dice, MIN(most, m->count - 1 - start));
+    uint64_t floor = m->written.forgotten, newest = 0;
+    uint64_t after = floor + roll(&m->dice, m->written.newest + 1 - floor);
+    bool down = roll(&m->dice, 2);
+    struct base_bytes place =
+        txn__written_unchanged(&m->written, m->keys[start], m->keys[end], down, after, &m->arena);
+    for (size_t n = 0; n < end - start; n++) {
+        size_t i = down ? end - 1 - n : start + n;
+        bool passed = (base_bytes_cmp(m->keys[i], place) >= 0) == down;
+        newest = MAX(newest, m->last[i]);
+        BASE_ASSERT(passed ? newest <= after : MAX(newest, m->old) > after);
+    }
+    check_answer(m, txn__written_range(&m->written, m->keys[start], m->keys[end]), newest);
+    check_answer(m, txn__written_key(&m->written, m->keys[start]), m->last[start]);
 }
 
 static void run(uint64_t seed)
 {
-    struct dice dice = { seed };
-    struct slot model[KEYS] = { { 0 } };
-    struct txn__written written;
-    struct base_buf hand = { 0 };
-    txn__written_init(&written, seed);
-    for (int step = 0; step < STEPS; step++) {
-        uint64_t what = roll(&dice, 10), timestamp = 1 + (uint64_t)step / 20 + roll(&dice, 4);
-        uint8_t key = (uint8_t)roll(&dice, KEYS);
-        if (what < 7 || written.count < 2) {
-            txn__written_put(&written, base_bytes(&key, 1), timestamp);
-            model_put(model, key, timestamp);
-        } else if (what < 9) {
-            struct txn__span *span = TAILQ_FIRST(&written.ages);
-            for (uint64_t skip = roll(&dice, written.count); skip; skip--)
-                span = TAILQ_NEXT(span, age);
-            model[span->bytes[0]] = (struct slot){ 0 };
-            txn__written_drop(&written, span);
-        } else {
-            size_t before = written.count;
-            txn__written_coarsen(&written, &hand);
-            cr_assert_eq(written.count, before - 1);
-            model_join(model, &written);
+    struct model m = { .dice = { seed } };
+    make_keys(&m);
+    for (uint64_t step = 0; step < STEPS; step++) {
+        size_t i = seed % 3 ? roll(&m.dice, m.count) : step % m.count;
+        uint64_t now = step / 5, timestamp = now + 1 + roll(&m.dice, 4);
+        txn__written_put(&m.written, m.keys[i], timestamp);
+        m.last[i] = MAX(m.last[i], timestamp);
+        if (step / 2500 % 2) { /* the tree grows and shrinks in turns */
+            m.old = seed % 2 ? now - 30 : 0;
+            txn__written_thin(&m.written, now - 200, m.old);
+            BASE_ASSERT(m.written.forgotten <= now - 200);
         }
-        cr_assert(matches(written.root, NULL, model, 0, KEYS), "seed %llu step %d",
-                  (unsigned long long)seed, step);
+        check_range(&m);
     }
-    while (written.root)
-        txn__written_drop(&written, written.root);
-    cr_assert(written.count == 0 && written.bytes == 0 && TAILQ_EMPTY(&written.ages));
-    base_buf_free(&hand);
+    for (int round = 0; round < 100; round++)
+        while (!txn__written_thin(&m.written, 0, m.old = UINT64_MAX))
+            check_range(&m);
+    cr_assert(txn__written_is_minimal(&m.written) && m.written.nodes == 1 &&
+              m.written.bytes < 1024);
+    txn__written_clear(&m.written);
+    base_arena_free(&m.arena);
 }
 
-Test(written, has_the_spans_of_an_array_after_every_change)
+Test(written, answers_as_an_array_after_every_change)
 {
-    /* Timestamps repeat and come out of order, so a maximum must sometimes stay and sometimes
-     * fall. A maximum that is too small would hide a conflict. */
-    for (uint64_t seed = 1; seed <= 20; seed++)
+    /* Timestamps repeat and come out of order. No answer is too small, because that would hide a
+     * conflict. An answer is exact if it is above all that was thinned. */
+    for (uint64_t seed = 1; seed <= 6; seed++)
         run(seed);
 }

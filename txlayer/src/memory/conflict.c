@@ -2,27 +2,34 @@
 #include "conflict.h"
 
 #include <stdlib.h>
+#include <sys/param.h>
 
-#include "merge.h"
 #include "written.h"
 
-enum { RANGES_SHARE = 4 }; /* ranges may have 1/4 of the bytes */
-
-struct txn__conflict {
-    struct txn__written keys, ranges;
-    struct base_buf hand; /* the key where joining ranges goes on */
-    size_t keys_max, ranges_max;
-    uint64_t floor;
+enum {
+    MARKS = 16,
+    KEY_OVERHEAD = 40, /* about what the tree needs for a key besides its bytes */
+    SPARE_SHARE = 8,   /* thinning begins when only this part of the bytes is free */
+    GENTLE_ROUNDS = 3, /* after so many rounds for one write, recent keys are thinned too */
+    TRIM_SHARE = 16,   /* one trim visits this part of the tree, and a small tree whole */
+    TRIM_LEAVES_MIN = 256,
 };
 
-struct txn__conflict *txn__conflict_new(size_t bytes_max, uint64_t floor, uint64_t seed)
+struct txn__conflict {
+    struct txn__written written;
+    size_t bytes_max;
+    uint64_t expired;
+    /* The newest timestamp at earlier moments, oldest first. The writes since the first mark would
+     * fill 5/8 of the index. They are *recent*, and stay exact. */
+    uint64_t marks[MARKS];
+    size_t unmarked_bytes;
+};
+
+struct txn__conflict *txn__conflict_new(size_t bytes_max, uint64_t floor)
 {
     struct txn__conflict *conflict = base_calloc(1, sizeof(*conflict));
-    txn__written_init(&conflict->keys, seed);
-    txn__written_init(&conflict->ranges, seed);
-    conflict->ranges_max = bytes_max / RANGES_SHARE;
-    conflict->keys_max = bytes_max - conflict->ranges_max;
-    conflict->floor = floor;
+    conflict->bytes_max = bytes_max;
+    conflict->written.forgotten = floor;
     return conflict;
 }
 
@@ -30,41 +37,50 @@ void txn__conflict_free(struct txn__conflict *conflict)
 {
     if (!conflict)
         return;
-    txn__written_destroy(&conflict->keys);
-    txn__written_destroy(&conflict->ranges);
-    base_buf_free(&conflict->hand);
+    txn__written_clear(&conflict->written);
     free(conflict);
 }
 
-/* Moves the key written longest ago to the ranges. */
-static void hand_over(struct txn__conflict *conflict)
+static void count_write(struct txn__conflict *conflict, size_t bytes)
 {
-    struct txn__span *oldest = TAILQ_FIRST(&conflict->keys.ages);
-    txn__written_put(&conflict->ranges, txn__span_first(oldest), oldest->timestamp);
-    txn__written_drop(&conflict->keys, oldest);
-    while (conflict->ranges.bytes > conflict->ranges_max && conflict->ranges.count > 1)
-        txn__written_coarsen(&conflict->ranges, &conflict->hand);
+    conflict->unmarked_bytes += bytes;
+    if (conflict->unmarked_bytes < conflict->bytes_max / 8 * 5 / MARKS)
+        return;
+    memmove(conflict->marks, conflict->marks + 1, (MARKS - 1) * sizeof(*conflict->marks));
+    conflict->marks[MARKS - 1] = conflict->written.newest;
+    conflict->unmarked_bytes = 0;
+}
+
+/* Thinning begins before the index is full, so that no single write has to pass many leaves that
+ * have only recent keys. */
+static void make_room(struct txn__conflict *conflict)
+{
+    struct txn__written *written = &conflict->written;
+    size_t rounds = 0;
+    if (written->bytes <= conflict->bytes_max - conflict->bytes_max / SPARE_SHARE)
+        return;
+    do {
+        uint64_t old = rounds < GENTLE_ROUNDS ? conflict->marks[0] : UINT64_MAX;
+        rounds += txn__written_thin(written, conflict->expired, old);
+    } while (written->bytes > conflict->bytes_max && !txn__written_is_minimal(written));
 }
 
 void txn__conflict_add(struct txn__conflict *conflict, struct base_bytes key, uint64_t timestamp)
 {
-    txn__written_put(&conflict->keys, key, timestamp);
-    while (conflict->keys.bytes > conflict->keys_max && conflict->keys.count > 1)
-        hand_over(conflict);
+    txn__written_put(&conflict->written, key, timestamp);
+    count_write(conflict, key.len + KEY_OVERHEAD);
+    make_room(conflict);
 }
 
 uint64_t txn__conflict_key(const struct txn__conflict *conflict, struct base_bytes key)
 {
-    uint64_t exact = txn__written_key(&conflict->keys, key);
-    return exact ? exact : txn__written_key(&conflict->ranges, key);
+    return txn__written_key(&conflict->written, key);
 }
 
 uint64_t txn__conflict_range(const struct txn__conflict *conflict, struct base_bytes start,
                              struct base_bytes end)
 {
-    uint64_t exact = txn__written_range(&conflict->keys, start, end),
-             coarse = txn__written_range(&conflict->ranges, start, end);
-    return exact > coarse ? exact : coarse;
+    return txn__written_range(&conflict->written, start, end);
 }
 
 struct base_bytes txn__conflict_unchanged(const struct txn__conflict *conflict,
@@ -72,42 +88,31 @@ struct base_bytes txn__conflict_unchanged(const struct txn__conflict *conflict,
                                           bool descending, uint64_t timestamp,
                                           struct base_arena *arena)
 {
-    const struct txn__written *sets[] = { &conflict->keys, &conflict->ranges };
-    for (size_t i = 0; i < 2; i++) {
-        const struct txn__span *span =
-            txn__written_after(sets[i], start, end, descending, timestamp);
-        if (span && descending)
-            start = txn__place(arena, txn__span_last(span), true, false);
-        else if (span)
-            end = base_bytes_dup(arena, txn__span_first(span));
-        if (timestamp < conflict->floor || base_bytes_cmp(start, end) >= 0)
-            return descending ? end : start;
-    }
-    return descending ? start : end;
+    if (timestamp < txn__conflict_floor(conflict) || base_bytes_cmp(start, end) >= 0)
+        return descending ? end : start;
+    return txn__written_unchanged(&conflict->written, start, end, descending, timestamp, arena);
 }
 
 uint64_t txn__conflict_floor(const struct txn__conflict *conflict)
 {
-    return conflict->floor;
-}
-
-static void trim(struct txn__conflict *conflict, struct txn__written *written, uint64_t timestamp)
-{
-    struct txn__span *oldest;
-    while ((oldest = TAILQ_FIRST(&written->ages)) && oldest->timestamp <= timestamp) {
-        if (oldest->timestamp > conflict->floor)
-            conflict->floor = oldest->timestamp;
-        txn__written_drop(written, oldest);
-    }
+    return conflict->written.forgotten;
 }
 
 void txn__conflict_trim(struct txn__conflict *conflict, uint64_t timestamp)
 {
-    trim(conflict, &conflict->ranges, timestamp);
-    trim(conflict, &conflict->keys, timestamp);
+    struct txn__written *written = &conflict->written;
+    if (timestamp <= conflict->expired)
+        return;
+    conflict->expired = timestamp;
+    if (written->newest <= timestamp)
+        txn__written_clear(written);
+    size_t leaves = MIN(written->nodes, TRIM_LEAVES_MIN + written->nodes / TRIM_SHARE);
+    for (size_t i = 0; i < leaves; i++)
+        txn__written_thin(written, timestamp, 0);
+    make_room(conflict); /* merged nodes may have a shorter prefix, and so more bytes */
 }
 
 size_t txn__conflict_bytes(const struct txn__conflict *conflict)
 {
-    return conflict->keys.bytes + conflict->ranges.bytes;
+    return conflict->written.bytes;
 }

@@ -1,13 +1,12 @@
 /* conflict.h: the conflict index: what has been written lately. Commits are checked against it (the
  * resolver of FoundationDB, SIGMOD'21, section 3).
  *
- * The index has two sets (written.h). The first holds keys, each with the timestamp of its last
- * commit. When the keys exceed their bytes, those written longest ago move to the second set. There
- * neighbours are joined into ranges, each with the latest timestamp of its keys. So memory is
- * bounded and nothing is forgotten before its time. The price is that some old transactions are
- * aborted without need.
+ * The index holds keys, each with the timestamp of its last commit (written.h). When it is full,
+ * neighbours that were written long ago are joined into ranges, each with the latest timestamp of
+ * its keys. So memory is bounded and nothing is forgotten before its time. The price is that some
+ * old transactions are aborted without need.
  *
- * `seed` is random. Pure: no clock, no waits. The timestamps of one key must not decrease. */
+ * Pure: no clock, no waits. The timestamps of one key must not decrease. */
 #ifndef TXLAYER_CONFLICT_H
 #define TXLAYER_CONFLICT_H
 
@@ -15,7 +14,7 @@
 
 struct txn__conflict;
 
-struct txn__conflict *txn__conflict_new(size_t bytes_max, uint64_t floor, uint64_t seed);
+struct txn__conflict *txn__conflict_new(size_t bytes_max, uint64_t floor);
 void txn__conflict_free(struct txn__conflict *conflict);
 
 /* Notes that `key` was written at `timestamp`. Copies the key. */
@@ -34,8 +33,8 @@ struct base_bytes txn__conflict_unchanged(const struct txn__conflict *conflict,
                                           struct base_arena *arena);
 /* The index remembers every write newer than the floor. */
 uint64_t txn__conflict_floor(const struct txn__conflict *conflict);
-/* Forgets what was last written at or before `timestamp`. The floor rises to the newest write
- * forgotten, not to `timestamp`. */
+/* Forgets what was last written at or before `timestamp`. A large index does that over several
+ * calls. The floor rises to the newest write forgotten, not to `timestamp`. */
 void txn__conflict_trim(struct txn__conflict *conflict, uint64_t timestamp);
 size_t txn__conflict_bytes(const struct txn__conflict *conflict);
 

@@ -1,388 +1,328 @@
 /* written.c: see written.h. Invariants:
- * 1. An in-order walk gives ascending, disjoint spans.
- * 2. A node's priority is not below its children's.
- * 3. `max` of a node is the greatest timestamp in its subtree.
- * 4. The age list holds every node, in the order of their last writes.
- * 5. A node is the `parent` of its children. The root has none. */
+ * 1. The first leaf begins with the empty key, and an inner slot has its child's first key. So every
+ *    key belongs to exactly one slot of each level, and no node's first key ever changes.
+ * 2. An inner slot has the greatest timestamp in its child, or a greater one that is forgotten. */
 #include "written.h"
 
 #include <stdlib.h>
+#include <sys/param.h>
 
-enum { COARSEN_LOOKS = 16 };
+#include "merge.h"
+#include "node.h"
 
-void txn__written_init(struct txn__written *written, uint64_t seed)
+enum {
+    SLOTS_MAX = 32,
+    MERGED_MAX = 24, /* two neighbours with no more slots than this become one node */
+    THINNED_MIN = 8, /* fewer keys do not show which of them are alike */
+    REMOVED_MAX = 3, /* keys side by side that one round removes */
+};
+
+static struct txn__node *node_new(struct txn__written *written, const struct txn__item *items,
+                                  size_t count, bool is_leaf)
 {
-    *written = (struct txn__written){ .seed = seed };
-    TAILQ_INIT(&written->ages);
+    struct txn__node *node = txn__node_pack(items, count, is_leaf);
+    written->nodes++;
+    written->bytes += node->size;
+    return node;
 }
 
-void txn__written_destroy(struct txn__written *written)
+static void node_free(struct txn__written *written, struct txn__node *node)
 {
-    struct txn__span *span;
-    while ((span = TAILQ_FIRST(&written->ages))) {
-        TAILQ_REMOVE(&written->ages, span, age);
-        free(span);
-    }
+    written->nodes--;
+    written->bytes -= node->size;
+    free(node);
 }
 
-struct base_bytes txn__span_first(const struct txn__span *span)
+static void repack(struct txn__written *written, struct txn__node **link,
+                   const struct txn__item *items, size_t count)
 {
-    return base_bytes(span->bytes, span->first_len);
+    bool is_leaf = (*link)->is_leaf;
+    node_free(written, *link);
+    *link = node_new(written, items, count, is_leaf);
 }
 
-struct base_bytes txn__span_last(const struct txn__span *span)
+static void tree_free(struct txn__written *written, struct txn__node *node)
 {
-    return span->last_len ? base_bytes(span->bytes + span->first_len, span->last_len)
-                          : txn__span_first(span);
+    for (size_t i = 0; i < node->count && !node->is_leaf; i++)
+        tree_free(written, node->slots[i].child);
+    node_free(written, node);
 }
 
-static size_t bytes_of(const struct txn__span *span)
+void txn__written_clear(struct txn__written *written)
 {
-    return sizeof(*span) + span->first_len + span->last_len;
-}
-
-/* ---- the treap ---- */
-
-/* Restores invariants 3 and 5 after a node's children have changed. */
-static void update(struct txn__span *node)
-{
-    struct txn__span *children[] = { node->left, node->right };
-    node->max = node->timestamp;
-    for (size_t i = 0; i < 2; i++) {
-        if (!children[i])
-            continue;
-        children[i]->parent = node;
-        if (children[i]->max > node->max)
-            node->max = children[i]->max;
-    }
-}
-
-static struct txn__span *merge(struct txn__span *a, struct txn__span *b)
-{
-    if (!a || !b)
-        return a ? a : b;
-    if (a->priority >= b->priority) {
-        a->right = merge(a->right, b);
-        update(a);
-        return a;
-    }
-    b->left = merge(a, b->left);
-    update(b);
-    return b;
-}
-
-/* Splits a tree into the spans that begin below `key` and the rest. */
-static void split(struct txn__span *node, struct base_bytes key, struct txn__span **less,
-                  struct txn__span **rest)
-{
-    if (!node) {
-        *less = *rest = NULL;
-    } else if (base_bytes_cmp(txn__span_first(node), key) < 0) {
-        split(node->right, key, &node->right, rest);
-        update(node);
-        *less = node;
-    } else {
-        split(node->left, key, less, &node->left);
-        update(node);
-        *rest = node;
-    }
-}
-
-/* The span that contains the key, or NULL. */
-static struct txn__span *find(const struct txn__written *written, struct base_bytes key)
-{
-    struct txn__span *node = written->root, *before = NULL;
-    while (node) {
-        int order = base_bytes_cmp(key, txn__span_first(node));
-        if (order == 0)
-            return node;
-        if (order > 0)
-            before = node;
-        node = order < 0 ? node->left : node->right;
-    }
-    return before && before->last_len && base_bytes_cmp(txn__span_last(before), key) >= 0 ? before
-                                                                                          : NULL;
-}
-
-/* The pointer that leads to a node. */
-static struct txn__span **link_to(struct txn__written *written, const struct txn__span *node)
-{
-    if (!node->parent)
-        return &written->root;
-    return node->parent->left == node ? &node->parent->left : &node->parent->right;
-}
-
-/* The first span that begins at or after a key, or NULL. */
-static struct txn__span *first_from(const struct txn__written *written, struct base_bytes key)
-{
-    struct txn__span *first = NULL;
-    for (struct txn__span *at = written->root; at;) {
-        bool below = base_bytes_cmp(txn__span_first(at), key) < 0;
-        first = below ? first : at;
-        at = below ? at->right : at->left;
-    }
-    return first;
-}
-
-static struct txn__span *next_of(struct txn__span *node)
-{
-    if (node->right) {
-        for (node = node->right; node->left;)
-            node = node->left;
-        return node;
-    }
-    while (node->parent && node->parent->right == node)
-        node = node->parent;
-    return node->parent;
-}
-
-/* Raises the maxima from a node up to the root. */
-static void raise_from(struct txn__span *node, uint64_t timestamp)
-{
-    for (; node && node->max < timestamp; node = node->parent)
-        node->max = timestamp;
-}
-
-/* ---- changes ---- */
-
-/* The caller puts the span into the tree and on the age list. `last` empty: a single key. */
-static struct txn__span *span_new(struct txn__written *written, struct base_bytes first,
-                                  struct base_bytes last, uint64_t timestamp)
-{
-    BASE_ASSERT(first.len <= UINT16_MAX && last.len <= UINT16_MAX);
-    struct txn__span *span = base_malloc(sizeof(*span) + first.len + last.len);
-    *span = (struct txn__span){ .timestamp = timestamp,
-                                .first_len = (uint16_t)first.len,
-                                .last_len = (uint16_t)last.len };
-    if (first.len)
-        memcpy(span->bytes, first.data, first.len);
-    if (last.len)
-        memcpy(span->bytes + first.len, last.data, last.len);
-    written->count++;
-    written->bytes += bytes_of(span);
-    return span;
-}
-
-static void span_free(struct txn__written *written, struct txn__span *span)
-{
-    TAILQ_REMOVE(&written->ages, span, age);
-    written->count--;
-    written->bytes -= bytes_of(span);
-    free(span);
-}
-
-/* The high bits of a linear congruential generator, with Knuth's constants. */
-static uint32_t next_priority(struct txn__written *written)
-{
-    written->seed = written->seed * 6364136223846793005ULL + 1442695040888963407ULL;
-    return (uint32_t)(written->seed >> 32);
-}
-
-/* One descent looks for the key's span, and for the place of a new one. That place is below every
- * node whose priority is not smaller. */
-void txn__written_put(struct txn__written *written, struct base_bytes key, uint64_t timestamp)
-{
-    uint32_t priority = next_priority(written);
-    struct txn__span **link = &written->root, *parent = NULL, *span = written->root;
-    while (span) {
-        int order = base_bytes_cmp(key, txn__span_first(span));
-        if (order == 0 ||
-            (order > 0 && span->last_len && base_bytes_cmp(key, txn__span_last(span)) <= 0))
-            break;
-        struct txn__span **down = order < 0 ? &span->left : &span->right;
-        if (span->priority >= priority) {
-            parent = span;
-            link = down;
-        }
-        span = *down;
-    }
-    if (span) {
-        TAILQ_REMOVE(&written->ages, span, age);
-        if (span->timestamp < timestamp)
-            span->timestamp = timestamp;
-        raise_from(span, timestamp);
-    } else {
-        span = span_new(written, key, BASE_BYTES_EMPTY, timestamp);
-        span->priority = priority;
-        span->parent = parent;
-        split(*link, key, &span->left, &span->right);
-        *link = span;
-        update(span);
-        raise_from(parent, timestamp);
-    }
-    TAILQ_INSERT_TAIL(&written->ages, span, age);
-}
-
-void txn__written_drop(struct txn__written *written, struct txn__span *span)
-{
-    struct txn__span *rest = merge(span->left, span->right);
-    *link_to(written, span) = rest;
-    if (rest)
-        rest->parent = span->parent;
-    for (struct txn__span *at = span->parent; at && at->max == span->timestamp; at = at->parent) {
-        update(at);
-        if (at->max == span->timestamp) /* another span has it too */
-            break;
-    }
-    span_free(written, span);
-}
-
-/* Up to COARSEN_LOOKS spans that begin at or after `from`, in order. */
-static size_t collect(const struct txn__written *written, struct base_bytes from,
-                      struct txn__span **spans)
-{
-    size_t count = 0;
-    for (struct txn__span *at = first_from(written, from); at && count < COARSEN_LOOKS;
-         at = next_of(at))
-        spans[count++] = at;
-    return count;
-}
-
-static size_t alike(struct base_bytes a, struct base_bytes b)
-{
-    size_t n = 0, len = a.len < b.len ? a.len : b.len;
-    while (n + 8 <= len && memcmp(a.data + n, b.data + n, 8) == 0)
-        n += 8;
-    while (n < len && a.data[n] == b.data[n])
-        n++;
-    return n;
-}
-
-/* The joined span takes the place of `a` in the tree, and that of the newer one on the age list. */
-static void join(struct txn__written *written, struct txn__span *a, struct txn__span *b)
-{
-    struct txn__span *newer = a->timestamp > b->timestamp ? a : b,
-                     *both =
-                         span_new(written, txn__span_first(a), txn__span_last(b), newer->timestamp);
-    TAILQ_INSERT_AFTER(&written->ages, newer, both, age);
-    both->left = a->left;
-    both->right = a->right;
-    both->parent = a->parent;
-    both->priority = a->priority;
-    *link_to(written, a) = both;
-    update(both);
-    raise_from(both->parent, both->timestamp);
-    span_free(written, a);
-    txn__written_drop(written, b);
-}
-
-void txn__written_coarsen(struct txn__written *written, struct base_buf *hand)
-{
-    struct txn__span *spans[COARSEN_LOOKS];
-    size_t count = collect(written, base_buf_bytes(hand), spans), best = 0, most = 0;
-    if (count < 2) { /* at the end: start again */
-        base_buf_clear(hand);
-        count = collect(written, BASE_BYTES_EMPTY, spans);
-    }
-    if (count < 2)
-        return;
-    for (size_t i = 0; i + 1 < count; i++) {
-        size_t n = alike(txn__span_first(spans[i]), txn__span_last(spans[i + 1]));
-        if (n > most) {
-            most = n;
-            best = i;
-        }
-    }
-    base_buf_set(hand, txn__span_first(spans[count - 1]));
-    join(written, spans[best], spans[best + 1]);
+    if (written->root)
+        tree_free(written, written->root);
+    base_buf_free(&written->hand);
+    base_arena_free(&written->scratch);
+    *written = (struct txn__written){ .forgotten = MAX(written->forgotten, written->newest) };
 }
 
 /* ---- questions ---- */
 
 uint64_t txn__written_key(const struct txn__written *written, struct base_bytes key)
 {
-    const struct txn__span *span = find(written, key);
-    return span ? span->timestamp : 0;
+    for (const struct txn__node *node = written->root; node;) {
+        bool equal;
+        const struct txn__slot *slot = &node->slots[txn__node_find(node, key, &equal)];
+        if (node->is_leaf)
+            return equal ? slot->timestamp : slot->between;
+        node = slot->child;
+    }
+    return 0;
 }
 
-static uint64_t max_from(const struct txn__span *node, struct base_bytes start)
+/* The slots [first, end) of a node reach into a range of keys. */
+struct overlap {
+    size_t first, end;
+    bool has_first; /* the range includes the first slot's own key */
+};
+
+/* A bound that is NULL lies outside the node. */
+static struct overlap overlap_of(const struct txn__node *node, const struct base_bytes *start,
+                                 const struct base_bytes *end)
 {
-    uint64_t max = 0;
-    while (node) {
-        if (base_bytes_cmp(txn__span_first(node), start) < 0) {
-            node = node->right;
-            continue;
-        }
-        if (node->timestamp > max)
-            max = node->timestamp;
-        if (node->right && node->right->max > max)
-            max = node->right->max;
-        node = node->left;
+    struct overlap overlap = { 0, node->count, true };
+    bool equal;
+    if (start)
+        overlap.first = txn__node_find(node, *start, &overlap.has_first);
+    if (end) {
+        overlap.end = txn__node_find(node, *end, &equal);
+        overlap.end += !equal;
     }
-    return max;
+    return overlap;
 }
 
-static uint64_t max_below(const struct txn__span *node, struct base_bytes end)
+static uint64_t newest_in(const struct txn__node *node, const struct base_bytes *start,
+                          const struct base_bytes *end)
 {
-    uint64_t max = 0;
-    while (node) {
-        if (base_bytes_cmp(txn__span_first(node), end) >= 0) {
-            node = node->left;
-            continue;
-        }
-        if (node->timestamp > max)
-            max = node->timestamp;
-        if (node->left && node->left->max > max)
-            max = node->left->max;
-        node = node->right;
+    struct overlap overlap = overlap_of(node, start, end);
+    uint64_t newest = 0;
+    for (size_t i = overlap.first; i < overlap.end; i++) {
+        const struct txn__slot *slot = &node->slots[i];
+        const struct base_bytes *low = i == overlap.first && !overlap.has_first ? start : NULL;
+        const struct base_bytes *high = i + 1 == overlap.end ? end : NULL;
+        uint64_t timestamp = slot->timestamp;
+        if (node->is_leaf)
+            timestamp = low ? slot->between : MAX(timestamp, slot->between);
+        else if ((low || high) && timestamp > newest)
+            timestamp = newest_in(slot->child, low, high);
+        newest = MAX(newest, timestamp);
     }
-    return max;
-}
-
-/* The greatest timestamp of the spans that begin in [start, end). */
-static uint64_t max_within(const struct txn__span *node, struct base_bytes start,
-                           struct base_bytes end)
-{
-    if (!end.len)
-        return max_from(node, start);
-    /* Go down to where the paths to `start` and to `end` part. From there two one-sided searches
-     * do. */
-    while (node) {
-        if (base_bytes_cmp(txn__span_first(node), start) < 0)
-            node = node->right;
-        else if (base_bytes_cmp(txn__span_first(node), end) >= 0)
-            node = node->left;
-        else
-            break;
-    }
-    if (!node)
-        return 0;
-    uint64_t left = max_from(node->left, start), right = max_below(node->right, end),
-             max = node->timestamp;
-    max = left > max ? left : max;
-    return right > max ? right : max;
+    return newest;
 }
 
 uint64_t txn__written_range(const struct txn__written *written, struct base_bytes start,
                             struct base_bytes end)
 {
-    if (end.len && base_bytes_cmp(start, end) >= 0)
+    if (!written->root || (end.len && base_bytes_cmp(start, end) >= 0))
         return 0;
-    uint64_t over = txn__written_key(written, start),
-             within = max_within(written->root, start, end);
-    return over > within ? over : within;
+    return newest_in(written->root, &start, end.len ? &end : NULL);
 }
 
-static const struct txn__span *first_after(const struct txn__span *node, struct base_bytes start,
-                                           struct base_bytes end, bool descending,
-                                           uint64_t timestamp)
+struct search {
+    bool descending;
+    uint64_t timestamp;
+    struct base_arena *arena;
+    struct base_bytes reached;
+};
+
+/* Returns whether the range, which lies within the node, has a later write. */
+static bool find_later(const struct txn__node *node, struct base_bytes start, struct base_bytes end,
+                       struct search *search)
 {
-    if (!node || node->max <= timestamp)
+    struct overlap overlap = overlap_of(node, &start, &end);
+    for (size_t n = 0; n < overlap.end - overlap.first; n++) {
+        size_t i = search->descending ? overlap.end - 1 - n : overlap.first + n;
+        const struct txn__slot *slot = &node->slots[i];
+        bool inside = !node->is_leaf || i > overlap.first || overlap.has_first;
+        bool between = node->is_leaf && slot->between > search->timestamp;
+        if (!between && !(inside && slot->timestamp > search->timestamp))
+            continue;
+        struct base_bytes low = i == overlap.first ? start : txn__node_key(node, i, search->arena);
+        struct base_bytes high =
+            i + 1 == overlap.end ? end : txn__node_key(node, i + 1, search->arena);
+        if (node->is_leaf) {
+            search->reached = between && search->descending
+                                  ? high
+                                  : txn__place(search->arena, low, search->descending, false);
+            return true;
+        }
+        if (find_later(slot->child, low, high, search))
+            return true;
+    }
+    return false;
+}
+
+struct base_bytes txn__written_unchanged(const struct txn__written *written,
+                                         struct base_bytes start, struct base_bytes end,
+                                         bool descending, uint64_t timestamp,
+                                         struct base_arena *arena)
+{
+    struct search search = { descending, timestamp, arena, descending ? start : end };
+    if (written->root)
+        find_later(written->root, start, end, &search);
+    return search.reached;
+}
+
+/* ---- writes ---- */
+
+static struct txn__item parent_item(struct txn__written *written, struct txn__node *child)
+{
+    return (struct txn__item){ txn__node_key(child, 0, &written->scratch),
+                               { .timestamp = newest_in(child, NULL, NULL), .child = child } };
+}
+
+/* Returns the node's upper half if it had to split, or else NULL. */
+static struct txn__node *insert(struct txn__written *written, struct txn__node **link, size_t at,
+                                struct txn__item item)
+{
+    size_t size = (*link)->size, count = (*link)->count + 1u;
+    if (count <= SLOTS_MAX && txn__node_insert(link, at, &item)) {
+        written->bytes += (*link)->size - size;
         return NULL;
-    if (base_bytes_cmp(txn__span_last(node), start) < 0)
-        return first_after(node->right, start, end, descending, timestamp);
-    if (base_bytes_cmp(txn__span_first(node), end) >= 0)
-        return first_after(node->left, start, end, descending, timestamp);
-    const struct txn__span *near =
-        first_after(descending ? node->right : node->left, start, end, descending, timestamp);
-    if (near || node->timestamp > timestamp)
-        return near ? near : node;
-    return first_after(descending ? node->left : node->right, start, end, descending, timestamp);
+    }
+    struct txn__item items[SLOTS_MAX + 1];
+    txn__node_unpack(*link, &written->scratch, items);
+    memmove(&items[at + 1], &items[at], (count - 1 - at) * sizeof(*items));
+    items[at] = item;
+    size_t kept = count > SLOTS_MAX ? count / 2 : count;
+    repack(written, link, items, kept);
+    return kept < count ? node_new(written, items + kept, count - kept, (*link)->is_leaf) : NULL;
 }
 
-const struct txn__span *txn__written_after(const struct txn__written *written,
-                                           struct base_bytes start, struct base_bytes end,
-                                           bool descending, uint64_t timestamp)
+/* Returns what `insert` does. */
+static struct txn__node *put_below(struct txn__written *written, struct txn__node **link,
+                                   struct base_bytes key, uint64_t timestamp)
 {
-    return first_after(written->root, start, end, descending, timestamp);
+    bool equal, is_leaf = (*link)->is_leaf;
+    size_t at = txn__node_find(*link, key, &equal);
+    struct txn__slot *slot = &(*link)->slots[at];
+    if (is_leaf && !equal) {
+        struct txn__slot added = { MAX(timestamp, slot->between), .between = slot->between };
+        return insert(written, link, at + 1, (struct txn__item){ key, added });
+    }
+    slot->timestamp = MAX(slot->timestamp, timestamp);
+    struct txn__node *upper = is_leaf ? NULL : put_below(written, &slot->child, key, timestamp);
+    if (!upper)
+        return NULL;
+    slot->timestamp = newest_in(slot->child, NULL, NULL);
+    return insert(written, link, at + 1, parent_item(written, upper));
+}
+
+void txn__written_put(struct txn__written *written, struct base_bytes key, uint64_t timestamp)
+{
+    BASE_ASSERT(key.len <= UINT16_MAX);
+    if (!written->root)
+        written->root = node_new(written, &(struct txn__item){ 0 }, 1, true);
+    written->newest = MAX(written->newest, timestamp);
+    struct txn__node *upper = put_below(written, &written->root, key, timestamp);
+    if (upper) {
+        struct txn__item halves[] = { parent_item(written, written->root),
+                                      parent_item(written, upper) };
+        written->root = node_new(written, halves, 2, false);
+    }
+    base_arena_reset(&written->scratch);
+}
+
+/* ---- thinning ---- */
+
+/* Merges a child with those after it while they fit. */
+static void merge_children(struct txn__written *written, struct txn__node *node, size_t at)
+{
+    struct txn__item items[MERGED_MAX];
+    struct txn__slot *left = &node->slots[at], *right = left + 1;
+    while (at + 1 < node->count && left->child->count + right->child->count <= MERGED_MAX) {
+        txn__node_unpack(left->child, &written->scratch, items);
+        txn__node_unpack(right->child, &written->scratch, items + left->child->count);
+        repack(written, &left->child, items, (size_t)left->child->count + right->child->count);
+        left->timestamp = MAX(left->timestamp, right->timestamp);
+        node_free(written, right->child);
+        txn__node_remove(node, at + 1);
+    }
+}
+
+/* Sets alike[i] to the bytes that the two neighbours of item i share, and returns the median. The
+ * first and last keys of a kind or an index are below it. They stay, so that a range does not grow
+ * over unrelated keys. */
+static size_t measure_likeness(const struct txn__item *items, size_t count, size_t *alike)
+{
+    size_t sorted[SLOTS_MAX] = { 0 };
+    for (size_t i = 1; i + 1 < count; i++) {
+        size_t at = i - 1;
+        alike[i] = txn__common_prefix(items[i - 1].key, items[i + 1].key);
+        for (; at > 0 && sorted[at - 1] > alike[i]; at--)
+            sorted[at] = sorted[at - 1];
+        sorted[at] = alike[i];
+    }
+    return sorted[(count - 2) / 2];
+}
+
+static void expire(struct txn__written *written, uint64_t *timestamp, uint64_t expired)
+{
+    if (*timestamp > expired)
+        return;
+    written->forgotten = MAX(written->forgotten, *timestamp);
+    *timestamp = 0;
+}
+
+static void thin_leaf(struct txn__written *written, struct txn__node **link, uint64_t expired,
+                      uint64_t old)
+{
+    struct txn__item items[SLOTS_MAX];
+    size_t alike[SLOTS_MAX] = { 0 }, count = (*link)->count, kept = 1, removed = 0;
+    bool has_old = false;
+    for (struct txn__slot *slot = (*link)->slots; slot < (*link)->slots + count; slot++) {
+        expire(written, &slot->timestamp, expired);
+        expire(written, &slot->between, expired);
+        has_old = has_old || slot->timestamp <= old;
+    }
+    if (!has_old)
+        return;
+    txn__node_unpack(*link, &written->scratch, items);
+    size_t median = old && count >= THINNED_MIN ? measure_likeness(items, count, alike) : SIZE_MAX;
+    for (size_t i = 1; i < count; i++) {
+        uint64_t *range = &items[kept - 1].slot.between;
+        uint64_t newest = MAX(items[i].slot.timestamp, items[i].slot.between);
+        bool joins = newest <= old && i + 1 < count && alike[i] >= median && removed < REMOVED_MAX;
+        if (joins || (!newest && !*range)) {
+            *range = MAX(*range, newest);
+            removed++;
+        } else {
+            items[kept++] = items[i];
+            removed = 0;
+        }
+    }
+    if (kept < count)
+        repack(written, link, items, kept);
+}
+
+bool txn__written_thin(struct txn__written *written, uint64_t expired, uint64_t old)
+{
+    struct base_bytes next = BASE_BYTES_EMPTY;
+    struct txn__node **link = &written->root;
+    if (!*link)
+        return true;
+    while (!(*link)->is_leaf) {
+        struct txn__node *node = *link;
+        bool equal;
+        size_t at = txn__node_find(node, base_buf_bytes(&written->hand), &equal);
+        merge_children(written, node, at);
+        if (at + 1 < node->count)
+            next = txn__node_key(node, at + 1, &written->scratch);
+        if (node == written->root && node->count == 1) {
+            written->root = node->slots[0].child;
+            node_free(written, node);
+        } else {
+            link = &node->slots[at].child;
+        }
+    }
+    thin_leaf(written, link, expired, old);
+    base_buf_set(&written->hand, next);
+    base_arena_reset(&written->scratch);
+    return !next.len;
+}
+
+bool txn__written_is_minimal(const struct txn__written *written)
+{
+    return !written->root || (written->root->is_leaf && written->root->count < THINNED_MIN);
 }

@@ -64,8 +64,7 @@ struct txn__lead *txn__lead_new(struct txn__shard *shard)
     lead->shard = shard;
     shard->users++;
     uint64_t seed = ch_random(lead->env);
-    lead->conflict =
-        txn__conflict_new(shard->config->conflict_bytes, shard->forgotten_timestamp, seed);
+    lead->conflict = txn__conflict_new(shard->config->conflict_bytes, shard->forgotten_timestamp);
     lead->rows = txn__rows_new(shard->config->cache_bytes, shard->written_timestamp, seed);
     lead->gaps = txn__gaps_new(TXN__GAP_BYTES_MAX);
     lead->id = seed;
