@@ -8,7 +8,7 @@ if(TARGET txlayer_core AND TARGET chassis)
   target_link_libraries(txlayer_doubles PUBLIC txlayer_core txlayer_client chassis names_double proto_bigtable_v2
     proto_bigtable_admin_v2)
   strata_test(test_txlayer SOURCES ${CMAKE_CURRENT_LIST_DIR}/test_txlayer.c ${CMAKE_CURRENT_LIST_DIR}/test_together.c ${CMAKE_CURRENT_LIST_DIR}/test_history.c
-    ${CMAKE_CURRENT_LIST_DIR}/test_locks.c ${CMAKE_CURRENT_LIST_DIR}/test_queue.c ${CMAKE_CURRENT_LIST_DIR}/test_space.c ${CMAKE_CURRENT_LIST_DIR}/test_zones.c ${CMAKE_CURRENT_LIST_DIR}/calls.c DEPS txlayer_doubles LABEL layer
+    ${CMAKE_CURRENT_LIST_DIR}/test_locks.c ${CMAKE_CURRENT_LIST_DIR}/test_bulk.c ${CMAKE_CURRENT_LIST_DIR}/test_queue.c ${CMAKE_CURRENT_LIST_DIR}/test_space.c ${CMAKE_CURRENT_LIST_DIR}/test_zones.c ${CMAKE_CURRENT_LIST_DIR}/calls.c DEPS txlayer_doubles LABEL layer
     SLOW_CASES cleaning_up_keeps_pace workers_pass_over_deleted_rows_together a_copy_begins_anew_when_the_log_passes_by_again
                one_that_slept_too_long_forgets_what_it_had_in_memory one_that_was_away_too_long_loses_the_rows_deleted_meanwhile)
   strata_test(test_txlayer_protocol SOURCES ${CMAKE_CURRENT_LIST_DIR}/test_protocol.c ${CMAKE_CURRENT_LIST_DIR}/calls.c DEPS txlayer_doubles LABEL layer

@@ -174,6 +174,8 @@ static int program_main(struct ch_env *env, void *arg)
         base_status_drop(ch_dir_make(env, "/ports"));
     if (cell.options.zones)
         zones_write(env);
+    if (cell.seed % 5 < 3)
+        BASE_ASSERT(!base_failed(ch_fault_set(env, "txlayer_small_bulk", "fail")));
     return ch_service_main(env, &program->args);
 }
 

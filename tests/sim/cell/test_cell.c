@@ -206,6 +206,7 @@ Test(sim_cell, shards_split_and_merge_in_a_swarm_of_faults, .timeout = 30000)
     /* Most transactions need several shards. Every fourth world has three zones. */
     swarm(seeds_first(6000), seeds_count(20), some_kinds_spread);
     cr_assert(seeds_count(20) == 1 || swarm_reached("txlayer share prepared"));
+    cr_assert(seeds_count(20) == 1 || swarm_reached("txlayer bulk commit delayed"));
 }
 
 static void some_kinds_with_deletions(uint64_t seed)

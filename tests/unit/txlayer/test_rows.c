@@ -161,7 +161,8 @@ static void run(uint64_t seed, size_t bytes_max)
             *write = (struct write){ key_at(roll(&dice, KEYS)), model->count + 1,
                                      roll(&dice, 4) == 0, NULL };
             write->version = txn__rows_put(rows, write->key, write->ts, write->gone,
-                                           write->gone ? BASE_BYTES_EMPTY : value_of(write->ts));
+                                           write->gone ? BASE_BYTES_EMPTY : value_of(write->ts),
+                                           seed % 2 && roll(&dice, 2));
             model->count++;
         }
         if (roll(&dice, 4) == 0) {
@@ -211,7 +212,7 @@ Test(rows, memory_is_bounded)
     for (uint64_t ts = 1; ts <= 2000; ts++) {
         uint8_t key[2] = { (uint8_t)ts, (uint8_t)(ts >> 8) };
         struct txn__version *version =
-            txn__rows_put(rows, base_bytes(key, 2), ts, false, base_bytes(value, 100));
+            txn__rows_put(rows, base_bytes(key, 2), ts, false, base_bytes(value, 100), false);
         if (ts > 10) {
             txn__rows_applied(rows, version);
             txn__rows_applied_all(rows);
@@ -222,5 +223,29 @@ Test(rows, memory_is_bounded)
     cr_assert(txn__rows_get(rows, base_bytes("\1\0", 2), 2000, 0, &seen));
     cr_assert(!txn__rows_get(rows, base_bytes("\x20\0", 2), 2000, 0, &seen));
     cr_assert(txn__rows_unapplied(rows) > 0);
+    txn__rows_free(rows);
+}
+
+Test(rows, a_bulk_commit_leaves_the_cache_as_it_was)
+{
+    /* Its rows are many times the limit. The rows that were read stay, with their new values. */
+    enum { READ = 20, WRITTEN = 5000 };
+    static struct txn__version *versions[WRITTEN];
+    struct txn__rows *rows = txn__rows_new(10000, 0, 1);
+    struct txn__seen seen;
+    for (uint32_t i = 0; i < 2 * READ; i++) /* the loader finds the second half missing */
+        txn__rows_fill(rows, base_bytes(&i, 4), 1, &(struct txn__seen){ i < READ, i < READ });
+    for (uint32_t i = READ / 2; i < WRITTEN; i++)
+        versions[i] = txn__rows_put(rows, base_bytes(&i, 4), 2, false, value_of(2), true);
+    txn__rows_check(rows);
+    for (uint32_t i = READ / 2; i < WRITTEN; i++) {
+        txn__rows_applied(rows, versions[i]);
+        txn__rows_applied_all(rows);
+    }
+    for (uint32_t i = 0; i < WRITTEN; i++) {
+        cr_assert_eq(txn__rows_get(rows, base_bytes(&i, 4), 2, 0, &seen), i < READ);
+        cr_assert(i >= READ || seen.timestamp == (i < READ / 2 ? 1 : 2));
+    }
+    txn__rows_check(rows);
     txn__rows_free(rows);
 }

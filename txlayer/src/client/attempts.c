@@ -65,11 +65,13 @@ static void run_share(void *arg)
     share->tries.patience_ms = whole->patience_ms;
     share->tries.once = share->op.attempt != NULL;
     share->tries.unknown = whole->unknown && !share->op.attempt;
+    bool was_patient;
     do {
-        call.apart = share->op.patient;
+        was_patient = share->op.patient;
+        call.apart = was_patient || share->of->bulk;
         share->result = txn__tries_combine(&share->tries, TXN__COMMITS, call);
         share->op.patient = stands(share, TXN__STANDING(BUSY));
-    } while (share->op.patient && !call.apart);
+    } while (share->op.patient && !was_patient);
     whole->unknown = whole->unknown || share->tries.unknown;
     if (share->op.attempt && share->tries.unknown)
         run_inquiry(share);

@@ -14,6 +14,7 @@ struct txn_client *txn_client_new(struct ch_env *env, const struct txn_client_op
 {
     struct txn_client *client = base_calloc(1, sizeof(*client));
     client->env = env;
+    client->bulk = txn__bulk_limits(env);
     client->generations = (struct txn__generations){ .env = env, .used = options->generations };
     client->leaders = txn__leaders_new(env, options);
     ch_gate_init(&client->telling, env, "txn decisions");

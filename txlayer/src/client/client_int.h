@@ -6,6 +6,7 @@
 #include <bsd/sys/queue.h>
 #include <uthash.h>
 
+#include "bulk.h"
 #include "chassis/combine.h"
 #include "message.h"
 #include "shards.h"
@@ -84,6 +85,8 @@ struct txn_client {
     struct ch_env *env;
     struct txn__leaders *leaders;
     struct txn__known_map *maps;
+    struct txn__bulk bulk;
+    struct txn__window *windows;
     struct txn__generations generations;
     uint64_t fence;         /* the greatest that a shard has told */
     struct ch_gate telling; /* decisions on their way */
@@ -95,6 +98,12 @@ void txn__maps_learn(struct txn_client *client, const char *database, const txn_
 /* The place of a group's owner in a map, and the target there. Without a map: 0, and NULL. */
 size_t txn__place_of(const txn__map *map, struct base_bytes group);
 txn__target *txn__target_at(struct base_arena *arena, const txn__map *map, size_t place);
+
+/* ---- window.c ---- */
+/* Waits until a bulk commit may be sent. After OK, leave with the same number of rows. */
+struct base_status txn__window_enter(struct txn_client *client, const char *database, size_t rows,
+                                     ch_time deadline) CH_WAITS BASE_MUST_CHECK;
+void txn__window_leave(struct txn_client *client, const char *database, size_t rows);
 
 /* ---- tries.c ---- */
 struct txn__tries {
@@ -130,6 +139,7 @@ struct txn__committing {
     struct txn__tries whole; /* has the outcome */
     uint64_t timestamp;
     bool repeated;
+    bool bulk;               /* a leader may delay it, so it shares no message */
     struct txn_guess *guess; /* NULL: the commit has none */
     size_t guess_count;
     struct base_arena arena;

@@ -229,7 +229,7 @@ struct base_status txn__stored_commit(struct txn_client *client, const char *dat
                                       const struct txn_commit *commit, ch_time deadline,
                                       uint64_t *timestamp)
 {
-    struct txn__committing c = { 0 };
+    struct txn__committing c = { .bulk = commit->write_count >= client->bulk.least };
     struct txn_commit unguessed = *commit;
     bool spread = false;
     unguessed.guess = NULL;
@@ -240,11 +240,19 @@ struct base_status txn__stored_commit(struct txn_client *client, const char *dat
         c.whole.status =
             base_status_make(BASE_INVALID_ARGUMENT, "the commit has %zu bytes: the limit is %d",
                              c.whole.bytes, TXN_COMMIT_MAX);
-        return txn__tries_result(&c.whole, "commit");
+    } else if (c.bulk) {
+        c.whole.status = txn__window_enter(client, database, commit->write_count, c.whole.deadline);
     }
+    if (base_failed(c.whole.status))
+        return txn__tries_result(&c.whole, "commit");
     for (bool more = !commit->guess || commit_guessing(&c, commit); more;
          more = txn__tries_moved(&c.whole))
         spread = commit_by_map(&c, &unguessed);
+    if (c.bulk)
+        txn__window_leave(client, database, commit->write_count);
+    /* It was delayed until its deadline. Long work retries that, but ends when it is refused. */
+    if (c.bulk && c.whole.status.code == BASE_RESOURCE_EXHAUSTED && c.whole.status.retry_ms)
+        c.whole.status.code = BASE_DEADLINE_EXCEEDED;
     if (spread && commit->locker) /* without an answer the locks end by themselves */
         base_status_drop(
             txn_unlock(client, database, commit->locker, ch_in(client->env, TXN__TRY_MS * CH_MS)));

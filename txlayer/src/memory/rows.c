@@ -1,6 +1,10 @@
-/* rows.c: see rows.h. Scans walk a red-black tree of the rows. Single keys are found by a hash
- * table, because each step down a large tree misses the processor's cache. Rows whose versions are
- * all applied are also on a list by last use, and are evicted from its old end. */
+/* rows.c: see rows.h. A hash table with linear probing finds every row. A row is in one of three
+ * states:
+ * - It has unapplied versions. It is in a red-black tree, which scans walk.
+ * - It is applied, but a scan may have read the table before that. It is still in the tree, and on
+ *   the list `pinned`.
+ * - It is only cached. It is on the list `uses`, and is evicted from that list's old end.
+ * So the tree stays small, and a row that was only read never enters it. */
 #include "rows.h"
 
 #include <stdlib.h>
@@ -11,8 +15,7 @@
 #include "base/codec.h"
 
 enum {
-    VERSIONS_KEPT = 4,    /* applied versions a row keeps, for reads a little in the past */
-    EVICT_LOOKS_MAX = 64, /* pinned rows that eviction passes over before it gives up */
+    VERSIONS_KEPT = 4, /* applied versions a row keeps, for reads a little in the past */
     BUCKETS_MIN = 64,
 };
 
@@ -30,25 +33,33 @@ struct txn__version {
 struct row {
     TAILQ_ENTRY(row) use;
     struct txn__version *newest;
-    size_t version_count, unapplied;
-    struct row *alike; /* the next one in its bucket */
+    uint32_t version_count, unapplied;
     uint64_t hash;
     RB_ENTRY(row) tree; /* next to the key, which a search reads with it */
     uint32_t len;
-    bool on_list;
+    bool in_tree;
+    bool bulk; /* a bulk commit brought it, so it will not be cached */
     uint8_t key[];
 };
 RB_HEAD(row_tree, row);
 TAILQ_HEAD(use_list, row);
 
+struct bucket {
+    uint64_t hash;
+    struct row *row; /* NULL: it is free */
+};
+
 struct txn__rows {
     struct row_tree tree;
-    struct row **buckets; /* a power of two of them, and no fewer than rows */
+    struct row *last, *after_last; /* the tree's newest row and its successor; `last` may be NULL */
+    struct bucket *buckets;        /* a power of two of them, at most three quarters in use */
     size_t bucket_count, count;
     uint64_t seed;
-    struct use_list uses; /* last used first */
-    struct txn__pin pins; /* ring, oldest after the head */
-    size_t bytes, bytes_max, unapplied_bytes;
+    struct use_list pinned;   /* first applied first */
+    struct use_list uses;     /* last used first */
+    struct txn__pin pins;     /* ring, oldest after the head */
+    size_t bytes, bulk_bytes; /* of ordinary rows, and of bulk rows */
+    size_t bytes_max, unapplied_bytes;
     uint64_t evicted, group; /* group: the last finished group of applies */
 };
 
@@ -64,28 +75,68 @@ static int row_cmp(struct row *a, struct row *b)
 
 RB_GENERATE_INTERNAL(row_tree, row, tree, row_cmp, __attribute__((unused)) static)
 
-static struct row **bucket_of(const struct txn__rows *rows, uint64_t hash)
+/* A large commit's rows are sorted, so a row often belongs right after the one before it. */
+static void tree_add(struct txn__rows *rows, struct row *row)
 {
-    return &rows->buckets[hash & (rows->bucket_count - 1)];
+    struct row *last = rows->last, *after = rows->after_last, *parent = NULL;
+    struct row **link = &RB_ROOT(&rows->tree);
+    if (last && row_cmp(last, row) < 0 && (!after || row_cmp(row, after) < 0)) {
+        parent = after && RB_RIGHT(last, tree) ? after : last;
+        link = parent == last ? &RB_RIGHT(last, tree) : &RB_LEFT(after, tree);
+        BASE_ASSERT(!*link);
+    } else {
+        for (after = NULL; *link;) {
+            parent = *link;
+            bool below = row_cmp(row, parent) < 0;
+            after = below ? parent : after;
+            link = below ? &RB_LEFT(parent, tree) : &RB_RIGHT(parent, tree);
+        }
+    }
+    RB_SET(row, parent, tree);
+    *link = row;
+    row_tree_RB_INSERT_COLOR(&rows->tree, row);
+    row->in_tree = true;
+    rows->last = row;
+    rows->after_last = after;
 }
 
-static void bucket_add(struct txn__rows *rows, struct row *row)
+static void tree_remove(struct txn__rows *rows, struct row *row)
 {
-    row->alike = *bucket_of(rows, row->hash);
-    *bucket_of(rows, row->hash) = row;
+    RB_REMOVE(row_tree, &rows->tree, row);
+    row->in_tree = false;
+    rows->last = NULL;
+}
+
+/* The first bucket for a hash that holds `row`, which may be NULL. */
+static size_t bucket_of(const struct txn__rows *rows, uint64_t hash, const struct row *row)
+{
+    size_t mask = rows->bucket_count - 1, at = hash & mask;
+    while (rows->buckets[at].row != row)
+        at = (at + 1) & mask;
+    return at;
+}
+
+/* Moves later rows back into the hole, unless that would put them before their own bucket. */
+static void bucket_remove(struct txn__rows *rows, const struct row *row)
+{
+    size_t mask = rows->bucket_count - 1, hole = bucket_of(rows, row->hash, row);
+    for (size_t at = (hole + 1) & mask; rows->buckets[at].row; at = (at + 1) & mask)
+        if (((at - rows->buckets[at].hash) & mask) >= ((at - hole) & mask)) {
+            rows->buckets[hole] = rows->buckets[at];
+            hole = at;
+        }
+    rows->buckets[hole].row = NULL;
 }
 
 static void buckets_make(struct txn__rows *rows, size_t count)
 {
-    struct row **old = rows->buckets;
+    struct bucket *old = rows->buckets;
     size_t old_count = rows->bucket_count;
     rows->buckets = base_calloc(count, sizeof(*rows->buckets));
     rows->bucket_count = count;
     for (size_t i = 0; i < old_count; i++)
-        for (struct row *row = old[i], *next; row; row = next) {
-            next = row->alike;
-            bucket_add(rows, row);
-        }
+        if (old[i].row)
+            rows->buckets[bucket_of(rows, old[i].hash, NULL)] = old[i];
     free(old);
 }
 
@@ -97,16 +148,19 @@ static uint64_t hash_of(const struct txn__rows *rows, struct base_bytes key)
 /* The row with the key, or NULL. */
 static struct row *find(const struct txn__rows *rows, struct base_bytes key, uint64_t hash)
 {
-    struct row *row = *bucket_of(rows, hash);
-    while (row && (row->hash != hash || !base_bytes_eq(key_of(row), key)))
-        row = row->alike;
-    return row;
+    size_t mask = rows->bucket_count - 1;
+    for (size_t at = hash & mask;; at = (at + 1) & mask) {
+        const struct bucket *bucket = &rows->buckets[at];
+        if (!bucket->row || (bucket->hash == hash && base_bytes_eq(key_of(bucket->row), key)))
+            return bucket->row;
+    }
 }
 
 struct txn__rows *txn__rows_new(size_t bytes_max, uint64_t evicted, uint64_t seed)
 {
     struct txn__rows *rows = base_calloc(1, sizeof(*rows));
     RB_INIT(&rows->tree);
+    TAILQ_INIT(&rows->pinned);
     TAILQ_INIT(&rows->uses);
     rows->pins.before = rows->pins.after = &rows->pins;
     rows->bytes_max = bytes_max;
@@ -121,21 +175,25 @@ static size_t version_bytes(const struct txn__version *version)
     return sizeof(*version) + version->len;
 }
 
+static size_t row_bytes(const struct row *row)
+{
+    return sizeof(*row) + sizeof(struct bucket) + row->len;
+}
+
+/* The sum in which a row and its versions count. */
+static size_t *sum_of(struct txn__rows *rows, const struct row *row)
+{
+    return row->bulk ? &rows->bulk_bytes : &rows->bytes;
+}
+
 static void row_free(struct txn__rows *rows, struct row *row)
 {
-    struct row **at = bucket_of(rows, row->hash);
-    while (*at != row)
-        at = &(*at)->alike;
-    *at = row->alike;
-    RB_REMOVE(row_tree, &rows->tree, row);
-    if (row->on_list)
-        TAILQ_REMOVE(&rows->uses, row, use);
     for (struct txn__version *version = row->newest, *older; version; version = older) {
         older = version->older;
-        rows->bytes -= version_bytes(version);
+        *sum_of(rows, row) -= version_bytes(version);
         free(version);
     }
-    rows->bytes -= sizeof(*row) + row->len;
+    *sum_of(rows, row) -= row_bytes(row);
     rows->count--;
     free(row);
 }
@@ -144,25 +202,37 @@ void txn__rows_free(struct txn__rows *rows)
 {
     if (!rows)
         return;
-    struct row *row;
-    while ((row = RB_ROOT(&rows->tree)))
-        row_free(rows, row);
+    for (size_t i = 0; i < rows->bucket_count; i++)
+        if (rows->buckets[i].row)
+            row_free(rows, rows->buckets[i].row);
     free(rows->buckets);
     free(rows);
 }
 
-static struct row *row_new(struct txn__rows *rows, struct base_bytes key, uint64_t hash)
+static struct row *row_new(struct txn__rows *rows, struct base_bytes key, uint64_t hash, bool bulk)
 {
     struct row *row = base_malloc(sizeof(*row) + key.len);
-    *row = (struct row){ .len = (uint32_t)key.len, .hash = hash };
+    *row = (struct row){ .len = (uint32_t)key.len, .hash = hash, .bulk = bulk };
     if (key.len)
         memcpy(row->key, key.data, key.len);
-    BASE_ASSERT(!RB_INSERT(row_tree, &rows->tree, row));
-    rows->bytes += sizeof(*row) + row->len;
-    if (++rows->count > rows->bucket_count)
+    *sum_of(rows, row) += row_bytes(row);
+    if (++rows->count > rows->bucket_count / 4 * 3)
         buckets_make(rows, 2 * rows->bucket_count);
-    bucket_add(rows, row);
+    rows->buckets[bucket_of(rows, hash, NULL)] = (struct bucket){ hash, row };
     return row;
+}
+
+/* False: it is not applied, or pinned. */
+static bool evict_row(struct txn__rows *rows, struct row *row)
+{
+    if (row->in_tree)
+        return false;
+    if (row->newest->timestamp > rows->evicted)
+        rows->evicted = row->newest->timestamp;
+    TAILQ_REMOVE(&rows->uses, row, use);
+    bucket_remove(rows, row);
+    row_free(rows, row);
+    return true;
 }
 
 static struct txn__version *version_new(struct txn__rows *rows, struct row *row, uint64_t timestamp,
@@ -179,7 +249,7 @@ static struct txn__version *version_new(struct txn__rows *rows, struct row *row,
         memcpy(version->value, value.data, value.len);
     row->newest = version;
     row->version_count++;
-    rows->bytes += version_bytes(version);
+    *sum_of(rows, row) += version_bytes(version);
     return version;
 }
 
@@ -204,7 +274,7 @@ static void row_shorten(struct txn__rows *rows, struct row *row)
         keep = keep->older;
     for (struct txn__version *gone = keep->older, *older; gone; gone = older) {
         older = gone->older;
-        rows->bytes -= version_bytes(gone);
+        *sum_of(rows, row) -= version_bytes(gone);
         row->version_count--;
         free(gone);
     }
@@ -212,17 +282,19 @@ static void row_shorten(struct txn__rows *rows, struct row *row)
 }
 
 struct txn__version *txn__rows_put(struct txn__rows *rows, struct base_bytes key,
-                                   uint64_t timestamp, bool is_delete, struct base_bytes value)
+                                   uint64_t timestamp, bool is_delete, struct base_bytes value,
+                                   bool bulk)
 {
     uint64_t hash = hash_of(rows, key);
     struct row *row = find(rows, key, hash);
-    if (!row)
-        row = row_new(rows, key, hash);
+    /* A loader has looked for each row that it adds. That is no reason to cache the row. */
+    if (!row || (bulk && !row->newest->timestamp && evict_row(rows, row)))
+        row = row_new(rows, key, hash, bulk);
+    else if (!row->unapplied)
+        TAILQ_REMOVE(row->in_tree ? &rows->pinned : &rows->uses, row, use);
     BASE_ASSERT(!row->newest || row->newest->timestamp < timestamp);
-    if (row->on_list) {
-        TAILQ_REMOVE(&rows->uses, row, use);
-        row->on_list = false;
-    }
+    if (!row->in_tree)
+        tree_add(rows, row);
     struct txn__version *version = version_new(rows, row, timestamp, is_delete, value);
     row->unapplied++;
     rows->unapplied_bytes += version_bytes(version) + key.len;
@@ -238,30 +310,28 @@ void txn__rows_applied(struct txn__rows *rows, struct txn__version *version)
     version->applied = true;
     version->group = rows->group + 1;
     rows->unapplied_bytes -= version_bytes(version) + row->len;
-    if (--row->unapplied == 0) {
-        TAILQ_INSERT_HEAD(&rows->uses, row, use);
-        row->on_list = true;
-    }
+    if (--row->unapplied == 0)
+        TAILQ_INSERT_TAIL(&rows->pinned, row, use);
+    if (row->bulk) /* it is about to be evicted */
+        __builtin_prefetch(&rows->buckets[row->hash & (rows->bucket_count - 1)]);
 }
 
-/* False: it is not applied, or pinned. */
-static bool evict_row(struct txn__rows *rows, struct row *row)
-{
-    if (row->unapplied || row->newest->group > evictable_group(rows))
-        return false;
-    if (row->newest->timestamp > rows->evicted)
-        rows->evicted = row->newest->timestamp;
-    row_free(rows, row);
-    return true;
-}
-
+/* Takes the rows that no scan needs out of the tree, and evicts down to the byte limit. */
 static void evict(struct txn__rows *rows)
 {
-    size_t looks = 0;
-    struct row *row = TAILQ_LAST(&rows->uses, use_list), *before;
-    for (; row && rows->bytes > rows->bytes_max && looks < EVICT_LOOKS_MAX; row = before) {
-        before = TAILQ_PREV(row, use_list, use);
-        looks += !evict_row(rows, row);
+    struct row *row = TAILQ_FIRST(&rows->pinned), *next;
+    for (; row && row->newest->group <= evictable_group(rows); row = next) {
+        next = TAILQ_NEXT(row, use);
+        tree_remove(rows, row);
+        TAILQ_REMOVE(&rows->pinned, row, use);
+        TAILQ_INSERT_HEAD(&rows->uses, row, use);
+        if (row->bulk)
+            evict_row(rows, row);
+    }
+    for (row = TAILQ_LAST(&rows->uses, use_list); row && rows->bytes > rows->bytes_max;
+         row = next) {
+        next = TAILQ_PREV(row, use_list, use);
+        evict_row(rows, row);
     }
 }
 
@@ -294,7 +364,7 @@ bool txn__rows_get(struct txn__rows *rows, struct base_bytes key, uint64_t times
     const struct txn__version *version = seen_at(row, timestamp, seen);
     if (!version || version->known_at < since)
         return false;
-    if (row->on_list) {
+    if (!row->in_tree) {
         TAILQ_REMOVE(&rows->uses, row, use);
         TAILQ_INSERT_HEAD(&rows->uses, row, use);
     }
@@ -307,13 +377,12 @@ void txn__rows_fill(struct txn__rows *rows, struct base_bytes key, uint64_t time
     uint64_t hash = hash_of(rows, key);
     if (timestamp < rows->evicted || seen->timestamp > timestamp || find(rows, key, hash))
         return;
-    struct row *row = row_new(rows, key, hash);
+    struct row *row = row_new(rows, key, hash, false);
     struct txn__version *version =
         version_new(rows, row, seen->timestamp, !seen->found, seen->value);
     version->applied = true;
     version->known_at = timestamp;
     TAILQ_INSERT_HEAD(&rows->uses, row, use);
-    row->on_list = true;
     evict(rows);
 }
 
@@ -381,22 +450,19 @@ bool txn__rows_next(struct txn__rows_cursor *cursor)
 
 void txn__rows_walk(struct txn__rows *rows, const struct txn__rows_walk *walk)
 {
-    struct row *at = first_row(rows, walk->descending, walk->from, walk->to), *next;
-    for (; at; at = next) {
+    struct row *at = first_row(rows, walk->descending, walk->from, walk->to);
+    for (; at; at = next_row(rows, at, walk->descending, walk->to)) {
         struct txn__seen seen;
         const struct txn__version *version = seen_at(at, walk->timestamp, &seen);
         bool known = version && (!version->applied || version->known_at >= walk->since);
         if (!walk->visit(walk->self, key_of(at), known ? &seen : NULL, !known || version->applied))
             return;
-        next = next_row(rows, at, walk->descending, walk->to);
-        if (at->newest->known_at < walk->since)
-            evict_row(rows, at);
     }
 }
 
 size_t txn__rows_bytes(const struct txn__rows *rows)
 {
-    return rows->bytes;
+    return rows->bytes + rows->bulk_bytes;
 }
 
 size_t txn__rows_unapplied(const struct txn__rows *rows)
@@ -406,12 +472,19 @@ size_t txn__rows_unapplied(const struct txn__rows *rows)
 
 void txn__rows_check(const struct txn__rows *rows)
 {
-    size_t bytes = 0, unapplied_bytes = 0;
+    size_t bytes = 0, unapplied_bytes = 0, in_tree = 0;
     struct row *row, *last = NULL;
     RB_FOREACH(row, row_tree, (struct row_tree *)&rows->tree)
     {
+        BASE_ASSERT(row->in_tree && (!last || row_cmp(last, row) < 0));
+        in_tree++;
+        last = row;
+    }
+    for (size_t i = 0; i < rows->bucket_count; i++) {
         size_t versions = 0, unapplied = 0;
-        BASE_ASSERT(row->newest && (!last || row_cmp(last, row) < 0));
+        row = rows->buckets[i].row;
+        if (!row)
+            continue;
         BASE_ASSERT(find(rows, key_of(row), hash_of(rows, key_of(row))) == row);
         for (struct txn__version *version = row->newest; version; version = version->older) {
             BASE_ASSERT(!version->older || version->older->timestamp < version->timestamp);
@@ -420,10 +493,11 @@ void txn__rows_check(const struct txn__rows *rows)
             unapplied += !version->applied;
             unapplied_bytes += version->applied ? 0 : version_bytes(version) + row->len;
         }
-        BASE_ASSERT(versions == row->version_count && unapplied == row->unapplied &&
-                    row->on_list == (unapplied == 0));
-        bytes += sizeof(*row) + row->len;
-        last = row;
+        BASE_ASSERT(versions == row->version_count && unapplied == row->unapplied);
+        BASE_ASSERT(versions && (row->in_tree || (!unapplied && !row->bulk)));
+        bytes += row_bytes(row);
+        in_tree -= row->in_tree;
     }
-    BASE_ASSERT(bytes == rows->bytes && unapplied_bytes == rows->unapplied_bytes);
+    BASE_ASSERT(!in_tree && bytes == txn__rows_bytes(rows) &&
+                unapplied_bytes == rows->unapplied_bytes);
 }

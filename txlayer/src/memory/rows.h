@@ -1,7 +1,7 @@
 /* rows.h: the rows that a leader holds in memory: all commits not yet applied to the data table
  * and, within a byte limit, rows used lately.
  *
- * An ordered map of full key (database NUL key, tables.h) -> versions, newest first. Invariants:
+ * A map of full key (database NUL key, tables.h) -> versions, newest first. Invariants:
  *   1. Of a key that is here, the newest versions are here, without a gap. So the newest one at or
  *      below T, if there is one, is the row at T. Deletes are versions too; so is "never written"
  *      (timestamp 0).
@@ -34,9 +34,10 @@ struct txn__rows *txn__rows_new(size_t bytes_max, uint64_t evicted, uint64_t see
 void txn__rows_free(struct txn__rows *rows);
 
 /* Adds a decided write, newer than every version of its key. Copies. The returned version is valid
- * until it is applied. */
+ * until it is applied. A row that a `bulk` write brings is not cached and evicts no other row. */
 struct txn__version *txn__rows_put(struct txn__rows *rows, struct base_bytes key,
-                                   uint64_t timestamp, bool is_delete, struct base_bytes value);
+                                   uint64_t timestamp, bool is_delete, struct base_bytes value,
+                                   bool bulk);
 /* The version is in the table now. Call txn__rows_applied_all after a group of these. */
 void txn__rows_applied(struct txn__rows *rows, struct txn__version *version);
 /* Ends a group of applied versions, and evicts down to the byte limit. */
@@ -56,9 +57,10 @@ struct txn__pin {
 void txn__rows_pin(struct txn__rows *rows, struct txn__pin *pin);
 void txn__rows_unpin(struct txn__rows *rows, struct txn__pin *pin);
 
-/* Goes over the keys whose row at `timestamp` memory knows, deletes included. It begins at or above
- * `from` (descending: below it), and ends at `to`: exclusive when ascending, inclusive when
- * descending. A call that changes the map ends its use. False: there is no further key. */
+/* Goes over the unapplied and pinned keys whose row at `timestamp` memory knows, deletes included.
+ * The table has all others. It begins at or above `from` (descending: below it), and ends at `to`:
+ * exclusive when ascending, inclusive when descending. A call that changes the map ends its use.
+ * False: there is no further key. */
 struct txn__rows_cursor {
     struct txn__rows *rows;
     bool descending;
@@ -71,8 +73,8 @@ struct txn__rows_cursor {
 bool txn__rows_first(struct txn__rows_cursor *cursor, struct base_bytes from);
 bool txn__rows_next(struct txn__rows_cursor *cursor);
 
-/* Calls `visit` for each key between `from` and `to`, as above, until it returns false. Stale rows
- * are evicted on the way. `seen` is NULL where memory does not know the row at `timestamp`. */
+/* Calls `visit` for each key between `from` and `to`, as above, until it returns false.
+ * `seen` is NULL where memory does not know the row at `timestamp`. */
 struct txn__rows_walk {
     bool descending;
     struct base_bytes from, to;

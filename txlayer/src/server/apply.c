@@ -43,6 +43,22 @@ static bool fill_from(struct chunk *chunk, const struct txn__batch *batch, struc
     return true;
 }
 
+static int write_order(const void *a, const void *b)
+{
+    const struct txn__cell_write *x = a, *y = b;
+    int order = x->database.data == y->database.data ? 0 : base_bytes_cmp(x->database, y->database);
+    order = order ? order : base_bytes_cmp(x->write->key, y->write->key);
+    return order ? order : (x->timestamp > y->timestamp) - (x->timestamp < y->timestamp);
+}
+
+/* Sorted rows are cheaper for the table. Those of one large commit often are sorted already. */
+static void sort_chunk(struct chunk *chunk)
+{
+    for (size_t i = 1; i < chunk->count; i++)
+        if (write_order(&chunk->writes[i - 1], &chunk->writes[i]) > 0)
+            return qsort(chunk->writes, chunk->count, sizeof(*chunk->writes), write_order);
+}
+
 /* Notes whether the data table refused a write because the disks are full. */
 static bool note_full(struct txn__lead *lead, const struct base_status *status)
 {
@@ -133,9 +149,10 @@ static void batch_applied(struct txn__lead *lead)
     for (size_t i = lead->place.version; i < batch->write_count; i++)
         txn__rows_applied(lead->rows, batch->versions[i]);
     for (size_t i = 0; i < batch->txn_count && !lead->delegate; i++)
-        txn__lane_of(lead, batch->txns[i].database)->unapplied_bytes -= batch->txns[i].bytes;
+        txn__lane_applied(lead, &batch->txns[i]);
     lead->place = (struct txn__place){ 0 };
     txn__shard_batch_written(lead->shard);
+    ch_cond_broadcast(&lead->applied);
 }
 
 /* Collects a chunk of rows from any number of batches, writes it, and retires the batches that it
@@ -152,6 +169,7 @@ static CH_WAITS void apply_chunk(struct txn__lead *lead, struct chunk *chunk)
         ended++;
         at = (struct txn__place){ 0 };
     }
+    sort_chunk(chunk);
     if (!put_until_done(lead, chunk))
         return;
     while (ended--)
@@ -259,6 +277,10 @@ struct base_status txn__apply_await(struct txn__lead *lead, uint64_t timestamp, 
         if (ch_now(lead->env) >= deadline || ch_cancelled())
             return base_status_make(BASE_UNAVAILABLE, "the data table of zone %s is behind",
                                     shard->zone);
+        if (txn__shard_written(shard) < index && has_work(lead)) {
+            (void)!ch_cond_wait(&lead->applied, deadline);
+            continue;
+        }
         if (logged && txn__shard_written(shard) >= index)
             tell(lead);
         txn__backoff(lead->env, &pause_ms);

@@ -335,6 +335,9 @@ static CH_WAITS struct base_status submit(struct txn__lead *lead, struct txn__op
 {
     if (op->request->attempt || op->request->map)
         BASE_TRY(txn__attempt_check(lead, op->request->attempt));
+    BASE_TRY(txn__lane_pace(lead, &op->txn, deadline));
+    if (lead->closed)
+        return txn__lead_gone(lead);
     BASE_TRY(txn__claims_admit(lead, op, deadline));
     if (lead->closed)
         return txn__lead_gone(lead);

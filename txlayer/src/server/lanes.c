@@ -4,8 +4,12 @@
 
 #include <stdlib.h>
 
+#include "chassis/sim.h"
+#include "chassis/trace.h"
+
 enum {
     LITTLE_BYTES = 1 << 20,
+    LOG_MS = 400, /* of a delayed commit's time, at least so much is left for the log */
     BEYOND_MAX =
         3, /* times a shard's limit: then all databases wait. One commit may bring it to two */
 };
@@ -88,11 +92,60 @@ void txn__lane_count(struct txn__lead *lead, const struct txn__logged *txn)
 {
     struct txn__lane *lane = txn__lane_of(lead, txn->database);
     lane->unapplied_bytes += txn->bytes;
+    lane->unapplied_bulk_rows += txn__bulk_rows(lead, txn);
     if (!lead->ready || !txn->write_count || !txn->writes[0].group.len)
         return;
     lane->load.commits++;
     if (2 * lane->last_load.commits > (uint64_t)lead->shard->config->spread_commits)
         txn__sample_add(&lane->load.groups, txn->writes[0].group);
+}
+
+void txn__lane_applied(struct txn__lead *lead, const struct txn__logged *txn)
+{
+    struct txn__lane *lane = txn__lane_of(lead, txn->database);
+    lane->unapplied_bytes -= txn->bytes;
+    lane->unapplied_bulk_rows -= txn__bulk_rows(lead, txn);
+}
+
+/* ---- bulk commits ---- */
+
+size_t txn__bulk_rows(const struct txn__lead *lead, const struct txn__logged *txn)
+{
+    return txn->write_count >= lead->bulk.least ? txn->write_count : 0;
+}
+
+/* The rows that hold a commit back. None do if it is a retry, or if the disks are full. */
+static size_t backlog_for(struct txn__lead *lead, const struct txn__logged *txn)
+{
+    uint64_t known;
+    if (!txn__bulk_rows(lead, txn) || lead->closed || base_failed(lead->full) ||
+        txn__ids_find(lead->flying, txn->id, &known) ||
+        txn__ids_find(lead->shard->ids, txn->id, &known))
+        return 0;
+    return txn__lane_of(lead, txn->database)->unapplied_bulk_rows;
+}
+
+/* The commit waits outside the queue, so small ones pass it. It waits for at most half of its time,
+ * so that the client does not take the leader for dead. */
+struct base_status txn__lane_pace(struct txn__lead *lead, const struct txn__logged *txn,
+                                  ch_time deadline)
+{
+    if (backlog_for(lead, txn) < lead->bulk.delayed)
+        return BASE_STATUS_OK;
+    ch_time half = (deadline - ch_now(lead->env)) / 2;
+    ch_time until = deadline - (half > LOG_MS * CH_MS ? half : LOG_MS * CH_MS);
+    enum ch_outcome outcome = CH_OK;
+    ch_sim_probe(lead->env, "txlayer bulk commit delayed");
+    while (outcome == CH_OK && backlog_for(lead, txn) >= lead->bulk.delayed)
+        outcome = CH_TRACE_WAIT("the data table", ch_cond_wait(&lead->applied, until));
+    if (backlog_for(lead, txn) < lead->bulk.refused)
+        return BASE_STATUS_OK;
+    ch_sim_probe(lead->env, "txlayer bulk commit refused");
+    return base_status_retry_in(
+        base_status_make(BASE_RESOURCE_EXHAUSTED,
+                         "%zu rows of large commits wait for the data table of shard %u",
+                         backlog_for(lead, txn), lead->shard->index),
+        TXN__QUEUE_RETRY_MS);
 }
 
 /* ---- queues ---- */

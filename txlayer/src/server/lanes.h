@@ -48,6 +48,7 @@ struct txn__lane {
     TAILQ_ENTRY(txn__lane) turn; /* while the queue is not empty */
     struct txn__op_list queue;
     size_t queue_bytes, unapplied_bytes;
+    size_t unapplied_bulk_rows;
     struct txn__load load, last_load; /* the last one's commits are those of a second */
 
     /* Not NULL: the database is spread, or about to be. Then the lane lives as long as its lead.
@@ -80,6 +81,12 @@ struct base_status txn__lane_check(const struct txn__lane *lane, uint64_t versio
 struct base_status txn__moved(const struct txn__lead *lead) BASE_MUST_CHECK;
 /* Counts a decided transaction that the data table lacks. */
 void txn__lane_count(struct txn__lead *lead, const struct txn__logged *txn);
+void txn__lane_applied(struct txn__lead *lead, const struct txn__logged *txn);
+/* The rows of a bulk commit, or 0 for any other. */
+size_t txn__bulk_rows(const struct txn__lead *lead, const struct txn__logged *txn);
+/* Delays a bulk commit while the data table is behind. RESOURCE_EXHAUSTED: it is far behind. */
+struct base_status txn__lane_pace(struct txn__lead *lead, const struct txn__logged *txn,
+                                  ch_time deadline) CH_WAITS BASE_MUST_CHECK;
 
 /* RESOURCE_EXHAUSTED: too much waits. */
 struct base_status txn__lane_push(struct txn__lane *lane, struct txn__op *op) BASE_MUST_CHECK;

@@ -67,6 +67,7 @@ struct txn__lead *txn__lead_new(struct txn__shard *shard)
     lead->conflict = txn__conflict_new(shard->config->conflict_bytes, shard->forgotten_timestamp);
     lead->rows = txn__rows_new(shard->config->cache_bytes, shard->written_timestamp, seed);
     lead->gaps = txn__gaps_new(TXN__GAP_BYTES_MAX);
+    lead->bulk = txn__bulk_limits(lead->env);
     lead->id = seed;
     lead->term = shard->term;
     lead->delegate = !shard->term;
@@ -93,6 +94,7 @@ static CH_WAITS void take_transaction(struct txn__lead *lead, const struct txn__
                                       bool unwritten, struct txn__version **versions)
 {
     struct base_buf key = { 0 };
+    bool bulk = txn__bulk_rows(lead, txn) > 0;
     if (unwritten && !lead->delegate)
         txn__lane_count(lead, txn);
     for (size_t w = 0; w < txn->write_count; w++) {
@@ -101,8 +103,8 @@ static CH_WAITS void take_transaction(struct txn__lead *lead, const struct txn__
         txn__full_key(txn->database, write->key, &key);
         struct base_bytes full = base_buf_bytes(&key);
         if (unwritten)
-            versions[w] =
-                txn__rows_put(lead->rows, full, txn->timestamp, write->is_delete, write->value);
+            versions[w] = txn__rows_put(lead->rows, full, txn->timestamp, write->is_delete,
+                                        write->value, bulk);
         if (!write->is_delete)
             txn__gaps_cut(lead->gaps, full);
         if (!lead->flight_count) /* else it was noted when the batch was made */
@@ -195,6 +197,7 @@ void txn__lead_close(struct txn__lead *lead, struct base_status why)
     ch_cond_broadcast(&lead->changed);
     ch_cond_broadcast(&lead->over);
     ch_cond_broadcast(&lead->apply_cond);
+    ch_cond_broadcast(&lead->applied);
     ch_cond_broadcast(&lead->commit_cond);
     ch_cond_broadcast(&lead->unlocked);
 }

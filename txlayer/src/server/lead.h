@@ -13,7 +13,7 @@
  * Limits:
  * - A batch has 256 transactions or 512 KiB, or one larger commit. Four are in flight.
  * - Beyond 64 MiB of unapplied commits, commits wait. Beyond 64 MiB of queued commits, they get
- *   RESOURCE_EXHAUSTED.
+ *   RESOURCE_EXHAUSTED. Bulk commits wait sooner (bulk.h).
  * - Gaps take 8 MiB, and the conflict index 128 MiB. Beyond 32 MiB of locks, reads are not
  *   locked.
  * - A page of a scan ends at 4,000 rows, 1 MiB, 16,000 rows examined, or a quarter of its time.
@@ -21,6 +21,7 @@
 #ifndef TXLAYER_LEAD_H
 #define TXLAYER_LEAD_H
 
+#include "bulk.h"
 #include "chassis/proto.h"
 #include "memory/conflict.h"
 #include "memory/gaps.h"
@@ -135,6 +136,7 @@ struct txn__lead {
     struct ch_cond over;    /* closed */
     struct ch_gate gate;
 
+    struct txn__bulk bulk;
     struct txn__oracle oracle;
     struct txn__conflict *conflict;
     struct txn__rows *rows;
@@ -169,6 +171,7 @@ struct txn__lead {
 
     struct txn__place place;   /* in shard->unwritten: what is before it is in the data table */
     struct ch_cond apply_cond; /* there are decided batches */
+    struct ch_cond applied;    /* the data table has more rows, or the term is over */
     /* Failed: the disks of the data table are nearly full. Commits that add data get it. */
     struct base_status full;
     bool untold;      /* no entry says yet how far the data table is */
@@ -269,7 +272,7 @@ void txn__guesses_check(struct txn__lead *const *leads, struct txn__op *ops, siz
 
 /* ---- commit.c ---- */
 struct base_status txn__commit_start(struct txn__lead *lead) BASE_MUST_CHECK;
-/* Queues a commit, or answers it. Only a patient one waits here. Call txn__commit_wait next. */
+/* Queues a commit, or answers it. Only a patient or bulk one waits here. Call txn__commit_wait next. */
 void txn__commit_submit(struct txn__lead *lead, struct txn__op *op, ch_time deadline) CH_WAITS;
 void txn__commit_wait(struct txn__lead *lead, struct txn__op *op, ch_time deadline) CH_WAITS;
 /* Nothing can be written to the log: refuses the queued commits, but for repeated ones. */

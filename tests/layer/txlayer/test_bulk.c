@@ -1,0 +1,92 @@
+/* test_bulk.c: loaders that send rows faster than the data table takes them. */
+#include "calls.h"
+#include "chassis/fault.h"
+#include "test.h"
+
+enum { LOADERS = 24, COMMITS = 3, ROWS = 2000 };
+
+static size_t acknowledged; /* rows */
+
+static CH_WAITS struct base_status load(size_t rows, ch_time deadline)
+{
+    struct base_arena arena = { 0 };
+    struct txn_write *writes = BASE_NEW_ARRAY(&arena, struct txn_write, rows);
+    uint64_t id[2] = { 7, ++next_id }, timestamp;
+    bool repeated = false;
+    for (size_t i = 0; i < rows; i++)
+        writes[i].key = key_of(base_arena_printf(&arena, "row%04d-%04zu", (int)next_id, i));
+    struct txn_commit commit = { .writes = writes,
+                                 .write_count = rows,
+                                 .idempotency_id = base_bytes(id, sizeof(id)),
+                                 .repeated = &repeated };
+    struct base_status status = txn_commit(client, "db", &commit, deadline, &timestamp);
+    acknowledged += base_failed(status) ? 0 : rows;
+    cr_assert(!repeated);
+    base_arena_free(&arena);
+    return status;
+}
+
+static void run_loader(void *arg)
+{
+    CH_FIBER_ENTRY();
+    for (int i = 0; i < COMMITS; i++) {
+        OK(load(ROWS, soon()));
+        cr_assert_leq(acknowledged, tablet_double_counts(world->tablet).mutations + 40000);
+    }
+}
+
+static CH_WAITS void put_without_delay(void)
+{
+    uint64_t timestamp;
+    ch_time began = ch_now(env());
+    OK(put("a", "1", &timestamp));
+    cr_assert_lt(ch_now(env()) - began, 150 * CH_MS);
+}
+
+static void overload(void *arg)
+{
+    CH_FIBER_ENTRY();
+    struct ch_gather gather;
+    OK(load(1, soon()));
+    tablet_double_faults(world->tablet, &(struct tablet_double_faults){ .slow_rows = 50 * CH_MS });
+    ch_gather_init(&gather, "loaders");
+    for (int i = 0; i < LOADERS; i++)
+        ch_gather_add(&gather, run_loader, NULL);
+    for (; acknowledged < LOADERS * COMMITS * ROWS; rest(50 * CH_MS))
+        put_without_delay();
+    ch_gather_wait(&gather);
+    uint64_t delayed = ch_sim_probe_count(world->sim, "txlayer bulk commit delayed");
+    cr_assert(delayed > 0 && delayed <= LOADERS * COMMITS);
+    cr_assert_eq(ch_sim_probe_count(world->sim, "txlayer bulk commit refused"), 0);
+}
+
+Test(bulk, loaders_keep_the_pace_of_the_table)
+{
+    /* No commit is refused or sent again, few rows wait in memory, and small commits pass. */
+    run(overload, 1, NULL);
+}
+
+static void use_small_limits(struct ch_env *server_env, const struct world_server *server)
+{
+    OK(ch_fault_set(server_env, "txlayer_small_bulk", "fail"));
+}
+
+static void stall(void *arg)
+{
+    CH_FIBER_ENTRY();
+    OK(load(1, soon()));
+    tablet_double_faults(world->tablet, &(struct tablet_double_faults){ .lose_before = 1000 });
+    OK(load(300, soon()));
+    cr_assert_eq(base_status_drop(load(300, ch_in(env(), 5 * CH_S))), BASE_DEADLINE_EXCEEDED);
+    cr_assert_gt(ch_sim_probe_count(world->sim, "txlayer bulk commit refused"), 1);
+    put_without_delay();
+    tablet_double_faults(world->tablet, &(struct tablet_double_faults){ 0 });
+    OK(load(300, soon()));
+}
+
+Test(bulk, a_stalled_table_stops_only_loaders)
+{
+    /* The client waits out each refusal, so its caller never sees RESOURCE_EXHAUSTED. */
+    world_on_start = use_small_limits;
+    run(stall, 1, NULL);
+}
