@@ -18,7 +18,7 @@ struct txn__bulk {
 static inline struct txn__bulk txn__bulk_limits(struct ch_env *env)
 {
     return ch_fault_hit(env, "txlayer_small_bulk")
-               ? (struct txn__bulk){ 4, 64, 32, 128 }
+               ? (struct txn__bulk){ 2, 32, 4, 128 }
                : (struct txn__bulk){ 256, 16000, 16000, 256000 };
 }
 

@@ -136,6 +136,8 @@ struct base_status txn__lane_pace(struct txn__lead *lead, const struct txn__logg
     ch_time until = deadline - (half > LOG_MS * CH_MS ? half : LOG_MS * CH_MS);
     enum ch_outcome outcome = CH_OK;
     ch_sim_probe(lead->env, "txlayer bulk commit delayed");
+    lead->awaited = lead->shard->batched; /* the applier shall not wait for more rows */
+    ch_cond_signal(&lead->apply_cond);
     while (outcome == CH_OK && backlog_for(lead, txn) >= lead->bulk.delayed)
         outcome = CH_TRACE_WAIT("the data table", ch_cond_wait(&lead->applied, until));
     if (backlog_for(lead, txn) < lead->bulk.refused)
