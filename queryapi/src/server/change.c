@@ -156,6 +156,24 @@ struct base_status qry_changes_lay_out(const struct qry_scope *scope, qry_mutati
     return status;
 }
 
+/* The message was completed in place and points into the freed memory, so a copy replaces it. */
+void qry_changes_undo(struct qry_request *request, struct qry_changes *changes,
+                      qry_commit_request *in, struct base_arena_mark start)
+{
+    struct base_arena spare = { 0 };
+    for (size_t i = 0; i < changes->count; i++) {
+        qry_key *key = changes->items[i].key;
+        if (changes->items[i].allocated)
+            key->path[key->n_path - 1]->id_type_case = ELEMENT(_NOT_SET);
+    }
+    *changes = (struct qry_changes){ 0 };
+    const ProtobufCMessage *copy = ch_proto_copy(&in->base, &spare);
+    base_arena_rewind(request->arena, start);
+    *in = *(qry_commit_request *)ch_proto_copy(copy, request->arena);
+    base_arena_free(&spare);
+    qry_memory_release(request);
+}
+
 /* ---- applying ---- */
 
 struct base_status qry_commit_pause(struct qry_request *request)

@@ -12,6 +12,7 @@
 #ifndef QUERYAPI_CHANGE_H
 #define QUERYAPI_CHANGE_H
 
+#include "base/arena_mark.h"
 #include "chassis/fiber.h"
 #include "queryapi/check.h"
 #include "entity/stored.h"
@@ -61,5 +62,10 @@ void qry_change_draw(struct qry_change *change, const uint8_t seed[QRY_SEED_LEN]
 struct base_status qry_changes_apply(struct qry_request *request, struct qry_changes *changes,
                                      qry_mutation **mutations, size_t count,
                                      uint64_t now_us) CH_WAITS BASE_MUST_CHECK;
+
+/* Frees all that the request has allocated since `start`. The mutations of `in` can then be laid
+ * out again, and the same seed gives the same ids. */
+void qry_changes_undo(struct qry_request *request, struct qry_changes *changes,
+                      qry_commit_request *in, struct base_arena_mark start);
 
 #endif

@@ -16,7 +16,6 @@
  * 5. An entity that a commit would store unchanged is not rewritten and keeps its version.
  * 6. A small commit outside a transaction first guesses what it would read (guesses.h). That try
  *    counts only if the txlayer takes its writes. No other answer comes from a guess. */
-#include "base/arena_mark.h"
 #include "build/users.h"
 #include "change.h"
 #include "chassis/metrics.h"
@@ -353,24 +352,6 @@ static CH_WAITS struct base_status attempt(struct committing *c)
     return send(c);
 }
 
-/* Frees all that the commit has allocated. The message was completed in place and points into that
- * memory, so a copy replaces it. The same seed will give the same ids again. */
-static void free_work(struct committing *c)
-{
-    struct base_arena *arena = c->request->arena, spare = { 0 };
-    for (size_t i = 0; i < c->changes.count; i++) {
-        qry_key *key = c->changes.items[i].key;
-        if (c->changes.items[i].allocated)
-            key->path[key->n_path - 1]->id_type_case = ELEMENT(_NOT_SET);
-    }
-    const ProtobufCMessage *copy = ch_proto_copy(&c->in->base, &spare);
-    base_arena_rewind(arena, c->start);
-    *c->in = *(qry_commit_request *)ch_proto_copy(copy, arena);
-    base_arena_free(&spare);
-    qry_memory_release(c->request);
-    c->write_count = c->write_cap = 0;
-}
-
 /* Google's clients do not retry RESOURCE_EXHAUSTED, so a retry delay is waited out here. Full disks
  * name no delay, and quotas were checked before. */
 static CH_WAITS struct base_status attempt_patiently(struct committing *c)
@@ -385,7 +366,8 @@ static CH_WAITS struct base_status attempt_patiently(struct committing *c)
         if (wake + delay >= c->request->deadline)
             return status;
         base_status_free(&status);
-        free_work(c);
+        qry_changes_undo(c->request, &c->changes, c->in, c->start);
+        c->write_count = c->write_cap = 0;
         enum ch_outcome outcome = CH_TRACE_WAIT("memory for commits", ch_sleep_until(env, wake));
         BASE_TRY(prepare(c));
         if (outcome == CH_CANCELLED)
