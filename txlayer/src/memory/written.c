@@ -1,6 +1,6 @@
 /* written.c: see written.h. Invariants:
- * 1. The first leaf begins with the empty key, and an inner slot has its child's first key. So every
- *    key belongs to exactly one slot of each level, and no node's first key ever changes.
+ * 1. The first leaf begins with the empty key, and an inner slot has its child's first key. So
+ *    every key belongs to one slot of each level, and no node's first key ever changes.
  * 2. An inner slot has the greatest timestamp in its child, or a greater one that is forgotten. */
 #include "written.h"
 

@@ -2,8 +2,8 @@
  *
  * It is a B+ tree of written keys. Each has its own timestamp, and one for all keys between it and
  * the next. The second is 0 until the tree is *thinned*, which removes keys and leaves their
- * timestamps to the range around them. Inner nodes carry the greatest timestamp below each child, so
- * a search over a range of any size takes O(log n). Pure: no clock, no waits. */
+ * timestamps to the range around them. Inner nodes carry the greatest timestamp below each child,
+ * so a search over a range of any size takes O(log n). Pure: no clock, no waits. */
 #ifndef TXLAYER_WRITTEN_H
 #define TXLAYER_WRITTEN_H
 
@@ -24,8 +24,8 @@ void txn__written_clear(struct txn__written *written);
 /* Records a write of a key of less than 64 KiB. The key's timestamp never falls. */
 void txn__written_put(struct txn__written *written, struct base_bytes key, uint64_t timestamp);
 /* Thins the next leaf. It forgets writes up to `expired`. Of the keys that were last written up to
- * `old`, it removes those whose neighbours are most alike. True: that leaf was the last, so the next
- * call begins another round. */
+ * `old`, it removes those whose neighbours are most alike. True: that leaf was the last, so the
+ * next call begins another round. */
 bool txn__written_thin(struct txn__written *written, uint64_t expired, uint64_t old);
 /* Whether so few keys are left that thinning keeps even the old ones. */
 bool txn__written_is_minimal(const struct txn__written *written);

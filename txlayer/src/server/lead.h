@@ -272,7 +272,7 @@ void txn__guesses_check(struct txn__lead *const *leads, struct txn__op *ops, siz
 
 /* ---- commit.c ---- */
 struct base_status txn__commit_start(struct txn__lead *lead) BASE_MUST_CHECK;
-/* Queues a commit, or answers it. Only a patient or bulk one waits here. Call txn__commit_wait next. */
+/* Queues a commit, or answers it. Only a patient or bulk one waits. Call txn__commit_wait next. */
 void txn__commit_submit(struct txn__lead *lead, struct txn__op *op, ch_time deadline) CH_WAITS;
 void txn__commit_wait(struct txn__lead *lead, struct txn__op *op, ch_time deadline) CH_WAITS;
 /* Nothing can be written to the log: refuses the queued commits, but for repeated ones. */
