@@ -237,10 +237,16 @@ static void some_kinds_with_walks(uint64_t seed)
 Test(sim_cell, long_walks_in_a_swarm_of_faults, .timeout = 30000)
 {
     /* Counts, sums and index builds beside writes, with and without shards and zones. */
-    static const char *const probes[] = { "queryapi counted in bulk", "queryapi page prefetched",
+    static const char *const probes[] = { "queryapi counted in bulk",
+                                          "queryapi page prefetched",
                                           "queryapi batch of a long walk",
                                           "queryapi build halved a batch",
-                                          "queryapi build page overtook" };
+                                          "queryapi build page overtook",
+                                          "txlayer range counted by the table",
+                                          "txlayer spread range counted by the table",
+                                          "txlayer scans shared a message",
+                                          "tablet page served",
+                                          "tablet page counted" };
 
     swarm(seeds_first(9000), seeds_count(4), some_kinds_with_walks);
     for (size_t i = 0; seeds_count(4) >= 4 && i < sizeof(probes) / sizeof(*probes); i++)
