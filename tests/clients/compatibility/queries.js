@@ -77,7 +77,7 @@ row('Query.start_cursor Query.end_cursor QueryResultBatch.end_cursor', 'A cursor
   assert.strictEqual(await found({ filter: where('v', 'LESS_THAN', int(5)), projection: byV, start_cursor: end_cursor }), 'c d');
   assert.strictEqual(await found({ order: backwards, start_cursor: (await batch({ limit: { value: 2 } })).end_cursor }), 'b a');
 }, 'may return an entity again after a cursor or in a projection, at another value of its array');
-row('QueryResultBatch.entity_result_type QueryResultBatch.entity_results QueryResultBatch.more_results', 'A batch ends as `NOT_FINISHED` after 300 entities, 4,000 keys, about 1 MiB or at most 5 s. The client continues from its cursor.', async () => {
+row('QueryResultBatch.entity_result_type QueryResultBatch.entity_results QueryResultBatch.more_results', 'A batch ends as `NOT_FINISHED` after 300 entities (up to 4,000 in later batches of a whole kind), 4,000 keys, about 1 MiB or at most 5 s. The client continues from its cursor.', async () => {
   await commit(Array.from({ length: 301 }, (_, i) => upsert(key('Many', i + 1))));
   assert.deepStrictEqual([(await run({ kind: kind('Many') })).batch.entity_results.length, (await run({ kind: kind('Many') })).batch.more_results], [300, 'NOT_FINISHED']);
   const { end_cursor } = await batch({ limit: { value: 2 } });
