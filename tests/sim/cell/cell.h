@@ -82,6 +82,7 @@ struct cell_options {
     bool large;      /* m1 has the cores for CELL_FURTHER further queryservers and tabletservers */
     size_t machines; /* that it begins with, in one zone; 0: all */
     const char *const *limits; /* "--key=value", instead of what the seed chooses; NULL: none */
+    bool bursts;               /* of concurrent sums, whose reads share messages */
 };
 
 struct cell {

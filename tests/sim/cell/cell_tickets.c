@@ -3,8 +3,9 @@
  *  1. no number is given twice, so n tickets add up to n (n - 1) / 2 in every snapshot;
  *  2. a count, in a transaction or not, is no less than one that was known before it began. */
 #include "cell.h"
+#include "chassis/sync.h"
 
-enum { ROLL = 12, ROLLS_MAX = 2000 };
+enum { ROLL = 12, ROLLS_MAX = 2000, BURST = 20 };
 
 static struct {
     int64_t known[ROLLS_MAX];
@@ -50,11 +51,24 @@ static CH_WAITS int64_t count(struct ds_api *api, struct base_arena *arena, stru
     return totals.count;
 }
 
+static void sum_main(void *arg)
+{
+    CH_FIBER_ENTRY();
+    struct ds_api *api = arg;
+    struct base_arena arena = { 0 };
+    size_t roll = ch_random_below(api->env, 2 * tickets.roll + 1);
+
+    count(api, &arena, BASE_BYTES_EMPTY, roll < tickets.roll ? roll : tickets.roll, true);
+    base_arena_free(&arena);
+}
+
 static CH_WAITS bool step(struct ds_api *api, struct base_arena *arena, struct cell_client *client)
 {
     struct base_bytes token = BASE_BYTES_EMPTY;
     size_t roll = tickets.roll;
 
+    if (cell.options.bursts && ch_random_below(api->env, 20) == 0)
+        ch_gather_many("sums", BURST, sum_main, api);
     if (ch_random_below(api->env, 3) && !ds_begin(api, arena, DS_READ_WRITE, &token))
         return false;
     int64_t number = count(api, arena, token, roll, ch_random_below(api->env, 3) == 0);

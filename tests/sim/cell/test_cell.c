@@ -230,8 +230,9 @@ static void some_kinds_with_walks(uint64_t seed)
     uint64_t bits = mix(seed);
     unsigned kinds = FAULT_KILL | ((unsigned)(bits >> 20) & (unsigned)(bits >> 40) & FAULTS_ALL);
 
-    run_seed(seed, (struct plan){ kinds, 6 * CH_S, 3 * CH_S, LOAD_INDEXES | LOAD_TICKETS },
-             (struct cell_options){ .zones = seed % 4 < 2, .spread = seed % 2 == 0 });
+    run_seed(
+        seed, (struct plan){ kinds, 6 * CH_S, 3 * CH_S, LOAD_INDEXES | LOAD_TICKETS },
+        (struct cell_options){ .zones = seed % 4 < 2, .spread = seed % 2 == 0, .bursts = true });
 }
 
 Test(sim_cell, long_walks_in_a_swarm_of_faults, .timeout = 30000)
@@ -245,6 +246,7 @@ Test(sim_cell, long_walks_in_a_swarm_of_faults, .timeout = 30000)
                                           "txlayer range counted by the table",
                                           "txlayer spread range counted by the table",
                                           "txlayer scans shared a message",
+                                          "tablet reads shared a call",
                                           "tablet page served",
                                           "tablet page counted" };
 

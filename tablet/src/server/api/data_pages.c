@@ -300,6 +300,8 @@ CH_WAITS struct base_status tab_on_read_pages(void *self, struct ch_call *call, 
             (struct page){ server, request->reads[i], out->pages[i], arena, &bytes, deadline };
     }
     ch_gather_each("pages", read_page, pages, count, sizeof(*pages));
+    if (count > 1)
+        ch_sim_probe(server->env, "tablet reads shared a call");
     *reply = out;
     return tab_store_check(&server->store);
 }
