@@ -4,6 +4,8 @@
 #ifndef TXLAYER_BULK_H
 #define TXLAYER_BULK_H
 
+#include <stddef.h>
+
 #include "chassis/fault.h"
 
 /* All are numbers of rows. The last three hold for each database. */
