@@ -161,4 +161,7 @@ struct txn__share *txn__share_add(struct txn__committing *c, txn__target *to);
 /* Commits all shares or none. Then it frees them and the arena. */
 void txn__commit_shares(struct txn__committing *c) CH_WAITS;
 
+/* The message borrows the range's bytes. */
+Strata__Txlayer__V1__Range *txn__range_of(const struct txn_range *range, struct base_arena *arena);
+
 #endif
