@@ -26,16 +26,24 @@ bool ch_heat_count(struct ch_env *env);
 void ch_heat_keep(struct ch_env *env, const char *space, struct base_bytes key, const char *shown,
                   bool write);
 
+/* Counts a wait for `key`, an abort because of it, or both. Contention has a sample of its own, so
+ * that reads and writes do not displace it. Its keys have no text. */
+void ch_heat_contend(struct ch_env *env, struct base_bytes space, struct base_bytes key,
+                     ch_time waited, bool aborted);
+
+enum ch_heat_kind { CH_HEAT_USES, CH_HEAT_CONTENTION, CH_HEAT_KINDS };
+enum { CH_HEAT_HASH_BYTES = 8 };
 struct ch_heat_sample {
     const char *space, *shown;
     struct base_bytes key;
-    bool write;
-    ch_time at;
+    bool cut; /* `key` is the start of the key, and then CH_HEAT_HASH_BYTES of its hash */
+    bool write, aborted;
+    ch_time at, waited;
     double weight;
 };
 /* At most `limit` samples of the last `period`, in `arena`. Their texts are borrowed until the next
- * ch_heat_keep. */
-struct ch_heat_sample *ch_heat_list(struct ch_env *env, ch_time period, size_t limit,
-                                    struct base_arena *arena, size_t *count);
+ * ch_heat_keep or ch_heat_contend. */
+struct ch_heat_sample *ch_heat_list(struct ch_env *env, enum ch_heat_kind kind, ch_time period,
+                                    size_t limit, struct base_arena *arena, size_t *count);
 
 #endif

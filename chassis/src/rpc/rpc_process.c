@@ -71,19 +71,16 @@ static struct base_status list_events(void *self, struct ch_call *call, const vo
     return BASE_STATUS_OK;
 }
 
-static struct base_status get_heat(void *self, struct ch_call *call, const void *message,
-                                   void **out)
+static Strata__Chassis__V1__KeySample **samples_of(
+    struct ch_env *env, enum ch_heat_kind kind, const Strata__Chassis__V1__GetHeatRequest *request,
+    struct base_arena *arena, size_t *count)
 {
-    struct ch_server *server = self;
-    const Strata__Chassis__V1__GetHeatRequest *request = message;
-    struct base_arena *arena = ch_call_arena(call);
-    Strata__Chassis__V1__GetHeatReply *reply =
-        CH_MESSAGE(arena, Strata__Chassis__V1__GetHeatReply, strata__chassis__v1__get_heat_reply);
-    const struct ch_heat_sample *kept = ch_heat_list(server->env, request->seconds * CH_S,
-                                                     request->limit, arena, &reply->n_samples);
-    ch_time now = ch_now(server->env);
-    reply->samples = BASE_NEW_ARRAY(arena, Strata__Chassis__V1__KeySample *, reply->n_samples);
-    for (size_t i = 0; i < reply->n_samples; i++) {
+    const struct ch_heat_sample *kept =
+        ch_heat_list(env, kind, request->seconds * CH_S, request->limit, arena, count);
+    ch_time now = ch_now(env);
+    Strata__Chassis__V1__KeySample **samples =
+        BASE_NEW_ARRAY(arena, Strata__Chassis__V1__KeySample *, *count);
+    for (size_t i = 0; i < *count; i++) {
         Strata__Chassis__V1__KeySample *sample =
             CH_MESSAGE(arena, Strata__Chassis__V1__KeySample, strata__chassis__v1__key_sample);
         sample->space = string_of(arena, kept[i].space);
@@ -92,8 +89,25 @@ static struct base_status get_heat(void *self, struct ch_call *call, const void 
         sample->write = kept[i].write;
         sample->age_ms = (uint32_t)((now - kept[i].at) / CH_MS);
         sample->weight = kept[i].weight;
-        reply->samples[i] = sample;
+        sample->cut = kept[i].cut;
+        sample->waited_ns = (uint64_t)kept[i].waited;
+        sample->aborted = kept[i].aborted;
+        samples[i] = sample;
     }
+    return samples;
+}
+
+static struct base_status get_heat(void *self, struct ch_call *call, const void *message,
+                                   void **out)
+{
+    struct ch_server *server = self;
+    const Strata__Chassis__V1__GetHeatRequest *request = message;
+    struct base_arena *arena = ch_call_arena(call);
+    Strata__Chassis__V1__GetHeatReply *reply =
+        CH_MESSAGE(arena, Strata__Chassis__V1__GetHeatReply, strata__chassis__v1__get_heat_reply);
+    reply->samples = samples_of(server->env, CH_HEAT_USES, request, arena, &reply->n_samples);
+    reply->contended =
+        samples_of(server->env, CH_HEAT_CONTENTION, request, arena, &reply->n_contended);
     *out = reply;
     return BASE_STATUS_OK;
 }

@@ -17,6 +17,7 @@
  *
  * When the disks are nearly full, the data table still takes what is decided (apply.c). So commits
  * are refused before they are decided, but for those that only delete. */
+#include "contention.h"
 #include "lanes.h"
 #include "chassis/usage.h"
 
@@ -41,6 +42,7 @@ static CH_WAITS struct base_status too_old(struct txn__lead *lead, const struct 
     floor = op->settled > floor ? op->settled : floor;
     if (read >= floor)
         return BASE_STATUS_OK;
+    ch_count(lead->shard->metrics->aborts, 1);
     return base_status_make(BASE_ABORTED,
                             "the transaction read at %llu, but conflicts before %llu can no longer "
                             "be checked: it lasted more than %d s, or the shard's leader changed; "
@@ -48,10 +50,12 @@ static CH_WAITS struct base_status too_old(struct txn__lead *lead, const struct 
                             (unsigned long long)read, (unsigned long long)floor, TXN_DURATION_S);
 }
 
-static struct base_status conflict_at(const char *what, struct base_bytes key, uint64_t written,
-                                      uint64_t read)
+static struct base_status conflict_at(struct txn__lead *lead, const struct txn__op *op,
+                                      const char *what, struct base_bytes key, uint64_t written)
 {
     struct base_arena arena = { 0 };
+    uint64_t read = op->request->read_timestamp;
+    txn__contention_count(lead, txn__full_key_in(&arena, op->txn.database, key), 0, true);
     struct base_status status = base_status_make(
         BASE_ABORTED, "%s %s was written at %llu, after it was read at %llu", what,
         base_bytes_show(&arena, key, 64), (unsigned long long)written, (unsigned long long)read);
@@ -77,7 +81,7 @@ static CH_WAITS struct base_status check_conflicts(struct txn__lead *lead, const
     }
     base_buf_free(&full);
     if (i < op->keys_read_count)
-        return conflict_at("key", op->keys_read[i], written, request->read_timestamp);
+        return conflict_at(lead, op, "key", op->keys_read[i], written);
     for (i = 0; i < request->n_read_ranges; i++) {
         struct base_bytes start = ch_bytes_of(request->read_ranges[i]->start),
                           end = ch_bytes_of(request->read_ranges[i]->end);
@@ -85,7 +89,7 @@ static CH_WAITS struct base_status check_conflicts(struct txn__lead *lead, const
             txn__conflict_range(lead->conflict, txn__full_key_in(arena, op->txn.database, start),
                                 txn__full_end_in(arena, op->txn.database, end));
         if (written > request->read_timestamp)
-            return conflict_at("a key in the range from", start, written, request->read_timestamp);
+            return conflict_at(lead, op, "a key in the range from", start, written);
     }
     return BASE_STATUS_OK;
 }
@@ -243,7 +247,6 @@ static CH_WAITS void judge(struct txn__lead *lead, struct txn__flight *flight, s
         accept(lead, flight, op);
         return;
     }
-    ch_count(lead->shard->metrics->aborts, status.code == BASE_ABORTED);
     txn__op_finish(op, 0, status);
 }
 

@@ -52,6 +52,8 @@ void txn__metrics_init(struct ch_env *env, struct txn__metrics *metrics)
     metrics->maps = ch_counter(env, "strata_txlayer_map_changes_total", "",
                                "Changes to the assignment of entity groups to shards");
     metrics->log_ns = ch_histogram(env, "strata_txlayer_log_ns", "", "time to commit a log entry");
+    metrics->lock_wait_ns = ch_histogram(env, "strata_txlayer_lock_wait_ns", "",
+                                         "time waited for another transaction's lock");
     metrics->batch_txns = ch_histogram(env, "strata_txlayer_batch_transactions", "",
                                        "transactions that share a batch");
     metrics->leading = ch_gauge(env, "strata_txlayer_shards_led", "", "shards this server leads");

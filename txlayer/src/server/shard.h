@@ -61,7 +61,7 @@ struct txn__metrics {
     struct ch_counter *commits, *aborts, *entries, *log_bytes, *applied_rows, *memory_hits,
         *table_reads, *repeats, *pruned, *gap_skips, *cached_scans, *prepares, *resolved, *stamps,
         *maps;
-    struct ch_histogram *log_ns, *batch_txns;
+    struct ch_histogram *log_ns, *batch_txns, *lock_wait_ns;
     struct ch_gauge *leading;
 };
 void txn__metrics_init(struct ch_env *env, struct txn__metrics *metrics);

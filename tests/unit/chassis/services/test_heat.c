@@ -29,7 +29,8 @@ static double uses(struct ch_env *env, const char *key, int seconds, size_t limi
 {
     struct base_arena arena = { 0 };
     size_t count;
-    const struct ch_heat_sample *all = ch_heat_list(env, seconds * CH_S, limit, &arena, &count);
+    const struct ch_heat_sample *all =
+        ch_heat_list(env, CH_HEAT_USES, seconds * CH_S, limit, &arena, &count);
     double sum = 0;
     cr_assert(count <= limit);
     for (size_t i = 0; i < count; i++)
@@ -69,8 +70,8 @@ static int long_keys(struct ch_env *env, void *arg)
     size_t count;
     for (int i = 0; i < 3; i++)
         use(env, base_arena_printf(&arena, "%04000d", i % 2));
-    const struct ch_heat_sample *all = ch_heat_list(env, CH_S, 10, &arena, &count);
-    cr_assert(count == 3 && all[0].key.len + strlen(all[0].shown) < 300);
+    const struct ch_heat_sample *all = ch_heat_list(env, CH_HEAT_USES, CH_S, 10, &arena, &count);
+    cr_assert(count == 3 && all[0].cut && all[0].key.len + strlen(all[0].shown) < 300);
     cr_assert(!base_bytes_eq(all[0].key, all[1].key) && base_bytes_eq(all[0].key, all[2].key));
     base_arena_free(&arena);
     return 0;
@@ -79,6 +80,27 @@ static int long_keys(struct ch_env *env, void *arg)
 Test(heat, long_keys_are_cut_and_stay_apart)
 {
     simulate(long_keys);
+}
+
+static int rare_contention(struct ch_env *env, void *arg)
+{
+    struct base_arena arena = { 0 };
+    size_t count;
+    ch_heat_contend(env, base_bytes_str("shop"), base_bytes_str("rare"), 7 * CH_MS, true);
+    cr_assert(uses(env, "rare", 60, 9999) == 0);
+    for (int i = 0; i < 100000; i++)
+        use(env, "other");
+    const struct ch_heat_sample *all =
+        ch_heat_list(env, CH_HEAT_CONTENTION, CH_S, 10, &arena, &count);
+    cr_assert(count == 1 && base_bytes_eq_str(all->key, "rare") && !all->cut);
+    cr_assert(all->weight == 1 && all->waited == 7 * CH_MS && all->aborted);
+    base_arena_free(&arena);
+    return 0;
+}
+
+Test(heat, contention_is_sampled_apart_from_reads_and_writes)
+{
+    simulate(rare_contention);
 }
 
 static int events(struct ch_env *env, void *arg)
