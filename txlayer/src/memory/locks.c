@@ -1,12 +1,11 @@
-/* locks.c: see locks.h. A treap of ranges by their start. Each node knows the greatest end below
- * it, so that what overlaps a range is found without looking at the rest. */
+/* locks.c: see locks.h. */
 #include "locks.h"
 
 #include <bsd/sys/queue.h>
 #include <stdlib.h>
 #include <uthash.h>
 
-#include "base/codec.h"
+#include "spans.h"
 
 enum {
     IDLE_MS = 60000,      /* a locker that is silent for so long is gone */
@@ -14,15 +13,11 @@ enum {
 };
 
 struct lock {
-    struct lock *left, *right;
-    struct lock *last; /* of this subtree: the one with the greatest end */
+    struct txn__span_node node;
     struct lock *next; /* of the same locker */
     struct locker *locker;
-    uint64_t serial;
-    uint32_t priority;
     bool write, wish; /* wish: it waits */
-    size_t start_len, end_len;
-    uint8_t bytes[]; /* start, end */
+    uint8_t bytes[];  /* start, end */
 };
 
 struct locker {
@@ -39,10 +34,9 @@ struct locker {
 TAILQ_HEAD(locker_list, locker);
 
 struct txn__locks {
-    struct lock *root;
+    struct txn__spans spans;
     struct locker *lockers;
     struct locker_list by_use; /* the one that is silent for longest first */
-    uint64_t serial;
     size_t bytes, bytes_max;
 };
 
@@ -54,78 +48,9 @@ struct txn__locks *txn__locks_new(size_t bytes_max)
     return locks;
 }
 
-/* ---- the treap ---- */
-
-static struct base_bytes start_of(const struct lock *lock)
-{
-    return base_bytes(lock->bytes, lock->start_len);
-}
-
-static struct base_bytes end_of(const struct lock *lock)
-{
-    return base_bytes(lock->bytes + lock->start_len, lock->end_len);
-}
-
 static size_t bytes_of(const struct lock *lock)
 {
-    return sizeof(*lock) + lock->start_len + lock->end_len;
-}
-
-static bool is_before(const struct lock *a, const struct lock *b)
-{
-    int order = base_bytes_cmp(start_of(a), start_of(b));
-    return order ? order < 0 : a->serial < b->serial;
-}
-
-static void find_last(struct lock *at)
-{
-    struct lock *below[2] = { at->left, at->right };
-    at->last = at;
-    for (int i = 0; i < 2; i++)
-        if (below[i] && base_bytes_cmp(end_of(below[i]->last), end_of(at->last)) > 0)
-            at->last = below[i]->last;
-}
-
-/* Splits a tree into what is before `by` and the rest. */
-static void split(struct lock *at, const struct lock *by, struct lock **before, struct lock **rest)
-{
-    if (!at) {
-        *before = *rest = NULL;
-        return;
-    }
-    if (is_before(at, by)) {
-        split(at->right, by, &at->right, rest);
-        *before = at;
-    } else {
-        split(at->left, by, before, &at->left);
-        *rest = at;
-    }
-    find_last(at);
-}
-
-static struct lock *join(struct lock *left, struct lock *right)
-{
-    struct lock *top = !right || (left && left->priority > right->priority) ? left : right;
-    if (!left || !right)
-        return top;
-    if (top == left)
-        left->right = join(left->right, right);
-    else
-        right->left = join(left, right->left);
-    find_last(top);
-    return top;
-}
-
-static struct lock *without(struct lock *at, const struct lock *lock)
-{
-    if (at == lock)
-        return join(at->left, at->right);
-    if (is_before(lock, at))
-        at->left = without(at->left, lock);
-    else
-        at->right = without(at->right, lock);
-    find_last(at);
-    return at;
+    return sizeof(*lock) + lock->node.start.len + lock->node.end.len;
 }
 
 /* ---- lockers and their locks ---- */
@@ -134,22 +59,15 @@ static void add(struct txn__locks *locks, struct locker *locker, const struct tx
                 bool write, bool wish)
 {
     size_t start_len = span->start.len, end_len = span->end.len;
-    struct lock *lock = base_malloc(sizeof(*lock) + start_len + end_len), *before, *rest;
-    *lock = (struct lock){ .locker = locker,
-                           .next = locker->locks,
-                           .serial = ++locks->serial,
-                           .write = write,
-                           .wish = wish,
-                           .start_len = start_len,
-                           .end_len = end_len };
-    lock->priority = (uint32_t)base_hash(&lock->serial, sizeof(lock->serial), 0);
+    struct lock *lock = base_malloc(sizeof(*lock) + start_len + end_len);
+    *lock = (struct lock){ .locker = locker, .next = locker->locks, .write = write, .wish = wish };
+    lock->node.start = base_bytes(lock->bytes, start_len);
+    lock->node.end = base_bytes(lock->bytes + start_len, end_len);
     memcpy(lock->bytes, span->start.data, start_len);
     memcpy(lock->bytes + start_len, span->end.data, end_len);
-    find_last(lock);
     locker->locks = lock;
     locks->bytes += bytes_of(lock);
-    split(locks->root, lock, &before, &rest);
-    locks->root = join(join(before, lock), rest);
+    txn__spans_add(&locks->spans, &lock->node);
 }
 
 /* Removes the locker's wishes, or all its locks. */
@@ -163,7 +81,7 @@ static void remove_locks(struct txn__locks *locks, struct locker *locker, bool w
             continue;
         }
         *link = lock->next;
-        locks->root = without(locks->root, lock);
+        txn__spans_remove(&locks->spans, &lock->node);
         locks->bytes -= bytes_of(lock);
         free(lock);
     }
@@ -230,13 +148,15 @@ static bool is_older(const struct locker *a, const struct locker *b)
     return a->since != b->since ? a->since < b->since : memcmp(a->id, b->id, sizeof(a->id)) < 0;
 }
 
-static void meet(struct search *search, const struct lock *lock)
+static void meet(struct txn__span_node *node, void *arg)
 {
+    const struct lock *lock = (const struct lock *)node;
+    struct search *search = arg;
     struct locker *other = lock->locker;
     if (other == search->me) {
         search->has |= !lock->wish && (lock->write || !search->write) &&
-                       base_bytes_cmp(start_of(lock), search->span->start) <= 0 &&
-                       base_bytes_cmp(end_of(lock), search->span->end) >= 0;
+                       base_bytes_cmp(node->start, search->span->start) <= 0 &&
+                       base_bytes_cmp(node->end, search->span->end) >= 0;
         return;
     }
     if (!lock->write && !search->write)
@@ -249,18 +169,6 @@ static void meet(struct search *search, const struct lock *lock)
         other->next_victim = search->victims;
         search->victims = other;
     }
-}
-
-static void look(const struct lock *at, struct search *search)
-{
-    if (!at || base_bytes_cmp(end_of(at->last), search->span->start) <= 0)
-        return;
-    look(at->left, search);
-    if (base_bytes_cmp(start_of(at), search->span->end) >= 0)
-        return;
-    if (base_bytes_cmp(end_of(at), search->span->start) > 0)
-        meet(search, at);
-    look(at->right, search);
 }
 
 enum txn__grant txn__locks_take(struct txn__locks *locks, const struct txn__wish *wish,
@@ -276,7 +184,7 @@ enum txn__grant txn__locks_take(struct txn__locks *locks, const struct txn__wish
     struct search search = { .me = me, .write = wish->write, .now_ms = now_ms };
     for (size_t i = 0; i < wish->count && !search.waits; i++) {
         search.span = &wish->spans[i];
-        look(locks->root, &search);
+        txn__spans_visit(&locks->spans, search.span->start, search.span->end, meet, &search);
     }
     for (struct locker *victim = search.victims; victim; victim = victim->next_victim) {
         victim->victim = false;
@@ -289,7 +197,7 @@ enum txn__grant txn__locks_take(struct txn__locks *locks, const struct txn__wish
         search.span = &wish->spans[i];
         search.has = false;
         if (!search.waits) /* nobody is in the way any more: looks for locks of its own */
-            look(locks->root, &search);
+            txn__spans_visit(&locks->spans, search.span->start, search.span->end, meet, &search);
         if (!search.has)
             add(locks, me, &wish->spans[i], wish->write, search.waits);
     }
