@@ -314,12 +314,17 @@ struct base_status qry_run_aggregation_query(struct qry_request *request, void *
     BASE_TRY(take_all(a, query));
     BASE_TRY(make_query(a, in->partition_id, query->nested_query));
     BASE_TRY(qry_read_open(request, in->read_options, &a->read));
-    struct base_status status = run(a);
-    if (!base_failed(status) && !a->explained.plan_only)
-        status = make_batch(a, &out->batch);
+    struct aggregating initial = *a;
+    struct base_status status;
+    do {
+        initial.read = a->read;
+        *a = initial;
+        status = run(a);
+        if (!base_failed(status) && !a->explained.plan_only)
+            status = make_batch(a, &out->batch);
+    } while (!qry_read_finish(request, &a->read, &status));
     out->transaction = ch_data_of(a->read.begun);
     out->explain_metrics = qry_explain_end(&a->explained);
-    qry_read_close(request, &a->read);
     *reply = out;
     return status;
 }

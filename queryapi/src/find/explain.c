@@ -81,6 +81,7 @@ void qry_explain_plans(struct qry_explained *e, const struct qry_plan *plans, si
     if (!e->wanted)
         return;
     e->indexes = BASE_NEW_ARRAY(arena, fields *, scans + 1);
+    e->index_count = 0;
     for (size_t i = 0; i < count; i++)
         for (size_t k = 0; k < plans[i].scan_count; k++) {
             const struct qry_scan *scan = &plans[i].scans[k];

@@ -217,17 +217,23 @@ struct base_status qry_run_query(struct qry_request *request, void *message, voi
     const qry_query_proto *query;
     r->request = request;
     r->mask = in->property_mask;
-    r->batch = DS_NEW(request->arena, QueryResultBatch, query_result_batch);
     BASE_TRY(qry_query_of(request, in, &query, &out->query));
     BASE_TRY(
         qry_query_make(&request->scope, in->partition_id, query, NULL, request->arena, &r->query));
     BASE_TRY(check_mask(r));
     BASE_TRY(qry_read_open(request, in->read_options, &r->read));
-    struct base_status status = run(r, query, &explained);
+    const struct qry_query unplanned = r->query;
+    struct base_status status;
+    do {
+        r->query = unplanned;
+        r->batch = DS_NEW(request->arena, QueryResultBatch, query_result_batch);
+        r->count = 0;
+        r->cut = false;
+        status = run(r, query, &explained);
+    } while (!qry_read_finish(request, &r->read, &status));
     out->transaction = ch_data_of(r->read.begun);
     out->batch = explained.plan_only ? NULL : r->batch;
     out->explain_metrics = qry_explain_end(&explained);
-    qry_read_close(request, &r->read);
     *reply = out;
     return status;
 }

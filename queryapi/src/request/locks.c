@@ -19,31 +19,77 @@ struct txn_locker qry_locker_of(const uint8_t id[16], uint64_t since)
     return locker;
 }
 
-static CH_WAITS struct base_status lock(struct qry_request *request, const struct qry_hold *hold,
-                                        struct txn_lock *lock, uint64_t *timestamp)
+struct base_status qry_lock_reads(struct qry_request *request, const struct qry_hold *hold,
+                                  struct txn_lock lock, uint64_t *timestamp)
 {
     struct txn_locker locker = qry_locker_of(hold->id, hold->since);
-    lock->locker = &locker;
-    struct base_status status =
-        txn_lock(request->server->txn, request->database, lock, request->deadline, timestamp);
-    return status.code == BASE_ABORTED ? base_status_wrap(status, QRY_CONTENTION) : status;
+    lock.locker = &locker;
+    lock.advances = true;
+    return txn_lock(request->server->txn, request->database, &lock, request->deadline, timestamp);
 }
 
-struct base_status qry_lock_keys(struct qry_request *request, const struct qry_hold *hold,
-                                 const struct txn_key *keys, size_t count, uint64_t *timestamp)
+/* The version row counts as read: the range of an index that was dropped changes no more. */
+static CH_WAITS struct base_status check_reads(struct qry_request *request,
+                                               const struct qry_hold *hold, uint64_t timestamp)
 {
-    struct txn_lock all = { .keys = keys, .key_count = count };
-    return lock(request, hold, &all, timestamp);
+    const struct qry_reads *reads = qry_transaction_reads(hold);
+    if (reads->key_count + reads->range_count == 0)
+        return BASE_STATUS_OK;
+    struct txn_locker locker = qry_locker_of(hold->id, hold->since);
+    struct txn_key *keys = BASE_NEW_ARRAY(request->arena, struct txn_key, reads->key_count + 1);
+    for (size_t i = 0; i < reads->key_count; i++)
+        keys[i] = reads->keys[i];
+    keys[reads->key_count] = qry_version_key();
+    struct txn_lock all = { .locker = &locker,
+                            .keys = keys,
+                            .key_count = reads->key_count + 1,
+                            .ranges = reads->ranges,
+                            .range_count = reads->range_count };
+    return txn_refresh(request->server->txn, request->database, &all, hold->timestamp, timestamp,
+                       request->deadline);
 }
 
-struct base_status qry_lock_range(struct qry_request *request, const struct qry_hold *hold,
-                                  const struct txn_range *range, uint64_t timestamp)
+struct base_status qry_refresh(struct qry_request *request, struct qry_hold *hold, bool in_commit,
+                               uint64_t timestamp)
 {
-    struct txn_lock all = { .ranges = range, .range_count = 1 };
-    return lock(request, hold, &all, &timestamp);
+    BASE_TRY(qry_transaction_unfix(hold, in_commit, request->deadline));
+    bool later = timestamp > hold->timestamp;
+    struct base_status status = later ? check_reads(request, hold, timestamp) : BASE_STATUS_OK;
+    qry_transaction_fixed(hold, later && !base_failed(status) ? timestamp : hold->timestamp);
+    return status;
 }
 
-/* Without an answer the locks stay until they have been silent for a minute. */
+static struct txn_range range_around(const struct txn_key *keys, size_t count,
+                                     struct base_arena *arena)
+{
+    struct base_bytes first = keys[0].key, last = first;
+    for (size_t i = 1; i < count; i++) {
+        first = base_bytes_cmp(keys[i].key, first) < 0 ? keys[i].key : first;
+        last = base_bytes_cmp(keys[i].key, last) > 0 ? keys[i].key : last;
+    }
+    uint8_t *end = base_arena_calloc(arena, 1, last.len + 1);
+    memcpy(end, last.data, last.len);
+    return (struct txn_range){ .start = first, .end = base_bytes(end, last.len + 1) };
+}
+
+struct base_status qry_lock_ahead(struct qry_request *request, const struct txn_locker *locker,
+                                  const struct txn_key *keys, size_t count, uint64_t *timestamp)
+{
+    struct txn_lock lock = { .locker = locker, .write = true, .advances = true };
+    struct txn_range range;
+    if (count <= TXN_LOCK_KEYS_MAX) {
+        lock.keys = keys;
+        lock.key_count = count;
+    } else {
+        range = range_around(keys, count, request->arena);
+        lock.ranges = &range;
+        lock.range_count = 1;
+    }
+    *timestamp = 0;
+    return txn_lock(request->server->txn, request->database, &lock, request->deadline, timestamp);
+}
+
+/* Without an answer the locks stay until they expire. */
 void qry_unlock(struct qry_request *request, const struct qry_hold *hold)
 {
     struct txn_locker locker = qry_locker_of(hold->id, hold->since);

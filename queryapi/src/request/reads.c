@@ -7,6 +7,7 @@
 #define MODE(type) GOOGLE__DATASTORE__V1__TRANSACTION_OPTIONS__MODE_##type
 
 enum { AHEAD_US_MAX = 10000000 }; /* a token's timestamp, of the clock */
+enum { REFRESHES_MAX = 8 }; /* of a request; each may lead a query to rows it has not locked */
 
 /* Whether this server's clock or the store has come to the timestamp. The store may be ahead, for
  * seconds after an election or because of another machine's clock. */
@@ -92,7 +93,7 @@ static CH_WAITS struct base_status open_transaction(struct qry_request *request,
         return read->hold.state ? status : wait_for_time(request, read->timestamp);
     status = qry_is_pessimistic(request, &read->locks);
     if (base_failed(status))
-        qry_read_close(request, read);
+        qry_transaction_release(&request->server->transactions, &read->hold);
     return status;
 }
 
@@ -119,15 +120,59 @@ struct base_status qry_read_open(struct qry_request *request, const qry_read_opt
     }
 }
 
-void qry_read_close(struct qry_request *request, struct qry_read *read)
+/* Returns whether the request can go on at the newer timestamp. */
+static CH_WAITS bool refresh(struct qry_request *request, struct qry_read *read,
+                             struct base_status *status)
 {
+    qry_transaction_discard(&read->hold);
+    base_status_free(status);
+    *status = read->refreshes++ < REFRESHES_MAX
+                  ? qry_refresh(request, &read->hold, false, read->newer)
+                  : base_status_make(BASE_ABORTED, "what it reads keeps changing");
+    read->aborted = status->code == BASE_ABORTED;
+    return !base_failed(*status);
+}
+
+bool qry_read_finish(struct qry_request *request, struct qry_read *read, struct base_status *status)
+{
+    bool again = false;
+    if (!read->in_transaction)
+        return true;
+    if (read->newer && !read->aborted)
+        again = refresh(request, read, status);
+    else if (!base_failed(*status))
+        *status = qry_transaction_record(&read->hold, read->timestamp, request->deadline, &again);
+    if (again) {
+        read->timestamp = read->hold.timestamp;
+        read->newer = 0;
+        return false;
+    }
     if (read->aborted) {
-        qry_unlock(request, &read->hold);
+        *status = base_status_wrap(*status, QRY_CONTENTION);
+        qry_transaction_abort(&read->hold);
+    } else if (base_failed(*status) && read->begun.len) { /* the client never gets its token */
         qry_transaction_over(&read->hold);
     }
-    if (read->in_transaction)
-        qry_transaction_release(&request->server->transactions, &read->hold);
-    read->in_transaction = false;
+    if (read->locks && base_failed(*status) && (read->begun.len || status->code == BASE_ABORTED))
+        qry_unlock(request, &read->hold);
+    qry_transaction_release(&request->server->transactions, &read->hold);
+    return true;
+}
+
+/* Gives a first read its timestamp. A later one fails if it needs a newer timestamp. */
+static CH_WAITS struct base_status lock(struct qry_request *request, struct qry_read *read,
+                                        struct txn_lock what)
+{
+    uint64_t timestamp = read->timestamp;
+    struct base_status status = qry_lock_reads(request, &read->hold, what, &timestamp);
+    read->aborted = read->aborted || status.code == BASE_ABORTED;
+    BASE_TRY(status);
+    if (!read->timestamp)
+        read->timestamp = timestamp;
+    if (timestamp == read->timestamp)
+        return BASE_STATUS_OK;
+    read->newer = timestamp > read->newer ? timestamp : read->newer;
+    return base_status_make(BASE_ABORTED, "it was written after the transaction's snapshot");
 }
 
 /* *first: this read fixes the transaction's. */
@@ -138,7 +183,8 @@ static CH_WAITS struct base_status begin_read(struct qry_request *request, struc
     if (!read->in_transaction)
         return BASE_STATUS_OK;
     struct base_status status = qry_transaction_fix(&read->hold, request->deadline, first);
-    read->timestamp = read->hold.timestamp;
+    if (!read->timestamp) /* it stays, even if another request advances the transaction's */
+        read->timestamp = read->hold.timestamp;
     return status;
 }
 
@@ -178,8 +224,7 @@ struct base_status qry_read_some(struct qry_request *request, struct qry_read *r
         BASE_TRY(qry_transaction_read_key(&read->hold, &keys[i]));
     BASE_TRY(begin_read(request, read, &first));
     if (read->locks)
-        status = qry_lock_keys(request, &read->hold, keys, count, &read->timestamp);
-    read->aborted = read->aborted || status.code == BASE_ABORTED;
+        status = lock(request, read, (struct txn_lock){ .keys = keys, .key_count = count });
     if (!base_failed(status) && take_mapped(read, keys, count, values))
         read_at = read->timestamp;
     else if (!base_failed(status))
@@ -214,8 +259,7 @@ static CH_WAITS struct base_status record_seen(struct qry_request *request, stru
         *(scan->descending ? &seen.start : &seen.end) = page->next;
     struct base_status status = qry_transaction_read_range(&read->hold, &seen);
     if (!base_failed(status) && read->locks)
-        status = qry_lock_range(request, &read->hold, &seen, page->read_at);
-    read->aborted = read->aborted || status.code == BASE_ABORTED;
+        status = lock(request, read, (struct txn_lock){ .ranges = &seen, .range_count = 1 });
     return status;
 }
 

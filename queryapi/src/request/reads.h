@@ -13,15 +13,21 @@ struct qry_read {
     bool aborted;       /* by a lock: the transaction is over */
     bool bulk;          /* it is a part of a long walk, as in struct txn_scan */
     uint64_t timestamp; /* 0 until the first read of a strong one */
+    uint64_t newer;     /* not 0: a lock has asked for this timestamp instead */
+    int refreshes;
     struct base_bytes
         begun; /* the token of the transaction that the read options asked for, or empty */
     struct txn_page mapped; /* the last page with mapped rows, in the request's arena */
 };
 
-/* Checks the options (NULL: a strong read). After success, close the read in any case. */
+/* Checks the options (NULL: a strong read). After success, end with qry_read_finish. */
 struct base_status qry_read_open(struct qry_request *request, const qry_read_options *options,
                                  struct qry_read *read) CH_WAITS BASE_MUST_CHECK;
-void qry_read_close(struct qry_request *request, struct qry_read *read) CH_WAITS;
+/* Takes the outcome of all the request's reads. True: the read is closed, and *status is final.
+ * False: the transaction's timestamp has advanced, so the caller must forget what it has read, read
+ * again, and then call this again. */
+bool qry_read_finish(struct qry_request *request, struct qry_read *read,
+                     struct base_status *status) CH_WAITS BASE_MUST_CHECK;
 
 /* Reads values of about bytes_max bytes, but at least one. The others are `unread`. */
 struct base_status qry_read_some(struct qry_request *request, struct qry_read *read,

@@ -33,6 +33,7 @@ struct qry_transaction {
     enum phase phase;
     bool fixing, committing; /* a request does so now, and others wait */
     bool may_have_committed; /* a commit has written, or its outcome is unknown */
+    bool aborted;            /* a read got no lock */
     uint64_t timestamp, request_us, since;
     ch_time begun, used;
     size_t holds;
@@ -55,12 +56,13 @@ static void advance(struct qry_transaction *state, enum phase phase)
         state->phase = phase;
 }
 
-static void drop_reads(struct qry_transactions *all, struct qry_transaction *state)
+static void drop_reads(struct qry_transactions *all, struct qry_project_use *project,
+                       struct qry_reads *reads)
 {
-    all->reads_bytes -= state->reads.bytes;
-    state->project->reads_bytes -= state->reads.bytes;
-    base_arena_free(&state->reads.arena);
-    state->reads = (struct qry_reads){ 0 };
+    all->reads_bytes -= reads->bytes;
+    project->reads_bytes -= reads->bytes;
+    base_arena_free(&reads->arena);
+    *reads = (struct qry_reads){ 0 };
 }
 
 static void forget(struct qry_transactions *all, struct qry_transaction *state)
@@ -68,7 +70,7 @@ static void forget(struct qry_transactions *all, struct qry_transaction *state)
     HASH_DEL(all->all, state);
     all->count--;
     state->project->count--;
-    drop_reads(all, state);
+    drop_reads(all, state->project, &state->reads);
     free(state);
 }
 
@@ -228,6 +230,7 @@ struct base_status qry_transaction_hold(struct qry_transactions *all, const char
 void qry_transaction_release(struct qry_transactions *all, struct qry_hold *hold)
 {
     struct qry_transaction *state = hold->state;
+    qry_transaction_discard(hold);
     hold->state = NULL;
     if (!state)
         return;
@@ -250,29 +253,41 @@ void qry_transactions_sweep(struct qry_transactions *all)
 
 /* ---- reads ---- */
 
-static struct base_status not_over(const struct qry_hold *hold)
+/* Updates hold->timestamp, once no request is changing it. */
+static CH_WAITS struct base_status wait_for_timestamp(struct qry_hold *hold, ch_time deadline)
 {
-    if (hold->state && hold->state->phase != OPEN)
+    struct qry_transaction *state = hold->state;
+    while (state->fixing) {
+        enum ch_outcome outcome =
+            CH_TRACE_WAIT("the transaction's other calls", ch_cond_wait(&state->changed, deadline));
+        if (outcome != CH_OK)
+            return ch_outcome_status(outcome, "wait for the transaction's other reads");
+    }
+    if (state->aborted) /* clients retry only if all their parallel reads say so */
+        return base_status_make(BASE_ABORTED, QRY_CONTENTION);
+    if (state->phase != OPEN)
         return BAD(QRY_OVER);
+    hold->timestamp = state->timestamp;
     return BASE_STATUS_OK;
 }
 
 struct base_status qry_transaction_fix(struct qry_hold *hold, ch_time deadline, bool *first)
 {
-    struct qry_transaction *state = hold->state;
     *first = false;
-    while (state && state->fixing) {
-        enum ch_outcome outcome =
-            CH_TRACE_WAIT("the transaction's other calls", ch_cond_wait(&state->changed, deadline));
-        if (outcome != CH_OK)
-            return ch_outcome_status(outcome, "wait for the transaction's first read");
-    }
-    struct base_status status = not_over(hold);
-    if (base_failed(status) || !state)
-        return status;
-    hold->timestamp = state->timestamp;
-    *first = state->fixing = state->timestamp == 0;
-    return status;
+    if (!hold->state)
+        return BASE_STATUS_OK;
+    BASE_TRY(wait_for_timestamp(hold, deadline));
+    *first = hold->state->fixing = hold->timestamp == 0;
+    return BASE_STATUS_OK;
+}
+
+struct base_status qry_transaction_unfix(struct qry_hold *hold, bool in_commit, ch_time deadline)
+{
+    BASE_TRY(wait_for_timestamp(hold, deadline));
+    if (hold->state->may_have_committed || (hold->state->committing && !in_commit))
+        return base_status_make(BASE_ABORTED, "the transaction's commit has begun");
+    hold->state->fixing = true;
+    return BASE_STATUS_OK;
 }
 
 void qry_transaction_fixed(struct qry_hold *hold, uint64_t timestamp)
@@ -301,19 +316,27 @@ static bool make_room(struct qry_transactions *all, size_t bytes)
         if (!idle)
             return false;
         advance(idle, EVICTED);
-        drop_reads(all, idle);
+        drop_reads(all, idle->project, &idle->reads);
     }
     return true;
 }
 
-static struct base_status may_record(struct qry_hold *hold, size_t bytes)
+/* Whether the recorded and the pending reads leave room for so many more. */
+static struct base_status check_limits(const struct qry_hold *hold, size_t count, size_t bytes)
 {
-    struct qry_reads *reads = &hold->state->reads;
-    bytes += QRY_READ_OVERHEAD;
-    if (reads->key_count + reads->range_count >= QRY_TRANSACTION_READS_MAX ||
-        reads->bytes + bytes > QRY_TRANSACTION_BYTES_MAX)
+    const struct qry_reads *reads = &hold->state->reads, *pending = &hold->pending;
+    count += reads->key_count + reads->range_count + pending->key_count + pending->range_count;
+    if (count > QRY_TRANSACTION_READS_MAX ||
+        reads->bytes + pending->bytes + bytes > QRY_TRANSACTION_BYTES_MAX)
         return BAD("The transaction has read more than %d rows and ranges or %d bytes of them.",
                    QRY_TRANSACTION_READS_MAX, QRY_TRANSACTION_BYTES_MAX);
+    return BASE_STATUS_OK;
+}
+
+static struct base_status may_record(struct qry_hold *hold, size_t bytes)
+{
+    bytes += QRY_READ_OVERHEAD;
+    BASE_TRY(check_limits(hold, 1, bytes));
     if (!make_room(hold->all, bytes))
         return base_status_retry_in(
             base_status_make(BASE_RESOURCE_EXHAUSTED,
@@ -321,21 +344,34 @@ static struct base_status may_record(struct qry_hold *hold, size_t bytes)
                              "have read: try again when some have ended.",
                              hold->all->reads_bytes),
             QRY_READS_RETRY_MS);
-    reads->bytes += bytes;
+    hold->pending.bytes += bytes;
     hold->all->reads_bytes += bytes;
     hold->state->project->reads_bytes += bytes;
     return BASE_STATUS_OK;
+}
+
+static void add_key(struct qry_reads *reads, const struct txn_key *key)
+{
+    BASE_GROW(&reads->arena, reads->keys, reads->key_count);
+    reads->keys[reads->key_count++] = (struct txn_key){ base_bytes_dup(&reads->arena, key->group),
+                                                        base_bytes_dup(&reads->arena, key->key) };
+}
+
+static void add_range(struct qry_reads *reads, const struct txn_range *range)
+{
+    BASE_GROW(&reads->arena, reads->ranges, reads->range_count);
+    reads->ranges[reads->range_count++] =
+        (struct txn_range){ base_bytes_dup(&reads->arena, range->start),
+                            base_bytes_dup(&reads->arena, range->end),
+                            base_bytes_dup(&reads->arena, range->group) };
 }
 
 struct base_status qry_transaction_read_key(struct qry_hold *hold, const struct txn_key *key)
 {
     if (hold->read_only)
         return BASE_STATUS_OK;
-    struct qry_reads *reads = &hold->state->reads;
     BASE_TRY(may_record(hold, key->key.len + key->group.len));
-    BASE_GROW(&reads->arena, reads->keys, reads->key_count);
-    reads->keys[reads->key_count++] = (struct txn_key){ base_bytes_dup(&reads->arena, key->group),
-                                                        base_bytes_dup(&reads->arena, key->key) };
+    add_key(&hold->pending, key);
     return BASE_STATUS_OK;
 }
 
@@ -343,14 +379,40 @@ struct base_status qry_transaction_read_range(struct qry_hold *hold, const struc
 {
     if (hold->read_only || base_bytes_cmp(range->start, range->end) >= 0)
         return BASE_STATUS_OK;
-    struct qry_reads *reads = &hold->state->reads;
     BASE_TRY(may_record(hold, range->start.len + range->end.len + range->group.len));
-    BASE_GROW(&reads->arena, reads->ranges, reads->range_count);
-    reads->ranges[reads->range_count++] =
-        (struct txn_range){ base_bytes_dup(&reads->arena, range->start),
-                            base_bytes_dup(&reads->arena, range->end),
-                            base_bytes_dup(&reads->arena, range->group) };
+    add_range(&hold->pending, range);
     return BASE_STATUS_OK;
+}
+
+struct base_status qry_transaction_record(struct qry_hold *hold, uint64_t timestamp,
+                                          ch_time deadline, bool *outdated)
+{
+    struct qry_reads *pending = &hold->pending;
+    *outdated = false;
+    /* A read that a commit or rollback has overtaken is still answered from the snapshot. */
+    if (!pending->bytes || (hold->state->phase != OPEN && hold->state->timestamp == timestamp &&
+                            !hold->state->aborted))
+        return BASE_STATUS_OK;
+    BASE_TRY(wait_for_timestamp(hold, deadline));
+    BASE_TRY(check_limits(hold, 0, 0));
+    *outdated = hold->timestamp != timestamp;
+    if (!*outdated) {
+        struct qry_reads *reads = &hold->state->reads;
+        for (size_t i = 0; i < pending->key_count; i++)
+            add_key(reads, &pending->keys[i]);
+        for (size_t i = 0; i < pending->range_count; i++)
+            add_range(reads, &pending->ranges[i]);
+        reads->bytes += pending->bytes;
+        pending->bytes = 0;
+    }
+    qry_transaction_discard(hold);
+    return BASE_STATUS_OK;
+}
+
+void qry_transaction_discard(struct qry_hold *hold)
+{
+    if (hold->state)
+        drop_reads(hold->all, hold->state->project, &hold->pending);
 }
 
 const struct qry_reads *qry_transaction_reads(const struct qry_hold *hold)
@@ -365,7 +427,7 @@ struct base_status qry_transaction_commit_begin(struct qry_hold *hold, uint64_t 
 {
     struct qry_transaction *state = hold->state;
     hold->request_us = now_us;
-    while (state && state->committing) {
+    while (state && (state->committing || state->fixing)) {
         enum ch_outcome outcome =
             CH_TRACE_WAIT("the transaction's other calls", ch_cond_wait(&state->changed, deadline));
         if (outcome != CH_OK)
@@ -397,7 +459,7 @@ void qry_transaction_commit_done(struct qry_hold *hold, bool wrote)
         return;
     advance(state, wrote ? OVER : EMPTY);
     state->may_have_committed = wrote;
-    drop_reads(hold->all, state);
+    drop_reads(hold->all, state->project, &state->reads);
     commit_end(state);
 }
 
@@ -415,4 +477,10 @@ void qry_transaction_over(struct qry_hold *hold)
         return;
     advance(hold->state, OVER);
     commit_end(hold->state);
+}
+
+void qry_transaction_abort(struct qry_hold *hold)
+{
+    hold->state->aborted = true;
+    qry_transaction_over(hold);
 }

@@ -5,7 +5,10 @@
  * server. What a read-write transaction has read is in the memory of the server that began it,
  * within limits. Other servers pass its requests on to that one (pass.h). Invariants:
  * 1. A transaction has one read timestamp: fixed at begin, or by its first read while others wait.
- * 2. Everything a read-write transaction reads is recorded before the reader sees it.
+ *    It advances only if all recorded reads are the same at the new one (locks.h).
+ * 2. Everything a read-write transaction reads is recorded before the client sees it. A request's
+ *    reads are recorded together at its end, never during an advance, and only if they were made at
+ *    the transaction's present timestamp. Otherwise the request runs again.
  * 3. A transaction is over after its first commit with a known outcome, or a rollback. Its token is
  *    INVALID_ARGUMENT from then on, and nothing of it is kept. The same commit sent again is still
  *    answered: the txlayer remembers it, and the reply is made once more (outcome.h). The txlayer
@@ -25,6 +28,7 @@
 #include "txlayer/txlayer.h"
 
 #define QRY_OVER "The referenced transaction has expired or is no longer valid."
+#define QRY_CONTENTION "Aborted due to cross-transaction contention: try the transaction again"
 #define QRY_LOST \
     "The transaction's reads were lost with its server, or are in another zone; begin it again."
 
@@ -71,12 +75,13 @@ struct qry_hold {
     struct qry_transactions *all;
     struct qry_transaction *state; /* NULL: a read-only one begun elsewhere */
     bool read_only;
-    bool ended;              /* by a commit that wrote nothing */
-    bool may_have_committed; /* its state is gone, or an earlier commit's outcome is unknown */
-    uint64_t timestamp;      /* 0: not fixed yet */
-    uint64_t request_us;     /* of its first commit */
-    uint8_t id[16];          /* its commit's */
-    uint64_t since;          /* how old it is, for locks (locks.h); 0: unknown */
+    bool ended;               /* by a commit that wrote nothing */
+    bool may_have_committed;  /* its state is gone, or an earlier commit's outcome is unknown */
+    uint64_t timestamp;       /* 0: not fixed yet */
+    uint64_t request_us;      /* of its first commit */
+    uint8_t id[16];           /* its commit's */
+    uint64_t since;           /* how old it is, for locks (locks.h); 0: unknown */
+    struct qry_reads pending; /* what the request has read, and not yet recorded */
 };
 
 void qry_transactions_init(struct qry_transactions *all, struct ch_env *env, uint32_t task);
@@ -105,14 +110,24 @@ void qry_transaction_release(struct qry_transactions *all, struct qry_hold *hold
 struct base_status qry_transaction_fix(struct qry_hold *hold, ch_time deadline,
                                        bool *first) CH_WAITS BASE_MUST_CHECK;
 void qry_transaction_fixed(struct qry_hold *hold, uint64_t timestamp);
+/* Waits until the caller alone may advance hold->timestamp, which it updates. After success, call
+ * _fixed. ABORTED: a commit relies on the timestamp, and it is not the caller's first. */
+struct base_status qry_transaction_unfix(struct qry_hold *hold, bool in_commit,
+                                         ch_time deadline) CH_WAITS BASE_MUST_CHECK;
 
-/* Record a read; they copy. INVALID_ARGUMENT: over a limit of the transaction. RESOURCE_EXHAUSTED:
+/* Add a pending read; they copy. INVALID_ARGUMENT: over a limit of the transaction. RESOURCE_EXHAUSTED:
  * all transactions in use have read too much together. For read-only ones they do nothing. */
 struct base_status qry_transaction_read_key(struct qry_hold *hold,
                                             const struct txn_key *key) BASE_MUST_CHECK;
 struct base_status qry_transaction_read_range(struct qry_hold *hold,
                                               const struct txn_range *range) BASE_MUST_CHECK;
-/* Borrowed while held; NULL for read-only ones. */
+/* Records the pending reads, which were made at `timestamp`. *outdated: they are discarded instead,
+ * because the transaction's timestamp has advanced. */
+struct base_status qry_transaction_record(struct qry_hold *hold, uint64_t timestamp,
+                                          ch_time deadline,
+                                          bool *outdated) CH_WAITS BASE_MUST_CHECK;
+void qry_transaction_discard(struct qry_hold *hold);
+/* The recorded reads. Borrowed while held; NULL for read-only ones. */
 const struct qry_reads *qry_transaction_reads(const struct qry_hold *hold);
 
 /* Begins a commit. There is one at a time; a second one waits. After success, end it with _done,
@@ -122,6 +137,8 @@ struct base_status qry_transaction_commit_begin(struct qry_hold *hold, uint64_t 
 void qry_transaction_commit_done(struct qry_hold *hold, bool wrote);
 void qry_transaction_commit_unknown(struct qry_hold *hold);
 void qry_transaction_over(struct qry_hold *hold);
+/* It is over because a read got no lock. */
+void qry_transaction_abort(struct qry_hold *hold);
 
 /* Drops what has expired. Called every second. */
 void qry_transactions_sweep(struct qry_transactions *all);

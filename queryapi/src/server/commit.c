@@ -9,7 +9,8 @@
  * 2. The version row is in the read set. So no commit makes index entries by definitions that are
  *    not in force when it happens.
  * 3. What only the commit itself has read can be read again. So without a client's transaction, or
- *    in one that has read nothing, this server retries after ABORTED.
+ *    in one that has read nothing, this server retries after ABORTED. A retry locks its entities
+ *    before it reads them, and first tries yield to such locks. So these commits take turns.
  * 4. With one, the id is the transaction's. So the same commit, sent again after an unknown
  *    outcome, has the first one's outcome. If its reads are lost, the txlayer is asked whether it
  *    has happened (outcome.h), and the reply is made again from what was there right before.
@@ -44,10 +45,12 @@ struct committing {
     uint8_t seed[QRY_SEED_LEN]; /* of new ids; the transaction's id */
     uint64_t happened_at;       /* not 0: it has happened, only the reply is missing */
     uint64_t request_us;
-    struct txn_locker locker; /* of a pessimistic database */
-    bool locked_out;          /* by a lock that was held for too long */
-    bool repeated;            /* the client has sent it before */
-    bool sent;                /* the txlayer has the last try; it takes the locks back */
+    struct txn_locker locker;
+    bool locked;        /* the txlayer may have locks that this request has taken */
+    uint64_t locked_at; /* not 0: a lock has given this timestamp for the next try's read */
+    bool locked_out;    /* by a lock that was held for too long */
+    bool repeated;      /* the client has sent it before */
+    bool sent;          /* the txlayer has judged the last try, and taken the locks back */
     struct qry_definitions *definitions;
     uint64_t read_at, committed_at;
     size_t index_updates;
@@ -112,8 +115,9 @@ static CH_WAITS struct base_status choose_snapshot(struct committing *c, uint64_
 {
     *first = false;
     *timestamp = c->happened_at ? c->happened_at - 1 : 0;
-    if (c->hold && c->hold->timestamp && !c->happened_at)
-        *timestamp = c->hold->timestamp;
+    if (!c->happened_at)
+        *timestamp = c->hold ? c->hold->timestamp : c->locked_at;
+    c->locked_at = 0;
     if (*timestamp || !c->hold)
         return BASE_STATUS_OK;
     struct base_status status = qry_transaction_fix(c->hold, c->request->deadline, first);
@@ -226,25 +230,40 @@ static bool is_unknown(enum base_code code)
            code == BASE_UNKNOWN || code == BASE_INTERNAL;
 }
 
+static bool may_repeat(const struct committing *c)
+{
+    const struct qry_reads *reads = c->hold ? qry_transaction_reads(c->hold) : NULL;
+    return !c->hold ||
+           (reads && reads->key_count + reads->range_count == 0 && !c->hold->may_have_committed);
+}
+
 /* Waits until no other transaction has read or writes what this commit writes. One with more rows
- * than can be locked does not wait. */
+ * than can be locked does not wait. ABORTED with `locked_at`: it has the locks, but must read again. */
 static CH_WAITS struct base_status lock_writes(struct committing *c)
 {
     struct qry_request *request = c->request;
     size_t count = c->write_count;
-    uint64_t none = 0;
+    uint64_t timestamp = c->read_at;
     if (count > TXN_LOCK_KEYS_MAX)
         return BASE_STATUS_OK;
     struct txn_key *keys = BASE_NEW_ARRAY(request->arena, struct txn_key, count);
     for (size_t i = 0; i < count; i++)
         keys[i] = c->writes[i].key;
     struct txn_lock lock = {
-        .locker = &c->locker, .write = true, .keys = keys, .key_count = count
+        .locker = &c->locker, .write = true, .keys = keys, .key_count = count, .advances = true
     };
+    c->locker.writers_only = false;
+    c->locked = true;
     struct base_status status =
-        txn_lock(request->server->txn, request->database, &lock, request->deadline, &none);
+        txn_lock(request->server->txn, request->database, &lock, request->deadline, &timestamp);
     c->locked_out = status.code == BASE_ABORTED;
-    return status;
+    if (base_failed(status) || timestamp == c->read_at)
+        return status;
+    /* The lock cannot tell for certain that the commit would conflict. */
+    if (c->hold && base_status_drop(qry_refresh(request, c->hold, true, timestamp)) != BASE_OK)
+        return status;
+    c->locked_at = timestamp;
+    return base_status_make(BASE_ABORTED, "what it writes keeps changing");
 }
 
 static CH_WAITS struct base_status send(struct committing *c)
@@ -277,13 +296,15 @@ static CH_WAITS struct base_status send(struct committing *c)
     if (!c->hold)
         commit.idempotency_id = qry_commit_id(request->server->env, request->arena);
     /* A reset does not wait for a transaction that a failed test has left open. */
-    if (c->definitions->settings->pessimistic && !request->scope.own) {
+    bool pessimistic = c->definitions->settings->pessimistic && !request->scope.own;
+    if (pessimistic)
         BASE_TRY(lock_writes(c));
-        commit.locker = &c->locker;
-        c->sent = true;
-    }
+    commit.locker = pessimistic || c->locked ? &c->locker : NULL;
+    commit.yields = !c->locked && may_repeat(c) && !request->scope.own;
     struct base_status status = txn_commit(request->server->txn, request->database, &commit,
                                            request->deadline, &c->committed_at);
+    c->sent = !base_failed(status) || status.code == BASE_ABORTED;
+    c->locked = c->locked && !c->sent;
     if (!base_failed(status) && c->hold && repeated) {
         c->repeated = c->hold->may_have_committed;
         status = qry_outcome_is_settled(request, c->committed_at, &settled);
@@ -375,31 +396,62 @@ static CH_WAITS struct base_status attempt_patiently(struct committing *c)
     }
 }
 
-static bool may_repeat(const struct committing *c)
+/* Queues behind the other writers of the commit's entities. Where a commit does not wait for
+ * transactions, it goes on without the locks that it cannot get. */
+static CH_WAITS struct base_status wait_for_turn(struct committing *c)
 {
-    const struct qry_reads *reads = c->hold ? qry_transaction_reads(c->hold) : NULL;
-    return !c->hold ||
-           (reads && reads->key_count + reads->range_count == 0 && !c->hold->may_have_committed);
+    bool pessimistic = c->definitions->settings->pessimistic;
+    for (size_t i = 0; i < c->changes.count; i++)
+        c->keys[i] = c->changes.items[i].row;
+    c->locker.writers_only = !pessimistic;
+    c->locked = true;
+    struct base_status status =
+        qry_lock_ahead(c->request, &c->locker, c->keys, c->changes.count, &c->locked_at);
+    if (status.code == BASE_ABORTED && (!pessimistic || c->write_count > TXN_LOCK_KEYS_MAX))
+        base_status_free(&status);
+    c->locked_out = status.code == BASE_ABORTED;
+    return status;
 }
 
-static CH_WAITS struct base_status attempt_all(struct committing *c)
+/* Prepares the try after a conflict. A second conflict is with a commit that does not queue, such
+ * as an optimistic transaction's, so a pause comes first. */
+static CH_WAITS struct base_status recover(struct committing *c, int conflicts)
 {
-    struct ch_env *env = c->request->server->env;
+    struct qry_request *request = c->request;
+    struct ch_env *env = request->server->env;
+    uint64_t most_ms = conflicts < 8 ? 1u << conflicts : 256;
+    ch_count(request->server->commit_retries, 1);
+    if (conflicts > 1 &&
+        CH_TRACE_WAIT("the next attempt after a conflict",
+                      ch_sleep_until(env, ch_in(env, (ch_time)ch_random_below(env, most_ms) *
+                                                         CH_MS / 2))) == CH_CANCELLED)
+        return base_status_make(BASE_CANCELLED, "commit: the call was cancelled");
+    if (c->definitions && !request->scope.own)
+        BASE_TRY(wait_for_turn(c));
+    if (c->hold) { /* a read may have been recorded meanwhile */
+        BASE_TRY(qry_transaction_unfix(c->hold, true, request->deadline));
+        qry_transaction_fixed(c->hold, may_repeat(c) ? c->locked_at : c->hold->timestamp);
+    }
+    return BASE_STATUS_OK;
+}
+
+/* `conflicts`: of earlier tries. */
+static CH_WAITS struct base_status attempt_all(struct committing *c, int conflicts)
+{
     for (int tries = 1;; tries++) {
+        if (conflicts && !c->locked_at)
+            BASE_TRY(recover(c, conflicts));
         struct base_status status = attempt_patiently(c);
-        bool room = c->request->arena->bytes <= QRY_COMMIT_MEMORY_MAX / 2; /* for one more try */
-        if (status.code != BASE_ABORTED || c->locked_out || !may_repeat(c) || !room ||
-            tries == QRY_COMMIT_TRIES)
+        if (status.code != BASE_ABORTED || c->locked_out || tries == QRY_COMMIT_TRIES ||
+            !(c->locked_at || may_repeat(c)))
             return status;
-        if (c->hold)
-            qry_transaction_fixed(c->hold, 0);
-        ch_count(c->request->server->commit_retries, 1);
         base_status_free(&status);
-        ch_time pause =
-            (ch_time)ch_random_below(env, (uint64_t)(tries < 8 ? 1 << tries : 256)) * CH_MS / 2;
-        if (CH_TRACE_WAIT("the next attempt after a conflict",
-                          ch_sleep_until(env, ch_in(env, pause))) == CH_CANCELLED)
-            return base_status_make(BASE_CANCELLED, "commit: the call was cancelled");
+        conflicts += !c->locked_at;
+        if (c->request->arena->bytes > QRY_COMMIT_SMALL) { /* tries must not add up in memory */
+            qry_changes_undo(c->request, &c->changes, c->in, c->start);
+            c->write_cap = 0;
+            BASE_TRY(prepare(c));
+        }
     }
 }
 
@@ -484,7 +536,7 @@ static CH_WAITS struct base_status commit_mutations(struct committing *c)
     struct base_status status = qry_catalog_get(c->request, &c->definitions);
     enum qry_guess_kind kind;
     if (!base_failed(status) && !(guess_old(c, &kind) && attempt_guessed(c, kind, &status)))
-        status = attempt_all(c);
+        status = attempt_all(c, c->sent && !c->has_values);
     if (!base_failed(status))
         keep_rows(c);
     return status;
@@ -552,7 +604,7 @@ static CH_WAITS struct base_status commit_held(struct committing *c)
         c->committed_at = c->hold->timestamp;
         return BASE_STATUS_OK;
     }
-    struct base_status status = attempt_all(c);
+    struct base_status status = attempt_all(c, 0);
     if (status.code != BASE_ABORTED)
         return status;
     ch_count(c->request->server->aborted, 1);
@@ -738,7 +790,7 @@ static CH_WAITS struct base_status commit_with(struct committing *c, struct base
         qry_transaction_over(&hold); /* a refused commit ends its transaction too */
     else
         status = commit_transaction(c, reply);
-    if (!c->sent)
+    if (!c->sent && !c->locked)
         qry_unlock(c->request, &hold);
     qry_transaction_release(all, &hold);
     c->hold = NULL;
@@ -782,6 +834,9 @@ struct base_status qry_commit(struct qry_request *request, void *message, void *
         return status;
     status =
         with ? commit_with(&c, ch_bytes_of(c.in->transaction), reply) : commit_without(&c, reply);
+    if (c.locked) /* without an answer the locks expire */
+        base_status_drop(txn_unlock(request->server->txn, request->database, &c.locker,
+                                    ch_in(request->server->env, CH_S)));
     if (bytes)
         ch_sem_release(&request->server->commit_bytes, bytes);
     qry_memory_release(request);

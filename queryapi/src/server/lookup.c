@@ -104,9 +104,12 @@ static CH_WAITS struct base_status look_up(struct qry_request *request, struct q
     struct txn_value *values = BASE_NEW_ARRAY(request->arena, struct txn_value, in->n_keys + 1);
     uint64_t version;
     drop_repeated(request, in, rows);
-    struct base_status status =
-        in->n_keys ? qry_read_some(request, read, rows, in->n_keys, REPLY_BYTES, values)
-                   : qry_read_version(request, read, &version); /* for the snapshot's time */
+    struct base_status status;
+    do {
+        status = in->n_keys
+                     ? qry_read_some(request, read, rows, in->n_keys, REPLY_BYTES, values)
+                     : qry_read_version(request, read, &version); /* for the snapshot's time */
+    } while (!qry_read_finish(request, read, &status));
     if (!base_failed(status))
         status = sort_out(request, in, values, read->timestamp, out);
     ch_usage_add(CH_READS, (int64_t)(out->n_found + out->n_missing));
@@ -125,10 +128,8 @@ struct base_status qry_lookup(struct qry_request *request, void *message, void *
         BASE_TRY(check_is_stored(in->keys[i]));
     BASE_TRY(qry_mask_check(in->property_mask));
     BASE_TRY(qry_read_open(request, in->read_options, &read));
-    struct base_status status = look_up(request, &read, in, out);
-    qry_read_close(request, &read);
     *reply = out;
-    return status;
+    return look_up(request, &read, in, out);
 }
 
 /* ---- ids ---- */

@@ -499,6 +499,43 @@ static void write_all(struct double_store *store, const char *database,
     }
 }
 
+static struct txn__lock_span *spans_of(const char *database, const struct txn_lock *lock,
+                                       struct base_arena *arena)
+{
+    struct base_buf ends[2] = { 0 };
+    size_t count = lock->key_count + lock->range_count;
+    struct txn__lock_span *spans = BASE_NEW_ARRAY(arena, struct txn__lock_span, count + 1);
+    for (size_t i = 0; i < count; i++) {
+        bool key = i < lock->key_count;
+        const struct txn_range *range = key ? NULL : &lock->ranges[i - lock->key_count];
+        full_key(&ends[0], database, key ? lock->keys[i].key : range->start);
+        full_key(&ends[1], database, key ? lock->keys[i].key : range->end);
+        if (key)
+            base_buf_put_u8(&ends[1], 0);
+        else if (range->end.len == 0)
+            ends[1].data[ends[1].len - 1] = 1;
+        spans[i] = (struct txn__lock_span){ base_bytes_dup(arena, base_buf_bytes(&ends[0])),
+                                            base_bytes_dup(arena, base_buf_bytes(&ends[1])) };
+    }
+    base_buf_free(&ends[0]);
+    base_buf_free(&ends[1]);
+    return spans;
+}
+
+static bool must_yield(struct double_store *store, const char *database,
+                       const struct txn_commit *commit)
+{
+    struct base_arena arena = { 0 };
+    struct txn_lock reads = { .keys = commit->read_keys,
+                              .key_count = commit->yields ? commit->read_key_count : 0 };
+    const struct txn__lock_span *spans = spans_of(database, &reads, &arena);
+    bool locked = false;
+    for (size_t i = 0; i < reads.key_count; i++)
+        locked |= txn__locks_has_writer(store->locks, spans[i]);
+    base_arena_free(&arena);
+    return locked;
+}
+
 struct base_status txn__stored_commit(struct txn_client *client, const char *database,
                                       const struct txn_commit *commit, ch_time deadline,
                                       uint64_t *timestamp)
@@ -520,7 +557,8 @@ struct base_status txn__stored_commit(struct txn_client *client, const char *dat
     HASH_FIND(hh, store->commits, commit->idempotency_id.data, 16, known);
     bool repeated = known != NULL;
     if (!known) {
-        status = check_guess(store, database, commit);
+        status = must_yield(store, database, commit) ? base_status_make(BASE_ABORTED, "it yields")
+                                                     : check_guess(store, database, commit);
         if (base_failed(status)) {
             store->aborted++;
             return status;
@@ -545,65 +583,57 @@ struct base_status txn__stored_commit(struct txn_client *client, const char *dat
 
 /* ---- locks ---- */
 
-enum { LOCK_PATIENCE_MS = 1500, LOCK_LOOK_MS = 5 };
+enum { LOCK_LOOK_MS = 5 };
 
-/* Whether the locker has them all. If not, *status says why when it is in vain to wait. */
-static bool try_lock(struct txn_client *client, const char *database, const struct txn_lock *lock,
-                     struct base_status *status)
+static CH_WAITS struct base_status wait_for_locks(struct txn_client *client, const char *database,
+                                                  const struct txn_lock *lock)
 {
-    struct base_buf ends[2] = { 0 };
-    size_t count = lock->key_count + lock->range_count;
     struct base_arena arena = { 0 };
-    struct txn__lock_span *spans = BASE_NEW_ARRAY(&arena, struct txn__lock_span, count + 1);
-    for (size_t i = 0; i < count; i++) {
-        bool key = i < lock->key_count;
-        const struct txn_range *range = key ? NULL : &lock->ranges[i - lock->key_count];
-        full_key(&ends[0], database, key ? lock->keys[i].key : range->start);
-        full_key(&ends[1], database, key ? lock->keys[i].key : range->end);
-        if (key)
-            base_buf_put_u8(&ends[1], 0);
-        else if (range->end.len == 0)
-            ends[1].data[ends[1].len - 1] = 1;
-        spans[i] = (struct txn__lock_span){ base_bytes_dup(&arena, base_buf_bytes(&ends[0])),
-                                            base_bytes_dup(&arena, base_buf_bytes(&ends[1])) };
-    }
-    struct txn__wish wish = { lock->locker->id, lock->locker->since, lock->write, spans, count };
-    enum txn__grant grant =
-        txn__locks_take(client->store->locks, &wish, ch_now(client->env) / CH_MS);
-    if (grant == TXN__LOCK_LOST)
-        *status = base_status_make(BASE_ABORTED, "the locks were taken away");
-    base_buf_free(&ends[0]);
-    base_buf_free(&ends[1]);
+    struct txn__wish wish = { lock->locker->id, lock->locker->since, lock->write,
+                              spans_of(database, lock, &arena),
+                              lock->key_count + lock->range_count };
+    enum txn__grant grant;
+    do {
+        grant = txn__locks_take(client->store->locks, &wish, ch_now(client->env) / CH_MS);
+    } while (grant == TXN__LOCK_WAIT &&
+             ch_sleep_until(client->env, ch_in(client->env, LOCK_LOOK_MS * CH_MS)) != CH_CANCELLED);
+    txn__locks_give_up(client->store->locks, &wish);
     base_arena_free(&arena);
-    return grant == TXN__LOCKED;
+    if (grant == TXN__LOCK_WAIT)
+        return ch_outcome_status(CH_CANCELLED, "lock");
+    return grant == TXN__LOCKED ? BASE_STATUS_OK : base_status_make(BASE_ABORTED, "it is locked");
+}
+
+static struct base_status check_unchanged(struct txn_client *client, const char *database,
+                                          const struct txn_lock *reads, uint64_t since)
+{
+    struct txn_commit seen = { .read_timestamp = since,
+                               .read_keys = reads->keys,
+                               .read_key_count = reads->key_count,
+                               .read_ranges = reads->ranges,
+                               .read_range_count = reads->range_count };
+    return validate(client->store, database, &seen);
 }
 
 struct base_status txn__stored_lock(struct txn_client *client, const char *database,
                                     const struct txn_lock *lock, ch_time deadline,
                                     uint64_t *timestamp)
 {
-    ch_time until = ch_in(client->env, LOCK_PATIENCE_MS * CH_MS);
-    struct base_status status = dawdle(client);
-    while (!base_failed(status) && !try_lock(client, database, lock, &status)) {
-        if (!base_failed(status) && ch_now(client->env) >= until) {
-            txn__locks_give_up(client->store->locks, lock->locker->id);
-            status = base_status_make(BASE_ABORTED, "it is locked");
-        }
-        if (!base_failed(status) &&
-            ch_sleep_until(client->env, ch_in(client->env, LOCK_LOOK_MS * CH_MS)) == CH_CANCELLED)
-            status = ch_outcome_status(CH_CANCELLED, "lock");
-    }
-    if (base_failed(status) || lock->write)
-        return status;
-    struct txn_commit seen = { .read_timestamp = *timestamp,
-                               .read_keys = lock->keys,
-                               .read_key_count = lock->key_count,
-                               .read_ranges = lock->ranges,
-                               .read_range_count = lock->range_count };
-    if (*timestamp)
-        return validate(client->store, database, &seen);
-    *timestamp = read_at(client->store, 0);
-    return status;
+    BASE_ASSERT(lock->advances);
+    BASE_TRY(dawdle(client));
+    BASE_TRY(wait_for_locks(client, database, lock));
+    if (!*timestamp ||
+        base_status_drop(check_unchanged(client, database, lock, *timestamp)) != BASE_OK)
+        *timestamp = read_at(client->store, 0);
+    return BASE_STATUS_OK;
+}
+
+struct base_status txn__stored_refresh(struct txn_client *client, const char *database,
+                                       const struct txn_lock *reads, uint64_t from, uint64_t to,
+                                       ch_time deadline)
+{
+    BASE_TRY(check_unchanged(client, database, reads, from));
+    return dawdle(client);
 }
 
 struct base_status txn_unlock(struct txn_client *client, const char *database,

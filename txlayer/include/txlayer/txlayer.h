@@ -216,6 +216,9 @@ struct txn_commit {
     const uint64_t *generation; /* NULL, or the current one's id; else the commit is NOT_FOUND */
     struct txn_guess *guess;    /* NULL: the read keys were read */
     bool stays_deleted;         /* the commit leaves a database's mark as deleted */
+    /* For a commit without a locker: it is ABORTED rather than overtake lockers that are about to
+     * write one of its read keys. The caller can then queue behind them. */
+    bool yields;
 };
 /* *timestamp is the commit's. ABORTED: something read has changed, or was read more than
  * TXN_DURATION_S ago. Nothing was written, and the text names the key or range. RESOURCE_EXHAUSTED:
@@ -228,12 +231,16 @@ struct base_status txn_commit(struct txn_client *client, const char *database,
 
 /* ---- locks ----
  * Without locks, a commit fails when something it read has changed. A locker makes others wait
- * instead: what it has read is not written by other lockers until it is done, or silent for a
- * minute. It locks what it reads as it reads, and all that it writes at once, right before its
- * commit. Locks decide nothing: a commit is judged by what it read, with or without them. */
+ * instead: what it has read is not written by other lockers until it is done, or has kept them
+ * waiting in silence for 4 s. It locks what it reads as it reads, and what it writes right before
+ * its commit. Where lockers compete to update a key, its readers queue too. Locks decide nothing: a
+ * commit is judged by what it read, with or without them. */
 struct txn_locker {
     uint8_t id[16];
-    uint64_t since; /* of two in each other's way, the smaller wins */
+    uint64_t since; /* in microseconds; of two in each other's way, the smaller wins */
+    /* No locker of this database locks for reading. The locks of a sharded one are then kept by the
+     * owners of their keys, where commits can yield to them. */
+    bool writers_only;
 };
 struct txn_lock {
     const struct txn_locker *locker;
@@ -242,17 +249,26 @@ struct txn_lock {
     size_t key_count;
     const struct txn_range *ranges;
     size_t range_count;
+    bool advances; /* the caller can go on at a later timestamp */
 };
 enum { TXN_LOCK_KEYS_MAX = 5000 }; /* keys and ranges of a call */
 
-/* Waits for others for a second and a half at most. ABORTED: an older locker is in the way or took
- * this one's locks, or, for reading, something was written after *timestamp. With *timestamp 0,
- * nothing has been read yet, and it becomes the timestamp to read at. Of no meaning when
- * writing. */
+/* Waits for as long as the queue advances. ABORTED: an older locker took this one's locks, or a
+ * reader has blocked this writer for a second and a half.
+ *
+ * *timestamp is that of the locker's reads. With `advances`, it becomes a later one if the keys may
+ * have been written since. Without, a reader is then ABORTED, and a writer learns nothing. If it is
+ * 0, it becomes the one to read at, which for a writer may still be 0. */
 struct base_status txn_lock(struct txn_client *client, const char *database,
                             const struct txn_lock *lock, ch_time deadline,
                             uint64_t *timestamp) CH_WAITS BASE_MUST_CHECK;
-/* The locker is done without a commit. */
+/* Locks nothing, but confirms that the keys and ranges of `reads` are the same at `to`, which
+ * txn_lock has given, as at `from`. ABORTED: they may differ, or the database is sharded. */
+struct base_status txn_refresh(struct txn_client *client, const char *database,
+                               const struct txn_lock *reads, uint64_t from, uint64_t to,
+                               ch_time deadline) CH_WAITS BASE_MUST_CHECK;
+/* The locker is done without a commit. A caller that is cancelled or late leaves the work to the
+ * client. */
 struct base_status txn_unlock(struct txn_client *client, const char *database,
                               const struct txn_locker *locker,
                               ch_time deadline) CH_WAITS BASE_MUST_CHECK;

@@ -238,6 +238,18 @@ static void shares_free(struct txn__committing *c)
     base_arena_free(&c->arena);
 }
 
+/* A conflict also refuses every delayed copy of a commit, but a lock does not. So after a try with
+ * an unknown outcome, only the answer to a commit that does not yield is final (README.md, K5). */
+static bool stops_yielding(struct txn__committing *c)
+{
+    if (!c->shares[0].op.yields || !c->whole.unknown || c->whole.status.code != BASE_ABORTED)
+        return false;
+    base_status_free(&c->whole.status);
+    for (size_t i = 0; i < c->count; i++)
+        c->shares[i].op.yields = false;
+    return true;
+}
+
 void txn__commit_shares(struct txn__committing *c)
 {
     bool prepares = c->count > 1 || c->shares[0].op.map;
@@ -247,7 +259,7 @@ void txn__commit_shares(struct txn__committing *c)
         ch_gather_each("txn shards", run_share, c->shares, c->count, sizeof(*c->shares));
         if (prepares)
             decide(c);
-        if (conclude(c))
+        if (conclude(c) && !stops_yielding(c))
             break;
     }
     shares_free(c);

@@ -89,7 +89,7 @@ struct txn_client {
     struct txn__window *windows;
     struct txn__generations generations;
     uint64_t fence;         /* the greatest that a shard has told */
-    struct ch_gate telling; /* decisions on their way */
+    struct ch_gate telling; /* decisions and unlocks on their way */
 };
 /* NULL: as far as the client knows, the database is not spread. Borrowed until the next wait. */
 const txn__map *txn__maps_find(const struct txn_client *client, const char *database);
@@ -98,6 +98,10 @@ void txn__maps_learn(struct txn_client *client, const char *database, const txn_
 /* The place of a group's owner in a map, and the target there. Without a map: 0, and NULL. */
 size_t txn__place_of(const txn__map *map, struct base_bytes group);
 txn__target *txn__target_at(struct base_arena *arena, const txn__map *map, size_t place);
+
+/* ---- locks.c ---- */
+/* Whether the owners of a sharded database have the locker's locks, instead of its first shard. */
+bool txn__locks_at_owners(const struct txn_client *client, const struct txn_locker *locker);
 
 /* ---- window.c ---- */
 /* Waits until a bulk commit may be sent. After OK, leave with the same number of rows. */

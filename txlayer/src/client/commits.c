@@ -132,6 +132,7 @@ static CH_WAITS void pack(const struct cut *cut, struct txn__share *share, struc
     op->transaction = ch_data_of(base_bytes(share->packed.data, writes));
     op->keys_read = ch_data_of(base_bytes(share->packed.data + writes, share->packed.len - writes));
     op->frees = commit->frees;
+    op->yields = commit->yields;
     if (commit->guess) {
         op->guessed_at = commit->read_timestamp;
         op->guesses = (uint64_t *)commit->guess->timestamps;
@@ -143,7 +144,8 @@ static CH_WAITS void pack(const struct cut *cut, struct txn__share *share, struc
     for (size_t i = 0; i < commit->read_range_count; i++)
         if (cut->late || goes_to(cut->ranges, i, share->place))
             op->read_ranges[op->n_read_ranges++] = txn__range_of(&commit->read_ranges[i], arena);
-    if (commit->locker && !op->to)
+    if (commit->locker &&
+        (!op->to || txn__locks_at_owners(share->of->whole.client, commit->locker)))
         op->locker = ch_data_of(base_bytes(commit->locker->id, sizeof(commit->locker->id)));
 }
 
@@ -253,7 +255,8 @@ struct base_status txn__stored_commit(struct txn_client *client, const char *dat
     /* It was delayed until its deadline. Long work retries that, but ends when it is refused. */
     if (c.bulk && c.whole.status.code == BASE_RESOURCE_EXHAUSTED && c.whole.status.retry_ms)
         c.whole.status.code = BASE_DEADLINE_EXCEEDED;
-    if (spread && commit->locker) /* without an answer the locks end by themselves */
+    /* Without an answer the locks end by themselves. */
+    if (spread && commit->locker && !txn__locks_at_owners(client, commit->locker))
         base_status_drop(
             txn_unlock(client, database, commit->locker, ch_in(client->env, TXN__TRY_MS * CH_MS)));
     *timestamp = c.timestamp;

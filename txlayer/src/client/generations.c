@@ -452,3 +452,24 @@ struct base_status txn_lock(struct txn_client *client, const char *database,
     base_arena_free(&arena);
     return status;
 }
+
+/* A refresh does decide, so it checks the generation's row as a commit would (E2). */
+struct base_status txn_refresh(struct txn_client *client, const char *database,
+                               const struct txn_lock *reads, uint64_t from, uint64_t to,
+                               ch_time deadline)
+{
+    struct txn_generation generation = { 0 };
+    if (reads->key_count + reads->range_count >= TXN_LOCK_KEYS_MAX)
+        return base_status_make(BASE_ABORTED, "it has read too much to advance its snapshot");
+    if (txn__generations_of(client)->used)
+        BASE_TRY(txn_generation_get(client, database, from, deadline, &generation));
+    struct base_arena arena = { 0 };
+    struct txn_lock stored = *reads;
+    struct txn_key *keys = stored_keys(&arena, generation.id, reads->keys, reads->key_count, 1);
+    keys[stored.key_count++] = (struct txn_key){ .key = TXN__GENERATION_KEY };
+    stored.keys = keys;
+    stored.ranges = stored_ranges(&arena, generation.id, reads->ranges, reads->range_count);
+    struct base_status status = txn__stored_refresh(client, database, &stored, from, to, deadline);
+    base_arena_free(&arena);
+    return status;
+}

@@ -1,42 +1,54 @@
-/* locks.c: see locks.h. */
+/* locks.c: see locks.h. The locks that are held and those that are waited for lie in one set. */
 #include "locks.h"
 
-#include <bsd/sys/queue.h>
 #include <stdlib.h>
+#include <sys/param.h>
 #include <uthash.h>
 
+#include "hot_keys.h"
 #include "spans.h"
 
 enum {
-    IDLE_MS = 60000,      /* a locker that is silent for so long is gone */
-    COMMITTING_MS = 5000, /* a commit that takes longer is waited for no more */
+    IDLE_MS = 60000,        /* a locker that is silent for so long is gone */
+    HEAD_START_US = 250000, /* rule 2 */
 };
 
-struct lock {
+enum mode { SHARED, UPDATE, WRITE };
+
+struct txn__lock {
     struct txn__span_node node;
-    struct lock *next; /* of the same locker */
-    struct locker *locker;
-    bool write, wish; /* wish: it waits */
-    uint8_t bytes[];  /* start, end */
+    struct txn__lock *next; /* of the same locker or wish */
+    struct txn__locker *locker;
+    int64_t granted_ms;
+    enum mode mode;
+    bool held;
+    bool written;    /* its locker writes what it has read here */
+    uint8_t bytes[]; /* start, end */
 };
 
-struct locker {
+struct txn__locker {
     uint8_t id[TXN__LOCKER_ID];
     uint64_t since;
     int64_t used_ms;
-    bool committing, lost;
-    struct lock *locks;
-    struct locker *next_victim;
-    bool victim;
-    TAILQ_ENTRY(locker) link;
+    int64_t waited_ms;  /* when it last waited */
+    int64_t expires_ms; /* rule 5; 0: it has blocked nobody since it was last used */
+    bool has_read, committing, lost;
+    struct txn__lock *locks;
+    LIST_HEAD(, txn__wish) wishes, blocked; /* its own, and those that it wakes */
+    /* The last search that has listed it, the next in that list, and the wish that led to it: */
+    uint64_t search;
+    struct txn__locker *next_found;
+    struct txn__wish *found_by;
+    TAILQ_ENTRY(txn__locker) link;
     UT_hash_handle hh;
 };
-TAILQ_HEAD(locker_list, locker);
 
 struct txn__locks {
     struct txn__spans spans;
-    struct locker *lockers;
-    struct locker_list by_use; /* the one that is silent for longest first */
+    struct txn__hot_keys hot;
+    struct txn__locker *lockers;
+    TAILQ_HEAD(, txn__locker) by_use; /* the one that is silent for longest first */
+    uint64_t searches;
     size_t bytes, bytes_max;
 };
 
@@ -48,75 +60,120 @@ struct txn__locks *txn__locks_new(size_t bytes_max)
     return locks;
 }
 
-static size_t bytes_of(const struct lock *lock)
+void txn__locks_free(struct txn__locks *locks)
+{
+    if (!locks)
+        return;
+    txn__locks_drop_all(locks);
+    txn__hot_keys_free(&locks->hot);
+    free(locks);
+}
+
+/* ---- lockers, their locks and their wishes ---- */
+
+static size_t bytes_of(const struct txn__lock *lock)
 {
     return sizeof(*lock) + lock->node.start.len + lock->node.end.len;
 }
 
-/* ---- lockers and their locks ---- */
-
-static void add(struct txn__locks *locks, struct locker *locker, const struct txn__lock_span *span,
-                bool write, bool wish)
+static void add(struct txn__locks *locks, struct txn__wish *wish, const struct txn__lock_span *span,
+                enum mode mode)
 {
     size_t start_len = span->start.len, end_len = span->end.len;
-    struct lock *lock = base_malloc(sizeof(*lock) + start_len + end_len);
-    *lock = (struct lock){ .locker = locker, .next = locker->locks, .write = write, .wish = wish };
+    struct txn__lock *lock = base_malloc(sizeof(*lock) + start_len + end_len);
+    *lock = (struct txn__lock){ .locker = wish->locker, .next = wish->locks, .mode = mode };
     lock->node.start = base_bytes(lock->bytes, start_len);
     lock->node.end = base_bytes(lock->bytes + start_len, end_len);
     memcpy(lock->bytes, span->start.data, start_len);
     memcpy(lock->bytes + start_len, span->end.data, end_len);
-    locker->locks = lock;
+    wish->locks = lock;
     locks->bytes += bytes_of(lock);
     txn__spans_add(&locks->spans, &lock->node);
 }
 
-/* Removes the locker's wishes, or all its locks. */
-static void remove_locks(struct txn__locks *locks, struct locker *locker, bool wishes_only)
+static void remove_locks(struct txn__locks *locks, struct txn__lock **list)
 {
-    struct lock **link = &locker->locks;
-    while (*link) {
-        struct lock *lock = *link;
-        if (wishes_only && !lock->wish) {
-            link = &lock->next;
-            continue;
-        }
-        *link = lock->next;
+    while (*list) {
+        struct txn__lock *lock = *list;
+        *list = lock->next;
         txn__spans_remove(&locks->spans, &lock->node);
         locks->bytes -= bytes_of(lock);
         free(lock);
     }
 }
 
-static void forget(struct txn__locks *locks, struct locker *locker)
+static void unblock(struct txn__wish *wish)
 {
-    remove_locks(locks, locker, false);
+    if (wish->blocker)
+        LIST_REMOVE(wish, of_blocker);
+    wish->blocker = NULL;
+}
+
+static void wake(struct txn__wish *wish)
+{
+    unblock(wish);
+    if (wish->wake)
+        wish->wake(wish);
+}
+
+static void end_wish(struct txn__locks *locks, struct txn__wish *wish)
+{
+    for (struct txn__wish *at = LIST_FIRST(&wish->locker->blocked), *next; at; at = next) {
+        next = LIST_NEXT(at, of_blocker);
+        if (at->queued)
+            wake(at);
+    }
+    unblock(wish);
+    remove_locks(locks, &wish->locks);
+    LIST_REMOVE(wish, of_locker);
+    wish->locker = NULL;
+}
+
+/* Removes the locks that the locker holds, and wakes all whom that concerns. */
+static void release(struct txn__locks *locks, struct txn__locker *locker)
+{
+    remove_locks(locks, &locker->locks);
+    locker->committing = false;
+    while (!LIST_EMPTY(&locker->blocked))
+        wake(LIST_FIRST(&locker->blocked));
+    for (struct txn__wish *at = LIST_FIRST(&locker->wishes); at; at = LIST_NEXT(at, of_locker))
+        wake(at);
+}
+
+/* A locker that has not read loses only its turn. */
+static void wound(struct txn__locks *locks, struct txn__locker *victim, struct txn__wish *by)
+{
+    victim->lost = victim->has_read;
+    by->wounds += victim->lost;
+    release(locks, victim);
+}
+
+static void forget(struct txn__locks *locks, struct txn__locker *locker)
+{
+    for (const struct txn__lock *lock = locker->locks; lock; lock = lock->next)
+        if (lock->mode == UPDATE)
+            txn__hot_keys_learn(&locks->hot, lock->node.start, lock->written);
+    release(locks, locker);
+    while (!LIST_EMPTY(&locker->wishes)) {
+        LIST_FIRST(&locker->wishes)->dropped = true;
+        end_wish(locks, LIST_FIRST(&locker->wishes));
+    }
     TAILQ_REMOVE(&locks->by_use, locker, link);
     HASH_DEL(locks->lockers, locker);
     locks->bytes -= sizeof(*locker);
     free(locker);
 }
 
-void txn__locks_free(struct txn__locks *locks)
+static struct txn__locker *find(const struct txn__locks *locks, const uint8_t *id)
 {
-    struct locker *locker;
-    if (!locks)
-        return;
-    while ((locker = TAILQ_FIRST(&locks->by_use)))
-        forget(locks, locker);
-    free(locks);
-}
-
-static struct locker *find(const struct txn__locks *locks, const uint8_t *id)
-{
-    struct locker *locker;
+    struct txn__locker *locker;
     HASH_FIND(hh, locks->lockers, id, TXN__LOCKER_ID, locker);
     return locker;
 }
 
-static struct locker *find_or_make(struct txn__locks *locks, const struct txn__wish *wish,
-                                   int64_t now_ms)
+static void attach(struct txn__locks *locks, struct txn__wish *wish, int64_t now_ms)
 {
-    struct locker *locker = find(locks, wish->id);
+    struct txn__locker *locker = find(locks, wish->id);
     if (locker) {
         TAILQ_REMOVE(&locks->by_use, locker, link);
     } else {
@@ -127,97 +184,276 @@ static struct locker *find_or_make(struct txn__locks *locks, const struct txn__w
         locks->bytes += sizeof(*locker);
     }
     locker->used_ms = now_ms;
+    locker->expires_ms = 0;
     TAILQ_INSERT_TAIL(&locks->by_use, locker, link);
-    return locker;
+    if (wish->locker) {
+        locker->waited_ms = now_ms;
+        return;
+    }
+    wish->locker = locker;
+    wish->began_ms = now_ms;
+    LIST_INSERT_HEAD(&locker->wishes, wish, of_locker);
 }
 
 /* ---- who waits for whom ---- */
 
 struct search {
-    const struct txn__lock_span *span;
-    struct locker *me;
-    bool write;
+    struct txn__locks *locks;
+    struct txn__wish *wish;
     int64_t now_ms;
-    bool waits;
-    bool has;               /* a lock of `me` covers the span already */
-    struct locker *victims; /* younger ones in the way */
+    struct txn__locker *holder, *predecessor, *victims;
+    bool overdue; /* rule 4 */
+    /* Of the span that is being looked at: */
+    const struct txn__lock_span *span;
+    enum mode mode;
+    struct txn__lock *own; /* the strongest lock of the wish's locker that covers it */
 };
 
-static bool is_older(const struct locker *a, const struct locker *b)
+static bool is_older(const struct txn__locker *a, const struct txn__locker *b)
 {
     return a->since != b->since ? a->since < b->since : memcmp(a->id, b->id, sizeof(a->id)) < 0;
 }
 
-static void meet(struct txn__span_node *node, void *arg)
+static bool is_ahead(const struct txn__locker *a, const struct txn__locker *b)
 {
-    const struct lock *lock = (const struct lock *)node;
+    uint64_t of_a = a->since + (a->locks ? 0 : HEAD_START_US),
+             of_b = b->since + (b->locks ? 0 : HEAD_START_US);
+    return of_a != of_b ? of_a < of_b : is_older(a, b);
+}
+
+static bool is_expired(const struct txn__locker *locker, int64_t now_ms)
+{
+    return locker->expires_ms && locker->expires_ms <= now_ms;
+}
+
+static void meet_own(struct txn__span_node *node, void *arg)
+{
+    struct txn__lock *lock = (struct txn__lock *)node;
     struct search *search = arg;
-    struct locker *other = lock->locker;
-    if (other == search->me) {
-        search->has |= !lock->wish && (lock->write || !search->write) &&
-                       base_bytes_cmp(node->start, search->span->start) <= 0 &&
-                       base_bytes_cmp(node->end, search->span->end) >= 0;
+    if (lock->locker != search->wish->locker || !lock->held)
         return;
-    }
-    if (!lock->write && !search->write)
-        return;
-    bool stale = other->committing && other->used_ms + COMMITTING_MS < search->now_ms;
-    if (!stale && (is_older(other, search->me) || (other->committing && !lock->wish))) {
-        search->waits = true;
-    } else if (!lock->wish && !other->victim) {
-        other->victim = true;
-        other->next_victim = search->victims;
-        search->victims = other;
-    }
+    lock->written |= search->wish->write;
+    if (base_bytes_cmp(node->start, search->span->start) <= 0 &&
+        base_bytes_cmp(node->end, search->span->end) >= 0 &&
+        (!search->own || search->own->mode < lock->mode))
+        search->own = lock;
 }
 
-enum txn__grant txn__locks_take(struct txn__locks *locks, const struct txn__wish *wish,
-                                int64_t now_ms)
+static void meet_holder(struct search *search, const struct txn__lock *lock)
 {
-    struct locker *idle;
-    while ((idle = TAILQ_FIRST(&locks->by_use)) && idle->used_ms + IDLE_MS < now_ms)
-        forget(locks, idle);
-    struct locker *me = find_or_make(locks, wish, now_ms);
-    if (me->lost)
-        return TXN__LOCK_LOST;
-    remove_locks(locks, me, true);
-    struct search search = { .me = me, .write = wish->write, .now_ms = now_ms };
-    for (size_t i = 0; i < wish->count && !search.waits; i++) {
-        search.span = &wish->spans[i];
-        txn__spans_visit(&locks->spans, search.span->start, search.span->end, meet, &search);
+    struct txn__wish *wish = search->wish;
+    struct txn__locker *me = wish->locker, *other = lock->locker;
+    bool waits = !LIST_EMPTY(&other->wishes);
+    int64_t from_ms = MAX(wish->began_ms, MAX(lock->granted_ms, other->waited_ms));
+    int64_t due_ms = waits || other->committing ? INT64_MAX : from_ms + TXN__LOCK_PATIENCE_MS;
+    bool overdue = due_ms <= search->now_ms;
+    bool wounds = wish->write && !other->committing && is_older(me, other) &&
+                  (lock->mode == SHARED || me->locks || overdue);
+    if (wounds || is_expired(other, search->now_ms)) {
+        if (other->search != search->locks->searches) {
+            other->search = search->locks->searches;
+            other->next_found = search->victims;
+            search->victims = other;
+        }
+        return;
     }
-    for (struct locker *victim = search.victims; victim; victim = victim->next_victim) {
-        victim->victim = false;
-        if (search.waits)
+    if (!waits && !other->expires_ms)
+        other->expires_ms = search->now_ms + TXN__LOCK_SILENCE_MS;
+    wish->until_ms = MIN(wish->until_ms, waits ? due_ms : MIN(due_ms, other->expires_ms));
+    search->overdue |= overdue;
+    search->holder = other;
+}
+
+static void meet_other(struct txn__span_node *node, void *arg)
+{
+    const struct txn__lock *lock = (const struct txn__lock *)node;
+    struct search *search = arg;
+    struct txn__wish *wish = search->wish;
+    bool updates = lock->mode == UPDATE && search->mode == UPDATE;
+    if (lock->locker == wish->locker || !(updates || lock->mode == WRITE || wish->write))
+        return;
+    if (lock->held) {
+        if (updates || (search->own && lock->mode != WRITE))
+            txn__hot_keys_mark(&search->locks->hot,
+                               updates ? search->span->start : search->own->node.start,
+                               search->now_ms);
+        meet_holder(search, lock);
+    } else if (search->own || wish->overtakes || !is_ahead(lock->locker, wish->locker)) {
+        return; /* with `own`, the queue waits for this locker */
+    } else if (!search->predecessor || is_ahead(search->predecessor, lock->locker)) {
+        search->predecessor = lock->locker;
+    }
+    if (!wish->contended.len)
+        wish->contended = search->span->start;
+}
+
+/* Puts the wish's locks into the set anew, and finds what is in their way. */
+static struct search look(struct txn__locks *locks, struct txn__wish *wish, int64_t now_ms)
+{
+    struct search search = { .locks = locks, .wish = wish, .now_ms = now_ms };
+    locks->searches++;
+    unblock(wish);
+    remove_locks(locks, &wish->locks);
+    wish->until_ms = now_ms + TXN__LOCK_PATIENCE_MS;
+    for (size_t i = 0; i < wish->count; i++) {
+        const struct txn__lock_span *span = search.span = &wish->spans[i];
+        search.own = NULL;
+        if (wish->locker->locks)
+            txn__spans_visit(&locks->spans, span->start, span->end, meet_own, &search);
+        if (search.own && (!wish->write || search.own->mode == WRITE))
             continue;
-        remove_locks(locks, victim, false);
-        victim->lost = true;
+        search.mode = wish->write ? WRITE : SHARED;
+        if (!wish->write && !wish->shared && txn__hot_keys_has(&locks->hot, span->start, now_ms))
+            search.mode = UPDATE;
+        txn__spans_visit(&locks->spans, span->start, span->end, meet_other, &search);
+        if (locks->bytes < locks->bytes_max)
+            add(locks, wish, span, search.mode);
     }
-    for (size_t i = 0; i < wish->count && locks->bytes < locks->bytes_max; i++) {
-        search.span = &wish->spans[i];
-        search.has = false;
-        if (!search.waits) /* nobody is in the way any more: looks for locks of its own */
-            txn__spans_visit(&locks->spans, search.span->start, search.span->end, meet, &search);
-        if (!search.has)
-            add(locks, me, &wish->spans[i], wish->write, search.waits);
-    }
-    me->committing = me->committing || (wish->write && !search.waits);
-    return search.waits ? TXN__LOCK_WAIT : TXN__LOCKED;
+    return search;
 }
 
-void txn__locks_give_up(struct txn__locks *locks, const uint8_t *id)
+/* ---- deadlocks ---- */
+
+/* Searches breadth first from a locker to those that it waits for. Returns a wish of these that
+ * waits for `me`, or NULL. From its locker, `found_by` leads back to `me`. */
+static struct txn__wish *find_cycle(struct txn__locks *locks, struct txn__locker *me)
 {
-    struct locker *locker = find(locks, id);
-    if (locker)
-        remove_locks(locks, locker, true);
+    struct txn__locker *last = me;
+    locks->searches++;
+    me->next_found = NULL;
+    me->found_by = NULL;
+    for (struct txn__locker *at = me; at; at = at->next_found)
+        for (struct txn__wish *wish = LIST_FIRST(&at->wishes); wish;
+             wish = LIST_NEXT(wish, of_locker)) {
+            if (wish->blocker == me)
+                return wish;
+            if (!wish->blocker || wish->blocker->search == locks->searches)
+                continue;
+            last->next_found = wish->blocker;
+            last = wish->blocker;
+            last->search = locks->searches;
+            last->next_found = NULL;
+            last->found_by = wish;
+        }
+    return NULL;
+}
+
+/* Rule 3, for a wish that has just begun to wait. False: it has closed no cycle. */
+static bool break_cycle(struct txn__locks *locks, struct txn__wish *wish)
+{
+    struct txn__locker *youngest = wish->locker;
+    struct txn__wish *at = LIST_EMPTY(&youngest->blocked) ? NULL : find_cycle(locks, youngest);
+    struct txn__wish *queued = NULL;
+    if (!at)
+        return false;
+    for (; at; at = at->locker->found_by) {
+        youngest = is_older(youngest, at->locker) ? at->locker : youngest;
+        if (at->queued && (!queued || at->locker->locks))
+            queued = at;
+    }
+    if (queued) {
+        queued->overtakes = true;
+        wake(queued);
+    } else {
+        wound(locks, youngest, wish);
+    }
+    return true;
+}
+
+/* ---- callers ---- */
+
+static void grant(const struct search *search)
+{
+    struct txn__wish *wish = search->wish;
+    struct txn__locker *me = wish->locker;
+    for (struct txn__locker *victim = search->victims; victim; victim = victim->next_found)
+        if (is_expired(victim, search->now_ms))
+            release(search->locks, victim);
+        else
+            wound(search->locks, victim, wish);
+    while (wish->locks) {
+        struct txn__lock *lock = wish->locks;
+        wish->locks = lock->next;
+        lock->held = true;
+        lock->granted_ms = search->now_ms;
+        lock->next = me->locks;
+        me->locks = lock;
+    }
+    me->has_read |= !wish->write;
+    me->committing |= wish->write;
+}
+
+static enum txn__grant decide(struct txn__locks *locks, struct txn__wish *wish, int64_t now_ms)
+{
+    while (!wish->locker->lost) {
+        struct search search = look(locks, wish, now_ms);
+        if (search.overdue && wish->write)
+            return TXN__LOCK_TIMEOUT;
+        if (search.overdue) {
+            wish->shared = true;
+            continue;
+        }
+        wish->queued = search.predecessor != NULL;
+        wish->blocker = wish->queued ? search.predecessor : search.holder;
+        if (!wish->blocker) {
+            grant(&search);
+            return TXN__LOCKED;
+        }
+        LIST_INSERT_HEAD(&wish->blocker->blocked, wish, of_blocker);
+        if (!break_cycle(locks, wish))
+            return TXN__LOCK_WAIT;
+    }
+    return TXN__LOCK_LOST;
+}
+
+enum txn__grant txn__locks_take(struct txn__locks *locks, struct txn__wish *wish, int64_t now_ms)
+{
+    if (wish->dropped)
+        return TXN__LOCK_LOST;
+    attach(locks, wish, now_ms);
+    while (TAILQ_FIRST(&locks->by_use)->used_ms + IDLE_MS < now_ms)
+        forget(locks, TAILQ_FIRST(&locks->by_use));
+    enum txn__grant outcome = decide(locks, wish, now_ms);
+    if (outcome != TXN__LOCK_WAIT)
+        txn__locks_give_up(locks, wish);
+    return outcome;
+}
+
+void txn__locks_give_up(struct txn__locks *locks, struct txn__wish *wish)
+{
+    struct txn__locker *locker = wish->locker;
+    if (!locker)
+        return;
+    end_wish(locks, wish);
+    if (!locker->locks && !locker->lost && LIST_EMPTY(&locker->wishes))
+        forget(locks, locker);
 }
 
 bool txn__locks_drop(struct txn__locks *locks, const uint8_t *id)
 {
-    struct locker *locker = find(locks, id);
-    if (locker)
-        forget(locks, locker);
-    return locker != NULL;
+    struct txn__locker *locker = find(locks, id);
+    if (!locker)
+        return false;
+    forget(locks, locker);
+    return true;
+}
+
+void txn__locks_drop_all(struct txn__locks *locks)
+{
+    while (!TAILQ_EMPTY(&locks->by_use))
+        forget(locks, TAILQ_FIRST(&locks->by_use));
+}
+
+static void meet_writer(struct txn__span_node *node, void *found)
+{
+    *(bool *)found |= ((const struct txn__lock *)node)->mode == WRITE;
+}
+
+bool txn__locks_has_writer(const struct txn__locks *locks, struct txn__lock_span span)
+{
+    bool found = false;
+    txn__spans_visit(&locks->spans, span.start, span.end, meet_writer, &found);
+    return found;
 }
 
 size_t txn__locks_bytes(const struct txn__locks *locks)

@@ -155,7 +155,8 @@ static void prepare(struct txn__lead *lead, struct txn__flight *flight, struct t
     Strata__Txlayer__V1__Prepared prepared = STRATA__TXLAYER__V1__PREPARED__INIT;
     txn__step step = STRATA__TXLAYER__V1__STEP__INIT;
     request_t logged = *op->request;
-    logged.frees = false; /* it is no part of the log's format */
+    logged.frees = logged.yields = false; /* these are no part of the log's format */
+    logged.locker.len = 0;
     prepared.op = &logged;
     prepared.timestamp = op->claim->timestamp = op->timestamp;
     step.step_case = TXN__STEP(PREPARED);
@@ -198,6 +199,8 @@ static CH_WAITS void accept(struct txn__lead *lead, struct txn__flight *flight, 
     else
         enter(lead, flight, op->request, &op->txn, op->timestamp);
     fly(flight, op);
+    /* The next locker's read waits for this commit, and its messages travel meanwhile. */
+    txn__unlock(lead, ch_bytes_of(op->request->locker));
 }
 
 static bool adds(const struct txn__logged *txn)
@@ -225,6 +228,10 @@ static CH_WAITS void judge(struct txn__lead *lead, struct txn__flight *flight, s
     if (op->claim && op->request->attempt->number <= lead->fence) {
         op->standing = TXN__STANDING(REFUSED);
         txn__op_finish(op, 0, status);
+        return;
+    }
+    if (txn__lock_refuses(lead, op, arena)) {
+        txn__op_finish(op, 0, base_status_make(BASE_ABORTED, "other writers queue for its keys"));
         return;
     }
     if (op->current) {

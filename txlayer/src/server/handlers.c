@@ -261,7 +261,8 @@ static CH_WAITS struct base_status lock(void *self, struct ch_call *call, const 
     const Strata__Txlayer__V1__LockRequest *request = message;
     struct base_arena *arena = ch_call_arena(call);
     Strata__Txlayer__V1__LockReply *answer = *reply = TXN__MESSAGE(arena, LockReply, lock_reply);
-    struct txn__lead *lead = txn__lead_of(server, request->database, NULL, arena, &answer->outcome);
+    struct txn__lead *lead =
+        txn__lead_of(server, request->database, request->to, arena, &answer->outcome);
     if (lead) {
         struct base_status status =
             txn__lock(lead, request, txn__deadline_of(server, call), arena, &answer->timestamp);
@@ -277,7 +278,8 @@ static CH_WAITS struct base_status unlock(void *self, struct ch_call *call, cons
     struct base_arena *arena = ch_call_arena(call);
     Strata__Txlayer__V1__UnlockReply *answer = *reply =
         TXN__MESSAGE(arena, UnlockReply, unlock_reply);
-    struct txn__lead *lead = txn__lead_of(self, request->database, NULL, arena, &answer->outcome);
+    struct txn__lead *lead =
+        txn__lead_of(self, request->database, request->to, arena, &answer->outcome);
     if (!lead)
         return BASE_STATUS_OK;
     txn__unlock(lead, ch_bytes_of(request->locker));

@@ -201,7 +201,7 @@ void txn__lead_close(struct txn__lead *lead, struct base_status why)
     ch_cond_broadcast(&lead->apply_cond);
     ch_cond_broadcast(&lead->applied);
     ch_cond_broadcast(&lead->commit_cond);
-    ch_cond_broadcast(&lead->unlocked);
+    txn__locks_drop_all(lead->locks);
 }
 
 struct base_status txn__lead_confirm(struct txn__lead *lead, ch_time deadline)

@@ -39,11 +39,10 @@ enum {
     TXN__GAP_BYTES_MAX = 8 << 20,
     TXN__PAGES_BYTES_MAX = 16 << 20, /* cached pages of scans, for all shards of a server */
     TXN__LOCK_BYTES_MAX = 32 << 20,
-    TXN__LOCK_PATIENCE_MS = 1500, /* how long a locker waits for others */
-    TXN__GAP_ROWS_MIN = 4,        /* deleted rows side by side that are worth a gap of their own */
-    TXN__LOOK_ROWS = 256,         /* rows between two checks of how long the fiber has run */
-    TXN__CONFIRM_MS = 1000,       /* to find out whether this member still leads */
-    TXN__FRESH_MS = 5000, /* a delegate may write for so long after it has asked the leader */
+    TXN__GAP_ROWS_MIN = 4,  /* deleted rows side by side that are worth a gap of their own */
+    TXN__LOOK_ROWS = 256,   /* rows between two checks of how long the fiber has run */
+    TXN__CONFIRM_MS = 1000, /* to find out whether this member still leads */
+    TXN__FRESH_MS = 5000,   /* a delegate may write for so long after it has asked the leader */
     TXN__RETRY_MS_MIN = 2,
     TXN__RETRY_MS_MAX = 500,
     TXN__PAGE_BYTES = 1 << 20, /* of a scan's page */
@@ -147,7 +146,6 @@ struct txn__lead {
     struct ch_sem passing; /* held by the one scan that passes over many deleted rows */
     uint32_t dead_share;   /* deleted rows that scans met lately for each row found: scan.c */
     struct txn__locks *locks;
-    struct ch_cond unlocked; /* locks were given back or taken away, or the term is over */
 
     struct txn__flight_list flights; /* in the order of the log; the last may be in the making */
     size_t flight_count;
@@ -360,12 +358,14 @@ void txn__read_get(struct txn__lead *lead, struct txn__get *gets, size_t count, 
                    struct base_arena *arena) CH_WAITS;
 
 /* ---- lock.c ---- */
-/* For reading, *timestamp is the one to read at. */
+/* *timestamp is the reply's. */
 struct base_status txn__lock(struct txn__lead *lead,
                              const Strata__Txlayer__V1__LockRequest *request, ch_time deadline,
                              struct base_arena *arena,
                              uint64_t *timestamp) CH_WAITS BASE_MUST_CHECK;
 void txn__unlock(struct txn__lead *lead, struct base_bytes locker);
+/* Whether a commit must give way to lockers (README.md, K5). */
+bool txn__lock_refuses(struct txn__lead *lead, const struct txn__op *op, struct base_arena *arena);
 
 /* ---- sweep.c ---- */
 struct base_status txn__sweep_start(struct txn__lead *lead) BASE_MUST_CHECK;
