@@ -142,6 +142,28 @@ static CH_WAITS int events_show(struct cli *cli, const struct cli_args *args)
     return CLI_OK;
 }
 
+static void contended_print(struct cli *cli, const CONSOLE_PB(GetHeatReply) * reply)
+{
+    static const char *const heads[] = { "CONTENDED KEY", "OF", "WAITS", "WAITED", "ABORTS" };
+    struct cli_table table;
+
+    cli_table_init(&table, &cli->arena, 5, heads);
+    for (size_t i = 0; i < reply->n_contended; i++) {
+        const CONSOLE_PB(ContendedKey) *key = reply->contended[i];
+        const char *cells[] = { cli_str(cli, key->key), cli_str(cli, key->space),
+                                base_arena_printf(&cli->arena, "%.0f", key->waits),
+                                base_arena_printf(&cli->arena, "%.3f s", key->waited_seconds),
+                                base_arena_printf(&cli->arena, "%.0f", key->aborts) };
+
+        cli_table_row(&table, cells);
+    }
+    if (reply->n_hottest)
+        putchar('\n');
+    cli_table_print(&table, stdout);
+    puts("\nShorten these transactions, narrow their queries, or split the entities.\n"
+         "See also \"Choose a concurrency mode\" in docs/guide/datastore.md.");
+}
+
 static CH_WAITS int hot_show(struct cli *cli, const struct cli_args *args)
 {
     static const char *const heads[] = { "KEY", "OF", "READS/S", "WRITES/S", "SHARE" };
@@ -174,7 +196,9 @@ static CH_WAITS int hot_show(struct cli *cli, const struct cli_args *args)
     }
     if (reply->n_hottest)
         cli_table_print(&table, stdout);
-    else
+    if (reply->n_contended)
+        contended_print(cli, reply);
+    if (!reply->n_hottest && !reply->n_contended)
         printf("no key stands out in the last %s\n", period);
     return CLI_OK;
 }
@@ -186,8 +210,9 @@ const struct cli_command cli_status_commands[] = {
     { "events", NULL, "Show recent events", "events --limit 20", events_show,
       CLI_CLUSTER | CLI_RUNNING | CLI_TIMED,
       CLI_FLAGS({ "--limit", CLI_NUMBER, "N", "Show at most N events.", 1, 1000 }, CLI_FLAG_JSON) },
-    { "hot", "[DURATION]", "Show the keys that are read and written most", "hot 10m", hot_show,
-      CLI_CLUSTER | CLI_RUNNING, CLI_FLAGS(CLI_FLAG_JSON),
-      .details = "DURATION is at most 1h. The default is 15s." },
+    { "hot", "[DURATION]", "Show the busiest keys, and where transactions conflict", "hot 10m",
+      hot_show, CLI_CLUSTER | CLI_RUNNING, CLI_FLAGS(CLI_FLAG_JSON),
+      .details = "DURATION is at most 1h. The default is 15s. Waits and aborts are totals of that "
+                 "period." },
     { 0 },
 };

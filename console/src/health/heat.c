@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "chassis/heat.h"
+#include "contention.h"
 
 enum {
     BANDS = 40,      /* when the load is even */
@@ -183,5 +184,6 @@ struct base_status console_get_heat(struct console_cell *cell,
 
     BASE_TRY(console_census_take(cell, arena, &census));
     *reply = console__heat_ask(cell, &census, seconds, arena);
+    console__contention_ask(cell, &census, seconds, arena, *reply);
     return BASE_STATUS_OK;
 }

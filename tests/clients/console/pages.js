@@ -5,6 +5,7 @@ const axe = require('axe-core');
 const { assert, check, finish } = require('../check');
 const checkBigtable = require('./bigtable');
 const { address, open, visit, close, strata } = require('./browser');
+const checkContention = require('./contention');
 const checkDataOnly = require('./data_only');
 const checkEntities = require('./entities');
 const links = require('./links');
@@ -205,9 +206,10 @@ async function figures() {
     await shows('99th percentile by process', 'queryserver/0');
     await audit();
   });
-  await at('/performance/heat', 'the heat map shows the hot key', async () => {
+  await at('/performance/heat', 'the heat map shows the hot key, and contended keys are named', async () => {
     await shows('Hottest keys', 'Product/42');
     await panel('Keys over time').locator('b', { hasText: 'Product/42' }).waitFor();
+    await checkContention(shows);
     await audit();
   });
   await at('/usage', "a project's usage leads to its days, prices and quotas", async () => {

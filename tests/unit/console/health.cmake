@@ -1,4 +1,4 @@
 if(TARGET console_health)
   strata_test(test_verdict SOURCES ${CMAKE_CURRENT_LIST_DIR}/test_verdict.c ${CMAKE_CURRENT_LIST_DIR}/test_heat_map.c
-              DEPS console_health m PRIVATE_OF console)
+              ${CMAKE_CURRENT_LIST_DIR}/test_contention.c DEPS console_health queryapi_entity m PRIVATE_OF console)
 endif()

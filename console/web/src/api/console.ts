@@ -36,10 +36,11 @@ export type Status = {
 export type Event = { time: number; severity?: Severity; process?: string; text: string };
 export type HeatBand = { space: string; first?: string; last?: string; reads?: number[]; writes?: number[] };
 export type HotKey = { space: string; key: string; reads?: number; writes?: number; share?: number };
+export type ContendedKey = { space: string; key: string; waits?: number; waitedSeconds?: number; aborts?: number };
+type Heat = { times?: number[]; bands?: HeatBand[]; hottest?: HotKey[]; contended?: ContendedKey[] };
 export const GetStatus: Method<{}, Status> = own('Health/GetStatus');
 export const ListEvents: Method<{ limit: number }, { events?: Event[] }> = own('Health/ListEvents');
-export const GetHeat: Method<{ seconds: number }, { times?: number[]; bands?: HeatBand[]; hottest?: HotKey[] }> =
-  own('Health/GetHeat');
+export const GetHeat: Method<{ seconds: number }, Heat> = own('Health/GetHeat');
 
 export type Column = 'values' | 'p50' | 'p99' | 'p999';
 export type Series = { labels?: Labels } & { [column in Column]?: (number | 'NaN')[] };

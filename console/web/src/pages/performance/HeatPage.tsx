@@ -2,9 +2,9 @@
 import { SegmentedControl, Title } from '@mantine/core';
 import { type PointerEvent, useState } from 'react';
 import { useAsk } from '@/api/client';
-import { GetHeat, type HeatBand, type HotKey } from '@/api/console';
+import { type ContendedKey, GetHeat, type HeatBand, type HotKey } from '@/api/console';
 import { useSeconds } from '@/api/figures';
-import { clock, distinct, percent, rate } from '@/format';
+import { clock, count, distinct, duration, percent, rate } from '@/format';
 import { Answer, Empty } from '@/parts/Answer';
 import { Plain } from '@/parts/Figure';
 import { Panel } from '@/parts/Page';
@@ -34,6 +34,16 @@ const COLUMNS: Column<HotKey>[] = [
   numbers('Reads', hot => hot.reads, rate, overTime),
   numbers('Writes', hot => hot.writes, rate, overTime),
 ];
+const CONTENDED: Column<ContendedKey>[] = [
+  { head: 'Key or index', show: one => <code>{one.key}</code>, wraps: true, plain: 'data' },
+  { head: 'Database', show: one => one.space, plain: 'id' },
+  numbers('Waits', one => one.waits, count, 'leaf'),
+  numbers('Time waited', one => 1e9 * (one.waitedSeconds ?? 0), duration, 'leaf'),
+  numbers('Aborts', one => one.aborts, count, 'leaf'),
+];
+const ADVICE =
+  'Totals of the period, up to an hour. Shorten these transactions, narrow their queries, or split the entities. ' +
+  'See also “Choose a concurrency mode” in the Datastore guide.';
 
 export function HeatPage() {
   const [seconds] = useSeconds();
@@ -44,6 +54,13 @@ export function HeatPage() {
       <Panel title="Hottest keys">
         <Answer to={heat}>
           {({ hottest }) => <Rows rows={hottest} columns={COLUMNS} first={3} empty="No single key stands out." />}
+        </Answer>
+      </Panel>
+      <Panel title="Contended keys" about={heat.data?.contended && ADVICE}>
+        <Answer to={heat}>
+          {({ contended }) => (
+            <Rows rows={contended} columns={CONTENDED} first={5} empty="No transaction waited or aborted on a key." />
+          )}
         </Answer>
       </Panel>
       <Panel
