@@ -1,7 +1,7 @@
 /* libpq.c: the transport to PostgreSQL (connection.h). A connection has one call at a time. */
 #include <libpq-fe.h>
 
-#include "../connection.h"
+#include "connection.h"
 
 enum { STATEMENTS_MAX = 2, PARAMETERS_MAX = 2 };
 
