@@ -18,11 +18,13 @@
 static const char USAGE[] =
     "bench_calls ADDRESS:PORT|postgresql://...|--watch|--check-export FILE [--postgres]\n"
     "[--operation empty|lookup|upsert|query|read|write|scan|fill-entities|create-table|fill-rows|\n"
+    "  mixed|accounts-{transfer,stepwise,increment,upsert}|\n"
     "  orders-{load,warm,lookup,query,ranked,update,count,sum,ycsb-a,ycsb-b,ycsb-e}]\n"
     "[--project bench] [--rows 2000] [--first-row 0] [--in-order] [--value-bytes 100]\n"
     "[--outstanding 64] [--connections 1|--second ADDRESS:PORT] [--seconds 1] [--calls MAX]\n"
     "[--ca FILE] [--token JWT] [--source ADDRESS] [--pids PID,...] [--traced] [--flood] [--retry]\n"
-    "[--gated]\nRows are a multiple of 100. A value has 8 to 1000000 bytes.";
+    "[--gated] [--accounts 2]\nRows are a multiple of 100. A value has 8 to 1000000 bytes.\n"
+    "A transfer needs two accounts. Operations on accounts take neither --flood nor --retry.";
 
 enum { CONNECTIONS_MAX = 512, OUTSTANDING_MAX = 1 << 16, POLL_MS = 100 };
 /* Two servers share so many keys for each outstanding call. They are few, so that the warm-up
@@ -43,6 +45,7 @@ struct client {
 struct extent {
     double seconds;
     uint64_t calls_min, calls_max;
+    enum stage stage;
 };
 
 struct load {
@@ -57,7 +60,7 @@ struct load {
     /* The rest belongs to one phase. */
     struct extent extent;
     double begin_s, progress_s;
-    uint64_t started, done, failed, retried;
+    uint64_t started, done, failed, retried, aborted, gave_up;
     struct ch_histogram *latency_ns;
 };
 
@@ -103,40 +106,52 @@ static bool next_call(void *arg, struct call *call)
     load->started++;
     load->open++;
     uint64_t *position = &(client->partner ? client : load->clients)->position;
+    call->stage = load->extent.stage;
     load->workload.next(load->workload.self, call, position, &load->scratch);
     base_arena_reset(&load->scratch);
     call->begun_s = bench_now_s();
     return true;
 }
 
-static bool is_transient(int status)
+static enum progress progress_of(struct load *load, struct call *call)
 {
-    return status == BASE_ABORTED || status == BASE_DEADLINE_EXCEEDED ||
-           status == BASE_RESOURCE_EXHAUSTED || status == BASE_UNAVAILABLE;
+    const struct workload *workload = &load->workload;
+    if (workload->proceed)
+        return workload->proceed(workload->self, call, &load->scratch);
+    bool is_right =
+        call->status == BASE_OK && workload->check(workload->self, call, &load->scratch);
+    return is_right ? PROGRESS_DONE : PROGRESS_FAILED;
 }
 
 static void call_ended(void *arg, struct call *call)
 {
     struct load *load = ((struct client *)arg)->load;
     load->progress_s = bench_now_s();
-    if (load->retries && !load->failed && is_transient(call->status) &&
+    if (load->retries && !load->failed && call_status_is_transient(call->status) &&
         load->progress_s < call->begun_s + RETRY_S_MAX) {
         call->retry_s = load->progress_s + RETRY_PAUSE_S;
         load->retried++;
         return;
     }
+    enum progress progress = progress_of(load, call);
+    base_arena_reset(&load->scratch);
+    load->aborted += call->status == BASE_ABORTED;
+    if (progress == PROGRESS_CONTINUES) {
+        call->retry_s = load->progress_s;
+        return;
+    }
     load->open--;
     if (load->flood && load->done + load->failed == 0)
         puts("");
-    if (call->status == BASE_OK &&
-        load->workload.check(load->workload.self, call, &load->scratch)) {
+    if (progress == PROGRESS_GAVE_UP) {
+        load->gave_up++;
+    } else if (progress == PROGRESS_DONE) {
         load->done++;
         ch_observe(load->latency_ns, (uint64_t)((load->progress_s - call->begun_s) * 1e9));
     } else if (load->failed++ == 0 && !terminated) {
         fprintf(stderr, "%s: status %d, %s\n", call->method, call->status,
                 call->status == BASE_OK ? "but the reply is wrong" : call->message);
     }
-    base_arena_reset(&load->scratch);
 }
 
 /* Starts calls, and waits for the last. Returns the seconds that it took. */
@@ -145,7 +160,7 @@ static double phase(struct load *load, struct extent extent)
     struct pollfd sockets[CONNECTIONS_MAX];
     load->extent = extent;
     load->begin_s = load->progress_s = bench_now_s();
-    load->started = load->done = load->retried = 0;
+    load->started = load->done = load->retried = load->aborted = load->gave_up = 0;
     if (load->latency_ns)
         ch_histogram_free(load->latency_ns);
     load->latency_ns = ch_histogram_new();
@@ -173,6 +188,12 @@ static void gate(const struct load *load)
         bench_must(base_status_make(BASE_CANCELLED, "the input has ended"));
 }
 
+static void stage_run(struct load *load, enum stage stage)
+{
+    if (load->workload.proceed)
+        phase(load, (struct extent){ .calls_min = 1, .calls_max = 1, .stage = stage });
+}
+
 static void measure(struct load *load, struct extent extent, const char *pids, bool traced)
 {
     struct base_arena arena = { 0 };
@@ -182,8 +203,9 @@ static void measure(struct load *load, struct extent extent, const char *pids, b
     } else if (!load->flood) {
         uint64_t shared_keys =
             load->clients->partner ? SHARED_KEYS_PER_CALL * load->outstanding : 0;
-        phase(load, (struct extent){ WARM_UP_SHARE * extent.seconds, shared_keys,
-                                     (uint64_t)(WARM_UP_SHARE * (double)extent.calls_max) });
+        phase(load,
+              (struct extent){ WARM_UP_SHARE * extent.seconds, shared_keys,
+                               (uint64_t)(WARM_UP_SHARE * (double)extent.calls_max), STAGE_RUN });
         extent.calls_max -= load->started;
     }
     if (load->gated && !load->failed)
@@ -197,6 +219,8 @@ static void measure(struct load *load, struct extent extent, const char *pids, b
 
     printf("{");
     usage_end(usage);
+    printf(", \"aborted\": %llu, \"gave_up\": %llu", (unsigned long long)load->aborted,
+           (unsigned long long)load->gave_up);
     printf(", \"seconds\": %f, \"warm_up_calls\": %llu, \"done\": %llu, \"failed\": %llu, "
            "\"retried\": %llu, \"p50_us\": %f, \"p99_us\": %f, \"cpu_s\": %f}\n",
            seconds, (unsigned long long)warm_up_calls, (unsigned long long)load->done,
@@ -226,7 +250,9 @@ static void clients_open(struct load *load, struct connection_options options, c
     load->client_count += second != NULL;
     for (long i = 0; i < load->client_count; i++) {
         struct client *client = &load->clients[i];
-        *client = (struct client){ load, options, .partner = second ? &load->clients[!i] : NULL };
+        *client = (struct client){ .load = load, .options = options };
+        if (second && !load->workload.proceed)
+            client->partner = &load->clients[!i];
         if (second && i == 1) {
             client->options.target = second;
             client->position = (uint64_t)rows / 2;
@@ -244,6 +270,19 @@ static void load_close(struct load *load)
     base_arena_free(&load->scratch);
 }
 
+static bool workload_open(struct load *load, struct base_arena *arena,
+                          struct workload_options *work, bool has_second)
+{
+    if (accounts_open(arena, work, &load->workload))
+        return !load->flood && !load->retries;
+    if (has_second) {
+        work->rows = MIN(work->rows, SHARED_KEYS_PER_CALL * load->outstanding);
+        work->in_order = true;
+    }
+    return operations_open(arena, work, &load->workload) ||
+           orders_open(arena, work, &load->workload);
+}
+
 static bool within(long value, long min, long max)
 {
     return value >= min && value <= max;
@@ -252,7 +291,8 @@ static bool within(long value, long min, long max)
 int main(int argc, char **argv)
 {
     struct load load = { .client_count = 1, .outstanding = 64 };
-    struct workload_options work = { "empty", "bench", .rows = 2000, .value_bytes = 100 };
+    struct workload_options work = { "empty", "bench", .rows = 2000, .value_bytes = 100,
+                                     .accounts = 2 };
     struct connection_options options = { .next = next_call, .ended = call_ended };
     long calls = LONG_MAX;
     double seconds = 1;
@@ -262,6 +302,7 @@ int main(int argc, char **argv)
         { "--operation", .text = &work.operation },
         { "--project", .text = &work.project },
         { "--rows", &work.rows },
+        { "--accounts", &work.accounts },
         { "--first-row", &work.first_row },
         { "--in-order", .on = &work.in_order },
         { "--value-bytes", &work.value_bytes },
@@ -288,6 +329,7 @@ int main(int argc, char **argv)
         !within(load.outstanding, 1, OUTSTANDING_MAX) ||
         !within(load.client_count, 1, second ? 1 : CONNECTIONS_MAX) ||
         !within(work.rows, 1, WORKLOAD_ROWS_MAX) || work.rows % WORKLOAD_FILL_ROWS != 0 ||
+        !within(work.accounts, 1, WORKLOAD_ROWS_MAX) ||
         !within(work.first_row, 0, WORKLOAD_ROWS_MAX - work.rows) ||
         !within(work.value_bytes, WORKLOAD_VALUE_BYTES_MIN, WORKLOAD_VALUE_BYTES_MAX))
         return bench_usage(USAGE);
@@ -300,20 +342,17 @@ int main(int argc, char **argv)
         bench_must(orders_check_export(&work, export));
         return 0;
     }
-    if (second) {
-        work.rows = MIN(work.rows, SHARED_KEYS_PER_CALL * load.outstanding);
-        work.in_order = true;
-    }
     struct base_arena arena = { 0 };
-    if (!operations_open(&arena, &work, &load.workload) &&
-        !orders_open(&arena, &work, &load.workload))
+    if (!workload_open(&load, &arena, &work, second != NULL))
         return bench_usage(USAGE);
 
     setlinebuf(stdout);
     signal(SIGPIPE, SIG_IGN);
     signal(SIGTERM, terminate);
     clients_open(&load, options, second, work.rows);
-    measure(&load, (struct extent){ seconds, 1, (uint64_t)calls }, pids, traced);
+    stage_run(&load, STAGE_RESET);
+    measure(&load, (struct extent){ seconds, 1, (uint64_t)calls, STAGE_RUN }, pids, traced);
+    stage_run(&load, STAGE_AUDIT);
     load_close(&load);
     base_arena_free(&arena);
     return load.failed > 0 && !load.flood;

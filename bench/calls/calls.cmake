@@ -2,7 +2,9 @@ if(TARGET chassis AND TARGET tablet_client AND TARGET proto_datastore_v1)
   add_executable(bench_calls ${CMAKE_CURRENT_LIST_DIR}/bench_calls.c
     ${CMAKE_CURRENT_LIST_DIR}/connection.c ${CMAKE_CURRENT_LIST_DIR}/operations.c
     ${CMAKE_CURRENT_LIST_DIR}/usage.c ${CMAKE_CURRENT_LIST_DIR}/orders/orders.c
-    ${CMAKE_CURRENT_LIST_DIR}/orders/datastore.c ${CMAKE_CURRENT_LIST_DIR}/orders/sql.c)
+    ${CMAKE_CURRENT_LIST_DIR}/orders/datastore.c ${CMAKE_CURRENT_LIST_DIR}/orders/sql.c
+    ${CMAKE_CURRENT_LIST_DIR}/accounts/accounts.c ${CMAKE_CURRENT_LIST_DIR}/accounts/datastore.c
+    ${CMAKE_CURRENT_LIST_DIR}/accounts/sql.c)
   target_link_libraries(bench_calls PRIVATE
     bench_common tablet_client proto_datastore_v1 proto_health PkgConfig::NGHTTP2 PkgConfig::OPENSSL m)
   pkg_check_modules(LIBPQ QUIET IMPORTED_TARGET libpq)
@@ -21,6 +23,9 @@ if(TARGET strata AND TARGET bench_calls)
     --suites postgres,bigtable,idle --queryservers 2 --forwarded yes --rows 100 --table-rows 1000
     --rounds 2 --seconds 0.02
     NEEDS programs bench_calls LABEL process LAYER chassis SLOW TIMEOUT 600)
+  strata_check(process_calls_pressure COMMAND ${CMAKE_CURRENT_LIST_DIR}/run ${CMAKE_BINARY_DIR}
+    --suites contention,shards --rows 100 --rounds 1 --seconds 0.02
+    NEEDS programs bench_calls LABEL process LAYER queryapi SLOW TIMEOUT 600)
   strata_check(process_calls_orders COMMAND ${CMAKE_CURRENT_LIST_DIR}/orders/test ${CMAKE_BINARY_DIR}
     NEEDS programs bench_calls LABEL process LAYER queryapi SLOW TIMEOUT 600)
 endif()

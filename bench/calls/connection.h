@@ -23,9 +23,16 @@ struct call {
     /* The rest is the caller's. */
     double begun_s, retry_s; /* the second is 0 unless the call waits to be sent again */
     uint64_t key, count;
-    unsigned verb;
+    unsigned verb, stage;
     bool follows_update;
+    void *state;
 };
+
+static inline bool call_status_is_transient(int status)
+{
+    return status == BASE_ABORTED || status == BASE_DEADLINE_EXCEEDED ||
+           status == BASE_RESOURCE_EXHAUSTED || status == BASE_UNAVAILABLE;
+}
 
 struct connection_options {
     const char *target; /* IPv4 address and port */
@@ -57,7 +64,7 @@ void call_set_message(struct call *call, const char *method, struct base_bytes m
 bool call_take_message(struct base_bytes *rest, struct base_bytes *message);
 
 /* Its target is a URL, a method is a statement, and a request has the parameters as C strings. A
- * reply is one C string: the rows as COPY prints them, or how many were written. A failure ends the
+ * reply is one C string: the rows as COPY prints them, or how many were written. A deadlock is ABORTED, and any other failure ends the
  * program. The address is NULL in a build without libpq. */
 extern const struct transport TRANSPORT_LIBPQ __attribute__((weak));
 

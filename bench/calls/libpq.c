@@ -3,7 +3,8 @@
 
 #include "connection.h"
 
-enum { STATEMENTS_MAX = 2, PARAMETERS_MAX = 2 };
+enum { STATEMENTS_MAX = 7, PARAMETERS_MAX = 2 };
+static const char DEADLOCK_DETECTED[] = "40P01";
 
 struct session {
     const struct connection_options *options;
@@ -39,7 +40,7 @@ static void session_free(void *arg)
 /* Returns the statement's name. */
 static const char *prepare(struct session *self, const char *statement)
 {
-    static const char *const NAMES[STATEMENTS_MAX] = { "first", "second" };
+    static const char *const NAMES[STATEMENTS_MAX] = { "a", "b", "c", "d", "e", "f", "g" };
     size_t i = 0;
     while (i < STATEMENTS_MAX && self->prepared[i] && self->prepared[i] != statement)
         i++;
@@ -92,7 +93,10 @@ static void session_receive(void *arg)
     while (self->call.open && !PQisBusy(self->server)) {
         PGresult *result = PQgetResult(self->server);
         if (result) {
-            must(self, PQresultStatus(result) != PGRES_FATAL_ERROR);
+            const char *state = PQresultErrorField(result, PG_DIAG_SQLSTATE);
+            bool is_deadlock = state && strcmp(state, DEADLOCK_DETECTED) == 0;
+            must(self, is_deadlock || PQresultStatus(result) != PGRES_FATAL_ERROR);
+            self->call.status = is_deadlock ? BASE_ABORTED : BASE_OK;
             reply_write(&self->call.reply, result);
             PQclear(result);
         } else {

@@ -16,7 +16,7 @@
 #define LAST "<last__>"   /* the last row of a scan that begins at that row */
 #define RANDOM "<random>" /* random letters */
 #define VALUE "<value_>"  /* value_bytes letters that follow from the row */
-enum { PLACEHOLDER_BYTES = 8, GROUP_ROWS = 20, SCAN_ROWS = 100 };
+enum { PLACEHOLDER_BYTES = 8, GROUP_ROWS = 20, SCAN_ROWS = 100, MIXED_CALLS_PER_UPSERT = 20 };
 enum { LETTERS = 2 * WORKLOAD_VALUE_BYTES_MAX, VALUE_STRIDE = 618031 };
 
 #define INSTANCE "projects/%s/instances/bench"
@@ -37,6 +37,7 @@ struct pattern {
     struct placeholder *placeholders;
     size_t placeholder_count;
     unsigned short random[3];
+    struct pattern *upsert; /* only in the operation "mixed" */
 };
 
 struct operation {
@@ -359,14 +360,15 @@ static bool check(void *arg, const struct call *call, struct base_arena *scratch
     return rest.len == 0 && results == self->operation->results;
 }
 
-bool operations_open(struct base_arena *arena, const struct workload_options *options,
-                     struct workload *workload)
+/* NULL: there is no such operation. */
+static struct pattern *pattern_new(struct base_arena *arena, const struct workload_options *options,
+                                   const char *name)
 {
     const struct operation *operation = OPERATIONS;
-    while (operation->name && strcmp(operation->name, options->operation) != 0)
+    while (operation->name && strcmp(operation->name, name) != 0)
         operation++;
-    if (!operation->name || options->postgres)
-        return false;
+    if (!operation->name)
+        return NULL;
     struct pattern *self = BASE_NEW(arena, struct pattern);
     *self = (struct pattern){ .options = options, .operation = operation, .arena = arena };
     self->request = ch_proto_bytes(arena, operation->request(self));
@@ -374,7 +376,36 @@ bool operations_open(struct base_arena *arena, const struct workload_options *op
     for (size_t i = 0; i < LETTERS; i++) /* before the seed is set */
         letters[i] = (uint8_t)('0' + random_below(self, 64));
     BASE_ASSERT(getrandom(self->random, sizeof(self->random), 0) > 0);
-    *workload = (struct workload){ self, operation->extent == ONCE, next, check };
+    return self;
+}
+
+/* The operation "mixed" is queries with a few upserts. A call's state is its pattern. */
+static void mixed_next(void *arg, struct call *call, uint64_t *position, struct base_arena *scratch)
+{
+    struct pattern *query = arg;
+    call->state = random_below(query, MIXED_CALLS_PER_UPSERT) ? query : query->upsert;
+    next(call->state, call, position, scratch);
+}
+
+static bool mixed_check(void *arg, const struct call *call, struct base_arena *scratch)
+{
+    return check(call->state, call, scratch);
+}
+
+bool operations_open(struct base_arena *arena, const struct workload_options *options,
+                     struct workload *workload)
+{
+    bool is_mixed = strcmp(options->operation, "mixed") == 0;
+    struct pattern *self = pattern_new(arena, options, is_mixed ? "query" : options->operation);
+    if (!self || options->postgres)
+        return false;
+    if (is_mixed) {
+        self->upsert = pattern_new(arena, options, "upsert");
+        *workload = (struct workload){ self, 0, mixed_next, mixed_check, NULL };
+        return true;
+    }
+    const struct operation *operation = self->operation;
+    *workload = (struct workload){ self, operation->extent == ONCE, next, check, NULL };
     if (operation->extent == EVERY_ROW)
         workload->calls = (uint64_t)options->rows / WORKLOAD_FILL_ROWS;
     return true;

@@ -11,6 +11,9 @@ DIR is a build directory, or a directory of programs. Ratios compare with the fi
                                     bigtable  reads, writes and scans beside Google's emulator
                                     tls       a secured cluster beside a plain one
                                     idle      the CPU time and wake-ups of a cluster without calls
+  --suites contention,shards      these are not part of all. Their defaults are --rounds 3 and --seconds 1
+                                    contention  transfers and increments on a few entities, in both concurrency modes and beside PostgreSQL
+                                    shards      upserts and queries in a database of three shards, beside one of one shard
   --suites orders|table           one suite with much data, random keys and deferred work. It takes --generator and these:
     --rows 1000000                  orders, or Bigtable rows of --table-value-bytes. Several numbers take turns: 500000,5000000
     --operations all                or some. orders: lookup, query, count, sum, export, update, ycsb-a, ycsb-b, ycsb-e, index, and
@@ -47,6 +50,7 @@ With or without --suites:
 A secured cluster of one machine leaves out what needs a second queryserver or tabletserver. KEEP=1 keeps the servers' files.`;
 
 const SUITES = ['postgres', 'bigtable', 'tls', 'idle'];
+const PRESSURE_SUITES = ['contention', 'shards'], PRESSURE_DEFAULTS = { rounds: '3', seconds: '1' };
 const OPERATIONS = ['empty', 'lookup', 'query', 'upsert', 'upsert-cold', 'upsert-new', 'read', 'scan', 'write'];
 const WITHOUT_SUITES = {
   operations: 'empty,lookup,read', outstanding: '64,1', transports: 'plain,tls', machines: '1', flood: '', 'flood-operation': 'lookup',
@@ -65,7 +69,8 @@ const LARGE_FLAGS = [...Object.keys(LARGE_DEFAULTS), ...ONLY_LARGE, 'suites', 'c
 
 const COUNT = '[1-9]\\d*', list = words => `(${words.join('|')})(,(${words.join('|')}))*`;
 const FORMS = {
-  suites: `|${list(SUITES)}`, operations: list(OPERATIONS), outstanding: list([COUNT]), transports: list(['plain', 'tls']), machines: '1|3',
+  suites: `|${list([...SUITES, ...PRESSURE_SUITES])}`,
+  operations: list(OPERATIONS), outstanding: list([COUNT]), transports: list(['plain', 'tls']), machines: '1|3',
   flood: `|${list(['project', 'anonymous'])}`, 'flood-operation': 'empty|lookup|upsert|query', rounds: COUNT, seconds: '(?=.*[1-9])\\d*\\.?\\d+',
   rows: `${COUNT}00`, 'value-bytes': COUNT, 'table-rows': `${COUNT}00`, 'table-value-bytes': COUNT, 'cache-bytes': `|${COUNT}`,
   queryservers: '1|2', forwarded: 'yes|no', postgres: 'yes|no', resting: 'stopped|running',
@@ -82,7 +87,8 @@ function parse() {
   const { values, positionals } = parseArgs({
     options: Object.fromEntries(Object.keys(DEFAULTS).map(name => [name, { type: 'string' }])), allowPositionals: true });
   const large = LARGE_OPERATIONS.get(values.suites);
-  const options = { ...DEFAULTS, ...values.suites && SUITE_DEFAULTS, ...large && LARGE_DEFAULTS, ...values, builds: positionals.map(parseBuild) };
+  const pressure = PRESSURE_SUITES.some(suite => values.suites?.includes(suite)) && PRESSURE_DEFAULTS;
+  const options = { ...DEFAULTS, ...values.suites && SUITE_DEFAULTS, ...pressure, ...large && LARGE_DEFAULTS, ...values, builds: positionals.map(parseBuild) };
   const forms = { ...FORMS, ...large && { suites: values.suites, operations: list(large), rows: list([FORMS.rows]) } };
   const excluded = Object.keys(values).find(name => large ? !LARGE_FLAGS.includes(name) : ONLY_LARGE.includes(name) || options.suites && name in WITHOUT_SUITES);
   if (excluded) throw new Error(`--${excluded} ${options.suites ? `does not go with --suites ${options.suites}` : 'needs --suites'}`);

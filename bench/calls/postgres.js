@@ -2,7 +2,7 @@
 // A commit waits for the disk of one synchronous standby, as Strata's waits for a second machine's.
 // Every setting that costs or saves work has its default, so fsync and synchronous_commit are on.
 'use strict';
-const { execFileSync, spawn } = require('child_process');
+const { execFileSync, spawn, spawnSync } = require('child_process');
 const crypto = require('crypto');
 const { once } = require('events');
 const fs = require('fs');
@@ -54,6 +54,10 @@ function owner() {
 
 class Postgres {
   static missing = !PROGRAMS && "PostgreSQL is left out: Debian's package postgresql is not installed";
+
+  static suitsGenerator() {
+    return !Postgres.missing && spawnSync(options.generator, ['--watch', '--seconds', '0.001', '--postgres']).status === 0;
+  }
 
   constructor(loads) {
     Object.assign(this, { name: 'PostgreSQL', loads });
@@ -107,6 +111,15 @@ class Postgres {
   stop(mode = 'fast') {
     for (const name of ['primary', 'standby'].filter(name => this.processes().some(({ kind }) => kind === name)))
       this.run('pg_ctl', ['stop', `--pgdata=${name}`, `--mode=${mode}`]);
+  }
+
+  // The flags with which bench_calls drives it. `setting` is NAME=VALUE for the generator's sessions.
+  flags({ outstanding, ...flags }, setting) {
+    const { PGPORT, PGPASSWORD } = this.spawnOptions.env, passfile = `${this.dir}/passfile`;
+    const session = setting ? `&options=-c${encodeURIComponent(setting)}` : '';
+    fs.writeFileSync(passfile, `*:*:*:*:${PGPASSWORD}\n`, { mode: 0o600 });
+    const address = `postgresql://bench@127.0.0.1:${PGPORT}/postgres?gssencmode=disable&passfile=${encodeURIComponent(passfile)}${session}`;
+    return { address, postgres: true, connections: outstanding, ...flags };
   }
 
   // Its caches outlast a pause.

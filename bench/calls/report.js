@@ -93,4 +93,5 @@ function printComparison(sides, loads) {
   printMemory(sides);
 }
 
-module.exports = { sum, column, show, showMiB, median, spread, ratios, series, titleOf, printTable, printMemory, printComparison };
+module.exports = {
+  FIGURES, SERVERS, perCall, sum, column, show, showMiB, median, spread, ratios, series, titleOf, printTable, printMemory, printComparison };

@@ -18,18 +18,20 @@ const serverOf = operation => isBigtable(operation) ? 'tabletserver' : 'queryser
 const isDatastore = operation => operation !== 'empty' && !isBigtable(operation);
 const usesTwoQueryservers = operation => options.queryservers === 2 && ['lookup', 'query', 'upsert'].includes(operation);
 const needsSecondQueryserver = operation => operation === 'upsert-cold' || usesTwoQueryservers(operation);
+const keyOf = row => String(Math.floor(row)).padStart(KEY_DIGITS, '0');
 
 function splitTable(cluster, rows, tablets) {
   for (let tablet = 1; tablet < tablets; tablet++)
-    cluster.strata('table', 'split', TABLE, String(Math.floor(rows * tablet / tablets)).padStart(KEY_DIGITS, '0'));
+    cluster.strata('table', 'split', TABLE, keyOf(rows * tablet / tablets));
 }
 
 class Strata {
-  constructor(build, { secured = false, machines = 3, cacheBytes = CACHE_BYTES, loads }) {
+  constructor(build, { secured = false, machines = 3, cacheBytes = CACHE_BYTES, secondQueryserver = false, loads }) {
     Object.assign(this, { build, secured, machines, name: `${build.name} ${secured ? 'tls' : 'plain'}` });
     this.cacheBytes = options['cache-bytes'] || cacheBytes;
     this.loads = loads.filter(({ operation }) => this.isAble(operation));
     this.operations = this.loads.map(load => load.operation);
+    this.secondQueryserver = secondQueryserver || this.operations.some(needsSecondQueryserver);
     this.tablets = this.operations.some(isBigtable) ? Math.ceil(options['table-rows'] * options['table-value-bytes'] / TABLET_BYTES) : 0;
     this.unusedRow = options.rows;
   }
@@ -57,7 +59,7 @@ class Strata {
 
   async open() {
     this.cluster = new Cluster({
-      programs: this.build.programs, secured: this.secured, machines: this.machines, secondQueryserver: this.operations.some(needsSecondQueryserver) });
+      programs: this.build.programs, secured: this.secured, machines: this.machines, secondQueryserver: this.secondQueryserver });
     this.configure(this.tablets > 1 && FILLING);
     await this.cluster.create();
     if (this.operations.some(isDatastore)) await this.fillEntities();
@@ -91,7 +93,7 @@ class Strata {
   async prepare() {
     if (this.operations.some(isDatastore)) {
       if (this.cluster.hosts.length > 1) await retry(() => this.placeShards());
-      for (const server of this.operations.some(needsSecondQueryserver) ? [0, 1] : [0])
+      for (const server of this.secondQueryserver ? [0, 1] : [0])
         await retry(() => this.generate({ server, operation: 'lookup', calls: 1 }));
     }
     if (this.tablets) await retry(() => this.placeTablets());
@@ -154,4 +156,4 @@ class Strata {
   }
 }
 
-module.exports = { Strata, CACHE_BYTES, PROJECT, TABLE, FILLING, splitTable };
+module.exports = { Strata, CACHE_BYTES, PROJECT, TABLE, FILLING, keyOf, splitTable };

@@ -1,11 +1,13 @@
 // suites.js: the comparisons of --suites. Each prints its details, and returns rows of the summary.
 'use strict';
 const { setTimeout: sleep } = require('timers/promises');
+const { contention } = require('./accounts/suite');
 const { Emulator } = require('./emulator');
 const { generate } = require('./generator');
 const options = require('./options');
 const { Postgres } = require('./postgres');
 const { sum, column, show, median, spread, ratios, series, titleOf, printTable, printComparison } = require('./report');
+const { shards } = require('./shards');
 const { Strata, CACHE_BYTES } = require('./strata');
 const { inTurns, compare } = require('./turns');
 
@@ -92,6 +94,8 @@ async function runSuites() {
   if (chosen('postgres') || chosen('tls')) rows.push(...await datastore());
   if (chosen('bigtable')) rows.push(...await bigtable());
   if (chosen('idle')) rows.push(...await idle());
+  if (chosen('contention')) await contention();
+  if (chosen('shards')) await shards();
   if (rows.length) printTable(`== Summary, after ${Math.round(process.uptime())} s`, rows);
 }
 

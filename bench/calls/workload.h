@@ -15,9 +15,12 @@ struct workload_options {
     const char *operation, *project;
     long first_row, rows; /* the entities or rows that it uses */
     bool in_order;        /* again and again from the first to the last, instead of at random */
-    long value_bytes;
+    long value_bytes, accounts;
     bool postgres;
 };
+
+enum stage { STAGE_RUN, STAGE_RESET, STAGE_AUDIT };
+enum progress { PROGRESS_DONE, PROGRESS_CONTINUES, PROGRESS_GAVE_UP, PROGRESS_FAILED };
 
 struct workload {
     void *self;
@@ -26,12 +29,18 @@ struct workload {
     void (*next)(void *self, struct call *call, uint64_t *position, struct base_arena *scratch);
     /* Whether a call that ended with OK got the right reply. */
     bool (*check)(void *self, const struct call *call, struct base_arena *scratch);
+    /* A workload whose operations take several calls has this instead of `check`. It sees every
+     * status, and sets the next request if the operation continues. Such a workload gets one
+     * operation with STAGE_RESET before the run, and one with STAGE_AUDIT after it. */
+    enum progress (*proceed)(void *self, struct call *call, struct base_arena *scratch);
 };
 
 /* Each makes a workload that lives in the arena, and borrows the options. False: it has no such
  * operation. */
 bool operations_open(struct base_arena *arena, const struct workload_options *options,
                      struct workload *workload);
+bool accounts_open(struct base_arena *arena, const struct workload_options *options,
+                   struct workload *workload);
 bool orders_open(struct base_arena *arena, const struct workload_options *options,
                  struct workload *workload);
 

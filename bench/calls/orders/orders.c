@@ -189,7 +189,7 @@ bool orders_open(struct base_arena *arena, const struct workload_options *option
     BASE_ASSERT(getrandom(self->random, sizeof(self->random), 0) > 0);
     for (int64_t id = 1; mix->verb == ORDER_SUM && id <= options->rows; id++)
         self->sum += total_of(id);
-    *workload = (struct workload){ self, 0, next, check };
+    *workload = (struct workload){ self, 0, next, check, NULL };
     if (mix->keys == EVERY_ORDER)
         workload->calls = howmany(rows, LOAD_ORDERS);
     else if (mix->keys == EVERY_BLOCK)

@@ -1,10 +1,7 @@
 // postgres.js: PostgreSQL with its standby as a side of the suite orders (suite.js). sql.c has the statements.
 'use strict';
-const { spawnSync } = require('child_process');
-const fs = require('fs');
 const os = require('os');
 const { execute } = require('../host');
-const options = require('../options');
 const { Postgres } = require('../postgres');
 const { showMiB } = require('../report');
 const { Data } = require('./data');
@@ -21,7 +18,7 @@ class OrdersPostgres extends Postgres {
   // It gets as much memory for buffers as the caches of `cluster` have, whose first turn comes earlier.
   constructor(rows, cluster) {
     super([]);
-    if (Postgres.missing || spawnSync(options.generator, ['--watch', '--seconds', '0.001', '--postgres']).status !== 0)
+    if (!Postgres.suitsGenerator())
       throw new Error("PostgreSQL needs Debian's package postgresql, and a build with libpq-dev. Install them, or give --postgres no");
     Object.assign(this, { rows, cluster, data: new Data(`PostgreSQL-${rows}-orders`) });
     this.dir = this.data.work;
@@ -47,12 +44,8 @@ class OrdersPostgres extends Postgres {
   }
 
   // A planner that avoids sorting has to use the composite index.
-  flags({ outstanding, ...flags }) {
-    const { PGPORT, PGPASSWORD } = this.spawnOptions.env, passfile = `${this.dir}/passfile`;
-    const planner = flags.operation === 'orders-ranked' ? '&options=-cenable_sort%3Doff' : '';
-    fs.writeFileSync(passfile, `*:*:*:*:${PGPASSWORD}\n`, { mode: 0o600 });
-    const address = `postgresql://bench@127.0.0.1:${PGPORT}/postgres?gssencmode=disable&passfile=${encodeURIComponent(passfile)}${planner}`;
-    return { address, postgres: true, rows: this.rows, connections: outstanding, ...flags };
+  flags(flags) {
+    return super.flags({ rows: this.rows, ...flags }, flags.operation === 'orders-ranked' && 'enable_sort=off');
   }
 
   command(statement, ...flags) {
