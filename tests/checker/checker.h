@@ -92,8 +92,8 @@ const char *check_register(const struct check_register_op *ops, size_t count);
 /* A compare-and-set register: a search for an order (Wing and Gong; Lowe's memory of states). At
  * most 64 operations. */
 struct check_cas_op {
-    enum { CHECK_CAS_READ, CHECK_CAS_WRITE, CHECK_CAS_CAS } kind;
-    int64_t from, to; /* read: value in `to`; write: `to`; cas: from -> to */
+    enum { CHECK_CAS_READ, CHECK_CAS_WRITE, CHECK_CAS_CAS, CHECK_CAS_INCREMENT } kind;
+    int64_t from, to; /* read: value in `to`; write: `to`; cas: from -> to; increment: neither */
     bool failed;      /* cas that answered "not equal" */
     int64_t start_ns, end_ns;
 };

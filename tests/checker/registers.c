@@ -155,7 +155,7 @@ static bool applies(const struct check_cas_op *op, int64_t state, int64_t *after
         return op->from != state;
     if (op->kind == CHECK_CAS_CAS && op->from != state)
         return false;
-    *after = op->to;
+    *after = op->kind == CHECK_CAS_INCREMENT ? state + 1 : op->to;
     return true;
 }
 

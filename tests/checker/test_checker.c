@@ -334,4 +334,7 @@ Test(checker, registers)
     cr_assert(!check_cas(twice, 2, 0));
     twice[1].end_ns = INT64_MAX; /* of unknown outcome: may not have happened */
     cr_assert(check_cas(twice, 2, 0));
+    struct check_cas_op unknown[] = { { CHECK_CAS_INCREMENT, 0, 0, false, 0, INT64_MAX },
+                                      { CHECK_CAS_READ, 0, 7, false, 20, 30 } };
+    cr_assert(check_cas(unknown, 2, 7) && check_cas(unknown, 2, 6) && !check_cas(unknown, 2, 5));
 }

@@ -10,7 +10,7 @@
  * functions), cell_clients.c (who calls what when), cell_faults.c (what goes wrong), the tests in
  * test_*.c; and the loads, each with its model and its checks: cell_bank.c, cell_items.c,
  * cell_lists.c, cell_registers.c, cell_rows.c, cell_tasks.c, cell_indexes.c, cell_wide.c,
- * cell_databases.c. */
+ * cell_databases.c, cell_hot_lists.c, cell_counters.c. */
 #ifndef CELL_H
 #define CELL_H
 
@@ -69,7 +69,7 @@ struct cell_client {
 };
 
 struct cell_options {
-    unsigned loads; /* a bit for each of cell_clients.c's; 0: all */
+    unsigned loads; /* a bit for each of cell_clients.c's; 0: LOADS_ALL */
     /* To prove the checks: commits that begin with an entity of this kind are now and then taken
      * for done and not sent; NULL: all are sent. */
     const char *lost_kind;
@@ -83,6 +83,8 @@ struct cell_options {
     size_t machines; /* that it begins with, in one zone; 0: all */
     const char *const *limits; /* "--key=value", instead of what the seed chooses; NULL: none */
     bool bursts;               /* of concurrent sums, whose reads share messages */
+    enum { CELL_OPTIMISTIC, CELL_PESSIMISTIC, CELL_CHANGING } mode; /* of the default database */
+    bool patient; /* clients neither cancel calls nor vanish, and they expect no faults */
 };
 
 struct cell {
@@ -158,6 +160,7 @@ struct ds_api {
     struct ch_client *tablets;   /* any tabletserver */
     struct tab_client *bigtable; /* the same, with retries */
     const char *database;        /* of the next calls; "": the default one */
+    enum base_code code;         /* of the last Datastore call */
     char said[300];              /* of the last call that failed */
 };
 typedef Google__Datastore__V1__Key ds_key;
@@ -178,6 +181,8 @@ void ds_set_text(struct base_arena *arena, ds_entity *entity, const char *name,
                  const char *value); /* not indexed */
 /* MUST be there. */
 int64_t ds_int(const ds_entity *entity, const char *name);
+size_t ds_ints(struct base_arena *arena, const ds_entity *entity, const char *name,
+               int64_t **values);
 bool ds_has_int(const ds_entity *entity, const char *name, int64_t value); /* it, or among them */
 struct base_bytes ds_text(const ds_entity *entity, const char *name);
 struct base_bytes ds_name(const ds_entity *entity); /* of its key */
@@ -185,11 +190,19 @@ bool ds_same_key(const ds_key *a, const ds_key *b);
 ds_mutation *ds_upsert(struct base_arena *arena, ds_entity *entity);
 ds_mutation *ds_insert(struct base_arena *arena, ds_entity *entity);
 ds_mutation *ds_delete(struct base_arena *arena, ds_key *key);
+/* Sets the entity's properties, keeps the other stored ones, and adds 1 to `name`. */
+ds_mutation *ds_increment(struct base_arena *arena, ds_entity *entity, const char *name);
+/* Makes an increment append to an array too. */
+void ds_also_append(struct base_arena *arena, ds_mutation *increment, const char *name,
+                    int64_t element);
 
 /* Each returns false when it failed (no effect but for a commit's, see ds_commit). A token of
  * length 0: without a transaction. */
 bool ds_begin(struct ds_api *api, struct base_arena *arena, enum ds_mode mode,
               struct base_bytes *token) CH_WAITS;
+/* Begins a read-write transaction that retries `previous`, unless that is empty. */
+bool ds_begin_again(struct ds_api *api, struct base_arena *arena, struct base_bytes previous,
+                    struct base_bytes *token) CH_WAITS;
 /* found[i]: NULL when there is none. */
 bool ds_lookup(struct ds_api *api, struct base_arena *arena, struct base_bytes token, ds_key **keys,
                size_t count, ds_entity **found) CH_WAITS;
@@ -214,12 +227,17 @@ struct ds_totals {
 bool ds_aggregate(struct ds_api *api, struct base_arena *arena, struct base_bytes token,
                   const struct ds_asked *asked, const char *added,
                   struct ds_totals *totals) CH_WAITS;
+struct ds_result {
+    ds_key *key;         /* NULL if the server names none */
+    int64_t incremented; /* the value after ds_increment */
+};
 /* In the transaction, or NON_TRANSACTIONAL. An unknown outcome of a transaction may be asked for
- * again: the answer is then the outcome of the first. `keys`, when not NULL: what the server says
- * each mutation's key is, NULL where it says none. */
+ * again: the answer is then the outcome of the first. `results` is NULL, or has room for each mutation. */
 enum ds_outcome ds_commit(struct ds_api *api, struct base_arena *arena, struct base_bytes token,
-                          ds_mutation **mutations, size_t count, ds_key **keys) CH_WAITS;
+                          ds_mutation **mutations, size_t count,
+                          struct ds_result *results) CH_WAITS;
 void ds_rollback(struct ds_api *api, struct base_arena *arena, struct base_bytes token) CH_WAITS;
+bool ds_set_pessimistic(struct ds_api *api, struct base_arena *arena, bool pessimistic) CH_WAITS;
 #define CELL_DELETED_DATABASE "again"
 enum ds_outcome ds_delete_database(struct ds_api *api, struct base_arena *arena) CH_WAITS;
 /* Begins to remove an index. True: there is none with this id any more. */
@@ -259,10 +277,23 @@ struct cell_load {
     void (*free)(void); /* may be NULL */
 };
 extern const struct cell_load bank_load, items_load, lists_load, registers_load, rows_load,
-    tasks_load, indexes_load, wide_load, databases_load, tickets_load;
-enum { LOADS = 10, LOADS_ALL = (1 << LOADS) - 1, LOADS_RARE = 1 << 7 };
+    tasks_load, indexes_load, wide_load, databases_load, tickets_load, hot_lists_load,
+    counters_load;
+/* The loads beyond the usual ones bring crowds, and run only where a test names them. */
+enum { LOADS = 12, LOADS_USUAL = 10, LOADS_ALL = (1 << LOADS_USUAL) - 1, LOADS_RARE = 1 << 7 };
 enum { LOAD_LISTS = 1 << 2, LOAD_REGISTERS = 1 << 3, LOAD_ROWS = 1 << 4, LOAD_DATABASES = 1 << 8 };
-enum { LOAD_INDEXES = 1 << 6, LOAD_TICKETS = 1 << 9 };
+enum {
+    LOAD_INDEXES = 1 << 6,
+    LOAD_TICKETS = 1 << 9,
+    LOAD_HOT_LISTS = 1 << 10,
+    LOAD_COUNTERS = 1 << 11
+};
+
+/* Runs several callers at once, and at the same moment as the other clients' crowds. True: one of them succeeded. */
+typedef bool cell_caller_fn(struct ds_api *api, struct base_arena *arena);
+bool cell_crowd(struct ds_api *api, cell_caller_fn *caller) CH_WAITS;
+/* The history MUST be strictly serializable, and end with reads of all lists. */
+void cell_history_check(struct check_history *history);
 
 /* Of the world's loads. */
 void cell_loads_begin(struct ds_api *api) CH_WAITS;

@@ -124,7 +124,7 @@ static CH_WAITS void ask_and_cancel(struct asking *a)
 /* Most callers wait for seconds; a few have little time, or none in the end. */
 static CH_WAITS void ask_somehow(struct asking *a)
 {
-    uint64_t mood = ch_random_below(a->api->env, MOODS);
+    uint64_t mood = cell.options.patient ? MOODS : ch_random_below(a->api->env, MOODS);
 
     a->deadline = ch_in(a->api->env, CALL_S * CH_S);
     if (mood == 0 && cell.clients[0].done > 0)
@@ -149,6 +149,7 @@ static CH_WAITS enum base_code call(struct ds_api *api, const struct ch_method *
                         .reply = reply };
 
     ask_somehow(&a);
+    api->code = a.code;
     return a.code;
 }
 
@@ -162,8 +163,8 @@ static bool done(struct ds_api *api, enum base_code code)
     return code == BASE_OK;
 }
 
-bool ds_begin(struct ds_api *api, struct base_arena *arena, enum ds_mode mode,
-              struct base_bytes *token)
+static CH_WAITS bool begin(struct ds_api *api, struct base_arena *arena, enum ds_mode mode,
+                           struct base_bytes previous, struct base_bytes *token)
 {
     DS(BeginTransactionRequest) *request =
         DS_NEW(arena, BeginTransactionRequest, begin_transaction_request);
@@ -177,11 +178,30 @@ bool ds_begin(struct ds_api *api, struct base_arena *arena, enum ds_mode mode,
             GOOGLE__DATASTORE__V1__TRANSACTION_OPTIONS__MODE_READ_ONLY;
         request->transaction_options->read_only =
             DS_NEW(arena, TransactionOptions__ReadOnly, transaction_options__read_only);
+    } else if (previous.len > 0) {
+        request->transaction_options = DS_NEW(arena, TransactionOptions, transaction_options);
+        request->transaction_options->mode_case =
+            GOOGLE__DATASTORE__V1__TRANSACTION_OPTIONS__MODE_READ_WRITE;
+        request->transaction_options->read_write =
+            DS_NEW(arena, TransactionOptions__ReadWrite, transaction_options__read_write);
+        request->transaction_options->read_write->previous_transaction = ch_data_of(previous);
     }
     if (!done(api, call(api, METHOD(BEGIN_TRANSACTION), request, arena, (void **)&reply)))
         return false;
     *token = ch_bytes_of(reply->transaction);
     return true;
+}
+
+bool ds_begin(struct ds_api *api, struct base_arena *arena, enum ds_mode mode,
+              struct base_bytes *token)
+{
+    return begin(api, arena, mode, BASE_BYTES_EMPTY, token);
+}
+
+bool ds_begin_again(struct ds_api *api, struct base_arena *arena, struct base_bytes previous,
+                    struct base_bytes *token)
+{
+    return begin(api, arena, DS_READ_WRITE, previous, token);
 }
 
 static DS(ReadOptions) * read_options(struct base_arena *arena, struct base_bytes token)
@@ -397,15 +417,22 @@ static DS(CommitRequest) * commit_new(const struct ds_api *api, struct base_aren
     return request;
 }
 
+static struct ds_result result_of(const DS(MutationResult) * result)
+{
+    return (struct ds_result){ result->key, result->n_transform_results
+                                                ? result->transform_results[0]->integer_value
+                                                : 0 };
+}
+
 enum ds_outcome ds_commit(struct ds_api *api, struct base_arena *arena, struct base_bytes token,
-                          ds_mutation **mutations, size_t count, ds_key **keys)
+                          ds_mutation **mutations, size_t count, struct ds_result *results)
 {
     DS(CommitRequest) *request = commit_new(api, arena, token, mutations, count);
     bool again = token.len > 0 && ch_random_below(api->env, 2);
     DS(CommitResponse) *reply = NULL;
     int most = again ? ASK_AGAIN : 1;
 
-    if (lost(api, arena, mutations[0]))
+    if (count > 0 && lost(api, arena, mutations[0]))
         return DS_DONE;
     for (int tries = 0; tries < most; tries++) {
         enum base_code code = call(api, METHOD(COMMIT), request, arena, (void **)&reply);
@@ -413,8 +440,8 @@ enum ds_outcome ds_commit(struct ds_api *api, struct base_arena *arena, struct b
         if (code == BASE_OK) {
             MUST(reply->n_mutation_results == count, "%zu mutations, %zu results", count,
                  reply->n_mutation_results);
-            for (size_t i = 0; keys && i < count; i++)
-                keys[i] = reply->mutation_results[i]->key;
+            for (size_t i = 0; results && i < count; i++)
+                results[i] = result_of(reply->mutation_results[i]);
             cell.counts.again += tries > 0;
         }
         if (code == BASE_OK || is_refused(code, tries == 0))
@@ -438,6 +465,24 @@ void ds_rollback(struct ds_api *api, struct base_arena *arena, struct base_bytes
     request->database_id = ch_data_str(api->database);
     request->transaction = ch_data_of(token);
     (void)call(api, METHOD(ROLLBACK), request, arena, (void **)&reply);
+}
+
+bool ds_set_pessimistic(struct ds_api *api, struct base_arena *arena, bool pessimistic)
+{
+    const struct ch_method *method =
+        &google__firestore__admin__v1__firestore_admin__service
+             .methods[GOOGLE__FIRESTORE__ADMIN__V1__FIRESTORE_ADMIN__UPDATE_DATABASE];
+    const char *json =
+        base_arena_printf(arena,
+                          "{\"database\":{\"name\":\"projects/" PROJECT "/databases/(default)\","
+                          "\"concurrencyMode\":\"%s\"},\"updateMask\":\"concurrencyMode\"}",
+                          pessimistic ? "PESSIMISTIC" : "OPTIMISTIC");
+    ProtobufCMessage *request;
+    void *reply;
+
+    BASE_ASSERT(
+        !base_failed(ch_proto_from_json(method->request, base_bytes_str(json), arena, &request)));
+    return done(api, call(api, method, request, arena, &reply));
 }
 
 enum ds_outcome ds_delete_database(struct ds_api *api, struct base_arena *arena)

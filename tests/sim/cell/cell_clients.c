@@ -1,21 +1,25 @@
 /* cell_clients.c: clients, each a program of its own on a machine of its own: one step of a load
  * after the other, chosen by the seed, until they are told to stop. */
 #include "cell.h"
+#include "chassis/sync.h"
 #include "excused.h"
 
-static const struct cell_load *const loads[LOADS] = { &bank_load,      &items_load, &lists_load,
-                                                      &registers_load, &rows_load,  &tasks_load,
-                                                      &indexes_load,   &wide_load,  &databases_load,
-                                                      &tickets_load };
+static const struct cell_load *const loads[LOADS] = {
+    &bank_load,    &items_load, &lists_load,     &registers_load, &rows_load,      &tasks_load,
+    &indexes_load, &wide_load,  &databases_load, &tickets_load,   &hot_lists_load, &counters_load
+};
 enum { THINK_MS = 300, HURRY_MS = 40, HURRY_STEPS = 200, BIG = 100000, SERVED_POLL_MS = 100 };
+enum { CROWD_MAX = 6, CROWD_EVERY_MS = 400 };
 
 static bool is_on(size_t load)
 {
-    return cell.options.loads == 0 || cell.options.loads >> load & 1;
+    return (cell.options.loads ? cell.options.loads : LOADS_ALL) >> load & 1;
 }
 
 void cell_loads_begin(struct ds_api *api)
 {
+    MUST(cell.options.mode != CELL_PESSIMISTIC || ds_set_pessimistic(api, &cell.arena, true),
+         "the database stays optimistic: %s", api->said);
     for (size_t i = 0; i < LOADS; i++)
         if (is_on(i))
             loads[i]->begin(api);
@@ -55,9 +59,36 @@ static size_t choose(struct ch_env *env, const struct cell_client *client)
     size_t load;
 
     do
-        load = ch_random_below(env, LOADS);
+        load = ch_random_below(env, cell.options.loads > LOADS_ALL ? LOADS : LOADS_USUAL);
     while (!is_on(load) || (!any && missing(client) && !(missing(client) >> load & 1)));
     return load;
+}
+
+struct crowd {
+    struct ds_api *api;
+    cell_caller_fn *caller;
+    bool done;
+};
+
+static void caller_main(void *arg)
+{
+    CH_FIBER_ENTRY();
+    struct crowd *crowd = arg;
+    struct base_arena arena = { 0 };
+
+    if (crowd->caller(crowd->api, &arena))
+        crowd->done = true;
+    base_arena_free(&arena);
+}
+
+bool cell_crowd(struct ds_api *api, cell_caller_fn *caller)
+{
+    struct crowd crowd = { api, caller, false };
+    ch_time period = CROWD_EVERY_MS * CH_MS;
+
+    (void)!ch_sleep_until(api->env, ch_in(api->env, period - ch_sim_now(cell.sim) % period));
+    ch_gather_many("crowd", 1 + ch_random_below(api->env, CROWD_MAX), caller_main, &crowd);
+    return crowd.done;
 }
 
 static int client_main(struct ch_env *env, void *arg)

@@ -107,6 +107,17 @@ int64_t ds_int(const ds_entity *entity, const char *name)
     return value_of(entity, name)->integer_value;
 }
 
+size_t ds_ints(struct base_arena *arena, const ds_entity *entity, const char *name,
+               int64_t **values)
+{
+    const DS(ArrayValue) *array = value_of(entity, name)->array_value;
+
+    *values = BASE_NEW_ARRAY(arena, int64_t, array->n_values);
+    for (size_t i = 0; i < array->n_values; i++)
+        (*values)[i] = array->values[i]->integer_value;
+    return array->n_values;
+}
+
 bool ds_has_int(const ds_entity *entity, const char *name, int64_t number)
 {
     const DS(Value) *value = value_of(entity, name);
@@ -140,6 +151,41 @@ ds_mutation *ds_insert(struct base_arena *arena, ds_entity *entity)
     mutation->operation_case = GOOGLE__DATASTORE__V1__MUTATION__OPERATION_INSERT;
     mutation->insert = entity;
     return mutation;
+}
+
+static void transform_add(struct base_arena *arena, ds_mutation *mutation, const char *name,
+                          const char *change)
+{
+    const char *json = base_arena_printf(arena, "{\"property\":\"%s\",%s}", name, change);
+    ProtobufCMessage *transform;
+
+    BASE_ASSERT(
+        !base_failed(ch_proto_from_json(&google__datastore__v1__property_transform__descriptor,
+                                        base_bytes_str(json), arena, &transform)));
+    BASE_GROW(arena, mutation->property_transforms, mutation->n_property_transforms);
+    mutation->property_transforms[mutation->n_property_transforms++] = (void *)transform;
+}
+
+ds_mutation *ds_increment(struct base_arena *arena, ds_entity *entity, const char *name)
+{
+    ds_mutation *mutation = ds_upsert(arena, entity);
+    DS(PropertyMask) *mask = mutation->property_mask = DS_NEW(arena, PropertyMask, property_mask);
+
+    mask->paths = BASE_NEW_ARRAY(arena, ProtobufCBinaryData, PROPERTIES_MAX);
+    for (; mask->n_paths < entity->n_properties; mask->n_paths++)
+        mask->paths[mask->n_paths] = entity->properties[mask->n_paths]->key;
+    transform_add(arena, mutation, name, "\"increment\":{\"integerValue\":1}");
+    return mutation;
+}
+
+void ds_also_append(struct base_arena *arena, ds_mutation *increment, const char *name,
+                    int64_t element)
+{
+    transform_add(
+        arena, increment, name,
+        base_arena_printf(arena,
+                          "\"appendMissingElements\":{\"values\":[{\"integerValue\":%" PRId64 "}]}",
+                          element));
 }
 
 ds_mutation *ds_delete(struct base_arena *arena, ds_key *key)

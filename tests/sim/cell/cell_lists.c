@@ -123,28 +123,33 @@ static CH_WAITS bool step(struct ds_api *api, struct base_arena *arena, struct c
     return list_txn(api, arena, ch_random_below(api->env, 4) == 0);
 }
 
-static CH_WAITS void check(struct ds_api *api, struct base_arena *arena)
+void cell_history_check(struct check_history *history)
 {
     struct check_result *result = calloc(1, sizeof(*result));
     struct base_buf report = { 0 };
 
     BASE_ASSERT(result);
-    while (!list_txn(api, arena, true))
-        base_arena_reset(arena);
-    check_run(the_lists->history, &(struct check_options){ .final_reads = true }, result);
+    check_run(history, &(struct check_options){ .final_reads = true }, result);
     check_report(result, &report);
     if (!result->valid && getenv("STRATA_CELL_HISTORY")) {
         struct base_buf lines = { 0 };
-        check_dump(the_lists->history, &lines);
+        check_dump(history, &lines);
         fwrite(lines.data, 1, lines.len, stderr);
         base_buf_free(&lines);
     }
     MUST(result->valid, "%.*s", BASE_FMT(base_buf_bytes(&report)));
+    base_buf_free(&report);
+    free(result);
+}
+
+static CH_WAITS void check(struct ds_api *api, struct base_arena *arena)
+{
+    while (!list_txn(api, arena, true))
+        base_arena_reset(arena);
+    cell_history_check(the_lists->history);
     if (getenv("STRATA_VERBOSE"))
         fprintf(stderr, "seed %" PRIu64 ": lists: %zu transactions, %zu that read all\n", cell.seed,
                 the_lists->transactions, the_lists->reads);
-    base_buf_free(&report);
-    free(result);
 }
 
 static void end(void)

@@ -50,7 +50,7 @@ static CH_WAITS bool put(struct ds_api *api, struct base_arena *arena)
     struct base_bytes token = BASE_BYTES_EMPTY;
     ds_entity *entity = ds_entity_new(arena, "Task", NULL);
     ds_mutation *mutation = ds_insert(arena, entity);
-    ds_key *key = NULL;
+    struct ds_result result = { 0 };
     struct task *task;
     enum ds_outcome outcome;
 
@@ -61,11 +61,11 @@ static CH_WAITS bool put(struct ds_api *api, struct base_arena *arena)
     task->due = (int64_t)ch_random_below(api->env, DUE_MAX);
     ds_set_int(arena, entity, "number", (int64_t)the_tasks->count++);
     ds_set_int(arena, entity, "due", task->due);
-    outcome = ds_commit(api, arena, token, &mutation, 1, &key);
+    outcome = ds_commit(api, arena, token, &mutation, 1, &result);
     if (outcome == DS_DONE) {
         task->put_at = ch_now(api->env);
-        if (key)
-            task->key = (ds_key *)ch_proto_copy(&key->base, &the_tasks->keys);
+        if (result.key)
+            task->key = (ds_key *)ch_proto_copy(&result.key->base, &the_tasks->keys);
         the_tasks->put++;
     }
     task->failed = outcome == DS_FAILED;

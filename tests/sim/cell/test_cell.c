@@ -255,6 +255,46 @@ Test(sim_cell, long_walks_in_a_swarm_of_faults, .timeout = 30000)
         cr_assert(swarm_reached(probes[i]), "%s", probes[i]);
 }
 
+/* Most worlds are pessimistic and have one shard, because only there a snapshot can advance. */
+static struct cell_options contended(uint64_t seed)
+{
+    return (struct cell_options){ .mode = seed % 4 == 3 ? CELL_OPTIMISTIC : CELL_PESSIMISTIC,
+                                  .spread = seed % 3 == 1,
+                                  .zones = seed % 5 == 2 };
+}
+
+static void some_kinds_with_hot_keys(uint64_t seed)
+{
+    uint64_t bits = mix(seed);
+    unsigned kinds = FAULT_KILL | ((unsigned)(bits >> 20) & (unsigned)(bits >> 40) & FAULTS_ALL);
+    struct cell_options options = contended(seed);
+
+    if (seed % 8 == 2)
+        options.mode = CELL_CHANGING;
+    run_seed(seed, (struct plan){ kinds, 8 * CH_S, 3 * CH_S, LOAD_HOT_LISTS | LOAD_COUNTERS },
+             options);
+}
+
+Test(sim_cell, hot_keys_in_a_swarm_of_faults, .timeout = 30000)
+{
+    /* Locks, queues and snapshots that advance decide nothing, so losing them breaks nothing. */
+    swarm(seeds_first(12000), seeds_count(4), some_kinds_with_hot_keys);
+}
+
+static void hot_keys_without_faults(uint64_t seed)
+{
+    struct cell_options options = contended(seed);
+
+    options.patient = true;
+    run_seed(seed, (struct plan){ 0, 2 * CH_S, CH_S, LOAD_HOT_LISTS | LOAD_COUNTERS }, options);
+}
+
+Test(sim_cell, hot_keys_queue_in_fair_weather, .timeout = 30000)
+{
+    /* No write outside a transaction fails, and no pessimistic transfer gives up. */
+    swarm(seeds_first(12002), seeds_count(2), hot_keys_without_faults);
+}
+
 /* Always wrong clocks and restarts, with a few light loads. */
 static void clocks_and_some_kinds(uint64_t seed)
 {
@@ -324,6 +364,10 @@ Test(sim_cell, an_acknowledged_write_that_is_not_there_is_found, .timeout = 300)
         cr_assert_geq(caught(1 + 4 * i, 4, (struct plan){ 0, 8 * CH_S, CH_S, 0 },
                              (struct cell_options){ .lost_kind = kinds[i] }),
                       1u, "lost writes of %s", kinds[i]);
+    cr_assert(caught(1, 1, (struct plan){ 0, CH_S, CH_S, LOAD_HOT_LISTS },
+                     (struct cell_options){ .lost_kind = "List" }));
+    cr_assert(caught(1, 1, (struct plan){ 0, CH_S, CH_S, LOAD_COUNTERS },
+                     (struct cell_options){ .lost_kind = "Register" }));
 }
 
 Test(sim_cell, a_disk_that_lies_about_sync_is_found, .timeout = 300)
