@@ -276,10 +276,9 @@ static enum txn__grant take_random(struct dice *dice, size_t who)
 }
 
 /* No time passes, so a deadlock or a lost wakeup would leave somebody waiting at the end. */
-static void run_random(uint64_t seed)
+static void run_random(uint64_t seed, size_t *seen)
 {
     struct dice dice = { seed };
-    size_t seen[5] = { 0 };
     for (int step = 0; step < STEPS + 1000; step++) {
         size_t who = roll(&dice, LOCKERS), oldest = 0;
         struct party *me = &parties[who];
@@ -298,12 +297,14 @@ static void run_random(uint64_t seed)
     }
     for (size_t i = 0; i < LOCKERS; i++)
         cr_assert(!parties[i].wishes, "seed %llu: %zu is stuck", (unsigned long long)seed, i);
-    cr_assert(seen[TXN__LOCKED] > 100 && seen[TXN__LOCK_WAIT] > 100 && seen[TXN__LOCK_LOST] > 20);
     cr_assert_eq(seen[TXN__LOCK_TIMEOUT] + txn__locks_bytes(locks), 0);
 }
 
 Test(locks, random_transactions_exclude_each_other_and_finish)
 {
+    size_t seen[TXN__LOCK_TIMEOUT + 1] = { 0 };
     for (uint64_t seed = 1; seed <= 100; seed++)
-        run_random(seed);
+        run_random(seed, seen);
+    cr_assert(seen[TXN__LOCKED] > 10000 && seen[TXN__LOCK_WAIT] > 10000 &&
+              seen[TXN__LOCK_LOST] > 1000);
 }

@@ -1,0 +1,188 @@
+/* test_contention.c: queues of lockers, read refresh, and commits that yield (K3 to K5). */
+#include "chassis/sync.h"
+#include "chassis/version.h"
+#include "groups.h"
+#include "txlayer/generations.h"
+
+#define TESTER "10.255.255.1"
+
+static const char *const fixed[] = { "--spread-commits=0", NULL };
+static const struct txn_locker reader = { { 1 }, 100 }, writer = { { 2 }, 200, true };
+
+static struct txn_key row(const char *key)
+{
+    return (struct txn_key){ base_bytes(key, 1), base_bytes_str(key) };
+}
+
+/* Returns the timestamp to read at. */
+static CH_WAITS uint64_t lock(const struct txn_locker *locker, bool write, const char *key,
+                              uint64_t at)
+{
+    struct txn_key keys[] = { row(key) };
+    OK(txn_lock(client, "db", &(struct txn_lock){ locker, write, keys, 1, .advances = true },
+                soon(), &at));
+    return at;
+}
+
+/* Of the key "a" and the range from "m" to "p". */
+static CH_WAITS struct base_status refresh(uint64_t from, uint64_t to)
+{
+    struct txn_key key = row("a");
+    struct txn_range range = { BASE_BYTES_LIT("m"), BASE_BYTES_LIT("p") };
+    return txn_refresh(client, "db", &(struct txn_lock){ &reader, false, &key, 1, &range, 1 }, from,
+                       to, soon());
+}
+
+static void refreshes(void *arg)
+{
+    CH_FIBER_ENTRY();
+    uint64_t from = lock(&reader, false, "a", 0);
+    cr_assert_eq(lock(&reader, false, "c", from), from);
+    uint64_t written = set("b=1"), to = lock(&reader, false, "b", from);
+    cr_assert_geq(to, written);
+    OK(refresh(from, to));
+    /* The new timestamp is promised, even one that is ahead of all commits. */
+    OK(refresh(from, to + 500000));
+    uint64_t key_written = set("a=1");
+    cr_assert_gt(key_written, to + 500000);
+    FAILS(BASE_ABORTED, refresh(from, key_written)); /* although "a" is still locked */
+    uint64_t range_written = set("n=1");
+    FAILS(BASE_ABORTED, refresh(key_written, range_written));
+    /* The conflict index forgets. */
+    for (int i = 0; i < 40; i++) {
+        rest(10 * CH_S);
+        set("z=1");
+    }
+    FAILS(BASE_ABORTED, refresh(from, present()));
+    /* The first shard does not see this write. */
+    world_raise_level(world);
+    move("m", "p", 1);
+    from = present();
+    FAILS(BASE_ABORTED, refresh(from, set("n=2")));
+}
+
+Test(contention, a_refresh_confirms_only_what_it_knows_to_be_unchanged)
+{
+    run(refreshes, 3, fixed);
+}
+
+static void refreshes_generations(void *arg)
+{
+    CH_FIBER_ENTRY();
+    struct ch_naming *naming = world_naming(world, 0);
+    struct txn_client *plain = client;
+    client = txn_client_new(env(), &(struct txn_client_options){ naming, "/local/txserver", true });
+    world_raise_level(world);
+    uint64_t from = set("a=1");
+    OK(txn_replace(client, "db", &(struct txn_replacement){ 0, true }, &(struct txn_commit){ 0 },
+                   soon()));
+    FAILS(BASE_ABORTED, refresh(from, present()));
+    from = set("a=2");
+    OK(refresh(from, set("b=1")));
+    FAILS(BASE_ABORTED, refresh(from, set("a=3")));
+    txn_client_free(client);
+    client = plain;
+    ch_naming_free(naming);
+}
+
+Test(contention, a_refresh_does_not_pass_a_deletion_of_the_database)
+{
+    run(refreshes_generations, 3, fixed);
+}
+
+/* ---- writers ---- */
+
+/* Without a locker, the commit yields. */
+static CH_WAITS struct base_status update(const struct txn_locker *locker, const char *key,
+                                          uint64_t read_at)
+{
+    uint64_t id[2] = { 78, ++next_id }, at;
+    struct txn_write write = { row(key), .value = BASE_BYTES_LIT("new") };
+    struct txn_commit commit = { .read_timestamp = read_at,
+                                 .read_keys = &write.key,
+                                 .read_key_count = 1,
+                                 .writes = &write,
+                                 .write_count = 1,
+                                 .idempotency_id = base_bytes(id, 16),
+                                 .locker = locker,
+                                 .yields = !locker };
+    return txn_commit(client, "db", &commit, soon(), &at);
+}
+
+static void yields(void *arg)
+{
+    CH_FIBER_ENTRY();
+    ch_cell_level_learn(env(), BASE_BYTES_LIT("5"));
+    for (int sharded = 0; sharded < 2; sharded++) {
+        if (sharded)
+            spread_abc();
+        set("b=old");
+        lock(&writer, true, "b", 0);
+        FAILS(BASE_ABORTED, update(NULL, "b", present()));
+        SHOWS("b", 0, "b=old");
+        OK(update(NULL, "b2", present()));
+        OK(update(&writer, "b", present()));
+        OK(update(NULL, "b", present()));
+        /* A caller whose time is up still gives its locks back. */
+        lock(&writer, true, "b", 0);
+        OK(txn_unlock(client, "db", &writer, ch_now(env())));
+        rest(100 * CH_MS);
+        OK(update(NULL, "b", present()));
+    }
+}
+
+Test(contention, a_commit_yields_to_the_writer_of_its_key_on_any_shard)
+{
+    world_stamp = CH_STAMP_MARK "5 test";
+    run(yields, 3, fixed);
+}
+
+static void heal_later(void *arg)
+{
+    CH_FIBER_ENTRY();
+    rest(1200 * CH_MS);
+    ch_sim_net_heal(world->sim);
+}
+
+static void unanswered(void *arg)
+{
+    CH_FIBER_ENTRY();
+    struct ch_gather healer;
+    uint64_t read_at = set("b=old");
+    lock(&writer, true, "b", 0);
+    ch_sim_net_cut(world->sim, TESTER, world->servers[0].host, true);
+    ch_gather_init(&healer, "healer");
+    ch_gather_add(&healer, heal_later, NULL);
+    OK(update(NULL, "b", read_at));
+    cr_assert_gt(probes("txlayer commit yielded"), 0);
+    ch_gather_wait(&healer);
+}
+
+Test(contention, a_commit_with_an_unanswered_try_stops_yielding)
+{
+    /* That try could arrive when the lock is gone, and commit after the caller has heard ABORTED. */
+    run(unanswered, 1, fixed);
+}
+
+static void take_turn(void *arg)
+{
+    CH_FIBER_ENTRY();
+    uint8_t *arrived = arg;
+    struct txn_locker me = { { ++*arrived }, (uint64_t)ch_wall_us(env()) };
+    uint64_t read_at = lock(&me, true, "b", 0);
+    rest(CH_S);
+    OK(update(&me, "b", read_at));
+}
+
+static void long_queue(void *arg)
+{
+    CH_FIBER_ENTRY();
+    uint8_t arrived = 0;
+    set("b=old");
+    ch_gather_many("writers", 20, take_turn, &arrived);
+}
+
+Test(contention, a_queue_that_advances_outlasts_the_timeouts_of_calls)
+{
+    run(long_queue, 1, fixed);
+}
