@@ -143,7 +143,7 @@ row('ExportEntitiesRequest.labels ImportEntitiesRequest.labels CommonMetadata.la
 section('Settings of databases');
 const DATABASE = `projects/${PROJECT}/databases/(default)`;
 const setMode = concurrency_mode => call('UpdateDatabase', { database: { name: DATABASE, concurrency_mode }, update_mask: { paths: ['concurrency_mode'] } });
-row('FirestoreAdmin.GetDatabase GetDatabaseRequest.name FirestoreAdmin.UpdateDatabase UpdateDatabaseRequest.database UpdateDatabaseRequest.update_mask Database.name Database.type Database.concurrency_mode', 'The concurrency mode `OPTIMISTIC` (the default) aborts a transaction whose reads have changed. With `PESSIMISTIC`, writers wait for it, and are ABORTED after 1.5 s. Of transactions that read and write one entity, the oldest commits and the others are ABORTED, perhaps at a read.', async () => {
+row('FirestoreAdmin.GetDatabase GetDatabaseRequest.name FirestoreAdmin.UpdateDatabase UpdateDatabaseRequest.database UpdateDatabaseRequest.update_mask Database.name Database.type Database.concurrency_mode', 'The concurrency mode `OPTIMISTIC` (the default) aborts a transaction whose reads have changed. With `PESSIMISTIC`, writers wait for it, and are ABORTED after 1.5 s. Of transactions that have read and then write one entity, the oldest commits and the others are ABORTED. Later ones queue for that entity.', async () => {
   assert.strictEqual((await call('GetDatabase', { name: DATABASE })).concurrency_mode, 'OPTIMISTIC');
   assert((await setMode('PESSIMISTIC')).done);
   await put(key('Locked', 'a'), { v: int(1) });
