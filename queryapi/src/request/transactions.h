@@ -115,8 +115,9 @@ void qry_transaction_fixed(struct qry_hold *hold, uint64_t timestamp);
 struct base_status qry_transaction_unfix(struct qry_hold *hold, bool in_commit,
                                          ch_time deadline) CH_WAITS BASE_MUST_CHECK;
 
-/* Add a pending read; they copy. INVALID_ARGUMENT: over a limit of the transaction. RESOURCE_EXHAUSTED:
- * all transactions in use have read too much together. For read-only ones they do nothing. */
+/* Add a copy of a read to the pending ones. INVALID_ARGUMENT: over a limit of the transaction.
+ * RESOURCE_EXHAUSTED: all transactions in use have read too much together. For read-only ones they
+ * do nothing. */
 struct base_status qry_transaction_read_key(struct qry_hold *hold,
                                             const struct txn_key *key) BASE_MUST_CHECK;
 struct base_status qry_transaction_read_range(struct qry_hold *hold,

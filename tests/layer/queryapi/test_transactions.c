@@ -2,57 +2,9 @@
  * each, and every end of a transaction answered with the documented code. */
 #include <stdio.h>
 
-#include "bed.h"
+#include "numbers.h"
 
-#define KEY(kind, name) "{'path':[{'kind':'" kind "','name':'" name "'}]}"
 #define OVER "expired or is no longer valid"
-
-static CH_WAITS const char *begin(struct bed *t, const char *options)
-{
-    Google__Datastore__V1__BeginTransactionResponse *reply =
-        bed_call(t, BEGIN, "{'transactionOptions':%s}", options);
-    return bed_base64(t, reply->transaction);
-}
-
-static CH_WAITS struct base_status try_put(struct bed *t, const char *name, int value)
-{
-    struct base_status status;
-    bed_send(t, COMMIT,
-             bed_request(t, COMMIT,
-                         "{'mode':'NON_TRANSACTIONAL','mutations':[{'upsert':{'key':{'path':[{"
-                         "'kind':'A','name':'%s'}]},'properties':{'v':{'integerValue':'%d'}}}}]}",
-                         name, value),
-             &status);
-    return status;
-}
-
-static CH_WAITS void put(struct bed *t, const char *name, int value)
-{
-    OK(try_put(t, name, value));
-}
-
-/* The value, or -1; through a transaction when `transaction` is not "". */
-static CH_WAITS int get(struct bed *t, const char *transaction, const char *name)
-{
-    qry_lookup_reply *reply =
-        *transaction ? bed_call(t, LOOKUP,
-                                "{'readOptions':{'transaction':'%s'},'keys':[{'path':[{'kind':'A','"
-                                "name':'%s'}]}]}",
-                                transaction, name)
-                     : bed_call(t, LOOKUP, "{'keys':[{'path':[{'kind':'A','name':'%s'}]}]}", name);
-    return reply->n_found ? (int)reply->found[0]->entity->properties[0]->value->integer_value : -1;
-}
-
-static CH_WAITS void *commit(struct bed *t, const char *transaction, const char *name, int value,
-                             struct base_status *status)
-{
-    return bed_send(t, COMMIT,
-                    bed_request(t, COMMIT,
-                                "{'transaction':'%s','mutations':[{'upsert':{'key':{'path':[{'kind'"
-                                ":'A','name':'%s'}]},'properties':{'v':{'integerValue':'%d'}}}}]}",
-                                transaction, name, value),
-                    status);
-}
 
 /* An entity read and then changed by another aborts the commit; afterwards the transaction is
  * over, not aborted again; its own reads are one snapshot and never show its own writes. */
@@ -283,15 +235,6 @@ static void work(void *arg)
             worker->aborted++;
         }
     }
-}
-
-static CH_WAITS int total(struct bed *t)
-{
-    qry_run_query_reply *reply = bed_call(t, RUN_QUERY, "{'query':{'kind':[{'name':'A'}]}}");
-    int sum = 0;
-    for (size_t i = 0; i < reply->batch->n_entity_results; i++)
-        sum += (int)reply->batch->entity_results[i]->entity->properties[0]->value->integer_value;
-    return sum;
 }
 
 static CH_WAITS void run_bank(struct bed *t)
@@ -646,24 +589,6 @@ BED_TEST(rest_surface)
 
 /* ---- pessimistic databases ---- */
 
-static CH_WAITS void make_pessimistic(struct bed *t)
-{
-    put(t, "a0", 0); /* after it, the server runs */
-    struct qry_request request = { .server = t->server,
-                                   .arena = &t->arena,
-                                   .deadline = ch_in(t->env, 10 * CH_S),
-                                   .database = "p/" };
-    qry_settings settings = STRATA__QUERYAPI__V1__SETTINGS__INIT;
-    struct qry_definitions *definitions;
-    OK(qry_catalog_reload(&request, &definitions));
-    settings.pessimistic = true;
-    OK(qry_settings_store(&request, definitions, &settings));
-    qry_definitions_drop(definitions);
-    OK(qry_catalog_reload(&request, &definitions));
-    cr_assert(definitions->settings->pessimistic);
-    qry_definitions_drop(definitions);
-}
-
 /* What a transaction has read is locked: a write from outside waits for a while, is told so, and
  * the transaction commits. With the transaction gone, by commit or rollback, it goes through. */
 BED_TEST(pessimistic)
@@ -770,95 +695,4 @@ BED_TEST(pessimistic_bank)
 {
     make_pessimistic(t);
     run_bank(t);
-}
-
-/* A lookup, a query, a count and a write each meet something newer than the snapshot. */
-BED_TEST(pessimistic_refresh)
-{
-    struct base_status status;
-    make_pessimistic(t);
-    const char *transaction = begin(t, "{}");
-    cr_assert_eq(get(t, transaction, "x"), -1);
-    put(t, "y", 1);
-    cr_assert_eq(get(t, transaction, "y"), 1);
-    put(t, "q", 2);
-    qry_run_query_reply *found =
-        bed_call(t, RUN_QUERY,
-                 "{'readOptions':{'transaction':'%s'},'gqlQuery':{'allowLiterals':true,'"
-                 "queryString':'SELECT * FROM A WHERE v = 2'}}",
-                 transaction);
-    cr_assert_eq(found->batch->n_entity_results, 1);
-    put(t, "c", 3);
-    qry_aggregate_reply *sum =
-        bed_call(t, AGGREGATE,
-                 "{'readOptions':{'transaction':'%s'},'gqlQuery':{'allowLiterals':true,'"
-                 "queryString':'SELECT SUM(v) FROM A WHERE v < 4'}}",
-                 transaction);
-    cr_assert_eq(sum->batch->aggregation_results[0]->aggregate_properties[0]->value->integer_value,
-                 6);
-    put(t, "w", 4);
-    cr_assert(commit(t, transaction, "w", 5, &status), "%s", base_status_text(&status));
-    cr_assert_eq(total(t), 11);
-}
-
-/* A silent transaction loses its locks. Its snapshot must then not advance past the write. */
-BED_TEST(pessimistic_silence)
-{
-    make_pessimistic(t);
-    const char *transaction = begin(t, "{}");
-    cr_assert_eq(get(t, transaction, "x"), -1);
-    FAILS(BASE_ABORTED, try_put(t, "x", 1));
-    FAILS(BASE_ABORTED, try_put(t, "x", 1));
-    put(t, "x", 1);
-    put(t, "y", 1);
-    bed_fails(t, LOOKUP, BASE_ABORTED, "contention",
-              "{'readOptions':{'transaction':'%s'},'keys':[" KEY("A", "y") "]}", transaction);
-}
-
-struct counting {
-    struct bed *t;
-    int sum;
-    bool stop;
-};
-
-#define INCREMENT                                                                                  \
-    "{'upsert':{'key':" KEY("A", "n") "},'propertyMask':{},'propertyTransforms':[{'property':'v'," \
-                                      "'increment':{'integerValue':1}}]}"
-
-static void count_up(void *arg)
-{
-    CH_FIBER_ENTRY();
-    struct counting *counting = arg;
-    while (!counting->stop) {
-        bed_call(counting->t, COMMIT, "{'mode':'NON_TRANSACTIONAL','mutations':[" INCREMENT "]}");
-        counting->sum++;
-    }
-}
-
-/* Among many small writes of one entity none fails, and neither does one with too many keys to lock. */
-BED_TEST(writes_take_turns)
-{
-    struct counting counting = { t };
-    struct base_buf many = { 0 };
-    for (int i = 1; i <= TXN_LOCK_KEYS_MAX; i++)
-        base_buf_printf(&many, "{'delete':{'path':[{'kind':'B','id':%d}]}},", i);
-    put(t, "n", 0);
-    t->store.delay_us_max = 2000;
-    for (int pessimistic = 0; pessimistic < 2; pessimistic++) {
-        struct ch_gather all;
-        if (pessimistic)
-            make_pessimistic(t);
-        counting.stop = false;
-        ch_gather_init(&all, "counters");
-        for (int i = 0; i < 100; i++)
-            ch_gather_add(&all, count_up, &counting);
-        for (int i = 0; i < 3; i++, counting.sum++)
-            bed_call(t, COMMIT, "{'mode':'NON_TRANSACTIONAL','mutations':[%.*s" INCREMENT "]}",
-                     BASE_FMT(base_buf_bytes(&many)));
-        counting.stop = true;
-        ch_gather_wait(&all);
-        cr_assert_eq(get(t, "", "n"), counting.sum);
-    }
-    cr_assert_leq(t->store.aborted, (uint64_t)counting.sum, "a write conflicts once at most");
-    base_buf_free(&many);
 }

@@ -160,7 +160,7 @@ static void unanswered(void *arg)
 
 Test(contention, a_commit_with_an_unanswered_try_stops_yielding)
 {
-    /* That try could arrive when the lock is gone, and commit after the caller has heard ABORTED. */
+    /* That try could arrive when the lock is gone, and commit after the caller heard ABORTED. */
     run(unanswered, 1, fixed);
 }
 

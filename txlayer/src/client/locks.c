@@ -1,6 +1,6 @@
 /* locks.c: the locks of txlayer.h. The first shard of a database has them, so that it sees every
- * deadlock. Lockers that only write cannot deadlock when they go from shard to shard in the order of
- * the map, so they lock at the owners of their keys. */
+ * deadlock. Lockers that only write cannot deadlock when they go from shard to shard in the order
+ * of the map, so they lock at the owners of their keys. */
 #include <stdlib.h>
 
 #include "base/codec.h"
