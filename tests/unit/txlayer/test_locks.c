@@ -1,5 +1,6 @@
 /* test_locks.c: the rules of locks.h, and random transactions against a plain list of locks. */
 #include "memory/locks.h"
+#include "memory/spans.h"
 #include "model.h"
 #include "test.h"
 
@@ -307,4 +308,28 @@ Test(locks, random_transactions_exclude_each_other_and_finish)
         run_random(seed, seen);
     cr_assert(seen[TXN__LOCKED] > 10000 && seen[TXN__LOCK_WAIT] > 10000 &&
               seen[TXN__LOCK_LOST] > 1000);
+}
+
+Test(locks, the_preceding_span_equals_that_of_a_list)
+{
+    static const char keys[] = "abcdefghijklmnop";
+    static struct txn__span_node nodes[50];
+    struct txn__spans spans = { 0 };
+    struct dice dice = { 1 };
+    for (uint64_t step = 0; step < STEPS; step++) {
+        struct txn__span_node *node = &nodes[roll(&dice, 50)], *best = NULL;
+        const char *start = keys + roll(&dice, KEYS);
+        if (node->end.len)
+            txn__spans_remove(&spans, node);
+        *node = (struct txn__span_node){ base_bytes(start, 1),
+                                         base_bytes(start + 1 + roll(&dice, 3), 1),
+                                         roll(&dice, 100) * STEPS + step };
+        txn__spans_add(&spans, node);
+        for (struct txn__span_node *at = nodes; at < nodes + 50; at++)
+            if (at->rank < node->rank && (!best || at->rank > best->rank) &&
+                base_bytes_cmp(at->start, node->end) < 0 &&
+                base_bytes_cmp(node->start, at->end) < 0)
+                best = at;
+        cr_assert_eq(txn__spans_preceding(&spans, node->start, node->end, node->rank), best);
+    }
 }

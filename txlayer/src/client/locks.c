@@ -52,10 +52,13 @@ static CH_WAITS struct base_status ask(struct txn_client *client, const char *da
 {
     struct txn__tries tries;
     txn__tries_init(&tries, client, database, request->to, TXN__WAY_WRITE, deadline);
-    tries.patience_ms *= 3; /* the leader itself waits a second and a half for one locker */
+    tries.patience_ms *= 3; /* the leader answers before that, even in a long queue */
     request->timestamp = *timestamp;
-    const Strata__Txlayer__V1__LockReply *reply =
-        txn__tries_call(&tries, TXN__METHOD(LOCK), request, arena);
+    request->patient = true;
+    const Strata__Txlayer__V1__LockReply *reply;
+    do {
+        reply = txn__tries_call(&tries, TXN__METHOD(LOCK), request, arena);
+    } while (reply && reply->queued);
     if (reply && reply->timestamp > *timestamp)
         *timestamp = reply->timestamp;
     return txn__tries_result(&tries, "lock");

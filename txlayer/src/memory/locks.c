@@ -1,4 +1,5 @@
-/* locks.c: see locks.h. The locks that are held and those that are waited for lie in one set. */
+/* locks.c: see locks.h. Thousands may wait for one key, so a wish looks at all holders in its way,
+ * but only at its predecessor among the waiters. */
 #include "locks.h"
 
 #include <stdlib.h>
@@ -11,9 +12,10 @@
 enum {
     IDLE_MS = 60000,        /* a locker that is silent for so long is gone */
     HEAD_START_US = 250000, /* rule 2 */
+    CYCLE_STEPS_MAX = 32,   /* of a search from a locker without locks */
 };
 
-enum mode { SHARED, UPDATE, WRITE };
+enum mode { SHARED, UPDATE, WRITE, MODES };
 
 struct txn__lock {
     struct txn__span_node node;
@@ -21,9 +23,9 @@ struct txn__lock {
     struct txn__locker *locker;
     int64_t granted_ms;
     enum mode mode;
-    bool held;
-    bool written;    /* its locker writes what it has read here */
-    uint8_t bytes[]; /* start, end */
+    struct txn__spans *set; /* NULL: it is in none yet */
+    bool written;           /* its locker writes what it has read here */
+    uint8_t bytes[];        /* start, end */
 };
 
 struct txn__locker {
@@ -44,7 +46,7 @@ struct txn__locker {
 };
 
 struct txn__locks {
-    struct txn__spans spans;
+    struct txn__spans held, awaited[MODES];
     struct txn__hot_keys hot;
     struct txn__locker *lockers;
     TAILQ_HEAD(, txn__locker) by_use; /* the one that is silent for longest first */
@@ -76,6 +78,12 @@ static size_t bytes_of(const struct txn__lock *lock)
     return sizeof(*lock) + lock->node.start.len + lock->node.end.len;
 }
 
+/* Its place in queues. */
+static uint64_t rank_of(const struct txn__locker *locker)
+{
+    return locker->since + (locker->locks ? 0 : HEAD_START_US);
+}
+
 static void add(struct txn__locks *locks, struct txn__wish *wish, const struct txn__lock_span *span,
                 enum mode mode)
 {
@@ -88,7 +96,13 @@ static void add(struct txn__locks *locks, struct txn__wish *wish, const struct t
     memcpy(lock->bytes + start_len, span->end.data, end_len);
     wish->locks = lock;
     locks->bytes += bytes_of(lock);
-    txn__spans_add(&locks->spans, &lock->node);
+}
+
+static void enter(struct txn__lock *lock, struct txn__spans *set)
+{
+    lock->set = set;
+    lock->node.rank = rank_of(lock->locker);
+    txn__spans_add(set, &lock->node);
 }
 
 static void remove_locks(struct txn__locks *locks, struct txn__lock **list)
@@ -96,7 +110,8 @@ static void remove_locks(struct txn__locks *locks, struct txn__lock **list)
     while (*list) {
         struct txn__lock *lock = *list;
         *list = lock->next;
-        txn__spans_remove(&locks->spans, &lock->node);
+        if (lock->set)
+            txn__spans_remove(lock->set, &lock->node);
         locks->bytes -= bytes_of(lock);
         free(lock);
     }
@@ -201,7 +216,8 @@ struct search {
     struct txn__locks *locks;
     struct txn__wish *wish;
     int64_t now_ms;
-    struct txn__locker *holder, *predecessor, *victims;
+    struct txn__locker *holder, *victims;
+    const struct txn__lock *predecessor;
     bool overdue; /* rule 4 */
     /* Of the span that is being looked at: */
     const struct txn__lock_span *span;
@@ -214,11 +230,15 @@ static bool is_older(const struct txn__locker *a, const struct txn__locker *b)
     return a->since != b->since ? a->since < b->since : memcmp(a->id, b->id, sizeof(a->id)) < 0;
 }
 
-static bool is_ahead(const struct txn__locker *a, const struct txn__locker *b)
+static bool conflict(enum mode a, enum mode b)
 {
-    uint64_t of_a = a->since + (a->locks ? 0 : HEAD_START_US),
-             of_b = b->since + (b->locks ? 0 : HEAD_START_US);
-    return of_a != of_b ? of_a < of_b : is_older(a, b);
+    return a == WRITE || b == WRITE || (a == UPDATE && b == UPDATE);
+}
+
+static void note_conflict(struct search *search)
+{
+    if (!search->wish->contended.len)
+        search->wish->contended = search->span->start;
 }
 
 static bool is_expired(const struct txn__locker *locker, int64_t now_ms)
@@ -230,7 +250,7 @@ static void meet_own(struct txn__span_node *node, void *arg)
 {
     struct txn__lock *lock = (struct txn__lock *)node;
     struct search *search = arg;
-    if (lock->locker != search->wish->locker || !lock->held)
+    if (lock->locker != search->wish->locker)
         return;
     lock->written |= search->wish->write;
     if (base_bytes_cmp(node->start, search->span->start) <= 0 &&
@@ -268,26 +288,33 @@ static void meet_other(struct txn__span_node *node, void *arg)
 {
     const struct txn__lock *lock = (const struct txn__lock *)node;
     struct search *search = arg;
-    struct txn__wish *wish = search->wish;
-    bool updates = lock->mode == UPDATE && search->mode == UPDATE;
-    if (lock->locker == wish->locker || !(updates || lock->mode == WRITE || wish->write))
+    if (lock->locker == search->wish->locker || !conflict(lock->mode, search->mode))
         return;
-    if (lock->held) {
-        if (updates || (search->own && lock->mode != WRITE))
-            txn__hot_keys_mark(&search->locks->hot,
-                               updates ? search->span->start : search->own->node.start,
-                               search->now_ms);
-        meet_holder(search, lock);
-    } else if (search->own || wish->overtakes || !is_ahead(lock->locker, wish->locker)) {
-        return; /* with `own`, the queue waits for this locker */
-    } else if (!search->predecessor || is_ahead(search->predecessor, lock->locker)) {
-        search->predecessor = lock->locker;
-    }
-    if (!wish->contended.len)
-        wish->contended = search->span->start;
+    if (lock->mode != WRITE && (search->own || search->mode == UPDATE))
+        txn__hot_keys_mark(&search->locks->hot,
+                           search->own ? search->own->node.start : search->span->start,
+                           search->now_ms);
+    note_conflict(search);
+    meet_holder(search, lock);
 }
 
-/* Puts the wish's locks into the set anew, and finds what is in their way. */
+static void meet_queue(struct search *search)
+{
+    const struct txn__locker *me = search->wish->locker;
+    for (enum mode mode = SHARED; mode < MODES; mode++) {
+        if (!conflict(mode, search->mode))
+            continue;
+        const struct txn__lock *lock = (const struct txn__lock *)txn__spans_preceding(
+            &search->locks->awaited[mode], search->span->start, search->span->end, rank_of(me));
+        if (!lock || lock->locker == me)
+            continue;
+        note_conflict(search);
+        if (!search->predecessor || search->predecessor->node.rank < lock->node.rank)
+            search->predecessor = lock;
+    }
+}
+
+/* Makes the wish's locks anew, and finds what is in their way. */
 static struct search look(struct txn__locks *locks, struct txn__wish *wish, int64_t now_ms)
 {
     struct search search = { .locks = locks, .wish = wish, .now_ms = now_ms };
@@ -299,13 +326,15 @@ static struct search look(struct txn__locks *locks, struct txn__wish *wish, int6
         const struct txn__lock_span *span = search.span = &wish->spans[i];
         search.own = NULL;
         if (wish->locker->locks)
-            txn__spans_visit(&locks->spans, span->start, span->end, meet_own, &search);
+            txn__spans_visit(&locks->held, span->start, span->end, meet_own, &search);
         if (search.own && (!wish->write || search.own->mode == WRITE))
             continue;
         search.mode = wish->write ? WRITE : SHARED;
         if (!wish->write && !wish->shared && txn__hot_keys_has(&locks->hot, span->start, now_ms))
             search.mode = UPDATE;
-        txn__spans_visit(&locks->spans, span->start, span->end, meet_other, &search);
+        txn__spans_visit(&locks->held, span->start, span->end, meet_other, &search);
+        if (!search.own && !wish->overtakes) /* with `own`, the queue waits for this locker */
+            meet_queue(&search);
         if (locks->bytes < locks->bytes_max)
             add(locks, wish, span, search.mode);
     }
@@ -315,14 +344,17 @@ static struct search look(struct txn__locks *locks, struct txn__wish *wish, int6
 /* ---- deadlocks ---- */
 
 /* Searches breadth first from a locker to those that it waits for. Returns a wish of these that
- * waits for `me`, or NULL. From its locker, `found_by` leads back to `me`. */
+ * waits for `me`, or NULL. From its locker, `found_by` leads back to `me`.
+ *
+ * Every cycle has a holder in it, which searches again by `until_ms`. So others give up early. */
 static struct txn__wish *find_cycle(struct txn__locks *locks, struct txn__locker *me)
 {
     struct txn__locker *last = me;
     locks->searches++;
+    size_t steps = me->locks ? SIZE_MAX : CYCLE_STEPS_MAX;
     me->next_found = NULL;
     me->found_by = NULL;
-    for (struct txn__locker *at = me; at; at = at->next_found)
+    for (struct txn__locker *at = me; at && steps > 0; at = at->next_found, steps--)
         for (struct txn__wish *wish = LIST_FIRST(&at->wishes); wish;
              wish = LIST_NEXT(wish, of_locker)) {
             if (wish->blocker == me)
@@ -374,7 +406,7 @@ static void grant(const struct search *search)
     while (wish->locks) {
         struct txn__lock *lock = wish->locks;
         wish->locks = lock->next;
-        lock->held = true;
+        enter(lock, &search->locks->held);
         lock->granted_ms = search->now_ms;
         lock->next = me->locks;
         me->locks = lock;
@@ -394,11 +426,13 @@ static enum txn__grant decide(struct txn__locks *locks, struct txn__wish *wish, 
             continue;
         }
         wish->queued = search.predecessor != NULL;
-        wish->blocker = wish->queued ? search.predecessor : search.holder;
+        wish->blocker = wish->queued ? search.predecessor->locker : search.holder;
         if (!wish->blocker) {
             grant(&search);
             return TXN__LOCKED;
         }
+        for (struct txn__lock *lock = wish->locks; lock; lock = lock->next)
+            enter(lock, &locks->awaited[lock->mode]);
         LIST_INSERT_HEAD(&wish->blocker->blocked, wish, of_blocker);
         if (!break_cycle(locks, wish))
             return TXN__LOCK_WAIT;
@@ -452,8 +486,8 @@ static void meet_writer(struct txn__span_node *node, void *found)
 bool txn__locks_has_writer(const struct txn__locks *locks, struct txn__lock_span span)
 {
     bool found = false;
-    txn__spans_visit(&locks->spans, span.start, span.end, meet_writer, &found);
-    return found;
+    txn__spans_visit(&locks->held, span.start, span.end, meet_writer, &found);
+    return found || txn__spans_preceding(&locks->awaited[WRITE], span.start, span.end, UINT64_MAX);
 }
 
 size_t txn__locks_bytes(const struct txn__locks *locks)

@@ -1,6 +1,8 @@
-/* spans.c: see spans.h. A treap of ranges by their start. Each node knows the greatest end below
- * it. */
+/* spans.c: see spans.h. A treap of ranges by their start and rank. Each node knows the greatest end
+ * below it, and the bounds of the ranks. */
 #include "spans.h"
+
+#include <sys/param.h>
 
 #include "base/codec.h"
 
@@ -9,16 +11,24 @@ typedef struct txn__span_node node_t;
 static bool is_before(const node_t *a, const node_t *b)
 {
     int order = base_bytes_cmp(a->start, b->start);
-    return order ? order < 0 : a->serial < b->serial;
+    if (order)
+        return order < 0;
+    return a->rank != b->rank ? a->rank < b->rank : a->serial < b->serial;
 }
 
-static void find_last(node_t *at)
+static void summarize(node_t *at)
 {
     node_t *below[2] = { at->left, at->right };
     at->last = at;
-    for (int i = 0; i < 2; i++)
-        if (below[i] && base_bytes_cmp(below[i]->last->end, at->last->end) > 0)
+    at->rank_min = at->rank_max = at->rank;
+    for (int i = 0; i < 2; i++) {
+        if (!below[i])
+            continue;
+        if (base_bytes_cmp(below[i]->last->end, at->last->end) > 0)
             at->last = below[i]->last;
+        at->rank_min = MIN(at->rank_min, below[i]->rank_min);
+        at->rank_max = MAX(at->rank_max, below[i]->rank_max);
+    }
 }
 
 /* Splits a tree into what is before `by` and the rest. */
@@ -35,7 +45,7 @@ static void split(node_t *at, const node_t *by, node_t **before, node_t **rest)
         split(at->left, by, before, &at->left);
         *rest = at;
     }
-    find_last(at);
+    summarize(at);
 }
 
 static node_t *join(node_t *left, node_t *right)
@@ -47,7 +57,7 @@ static node_t *join(node_t *left, node_t *right)
         left->right = join(left->right, right);
     else
         right->left = join(left, right->left);
-    find_last(top);
+    summarize(top);
     return top;
 }
 
@@ -59,7 +69,7 @@ static node_t *without(node_t *at, const node_t *node)
         at->left = without(at->left, node);
     else
         at->right = without(at->right, node);
-    find_last(at);
+    summarize(at);
     return at;
 }
 
@@ -69,7 +79,7 @@ void txn__spans_add(struct txn__spans *spans, node_t *node)
     node->serial = ++spans->serial;
     node->priority = (uint32_t)base_hash(&node->serial, sizeof(node->serial), 0);
     node->left = node->right = NULL;
-    node->last = node;
+    summarize(node);
     split(spans->root, node, &before, &rest);
     spans->root = join(join(before, node), rest);
 }
@@ -95,4 +105,24 @@ void txn__spans_visit(const struct txn__spans *spans, struct base_bytes start,
                       struct base_bytes end, txn__span_fn *visit, void *arg)
 {
     visit_below(spans->root, &(node_t){ .start = start, .end = end }, visit, arg);
+}
+
+static const node_t *preceding(const node_t *at, const node_t *range, const node_t *best)
+{
+    if (!at || at->rank_min >= range->rank || (best && at->rank_max <= best->rank) ||
+        base_bytes_cmp(at->last->end, range->start) <= 0)
+        return best;
+    if (base_bytes_cmp(at->start, range->end) < 0) {
+        best = preceding(at->right, range, best);
+        if (at->rank < range->rank && (!best || at->rank > best->rank) &&
+            base_bytes_cmp(at->end, range->start) > 0)
+            best = at;
+    }
+    return preceding(at->left, range, best);
+}
+
+const node_t *txn__spans_preceding(const struct txn__spans *spans, struct base_bytes start,
+                                   struct base_bytes end, uint64_t rank)
+{
+    return preceding(spans->root, &(node_t){ .start = start, .end = end, .rank = rank }, NULL);
 }

@@ -265,7 +265,7 @@ static CH_WAITS struct base_status lock(void *self, struct ch_call *call, const 
         txn__lead_of(server, request->database, request->to, arena, &answer->outcome);
     if (lead) {
         struct base_status status =
-            txn__lock(lead, request, txn__deadline_of(server, call), arena, &answer->timestamp);
+            txn__lock(lead, request, txn__deadline_of(server, call), arena, answer);
         answer->outcome = txn__answer(lead, request->database, NULL, arena, status);
     }
     return BASE_STATUS_OK;

@@ -358,11 +358,10 @@ void txn__read_get(struct txn__lead *lead, struct txn__get *gets, size_t count, 
                    struct base_arena *arena) CH_WAITS;
 
 /* ---- lock.c ---- */
-/* *timestamp is the reply's. */
 struct base_status txn__lock(struct txn__lead *lead,
                              const Strata__Txlayer__V1__LockRequest *request, ch_time deadline,
                              struct base_arena *arena,
-                             uint64_t *timestamp) CH_WAITS BASE_MUST_CHECK;
+                             Strata__Txlayer__V1__LockReply *reply) CH_WAITS BASE_MUST_CHECK;
 void txn__unlock(struct txn__lead *lead, struct base_bytes locker);
 /* Whether a commit must give way to lockers (README.md, K5). */
 bool txn__lock_refuses(struct txn__lead *lead, const struct txn__op *op, struct base_arena *arena);

@@ -11,6 +11,9 @@
 
 typedef Strata__Txlayer__V1__LockRequest request_t;
 
+/* A caller that hears nothing for 3 s suspects the leader. */
+enum { QUEUED_MS = 2500 };
+
 struct waiter {
     struct txn__wish wish;
     struct ch_cond woken;
@@ -161,22 +164,28 @@ static CH_WAITS struct base_status choose_timestamp(struct txn__lead *lead,
 }
 
 struct base_status txn__lock(struct txn__lead *lead, const request_t *request, ch_time deadline,
-                             struct base_arena *arena, uint64_t *timestamp)
+                             struct base_arena *arena, Strata__Txlayer__V1__LockReply *reply)
 {
     struct waiter waiter = { .wish = { .id = request->locker.data,
                                        .since = request->since,
                                        .write = request->write,
                                        .wake = wake } };
     BASE_TRY(take_spans(request, arena, &waiter.wish));
-    *timestamp = request->refresh_to;
+    reply->timestamp = request->refresh_to;
     if (request->refresh_to)
         return refresh(lead, request, &waiter.wish, deadline);
-    BASE_TRY(wait_for_locks(lead, &waiter, deadline));
+    ch_time until = request->patient ? ch_in(lead->env, QUEUED_MS * CH_MS) : deadline;
+    struct base_status status = wait_for_locks(lead, &waiter, MIN(until, deadline));
+    reply->queued = status.code == BASE_DEADLINE_EXCEEDED && until < deadline;
+    if (reply->queued)
+        base_status_free(&status);
+    if (reply->queued || base_failed(status))
+        return status;
     if (waiter.waited)
         ch_sim_probe(lead->env, request->write ? "txlayer writer queued" : "txlayer reader queued");
     if (request->write && !request->advances)
         return BASE_STATUS_OK;
-    return choose_timestamp(lead, request, &waiter, deadline, timestamp);
+    return choose_timestamp(lead, request, &waiter, deadline, &reply->timestamp);
 }
 
 void txn__unlock(struct txn__lead *lead, struct base_bytes locker)
