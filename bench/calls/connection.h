@@ -64,8 +64,8 @@ void call_set_message(struct call *call, const char *method, struct base_bytes m
 bool call_take_message(struct base_bytes *rest, struct base_bytes *message);
 
 /* Its target is a URL, a method is a statement, and a request has the parameters as C strings. A
- * reply is one C string: the rows as COPY prints them, or how many were written. A deadlock is ABORTED, and any other failure ends the
- * program. The address is NULL in a build without libpq. */
+ * reply is one C string: the rows as COPY prints them, or how many were written. A deadlock is
+ * ABORTED. Other failures end the program. The address is NULL in a build without libpq. */
 extern const struct transport TRANSPORT_LIBPQ __attribute__((weak));
 
 #endif

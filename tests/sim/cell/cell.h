@@ -232,7 +232,7 @@ struct ds_result {
     int64_t incremented; /* the value after ds_increment */
 };
 /* In the transaction, or NON_TRANSACTIONAL. An unknown outcome of a transaction may be asked for
- * again: the answer is then the outcome of the first. `results` is NULL, or has room for each mutation. */
+ * again: the answer is then the outcome of the first. `results` may be NULL. */
 enum ds_outcome ds_commit(struct ds_api *api, struct base_arena *arena, struct base_bytes token,
                           ds_mutation **mutations, size_t count,
                           struct ds_result *results) CH_WAITS;
@@ -289,7 +289,8 @@ enum {
     LOAD_COUNTERS = 1 << 11
 };
 
-/* Runs several callers at once, and at the same moment as the other clients' crowds. True: one of them succeeded. */
+/* Runs several callers at once, and at the same moment as the other clients' crowds. True: one of
+ * them succeeded. */
 typedef bool cell_caller_fn(struct ds_api *api, struct base_arena *arena);
 bool cell_crowd(struct ds_api *api, cell_caller_fn *caller) CH_WAITS;
 /* The history MUST be strictly serializable, and end with reads of all lists. */

@@ -116,9 +116,10 @@ static void read_main(void *arg)
 
 static struct read *read_add(struct attempt *self, unsigned lists, bool by_query)
 {
-    self->reads[self->read_count] =
-        (struct read){ .attempt = self, .lists = by_query ? ALL : lists, .by_query = by_query };
-    return &self->reads[self->read_count++];
+    struct read *read = &self->reads[self->read_count++];
+
+    *read = (struct read){ .attempt = self, .lists = by_query ? ALL : lists, .by_query = by_query };
+    return read;
 }
 
 static CH_WAITS bool reads_run(struct attempt *self, bool at_once)
@@ -227,7 +228,7 @@ static CH_WAITS bool any_transaction(struct attempt *self)
 {
     unsigned read = 0;
 
-    for (size_t count = 1 + below(self, READS_MAX); count > 0; count--) {
+    for (size_t i = 0, last = below(self, READS_MAX); i < READS_MAX && i <= last; i++) {
         unsigned lists = some_lists(self);
 
         read |= read_add(self, lists, below(self, 6) == 0)->lists;
