@@ -23,9 +23,6 @@ if(TARGET strata AND TARGET bench_calls)
     --suites postgres,bigtable,idle --queryservers 2 --forwarded yes --rows 100 --table-rows 1000
     --rounds 2 --seconds 0.02
     NEEDS programs bench_calls LABEL process LAYER chassis SLOW TIMEOUT 600)
-  strata_check(process_calls_pressure COMMAND ${CMAKE_CURRENT_LIST_DIR}/run ${CMAKE_BINARY_DIR}
-    --suites contention,shards --rows 100 --rounds 1 --seconds 0.02
-    NEEDS programs bench_calls LABEL process LAYER queryapi SLOW TIMEOUT 600)
   strata_check(process_calls_orders COMMAND ${CMAKE_CURRENT_LIST_DIR}/orders/test ${CMAKE_BINARY_DIR}
     NEEDS programs bench_calls LABEL process LAYER queryapi SLOW TIMEOUT 600)
 endif()

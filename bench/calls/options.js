@@ -26,6 +26,8 @@ Without --suites, these choose what is measured:
   --operations empty,lookup,read  or all, or some of these:
                                     empty (a health check, only without TLS), lookup, query (20 entities by an index),
                                     upsert, upsert-cold (of entities that only another queryserver has seen), upsert-new,
+                                    mixed (queries with 5 % upserts), on two optimistic accounts accounts-transfer,
+                                    accounts-stepwise (with two lookups), accounts-increment and accounts-upsert,
                                     and Bigtable's read, write and scan (100 rows)
   --outstanding 64,1              calls in flight, on one connection
   --transports plain,tls          with tls, each call has a token
@@ -51,7 +53,8 @@ A secured cluster of one machine leaves out what needs a second queryserver or t
 
 const SUITES = ['postgres', 'bigtable', 'tls', 'idle'];
 const PRESSURE_SUITES = ['contention', 'shards'], PRESSURE_DEFAULTS = { rounds: '3', seconds: '1' };
-const OPERATIONS = ['empty', 'lookup', 'query', 'upsert', 'upsert-cold', 'upsert-new', 'read', 'scan', 'write'];
+const OPERATIONS = ['empty', 'lookup', 'query', 'upsert', 'upsert-cold', 'upsert-new', 'mixed',
+  'accounts-transfer', 'accounts-stepwise', 'accounts-increment', 'accounts-upsert', 'read', 'scan', 'write'];
 const WITHOUT_SUITES = {
   operations: 'empty,lookup,read', outstanding: '64,1', transports: 'plain,tls', machines: '1', flood: '', 'flood-operation': 'lookup',
   'flood-connections': '8', 'flood-outstanding': '256', 'flood-value-bytes': '100',
