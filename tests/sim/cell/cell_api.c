@@ -139,8 +139,9 @@ static CH_WAITS void ask_somehow(struct asking *a)
 static CH_WAITS enum base_code call(struct ds_api *api, const struct ch_method *method,
                                     const void *request, struct base_arena *arena, void **reply)
 {
-    /* Now and then another one than the transaction's own: any serves it. */
-    size_t server = api->server + (ch_random_below(api->env, ELSEWHERE) == 0);
+    /* Now and then another one than the transaction's own: any in its zone serves it. */
+    bool stays = cell.options.patient && cell.options.zones;
+    size_t server = api->server + (!stays && ch_random_below(api->env, ELSEWHERE) == 0);
     struct asking a = { .api = api,
                         .server = api->servers[server % api->server_count],
                         .method = method,

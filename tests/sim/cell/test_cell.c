@@ -278,7 +278,12 @@ static void some_kinds_with_hot_keys(uint64_t seed)
 Test(sim_cell, hot_keys_in_a_swarm_of_faults, .timeout = 30000)
 {
     /* Locks, queues and snapshots that advance decide nothing, so losing them breaks nothing. */
+    static const char *const probes[] = { "txlayer reader queued", "txlayer writer queued",
+                                          "txlayer reads refreshed", "txlayer commit yielded" };
+
     swarm(seeds_first(12000), seeds_count(4), some_kinds_with_hot_keys);
+    for (size_t i = 0; seeds_count(4) >= 4 && i < sizeof(probes) / sizeof(*probes); i++)
+        cr_assert(swarm_reached(probes[i]), "%s", probes[i]);
 }
 
 static void hot_keys_without_faults(uint64_t seed)
