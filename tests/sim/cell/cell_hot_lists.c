@@ -13,8 +13,8 @@
 #include "excused.h"
 
 enum { LISTS = 4, ALL = (1 << LISTS) - 1, GENERATION_CALLERS = 60 };
-enum { READS_MAX = 3, ATTEMPTS_MAX = 5, PAUSE_MS_MAX = 20 };
-enum { VANISH_ONE_IN = 50, MODE_CHANGE_ONE_IN = 20 };
+enum { READS_MAX = 3, ATTEMPTS_MAX = 5, PAUSE_MS_MAX = 20, STALL_S_MAX = 6 };
+enum { VANISH_ONE_IN = 50, STALL_ONE_IN = 25, MODE_CHANGE_ONE_IN = 20 };
 
 struct place {
     int64_t generation, element, length;
@@ -132,7 +132,7 @@ static CH_WAITS bool reads_run(struct attempt *self, bool at_once)
         if (!at_once && i > 0 && below(self, 2))
             (void)!ch_sleep_until(
                 self->api->env, ch_in(self->api->env, (ch_time)below(self, PAUSE_MS_MAX * CH_MS)));
-        if (!at_once)
+        if (!at_once && !self->reads[i].done)
             read_main(&self->reads[i]);
         done = self->reads[i].done;
     }
@@ -252,6 +252,27 @@ static CH_WAITS bool any_transaction(struct attempt *self)
     }
 }
 
+/* While a transaction has its locks, what it has read cannot change. So this one stalls until it
+ * has lost them to a writer, and then reads on. It holds up only an old generation. */
+static CH_WAITS bool stalled_transaction(struct attempt *self)
+{
+    self->generation = (int64_t)below(self, (uint64_t)self->generation);
+    struct attempt writer = *self;
+    unsigned lists = some_lists(self);
+
+    read_add(self, lists, below(self, 3) == 0);
+    if (!ds_begin(self->api, self->arena, DS_READ_WRITE, &self->token) || !reads_run(self, false))
+        return false;
+    for (ch_time end = ch_in(self->api->env, STALL_S_MAX * CH_S); writer.invoked < end;) {
+        if (commit(&writer, ALL) || self->api->code != BASE_ABORTED)
+            break;
+        writer.invoked = ch_now(self->api->env);
+    }
+    if (below(self, 3))
+        read_add(self, some_lists(self), false);
+    return reads_run(self, false) && commit(self, some_lists(self));
+}
+
 static CH_WAITS bool lone_write(struct attempt *self)
 {
     bool done = commit(self, some_lists(self));
@@ -279,6 +300,8 @@ static CH_WAITS bool caller(struct ds_api *api, struct base_arena *arena)
         return lone_read(&self);
     if (choice <= 2 || (cell.options.patient && cell.options.mode != CELL_PESSIMISTIC))
         return lone_write(&self);
+    if (!cell.options.patient && self.generation > 0 && below(&self, STALL_ONE_IN) == 0)
+        return stalled_transaction(&self);
     bool done = choice == 3 || cell.options.patient ? transfer(&self) : any_transaction(&self);
 
     excused_add("transactions on hot lists", !done, 1);
