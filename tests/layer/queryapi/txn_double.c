@@ -429,11 +429,6 @@ static struct base_status validate(struct double_store *store, const char *datab
     return BASE_STATUS_OK;
 }
 
-bool txn__is_spread(const struct txn_client *client, const char *database)
-{
-    return false;
-}
-
 static struct base_status check_guess(struct double_store *store, const char *database,
                                       const struct txn_commit *commit)
 {

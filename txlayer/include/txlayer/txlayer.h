@@ -194,9 +194,10 @@ struct txn_guess {
     struct txn_value *values;
     uint64_t read_at;
     struct base_arena *arena;
+    uint64_t as_of; /* 0 at first. txn_commit sets it, and a retry of the commit must keep it. */
 };
-/* Whether a commit may have a guess. It takes generations, feature level 4, an earlier read of the
- * database by this client, and a database on one shard. */
+/* Whether a commit may have a guess. It takes generations, feature level 4, and an earlier read of
+ * the database by this client. */
 bool txn_may_guess(struct txn_client *client, const char *database);
 
 struct txn_commit {

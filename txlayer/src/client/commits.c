@@ -2,6 +2,7 @@
  * each shard that it needs (SPREAD.md, S1 and M2). One share is an ordinary commit. Several are
  * committed by attempts.c. */
 #include "base/codec.h"
+#include "chassis/sim.h"
 #include "chassis/usage.h"
 #include "client_int.h"
 #include "memory/entry.h"
@@ -151,7 +152,8 @@ static CH_WAITS void pack(const struct cut *cut, struct txn__share *share, struc
 
 /* ---- commits ---- */
 
-/* By the map that the client knows now. Returns whether there was one. */
+/* By the map that the client knows now. Returns whether there was one. A guess that needs several
+ * shards is declined here, as a txserver declines one. */
 static CH_WAITS bool commit_by_map(struct txn__committing *c, const struct txn_commit *commit)
 {
     const char *database = c->whole.goal.database;
@@ -161,6 +163,13 @@ static CH_WAITS bool commit_by_map(struct txn__committing *c, const struct txn_c
     size_t needed = 0;
     for (size_t place = 0; place < owners; place++)
         needed += cut.all || cut.needed[place];
+    if (commit->guess && needed > 1) {
+        base_arena_free(&c->arena);
+        c->whole.moved = false;
+        c->whole.status =
+            base_status_make(BASE_INVALID_ARGUMENT, "no single shard can check the guess");
+        return true;
+    }
     c->shares = BASE_NEW_ARRAY(&c->arena, struct txn__share, needed);
     for (size_t place = 0; place < owners; place++) {
         if (!cut.all && !cut.needed[place])
@@ -180,49 +189,47 @@ static CH_WAITS bool commit_by_map(struct txn__committing *c, const struct txn_c
     return spread;
 }
 
-bool txn__is_spread(const struct txn_client *client, const char *database)
-{
-    return txn__maps_find(client, database) != NULL;
-}
-
 /* Reads the guessed rows. The state at the read timestamp never changes, so after a wrong guess no
  * try of the commit has happened, or will. */
 static CH_WAITS struct base_status check_guess(const struct txn__tries *whole,
                                                const struct txn_commit *commit)
 {
     struct base_arena arena = { 0 };
-    struct base_status status = BASE_STATUS_OK;
     bool right = true;
-    for (size_t i = 0; i < commit->read_key_count && right && !base_failed(status); i++) {
-        struct txn_value value;
-        status = txn__stored_get(whole->client, whole->goal.database, commit->read_timestamp,
-                                 &commit->read_keys[i], 1, TXN_VALUE_MAX, whole->deadline, &arena,
-                                 &value, NULL);
+    struct txn_value values[TXN_GUESSES_MAX + 1];
+    size_t count = commit->read_key_count;
+    BASE_ASSERT(count <= TXN_GUESSES_MAX + 1);
+    struct base_status status = txn__stored_get(
+        whole->client, whole->goal.database, commit->read_timestamp, commit->read_keys, count,
+        TXN__GET_PAGE_BYTES, whole->deadline, &arena, values, NULL);
+    for (size_t i = 0; i < count && right && !base_failed(status); i++) {
+        if (values[i].unread)
+            status = txn__stored_get(whole->client, whole->goal.database, commit->read_timestamp,
+                                     &commit->read_keys[i], 1, TXN_VALUE_MAX, whole->deadline,
+                                     &arena, &values[i], NULL);
         right = base_failed(status) ||
-                (value.found ? value.timestamp : 0) == commit->guess->timestamps[i];
-        base_arena_reset(&arena);
+                (values[i].found ? values[i].timestamp : 0) == commit->guess->timestamps[i];
     }
     base_arena_free(&arena);
+    ch_sim_probe(whole->client->env, "txlayer guess checked by the client");
     if (base_failed(status))
         status.code = whole->unknown ? BASE_UNAVAILABLE : BASE_ABORTED;
     return right ? status : base_status_make(BASE_ABORTED, "a row is not as it was guessed");
 }
 
-/* The first shard checks a guess, unless the database is spread or the txserver declines. Then the
+/* The commit's only shard checks a guess, unless it has several or the txserver declines. Then the
  * guess is checked here, and the commit goes on as one that has read. False: c has its outcome. */
 static CH_WAITS bool commit_guessing(struct txn__committing *c, const struct txn_commit *commit)
 {
     c->guess = commit->guess;
     c->guess_count = commit->read_key_count;
-    while (!txn__is_spread(c->whole.client, c->whole.goal.database)) {
+    c->whole.unknown = commit->guess->as_of != 0; /* an earlier call has sent it */
+    do
         commit_by_map(c, commit);
-        if (txn__tries_moved(&c->whole))
-            continue;
-        if (c->whole.status.code != BASE_INVALID_ARGUMENT)
-            return false;
-        base_status_free(&c->whole.status);
-        break;
-    }
+    while (txn__tries_moved(&c->whole));
+    if (c->whole.status.code != BASE_INVALID_ARGUMENT)
+        return false;
+    base_status_free(&c->whole.status);
     c->whole.status = check_guess(&c->whole, commit);
     return !base_failed(c->whole.status);
 }

@@ -354,7 +354,7 @@ static bool undeletes(const struct txn_commit *commit)
 bool txn_may_guess(struct txn_client *client, const char *database)
 {
     return ch_cell_level(txn__generations_of(client)->env) >= 4 &&
-           guess(client, database).until != 0 && !txn__is_spread(client, database);
+           guess(client, database).until != 0;
 }
 
 /* The generation's row is the last of the commit's read keys, and is guessed like the others. */
@@ -364,12 +364,17 @@ static CH_WAITS struct base_status commit_guessed(struct txn_client *client, con
 {
     uint64_t timestamps[TXN_GUESSES_MAX + 1], id = known.generation.id;
     struct txn_value values[TXN_GUESSES_MAX + 1];
-    struct txn_guess *callers = commit.guess, all = { timestamps, values, 0, callers->arena };
+    struct txn_guess *callers = commit.guess,
+                     all = { timestamps, values, 0, callers->arena, callers->as_of };
     size_t count = commit.read_key_count - 1;
     BASE_ASSERT(count <= TXN_GUESSES_MAX && !commit.read_range_count && !commit.locker);
     memcpy(timestamps, callers->timestamps, count * sizeof(*timestamps));
     timestamps[count] = known.since;
-    commit.guess = &all;
+    /* A retry keeps the timestamp, so that it reaches former owners, which may know its id (M2). In a
+     * later generation it conflicts otherwise, and needs no check. */
+    callers->as_of = callers->as_of ? callers->as_of : known.until;
+    commit.read_timestamp = callers->as_of;
+    commit.guess = known.since <= callers->as_of ? &all : NULL;
     struct base_status status = txn__stored_commit(client, database, &commit, deadline, timestamp);
     if (all.read_at &&
         base_status_drop(txn__generation_learn(client, database, &values[count], all.read_at,
@@ -397,7 +402,7 @@ static CH_WAITS struct base_status commit_once(struct txn_client *client, const 
     if (commit->generation && *commit->generation != id)
         return base_status_make(BASE_NOT_FOUND, "The database was deleted or replaced meanwhile.");
     struct txn__mapped mapped = txn__commit_map(arena, commit, id, id, 1);
-    if (blind || commit->guess)
+    if (blind)
         mapped.commit.read_timestamp = known.until;
     if (known.generation.deleted && undeletes(commit))
         mapped.writes[mapped.commit.write_count++] =
@@ -411,8 +416,7 @@ static CH_WAITS struct base_status commit_once(struct txn_client *client, const 
         *commit->repeated = repeated;
     /* The row has held until this commit. Guesses as of an earlier time would conflict with it. */
     known.until = *timestamp;
-    if (!base_failed(status) && !repeated && !known.generation.deleted &&
-        !txn__is_spread(client, database))
+    if (!base_failed(status) && !repeated && !known.generation.deleted)
         remember(client, database, &known);
     return status;
 }

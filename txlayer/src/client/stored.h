@@ -27,7 +27,6 @@ struct base_status txn__stored_lock(struct txn_client *client, const char *datab
 struct base_status txn__stored_refresh(struct txn_client *client, const char *database,
                                        const struct txn_lock *reads, uint64_t from, uint64_t to,
                                        ch_time deadline) CH_WAITS BASE_MUST_CHECK;
-bool txn__is_spread(const struct txn_client *client, const char *database);
 /* FAILED_PRECONDITION: a zone that has the database is below that feature level. */
 struct base_status txn__zones_level_needed(struct txn_client *client, const char *database,
                                            uint32_t level,

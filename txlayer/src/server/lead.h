@@ -291,6 +291,7 @@ struct txn__reading {
     const txn__target *to;
     bool any_map;       /* the request was not sent by a map */
     bool hasty;         /* ABORTED, rather than wait long for an attempt */
+    bool at_once;       /* ABORTED, rather than wait at all for an attempt or a former owner */
     bool alone;         /* no other owner will be asked for its rows */
     uint64_t timestamp; /* 0: it becomes that of a strong read */
     Strata__Txlayer__V1__Key *const *keys;
@@ -349,7 +350,8 @@ struct base_status txn__read_along(struct txn__lead *lead,
 struct txn__get {
     const Strata__Txlayer__V1__GetOp *op;
     Strata__Txlayer__V1__GetResult *result;
-    bool bulk; /* it fills no cache */
+    bool bulk;    /* it fills no cache */
+    bool at_once; /* as in struct txn__reading */
     struct base_status status;
     uint64_t timestamp, since;
     size_t read, bytes; /* values so far */

@@ -216,6 +216,7 @@ static CH_WAITS struct base_status settle(struct txn__lead *lead, struct txn__ge
     struct txn__reading reading = { .database = ch_bytes_of(op->database),
                                     .to = op->to,
                                     .hasty = op->hasty,
+                                    .at_once = get->at_once,
                                     .alone = op->n_keys > 0,
                                     .timestamp = op->timestamp,
                                     .keys = op->keys,

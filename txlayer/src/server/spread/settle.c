@@ -98,6 +98,8 @@ static CH_WAITS struct base_status settle_claims(const struct txn__reading *read
            txn__apply_is_stale(lead)) {
         if (claim)
             txn__claim_hurry(claim);
+        if (claim && reading->at_once)
+            return base_status_make(BASE_ABORTED, "a commit over several shards is in the way");
         ch_time until = claim && reading->hasty ? claim->made + CLAIM_USUAL_MS * CH_MS : deadline;
         struct base_status status = txn__lead_wait(lead, until < deadline ? until : deadline,
                                                    "wait for a commit over several shards");
@@ -144,7 +146,8 @@ struct base_status txn__settle(struct txn__reading *reading, ch_time deadline)
     if (!reading->alone)
         return BASE_STATUS_OK;
     if (reading->since > map->settled && reading->since > lane->caught_up)
-        BASE_TRY(catch_up(lane, reading->since, deadline));
+        BASE_TRY(reading->at_once ? base_status_make(BASE_ABORTED, "entity groups have just moved")
+                                  : catch_up(lane, reading->since, deadline));
     if (reading->timestamp < lane->zone_since ||
         reading->timestamp < txn__map_zone_since(txn__lane_map(lane), zone))
         return txn__lacking(lead->shard, zone);
