@@ -99,6 +99,53 @@ Test(attempts, one_that_all_have_prepared_has_happened)
     run(all_prepared, 3, fixed);
 }
 
+static CH_WAITS Strata__Txlayer__V1__RecentManyReply *ask_many(txn__target *to, uint64_t timestamp,
+                                                               size_t count)
+{
+    Strata__Txlayer__V1__RecentManyRequest many = STRATA__TXLAYER__V1__RECENT_MANY_REQUEST__INIT;
+    many.database = ch_data_str("db");
+    many.zone = ch_data_str("local");
+    many.to = to;
+    many.requests = BASE_NEW_ARRAY(&arena, Strata__Txlayer__V1__RecentRequest *, count);
+    for (; many.n_requests < count; many.n_requests++) {
+        Strata__Txlayer__V1__RecentRequest *one =
+            TXN__MESSAGE(&arena, RecentRequest, recent_request);
+        one->scan = TXN__MESSAGE(&arena, ScanRequest, scan_request);
+        one->scan->timestamp = timestamp;
+        one->scan->start = ch_data_str(many.n_requests ? "x" : "b");
+        many.requests[many.n_requests] = one;
+    }
+    return ask(to ? 1 : 0, TXN__METHOD(RECENT_MANY), &many);
+}
+
+static void in_the_way(void *arg)
+{
+    CH_FIBER_ENTRY();
+    spread_abc();
+    set("b=old c=old");
+    rest(CH_S);
+    txn__attempt *attempt = attempt_new(5000);
+    prepare(1, attempt);
+    prepare(2, attempt);
+    rest(CH_S);
+    txn__commit_op empty = STRATA__TXLAYER__V1__COMMIT_OP__INIT;
+    send_op(1, &empty); /* for its target */
+    uint64_t now = present();
+    const Strata__Txlayer__V1__RecentManyReply *reply = ask_many(empty.to, now, 2);
+    cr_assert(reply->replies[0]->outcome && !reply->replies[1]->outcome);
+    SHOWS("d..e", now, "");
+    SHOWS("b..d", now, "b=new c=new");
+    cr_assert_eq(ask_many(empty.to, now, 17)->outcome->code, BASE_INVALID_ARGUMENT);
+    cr_assert_eq(ask_many(empty.to, 0, 1)->outcome->code, BASE_INVALID_ARGUMENT);
+    cr_assert_eq(ask_many(NULL, now, 1)->outcome->code, BASE_INVALID_ARGUMENT);
+}
+
+Test(attempts, a_prepared_one_holds_up_no_round_and_is_not_taken_for_applied)
+{
+    /* S8 and S9 */
+    run(in_the_way, 3, fixed);
+}
+
 static void half_prepared(void *arg)
 {
     CH_FIBER_ENTRY();

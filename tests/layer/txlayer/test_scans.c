@@ -57,6 +57,74 @@ Test(scans, no_page_hides_the_writes_of_another_shard)
     run(moved, 3, fixed);
 }
 
+static void cached_spread(void *arg)
+{
+    CH_FIBER_ENTRY();
+    spread_abc();
+    uint64_t first = set("b1=1 c1=1");
+    rest(CH_S);
+    SHOWS("b..d", 0, "b1=1 c1=1");
+    set("a=1 d=1");
+    rest(CH_S);
+    uint64_t before = hits();
+    SHOWS("b..d", 0, "b1=1 c1=1");
+    cr_assert_eq(hits(), before + 2);
+    set("c1=2"); /* the last row of a full page */
+    rest(CH_S);
+    SHOWS("b..d", 0, "b1=1 c1=2");
+    SHOWS("b..d", first, "b1=1 c1=1");
+    SHOWS("b..d", 0, "b1=1 c1=2");
+    set("c1=3");
+    move("c", "", 1);
+    rest(400 * CH_S); /* the former owner leaves the map, and with it the trace of that write */
+    SHOWS("b..d", 0, "b1=1 c1=3");
+}
+
+Test(scans, a_cached_page_needs_the_word_of_all_owners_since_it_was_read)
+{
+    /* S10 */
+    run(cached_spread, 3, fixed);
+}
+
+static void run_setter(void *read_at)
+{
+    CH_FIBER_ENTRY();
+    uint64_t at;
+    OK(commit(0, "", *(uint64_t *)read_at, "b=2", &at));
+}
+
+static void applied(void *arg)
+{
+    CH_FIBER_ENTRY();
+    struct ch_gather setter;
+    spread_abc();
+    rest(CH_S);
+    uint64_t at = set("b=1");
+    SHOWS("a1..a2", at, "");
+    SHOWS("c..d", at, "");
+    SHOWS("b..c", at, "b=1");
+    cr_assert_eq(probes("txlayer no owner asked"), 0);
+    rest(CH_S);
+    SHOWS("c..e", at, "");
+    SHOWS("b..e", at, "b=1");
+    cr_assert_eq(probes("txlayer no owner asked"), 1);
+    for (size_t i = 0; i < world->server_count; i++)
+        ch_sim_disk_delay(world->servers[i].node, 200 * CH_MS, 200 * CH_MS);
+    ch_gather_init(&setter, "setter");
+    ch_gather_add(&setter, run_setter, &at);
+    rest(20 * CH_MS);
+    uint64_t now = present();
+    SHOWS("c..f", now, "");
+    SHOWS("b..f", now, "b=2");
+    ch_gather_wait(&setter);
+}
+
+Test(scans, no_owner_is_asked_once_the_table_has_the_commits_of_all)
+{
+    /* S9. An unapplied commit counts though it lies outside the range, and so does one in flight. */
+    run(applied, 3, fixed);
+}
+
 /* The common row "*v", and the rows that the scan of "b" maps to. "?" is unread, "-" not found. */
 static CH_WAITS const char *along(const struct txn_mapping *mapping, uint64_t timestamp)
 {

@@ -271,7 +271,7 @@ static void zone_returns(void *arg)
     set("b=1 c=1");
     rest(2 * CH_S);
     ch_sim_crash(world->servers[1].node);
-    set("b=");
+    uint64_t missed = set("b=");
     churn("b2");
     set("b2=last");
     world_start(world, 1);
@@ -280,6 +280,8 @@ static void zone_returns(void *arg)
     client = world_client(world, naming, 1);
     for (int i = 0; i < 40; i++, rest(CH_S))
         SHOWS("a..z", 0, "b2=last c=1");
+    SHOWS("a..y", 0, "b2=last c=1");
+    SHOWS("a..x", missed, "c=1"); /* S9: the copy has no old versions */
     ch_sim_crash(world->servers[0].node);
     rest(40 * CH_S);
     SHOWS("a..z", 0, "b2=last c=1");

@@ -143,7 +143,7 @@ Test(pages, only_a_write_up_to_the_last_row_ends_a_page)
         page = empty_page(store, 1, false);
         scan.owner = steps[i].owner;
         txn__conflict_add(store->conflict, full_key(store, steps[i].written), ++scan.timestamp);
-        cr_assert_eq(txn__pages_get(pages, &scan, &page), steps[i].hit, "step %zu", i);
+        cr_assert_eq(txn__pages_get(pages, &scan, &page) != 0, steps[i].hit, "step %zu", i);
     }
     cr_assert_eq(txn__pages_bytes(pages), 0);
     txn__pages_free(pages);

@@ -261,13 +261,20 @@ static Strata__Txlayer__V1__Mapping *mapping_of(const struct txn_mapping *mappin
     return out;
 }
 
-/* Any owner with groups can scan. All pages go to the same one, which remembers deleted rows. */
+/* Any owner with groups can scan. All pages go to the same one, which remembers deleted rows. Short
+ * scans go to few owners, so that they share messages, and to the first shard above all, which needs
+ * no call for a timestamp. */
 static size_t scanner_of(const txn__map *map, const struct txn_scan *scan)
 {
+    enum { OWNERS_PER_SCANNER = 4 };
     struct base_bytes far = scan->descending ? scan->start : scan->end;
     if (!map || scan->group.len)
         return txn__place_of(map, scan->group);
-    return txn__map_place(map, map->ranges[base_hash(far.data, far.len, 0) % map->n_ranges]->shard);
+    size_t scanners = scan->bulk ? map->n_owners : (map->n_owners - 1) / OWNERS_PER_SCANNER + 1;
+    size_t place = base_hash(far.data, far.len, 0) % scanners;
+    while (!txn__map_has_groups(map, map->owners[place]->shard))
+        place = (place + 1) % map->n_owners;
+    return place;
 }
 
 struct base_status txn__stored_scan(struct txn_client *client, const char *database,

@@ -65,8 +65,8 @@ static struct cached *find(struct txn__pages *pages, const struct txn__page_scan
                            const struct txn__page *page)
 {
     const uint64_t numbers[] = { scan->owner, page->row_max, page->byte_max,
-                                 page->prefix << 2U | (scan->descending ? 2U : 0U) |
-                                     (page->keys_only ? 1U : 0U) };
+                                 page->prefix << 3U | (scan->partial ? 4U : 0U) |
+                                     (scan->descending ? 2U : 0U) | (page->keys_only ? 1U : 0U) };
     struct base_buf *name = &pages->name;
     struct cached *cached = NULL;
     base_buf_set(name, base_bytes(numbers, sizeof(numbers)));
@@ -95,19 +95,25 @@ static uint64_t unchanged_since(const struct txn__page_scan *scan, const struct 
     return written > floor ? written : floor;
 }
 
+void txn__pages_drop(struct txn__pages *pages, const struct txn__page_scan *scan,
+                     const struct txn__page *page)
+{
+    struct cached *cached = find(pages, scan, page);
+    if (cached)
+        evict(pages, cached);
+}
+
 void txn__pages_put(struct txn__pages *pages, const struct txn__page_scan *scan,
                     const struct txn__page *page)
 {
     if (page->bytes > pages->bytes_max / TXN__PAGES_SHARE ||
         unchanged_since(scan, page) > scan->timestamp)
         return;
-    struct cached *cached = find(pages, scan, page);
-    if (cached)
-        evict(pages, cached);
+    txn__pages_drop(pages, scan, page);
     struct base_buf *all = &pages->name;
     size_t name_len = all->len;
     txn__page_pack(page, all);
-    cached = base_malloc(sizeof(*cached) + all->len);
+    struct cached *cached = base_malloc(sizeof(*cached) + all->len);
     *cached = (struct cached){ .timestamp = scan->timestamp,
                                .count = page->count,
                                .page_bytes = page->bytes,
@@ -132,28 +138,28 @@ static void copy_rows(const struct cached *cached, struct txn__page *page)
         BASE_ASSERT(txn__page_take_row(&in, &page->rows[i]));
 }
 
-bool txn__pages_get(struct txn__pages *pages, const struct txn__page_scan *scan,
-                    struct txn__page *page)
+uint64_t txn__pages_get(struct txn__pages *pages, const struct txn__page_scan *scan,
+                        struct txn__page *page)
 {
     struct cached *cached = find(pages, scan, page);
     struct txn__page copy = *page;
     if (!cached)
-        return false;
+        return 0;
     copy_rows(cached, &copy);
     uint64_t since = unchanged_since(scan, &copy);
     if (since > cached->timestamp) {
         evict(pages, cached);
-        return false;
+        return 0;
     }
     if (since > scan->timestamp)
-        return false;
+        return 0;
     /* So a page that is in use stays above the rising floor of the conflict index. */
-    if (cached->timestamp < scan->timestamp)
+    if (!scan->partial && cached->timestamp < scan->timestamp)
         cached->timestamp = scan->timestamp;
     TAILQ_REMOVE(&pages->uses, cached, use);
     TAILQ_INSERT_HEAD(&pages->uses, cached, use);
     *page = copy;
-    return true;
+    return cached->timestamp;
 }
 
 size_t txn__pages_bytes(const struct txn__pages *pages)

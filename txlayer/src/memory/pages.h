@@ -24,14 +24,18 @@ struct txn__page_scan {
     struct base_bytes low, high; /* full keys */
     bool descending;
     uint64_t timestamp;
+    bool partial; /* the index lacks the writes of other shards, so the caller asks those */
 };
 /* Copies a page that is full, or that has all rows of the scan's range. */
 void txn__pages_put(struct txn__pages *pages, const struct txn__page_scan *scan,
                     const struct txn__page *page);
-/* Fills an empty page from one that had the same range and limits. False: none is known to be right
- * at the scan's timestamp. */
-bool txn__pages_get(struct txn__pages *pages, const struct txn__page_scan *scan,
-                    struct txn__page *page);
+/* Fills an empty page from one that had the same range and limits, and returns the newest timestamp at
+ * which that one is known to be right. 0: by the index, none is right at the scan's timestamp. */
+uint64_t txn__pages_get(struct txn__pages *pages, const struct txn__page_scan *scan,
+                        struct txn__page *page);
+/* Evicts the page with the same range and limits, if there is one. */
+void txn__pages_drop(struct txn__pages *pages, const struct txn__page_scan *scan,
+                     const struct txn__page *page);
 size_t txn__pages_bytes(const struct txn__pages *pages);
 
 #endif

@@ -64,6 +64,9 @@ struct txn__lane {
     uint64_t caught_up;  /* the zone's data table has the rows of all owners up to here … */
     uint64_t zone_since; /* … with their versions from here on */
     struct txn__skips skips;
+    uint64_t applied_from, applied_to; /* scans at these timestamps need only the table (S9) */
+    struct txn__round *round;          /* NULL, or the one that still takes questions */
+    ch_time alone_until;               /* no round begins before */
     char name[];
 };
 
@@ -137,6 +140,18 @@ struct base_status txn__settle(struct txn__reading *reading,
  * up to *timestamp. 0: it chooses that of a strong read. */
 struct base_status txn__settle_log(struct txn__lane *lane, ch_time deadline,
                                    uint64_t *timestamp) CH_WAITS BASE_MUST_CHECK;
+/* Follows txn__settle, with no wait in between. Whether the zone's data table has all that this shard
+ * will ever commit in the database up to the read's timestamp. */
+bool txn__settled_in_table(const struct txn__reading *reading);
+
+/* ---- spread/rounds.c ---- */
+/* Asks the other owners a RecentRequest that differs only in its target, together with other scans.
+ * False: the caller must ask alone. */
+bool txn__round_ask(struct txn__lane *lane, struct txn__question *questions, size_t count,
+                    ch_time deadline, struct base_arena *arena) CH_WAITS;
+struct base_status txn__round_answer(
+    struct txn__lead *lead, const Strata__Txlayer__V1__RecentManyRequest *request, ch_time deadline,
+    struct base_arena *arena, Strata__Txlayer__V1__RecentManyReply *reply) CH_WAITS BASE_MUST_CHECK;
 
 /* ---- spread/recent.c ---- */
 /* The code of a status that says: this zone lacks rows or versions; another one may have them. */
@@ -144,14 +159,16 @@ struct base_status txn__settle_log(struct txn__lane *lane, ch_time deadline,
 struct base_status txn__lacking(const struct txn__shard *shard,
                                 struct base_bytes zone) BASE_MUST_CHECK;
 struct base_status txn__recent_answer(
-    struct txn__lead *lead, const Strata__Txlayer__V1__RecentRequest *request, ch_time deadline,
-    struct base_arena *arena, Strata__Txlayer__V1__RecentReply *reply) CH_WAITS BASE_MUST_CHECK;
+    struct txn__lead *lead, const Strata__Txlayer__V1__RecentRequest *request, bool at_once,
+    ch_time deadline, struct base_arena *arena,
+    Strata__Txlayer__V1__RecentReply *reply) CH_WAITS BASE_MUST_CHECK;
 /* The answers of all owners together. */
 struct txn__recent {
     struct txn__table_row *rows;
     size_t count;
     struct base_bytes reached; /* by all */
     uint64_t since;
+    bool applied; /* by all, up to the scan's timestamp */
 };
 /* Asks all owners of map `scan->to->map`; with `scan->own`, only this one. */
 struct base_status txn__recent_ask(struct txn__lane *lane,
@@ -159,6 +176,8 @@ struct base_status txn__recent_ask(struct txn__lane *lane,
                                    Strata__Txlayer__V1__RecentRequest__Want want, uint64_t after,
                                    ch_time deadline, struct base_arena *arena,
                                    struct txn__recent *recent) CH_WAITS BASE_MUST_CHECK;
+/* Whether earlier answers show that the zone's data table alone is the snapshot at a timestamp. */
+bool txn__recent_none(const struct txn__lane *lane, uint64_t timestamp);
 /* Waits until the zone's data table has the rows of all owners up to a timestamp. `want`: WRITTEN
  * or LOGGED. */
 struct base_status txn__recent_await(struct txn__lane *lane, uint64_t timestamp,

@@ -21,6 +21,8 @@ static CH_WAITS bool table_has_all(struct txn__lead *lead,
     if (!lane)
         return !request->to && base_status_drop(txn__apply_await(lead, timestamp, false,
                                                                  ch_now(lead->env))) == BASE_OK;
+    if (txn__recent_none(lane, timestamp))
+        return true;
     Strata__Txlayer__V1__ScanRequest asked = *request;
     struct txn__recent recent;
     asked.timestamp = timestamp;

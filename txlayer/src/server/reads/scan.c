@@ -9,6 +9,8 @@
  *
  * In a spread database, all owners are first asked for what the table may lack (spread/recent.c),
  * and skips take the place of gaps. */
+#include <sys/param.h>
+
 #include "chassis/sim.h"
 #include "chassis/trace.h"
 #include "message.h"
@@ -37,6 +39,7 @@ struct scan {
     size_t found_spare;   /* live table rows to ask for, beyond what the page lacks */
     bool after_gap;       /* `low`, or `high` when descending, is a gap's edge */
     size_t dead_first;    /* deleted rows before the page's first one */
+    bool busy;            /* an owner had rows of the page that the table lacked */
 };
 
 static bool nothing_left(const struct scan *scan)
@@ -182,12 +185,31 @@ static bool table_is_behind(const struct scan *scan, const struct txn__data_rang
     return found >= range->found_max && !txn__page_full(&scan->page);
 }
 
+/* The place up to which writes change a page of a spread database. */
+static struct base_bytes end_of(const struct scan *scan, const struct txn__page *page)
+{
+    bool down = scan->request->descending;
+    if (!txn__page_full(page))
+        return down ? scan->low : scan->high;
+    struct base_bytes last = page->rows[page->count - 1].key;
+    return txn__place(page->arena, txn__full_key_in(page->arena, scan->lane->database, last), down,
+                      true);
+}
+
+static void note_busy(struct scan *scan, const struct txn__recent *recent)
+{
+    struct base_bytes end = end_of(scan, &scan->page);
+    for (size_t i = 0; i < recent->count && !scan->busy; i++)
+        scan->busy = (base_bytes_cmp(recent->rows[i].key, end) >= 0) == scan->request->descending;
+}
+
 static CH_WAITS struct base_status scan_part(struct scan *scan, struct base_arena *scratch)
 {
     bool down = scan->request->descending, complete;
     size_t lacking = scan->page.row_max - scan->page.count, count;
     struct txn__recent recent = { .reached = down ? scan->low : scan->high };
-    if (scan->lane) /* first, or a row that is applied in between would be in neither place */
+    /* First, or a row that is applied in between would be in neither place. */
+    if (scan->lane && !txn__recent_none(scan->lane, scan->timestamp))
         BASE_TRY(ask_owners(scan, recent.reached, 0, scratch, &recent));
     struct txn__data_range range = {
         .from = down ? recent.reached : scan->low,
@@ -221,6 +243,8 @@ static CH_WAITS struct base_status scan_part(struct scan *scan, struct base_aren
         scan->dead_first++;
     txn__merge(scan->lane ? NULL : scan->lead->rows, &part, &scan->page);
     claim_gaps(scan, &part);
+    if (recent.count)
+        note_busy(scan, &recent);
     *edge(scan) = base_bytes_dup(scan->page.arena, part.reached);
     scan->looked += part.looks;
     scan->spare = scan->spare ? more(scan->spare) : SPARE_ROWS;
@@ -298,7 +322,25 @@ static CH_WAITS struct base_status scan_parts(struct scan *scan)
     return status;
 }
 
-/* The conflict index of a spread database lacks the writes of other owners. */
+/* Whether a page that is right at `cached_at` is also right at the scan's timestamp, by the conflict
+ * indexes of all owners (S10). Those may lack what was written under an earlier map. */
+static CH_WAITS struct base_status confirm_page(struct scan *scan, const struct txn__page *page,
+                                                uint64_t cached_at, bool *right)
+{
+    bool down = scan->request->descending;
+    struct base_bytes to = end_of(scan, page);
+    struct txn__recent recent;
+    *right = cached_at == scan->timestamp;
+    if (*right || MIN(cached_at, scan->timestamp) < txn__lane_map(scan->lane)->version)
+        return BASE_STATUS_OK;
+    BASE_TRY(ask_owners(scan, to, cached_at, page->arena, &recent));
+    *right = !txn__comes_before(recent.reached, to, down);
+    ch_sim_probe(scan->lead->env,
+                 *right ? "txlayer cached page confirmed" : "txlayer cached page outdated");
+    return BASE_STATUS_OK;
+}
+
+/* An outdated page of a spread database costs a question, so that of a busy range is not cached. */
 static CH_WAITS struct base_status fill_page(struct scan *scan)
 {
     struct txn__lead *lead = scan->lead;
@@ -307,15 +349,24 @@ static CH_WAITS struct base_status fill_page(struct scan *scan)
                                           .low = scan->low,
                                           .high = scan->high,
                                           .descending = scan->request->descending,
-                                          .timestamp = scan->timestamp };
-    if (!scan->lane && txn__pages_get(lead->shard->pages, &asked, &scan->page)) {
+                                          .timestamp = scan->timestamp,
+                                          .partial = scan->lane != NULL };
+    struct txn__page cached = scan->page;
+    uint64_t cached_at = txn__pages_get(lead->shard->pages, &asked, &cached);
+    bool right = cached_at != 0;
+    if (right && scan->lane)
+        BASE_TRY(confirm_page(scan, &cached, cached_at, &right));
+    if (right) {
+        scan->page = cached;
         scan->low = scan->high; /* a full page says by itself where the rest begins */
         ch_count(lead->shard->metrics->cached_scans, 1);
         ch_sim_probe(lead->env, "txlayer cached page used");
         return BASE_STATUS_OK;
     }
+    if (cached_at)
+        txn__pages_drop(lead->shard->pages, &asked, &scan->page);
     BASE_TRY(scan_parts(scan));
-    if (!scan->lane && !scan->request->bulk && (txn__page_full(&scan->page) || nothing_left(scan)))
+    if (!scan->busy && !scan->request->bulk && (txn__page_full(&scan->page) || nothing_left(scan)))
         txn__pages_put(lead->shard->pages, &asked, &scan->page);
     return BASE_STATUS_OK;
 }

@@ -30,7 +30,23 @@ static CH_WAITS struct base_status recent(void *self, struct ch_call *call, cons
     if (!lead)
         return BASE_STATUS_OK;
     struct base_status status =
-        txn__recent_answer(lead, request, txn__deadline_of(self, call), arena, answer);
+        txn__recent_answer(lead, request, false, txn__deadline_of(self, call), arena, answer);
+    return txn__call_end(lead, arena, &answer->outcome, status);
+}
+
+static CH_WAITS struct base_status recent_many(void *self, struct ch_call *call,
+                                               const void *message, void **reply)
+{
+    const Strata__Txlayer__V1__RecentManyRequest *request = message;
+    struct base_arena *arena = ch_call_arena(call);
+    Strata__Txlayer__V1__RecentManyReply *answer = *reply =
+        TXN__MESSAGE(arena, RecentManyReply, recent_many_reply);
+    struct txn__lead *lead = txn__reader_in(self, request->database, request->to,
+                                            ch_bytes_of(request->zone), arena, &answer->outcome);
+    if (!lead)
+        return BASE_STATUS_OK;
+    struct base_status status =
+        txn__round_answer(lead, request, txn__deadline_of(self, call), arena, answer);
     return txn__call_end(lead, arena, &answer->outcome, status);
 }
 
@@ -98,6 +114,7 @@ void txn__calls_register(struct txn__server *server, struct ch_server *rpc)
 {
     ch_server_handle(rpc, TXN__METHOD(STAMP), stamp, server);
     ch_server_handle(rpc, TXN__METHOD(RECENT), recent, server);
+    ch_server_handle(rpc, TXN__METHOD(RECENT_MANY), recent_many, server);
     ch_server_handle(rpc, TXN__METHOD(INQUIRE), inquire, server);
     ch_server_handle(rpc, TXN__METHOD(LIST_PREPARED), list_prepared, server);
     ch_server_handle(rpc, TXN__METHOD(SURVEY), survey, server);

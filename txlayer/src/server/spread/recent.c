@@ -1,5 +1,6 @@
-/* recent.c: the RPC Recent, from both sides: SPREAD.md, S5. The owners of a spread database share
+/* recent.c: the RPC Recent, from both sides: SPREAD.md, S5 and S9. The owners of a spread database share
  * one data table in each zone, and each has only its own newest rows in memory. */
+#include "chassis/sim.h"
 #include "server/lanes.h"
 
 typedef Strata__Txlayer__V1__RecentRequest request_t;
@@ -65,11 +66,13 @@ static void put_rows(struct txn__lane *lane, struct gathering *g, struct base_by
 }
 
 struct base_status txn__recent_answer(struct txn__lead *lead, const request_t *request,
-                                      ch_time deadline, struct base_arena *arena, reply_t *reply)
+                                      bool at_once, ch_time deadline, struct base_arena *arena,
+                                      reply_t *reply)
 {
     const scan_t *scan = request->scan;
     struct txn__reading reading = { .database = ch_bytes_of(scan->database),
                                     .to = scan->to,
+                                    .at_once = at_once,
                                     .timestamp = scan->timestamp,
                                     .range = scan };
     BASE_TRY(txn__read_begin(lead, &reading, deadline));
@@ -91,6 +94,7 @@ struct base_status txn__recent_answer(struct txn__lead *lead, const request_t *r
             lead->conflict, low, high, scan->descending, request->after, arena));
     else
         put_rows(reading.lane, &(struct gathering){ scan, arena, reply }, low, high);
+    reply->applied = request->want == TXN__WANT(ROWS) && txn__settled_in_table(&reading);
     return BASE_STATUS_OK;
 }
 
@@ -102,12 +106,14 @@ static void join(const struct txn__question *questions, size_t count, bool desce
     size_t rows = 0;
     for (size_t i = 0; i < count; i++)
         rows += ((const reply_t *)questions[i].reply)->n_rows;
-    *recent = (struct txn__recent){ .rows = BASE_NEW_ARRAY(arena, struct txn__table_row, rows) };
+    *recent = (struct txn__recent){ .rows = BASE_NEW_ARRAY(arena, struct txn__table_row, rows),
+                                    .applied = true };
     for (size_t i = 0; i < count; i++) {
         const reply_t *reply = questions[i].reply;
         if (!i || txn__comes_before(ch_bytes_of(reply->reached), recent->reached, descending))
             recent->reached = ch_bytes_of(reply->reached);
         recent->since = reply->since > recent->since ? reply->since : recent->since;
+        recent->applied = recent->applied && reply->applied;
         for (size_t r = 0; r < reply->n_rows; r++) {
             const row_t *row = reply->rows[r];
             recent->rows[recent->count++] = (struct txn__table_row){
@@ -139,12 +145,26 @@ struct base_status txn__recent_ask(struct txn__lane *lane, const scan_t *scan,
         request->want = want;
         request->after = after;
     }
-    BASE_TRY(txn__ask(&asking, questions + 1, count - 1));
+    bool brief = !scan->bulk && (want == TXN__WANT(ROWS) || want == TXN__WANT(UNCHANGED));
+    if (!brief || !txn__round_ask(lane, questions + 1, count - 1, deadline, arena))
+        BASE_TRY(txn__ask(&asking, questions + 1, count - 1));
     questions[0].reply = TXN__MESSAGE(arena, RecentReply, recent_reply);
-    BASE_TRY(
-        txn__recent_answer(lane->lead, questions[0].request, deadline, arena, questions[0].reply));
+    BASE_TRY(txn__recent_answer(lane->lead, questions[0].request, false, deadline, arena,
+                                questions[0].reply));
     join(questions, count, scan->descending, arena, recent);
+    if (recent->applied && !scan->own && lane->applied_to < scan->timestamp) {
+        lane->applied_from = recent->since;
+        lane->applied_to = scan->timestamp;
+    }
     return BASE_STATUS_OK;
+}
+
+bool txn__recent_none(const struct txn__lane *lane, uint64_t timestamp)
+{
+    bool none = lane->applied_from <= timestamp && timestamp <= lane->applied_to;
+    if (none)
+        ch_sim_probe(lane->lead->env, "txlayer no owner asked");
+    return none;
 }
 
 struct base_status txn__recent_await(struct txn__lane *lane, uint64_t timestamp,

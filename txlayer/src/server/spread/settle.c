@@ -125,6 +125,22 @@ static CH_WAITS struct base_status catch_up(struct txn__lane *lane, uint64_t sin
     return status;
 }
 
+/* The read has waited only for the commits and attempts that write into its own range. */
+bool txn__settled_in_table(const struct txn__reading *reading)
+{
+    const struct txn__lane *lane = reading->lane;
+    uint64_t at = reading->timestamp;
+    for (const struct txn__batch *batch = lane->lead->shard->unwritten; batch;
+         batch = TAILQ_NEXT(batch, link))
+        if (batch->least <= at)
+            return false;
+    for (const struct txn__claim *claim = TAILQ_FIRST(&lane->claims); claim;
+         claim = TAILQ_NEXT(claim, link))
+        if (claim->timestamp && claim->timestamp <= at)
+            return false;
+    return !is_in_flight(lane, NULL, at, lane->lead->flights_begun);
+}
+
 struct base_status txn__settle(struct txn__reading *reading, ch_time deadline)
 {
     struct txn__lane *lane = reading->lane;
