@@ -75,4 +75,12 @@ Test(spread_sim, commits_over_several_shards_are_strictly_serializable, .timeout
     cr_assert(swarm_reached("txlayer share prepared") && swarm_reached("txlayer attempt overdue"));
     cr_assert(swarm_reached("txlayer attempt fenced") && swarm_reached("txlayer skip used"));
     cr_assert(swarm_reached("txlayer spread range counted by the table"));
+    cr_assert(swarm_reached("txlayer spread guess right"));
+    cr_assert(swarm_reached("txlayer spread guess wrong"));
+    cr_assert(swarm_reached("txlayer guess checked by the client"));
+    cr_assert(swarm_reached("txlayer question answered in a round"));
+    cr_assert(swarm_reached("txlayer question asked again alone"));
+    cr_assert(swarm_reached("txlayer no owner asked"));
+    cr_assert(swarm_reached("txlayer cached page confirmed"));
+    cr_assert(swarm_reached("txlayer cached page outdated"));
 }

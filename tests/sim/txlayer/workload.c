@@ -8,8 +8,9 @@
 
 #include "excused.h"
 #include "nemesis.h"
+#include "txlayer/generations.h"
 
-enum { OPS_MAX = 4, PLACES = 20 };
+enum { OPS_MAX = 4, PLACES = 20, BURST_READS = 12 };
 
 static const char *const databases[WORK_DATABASES] = { "lists/one", "lists/two" };
 
@@ -17,6 +18,7 @@ struct list {
     int64_t elements[WORK_LIST_MAX];
     size_t count;
     struct base_bytes row; /* where it is, when it moves */
+    uint64_t version;      /* of its row, when a get has read it; 0: there is none */
     bool touched;          /* appended to by this transaction */
 };
 
@@ -29,6 +31,9 @@ struct work_open {
     ch_time invoked;
     struct txn_commit commit;
     struct txn_key read_keys[WORK_KEYS * OPS_MAX];
+    uint64_t versions[WORK_KEYS]; /* of the read keys, like the next */
+    struct txn_value current[WORK_KEYS];
+    struct txn_guess guess;
     struct txn_range ranges[OPS_MAX];
     struct txn_write writes[2 * WORK_KEYS];
     /* for the history, in order */
@@ -186,8 +191,10 @@ static CH_WAITS struct base_status read_some(struct workload *work, struct work_
     status = txn_get(client, database, timestamp, keys, to - from, op_deadline(work), &txn->arena,
                      values, read_at);
     for (size_t k = from; k < to && !base_failed(status); k++)
-        if (values[k - from].found)
+        if (values[k - from].found) {
             decode_list(values[k - from].value, &lists[k]);
+            lists[k].version = values[k - from].timestamp;
+        }
     return status;
 }
 
@@ -220,6 +227,27 @@ static CH_WAITS void run_read_only(struct workload *work, int process)
            to = from + 1 + ch_random_below(work->env, WORK_KEYS - from);
     base_status_drop(
         read_snapshot(work, ch_random_below(work->env, WORK_DATABASES), process, from, to, 0));
+}
+
+struct burst {
+    struct workload *work;
+    size_t database;
+};
+
+static void run_burst_read(void *arg)
+{
+    CH_FIBER_ENTRY();
+    struct burst *burst = arg;
+    struct workload *work = burst->work;
+    size_t from = ch_random_below(work->env, WORK_KEYS - 1);
+    base_status_drop(read_snapshot(work, burst->database, work->next_process++, from, from + 2, 0));
+}
+
+/* So many reads at once that some share their messages. */
+static CH_WAITS void run_burst(struct workload *work)
+{
+    struct burst burst = { work, ch_random_below(work->env, WORK_DATABASES) };
+    ch_gather_each("burst", run_burst_read, &burst, BURST_READS, 0);
 }
 
 /* Somewhere in the last seconds, or in the next. */
@@ -272,9 +300,11 @@ static CH_WAITS struct base_status run_ops(struct workload *work, struct work_op
         for (size_t k = from; k < to; k++) {
             known[k] = true;
             note_read(txn, k, &lists[k]);
-            if (!scan)
-                txn->read_keys[txn->commit.read_key_count++] =
-                    (struct txn_key){ group_of(k), base_bytes_str(key_name(k)) };
+            if (scan)
+                continue;
+            txn->versions[txn->commit.read_key_count] = lists[k].version;
+            txn->read_keys[txn->commit.read_key_count++] =
+                (struct txn_key){ group_of(k), base_bytes_str(key_name(k)) };
         }
         if (scan)
             txn->ranges[txn->commit.read_range_count++] =
@@ -309,6 +339,46 @@ static void put_list(struct workload *work, struct work_open *txn, size_t k,
     };
 }
 
+/* What the transaction has read becomes the guess of another client, whose last read is earlier or
+ * later than that. */
+static CH_WAITS void make_guess(struct workload *work, struct work_open *txn)
+{
+    struct txn_generation generation;
+    (void)!ch_sleep_until(
+        work->env, ch_in(work->env, (ch_time)ch_random_below(work->env, (uint64_t)work->think)));
+    if (ch_random_below(work->env, 2))
+        base_status_drop(txn_generation_get(work->guessers[txn->client], databases[txn->database],
+                                            0, op_deadline(work), &generation));
+    txn->guess = (struct txn_guess){ txn->versions, txn->current, .arena = &txn->arena };
+    txn->commit.guess = &txn->guess;
+    txn->commit.read_timestamp = 0;
+}
+
+/* The rows that come with the refusal of a guess are judged as a strong read. */
+static CH_WAITS struct base_status send_commit(struct workload *work, struct work_open *txn,
+                                               ch_time deadline, uint64_t *timestamp)
+{
+    ch_time sent = ch_now(work->env);
+    struct txn_client **clients = txn->commit.guess ? work->guessers : work->clients;
+    struct base_status status = txn_commit(clients[txn->client], databases[txn->database],
+                                           &txn->commit, deadline, timestamp);
+    if (!txn->guess.read_at)
+        return status;
+    struct work_open *read = txn_new(work, work->next_process++);
+    struct list *list = BASE_NEW(&read->arena, struct list);
+    read->database = txn->database;
+    read->invoked = sent;
+    for (size_t i = 0; i < txn->commit.read_key_count; i++) {
+        list->count = 0;
+        if (txn->current[i].found)
+            decode_list(txn->current[i].value, list);
+        note_read(read, (size_t)(txn->read_keys[i].key.data[1] - '0'), list);
+    }
+    to_history(work, read, CHECK_OK, txn->guess.read_at);
+    txn_free(read);
+    return status;
+}
+
 static CH_WAITS void run_read_write(struct workload *work, int *process)
 {
     struct work_open *txn = txn_new(work, *process);
@@ -328,8 +398,9 @@ static CH_WAITS void run_read_write(struct workload *work, int *process)
     txn->commit.read_ranges = txn->ranges;
     txn->commit.writes = txn->writes;
     txn->commit.idempotency_id = base_bytes(base_arena_memdup(&txn->arena, id, 16), 16);
-    status = txn_commit(work->clients[txn->client], databases[txn->database], &txn->commit,
-                        commit_deadline(work), &timestamp);
+    if (work->shards && !txn->commit.read_range_count && ch_random_below(work->env, 3))
+        make_guess(work, txn);
+    status = send_commit(work, txn, commit_deadline(work), &timestamp);
     if (!base_failed(status) || status.code == BASE_ABORTED) {
         to_history(work, txn, base_failed(status) ? CHECK_FAIL : CHECK_OK, timestamp);
         *(base_failed(status) ? &work->failed : &work->ok) += 1;
@@ -355,7 +426,9 @@ static void run_client(void *arg)
     int process = work->next_process++;
     while (ch_now(work->env) < work->until && !ch_cancelled()) {
         uint64_t what = ch_random_below(work->env, 10);
-        if (what < 3)
+        if (work->shards && !ch_random_below(work->env, 30))
+            run_burst(work);
+        else if (what < 3)
             run_read_only(work, process);
         else if (what < 4)
             run_past_read(work, process);
@@ -406,8 +479,14 @@ static void run_mover(void *arg)
 void work_move(struct workload *work, uint32_t shards)
 {
     work->shards = shards;
-    for (int i = 0; i < 2; i++)
+    for (size_t i = 0; i < 2; i++) {
+        char target[48];
+        snprintf(target, sizeof(target), "/%s/txserver",
+                 work->world->zones[i % work->world->zone_count].name);
+        work->guessers[i] = txn_client_new(
+            work->env, &(struct txn_client_options){ work->naming[i], target, true });
         BASE_ASSERT(!base_failed(ch_gate_spawn(&work->gate, "mover", run_mover, work)));
+    }
 }
 
 void work_join(struct workload *work)
@@ -418,7 +497,7 @@ void work_join(struct workload *work)
 
 /* ---- the end ---- */
 
-static CH_WAITS void resolve(struct workload *work)
+static CH_WAITS void resolve(struct workload *work, unsigned faults)
 {
     struct work_open *txn;
     while ((txn = work->open)) {
@@ -428,11 +507,14 @@ static CH_WAITS void resolve(struct workload *work)
         /* Some stay unknown for ever, as a client's that died. */
         if (ch_random_below(work->env, 4)) {
             struct base_status status =
-                txn_commit(work->clients[txn->client], databases[txn->database], &txn->commit,
-                           ch_in(work->env, 60 * CH_S), &timestamp);
-            type = !base_failed(status) ? CHECK_OK : CHECK_FAIL;
+                send_commit(work, txn, ch_in(work->env, 60 * CH_S), &timestamp);
+            /* A guess may have to be checked against old versions, as in read_all. */
+            bool excused = txn->commit.guess && status.code == BASE_UNAVAILABLE &&
+                           (faults & NEMESIS_CLOCK || work->world->zone_count > 1);
+            if (!excused)
+                type = !base_failed(status) ? CHECK_OK : CHECK_FAIL;
             BASE_ASSERT(!base_failed(status) || status.code == BASE_ABORTED ||
-                        status.code == BASE_INVALID_ARGUMENT);
+                        status.code == BASE_INVALID_ARGUMENT || excused);
             work->resolved += !base_failed(status);
             if (base_failed(status) && getenv("STRATA_TEST_LOG"))
                 fprintf(stderr, "commit %llu, read at %llu: %s\n",
@@ -467,7 +549,7 @@ static CH_WAITS void read_all(struct workload *work, size_t database, uint64_t a
 void work_judge(struct workload *work, unsigned faults, struct base_buf *report)
 {
     struct check_options options = { .final_reads = true, .timestamps = true };
-    resolve(work);
+    resolve(work, faults);
     excused_add("commits", work->unknown - work->resolved, work->ok + work->unknown);
     for (size_t d = 0; d < WORK_DATABASES; d++) {
         struct check_result result;
@@ -485,6 +567,8 @@ void work_free(struct workload *work)
 {
     for (size_t i = 0; i < 2; i++)
         txn_client_free(work->clients[i]);
+    for (size_t i = 0; i < 2 && work->shards; i++)
+        txn_client_free(work->guessers[i]);
     for (size_t i = 0; i < 2; i++)
         ch_naming_free(work->naming[i]);
     for (size_t d = 0; d < WORK_DATABASES; d++)

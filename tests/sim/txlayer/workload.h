@@ -15,6 +15,7 @@ struct workload {
     struct ch_env *env;
     struct ch_naming *naming[2];
     struct txn_client *clients[2];
+    struct txn_client *guessers[2]; /* with generations; only where groups move */
     struct check_history *histories[WORK_DATABASES];
     struct work_open *open;
     uint64_t past[WORK_DATABASES][WORK_PAST_MAX]; /* read at once more in the end; 0: none */
