@@ -39,7 +39,8 @@ static void tell(ch_fiber_fn *fn)
     run_zones(with_clients, ch_sim_seed(1), 1, 3, fixed);
 }
 
-/* Writes a key, which is guessed to have the timestamp `guessed`. `as_of`: 0, unless it is a retry. */
+/* Writes a key, which is guessed to have the timestamp `guessed`. `as_of`: 0, unless it is a
+ * retry. */
 static CH_WAITS struct base_status write_key(const char *key, uint64_t id, uint64_t as_of,
                                              uint64_t guessed, const char *value, uint64_t *at)
 {

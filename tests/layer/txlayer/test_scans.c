@@ -121,7 +121,8 @@ static void applied(void *arg)
 
 Test(scans, no_owner_is_asked_once_the_table_has_the_commits_of_all)
 {
-    /* S9. An unapplied commit counts though it lies outside the range, and so does one in flight. */
+    /* S9. An unapplied commit counts though it lies outside the range, and so does one in
+     * flight. */
     run(applied, 3, fixed);
 }
 

@@ -370,8 +370,8 @@ static CH_WAITS struct base_status commit_guessed(struct txn_client *client, con
     BASE_ASSERT(count <= TXN_GUESSES_MAX && !commit.read_range_count && !commit.locker);
     memcpy(timestamps, callers->timestamps, count * sizeof(*timestamps));
     timestamps[count] = known.since;
-    /* A retry keeps the timestamp, so that it reaches former owners, which may know its id (M2). In a
-     * later generation it conflicts otherwise, and needs no check. */
+    /* A retry keeps the timestamp, so that it reaches former owners, which may know its id (M2). In
+     * a later generation it conflicts otherwise, and needs no check. */
     callers->as_of = callers->as_of ? callers->as_of : known.until;
     commit.read_timestamp = callers->as_of;
     commit.guess = known.since <= callers->as_of ? &all : NULL;

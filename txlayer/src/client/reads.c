@@ -262,8 +262,8 @@ static Strata__Txlayer__V1__Mapping *mapping_of(const struct txn_mapping *mappin
 }
 
 /* Any owner with groups can scan. All pages go to the same one, which remembers deleted rows. Short
- * scans go to few owners, so that they share messages, and to the first shard above all, which needs
- * no call for a timestamp. */
+ * scans go to few owners, so that they share messages, and to the first shard above all, which
+ * needs no call for a timestamp. */
 static size_t scanner_of(const txn__map *map, const struct txn_scan *scan)
 {
     enum { OWNERS_PER_SCANNER = 4 };

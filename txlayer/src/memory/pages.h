@@ -29,8 +29,9 @@ struct txn__page_scan {
 /* Copies a page that is full, or that has all rows of the scan's range. */
 void txn__pages_put(struct txn__pages *pages, const struct txn__page_scan *scan,
                     const struct txn__page *page);
-/* Fills an empty page from one that had the same range and limits, and returns the newest timestamp at
- * which that one is known to be right. 0: by the index, none is right at the scan's timestamp. */
+/* Fills an empty page from one that had the same range and limits, and returns the newest timestamp
+ * at which that one is known to be right. 0: by the index, none is right at the scan's
+ * timestamp. */
 uint64_t txn__pages_get(struct txn__pages *pages, const struct txn__page_scan *scan,
                         struct txn__page *page);
 /* Evicts the page with the same range and limits, if there is one. */

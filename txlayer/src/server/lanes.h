@@ -140,8 +140,8 @@ struct base_status txn__settle(struct txn__reading *reading,
  * up to *timestamp. 0: it chooses that of a strong read. */
 struct base_status txn__settle_log(struct txn__lane *lane, ch_time deadline,
                                    uint64_t *timestamp) CH_WAITS BASE_MUST_CHECK;
-/* Follows txn__settle, with no wait in between. Whether the zone's data table has all that this shard
- * will ever commit in the database up to the read's timestamp. */
+/* Follows txn__settle, with no wait in between. Whether the zone's data table has all that this
+ * shard will ever commit in the database up to the read's timestamp. */
 bool txn__settled_in_table(const struct txn__reading *reading);
 
 /* ---- spread/rounds.c ---- */

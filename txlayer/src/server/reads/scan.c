@@ -322,8 +322,8 @@ static CH_WAITS struct base_status scan_parts(struct scan *scan)
     return status;
 }
 
-/* Whether a page that is right at `cached_at` is also right at the scan's timestamp, by the conflict
- * indexes of all owners (S10). Those may lack what was written under an earlier map. */
+/* Whether a page that is right at `cached_at` is also right at the scan's timestamp, by the
+ * conflict indexes of all owners (S10). Those may lack what was written under an earlier map. */
 static CH_WAITS struct base_status confirm_page(struct scan *scan, const struct txn__page *page,
                                                 uint64_t cached_at, bool *right)
 {

@@ -1,5 +1,5 @@
-/* recent.c: the RPC Recent, from both sides: SPREAD.md, S5 and S9. The owners of a spread database share
- * one data table in each zone, and each has only its own newest rows in memory. */
+/* recent.c: the RPC Recent, from both sides: SPREAD.md, S5 and S9. The owners of a spread database
+ * share one data table in each zone, and each has only its own newest rows in memory. */
 #include "chassis/sim.h"
 #include "server/lanes.h"
 
