@@ -348,7 +348,7 @@ static CH_WAITS struct base_status attempt_patiently(struct qry_committing *c)
 }
 
 /* Queues behind the other writers of the commit's entities. Where a commit does not wait for
- * transactions, it goes on without the locks that it cannot get. */
+ * transactions, it goes on without the locks that one of them holds. */
 static CH_WAITS struct base_status wait_for_turn(struct qry_committing *c)
 {
     bool pessimistic = c->definitions->settings->pessimistic;
@@ -358,7 +358,8 @@ static CH_WAITS struct base_status wait_for_turn(struct qry_committing *c)
     c->locked = true;
     struct base_status status =
         qry_lock_ahead(c->request, &c->locker, c->keys, c->changes.count, &c->locked_at);
-    if (status.code == BASE_ABORTED && (!pessimistic || c->write_count > TXN_LOCK_KEYS_MAX))
+    if (status.code == BASE_ABORTED && !status.retry_ms &&
+        (!pessimistic || c->write_count > TXN_LOCK_KEYS_MAX))
         base_status_free(&status);
     c->locked_out = status.code == BASE_ABORTED;
     return status;

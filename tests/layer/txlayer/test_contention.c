@@ -186,3 +186,70 @@ Test(contention, a_queue_that_advances_outlasts_the_timeouts_of_calls)
 {
     run(long_queue, 1, fixed);
 }
+
+/* ---- overload ---- */
+
+struct crowd {
+    ch_time patience;
+    uint32_t arrived, refused, granted;
+};
+
+static CH_WAITS struct base_status try_lock(const struct txn_locker *locker, bool write,
+                                            ch_time deadline)
+{
+    struct txn_key key = row("b");
+    return txn_lock(client, "db", &(struct txn_lock){ locker, write, &key, 1, .advances = true },
+                    deadline, &(uint64_t){ 0 });
+}
+
+static void join_queue(void *arg)
+{
+    CH_FIBER_ENTRY();
+    struct crowd *crowd = arg;
+    struct txn_locker me = { .since = 1000 + crowd->arrived++ };
+    memcpy(me.id, &me.since, sizeof(me.since));
+    struct base_status status = try_lock(&me, false, ch_in(env(), crowd->patience));
+    crowd->refused += status.code == BASE_ABORTED && status.retry_ms;
+    crowd->granted += base_status_drop(status) == BASE_OK;
+}
+
+static void overloaded(void *arg)
+{
+    CH_FIBER_ENTRY();
+    struct crowd hasty = { .patience = 400 * CH_MS }, many = { .patience = 30 * CH_S };
+    set("b=old");
+    lock(&writer, true, "b", 0);
+    ch_gather_many("readers", 10, join_queue, &hasty);
+    cr_assert_eq(hasty.refused, 10);
+    ch_gather_many("readers", 600, join_queue, &many); /* until the silent writer loses its lock */
+    cr_assert_eq(many.granted, 512);
+    cr_assert_eq(many.refused, 600 - 512);
+}
+
+Test(contention, a_queue_is_bounded_in_length_and_by_its_deadlines)
+{
+    run(overloaded, 1, fixed);
+}
+
+static void second_read(void *arg)
+{
+    CH_FIBER_ENTRY();
+    const struct txn_locker one = { { 3 }, 300 }, two = { { 4 }, 400 }, three = { { 5 }, 500 };
+    spread_abc();
+    lock(&one, false, "b", 0);
+    lock(&two, false, "b", 0);
+    lock(&one, true, "b", 0);
+    FAILS(BASE_ABORTED, try_lock(&two, true, soon()));
+    OK(txn_unlock(client, "db", &one, soon()));
+    lock(&three, false, "b", 0);
+    FAILS(BASE_ABORTED, try_lock(&one, false, ch_in(env(), 400 * CH_MS))); /* so it is hot */
+    uint64_t at = lock(&reader, false, "a", 0);
+    OK(try_lock(&reader, false, ch_in(env(), 400 * CH_MS)));
+    OK(try_lock(&reader, true, soon()));
+    OK(update(&reader, "b", at));
+}
+
+Test(contention, the_oldest_wins_in_a_sharded_database_although_it_reads_the_hot_key_second)
+{
+    run(second_read, 3, fixed);
+}

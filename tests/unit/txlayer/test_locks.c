@@ -124,6 +124,20 @@ Test(locks, a_key_that_is_mostly_read_stops_being_hot)
     make_hot("a");
 }
 
+Test(locks, a_key_is_hot_only_if_the_wounded_reader_writes_it_too)
+{
+    for (int too = 0; too < 2; too++) {
+        READS(1, "a", LOCKED);
+        READS(2, "a", LOCKED);
+        WRITES(1, "a", LOCKED);
+        drop(1);
+        WRITES(2, too ? "a" : "b", LOCK_LOST);
+        READS(3, "a", LOCKED);
+        cr_assert_eq(take_key(4, false, "a"), too ? TXN__LOCK_WAIT : TXN__LOCKED);
+        txn__locks_drop_all(locks);
+    }
+}
+
 Test(locks, a_waiting_writer_is_not_overtaken)
 {
     /* Else a key that is always being read could never be written. */

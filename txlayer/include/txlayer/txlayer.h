@@ -253,9 +253,11 @@ struct txn_lock {
     bool advances; /* the caller can go on at a later timestamp */
 };
 enum { TXN_LOCK_KEYS_MAX = 5000 }; /* keys and ranges of a call */
+enum { TXN_LOCK_RETRY_MS = 100 };
 
 /* Waits for as long as the queue advances. ABORTED: an older locker took this one's locks, or a
- * reader has blocked this writer for a second and a half.
+ * reader has blocked this writer for a second and a half. ABORTED with a retry delay: the queue is
+ * full, or has taken three quarters of the time until the deadline.
  *
  * *timestamp is that of the locker's reads. With `advances`, it becomes a later one if the keys may
  * have been written since. Without, a reader is then ABORTED, and a writer learns nothing. If it is

@@ -2,12 +2,17 @@
  * deadlock. Lockers that only write cannot deadlock when they go from shard to shard in the order
  * of the map, so they lock at the owners of their keys. */
 #include <stdlib.h>
+#include <sys/param.h>
 
 #include "base/codec.h"
+#include "chassis/context.h"
 #include "chassis/version.h"
 #include "client_int.h"
 
 typedef Strata__Txlayer__V1__LockRequest request_t;
+
+/* A caller that hears nothing for 3 s suspects the leader. */
+enum { QUEUED_MS = 2500 };
 
 /* Older txservers would take every request for one to the first shard. */
 bool txn__locks_at_owners(const struct txn_client *client, const struct txn_locker *locker)
@@ -45,7 +50,8 @@ static request_t *request_of(const char *database, const struct txn_lock *lock, 
     return request;
 }
 
-/* Sends *timestamp, and raises it to the reply's. */
+/* Sends *timestamp, and raises it to the reply's. A caller leaves the queue well before its
+ * deadline. Otherwise an overloaded key would go only to callers that have no time left to commit. */
 static CH_WAITS struct base_status ask(struct txn_client *client, const char *database,
                                        request_t *request, ch_time deadline,
                                        struct base_arena *arena, uint64_t *timestamp)
@@ -54,11 +60,17 @@ static CH_WAITS struct base_status ask(struct txn_client *client, const char *da
     txn__tries_init(&tries, client, database, request->to, TXN__WAY_WRITE, deadline);
     tries.patience_ms *= 3; /* the leader answers before that, even in a long queue */
     request->timestamp = *timestamp;
-    request->patient = true;
+    ch_time now = ch_now(client->env), until = now + (ch_context_deadline(deadline) - now) / 4 * 3;
     const Strata__Txlayer__V1__LockReply *reply;
     do {
+        request->patience_ms = (uint32_t)MIN(MAX(until - now, 0) / CH_MS + 1, QUEUED_MS);
         reply = txn__tries_call(&tries, TXN__METHOD(LOCK), request, arena);
-    } while (reply && reply->queued);
+        now = ch_now(client->env);
+    } while (reply && reply->queued && now < until);
+    if (reply && reply->queued)
+        tries.status = base_status_retry_in(
+            base_status_make(BASE_ABORTED, "the queue is too long for the deadline"),
+            TXN_LOCK_RETRY_MS);
     if (reply && reply->timestamp > *timestamp)
         *timestamp = reply->timestamp;
     return txn__tries_result(&tries, "lock");

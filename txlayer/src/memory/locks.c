@@ -36,11 +36,13 @@ struct txn__locker {
     int64_t expires_ms; /* rule 5; 0: it has blocked nobody since it was last used */
     bool has_read, committing, lost;
     struct txn__lock *locks;
+    struct txn__lock *taken; /* a copy of the lock for which a writer wounded it, or NULL */
     LIST_HEAD(, txn__wish) wishes, blocked; /* its own, and those that it wakes */
     /* The last search that has listed it, the next in that list, and the wish that led to it: */
     uint64_t search;
     struct txn__locker *next_found;
     struct txn__wish *found_by;
+    const struct txn__lock *met; /* of a victim */
     TAILQ_ENTRY(txn__locker) link;
     UT_hash_handle hh;
 };
@@ -84,17 +86,17 @@ static uint64_t rank_of(const struct txn__locker *locker)
     return locker->since + (locker->locks ? 0 : HEAD_START_US);
 }
 
-static void add(struct txn__locks *locks, struct txn__wish *wish, const struct txn__lock_span *span,
-                enum mode mode)
+static void add(struct txn__locks *locks, struct txn__locker *locker, struct txn__lock **list,
+                const struct txn__lock_span *span, enum mode mode)
 {
     size_t start_len = span->start.len, end_len = span->end.len;
     struct txn__lock *lock = base_malloc(sizeof(*lock) + start_len + end_len);
-    *lock = (struct txn__lock){ .locker = wish->locker, .next = wish->locks, .mode = mode };
+    *lock = (struct txn__lock){ .locker = locker, .next = *list, .mode = mode };
     lock->node.start = base_bytes(lock->bytes, start_len);
     lock->node.end = base_bytes(lock->bytes + start_len, end_len);
     memcpy(lock->bytes, span->start.data, start_len);
     memcpy(lock->bytes + start_len, span->end.data, end_len);
-    wish->locks = lock;
+    *list = lock;
     locks->bytes += bytes_of(lock);
 }
 
@@ -169,6 +171,7 @@ static void forget(struct txn__locks *locks, struct txn__locker *locker)
         if (lock->mode == UPDATE)
             txn__hot_keys_learn(&locks->hot, lock->node.start, lock->written);
     release(locks, locker);
+    remove_locks(locks, &locker->taken);
     while (!LIST_EMPTY(&locker->wishes)) {
         LIST_FIRST(&locker->wishes)->dropped = true;
         end_wish(locks, LIST_FIRST(&locker->wishes));
@@ -207,6 +210,7 @@ static void attach(struct txn__locks *locks, struct txn__wish *wish, int64_t now
     }
     wish->locker = locker;
     wish->began_ms = now_ms;
+    wish->shared = wish->fixed && !wish->write && locker->has_read;
     LIST_INSERT_HEAD(&locker->wishes, wish, of_locker);
 }
 
@@ -273,6 +277,7 @@ static void meet_holder(struct search *search, const struct txn__lock *lock)
         if (other->search != search->locks->searches) {
             other->search = search->locks->searches;
             other->next_found = search->victims;
+            other->met = lock;
             search->victims = other;
         }
         return;
@@ -290,7 +295,7 @@ static void meet_other(struct txn__span_node *node, void *arg)
     struct search *search = arg;
     if (lock->locker == search->wish->locker || !conflict(lock->mode, search->mode))
         return;
-    if (lock->mode != WRITE && (search->own || search->mode == UPDATE))
+    if (lock->mode != WRITE && ((search->own && lock->written) || search->mode == UPDATE))
         txn__hot_keys_mark(&search->locks->hot,
                            search->own ? search->own->node.start : search->span->start,
                            search->now_ms);
@@ -336,7 +341,7 @@ static struct search look(struct txn__locks *locks, struct txn__wish *wish, int6
         if (!search.own && !wish->overtakes) /* with `own`, the queue waits for this locker */
             meet_queue(&search);
         if (locks->bytes < locks->bytes_max)
-            add(locks, wish, span, search.mode);
+            add(locks, wish->locker, &wish->locks, span, search.mode);
     }
     return search;
 }
@@ -398,11 +403,15 @@ static void grant(const struct search *search)
 {
     struct txn__wish *wish = search->wish;
     struct txn__locker *me = wish->locker;
-    for (struct txn__locker *victim = search->victims; victim; victim = victim->next_found)
-        if (is_expired(victim, search->now_ms))
+    for (struct txn__locker *victim = search->victims; victim; victim = victim->next_found) {
+        struct txn__lock_span met = { victim->met->node.start, victim->met->node.end };
+        if (is_expired(victim, search->now_ms)) {
             release(search->locks, victim);
-        else
-            wound(search->locks, victim, wish);
+            continue;
+        }
+        add(search->locks, victim, &victim->taken, &met, SHARED);
+        wound(search->locks, victim, wish);
+    }
     while (wish->locks) {
         struct txn__lock *lock = wish->locks;
         wish->locks = lock->next;
@@ -413,6 +422,16 @@ static void grant(const struct search *search)
     }
     me->has_read |= !wish->write;
     me->committing |= wish->write;
+}
+
+/* A wounded reader shows only now whether it would have written what it lost. */
+static void learn_from_loser(struct txn__locks *locks, const struct txn__wish *wish, int64_t now_ms)
+{
+    const struct txn__lock *taken = wish->locker->taken;
+    for (size_t i = 0; taken && wish->write && i < wish->count; i++)
+        if (base_bytes_cmp(wish->spans[i].start, taken->node.end) < 0 &&
+            base_bytes_cmp(taken->node.start, wish->spans[i].end) < 0)
+            txn__hot_keys_mark(&locks->hot, taken->node.start, now_ms);
 }
 
 static enum txn__grant decide(struct txn__locks *locks, struct txn__wish *wish, int64_t now_ms)
@@ -437,6 +456,7 @@ static enum txn__grant decide(struct txn__locks *locks, struct txn__wish *wish, 
         if (!break_cycle(locks, wish))
             return TXN__LOCK_WAIT;
     }
+    learn_from_loser(locks, wish, now_ms);
     return TXN__LOCK_LOST;
 }
 

@@ -7,8 +7,8 @@
  * A locker locks for reading as it reads, and for writing when it commits. A request, here called a
  * wish, gets all its ranges or none. A write lock conflicts with every other locker's lock that
  * overlaps it. A read lock is shared, unless its key is hot (hot_keys.h). Then it is an update
- * lock, which also conflicts with other update locks. A key becomes hot when a locker that has read
- * it wants to write it, and finds that another has read it too.
+ * lock, which also conflicts with other update locks. A key becomes hot when two lockers have read
+ * it together, and both want to write it.
  * 1. A writer wounds younger readers (a greater `since`): it takes all their locks away. But if it
  *    has no locks yet, it first waits for update locks. All other conflicts are waited out.
  * 2. Wishes queue by age. One whose locker has no locks counts as a quarter of a second younger, so
@@ -31,7 +31,7 @@ enum { TXN__LOCKER_ID = 16, TXN__LOCK_PATIENCE_MS = 1500, TXN__LOCK_SILENCE_MS =
 struct txn__lock_span {
     struct base_bytes start, end; /* full keys, start < end */
 };
-/* The caller's memory, zeroed but for the first six fields. */
+/* The caller's memory, zeroed but for the first seven fields. */
 struct txn__wish {
     const uint8_t *id; /* of the locker: TXN__LOCKER_ID bytes */
     uint64_t since;
@@ -39,11 +39,14 @@ struct txn__wish {
     const struct txn__lock_span *spans;
     size_t count;
     void (*wake)(struct txn__wish *wish); /* may be NULL; must not use the table */
+    /* The locker's snapshot cannot advance after its first read. Its later reads then take shared
+     * locks, because they would queue only to find the key changed. */
+    bool fixed;
 
     int64_t until_ms;            /* while it waits */
     struct base_bytes contended; /* the start of the first span with a conflict, or empty */
     size_t wounds;               /* readers that have lost their locks because of it */
-    bool shared;                 /* by rule 4 */
+    bool shared;                 /* by rule 4, or by `fixed` */
 
     /* Private: */
     struct txn__locker *locker, *blocker;

@@ -146,6 +146,7 @@ struct txn__lead {
     struct ch_sem passing; /* held by the one scan that passes over many deleted rows */
     uint32_t dead_share;   /* deleted rows that scans met lately for each row found: scan.c */
     struct txn__locks *locks;
+    uint32_t lock_waiters[256]; /* by a hash of their database */
 
     struct txn__flight_list flights; /* in the order of the log; the last may be in the making */
     size_t flight_count;

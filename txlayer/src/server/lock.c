@@ -11,13 +11,16 @@
 
 typedef Strata__Txlayer__V1__LockRequest request_t;
 
-/* A caller that hears nothing for 3 s suspects the leader. */
-enum { QUEUED_MS = 2500 };
+/* A waiter keeps a call open in this server and in its caller. If waiters took all places there,
+ * the holder's commit would find none. So a request is refused when it would wait beside so many
+ * others of its database. Later reads may hold locks, and writers need no further client request. */
+enum { FIRST_READS_MAX = 512, LATER_READS_MAX = 768, WRITES_MAX = 3000 };
 
 struct waiter {
     struct txn__wish wish;
     struct ch_cond woken;
     bool waited;
+    uint32_t *others, others_max;
 };
 
 static struct txn__lock_span span_of(struct base_bytes database, struct base_bytes key,
@@ -69,22 +72,29 @@ static CH_WAITS struct base_status wait_for_locks(struct txn__lead *lead, struct
     enum txn__grant grant = TXN__LOCK_WAIT;
     enum ch_outcome outcome = CH_OK;
     ch_time began = ch_now(lead->env);
+    bool full = false;
     while (!lead->closed && outcome != CH_CANCELLED && ch_now(lead->env) < deadline) {
         grant = txn__locks_take(lead->locks, wish, ch_now(lead->env) / CH_MS);
-        if (grant != TXN__LOCK_WAIT)
+        full = grant == TXN__LOCK_WAIT && !waiter->waited && *waiter->others >= waiter->others_max;
+        if (grant != TXN__LOCK_WAIT || full)
             break;
+        *waiter->others += !waiter->waited;
         waiter->waited = true;
         outcome =
             CH_TRACE_WAIT("another transaction's lock",
                           ch_cond_wait(&waiter->woken, MIN(wish->until_ms * CH_MS, deadline)));
     }
+    *waiter->others -= waiter->waited;
     txn__locks_give_up(lead->locks, wish);
     if (lead->closed)
         return txn__lead_gone(lead);
     txn__contention_count(lead, wish->contended, waiter->waited ? ch_now(lead->env) - began : 0,
-                          grant == TXN__LOCK_TIMEOUT);
+                          grant == TXN__LOCK_TIMEOUT || full);
     for (size_t i = 0; i < wish->wounds; i++)
         txn__contention_count(lead, wish->contended, 0, true);
+    if (full)
+        return base_status_retry_in(
+            base_status_make(BASE_ABORTED, "too many others wait for locks"), TXN_LOCK_RETRY_MS);
     if (grant == TXN__LOCK_WAIT)
         return ch_outcome_status(outcome == CH_CANCELLED ? CH_CANCELLED : CH_TIMEOUT,
                                  "wait for other transactions' locks");
@@ -170,11 +180,18 @@ struct base_status txn__lock(struct txn__lead *lead, const request_t *request, c
                                        .since = request->since,
                                        .write = request->write,
                                        .wake = wake } };
+    struct base_bytes database = ch_bytes_of(request->database);
+    waiter.wish.fixed = txn__lane_if_spread(lead, database) != NULL;
+    waiter.others = &lead->lock_waiters[(uint8_t)base_hash(database.data, database.len, 0)];
+    waiter.others_max = request->write       ? WRITES_MAX
+                        : request->timestamp ? LATER_READS_MAX
+                                             : FIRST_READS_MAX;
     BASE_TRY(take_spans(request, arena, &waiter.wish));
     reply->timestamp = request->refresh_to;
     if (request->refresh_to)
         return refresh(lead, request, &waiter.wish, deadline);
-    ch_time until = request->patient ? ch_in(lead->env, QUEUED_MS * CH_MS) : deadline;
+    ch_time until =
+        request->patience_ms ? ch_in(lead->env, request->patience_ms * CH_MS) : deadline;
     struct base_status status = wait_for_locks(lead, &waiter, MIN(until, deadline));
     reply->queued = status.code == BASE_DEADLINE_EXCEEDED && until < deadline;
     if (reply->queued)
