@@ -4,6 +4,8 @@
  * 3. While calls wait a timer is set, so none depends on another call coming or going. */
 #include "admission.h"
 
+#include <sys/param.h>
+
 #include "chassis/trace.h"
 #include "env/env_int.h"
 
@@ -13,6 +15,7 @@ void ch_admission_init(struct ch_admission *admission, struct ch_env *env, size_
     *admission = (struct ch_admission){ .env = env,
                                         .calls_max = calls_max,
                                         .queued_max = calls_max,
+                                        .window = calls_max,
                                         .bytes_max = bytes_max,
                                         .pace = calls_max };
 }
@@ -51,7 +54,7 @@ static void pace_renew(struct ch_admission *admission)
 
 static bool may_enter(const struct ch_admission *admission, enum ch_criticality criticality)
 {
-    size_t most = admission->calls_max;
+    size_t most = admission->window;
     if (criticality == CH_CRITICAL) /* running calls may wait for it: it must not wait for them */
         return admission->running < most + most / CH__CRITICAL_SHARE + 1;
     if (criticality == CH_BACKGROUND) /* leaves a fifth to the others */
@@ -88,7 +91,8 @@ static void tick(struct ch_timer *timer)
 
 static size_t queue_max(const struct ch_admission *admission, enum ch_criticality criticality)
 {
-    return admission->queued_max * (size_t)(CH_BACKGROUND + 1 - criticality) / (CH_BACKGROUND + 1);
+    return admission->queued_max * (size_t)(CH_BACKGROUND + 1 - criticality) / (CH_BACKGROUND + 1) +
+           admission->calls_max - admission->window;
 }
 
 bool ch_admission_full(const struct ch_admission *admission, enum ch_criticality criticality)
@@ -146,6 +150,12 @@ void ch_admission_leave(struct ch_admission *admission)
     admission->running--;
     if (admission->queued > 0)
         let_in(admission);
+}
+
+void ch_admission_narrow(struct ch_admission *admission, size_t window)
+{
+    admission->window = MIN(window, admission->calls_max);
+    let_in(admission);
 }
 
 void ch_admission_hold(struct ch_admission *admission, size_t before, size_t now)

@@ -27,6 +27,7 @@ struct ch_admission {
     struct ch_env *env;
     size_t calls_max, running;
     size_t queued_max, queued; /* calls_max, unless it is set after init */
+    size_t window;             /* ch_admission_narrow */
     size_t bytes_max, bytes;
     struct ch_wait_list waiters[CH_BACKGROUND + 1];
     /* until pace_until `pace` calls may enter; calls_max or more: any number */
@@ -47,6 +48,8 @@ struct base_status ch_admission_enter(struct ch_admission *admission,
                                       enum ch_criticality criticality,
                                       ch_time deadline) CH_WAITS BASE_MUST_CHECK;
 void ch_admission_leave(struct ch_admission *admission);
+/* Lets only `window` calls run, and as many more wait as that keeps out. SIZE_MAX ends it. */
+void ch_admission_narrow(struct ch_admission *admission, size_t window);
 /* A running call holds `now` bytes of requests instead of `before`. */
 void ch_admission_hold(struct ch_admission *admission, size_t before, size_t now);
 /* Called when no call is inside any more. */

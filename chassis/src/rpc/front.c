@@ -23,6 +23,7 @@
 #include "chassis/rights.h"
 #include "chassis/visit.h"
 #include "chassis/usage.h"
+#include "flood.h"
 #include "rpc_server_int.h"
 
 enum {
@@ -33,8 +34,6 @@ enum {
     SMALL_REQUESTS = 1 << 20,     /* so much of a party's passes a full budget */
     NO_PROJECT = 0,               /* the one owner of what all other callers hold */
     PARTY_NAME_MAX = 80,
-    PACED_FROM = 128, /* open calls of a project */
-    PACED_CALLS = 4   /* then so many begin in a turn of the loop */
 };
 
 static const ch_time UNREAD_WAIT = 30 * CH_S; /* for a client, while its project holds much */
@@ -44,7 +43,7 @@ struct ch__party {
     size_t calls;              /* running or waiting */
     uint64_t owner;            /* in the budgets */
     struct ch_admission admission;
-    struct ch_sem pace;
+    struct ch__flood flood;
     UT_hash_handle hh;
 };
 
@@ -73,6 +72,7 @@ static void party_unref(struct ch_server *server, struct ch__party *party)
     if (--party->calls > 0)
         return;
     HASH_DEL(server->parties, party);
+    ch_timer_clear(&party->flood.timer);
     ch_admission_end(&party->admission);
     free(party);
 }
@@ -89,7 +89,7 @@ static CH_WAITS struct base_status party_enter(struct ch_server *server, const c
         ch_admission_init(&party->admission, server->env, calls_max,
                           server->admission.bytes_max / SHARE);
         party->admission.queued_max = queued_max;
-        ch_sem_init(&party->pace, PACED_CALLS);
+        ch__flood_init(&party->flood, server, &party->admission);
         HASH_ADD_STR(server->parties, name, party);
     }
     party->calls++;
@@ -114,6 +114,7 @@ static void party_leave(struct ch_server *server, struct ch__party *party)
 {
     if (!party)
         return;
+    ch__flood_leave(&party->flood);
     ch_admission_leave(&party->admission);
     party_unref(server, party);
 }
@@ -141,22 +142,6 @@ void ch__party_hold(struct ch_server *server, struct ch__party *party, size_t be
     ch_admission_hold(&server->admission, counted, within_share(party));
 }
 
-/* A call takes several turns of the loop, so another project's flood must not make them long. Small
- * batches cost more CPU time, so a project that is alone is not paced. */
-static CH_WAITS void party_pace(struct ch_server *server, struct ch__party *party)
-{
-    if (server->last_project && server->last_project != party->owner)
-        server->shared_until = MAX(server->shared_until, ch_in(server->env, CH_S));
-    server->last_project = party->owner;
-    if (party->calls < PACED_FROM || ch_now(server->env) >= server->shared_until)
-        return;
-    if (ch_sem_try_acquire(&party->pace, 1))
-        ch_yield();
-    else if (ch_sem_acquire(&party->pace, 1, CH_NEVER) != CH_OK)
-        return;
-    ch_sem_release(&party->pace, 1); /* the next in line runs in the next turn */
-}
-
 /* ---- keys and tenants ---- */
 
 static CH_WAITS struct base_status project_enter(struct ch_server *server,
@@ -173,7 +158,7 @@ static CH_WAITS struct base_status project_enter(struct ch_server *server,
     snprintf(name, sizeof(name), "project %s", key->project);
     BASE_TRY(party_enter(server, name, (all + SHARE - 1) / SHARE, all, party));
     (*party)->owner = base_hash(name, strlen(name), 0);
-    party_pace(server, *party);
+    ch__flood_enter(&(*party)->flood, (*party)->owner);
     return BASE_STATUS_OK;
 }
 

@@ -51,15 +51,16 @@ struct qry_server {
     struct ch_gate gate;      /* the sweeper, index builds */
     struct ch_naming *naming; /* NULL: none */
     struct ch_server *rpc;
-    struct ch_sem commit_bytes;    /* QRY_COMMITS_BYTES */
-    struct ch_sem large_reads;     /* QRY_LARGE_READS */
-    size_t memory;                 /* the sum of the requests' */
-    char cell[64], job[64];        /* this task: /cell/job/number */
-    struct ch_client_cache *peers; /* the job's other tasks, as needed (pass.c) */
-    struct build *builds;          /* under way here (build.c) */
-    struct qry_changed *changed;   /* databases written to lately (upkeep.c) */
-    struct qry_ledger *ledger;     /* NULL: this server keeps none */
-    qry_method_fn *commit;         /* qry_commit, for parts below it */
+    struct ch_sem commit_bytes;        /* QRY_COMMITS_BYTES */
+    struct ch_mutex commit_turns[256]; /* to wait for those, by a hash of the project */
+    struct ch_sem large_reads;         /* QRY_LARGE_READS */
+    size_t memory;                     /* the sum of the requests' */
+    char cell[64], job[64];            /* this task: /cell/job/number */
+    struct ch_client_cache *peers;     /* the job's other tasks, as needed (pass.c) */
+    struct build *builds;              /* under way here (build.c) */
+    struct qry_changed *changed;       /* databases written to lately (upkeep.c) */
+    struct qry_ledger *ledger;         /* NULL: this server keeps none */
+    qry_method_fn *commit;             /* qry_commit, for parts below it */
     const struct qry_config *config;
     uint64_t export_file_bytes; /* not 0: in place of the usual size, for tests */
     size_t bucket_exports;      /* that hold a file in memory (export.c) */

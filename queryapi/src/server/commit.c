@@ -18,6 +18,7 @@
  * 6. A small commit outside a transaction first guesses what it would read (guesses.h). That try
  *    counts only if the txlayer takes its writes. No other answer comes from a guess. */
 #include "attempts.h"
+#include "base/codec.h"
 #include "chassis/metrics.h"
 #include "chassis/trace.h"
 #include "entity/mask.h"
@@ -289,6 +290,20 @@ static size_t bytes_needed(const qry_commit_request *in)
     return in->n_mutations * A_MUTATION + ch_proto_size(&in->base) * COPIES;
 }
 
+/* Only one commit of each project waits for the memory, so projects take turns. */
+static CH_WAITS enum ch_outcome take_bytes(const struct qry_request *request, size_t bytes)
+{
+    struct base_bytes project = request->scope.project;
+    struct ch_mutex *turn =
+        &request->server->commit_turns[(uint8_t)base_hash(project.data, project.len, 0)];
+    enum ch_outcome outcome = ch_mutex_lock(turn, request->deadline);
+    if (outcome != CH_OK)
+        return outcome;
+    outcome = ch_sem_acquire(&request->server->commit_bytes, bytes, request->deadline);
+    ch_mutex_unlock(turn);
+    return outcome;
+}
+
 /* A project pays for the room that its statistics take, but not for writing them. */
 static void charge(const struct qry_committing *c)
 {
@@ -311,10 +326,8 @@ struct base_status qry_commit(struct qry_request *request, void *message, void *
     size_t bytes = bytes_needed(c.in);
     bytes = bytes < QRY_COMMIT_SMALL ? 0 : bytes < QRY_COMMITS_BYTES ? bytes : QRY_COMMITS_BYTES;
     if (!base_failed(status) && bytes)
-        status = ch_outcome_status(
-            CH_TRACE_WAIT("memory for commits",
-                          ch_sem_acquire(&request->server->commit_bytes, bytes, request->deadline)),
-            "wait for other large commits: nothing was done");
+        status = ch_outcome_status(CH_TRACE_WAIT("memory for commits", take_bytes(request, bytes)),
+                                   "wait for other large commits: nothing was done");
     if (base_failed(status))
         return status;
     status =

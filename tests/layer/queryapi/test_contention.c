@@ -91,3 +91,38 @@ BED_TEST(writes_take_turns)
     cr_assert_leq(t->store.aborted, (uint64_t)counting.sum, "a write conflicts once at most");
     base_buf_free(&many);
 }
+
+struct loading {
+    struct bed *t;
+    const char *project;
+    int done;
+};
+
+static void commit_much(void *arg)
+{
+    CH_FIBER_ENTRY();
+    struct loading *loading = arg;
+    struct base_buf many = { 0 };
+    for (int i = 1; i <= 600; i++)
+        base_buf_printf(&many, "%s{'delete':{'path':[{'kind':'B','id':%d}]}}", i > 1 ? "," : "", i);
+    bed_call(loading->t, COMMIT, "{'projectId':'%s','mode':'NON_TRANSACTIONAL','mutations':[%.*s]}",
+             loading->project, BASE_FMT(base_buf_bytes(&many)));
+    loading->done++;
+    base_buf_free(&many);
+}
+
+BED_TEST(projects_take_turns_at_the_memory_for_commits)
+{
+    struct loading flood = { t, "flood" };
+    struct ch_gather all;
+    put(t, "n", 0);
+    ch_sem_init(&t->server->commit_bytes, 2 * (size_t)QRY_COMMIT_SMALL); /* for one at a time */
+    t->store.delay_us_max = 100000;
+    ch_gather_init(&all, "flood");
+    for (int i = 0; i < 20; i++)
+        ch_gather_add(&all, commit_much, &flood);
+    (void)!ch_sleep_until(t->env, ch_in(t->env, 50 * CH_MS));
+    commit_much(&(struct loading){ t, "quiet" });
+    cr_assert_lt(flood.done, 5);
+    ch_gather_wait(&all);
+}
