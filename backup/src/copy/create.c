@@ -9,6 +9,7 @@
 #include <stdlib.h>
 #include <time.h>
 
+#include "chassis/background.h"
 #include "contents.h"
 #include "damage.h"
 #include "part.h"
@@ -343,6 +344,7 @@ static void run_worker(void *arg)
 {
     CH_FIBER_ENTRY();
     struct creating *c = arg;
+    ch_background_begin();
     for (struct span *span; (span = next_span(c));) {
         read_span(span);
         while (span->dividing)

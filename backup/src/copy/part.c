@@ -3,6 +3,8 @@
 
 #include <stdlib.h>
 
+#include "chassis/background.h"
+#include "work.h"
 #include "google/bigtable/admin/v2/bigtable_table_admin.strata.h"
 #include "rows.h"
 #include "tablet/writer.h"
@@ -51,9 +53,11 @@ static CH_WAITS struct base_status read_database(struct ch_env *env, const struc
     struct base_status status = BASE_STATUS_OK;
     bool wanted = true;
     for (size_t turn = 0; page.more && wanted && !base_failed(status); turn ^= 1) {
+        ch_time began = ch_now(env);
         base_arena_reset(&pages[turn]);
         status = txn_scan(cell->txn, database, timestamp, &scan, ch_in(env, PAGE_S * CH_S),
                           &pages[turn], &page);
+        ch_background_rest(began, BAK__WORKERS);
         for (size_t i = 0; !base_failed(status) && wanted && i < page.count; i++)
             wanted = fn(self, page.rows[i].key, page.rows[i].value);
         if (!base_failed(status))
@@ -90,6 +94,8 @@ struct table_read {
     bak__row_fn *fn;
     void *self;
     struct base_buf value;
+    size_t left;          /* rows of the page */
+    struct base_buf next; /* where the next page begins; empty: there is none */
     struct base_status status;
 };
 
@@ -117,17 +123,21 @@ static bool on_row(void *self, const struct tab_row *row)
         return false;
     base_buf_clear(&read->value);
     cells_put(&read->value, row);
-    return read->fn(read->self, row->key, base_buf_bytes(&read->value));
+    bool wanted = read->fn(read->self, row->key, base_buf_bytes(&read->value));
+    if (wanted && --read->left == 0) {
+        base_buf_set(&read->next, row->key);
+        base_buf_put_u8(&read->next, 0);
+    }
+    return wanted;
 }
 
-static CH_WAITS struct base_status read_table(struct ch_env *env, const struct bak_cell *cell,
-                                              ProtobufCBinaryData table, struct txn_scan scan,
-                                              bak__row_fn *fn, void *self)
+static CH_WAITS struct base_status read_page(struct ch_env *env, const struct bak_cell *cell,
+                                             ProtobufCBinaryData table, struct txn_scan scan,
+                                             struct table_read *read)
 {
     Google__Bigtable__V2__ReadRowsRequest request = GOOGLE__BIGTABLE__V2__READ_ROWS_REQUEST__INIT;
     Google__Bigtable__V2__RowSet rows = GOOGLE__BIGTABLE__V2__ROW_SET__INIT;
     Google__Bigtable__V2__RowRange range = GOOGLE__BIGTABLE__V2__ROW_RANGE__INIT, *ranges = &range;
-    struct table_read read = { .fn = fn, .self = self };
     range.start_key_case = GOOGLE__BIGTABLE__V2__ROW_RANGE__START_KEY_START_KEY_CLOSED;
     range.start_key_closed = ch_data_of(scan.start);
     if (scan.end.len) {
@@ -140,8 +150,32 @@ static CH_WAITS struct base_status read_table(struct ch_env *env, const struct b
     request.rows = scan.start.len || scan.end.len ? &rows : NULL;
     request.rows_limit = (int64_t)scan.limit;
     request.reversed = scan.descending;
-    struct base_status status =
-        tab_read_rows(cell->tablet, &request, ch_in(env, STREAM_S * CH_S), on_row, &read);
+    read->left = scan.limit;
+    base_buf_clear(&read->next);
+    return tab_read_rows(cell->tablet, &request, ch_in(env, STREAM_S * CH_S), on_row, read);
+}
+
+/* A bulk scan goes in pages, because only the end of a stream tells the client load. */
+static CH_WAITS struct base_status read_table(struct ch_env *env, const struct bak_cell *cell,
+                                              ProtobufCBinaryData table, struct txn_scan scan,
+                                              bak__row_fn *fn, void *self)
+{
+    enum { PAGE_ROWS = 4096 };
+    struct table_read read = { .fn = fn, .self = self };
+    struct base_buf start = { 0 };
+    struct base_status status;
+    do {
+        ch_time began = ch_now(env);
+        if (scan.bulk)
+            scan.limit = ch_background_rows(PAGE_ROWS);
+        status = read_page(env, cell, table, scan, &read);
+        ch_background_rest(began, BAK__WORKERS);
+        base_buf_set(&start, base_buf_bytes(&read.next));
+        scan.start = base_buf_bytes(&start);
+    } while (scan.bulk && start.len && !base_failed(status) &&
+             (!scan.end.len || base_bytes_cmp(scan.start, scan.end) < 0));
+    base_buf_free(&start);
+    base_buf_free(&read.next);
     base_buf_free(&read.value);
     if (!base_failed(read.status))
         return status;

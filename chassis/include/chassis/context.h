@@ -20,11 +20,20 @@ struct ch_trace {
     enum base_code http_code;
 };
 
+/* See background.h. */
+struct ch_background {
+    bool on;
+    uint32_t rows; /* of a step; 0: any number */
+    uint32_t load; /* the highest that replies have carried lately */
+    ch_time load_until;
+};
+
 struct ch_context {
     ch_time deadline;
     struct ch_trace trace;
     bool retries_forbidden; /* a caller above retries already, or its budget is spent */
     enum ch_criticality criticality;
+    struct ch_background background;
     uint32_t refs; /* fibers sharing it */
 };
 

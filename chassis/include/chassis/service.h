@@ -35,8 +35,9 @@ struct ch_service_config {
     char *data_dir; /* --data-dir: made when missing */
     char *log_level, *trace_collector;
     struct ch_trace_settings trace;
-    bool usage;  /* --usage: counts what each project uses (usage.h) */
-    bool faults; /* --faults: a test cell; POST /faultz may set fault points */
+    bool usage;               /* --usage: counts what each project uses (usage.h) */
+    int64_t background_yield; /* background.h */
+    bool faults;              /* --faults: a test cell; POST /faultz may set fault points */
     /* --port-file: gets "host:port\nadmin-host:port\nfront-host:port\n" as bound, in one step, once
      * serve() has returned; a missing address is an empty line. "": none. */
     char *port_file;

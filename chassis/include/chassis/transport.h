@@ -25,10 +25,14 @@ struct ch_tfinish {
     bool never_seen;       /* the peer provably did not act on the call */
     ch_time pushback;      /* wait that the server asks for before a retry; -1: no retry; 0: none */
     struct base_buf spans; /* given; only when the call asked for them (trace.h) */
+    uint8_t client_load;   /* background.h */
 };
+#define CH__BACKGROUND_HEADER "x-strata-background"
+#define CH__LOAD_TRAILER "x-strata-load-bin"
 #define CH__SPANS_TRAILER "x-strata-spans-bin"
 /* Adds a trailer to `finish`, whose status is set: grpc-retry-pushback-ms, x-strata-not-run
- * (admission shed the call), grpc-status-details-bin (what else the status says), or spans. */
+ * (admission shed the call), grpc-status-details-bin (what else the status says), spans, or
+ * the client load. */
 void ch__tfinish_trailer(struct ch_tfinish *finish, struct base_bytes key, struct base_bytes value);
 /* status_details.c: adds what an encoded google.rpc.Status says beyond code and text. */
 struct base_status ch__status_detailed(struct base_status status, struct base_bytes details);

@@ -66,6 +66,11 @@ struct ch_file_ops {
                                      uint64_t *available) CH_WAITS_SLOT;
 };
 
+struct ch__client_load {
+    int64_t period, last_ms;
+    uint32_t busy, before; /* milliseconds with a call, in this period and the one before */
+};
+
 struct ch_env {
     const struct ch_env_ops *ops;
     const struct ch_file_ops *files;
@@ -86,6 +91,8 @@ struct ch_env {
         int64_t expiry_lag_us;
         bool awaited;
     } clock; /* clock.h */
+    struct ch__client_load client_load;
+    const int64_t *background_yield; /* percent of that load which counts; NULL: all */
 };
 
 /* Implementations embed these as their first member. */
@@ -104,6 +111,11 @@ struct ch_post {
     void (*fn)(struct ch_post *post);
 };
 void ch_env_post(struct ch_env *env, struct ch_post *post);
+/* background.c: counts a client's call, takes the load of a reply, and gives the load that the
+ * running fiber's background work has met. */
+void ch__client_load_count(struct ch_env *env);
+void ch__client_load_heard(uint32_t percent);
+uint32_t ch__client_load(struct ch_env *env);
 /* inflate.c: inflates gzip or zlib data. RESOURCE_EXHAUSTED beyond bytes_max, INVALID_ARGUMENT for
  * data that does not inflate. */
 struct base_status ch__inflate(struct base_bytes in, size_t bytes_max,

@@ -7,6 +7,10 @@ void ch__tfinish_trailer(struct ch_tfinish *finish, struct base_bytes key, struc
         base_buf_put_bytes(&finish->spans, value);
         return;
     }
+    if (base_bytes_eq_str(key, CH__LOAD_TRAILER) && value.len == 1) {
+        finish->client_load = value.data[0];
+        return;
+    }
     if (base_bytes_eq_str(key, "x-strata-not-run")) {
         finish->never_seen = true;
         return;

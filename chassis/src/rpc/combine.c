@@ -60,7 +60,8 @@ static bool same_client(const struct ch_combined *one, const struct ch_combined 
 {
     const struct ch_context *a = one->context, *b = other->context;
     return one->account == other->account &&
-           (a == b || (a && b && a->criticality == b->criticality));
+           (a == b ||
+            (a && b && a->criticality == b->criticality && a->background.on == b->background.on));
 }
 
 /* Takes the first waiting operation and those that may share its message. */

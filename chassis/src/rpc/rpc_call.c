@@ -156,6 +156,11 @@ static struct ch_context *context_of(struct ch_call *call, struct ch__endpoint *
         ch__trace_begin(server->env, context,
                         inner.len ? inner : metadata_of(pairs, count, "traceparent"), inner.len > 0,
                         &endpoint->sample_due);
+    struct base_bytes rows = metadata_of(pairs, count, CH__BACKGROUND_HEADER);
+    if (rows.len)
+        context->background =
+            (struct ch_background){ true, (uint32_t)strtoul(base_bytes_cstr(&call->arena, rows),
+                                                            NULL, 10) };
     if (call->front) /* clients choose neither their tenant nor their priority */
         return context;
     if (endpoint->internal) /* a busy server must not look dead to its agent */
@@ -503,6 +508,17 @@ static void forbid_retry_above(struct ch_call *call, enum base_code code)
         ch_call_add_trailer(call, "grpc-retry-pushback-ms", BASE_BYTES_LIT("-1"));
 }
 
+/* A client's call adds to the client load, and a background call is told it (background.h). */
+static void load_note(struct ch_call *call)
+{
+    const struct ch_context *context = ch_context_current();
+    uint8_t load = (uint8_t)ch__client_load(call->server->env);
+    if (!context->background.on && *ch_tenant_project())
+        ch__client_load_count(call->server->env);
+    if (load && call->trailer_count < CH__TRAILERS_MAX)
+        ch_call_add_trailer(call, CH__LOAD_TRAILER, base_bytes(&load, 1));
+}
+
 static CH_WAITS void call_end(struct ch_call *call, struct base_status status, void *reply)
 {
     ch__front_reply(call);
@@ -521,8 +537,10 @@ void ch__call_handled(struct ch_call *call, struct base_status status, void *rep
         return;
     }
     status = ch_call_for_client(call, ch__key_watch_outcome(&call->key_watch, status));
-    if (!call->resumed)
+    if (!call->resumed) {
         forbid_retry_above(call, status.code);
+        load_note(call);
+    }
     call->endpoint->in_flight->value--;
     ch__endpoint_count(call->server, call->endpoint, call->front, status.code,
                        ch_now(call->server->env) - call->start);

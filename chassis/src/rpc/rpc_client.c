@@ -10,6 +10,7 @@
  * 3. ch_client_free returns only when no fiber is inside. */
 #include "rpc_client_int.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -124,6 +125,10 @@ void ch__client_metadata(struct ch__client_out *out, const struct ch_call_option
         out->criticality[0] = (char)('0' + criticality);
         put_pair(out, "x-strata-criticality", base_bytes(out->criticality, 1));
     }
+    if (context && context->background.on) {
+        snprintf(out->rows, sizeof(out->rows), "%u", context->background.rows);
+        put_pair(out, CH__BACKGROUND_HEADER, base_bytes_str(out->rows));
+    }
     const char *via = ch_fiber_env()->via;
     if (via)
         put_pair(out, CH__VIA_HEADER, base_bytes_str(via));
@@ -175,6 +180,7 @@ static CH_WAITS struct ch_tfinish attempt(struct ch__unary *unary)
                                           unary->options && unary->options->wait_for_ready,
                                           base_buf_bytes(&unary->request), &unary->reply);
     ch__client_span(unary->method, endpoint, out.span, begun, &finish);
+    ch__client_load_heard(finish.client_load);
     finish.status = ch_status_received(finish.status, BASE_BYTES_EMPTY);
     if (!unary->options || !unary->options->forwards)
         finish.status = base_status_inner(
@@ -200,7 +206,8 @@ static CH_WAITS bool retry_after(struct ch__unary *unary, const struct ch_tfinis
     ch_retry_budget_failure(&client->budget);
     ch_time wait = ch_retry_wait(tries, finish->pushback, ch_random(client->env));
     if (last || !ch_retry_budget_allows(&client->budget)) {
-        if (context) /* our caller must not go on where we gave up */
+        /* Our caller must not go on where we gave up. Long work has no caller. */
+        if (context && !(context->background.on && context->deadline == CH_NEVER))
             context->retries_forbidden = true;
         return false;
     }

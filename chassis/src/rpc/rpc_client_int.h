@@ -13,7 +13,7 @@
 enum {
     CH__CLIENT_METHODS_MAX = 128,
     CH__CLIENT_CODES = 17,
-    CH__CLIENT_METADATA_MAX = 20,
+    CH__CLIENT_METADATA_MAX = 21,
     CH__POOLED_BUFS_MAX = 64
 };
 
@@ -48,7 +48,7 @@ struct ch__client_out { /* metadata of one attempt */
     struct ch_metadata pairs[CH__CLIENT_METADATA_MAX];
     size_t count;
     uint64_t span;
-    char traceparent[56], criticality[2];
+    char traceparent[56], criticality[2], rows[12];
 };
 
 /* A unary call on its way. */

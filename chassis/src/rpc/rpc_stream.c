@@ -77,6 +77,7 @@ static CH_WAITS struct base_status end_of(struct ch_client_stream *stream)
             base_buf_free(&finish.spans);
         } else {
             ch__client_span(stream->method, stream->endpoint, stream->span, stream->begun, &finish);
+            ch__client_load_heard(finish.client_load);
             stream->end = finish.status;
             stream->unreached = finish.never_seen && finish.status.code == BASE_UNAVAILABLE;
         }

@@ -65,6 +65,10 @@ static const struct ch_config_key common_keys[] = {
     KEY(run, "run", CH_CONFIG_STRING, "",
         "id that the agent gives to this start of the task, so that its name service sessions end "
         "when the process exits"),
+    { "background-yield", CH_CONFIG_INT, offsetof(struct ch_service_config, background_yield), "60",
+      "how far imports, exports, index builds and backups yield to clients, up to 100; 0: not at "
+      "all",
+      0, 100, true },
     CH_CONFIG_LIVE(ch_service_config, usage, "usage", CH_CONFIG_BOOL, "true",
                    "count each project's usage"),
     KEY(faults, "faults", CH_CONFIG_BOOL, "false",
@@ -92,6 +96,7 @@ static struct ch__service *service_new(struct ch_env *env, const struct ch_servi
     BASE_ASSERT(!env->ext[CH_EXT_SERVICE]);
     struct ch__service *service = ch__env_ext(env, CH_EXT_SERVICE, sizeof(*service), service_free);
     service->env = env;
+    env->background_yield = &service->common.background_yield;
     service->def = def;
     service->begun = ch_now(env);
     service->sampler = ch__sampler_new(env);

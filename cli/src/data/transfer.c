@@ -4,6 +4,7 @@
 #include <inttypes.h>
 #include <strings.h>
 
+#include "chassis/background.h"
 #include "common/origin.h"
 
 static bool ends_with(const char *path, const char *end)
@@ -75,6 +76,7 @@ void cli_transfer_begin(struct cli_transfer *t, const char *kind, const struct c
     if (base_status_drop(qry_check_scope(&scope)) == BASE_OK)
         qry_run_add(&t->run, cli_transfer_database(t));
     qry_run_begin(&t->run);
+    ch_background_begin();
 }
 
 int cli_transfer_close(struct cli_transfer *t, struct base_status status, const char *done)

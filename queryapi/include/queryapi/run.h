@@ -93,7 +93,8 @@ struct qry_stage {
 };
 /* The source fills one page at a time. The sink takes up to `workers` pages at once, and gets them
  * in order only if that is 1. Returns the first failure, once no page is in flight.
- * With QRY_READ_AHEAD the sink takes one page at a time, while the source fills the next. */
+ * With QRY_READ_AHEAD the sink takes one page at a time, while the source fills the next.
+ * Each page is a step of chassis/background.h. */
 #define QRY_READ_AHEAD SIZE_MAX
 struct base_status qry_run_pages(struct qry_run *run, struct qry_stage source,
                                  struct qry_stage sink, size_t workers) CH_WAITS BASE_MUST_CHECK;

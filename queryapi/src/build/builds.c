@@ -20,6 +20,7 @@
 #include "base/backoff.h"
 #include "base/codec.h"
 #include "build.h"
+#include "chassis/background.h"
 #include "chassis/event.h"
 #include "chassis/version.h"
 #include "request/databases.h"
@@ -246,6 +247,7 @@ static void run(void *arg)
 {
     CH_FIBER_ENTRY();
     struct build *b = arg;
+    ch_background_begin();
     ch_work_for_tenant(base_bytes_str(b->database));
     struct build **link = &b->request.server->builds;
     while (try_all(b))

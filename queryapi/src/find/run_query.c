@@ -5,6 +5,7 @@
  * come to. */
 #include <sys/param.h>
 
+#include "chassis/background.h"
 #include "chassis/sim.h"
 #include "entity/mask.h"
 #include "explain.h"
@@ -151,7 +152,7 @@ static CH_WAITS struct base_status fill_batch(struct running *r)
 static CH_WAITS struct base_status run_ordinary(struct running *r, struct qry_explained *explained)
 {
     r->read.bulk = is_long_walk(r);
-    size_t most = r->most = most_results(r);
+    size_t most = r->most = ch_background_rows(most_results(r));
     size_t page =
         r->query.limit >= 0 && (size_t)r->query.limit < most ? (size_t)r->query.limit : most;
     page += r->query.offset < SKIP_MAX ? (size_t)r->query.offset : SKIP_MAX;

@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <sys/param.h>
 
+#include "chassis/background.h"
 #include "chassis/env.h"
 #include "chassis/proto.h"
 #include "records.h"
@@ -185,6 +186,7 @@ struct flow {
     struct qry_run *run;
     struct qry_stage source, sink;
     bool reads_ahead;
+    size_t workers;
     struct ch_mutex reading, writing; /* the second only if it reads ahead */
     bool drained;
     struct base_status failure; /* the first one. The run may go on with other work. */
@@ -226,11 +228,15 @@ static void worker_run(void *arg)
     struct flow *f = arg;
     struct qry_page page = { 0 };
     struct base_status status = BASE_STATUS_OK;
+    ch_time began = ch_now(f->run->cluster.env);
     while (page_read(f, &page, &status)) {
         status = f->reads_ahead ? page_write_in_turn(f, &page) : f->sink.call(f->sink.self, &page);
         if (base_failed(status))
             break;
         qry_run_count(f->run, page.count, page.bytes);
+        if (!f->drained)
+            ch_background_rest(began, f->workers);
+        began = ch_now(f->run->cluster.env);
         base_arena_reset(&page.arena);
         page = (struct qry_page){ page.arena };
     }
@@ -246,10 +252,11 @@ struct base_status qry_run_pages(struct qry_run *run, struct qry_stage source,
                                  struct qry_stage sink, size_t workers)
 {
     struct flow f = { run, source, sink, workers == QRY_READ_AHEAD };
+    f.workers = f.reads_ahead ? 2 : workers;
     if (workers == 1)
         worker_run(&f);
     else
-        ch_gather_many("pages", f.reads_ahead ? 2 : workers, worker_run, &f);
+        ch_gather_many("pages", f.workers, worker_run, &f);
     return base_failed(f.failure) ? f.failure : base_status_copy(&run->failure);
 }
 

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <sys/param.h>
 
+#include "chassis/background.h"
 #include "chassis/rights.h"
 #include "entity/rows.h"
 #include "resume.h"
@@ -224,6 +225,7 @@ static void run(void *arg)
 {
     CH_FIBER_ENTRY();
     struct qry_transfer *t = arg;
+    ch_background_begin();
     ch_work_for(t->request.scope.project, t->request.scope.database);
     struct ch_env *env = t->request.server->env;
     struct base_status status = qry_for_client(t->request.server, t->run.id, t->work(t)),

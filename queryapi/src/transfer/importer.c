@@ -1,6 +1,7 @@
 /* importer.c: see queryapi/transfer.h. A page of the run is one batch. */
 #include <inttypes.h>
 
+#include "chassis/background.h"
 #include "import_files.h"
 #include "queryapi/path.h"
 
@@ -79,7 +80,7 @@ static CH_WAITS struct base_status batch_read(void *self, struct qry_page *page)
         BASE_TRY(im->next ? status
                           : base_status_wrap(status, "%s, before byte %" PRIu64,
                                              r->records.file.path, r->records.log.offset));
-    } while (entity && page->count < im->batch && bytes < BATCH_BYTES &&
+    } while (entity && page->count < ch_background_rows(im->batch) && bytes < BATCH_BYTES &&
              page->arena.bytes < BATCH_MEMORY);
     page->bytes = r->records.log.offset - batch->offset;
     page->last = !entity;

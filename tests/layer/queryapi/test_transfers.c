@@ -125,6 +125,37 @@ BED_TEST(an_export_comes_back)
     cr_assert(count(t, "q", "", "SELECT * FROM City") == 30);
 }
 
+static bool clients_done;
+
+static void look_up(void *t)
+{
+    CH_FIBER_ENTRY();
+    while (!clients_done)
+        bed_call(t, LOOKUP, "{'keys':[{'path':[{'kind':'City','id':'1'}]}]}");
+}
+
+BED_TEST(an_import_takes_smaller_steps_beside_clients)
+{
+    enum { ENTITIES = 1500 };
+    struct ch_gather clients;
+    switch_on(t);
+    for (int i = 1; i <= ENTITIES; i++)
+        put(t, "", "City", i, "");
+    const char *url = export(t, "{'outputUrlPrefix':'gs://bucket/monday'}");
+    (void)!ch_sleep_until(t->env, ch_in(t->env, CH_S));
+    uint64_t before = t->store.commits_done;
+    cr_assert_eq(import(t, "q", url, ""), ENTITIES);
+    uint64_t alone = t->store.commits_done - before;
+    ch_gather_init(&clients, "clients");
+    ch_gather_add(&clients, look_up, t);
+    (void)!ch_sleep_until(t->env, ch_in(t->env, CH_S / 4));
+    cr_assert_eq(import(t, "r", url, ""), ENTITIES);
+    clients_done = true;
+    ch_gather_wait(&clients);
+    cr_assert_geq(t->store.commits_done - before - alone, alone + 2);
+    cr_assert_eq(count(t, "r", "", "SELECT __key__ FROM City"), ENTITIES);
+}
+
 /* The filter chooses by kind and by namespace, on either way. */
 BED_TEST(chosen_entities)
 {

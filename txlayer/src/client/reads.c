@@ -1,5 +1,6 @@
 /* reads.c: gets and scans of txlayer.h. In a spread database each key goes to its owner. */
 #include "base/codec.h"
+#include "chassis/background.h"
 #include "client_int.h"
 #include "page.h"
 
@@ -295,6 +296,9 @@ struct base_status txn__stored_scan(struct txn_client *client, const char *datab
     request->bulk = scan->bulk;
     request->packed = true;
     request->limit = scan->limit < UINT32_MAX ? (uint32_t)scan->limit : UINT32_MAX;
+    size_t step = ch_background_rows(scan->limit ? scan->limit : SIZE_MAX);
+    if (scan->bulk && !scan->count_only && step < UINT32_MAX)
+        request->limit = (uint32_t)step;
     request->with_generation = generation != NULL;
     request->common = ch_data_of(scan->common);
     request->mapping = scan->mapping ? mapping_of(scan->mapping, arena) : NULL;

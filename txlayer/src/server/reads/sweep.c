@@ -14,6 +14,7 @@
 #include <stdio.h>
 #include <sys/param.h>
 
+#include "chassis/background.h"
 #include "chassis/context.h"
 #include "chassis/log.h"
 #include "chassis/trouble.h"
@@ -160,7 +161,7 @@ static CH_WAITS struct base_status ask_owners(struct sweep *sweep, struct txn__l
 }
 
 /* Removes from the database's next rows what could no longer be read at the timestamp `at`. */
-static CH_WAITS struct base_status prune_some(struct sweep *sweep, uint64_t at,
+static CH_WAITS struct base_status prune_some(struct sweep *sweep, uint64_t at, size_t rows,
                                               struct base_arena *arena)
 {
     struct txn__lead *lead = sweep->lead;
@@ -176,7 +177,7 @@ static CH_WAITS struct base_status prune_some(struct sweep *sweep, uint64_t at,
     struct txn__garbage_range range = { .from = base_buf_bytes(&sweep->cursor),
                                         .to = txn__full_end_in(arena, database, BASE_BYTES_EMPTY),
                                         .horizon = history.earliest,
-                                        .rows_max = TXN__SWEEP_ROWS,
+                                        .rows_max = rows,
                                         .bytes_max = TXN__PAGE_BYTES,
                                         .time_max = STEP_MS * CH_MS };
     BASE_TRY(txn__data_garbage(lead->shard->tables, &range, read_deadline(sweep), arena, &page));
@@ -275,6 +276,8 @@ static ch_time step_failed(struct sweep *sweep, const struct base_status *status
 
 static CH_WAITS struct base_status work(struct sweep *sweep, uint64_t at, struct base_arena *arena)
 {
+    /* Small steps would not keep up with the writers that make much garbage. */
+    size_t rows = sweep->much ? TXN__SWEEP_ROWS : ch_background_rows(TXN__SWEEP_ROWS);
     sweep->much = false;
     if (!sweep->resumed)
         return resume(sweep, arena);
@@ -282,7 +285,7 @@ static CH_WAITS struct base_status work(struct sweep *sweep, uint64_t at, struct
         base_status_drop(note_progress(sweep, arena)); /* only the next term would miss it */
         sweep->note_at = ch_in(sweep->lead->env, NOTE_S * CH_S);
     }
-    return sweep->in_turn ? prune_some(sweep, at, arena) : next_turn(sweep, arena);
+    return sweep->in_turn ? prune_some(sweep, at, rows, arena) : next_turn(sweep, arena);
 }
 
 /* Returns how long to rest. */
@@ -305,6 +308,7 @@ static CH_WAITS ch_time step(struct sweep *sweep)
         return pause;
     }
     sweep->failures = 0;
+    ch_background_rest(begun, 0);
     ch_time took = MIN(ch_now(lead->env) - begun, TXN__TABLE_CALL_MS * CH_MS),
             rest = took * (sweep->much ? 1 : REST_CLEAN) + REST_MS_MIN * CH_MS;
     if (!sweep->database.len)
@@ -321,7 +325,7 @@ static void run_sweep(void *arg)
     CH_FIBER_ENTRY();
     struct txn__lead *lead = arg;
     struct sweep sweep = { .lead = lead };
-    struct ch_context background = { .criticality = CH_BACKGROUND };
+    struct ch_context background = { .criticality = CH_BACKGROUND, .background.on = true };
     ch_time rest = at_most(&sweep, RESUME_S);
     snprintf(sweep.name, sizeof(sweep.name), "pruning of shard %u", lead->shard->index);
     ch_context_share(&background);
