@@ -3,6 +3,7 @@
 const { spawn } = require('child_process');
 const { once } = require('events');
 const { setTimeout: sleep } = require('timers/promises');
+const { runBulk, WORKS } = require('./bulk');
 const { generatorArguments } = require('./generator');
 const { retry, peakMiB } = require('./host');
 const options = require('./options');
@@ -34,7 +35,7 @@ async function duringFlood(side, sender, action) {
 }
 
 async function floodRound(side, sender) {
-  const victim = () => side.generate({ operation: 'lookup', outstanding: 1, seconds: 2 * options.seconds });
+  const victim = () => side.generate({ operation: options['quiet-operation'], outstanding: 1, seconds: 2 * options.seconds });
   const quiet = await retry(victim); // the last flood may have ended the server
   const [{ pid }] = side.cluster.endpoints('queryserver'), before = peakMiB(pid), notes = [];
   const { result: flooded, flood, refusal } = await duringFlood(side, sender, () => {
@@ -55,14 +56,14 @@ async function floodRound(side, sender) {
 }
 
 function printFlood(results, sender) {
-  const title = `lone lookups while ${sender === 'project' ? 'another project' : 'a client without a token'} floods the port with ` +
+  const title = `one ${options['quiet-operation']} at a time while ${sender === 'project' ? 'another project' : 'a client without a token'} floods the port with ` +
     `${options['flood-operation']}, ${options['flood-connections']} connections of ${options['flood-outstanding']} outstanding`;
   printTable(title, [...results].map(([side, rounds]) => ({
     '': side.name,
     'quiet p99, us': spread(column(rounds, 'quiet')),
     'flooded p99, us': spread(column(rounds, 'flooded')),
     'flooded/quiet': show(median(ratios(column(rounds, 'flooded'), column(rounds, 'quiet')))),
-    'flooded lookups': show(median(column(rounds, 'calls'))),
+    'flooded calls': show(median(column(rounds, 'calls'))),
     'flood: served/s': show(median(column(rounds, 'served'))),
     'refused/s': show(median(column(rounds, 'refused'))),
     'peak RSS, MiB': `${show(rounds[0].before)} -> ${show(Math.max(...column(rounds, 'peak')))}`,
@@ -72,16 +73,18 @@ function printFlood(results, sender) {
 }
 
 async function runFloods() {
-  for (const sender of options.flood) {
+  for (const sender of options.flood.filter(name => !WORKS[name])) {
     const sides = options.builds.map(build => new Strata(build, { secured: true, machines: 1, loads: [{ operation: 'lookup' }] }));
     const results = new Map(sides.map(side => [side, []]));
     await inTurns(sides, async (side, round) => {
       if (round === 0) await side.fillEntities(FLOODING_PROJECT);
-      side.warm('lookup');
+      side.warm(options['quiet-operation']);
       results.get(side).push(await floodRound(side, sender));
     });
     printFlood(results, sender);
   }
+  const works = options.flood.filter(name => WORKS[name]);
+  if (works.length) await runBulk(works);
 }
 
 module.exports = { runFloods };

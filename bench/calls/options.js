@@ -33,6 +33,10 @@ Without --suites, these choose what is measured:
   --transports plain,tls          with tls, each call has a token
   --machines 1                    or 3. With tls, those are network namespaces with mutual TLS between them
   --flood project,anonymous       instead: lone lookups over TLS at one machine, while another project or a client without a token floods the port
+  --flood import,index,export,backup  the same beside such work in another project
+  --flood-rows 60000              entities of that work
+  --background-yield N            sets that setting in the last build
+  --quiet-operation lookup        or upsert, query: the lone calls
   --flood-operation lookup        or empty, upsert, query
   --flood-connections 8
   --flood-outstanding 256         on each connection
@@ -57,7 +61,8 @@ const OPERATIONS = ['empty', 'lookup', 'query', 'upsert', 'upsert-cold', 'upsert
   'accounts-transfer', 'accounts-stepwise', 'accounts-increment', 'accounts-upsert', 'read', 'scan', 'write'];
 const WITHOUT_SUITES = {
   operations: 'empty,lookup,read', outstanding: '64,1', transports: 'plain,tls', machines: '1', flood: '', 'flood-operation': 'lookup',
-  'flood-connections': '8', 'flood-outstanding': '256', 'flood-value-bytes': '100',
+  'flood-connections': '8', 'flood-outstanding': '256', 'flood-value-bytes': '100', 'flood-rows': '60000',
+  'background-yield': '', 'quiet-operation': 'lookup',
 };
 const DEFAULTS = {
   ...WITHOUT_SUITES, suites: '', rounds: '5', seconds: '0.9', rows: '2000', 'value-bytes': '100', 'table-rows': '', 'table-value-bytes': '',
@@ -74,7 +79,8 @@ const COUNT = '[1-9]\\d*', list = words => `(${words.join('|')})(,(${words.join(
 const FORMS = {
   suites: `|${list([...SUITES, ...PRESSURE_SUITES])}`,
   operations: list(OPERATIONS), outstanding: list([COUNT]), transports: list(['plain', 'tls']), machines: '1|3',
-  flood: `|${list(['project', 'anonymous'])}`, 'flood-operation': 'empty|lookup|upsert|query', rounds: COUNT, seconds: '(?=.*[1-9])\\d*\\.?\\d+',
+  flood: `|${list(['project', 'anonymous', 'import', 'index', 'export', 'backup'])}`, 'flood-rows': COUNT, 'quiet-operation': 'lookup|upsert|query',
+  'flood-operation': 'empty|lookup|upsert|query', rounds: COUNT, seconds: '(?=.*[1-9])\\d*\\.?\\d+',
   rows: `${COUNT}00`, 'value-bytes': COUNT, 'table-rows': `${COUNT}00`, 'table-value-bytes': COUNT, 'cache-bytes': `|${COUNT}`,
   queryservers: '1|2', forwarded: 'yes|no', postgres: 'yes|no', resting: 'stopped|running',
 };

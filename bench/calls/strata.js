@@ -4,8 +4,8 @@
 // begins with the same steps: put the data in its place, wait for compactions, and warm the caches.
 'use strict';
 const { Cluster } = require('./cluster');
-const { isBigtable, generate, warmUpFlags } = require('./generator');
-const { retry } = require('./host');
+const { isBigtable, generate, generatorArguments, warmUpFlags } = require('./generator');
+const { execute, retry } = require('./host');
 const options = require('./options');
 
 const PROJECT = 'bench', TABLE = `projects/${PROJECT}/instances/bench/tables/calls`, KEY_DIGITS = 8;
@@ -51,6 +51,13 @@ class Strata {
 
   generate(flags, processes) {
     return generate(this.flags(flags), processes);
+  }
+
+  // The same without blocking, and without a report on processes.
+  async generateAside(flags) {
+    const { stdout } = await execute(options.generator, generatorArguments(this.flags(flags)))
+      .catch(error => Promise.reject(new Error(`${flags.operation}: ${error.stderr}`)));
+    return JSON.parse(stdout);
   }
 
   configure(settings) {
