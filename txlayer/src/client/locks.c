@@ -51,7 +51,7 @@ static request_t *request_of(const char *database, const struct txn_lock *lock, 
 }
 
 /* Sends *timestamp, and raises it to the reply's. A caller leaves the queue well before its
- * deadline. Otherwise an overloaded key would go only to callers that have no time left to commit. */
+ * deadline. Otherwise an overloaded key would go only to callers that have no time to commit. */
 static CH_WAITS struct base_status ask(struct txn_client *client, const char *database,
                                        request_t *request, ch_time deadline,
                                        struct base_arena *arena, uint64_t *timestamp)

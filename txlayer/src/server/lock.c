@@ -13,7 +13,7 @@ typedef Strata__Txlayer__V1__LockRequest request_t;
 
 /* A waiter keeps a call open in this server and in its caller. If waiters took all places there,
  * the holder's commit would find none. So a request is refused when it would wait beside so many
- * others of its database. Later reads may hold locks, and writers need no further client request. */
+ * others of its database. Later reads may hold locks, and writers need no further request. */
 enum { FIRST_READS_MAX = 512, LATER_READS_MAX = 768, WRITES_MAX = 3000 };
 
 struct waiter {
