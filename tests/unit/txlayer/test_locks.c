@@ -138,6 +138,20 @@ Test(locks, a_key_is_hot_only_if_the_wounded_reader_writes_it_too)
     }
 }
 
+Test(locks, a_key_that_is_read_before_a_hot_one_becomes_hot_too)
+{
+    make_hot("a");
+    READS(1, "a", LOCKED);
+    READS(2, "b", LOCKED);
+    READS(2, "a", LOCK_WAIT);
+    READS(1, "b", LOCKED);
+    WRITES(1, "b", LOCKED);
+    WOKEN(2, LOCK_LOST);
+    drop(1);
+    READS(3, "b", LOCKED);
+    READS(4, "b", LOCK_WAIT);
+}
+
 Test(locks, a_waiting_writer_is_not_overtaken)
 {
     /* Else a key that is always being read could never be written. */

@@ -295,7 +295,9 @@ static void meet_other(struct txn__span_node *node, void *arg)
     struct search *search = arg;
     if (lock->locker == search->wish->locker || !conflict(lock->mode, search->mode))
         return;
-    if (lock->mode != WRITE && ((search->own && lock->written) || search->mode == UPDATE))
+    /* A reader that is wounded in a queue never gets to show what it would write. */
+    bool competes = lock->written || !LIST_EMPTY(&lock->locker->wishes);
+    if (lock->mode != WRITE && ((search->own && competes) || search->mode == UPDATE))
         txn__hot_keys_mark(&search->locks->hot,
                            search->own ? search->own->node.start : search->span->start,
                            search->now_ms);
