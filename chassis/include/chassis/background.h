@@ -12,8 +12,8 @@
  *         ch_background_rest(began, 1);
  *     }
  *
- * Steps do not shrink below 5,000 rows for each second that they take, and a rest has a limit. So
- * the work ends under any load. In other fibers, the last two functions change nothing. */
+ * Steps have a minimum and rests a maximum, so the work ends under any load. In other fibers, the
+ * last two functions change nothing. */
 #ifndef CHASSIS_BACKGROUND_H
 #define CHASSIS_BACKGROUND_H
 

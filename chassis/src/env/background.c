@@ -17,7 +17,10 @@ enum {
     ROWS_MIN = 32,
     ROWS_FIRST = 128,
     ROWS_MAX = 16384,
-    ROW_US_MAX = 200, /* of a step's time; beyond it the step grows */
+    /* Steps that take longer for each row probably wait for a disk or another zone. They grow, up
+     * to so many rows of all workers together. */
+    ROW_US_MAX = 200,
+    SLOW_ROWS_MAX = 512,
 };
 
 /* ---- the load ---- */
@@ -81,12 +84,13 @@ size_t ch_background_rows(size_t most)
     return work && work->rows ? MIN(most, work->rows) : most;
 }
 
-static uint32_t next_rows(uint32_t rows, ch_time took, ch_time load)
+static uint32_t next_rows(uint32_t rows, ch_time took, ch_time load, size_t workers)
 {
     ch_time wanted = (LIGHT_STEP_US - (LIGHT_STEP_US - FULL_STEP_US) * load / FULL_LOAD) * CH_US;
     if (!rows)
         return ROWS_FIRST;
-    if (took < wanted || took > (ch_time)rows * ROW_US_MAX * CH_US)
+    ch_time all = (ch_time)(rows * MAX(workers, 1));
+    if (took < wanted || (all < SLOW_ROWS_MAX && took > all * ROW_US_MAX * CH_US))
         return MIN(rows + rows / 8, ROWS_MAX);
     return MAX(rows - rows / 8, ROWS_MIN);
 }
@@ -98,7 +102,7 @@ void ch_background_rest(ch_time began, size_t workers)
         return;
     struct ch_env *env = ch_fiber_env();
     ch_time took = ch_now(env) - began, load = ch__client_load(env);
-    work->rows = load ? next_rows(work->rows, took, load) : 0;
+    work->rows = load ? next_rows(work->rows, took, load, workers) : 0;
     ch_time rest = MIN(took * FULL_REST, REST_MAX_MS * CH_MS) * (ch_time)workers * load / FULL_LOAD;
     if (rest > 0) /* the next step notices a cancellation */
         (void)!ch_sleep_until(env, ch_in(env, rest));
