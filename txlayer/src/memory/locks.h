@@ -8,7 +8,7 @@
  * wish, gets all its ranges or none. A write lock conflicts with every other locker's lock that
  * overlaps it. A read lock is shared, unless its key is hot (hot_keys.h). Then it is an update
  * lock, which also conflicts with other update locks. A key becomes hot when two lockers have read
- * it together, and both want to write it.
+ * it together, one wants to write it, and the other wants that too or waits for a lock.
  * 1. A writer wounds younger readers (a greater `since`): it takes all their locks away. But if it
  *    has no locks yet, it first waits for update locks. All other conflicts are waited out.
  * 2. Wishes queue by age. One whose locker has no locks counts as a quarter of a second younger, so
