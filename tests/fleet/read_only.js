@@ -77,6 +77,9 @@ async function main() {
     assert.strictEqual(viewer('tls').text, admin('tls'));
   });
   await check('each change is refused', () => {
+    // The refusal comes before the other reasons to keep m1: it has the only copies of sealed blocks, and a job is bound to it.
+    admin(`backup create ${dir}/flushed`);
+    admin('backup schedule --machine m1');
     for (const command of ['admin token eve', 'admin token eve --read-only', 'admin delete admin --yes', 'machine token', 'machine cordon m1', 'job kill mine --yes',
       'job scale mine 2', 'setting set log-level debug', 'page txserver/0 configz log-level=debug', 'quota set shop --reads-per-second 1', 'monitor create m',
       'credentials create --project shop web', 'tls unset --yes', 'backup schedule off', 'backup schedule --keep 1s', 'put Task/1 {} --project shop',

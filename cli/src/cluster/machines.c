@@ -322,8 +322,10 @@ static CH_WAITS BASE_MUST_CHECK struct base_status drain(struct cli *cli, const 
     int64_t blocks_total = 0, blocks_before = 0;
     ch_time changed = ch_now(cli->env);
 
-    BASE_TRY(tasks_check(cli, name));
-    BASE_TRY(cli_shards_drain_check(cli, name));
+    if (!cli_is_viewer(cli)) { /* the clustermaster refuses it, which no advice should hide */
+        BASE_TRY(tasks_check(cli, name));
+        BASE_TRY(cli_shards_drain_check(cli, name));
+    }
     BASE_TRY(mode_set(cli, name, CLI_MACHINE(DRAINING), 0));
     BASE_TRY(cli_master_replace(cli, name));
     for (size_t left = 1; left > 0;) {
@@ -407,10 +409,10 @@ static CH_WAITS BASE_MUST_CHECK struct base_status forget(struct cli *cli, const
 
     if (!cli_is_fleet(cli))
         BASE_TRY(down_wait(cli, name));
-    if (!lose_data)
+    if (!lose_data && !cli_is_viewer(cli)) { /* as in drain */
         BASE_TRY(cli_shards_loss_check(cli, name));
-    if (!lose_data)
         BASE_TRY(blocks_check(cli, name));
+    }
     request.name = ch_data_str(name);
     request.lose_data = lose_data;
     BASE_TRY(cli_cell_call(cli, STRATA__CLUSTERMGR__V1__CELL__FORGET_MACHINE, &request, CLI_CALL_MS,

@@ -68,6 +68,8 @@ bool cli_fleet_need(struct cli *cli);
 /* In a fleet: whether this command is an administrator's, and the folder of its credentials. */
 bool cli_is_admin(struct cli *cli);
 const char *cli_credentials_dir(struct cli *cli);
+/* Whether they are a read-only administrator's. It is the servers that refuse its changes. */
+bool cli_is_viewer(struct cli *cli) CH_WAITS;
 /* Has the next call connect anew, with the credentials that DIR has then. */
 void cli_reconnect(struct cli *cli) CH_WAITS;
 /* Loads the cell of another folder. The command is about that one from now on. */

@@ -3,6 +3,7 @@
 #include <unistd.h>
 
 #include "cli.h"
+#include "clustermgr/credentials.h"
 
 bool cli_is_admin(struct cli *cli)
 {
@@ -16,6 +17,18 @@ const char *cli_credentials_dir(struct cli *cli)
     struct clu_dir dir = cli_dir(cli);
 
     return clu_dir_credentials(&dir);
+}
+
+bool cli_is_viewer(struct cli *cli)
+{
+    struct ch_certificate_facts facts;
+    struct base_bytes pem;
+
+    return cli_is_fleet(cli) &&
+           base_status_drop(clu_credentials_read(cli->env, cli_credentials_dir(cli), "own.pem",
+                                                 &cli->arena, &pem)) == BASE_OK &&
+           base_status_drop(ch_certificate_read(pem, &facts)) == BASE_OK &&
+           facts.identity.kind == CH_VIEWER;
 }
 
 bool cli_is_fleet(struct cli *cli)

@@ -16,19 +16,6 @@ static const char *secret_make(struct cli *cli)
     return base_arena_printf(&cli->arena, "%016" PRIx64 "%016" PRIx64, bits[0], bits[1]);
 }
 
-/* The servers refuse such a caller's changes anyway. The pages must know, to disable them. */
-static CH_WAITS bool is_viewer(struct cli *cli)
-{
-    struct ch_certificate_facts facts;
-    struct base_bytes pem;
-
-    return cli_is_fleet(cli) &&
-           base_status_drop(clu_credentials_read(cli->env, cli_credentials_dir(cli), "own.pem",
-                                                 &cli->arena, &pem)) == BASE_OK &&
-           base_status_drop(ch_certificate_read(pem, &facts)) == BASE_OK &&
-           facts.identity.kind == CH_VIEWER;
-}
-
 /* Until the command is interrupted. With an old roster the console would refuse new machines. */
 static CH_WAITS void credentials_follow(struct cli *cli)
 {
@@ -54,7 +41,8 @@ static CH_WAITS int console_show(struct cli *cli, const struct cli_args *args)
         return CLI_OK;
     }
     struct console_server server = { cli_observed(cli), secret_make(cli),
-                                     .read_only = cli_has(args, "--read-only") || is_viewer(cli) };
+                                     .read_only =
+                                         cli_has(args, "--read-only") || cli_is_viewer(cli) };
     struct ch_http_handler handler = console_server_handler(&server);
     struct base_status status = ch_http_start(
         cli->env, base_arena_printf(&cli->arena, "127.0.0.1:%d", port), &handler, &http);
