@@ -147,7 +147,7 @@ static CH_WAITS struct base_status deletion_follow(struct cli_db *db,
 {
     Google__Longrunning__GetOperationRequest request =
         GOOGLE__LONGRUNNING__GET_OPERATION_REQUEST__INIT;
-    struct cli_progress bar = { db->cli->env, "deleting" };
+    struct cli_progress bar = { db->cli->env, "deleting", "entities" };
     int64_t deleted = 0;
 
     request.name = ch_data_str(cli_str(db->cli, operation->name));
@@ -161,17 +161,24 @@ static CH_WAITS struct base_status deletion_follow(struct cli_db *db,
         deleted = metadata->progress_documents ? metadata->progress_documents->completed_work : 0;
         if (operation->done)
             break;
-        cli_progress_update(&bar, (double)deleted, 0, "entities");
+        cli_progress_update(&bar, (double)deleted, 0, NULL);
         if (ch_sleep_until(db->cli->env, ch_in(db->cli->env, POLL_MS * CH_MS)) == CH_CANCELLED)
             return base_status_make(BASE_CANCELLED, "the deletion goes on in the server");
-        BASE_TRY(cli_db_call(db,
-                             &google__longrunning__operations__service
-                                  .methods[GOOGLE__LONGRUNNING__OPERATIONS__GET_OPERATION],
-                             &request, &operation));
+        BASE_TRY(base_status_wrap(
+            cli_db_call(db,
+                        &google__longrunning__operations__service
+                             .methods[GOOGLE__LONGRUNNING__OPERATIONS__GET_OPERATION],
+                        &request, &operation),
+            "the deletion may be unfinished (see strata operations)"));
     }
+    bool failed = operation->result_case == GOOGLE__LONGRUNNING__OPERATION__RESULT_ERROR;
+    /* A queryserver that has died could not record its last steps. */
+    bool unsure = failed && operation->error->code == BASE_UNAVAILABLE;
+
     cli_progress_clear();
-    printf("deleted %" PRId64 " entit%s\n", deleted, deleted == 1 ? "y" : "ies");
-    if (operation->result_case != GOOGLE__LONGRUNNING__OPERATION__RESULT_ERROR)
+    printf("deleted %" PRId64 " entit%s%s\n", deleted, deleted == 1 ? "y" : "ies",
+           unsure ? ", and perhaps more" : "");
+    if (!failed)
         return BASE_STATUS_OK;
     return base_status_make(BASE_ABORTED, "others remain: %s",
                             cli_str(db->cli, operation->error->message));
