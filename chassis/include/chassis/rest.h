@@ -32,8 +32,8 @@ struct ch_rest_api {
                               struct base_arena *arena, void **reply) CH_WAITS_SLOT;
 };
 
-/* The whole of an HTTP handler. "/" answers 200, for health checks. A path without a route gets
- * 404. */
+/* The whole of an HTTP handler. "/" answers 200, and "/readyz" 200 or 503 (ch_server_set_probe),
+ * both without credentials. A path without a route gets 404. */
 void ch_rest_serve(struct ch_server *server, const struct ch_rest_api *api, void *self,
                    const struct ch_http_request *request, struct ch_http_reply *reply) CH_WAITS;
 /* Answers with a failed status, in the request's format. */

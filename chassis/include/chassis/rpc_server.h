@@ -138,8 +138,16 @@ void ch_server_add_service(struct ch_server *server, const struct ch_service *se
 struct base_status ch_server_start(struct ch_server *server) CH_WAITS BASE_MUST_CHECK;
 const char *ch_server_address(const struct ch_server *server); /* as bound, with the real port */
 const char *ch_server_front(const struct ch_server *server);   /* the same; "": there is none */
-/* Sets the answer of grpc.health.v1, which naming's checks use: NOT_SERVING until first set. */
+/* Sets the task's health, which its agent reads by grpc.health.v1: NOT_SERVING until first set. */
 void ch_server_set_serving(struct ch_server *server, bool serving);
+/* Tries, cheaply and within the deadline, whether clients' requests can be served. Returns NULL if
+ * so, and otherwise a string literal that tells anybody why not. Mark it CH_WAITS. */
+typedef const char *ch_probe_fn(void *self, ch_time deadline);
+/* A server is *ready* while its task is healthy and its probe, if it has one, succeeds. Load
+ * balancers read that at the client port, by grpc.health.v1 or GET /readyz. Other ports report it
+ * for the service name "readiness". The probe runs only on demand (rpc/readiness.c). Before start;
+ * `self` is borrowed until the server has stopped. */
+void ch_server_set_probe(struct ch_server *server, ch_probe_fn *probe, void *self);
 /* True once ch_server_stop was called. Handlers of endless streams then end. */
 bool ch_server_stopping(const struct ch_server *server);
 /* For such a handler: `cond` is broadcast when the server begins to stop. Borrowed until the

@@ -1,5 +1,11 @@
-/* health.c: grpc.health.v1. The server as a whole and each service that it knows share one state,
- * because the server is one task. */
+/* health.c: grpc.health.v1. A service name stands for the task's health or for its readiness
+ * (readiness.c):
+ * - "readiness" stands for readiness at every port.
+ * - The health service's own name stands for the task's health at every port.
+ * - The empty name and the other services stand for readiness at the client port, where load
+ *   balancers ask, and for the task's health elsewhere. */
+#include <sys/param.h>
+
 #include "grpc/health/v1/health.pb-c.h"
 #include "grpc/health/v1/health.strata.h"
 #include "rpc_server_int.h"
@@ -8,9 +14,12 @@ typedef Grpc__Health__V1__HealthCheckRequest Request;
 typedef Grpc__Health__V1__HealthCheckResponse Response;
 typedef Grpc__Health__V1__HealthCheckResponse__ServingStatus State;
 
+static const char READINESS[] = "readiness";
+static const ch_time WATCH_PERIOD = CH_S;
+
 static bool knows(const struct ch_server *server, struct base_bytes name)
 {
-    if (name.len == 0)
+    if (name.len == 0 || base_bytes_eq_str(name, READINESS))
         return true;
     for (size_t i = 0; i < server->service_count; i++)
         if (base_bytes_eq_str(name, server->services[i]->name))
@@ -18,10 +27,17 @@ static bool knows(const struct ch_server *server, struct base_bytes name)
     return false;
 }
 
-static State state_of(const struct ch_server *server)
+static bool means_readiness(const struct ch_call *call, struct base_bytes name)
 {
-    return server->serving ? GRPC__HEALTH__V1__HEALTH_CHECK_RESPONSE__SERVING_STATUS__SERVING
-                           : GRPC__HEALTH__V1__HEALTH_CHECK_RESPONSE__SERVING_STATUS__NOT_SERVING;
+    return call->front ? !base_bytes_eq_str(name, grpc__health__v1__health__service.name)
+                       : base_bytes_eq_str(name, READINESS);
+}
+
+static CH_WAITS State state_of(struct ch_server *server, bool readiness)
+{
+    bool serving = readiness ? !ch__unready_reason(server) : server->serving;
+    return serving ? GRPC__HEALTH__V1__HEALTH_CHECK_RESPONSE__SERVING_STATUS__SERVING
+                   : GRPC__HEALTH__V1__HEALTH_CHECK_RESPONSE__SERVING_STATUS__NOT_SERVING;
 }
 
 static CH_WAITS struct base_status check(void *self, struct ch_call *call, const void *message,
@@ -34,7 +50,7 @@ static CH_WAITS struct base_status check(void *self, struct ch_call *call, const
                                 base_bytes_show(ch_call_arena(call), name, 200));
     Response *response =
         CH_MESSAGE(ch_call_arena(call), Response, grpc__health__v1__health_check_response);
-    response->status = state_of(server);
+    response->status = state_of(server, means_readiness(call, name));
     *reply = response;
     return BASE_STATUS_OK;
 }
@@ -47,6 +63,7 @@ static CH_WAITS struct base_status list(void *self, struct ch_call *call, const 
     Grpc__Health__V1__HealthListResponse *response = CH_MESSAGE(
         arena, Grpc__Health__V1__HealthListResponse, grpc__health__v1__health_list_response);
     typedef Grpc__Health__V1__HealthListResponse__StatusesEntry Entry;
+    State whole = state_of(server, call->front), task = state_of(server, false);
     response->n_statuses = server->service_count + 1;
     response->statuses = BASE_NEW_ARRAY(arena, Entry *, response->n_statuses);
     for (size_t i = 0; i < response->n_statuses; i++) {
@@ -54,7 +71,7 @@ static CH_WAITS struct base_status list(void *self, struct ch_call *call, const 
             CH_MESSAGE(arena, Entry, grpc__health__v1__health_list_response__statuses_entry);
         entry->key = ch_data_str(i ? server->services[i - 1]->name : "");
         entry->value = CH_MESSAGE(arena, Response, grpc__health__v1__health_check_response);
-        entry->value->status = state_of(server);
+        entry->value->status = means_readiness(call, ch_bytes_of(entry->key)) ? whole : task;
         response->statuses[i] = entry;
     }
     *reply = response;
@@ -68,20 +85,24 @@ static CH_WAITS struct base_status watch(void *self, struct ch_call *call)
     struct base_status status = ch_call_recv(call, NULL, &message);
     if (base_failed(status))
         return status;
-    bool known = knows(server, ch_bytes_of(((Request *)message)->service));
+    struct base_bytes name = ch_bytes_of(((Request *)message)->service);
+    bool known = knows(server, name), readiness = known && means_readiness(call, name);
+    Response sent = GRPC__HEALTH__V1__HEALTH_CHECK_RESPONSE__INIT;
     while (!base_failed(status)) {
-        Response response;
-        grpc__health__v1__health_check_response__init(&response);
-        uint64_t seen = server->health_generation;
-        response.status =
-            known ? state_of(server)
+        ch_time again = readiness ? ch_in(server->env, WATCH_PERIOD) : CH_NEVER;
+        State state =
+            known ? state_of(server, readiness)
                   : GRPC__HEALTH__V1__HEALTH_CHECK_RESPONSE__SERVING_STATUS__SERVICE_UNKNOWN;
-        status = ch_call_send(call, &response);
-        while (!base_failed(status) && seen == server->health_generation) {
-            if (server->stopping)
-                return base_status_make(BASE_UNAVAILABLE, "the server is stopping");
-            status = ch_outcome_status(
-                ch_cond_wait(&server->health_changed, ch_call_deadline(call)), "health watch");
+        if (state != sent.status) {
+            sent.status = state;
+            status = ch_call_send(call, &sent);
+        } else if (server->stopping) {
+            status = base_status_make(BASE_UNAVAILABLE, "the server is stopping");
+        } else {
+            ch_time deadline = ch_call_deadline(call);
+            enum ch_outcome outcome = ch_cond_wait(&server->health_changed, MIN(again, deadline));
+            if (outcome != CH_TIMEOUT || deadline <= again)
+                status = ch_outcome_status(outcome, "health watch");
         }
     }
     return status;

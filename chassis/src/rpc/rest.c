@@ -216,9 +216,11 @@ void ch_rest_serve(struct ch_server *server, const struct ch_rest_api *api, void
     struct exchange x = { .request = request };
     struct ch_visit visit;
     ch_time begun = ch_now(server->env);
-    if (strcmp(request->path, "/") == 0) {
-        *reply = (struct ch_http_reply){ .code = 200, .content_type = "text/plain" };
-        base_buf_put_str(&reply->body, "Ok\n");
+    bool readiness = strcmp(request->path, "/readyz") == 0;
+    if (readiness || strcmp(request->path, "/") == 0) {
+        const char *reason = readiness ? ch__unready_reason(server) : NULL;
+        *reply = (struct ch_http_reply){ .code = reason ? 503 : 200, .content_type = "text/plain" };
+        base_buf_printf(&reply->body, "%s\n", reason ? reason : "Ok");
         return;
     }
     int refusal = route_find(api, &x);

@@ -3,7 +3,7 @@
  *
  * Invariants:
  * 1. Methods are registered before start and never change after.
- * 2. The gate holds one fiber for each live call.
+ * 2. The gate holds one fiber for each live call, and that of the readiness probe.
  * 3. The server is freed only when no call is live and every listener is closed.
  * Stop: not serving (health watchers learn it) -> listeners drain (GOAWAY: clients go elsewhere) ->
  * running calls may finish until the deadline -> their fibers are cancelled -> calls whose client
@@ -223,7 +223,6 @@ void ch_server_set_serving(struct ch_server *server, bool serving)
     if (server->serving == serving)
         return;
     server->serving = serving;
-    server->health_generation++;
     ch_cond_broadcast(&server->health_changed);
 }
 

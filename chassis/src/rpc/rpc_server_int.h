@@ -60,6 +60,16 @@ struct ch__pressure {
     struct ch_timer timer;
 };
 
+struct ch__readiness {
+    ch_probe_fn *probe; /* NULL: none */
+    void *self;
+    bool running;
+    const char *reason; /* why the last probe failed; NULL: it did not */
+    ch_time next_probe, ready_until;
+    struct ch_cond probed;
+    size_t waiters;
+};
+
 struct ch_server {
     struct ch_env *env;
     const struct ch_transport *transport;
@@ -99,8 +109,9 @@ struct ch_server {
     size_t strangers;          /* calls without a project's place or a line on the roster */
     bool serving, stopping;
     struct ch_method reflection_alpha;
-    uint64_t health_generation, turned_away; /* turned_away: calls that came while it stopped */
+    uint64_t turned_away; /* calls that came while it stopped */
     struct ch_cond health_changed;
+    struct ch__readiness readiness;
 };
 
 /* Ends a call or a visit when its key is deleted or expires (key_watch.c). Zeroed, it is off. */
@@ -227,6 +238,9 @@ void ch__pressure_start(struct ch_server *server);
 /* ---- front_stats.c ---- */
 void ch__front_count(struct ch_server *server, struct ch__endpoint *endpoint, enum base_code code,
                      ch_time took);
+/* ---- readiness.c ---- */
+/* NULL: the server is ready. Waits for less than a second. */
+const char *ch__unready_reason(struct ch_server *server) CH_WAITS;
 /* ---- health.c, reflection.c ---- */
 void ch__health_register(struct ch_server *server);
 void ch__reflection_register(struct ch_server *server);

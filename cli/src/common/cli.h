@@ -161,7 +161,7 @@ struct base_status cli_call(struct cli *cli, const char *address, const struct c
 struct base_status cli_agent_call(struct cli *cli, const char *address, int method,
                                   const void *request, int64_t timeout_ms,
                                   void *reply) CH_WAITS BASE_MUST_CHECK;
-/* Whether the server at an address says SERVING (grpc.health.v1). */
+/* Whether the task at an address is healthy, even if it does not reach the rest of its cluster. */
 bool cli_serving(struct cli *cli, const char *address) CH_WAITS;
 /* Why no blockserver can be spared now. NULL: one can, or the cell is too small ever to. */
 const char *cli_replicas_missing(struct cli *cli, const CLI_PB(ListTasksReply) * tasks) CH_WAITS;

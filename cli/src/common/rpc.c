@@ -170,6 +170,8 @@ static CH_WAITS struct base_status health_ask(struct cli *cli, const char *addre
 {
     Grpc__Health__V1__HealthCheckRequest request = GRPC__HEALTH__V1__HEALTH_CHECK_REQUEST__INIT;
 
+    /* At a client port the empty name would ask for readiness. Every release knows this one. */
+    request.service = ch_data_str(grpc__health__v1__health__service.name);
     return cli_call(cli, address,
                     &grpc__health__v1__health__service.methods[GRPC__HEALTH__V1__HEALTH__CHECK],
                     &request, 1000, response);

@@ -334,6 +334,7 @@ static CH_WAITS struct base_status start_server(const struct ch_service_start *s
         base_calloc(1, sizeof(*routes) + qry_method_count * sizeof(routes->routes[0]));
     struct qry_server *server = &routes->server;
     init(server, start);
+    ch_server_set_probe(start->server, txn_client_probe, server->txn);
     ch_server_add_service(start->server, &google__datastore__v1__datastore__service);
     ch_server_add_service(start->server, &strata__queryapi__v1__indexes__service);
     ch_server_add_service(start->server, &google__datastore__admin__v1__datastore_admin__service);

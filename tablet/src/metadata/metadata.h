@@ -33,6 +33,9 @@ void tab_metadata_stop(struct tab_metadata *metadata) CH_WAITS; /* ends a tablet
 
 /* The client of one server. It lives as long as metadata. */
 struct ch_client *tab_metadata_peer(struct tab_metadata *metadata, const char *address);
+/* A ch_probe_fn (chassis/rpc_server.h) for a struct tab_metadata. It succeeds if the root tablet
+ * and the tabletservers that hold locks answer. Of more than 8 servers it tries a sample. */
+const char *tab_metadata_probe(void *metadata, ch_time deadline) CH_WAITS;
 
 /* ---- where a row is ---- */
 struct tab_location {

@@ -16,6 +16,7 @@ struct tab_metadata {
     struct ch_client_cache *peers;
     struct tab_places known;
     struct ch_name_watch *servers; /* the tabletservers' locks */
+    uint32_t first_pinged;         /* where the probe begins in `servers`; 0: not chosen yet */
     bool root_known;
     char root_address[TAB_ADDRESS_BYTES], root_server[TAB_SERVER_BYTES];
     uint64_t root_tablet;

@@ -318,6 +318,7 @@ static struct base_status server_start(const struct ch_service_start *start, voi
     tab_register_data(server);
     tab_register_changes(server);
     tab_register_queries(server);
+    ch_server_set_probe(server->rpc, tab_metadata_probe, server->store.metadata);
     ch_server_reserve(server->rpc, TAB_OWN_INSTANCE);
     tab_register_served_by(server, start->common->zone);
     tab_register_internal(server);

@@ -26,6 +26,9 @@ void txn_client_free(struct txn_client *client) CH_WAITS;
 /* Names the operation of all commits that the client sends from now on. The name appears in the
  * audit record of an administrator's writes. Its first 100 bytes are copied. NULL: none. */
 void txn_client_label(struct txn_client *client, const char *operation);
+/* A ch_probe_fn (chassis/rpc_server.h) for a struct txn_client. It succeeds if some shard has a
+ * leader, and the client reaches every leader. Of more than 16 leaders it tries a sample. */
+const char *txn_client_probe(void *client, ch_time deadline) CH_WAITS;
 
 enum {
     TXN_KEY_MAX = 8 << 10,     /* bytes of a row key */

@@ -33,6 +33,8 @@ void txn_client_free(struct txn_client *client)
     if (!client)
         return;
     ch_gate_stop(&client->telling);
+    if (client->probed)
+        ch_client_free(client->probed);
     txn__leaders_free(client->leaders);
     while (client->maps)
         forget(client, client->maps);

@@ -84,6 +84,7 @@ struct ch_naming *txn__naming_of(const struct txn__leaders *leaders, const char 
 struct txn_client {
     struct ch_env *env;
     struct txn__leaders *leaders;
+    struct ch_client *probed; /* any txserver, for probe.c; NULL before the first probe */
     struct txn__known_map *maps;
     struct txn__bulk bulk;
     struct txn__window *windows;
