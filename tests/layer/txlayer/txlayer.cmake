@@ -22,6 +22,6 @@ if(TARGET txlayer_core AND TARGET chassis)
   strata_test(test_txlayer_scans SOURCES ${CMAKE_CURRENT_LIST_DIR}/test_scans.c ${CMAKE_CURRENT_LIST_DIR}/groups.c
     ${CMAKE_CURRENT_LIST_DIR}/calls.c DEPS txlayer_doubles LABEL layer PRIVATE_OF txlayer)
   target_include_directories(test_txlayer_protocol PRIVATE ${CMAKE_SOURCE_DIR}/tablet/include)
-  strata_test(test_txlayer_placement SOURCES ${CMAKE_CURRENT_LIST_DIR}/test_placement.c ${CMAKE_CURRENT_LIST_DIR}/placed.c ${CMAKE_CURRENT_LIST_DIR}/calls.c
+  strata_test(test_txlayer_placement SOURCES ${CMAKE_CURRENT_LIST_DIR}/test_placement.c ${CMAKE_CURRENT_LIST_DIR}/test_probe.c ${CMAKE_CURRENT_LIST_DIR}/placed.c ${CMAKE_CURRENT_LIST_DIR}/calls.c
     DEPS txlayer_doubles LABEL layer PRIVATE_OF txlayer)
 endif()

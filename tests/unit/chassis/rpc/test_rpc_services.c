@@ -93,6 +93,105 @@ RPC_TEST(health_watch)
     ch_stream_free(unknown);
 }
 
+/* ---- readiness, in simulated time ---- */
+
+static ch_time outage_until;
+
+/* Hangs during an outage, as a call to a silent host does. */
+static CH_WAITS const char *probe(void *self, ch_time deadline)
+{
+    struct echo *t = self;
+    bool fails = ch_now(t->env) < outage_until;
+    t->calls++;
+    cr_assert_eq(t->inside++, 0, "two probes at once");
+    (void)ch_sleep_until(t->env, fails ? deadline : ch_in(t->env, CH_MS));
+    t->inside--;
+    return fails ? "no answer" : NULL;
+}
+
+static CH_WAITS void connect_probed(struct echo *t, bool front)
+{
+    t->server_options.front = "10.0.0.1:8081";
+    echo_serve(t, NULL);
+    ch_server_set_probe(t->server, probe, t);
+    t->client = ch_client_new(
+        t->env, front ? ch_server_front(t->server) : ch_server_address(t->server), NULL);
+}
+
+/* Checks once a second, and counts the answers SERVING. */
+static CH_WAITS int poll_for(struct echo *t, const char *service, int seconds)
+{
+    struct base_status status;
+    int serving = 0;
+    for (int i = 0; i < seconds; i++) {
+        ch_time next = ch_in(t->env, CH_S);
+        serving += check(t, service, &status) == SERVING;
+        OK(status);
+        cr_assert_lt(ch_now(t->env), next);
+        (void)ch_sleep_until(t->env, next);
+    }
+    return serving;
+}
+
+static CH_WAITS void outages(struct echo *t)
+{
+    connect_probed(t, true);
+    cr_assert_eq(poll_for(t, "", 3), 3);
+    outage_until = ch_in(t->env, 3500 * CH_MS);
+    cr_assert_eq(poll_for(t, "", 10), 10, "a failover");
+    outage_until = CH_NEVER;
+    poll_for(t, "", 5);
+    cr_assert_eq(poll_for(t, "", 5) + poll_for(t, "strata.test.v1.Echo", 1), 0);
+    cr_assert_eq(poll_for(t, "grpc.health.v1.Health", 1), 1);
+    outage_until = 0;
+    cr_assert_geq(poll_for(t, "readiness", 5), 4);
+    outage_until = CH_NEVER;
+    (void)ch_sleep_until(t->env, ch_in(t->env, 6 * CH_S));
+    cr_assert_eq(poll_for(t, "", 1), 0, "a single check");
+}
+
+/* A load balancer must drop an endpoint that cannot serve, but not all of them at a failover. */
+Test(readiness, follows_long_outages_only)
+{
+    echo_run_sim(outages);
+}
+
+static CH_WAITS void internal_port(struct echo *t)
+{
+    connect_probed(t, false);
+    outage_until = CH_NEVER;
+    cr_assert_eq(poll_for(t, "readiness", 9), 0);
+    cr_assert_eq(poll_for(t, "", 1), 1);
+}
+
+/* Otherwise agents would restart tasks for the failures of other tasks. */
+Test(readiness, is_not_the_health_of_the_task)
+{
+    echo_run_sim(internal_port);
+}
+
+static CH_WAITS void demand(struct echo *t)
+{
+    struct base_status status;
+    connect_probed(t, true);
+    for (int i = 0; i < 100; i++)
+        cr_assert_eq(check(t, "", &status), SERVING);
+    (void)ch_sleep_until(t->env, ch_in(t->env, 20 * CH_S));
+    cr_assert_eq(t->calls, 1);
+    struct ch_client_stream *stream = watch(t, "");
+    cr_assert_eq(watched(t, stream), SERVING);
+    outage_until = ch_in(t->env, 10 * CH_S);
+    cr_assert_eq(watched(t, stream), NOT_SERVING);
+    cr_assert_eq(watched(t, stream), SERVING);
+    ch_stream_free(stream);
+}
+
+/* Neither an idle server nor a flood of checks causes load. A watch counts as asking. */
+Test(readiness, is_probed_on_demand)
+{
+    echo_run_sim(demand);
+}
+
 CH_WAITS static Answer *ask(struct echo *t, struct ch_client_stream *stream, Question *question)
 {
     void *message = NULL;
