@@ -90,7 +90,6 @@ static void tell_cancelled(struct ch_tcall *call)
 static void give_up(struct ch_tcall *call)
 {
     call->over = call->ended = true;
-    call->unsent = 0;
     ch_timer_clear(&call->expiry);
     tell_cancelled(call);
     ch__h2_call_wake(call);
@@ -99,7 +98,7 @@ static void give_up(struct ch_tcall *call)
 void ch__h2_call_abort(struct ch_tcall *call, enum base_code code, const char *text)
 {
     if (!call->over)
-        ch__h2_submit_status(call, "200", code, text, NULL, 0);
+        ch__h2_cut_begin(call, code, text);
     give_up(call);
 }
 
@@ -113,6 +112,7 @@ void ch__h2_call_detach(struct ch_tcall *call)
     if (call->attached)
         nghttp2_session_set_stream_user_data(call->connection->session, call->id, NULL);
     call->attached = false;
+    ch__h2_cut_end(call);
     give_up(call);
     if (!call->owned)
         release(call);
@@ -130,7 +130,8 @@ static void call_free(struct ch_tcall *call)
     }
     ch__h2_call_cut(call);
     call->owned = false;
-    ch__h2_call_detach(call);
+    if (call->cut == CH__H2_WHOLE)
+        ch__h2_call_detach(call);
 }
 
 /* ---- what the code above asks ---- */

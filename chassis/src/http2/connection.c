@@ -22,6 +22,8 @@ enum {
     FRAME_BYTES = 600,                         /* about what one takes, with its stream */
     PING_TICKS = 3,                            /* of silence */
     DEAD_TICKS = 5,
+    PAUSED_TICKS = 360, /* the same for a client whose host still answers */
+    STRANDED_TICKS = 2, /* for other calls to finish, while one waits for the connection's end */
     STRANGERS_PARTS = 10,
 };
 static const ch_time TICK = 10 * CH_S;
@@ -146,9 +148,11 @@ static void flush(struct ch__watch *watch)
         ch__h2_connection_close(connection);
         return;
     }
+    bool finished =
+        (!nghttp2_session_want_read(session) && !nghttp2_session_want_write(session)) ||
+        (connection->stranded_count > 0 && connection->stranded_count >= connection->stream_count);
     /* To close with bytes unread would reset the connection, and could cost the last replies. */
-    if (!left && !connection->half_shut && !nghttp2_session_want_read(session) &&
-        !nghttp2_session_want_write(session)) {
+    if (!left && !connection->half_shut && finished) {
         connection->half_shut = true;
         connection->silent_ticks = DEAD_TICKS - 2;
         streams_close(connection);
@@ -239,6 +243,20 @@ static void ready(struct ch__watch *watch, uint32_t events)
 
 /* ---- the beginning ---- */
 
+/* A proxy whose own client pauses stops reading, and so does not see a ping behind the data. That
+ * holds even after the last call has ended here. So TCP's acknowledgement of a ping counts too, but
+ * not for the cluster's own processes, nor for clients that were never admitted. */
+static bool is_dead(const struct ch__h2_connection *connection)
+{
+    unsigned ticks = connection->silent_ticks;
+    if (ticks < DEAD_TICKS)
+        return false;
+    if (ticks >= PAUSED_TICKS || connection->half_shut || !connection->known ||
+        connection->client.asked_for_certificate)
+        return true;
+    return (ticks - DEAD_TICKS) % PING_TICKS == 0 && !ch__h2_host_answers(connection);
+}
+
 /* Where the clock is shared, a client may stand still in a debugger, and keeps its connection. */
 static void tick(struct ch_timer *timer)
 {
@@ -249,9 +267,10 @@ static void tick(struct ch_timer *timer)
         base_buf_free(&connection->out);
     if (connection->half_shut || !ch__shared_clock_joined())
         connection->silent_ticks++;
-    if (connection->silent_ticks == PING_TICKS)
+    if (connection->silent_ticks > 0 && connection->silent_ticks % PING_TICKS == 0)
         nghttp2_submit_ping(connection->session, NGHTTP2_FLAG_NONE, NULL);
-    connection->broken |= connection->silent_ticks >= DEAD_TICKS ||
+    connection->stranded_ticks = connection->stranded_count ? connection->stranded_ticks + 1 : 0;
+    connection->broken |= is_dead(connection) || connection->stranded_ticks >= STRANDED_TICKS ||
                           (!connection->greeted && !ch__shared_clock_joined());
     ch__watch_flush_soon(&connection->watch);
     ch_timer_set(timer, ch_in(connection->listener->env, TICK), tick);

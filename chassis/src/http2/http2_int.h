@@ -6,13 +6,14 @@
  *
  * Invariants:
  * 1. A call lives from its first header until it is refused or freed. Its stream may close sooner
- *    or later. A connection lives while it is open or has a call.
+ *    or later, but a call that is cut within a message lives as long. A connection lives while it is open or has a call.
  * 2. libnghttp2's callbacks only submit frames and make fibers ready. They neither serialize nor
  *    close a connection.
  * 3. A connection's window is always refilled, so a call that waits holds up no other. A stream's
  *    window is refilled only as its handler takes messages.
  * 4. What arrives unasked counts for one budget, and large messages that are asked for count for
- *    another. Beyond the first a call is refused, and beyond the second it waits. */
+ *    another. Beyond the first a call is refused, and beyond the second it waits.
+ * 5. A status never follows a part of a message (cut.c). */
 #ifndef CHASSIS_HTTP2_INT_H
 #define CHASSIS_HTTP2_INT_H
 
@@ -44,6 +45,7 @@ struct ch_tlistener {
     size_t pooled, call_count;
     struct ch__budget unasked, incoming;
     TAILQ_HEAD(, ch_tcall) waiting; /* for `incoming` */
+    size_t rest_room;               /* bytes left for the copies that cut.c makes */
     ch_time strangers_until;        /* when the last paused connection goes on */
     bool draining;
     struct ch_wait_list closers;
@@ -71,7 +73,8 @@ struct ch__h2_connection {
     bool gone_away; /* the last GOAWAY is submitted, so no later call may run */
     bool half_shut; /* all is sent, and the client's end is awaited */
     bool pending;   /* TLS may hold bytes that are not taken yet */
-    unsigned silent_ticks;
+    unsigned silent_ticks, stranded_ticks;
+    size_t stranded_count;  /* of its calls */
     uint64_t begun;         /* calls, also refused ones */
     uint64_t wire_bytes;    /* read from the socket */
     uint64_t useless_bytes; /* since the last call, data or tick */
@@ -89,7 +92,7 @@ struct ch_tcall {
     bool attached; /* to its stream */
     bool owned;    /* by the code above */
     bool seen;     /* by a fiber there */
-    bool over;     /* its status is submitted, or its stream is closed */
+    bool over;     /* its status is decided, or its stream is closed */
     bool ended;    /* its stream is closed, or it was aborted: nobody waits for it any more */
     struct ch_wait_list waiters;
     struct ch_timer expiry;
@@ -116,6 +119,16 @@ struct ch_tcall {
     uint8_t prefix[CH__H2_PREFIX_BYTES];
     struct base_bytes sending; /* borrowed from a fiber that waits */
     size_t unsent;             /* of prefix and message */
+    /* cut.c */
+    enum {
+        CH__H2_WHOLE,     /* it was not cut within a message, or its stream has closed */
+        CH__H2_FINISHING, /* it sends `rest`, and then its status */
+        CH__H2_DROPPED,   /* there was no room for the rest */
+        CH__H2_STRANDED,  /* the same, and its client asks for the rest */
+    } cut;
+    uint8_t *rest; /* the memory of `sending` */
+    enum base_code cut_code;
+    const char *cut_text;
 };
 
 static inline struct ch_tcall *ch__h2_call_of(const struct ch__h2_connection *connection,
@@ -131,6 +144,8 @@ void ch__h2_socket_begin(struct ch__h2_connection *connection);
 ssize_t ch__h2_read(struct ch__h2_connection *connection, uint8_t *data, size_t len, bool *more);
 ssize_t ch__h2_write(struct ch__h2_connection *connection, const uint8_t *data, size_t len);
 void ch__h2_shut_writing(struct ch__h2_connection *connection);
+/* Whether the client's kernel acknowledges what TCP sends, even if the client reads nothing. */
+bool ch__h2_host_answers(const struct ch__h2_connection *connection);
 
 /* ---- connection.c ---- */
 /* Moves submitted frames into the buffer, as far as there is room. */
@@ -158,6 +173,14 @@ void ch__h2_call_cut(struct ch_tcall *call);
 /* Parts the call from its stream, and frees it unless the code above owns it. */
 void ch__h2_call_detach(struct ch_tcall *call);
 void ch__h2_pool_free(struct ch_tlistener *listener);
+
+/* ---- cut.c ---- */
+/* Ends the stream of a call that is not over. The sender's message is no longer needed. */
+void ch__h2_cut_begin(struct ch_tcall *call, enum base_code code, const char *text);
+/* The client of a CH__H2_DROPPED call has room for more. */
+void ch__h2_cut_strand(struct ch_tcall *call);
+/* The stream has closed. */
+void ch__h2_cut_end(struct ch_tcall *call);
 
 /* ---- listener.c ---- */
 void ch__h2_listener_drain(struct ch_tlistener *listener);

@@ -8,6 +8,7 @@ enum {
     HEADER_FRAMES_MAX = 32,
     SENT_HEADER_BYTES_MAX = 256 << 10,
     RESETS_A_SECOND = 100000,
+    REST_PARTS = 8, /* the copies of cut messages may add one such part to the replies' budget */
 };
 
 static nghttp2_option *options_new(void)
@@ -39,6 +40,7 @@ struct ch_tlistener *ch__http2_listener_new(struct ch_env *env, size_t message_b
     listener->options = options_new();
     listener->unasked.max = ch__budget_max(env, CH__BUDGET_UNASKED);
     listener->incoming.max = ch__budget_max(env, CH__BUDGET_INCOMING);
+    listener->rest_room = ch__budget_max(env, CH__BUDGET_REPLIES) / REST_PARTS;
     TAILQ_INIT(&listener->waiting);
     return listener;
 }

@@ -135,7 +135,9 @@ void ch__h2_headers(struct ch_tcall *call, const struct ch_metadata *pairs, size
 static ssize_t data_len(nghttp2_session *session, int32_t id, uint8_t *frame, size_t room,
                         uint32_t *flags, nghttp2_data_source *source, void *connection)
 {
-    const struct ch_tcall *call = ch__h2_call_of(connection, id);
+    struct ch_tcall *call = ch__h2_call_of(connection, id);
+    if (call && call->cut == CH__H2_DROPPED)
+        ch__h2_cut_strand(call);
     if (!call || call->unsent == 0) /* it was cut */
         return NGHTTP2_ERR_DEFERRED;
     *flags = NGHTTP2_DATA_FLAG_NO_COPY | (call->unsent <= room ? NGHTTP2_DATA_FLAG_EOF : 0);
@@ -157,7 +159,9 @@ int ch__h2_put_data(nghttp2_session *session, nghttp2_frame *frame, const uint8_
     if (len > 0)
         base_buf_put(out, call->sending.data + call->sending.len - call->unsent, len);
     call->unsent -= len;
-    if (call->unsent == 0)
+    if (call->unsent == 0 && call->cut == CH__H2_FINISHING)
+        ch__h2_submit_status(call, "200", call->cut_code, call->cut_text, NULL, 0);
+    else if (call->unsent == 0)
         ch__h2_call_wake(call);
     return out->len >= CH__H2_OUT_BYTES ? NGHTTP2_ERR_PAUSE : 0;
 }
@@ -177,7 +181,7 @@ static CH_WAITS void send_message(struct ch_tcall *call, struct base_bytes messa
     connection->broken |=
         nghttp2_submit_data(connection->session, NGHTTP2_FLAG_NONE, call->id, &provider) != 0;
     ch__h2_serialize(connection);
-    while (call->unsent > 0)
+    while (call->unsent > 0 && !call->over)
         ch__h2_call_wait(call, always, "rpc send");
 }
 

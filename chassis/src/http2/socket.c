@@ -3,6 +3,8 @@
  * OpenSSL writes to the socket, but reads from memory that is filled here. It would otherwise read
  * on for as long as a client sends records without data, and hold the loop. */
 #include <errno.h>
+#include <netinet/in.h>
+#include <netinet/tcp.h>
 #include <openssl/err.h>
 #include <openssl/ssl.h>
 #include <sys/socket.h>
@@ -10,7 +12,8 @@
 
 #include "http2_int.h"
 
-enum { TLS_READ_BYTES = 17 << 10 }; /* the largest record fits */
+enum { TLS_READ_BYTES = 17 << 10 };                 /* the largest record fits */
+enum { UNANSWERED_MAX = 2, UNANSWERED_MS = 15000 }; /* both are reached when a host is gone */
 
 void ch__http2_client_close(const struct ch__http2_client *client)
 {
@@ -95,6 +98,16 @@ ssize_t ch__h2_write(struct ch__h2_connection *connection, const uint8_t *data, 
         return of_socket(send(connection->client.fd, data, len, MSG_NOSIGNAL));
     ERR_clear_error();
     return of_tls(tls, SSL_write(tls, data, (int)len));
+}
+
+/* Both counts return to 0 with an acknowledgement. The probes are those of a closed window. */
+bool ch__h2_host_answers(const struct ch__h2_connection *connection)
+{
+    struct tcp_info info;
+    socklen_t len = sizeof(info);
+    return getsockopt(connection->client.fd, IPPROTO_TCP, TCP_INFO, &info, &len) == 0 &&
+           ((info.tcpi_retransmits < UNANSWERED_MAX && info.tcpi_probes < UNANSWERED_MAX) ||
+            info.tcpi_last_ack_recv < UNANSWERED_MS);
 }
 
 void ch__h2_shut_writing(struct ch__h2_connection *connection)

@@ -181,6 +181,18 @@ const checks = {
     await reaches({ live: 0 });
   },
 
+  // Go's client drops a status that follows a part of a message, and reports INTERNAL.
+  'a cut or a deadline sends its status after the whole message': async ({ session, cut, reaches }) => {
+    for (const [headers, end, wanted] of [[{}, cut, UNAVAILABLE], [{ 'grpc-timeout': '2S' }, () => {}, DEADLINE_EXCEEDED]]) {
+      const stream = open(session(), 'Watch', headers).end(message({ count: 9, replyBytes: 1 << 20 }));
+      await once(stream, 'readable');
+      await end();
+      await reaches({ live: 0 });
+      const { code, replies } = await answer(stream);
+      same([code, replies.map(reply => reply.payload.length)], [wanted, [1 << 20]]);
+    }
+  },
+
   'keepalive pings, with and without a call': async ({ session }) => {
     const link = session();
     await once(link, 'remoteSettings');

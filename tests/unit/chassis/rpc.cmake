@@ -4,7 +4,7 @@ if(TARGET chassis)
   set(rpc_echo ${CMAKE_CURRENT_LIST_DIR}/rpc/rpc_echo.c)
   set(slow_rpc_load overload_is_shed)
   set(slow_rpc_tls stalled_clients_end many_over_tls)
-  set(slow_rpc_frames only_a_strangers_flood_is_slowed)
+  set(slow_rpc_frames only_a_strangers_flood_is_slowed a_client_whose_host_is_gone_is_found)
   # qemu-user 7.2 cannot run these cases, and `./dev arm64` leaves out slow ones. The first four need
   # SO_COOKIE. In the last, qemu aborts when a forked process starts a thread.
   if(CMAKE_CROSSCOMPILING)
