@@ -219,6 +219,25 @@ static enum MHD_Result send_preflight(struct exchange *exchange)
     return respond(exchange, 204, response);
 }
 
+static bool is_grpc(const char *content_type)
+{
+    return base_bytes_eq_str(base_bytes(content_type, strcspn(content_type, "+;")),
+                             "application/grpc");
+}
+
+/* A proxy turns a reply without a body into gRPC's Trailers-Only, whose text clients show. */
+static enum MHD_Result send_grpc_refusal(struct exchange *exchange)
+{
+    struct MHD_Response *response = MHD_create_response_from_buffer(0, "", MHD_RESPMEM_PERSISTENT);
+    exchange->phase = SENT;
+    MHD_add_response_header(response, "Content-Type", "application/grpc");
+    MHD_add_response_header(response, "grpc-status", "12"); /* UNIMPLEMENTED */
+    MHD_add_response_header(response, "grpc-message",
+                            "this gRPC call came by HTTP/1.1: make the proxy or client use HTTP/2, "
+                            "and with TLS offer only h2 by ALPN");
+    return respond(exchange, 505, response);
+}
+
 /* A client that sends protobuf reads every error as a google.rpc.Status: a code, then a text.
  * A page behind a proxy can show why it is kept out only if that comes as JSON. */
 static enum MHD_Result send_refusal(struct exchange *exchange)
@@ -269,6 +288,8 @@ static enum MHD_Result headers_done(struct exchange *exchange, const char *metho
     };
     snprintf(exchange->traceparent, sizeof(exchange->traceparent), "%s",
              header(exchange, "traceparent"));
+    if (is_grpc(exchange->request.content_type))
+        return send_grpc_refusal(exchange);
     const char *encoding = header(exchange, "Content-Encoding");
     struct base_status admitted =
         ch__http_admit(&exchange->server->handler, header(exchange, "Host"),

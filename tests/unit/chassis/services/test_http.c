@@ -182,6 +182,10 @@ static CH_WAITS void refusals(struct session *session)
             "POST /p HTTP/1.1\r\nHost: h\r\nContent-Encoding: br\r\nContent-Length: "
             "1\r\nConnection: close\r\n\r\nx",
             "HTTP/1.1 415");
+    answers(session,
+            "POST /p HTTP/1.1\r\nHost: h\r\nContent-Type: application/grpc\r\nConnection: "
+            "close\r\n\r\n",
+            "offer only h2");
     /* Without a length: refused at its end. */
     struct base_buf chunked = { 0 };
     base_buf_put_str(
