@@ -14,7 +14,7 @@
 
 enum { WAITERS_MAX = 256 }; /* further callers get the last result */
 /* Both are a little below a second, a common interval and timeout of health checks. */
-static const ch_time PROBE_PERIOD = 900 * CH_MS, ANSWER_WAIT = 900 * CH_MS;
+static const ch_time PROBE_PERIOD = 900 * CH_MS, ANSWER_WAIT = 800 * CH_MS;
 static const ch_time PROBE_TIMEOUT = 1500 * CH_MS;
 static const ch_time FAILURE_GRACE = 4 * CH_S, SUCCESS_LIFE = 6 * CH_S;
 
