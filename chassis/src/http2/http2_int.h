@@ -6,7 +6,8 @@
  *
  * Invariants:
  * 1. A call lives from its first header until it is refused or freed. Its stream may close sooner
- *    or later, but a call that is cut within a message lives as long. A connection lives while it is open or has a call.
+ *    or later, but a call that is cut within a message outlives its stream. A connection lives
+ *    while it is open or has a call.
  * 2. libnghttp2's callbacks only submit frames and make fibers ready. They neither serialize nor
  *    close a connection.
  * 3. A connection's window is always refilled, so a call that waits holds up no other. A stream's

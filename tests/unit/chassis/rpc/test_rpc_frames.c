@@ -3,7 +3,6 @@
 #include <arpa/inet.h>
 #include <errno.h>
 #include <grpc/grpc.h>
-#include <linux/filter.h>
 #include <poll.h>
 #include <sys/resource.h>
 #include <sys/socket.h>
@@ -13,107 +12,14 @@
 #include "chassis/rights.h"
 #include "chassis/usage.h"
 #include "http2/http2_int.h"
+#include "raw_frames.h"
 #include "rpc/rpc_server_int.h"
 #include "rpc_echo.h"
 #include "seeds.h"
 
-enum { DATA, HEADERS, PRIORITY, RST_STREAM, SETTINGS, PUSH, PING, GOAWAY, WINDOW, CONTINUATION };
-enum { END_STREAM = 1, ACK = 1, END_HEADERS = 4 };
-enum { FRAME_MAX = 16384, USUAL = 6 };
 static const char HEALTH_WATCH[] = "/grpc.health.v1.Health/Watch";
 
-/* ---- writing ---- */
-
-static void put_number(struct base_buf *out, uint64_t value, int bytes)
-{
-    while (bytes-- > 0)
-        base_buf_put(out, &(uint8_t){ (uint8_t)(value >> 8 * bytes) }, 1);
-}
-
-static void put_frame(struct base_buf *out, int type, int flags, uint32_t stream,
-                      struct base_bytes body)
-{
-    put_number(out, body.len << 16 | (size_t)type << 8 | (size_t)flags, 5);
-    put_number(out, stream, 4);
-    base_buf_put(out, body.data, body.len);
-}
-
-static void put_greeting(struct base_buf *out)
-{
-    base_buf_put_str(out, "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n");
-    put_frame(out, SETTINGS, 0, 0, BASE_BYTES_EMPTY);
-}
-
-/* The length of a string in HPACK. */
-static void put_length(struct base_buf *out, size_t len)
-{
-    put_number(out, len < 127 ? len : 127, 1);
-    if (len < 127)
-        return;
-    for (len -= 127; len >= 128; len >>= 7)
-        put_number(out, 128 | (len & 127), 1);
-    put_number(out, len, 1);
-}
-
-/* A header as far as its value. `indexed`: the server adds it to its table. */
-static void put_name(struct base_buf *out, bool indexed, const char *name, size_t value_len)
-{
-    put_number(out, indexed ? 0x40 : 0, 1);
-    put_length(out, strlen(name));
-    base_buf_put_str(out, name);
-    put_length(out, value_len);
-}
-
-static void put_header(struct base_buf *out, bool indexed, const char *name, const char *value)
-{
-    put_name(out, indexed, name, strlen(value));
-    base_buf_put_str(out, value);
-}
-
-/* One of the headers that every call has. */
-static void put_usual_header(struct base_buf *out, bool indexed, size_t which, const char *path)
-{
-    const char *usual[USUAL][2] = { { ":method", "POST" }, { ":scheme", "http" },
-                                    { ":path", path },     { ":authority", "a" },
-                                    { "te", "trailers" },  { "content-type", "application/grpc" } };
-    put_header(out, indexed, usual[which][0], usual[which][1]);
-}
-
-static void put_filler(struct base_buf *out, int byte, size_t len)
-{
-    if (len > 0)
-        memset(base_buf_extend(out, len), byte, len);
-}
-
-/* Cuts the headers of a call into frames of `step` bytes, and empties `block`. */
-static void put_block(struct base_buf *out, uint32_t stream, int flags, struct base_buf *block,
-                      size_t step)
-{
-    size_t at = 0;
-    do {
-        size_t len = block->len - at < step ? block->len - at : step;
-        put_frame(out, at ? CONTINUATION : HEADERS,
-                  flags & ((at ? 0 : END_STREAM) | (at + len == block->len ? END_HEADERS : 0)),
-                  stream, len ? base_bytes(block->data + at, len) : BASE_BYTES_EMPTY);
-        at += len;
-    } while (at < block->len);
-    base_buf_free(block);
-}
-
 /* ---- a connection ---- */
-
-static int connect_from(const char *from, const char *address)
-{
-    struct sockaddr_in own = { .sin_family = AF_INET, .sin_addr.s_addr = inet_addr(from) };
-    struct sockaddr_in to = { .sin_family = AF_INET,
-                              .sin_port = htons((uint16_t)atoi(strrchr(address, ':') + 1)),
-                              .sin_addr.s_addr = htonl(INADDR_LOOPBACK) };
-    int fd = socket(AF_INET, SOCK_STREAM, 0);
-    BASE_ASSERT(bind(fd, (struct sockaddr *)&own, sizeof(own)) == 0);
-    BASE_ASSERT(connect(fd, (struct sockaddr *)&to, sizeof(to)) == 0);
-    setsockopt(fd, SOL_SOCKET, SO_RCVTIMEO, &(struct timeval){ 60 }, sizeof(struct timeval));
-    return fd;
-}
 
 /* Sends the bytes, and empties `out`. False: the server has hung up before it sent `mark`. */
 static bool answered(int fd, struct base_buf *out, const char *mark)
@@ -138,14 +44,6 @@ static bool still_heard(int fd, struct base_buf *out)
 {
     put_frame(out, PING, 0, 0, BASE_BYTES_LIT("hear me?"));
     return answered(fd, out, "hear me?");
-}
-
-static void put_begin(struct base_buf *out, uint32_t stream, const char *path)
-{
-    struct base_buf block = { 0 };
-    for (size_t k = 0; k < USUAL; k++)
-        put_usual_header(&block, false, k, path);
-    put_block(out, stream, END_HEADERS, &block, FRAME_MAX);
 }
 
 /* After a call that was served, as stream 1, the connection is no stranger's any more. */
@@ -460,154 +358,6 @@ RPC_TEST_REAL(a_call_behind_the_last_goaway_does_not_run)
     base_buf_free(&out);
     ECHO_AWAIT(t, LIST_FIRST(&listener->connections)->half_shut && t->server->call_count == 0);
     cr_assert_eq(t->calls, 0);
-    close(fd);
-}
-
-/* ---- readers that pause ---- */
-
-static void send_all(int fd, struct base_buf *out)
-{
-    cr_assert_eq(send(fd, out->data, out->len, 0), (ssize_t)out->len);
-    base_buf_free(out);
-}
-
-/* Returns when stream 1 has used up its window in the middle of a message. */
-static CH_WAITS struct ch_tcall *paused_call(struct echo *t, int *fd)
-{
-    struct base_buf out = { 0 }, body = { 0 };
-    EchoRequest request = STRATA__TEST__V1__ECHO_REQUEST__INIT;
-    struct ch_tcall *call = NULL;
-    request.reply_bytes = 100000;
-    echo_serve(t, NULL);
-    *fd = connect_from("127.0.0.1", ch_server_address(t->server));
-    put_greeting(&out);
-    put_begin(&out, 1, ECHO_METHOD(SAY)->path);
-    put_number(&body, ch_proto_size(&request.base), 5);
-    ch_proto_encode(&request.base, &body);
-    put_frame(&out, DATA, END_STREAM, 1, base_buf_bytes(&body));
-    base_buf_free(&body);
-    send_all(*fd, &out);
-    ECHO_AWAIT(t, t->server->calls && (call = t->server->calls->tcall)->unsent > 0 &&
-                      call->connection->out.len == 0);
-    return call;
-}
-
-/* Reads to the connection's end, closes it, and says whether stream 1 got a status or a reset. */
-static bool stream_was_ended(int fd)
-{
-    uint8_t head[9], body[FRAME_MAX];
-    bool ended = false;
-    while (recv(fd, head, sizeof(head), MSG_WAITALL) == sizeof(head)) {
-        ssize_t len = head[1] << 8 | head[2];
-        cr_assert(len == 0 || recv(fd, body, (size_t)len, MSG_WAITALL) == len);
-        ended |= head[8] == 1 && (head[3] == RST_STREAM || (head[4] & END_STREAM));
-    }
-    close(fd);
-    return ended;
-}
-
-/* Lets the only connection's ticks of ten seconds pass at once. Says whether it is still open. */
-static CH_WAITS bool survives_ticks(struct echo *t, int count)
-{
-    struct ch_tlistener *listener = t->server->doors[0].listener;
-    for (int i = 0; i < count && !LIST_EMPTY(&listener->connections); i++) {
-        struct ch__h2_connection *connection = LIST_FIRST(&listener->connections);
-        ch_timer_clear(&connection->tick);
-        connection->tick.fire(&connection->tick);
-        ECHO_AWAIT(t, LIST_EMPTY(&listener->connections) || !connection->watch.flushing);
-    }
-    return !LIST_EMPTY(&listener->connections);
-}
-
-/* Clients take the connection's end for UNAVAILABLE, and resume their scans. */
-RPC_TEST_REAL(a_stop_sends_no_status_within_a_message)
-{
-    int fd;
-    paused_call(t, &fd);
-    echo_stop_server(t, 0);
-    cr_assert(!stream_was_ended(fd));
-}
-
-RPC_TEST_REAL(the_rest_of_a_cut_message_is_freed_with_its_stream)
-{
-    int fd;
-    struct ch_tcall *call = paused_call(t, &fd);
-    struct ch_tlistener *listener = call->connection->listener;
-    size_t room = listener->rest_room;
-    ch__h2_call_cut(call);
-    ECHO_AWAIT(t, t->server->call_count == 0);
-    cr_assert_lt(listener->rest_room, room);
-    close(fd);
-    ECHO_AWAIT(t, listener->rest_room == room && listener->call_count == 0);
-}
-
-/* Cuts a call whose rest finds no room. Its client then begins stream 3, and reads on. */
-static CH_WAITS struct ch__h2_connection *strand(struct echo *t, int *fd)
-{
-    struct base_buf out = { 0 };
-    struct ch_tcall *call = paused_call(t, fd);
-    struct ch__h2_connection *connection = call->connection;
-    connection->listener->rest_room = 0;
-    ch__h2_call_cut(call);
-    cr_assert(survives_ticks(t, 2) && !connection->gone_away);
-    put_begin(&out, 3, ECHO_METHOD(SAY)->path);
-    for (uint32_t stream = 0; stream < 2; stream++)
-        put_frame(&out, WINDOW, 0, stream, BASE_BYTES_LIT("\0\1\0\0"));
-    send_all(*fd, &out);
-    ECHO_AWAIT(t, connection->gone_away);
-    return connection;
-}
-
-RPC_TEST_REAL(an_unfinished_message_ends_the_connection_after_its_other_calls)
-{
-    int fd;
-    struct base_buf out = { 0 };
-    const struct ch__h2_connection *connection = strand(t, &fd);
-    put_frame(&out, DATA, END_STREAM, 3, BASE_BYTES_LIT("\0\0\0\0\0"));
-    send_all(fd, &out);
-    ECHO_AWAIT(t, connection->half_shut);
-    cr_assert_eq(t->calls, 2);
-    cr_assert(!stream_was_ended(fd));
-}
-
-RPC_TEST_REAL(an_unfinished_message_does_not_wait_for_an_endless_call)
-{
-    int fd;
-    strand(t, &fd);
-    cr_assert(!survives_ticks(t, 2));
-    cr_assert(!stream_was_ended(fd));
-}
-
-/* A proxy under back pressure answers no ping. Neither does a process that hangs for good. */
-RPC_TEST_REAL(a_client_may_read_nothing_for_an_hour)
-{
-    int fd;
-    paused_call(t, &fd);
-    cr_assert(survives_ticks(t, 340));
-    cr_assert(!survives_ticks(t, 20));
-    close(fd);
-}
-
-RPC_TEST_REAL(a_process_of_the_cluster_must_answer_pings)
-{
-    int fd;
-    paused_call(t, &fd)->connection->client.asked_for_certificate = true;
-    cr_assert(!survives_ticks(t, 5));
-    close(fd);
-}
-
-/* The filter drops all that arrives for the client's socket. The kernel's 15 s are real time. */
-RPC_TEST_REAL(a_client_whose_host_is_gone_is_found)
-{
-    int fd;
-    const struct sock_fprog deaf = { 1, &(struct sock_filter)BPF_STMT(BPF_RET, 0) };
-    const struct ch__h2_connection *connection = paused_call(t, &fd)->connection;
-    const struct ch_tlistener *listener = connection->listener;
-    cr_assert_eq(setsockopt(fd, SOL_SOCKET, SO_ATTACH_FILTER, &deaf, sizeof(deaf)), 0);
-    cr_assert(survives_ticks(t, 3));
-    ECHO_AWAIT(t, LIST_EMPTY(&listener->connections) || !ch__h2_host_answers(connection));
-    cr_assert(!survives_ticks(t, 2));
-    ECHO_AWAIT(t, t->server->call_count == 0);
     close(fd);
 }
 
