@@ -85,14 +85,14 @@ class Cluster {
     this.strata('setting', 'set', 'balance', 'false');
   }
 
-  async startHosts() {
+  async startHosts(ports = FREE_PORTS) {
     if (this.machines > 1) {
       const names = withHosts(`if hosts_make ${this.machines}; then echo "$space $net"; else hosts_remove; fi`).trim();
       if (!names) throw new Error('three secured machines need network namespaces, which are not permitted here');
       [this.namespace, this.network] = names.split(' ');
     }
     const flags = host => ['--advertise', `${this.network}.${host}`, '--no-limits'];
-    this.strata('cell', 'init', ...flags(1), ...FREE_PORTS);
+    this.strata('cell', 'init', ...flags(1), ...ports);
     for (const host of this.hosts.slice(1)) {
       const [, address, token] = /machine join (\S+) (\S+)/.exec(this.strata('machine', 'token'));
       this.on(host, 'machine', 'join', address, token, '--machine', `m${host}`, ...flags(host));
