@@ -17,7 +17,7 @@
 #include "chassis/tick.h"
 #include "master.h"
 
-enum { TICK_MS = 250, PAUSED_MS = 1000 };
+enum { TICK_MS = 250, PAUSED_MS = 1000, RETRY_MS = 20 };
 
 static ch_time lease_end(struct clu_master *master, const struct clu_session *session)
 {
@@ -65,9 +65,13 @@ static CH_WAITS bool end_propose(struct clu_master *master, const void *request,
 {
     struct base_status status = clu__propose(master, NULL, request, NULL);
 
-    if (base_failed(status))
-        ch_warn(master->env, "end %s: %s", what, base_status_text(&status));
-    return base_status_drop(status) == BASE_OK;
+    if (!base_failed(status))
+        return true;
+    ch_warn(master->env, "end %s: %s", what, base_status_text(&status));
+    base_status_free(&status);
+    /* A leader that has just stepped down is refused without a wait. */
+    (void)!ch_sleep_until(master->env, ch_in(master->env, RETRY_MS * CH_MS));
+    return false;
 }
 
 static CH_WAITS void session_end(struct clu_master *master, struct clu_session *session)
