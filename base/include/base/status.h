@@ -46,7 +46,8 @@ enum base_code {
     X(NO_SPACE)            /* a disk is full */                                     \
     X(NO_LEADER)           /* no leader of a replicated group answered in time */   \
     X(NOT_ON_ROSTER)       /* the cluster does not know the caller, or no longer */ \
-    X(INVALID_TRANSACTION) /* the bytes are no transaction of this database */
+    X(INVALID_TRANSACTION) /* the bytes are no transaction of this database */      \
+    X(DEGRADED)            /* the caller's machine is degraded, so it gets no lock */
 
 enum base_reason {
     BASE_REASON_NONE,

@@ -77,7 +77,8 @@ struct base_status ch_name_delete(struct ch_naming *naming, const char *path,
 /* ---- locks ---- */
 struct ch_lock;
 /* Waits until `deadline` for the lock at `path`. Creates the node if needed, and sets its value in
- * the same step ("127.0.0.2:7001": the holder). The session lease is `CH_SESSION_LEASE_MS`. */
+ * the same step ("127.0.0.2:7001": the holder). The session lease is `CH_SESSION_LEASE_MS`.
+ * A task on a degraded machine loses its locks, and gets UNAVAILABLE with BASE_REASON_DEGRADED. */
 enum { CH_SESSION_LEASE_MS = 2500 };
 struct base_status ch_lock_acquire(struct ch_naming *naming, const char *path,
                                    struct base_bytes value, ch_time deadline,

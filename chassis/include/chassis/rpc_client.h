@@ -52,6 +52,8 @@ struct ch_client *ch_client_new(struct ch_env *env, const char *target,
 void ch_client_free(struct ch_client *client) CH_WAITS;
 /* Valid until the client is freed. */
 const char *ch_client_target(const struct ch_client *client);
+/* Has the agent probe the target (degraded.h), as a call that times out does. */
+void ch_client_suspect(struct ch_client *client);
 
 /* One client for each target, made when it is first needed. A cluster has few addresses, even with
  * those that its servers had before a restart, so most owners never trim their cache. */

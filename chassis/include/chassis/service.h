@@ -37,6 +37,7 @@ struct ch_service_config {
     struct ch_trace_settings trace;
     bool usage;               /* --usage: counts what each project uses (usage.h) */
     int64_t background_yield; /* background.h */
+    bool probe_machines;      /* for the clusteragent (degraded.h) */
     bool faults;              /* --faults: a test cell; POST /faultz may set fault points */
     /* --port-file: gets "host:port\nadmin-host:port\nfront-host:port\n" as bound, in one step, once
      * serve() has returned; a missing address is an empty line. "": none. */

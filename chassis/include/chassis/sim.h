@@ -94,12 +94,19 @@ void ch_sim_net_reset(struct ch_sim *sim, const char *a,
 void ch_sim_net_slow(struct ch_sim *sim, const char *from, const char *to, ch_time extra);
 void ch_sim_net_flaky(
     struct ch_sim *sim,
-    uint32_t per_million);                /* chance that a message breaks its connection instead */
-void ch_sim_net_heal(struct ch_sim *sim); /* ends cuts, slow links and flakiness */
+    uint32_t per_million); /* chance that a message breaks its connection instead */
+/* Filters the connections that `from` opens to `to`. Those that `to` opens work in both directions. */
+enum ch_sim_firewall { CH_SIM_ACCEPT, CH_SIM_DROP, CH_SIM_REFUSE, CH_SIM_DROP_NEW };
+void ch_sim_net_firewall(struct ch_sim *sim, const char *from, const char *to,
+                         enum ch_sim_firewall firewall);
+/* Loses so many packets, one way. TCP sends them again, with timeouts that double. */
+void ch_sim_net_loss(struct ch_sim *sim, const char *from, const char *to, uint32_t percent);
+void ch_sim_net_heal(struct ch_sim *sim); /* ends all of these faults */
 
 /* ---- disk faults ---- */
 void ch_sim_disk_delay(struct ch_sim_node *node, ch_time min,
-                       ch_time max); /* of a sync; default 100..300 us */
+                       ch_time max);                         /* of a sync; default 100..300 us */
+void ch_sim_disk_hang(struct ch_sim_node *node, bool hangs); /* no sync ends meanwhile */
 void ch_sim_disk_limit(struct ch_sim_node *node, uint64_t bytes); /* ENOSPC beyond; 0: none */
 void ch_sim_disk_fail_sync(struct ch_sim_node *node,
                            bool fail); /* fdatasync gives EIO; what was unsynced may be lost */

@@ -4,6 +4,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "symptoms.h"
+
 ch_time ch_now(struct ch_env *env)
 {
     return env->ops->now(env);
@@ -81,12 +83,22 @@ struct base_status ch_file_read(struct ch_file *file, uint64_t offset, void *dat
 struct base_status ch_file_write(struct ch_file *file, uint64_t offset,
                                  const struct base_bytes *parts, size_t part_count, bool durable)
 {
-    return file->env->files->file_write(file, offset, parts, part_count, durable);
+    struct ch_env *env = file->env;
+    struct ch__disk_wait wait;
+    ch__disk_wait_begin(env, &wait);
+    struct base_status status = env->files->file_write(file, offset, parts, part_count, durable);
+    ch__disk_wait_end(env, &wait, durable);
+    return status;
 }
 
 struct base_status ch_file_sync(struct ch_file *file)
 {
-    return file->env->files->file_sync(file);
+    struct ch_env *env = file->env;
+    struct ch__disk_wait wait;
+    ch__disk_wait_begin(env, &wait);
+    struct base_status status = env->files->file_sync(file);
+    ch__disk_wait_end(env, &wait, true);
+    return status;
 }
 
 struct base_status ch_file_allocate(struct ch_file *file, uint64_t offset, uint64_t len)

@@ -3,6 +3,7 @@
 #ifndef CHASSIS_ENV_INT_H
 #define CHASSIS_ENV_INT_H
 
+#include "chassis/degraded.h"
 #include "chassis/env.h"
 #include "chassis/offload.h"
 #include "chassis/transport.h"
@@ -10,6 +11,7 @@
 
 /* Slots for state that parts of chassis keep in an env: made on first use, freed with the env. */
 enum ch_ext {
+    CH_EXT_DEGRADED,
     CH_EXT_METRICS,
     CH_EXT_TRACE,
     CH_EXT_LOG,
@@ -34,6 +36,8 @@ struct ch_env_ops {
     const struct ch_transport *transport;
     void (*post)(struct ch_env *env, struct ch_post *post);
     void (*offload)(struct ch_env *env, void (*fn)(void *arg), void *arg) CH_WAITS_SLOT;
+    void (*dial)(struct ch_env *env, struct ch_dial *dials, size_t count,
+                 ch_time timeout) CH_WAITS_SLOT;
 };
 
 /* As in env.h. */

@@ -234,6 +234,8 @@ struct base_status ch_lock_acquire(struct ch_naming *naming, const char *path,
     struct base_status status = acquire(lock, deadline);
     if (base_failed(status)) {
         status = base_status_wrap(status, "lock %s", path);
+        if (status.reason == BASE_REASON_DEGRADED)
+            status.code = BASE_UNAVAILABLE;
         acquire_undo(lock, status.code);
         return status;
     }

@@ -45,6 +45,18 @@ void ch__session_gone(struct ch_naming *naming, uint64_t session)
         session_lose(naming, "the master has ended it");
 }
 
+static CH_WAITS void close_call(struct ch_naming *naming, uint64_t session)
+{
+    CH__PB(CloseSessionRequest) request = STRATA__CHASSIS__V1__CLOSE_SESSION_REQUEST__INIT;
+    struct base_arena arena = { 0 };
+    void *reply;
+    request.session = session;
+    (void)base_status_drop(
+        ch__naming_call(naming, CH__NAMES(CLOSE_SESSION), &request, true, CH__FAREWELL_MS / 2,
+                        ch_in(naming->env, CH__FAREWELL_MS * CH_MS), &arena, &reply, NULL));
+    base_arena_free(&arena);
+}
+
 /* ---- the keeper ---- */
 
 /* Makes one try; true when the session was kept. */
@@ -67,6 +79,8 @@ static CH_WAITS bool keep_once(struct ch_naming *naming)
         session_lose(naming, "no keep-alive was answered within its lease");
     } else if (current && status.code == BASE_NOT_FOUND) {
         session_lose(naming, base_status_text(&status));
+        if (status.reason == BASE_REASON_DEGRADED) /* else its locks would wait for its lease */
+            close_call(naming, session);
     }
     base_status_free(&status);
     base_arena_free(&arena);
@@ -175,14 +189,7 @@ static void close_fiber(void *arg)
 {
     CH_FIBER_ENTRY();
     struct ch_naming *naming = arg;
-    CH__PB(CloseSessionRequest) request = STRATA__CHASSIS__V1__CLOSE_SESSION_REQUEST__INIT;
-    struct base_arena arena = { 0 };
-    void *reply;
-    request.session = naming->session;
-    (void)base_status_drop(
-        ch__naming_call(naming, CH__NAMES(CLOSE_SESSION), &request, true, CH__FAREWELL_MS / 2,
-                        ch_in(naming->env, CH__FAREWELL_MS * CH_MS), &arena, &reply, NULL));
-    base_arena_free(&arena);
+    close_call(naming, naming->session);
 }
 
 void ch__session_close(struct ch_naming *naming)

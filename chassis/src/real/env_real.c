@@ -367,6 +367,7 @@ static const struct ch_env_ops real_ops = {
     .transport = &ch_transport_grpc,
     .post = real_post,
     .offload = real_offload,
+    .dial = ch__real_dial,
 };
 
 static void say_held(void *env, const char *text)

@@ -71,6 +71,7 @@ static const struct rule rules[] = {
     { "/strata.chassis.v1.Audit/Append", MACHINES },
     { "/strata.chassis.v1.Audit/Announce", MACHINES },
     { "/strata.clustermgr.v1.Versions/ListVersions", MACHINES },
+    { "/strata.chassis.v1.Process/CheckHealth", THIS_MACHINE },
     { "/strata.chassis.v1.Pages/Get", THIS_MACHINE },
     { "/strata.clustermgr.v1.Agent/ReadLog", THIS_MACHINE },
     { "/strata.clustermgr.v1.Agent/Drain", THIS_MACHINE },

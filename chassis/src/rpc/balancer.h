@@ -20,7 +20,9 @@ struct ch_endpoint {
     struct ch__carriers carriers;
     struct ch_breaker breaker;
     uint32_t outstanding, refs;
-    bool healthy, listed;
+    bool passes;  /* its health check, as naming says */
+    bool healthy; /* and its machine is not degraded */
+    bool listed;
 };
 
 struct ch_balancer {

@@ -10,6 +10,7 @@
  *    check gets the result of a fresh probe. */
 #include <sys/param.h>
 
+#include "chassis/degraded.h"
 #include "rpc_server_int.h"
 
 enum { WAITERS_MAX = 256 }; /* further callers get the last result */
@@ -55,6 +56,9 @@ const char *ch__unready_reason(struct ch_server *server)
     for (enum ch_outcome outcome = CH_OK; server->serving;) {
         if (!readiness->probe)
             return NULL;
+        /* Probes would often succeed there, while many requests time out. */
+        if (ch_condition(server->env).degraded && ch_condition(server->env).lossy)
+            return "this machine loses too many packets";
         probe_start_if_due(server);
         if (ch_now(server->env) < readiness->ready_until)
             return NULL;

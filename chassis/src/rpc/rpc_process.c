@@ -1,10 +1,12 @@
 /* rpc_process.c: strata.chassis.v1.Process, which every server answers. It tells `strata status`
  * what makes no progress in this process (trouble.h), its events, its hot keys and its version. */
+#include "chassis/degraded.h"
 #include "chassis/event.h"
 #include "chassis/heat.h"
 #include "chassis/trouble.h"
 #include "chassis/version.h"
 #include "base/codec.h"
+#include "env/symptoms.h"
 #include "rpc_server_int.h"
 #include "strata/chassis/v1/process.strata.h"
 
@@ -132,6 +134,27 @@ static struct base_status get_version(void *self, struct ch_call *call, const vo
     return BASE_STATUS_OK;
 }
 
+static struct base_status check_health(void *self, struct ch_call *call, const void *message,
+                                       void **out)
+{
+    struct ch_server *server = self;
+    const Strata__Chassis__V1__CheckHealthRequest *request = message;
+    struct base_arena *arena = ch_call_arena(call);
+    Strata__Chassis__V1__CheckHealthReply *reply = CH_MESSAGE(
+        arena, Strata__Chassis__V1__CheckHealthReply, strata__chassis__v1__check_health_reply);
+    struct ch__symptoms *symptoms = BASE_NEW(arena, struct ch__symptoms);
+    ch_degraded_set(server->env, (struct ch_condition){ request->degraded, request->lossy },
+                    ch_bytes_of(request->degraded_hosts));
+    ch__symptoms_take(server->env, symptoms);
+    reply->serving = server->serving;
+    reply->disk_us = (uint64_t)(symptoms->disk / CH_US);
+    reply->unreached = BASE_NEW_ARRAY(arena, ProtobufCBinaryData, CH__UNREACHED_MAX);
+    for (size_t i = 0; i < symptoms->unreached_count; i++)
+        reply->unreached[reply->n_unreached++] = ch_data_str(symptoms->unreached[i]);
+    *out = reply;
+    return BASE_STATUS_OK;
+}
+
 void ch__process_register(struct ch_server *server)
 {
     const struct ch_service *service = &strata__chassis__v1__process__service;
@@ -145,4 +168,7 @@ void ch__process_register(struct ch_server *server)
                                get_heat, NULL, server);
     ch__server_handle_internal(server, &service->methods[STRATA__CHASSIS__V1__PROCESS__GET_VERSION],
                                get_version, NULL, server);
+    ch__server_handle_internal(server,
+                               &service->methods[STRATA__CHASSIS__V1__PROCESS__CHECK_HEALTH],
+                               check_health, NULL, server);
 }

@@ -11,6 +11,7 @@
 #include <string.h>
 
 #include "chassis/trace.h"
+#include "env/symptoms.h"
 
 static struct ch_endpoint *endpoint_new(const struct ch_resolved *resolved)
 {
@@ -58,7 +59,7 @@ void ch__target_set(void *arg, const struct ch_resolved *all, size_t count)
         else
             endpoint = endpoint_new(&all[i]);
         endpoint->listed = true;
-        endpoint->healthy = all[i].healthy;
+        endpoint->passes = all[i].healthy;
         next.endpoints[next.count++] = endpoint;
     }
     client->balancer = next;
@@ -115,6 +116,10 @@ static struct ch_endpoint *choose(struct ch_client *client, const char *near,
                                   const struct ch_endpoint *avoid)
 {
     ch_time now = ch_now(client->env);
+    for (size_t i = 0; i < client->balancer.count; i++) {
+        struct ch_endpoint *each = client->balancer.endpoints[i];
+        each->healthy = each->passes && !ch_degraded_at(client->env, base_bytes_str(each->address));
+    }
     struct ch_endpoint *endpoint =
         near ? ch_balancer_near(&client->balancer, near, avoid, now) : NULL;
     return endpoint ? endpoint
@@ -156,10 +161,24 @@ struct base_status ch__client_pick(struct ch_client *client, const struct ch_cal
     return BASE_STATUS_OK;
 }
 
+static void suspect(struct ch_client *client, const struct ch_endpoint *endpoint)
+{
+    if (!client->outside && !*endpoint->via)
+        ch__symptom_unreached(client->env, endpoint->address);
+}
+
+void ch_client_suspect(struct ch_client *client)
+{
+    for (size_t i = 0; i < client->balancer.count; i++)
+        suspect(client, client->balancer.endpoints[i]);
+}
+
 void ch__client_done(struct ch_client *client, struct ch_endpoint *endpoint, enum base_code code)
 {
     bool failed = code == BASE_UNAVAILABLE || code == BASE_DEADLINE_EXCEEDED;
     endpoint->outstanding--;
+    if (failed)
+        suspect(client, endpoint);
     if (client->balancer.count > 1)
         ch_breaker_end(&endpoint->breaker, ch_now(client->env), failed);
     ch__endpoint_unref(client, endpoint);

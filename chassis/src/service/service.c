@@ -71,6 +71,8 @@ static const struct ch_config_key common_keys[] = {
       0, 100, true },
     CH_CONFIG_LIVE(ch_service_config, usage, "usage", CH_CONFIG_BOOL, "true",
                    "count each project's usage"),
+    CH_CONFIG_LIVE(ch_service_config, probe_machines, "probe-machines", CH_CONFIG_BOOL, "true",
+                   "agents probe links and disks, so that work leaves a degraded machine"),
     KEY(faults, "faults", CH_CONFIG_BOOL, "false",
         "allow fault injection through /faultz, for tests"),
 };

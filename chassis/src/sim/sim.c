@@ -75,6 +75,7 @@ static const struct ch_env_ops sim_ops = {
     .transport = &ch__sim_transport,
     .post = sim_post,
     .offload = sim_offload,
+    .dial = ch__sim_dial,
 };
 
 struct base_status ch__sim_dead(struct ch_env *env, const char *what)

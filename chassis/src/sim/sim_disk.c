@@ -58,6 +58,8 @@ static CH_WAITS BASE_MUST_CHECK struct base_status short_wait(struct ch_env *env
 static CH_WAITS BASE_MUST_CHECK struct base_status sync_wait(struct ch_env *env, const char *path)
 {
     struct ch__disk *disk = disk_of(env);
+    while (disk->hangs && io_wait(env, 100 * CH_MS, "a disk that hangs"))
+        continue;
     if (io_wait(env, ch__rng_between(disk_rng(env), disk->sync_min, disk->sync_max), "file sync"))
         return BASE_STATUS_OK;
     return ch__sim_dead(env, path);
@@ -461,6 +463,11 @@ void ch_sim_disk_delay(struct ch_sim_node *node, ch_time min, ch_time max)
     BASE_ASSERT(0 <= min && min <= max);
     node->disk.sync_min = min;
     node->disk.sync_max = max;
+}
+
+void ch_sim_disk_hang(struct ch_sim_node *node, bool hangs)
+{
+    node->disk.hangs = hangs;
 }
 
 void ch_sim_disk_limit(struct ch_sim_node *node, uint64_t bytes)

@@ -103,7 +103,7 @@ struct ch__disk {
     uint64_t change_seq;  /* of the newest change of a name */
     uint64_t used, limit; /* bytes of live inodes' `now`; limit 0: none */
     ch_time sync_min, sync_max;
-    bool sync_fails;
+    bool sync_fails, hangs;
 };
 /* "/a/b" of a path with doubled slashes, dots, or no leading slash. On the heap. */
 char *ch__path_clean(const char *path);
@@ -205,6 +205,8 @@ void ch__net_inc_died(struct ch__sim_inc *inc); /* its calls fail, its peers wil
 void ch__net_inc_gone(
     struct ch__sim_inc *inc);             /* the process has ended: nothing may listen any more */
 void ch__net_changed(struct ch_sim *sim); /* a cut, a pause or their end */
+void ch__sim_dial(struct ch_env *env, struct ch_dial *dials, size_t count,
+                  ch_time timeout) CH_WAITS;
 void ch__net_init(struct ch_sim *sim);
 void ch__net_free(struct ch_sim *sim);
 

@@ -13,6 +13,9 @@
 #define CONNECT_TIME_MAX (2 * CH_S)
 #define KEEPALIVE_MIN (1500 * CH_MS)
 #define KEEPALIVE_MAX (2500 * CH_MS)
+#define RETRANSMIT_MIN (200 * CH_MS)
+#define RETRANSMIT_SYN CH_S
+#define RETRANSMIT_MAX (4 * CH_S)
 #define LOCAL_DIVISOR 10 /* a message within a host takes this part of the delay */
 
 static void deliver(struct ch__conn *conn, int side, struct ch__frame *frame);
@@ -63,6 +66,38 @@ static bool is_cut(const struct ch__net *net, const char *from, const char *to)
     return false;
 }
 
+static struct ch__net_rule filter_of(const struct ch__net *net, const char *from, const char *to)
+{
+    for (const struct ch__net_rule *rule = net->rules; rule; rule = rule->next)
+        if ((rule->firewall || rule->loss_percent) && covers(rule->from, from) &&
+            covers(rule->to, to) && strcmp(from, to) != 0)
+            return *rule;
+    return (struct ch__net_rule){ 0 };
+}
+
+static enum ch_sim_firewall firewall_of(const struct ch__conn *conn)
+{
+    return filter_of(&conn->sim->net, conn->side[CH__CLIENT].host, conn->side[CH__SERVER].host)
+        .firewall;
+}
+
+static bool loses_packet(struct ch_sim *sim, const char *from, const char *to)
+{
+    uint32_t percent = filter_of(&sim->net, from, to).loss_percent;
+    return percent && ch__rng_below(&sim->net_rng, 100) < percent;
+}
+
+enum ch__frame_kind ch__net_probe(struct ch_sim *sim, const char *from, const char *to,
+                                  uint32_t port)
+{
+    enum ch_sim_firewall firewall = filter_of(&sim->net, from, to).firewall;
+    if (firewall == CH_SIM_DROP || firewall == CH_SIM_DROP_NEW || is_cut(&sim->net, from, to) ||
+        is_cut(&sim->net, to, from) || loses_packet(sim, from, to) || loses_packet(sim, to, from))
+        return CH__FRAME_GONE;
+    return firewall == CH_SIM_ACCEPT && ch__listener_find(sim, to, port) ? CH__FRAME_ACCEPTED
+                                                                         : CH__FRAME_REFUSED;
+}
+
 /* A rule names nodes or hosts. Hosts say nothing of what stays on one host. */
 static bool covers_side(const char *pattern, const struct ch__conn *conn, int side, bool local)
 {
@@ -82,6 +117,11 @@ static ch_time delay(const struct ch__conn *conn, int to)
         if (!rule->cut && covers_side(rule->from, conn, !to, local) &&
             covers_side(rule->to, conn, to, local))
             time += rule->extra;
+    for (ch_time timeout = conn->open ? RETRANSMIT_MIN : RETRANSMIT_SYN;
+         timeout <= RETRANSMIT_MAX &&
+         loses_packet(conn->sim, conn->side[!to].host, conn->side[to].host);
+         timeout *= 2)
+        time += timeout;
     return time;
 }
 
@@ -92,7 +132,9 @@ static bool is_paused(const struct ch__conn *conn, int side)
 
 static bool is_stalled(const struct ch__conn *conn, int to)
 {
-    return is_cut(&conn->sim->net, conn->side[!to].host, conn->side[to].host) ||
+    enum ch_sim_firewall firewall = firewall_of(conn);
+    return firewall == CH_SIM_DROP || (firewall == CH_SIM_DROP_NEW && !conn->open) ||
+           is_cut(&conn->sim->net, conn->side[!to].host, conn->side[to].host) ||
            is_paused(conn, to);
 }
 
@@ -310,13 +352,21 @@ static void take_syn(struct ch__conn *conn)
 {
     struct ch_tlistener *listener =
         ch__listener_find(conn->sim, conn->side[CH__SERVER].host, conn->port);
-    if (!listener) {
+    if (!listener || firewall_of(conn) == CH_SIM_REFUSE) {
         ch__conn_send(conn, CH__CLIENT, ch__frame_new(CH__FRAME_REFUSED, NULL));
         return;
     }
     conn->listener = listener;
     conn->side[CH__SERVER].inc = ch__listener_inc(listener);
     ch__conn_send(conn, CH__CLIENT, ch__frame_new(CH__FRAME_ACCEPTED, NULL));
+}
+
+static bool is_reset(const struct ch__conn *conn)
+{
+    struct ch_sim *sim = conn->sim;
+    return firewall_of(conn) == CH_SIM_REFUSE ||
+           (sim->net.flaky_per_million && strcmp(conn->side[0].host, conn->side[1].host) != 0 &&
+            ch__rng_below(&sim->net_rng, 1000000) < sim->net.flaky_per_million);
 }
 
 static void deliver(struct ch__conn *conn, int side, struct ch__frame *frame)
@@ -326,9 +376,7 @@ static void deliver(struct ch__conn *conn, int side, struct ch__frame *frame)
                                          "message", "half-close", "credit",  "cancel", "status" };
     ch__sim_event(sim, names[frame->kind], conn->side[side].inc ? conn->side[side].inc->node : NULL,
                   conn->id);
-    if (frame->rpc && sim->net.flaky_per_million &&
-        strcmp(conn->side[0].host, conn->side[1].host) != 0 &&
-        ch__rng_below(&sim->net_rng, 1000000) < sim->net.flaky_per_million) {
+    if (frame->rpc && is_reset(conn)) {
         ch__frame_free(frame);
         reset(conn);
         return;
@@ -455,8 +503,21 @@ void ch_sim_net_slow(struct ch_sim *sim, const char *from, const char *to, ch_ti
     rule->extra = extra;
     if (extra > 0)
         return;
-    drop_rule(sim, rule);
+    if (!rule->firewall && !rule->loss_percent)
+        drop_rule(sim, rule);
     hurry_all(sim);
+}
+
+void ch_sim_net_firewall(struct ch_sim *sim, const char *from, const char *to,
+                         enum ch_sim_firewall firewall)
+{
+    rule_of(sim, from, to, false)->firewall = firewall;
+    ch__net_changed(sim);
+}
+
+void ch_sim_net_loss(struct ch_sim *sim, const char *from, const char *to, uint32_t percent)
+{
+    rule_of(sim, from, to, false)->loss_percent = percent;
 }
 
 void ch_sim_net_flaky(struct ch_sim *sim, uint32_t per_million)

@@ -73,7 +73,9 @@ struct ch__net_rule { /* of one direction; "*" is every host */
     struct ch__net_rule *next;
     char *from, *to;
     bool cut;
-    ch_time extra;
+    ch_time extra; /* these three: of a rule without `cut` */
+    enum ch_sim_firewall firewall;
+    uint32_t loss_percent;
 };
 
 /* ---- sim_net.c ---- */
@@ -87,6 +89,9 @@ void ch__conn_send(struct ch__conn *conn, int side, struct ch__frame *frame);
 void ch__conn_lose(struct ch__conn *conn, int side, const char *why);
 /* Closes one side. It is lost at once; the other side hears of it after what is in the pipe. */
 void ch__conn_close(struct ch__conn *conn, int side, const char *why);
+/* The answer to one SYN that is not sent again: ACCEPTED, REFUSED, or GONE when none comes. */
+enum ch__frame_kind ch__net_probe(struct ch_sim *sim, const char *from, const char *to,
+                                  uint32_t port);
 struct ch__frame *ch__frame_new(enum ch__frame_kind kind, struct ch__rpc *rpc);
 void ch__frame_free(struct ch__frame *frame);
 void ch__frames_free(struct ch__frame *first); /* and all behind it */

@@ -65,6 +65,24 @@ static void resolve(const struct ch_sim_node *self, char host[CH__HOST_MAX])
         snprintf(host, CH__HOST_MAX, "%s", self->host);
 }
 
+void ch__sim_dial(struct ch_env *env, struct ch_dial *dials, size_t count, ch_time timeout)
+{
+    const struct ch_sim_node *node = ch__inc_of(env)->node;
+    bool unanswered = false;
+    for (struct ch_dial *dial = dials; dial < dials + count; dial++) {
+        char host[CH__HOST_MAX];
+        uint32_t port;
+        split_address(dial->address, host, &port);
+        for (uint32_t i = 0; i < dial->attempts; i++) {
+            enum ch__frame_kind answer = ch__net_probe(node->sim, node->host, host, port);
+            dial->failed += answer != CH__FRAME_ACCEPTED;
+            dial->refused += answer == CH__FRAME_REFUSED;
+            unanswered |= answer == CH__FRAME_GONE;
+        }
+    }
+    (void)!ch_sleep_until(env, ch_in(env, unanswered ? timeout : CH_MS));
+}
+
 static struct ch_tchannel *t_channel_new(struct ch_env *env, const char *address, const char *via,
                                          bool outside, size_t message_bytes_max)
 {
