@@ -48,6 +48,9 @@ struct con_machine {
      * `out` NULL, or a `restore`, gives the snapshot up: return false from then on. Must not wait.
      * May be NULL. */
     bool (*snapshot_more)(void *self, struct base_buf *out);
+    /* The member that should take over from a leader with a penalty (struct con_log_member); 0:
+     * none. Must not wait. NULL: any voter will do. */
+    uint64_t (*successor)(void *self);
 };
 
 struct con_log_options {
@@ -159,6 +162,9 @@ struct con_log_member {
     bool leads, self; /* self: this member */
     uint64_t match;   /* last entry that it is known to hold; 0: not known here */
     int64_t heard_ms; /* since the leader last heard it; -1: never, or this is not the leader */
+    /* Not 0: its machine is degraded, or its links are cut. A leader hands over by itself to a
+     * member with a lower penalty. */
+    uint32_t penalty;
 };
 struct con_log_view {
     uint64_t id; /* of this member */

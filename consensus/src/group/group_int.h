@@ -87,6 +87,7 @@ struct con__group {
     bool full; /* the disk is full */
     ch_time full_since;
     ch_time writing_since;
+    ch_time hand_over_after; /* node_penalty.c */
     size_t slot;
     struct base_status failure; /* why the log failed for good: its store, or its state machine */
     uint64_t lead_term;         /* as told to the state machine by lead(); 0: not the leader */
@@ -247,6 +248,9 @@ struct base_status con__group_transfer(struct con_log *log, uint64_t member,
 /* Begins to hand leadership to the member with the longest log, if that goes at least up to
  * `least`. False: there is no such member. */
 bool con__group_transfer_begin(struct con__group *group, uint64_t least);
+/* Of the members that are heard and have the log up to `least`, the one with the lowest penalty,
+ * and then the longest log. 0: none. */
+uint64_t con__group_successor(const struct con__group *group, uint64_t least);
 /* Lets in a member that asks. On return it is a learner in the log. It is made a voter
  * afterwards. `since` is the index of a committed configuration that named it. If a later one
  * does not, the member was removed: then *removed_at is the later one's index, and nothing is

@@ -61,6 +61,7 @@ void con__group_look(struct con_log *log, struct con_log_view *view)
         member->member = status.config->members[i];
         member->leads = member->member.id == status.leader;
         member->self = member->member.id == status.id;
+        member->penalty = con__penalty_of(group, &member->member);
         member->heard_ms = status.role == CON_LEADER ? heard_ms(group, member->member.id) : -1;
         if (member->member.id == status.id)
             member->match = status.persisted;
@@ -338,11 +339,11 @@ struct base_status con__group_let_in(struct con__group *group, const struct con_
 
 /* ---- handing over ---- */
 
-/* The member that is heard and has the longest log, at least up to `least`. 0: none. */
-static uint64_t best_successor(const struct con__group *group, uint64_t least)
+uint64_t con__group_successor(const struct con__group *group, uint64_t least)
 {
     const struct con_config *config = con__group_config(group);
     uint64_t best = 0, best_match = 0;
+    uint32_t best_penalty = 0;
 
     for (uint32_t i = 0; i < config->count; i++) {
         const struct con_member *member = &config->members[i];
@@ -353,7 +354,10 @@ static uint64_t best_successor(const struct con__group *group, uint64_t least)
             !con__group_progress(group, member->id, &match, &heard) ||
             ch_now(group->env) - heard > group->election || match < least)
             continue;
-        if (!best || match > best_match) {
+        uint32_t penalty = con__penalty_of(group, member);
+
+        if (!best || penalty < best_penalty || (penalty == best_penalty && match > best_match)) {
+            best_penalty = penalty;
             best = member->id;
             best_match = match;
         }
@@ -363,7 +367,7 @@ static uint64_t best_successor(const struct con__group *group, uint64_t least)
 
 bool con__group_transfer_begin(struct con__group *group, uint64_t least)
 {
-    uint64_t to = group->lead_term ? best_successor(group, least) : 0;
+    uint64_t to = group->lead_term ? con__group_successor(group, least) : 0;
 
     if (!to || con_raft_transfer(group->raft, to) != CON_TAKEN)
         return false;
@@ -374,7 +378,7 @@ bool con__group_transfer_begin(struct con__group *group, uint64_t least)
 struct base_status con__group_transfer(struct con_log *log, uint64_t member, ch_time deadline)
 {
     struct con__group *group = con__group_of(log);
-    uint64_t to = member ? member : best_successor(group, 0);
+    uint64_t to = member ? member : con__group_successor(group, 0);
     struct con_raft_status status;
 
     if (!group->lead_term)

@@ -204,6 +204,7 @@ static void ticker_fiber(void *arg)
         node->look_at = CH_NEVER;
         groups_tick(node);
         con__contacts_look(node);
+        con__penalty_look(node);
         least = ch_in(node->env, CON_TICK_MS_MIN * CH_MS);
     }
 }

@@ -12,6 +12,7 @@
  *    knows who sent it. A process whose groups all stay awake leaves this to their heartbeats.
  * 4. A leader may leave without handing over, because its log failed or is closed. It can send
  *    nothing more, but its followers must notice. So it breaks the streams to them. */
+#include "chassis/rpc_client.h"
 #include "chassis/tick.h"
 #include "group_int.h"
 #include "node_int.h"
@@ -32,7 +33,7 @@ static ch_time knock_at(const struct con__peer_way *way)
 {
     ch_time period = interval(way) + way->node->tick;
 
-    if (!way->node->knocks)
+    if (!(way->up && way->node->knocks) && !con__penalty_probes(way))
         return CH_NEVER;
     return way->knocked ? ch_tick_after(way->node->env, way->sent, period) : way->sent + period;
 }
@@ -52,13 +53,14 @@ void con__contact_lost(struct con__peer_way *way)
     con__node_look(way->node, ch_in(way->node->env, way->node->tick));
 }
 
-void con__contact_heard(struct con_node *node, const char *from, const void *incoming)
+void con__contact_heard(struct con__peer_way *way, const void *incoming)
 {
-    struct con__peer_way *way = con__node_way(node, from);
+    struct con_node *node = way->node;
+    ch_time now = ch_now(node->env);
 
-    if (!way)
-        return;
-    way->heard = ch_now(node->env);
+    if (now - way->heard > interval(way) + interval(way) / 2) /* a packet may have been lost */
+        ch_client_suspect(way->client);
+    way->heard = now;
     way->silent = false;
     con__node_look(node, silent_at(way));
     if (way->incoming && way->incoming != incoming)
@@ -120,15 +122,17 @@ void con__contacts_look(struct con_node *node)
 
         if (way->lost || (silent && !way->silent)) {
             way->lost = false;
+            if (silent && !way->silent)
+                ch_client_suspect(way->client);
             way->silent = silent;
             groups_wake(node, way);
         }
         if (!way->silent)
             con__node_look(node, silent_at(way));
-        if (way->up && now >= knock_at(way)) {
+        if (now >= knock_at(way)) {
             way->knock = true;
             ch_cond_signal(&way->work);
-        } else if (way->up) {
+        } else {
             con__node_look(node, knock_at(way));
         }
     }

@@ -3,7 +3,8 @@
  * - node.c: the groups, and time.
  * - node_rpc.c: requests from other processes.
  * - node_peer.c: messages to other processes.
- * - node_contact.c: whether the other processes are there. */
+ * - node_contact.c: whether the other processes are there.
+ * - node_penalty.c: which processes should not lead. */
 #ifndef CON_NODE_INT_H
 #define CON_NODE_INT_H
 
@@ -24,6 +25,7 @@ enum {
     CON_PEER_BACKOFF_MS_MAX = 200, /* a restarted peer hears nothing meanwhile */
     CON_TICK_MS_MAX = 50,
     CON_TICK_MS_MIN = 2,
+    CON_NAMED_MAX = 8, /* missed or reached peers in one Delivery */
 };
 
 struct con__group;
@@ -44,6 +46,7 @@ struct con__outbox {
 struct con__peer_way {
     struct con_node *node;
     char target[CON_ADDRESS_MAX];
+    ProtobufCBinaryData name; /* the same, for messages */
     struct ch_client *client;
     struct con__outbox open, leaving; /* open: being filled. leaving: being sent */
     struct ch_cond work;
@@ -58,6 +61,13 @@ struct con__peer_way {
     /* heartbeat: the shortest interval of the groups that use this peer. */
     ch_time heard, sent, heartbeat;
     const void *incoming; /* its stream to us; NULL: none known */
+    /* node_penalty.c. Each time is that of the last such event; 0: there was none. */
+    uint32_t penalty;
+    ch_time used_at;                   /* a group sent it a message while it was silent */
+    ch_time asked_at;                  /* another process missed it */
+    ch_time misses_us_at;              /* its latest Delivery said that it misses this process */
+    ch_time contact_at;                /* a Delivery came that did not say so */
+    ch_time reached_at, reached_since; /* another process reached it, and has since then */
     struct {
         struct ch_counter *messages, *deliveries, *dropped, *streams;
     } metrics;
@@ -68,6 +78,11 @@ struct con__node_group { /* an element of con_node.groups: what each tick reads 
     ch_time deadline;
     uint64_t member;
     struct con__group *group;
+};
+
+struct con__named {
+    ProtobufCBinaryData targets[CON_NAMED_MAX];
+    size_t count;
 };
 
 struct con_node {
@@ -85,6 +100,10 @@ struct con_node {
     struct ch_gate gate;
     struct ch_cond retired; /* a group no longer leads */
     size_t incoming;        /* open Deliver streams from other processes */
+    /* node_penalty.c */
+    uint32_t penalty;
+    struct con__named missed, reached;
+    ch_time hand_over_after;
     struct {
         struct ch_counter *received, *refused;
     } metrics;
@@ -119,8 +138,8 @@ void con__peer_free(struct con__peer_way *peer) CH_WAITS;
 ch_fiber_fn con__peer_fiber;
 
 /* ---- node_contact.c ---- */
-/* A Delivery came from this target, on the stream `incoming`. Next: that stream has ended. */
-void con__contact_heard(struct con_node *node, const char *from, const void *incoming);
+/* A Delivery came from this peer, on the stream `incoming`. Next: that stream has ended. */
+void con__contact_heard(struct con__peer_way *way, const void *incoming);
 void con__contact_ended(struct con_node *node, const void *incoming);
 /* Something leaves for the other process. Next: a message to or from it may be lost. */
 void con__contact_sent(struct con__peer_way *way);
@@ -128,6 +147,16 @@ void con__contact_lost(struct con__peer_way *way);
 /* This group will send nothing more. If it leads, its followers must notice. */
 void con__contact_forsake(struct con__group *group);
 void con__contacts_look(struct con_node *node) CH_WAITS; /* whenever the ticker looks */
+
+/* ---- node_penalty.c ---- */
+/* Adds this process's part to a Delivery, which borrows it. Next: takes a peer's. */
+void con__penalty_tell(struct con__peer_way *to, CON_PB(Delivery) * delivery);
+void con__penalty_hear(struct con__peer_way *from, const CON_PB(Delivery) * delivery,
+                       struct base_arena *arena);
+/* Whether the link to this peer is in doubt, so that it gets Deliveries even without messages. */
+bool con__penalty_probes(const struct con__peer_way *way);
+uint32_t con__penalty_of(const struct con__group *group, const struct con_member *member);
+void con__penalty_look(struct con_node *node); /* whenever the ticker looks */
 
 /* ---- node_rpc.c ---- */
 void con__node_serve(struct con_node *node, struct ch_server *server);

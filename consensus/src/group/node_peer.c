@@ -31,6 +31,7 @@ void con__peer_init(struct con__peer_way *peer, struct con_node *node, const cha
 
     peer->node = node;
     snprintf(peer->target, sizeof(peer->target), "%s", target);
+    peer->name = ch_data_str(peer->target);
     peer->work = (struct ch_cond){ 0 };
     peer->heard = peer->sent = ch_now(node->env);
     peer->client = ch_client_new(node->env, target, &options);
@@ -143,6 +144,8 @@ void con__peer_send(struct con__peer_way *peer, const char *group,
 {
     bool idle = outbox_count(&peer->open) == 0;
 
+    if (peer->silent)
+        peer->used_at = ch_now(peer->node->env);
     if (con__message_is_beat(message) ? !beat_put(&peer->open, message)
                                       : !message_put(&peer->open, group, message)) {
         ch_count(peer->metrics.dropped, 1);
@@ -196,6 +199,7 @@ static CH_WAITS struct base_status leaving_send(struct con__peer_way *peer,
             delivery.heartbeat_replies = beats_message(&box->beats[1], &beats[1]);
         if (peer->node->group_count > 0)
             delivery.from_target = ch_data_str(peer->node->groups[0].group->self);
+        con__penalty_tell(peer, &delivery);
         ch_count(peer->metrics.deliveries, 1);
         status = ch_stream_send(stream, &delivery);
     } while (!base_failed(status) && at < box->count);
@@ -278,7 +282,7 @@ static void drop_all(struct con__peer_way *peer)
     ch_count(peer->metrics.dropped, outbox_count(&peer->open) + outbox_count(&peer->leaving));
     outbox_clear(&peer->open);
     outbox_clear(&peer->leaving);
-    peer->unsent = false;
+    peer->unsent = peer->knock = false;
     con__contact_lost(peer);
 }
 
@@ -294,7 +298,7 @@ void con__peer_fiber(void *arg)
         bool worked = false;
         struct base_status status;
 
-        if (!peer->unsent && outbox_count(&peer->open) == 0) {
+        if (!peer->unsent && !peer->knock && outbox_count(&peer->open) == 0) {
             if (ch_cond_wait(&peer->work, CH_NEVER) != CH_OK)
                 return;
             continue;

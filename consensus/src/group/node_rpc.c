@@ -108,8 +108,14 @@ static void delivery_receive(struct incoming *incoming, const CON_PB(Delivery) *
     const char *from = delivery->from_target.len < CON_ADDRESS_MAX
                            ? base_bytes_cstr(arena, ch_bytes_of(delivery->from_target))
                            : "";
+    /* A process that misses peers gets an answer, even if no group has anything for it. */
+    struct con__peer_way *way =
+        delivery->n_missed ? con__node_peer(node, from) : con__node_way(node, from);
 
-    con__contact_heard(node, from, incoming);
+    if (way) {
+        con__contact_heard(way, incoming);
+        con__penalty_hear(way, delivery, arena);
+    }
     for (size_t i = 0; i < delivery->n_messages; i++)
         message_receive(node, delivery->messages[i], arena, from, &fed);
     for (size_t i = 0; i < fed.count; i++)

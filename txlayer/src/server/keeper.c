@@ -4,7 +4,8 @@
  * The members share the shards. A leader stays in its zone, unless most commits come from another
  * one. Of the n members there that are heard, the one at place i in the order of their names
  * prefers the shards s with s mod n = i. In a zone with a plan, the places decide instead. A leader
- * that another member is preferred to hands the shard over after a while. */
+ * that another member is preferred to hands the shard over after a while. Only the members with
+ * the lowest penalty (consensus/log.h) count. */
 #include "chassis/event.h"
 #include "lanes.h"
 #include "old_log.h"
@@ -58,6 +59,14 @@ static int place_of(const struct txn__shard *shard, const struct con_log_member 
     return txn__plans_place(&shard->server->plans, shard->index, member->member.address);
 }
 
+static bool can_lead(struct txn__shard *shard, const struct con_log_member *member)
+{
+    char zone[TXN__ZONE_NAME_MAX];
+    txn__zone_of(member->member.address, zone);
+    return member->member.voter && !member->member.witness && is_complete(shard, zone) &&
+           (member->leads || (member->heard_ms >= 0 && member->heard_ms <= HEARD_MS));
+}
+
 /* The member that should lead the shard: one of `zone`; NULL: of any zone that can. 0: this one, or
  * there is none. */
 static uint64_t preferred(struct txn__shard *shard, const char *zone)
@@ -65,15 +74,18 @@ static uint64_t preferred(struct txn__shard *shard, const char *zone)
     struct con_log_view view;
     const struct con_log_member *there[CON_MEMBERS_MAX];
     size_t count = 0;
+    uint32_t penalty = UINT32_MAX;
     con_log_look(shard->log, &view);
+    for (size_t i = 0; i < view.count; i++)
+        if (view.members[i].penalty < penalty && can_lead(shard, &view.members[i]))
+            penalty = view.members[i].penalty;
     for (size_t i = 0; i < view.count; i++) {
         const struct con_log_member *member = &view.members[i];
         char name[TXN__ZONE_NAME_MAX];
         size_t at = count;
         txn__zone_of(member->member.address, name);
-        if (!member->member.voter || member->member.witness ||
-            (!member->leads && (member->heard_ms < 0 || member->heard_ms > HEARD_MS)) ||
-            !is_complete(shard, name) || (zone && strcmp(name, zone) != 0))
+        if (!can_lead(shard, member) || member->penalty > penalty ||
+            (zone && strcmp(name, zone) != 0))
             continue;
         for (; at > 0 && strcmp(there[at - 1]->member.address, member->member.address) > 0; at--)
             there[at] = there[at - 1];
@@ -87,6 +99,15 @@ static uint64_t preferred(struct txn__shard *shard, const char *zone)
         if (place_of(shard, there[i]) < place_of(shard, best))
             best = there[i];
     return best->leads ? 0 : best->member.id;
+}
+
+uint64_t txn__shard_successor(void *self)
+{
+    struct txn__shard *shard = self;
+    if (!shard->log)
+        return 0;
+    uint64_t near = preferred(shard, shard->zone);
+    return near ? near : preferred(shard, NULL);
 }
 
 static CH_WAITS void lead_until_over(struct txn__shard *shard, struct txn__lead *lead)

@@ -1,6 +1,7 @@
 /* serving.c: see serving.h. */
 #include "serving.h"
 
+#include "chassis/degraded.h"
 #include "memory/database.h"
 
 enum { DEADLINE_DEFAULT_S = 60 };
@@ -79,6 +80,20 @@ static const char *reader_of(struct txn__shard *shard, uint64_t timestamp)
     return txn__shard_leader(shard);
 }
 
+/* Whether a delegate leaves the read to the leader. If its disk hangs, it cannot catch up with the
+ * log, and so never learns that another member serves the zone now. */
+static bool defers(struct txn__shard *shard, uint64_t timestamp)
+{
+    char name[TXN__ZONE_NAME_MAX];
+    if (!shard->lead || !shard->lead->delegate)
+        return false;
+    txn__zone_of(txn__shard_leader(shard), name);
+    if (strcmp(name, shard->zone) != 0 && !ch_condition(shard->env).degraded)
+        return false;
+    const struct txn__zone *zone = txn__zone_find(&shard->zones, name);
+    return zone && has(zone, timestamp);
+}
+
 ch_time txn__deadline_of(struct txn__server *server, struct ch_call *call)
 {
     ch_time deadline = ch_call_deadline(call), most = ch_in(server->env, DEADLINE_DEFAULT_S * CH_S);
@@ -136,6 +151,10 @@ struct txn__lead *txn__reader_for(struct txn__server *server, ProtobufCBinaryDat
         return NULL;
     if (timestamp && timestamp < txn__zones_since(shard)) {
         *outcome = txn__outcome_of(arena, txn__history_refusal(timestamp, txn__zones_since(shard)));
+        return NULL;
+    }
+    if (defers(shard, timestamp)) {
+        *outcome = not_leader(arena, shard, txn__shard_leader(shard));
         return NULL;
     }
     if (reads(shard, timestamp))

@@ -392,6 +392,7 @@ struct base_status txn__shard_open(struct txn__shard *shard, const struct con_lo
                                    .lead = on_lead,
                                    .covered = covered,
                                    .level = level,
+                                   .successor = txn__shard_successor,
                                    .self = shard };
     struct con_log_options own = *options;
     char dir[512];

@@ -166,5 +166,7 @@ bool txn__shard_serves(struct txn__shard *shard);
 bool txn__shard_outdated(const struct txn__shard *shard);
 /* The first unwritten batch is in the data table now. */
 void txn__shard_batch_written(struct txn__shard *shard);
+/* keeper.c: for struct con_machine. */
+uint64_t txn__shard_successor(void *self);
 
 #endif

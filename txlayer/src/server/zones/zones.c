@@ -41,23 +41,27 @@ static struct txn__zone *zone_add(struct txn__lead *lead, const char *name)
     return zone;
 }
 
-/* The member that is to serve the zone: this one in its own; elsewhere the present one while it is
- * there, else the first that is. */
+/* The member that is to serve the zone: this one in its own; elsewhere one with the lowest
+ * penalty among those that are there, and the present one if possible. */
 static void choose_server(struct txn__lead *lead, const struct con_log_view *view,
                           struct txn__zone *zone)
 {
     const char *server = NULL;
-    bool own = strcmp(zone->name, lead->shard->zone) == 0;
+    uint32_t least = 0;
     for (size_t i = 0; i < view->count; i++) {
         const char *target = view->members[i].member.address;
         char name[TXN__ZONE_NAME_MAX];
         txn__zone_of(target, name);
         if (strcmp(name, zone->name) != 0 || !is_there(&view->members[i]))
             continue;
-        if (strcmp(target, zone->server) == 0 && !own)
-            return;
-        if (!server || view->members[i].self)
+        uint32_t penalty = view->members[i].penalty;
+        if (!server || view->members[i].self || penalty < least ||
+            (penalty == least && strcmp(target, zone->server) == 0)) {
             server = target;
+            least = penalty;
+        }
+        if (view->members[i].self)
+            break;
     }
     if (!server || strcmp(server, zone->server) == 0)
         return;
