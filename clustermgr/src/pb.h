@@ -4,6 +4,7 @@
 #define CLU_PB_H
 
 #include <stdlib.h>
+#include <string.h>
 
 #include "chassis/proto.h"
 #include "strata/clustermgr/v1/agent.strata.h"
@@ -26,8 +27,23 @@
 #define CLU_TASK(STATE) STRATA__CLUSTERMGR__V1__TASK_STATE__TASK_##STATE
 #define CLU_EVERY(WHAT) STRATA__CLUSTERMGR__V1__EVERY__EVERY_##WHAT
 #define CLU_MACHINE(MODE) STRATA__CLUSTERMGR__V1__MACHINE_MODE__MACHINE_##MODE
+#define CLU_LINK(FAILURE) STRATA__CLUSTERMGR__V1__LINK_FAILURE__LINK_##FAILURE
 
-enum { CLU_SLOTS = 96, CLU_USAGE_MS = 10000, CLU_REPORT_MS = 500 };
+enum { CLU_SLOTS = 96, CLU_USAGE_MS = 10000, CLU_REPORT_MS = 500, CLU_ADDRESS_MAX = 256 };
+enum {
+    CLU_PROBED_NEIGHBOURS = 2, /* machines that an agent probes without a suspicion */
+    CLU_PROBED_LINKS_MAX = 16,
+    CLU_LINK_FAULT_MS = 1900,    /* five rounds of probes; a shorter failure degrades no machine */
+    CLU_LINK_FAULT_PERCENT = 15, /* of probes; nor does a smaller loss */
+};
+
+/* The host of "host:port". */
+static inline struct base_bytes clu_host_of(struct base_bytes address)
+{
+    const uint8_t *colon = address.len ? memrchr(address.data, ':', address.len) : NULL;
+
+    return colon ? base_bytes(address.data, (size_t)(colon - address.data)) : address;
+}
 
 /* The cell's slack (clu__slack), as an agent learns it. */
 static inline uint32_t clu_slack_of(const CLU_PB(ReportReply) * reply)

@@ -12,6 +12,7 @@
 #include <sys/param.h>
 
 #include "base/codec.h"
+#include "chassis/degraded.h"
 #include "code.h"
 
 enum {
@@ -91,7 +92,9 @@ static uint32_t rank_of(const struct blk__fetcher *fetcher, const BLK_PB(Replica
     ch_time now = ch_now(fetcher->env);
     bool here = fetcher->host[0] && base_bytes_starts_with(ch_bytes_of(replica->address),
                                                            base_bytes_str(fetcher->host));
-    return (uint32_t)blk__health_of(&fetcher->healths, replica->server, now) << 16 |
+    bool degraded = !here && ch_degraded_at(fetcher->env, ch_bytes_of(replica->address));
+    return (uint32_t)(degraded ? BLK_DOWN : blk__health_of(&fetcher->healths, replica->server, now))
+               << 16 |
            (uint32_t)(part != DIRECT) << 8 |
            (here ? 0 : 1 + blk__health_distance(&fetcher->healths, replica->server, now));
 }

@@ -329,6 +329,7 @@ static CLU_PB(ReportRequest) * report_message(struct clu_agent *agent, struct ba
     for (size_t i = 0; i < agent->ended_count; i++)
         out->ended_runs[out->n_ended_runs++] = clu_data(arena, agent->ended_runs[i]);
     agent->ended_dropped = 0;
+    out->probes = clu__probes_report(agent, arena);
     return out;
 }
 
@@ -378,6 +379,7 @@ static void reports_fiber(void *arg)
             ch_leader_set_slack(agent->master, agent->slack);
             ended_runs_known(agent, request->n_ended_runs);
             clu__agent_version_accepted(agent);
+            clu__probes_reported(agent, reply);
         }
         if (base_failed(status) && !failing && !ch_cancelled())
             ch_warn(agent->env, "report: %s", base_status_text(&status));
@@ -453,13 +455,6 @@ static CH_WAITS struct base_status drain(void *self, struct ch_call *call, const
 
 /* ---- start and stop ---- */
 
-static char *host_of(const char *address)
-{
-    const char *colon = strrchr(address, ':');
-
-    return strndup(address, colon ? (size_t)(colon - address) : strlen(address));
-}
-
 static void metrics_init(struct clu_agent *agent)
 {
     struct ch_env *env = agent->env;
@@ -487,6 +482,7 @@ static CH_WAITS void agent_stop(void *self)
     base_arena_free(&agent->host.arena);
     if (agent->doors)
         ch_name_watch_free(agent->doors);
+    clu__probes_free(&agent->probes);
     free(agent->address);
     free(agent->cell_id);
     free(agent->masters);
@@ -506,7 +502,7 @@ static CH_WAITS struct base_status agent_start(const struct ch_service_start *st
     agent->server = start->server;
     agent->endpoint = "";
     agent->dir = start->common->data_dir;
-    agent->address = host_of(start->common->listen);
+    agent->address = base_bytes_strdup(clu_host_of(base_bytes_str(start->common->listen)));
     clu__str_set(&agent->cell_id, BASE_BYTES_EMPTY);
     clu__str_set(&agent->masters, base_bytes_str(start->common->names));
     TAILQ_INIT(&agent->tasks);
@@ -523,6 +519,7 @@ static CH_WAITS struct base_status agent_start(const struct ch_service_start *st
     }
     agent->master = ch_naming_masters(start->naming);
     agent->slack = 1;
+    agent->probes.reported_at = ch_now(agent->env);
     clu__agent_versions_serve(agent, start);
     clu__agent_credentials_serve(agent, start->server);
     clu__agent_doors_open(agent, start->naming);
@@ -547,6 +544,8 @@ static CH_WAITS struct base_status agent_serve(void *self)
                    { "credentials", clu__agent_credentials_fiber },
                    { "figures", clu__agent_figures_fiber },
                    { "ballast", clu__agent_ballast_fiber },
+                   { "link probes", clu__probe_links_fiber },
+                   { "disk probes", clu__probe_disk_fiber },
                    { "logs", clu__agent_logs_fiber } };
     struct clu_agent *agent = self;
     struct clu_agent_task *task, *next;

@@ -14,6 +14,7 @@
 #include "clustermgr/versions.h"
 #include "clustermgr/host.h"
 #include "pb.h"
+#include "probes.h"
 
 enum {
     CLU_STOP_GRACE_MS = 10000, /* between SIGTERM and SIGKILL */
@@ -60,6 +61,7 @@ struct clu_agent_task {
     bool healthy;
     /* adopted, no health check yet: not reported, so the master keeps what it knows */
     bool unchecked;
+    bool check_now;                    /* the next health check has news for it */
     char version[CLU_VERSION_MAX + 1]; /* that it starts as; "": the agent's */
     uint32_t restarts, port;
     char *endpoint, *admin, *last_exit; /* endpoint: "" until its port file is there */
@@ -109,6 +111,7 @@ struct clu_agent {
     char *ended_runs[CLU_ENDED_RUNS_MAX];
     size_t ended_count, ended_dropped; /* dropped: since the last report was made */
     struct clu_agent_figures *figures; /* NULL: it keeps no history */
+    struct clu_probes probes;
     bool draining;
     uint32_t drain_order; /* while draining, tasks of this start order and above must not run */
     struct {

@@ -28,7 +28,8 @@ struct life {
     struct clu_agent_task *task;
     struct ch_env *env;
     uint32_t backoff_ms;
-    ch_time began; /* of the process */
+    ch_time began;        /* of the process */
+    bool standard_checks; /* it knows only grpc.health.v1: a user's program, or an older release */
 };
 
 #define NAME_FMT "%.*s/%" PRIu32
@@ -67,7 +68,7 @@ static void run_name_new(struct clu_agent_task *task)
 {
     char text[96];
 
-    snprintf(text, sizeof(text), "%.40s-%016" PRIx64, task->agent->common->machine,
+    snprintf(text, sizeof(text), "%.64s-%016" PRIx64, task->agent->common->machine,
              ch_random(task->agent->env));
     clu__str_set(&task->run_name, base_bytes_str(text));
 }
@@ -183,9 +184,10 @@ static CH_WAITS void wait_a_while(struct life *life, uint32_t ms)
     ch_time deadline = life->task->healthy ? ch_next_tick(life->env, usual)
                                            : ch_in(life->env, ch_startup_pause_at(age, usual));
 
-    while (!over(life->task) && ch_now(life->env) < deadline)
+    while (!over(life->task) && !life->task->check_now && ch_now(life->env) < deadline)
         if (ch_cond_wait(&life->task->changed, deadline) == CH_CANCELLED)
             return;
+    life->task->check_now = false;
 }
 
 static CH_WAITS void ports_wait(struct life *life)
@@ -215,27 +217,57 @@ static uint32_t or_default(uint32_t value, uint32_t fallback)
     return value ? value : fallback;
 }
 
+static CH_WAITS struct base_status own_check(struct life *life, struct ch_client *client,
+                                             struct ch_call_options *options,
+                                             struct base_arena *arena, bool *healthy)
+{
+    const struct ch_method *methods = strata__chassis__v1__process__service.methods;
+    CLU_NAMES_PB(CheckHealthRequest) request = STRATA__CHASSIS__V1__CHECK_HEALTH_REQUEST__INIT;
+    CLU_NAMES_PB(CheckHealthReply) * reply;
+
+    clu__probes_tell_task(life->task->agent, &request, arena);
+    BASE_TRY(ch_client_call(client, &methods[STRATA__CHASSIS__V1__PROCESS__CHECK_HEALTH], &request,
+                            options, arena, (void **)&reply));
+    clu__probes_hear_task(life->task, reply);
+    *healthy = reply->serving;
+    return BASE_STATUS_OK;
+}
+
+static CH_WAITS struct base_status standard_check(struct ch_client *client,
+                                                  struct ch_call_options *options,
+                                                  struct base_arena *arena, bool *healthy)
+{
+    Grpc__Health__V1__HealthCheckRequest request = GRPC__HEALTH__V1__HEALTH_CHECK_REQUEST__INIT;
+    Grpc__Health__V1__HealthCheckResponse *reply;
+
+    BASE_TRY(ch_client_call(
+        client, &grpc__health__v1__health__service.methods[GRPC__HEALTH__V1__HEALTH__CHECK],
+        &request, options, arena, (void **)&reply));
+    *healthy = reply->status == GRPC__HEALTH__V1__HEALTH_CHECK_RESPONSE__SERVING_STATUS__SERVING;
+    return BASE_STATUS_OK;
+}
+
+static bool is_answer(enum base_code code)
+{
+    return code != BASE_UNAVAILABLE && code != BASE_DEADLINE_EXCEEDED && code != BASE_CANCELLED;
+}
+
 /* One health check. *reachable: the task answered at all. */
 static CH_WAITS bool health_check(struct life *life, struct ch_client *client, uint32_t timeout_ms,
                                   bool *reachable)
 {
     struct ch_call_options options = { .deadline = ch_in(life->env, timeout_ms * CH_MS),
                                        .no_retry = true };
-    Grpc__Health__V1__HealthCheckRequest request;
-    Grpc__Health__V1__HealthCheckResponse *response = NULL;
     struct base_arena arena = { 0 };
-    struct base_status status;
-    bool healthy;
+    enum base_code code = BASE_UNIMPLEMENTED;
+    bool healthy = false;
 
-    grpc__health__v1__health_check_request__init(&request);
-    status = ch_client_call(
-        client, &grpc__health__v1__health__service.methods[GRPC__HEALTH__V1__HEALTH__CHECK],
-        &request, &options, &arena, (void **)&response);
-    *reachable = status.code != BASE_UNAVAILABLE && status.code != BASE_DEADLINE_EXCEEDED &&
-                 status.code != BASE_CANCELLED;
-    healthy = !base_failed(status) &&
-              response->status == GRPC__HEALTH__V1__HEALTH_CHECK_RESPONSE__SERVING_STATUS__SERVING;
-    base_status_free(&status);
+    if (!life->standard_checks)
+        code = base_status_drop(own_check(life, client, &options, &arena, &healthy));
+    life->standard_checks = code == BASE_UNIMPLEMENTED;
+    if (code != BASE_OK && is_answer(code))
+        code = base_status_drop(standard_check(client, &options, &arena, &healthy));
+    *reachable = is_answer(code);
     base_arena_free(&arena);
     return healthy;
 }
@@ -255,6 +287,7 @@ static CH_WAITS void health_watch(struct life *life)
     struct ch_client *client = ch_client_new(life->env, task->endpoint, NULL);
     uint32_t failures = 0, wait_ms = HEALTH_FIRST_MS;
 
+    life->standard_checks = false;
     if (!task->unchecked)
         state_set(task, CLU_TASK(RUNNING), task->healthy);
     while (!over(task)) {

@@ -6,12 +6,14 @@
 
 #include "chassis/event.h"
 #include "clustermgr/job.h"
+#include "degraded.h"
 #include "master.h"
 #include "redact.h"
 #include "roster.h"
 #include "schedule.h"
 
 enum { REPORT_TASKS_MAX = 4096, REPORT_RUNS_MAX = 1024, MAINTENANCE_MS_MAX = 7 * 24 * 3600 * 1000 };
+enum { REPORT_PROBES_BYTES_MAX = 16 << 10 };
 
 /* ---- jobs ---- */
 
@@ -183,6 +185,7 @@ static CLU_PB(Machine) * machine_message(struct clu_master *master, struct clu_m
     out->heard_ms_ago = machine->heard_at ? (ch_now(master->env) - machine->heard_at) / CH_MS : -1;
     out->used = clu__resources_record(machine->used, arena);
     out->tasks = machine->task_count;
+    clu__degraded_describe(master, machine, out, arena);
     return out;
 }
 
@@ -300,6 +303,10 @@ static struct base_status report_check(const CLU_PB(ReportRequest) * request)
     if (request->n_ended_runs > REPORT_RUNS_MAX)
         return base_status_make(BASE_INVALID_ARGUMENT, "ended_runs: %zu, at most %d",
                                 request->n_ended_runs, REPORT_RUNS_MAX);
+    if (request->probes &&
+        (request->probes->n_links > CLU_PROBED_LINKS_MAX ||
+         protobuf_c_message_get_packed_size(&request->probes->base) > REPORT_PROBES_BYTES_MAX))
+        return base_status_make(BASE_INVALID_ARGUMENT, "probes: too many, or a text is too long");
     if (request->n_tasks > REPORT_TASKS_MAX)
         return base_status_make(BASE_INVALID_ARGUMENT, "tasks: %zu, at most %d", request->n_tasks,
                                 REPORT_TASKS_MAX);
@@ -347,6 +354,8 @@ static CH_WAITS struct base_status report(void *self, struct ch_call *call, cons
     bool was_up = machine && machine->up;
     struct base_status status = BASE_STATUS_OK;
 
+    if (machine && !was_up)
+        machine->probed.returned_at = ch_now(master->env);
     news->machine = request->machine;
     news->tasks = BASE_NEW_ARRAY(arena, CLU_PB(Task) *, request->n_tasks + 1);
     for (size_t i = 0; i < request->n_tasks; i++)
@@ -356,7 +365,9 @@ static CH_WAITS struct base_status report(void *self, struct ch_call *call, cons
     if (news->n_tasks > 0 || news->n_ended_runs > 0 || !was_up ||
         !clu__machine_same(machine, request->machine))
         status = clu__propose(master, call, news, NULL);
-    machine_heard(master, name); /* the wait may have been long */
+    machine = machine_heard(master, name); /* the wait may have been long */
+    if (machine)
+        clu__faults_hear(master, machine, request->probes, reply, arena);
     if (!was_up && !base_failed(status))
         ch_event(master->env, CH_LOG_INFO, "machine %s is up", name);
     reply->heartbeat_ms = CLU_REPORT_MS * clu__slack(master);

@@ -13,6 +13,7 @@
 #include <stdlib.h>
 
 #include "chassis/version.h"
+#include "degraded.h"
 #include "roster.h"
 
 #define KEY(field, name, type, fallback, doc) \
@@ -75,6 +76,7 @@ static void state_changed(void *self)
     struct clu_master *master = self;
 
     level_learn(master);
+    clu__degraded_follow(master);
     master->metrics.nodes->value = (int64_t)master->state->node_count;
     master->metrics.sessions->value = (int64_t)master->state->session_count;
     master->metrics.version->value = (int64_t)master->state->version;
@@ -105,6 +107,9 @@ static void metrics_init(struct clu_master *master)
         ch_gauge(env, "strata_clustermaster_machines_up", "", "Machines that report.");
     master->metrics.machines_down =
         ch_gauge(env, "strata_clustermaster_machines_down", "", "Machines that do not report.");
+    master->metrics.machines_degraded =
+        ch_gauge(env, "strata_clustermaster_machines_degraded", "",
+                 "Machines that give their work to others because of a partial failure.");
     master->metrics.tasks_pending =
         ch_gauge(env, "strata_clustermaster_tasks_pending", "", "Unplaced tasks.");
     master->metrics.version =
@@ -216,6 +221,7 @@ static void master_free(struct clu_master *master)
     }
     base_arena_free(&master->roster.arena);
     base_arena_free(&master->etcd_arena);
+    base_buf_free(&master->degraded.hosts);
     clu__state_free(master->state);
     free(master->cell);
     free(master);
@@ -238,6 +244,7 @@ static struct base_status fibers_start(struct clu_master *master)
     BASE_TRY(ch_gate_spawn(&master->gate, "lead", clu__lead_fiber, master));
     BASE_TRY(ch_gate_spawn(&master->gate, "log", clu__log_fiber, master));
     BASE_TRY(ch_gate_spawn(&master->gate, "leases", clu__leases_fiber, master));
+    BASE_TRY(ch_gate_spawn(&master->gate, "degrade", clu__degrade_fiber, master));
     BASE_TRY(ch_gate_spawn(&master->gate, "clocks", clu__clocks_fiber, master));
     BASE_TRY(ch_gate_spawn(&master->gate, "scheduler", clu__scheduler_fiber, master));
     if (*master->config->credentials)

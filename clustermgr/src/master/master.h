@@ -86,10 +86,16 @@ struct clu_master {
     struct clu_timekeeper clocks;
     struct clu_clock zone_clocks[CON_MEMBERS_MAX]; /* of the other zones of a fleet (mirror.c) */
     uint64_t voters; /* in a fleet, changes when the group's voters do */
+    struct {         /* degraded.h */
+        size_t count;
+        uint64_t changes;
+        struct base_buf hosts; /* for ch_degraded_set */
+        ch_time failing_at;    /* when a report last had a failing probe */
+    } degraded;
     struct {
         struct ch_counter *commands, *sessions_ended, *machines_lost, *placements, *moves, *wakes;
         struct ch_gauge *sessions, *nodes, *machines_up, *machines_down, *tasks_pending, *version,
-            *leads, *watches;
+            *leads, *watches, *machines_degraded;
         struct ch_histogram *schedule_ns, *propose_ns;
     } metrics;
 };

@@ -4,6 +4,7 @@
 #include <inttypes.h>
 
 #include "chassis/tick.h"
+#include "degraded.h"
 #include "master.h"
 #include "redact.h"
 
@@ -52,7 +53,8 @@ static bool is_in(const struct clu_master *master, const char *path, const char 
 static struct base_status write_check(const struct clu_master *master, struct ch_call *call,
                                       ProtobufCBinaryData path)
 {
-    static const char *const kept[] = { "joins", "keys", "rotation", "settings", "trust" };
+    static const char *const kept[] = { "joins",    "keys",  "rotation",
+                                        "settings", "trust", CLU_DEGRADED_FOLDER };
     struct base_arena *arena = ch_call_arena(call);
 
     BASE_TRY(path_check(arena, ch_bytes_of(path)));
@@ -322,9 +324,13 @@ static CH_WAITS struct base_status keep_alive(void *self, struct ch_call *call, 
     CLU_NAMES_PB(KeepAliveReply) *reply = CLU_NAMES_NEW(arena, KeepAliveReply, keep_alive_reply);
 
     BASE_TRY(clu__confirm(master, call));
-    if (!clu__lease_extend(master, request->session))
+    const struct clu_session *session = clu__session_find(master->state, request->session);
+
+    if (session && !LIST_EMPTY(&session->locks))
+        BASE_TRY(clu__degraded_check(master, session, BASE_NOT_FOUND));
+    if (!session || !clu__lease_extend(master, request->session))
         return base_status_make(BASE_NOT_FOUND, "session %" PRIu64 " has ended", request->session);
-    reply->lease_ms = clu__session_find(master->state, request->session)->lease_ms;
+    reply->lease_ms = session->lease_ms;
     *out = reply;
     return BASE_STATUS_OK;
 }
@@ -362,6 +368,8 @@ static CH_WAITS struct base_status acquire(void *self, struct ch_call *call, con
         if (!session || session->ending)
             return base_status_make(BASE_NOT_FOUND, "session %" PRIu64 " has ended",
                                     request->session);
+        if (holder != request->session)
+            BASE_TRY(clu__degraded_check(master, session, BASE_FAILED_PRECONDITION));
         if (holder == 0 || holder == request->session) {
             status = clu__propose(master, call, request, &reply->epoch);
             if (status.code != BASE_ABORTED)

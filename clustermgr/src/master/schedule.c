@@ -2,13 +2,13 @@
  *
  * Invariants of every plan
  * 1. A task is placed only on a machine that is up and open, meets the job's hard constraints, and
- * has the resources free.
+ * has the resources free. Only a pinned task is placed on a degraded machine.
  * 2. No two tasks of a distinct_machines job share a machine, except that a large machine takes
  * several of a job that shares its port.
  * 3. A pinned task that was placed once is placed nowhere else. A task whose job became pinned
  * later gets its pin when it restarts for that.
  * 4. A task on a machine that is up stays there, unless the machine is drained or the task is
- * surplus: nothing moves for a better score. A task on a machine in maintenance stays in any case.
+ * surplus or evicted: nothing moves for a better score. A task waits for a machine in maintenance.
  * 5. At most moves_max tasks leave dead or drained machines in a pass, because a partition looks
  * like many deaths (Borg, section 4).
  * 6. At most one task of a job is restarted for a new specification, or leaves a drained machine,
@@ -34,6 +34,7 @@ enum obstacle {
     OBSTACLE_NONE,
     OBSTACLE_DOWN,
     OBSTACLE_CLOSED,
+    OBSTACLE_DEGRADED,
     OBSTACLE_CONSTRAINT,
     OBSTACLE_DISTINCT,
     OBSTACLE_CPU,
@@ -45,6 +46,7 @@ static const char *const obstacle_texts[OBSTACLES] = {
     "fits",
     "unreachable",
     "closed to new tasks",
+    "degraded",
     "excluded by a constraint",
     "in use by the same job",
     "too little CPU",
@@ -212,6 +214,8 @@ static enum obstacle feasible(const struct pass *pass, const struct clu_view_job
         return OBSTACLE_DOWN;
     if (view->mode != CLU_OPEN)
         return OBSTACLE_CLOSED;
+    if (view->degraded && !job->pinned)
+        return OBSTACLE_DEGRADED;
     for (size_t i = 0; i < job->constraint_count; i++)
         if (!job->constraints[i].soft && !clu_constraint_met(&job->constraints[i], view))
             return OBSTACLE_CONSTRAINT;
@@ -408,6 +412,8 @@ static bool is_settled(struct pass *pass, size_t task)
         decide(pass, CLU_WAIT, task, view->machine,
                base_arena_printf(pass->arena, "waits for machine %s, which is in maintenance",
                                  machine->name));
+    if (view->evicted)
+        return false;
     if (machine->mode == CLU_MAINTENANCE)
         return true;
     bool leaves = machine->mode == CLU_DRAINING || view->surplus;
@@ -473,6 +479,7 @@ static void task_consider(struct pass *pass, size_t task)
         pass->missing[view->job] += view->available;
         reason = base_arena_printf(pass->arena, "moved from %s, which was %s: %s", from,
                                    lost            ? "unreachable"
+                                   : view->evicted ? "degraded"
                                    : view->surplus ? "too small"
                                                    : "drained",
                                    reason);

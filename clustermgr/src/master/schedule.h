@@ -33,6 +33,7 @@ struct clu_view_machine {
     enum clu_mode mode;
     struct clu_resources reserved; /* by the jobs that are not in the view */
     uint32_t further;              /* tasks of a shares_port job that it runs beside the first */
+    bool degraded;
 };
 struct clu_view_job {
     const char *name;
@@ -58,6 +59,7 @@ struct clu_view_task {
     const char *reason;   /* of the last decision; a CLU_WAIT is decided only when it changes */
     bool for_later;       /* waits without harm (cell.proto), so the others do not wait for it */
     bool surplus;         /* its machine has become too small for so many tasks of the job */
+    bool evicted;         /* it is to leave its machine, whose network is degraded */
 };
 struct clu_view {
     const struct clu_view_machine *machines;

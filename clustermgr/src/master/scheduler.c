@@ -65,6 +65,15 @@ static bool is_surplus(const struct clu_task *task)
     return before >= clu__tasks_per_machine(CLU_PER_MACHINE_LEVEL, task->machine);
 }
 
+/* A task with a client endpoint stays, because it may still reach the leaders. */
+static bool is_evicted(const struct clu_task *task)
+{
+    const CLU_PB(JobSpec) *spec = task->job->spec;
+
+    return task->machine && task->machine->up && task->machine->degraded == CLU_FAULT_NETWORK &&
+           !spec->pinned && !spec->every && spec->front.len == 0;
+}
+
 static void task_view(struct clu_state *state, const struct clu_task *task, int32_t job,
                       struct clu_view_task *out)
 {
@@ -82,6 +91,7 @@ static void task_view(struct clu_state *state, const struct clu_task *task, int3
         .reason = task->reason,
         .for_later = clu__task_for_later(state, task),
         .surplus = is_surplus(task),
+        .evicted = is_evicted(task),
     };
 }
 
@@ -91,9 +101,10 @@ static bool is_settled(const struct clu_state *state, const struct clu_job *job)
         const struct clu_task *task = job->tasks[i];
         const struct clu_machine *machine = task->machine;
 
-        if (machine ? !machine->up || machine->mode == CLU_MACHINE(DRAINING) ||
-                          task->generation != job->generation || is_surplus(task)
-                    : !clu__task_vacant(state, task))
+        if (machine
+                ? !machine->up || machine->mode == CLU_MACHINE(DRAINING) ||
+                      task->generation != job->generation || is_surplus(task) || is_evicted(task)
+                : !clu__task_vacant(state, task))
             return false;
     }
     return true;
@@ -133,10 +144,15 @@ void clu__view_make(struct clu_state *state, struct base_arena *arena, struct cl
     {
         machine->view_index = (int32_t)view->machine_count;
         machines[view->machine_count++] = (struct clu_view_machine){
-            machine->name, machine->zone,
-            machine->rack, machine->capacity,
-            machine->up,   (enum clu_mode)machine->mode,
-            machine->used, clu__tasks_per_machine(level, machine) - 1,
+            machine->name,
+            machine->zone,
+            machine->rack,
+            machine->capacity,
+            machine->up,
+            (enum clu_mode)machine->mode,
+            machine->used,
+            clu__tasks_per_machine(level, machine) - 1,
+            machine->degraded != CLU_FAULT_NONE,
         };
     }
     RB_FOREACH(job, clu_jobs, &state->jobs)
@@ -245,7 +261,7 @@ void clu__scheduler_fiber(void *arg)
     struct clu_master *master = arg;
     double tokens = (double)master->config->moves_per_second;
     ch_time refilled = ch_now(master->env);
-    uint64_t seen = UINT64_MAX, term = 0;
+    uint64_t seen = UINT64_MAX, term = 0, degraded = 0;
     uint32_t level = 0; /* a higher one may give machines room for further tasks */
     bool again = false;
 
@@ -254,7 +270,9 @@ void clu__scheduler_fiber(void *arg)
         ch_time now = ch_now(master->env);
         struct base_status status;
 
-        if (master->term != term || ch_cell_level(master->env) != level) {
+        if (master->term != term || ch_cell_level(master->env) != level ||
+            master->degraded.changes != degraded) {
+            degraded = master->degraded.changes;
             level = ch_cell_level(master->env);
             term = master->term;
             seen = UINT64_MAX;

@@ -292,6 +292,9 @@ void clu__machine_remove(struct clu_state *state, struct clu_machine *machine)
     free(machine->rack);
     free(machine->agent);
     free(machine->disks);
+    base_arena_free(&machine->probed.arena);
+    free(machine->probed.evidence);
+    free(machine->probed.cause);
     free(machine);
 }
 

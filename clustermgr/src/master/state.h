@@ -10,6 +10,7 @@
 
 #include "chassis/roster.h"
 #include "autoscale.h"
+#include "blame.h"
 #include "clustermgr/job.h"
 #include "clustermgr/per_machine.h"
 #include "consensus/log.h"
@@ -55,6 +56,19 @@ struct clu_clock {
     int64_t heard_at;           /* 0: never */
     int64_t own_us, carried_us; /* offsets, as in cluster_time.h */
 };
+/* A machine's probes, and what the leader has made of them (degraded.h). Times are on its clock. */
+struct clu_probed {
+    bool exempt;              /* the last report had no probes */
+    int64_t at, steady_since; /* of reports with probes */
+    int64_t returned_at;      /* when it last came up after being down */
+    uint64_t sync_us;
+    struct base_arena arena;
+    CLU_PB(Probes) * failing; /* in the arena; NULL: nothing fails */
+    char *evidence;           /* an address that it is to go on probing, or NULL */
+    enum clu_fault blamed;
+    char *cause; /* why it is blamed now, or NULL */
+    int64_t hold, held_until;
+};
 struct clu_machine {
     RB_ENTRY(clu_machine) entry;
     char *name, *address, *zone, *rack, *agent;
@@ -68,6 +82,8 @@ struct clu_machine {
     int32_t view_index; /* scratch of clu__view_make */
     int64_t heard_at;   /* on the leader's clock (leases.c); 0: not since it began to lead */
     struct clu_clock clock;
+    struct clu_probed probed;
+    enum clu_fault degraded; /* a copy of what the names say */
 };
 struct clu_task {
     RB_ENTRY(clu_task) entry; /* in its machine */

@@ -4,6 +4,7 @@
  * - Serve: takes the lock /<cell>/locks/tabletserver/<id>, whose value is this server's address.
  *   Opens the commit log under the lock's epoch, and starts upkeep. The master sees the lock and
  *   assigns tablets.
+ * - Lock refused, on a degraded machine: only forwards requests, until it gets the lock.
  * - Lock lost: the process ends (Bigtable 5.2).
  * - Retire: unloads every tablet (retire.c).
  * - Stop: closes the log and releases the lock. */
@@ -22,7 +23,7 @@
 #include "tablet/tablet.h"
 #include "upkeep.h"
 
-enum { LOCK_TIMEOUT_S = 600, SCHEMAS_MAX = 10000 };
+enum { LOCK_TIMEOUT_S = 600, LOCK_AGAIN_MS = 1000, SCHEMAS_MAX = 10000 };
 
 /* ---- tablets ---- */
 
@@ -340,9 +341,6 @@ static void watch_lock(void *arg)
 static CH_WAITS struct base_status take_lock(struct tab_server *server)
 {
     char path[160];
-    const char *address = ch_server_address(server->rpc), *comma = strchr(address, ',');
-    snprintf(server->store.address, sizeof(server->store.address), "%.*s",
-             comma ? (int)(comma - address) : (int)strlen(address), address);
     snprintf(path, sizeof(path), "/%s/locks/tabletserver/%s", server->cell, server->name);
     BASE_TRY(ch_lock_acquire(server->naming, path, base_bytes_str(server->store.address),
                              ch_in(server->env, LOCK_TIMEOUT_S * CH_S), &server->lock));
@@ -354,10 +352,12 @@ static CH_WAITS struct base_status take_lock(struct tab_server *server)
     return ch_gate_spawn(&server->gate, "lock", watch_lock, server);
 }
 
-static CH_WAITS struct base_status server_serve(void *self)
+static CH_WAITS struct base_status serve_tablets(struct tab_server *server)
 {
-    struct tab_server *server = self;
     struct base_status status = take_lock(server);
+    /* The master tells only the holders of locks when a table changes. */
+    while (server->schema_count)
+        forget_schema(server, server->schema_count - 1);
     if (base_failed(status))
         return status;
     char directory[200];
@@ -385,10 +385,40 @@ static CH_WAITS struct base_status server_serve(void *self)
         return status;
     server->serving = true;
     ch_cond_broadcast(&server->store.work); /* for a Load that came early */
-    ch_server_set_serving(server->rpc, true);
     ch_info(server->env, "tabletserver %s serves at %s", server->store.server,
             server->store.address);
     return BASE_STATUS_OK;
+}
+
+static void await_lock(void *arg)
+{
+    CH_FIBER_ENTRY();
+    struct tab_server *server = arg;
+    while (!server->lock &&
+           ch_sleep_until(server->env, ch_in(server->env, LOCK_AGAIN_MS * CH_MS)) == CH_TIMEOUT &&
+           !server->retiring) {
+        struct base_status status = serve_tablets(server);
+        if (base_failed(status) && server->lock && !server->retiring)
+            ch_service_fail(server->env, status);
+        else
+            base_status_free(&status);
+    }
+}
+
+static CH_WAITS struct base_status server_serve(void *self)
+{
+    struct tab_server *server = self;
+    const char *address = ch_server_address(server->rpc);
+    snprintf(server->store.address, sizeof(server->store.address), "%.*s",
+             (int)strcspn(address, ","), address);
+    struct base_status status = serve_tablets(server);
+    if (status.reason == BASE_REASON_DEGRADED) {
+        ch_warn(server->env, "only forwards requests: %s", base_status_text(&status));
+        base_status_free(&status);
+        status = ch_gate_spawn(&server->gate, "await lock", await_lock, server);
+    }
+    ch_server_set_serving(server->rpc, !base_failed(status));
+    return status;
 }
 
 static CH_WAITS void server_free(struct tab_server *server)

@@ -221,7 +221,7 @@ static CH_WAITS struct base_status read_table(struct execution *run)
                                        .metadata_count = 1 };
     struct tab_store *store = &run->server->store;
     struct ch_client_stream *stream;
-    if (!run->server->serving)
+    if (!*store->address)
         return base_status_make(BASE_UNAVAILABLE, "The server is starting");
     BASE_TRY(ch_client_open(
         tab_metadata_peer(store->metadata, store->address),
