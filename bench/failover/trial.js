@@ -53,12 +53,13 @@ async function prepare() {
   cluster.strata('setting', 'set', 'balance', 'true');
 }
 
-/** @returns {Promise<number>} When all endpoints serve and the status is healthy, or Infinity. */
+/** @returns {Promise<number>} When all endpoints serve, the status is healthy and no host is degraded, or Infinity. */
 async function untilHealthy() {
   for (const end = now() + HEALTHY_S_MAX; now() < end;) {
     await sleep(POLL_S * 1000);
     const allServe = loads.every(load => servingHosts(load, now() - POLL_S, now()).length === cluster.machines);
-    if (allServe && (await askStatus()).ok) return now();
+    const status = allServe && await askStatus();
+    if (status.ok && !status.text.includes('degraded')) return now();
   }
   await askStatus(); // for the timeline
   return Infinity;

@@ -115,6 +115,8 @@ static CH_WAITS BASE_MUST_CHECK struct base_status need_find(struct cli *cli, co
 
         if (strcmp(other, name) != 0 && !all->machines[i]->up)
             *need = base_arena_printf(&cli->arena, "%s is down", other);
+        else if (strcmp(other, name) != 0 && all->machines[i]->degraded)
+            *need = base_arena_printf(&cli->arena, "%s is degraded", other);
         else if (strcmp(other, name) != 0 && all->machines[i]->mode == CLI_MACHINE(MAINTENANCE))
             *need = base_arena_printf(
                 &cli->arena, "%s is in maintenance until strata machine uncordon %s", other, other);

@@ -31,7 +31,8 @@ static void syncs_judge(struct verdict *v, const struct console__reading *syncs)
         !console__said(v, "disk_slow", machine))
         SAY(v, "disk_slow", WARNING, machine, TEXT(v, "a disk of %s is slow", machine),
             TEXT(v, "half of the fsyncs of %s take %.0f ms or more", syncs->detail, ms),
-            "strata slow", TEXT(v, "machines/%s", machine));
+            "strata slow", TEXT(v, "machines/%s", machine),
+            .under = console__said(v, "machine_degraded", machine));
 }
 
 static void key_judge(struct verdict *v, const CONSOLE_PB(HotKey) * key)

@@ -30,7 +30,8 @@ console__finding *console__outage(const struct verdict *v)
         console__finding *finding = v->status->messages[i];
 
         if ((is(finding->name, "machine_down") && finding->n_consequences) ||
-            is(finding->name, "machine_silent") ||
+            is(finding->name, "machine_silent") || is(finding->name, "machine_degraded") ||
+            is(finding->name, "link_cut") ||
             (is(finding->name, "task_down") && is_storage(ch_bytes_of(finding->subject))))
             return finding;
     }
@@ -55,6 +56,8 @@ static void machine_judge(struct verdict *v, const machine_proto *machine)
             ? "its agent has not reported to the leading clustermaster"
             : TEXT(v, "its agent has not reported for %" PRId64 " s", machine->heard_ms_ago / 1000);
 
+    if (console__said(v, "machine_degraded", name))
+        return;
     if (!machine->up)
         SAY(v, "machine_down", planned ? NOTE : WARNING, name, TEXT(v, "machine %s is down", name),
             cause, "strata machine list", page);
@@ -62,6 +65,15 @@ static void machine_judge(struct verdict *v, const machine_proto *machine)
         SAY(v, "machine_silent", WARNING, name, TEXT(v, "machine %s does not answer", name),
             "it has just failed, is overloaded, or is unreachable from this host",
             "strata machine list", page);
+}
+
+/* The message of this name about the machine, or the one that stands in its place. */
+static console__finding *about_machine(const struct verdict *v, const char *name,
+                                       const char *machine)
+{
+    console__finding *degraded = console__said(v, "machine_degraded", machine);
+
+    return degraded ? degraded : console__said(v, name, machine);
 }
 
 static void task_judge(struct verdict *v, const task_proto *task)
@@ -80,7 +92,7 @@ static void task_judge(struct verdict *v, const task_proto *task)
     SAY(v, "task_down", task->state == TASK(AWAY) ? NOTE : CRITICAL, name,
         TEXT(v, "%s %s", name, task->state == TASK(RUNNING) ? "is not ready" : "does not run"),
         cause, TEXT(v, "strata %s %s", placed ? "logs" : "why", name), console__page_of(v, name),
-        .under = console__said(v, "machine_down", STR(v, task->machine)));
+        .under = about_machine(v, "machine_down", STR(v, task->machine)));
 }
 
 static bool has_job(const struct console__evidence *seen, const char *job)
@@ -110,7 +122,7 @@ static void silence_judge(struct verdict *v, const struct console_process *proce
             TEXT(v, "%s does not answer", process->name),
             "it has just exited, hangs, or is overloaded", TEXT(v, "strata logs %s", process->name),
             console__page_of(v, process->name),
-            .under = console__said(v, "machine_silent", process->machine));
+            .under = about_machine(v, "machine_silent", process->machine));
 }
 
 /* How many more voters the group may lose. Below 0: it has no majority. */
@@ -182,7 +194,8 @@ static int servers_spare(const console_blocks *blocks)
 static CONSOLE_PB(Durability) * durability_of(struct verdict *v, const console_blocks *blocks)
 {
     CONSOLE_PB(Durability) *out = CONSOLE_NEW(v->arena, Durability, durability);
-    int spare = MIN(1, servers_spare(blocks));
+    const console__finding *degraded = console__said(v, "machine_degraded", NULL);
+    int spare = degraded && degraded->severity == CRITICAL ? 0 : MIN(1, servers_spare(blocks));
 
     for (size_t i = 0; i < v->seen->group_count; i++)
         spare = MIN(spare, spare_of(&v->seen->groups[i]));

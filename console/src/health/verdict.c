@@ -2,7 +2,7 @@
  * message is critical. No rule about speed or load is critical, because a busy cell is not ill. */
 #include "verdict.h"
 
-enum { OF_A_NAME_MAX = 5, MESSAGES_MAX = 32 * OF_A_NAME_MAX, CONSEQUENCES_MAX = 12 };
+enum { OF_A_NAME_MAX = 5, MESSAGES_MAX = 34 * OF_A_NAME_MAX, CONSEQUENCES_MAX = 12 };
 
 /* The first of these that has a message of such severity limits the cell. */
 static const struct {
@@ -13,6 +13,7 @@ static const struct {
     { "no_clustermaster" },
     { "job_missing" },
     { "disk_full" },
+    { "machine_degraded", CRITICAL },
     { "no_leader", CRITICAL },
     { "no_progress", CRITICAL },
     { "machine_down", CRITICAL },
@@ -107,6 +108,7 @@ CONSOLE_PB(Status) * console__judge(const struct console__evidence *seen, struct
         SAY(v, "no_clustermaster", CRITICAL, seen->cell, "no clustermaster answers as the leader",
             seen->unreachable, "strata masters", "health");
     } else {
+        console__judge_partial(v);
         console__judge_parts(v);
         console__judge_space(v);
         console__judge_damage(v);

@@ -35,13 +35,15 @@ const struct console__reading *console__reading(const struct verdict *v,
 const char *console__page_of(struct verdict *v, const char *process);
 
 /* The rules. Causes come first, so that later rules can put consequences under them. */
-void console__judge_parts(struct verdict *v);  /* parts.c: machines, tasks, groups, copies */
-void console__judge_space(struct verdict *v);  /* space.c: disks and memory, now and later */
-void console__judge_damage(struct verdict *v); /* damage.c: what a recovery has lost */
-void console__judge_work(struct verdict *v);   /* work.c: troubles, index builds, backups */
-void console__judge_load(struct verdict *v);   /* load.c: slow disks, keys, projects, CPU */
+void console__judge_partial(struct verdict *v); /* partial.c: degraded machines, cut links */
+void console__judge_parts(struct verdict *v);   /* parts.c: machines, tasks, groups, copies */
+void console__judge_space(struct verdict *v);   /* space.c: disks and memory, now and later */
+void console__judge_damage(struct verdict *v);  /* damage.c: what a recovery has lost */
+void console__judge_work(struct verdict *v);    /* work.c: troubles, index builds, backups */
+void console__judge_load(struct verdict *v);    /* load.c: slow disks, keys, projects, CPU */
 
-/* The message about a machine or a storage task that is missing. NULL: none is. */
+/* The message about a machine, link or storage task that has failed. NULL: none has. */
 console__finding *console__outage(const struct verdict *v);
+bool console__is_cut_link(const PROCESS_PB(Trouble) * trouble);
 
 #endif

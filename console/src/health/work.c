@@ -32,6 +32,8 @@ static void trouble_judge(struct verdict *v, const char *process,
     const char *command = TEXT(v, "strata logs %s", process), *page = console__page_of(v, process);
     console__finding *full = full_disk_behind(v, trouble->reason, why);
 
+    if (console__is_cut_link(trouble))
+        return;
     if (strstr(what, "disks over "))
         SAY(v, "disk_low", WARNING, v->seen->cell, TEXT(v, "%s: %s", what, why),
             "stored data or other files fill the disks; free some space, or add machines",

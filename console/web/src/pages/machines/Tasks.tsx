@@ -25,10 +25,11 @@ export function TaskState({ task }: { task: Task }) {
   return <Tag tone={tone}>{word}</Tag>;
 }
 
-export function MachineState({ machine: { up, mode } }: { machine: Machine }) {
+export function MachineState({ machine: { up, mode, degraded } }: { machine: Machine }) {
   return (
-    <Tag tone={!up ? 'bad' : mode ? 'warn' : 'good'}>
+    <Tag tone={!up ? 'bad' : mode || degraded ? 'warn' : 'good'}>
       {up ? 'up' : 'down'}
+      {degraded && ', degraded'}
       {mode && `, ${wordOf(mode)}`}
     </Tag>
   );
