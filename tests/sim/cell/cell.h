@@ -80,6 +80,7 @@ struct cell_options {
     bool spread;     /* entity groups move between the shards: at random, and by their load */
     bool aging;      /* it has data that expires (cell_clocks.c) */
     bool large;      /* m1 has the cores for CELL_FURTHER further queryservers and tabletservers */
+    bool endpoints;  /* each machine has one queryserver and one tabletserver, as real hosts do */
     size_t machines; /* that it begins with, in one zone; 0: all */
     const char *const *limits; /* "--key=value", instead of what the seed chooses; NULL: none */
     bool bursts;               /* of concurrent sums, whose reads share messages */
@@ -324,6 +325,33 @@ bool cell_cart_is_there(struct ds_api *api, const char *name) CH_WAITS;
 /* Aborts when a fiber runs on without ever waiting. */
 void cell_watch(void);
 
+/* ---- cell_endpoints.c; needs the option `endpoints` ---- */
+void cell_endpoints_start(void) CH_WAITS;
+/* All that was acknowledged MUST be there. */
+void cell_endpoints_stop(void) CH_WAITS;
+size_t cell_endpoints_ready(size_t api); /* 0: Datastore; 1: Bigtable */
+/* When a ready endpoint last began a request that failed, or fewer than two were ready. */
+struct cell_outage {
+    ch_time last;
+    char what[400];
+};
+struct cell_outage cell_endpoints_outage(void);
+
+/* ---- cell_partial.c ---- */
+enum partial_kind {
+    PARTIAL_DROP,
+    PARTIAL_REFUSE,
+    PARTIAL_DROP_NEW,
+    PARTIAL_LINK,
+    PARTIAL_LOSS,
+    PARTIAL_DISK_HANGS,
+    PARTIAL_DISK_SLOW,
+    PARTIAL_KINDS
+};
+extern const char *const cell_partial_names[PARTIAL_KINDS];
+/* `one_link`: a fault of the network is only between the machine and the next one. */
+void cell_partial(enum partial_kind kind, size_t machine, bool one_link, bool on);
+
 /* ---- faults ---- */
 enum fault_kind {
     FAULT_KILL = 1,      /* kill -9 of a task */
@@ -343,8 +371,9 @@ enum fault_kind {
     FAULT_SLOW_LOG = 16384, /* what one tabletserver asks of blockservers */
     FAULT_STALL = 32768,    /* all blockservers' disks */
     FAULT_MOVE = 65536,     /* no fault, but a master or an operator who moves and splits tablets */
+    FAULT_PARTIAL = 131072, /* one of enum partial_kind */
 };
-enum { FAULT_KINDS = 17, FAULTS_ALL = (1 << FAULT_KINDS) - 1 };
+enum { FAULT_KINDS = 18, FAULTS_ALL = (1 << FAULT_KINDS) - 1 };
 /* In a fiber of the tester; comes back when the time is over and all is healed. */
 void cell_faults(unsigned kinds, ch_time length, ch_time pause_max) CH_WAITS;
 /* FAULT_MOVE alone. It heals nothing, and ends on time, maybe in the middle of a move. */

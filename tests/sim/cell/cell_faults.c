@@ -243,6 +243,18 @@ static CH_WAITS void flaky(const struct faults *faults)
     ch_sim_net_flaky(cell.sim, 0);
 }
 
+static CH_WAITS void partial(const struct faults *faults)
+{
+    enum partial_kind kind = (enum partial_kind)cell_below(PARTIAL_KINDS);
+    size_t machine = cell_below(CELL_MACHINES);
+    bool one_link = cell_below(3) == 0;
+
+    say(cell_partial_names[kind], host(machine));
+    cell_partial(kind, machine, one_link, true);
+    cell_rest(500 * CH_MS, faults->pause_max + 3 * CH_S);
+    cell_partial(kind, machine, one_link, false);
+}
+
 static CH_WAITS void act(struct faults *faults, unsigned kind)
 {
     switch (kind) {
@@ -282,6 +294,9 @@ static CH_WAITS void act(struct faults *faults, unsigned kind)
         break;
     case FAULT_STALL:
         disks_stall(faults);
+        break;
+    case FAULT_PARTIAL:
+        partial(faults);
         break;
     case FAULT_MOVE:
         tablets_move(faults);

@@ -82,6 +82,8 @@ static uint32_t tasks_of(size_t job)
 {
     if (cell.options.zones)
         return 1;
+    if (cell.options.endpoints && strcmp(changes[job].job, "queryserver") == 0)
+        return CELL_MACHINES;
     return changes[job].tasks == CELL_MACHINES ? (uint32_t)cell.options.machines
                                                : changes[job].tasks;
 }
@@ -97,6 +99,9 @@ static Strata__Clustermgr__V1__JobSpec *job_load(size_t i)
     MUST(!base_failed(status), "%s", base_status_text(&status));
     spec->tasks = tasks_of(i);
     if (cell.options.large && spec->front.len > 0) {
+        spec->distinct_machines = true;
+    } else if (cell.options.endpoints && spec->front.len > 0) {
+        spec->autoscale = NULL;
         spec->distinct_machines = true;
     } else {
         spec->autoscale = NULL;
