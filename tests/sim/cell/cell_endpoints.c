@@ -92,8 +92,10 @@ static CH_WAITS struct base_status row_ask(struct endpoint *at, const char *plac
     mutation.set_cell = &set;
     set.family_name = ch_data_str("f");
     read.rows = &keys;
-    keys.row_keys = &mutate.row_key;
-    mutate.n_mutations = keys.n_row_keys = 1;
+    mutate.n_mutations = 1;
+    /* The second row is missing, so the client waits for the end of the call. */
+    keys.row_keys = (ProtobufCBinaryData[]){ mutate.row_key, ch_data_str("missing") };
+    keys.n_row_keys = 2;
     if (write)
         return tab_mutate_row(at->bigtable, &mutate, deadline);
     BASE_TRY(tab_read_all(at->bigtable, &read, deadline, arena, &rows, &count));

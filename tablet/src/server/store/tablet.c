@@ -17,7 +17,8 @@ bool tab_store_alive(const struct tab_store *store)
 
 struct base_status tab_store_check(const struct tab_store *store)
 {
-    return tab_store_alive(store)
+    /* A server that has never had its lock has no tablets, and only forwards others' answers. */
+    return !store->lock || tab_store_alive(store)
                ? BASE_STATUS_OK
                : base_status_make(BASE_UNAVAILABLE, "this server has lost its lock");
 }
