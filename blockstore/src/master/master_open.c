@@ -2,7 +2,10 @@
  * and files that have ended. */
 #include <inttypes.h>
 
+#include "chassis/degraded.h"
 #include "master_int.h"
+
+enum { DEGRADED_SERVERS_MAX = 16 }; /* that the choice for one block avoids */
 
 static CH_WAITS BASE_MUST_CHECK struct base_status take(struct blk__master *master,
                                                         BLK_PB(TakeFile) * in, ch_time deadline,
@@ -95,6 +98,28 @@ static void copy_ends(BLK_PB(ExtendFile) * out, const BLK_PB(ExtendRequest) * re
     out->n_ends = request->n_ends;
 }
 
+/* Avoids servers on degraded machines too. Each new writer would otherwise wait for them. */
+static size_t servers_choose(struct blk__master *master, struct blk__wish wish,
+                             struct base_arena *arena, uint64_t *servers)
+{
+    uint64_t *avoid = BASE_NEW_ARRAY(arena, uint64_t, wish.avoid_count + DEGRADED_SERVERS_MAX);
+    size_t most = wish.avoid_count + DEGRADED_SERVERS_MAX;
+    for (size_t i = 0; i < wish.avoid_count; i++)
+        avoid[i] = wish.avoid[i];
+    wish.avoid = avoid;
+    for (;;) {
+        size_t count = blk__placement_choose(&master->upkeep.placement, &wish, servers),
+               before = wish.avoid_count;
+        for (size_t i = 0; i < count && wish.avoid_count < most; i++)
+            if (ch_degraded_at(
+                    master->env,
+                    base_bytes_str(blk__state_server(&master->state, servers[i])->address)))
+                avoid[wish.avoid_count++] = servers[i];
+        if (wish.avoid_count == before)
+            return count;
+    }
+}
+
 struct base_status blk__serve_extend(void *self, struct ch_call *call, const void *message,
                                      void **reply)
 {
@@ -127,8 +152,7 @@ struct base_status blk__serve_extend(void *self, struct ch_call *call, const voi
                                   .avoid_count = request->n_avoid,
                                   .random = ch_random(master->env) };
         extend->servers = BASE_NEW_ARRAY(arena, uint64_t, file->replicas);
-        extend->n_servers =
-            blk__placement_choose(&master->upkeep.placement, &wish, extend->servers);
+        extend->n_servers = servers_choose(master, wish, arena, extend->servers);
         if (extend->n_servers < file->quorum)
             full = blk__master_full(master, arena);
         if (full)

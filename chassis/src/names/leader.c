@@ -12,6 +12,7 @@
 #include <stdlib.h>
 
 #include "base/backoff.h"
+#include "chassis/degraded.h"
 #include "chassis/startup.h"
 #include "chassis/trace.h"
 
@@ -101,6 +102,15 @@ ch_time ch_leader_backoff(const struct ch_leader *leader, unsigned round)
     return leader->slack > 1 ? pause : ch_startup_pause(leader->env, pause);
 }
 
+/* Whether the member to ask first is on a degraded machine, and nothing says that it still leads. */
+static bool has_stepped_aside(const struct ch_leader *leader)
+{
+    const struct ch__member *member = &leader->members[leader->at];
+
+    return leader->refusals == 0 && ch_degraded_at(leader->env, base_bytes_str(member->address)) &&
+           ch_now(leader->env) - member->heard > CH__LEADER_SILENT_MS * CH_MS;
+}
+
 /* Waits until there is a member to ask. */
 static CH_WAITS BASE_MUST_CHECK struct base_status members_wait(struct ch_leader *leader,
                                                                 ch_time deadline)
@@ -124,7 +134,7 @@ static CH_WAITS BASE_MUST_CHECK struct base_status members_wait(struct ch_leader
     }
     if (leader->closed)
         return base_status_make(BASE_CANCELLED, "%s: its client is closed", leader->target);
-    if (!ch__leader_listed(&leader->members[leader->at]))
+    if (!ch__leader_listed(&leader->members[leader->at]) || has_stepped_aside(leader))
         ch__leader_go_on(leader, leader->at, NULL);
     return BASE_STATUS_OK;
 }

@@ -6,7 +6,8 @@
  *    so, its client is replaced, and all that waited for it goes on.
  * 2. A member that did not answer is asked whether it lives before it is used again. One that just
  *    failed to say so is passed over for a while, even when others name it, because their word is
- *    older than its silence. So is one that the names call unwell, while there is another.
+ *    older than its silence. So is one that the names call unwell, or whose machine is degraded,
+ *    while there is another.
  * 3. A member in use keeps its place in the table, even when the names no longer know it.
  * 4. When no leader has answered for longer than an election takes, pings are more patient. The
  *    whole group may be slow, and giving members up then only adds new connections to its load. */
@@ -14,6 +15,7 @@
 #include <stdlib.h>
 #include <sys/param.h>
 
+#include "chassis/degraded.h"
 #include "chassis/naming.h"
 #include "grpc/health/v1/health.strata.h"
 #include "leader_int.h"
@@ -186,7 +188,9 @@ void ch__leader_go_on(struct ch_leader *leader, size_t asked, const char *named)
 
         next = (asked + i) % CH__LEADER_MEMBERS_MAX;
         if (ch__leader_listed(member) &&
-            ((!passed_over(leader, member) && !member->unwell) || i > CH__LEADER_MEMBERS_MAX))
+            ((!passed_over(leader, member) && !member->unwell &&
+              !ch_degraded_at(leader->env, base_bytes_str(member->address))) ||
+             i > CH__LEADER_MEMBERS_MAX))
             break;
     }
     leader->at = next;
