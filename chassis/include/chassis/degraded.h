@@ -11,7 +11,7 @@
 /* Of this process's machine. */
 struct ch_condition {
     bool degraded; /* it should lead nothing */
-    bool lossy;    /* packets are lost between it and a machine that is not degraded */
+    bool lossy;    /* it loses packets, and no other machine steps aside for that */
 };
 struct ch_condition ch_condition(struct ch_env *env);
 /* Whether `address`, "host:port", is on a machine whose network is degraded. */

@@ -59,13 +59,25 @@ void clu__probe_links_suspect(struct clu_agent *agent, struct base_bytes address
         link->suspected_until = ch_in(agent->env, SUSPECTED_MS * CH_MS * agent->slack);
 }
 
-bool clu__probe_links_lossy(const struct clu_agent *agent)
+/* Whether the clustermaster decides about this address. It does not for those of other zones. */
+static bool is_judged(const struct clu_probes *probes, struct base_bytes address)
+{
+    for (const struct clu_probed_link *link = probes->links;
+         link < probes->links + probes->link_count; link++)
+        if (link->assigned &&
+            base_bytes_eq(clu_host_of(base_bytes_str(link->address)), clu_host_of(address)))
+            return true;
+    return false;
+}
+
+bool clu__probe_links_lossy(const struct clu_agent *agent, bool degraded)
 {
     for (size_t i = 0; i < agent->probes.link_count; i++) {
         const struct clu_probed_link *link = &agent->probes.links[i];
+        struct base_bytes address = base_bytes_str(link->address);
 
-        if (link->lossy_until > ch_now(agent->env) &&
-            !ch_degraded_at(agent->env, base_bytes_str(link->address)))
+        if (link->lossy_until > ch_now(agent->env) && !ch_degraded_at(agent->env, address) &&
+            (degraded || !is_judged(&agent->probes, address)))
             return true;
     }
     return false;

@@ -61,49 +61,57 @@ static void blame(const struct graph *g)
             m->blamed = CLU_FAULT_DISK;
 }
 
-/* Degrades all that are blamed for the fault, or none. Returns how many. */
-static size_t confirm(const struct graph *g, enum clu_fault fault, size_t room)
+/* Counts the machines that are degraded, and those that are up without being so. One that loses
+ * many packets is up and down by turns, and stays degraded meanwhile. */
+struct tally {
+    size_t degraded, sound;
+};
+
+static struct tally with(struct tally tally, const struct clu_suspect *machine)
 {
-    size_t count = 0;
+    return (struct tally){ tally.degraded + 1, tally.sound - machine->up };
+}
+
+static bool is_safe(struct tally tally)
+{
+    return tally.degraded < tally.sound && tally.degraded <= CLU_DEGRADED_MAX;
+}
+
+/* Degrades all that are blamed for the fault, or none. */
+static struct tally confirm(const struct graph *g, enum clu_fault fault, struct tally before)
+{
+    struct tally after = before;
 
     for (size_t i = 0; i < g->count; i++)
-        count += g->machines[i].blamed == fault;
-    if (count > room)
-        return 0;
+        if (g->machines[i].blamed == fault)
+            after = with(after, &g->machines[i]);
+    if (!is_safe(after))
+        return before;
     for (struct clu_suspect *m = g->machines; m < g->machines + g->count; m++)
         if (m->blamed == fault) {
             m->degraded = MAX(fault, m->held);
             m->confirmed = m->degraded == fault;
         }
-    return count;
+    return after;
 }
 
 void clu_blame(struct clu_suspect *machines, size_t count, const struct clu_link *links,
                size_t link_count)
 {
     const struct graph g = { machines, count, links, links + link_count };
-    size_t taking_part = 0;
+    struct tally tally = { 0 };
 
     for (size_t i = 0; i < count; i++) {
         machines[i].blamed = machines[i].degraded = CLU_FAULT_NONE;
         machines[i].confirmed = false;
+        tally.sound += machines[i].up;
     }
     blame(&g);
-    /* A machine that loses many packets is up and down by turns. It counts while it is degraded. */
-    for (size_t i = 0; i < count; i++)
-        taking_part += machines[i].up || machines[i].blamed;
-    size_t room = MIN(taking_part ? (taking_part - 1) / 2 : 0, CLU_DEGRADED_MAX);
-    size_t degraded = confirm(&g, CLU_FAULT_NETWORK, room);
-
-    degraded += confirm(&g, CLU_FAULT_DISK, room - degraded);
-    for (struct clu_suspect *m = machines; m < machines + count && degraded < CLU_DEGRADED_MAX;
-         m++) {
-        size_t with_it = taking_part + (!m->up && !m->blamed);
-
-        if (m->degraded || !m->held || 2 * (degraded + 1) >= with_it)
-            continue;
-        m->degraded = m->held;
-        taking_part = with_it;
-        degraded++;
-    }
+    tally = confirm(&g, CLU_FAULT_NETWORK, tally);
+    tally = confirm(&g, CLU_FAULT_DISK, tally);
+    for (struct clu_suspect *m = machines; m < machines + count; m++)
+        if (m->held && !m->degraded && is_safe(with(tally, m))) {
+            m->degraded = m->held;
+            tally = with(tally, m);
+        }
 }

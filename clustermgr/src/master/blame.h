@@ -2,7 +2,7 @@
  * is a pure function.
  *
  * Invariants
- * 1. Fewer than half of the machines that take part are degraded, and at most CLU_DEGRADED_MAX.
+ * 1. Degraded machines are fewer than the others that are up, and at most CLU_DEGRADED_MAX.
  * 2. Each faulty link has a blamed end. While the degraded machines explain all faulty links, no
  *    other machine is blamed for one.
  * 3. If more machines are to blame than invariant 1 allows, the fault is not theirs, and none

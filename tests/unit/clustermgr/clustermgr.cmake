@@ -1,5 +1,5 @@
 if(TARGET clustermgr_core)
-  foreach(name schedule state job every shortcuts autoscale cluster_time)
+  foreach(name schedule state job every shortcuts autoscale cluster_time blame)
     strata_test(test_clu_${name} SOURCES ${CMAKE_CURRENT_LIST_DIR}/test_${name}.c DEPS clustermgr_core base PRIVATE_OF clustermgr)
   endforeach()
   strata_test(test_clu_variants SOURCES ${CMAKE_CURRENT_LIST_DIR}/test_variants.c DEPS clustermgr_job PRIVATE_OF clustermgr)
