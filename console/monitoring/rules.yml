@@ -64,6 +64,11 @@ groups:
         for: 5m
         labels: { severity: ticket }
         annotations: { summary: "Cluster {{ $labels.cell }} has machines that do not report. See strata machine list." }
+      - alert: StrataMachineDegraded
+        expr: max by (cell) (strata_clustermaster_machines_degraded) > 0
+        for: 5m
+        labels: { severity: ticket }
+        annotations: { summary: "Cluster {{ $labels.cell }} has machines with a faulty network or disk. See strata status." }
       - alert: StrataNoLeader
         expr: max by (cell, job) (strata_clustermaster_leads or strata_blockmaster_leads) == 0
         for: 2m

@@ -38,7 +38,9 @@ static CH_WAITS int list(struct cli *cli, const struct cli_args *args)
             : !reply                           ? "unknown"
             : known && known->up               ? "on"
                                                : "silent",
-            known ? cli_machine_mode(cli, known) : "-",
+            known ? base_arena_printf(&cli->arena, "%s%s", cli_machine_mode(cli, known),
+                                      known->degraded ? ",degraded" : "")
+                  : "-",
             known ? base_arena_printf(&cli->arena, "%" PRIu32, known->tasks) : "-",
             known ? base_arena_printf(&cli->arena, "%" PRIu64 "/%" PRIu64 "M",
                                       known->used->disk_bytes >> 20,

@@ -119,6 +119,9 @@ static CH_WAITS void machines_add(struct cli_survey *survey, const CLI_PB(ListMa
         unit->says = all[i].says;
         unit->version = unit->agent ? cli_str(cli, unit->agent->init) : "?";
         unit->ill = unit->machine->up ? process_ill(cli, unit->says) : "is down";
+        /* Its votes may not arrive, so a restart elsewhere could cost a group its majority. */
+        if (unit->machine->degraded && !unit->machine->disk_fault && !unit->machine->returns_in_ms)
+            survey->ill = base_arena_printf(&cli->arena, "%s is degraded", unit->name);
         version_compare(unit, unit->says);
     }
     survey->machine_count = survey->count;

@@ -76,6 +76,8 @@ tests:
       - { series: 'strata_chassis_uptime_seconds{cell="good"}', values: 50 5+60x10 }
       - { series: 'strata_clustermaster_machines_down{cell="bad"}', values: 1x10 }
       - { series: 'strata_clustermaster_machines_down{cell="good"}', values: 0x5 1x5 }
+      - { series: 'strata_clustermaster_machines_degraded{cell="bad"}', values: 1x10 }
+      - { series: 'strata_clustermaster_machines_degraded{cell="good"}', values: 0x5 1x5 }
       - { series: 'strata_chassis_troubles{cell="bad"}', values: 1x10 }
       - { series: 'strata_chassis_troubles{cell="good"}', values: 1x4 0 1x4 }
       - { series: 'strata_blockmaster_leads{cell="bad", job="blockmaster", machine="m1"}', values: 0x10 }
@@ -90,6 +92,7 @@ tests:
         exp_samples:
           - { labels: '{alertname="StrataProcessRestarts", cell="bad"}', value: 1 }
           - { labels: '{alertname="StrataMachineDown", cell="bad"}', value: 1 }
+          - { labels: '{alertname="StrataMachineDegraded", cell="bad"}', value: 1 }
           - { labels: '{alertname="StrataNoProgress", cell="bad"}', value: 1 }
           - { labels: '{alertname="StrataNoLeader", cell="bad"}', value: 1 }
   - name: everything is near its limit

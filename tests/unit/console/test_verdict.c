@@ -127,6 +127,31 @@ Test(verdict, a_dead_machine_is_one_message)
     cr_assert(!status->durability->disks_may_fail && !status->durability->machines_may_fail);
 }
 
+Test(verdict, a_partial_failure_comes_before_its_symptoms)
+{
+    well_cell(3);
+    shard.led = false;
+    trouble(0, "log of shard 0", "commits wait", 20);
+    trouble(1, "a link is cut", "has no contact with /b/txserver/0", 20);
+    EXPECT("ill, link_cut: link_cut+2");
+    cr_assert(is(status->summary, "Cluster c is not healthy: a link is cut: txserver/1 on m1 has "
+                                  "no contact with /b/txserver/0."));
+    seen.troubles[2] = NULL;
+    seen.census.machines->machines[2] =
+        PARSE(clustermgr__v1__machine, "{'name':'m2','up':true,'degraded':true,'fault':'why'}");
+    EXPECT("ill, machine_degraded: machine_degraded+4");
+    cr_assert(is(status->summary, "Cluster c is not healthy: machine m2 is degraded: why."));
+    cr_assert(!status->durability->machines_may_fail);
+
+    well_cell(3);
+    seen.census.machines->machines[2] =
+        PARSE(clustermgr__v1__machine,
+              "{'name':'m2','up':true,'degraded':true,'fault':'why','returnsInMs':1}");
+    EXPECT("healthy, machine_degraded: machine_degraded");
+    last_machine_dies(TASK(LOST));
+    EXPECT("ill, machine_down: machine_down+1");
+}
+
 Test(verdict, a_zone_copies_until_the_newest_member_of_each_shard_says_that_it_is_complete)
 {
     static const char list[] =
