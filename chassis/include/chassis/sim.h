@@ -95,7 +95,7 @@ void ch_sim_net_slow(struct ch_sim *sim, const char *from, const char *to, ch_ti
 void ch_sim_net_flaky(
     struct ch_sim *sim,
     uint32_t per_million); /* chance that a message breaks its connection instead */
-/* Filters the connections that `from` opens to `to`. Those that `to` opens work in both directions. */
+/* Filters the connections that `from` opens to `to`. Those that `to` opens still work. */
 enum ch_sim_firewall { CH_SIM_ACCEPT, CH_SIM_DROP, CH_SIM_REFUSE, CH_SIM_DROP_NEW };
 void ch_sim_net_firewall(struct ch_sim *sim, const char *from, const char *to,
                          enum ch_sim_firewall firewall);

@@ -102,7 +102,7 @@ ch_time ch_leader_backoff(const struct ch_leader *leader, unsigned round)
     return leader->slack > 1 ? pause : ch_startup_pause(leader->env, pause);
 }
 
-/* Whether the member to ask first is on a degraded machine, and nothing says that it still leads. */
+/* Whether the member to ask first is on a degraded machine, and is not known to lead. */
 static bool has_stepped_aside(const struct ch_leader *leader)
 {
     const struct ch__member *member = &leader->members[leader->at];

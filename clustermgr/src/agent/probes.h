@@ -1,5 +1,5 @@
 /* probes.h: the agent's part in handling partial failures (ADR 0044). It probes the links and disks
- * that are in doubt, reports what fails, and passes the clustermaster's decision on to its tasks. */
+ * that are in doubt, reports what fails, and tells its tasks the clustermaster's decision. */
 #ifndef CLU_PROBES_H
 #define CLU_PROBES_H
 

@@ -1,8 +1,9 @@
 /* node_penalty.c: keeps leadership away from a process that not everybody can reach (ADR 0044).
  *
  * A process's penalty is PENALTY_DEGRADED while its machine is degraded (chassis/degraded.h), plus
- * one for each cut link and one for packet loss. Every Delivery names it. A leader hands over to a member with a lower
- * penalty, so leadership never moves between equals, and stays when all are degraded.
+ * one for each cut link and one for packet loss. Every Delivery names it. A leader hands over to a
+ * member with a lower penalty, so leadership never moves between equals, and stays when all are
+ * degraded.
  *
  * Raft cannot tell a cut link from a dead member. So a process names the peers that it misses, and
  * the others answer which of them they reach, as in SWIM's indirect probes. That needs no

@@ -95,6 +95,12 @@ struct txn_client *txn_client_new(struct ch_env *env, const struct txn_client_op
     return client;
 }
 
+/* The rows are in this process, so they are always reached. */
+const char *txn_client_probe(void *client, ch_time deadline)
+{
+    return NULL;
+}
+
 /* Only the audit log of a real txserver uses the label. */
 void txn_client_label(struct txn_client *client, const char *operation)
 {

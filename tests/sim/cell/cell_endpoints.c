@@ -46,7 +46,7 @@ struct cell_outage cell_endpoints_outage(void)
     return outage;
 }
 
-/* ---- requests. Keys go round the projects and tables, and so reach all shards and servers. ---- */
+/* ---- requests. Keys go round the projects and tables, to reach all servers. ---- */
 
 static CH_WAITS struct base_status entity_ask(struct endpoint *at, const char *place,
                                               const char *name, bool write, ch_time deadline,
