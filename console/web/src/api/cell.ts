@@ -12,6 +12,7 @@ export type Machine = {
   capacity?: Resources;
   used?: Resources;
   up?: boolean;
+  degraded?: boolean;
   tasks?: number;
   mode?: string;
 };

@@ -90,7 +90,8 @@ static CH_WAITS struct base_status find_table(struct execution *run, struct base
         return BASE_STATUS_OK;
     struct base_bytes name = base_bytes_str(
         base_arena_printf(arena, "%.*s/tables/%.*s", BASE_FMT(instance), BASE_FMT(id)));
-    BASE_TRY(tab_server_schema(run->server, name, false, tab_call_deadline(run->server, run->call),
+    bool fresh = !run->server->lock; /* without it, the master does not tell of changes */
+    BASE_TRY(tab_server_schema(run->server, name, fresh, tab_call_deadline(run->server, run->call),
                                &schema));
     struct sql_family *families = BASE_NEW_ARRAY(arena, struct sql_family, schema->family_count);
     for (size_t i = 0; i < schema->family_count; i++) {
