@@ -2,7 +2,7 @@
  *
  * Invariants of every plan
  * 1. A task is placed only on a machine that is up and open, meets the job's hard constraints, and
- * has the resources free. Only a pinned task is placed on a degraded machine.
+ * has the resources free. A degraded machine gets only tasks whose data it has.
  * 2. No two tasks of a distinct_machines job share a machine, except that a large machine takes
  * several of a job that shares its port.
  * 3. A pinned task that was placed once is placed nowhere else. A task whose job became pinned
@@ -214,8 +214,6 @@ static enum obstacle feasible(const struct pass *pass, const struct clu_view_job
         return OBSTACLE_DOWN;
     if (view->mode != CLU_OPEN)
         return OBSTACLE_CLOSED;
-    if (view->degraded && !job->pinned)
-        return OBSTACLE_DEGRADED;
     for (size_t i = 0; i < job->constraint_count; i++)
         if (!job->constraints[i].soft && !clu_constraint_met(&job->constraints[i], view))
             return OBSTACLE_CONSTRAINT;
@@ -228,7 +226,7 @@ static enum obstacle feasible(const struct pass *pass, const struct clu_view_job
         return OBSTACLE_MEMORY;
     if (used->disk_bytes + job->resources.disk_bytes > view->capacity.disk_bytes)
         return OBSTACLE_DISK;
-    return OBSTACLE_NONE;
+    return view->degraded ? OBSTACLE_DEGRADED : OBSTACLE_NONE;
 }
 
 static double share(uint64_t used, uint64_t more, uint64_t capacity)
@@ -439,7 +437,7 @@ static void pinned_consider(struct pass *pass, size_t task)
     }
     if (view->pin != CLU_NONE)
         obstacle = feasible(pass, job, (size_t)view->pin);
-    if (obstacle == OBSTACLE_NONE)
+    if (obstacle == OBSTACLE_NONE || obstacle == OBSTACLE_DEGRADED)
         task_place(pass, task, view->pin,
                    base_arena_printf(pass->arena, "its data is on machine %s", view->pin_name));
     else

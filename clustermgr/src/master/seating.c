@@ -93,7 +93,7 @@ static struct view view_make(struct clu_master *master, struct base_arena *arena
         view.holders[view.count] = *holder;
         view.machines[view.count++] = (struct clu_candidate){
             .rack = machine ? machine->rack : "",
-            .open = up && machine->mode == CLU_MACHINE(OPEN),
+            .open = up && machine->mode == CLU_MACHINE(OPEN) && !machine->degraded,
             .draining = machine && machine->mode == CLU_MACHINE(DRAINING),
             .seated = holder->seat != 0,
             .votes = alone && holder->seat,

@@ -108,6 +108,25 @@ static size_t kinds(const struct cell *cell, enum clu_decision_kind kind)
     return count;
 }
 
+Test(schedule, a_degraded_machine_gets_only_the_tasks_whose_data_it_has)
+{
+    struct cell *cell = cell_new();
+
+    machine_add(cell, "a", 1000)->degraded = true;
+    machine_add(cell, "a", 1000);
+    job_add(cell, 10, 3)->pinned = true;
+    job_add(cell, 10, 2);
+    cell->tasks[0].pin = 0;
+    cell->tasks[0].pin_name = cell->machines[0].name;
+    cell->tasks[3].machine = 0;
+    cell->tasks[3].evicted = true;
+    schedule(cell);
+    apply(cell);
+    cr_assert_eq(cell->tasks[0].machine, 0);
+    cr_assert_eq(on_machine(cell, 1, -1), 4u);
+    cell_free(cell);
+}
+
 Test(schedule, spreads_over_machines)
 {
     /* Three tasks on three machines go one to each: so one machine's death takes one task. */
