@@ -5,9 +5,11 @@
  * without that: it delays reports too, and a dead machine would accept no connection at all. */
 #include <inttypes.h>
 
+#include "chassis/version.h"
 #include "degraded.h"
 
 enum {
+    PROBES_LEVEL = 5,
     FRESH_MS = 1200,  /* a longer gap between two reports is unsteady */
     STEADY_MS = 1500, /* by then a new round of probes has been reported */
     LATELY_MS = 30000,
@@ -51,8 +53,9 @@ void clu__faults_hear(struct clu_master *master, struct clu_machine *machine,
         ch_data_of(base_bytes_dup(arena, base_buf_bytes(&master->degraded.hosts)));
     base_arena_free(&probed->arena);
     probed->failing = NULL;
-    probed->exempt = !probes;
-    if (!probes)
+    /* After a rollback, an older clustermaster would never let a degraded machine return. */
+    probed->exempt = !probes || ch_cell_level(master->env) < PROBES_LEVEL;
+    if (probed->exempt)
         return;
     if (!is_within(master, probed->at, FRESH_MS))
         probed->steady_since = ch_now(master->env);
@@ -168,6 +171,20 @@ static uint64_t median_sync_us(const struct gathering *g)
     return all[count ? (count - 1) / 2 : 0];
 }
 
+/* When all disks were slow and recover, one of them is the last to report that. */
+static bool disk_judge(struct clu_master *master, struct clu_probed *probed, uint64_t usual_us)
+{
+    if (!probed->failing || !probed->failing->slow_for_ms ||
+        !is_within(master, probed->at, FRESH_MS) || probed->sync_us / DISK_SLOWER <= usual_us) {
+        probed->outlier_since = 0;
+        return false;
+    }
+    if (!probed->outlier_since)
+        probed->outlier_since = ch_now(master->env);
+    return probed->failing->slow_for_ms >= DISK_FAULT_MS &&
+           !is_within(master, probed->outlier_since, STEADY_MS);
+}
+
 /* ---- all of them ---- */
 
 static void machines_list(struct gathering *g)
@@ -208,10 +225,9 @@ struct clu_faults clu__faults_gather(struct clu_master *master, struct base_aren
             free(probed->evidence);
             probed->evidence = NULL;
         }
+        g.faults.suspects[i].slow_disk = disk_judge(master, probed, usual_us);
         if (!probed->failing || !is_within(master, probed->at, FRESH_MS))
             continue;
-        g.faults.suspects[i].slow_disk = probed->failing->slow_for_ms >= DISK_FAULT_MS &&
-                                         probed->sync_us / DISK_SLOWER > usual_us;
         for (size_t k = 0; k < probed->failing->n_links; k++)
             link_consider(&g, i, probed->failing->links[k]);
     }

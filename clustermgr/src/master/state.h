@@ -58,10 +58,11 @@ struct clu_clock {
 };
 /* A machine's probes, and what the leader has made of them (degraded.h). Times are on its clock. */
 struct clu_probed {
-    bool exempt;              /* the last report had no probes */
+    bool exempt;              /* it is not judged, because it does not probe */
     int64_t at, steady_since; /* of reports with probes */
     int64_t returned_at;      /* when it last came up after being down */
     uint64_t sync_us;
+    int64_t outlier_since; /* its disk has been much slower than the others'; 0: it is not */
     struct base_arena arena;
     CLU_PB(Probes) * failing; /* in the arena; NULL: nothing fails */
     char *evidence;           /* an address that it is to go on probing, or NULL */
