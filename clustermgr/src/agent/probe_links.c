@@ -70,17 +70,24 @@ static bool is_judged(const struct clu_probes *probes, struct base_bytes address
     return false;
 }
 
-bool clu__probe_links_lossy(const struct clu_agent *agent, bool degraded)
+/* A machine that loses packets to all its neighbours need not wait for the clustermaster. */
+bool clu__probe_links_lossy(const struct clu_agent *agent)
 {
-    for (size_t i = 0; i < agent->probes.link_count; i++) {
-        const struct clu_probed_link *link = &agent->probes.links[i];
+    const struct clu_probes *probes = &agent->probes;
+    size_t assigned = 0, lossy = 0;
+
+    for (size_t i = 0; i < probes->link_count; i++) {
+        const struct clu_probed_link *link = &probes->links[i];
         struct base_bytes address = base_bytes_str(link->address);
 
-        if (link->lossy_until > ch_now(agent->env) && !ch_degraded_at(agent->env, address) &&
-            (degraded || !is_judged(&agent->probes, address)))
+        assigned += link->assigned;
+        if (link->lossy_until <= ch_now(agent->env) || ch_degraded_at(agent->env, address))
+            continue;
+        if (probes->degraded || !is_judged(probes, address))
             return true;
+        lossy += link->assigned;
     }
-    return false;
+    return lossy >= CLU_PROBED_NEIGHBOURS && lossy == assigned;
 }
 
 static uint32_t percent_failed(const struct clu_probed_link *link)

@@ -57,7 +57,7 @@ void clu__probes_tell_task(struct clu_agent *agent, CLU_NAMES_PB(CheckHealthRequ
     bool unheard = ch_now(agent->env) - probes->reported_at > UNHEARD_MS * CH_MS * agent->slack;
 
     request->degraded = probes->degraded || (unheard && clu__probes_enabled(agent));
-    request->lossy = clu__probe_links_lossy(agent, request->degraded);
+    request->lossy = clu__probe_links_lossy(agent);
     base_buf_put_bytes(&hosts, base_buf_bytes(&probes->degraded_hosts));
     if (request->degraded) /* the other end of its cut link is of no use to it either */
         clu__probe_links_unreached(probes, &hosts);

@@ -57,7 +57,7 @@ void clu__probes_free(struct clu_probes *probes);
 ch_fiber_fn clu__probe_links_fiber;
 void clu__probe_links_assign(struct clu_probes *probes, const CLU_PB(ReportReply) * reply);
 /* As in struct ch_condition. */
-bool clu__probe_links_lossy(const struct clu_agent *agent, bool degraded);
+bool clu__probe_links_lossy(const struct clu_agent *agent);
 /* Appends the hosts that this machine has failed to reach for a while, as ch_degraded_set wants. */
 void clu__probe_links_unreached(const struct clu_probes *probes, struct base_buf *hosts);
 void clu__probe_links_suspect(struct clu_agent *agent, struct base_bytes address);

@@ -1,8 +1,8 @@
 /* node_penalty.c: keeps leadership away from a process that not everybody can reach (ADR 0044).
  *
- * A process's penalty is PENALTY_DEGRADED while its machine is degraded (chassis/degraded.h), plus
- * one for each cut link and one for packet loss. Every Delivery names it. A leader hands over to a
- * member with a lower penalty, so leadership never moves between equals, and stays when all are
+ * A process's penalty is one for each cut link, plus PENALTY_MACHINE for each of the conditions
+ * "degraded" and "lossy" (chassis/degraded.h). Every Delivery names it. A leader hands over to a
+ * member with a lower penalty. So leadership never moves between equals, and stays when all are
  * degraded.
  *
  * Raft cannot tell a cut link from a dead member. So a process names the peers that it misses, and
@@ -17,7 +17,7 @@
 #include "node_int.h"
 
 enum {
-    PENALTY_DEGRADED = CON_PEERS_MAX,
+    PENALTY_MACHINE = CON_PEERS_MAX,
     FRESH_MS = 1500,      /* how long a question or an answer counts */
     CUT_AFTER_MS = 2000,  /* a restarted peer may be heard by others first */
     HAND_OVER_MS = 3000,  /* between two tries, because a failed one holds up proposals */
@@ -44,9 +44,11 @@ static bool is_missed(const struct con__peer_way *way, ch_time now)
            (way->silent && (is_fresh(way->used_at, now) || is_fresh(way->reached_at, now)));
 }
 
+/* A peer that is degraded for packet loss falls silent towards each of the others in turn. */
 static bool is_cut(const struct con__peer_way *way, ch_time now)
 {
-    return !has_contact(way) && is_fresh(way->reached_at, now) &&
+    return !has_contact(way) && way->penalty < 2 * PENALTY_MACHINE &&
+           is_fresh(way->reached_at, now) &&
            way->reached_at - MAX(way->reached_since, way->contact_at) >= CUT_AFTER_MS * CH_MS;
 }
 
@@ -143,7 +145,7 @@ static void hand_over(struct con__group *group, ch_time now)
         con_raft_transfer(group->raft, id) != CON_TAKEN)
         return;
     ch_info(group->env, "group %s: hands over to %s, because %s", group->name, member->address,
-            group->node->penalty >= PENALTY_DEGRADED ? "this machine is degraded" : "a link fails");
+            ch_condition(group->env).degraded ? "this machine is degraded" : "a link fails");
     group->hand_over_after = now + HAND_OVER_MS * CH_MS;
     con__group_poke(group);
 }
@@ -160,7 +162,7 @@ void con__penalty_look(struct con_node *node)
     struct ch_condition machine = ch_condition(node->env);
     const char *cut = NULL;
 
-    node->penalty = (machine.degraded ? PENALTY_DEGRADED : 0U) + machine.lossy;
+    node->penalty = (uint32_t)(machine.degraded + machine.lossy) * PENALTY_MACHINE;
     node->missed.count = node->reached.count = 0;
     for (const struct con__peer_way *way = node->peers; way; way = way->hh.next) {
         if (is_missed(way, now))

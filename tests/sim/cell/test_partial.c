@@ -10,6 +10,8 @@
 typedef Strata__Clustermgr__V1__Machine machine_proto;
 
 enum { SERVES_S = 10, FAULT_S = 45, RETURNS_S = 45, HEALTHY_S = 60, RUN_S = 2000 };
+/* Under heavy loss, each step of a failover may wait for TCP to repeat a packet. */
+enum { SERVES_WITH_LOSS_S = 15 };
 enum { NOBODY = CELL_MACHINES };
 
 struct verdict {
@@ -59,8 +61,9 @@ static CH_WAITS void stays(size_t degraded, int64_t seconds)
     }
 }
 
-static void served_since(ch_time began, const char *fault)
+static void served_since(ch_time began, enum partial_kind kind)
 {
+    const char *fault = cell_partial_names[kind];
     struct cell_outage outage = cell_endpoints_outage();
     double seconds = outage.last > began ? (double)(outage.last - began) / 1e9 : 0;
 
@@ -69,8 +72,8 @@ static void served_since(ch_time began, const char *fault)
                 "seed %" PRIu64
                 ": %s: the last failure began after %.1f s; %zu and %zu endpoints are ready\n",
                 cell.seed, fault, seconds, cell_endpoints_ready(0), cell_endpoints_ready(1));
-    MUST(seconds < SERVES_S, "%s at %.1f s: %.1f s later %s", fault, (double)began / 1e9, seconds,
-         outage.what);
+    MUST(seconds < (kind == PARTIAL_LOSS ? SERVES_WITH_LOSS_S : SERVES_S),
+         "%s at %.1f s: %.1f s later %s", fault, (double)began / 1e9, seconds, outage.what);
 }
 
 static CH_WAITS void begin(void)
@@ -124,7 +127,7 @@ static void one_fault(void *arg)
     MUST(strstr(verdict.fault, causes[kind]), "%s, but the cause is: %s", cell_partial_names[kind],
          verdict.fault);
     stays(verdict.degraded, FAULT_S - SERVES_S);
-    served_since(began, cell_partial_names[kind]);
+    served_since(began, kind);
     if (kind != PARTIAL_LOSS && !one_link)
         MUST(cell_endpoints_ready(0) == CELL_MACHINES && cell_endpoints_ready(1) == CELL_MACHINES,
              "%s: the degraded machine reaches the others, but does not serve",
@@ -132,7 +135,7 @@ static void one_fault(void *arg)
     began = ch_now(cell_env());
     cell_partial(kind, victim, one_link, false);
     rest(RETURNS_S);
-    served_since(began, "healed");
+    served_since(began, kind);
     end();
 }
 
@@ -158,7 +161,7 @@ static void zone_link(void *arg)
 
     cell_partial(kind, victim, true, true);
     rest(FAULT_S);
-    served_since(began, cell_partial_names[kind]);
+    served_since(began, kind);
     cell_partial(kind, victim, true, false);
     rest(RETURNS_S);
     end();
