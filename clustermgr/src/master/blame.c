@@ -5,7 +5,7 @@
 
 /* What decides between machines, most important first. The last machine wins a tie. */
 static const uint64_t HAS_FAULTY_LINK = UINT64_C(1) << 60, EACH_LINK = UINT64_C(1) << 32,
-                      IS_HELD = 1 << 30, WAS_DOWN = 1 << 29, EACH_INCOMING = 1;
+                      IS_HELD = 1 << 30, EACH_INCOMING = 2, WAS_DOWN = 1;
 
 struct graph {
     struct clu_suspect *machines;

@@ -16,7 +16,7 @@ static void machine_judge(struct verdict *v, const Strata__Clustermgr__V1__Machi
         SAY(v, "machine_degraded", WARNING, name,
             TEXT(v, "machine %s stays degraded for another %" PRIu32 " s", name,
                  howmany(machine->returns_in_ms, 1000)),
-            TEXT(v, "its probes succeed again after this fault: %s", fault), "strata events", page);
+            TEXT(v, "no probe shows this fault any more: %s", fault), "strata events", page);
     else if (machine->degraded)
         SAY(v, "machine_degraded", severity, name,
             TEXT(v, "machine %s is degraded: %s", name, fault),

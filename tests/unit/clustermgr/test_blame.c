@@ -43,6 +43,7 @@ Test(blame, falls_on_the_machine_that_explains_most)
     expect("...", "10 20", "N..");
     expect("...", "01 02", "N..");
     expect("...", "10", "N..");
+    expect(".w.", "10", "N..");
     expect("...", "01 02?", "N..");
     expect("...", "10? 20?", "...");
     expect(".....", "10 20 34 24", "N...N");
