@@ -30,7 +30,7 @@ enum {
     RENEW_MS = 20000,
     LOCAL_ZONES = 3,  /* so many zones are taken to share a host */
     MEMORY_SHARE = 8, /* a child's memory limit is the host's memory divided by this */
-    LOOK_MS = 250     /* at the roster, and for a cluster that the service may run */
+    LOOK_MS = 500     /* at the roster, and for a cluster that the service may run */
 };
 
 struct child {
