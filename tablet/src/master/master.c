@@ -173,8 +173,18 @@ static void watch_servers(void *arg)
     CH_FIBER_ENTRY();
     struct tab_master *master = arg;
     uint64_t generation = 0;
-    while (ch_name_watch_wait(master->servers, &generation, CH_NEVER) == CH_OK)
-        tab_master_poke(master);
+    size_t before = 0;
+    while (ch_name_watch_wait(master->servers, &generation, CH_NEVER) == CH_OK) {
+        size_t count, alive = 0;
+        const struct ch_name_entry *locks = ch_name_watch_entries(master->servers, &count);
+        for (size_t i = 0; i < count; i++)
+            alive += locks[i].locked;
+        if (alive < before) /* the dead server may have had a part of METADATA */
+            tab_master_begin_anew(master);
+        else
+            tab_master_poke(master);
+        before = alive;
+    }
 }
 
 static void watch_damage(void *arg)
