@@ -71,7 +71,7 @@ static bool is_judged(const struct clu_probes *probes, struct base_bytes address
 }
 
 /* A machine that loses packets to all its neighbours need not wait for the clustermaster. */
-bool clu__probe_links_lossy(const struct clu_agent *agent)
+bool clu__probe_links_lossy(const struct clu_agent *agent, bool to_blame)
 {
     const struct clu_probes *probes = &agent->probes;
     size_t assigned = 0, lossy = 0;
@@ -83,7 +83,7 @@ bool clu__probe_links_lossy(const struct clu_agent *agent)
         assigned += link->assigned;
         if (link->lossy_until <= ch_now(agent->env) || ch_degraded_at(agent->env, address))
             continue;
-        if (probes->degraded || !is_judged(probes, address))
+        if (to_blame || !is_judged(probes, address))
             return true;
         lossy += link->assigned;
     }

@@ -3,8 +3,9 @@
 #include "chassis/degraded.h"
 
 /* A machine that cannot report cannot learn that it is degraded, so it assumes that it is. This is
- * longer than the clustermasters' election. */
-enum { UNHEARD_MS = 4000 };
+ * longer than the clustermasters' election. It takes the blame for lost packets later, because the
+ * leader's machine may be the faulty one. */
+enum { UNHEARD_MS = 4000, TO_BLAME_MS = 7000 };
 
 bool clu__probes_possible(const struct clu_agent *agent)
 {
@@ -54,10 +55,10 @@ void clu__probes_tell_task(struct clu_agent *agent, CLU_NAMES_PB(CheckHealthRequ
 {
     const struct clu_probes *probes = &agent->probes;
     struct base_buf hosts = { 0 };
-    bool unheard = ch_now(agent->env) - probes->reported_at > UNHEARD_MS * CH_MS * agent->slack;
+    int64_t unheard_ms = (ch_now(agent->env) - probes->reported_at) / CH_MS / agent->slack;
 
-    request->degraded = probes->degraded || (unheard && clu__probes_enabled(agent));
-    request->lossy = clu__probe_links_lossy(agent);
+    request->degraded = probes->degraded || (unheard_ms > UNHEARD_MS && clu__probes_enabled(agent));
+    request->lossy = clu__probe_links_lossy(agent, probes->degraded || unheard_ms > TO_BLAME_MS);
     base_buf_put_bytes(&hosts, base_buf_bytes(&probes->degraded_hosts));
     if (request->degraded) /* the other end of its cut link is of no use to it either */
         clu__probe_links_unreached(probes, &hosts);

@@ -56,8 +56,8 @@ void clu__probes_free(struct clu_probes *probes);
 /* ---- probe_links.c ---- */
 ch_fiber_fn clu__probe_links_fiber;
 void clu__probe_links_assign(struct clu_probes *probes, const CLU_PB(ReportReply) * reply);
-/* As in struct ch_condition. */
-bool clu__probe_links_lossy(const struct clu_agent *agent);
+/* As in struct ch_condition. `to_blame`: this machine is, for any link that fails. */
+bool clu__probe_links_lossy(const struct clu_agent *agent, bool to_blame);
 /* Appends the hosts that this machine has failed to reach for a while, as ch_degraded_set wants. */
 void clu__probe_links_unreached(const struct clu_probes *probes, struct base_buf *hosts);
 void clu__probe_links_suspect(struct clu_agent *agent, struct base_bytes address);

@@ -43,6 +43,7 @@ static struct change decide(struct clu_master *master, struct base_arena *arena)
 {
     struct clu_faults faults = clu__faults_gather(master, arena);
     struct change change = { 0 };
+    bool ends_hold = false;
 
     clu_blame(faults.suspects, faults.count, faults.links, faults.link_count);
     for (size_t i = 0; i < faults.count; i++) {
@@ -53,13 +54,15 @@ static struct change decide(struct clu_master *master, struct base_arena *arena)
         machine->probed.blamed = suspect->blamed;
         free(machine->probed.cause);
         machine->probed.cause = cause ? base_strdup(cause) : NULL;
+        ends_hold |= suspect->held == CLU_FAULT_NETWORK && !suspect->degraded;
         if (suspect->confirmed)
             hold(machine, ch_now(master->env));
         if (suspect->degraded != machine->degraded && (!change.machine || !suspect->degraded))
             change = (struct change){ base_arena_strdup(arena, machine->name), suspect->degraded,
                                       cause };
     }
-    return change;
+    /* A degraded leader may take sound machines for dead. It leaves that to its successor. */
+    return ends_hold && ch_condition(master->env).degraded ? (struct change){ 0 } : change;
 }
 
 /* A failed write is repeated at the next tick. */

@@ -44,11 +44,17 @@ static bool is_missed(const struct con__peer_way *way, ch_time now)
            (way->silent && (is_fresh(way->used_at, now) || is_fresh(way->reached_at, now)));
 }
 
-/* A peer that is degraded for packet loss falls silent towards each of the others in turn. */
+/* A peer that loses packets falls silent towards each of the others in turn, and leadership must
+ * not follow that. A clustermaster, whose target is an address, knows only that it is degraded. */
+static bool may_be_lossy(const struct con__peer_way *way)
+{
+    return way->penalty >= 2 * PENALTY_MACHINE ||
+           ch_degraded_at(way->node->env, ch_bytes_of(way->name));
+}
+
 static bool is_cut(const struct con__peer_way *way, ch_time now)
 {
-    return !has_contact(way) && way->penalty < 2 * PENALTY_MACHINE &&
-           is_fresh(way->reached_at, now) &&
+    return !has_contact(way) && !may_be_lossy(way) && is_fresh(way->reached_at, now) &&
            way->reached_at - MAX(way->reached_since, way->contact_at) >= CUT_AFTER_MS * CH_MS;
 }
 

@@ -16,6 +16,7 @@ enum { NOBODY = CELL_MACHINES };
 
 struct verdict {
     size_t degraded;
+    char leader[32]; /* of the clustermasters */
     char fault[200]; /* of any machine */
 };
 
@@ -42,6 +43,7 @@ static CH_WAITS struct verdict verdict_ask(void)
             snprintf(verdict.fault, sizeof(verdict.fault), "%.*s",
                      BASE_FMT(ch_bytes_of(machine->fault)));
     }
+    snprintf(verdict.leader, sizeof(verdict.leader), "%s", ch_leader_address(leader));
     ch_leader_free(leader);
     return verdict;
 }
@@ -53,11 +55,17 @@ static CH_WAITS void rest(int64_t seconds)
 
 static CH_WAITS void stays(size_t degraded, int64_t seconds)
 {
+    struct verdict before = verdict_ask();
+    int elections = 0;
+
     for (ch_time end = ch_in(cell_env(), seconds * CH_S); ch_now(cell_env()) < end; rest(1)) {
         struct verdict now = verdict_ask();
 
         MUST(now.degraded == degraded, "machine %zu is degraded, not %zu: %s", now.degraded,
              degraded, now.fault);
+        elections += strcmp(now.leader, before.leader) != 0;
+        MUST(elections <= 1, "the clustermasters' leadership moves back and forth");
+        before = now;
     }
 }
 
