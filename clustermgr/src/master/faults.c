@@ -14,8 +14,9 @@ enum {
     STEADY_MS = 1500, /* by then a new round of probes has been reported */
     LATELY_MS = 30000,
     NEIGHBOURS_SKIPPED_MAX = 16,
-    DISK_FAULT_MS = 3000,
-    DISK_SLOWER = 10, /* times the median machine */
+    DISK_HANGS_MS = 5000,
+    DISK_SLOW_MS = 15000, /* outlasts a burst of writes */
+    DISK_SLOWER = 10,     /* times the median machine */
     NAMED_MAX = 3,
 };
 
@@ -181,7 +182,8 @@ static bool disk_judge(struct clu_master *master, struct clu_probed *probed, uin
     }
     if (!probed->outlier_since)
         probed->outlier_since = ch_now(master->env);
-    return probed->failing->slow_for_ms >= DISK_FAULT_MS &&
+    return (probed->sync_us / 1000 >= DISK_HANGS_MS ||
+            probed->failing->slow_for_ms >= DISK_SLOW_MS) &&
            !is_within(master, probed->outlier_since, STEADY_MS);
 }
 
@@ -298,7 +300,7 @@ const char *clu__faults_cause(const struct clu_faults *faults, size_t machine,
     uint64_t ms = probes->sync_us / 1000;
 
     return base_arena_printf(arena, "the disk of %.*s %s", BASE_FMT(ch_bytes_of(probes->slow_disk)),
-                             ms >= DISK_FAULT_MS
+                             ms >= DISK_HANGS_MS
                                  ? "hangs"
                                  : base_arena_printf(arena, "takes %" PRIu64 " ms for a sync", ms));
 }

@@ -9,7 +9,14 @@
 
 typedef Strata__Clustermgr__V1__Machine machine_proto;
 
-enum { SERVES_S = 10, FAULT_S = 45, RETURNS_S = 45, HEALTHY_S = 60, RUN_S = 2000 };
+enum {
+    SERVES_S = 10,
+    SLOW_DISK_S = 20,
+    FAULT_S = 45,
+    RETURNS_S = 45,
+    HEALTHY_S = 60,
+    RUN_S = 2000
+};
 /* Under heavy loss, each step of a failover may wait for TCP to repeat a packet. */
 enum { SERVES_WITH_LOSS_S = 15 };
 enum { NOBODY = CELL_MACHINES };
@@ -126,7 +133,7 @@ static void one_fault(void *arg)
     ch_time began = ch_now(cell_env());
 
     cell_partial(kind, victim, one_link, true);
-    rest(SERVES_S);
+    rest(kind == PARTIAL_DISK_SLOW ? SLOW_DISK_S : SERVES_S);
     struct verdict verdict = verdict_ask();
 
     MUST(verdict.degraded == victim || (one_link && verdict.degraded == next),
@@ -208,11 +215,16 @@ static void no_fault_of_one(void *arg)
     stays(NOBODY, 8);
     cell_machine_on(0);
     stays(NOBODY, 10);
+    /* A burst of writes on one disk. */
+    for (int on = 1; on >= 0; on--) {
+        cell_partial(PARTIAL_DISK_SLOW, 1, false, on);
+        stays(NOBODY, 8);
+    }
     /* Disks that are all slow. */
     for (int on = 1; on >= 0; on--) {
         for (size_t i = 0; i < CELL_MACHINES; i++)
             cell_partial(PARTIAL_DISK_SLOW, i, false, on);
-        stays(NOBODY, 10);
+        stays(NOBODY, on ? SLOW_DISK_S : 10);
     }
     end();
 }
