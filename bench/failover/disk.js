@@ -6,6 +6,7 @@ const fs = require('fs');
 const SPARSE_SIZE = '32G';
 // A durable append needs three writes. It then takes 50 ms, instead of about 0.5 ms.
 const SLOW_WRITES_PER_S = 60;
+const EXIT_POLLS_MAX = 100;
 const CGROUPS = fs.existsSync('/sys/fs/cgroup/blkio')
   ? { root: '/sys/fs/cgroup/blkio', file: 'blkio.throttle.write_iops_device', slow: SLOW_WRITES_PER_S, fast: 0 }
   : { root: '/sys/fs/cgroup', file: 'io.max', slow: `wiops=${SLOW_WRITES_PER_S}`, fast: 'wiops=max' };
@@ -46,7 +47,10 @@ class Disk {
   /** The disk must be healed, and its processes must have been killed. */
   remove() {
     run('umount', '--lazy', this.dir);
-    if (this.cgroup) fs.rmdirSync(this.cgroup);
+    if (!this.cgroup) return;
+    // A killed process leaves its namespace before its last thread leaves the cgroup.
+    for (let tries = 0; tries < EXIT_POLLS_MAX && fs.readFileSync(`${this.cgroup}/cgroup.procs`).length; tries++) run('sleep', '0.1');
+    fs.rmdirSync(this.cgroup);
   }
 }
 
