@@ -53,6 +53,19 @@ static void spawn(int i)
     cell.pids[i] = program_start(i < MASTERS ? master : server, log);
 }
 
+/* Prints the log of a process that does not serve, because the teardown removes it. */
+static void fail_unserved(int i)
+{
+    char log[200];
+    int status = 0;
+    snprintf(log, sizeof log, "%s/%d.log", cell.dir, i);
+    waitpid(program_start((const char *[]){ "/bin/cat", log, NULL }, NULL), NULL, 0);
+    if (waitpid(cell.pids[i], &status, WNOHANG) == 0)
+        cr_assert_fail("process %d runs, but does not serve", i);
+    cell.pids[i] = 0;
+    cr_assert_fail("process %d ended with wait status %#x", i, (unsigned)status);
+}
+
 /* Waits until the process serves: its port file is there. */
 static CH_WAITS void wait_served(struct ch_env *env, int i)
 {
@@ -66,7 +79,8 @@ static CH_WAITS void wait_served(struct ch_env *env, int i)
         base_status_free(&status);
         if (there)
             break;
-        cr_assert(ch_now(env) < until, "process %d does not serve", i);
+        if (ch_now(env) >= until)
+            fail_unserved(i);
         base_buf_clear(&text);
         (void)ch_sleep_until(env, ch_in(env, 10 * CH_MS));
     }
