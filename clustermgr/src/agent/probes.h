@@ -56,7 +56,7 @@ void clu__probes_free(struct clu_probes *probes);
 /* ---- probe_links.c ---- */
 ch_fiber_fn clu__probe_links_fiber;
 void clu__probe_links_assign(struct clu_probes *probes, const CLU_PB(ReportReply) * reply);
-/* As in struct ch_condition. `to_blame`: this machine is, for any link that fails. */
+/* As in struct ch_condition. With `to_blame`, one lossy link is enough. */
 bool clu__probe_links_lossy(const struct clu_agent *agent, bool to_blame);
 /* Appends the hosts that this machine has failed to reach for a while, as ch_degraded_set wants. */
 void clu__probe_links_unreached(const struct clu_probes *probes, struct base_buf *hosts);
