@@ -128,6 +128,7 @@ const struct txn_mapping *qry_output_mapping(struct qry_request *request,
     const struct qry_query *query = plan->query;
     struct base_bytes marker = plan->suffix_count ? plan->conjunction->ancestor : BASE_BYTES_EMPTY;
     bool by_kind = plan->suffix_count && !marker.len;
+    bool flipped = plan->path_flipped != plan->scans[0].reverses_ties;
     struct base_buf out = { 0 };
     if (plan->scan_count > 1 || plan->checked || query->distinct ||
         (by_kind && *has_parents(request, query)))
@@ -139,11 +140,11 @@ const struct txn_mapping *qry_output_mapping(struct qry_request *request,
     size_t bytes = read->bulk ? QRY_BATCH_BYTES : MAPPED_BYTES_MAX;
     struct txn_mapping *mapping = BASE_NEW(request->arena, struct txn_mapping);
     *mapping = (struct txn_mapping){ .skip = plan->scans[0].prefix.len,
-                                     .trim = plan->path_flipped ? 2 : 0,
-                                     .invert = plan->path_flipped,
+                                     .trim = flipped ? 2 : 0,
+                                     .invert = flipped,
                                      .rows_max = bytes / (request->server->entity_bytes + 100),
                                      .bytes_max = bytes };
-    qry_rank_put(&out, marker, plan->path_flipped);
+    qry_rank_put(&out, marker, flipped);
     mapping->marker = base_buf_keep(request->arena, &out);
     qry_put_space(&out, QRY_ROWS_ENTITY, query->name_space);
     mapping->prefix = base_buf_keep(request->arena, &out);

@@ -104,7 +104,8 @@ struct base_status qry_results_open(struct qry_results *r, struct qry_request *r
     /* Built-in indexes answer in any snapshot. */
     struct base_status status =
         qry_plans_make(query, NULL, 0, read->timestamp, request->arena, &r->plans, &missing);
-    if (status.code == BASE_FAILED_PRECONDITION) {
+    if (status.code == BASE_FAILED_PRECONDITION ||
+        (!base_failed(status) && qry_plans_reverse_ties(query, r->plans))) {
         base_status_free(&status);
         if (use != QRY_USE_PLAN)
             BASE_TRY(open_by_cache(r, use, page));

@@ -13,6 +13,7 @@
 
 #include "chassis/sim.h"
 #include "entity/rows.h"
+#include "ties.h"
 
 enum {
     PAGE_MIN = 32,
@@ -45,6 +46,7 @@ struct qry_stream {
     bool started, more;
     struct base_buf next; /* with `more`: everything on this side of it was seen */
     size_t fetched;       /* rows of all pages */
+    struct qry_ties ties; /* its plan is NULL unless the scan reverses ties */
     struct prefetch ahead;
 };
 
@@ -93,6 +95,8 @@ void qry_walk_open(struct qry_walk *walk, struct qry_request *request, struct qr
     bool jumps = plan->scan_count > 1 || plan->checked || plan->query->distinct;
     for (size_t i = 0; i < plan->scan_count; i++) {
         walk->streams[i].prefix = plan->scans[i].prefix;
+        if (plan->scans[i].reverses_ties)
+            walk->streams[i].ties = (struct qry_ties){ request, read, plan, plan->scans[i].prefix };
         walk->streams[i].page = jumps && walk->page > PAGE_MIN ? PAGE_MIN : walk->page;
     }
 }
@@ -187,6 +191,15 @@ static void take_page(struct qry_stream *stream, const struct txn_page *page)
     base_buf_set(&stream->next, page->next);
 }
 
+static CH_WAITS struct base_status read_page(struct qry_walk *walk, struct qry_stream *stream,
+                                             const struct txn_scan *scan, struct base_arena *arena,
+                                             struct txn_page *page)
+{
+    if (stream->ties.plan)
+        return qry_ties_scan(&stream->ties, scan, arena, page);
+    return qry_read_scan(walk->request, walk->read, scan, arena, page);
+}
+
 /* `version`: NULL, or gets the row with the definitions' version, if it came along. */
 static CH_WAITS struct base_status fetch(struct qry_walk *walk, struct qry_stream *stream,
                                          struct txn_value *version)
@@ -198,7 +211,7 @@ static CH_WAITS struct base_status fetch(struct qry_walk *walk, struct qry_strea
     struct txn_page page = { .common.unread = true };
     struct base_arena *arena = scan.mapping ? walk->request->arena : &stream->arena;
     if (base_bytes_cmp(scan.start, scan.end) < 0)
-        BASE_TRY(qry_read_scan(walk->request, walk->read, &scan, arena, &page));
+        BASE_TRY(read_page(walk, stream, &scan, arena, &page));
     take_page(stream, &page);
     if (version)
         *version = page.common;
@@ -208,9 +221,9 @@ static CH_WAITS struct base_status fetch(struct qry_walk *walk, struct qry_strea
 static void prefetch_main(void *arg)
 {
     CH_FIBER_ENTRY();
-    struct prefetch *ahead = arg;
-    ahead->status = qry_read_scan(ahead->walk->request, ahead->walk->read, &ahead->scan,
-                                  &ahead->arena, &ahead->page);
+    struct qry_stream *stream = arg;
+    struct prefetch *ahead = &stream->ahead;
+    ahead->status = read_page(ahead->walk, stream, &ahead->scan, &ahead->arena, &ahead->page);
 }
 
 /* A stream with small pages jumps, so it may not need the next one. A read with locks may advance
@@ -229,7 +242,7 @@ static CH_WAITS void prefetch(struct qry_walk *walk, struct qry_stream *stream)
     ahead->walk = walk;
     base_arena_reset(&ahead->arena);
     ch_gather_init(&ahead->fiber, "next page");
-    ch_gather_add(&ahead->fiber, prefetch_main, ahead);
+    ch_gather_add(&ahead->fiber, prefetch_main, stream);
     ch_yield(); /* so that the request leaves before the work on this page */
 }
 
@@ -495,7 +508,7 @@ bool qry_walk_is_countable(const struct qry_walk *walk)
     for (size_t i = 0; i < plan->query->order_count; i++)
         if (!plan->components[i].fixed && !plan->query->orders[i].output)
             return false;
-    return plan->scan_count == 1 && !plan->checked;
+    return plan->scan_count == 1 && !plan->checked && !plan->scans->reverses_ties;
 }
 
 /* The first rows are read as a query's are, so that a small count is served by the caches. */

@@ -10,7 +10,8 @@ static bool is_key(struct base_bytes name)
 }
 
 /* As the planner decides: built-in rows give the order of keys, and that of one property and then
- * of keys, both forwards and backwards. An ancestor restricts only the first of the two. */
+ * of keys, both forwards and backwards. An ancestor restricts only the first of the two. An index
+ * of one property with the other direction of the key is kept, because it spares reversing ties. */
 static bool is_built_in(const struct qry_index_list *list, const struct qry_index *index)
 {
     return index->property_count == 0 ||

@@ -4,7 +4,7 @@
 #include "cursor.h"
 #include "entity/rows.h"
 
-/* Comparisons of names, for all plans of a query. Planning lets no other fiber run. */
+/* Comparisons of names, for one pass over all plans of a query. Planning lets no other fiber run. */
 enum { STEPS_MAX = 20000000 };
 
 struct planning {
@@ -14,6 +14,7 @@ struct planning {
     const struct qry_index *indexes;
     size_t index_count;
     uint64_t timestamp;
+    bool any_ties; /* an index fits whatever the direction of its key is */
     struct base_arena *arena;
     struct qry_plan *plan;
     struct qry_order *orders; /* those that the suffix has */
@@ -57,7 +58,7 @@ static bool index_ends_in_orders(const struct planning *p, const struct qry_inde
                                  bool reverse)
 {
     if (index->property_count < p->order_count ||
-        (index->key_descending != reverse) != p->q->key_descending)
+        (!p->any_ties && (index->key_descending != reverse) != p->q->key_descending))
         return false;
     size_t lead = index->property_count - p->order_count;
     for (size_t i = 0; i < p->order_count; i++)
@@ -174,13 +175,14 @@ static bool cover(struct planning *p, bool reverse)
 }
 
 /* The one index that would do: a property once, however often it is compared, since a zig-zag joins
- * these. */
+ * these. An ascending key is left out, as in the index.yaml that Google recommends. */
 static struct base_status tell_missing(struct planning *p, struct qry_index *index)
 {
     const struct qry_conjunction *c = p->c;
     *index = (struct qry_index){ .kind = p->q->kind,
                                  .ancestor = c->ancestor.len > 0,
-                                 .key_descending = p->q->key_descending };
+                                 .key_descending = p->q->key_descending ||
+                                                   p->orders[p->order_count - 1].descending };
     index->properties =
         BASE_NEW_ARRAY(p->arena, struct qry_index_property, c->equal_count + p->order_count + 1);
     for (size_t i = 0; i < c->equal_count; i++)
@@ -204,6 +206,9 @@ static void use_directions(struct planning *p, bool reverse, bool path_flipped)
     p->plan->path_flipped = path_flipped;
     for (size_t i = 0; i < p->q->order_count; i++)
         p->plan->components[i].stored_descending = p->q->orders[i].descending != reverse;
+    for (struct qry_scan *scan = p->plan->scans; scan < p->plan->scans + p->plan->scan_count;
+         scan++)
+        scan->reverses_ties = (scan->index && scan->index->key_descending) != path_flipped;
 }
 
 static struct base_status choose_scans(struct planning *p, struct qry_index *missing)
@@ -219,9 +224,10 @@ static struct base_status choose_scans(struct planning *p, struct qry_index *mis
             scan_entities(p);
         return BASE_STATUS_OK;
     }
-    if (plain && p->order_count == 1 && p->orders[0].descending == p->q->key_descending) {
-        use_directions(p, p->q->key_descending, false);
+    bool descending = p->orders[0].descending;
+    if (plain && p->order_count == 1 && (p->any_ties || descending == p->q->key_descending)) {
         scan_property(p, p->orders[0].property, BASE_BYTES_EMPTY);
+        use_directions(p, descending, descending != p->q->key_descending);
         return BASE_STATUS_OK;
     }
     for (int reverse = 0; reverse < 2; reverse++)
@@ -412,35 +418,27 @@ static bool suits_cursor(struct qry_query *q)
     return qry_cursors_fit(q);
 }
 
-struct base_status qry_plans_make(struct qry_query *q, const struct qry_index *indexes,
-                                  size_t index_count, uint64_t timestamp, struct base_arena *arena,
-                                  struct qry_plan **plans, struct qry_index *missing)
+/* Plans with the query's own sequence of free orders, or else with that of some index. */
+static struct base_status plan_any_sequence(const struct planning *all, struct qry_query *q,
+                                            struct qry_plan *plans, struct qry_index *missing)
 {
-    size_t steps = 0;
-    const struct planning all = { .steps = &steps,
-                                  .q = q,
-                                  .indexes = indexes,
-                                  .index_count = index_count,
-                                  .timestamp = timestamp,
-                                  .arena = arena };
     struct sequence own = { q->orders, q->key_descending };
-    *plans = BASE_NEW_ARRAY(arena, struct qry_plan, q->conjunction_count);
-    struct base_status status = plan_all(&all, *plans, missing);
+    struct base_status status = plan_all(all, plans, missing);
     bool free = q->free_from < q->order_count;
     if (!free || (!base_failed(status) && suits_cursor(q)))
         return status;
-    uint64_t *tried = BASE_NEW_ARRAY(arena, uint64_t, 2 * index_count + 1);
+    uint64_t *tried = BASE_NEW_ARRAY(all->arena, uint64_t, 2 * all->index_count + 1);
     size_t tried_count = 0;
     (void)is_tried(&own, q->order_count, tried, &tried_count);
-    for (size_t i = 0; i < 2 * index_count && steps <= STEPS_MAX; i++) {
+    for (size_t i = 0; i < 2 * all->index_count && *all->steps <= STEPS_MAX; i++) {
         struct sequence sequence;
         struct qry_index unused;
-        if (!take_sequence(q, &indexes[i / 2], i % 2, arena, &sequence) ||
+        if (!take_sequence(q, &all->indexes[i / 2], i % 2, all->arena, &sequence) ||
             is_tried(&sequence, q->order_count, tried, &tried_count))
             continue;
         q->orders = sequence.orders;
         q->key_descending = sequence.key_descending;
-        struct base_status other = plan_all(&all, *plans, &unused);
+        struct base_status other = plan_all(all, plans, &unused);
         bool good = !base_failed(other) && suits_cursor(q);
         base_status_free(&other);
         if (good) {
@@ -451,5 +449,38 @@ struct base_status qry_plans_make(struct qry_query *q, const struct qry_index *i
         q->key_descending = own.key_descending;
     }
     qry_query_shape(q);
-    return base_failed(status) ? status : plan_all(&all, *plans, missing);
+    return base_failed(status) ? status : plan_all(all, plans, missing);
+}
+
+/* Indexes with the right direction of the key come first, in any sequence. They cost less, and
+ * where the query has free orders they decide the order of its ties. */
+struct base_status qry_plans_make(struct qry_query *q, const struct qry_index *indexes,
+                                  size_t index_count, uint64_t timestamp, struct base_arena *arena,
+                                  struct qry_plan **plans, struct qry_index *missing)
+{
+    size_t steps = 0;
+    struct planning all = { .steps = &steps,
+                            .q = q,
+                            .indexes = indexes,
+                            .index_count = index_count,
+                            .timestamp = timestamp,
+                            .arena = arena };
+    *plans = BASE_NEW_ARRAY(arena, struct qry_plan, q->conjunction_count);
+    struct base_status status = plan_any_sequence(&all, q, *plans, missing);
+    if (base_failed(status) ? status.code != BASE_FAILED_PRECONDITION
+                            : q->free_from == q->order_count || qry_cursors_fit(q))
+        return status;
+    base_status_free(&status);
+    all.any_ties = true;
+    steps = 0;
+    return plan_any_sequence(&all, q, *plans, missing);
+}
+
+bool qry_plans_reverse_ties(const struct qry_query *query, const struct qry_plan *plans)
+{
+    for (size_t i = 0; i < query->conjunction_count; i++)
+        for (size_t k = 0; k < plans[i].scan_count; k++)
+            if (plans[i].scans[k].reverses_ties)
+                return true;
+    return false;
 }

@@ -9,7 +9,8 @@
  *    Together the scans cover all. What the inequalities ask for beyond the range is checked on the
  *    suffix, and a row that fails tells where the next one can be (position.h). Nothing is sorted
  *    afterwards.
- * 2. All scans order by the query's orders, or all by their reverse.
+ * 2. All scans order by the query's orders, or all by their reverse. An index serves both directions
+ *    of the key: where it has the other one, its scan reverses the ties (find/ties.h).
  * 3. When the indexes do not suffice, there is no plan, and the error says which one index
  *    would. */
 #ifndef QUERYAPI_PLAN_H
@@ -24,6 +25,7 @@ struct qry_scan {
     struct base_bytes prefix;      /* of all rows of the scan */
     const struct qry_index *index; /* NULL: a built-in one */
     struct base_bytes property;    /* of a built-in one; empty: by key alone */
+    bool reverses_ties;            /* its paths are stored in the other form than the plan's */
 };
 /* One of the query's orders, in this plan. */
 struct qry_component {
@@ -40,7 +42,7 @@ struct qry_plan {
     struct qry_component *components; /* query->order_count */
     size_t suffix_count;              /* of them in the suffix */
     const struct qry_range *key_range;
-    bool path_flipped;              /* paths are stored complemented and ended */
+    bool path_flipped;              /* paths are complemented and ended */
     bool reverse;                   /* rows are read from the last to the first */
     bool checked;                   /* rows in the range may still fail an inequality */
     struct base_bytes lower, upper; /* of the suffix: lower <= suffix < upper */
@@ -56,5 +58,7 @@ struct base_status qry_plans_make(struct qry_query *query, const struct qry_inde
                                   size_t index_count, uint64_t timestamp, struct base_arena *arena,
                                   struct qry_plan **plans,
                                   struct qry_index *missing) BASE_MUST_CHECK;
+/* Whether some scan reverses ties. Another index may spare it that. */
+bool qry_plans_reverse_ties(const struct qry_query *query, const struct qry_plan *plans);
 
 #endif

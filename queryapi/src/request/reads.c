@@ -196,8 +196,8 @@ static void end_read(struct qry_read *read, bool first, bool failed, uint64_t re
         read->timestamp = read_at;
 }
 
-/* Answers the first keys, as far as they are among the mapped rows and in their order. False: not
- * even one is. */
+/* Answers the first keys, as far as they are among the mapped rows. False: not even one is. Keys
+ * mostly come in the order of those rows, so each search begins where the last one ended. */
 static bool take_mapped(const struct qry_read *read, const struct txn_key *keys, size_t count,
                         struct txn_value *values)
 {
@@ -205,9 +205,14 @@ static bool take_mapped(const struct qry_read *read, const struct txn_key *keys,
     size_t taken = 0;
     if (page->read_at != read->timestamp)
         return false;
-    for (size_t i = 0; i < page->mapped_count && taken < count; i++)
-        if (!page->mapped[i].unread && base_bytes_eq(page->mapped_keys[i], keys[taken].key))
+    for (size_t i = 0, missed = 0; missed < page->mapped_count && taken < count;
+         i = (i + 1) % page->mapped_count) {
+        bool found =
+            !page->mapped[i].unread && base_bytes_eq(page->mapped_keys[i], keys[taken].key);
+        if (found)
             values[taken++] = page->mapped[i];
+        missed = found ? 0 : missed + 1;
+    }
     for (size_t i = taken; i < count; i++)
         values[i] = (struct txn_value){ .unread = true };
     return taken > 0;

@@ -118,8 +118,11 @@ static const struct {
     { "{" KIND ORDER(ASC("a") "," ASC("b")) "}",
       "indexes: [{kind: K, properties: [{name: a}, {name: b, direction: desc}]}]",
       "- kind: K\n  properties:\n  - name: a\n  - name: b" },
-    { "{" KIND ORDER(ASC("a") "," DESC("__key__")) "}", "",
-      "- kind: K\n  properties:\n  - name: a\n  - name: __key__\n    direction: desc" },
+    { "{" KIND AND(EQUAL("a")) "," ORDER(ASC("b") "," DESC("__key__")) "}", "",
+      "- kind: K\n  properties:\n  - name: a\n  - name: b\n  - name: __key__\n    direction: "
+      "desc" },
+    { "{" KIND AND(EQUAL("a")) "," ORDER(DESC("b") "," ASC("__key__")) "}", "",
+      "- kind: K\n  properties:\n  - name: a\n  - name: b\n    direction: desc" },
 };
 
 /* What is missing is told as one stanza of index.yaml, and that stanza is enough. */
@@ -137,6 +140,40 @@ Test(plan, recommended)
         status = plan(gaps[i].query, base_arena_printf(&arena, "indexes:\n%s\n", gaps[i].stanza),
                       &query, &out);
         cr_assert(!base_failed(status), "%s: %s", gaps[i].query, base_status_text(&status));
+    }
+}
+
+#define A_B_DESC "{kind: K, properties: [{name: a}, {name: b, direction: desc}"
+#define IMPLIED_KEY A_B_DESC "]}"
+#define ASCENDING_KEY A_B_DESC ", {name: __key__}]}"
+
+/* Either form of an index serves both directions of the key. The form that needs no reversal of
+ * ties is preferred. */
+Test(plan, directions_of_the_key)
+{
+    static const char by_key[] =
+        "{" KIND AND(EQUAL("a")) "," ORDER(DESC("b") "," ASC("__key__")) "}",
+                      implied[] = "{" KIND AND(EQUAL("a")) "," ORDER(DESC("b")) "}",
+                      single[] = "{" KIND ORDER(DESC("b") "," ASC("__key__")) "}";
+    static const struct {
+        const char *query, *indexes;
+        bool reverses_ties;
+    } cases[] = {
+        { by_key, "indexes: [" IMPLIED_KEY "]", true },
+        { by_key, "indexes: [" IMPLIED_KEY ", " ASCENDING_KEY "]", false },
+        { implied, "indexes: [" ASCENDING_KEY "]", true },
+        { implied, "indexes: [" ASCENDING_KEY ", " IMPLIED_KEY "]", false },
+        { single, "", true },
+        { single, "indexes: [{kind: K, properties: [{name: b, direction: desc}, {name: __key__}]}]",
+          false },
+    };
+    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+        struct qry_query query;
+        struct qry_plan *out;
+        struct base_status status = plan(cases[i].query, cases[i].indexes, &query, &out);
+        cr_assert(!base_failed(status), "case %zu: %s", i, base_status_text(&status));
+        cr_assert_eq(qry_plans_reverse_ties(&query, out), cases[i].reverses_ties, "case %zu", i);
+        cr_assert_eq(query.key_descending, cases[i].query == implied, "case %zu", i);
     }
 }
 
