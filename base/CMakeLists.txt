@@ -1,1 +1,1 @@
-strata_library(base SOURCES src/status.c src/heap.c src/arena.c src/bytes.c src/codec.c src/correct.c src/units.c DEPS PkgConfig::ISAL)
+strata_library(base SOURCES src/status.c src/heap.c src/arena.c src/bytes.c src/codec.c src/correct.c src/escape.c src/units.c DEPS PkgConfig::ISAL)
