@@ -89,7 +89,7 @@ const FOR_MACHINES = anyOf(JOIN, CARRY, 'Roster/(Refresh|ListMasters)', 'History
   'Audit/(Append|Announce)', '(blockmaster|txserver) Consensus/(Deliver|Join)');
 
 const FOR_VIEWERS = anyOf(JOIN, CARRY, 'Roster/(Refresh|ListMasters|GetRotation)', 'History/Sum', 'Names/(List|Watch|GetTime)', 'Cell/(ListJobs|ListTasks|ListMachines|Why)',
-  'Audit/List', 'Process/(ListTroubles|ListEvents|GetHeat|GetVersion)', 'Pages/Get', 'Metrics/FindPage', 'Tracer/FindTraces', 'Agent/ReadLog', 'Versions/ListVersions', 'Consensus/GetGroup',
+  'Audit/List', 'Process/(ListTroubles|ListEvents|GetHeat|GetVersion)', 'Pages/Get', 'Metrics/FindPage', 'Tracer/FindTraces', 'QueryStats/GetQueryStats', 'Agent/ReadLog', 'Versions/ListVersions', 'Consensus/GetGroup',
   'BlockMaster/(GetLayout|Stat|List|GetSpace|GetStatus)', 'BlockServer/GetReplicas', 'Tabletmaster/List(Tablets|DeletedTables)', 'Tabletserver/(Locate|Report)',
   'Placement/ListShards', 'Recovery/InspectShard', 'TxLayer/(Locate|ListDatabases|Survey)', 'Indexes/List.*', 'Ledger/Read', 'Bigtable/PingAndWarm',
   'Admin/(Get|List)(Instance|Cluster|AppProfile|Table|AuthorizedView|Database|Index|Field)e?s?', 'TableAdmin/(Get|List)Backups?',

@@ -15,6 +15,8 @@ struct ch_trace {
     bool sampled;
     bool inner; /* the caller collects the spans */
     struct base_buf spans;
+    struct base_buf shape; /* of the query that the request ran (query_stats.h) */
+    uint64_t shape_id;
     uint64_t cpu_ns;
     const char *http_path;
     enum base_code http_code;

@@ -36,6 +36,8 @@ struct ch_span {
     enum base_code code;
     uint64_t cpu_ns, bytes_in, bytes_out, id;
     struct base_bytes children;
+    struct base_bytes shape; /* of a query; valid UTF-8 */
+    uint64_t shape_id;
 };
 
 /* The spans of the request that the running fiber serves. NULL: there is none, or tracing is off.

@@ -17,6 +17,7 @@ enum ch_ext {
     CH_EXT_LOG,
     CH_EXT_EVENT,
     CH_EXT_HEAT,
+    CH_EXT_QUERY_STATS,
     CH_EXT_FAULT,
     CH_EXT_USAGE,
     CH_EXT_RPC,

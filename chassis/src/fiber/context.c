@@ -27,6 +27,7 @@ void ch_context_unref(struct ch_context *context)
     if (!context || --context->refs > 0)
         return;
     base_buf_free(&context->trace.spans);
+    base_buf_free(&context->trace.shape);
     free(context);
 }
 
@@ -51,7 +52,7 @@ void ch_context_share(const struct ch_context *like)
         context = ch_context_new();
         *context = *like;
         context->deadline = CH_NEVER;
-        context->trace.spans = (struct base_buf){ 0 };
+        context->trace.spans = context->trace.shape = (struct base_buf){ 0 };
         context->refs = 1;
     }
     ch_context_set(context);

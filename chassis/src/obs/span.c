@@ -4,10 +4,26 @@
 #include "base/codec.h"
 #include "chassis/trace.h"
 #include "fiber/loop.h"
+#include "trace_int.h"
 
-enum field { CHILDREN = 1, DURATION, START, KIND, NAME, PROCESS, PEER, CODE, CPU, IN, OUT, ID };
+enum field {
+    CHILDREN = 1,
+    DURATION,
+    START,
+    KIND,
+    NAME,
+    PROCESS,
+    PEER,
+    CODE,
+    CPU,
+    IN,
+    OUT,
+    ID,
+    SHAPE_ID,
+    SHAPE
+};
 enum wire { VARINT = 0, FIXED64 = 1, BYTES = 2 };
-enum { TEXT_MAX = 127, HEAD_MAX = 3 * (2 + TEXT_MAX) + 8 * 11 };
+enum { TEXT_MAX = 127, HEAD_MAX = 3 * (2 + TEXT_MAX) + 10 * 11 };
 static const ch_time WAIT_LEAST = CH_MS / 100;
 
 static uint8_t *put_fixed(uint8_t *at, enum field field, int64_t value)
@@ -85,11 +101,45 @@ void ch_spans_add(struct base_buf *spans, const struct ch_span *span)
     at = put_number(at, IN, span->bytes_in);
     at = put_number(at, OUT, span->bytes_out);
     at = put_number(at, ID, span->id);
-    base_buf_reserve(spans, sizeof(head) + span->children.len);
+    if (span->shape.len) {
+        at = put_number(at, SHAPE_ID, span->shape_id);
+        uint8_t *tag = at; /* a length is written as a number is, but has another wire type */
+        at = put_number(at, SHAPE, span->shape.len);
+        *tag |= BYTES;
+    }
+    base_buf_reserve(spans, sizeof(head) + span->shape.len + span->children.len);
     base_buf_put_u8(spans, CHILDREN << 3 | BYTES);
-    base_buf_put_varint(spans, (size_t)(at - head) + span->children.len);
+    base_buf_put_varint(spans, (size_t)(at - head) + span->shape.len + span->children.len);
     base_buf_put(spans, head, (size_t)(at - head));
+    base_buf_put_bytes(spans, span->shape);
     ch_spans_copy(spans, span->children);
+}
+
+/* Spans come from peers too, so the search ends at whatever is malformed. */
+static void shape_find(struct base_bytes fields, int levels, struct ch_span *found)
+{
+    uint64_t tag, number = 0, id = 0;
+    struct base_bytes bytes = BASE_BYTES_EMPTY;
+    while (!found->shape.len && base_take_varint(&fields, &tag)) {
+        bool whole = (tag & 7) == BYTES     ? base_take_lenbytes(&fields, &bytes)
+                     : (tag & 7) == FIXED64 ? base_take_le64(&fields, &number)
+                                            : base_take_varint(&fields, &number);
+        if (!whole)
+            return;
+        if (tag == (CHILDREN << 3 | BYTES) && levels > 0) {
+            shape_find(bytes, levels - 1, found);
+        } else if (tag == (SHAPE_ID << 3 | VARINT)) {
+            id = number;
+        } else if (tag == (SHAPE << 3 | BYTES)) {
+            found->shape = bytes;
+            found->shape_id = id;
+        }
+    }
+}
+
+void ch__span_inherit_shape(struct ch_span *span)
+{
+    shape_find(span->children, 2, span); /* its calls, and the work that each of them caused */
 }
 
 void ch_spans_add_remote(struct base_buf *spans, struct ch_span call, const struct ch_span *work)

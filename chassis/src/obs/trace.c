@@ -2,6 +2,7 @@
  *
  * 1. A server gives its spans to its caller if the trace is sampled, the call failed, or it took
  *    WORTH_TELLING. A faster call explains no slow request, and its caller has a span of it anyway.
+ *    A query's span is always given, because only that span has the shape.
  * 2. A server whose caller has left keeps the spans itself, under the id of the caller's span.
  * 3. The cell's own background calls are kept only as samples, because many wait long on purpose.
  * 4. Ids come from a generator that the env seeds, so they are deterministic in the simulator. */
@@ -180,6 +181,7 @@ static void keep(struct ch_env *env, struct ch__kept_ring *ring, const struct ch
     char *rest = (char *)(trace + 1);
     *trace = (struct ch__kept_trace){
         .parent = context->trace.parent,
+        .shape_id = span->shape_id,
         .start_unix_ns = ch_wall_us(env) * 1000 - span->duration,
         .duration = span->duration,
         .failed = span->code != BASE_OK,
@@ -206,9 +208,9 @@ bool ch__trace_end(struct ch_env *env, const struct ch__served *served, struct b
     bool awaited = served->front || trace->inner || strncmp(served->path, "/google.", 8) == 0;
     bool slow = awaited && took >= (tells ? WORTH_TELLING : tracer->settings->slow);
     bool failed = awaited && served->code != BASE_OK;
-    if (!slow && !failed && !trace->sampled)
+    if (!slow && !failed && !trace->sampled && !(tells && trace->shape.len))
         return false;
-    const struct ch_span span = {
+    struct ch_span span = {
         .name = ch__trace_name(served->path),
         .process = tracer->process,
         .start = served->start,
@@ -219,11 +221,14 @@ bool ch__trace_end(struct ch_env *env, const struct ch__served *served, struct b
         .bytes_out = served->bytes_out,
         .id = trace->span,
         .children = base_buf_bytes(&trace->spans),
+        .shape = base_buf_bytes(&trace->shape),
+        .shape_id = trace->shape_id,
     };
     if (tells) {
         ch_spans_add(back, &span);
         return false;
     }
+    ch__span_inherit_shape(&span);
     size_t reason = slow ? CH__KEPT_SLOW : failed ? CH__KEPT_FAILED : CH__KEPT_SAMPLED;
     keep(env, &tracer->kept.rings[reason], &span, served->front);
     ch_cond_signal(&tracer->kept.grown);

@@ -22,6 +22,10 @@ uint64_t ch__trace_parent(char out[56]);
 /* "/google.datastore.v1.Datastore/Commit" -> "Datastore/Commit", in the same memory. */
 const char *ch__trace_name(const char *path);
 
+/* A request that was forwarded gets the shape of the query that the other server ran. The shape is
+ * borrowed from the span's children. */
+void ch__span_inherit_shape(struct ch_span *span);
+
 struct ch__served {
     const char *path;
     ch_time start;
@@ -41,6 +45,7 @@ enum { CH__KEPT_MAX = 2048 };
 struct ch__kept_trace {
     uint8_t id[16];
     uint64_t parent;
+    uint64_t shape_id; /* 0: the request ran no query */
     int64_t start_unix_ns;
     ch_time duration;
     bool failed, front;

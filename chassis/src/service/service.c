@@ -14,6 +14,7 @@
 #include "real/doors.h"
 #include "rpc/rpc_server_int.h"
 #include "sampler.h"
+#include "query_report.h"
 #include "service_int.h"
 
 #include <stdio.h>
@@ -356,6 +357,7 @@ static CH_WAITS struct base_status service_start(struct ch__service *service)
     if (!service->env->simulated) /* the pages read /proc */
         ch__admin_register(service);
     ch__traces_register(service->server);
+    ch__query_report_register(service->server);
     BASE_TRY(ch__meter_start(service));
     status = server_start(service);
     if (base_failed(status) || service->env->simulated || !*service->common.admin)

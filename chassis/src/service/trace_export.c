@@ -24,7 +24,7 @@
 #define OTLP_VALUE(KIND) OPENTELEMETRY__PROTO__COLLECTOR__TRACE__V1__ANY_VALUE__VALUE_##KIND##_VALUE
 #define TROUBLE "the trace collector gets no traces"
 
-enum { TRACES_A_CALL = 64, ATTRIBUTES_MAX = 5 }; /* traces of each ring */
+enum { TRACES_A_CALL = 64, ATTRIBUTES_MAX = 6 }; /* traces of each ring */
 /* A ring adds no further trace to a call with so many of its spans. Collectors take 4 MiB. */
 enum { SPANS_A_CALL = 2000 };
 enum { KIND_INTERNAL = 1, KIND_SERVER, KIND_CLIENT, STATUS_ERROR = 2 };
@@ -116,6 +116,7 @@ static void span_add(struct batch *batch, const Strata__Chassis__V1__Span *span,
     out->attributes = BASE_NEW_ARRAY(arena, OTLP(KeyValue) *, ATTRIBUTES_MAX);
     if (span == batch->trace->root)
         text_add(arena, out, "strata.tenant", batch->trace->tenant);
+    text_add(arena, out, "db.query.text", span->shape);
     text_add(arena, out, "server.address", span->peer);
     number_add(arena, out, "strata.cpu_ns", span->cpu_ns);
     number_add(arena, out, "strata.bytes_in", span->bytes_in);

@@ -15,6 +15,7 @@ static const struct service {
     { "strata.chassis.v1.Names", "List Watch GetTime" },
     { "strata.chassis.v1.Pages", "Get" },
     { "strata.chassis.v1.Process", "ListTroubles ListEvents GetHeat GetVersion" },
+    { "strata.chassis.v1.QueryStats", "GetQueryStats" }, /* names, but no values */
     { "strata.chassis.v1.Tracer", "FindTraces" },
     { "strata.clustermgr.v1.Agent", "ReadLog" },
     { "strata.clustermgr.v1.Cell", "ListJobs ListTasks ListMachines Why" },
@@ -38,6 +39,7 @@ static const struct service {
     { "strata.console.v1.Figures", "GetFigures GetMap" },
     { "strata.console.v1.Health", "GetStatus ListEvents GetHeat" },
     { "strata.console.v1.Operations", "GetBackups GetUpgrade GetLog", "ListOperations" },
+    { "strata.console.v1.Queries", "ListQueries" },
     { "strata.console.v1.Traces", "ListTraces GetTrace" },
     { "strata.console.v1.Usage", "GetUsage" },
 
