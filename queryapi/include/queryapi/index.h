@@ -51,6 +51,12 @@ struct base_status qry_index_of_proto(const qry_index_proto *in, struct base_are
 qry_index_proto *qry_index_to_proto(const struct qry_index *in, struct base_arena *arena);
 /* "- kind: City\n  properties:\n  - name: country\n …", without an end of line after the last. */
 void qry_index_put_stanza(struct base_buf *out, const struct qry_index *index);
+/* "Order (ANCESTOR, customer, created DESC)". An index without properties is "Order (__key__)".
+ * Servers report the use of an index under this name (chassis/query_stats.h), so a change of its
+ * form makes the indexes look unused to a `strata` command of another version. */
+void qry_index_put_name(struct base_buf *out, const struct qry_index *index);
+/* A kind or property as in GQL: in backquotes, unless it is a plain identifier. */
+void qry_put_identifier(struct base_buf *out, struct base_bytes name);
 /* The indexes of an index.yaml (index_list.h), also those of one property. INVALID_ARGUMENT names
  * the line. */
 struct base_status qry_index_parse_yaml(struct base_bytes yaml, struct base_arena *arena,

@@ -240,9 +240,12 @@ struct base_status qry_indexes_list(struct qry_request *request, void *message, 
     struct qry_definitions *definitions;
     BASE_TRY(qry_catalog_reload(request, &definitions));
     out->indexes = BASE_NEW_ARRAY(request->arena, qry_index_proto *, definitions->count + 1);
-    for (size_t i = 0; i < definitions->count; i++)
-        out->indexes[out->n_indexes++] = (qry_index_proto *)ch_proto_copy(
-            &qry_index_to_proto(&definitions->indexes[i], request->arena)->base, request->arena);
+    for (size_t i = 0; i < definitions->count; i++) {
+        qry_index_proto *index = qry_index_to_proto(&definitions->indexes[i], request->arena);
+        index->ready_since_us = index->ready ? (int64_t)definitions->indexes[i].since : 0;
+        out->indexes[out->n_indexes++] =
+            (qry_index_proto *)ch_proto_copy(&index->base, request->arena);
+    }
     qry_definitions_drop(definitions);
     *reply = out;
     return BASE_STATUS_OK;

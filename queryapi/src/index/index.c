@@ -157,3 +157,52 @@ void qry_index_put_stanza(struct base_buf *out, const struct qry_index *index)
     if (index->key_descending != implied_direction(index))
         put_property(out, BASE_BYTES_LIT("__key__"), index->key_descending);
 }
+
+static bool is_letter(uint8_t c)
+{
+    return ((c | 0x20) >= 'a' && (c | 0x20) <= 'z') || c == '_' || c == '$' || c >= 0x80;
+}
+
+void qry_put_identifier(struct base_buf *out, struct base_bytes name)
+{
+    bool plain = name.len > 0 && is_letter(name.data[0]);
+    for (size_t i = 1; plain && i < name.len; i++) {
+        uint8_t c = name.data[i];
+        plain = is_letter(c) || (c >= '0' && c <= '9') ||
+                (c == '.' && i + 1 < name.len && is_letter(name.data[i + 1]));
+    }
+    if (plain) {
+        base_buf_put_bytes(out, name);
+        return;
+    }
+    base_buf_put_u8(out, '`');
+    for (size_t i = 0; i < name.len; i++) {
+        if (name.data[i] == '`' || name.data[i] == '\\')
+            base_buf_put_u8(out, name.data[i]);
+        base_buf_put_u8(out, name.data[i]);
+    }
+    base_buf_put_u8(out, '`');
+}
+
+void qry_index_put_name(struct base_buf *out, const struct qry_index *index)
+{
+    if (index->kind.len) {
+        qry_put_identifier(out, index->kind);
+        base_buf_put_u8(out, ' ');
+    }
+    base_buf_put_str(out, index->ancestor ? "(ANCESTOR" : "(");
+    bool empty = !index->ancestor;
+    for (size_t i = 0; i < index->property_count; i++, empty = false) {
+        if (!empty)
+            base_buf_put_str(out, ", ");
+        qry_put_identifier(out, index->properties[i].name);
+        if (index->properties[i].descending)
+            base_buf_put_str(out, " DESC");
+    }
+    if (empty || index->key_descending != implied_direction(index)) {
+        base_buf_put_str(out, empty ? "__key__" : ", __key__");
+        if (index->key_descending)
+            base_buf_put_str(out, " DESC");
+    }
+    base_buf_put_u8(out, ')');
+}
