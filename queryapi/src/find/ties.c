@@ -187,7 +187,8 @@ struct base_status qry_ties_scan(struct qry_ties *ties, const struct txn_scan *s
     struct txn_scan left = *scan;
     struct base_bytes *from = left.descending ? &left.end : &left.start;
     struct base_bytes group = group_of(ties, *from);
-    if (group.len > 0 && base_bytes_eq(*from, end_of(ties, group, arena))) {
+    int order = base_bytes_cmp(*from, end_of(ties, group, arena));
+    if (group.len > 0 && (left.descending ? order <= 0 : order >= 0)) { /* the group is done */
         *from = left.descending ? group : qry_prefix_end(arena, group);
         group = BASE_BYTES_EMPTY;
     }

@@ -2,7 +2,7 @@
  * (model.h): the results, their order, their pages by cursors, offsets, counts and sums must agree.
  * A cursor must also hold in a query with other filters, another projection or reversed orders.
  * When an index is said to be missing, then loading the very stanza that was recommended must be
- * enough. Each seed is a set of entities, with some queries. */
+ * enough, also with the other direction of the key. Each seed is a set of entities, with some queries. */
 #include <math.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -68,8 +68,16 @@ static CH_WAITS void load_recommended(struct world *w, const char *text)
 {
     const char *stanza = strstr(text, "recommended index is:\n");
     cr_assert(stanza != NULL, "%s", text);
-    const char *yaml = base_arena_printf(&w->t->arena, "indexes:\n%s\n",
-                                         stanza + strlen("recommended index is:\n"));
+    stanza += strlen("recommended index is:\n");
+    const char *key = strstr(stanza, "\n  - name: __key__"), *other = "";
+    int len = (int)strlen(stanza);
+    if (pick(w, 2) && key)
+        len = (int)(key - stanza);
+    else if (pick(w, 2) && !key)
+        other = strcmp(stanza + len - strlen("desc"), "desc") == 0
+                    ? "  - name: __key__\n"
+                    : "  - name: __key__\n    direction: desc\n";
+    const char *yaml = base_arena_printf(&w->t->arena, "indexes:\n%.*s\n%s", len, stanza, other);
     Strata__Queryapi__V1__LoadReply *reply =
         bed_call(w->t, LOAD_INDEXES, "{'projectId':'%s','yaml':'%s'}", w->project,
                  bed_base64(w->t, ch_data_str(yaml)));
