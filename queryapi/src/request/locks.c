@@ -28,13 +28,11 @@ struct base_status qry_lock_reads(struct qry_request *request, const struct qry_
     return txn_lock(request->server->txn, request->database, &lock, request->deadline, timestamp);
 }
 
-/* The version row counts as read: the range of an index that was dropped changes no more. */
-static CH_WAITS struct base_status check_reads(struct qry_request *request,
-                                               const struct qry_hold *hold, uint64_t timestamp)
+static CH_WAITS struct base_status refresh_reads(struct qry_request *request,
+                                                 const struct qry_hold *hold, bool with_version,
+                                                 uint64_t timestamp)
 {
     const struct qry_reads *reads = qry_transaction_reads(hold);
-    if (reads->key_count + reads->range_count == 0)
-        return BASE_STATUS_OK;
     struct txn_locker locker = qry_locker_of(hold->id, hold->since);
     struct txn_key *keys = BASE_NEW_ARRAY(request->arena, struct txn_key, reads->key_count + 1);
     for (size_t i = 0; i < reads->key_count; i++)
@@ -42,11 +40,27 @@ static CH_WAITS struct base_status check_reads(struct qry_request *request,
     keys[reads->key_count] = qry_version_key();
     struct txn_lock all = { .locker = &locker,
                             .keys = keys,
-                            .key_count = reads->key_count + 1,
+                            .key_count = reads->key_count + with_version,
                             .ranges = reads->ranges,
                             .range_count = reads->range_count };
     return txn_refresh(request->server->txn, request->database, &all, hold->timestamp, timestamp,
                        request->deadline);
+}
+
+/* The version row counts as read: the range of an index that was dropped changes no more. But an
+ * index that was added or has become ready changes nothing that the transaction has read. */
+static CH_WAITS struct base_status check_reads(struct qry_request *request,
+                                               const struct qry_hold *hold, uint64_t timestamp)
+{
+    const struct qry_reads *reads = qry_transaction_reads(hold);
+    if (reads->key_count + reads->range_count == 0)
+        return BASE_STATUS_OK;
+    struct base_status status = refresh_reads(request, hold, true, timestamp);
+    if (status.code != BASE_ABORTED || !qry_catalog_may_grow(request, hold->timestamp) ||
+        !qry_definitions_have_grown(request, hold->timestamp, timestamp))
+        return status;
+    base_status_free(&status);
+    return refresh_reads(request, hold, false, timestamp);
 }
 
 struct base_status qry_refresh(struct qry_request *request, struct qry_hold *hold, bool in_commit,

@@ -19,7 +19,7 @@ struct qry_committing {
     uint64_t request_us;
     struct txn_locker locker;
     bool locked;        /* the txlayer may have locks that this request has taken */
-    uint64_t locked_at; /* not 0: a lock has given this timestamp for the next try's read */
+    uint64_t locked_at; /* not 0: a lock or a refresh has given this timestamp for the next read */
     bool locked_out;    /* by a lock that was held for too long */
     bool repeated;      /* the client has sent it before */
     bool sent;          /* the txlayer has judged the last try, and taken the locks back */
