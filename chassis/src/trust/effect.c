@@ -32,6 +32,7 @@ static const struct service {
     { "strata.txlayer.v1.Recovery", "InspectShard" },
     { "strata.txlayer.v1.TxLayer", "Locate ListDatabases Survey",
       "ReadTimestamp Get Scan ScanMany Recent RecentMany ListPrepared" },
+    { "strata.queryapi.v1.AdHoc", NULL, "RunQuery RunAggregationQuery" },
     { "strata.queryapi.v1.Indexes", "List ListBuilds" },
     { "strata.queryapi.v1.Ledger", "Read" },
     /* The console answers these itself, by calling others. */

@@ -14,6 +14,7 @@
 #include "google/datastore/v1/datastore.strata.h"
 #include "strata/blockstore/v1/blockstore.strata.h"
 #include "strata/chassis/v1/audit.strata.h"
+#include "strata/queryapi/v1/ad_hoc.strata.h"
 #include "strata/queryapi/v1/indexes.strata.h"
 
 static const ch_time QUERY_PATIENCE = 20 * CH_S;
@@ -122,6 +123,8 @@ static const struct route {
     { &google__datastore__v1__datastore__service, "Lookup", by_queryserver, ABOUT_DATA },
     { &google__datastore__v1__datastore__service, "AllocateIds", by_queryserver, ABOUT_DATA },
     { &google__datastore__v1__datastore__service, "Commit", by_queryserver, ABOUT_DATA },
+    { &strata__queryapi__v1__ad_hoc__service, "RunQuery", by_queryserver, ABOUT_DATA },
+    { &strata__queryapi__v1__ad_hoc__service, "RunAggregationQuery", by_queryserver, ABOUT_DATA },
     { &strata__queryapi__v1__indexes__service, "Load", by_queryserver, ABOUT_DATA },
     { &strata__queryapi__v1__indexes__service, "List", by_queryserver, ABOUT_DATA },
     { &strata__queryapi__v1__indexes__service, "Delete", by_queryserver, ABOUT_DATA },

@@ -38,6 +38,13 @@ static inline bool qry_index_is_kept(const struct qry_index *index)
 {
     return index->state == QRY_INDEX_BUILDING || index->state == QRY_INDEX_READY;
 }
+/* Whether queries of the kind may use it in a snapshot at `timestamp` (0: now). */
+static inline bool qry_index_serves(const struct qry_index *index, struct base_bytes kind,
+                                    uint64_t timestamp)
+{
+    return index->state == QRY_INDEX_READY && base_bytes_eq(index->kind, kind) &&
+           (timestamp == 0 || index->since <= timestamp);
+}
 static inline bool qry_index_is_unfinished(const struct qry_index *index)
 {
     return index->state == QRY_INDEX_BUILDING || index->state == QRY_INDEX_FAILED;

@@ -34,6 +34,7 @@ struct build {
     uint64_t swept[QRY_INDEXES_MAX]; /* failed indexes whose entries are surely gone */
     size_t swept_count;
     struct qry_progress progress;
+    bool again;         /* more work was asked for since this try began */
     struct build *next; /* of those under way here */
 };
 
@@ -64,6 +65,9 @@ struct base_status qry_builds_begin(struct qry_server *server,
                                     const char *database) BASE_MUST_CHECK;
 /* The same for a request that waits for a build. RESOURCE_EXHAUSTED: full disks hold it up. */
 struct base_status qry_builds_expect(struct qry_request *request) BASE_MUST_CHECK;
+/* The entities that the build of an index has done: by this server, or as of its checkpoint. */
+struct base_status qry_builds_progress(struct qry_request *request, const struct qry_index *index,
+                                       uint64_t *entities) CH_WAITS BASE_MUST_CHECK;
 /* Takes up recorded work, now and then; arg: the server. */
 void qry_builds_fiber(void *arg);
 
@@ -91,9 +95,12 @@ struct base_status qry_index_add(struct qry_request *request, const struct qry_i
 /* Stops using an index, and begins to remove its entries. NOT_FOUND: there is none. */
 struct base_status qry_index_remove(struct qry_request *request,
                                     uint64_t id) CH_WAITS BASE_MUST_CHECK;
-/* Adds an index unless it is there, and waits until it is ready. FAILED_PRECONDITION: it cannot be
- * built. DEADLINE_EXCEEDED: the build goes on. */
-struct base_status qry_index_ensure(struct qry_request *request,
-                                    const struct qry_index *index) CH_WAITS BASE_MUST_CHECK;
+/* Adds the indexes that are not there, and begins to build them. */
+struct base_status qry_indexes_begin(struct qry_request *request, const struct qry_index *indexes,
+                                     size_t count) CH_WAITS BASE_MUST_CHECK;
+/* The same, and waits until they are ready. FAILED_PRECONDITION: one cannot be built.
+ * DEADLINE_EXCEEDED comes shortly before the deadline, and says how far the builds are. */
+struct base_status qry_indexes_ensure(struct qry_request *request, const struct qry_index *indexes,
+                                      size_t count) CH_WAITS BASE_MUST_CHECK;
 
 #endif

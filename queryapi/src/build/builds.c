@@ -102,12 +102,39 @@ void qry_builds_checkpoint(struct build *b)
     base_buf_free(&value);
 }
 
+/* False: the note has no checkpoint of this index. */
+static bool take_checkpoint(const struct txn_value *note, const struct qry_index *index,
+                            uint64_t *entities, struct base_bytes *next)
+{
+    uint64_t id, since;
+    *next = note->value;
+    return note->found && base_take_be64(next, &id) && base_take_be64(next, &since) &&
+           base_take_be64(next, entities) && id == index->id && since == index->since;
+}
+
+struct base_status qry_builds_progress(struct qry_request *request, const struct qry_index *index,
+                                       uint64_t *entities)
+{
+    struct txn_value note;
+    struct base_bytes next;
+    uint64_t read_at;
+    BASE_TRY(read_note(request, &note, &read_at));
+    if (!take_checkpoint(&note, index, entities, &next))
+        *entities = 0;
+    for (const struct build *b = request->server->builds; b; b = b->next)
+        if (strcmp(b->database, request->database) == 0 && b->progress.index == index->id &&
+            b->progress.since == index->since && b->progress.entities > *entities)
+            *entities = b->progress.entities;
+    return BASE_STATUS_OK;
+}
+
 /* Goes on from this server's last try, or from the checkpoint, whichever is further. */
 static CH_WAITS struct base_status resume(struct build *b, const struct qry_index *index)
 {
     struct qry_progress *progress = &b->progress;
     struct txn_value note;
-    uint64_t read_at, id, since, entities;
+    struct base_bytes rest;
+    uint64_t read_at, entities;
     if (progress->index != index->id || progress->since != index->since) {
         progress->index = index->id;
         progress->since = index->since;
@@ -116,9 +143,7 @@ static CH_WAITS struct base_status resume(struct build *b, const struct qry_inde
         base_buf_clear(&progress->next);
     }
     BASE_TRY(read_note(&b->request, &note, &read_at));
-    struct base_bytes rest = note.value;
-    if (note.found && base_take_be64(&rest, &id) && base_take_be64(&rest, &since) &&
-        base_take_be64(&rest, &entities) && id == index->id && since == index->since &&
+    if (take_checkpoint(&note, index, &entities, &rest) &&
         base_bytes_cmp(rest, base_buf_bytes(&progress->next)) > 0) {
         progress->entities = entities;
         base_buf_set(&progress->next, rest);
@@ -225,7 +250,7 @@ static CH_WAITS bool try_all(struct build *b)
     struct qry_progress *progress = &b->progress;
     struct ch_lock *lock = NULL;
     base_arena_reset(&b->arena);
-    progress->has_lock = false;
+    progress->has_lock = b->again = false;
     b->request.deadline = ch_in(env, LOCK_S * CH_S);
     struct base_status status = qry_build_lock(&b->request, &lock);
     b->request.deadline = ch_in(env, QRY_BUILD_PAGE_S * CH_S);
@@ -237,7 +262,7 @@ static CH_WAITS bool try_all(struct build *b)
     base_status_free(&progress->obstacle);
     progress->obstacle = status;
     if (!base_failed(status) || ch_cancelled())
-        return false;
+        return b->again && !ch_cancelled();
     ch_warn(env, "indexes of %s: %s", b->database, base_status_text(&status));
     ch_time again = ch_in(env, base_backoff(RETRY_MS, RETRY_MAX_MS, progress->failures++) * CH_MS);
     return ch_sleep_until(env, again) == CH_TIMEOUT;
@@ -267,8 +292,10 @@ struct base_status qry_builds_begin(struct qry_server *server, const char *datab
 {
     struct build *b;
     for (b = server->builds; b; b = b->next)
-        if (strcmp(b->database, database) == 0)
+        if (strcmp(b->database, database) == 0) {
+            b->again = true; /* it may have looked at the definitions for the last time */
             return BASE_STATUS_OK;
+        }
     b = base_calloc(1, sizeof(*b));
     b->database = base_strdup(database);
     b->progress.at = ch_now(server->env);

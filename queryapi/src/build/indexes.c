@@ -4,6 +4,8 @@
  *
  * An id is never used for two definitions at a time. An index that is loaded again after it failed,
  * or while it is being deleted, gets a new id. */
+#include <inttypes.h>
+
 #include "base/backoff.h"
 #include "build.h"
 #include "request/server.h"
@@ -13,6 +15,7 @@ typedef Strata__Queryapi__V1__LoadReply load_reply;
 typedef Strata__Queryapi__V1__ListReply list_reply;
 
 enum { WAIT_MS_MIN = 5, WAIT_MS_MAX = 500 };
+enum { SPARE_DIVISOR = 10 }; /* of the time until the deadline, for saying why it is missed */
 
 /* The newest index with the same entries that is not being deleted. */
 static const struct qry_index *find(const struct qry_definitions *definitions,
@@ -174,10 +177,70 @@ struct base_status qry_indexes_load(struct qry_request *request, void *message, 
     return load(request, wanted, count, *reply);
 }
 
-struct base_status qry_index_ensure(struct qry_request *request, const struct qry_index *index)
+struct base_status qry_indexes_begin(struct qry_request *request, const struct qry_index *indexes,
+                                     size_t count)
+{
+    BASE_TRY(add(request, indexes, count, BASE_NEW_ARRAY(request->arena, bool, count)));
+    return qry_builds_begin(request->server, request->database);
+}
+
+/* A database's indexes are built one after the other, so `building` may be another one. */
+static CH_WAITS struct base_status still_building(struct qry_request *request,
+                                                  const struct qry_index *index,
+                                                  const struct qry_index *building)
+{
+    struct base_buf text = { 0 };
+    uint64_t entities;
+    BASE_TRY(qry_builds_progress(request, building, &entities));
+    base_buf_printf(&text, "The query needs index %" PRIu64 ", ", index->id);
+    qry_index_put_name(&text, index);
+    if (building == index)
+        base_buf_put_str(&text, ", which is being built");
+    else
+        base_buf_printf(&text, ", which waits for the build of index %" PRIu64, building->id);
+    struct base_status status = base_status_make(
+        BASE_DEADLINE_EXCEEDED,
+        "%.*s: at least %" PRIu64 " entities are indexed so far. The build goes on, and strata "
+        "status shows it. Query again later.",
+        BASE_FMT(base_buf_bytes(&text)), entities);
+    base_buf_free(&text);
+    return status;
+}
+
+/* OK: no wanted index is being built. */
+static CH_WAITS struct base_status tell_progress(struct qry_request *request,
+                                                 const struct qry_index *wanted, size_t count)
+{
+    struct qry_definitions *definitions;
+    struct base_status status = BASE_STATUS_OK;
+    BASE_TRY(qry_catalog_get(request, &definitions));
+    for (size_t i = 0; i < count && !base_failed(status); i++) {
+        const struct qry_index *index = find(definitions, &wanted[i]),
+                               *first = definitions->indexes;
+        if (!index || index->state != QRY_INDEX_BUILDING)
+            continue;
+        while (first->state != QRY_INDEX_BUILDING)
+            first++;
+        status = still_building(request, index, first);
+    }
+    qry_definitions_drop(definitions);
+    return status;
+}
+
+struct base_status qry_indexes_ensure(struct qry_request *request, const struct qry_index *indexes,
+                                      size_t count)
 {
     load_reply unused = STRATA__QUERYAPI__V1__LOAD_REPLY__INIT;
-    return load(request, index, 1, &unused);
+    struct qry_request waiting = *request;
+    waiting.deadline -= (request->deadline - ch_now(request->server->env)) / SPARE_DIVISOR;
+    struct base_status status = load(&waiting, indexes, count, &unused);
+    if (status.code != BASE_DEADLINE_EXCEEDED)
+        return status;
+    struct base_status progress = tell_progress(request, indexes, count);
+    if (!base_failed(progress))
+        return status;
+    base_status_free(&status);
+    return progress;
 }
 
 struct base_status qry_index_add(struct qry_request *request, const struct qry_index *index,

@@ -6,6 +6,7 @@
 #include "gql_request.h"
 #include "kinds.h"
 #include "results.h"
+#include "tally.h"
 
 #include "entity/rows.h"
 
@@ -41,7 +42,7 @@ struct aggregating {
     size_t count;
     bool adds; /* some aggregation is no count */
     int64_t found;
-    struct qry_explained explained;
+    struct qry_explained *explained;
 };
 
 /* ---- checking ---- */
@@ -221,18 +222,15 @@ static CH_WAITS struct base_status run(struct aggregating *a)
     size_t page = rows > 100000 ? 0 : (size_t)rows + (size_t)a->query.offset + 1;
     ch_time left = request->deadline - ch_now(request->server->env);
     struct base_status status =
-        qry_results_open(&a->results, request, &a->read, &a->query,
-                         a->explained.plan_only ? QRY_USE_PLAN : QRY_USE_RANKS, page,
+        qry_results_open(&a->results, request, &a->read, &a->explained->missing, &a->query,
+                         a->explained->plan_only ? QRY_USE_PLAN : QRY_USE_RANKS, page,
                          request->deadline - left / SPARE_DIVISOR);
-    if (!base_failed(status)) {
-        qry_explain_plans(&a->explained, a->results.plans, a->query.conjunction_count);
+    if (!base_failed(status))
         find_orders(a);
-    }
-    if (!base_failed(status) && !a->explained.plan_only)
+    if (!base_failed(status) && !a->explained->plan_only)
         status = walk(a, rows);
-    a->explained.results = 1;
-    a->explained.rows_read = qry_results_rows(&a->results);
-    qry_results_close(&a->results);
+    a->explained->results = 1;
+    qry_explain_close(a->explained, &a->results);
     if (!base_failed(status) && a->read.timestamp == 0)
         status = txn_read_timestamp(request->server->txn, request->database, request->deadline,
                                     &a->read.timestamp);
@@ -300,17 +298,14 @@ static struct base_status make_batch(const struct aggregating *a, aggregation_ba
     return BASE_STATUS_OK;
 }
 
-struct base_status qry_run_aggregation_query(struct qry_request *request, void *message,
-                                             void **reply)
+static CH_WAITS struct base_status answer(const qry_aggregate_request *in,
+                                          const aggregation_query *query,
+                                          struct qry_explained *explained, qry_aggregate_reply *out)
 {
-    qry_aggregate_request *in = message;
-    qry_aggregate_reply *out =
-        DS_NEW(request->arena, RunAggregationQueryResponse, run_aggregation_query_response);
+    struct qry_request *request = explained->request;
     struct aggregating *a = BASE_NEW(request->arena, struct aggregating);
-    const aggregation_query *query;
     a->request = request;
-    a->explained = qry_explain_begin(request, in->explain_options);
-    BASE_TRY(qry_aggregation_of(request, in, &query, &out->query));
+    a->explained = explained;
     BASE_TRY(take_all(a, query));
     BASE_TRY(make_query(a, in->partition_id, query->nested_query));
     BASE_TRY(qry_read_open(request, in->read_options, &a->read));
@@ -320,11 +315,25 @@ struct base_status qry_run_aggregation_query(struct qry_request *request, void *
         initial.read = a->read;
         *a = initial;
         status = run(a);
-        if (!base_failed(status) && !a->explained.plan_only)
+        if (!base_failed(status) && !explained->plan_only)
             status = make_batch(a, &out->batch);
-    } while (!qry_read_finish(request, &a->read, &status));
+    } while (!qry_explain_finish(explained, &a->read, &status));
     out->transaction = ch_data_of(a->read.begun);
-    out->explain_metrics = qry_explain_end(&a->explained);
+    out->explain_metrics = qry_explain_end(explained);
+    return status;
+}
+
+struct base_status qry_run_aggregation_query(struct qry_request *request, void *message,
+                                             void **reply)
+{
+    qry_aggregate_request *in = message;
+    qry_aggregate_reply *out =
+        DS_NEW(request->arena, RunAggregationQueryResponse, run_aggregation_query_response);
+    struct qry_explained explained = qry_explain_begin(request, in->explain_options);
+    const aggregation_query *query;
+    BASE_TRY(qry_aggregation_of(request, in, &query, &out->query));
+    struct base_status status = answer(in, query, &explained, out);
+    qry_tally(&explained, NULL, query, status.code);
     *reply = out;
     return status;
 }

@@ -1,9 +1,12 @@
 /* explain.c: see explain.h. */
 #include "explain.h"
 
+#include <sys/param.h>
+
 typedef Google__Protobuf__Struct fields;
 typedef Google__Protobuf__Struct__FieldsEntry field;
 typedef Google__Protobuf__Value field_value;
+typedef Google__Datastore__V1__PlanSummary plan_summary;
 
 enum { ROWS_A_READ = 1000 /* index rows that are billed as one read */ };
 
@@ -63,38 +66,79 @@ static const char *properties_of(const struct qry_scan *scan, struct base_arena 
     return base_buf_keep_str(arena, &out);
 }
 
-static bool is_known(const struct qry_explained *e, const char *properties)
+static bool has_text(const fields *used, size_t at, const char *text)
 {
-    for (size_t i = 0; i < e->index_count; i++)
-        if (base_bytes_eq_str(ch_bytes_of(e->indexes[i]->fields[0]->value->string_value),
-                              properties))
-            return true;
-    return false;
+    return at < used->n_fields
+               ? base_bytes_eq_str(ch_bytes_of(used->fields[at]->value->string_value), text)
+               : !*text;
 }
 
-void qry_explain_plans(struct qry_explained *e, const struct qry_plan *plans, size_t count)
+static void describe(plan_summary *summary, const struct qry_scan_read *read,
+                     struct base_arena *arena)
+{
+    const struct qry_index *index = read->scan->index;
+    const char *properties = properties_of(read->scan, arena);
+    struct base_buf stanza = { 0 };
+    if (read->missing)
+        qry_index_put_stanza(&stanza, read->missing);
+    const char *recommended = base_buf_keep_str(arena, &stanza);
+    for (size_t i = 0; i < summary->n_indexes_used; i++)
+        if (has_text(summary->indexes_used[i], 0, properties) &&
+            has_text(summary->indexes_used[i], 3, recommended))
+            return;
+    fields *used = new_fields(arena, 4);
+    add_text(arena, used, "properties", properties);
+    add_text(arena, used, "query_scope",
+             index && index->ancestor ? "Includes ancestors" : "Collection group");
+    if (read->missing) {
+        add_text(arena, used, "in_memory", "filter and sort");
+        add_text(arena, used, "recommended_index", recommended);
+    }
+    BASE_GROW(arena, summary->indexes_used, summary->n_indexes_used);
+    summary->indexes_used[summary->n_indexes_used++] = used;
+}
+
+static plan_summary *summary_of(const struct qry_explained *e)
 {
     struct base_arena *arena = e->request->arena;
-    size_t scans = 0;
+    plan_summary *summary = DS_NEW(arena, PlanSummary, plan_summary);
+    for (size_t i = 0; i < e->scan_count; i++)
+        describe(summary, &e->scans[i], arena);
+    return summary;
+}
+
+/* ---- a run ---- */
+
+static void take_scans(struct qry_explained *e, const struct qry_plan *plan)
+{
+    const struct qry_plan *read[QRY_SOURCES_MAX + 1];
+    size_t count = qry_sources_read(plan, read);
     for (size_t i = 0; i < count; i++)
-        scans += plans[i].scan_count;
-    if (!e->wanted)
-        return;
-    e->indexes = BASE_NEW_ARRAY(arena, fields *, scans + 1);
-    e->index_count = 0;
-    for (size_t i = 0; i < count; i++)
-        for (size_t k = 0; k < plans[i].scan_count; k++) {
-            const struct qry_scan *scan = &plans[i].scans[k];
-            const char *properties = properties_of(scan, arena);
-            if (is_known(e, properties))
-                continue;
-            fields *used = new_fields(arena, 2);
-            add_text(arena, used, "properties", properties);
-            add_text(arena, used, "query_scope",
-                     scan->index && scan->index->ancestor ? "Includes ancestors"
-                                                          : "Collection group");
-            e->indexes[e->index_count++] = used;
+        for (size_t k = 0; k < read[i]->scan_count; k++) {
+            BASE_GROW(e->request->arena, e->scans, e->scan_count);
+            e->scans[e->scan_count++] =
+                (struct qry_scan_read){ &read[i]->scans[k],
+                                        plan->sources ? &plan->sources->missing : NULL };
         }
+}
+
+void qry_explain_close(struct qry_explained *e, struct qry_results *results)
+{
+    e->kind = results->query->kind;
+    e->scans = NULL;
+    e->scan_count = 0;
+    for (size_t i = 0; results->parts && i < results->query->conjunction_count; i++)
+        take_scans(e, &results->plans[i]);
+    e->rows_read = qry_results_rows(results);
+    e->entities_read = results->entities_read;
+    qry_results_close(results);
+}
+
+bool qry_explain_finish(struct qry_explained *e, struct qry_read *read, struct base_status *status)
+{
+    bool planned = e->plan_only && !base_failed(*status);
+    return (planned || qry_missing_settle(&e->missing, e->request, read, status)) &&
+           qry_read_finish(e->request, read, status);
 }
 
 /* ---- what the query cost ---- */
@@ -136,16 +180,17 @@ static void charge(const struct qry_explained *e)
         ch_quota_owe(CH_READ_RATE, reads - 1);
 }
 
-qry_explain_metrics *qry_explain_end(const struct qry_explained *e)
+qry_explain_metrics *qry_explain_end(struct qry_explained *e)
 {
     struct base_arena *arena = e->request->arena;
+    /* A candidate that is read again as a result counts once. */
+    e->entities_read = MAX(e->entities_read, e->missing.entities_read);
+    e->rows_read += e->missing.rows_read;
     charge(e);
     if (!e->wanted)
         return NULL;
     qry_explain_metrics *out = DS_NEW(arena, ExplainMetrics, explain_metrics);
-    out->plan_summary = DS_NEW(arena, PlanSummary, plan_summary);
-    out->plan_summary->indexes_used = e->indexes;
-    out->plan_summary->n_indexes_used = e->index_count;
+    out->plan_summary = summary_of(e);
     out->execution_stats = e->plan_only ? NULL : stats_of(e);
     return out;
 }

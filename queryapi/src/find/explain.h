@@ -1,10 +1,10 @@
 /* explain.h: what explain_options ask for: which indexes a query uses and, with `analyze`, what it
- * read. In the words of the public service, which clients compare. */
+ * read. In the words of the public service, which clients compare. Usage and the query statistics
+ * (tally.h) count the same figures. */
 #ifndef QUERYAPI_EXPLAIN_H
 #define QUERYAPI_EXPLAIN_H
 
-#include "query/plan.h"
-#include "request/server.h"
+#include "results.h"
 
 typedef Google__Datastore__V1__ExplainMetrics qry_explain_metrics;
 
@@ -13,17 +13,25 @@ struct qry_explained {
     bool wanted;
     bool plan_only; /* the query is not to run */
     ch_time began;
-    Google__Protobuf__Struct **indexes;
-    size_t index_count;
-    /* Counted by whoever runs the query. */
-    size_t results, entities_read, rows_read;
+    struct qry_missing missing;
+    struct base_bytes kind;
+    struct qry_scan_read {
+        const struct qry_scan *scan;
+        const struct qry_index *missing; /* in place of which it is read; or NULL */
+    } * scans;                           /* of the last run */
+    size_t scan_count;
+    size_t results, entities_read, rows_read; /* of the last run, without those of `missing` */
 };
 
 /* `options` may be NULL: nothing is wanted. */
 struct qry_explained qry_explain_begin(struct qry_request *request,
                                        const Google__Datastore__V1__ExplainOptions *options);
-void qry_explain_plans(struct qry_explained *explained, const struct qry_plan *plans, size_t count);
+/* Takes a run's plans and what it has read, and closes the results. */
+void qry_explain_close(struct qry_explained *explained, struct qry_results *results) CH_WAITS;
+/* As qry_read_finish, after qry_missing_settle. A plan alone makes no index. */
+bool qry_explain_finish(struct qry_explained *explained, struct qry_read *read,
+                        struct base_status *status) CH_WAITS BASE_MUST_CHECK;
 /* Charges the project for what was read. NULL when nothing is wanted. */
-qry_explain_metrics *qry_explain_end(const struct qry_explained *explained);
+qry_explain_metrics *qry_explain_end(struct qry_explained *explained);
 
 #endif

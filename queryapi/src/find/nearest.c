@@ -200,7 +200,8 @@ static struct base_status check(struct search *s)
 
 struct base_status qry_run_nearest(struct qry_request *request, struct qry_read *read,
                                    struct qry_query *query, const find_nearest *nearest,
-                                   const qry_mask *mask, qry_batch *batch)
+                                   const qry_mask *mask, struct qry_explained *explained,
+                                   qry_batch *batch)
 {
     struct search s = {
         .request = request, .read = read, .query = query, .in = nearest, .mask = mask
@@ -208,14 +209,14 @@ struct base_status qry_run_nearest(struct qry_request *request, struct qry_read 
     struct qry_results results;
     ch_time left = request->deadline - ch_now(request->server->env);
     BASE_TRY(check(&s));
-    struct base_status status = qry_results_open(&results, request, read, query, QRY_USE_RANKS,
-                                                 PORTION, request->deadline - left / SPARE_DIVISOR);
+    struct base_status status =
+        qry_results_open(&results, request, read, &explained->missing, query, QRY_USE_RANKS,
+                         PORTION, request->deadline - left / SPARE_DIVISOR);
     if (!base_failed(status))
         status = search(&s, &results);
-    size_t compared = qry_results_rows(&results);
-    ch_usage_add(CH_READS, (int64_t)compared);
-    ch_quota_owe(CH_READ_RATE, compared);
-    qry_results_close(&results);
+    qry_explain_close(explained, &results);
+    explained->entities_read = explained->rows_read; /* each was compared */
+    explained->rows_read = 0;
     batch->entity_results = BASE_NEW_ARRAY(request->arena, qry_result *, s.count + 1);
     for (size_t i = 0; i < s.count; i++) {
         struct txn_value row = { true, base_buf_keep(request->arena, &s.best[i].row),

@@ -4,12 +4,12 @@
 #ifndef QUERYAPI_NEAREST_H
 #define QUERYAPI_NEAREST_H
 
-#include "query/query.h"
-#include "request/reads.h"
+#include "explain.h"
 
 struct base_status qry_run_nearest(struct qry_request *request, struct qry_read *read,
                                    struct qry_query *query,
                                    const Google__Datastore__V1__FindNearest *nearest,
-                                   const qry_mask *mask, qry_batch *batch) CH_WAITS BASE_MUST_CHECK;
+                                   const qry_mask *mask, struct qry_explained *explained,
+                                   qry_batch *batch) CH_WAITS BASE_MUST_CHECK;
 
 #endif

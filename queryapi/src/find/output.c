@@ -130,7 +130,7 @@ const struct txn_mapping *qry_output_mapping(struct qry_request *request,
     bool by_kind = plan->suffix_count && !marker.len;
     bool flipped = plan->path_flipped != plan->scans[0].reverses_ties;
     struct base_buf out = { 0 };
-    if (plan->scan_count > 1 || plan->checked || query->distinct ||
+    if (plan->scan_count > 1 || plan->checked || plan->sources || query->distinct ||
         (by_kind && *has_parents(request, query)))
         return NULL;
     if (by_kind) {

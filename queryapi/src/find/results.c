@@ -10,7 +10,6 @@
 #include "build/users.h"
 #include "chassis/sim.h"
 #include "entity/rows.h"
-#include "missing.h"
 #include "output.h"
 #include "query/match.h"
 
@@ -18,10 +17,35 @@ enum { AHEAD_MAX = 300 };
 
 /* ---- opening ---- */
 
+/* Notes the indexes that the query lacks, whether it can do without them or not. */
+static struct base_status plan_with(struct qry_results *r,
+                                    const struct qry_definitions *definitions)
+{
+    struct base_arena *arena = r->request->arena;
+    struct qry_index lacking;
+    qry_missing_reset(r->missing, r->request);
+    struct base_status status = qry_plans_make(r->query, definitions->indexes, definitions->count,
+                                               r->read->timestamp, arena, &r->plans, &lacking);
+    if (status.code != BASE_FAILED_PRECONDITION)
+        return status;
+    qry_missing_note(r->missing, base_arena_memdup(arena, &lacking, sizeof(lacking)));
+    r->missing->needed =
+        !qry_missing_may_sort(r->request) ||
+        !qry_plans_make_in_memory(r->query, definitions->indexes, definitions->count,
+                                  r->read->timestamp, arena, r->plans);
+    if (r->missing->needed)
+        return status;
+    base_status_free(&status);
+    for (size_t i = 0; i < r->query->conjunction_count; i++)
+        if (r->plans[i].sources)
+            qry_missing_note(r->missing, &r->plans[i].sources->missing);
+    return BASE_STATUS_OK;
+}
+
 /* Which composite indexes are complete depends on the snapshot. So the timestamp is fixed first,
  * and the definitions' version at it is read. Then neither an index that came later is used nor, by
  * outdated definitions, one that is gone. */
-static CH_WAITS struct base_status plan_composite(struct qry_results *r, struct qry_index *missing)
+static CH_WAITS struct base_status plan_composite(struct qry_results *r)
 {
     struct qry_request *request = r->request;
     struct qry_definitions *definitions;
@@ -32,9 +56,7 @@ static CH_WAITS struct base_status plan_composite(struct qry_results *r, struct 
         qry_definitions_drop(definitions);
         BASE_TRY(qry_catalog_reload(request, &definitions));
     }
-    struct base_status status =
-        qry_plans_make(r->query, definitions->indexes, definitions->count, r->read->timestamp,
-                       request->arena, &r->plans, missing);
+    struct base_status status = plan_with(r, definitions);
     qry_definitions_drop(definitions);
     return status;
 }
@@ -56,6 +78,10 @@ static struct base_status open_walks(struct qry_results *r, enum qry_use use, si
         qry_walk_open(&r->parts[i].walk, request, r->read, &r->plans[i], &start,
                       query->end_cursor.len > 0 ? &end : NULL, page);
         r->parts[i].walk.until = r->until;
+        if (r->plans[i].sources) {
+            r->parts[i].sorter = BASE_NEW(request->arena, struct qry_sorter);
+            qry_sorter_open(r->parts[i].sorter, &r->parts[i].walk, r->missing);
+        }
     }
     if (use == QRY_USE_ENTITIES && query->conjunction_count == 1)
         r->parts[0].walk.mapping = qry_output_mapping(request, r->read, r->plans);
@@ -69,16 +95,15 @@ static CH_WAITS struct base_status open_by_cache(struct qry_results *r, enum qry
 {
     struct qry_query unplanned = *r->query;
     struct qry_definitions *definitions;
-    struct qry_index missing;
     uint64_t version;
     BASE_TRY(qry_catalog_get(r->request, &definitions));
     struct base_status status = BASE_STATUS_OK;
-    bool right = base_status_drop(qry_plans_make(r->query, definitions->indexes, definitions->count,
-                                                 r->read->timestamp, r->request->arena, &r->plans,
-                                                 &missing)) == BASE_OK &&
+    bool right = base_status_drop(plan_with(r, definitions)) == BASE_OK &&
                  base_status_drop(open_walks(r, use, page)) == BASE_OK;
     if (right) {
-        status = qry_walk_read_version(&r->parts[0].walk, &version);
+        status = r->parts->sorter
+                     ? qry_candidates_read_version(&r->parts->sorter->candidates, &version)
+                     : qry_walk_read_version(&r->parts->walk, &version);
         right = !base_failed(status) && version == definitions->version;
         ch_sim_probe(r->request->server->env,
                      right ? "queryapi cached plan confirmed" : "queryapi cached plan given up");
@@ -86,24 +111,27 @@ static CH_WAITS struct base_status open_by_cache(struct qry_results *r, enum qry
     qry_definitions_drop(definitions);
     if (!right) {
         qry_results_close(r);
+        qry_missing_reset(r->missing, r->request);
         *r->query = unplanned;
     }
     return status;
 }
 
 struct base_status qry_results_open(struct qry_results *r, struct qry_request *request,
-                                    struct qry_read *read, struct qry_query *query,
-                                    enum qry_use use, size_t page, ch_time until)
+                                    struct qry_read *read, struct qry_missing *missing,
+                                    struct qry_query *query, enum qry_use use, size_t page,
+                                    ch_time until)
 {
-    struct qry_index missing;
-    *r = (struct qry_results){ .request = request, .read = read, .query = query, .until = until };
+    struct qry_index lacking;
+    *r = (struct qry_results){ request, read, missing, query, .until = until };
+    qry_missing_reset(missing, request);
     /* With distinct_on, the next rank depends on whether this one is a result. */
     r->ahead.most = query->distinct ? 1 : page > 0 && page < AHEAD_MAX ? page : AHEAD_MAX;
     if (query->has_user)
         BASE_TRY(qry_users_need(request, read));
     /* Built-in indexes answer in any snapshot. */
     struct base_status status =
-        qry_plans_make(query, NULL, 0, read->timestamp, request->arena, &r->plans, &missing);
+        qry_plans_make(query, NULL, 0, read->timestamp, request->arena, &r->plans, &lacking);
     if (status.code == BASE_FAILED_PRECONDITION ||
         (!base_failed(status) && qry_plans_reverse_ties(query, r->plans))) {
         base_status_free(&status);
@@ -111,13 +139,7 @@ struct base_status qry_results_open(struct qry_results *r, struct qry_request *r
             BASE_TRY(open_by_cache(r, use, page));
         if (r->parts)
             return BASE_STATUS_OK;
-        status = plan_composite(r, &missing);
-    }
-    size_t makes = qry_missing_may_make(request, read) ? query->conjunction_count : 0;
-    for (; status.code == BASE_FAILED_PRECONDITION && makes > 0; makes--) {
-        base_status_free(&status);
-        BASE_TRY(qry_missing_make(request, read, &missing));
-        status = plan_composite(r, &missing);
+        status = plan_composite(r);
     }
     BASE_TRY(status);
     return open_walks(r, use, page);
@@ -127,6 +149,8 @@ void qry_results_close(struct qry_results *r)
 {
     for (size_t i = 0; r->parts && i < r->query->conjunction_count; i++) {
         qry_walk_close(&r->parts[i].walk);
+        if (r->parts[i].sorter)
+            qry_sorter_close(r->parts[i].sorter);
         base_buf_free(&r->parts[i].rank);
     }
     free(r->parts);
@@ -475,6 +499,6 @@ size_t qry_results_rows(const struct qry_results *r)
 {
     size_t rows = 0;
     for (size_t i = 0; r->parts && i < r->query->conjunction_count; i++)
-        rows += r->parts[i].walk.rows;
+        rows += r->parts[i].sorter ? 0 : r->parts[i].walk.rows;
     return rows;
 }

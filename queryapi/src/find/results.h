@@ -6,11 +6,12 @@
 
 #include "entity/stored.h"
 #include "query/tails.h"
-#include "scan.h"
+#include "sorter.h"
 
 struct qry_part { /* a conjunction */
     struct qry_walk walk;
-    struct base_buf rank; /* of the next result, with `ready` */
+    struct qry_sorter *sorter; /* NULL: it has its index */
+    struct base_buf rank;      /* of the next result, with `ready` */
     enum qry_first first;
     bool ready, ended;
 };
@@ -32,6 +33,7 @@ enum qry_use {
 struct qry_results {
     struct qry_request *request;
     struct qry_read *read;
+    struct qry_missing *missing;
     struct qry_query *query;
     struct qry_plan *plans;
     struct qry_part *parts; /* query->conjunction_count */
@@ -46,10 +48,11 @@ struct qry_results {
 };
 
 /* Plans the query, with the indexes that are complete in the read's snapshot. Asks for `page` rows
- * at first (0: a long walk). `until`: when to pause; 0: never. Close the results in any case. */
+ * at first (0: a long walk). `until`: when to pause; 0: never. Close the results in any case, and
+ * then give their outcome to qry_missing_settle. */
 struct base_status qry_results_open(struct qry_results *results, struct qry_request *request,
-                                    struct qry_read *read, struct qry_query *query,
-                                    enum qry_use use, size_t page,
+                                    struct qry_read *read, struct qry_missing *missing,
+                                    struct qry_query *query, enum qry_use use, size_t page,
                                     ch_time until) CH_WAITS BASE_MUST_CHECK;
 void qry_results_close(struct qry_results *results) CH_WAITS;
 /* The next result's rank (cursor.h), valid until the next call. *found false: there is none, or the
@@ -67,7 +70,7 @@ bool qry_results_have_several(const struct qry_results *results, size_t order);
 struct qry_cursor qry_results_place(const struct qry_results *results);
 /* True when it is known that there is no further result. */
 bool qry_results_at_end(const struct qry_results *results);
-/* Index rows that the search has stood at. */
+/* Index rows that the search has stood at, without those that `missing` counts. */
 size_t qry_results_rows(const struct qry_results *results);
 
 #endif

@@ -14,6 +14,7 @@
 #include "nearest.h"
 #include "output.h"
 #include "results.h"
+#include "tally.h"
 
 #define RESULT(name) GOOGLE__DATASTORE__V1__ENTITY_RESULT__RESULT_TYPE__##name
 
@@ -163,16 +164,12 @@ static CH_WAITS struct base_status run_ordinary(struct running *r, struct qry_ex
                        : entities           ? QRY_USE_ENTITIES
                                             : QRY_USE_RANKS;
     struct base_status status =
-        qry_results_open(&r->results, r->request, &r->read, &r->query, use, page ? page : 1, until);
-    if (!base_failed(status))
-        qry_explain_plans(explained, r->results.plans, r->query.conjunction_count);
+        qry_results_open(&r->results, r->request, &r->read, &explained->missing, &r->query, use,
+                         page ? page : 1, until);
     if (!base_failed(status) && !explained->plan_only)
         status = fill_batch(r);
-    explained->results = r->batch->n_entity_results;
-    explained->rows_read = qry_results_rows(&r->results);
-    explained->entities_read = r->results.entities_read +
-                               (r->query.output == QRY_ENTITIES ? r->batch->n_entity_results : 0);
-    qry_results_close(&r->results);
+    qry_explain_close(explained, &r->results);
+    explained->entities_read += r->query.output == QRY_ENTITIES ? r->batch->n_entity_results : 0;
     return status;
 }
 
@@ -195,8 +192,8 @@ static CH_WAITS struct base_status run(struct running *r, const qry_query_proto 
                                 : r->query.output == QRY_KEYS   ? RESULT(KEY_ONLY)
                                                                 : RESULT(PROJECTION);
     if (query->find_nearest)
-        BASE_TRY(
-            qry_run_nearest(request, &r->read, &r->query, query->find_nearest, r->mask, batch));
+        BASE_TRY(qry_run_nearest(request, &r->read, &r->query, query->find_nearest, r->mask,
+                                 explained, batch));
     else if (qry_is_about_kinds(r->query.kind))
         BASE_TRY(qry_run_kinds(request, &r->read, &r->query, batch));
     else
@@ -209,16 +206,14 @@ static CH_WAITS struct base_status run(struct running *r, const qry_query_proto 
     return BASE_STATUS_OK;
 }
 
-struct base_status qry_run_query(struct qry_request *request, void *message, void **reply)
+static CH_WAITS struct base_status answer(const qry_run_query_request *in,
+                                          const qry_query_proto *query,
+                                          struct qry_explained *explained, qry_run_query_reply *out)
 {
-    qry_run_query_request *in = message;
-    qry_run_query_reply *out = DS_NEW(request->arena, RunQueryResponse, run_query_response);
+    struct qry_request *request = explained->request;
     struct running *r = BASE_NEW(request->arena, struct running);
-    struct qry_explained explained = qry_explain_begin(request, in->explain_options);
-    const qry_query_proto *query;
     r->request = request;
     r->mask = in->property_mask;
-    BASE_TRY(qry_query_of(request, in, &query, &out->query));
     BASE_TRY(
         qry_query_make(&request->scope, in->partition_id, query, NULL, request->arena, &r->query));
     BASE_TRY(check_mask(r));
@@ -230,11 +225,24 @@ struct base_status qry_run_query(struct qry_request *request, void *message, voi
         r->batch = DS_NEW(request->arena, QueryResultBatch, query_result_batch);
         r->count = 0;
         r->cut = false;
-        status = run(r, query, &explained);
-    } while (!qry_read_finish(request, &r->read, &status));
+        status = run(r, query, explained);
+    } while (!qry_explain_finish(explained, &r->read, &status));
+    explained->results = r->batch->n_entity_results;
     out->transaction = ch_data_of(r->read.begun);
-    out->batch = explained.plan_only ? NULL : r->batch;
-    out->explain_metrics = qry_explain_end(&explained);
+    out->batch = explained->plan_only ? NULL : r->batch;
+    out->explain_metrics = qry_explain_end(explained);
+    return status;
+}
+
+struct base_status qry_run_query(struct qry_request *request, void *message, void **reply)
+{
+    qry_run_query_request *in = message;
+    qry_run_query_reply *out = DS_NEW(request->arena, RunQueryResponse, run_query_response);
+    struct qry_explained explained = qry_explain_begin(request, in->explain_options);
+    const qry_query_proto *query;
+    BASE_TRY(qry_query_of(request, in, &query, &out->query));
+    struct base_status status = answer(in, query, &explained, out);
+    qry_tally(&explained, query, NULL, status.code);
     *reply = out;
     return status;
 }

@@ -180,13 +180,14 @@ static size_t page_max(const struct qry_walk *walk)
     return scans > 1 ? MAX(PAGE_MIN, MIN(JOIN_ROWS_MAX / scans, JOIN_PAGE_MAX)) : walk->page;
 }
 
-static void take_page(struct qry_stream *stream, const struct txn_page *page)
+static void take_page(struct qry_walk *walk, struct qry_stream *stream, const struct txn_page *page)
 {
     stream->started = true;
     stream->at = stream->stood = stream->stood_at = 0;
     stream->rows = page->rows;
     stream->count = page->count;
     stream->fetched += page->count;
+    walk->fetched += page->count;
     stream->more = page->more;
     base_buf_set(&stream->next, page->next);
 }
@@ -195,6 +196,8 @@ static CH_WAITS struct base_status read_page(struct qry_walk *walk, struct qry_s
                                              const struct txn_scan *scan, struct base_arena *arena,
                                              struct txn_page *page)
 {
+    if (walk->make_page)
+        return walk->make_page(walk->maker, scan, arena, page);
     if (stream->ties.plan)
         return qry_ties_scan(&stream->ties, scan, arena, page);
     return qry_read_scan(walk->request, walk->read, scan, arena, page);
@@ -212,7 +215,7 @@ static CH_WAITS struct base_status fetch(struct qry_walk *walk, struct qry_strea
     struct base_arena *arena = scan.mapping ? walk->request->arena : &stream->arena;
     if (base_bytes_cmp(scan.start, scan.end) < 0)
         BASE_TRY(read_page(walk, stream, &scan, arena, &page));
-    take_page(stream, &page);
+    take_page(walk, stream, &page);
     if (version)
         *version = page.common;
     return BASE_STATUS_OK;
@@ -231,8 +234,8 @@ static void prefetch_main(void *arg)
 static CH_WAITS void prefetch(struct qry_walk *walk, struct qry_stream *stream)
 {
     struct prefetch *ahead = &stream->ahead;
-    if (!walk->is_long || walk->read->locks || !stream->more || stream->count == 0 ||
-        stream->page < page_max(walk))
+    if (!walk->is_long || walk->make_page || walk->read->locks || !stream->more ||
+        stream->count == 0 || stream->page < page_max(walk))
         return;
     struct base_bytes next = base_bytes_dup(&stream->arena, base_buf_bytes(&stream->next));
     ahead->scan = range_left(walk, stream);
@@ -255,7 +258,7 @@ static CH_WAITS struct base_status take_prefetched(struct qry_walk *walk, struct
     struct base_arena used = stream->arena;
     stream->arena = ahead->arena;
     ahead->arena = used;
-    take_page(stream, &ahead->page);
+    take_page(walk, stream, &ahead->page);
     ch_sim_probe(walk->request->server->env, "queryapi page prefetched");
     return BASE_STATUS_OK;
 }
@@ -358,7 +361,8 @@ static CH_WAITS struct base_status seek(struct qry_walk *walk, struct qry_stream
         take_progress(walk, stream);
         if (stream->started && !stream->more)
             return BASE_STATUS_OK;
-        walk->paused = is_time_up(walk, stream);
+        walk->paused =
+            (walk->fetched_max && walk->fetched >= walk->fetched_max) || is_time_up(walk, stream);
         if (walk->paused)
             return BASE_STATUS_OK;
         BASE_TRY(stream->ahead.walk ? take_prefetched(walk, stream) : fetch(walk, stream, NULL));
@@ -508,7 +512,7 @@ bool qry_walk_is_countable(const struct qry_walk *walk)
     for (size_t i = 0; i < plan->query->order_count; i++)
         if (!plan->components[i].fixed && !plan->query->orders[i].output)
             return false;
-    return plan->scan_count == 1 && !plan->checked && !plan->scans->reverses_ties;
+    return plan->scan_count == 1 && !plan->checked && !plan->scans->reverses_ties && !plan->sources;
 }
 
 /* The first rows are read as a query's are, so that a small count is served by the caches. */

@@ -20,6 +20,12 @@ struct qry_walk {
     size_t steps, rows; /* rows: at which all streams have stood */
     size_t page;        /* rows to ask for at first */
     const struct txn_mapping *mapping; /* for the first page of a plan with one scan; or NULL */
+    size_t fetched,
+        fetched_max; /* rows of all pages; not 0: it pauses at so many, without a place */
+    /* Not NULL: gives the pages, in place of the txlayer (sorter.h). */
+    struct base_status (*make_page)(void *maker, const struct txn_scan *scan,
+                                    struct base_arena *arena, struct txn_page *page) CH_WAITS_SLOT;
+    void *maker;
 };
 
 /* Begins and ends at these places of the results. `page` 0: the walk is long. Close the walk in

@@ -149,6 +149,14 @@ static void sort_items(struct maker *maker)
     maker->counted = kept;
 }
 
+static struct base_status collect_all(struct maker *maker)
+{
+    BASE_TRY(collect(maker, NULL, maker->entity));
+    BASE_TRY(collect_scatter(maker));
+    sort_items(maker);
+    return BASE_STATUS_OK;
+}
+
 struct qry_values qry_values_find(const struct qry_values *all, struct base_bytes property)
 {
     size_t low = BASE_SEARCH(i, all->count, base_bytes_cmp(all->items[i].property, property) < 0);
@@ -304,9 +312,7 @@ static int compare_entries(const void *a, const void *b)
 static struct base_status make_rows(struct maker *maker, const struct qry_index *indexes,
                                     size_t count)
 {
-    BASE_TRY(collect(maker, NULL, maker->entity));
-    BASE_TRY(collect_scatter(maker));
-    sort_items(maker);
+    BASE_TRY(collect_all(maker));
     base_buf_clear(&maker->scratch);
     qry_put_kind_prefix(&maker->scratch, maker->name_space, maker->kind);
     base_buf_put_bytes(&maker->scratch, maker->path);
@@ -328,9 +334,8 @@ static struct base_status make_rows(struct maker *maker, const struct qry_index 
     return status;
 }
 
-static struct base_status make(const qry_entity *entity, bool stored, bool users,
-                               const struct qry_index *indexes, size_t count,
-                               struct base_arena *arena, struct qry_entries *out)
+static struct maker maker_of(const qry_entity *entity, bool stored, bool users,
+                             struct base_arena *arena)
 {
     struct maker maker = { .arena = arena,
                            .entity = entity,
@@ -340,7 +345,32 @@ static struct base_status make(const qry_entity *entity, bool stored, bool users
     maker.kind = ch_bytes_of(entity->key->path[entity->key->n_path - 1]->kind);
     qry_put_path(&maker.scratch, entity->key);
     maker.path = base_bytes_dup(arena, base_buf_bytes(&maker.scratch));
+    return maker;
+}
+
+static struct base_status make(const qry_entity *entity, bool stored, bool users,
+                               const struct qry_index *indexes, size_t count,
+                               struct base_arena *arena, struct qry_entries *out)
+{
+    struct maker maker = maker_of(entity, stored, users, arena);
     struct base_status status = make_rows(&maker, indexes, count);
+    base_buf_free(&maker.scratch);
+    *out = (struct qry_entries){ maker.entries, maker.entry_count };
+    return status;
+}
+
+struct base_status qry_entries_if(const qry_entity *entity, bool users,
+                                  const struct qry_index *index, const struct qry_values *required,
+                                  struct base_arena *arena, struct qry_entries *out)
+{
+    struct maker maker = maker_of(entity, false, users, arena);
+    struct base_status status = collect_all(&maker);
+    bool has = !base_failed(status);
+    for (size_t i = 0; has && i < required->count; i++)
+        has = maker.item_count > 0 && bsearch(&required->items[i], maker.items, maker.item_count,
+                                              sizeof(*maker.items), compare_items);
+    if (has)
+        status = make_composite_rows(&maker, index);
     base_buf_free(&maker.scratch);
     *out = (struct qry_entries){ maker.entries, maker.entry_count };
     return status;

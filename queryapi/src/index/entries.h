@@ -57,6 +57,12 @@ struct base_status qry_entries_of_index(const qry_entity *entity, bool users,
                                         const struct qry_index *indexes, size_t index_count,
                                         uint64_t id, struct base_arena *arena,
                                         struct qry_entries *out) BASE_MUST_CHECK;
+/* The rows that one index would have, whatever its state, in no order. None, unless the entity has
+ * all the `required` values. INVALID_ARGUMENT: as for qry_entries_of. */
+struct base_status qry_entries_if(const qry_entity *entity, bool users,
+                                  const struct qry_index *index, const struct qry_values *required,
+                                  struct base_arena *arena,
+                                  struct qry_entries *out) BASE_MUST_CHECK;
 /* The rows that a stored entity needs for its users to be indexed. */
 struct base_status qry_entries_of_users(const qry_entity *entity, const struct qry_index *indexes,
                                         size_t index_count, struct base_arena *arena,

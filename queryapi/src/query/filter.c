@@ -256,7 +256,7 @@ static struct base_status add_ancestor(struct qry_conjunction *c, struct base_by
 
 static int compare_equals(const void *a, const void *b)
 {
-    const struct qry_equal *left = a, *right = b;
+    const struct qry_item *left = a, *right = b;
     int order = base_bytes_cmp(left->property, right->property);
     return order ? order : base_bytes_cmp(left->value, right->value);
 }
@@ -287,7 +287,7 @@ static void sort_parts(struct qry_conjunction *c)
 static struct base_status make_conjunction(struct expansion *x, const struct condition **conditions,
                                            size_t count, struct qry_conjunction *c)
 {
-    c->equals = BASE_NEW_ARRAY(x->arena, struct qry_equal, count + 1);
+    c->equals = BASE_NEW_ARRAY(x->arena, struct qry_item, count + 1);
     c->ranges = BASE_NEW_ARRAY(x->arena, struct qry_range, count + 1);
     for (size_t i = 0; i < count; i++) {
         const struct condition *condition = conditions[i];
@@ -295,7 +295,7 @@ static struct base_status make_conjunction(struct expansion *x, const struct con
             BASE_TRY(add_ancestor(c, condition->value));
         else if (condition->op == FILTER_OP(EQUAL) && !qry_is_key(condition->property))
             c->equals[c->equal_count++] =
-                (struct qry_equal){ condition->property, condition->value };
+                (struct qry_item){ condition->property, condition->value };
         else
             narrow(range_for(x, c, condition->property), condition->op, condition->value);
     }

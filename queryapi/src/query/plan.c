@@ -3,6 +3,7 @@
 
 #include "cursor.h"
 #include "entity/rows.h"
+#include "sources.h"
 
 /* Comparisons of names, for one pass over all plans of a query. Planning lets no other fiber run. */
 enum { STEPS_MAX = 20000000 };
@@ -14,7 +15,8 @@ struct planning {
     const struct qry_index *indexes;
     size_t index_count;
     uint64_t timestamp;
-    bool any_ties; /* an index fits whatever the direction of its key is */
+    bool any_ties;  /* an index fits whatever the direction of its key is */
+    bool in_memory; /* where no index fits */
     struct base_arena *arena;
     struct qry_plan *plan;
     struct qry_order *orders; /* those that the suffix has */
@@ -136,12 +138,6 @@ static bool all_covered(const struct planning *p)
     return all;
 }
 
-static bool usable(const struct planning *p, const struct qry_index *index)
-{
-    return index->state == QRY_INDEX_READY && base_bytes_eq(index->kind, p->q->kind) &&
-           (p->timestamp == 0 || index->since <= p->timestamp);
-}
-
 /* Adds the index that covers most, until all is covered. */
 static bool cover(struct planning *p, bool reverse)
 {
@@ -155,7 +151,8 @@ static bool cover(struct planning *p, bool reverse)
         for (size_t i = 0; i < p->index_count; i++) {
             const struct qry_index *index = &p->indexes[i];
             *p->steps += p->order_count;
-            if (!usable(p, index) || !index_ends_in_orders(p, index, reverse))
+            if (!qry_index_serves(index, p->q->kind, p->timestamp) ||
+                !index_ends_in_orders(p, index, reverse))
                 continue;
             *p->steps += index->property_count * p->c->equal_count;
             size_t fresh = assign(p, index, equal_of);
@@ -176,7 +173,7 @@ static bool cover(struct planning *p, bool reverse)
 
 /* The one index that would do: a property once, however often it is compared, since a zig-zag joins
  * these. An ascending key is left out, as in the index.yaml that Google recommends. */
-static struct base_status tell_missing(struct planning *p, struct qry_index *index)
+static void recommend(const struct planning *p, struct qry_index *index)
 {
     const struct qry_conjunction *c = p->c;
     *index = (struct qry_index){ .kind = p->q->kind,
@@ -191,6 +188,10 @@ static struct base_status tell_missing(struct planning *p, struct qry_index *ind
     for (size_t i = 0; i < p->order_count; i++)
         index->properties[index->property_count++] =
             (struct qry_index_property){ p->orders[i].property, p->orders[i].descending };
+}
+
+struct base_status qry_plans_refuse(const struct qry_index *index)
+{
     struct base_buf stanza = { 0 };
     qry_index_put_stanza(&stanza, index);
     struct base_status status = base_status_make(
@@ -209,6 +210,21 @@ static void use_directions(struct planning *p, bool reverse, bool path_flipped)
     for (struct qry_scan *scan = p->plan->scans; scan < p->plan->scans + p->plan->scan_count;
          scan++)
         scan->reverses_ties = (scan->index && scan->index->key_descending) != path_flipped;
+}
+
+/* One scan of the recommended index, with the query's direction of the key. */
+static void scan_missing(struct planning *p, const struct qry_index *missing)
+{
+    struct qry_index index = *missing;
+    size_t equal_of[QRY_INDEX_PROPERTIES_MAX] = { 0 };
+    index.key_descending = p->q->key_descending;
+    p->plan->scan_count = 0;
+    (void)assign(p, &index, equal_of);
+    scan_composite(p, &index, equal_of);
+    use_directions(p, false, index.key_descending);
+    p->plan->sources = BASE_NEW(p->arena, struct qry_sources);
+    p->plan->sources->missing = *missing;
+    qry_sources_make(p->plan, p->indexes, p->index_count, p->timestamp, p->arena);
 }
 
 static struct base_status choose_scans(struct planning *p, struct qry_index *missing)
@@ -238,7 +254,11 @@ static struct base_status choose_scans(struct planning *p, struct qry_index *mis
     if (*p->steps > STEPS_MAX)
         return BAD("It takes too long to choose among the indexes that fit the query: use fewer "
                    "filters, or delete indexes.");
-    return tell_missing(p, missing);
+    recommend(p, missing);
+    if (!p->in_memory || missing->property_count > QRY_INDEX_PROPERTIES_MAX)
+        return qry_plans_refuse(missing);
+    scan_missing(p, missing);
+    return BASE_STATUS_OK;
 }
 
 /* ---- the range of suffixes ---- */
@@ -263,6 +283,16 @@ static void reduce_upper(struct qry_plan *plan, struct base_bytes upper)
     if (plan->unbounded || base_bytes_cmp(upper, plan->upper) < 0)
         plan->upper = upper;
     plan->unbounded = false;
+}
+
+void qry_plan_begin_at(struct qry_plan *plan, struct base_bytes rank, struct base_arena *arena)
+{
+    struct base_buf stored = { 0 };
+    qry_rank_put(&stored, rank, plan->reverse);
+    if (plan->reverse)
+        reduce_upper(plan, qry_prefix_end(arena, base_buf_keep(arena, &stored)));
+    else
+        raise_lower(plan, base_buf_keep(arena, &stored));
 }
 
 /* Bounds on paths are used with built-in rows only, and these store paths ascending. */
@@ -474,6 +504,23 @@ struct base_status qry_plans_make(struct qry_query *q, const struct qry_index *i
     all.any_ties = true;
     steps = 0;
     return plan_any_sequence(&all, q, *plans, missing);
+}
+
+bool qry_plans_make_in_memory(const struct qry_query *q, const struct qry_index *indexes,
+                              size_t index_count, uint64_t timestamp, struct base_arena *arena,
+                              struct qry_plan *plans)
+{
+    size_t steps = 0;
+    struct qry_index missing;
+    const struct planning all = { .steps = &steps,
+                                  .q = q,
+                                  .indexes = indexes,
+                                  .index_count = index_count,
+                                  .timestamp = timestamp,
+                                  .any_ties = true,
+                                  .in_memory = true,
+                                  .arena = arena };
+    return base_status_drop(plan_all(&all, plans, &missing)) == BASE_OK;
 }
 
 bool qry_plans_reverse_ties(const struct qry_query *query, const struct qry_plan *plans)

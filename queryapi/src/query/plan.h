@@ -12,7 +12,7 @@
  * 2. All scans order by the query's orders, or all by their reverse. An index serves both directions
  *    of the key: where it has the other one, its scan reverses the ties (find/ties.h).
  * 3. When the indexes do not suffice, there is no plan, and the error says which one index
- *    would. */
+ *    would. A plan in memory scans that index as if it existed, and has the sources of its rows. */
 #ifndef QUERYAPI_PLAN_H
 #define QUERYAPI_PLAN_H
 
@@ -34,6 +34,7 @@ struct qry_component {
     bool stored_descending;
     const struct qry_range *range; /* NULL: all values */
 };
+struct qry_sources;
 struct qry_plan {
     const struct qry_query *query;
     const struct qry_conjunction *conjunction;
@@ -48,6 +49,7 @@ struct qry_plan {
     struct base_bytes lower, upper; /* of the suffix: lower <= suffix < upper */
     bool unbounded;                 /* no upper */
     bool within_ancestor;           /* so are all paths between the two */
+    struct qry_sources *sources;    /* not NULL: its one scan is of an index that is missing */
 };
 
 /* Makes a plan for each conjunction. Uses the composite indexes that are ready in a snapshot at
@@ -58,6 +60,16 @@ struct base_status qry_plans_make(struct qry_query *query, const struct qry_inde
                                   size_t index_count, uint64_t timestamp, struct base_arena *arena,
                                   struct qry_plan **plans,
                                   struct qry_index *missing) BASE_MUST_CHECK;
+/* For a query that qry_plans_make has refused: plans in memory for the conjunctions that lack their
+ * index. Their orders are those of the recommended one. False: no index could have so many
+ * properties. */
+bool qry_plans_make_in_memory(const struct qry_query *query, const struct qry_index *indexes,
+                              size_t index_count, uint64_t timestamp, struct base_arena *arena,
+                              struct qry_plan *plans) BASE_MUST_CHECK;
+/* The error that recommends an index. */
+struct base_status qry_plans_refuse(const struct qry_index *missing) BASE_MUST_CHECK;
+/* Narrows a plan without fixed components to the ranks from `rank` on, which has at most one value. */
+void qry_plan_begin_at(struct qry_plan *plan, struct base_bytes rank, struct base_arena *arena);
 /* Whether some scan reverses ties. Another index may spare it that. */
 bool qry_plans_reverse_ties(const struct qry_query *query, const struct qry_plan *plans);
 

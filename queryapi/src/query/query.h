@@ -19,6 +19,7 @@
 #ifndef QUERYAPI_QUERY_H
 #define QUERYAPI_QUERY_H
 
+#include "index/entries.h"
 #include "queryapi/check.h"
 #include "txlayer/txlayer.h"
 
@@ -29,9 +30,6 @@ enum {
     QRY_FILTERS_MAX = 100,
 };
 
-struct qry_equal {
-    struct base_bytes property, value;
-};
 struct qry_bound {
     bool set, inclusive;
     struct base_bytes value;
@@ -45,7 +43,7 @@ struct qry_range {
 };
 struct qry_conjunction {
     struct base_bytes ancestor; /* path, or empty */
-    struct qry_equal *equals;   /* sorted, each once */
+    struct qry_item *equals;    /* sorted, each once */
     size_t equal_count;
     struct qry_range *ranges; /* sorted by property */
     size_t range_count;

@@ -28,8 +28,11 @@ enum {
 };
 
 struct qry_config {
-    char *txlayer;       /* --txlayer: target; "" : /<cell>/txserver */
-    bool create_indexes; /* --create-indexes: those that queries lack (missing.h) */
+    char *txlayer;          /* --txlayer: target; "" : /<cell>/txserver */
+    bool create_indexes;    /* --create-indexes: those that queries lack (missing.h) */
+    bool unindexed_queries; /* --unindexed-queries: such queries are answered in memory */
+    int64_t unindexed_entities;
+    uint64_t unindexed_bytes;
     char *export_dir;    /* --export-dir: the folder that gs:// means; "": none */
     bool allow_reset;    /* --allow-reset: POST /reset deletes all entities (reset.c) */
     char *shutdown_file; /* --shutdown-file: POST /shutdown writes it; "": that is refused */
@@ -83,6 +86,7 @@ struct qry_request {
     /* NULL, or the generation in which long work began. Its commits fail in any other. */
     const uint64_t *generation;
     bool patient; /* a client's commit waits for memory, where long work would send less at once */
+    bool ad_hoc;  /* a query is answered without the index that it lacks, and makes none */
     bool frees;   /* it helps to free space, so full disks take its settings and its operation */
 };
 

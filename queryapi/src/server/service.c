@@ -5,6 +5,7 @@
 #include "google/datastore/admin/v1/datastore_admin.strata.h"
 #include "google/firestore/admin/v1/firestore_admin.strata.h"
 #include "google/longrunning/operations.strata.h"
+#include "strata/queryapi/v1/ad_hoc.strata.h"
 
 #include "build/build.h"
 #include "chassis/log.h"
@@ -33,6 +34,7 @@
         GOOGLE__FIRESTORE__ADMIN__V1__FIRESTORE_ADMIN__##name
 #define OPERATIONS(name) \
     &google__longrunning__operations__service, GOOGLE__LONGRUNNING__OPERATIONS__##name
+#define AD_HOC(name) &strata__queryapi__v1__ad_hoc__service, STRATA__QUERYAPI__V1__AD_HOC__##name
 #define INDEXES(name) &strata__queryapi__v1__indexes__service, STRATA__QUERYAPI__V1__INDEXES__##name
 
 /* ---- one request ---- */
@@ -165,11 +167,13 @@ static struct base_status quotas_check(const struct qry_method *method, const vo
 static CH_WAITS struct base_status run(struct qry_server *server, const struct qry_method *method,
                                        void *message, const struct qry_from *from, void **reply)
 {
-    bool datastore = method->service == &google__datastore__v1__datastore__service;
+    bool ad_hoc = method->service == &strata__queryapi__v1__ad_hoc__service;
+    bool datastore = ad_hoc || method->service == &google__datastore__v1__datastore__service;
     ch_time latest = ch_in(server->env, (datastore ? QRY_DEADLINE_S : QRY_LOAD_DEADLINE_S) * CH_S);
     struct qry_request request = { .server = server,
                                    .arena = from->arena,
                                    .patient = method->run == qry_commit,
+                                   .ad_hoc = ad_hoc,
                                    .deadline = from->deadline < latest ? from->deadline : latest };
     struct base_status status = BASE_STATUS_OK;
     bool passed = false;
@@ -268,6 +272,8 @@ const struct qry_method qry_methods[] = {
     { SETTINGS(DELETE_DATABASE), qry_database_delete },
     { SETTINGS(CLONE_DATABASE), qry_database_clone },
     { SETTINGS(BULK_DELETE_DOCUMENTS), qry_documents_delete },
+    { AD_HOC(RUN_QUERY), qry_run_query },
+    { AD_HOC(RUN_AGGREGATION_QUERY), qry_run_aggregation_query },
 };
 const size_t qry_method_count = sizeof(qry_methods) / sizeof(qry_methods[0]);
 
@@ -337,6 +343,7 @@ static CH_WAITS struct base_status start_server(const struct ch_service_start *s
     ch_server_set_probe(start->server, txn_client_probe, server->txn);
     ch_server_add_service(start->server, &google__datastore__v1__datastore__service);
     ch_server_add_service(start->server, &strata__queryapi__v1__indexes__service);
+    ch_server_add_service(start->server, &strata__queryapi__v1__ad_hoc__service);
     ch_server_add_service(start->server, &google__datastore__admin__v1__datastore_admin__service);
     ch_server_add_service(start->server, &google__firestore__admin__v1__firestore_admin__service);
     ch_server_add_service(start->server, &google__longrunning__operations__service);
@@ -387,7 +394,15 @@ static const struct ch_config_key keys[] = {
     CH_CONFIG(qry_config, txlayer, "txlayer", CH_CONFIG_STRING, "",
               "name or addresses of the txservers; empty: /<cell>/txserver"),
     CH_CONFIG_LIVE(qry_config, create_indexes, "create-indexes", CH_CONFIG_BOOL, "false",
-                   "build the composite index that a query lacks; false: refuse the query"),
+                   "build the composite index that a query lacks, and answer in memory meanwhile"),
+    CH_CONFIG_LIVE(qry_config, unindexed_queries, "unindexed-queries", CH_CONFIG_BOOL, "false",
+                   "answer a query that lacks its composite index in memory; false: refuse it, "
+                   "unless create-indexes is set"),
+    CH_CONFIG_LIVE(qry_config, unindexed_entities, "unindexed-entities", CH_CONFIG_INT, "20000",
+                   "most entities that one call reads in place of a composite index; 0: every "
+                   "query needs its index"),
+    CH_CONFIG_LIVE(qry_config, unindexed_bytes, "unindexed-bytes", CH_CONFIG_SIZE, "32MiB",
+                   "most bytes of those entities and of their sort keys"),
     CH_CONFIG(qry_config, export_dir, "export-dir", CH_CONFIG_STRING, "",
               "directory that stands for gs://, the same on all queryservers; empty: no "
               "exports or imports"),

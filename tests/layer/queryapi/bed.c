@@ -93,6 +93,14 @@ int bed_method(qry_method_fn *run)
     return (int)i;
 }
 
+int bed_ad_hoc(int method)
+{
+    size_t i = (size_t)method + 1;
+    while (qry_methods[i].run != qry_methods[method].run)
+        cr_assert(++i < qry_method_count, "no such method");
+    return (int)i;
+}
+
 static const char *quoted(struct bed *t, const char *fmt, va_list args)
 {
     char *text = NULL;

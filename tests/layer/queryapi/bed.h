@@ -73,6 +73,8 @@ enum {
 };
 /* The number of a method that has no name above. */
 int bed_method(qry_method_fn *run);
+/* The same for the service AdHoc. */
+int bed_ad_hoc(int method);
 /* The request's message, with project "p" where it has a field for one and names none. */
 void *bed_request(struct bed *t, int method, const char *fmt, ...) BASE_PRINTF(3, 4);
 /* NULL when it failed; *status is then the caller's to free (NULL: it must not fail). */

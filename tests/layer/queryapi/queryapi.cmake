@@ -10,7 +10,7 @@ if(TARGET queryapi_core)
   add_library(qry_bed STATIC ${CMAKE_CURRENT_LIST_DIR}/bed.c)
   target_include_directories(qry_bed PUBLIC ${CMAKE_SOURCE_DIR}/tests/support)
   target_link_libraries(qry_bed PUBLIC queryapi_core txn_double names_double)
-  foreach(test contention cursors entities guesses hostile indexes ledger lifecycle long_queries passed queries repeats round_trips settings space transactions transfers upkeep)
+  foreach(test contention cursors entities guesses hostile indexes ledger lifecycle long_queries passed queries repeats round_trips settings space ties transactions transfers unindexed upkeep)
     strata_test(test_qry_${test} SOURCES ${CMAKE_CURRENT_LIST_DIR}/test_${test}.c DEPS qry_bed LABEL layer)
   endforeach()
   strata_test(test_qry_values SOURCES ${CMAKE_CURRENT_LIST_DIR}/test_values.c DEPS qry_bed LABEL layer)
@@ -18,6 +18,8 @@ if(TARGET queryapi_core)
     DEPS qry_bed proto_datastore_admin_v1 proto_longrunning LABEL layer)
   strata_test(test_qry_model SOURCES ${CMAKE_CURRENT_LIST_DIR}/test_model.c ${CMAKE_CURRENT_LIST_DIR}/model.c DEPS qry_bed LABEL layer TIMEOUT 300
     SEEDED * FEW_SEEDS 4)
+  strata_test(test_qry_unindexed_model SOURCES ${CMAKE_CURRENT_LIST_DIR}/test_unindexed_model.c ${CMAKE_CURRENT_LIST_DIR}/model.c
+    DEPS qry_bed LABEL layer TIMEOUT 300 SEEDED * FEW_SEEDS 1)
   if(NOT STRATA_SANITIZE STREQUAL "thread") # which criterion, part of the bed, does not know
     strata_fuzzer(fuzz_requests ROUNDS 1000 DEPS qry_bed PkgConfig::CRITERION)
   endif()

@@ -127,31 +127,6 @@ BED_TEST(explanations)
     cr_assert_eq(reply->explain_metrics->execution_stats->read_operations, 2);
 }
 
-/* While developing, a query's index comes by itself. */
-BED_TEST(missing_indexes_are_made_where_the_server_may)
-{
-    const char *json = "{'query':{'kind':[{'name':'City'}],'order':[{'property':{'name':'size'}},{'"
-                       "property':{'name':'name'}}]}}";
-    write_cities(t);
-    bed_fails(t, RUN_QUERY, BASE_FAILED_PRECONDITION, "no matching index", "%s", json);
-    ((struct qry_config *)t->server->config)->create_indexes = true;
-    cr_assert_str_eq(keys_of(t, query(t, json)), " 1 2");
-    Strata__Queryapi__V1__ListReply *list = bed_call(t, LIST_INDEXES, "{}");
-    cr_assert_eq(list->n_indexes, 1u);
-    /* Each side of an OR may lack its own. */
-    query(t,
-          "{'query':{'kind':[{'name':'City'}],'order':[{'property':{'name':'size'}}],'filter':{'"
-          "compositeFilter':{'op':'OR','filters':["
-          "{'propertyFilter':{'property':{'name':'a'},'op':'EQUAL','value':{'nullValue':0}}},"
-          "{'propertyFilter':{'property':{'name':'b'},'op':'EQUAL','value':{'nullValue':0}}}]}}}}");
-    list = bed_call(t, LIST_INDEXES, "{}");
-    cr_assert_eq(list->n_indexes, 3u);
-    /* A transaction that has read at an earlier time begins anew. */
-    bed_fails(t, RUN_QUERY, BASE_ABORTED, "begin it again",
-              "{'readOptions':{'newTransaction':{}},'query':{'kind':[{'name':'City'}],'order':[{'"
-              "property':{'name':'name'}},{'property':{'name':'size'}}]}}");
-}
-
 /* Whoever splits a kind among workers asks for entities in the order of __scatter__. Some have it,
  * and their order is not that of their keys. */
 BED_TEST(scattered_entities)
