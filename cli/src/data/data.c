@@ -72,15 +72,73 @@ static CH_WAITS struct base_status aggregate(struct cli_db *db, const char *text
     return BASE_STATUS_OK;
 }
 
+/* The text of a field, or an empty one. */
+static struct base_bytes text_in(const Google__Protobuf__Struct *fields, const char *name)
+{
+    for (size_t i = 0; fields && i < fields->n_fields; i++) {
+        const Google__Protobuf__Value *value = fields->fields[i]->value;
+
+        if (base_bytes_eq_str(ch_bytes_of(fields->fields[i]->key), name) && value &&
+            value->kind_case == GOOGLE__PROTOBUF__VALUE__KIND_STRING_VALUE)
+            return ch_bytes_of(value->string_value);
+    }
+    return BASE_BYTES_EMPTY;
+}
+
+/* Indexes that stand for the same missing one follow each other. Its entry has escaped names. */
+static void plan_print(struct base_arena *arena, const DS_PB(PlanSummary) * plan)
+{
+    for (size_t i = 0; i < plan->n_indexes_used; i++) {
+        struct base_bytes missing = text_in(plan->indexes_used[i], "recommended_index");
+        bool last = i + 1 == plan->n_indexes_used;
+
+        printf("index: %s\n", cli_one_line(arena, text_in(plan->indexes_used[i], "properties")));
+        if (missing.len > 0 && (last || !base_bytes_eq(missing, text_in(plan->indexes_used[i + 1],
+                                                                        "recommended_index"))))
+            printf("filtered and sorted in memory, for lack of this index:\n%.*s\n",
+                   BASE_FMT(missing));
+    }
+}
+
+static CH_WAITS struct base_status explain(struct cli_db *db, const char *text)
+{
+    const DS_PB(ExplainMetrics) * metrics;
+    bool more;
+
+    BASE_TRY(cli_db_explain(db, text, &metrics, &more));
+    if (db->json) {
+        struct base_buf json = { 0 };
+        struct base_status status = ch_proto_to_json(&metrics->base, false, &json);
+
+        if (!base_failed(status))
+            puts(cli_one_line(&db->page, base_buf_bytes(&json)));
+        base_buf_free(&json);
+        return status;
+    }
+    const DS_PB(ExecutionStats) *stats = metrics->execution_stats;
+    plan_print(&db->page, metrics->plan_summary);
+    printf("results%s: %lld\nindex entries read: %s\nentities read: %s\n",
+           more ? " of the first batch" : "", (long long)stats->results_returned,
+           cli_one_line(&db->page, text_in(stats->debug_stats, "index_entries_scanned")),
+           cli_one_line(&db->page, text_in(stats->debug_stats, "documents_scanned")));
+    return BASE_STATUS_OK;
+}
+
 static CH_WAITS int gql_run(struct cli *cli, const struct cli_args *args)
 {
     const char *text = args->words[0];
     struct cli_db db;
     int failed = cli_db_open(&db, cli, args);
 
-    return failed ? failed
-                  : cli_db_close(&db, cli_gql_aggregates(text) ? aggregate(&db, text)
-                                                               : query(&db, text));
+    if (failed)
+        return failed;
+    db.ad_hoc = cli_has(args, "--without-index");
+    struct base_status status = cli_has(args, "--explain") ? explain(&db, text)
+                                : cli_gql_aggregates(text) ? aggregate(&db, text)
+                                                           : query(&db, text);
+    if (db.ad_hoc && status.code == BASE_UNIMPLEMENTED)
+        status = base_status_wrap(status, "--without-index needs a cluster newer than 1.2.0");
+    return cli_db_close(&db, status);
 }
 
 /* ---- get, put, delete ---- */
@@ -172,7 +230,13 @@ static CH_WAITS int delete_run(struct cli *cli, const struct cli_args *args)
 
 const struct cli_command cli_data_commands[] = {
     { "gql", "QUERY", "Run a GQL query", "gql 'SELECT * FROM City LIMIT 5'", gql_run, CLI_DB_TRAITS,
-      CLI_FLAGS(CLI_FLAG_JSON), cli_db_flags },
+      CLI_FLAGS(
+          { "--without-index", CLI_SWITCH, NULL,
+            "If the query lacks its composite index, sort in memory, and create no index." },
+          { "--explain", CLI_SWITCH, NULL,
+            "Run the first batch, and print the plan and what it read instead of the results." },
+          CLI_FLAG_JSON),
+      cli_db_flags },
     { "get", "KEY...", "Print entities as JSON", "get Country/CH/City/5", get_run, CLI_DB_TRAITS,
       CLI_FLAGS(CLI_FLAG_JSON_IGNORED), cli_db_flags,
       "A key is a path of kinds, each with an ID or a name. A name that looks like an ID has "

@@ -5,8 +5,12 @@
 #include <strings.h>
 
 #include "console/cell.h"
+#include "strata/queryapi/v1/ad_hoc.strata.h"
 
 #define BLANKS " \t\r\n"
+#define AD_HOC(NAME) \
+    &strata__queryapi__v1__ad_hoc__service.methods[STRATA__QUERYAPI__V1__AD_HOC__##NAME]
+#define QUERY_METHOD(db, NAME) ((db)->ad_hoc ? AD_HOC(NAME) : CLI_DATASTORE(NAME))
 
 enum { PATIENCE_S = 60, WORDS_MAX = 1000, NAMESPACES_MAX = 10000 };
 
@@ -148,7 +152,7 @@ struct base_status cli_db_next(struct cli_db *db, DS_PB(RunQueryRequest) * reque
 {
     DS_PB(RunQueryResponse) * reply;
 
-    BASE_TRY(cli_db_call(db, CLI_DATASTORE(RUN_QUERY), request, &reply));
+    BASE_TRY(cli_db_call(db, QUERY_METHOD(db, RUN_QUERY), request, &reply));
     const qry_batch *batch = *out = reply->batch;
     if (reply->query) { /* the meaning of its GQL */
         request->query_type_case = GOOGLE__DATASTORE__V1__RUN_QUERY_REQUEST__QUERY_TYPE_QUERY;
@@ -216,20 +220,54 @@ bool cli_gql_aggregates(const char *text)
            text[word + strspn(text + word, BLANKS)] == '(';
 }
 
-struct base_status cli_db_aggregate(struct cli_db *db, const char *text, qry_entity **numbers)
+static DS_PB(RunAggregationQueryRequest) aggregation_of(DS_PB(RunQueryRequest) plain)
 {
     DS_PB(RunAggregationQueryRequest)
     request = GOOGLE__DATASTORE__V1__RUN_AGGREGATION_QUERY_REQUEST__INIT;
-    DS_PB(RunQueryRequest) plain = cli_db_gql(db, text);
-    DS_PB(RunAggregationQueryResponse) * reply;
 
     request.project_id = plain.project_id;
     request.database_id = plain.database_id;
     request.partition_id = plain.partition_id;
+    request.explain_options = plain.explain_options;
     request.query_type_case =
         GOOGLE__DATASTORE__V1__RUN_AGGREGATION_QUERY_REQUEST__QUERY_TYPE_GQL_QUERY;
     request.gql_query = plain.gql_query;
-    BASE_TRY(cli_db_call(db, CLI_DATASTORE(RUN_AGGREGATION_QUERY), &request, &reply));
+    return request;
+}
+
+struct base_status cli_db_explain(struct cli_db *db, const char *text,
+                                  const DS_PB(ExplainMetrics) * *metrics, bool *more)
+{
+    DS_PB(ExplainOptions) options = GOOGLE__DATASTORE__V1__EXPLAIN_OPTIONS__INIT;
+    DS_PB(RunQueryRequest) request = cli_db_gql(db, text);
+
+    options.analyze = true;
+    request.explain_options = &options;
+    if (cli_gql_aggregates(text)) {
+        DS_PB(RunAggregationQueryRequest) aggregation = aggregation_of(request);
+        DS_PB(RunAggregationQueryResponse) * reply;
+
+        BASE_TRY(cli_db_call(db, QUERY_METHOD(db, RUN_AGGREGATION_QUERY), &aggregation, &reply));
+        *metrics = reply->explain_metrics;
+        *more = false;
+    } else {
+        DS_PB(RunQueryResponse) * reply;
+
+        BASE_TRY(cli_db_call(db, QUERY_METHOD(db, RUN_QUERY), &request, &reply));
+        *metrics = reply->explain_metrics;
+        *more = reply->batch && reply->batch->more_results == MORE(NOT_FINISHED);
+    }
+    return *metrics && (*metrics)->plan_summary && (*metrics)->execution_stats
+               ? BASE_STATUS_OK
+               : base_status_make(BASE_INTERNAL, "the answer has no plan");
+}
+
+struct base_status cli_db_aggregate(struct cli_db *db, const char *text, qry_entity **numbers)
+{
+    DS_PB(RunAggregationQueryRequest) request = aggregation_of(cli_db_gql(db, text));
+    DS_PB(RunAggregationQueryResponse) * reply;
+
+    BASE_TRY(cli_db_call(db, QUERY_METHOD(db, RUN_AGGREGATION_QUERY), &request, &reply));
     if (!reply->batch || reply->batch->n_aggregation_results != 1)
         return base_status_make(BASE_INTERNAL, "the answer has no numbers");
     const DS_PB(AggregationResult) *result = reply->batch->aggregation_results[0];

@@ -12,6 +12,7 @@ struct cli_db {
     const char *project, *database, *name_space;
     bool all_namespaces; /* none was named, so name_space is the default one */
     bool json;
+    bool ad_hoc; /* queries do without the composite indexes that they lack, and make none */
     bool in_transactions; /* a commit is whole or not at all, and may have a key twice */
     ch_time patience;     /* with one call */
     struct ch_client *client;
@@ -60,6 +61,10 @@ void cli_db_snapshot_keep(struct cli_db *db, const qry_batch *batch,
                           DS_PB(ReadOptions) * *snapshot);
 /* Whether it is SELECT COUNT(…), AGGREGATE … or the like. Those have a method of their own. */
 bool cli_gql_aggregates(const char *text);
+/* Runs the first batch of a query or an aggregation. The metrics live until the next call. */
+struct base_status cli_db_explain(struct cli_db *db, const char *text,
+                                  const DS_PB(ExplainMetrics) * *metrics,
+                                  bool *more) CH_WAITS BASE_MUST_CHECK;
 /* The numbers, as an entity without a key. It lives until the next call. */
 struct base_status cli_db_aggregate(struct cli_db *db, const char *text,
                                     qry_entity **numbers) CH_WAITS BASE_MUST_CHECK;
