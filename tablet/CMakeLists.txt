@@ -26,6 +26,8 @@ bison_target(sql src/sql/grammar.y ${CMAKE_CURRENT_BINARY_DIR}/grammar.c DEFINES
 flex_target(sql src/sql/tokens.l ${CMAKE_CURRENT_BINARY_DIR}/tokens.c)
 add_flex_bison_dependency(sql sql)
 target_sources(tablet_sql PRIVATE ${BISON_sql_OUTPUTS} ${FLEX_sql_OUTPUTS})
+target_include_directories(tablet_sql PRIVATE ${CMAKE_CURRENT_BINARY_DIR}) # for grammar.h
+set_property(SOURCE src/sql/shape.c PROPERTY OBJECT_DEPENDS ${BISON_sql_OUTPUT_HEADER})
 set_source_files_properties(${BISON_sql_OUTPUT_SOURCE} PROPERTIES COMPILE_OPTIONS -Wno-unused-but-set-variable)
 
 if(TARGET blockstore_client)

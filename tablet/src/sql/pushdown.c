@@ -226,6 +226,18 @@ static struct tab_span unread(struct sql_query *query)
     return (struct tab_span){ .start = tab_key_after(&query->arena, last) };
 }
 
+/* `rest` is all that the query has not read yet. */
+static const char *access_of(struct sql_ranges keys, struct tab_span rest)
+{
+    if (base_bytes_eq(keys.spans[0].start, rest.start) &&
+        base_bytes_eq(keys.spans[0].end, rest.end))
+        return "full scan";
+    for (size_t i = 0; i < keys.count; i++)
+        if (!keys.spans[i].point)
+            return "row ranges";
+    return "row keys";
+}
+
 bool sql_push_down(struct sql_query *query, struct sql_exprs conditions)
 {
     struct base_arena *arena = &query->arena;
@@ -249,6 +261,7 @@ bool sql_push_down(struct sql_query *query, struct sql_exprs conditions)
         span->point = span->start.len && span->end.len == span->start.len + 1 &&
                       span->end.data[span->start.len] == 0 &&
                       base_bytes_starts_with(span->end, span->start);
+    scan->access = access_of(keys, rest);
     add_versions(arena, &chain, scan);
     add_columns(query, &chain, tests.count > 0);
     for (size_t i = 0; i < tests.count; i++)

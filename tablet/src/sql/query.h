@@ -99,6 +99,7 @@ struct sql_scan {
     bool history;
     int64_t from_us, to_us, versions; /* of each column, the newest cells in [from, to) */
     Google__Bigtable__V2__ReadRowsRequest *reads;
+    const char *access;        /* as in struct sql_summary */
     const struct tab_row *row; /* fed, and not yet taken */
     struct base_buf last_key;
     bool ended;
@@ -130,6 +131,7 @@ struct sql_query {
     struct sql_value *slots;
     size_t first, at; /* stages before `first` are finished; `at` is asked next */
     bool over, sent;
+    uint64_t rows_returned;
     size_t progress; /* bytes since the last resume token; bytes that were only read count less */
     struct base_buf batch, token, key;
     Google__Bigtable__V2__PartialResultSet results;

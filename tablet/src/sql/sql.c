@@ -99,6 +99,13 @@ const Google__Bigtable__V2__ReadRowsRequest *sql_reads(const struct sql_query *q
     return query->scan.reads;
 }
 
+struct sql_summary sql_summary(const struct sql_query *query)
+{
+    struct base_bytes shape = query->source.shape;
+    return (struct sql_summary){ shape.len ? shape : BASE_BYTES_LIT("(not SQL)"),
+                                 query->scan.access, query->rows_returned };
+}
+
 struct base_status sql_close(struct sql_query *query)
 {
     struct base_status status = base_status_copy(&query->work.status);

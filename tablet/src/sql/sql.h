@@ -69,4 +69,14 @@ void sql_feed(struct sql_query *query, const struct tab_row *row);
 Google__Bigtable__V2__PartialResultSet *sql_results(struct sql_query *query);
 size_t sql_memory(const struct sql_query *query);
 
+/* For the query statistics. It is valid until sql_close, also after an error. */
+struct sql_summary {
+    /* The text with a ? for each literal and parameter, and for each list of them. A column
+     * qualifier in cf['q'] is a literal too, because tables often keep data in qualifiers. */
+    struct base_bytes shape;
+    const char *access; /* "row keys", "row ranges" or "full scan"; NULL: it reads no rows */
+    uint64_t rows_returned;
+};
+struct sql_summary sql_summary(const struct sql_query *query);
+
 #endif

@@ -61,6 +61,7 @@ struct sql_source {
     struct base_bytes text;
     struct sql_node *root; /* valid unless the work has failed */
     struct base_bytes table_id;
+    struct base_bytes shape; /* see sql_shape; in the work's arena */
 };
 void sql_parse(struct sql_source *source);
 /* Adds line and column to the text, and for UNIMPLEMENTED "is not supported". */
@@ -81,12 +82,17 @@ void sql_fail_at(struct sql_source *source, uint32_t at, enum base_code code, co
 struct sql_place {
     uint32_t from, to;
 };
+struct sql_token {
+    int kind;
+    struct sql_place place;
+};
 struct sql_parser {
     struct sql_source *source;
     void *scanner;
     struct sql_place place; /* of the last token */
     int token, open_types;  /* open_types: inside ARRAY< and STRUCT<, where ">>" is two tokens */
     uint32_t rule_at;
+    struct base_buf tokens; /* of struct sql_token: all so far */
 };
 /* `kids` ends with NULL. */
 struct sql_node *sql_node(struct sql_parser *parser, enum sql_node_kind kind,
@@ -97,5 +103,7 @@ struct sql_node *sql_adopt(struct sql_parser *parser, struct sql_node *parent,
 /* The value of a string, bytes or name in quotes. */
 struct sql_value sql_unquote(struct sql_parser *parser, struct base_bytes token);
 void sql_unexpected(struct sql_parser *parser);
+/* shape.c: sets the source's shape, when the parser has ended or failed. */
+void sql_shape_make(const struct sql_parser *parser);
 
 #endif

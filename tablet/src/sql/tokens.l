@@ -96,6 +96,9 @@ int sql_next_token(SQL_YYSTYPE *value, struct sql_place *place, struct sql_parse
 {
     parser->token = scan(value, parser->scanner);
     *place = parser->place;
+    if (parser->token)
+        base_buf_put(&parser->tokens, &(struct sql_token){ parser->token, *place },
+                     sizeof(struct sql_token));
     if (parser->token == T_NAME && value->T_NAME.len > SQL_NAME_BYTES_MAX)
         sql_wrong(parser->source, place->from, "A name is longer than %d bytes", SQL_NAME_BYTES_MAX);
     return sql_spend(parser->source->work, 8 * SQL_EFFORT_NODE) ? parser->token : T_SQL_YYerror;
@@ -115,4 +118,6 @@ void sql_parse(struct sql_source *source)
     yy_scan_bytes((const char *)text.data, (int)text.len, parser.scanner);
     BASE_ASSERT(sql_yyparse(&parser) == 0 || sql_failed(source->work));
     yylex_destroy(parser.scanner);
+    sql_shape_make(&parser);
+    base_buf_free(&parser.tokens);
 }

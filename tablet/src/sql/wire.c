@@ -249,4 +249,5 @@ void sql_put_row(struct sql_query *query, struct sql_value row)
     rows.n_values = row.count;
     ch_proto_encode(&rows.base, &query->batch);
     query->progress += query->batch.len - before;
+    query->rows_returned++;
 }

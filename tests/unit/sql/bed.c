@@ -214,6 +214,8 @@ static void take_results(struct bed *bed, struct sql_query *query, struct base_b
 
 static const char *finish(struct bed *bed, struct sql_query *query, struct base_buf *out)
 {
+    bed->rows_returned = sql_summary(query).rows_returned;
+    bed->access = sql_summary(query).access;
     struct base_status status = sql_close(query);
     const char *text =
         base_failed(status)

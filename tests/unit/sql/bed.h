@@ -17,6 +17,8 @@ struct bed {
     /* Of the last run. */
     enum base_code code;
     size_t rows_seen, bytes_sent; /* by the filter; of values, behind it */
+    uint64_t rows_returned;
+    const char *access;
     struct bed_token {
         ProtobufCBinaryData token;
         size_t at; /* in the text of the results */

@@ -1,6 +1,7 @@
 /* data_query.c: PrepareQuery and ExecuteQuery drive the state machine of sql/sql.h. Its rows come
  * from a ReadRows call to this server itself, which finds the tablets and follows their moves. */
 #include "tablet/client_chunks.h"
+#include "chassis/query_stats.h"
 #include "data.h"
 #include "google/bigtable/v2/bigtable.strata.h"
 #include "google/rpc/error_details.pb-c.h"
@@ -25,6 +26,9 @@ struct execution {
     struct base_arena message;
     size_t bytes; /* counted in server->query_bytes */
     int64_t rows;
+    ch_time began;
+    struct base_bytes instance;
+    bool executes; /* otherwise it only prepares */
     bool hungry;
 };
 
@@ -75,6 +79,8 @@ static struct base_status begin(struct execution *run, struct base_bytes instanc
         return busy("The server runs too many queries");
     BASE_TRY(tab_may_read(run->call));
     run->server->queries++;
+    run->began = ch_now(run->server->env);
+    run->instance = instance;
     return BASE_STATUS_OK;
 }
 
@@ -127,10 +133,39 @@ static void add_expiry(struct ch_call *call, const struct base_status *status)
     ch_call_add_trailer(call, "grpc-status-details-bin", ch_proto_bytes(arena, &whole.base));
 }
 
-/* The query's own error comes before `status`. */
+static void record(const struct execution *run, struct sql_summary summary, enum base_code code)
+{
+    /* begin has checked that the name is projects/PROJECT/instances/INSTANCE. */
+    const uint8_t *project = run->instance.data + strlen("projects/");
+    const uint8_t *last = run->instance.data + run->instance.len;
+    const uint8_t *slash = memchr(project, '/', (size_t)(last - project));
+    const uint8_t *instance = slash + strlen("/instances/");
+    struct ch_query_index access = { base_bytes_str(summary.access ?: "") };
+    ch_query_record(run->server->env,
+                    &(struct ch_query_call){
+                        .api = CH_QUERY_BIGTABLE,
+                        .project = base_bytes(project, (size_t)(slash - project)),
+                        .database = base_bytes(instance, (size_t)(last - instance)),
+                        .shape = summary.shape,
+                        .indexes = &access,
+                        .index_count = summary.access != NULL,
+                        .took = ch_now(run->server->env) - run->began,
+                        .rows_read = (uint64_t)run->rows,
+                        .rows_returned = summary.rows_returned,
+                        .code = code,
+                    });
+}
+
+/* The query's own error comes before `status`. A PrepareQuery counts in the statistics only if it
+ * fails, because then no ExecuteQuery follows. */
 static struct base_status end(struct execution *run, struct base_status status)
 {
+    struct sql_summary summary = sql_summary(run->query);
+    summary.shape = base_bytes_dup(ch_call_arena(run->call), summary.shape);
     struct base_status own = sql_close(run->query);
+    enum base_code code = base_failed(own) ? own.code : status.code;
+    if (run->executes || code != BASE_OK)
+        record(run, summary, code);
     run->server->queries--;
     run->server->query_bytes -= run->bytes;
     if (!base_failed(own))
@@ -261,7 +296,7 @@ static CH_WAITS struct base_status execute(struct execution *run,
 static CH_WAITS struct base_status on_execute(void *self, struct ch_call *call)
 {
     const Google__Bigtable__V2__ExecuteQueryRequest *request;
-    struct execution run = { self, call };
+    struct execution run = { self, call, .executes = true };
     BASE_TRY(ch_call_recv(call, NULL, (void **)&request));
     if (!request)
         return base_status_make(BASE_INVALID_ARGUMENT, "ExecuteQuery: no request");
