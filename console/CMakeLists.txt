@@ -8,7 +8,8 @@ set_source_files_properties(src/usage/usage.c PROPERTIES OBJECT_DEPENDS ${prices
 strata_part(data PUBLIC_DEPS console_cell proto_bigtable_v2 DEPS tablet_client txlayer_client proto_strata_tablet m)
 strata_part(operations PUBLIC_DEPS console_cell backup_schedule queryapi_run)
 strata_part(traces PUBLIC_DEPS console_cell)
-strata_whole(console_answers console_cell console_figures console_health console_traces console_usage console_data console_operations)
+strata_part(queries PUBLIC_DEPS console_data console_health queryapi_index)
+strata_whole(console_answers console_cell console_figures console_health console_traces console_usage console_data console_operations console_queries)
 
 strata_part(server PUBLIC_DEPS console_answers DEPS proto_datastore_v1 proto_strata_blockstore proto_strata_queryapi PkgConfig::CRYPTO)
 strata_daemon(consoleserver SOURCES src/server/main_consoleserver.c DEPS console_server)

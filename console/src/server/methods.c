@@ -9,6 +9,7 @@
 #include "console/figures.h"
 #include "console/health.h"
 #include "console/operations.h"
+#include "console/queries.h"
 #include "console/traces.h"
 #include "console/usage.h"
 #include "google/datastore/v1/datastore.strata.h"
@@ -23,6 +24,7 @@ static const ch_time QUERY_PATIENCE = 20 * CH_S;
 #define OWN_METHODS(X)                                       \
     X(traces, ListTraces, console_list_traces)               \
     X(traces, GetTrace, console_get_trace)                   \
+    X(queries, ListQueries, console_list_queries)            \
     X(figures, GetFigures, console_get_figures)              \
     X(figures, GetMap, console_get_map)                      \
     X(health, GetStatus, console_get_status)                 \
@@ -108,7 +110,7 @@ static const struct route {
     struct base_status (*answer)(struct console_cell *cell, const struct ch_method *method,
                                  const void *request, struct base_arena *arena,
                                  void *reply) CH_WAITS_SLOT;
-    enum subject subject; /* the methods of strata.console.v1.Data need no mark */
+    enum subject subject; /* this layer's own methods need no mark */
 } routes[] = {
     OWN_METHODS(OWN_ROUTE) /* and those that are passed on: */
     { &strata__clustermgr__v1__cell__service, "ListMachines", console_call_master },
@@ -143,9 +145,11 @@ static const struct route *route_find(const char *path, const struct ch_method *
     return NULL;
 }
 
+/* Query statistics show only names, which the data pages show too. */
 static bool is_about_data(const struct route *route)
 {
-    return route->subject == ABOUT_DATA || route->service == &strata__console__v1__data__service;
+    return route->subject == ABOUT_DATA || route->service == &strata__console__v1__data__service ||
+           route->service == &strata__console__v1__queries__service;
 }
 
 struct base_status console__method_call(const struct console_server *server, const char *path,

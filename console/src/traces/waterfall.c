@@ -1,6 +1,7 @@
 /* waterfall.c: see waterfall.h. */
 #include "waterfall.h"
 
+#include <inttypes.h>
 #include <stdlib.h>
 
 typedef Strata__Chassis__V1__Span span_t;
@@ -77,6 +78,9 @@ static CONSOLE_PB(Span) * row_add(struct fall *fall, const span_t *span, uint32_
     row->cpu_ns = (double)span->cpu_ns;
     row->bytes_in = (double)span->bytes_in;
     row->bytes_out = (double)span->bytes_out;
+    row->shape = span->shape;
+    if (span->shape.len)
+        row->shape_id = ch_data_str(base_arena_printf(fall->arena, "%016" PRIx64, span->shape_id));
     row->depth = depth;
     row->waits = BASE_NEW_ARRAY(fall->arena, CONSOLE_PB(Share) *, span->n_children);
     fall->out->cpu_ns += row->cpu_ns;

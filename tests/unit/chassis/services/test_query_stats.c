@@ -1,5 +1,5 @@
-/* Query statistics count each call once and stay bounded. A flood of shapes takes neither the costly
- * shapes nor the knowledge of which indexes were used, and a trace names its query's shape. */
+/* Query statistics count each call once and stay bounded. A flood of shapes takes neither the
+ * costly shapes nor the knowledge of which indexes were used. A trace names its query's shape. */
 #include "base/codec.h"
 #include "chassis/query_stats.h"
 #include "chassis/sample.h"
