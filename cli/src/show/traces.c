@@ -19,19 +19,23 @@ static const char *title(struct cli *cli, const CONSOLE_PB(Span) * span)
 
 static void list_print(struct cli *cli, const CONSOLE_PB(ListTracesReply) * reply)
 {
-    static const char *const heads[] = { "TRACE", "AT", "TOOK", "REQUEST", "PROJECT", "MOSTLY" };
+    static const char *const heads[] = { "TRACE",   "AT",     "TOOK", "REQUEST",
+                                         "PROJECT", "MOSTLY", "QUERY" };
     struct cli_table table;
+    bool queries = false;
 
-    cli_table_init(&table, &cli->arena, 6, heads);
+    for (size_t i = 0; i < reply->n_spans; i++)
+        queries |= reply->spans[i]->shape.len > 0;
+    cli_table_init(&table, &cli->arena, queries ? 7 : 6, heads);
     for (size_t i = 0; i < reply->n_spans; i++) {
         const CONSOLE_PB(Span) *span = reply->spans[i];
 
-        cli_table_row(&table,
-                      (const char *[]){ cli_str(cli, span->trace),
-                                        cli_time_text(cli, (uint64_t)span->time * 1000000),
-                                        ms(cli, span->duration_ns), title(cli, span),
-                                        cli_str(cli, span->project),
-                                        span->mostly ? cli_str(cli, span->mostly->what) : "" });
+        cli_table_row(
+            &table,
+            (const char *[]){
+                cli_str(cli, span->trace), cli_time_text(cli, (uint64_t)span->time * 1000000),
+                ms(cli, span->duration_ns), title(cli, span), cli_str(cli, span->project),
+                span->mostly ? cli_str(cli, span->mostly->what) : "", cli_str(cli, span->shape) });
     }
     if (reply->n_spans)
         cli_table_print(&table, stdout);
@@ -84,9 +88,12 @@ static void trace_print(struct cli *cli, const CONSOLE_PB(Trace) * trace)
     struct cli_table table;
     double whole_ns = 1;
 
-    printf("%s at %s%s%s took %s, and %s of CPU\n\n", title(cli, root),
+    printf("%s at %s%s%s took %s, and %s of CPU\n", title(cli, root),
            cli_time_text(cli, (uint64_t)root->time * 1000000), root->project.len ? " for " : "",
            cli_str(cli, root->project), ms(cli, root->duration_ns), ms(cli, trace->cpu_ns));
+    if (root->shape.len)
+        printf("The query: %s\n", cli_one_line(&cli->arena, ch_bytes_of(root->shape)));
+    putchar('\n');
     for (size_t i = 0; i < trace->n_spans; i++)
         if (trace->spans[i]->offset_ns + trace->spans[i]->duration_ns > whole_ns)
             whole_ns = trace->spans[i]->offset_ns + trace->spans[i]->duration_ns;
