@@ -13,7 +13,7 @@
 typedef Google__Datastore__V1__AggregationQuery aggregation_query;
 typedef Google__Datastore__V1__AggregationQuery__Aggregation aggregation_proto;
 
-enum { DEPTH_MAX = 50 };
+enum { DEPTH_MAX = 50, USUAL_BYTES = 200 };
 
 struct writer {
     struct base_buf *out;
@@ -25,16 +25,25 @@ static bool has_room(const struct writer *w)
     return w->out->len < w->end;
 }
 
-static void put(struct writer *w, struct base_bytes text)
+/* Every query pays for its shape, so a literal is copied inline. */
+static inline void put(struct writer *w, struct base_bytes text)
 {
-    if (has_room(w))
-        base_buf_put_bytes(w->out, text);
+    struct base_buf *out = w->out;
+    if (!has_room(w))
+        return;
+    if (out->cap - out->len < text.len)
+        base_buf_reserve(out, USUAL_BYTES + text.len);
+    memcpy(out->data + out->len, text.data, text.len);
+    out->len += text.len;
 }
 
 /* Begins a list with `head`, or goes on with a comma. */
-static void put_item(struct writer *w, size_t i, const char *head)
+static inline void put_item(struct writer *w, size_t i, const char *head)
 {
-    put(w, base_bytes_str(i ? ", " : head));
+    if (i)
+        PUT(w, ", ");
+    else
+        put(w, base_bytes_str(head));
 }
 
 static void put_name(struct writer *w, ProtobufCBinaryData name)
