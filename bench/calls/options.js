@@ -16,8 +16,8 @@ DIR is a build directory, or a directory of programs. Ratios compare with the fi
                                     shards      upserts and queries in a database of three shards, beside one of one shard
   --suites orders|table           one suite with much data, random keys and deferred work. It takes --generator and these:
     --rows 1000000                  orders, or Bigtable rows of --table-value-bytes. Several numbers take turns: 500000,5000000
-    --operations all                or some. orders: lookup, query, count, sum, export, update, ycsb-a, ycsb-b, ycsb-e, index, and
-                                    load, which discards kept data if you name it. table: read, scan, write
+    --operations all                or some. orders: lookup, query, sort, count, sum, export, update, ycsb-a, ycsb-b, ycsb-e, index,
+                                    ranked, and load, which discards kept data if you name it. table: read, scan, write
     --cache-bytes N                 each tabletserver's block cache; a row cache gets half. The default is each build's own
     --postgres yes                  whether it takes part in orders. Its buffers equal all caches of the last build together
     --data DIR                      keep the loaded data there, and use it again for a build of the same NAME
@@ -71,7 +71,8 @@ const DEFAULTS = {
 const SUITE_DEFAULTS = { seconds: '0.6', rows: '4000', 'table-rows': '1000000', 'table-value-bytes': '1000' };
 // In the order in which they run: reads see the data as it was loaded, and no write maintains the index.
 const LARGE_OPERATIONS = new Map([
-  ['orders', ['load', 'lookup', 'query', 'count', 'sum', 'export', 'update', 'ycsb-a', 'ycsb-b', 'ycsb-e', 'index']], ['table', ['read', 'scan', 'write']]]);
+  ['orders', ['load', 'lookup', 'query', 'sort', 'count', 'sum', 'export', 'update', 'ycsb-a', 'ycsb-b', 'ycsb-e', 'index', 'ranked']],
+  ['table', ['read', 'scan', 'write']]]);
 const LARGE_DEFAULTS = { rows: '1000000', operations: 'all', rounds: '3', seconds: '3' }, ONLY_LARGE = ['postgres', 'data'];
 const LARGE_FLAGS = [...Object.keys(LARGE_DEFAULTS), ...ONLY_LARGE, 'suites', 'cache-bytes', 'table-value-bytes', 'generator'];
 
@@ -113,6 +114,7 @@ function parse() {
     options.sizes = [...new Set(options.rows.split(',').map(Number))];
     [options.rows] = options.sizes;
     options.operations = large.filter(operation => options.operations.includes(operation));
+    if (options.operations.includes('ranked') && !options.operations.includes('index')) throw new Error('the operation ranked needs index');
     if (new Set(options.builds.map(build => build.name)).size < options.builds.length) throw new Error('give each build its own NAME');
   }
   for (const name of ['machines', 'rounds', 'seconds', 'rows', 'table-rows', 'cache-bytes', 'queryservers']) options[name] = Number(options[name]);

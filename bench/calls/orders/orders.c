@@ -24,6 +24,7 @@ static const struct mix {
     { "orders-warm", EVERY_BLOCK, ORDER_QUERY },
     { "orders-lookup", UNIFORM, ORDER_LOOKUP },
     { "orders-query", UNIFORM, ORDER_QUERY },
+    { "orders-sort", UNIFORM, ORDER_RANKED },
     { "orders-ranked", UNIFORM, ORDER_RANKED },
     { "orders-update", UNIFORM, ORDER_UPDATE },
     { "orders-count", UNIFORM, ORDER_COUNT },

@@ -24,7 +24,7 @@ enum order_verb {
     ORDER_UPDATE, /* replaces one that exists */
     ORDER_LOOKUP,
     ORDER_QUERY,  /* for the orders of this one's customer, by id */
-    ORDER_RANKED, /* the same by descending total and id, which needs the composite index */
+    ORDER_RANKED, /* the same by descending total and id, with or without the composite index */
     ORDER_SCAN,   /* `count` orders by id, from this one on */
     ORDER_COUNT,
     ORDER_SUM, /* of the totals */

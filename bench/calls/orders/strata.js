@@ -112,6 +112,10 @@ class OrdersStrata extends LargeStrata {
     return this.command('export', file, '--kinds', 'Order');
   }
 
+  allowSort(allowed) {
+    this.cluster.strata('setting', 'set', 'unindexed-queries', `${allowed}`);
+  }
+
   buildIndex() {
     fs.writeFileSync(`${this.data.work}/index.yaml`, INDEX);
     return this.command('index', 'load', 'index.yaml');

@@ -6,13 +6,14 @@
 //   stop(), rest()      stop them in order; kill them
 //   flags(flags)        complete the generator's flags
 //   exportTo(file), buildIndex()
+//   allowSort(allowed)  optional: whether a query may do without its index
 //   isSettled()         whether no deferred work is due
 //   describe()          the sizes of its data and caches
 'use strict';
 const fs = require('fs');
 const { setTimeout: sleep } = require('timers/promises');
 const { generate, generatorArguments } = require('../generator');
-const { execute } = require('../host');
+const { execute, retry } = require('../host');
 const options = require('../options');
 const { printMemory } = require('../report');
 const { opened, inTurns, noteMemory } = require('../turns');
@@ -45,7 +46,19 @@ async function measureExport(side) {
   }
 }
 
+// Afterwards the cluster refuses such queries again, so that those of `index` and `ranked` must use the index.
+async function measureSort(side) {
+  side.allowSort?.(true);
+  try {
+    await retry(() => generate({ ...flagsOf(side, 'sort'), calls: 1 }));
+    return await measureCalls(side, flagsOf(side, 'sort'));
+  } finally {
+    side.allowSort?.(false);
+  }
+}
+
 async function measure(side, operation) {
+  if (operation === 'sort') return measureSort(side);
   if (operation === 'export') return measureExport(side);
   if (operation !== 'index') return measureCalls(side, flagsOf(side, operation), defers(side, operation));
   const result = await measureCommand(side, () => side.buildIndex(), defers(side, operation));
