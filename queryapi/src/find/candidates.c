@@ -41,7 +41,7 @@ static size_t rows_max(const struct qry_candidates *c)
     return (size_t)MAX(c->request->server->config->unindexed_entities, 1) * ROWS_AN_ENTITY;
 }
 
-/* Moves c->rank to the source's next row. *found false: it has ended, or fetched all that it may. */
+/* Moves c->rank to the source's next row. *found false: it has ended or paused. */
 static CH_WAITS struct base_status step(struct qry_candidates *c, struct qry_source *source,
                                         bool *found)
 {

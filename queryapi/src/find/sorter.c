@@ -31,8 +31,8 @@ static struct base_status add_rows(struct sorting *s, const struct qry_stored *s
     qry_entity *entity;
     base_arena_reset(&s->decoded);
     BASE_TRY(qry_stored_entity(stored, &s->decoded, &entity));
-    struct base_status status = qry_entries_if(entity, users, c->plan->scans[0].index, &equalities,
-                                               &s->decoded, &entries);
+    struct base_status status =
+        qry_entries_if(entity, users, c->plan->scans[0].index, &equalities, &s->decoded, &entries);
     if (base_failed(status)) { /* the index could not be built either */
         status.code = BASE_FAILED_PRECONDITION;
         return base_status_wrap(status, "the query cannot be answered");
@@ -60,8 +60,8 @@ static CH_WAITS struct base_status read_all(struct sorting *s, const struct qry_
         size_t count = portion->count - from < READ_MAX ? portion->count - from : READ_MAX;
         base_arena_reset(&s->stored);
         struct qry_stored *stored = BASE_NEW_ARRAY(&s->stored, struct qry_stored, count);
-        BASE_TRY(
-            qry_output_read(&request, c->read, &by_key, portion->paths + from, count, stored, &got));
+        BASE_TRY(qry_output_read(&request, c->read, &by_key, portion->paths + from, count, stored,
+                                 &got));
         c->missing->entities_read += got;
         for (size_t i = 0; i < got; i++) {
             BASE_TRY(add_rows(s, &stored[i]));

@@ -5,7 +5,7 @@
 #include "entity/rows.h"
 #include "sources.h"
 
-/* Comparisons of names, for one pass over all plans of a query. Planning lets no other fiber run. */
+/* Comparisons of names, for one pass over all plans. Planning lets no other fiber run. */
 enum { STEPS_MAX = 20000000 };
 
 struct planning {

@@ -9,8 +9,8 @@
  *    Together the scans cover all. What the inequalities ask for beyond the range is checked on the
  *    suffix, and a row that fails tells where the next one can be (position.h). Nothing is sorted
  *    afterwards.
- * 2. All scans order by the query's orders, or all by their reverse. An index serves both directions
- *    of the key: where it has the other one, its scan reverses the ties (find/ties.h).
+ * 2. All scans order by the query's orders, or all by their reverse. An index serves both
+ *    directions of the key: where it has the other one, its scan reverses the ties (find/ties.h).
  * 3. When the indexes do not suffice, there is no plan, and the error says which one index
  *    would. A plan in memory scans that index as if it existed, and has the sources of its rows. */
 #ifndef QUERYAPI_PLAN_H
@@ -68,7 +68,7 @@ bool qry_plans_make_in_memory(const struct qry_query *query, const struct qry_in
                               struct qry_plan *plans) BASE_MUST_CHECK;
 /* The error that recommends an index. */
 struct base_status qry_plans_refuse(const struct qry_index *missing) BASE_MUST_CHECK;
-/* Narrows a plan without fixed components to the ranks from `rank` on, which has at most one value. */
+/* Narrows a plan without fixed components to the ranks from this first value on. */
 void qry_plan_begin_at(struct qry_plan *plan, struct base_bytes rank, struct base_arena *arena);
 /* Whether some scan reverses ties. Another index may spare it that. */
 bool qry_plans_reverse_ties(const struct qry_query *query, const struct qry_plan *plans);

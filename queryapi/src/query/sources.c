@@ -103,7 +103,7 @@ static struct qry_plan *by_equalities(const struct choosing *ch)
     return plan_of(ch, q, NULL);
 }
 
-/* `each_value`: an entity comes for each value of the order's property, in the order's direction. */
+/* `each_value`: an entity comes for each of its values, in the order's direction. */
 static struct qry_plan *by_order(const struct choosing *ch, const struct qry_order *order,
                                  bool each_value)
 {

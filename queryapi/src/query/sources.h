@@ -25,8 +25,8 @@ struct qry_sources {
  * qry_plans_make. */
 void qry_sources_make(const struct qry_plan *plan, const struct qry_index *indexes,
                       size_t index_count, uint64_t timestamp, struct base_arena *arena);
-/* The plans whose scans are read for `plan`: itself, its chosen source, or all sources that it would
- * try. Returns how many. */
+/* The plans whose scans are read for `plan`: itself, its chosen source, or all sources that it
+ * would try. Returns how many. */
 size_t qry_sources_read(const struct qry_plan *plan,
                         const struct qry_plan *read[QRY_SOURCES_MAX + 1]);
 

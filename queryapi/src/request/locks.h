@@ -16,8 +16,8 @@ struct base_status qry_is_pessimistic(struct qry_request *request,
 struct base_status qry_lock_reads(struct qry_request *request, const struct qry_hold *hold,
                                   struct txn_lock lock,
                                   uint64_t *timestamp) CH_WAITS BASE_MUST_CHECK;
-/* Advances the transaction's timestamp to one that a lock or a read has given, at least. ABORTED: something
- * that it has read may have changed. */
+/* Advances the transaction's timestamp to one that a lock or a read has given, at least. ABORTED:
+ * something that it has read may have changed. */
 struct base_status qry_refresh(struct qry_request *request, struct qry_hold *hold, bool in_commit,
                                uint64_t timestamp) CH_WAITS BASE_MUST_CHECK;
 /* Locks rows for writing before they are read, and gives the timestamp to read at. Too many rows

@@ -2,7 +2,8 @@
  * (model.h): the results, their order, their pages by cursors, offsets, counts and sums must agree.
  * A cursor must also hold in a query with other filters, another projection or reversed orders.
  * When an index is said to be missing, then loading the very stanza that was recommended must be
- * enough, also with the other direction of the key. Each seed is a set of entities, with some queries. */
+ * enough, also with the other direction of the key. Each seed is a set of entities, with some
+ * queries. */
 #include <math.h>
 #include <stdio.h>
 #include <stdlib.h>

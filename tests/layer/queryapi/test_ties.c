@@ -25,8 +25,9 @@ static bool is_before(const struct paging *p, int a, int b)
 static CH_WAITS void page_through(struct bed *t, const struct paging *p, size_t scans)
 {
     qry_run_query_request *request = bed_request(
-        t, RUN_QUERY, "{" GQL("SELECT * FROM Order %s ORDER BY created %s, __key__ %s LIMIT %d") "}",
-        p->where, p->created_descending ? "DESC" : "ASC", p->key_descending ? "DESC" : "ASC", PAGE);
+        t, RUN_QUERY,
+        "{" GQL("SELECT * FROM Order %s ORDER BY created %s, __key__ %s LIMIT %d") "}", p->where,
+        p->created_descending ? "DESC" : "ASC", p->key_descending ? "DESC" : "ASC", PAGE);
     for (int seen = 0, last = 0; seen < ORDERS;) {
         uint64_t scanned = t->store.scanned;
         qry_run_query_reply *reply = bed_send(t, RUN_QUERY, request, NULL);
@@ -92,6 +93,6 @@ BED_TEST(ties_in_a_long_walk)
         bed_call(t, AGGREGATE,
                  "{" GQL("AGGREGATE COUNT(*) OVER (SELECT * FROM Order WHERE state = 0 ORDER BY "
                          "created DESC)") "}");
-    cr_assert_eq(reply->batch->aggregation_results[0]->aggregate_properties[0]->value->integer_value,
-                 MANY);
+    cr_assert_eq(
+        reply->batch->aggregation_results[0]->aggregate_properties[0]->value->integer_value, MANY);
 }

@@ -43,8 +43,8 @@ static CH_WAITS void await_builds(struct bed *t)
 /* The explain metrics of an ad hoc query, as JSON. */
 static CH_WAITS const char *explain(struct bed *t, const char *gql, int results)
 {
-    const qry_run_query_reply *reply =
-        bed_call(t, bed_ad_hoc(RUN_QUERY), "{'explainOptions':{'analyze':true}," GQL("%s") "}", gql);
+    const qry_run_query_reply *reply = bed_call(
+        t, bed_ad_hoc(RUN_QUERY), "{'explainOptions':{'analyze':true}," GQL("%s") "}", gql);
     cr_assert_eq(reply->batch->n_entity_results, (size_t)results, "%s", gql);
     return bed_json(t, reply->explain_metrics);
 }
@@ -76,8 +76,8 @@ BED_TEST(past_a_limit_the_error_names_it_and_the_index)
     config->unindexed_queries = true;
     uint64_t gets = t->store.entity_gets;
     bed_fails(t, RUN_QUERY, BASE_FAILED_PRECONDITION,
-              "more than 100 entities (the setting unindexed-entities): no matching index found. "
-              RECOMMENDED,
+              "more than 100 entities (the setting unindexed-entities): no matching index "
+              "found. " RECOMMENDED,
               "{" OF_ALL "}");
     cr_assert_eq(t->store.entity_gets, gets, "the index alone shows that there are too many");
     bed_fails(t, AGGREGATE, BASE_FAILED_PRECONDITION, "unindexed-entities",
@@ -124,8 +124,9 @@ BED_TEST(the_source_with_the_fewest_entities_is_read)
     has(plan, "\"documents_scanned\":\"10\"");
     has(plan, "\"readOperations\":\"10\"");
     /* A composite index narrows the search too. */
-    const char *both = "SELECT * FROM Order WHERE customer = 1 AND created > 1900 ORDER BY created, "
-                       "state";
+    const char *both =
+        "SELECT * FROM Order WHERE customer = 1 AND created > 1900 ORDER BY created, "
+        "state";
     write_orders(t, ORDERS, 1, 10);
     ((struct qry_config *)t->server->config)->unindexed_entities = 50;
     bed_fails(t, bed_ad_hoc(RUN_QUERY), BASE_FAILED_PRECONDITION, RECOMMENDED, "{" GQL("%s") "}",
@@ -180,10 +181,10 @@ BED_TEST(a_transaction_records_all_that_was_scanned)
         int id, customer, created;
         enum base_code code;
     } changes[] = {
-        { 78, 78, 5000, BASE_OK },         /* another customer's order */
-        { 77, 77, 5000, BASE_ABORTED },    /* one that was read, but was no result */
-        { 9000, 77, 6000, BASE_ABORTED },  /* a new one */
-        { 278, 77, 7000, BASE_ABORTED },   /* one that has become this customer's */
+        { 78, 78, 5000, BASE_OK },        /* another customer's order */
+        { 77, 77, 5000, BASE_ABORTED },   /* one that was read, but was no result */
+        { 9000, 77, 6000, BASE_ABORTED }, /* a new one */
+        { 278, 77, 7000, BASE_ABORTED },  /* one that has become this customer's */
     };
     start(t)->unindexed_queries = true;
     for (size_t i = 0; i < sizeof(changes) / sizeof(changes[0]); i++) {
@@ -240,7 +241,8 @@ BED_TEST(a_transaction_that_passes_a_new_index_stays_serializable)
              "'9000'}}}}]}",
              writing);
     const char *reading = begin(t, "{}");
-    const qry_run_query_reply *reply = bed_call(t, RUN_QUERY, "{" IN_TRANSACTION OF_ONE "}", reading);
+    const qry_run_query_reply *reply =
+        bed_call(t, RUN_QUERY, "{" IN_TRANSACTION OF_ONE "}", reading);
     cr_assert_eq(id_of(reply->batch->entity_results[0]), 9000);
     /* The range of a deleted index would not show a new order. Its rows stay for a while. */
     t->store.scan_us = 1000000;
@@ -265,7 +267,8 @@ BED_TEST(the_index_is_built_behind_the_answer)
     const qry_run_query_reply *reply = bed_call(t, RUN_QUERY, "{'explainOptions':{}," OF_ONE "}");
     has(bed_json(t, reply->explain_metrics), "(customer ASC, created DESC, __name__ DESC)");
     /* Each side of an OR may lack its own. */
-    bed_call(t, RUN_QUERY, "{" GQL("SELECT * FROM Order WHERE a = 1 OR b = 1 ORDER BY created") "}");
+    bed_call(t, RUN_QUERY,
+             "{" GQL("SELECT * FROM Order WHERE a = 1 OR b = 1 ORDER BY created") "}");
     cr_assert_eq(indexes(t)->n_indexes, 3U);
 }
 
@@ -308,7 +311,8 @@ BED_TEST(a_wait_that_is_too_long_names_the_build_and_its_progress)
     cr_assert_eq(status.code, BASE_DEADLINE_EXCEEDED);
     cr_assert_lt(ch_now(t->env) - began, QRY_DEADLINE_S * CH_S);
     has(base_status_text(&status), "index 1, Order (state, created DESC), which is being built");
-    long done = strtol(strstr(base_status_text(&status), "at least ") + strlen("at least "), NULL, 10);
+    long done =
+        strtol(strstr(base_status_text(&status), "at least ") + strlen("at least "), NULL, 10);
     cr_assert(done > 0 && done < ORDERS, "%s", base_status_text(&status));
     base_status_free(&status);
     bed_fails(t, RUN_QUERY, BASE_DEADLINE_EXCEEDED,

@@ -175,10 +175,10 @@ static CH_WAITS void compare_with_indexes(struct world *w)
 static const char *aggregation(struct world *w)
 {
     const struct model_query *q = &w->query;
-    const char *sum = q->by_key || q->distinct_count || pick(w, 3) == 0
-                          ? ""
-                          : TEXT(",{'sum':{'property':{'name':'%s'}}}",
-                                 model_names[pick(w, MODEL_PROPERTIES)]);
+    const char *sum =
+        q->by_key || q->distinct_count || pick(w, 3) == 0
+            ? ""
+            : TEXT(",{'sum':{'property':{'name':'%s'}}}", model_names[pick(w, MODEL_PROPERTIES)]);
     return TEXT("%s'aggregationQuery':{'aggregations':[{'count':{}}%s],'nestedQuery':%s}}}",
                 w->head, sum, w->body);
 }

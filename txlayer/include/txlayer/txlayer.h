@@ -269,7 +269,8 @@ struct base_status txn_lock(struct txn_client *client, const char *database,
                             const struct txn_lock *lock, ch_time deadline,
                             uint64_t *timestamp) CH_WAITS BASE_MUST_CHECK;
 /* Locks nothing, but confirms that the keys and ranges of `reads` are the same at `to`, which
- * txn_lock or a read has given, as at `from`. ABORTED: they may differ, or the database is sharded. */
+ * txn_lock or a read has given, as at `from`. ABORTED: they may differ, or the database is
+ * sharded. */
 struct base_status txn_refresh(struct txn_client *client, const char *database,
                                const struct txn_lock *reads, uint64_t from, uint64_t to,
                                ch_time deadline) CH_WAITS BASE_MUST_CHECK;
