@@ -50,6 +50,12 @@ row('Query.order PropertyOrder.property PropertyOrder.direction', 'Entities with
   assert.strictEqual(await found({ order: [{ ...prop('v'), direction: 'DESCENDING' }] }), 'e d c b a');
   assert.strictEqual(await found({ order: [prop('missing')] }), '');
 });
+row('Query.order', 'Unless the query sorts by `__key__`, ties come by key in the direction of the last order, as in Google\'s Firestore emulator. **Google\'s Datastore emulator returns them by ascending key.** Sort by `__key__` where the order matters: an index serves both of its directions.', async () => {
+  const down = { ...prop('odd'), direction: 'DESCENDING' };
+  assert.strictEqual(await found({ order: [down] }), 'e c a d b');
+  assert.strictEqual(await found({ order: [down, prop('__key__')] }), 'a c e b d');
+  assert.strictEqual(await found({ order: [prop('odd'), ...backwards] }), 'd b e c a');
+});
 row('Query.projection Projection.property', 'Projected properties must be indexed. An array gives one result for each value. Projected properties also order the results, as the index does. If `__key__` sorts before them, the query reads each entity. Timestamps return as integers, and UTF-8 blobs as strings.', async () => {
   await put(key('Project', 'a'), { v: list(int(1), int(2)), t: { timestamp_value: { seconds: 1 } } });
   const shown = async property => results(await run({ kind: kind('Project'), projection: [prop(property)] })).map(r => Object.values(r.entity.properties || {}).map(v => v.integer_value)[0]);
@@ -155,7 +161,7 @@ row('GqlQuery.named_bindings GqlQuery.positional_bindings GqlQueryParameter.valu
 });
 
 section('Explained queries');
-row('RunQueryRequest.explain_options RunAggregationQueryRequest.explain_options ExplainOptions.analyze RunQueryResponse.explain_metrics RunAggregationQueryResponse.explain_metrics ExplainMetrics.plan_summary PlanSummary.indexes_used', 'Lists the indexes used. The query runs only with `analyze`.', async () => {
+row('RunQueryRequest.explain_options RunAggregationQueryRequest.explain_options ExplainOptions.analyze RunQueryResponse.explain_metrics RunAggregationQueryResponse.explain_metrics ExplainMetrics.plan_summary PlanSummary.indexes_used', 'Lists the indexes used. The query runs only with `analyze`. If it is [answered without its index](../guide/datastore.md#queries-without-their-index), an entry also has `in_memory` and `recommended_index`.', async () => {
   await prepare();
   const reply = await run({ kind: K, order: byV }, { explain_options: {} });
   assert(!reply.batch && !reply.explain_metrics.execution_stats);

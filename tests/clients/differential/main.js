@@ -89,7 +89,20 @@ if (!installed()) {
   console.log("skipped: Java or one of Google's Datastore and Firestore emulators is not installed");
   process.exit(77);
 }
+
+// The compatibility page says so.
+async function checkTies(peers) {
+  const projectId = 'ties', gqlQuery = { queryString: 'SELECT * FROM T ORDER BY v DESC' };
+  const mutations = [1, 2, 3].map(id => ({ upsert: { key: { path: [{ kind: 'T', id }] }, properties: { v: { integerValue: 5 } } } }));
+  const orders = await Promise.all(peers.map(async peer => {
+    await peer.call('Commit', { projectId, mode: 'NON_TRANSACTIONAL', mutations });
+    return (await peer.call('RunQuery', { projectId, gqlQuery })).batch.entityResults.map(({ entity }) => entity.key.path[0].id).join('');
+  }));
+  assert.deepStrictEqual(orders, ['321', '123', '321'], "the ties of Strata, Datastore's emulator and Firestore's");
+}
+
 script(() => withPeers(strata, peers => check(`${requests} generated requests leave no unknown difference`, async () => {
+  await checkTies(peers);
   const tally = { counts: {}, differences: [] };
   for (const i of range(Math.ceil(requests / PER_SEED))) await runSeed(peers, Number(firstSeed) + i, tally);
   for (const [verdict, count] of Object.entries(tally.counts).sort()) console.log(`${String(count).padStart(6)}  ${verdict}`);

@@ -22,6 +22,12 @@ shows '"people": 178000' gql "SELECT * FROM City WHERE tags = 'Rhine'" --json
 shows 'shard-0 txserver/0 m1' shards
 shows '{"n": 2}' gql 'SELECT COUNT(*) AS n FROM City' --json
 shows 2 gql 'SELECT COUNT(*) FROM City'
+shows City/Bern gql "SELECT * FROM City WHERE tags = 'Aare' ORDER BY lat" --without-index
+shows 134000 gql "SELECT SUM(people) FROM City WHERE tags = 'Aare'" --without-index
+shows '(tags ASC, __name__ ASC) filtered and sorted in memory, for lack of this index: - kind: City properties: - name: tags - name: lat results: 0 index entries read: 1 entities read: 1' \
+  gql "SELECT * FROM City WHERE tags = 'old' ORDER BY lat" --without-index --explain
+shows '"index_entries_scanned":"2"' gql 'SELECT COUNT(*) FROM City' --explain --json
+"$strata" index yaml | grep -q 'kind:' && fail "--without-index has made an index"
 shows City/Basel gql "SELECT * FROM City WHERE tags = 'old' ORDER BY people DESC"
 "$strata" index yaml >"$dir/index.yaml"
 grep -q 'direction: desc' "$dir/index.yaml" || fail "the index that a query got is not in $(cat "$dir/index.yaml")"
@@ -140,6 +146,7 @@ shows '0 results in' gql 'SELECT * FROM Bad'
 # The flags of `up` count for a cell that runs, as soon as the command returns. Without them it keeps its settings.
 shows 'POST /reset deletes' up --enforce-indexes --allow-reset
 refuses 'index' gql "SELECT * FROM City WHERE tags = 'old' ORDER BY lat"
+shows City/Bern gql "SELECT * FROM City WHERE tags = 'Aare' ORDER BY lat" --without-index
 "$strata" job update "$(dirname "$strata")/jobs/queryserver.yaml" || fail "an update from the job file"
 shows 'are refused' up
 curl -sf --noproxy '*' -X POST "http://$(eval "$("$strata" env)" && echo "$DATASTORE_EMULATOR_HOST")/reset" >/dev/null || fail reset
