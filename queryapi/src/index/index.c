@@ -89,17 +89,22 @@ qry_index_proto *qry_index_to_proto(const struct qry_index *in, struct base_aren
     return out;
 }
 
-/* The character at text.data[i], if it is beyond ASCII and YAML needs an escape for it: a control
- * character, a line break, a byte order mark or a noncharacter. Else 0. */
+/* The character at text.data[i], if it is beyond ASCII and needs an escape: for YAML a control
+ * character, a line break, a byte order mark or a noncharacter, and for a terminal a control of the
+ * text's direction. Else 0. */
 static unsigned special_at(struct base_bytes text, size_t i)
 {
     const uint8_t *at = text.data + i;
     if (text.len - i >= 2 && at[0] == 0xc2 && at[1] >= 0x80 && at[1] < 0xa0)
         return at[1];
+    if (text.len - i >= 2 && at[0] == 0xd8 && at[1] == 0x9c)
+        return 0x61c;
     if (text.len - i < 3 || (at[0] & 0xf0) != 0xe0)
         return 0;
     unsigned c = (at[0] & 0xfU) << 12 | (at[1] & 0x3fU) << 6 | (at[2] & 0x3fU);
-    return c == 0x2028 || c == 0x2029 || c == 0xfeff || c >= 0xfffe ? c : 0;
+    bool special = c == 0x200e || c == 0x200f || (c >= 0x2028 && c <= 0x202e) ||
+                   (c >= 0x2066 && c <= 0x2069) || c == 0xfeff || c >= 0xfffe;
+    return special ? c : 0;
 }
 
 /* A YAML scalar: plain where that is safe, else in double quotes. */

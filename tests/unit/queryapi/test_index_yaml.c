@@ -1,6 +1,7 @@
 /* index.yaml: what the public tools write is read; what is wrong is refused with its line. */
 #include "queryapi/index_list.h"
 
+#include "base/escape.h"
 #include "test.h"
 
 static struct base_arena arena;
@@ -38,12 +39,24 @@ Test(index_yaml, reads)
  * something else. */
 Test(index_yaml, stanzas_come_back)
 {
-    static const char *const names[] = { "a",           "a.b",           "yes",
-                                         "1",           "x: y",          "- z",
-                                         "q\"uote",     "back\\slash",   "\xc3\xa9t\xc3\xa9",
-                                         "#c",          "null",          "tab\there",
-                                         "\xc2\x85",    "a\xe2\x80\xa8", "\xef\xbb\xbf",
-                                         "\xef\xbf\xbf" };
+    static const char *const names[] = { "a",
+                                         "a.b",
+                                         "yes",
+                                         "1",
+                                         "x: y",
+                                         "- z",
+                                         "q\"uote",
+                                         "back\\slash",
+                                         "\xc3\xa9t\xc3\xa9",
+                                         "#c",
+                                         "null",
+                                         "tab\there",
+                                         "\xc2\x85",
+                                         "a\xe2\x80\xa8",
+                                         "\xef\xbb\xbf",
+                                         "\xef\xbf\xbf",
+                                         "a\xe2\x80\x8f",
+                                         "a\xd8\x9c" };
     for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++) {
         struct qry_index_property properties[] = { { base_bytes_str(names[i]), true },
                                                    { BASE_BYTES_LIT("last"), i % 2 } };
@@ -57,12 +70,16 @@ Test(index_yaml, stanzas_come_back)
         base_buf_put_str(&yaml, "indexes:\n");
         qry_index_put_stanza(&yaml, &index);
         base_buf_put_u8(&yaml, 0);
-        struct qry_index *back = parse((char *)yaml.data, &count);
+        struct base_buf shown = { 0 };
+        base_escape(base_bytes_str((char *)yaml.data), true, &shown); /* as for a terminal */
+        base_buf_put_u8(&shown, 0);
+        struct qry_index *back = parse((char *)shown.data, &count);
         cr_assert(count == 1 && qry_index_same(&back[0], &index), "%s", (char *)yaml.data);
         struct qry_index again;
         struct base_status status =
             qry_index_of_proto(qry_index_to_proto(&index, &arena), &arena, &again);
         cr_assert(!base_failed(status) && qry_index_same(&again, &index));
+        base_buf_free(&shown);
         base_buf_free(&yaml);
     }
 }
