@@ -196,8 +196,8 @@ static CH_WAITS struct base_status read_page(struct qry_walk *walk, struct qry_s
                                              const struct txn_scan *scan, struct base_arena *arena,
                                              struct txn_page *page)
 {
-    if (walk->make_page)
-        return walk->make_page(walk->maker, scan, arena, page);
+    if (walk->maker.self)
+        return walk->maker.make(walk->maker.self, scan, arena, page);
     if (stream->ties.plan)
         return qry_ties_scan(&stream->ties, scan, arena, page);
     return qry_read_scan(walk->request, walk->read, scan, arena, page);
@@ -234,7 +234,7 @@ static void prefetch_main(void *arg)
 static CH_WAITS void prefetch(struct qry_walk *walk, struct qry_stream *stream)
 {
     struct prefetch *ahead = &stream->ahead;
-    if (!walk->is_long || walk->make_page || walk->read->locks || !stream->more ||
+    if (!walk->is_long || walk->maker.self || walk->read->locks || !stream->more ||
         stream->count == 0 || stream->page < page_max(walk))
         return;
     struct base_bytes next = base_bytes_dup(&stream->arena, base_buf_bytes(&stream->next));

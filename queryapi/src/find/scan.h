@@ -6,6 +6,13 @@
 #include "query/position.h"
 #include "request/reads.h"
 
+/* Gives a walk its pages in place of the txlayer (sorter.h), unless `self` is NULL. */
+struct qry_page_maker {
+    struct base_status (*make)(void *self, const struct txn_scan *scan, struct base_arena *arena,
+                               struct txn_page *page) CH_WAITS_SLOT;
+    void *self;
+};
+
 struct qry_stream;
 struct qry_walk {
     struct qry_request *request;
@@ -22,10 +29,7 @@ struct qry_walk {
     const struct txn_mapping *mapping; /* for the first page of a plan with one scan; or NULL */
     size_t fetched,
         fetched_max; /* rows of all pages; not 0: it pauses at so many, without a place */
-    /* Not NULL: gives the pages, in place of the txlayer (sorter.h). */
-    struct base_status (*make_page)(void *maker, const struct txn_scan *scan,
-                                    struct base_arena *arena, struct txn_page *page) CH_WAITS_SLOT;
-    void *maker;
+    struct qry_page_maker maker;
 };
 
 /* Begins and ends at these places of the results. `page` 0: the walk is long. Close the walk in

@@ -108,8 +108,7 @@ void qry_sorter_open(struct qry_sorter *sorter, struct qry_walk *walk, struct qr
 {
     sorter->held = 0;
     qry_candidates_open(&sorter->candidates, walk->request, walk->read, missing, walk->plan);
-    walk->make_page = make_page;
-    walk->maker = sorter;
+    walk->maker = (struct qry_page_maker){ make_page, sorter };
 }
 
 void qry_sorter_close(struct qry_sorter *sorter)

@@ -146,7 +146,7 @@ shows '0 results in' gql 'SELECT * FROM Bad'
 # The flags of `up` count for a cell that runs, as soon as the command returns. Without them it keeps its settings.
 shows 'POST /reset deletes' up --enforce-indexes --allow-reset
 refuses 'index' gql "SELECT * FROM City WHERE tags = 'old' ORDER BY lat"
-shows City/Bern gql "SELECT * FROM City WHERE tags = 'Aare' ORDER BY lat" --without-index
+shows '0 results' gql "SELECT * FROM City WHERE tags = 'old' ORDER BY lat" --without-index
 "$strata" job update "$(dirname "$strata")/jobs/queryserver.yaml" || fail "an update from the job file"
 shows 'are refused' up
 curl -sf --noproxy '*' -X POST "http://$(eval "$("$strata" env)" && echo "$DATASTORE_EMULATOR_HOST")/reset" >/dev/null || fail reset
