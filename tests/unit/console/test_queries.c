@@ -1,5 +1,5 @@
-/* The statistics of many servers add up to those of the cluster. An index is suggested only while it
- * is missing, and is called unused only for the time of which every queryserver can tell. */
+/* The statistics of many servers add up to those of the cluster. An index is suggested only while
+ * it is missing, and is called unused only for the time of which every queryserver can tell. */
 #include <math.h>
 
 #include "base/codec.h"
