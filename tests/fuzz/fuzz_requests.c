@@ -124,6 +124,7 @@ static CH_WAITS void body(struct bed *t)
 {
     bed = t;
     bed_call(t, BEGIN, "{}"); /* the server is up */
+    ((struct qry_config *)t->server->config)->unindexed_queries = true;
     code = fuzz_main(count, words, one_round);
 }
 

@@ -46,8 +46,10 @@ static inline bool plan_query(const qry_query_proto *in, struct base_arena *aren
         indexes[i].id = i + 1;
         indexes[i].state = QRY_INDEX_READY;
     }
-    if (refused(qry_query_make(&scope, NULL, in, NULL, arena, &query)) ||
-        refused(qry_plans_make(&query, indexes, count, 0, arena, &plans, &missing)))
+    if (refused(qry_query_make(&scope, NULL, in, NULL, arena, &query)))
+        return false;
+    if (refused(qry_plans_make(&query, indexes, count, 0, arena, &plans, &missing)) &&
+        !qry_plans_make_in_memory(&query, indexes, count, 0, arena, plans))
         return false;
     use_cursor(&query, query.start_cursor, plans, arena);
     use_cursor(&query, query.end_cursor, plans, arena);

@@ -1,7 +1,9 @@
 /* sources.c: see sources.h. */
 #include "sources.h"
 
-enum { PROPERTIES_MAX = 16 }; /* of a composite source, so that the choice takes little time */
+#include "base/search.h"
+
+enum { PROPERTIES_MAX = 8 }; /* of a composite source, so that the choice takes little time */
 
 struct choosing {
     const struct qry_plan *plan;
@@ -19,10 +21,8 @@ struct choice {
 
 static bool has_equality(const struct qry_conjunction *c, struct base_bytes property)
 {
-    for (size_t i = 0; i < c->equal_count; i++)
-        if (base_bytes_eq(c->equals[i].property, property))
-            return true;
-    return false;
+    size_t at = BASE_SEARCH(i, c->equal_count, base_bytes_cmp(c->equals[i].property, property) < 0);
+    return at < c->equal_count && base_bytes_eq(c->equals[at].property, property);
 }
 
 /* Whether the suffix has the property. Then so has every result. */

@@ -225,6 +225,26 @@ BED_TEST(a_new_index_aborts_no_pessimistic_transaction)
     transactions_pass_builds(t);
 }
 
+/* Only the refused commit tells the transaction's server that the index has become ready. */
+BED_TEST(nor_does_an_index_that_another_server_builds)
+{
+    start(t)->create_indexes = true;
+    struct qry_server *first = t->server;
+    bed_second(t);
+    (void)ch_sleep_until(t->env, ch_in(t->env, CH_S)); /* it has looked for builds */
+    t->store.scan_us = 100000;
+    bed_call(t, RUN_QUERY, "{" OF_ONE "}");
+    t->client = t->second;
+    const char *transaction = begin(t, "{}");
+    get(t, transaction, "a");
+    cr_assert(first->builds, "the build has ended too early");
+    await_builds(t);
+    uint64_t aborted = t->store.aborted;
+    cr_assert_eq(outcome(t, transaction), BASE_OK);
+    cr_assert_eq(t->store.aborted, aborted + 1);
+    t->client = t->first;
+}
+
 BED_TEST(a_transaction_that_passes_a_new_index_stays_serializable)
 {
     start(t);
@@ -240,14 +260,16 @@ BED_TEST(a_transaction_that_passes_a_new_index_stays_serializable)
              "'9000'}]},'properties':{'customer':{'integerValue':'77'},'created':{'integerValue':"
              "'9000'}}}}]}",
              writing);
-    const char *reading = begin(t, "{}");
-    const qry_run_query_reply *reply =
-        bed_call(t, RUN_QUERY, "{" IN_TRANSACTION OF_ONE "}", reading);
+    const qry_run_query_reply *reply = bed_call(t, RUN_QUERY, "{" OF_ONE "}");
     cr_assert_eq(id_of(reply->batch->entity_results[0]), 9000);
-    /* The range of a deleted index would not show a new order. Its rows stay for a while. */
-    t->store.scan_us = 1000000;
+    /* The range of a deleted index stays empty, although the customer gets an order. */
+    const char *reading = begin(t, "{}");
+    bed_call(
+        t, RUN_QUERY,
+        "{" IN_TRANSACTION GQL("SELECT * FROM Order WHERE customer = 500 ORDER BY created") "}",
+        reading);
     bed_call(t, DELETE_INDEX, "{'id':'1'}");
-    change_order(t, 9001, 77, 9001);
+    change_order(t, 9001, 500, 9001);
     cr_assert_eq(outcome(t, reading), BASE_ABORTED);
 }
 
