@@ -27,7 +27,7 @@ export function keepSecret() {
 }
 
 /** JSON.stringify drops the sign of -0, and writes a large double as an integer. Proto3 JSON takes both as strings. */
-function exactly(_name: string, value: unknown) {
+export function exactly(_name: string, value: unknown) {
   if (Object.is(value, -0)) return '-0';
   return typeof value === 'number' && Math.abs(value) > Number.MAX_SAFE_INTEGER ? String(value) : value;
 }

@@ -27,7 +27,23 @@ export type Value = {
 export type Order = { property: { name: string }; direction?: string };
 export type Query = { order?: Order[]; limit?: number; offset?: number; startCursor?: string };
 export type Found = { entity: Entity; cursor?: string; version?: string; updateTime?: string };
-export type Batch = { entityResults?: Found[]; skippedResults?: number; endCursor?: string; moreResults: string };
+export type Batch = {
+  entityResults?: Found[];
+  skippedResults?: number;
+  endCursor?: string;
+  moreResults: string;
+  readTime?: string;
+};
+export type IndexUsed = { properties: string; query_scope: string; in_memory?: string; recommended_index?: string };
+export type ExecutionStats = {
+  resultsReturned?: string;
+  executionDuration?: string;
+  debugStats?: { documents_scanned?: string; index_entries_scanned?: string };
+};
+export type Explained = {
+  batch?: Pick<Batch, 'moreResults'>;
+  explainMetrics: { planSummary?: { indexesUsed?: IndexUsed[] }; executionStats?: ExecutionStats };
+};
 type Gql = ReturnType<typeof gql>;
 
 export const gql = (queryString: string) => ({ gqlQuery: { queryString, allowLiterals: true } });
@@ -42,12 +58,34 @@ export const gqlQuoted = (quote: string, text: string) =>
   quote;
 export const gqlName = (name: string) => gqlQuoted('`', name);
 
-export const RunQuery: Method<Partition & (Gql | { query: Query }), { batch: Batch; query?: Query }> =
-  'google.datastore.v1.Datastore/RunQuery';
-export const RunAggregation: Method<
-  Partition & Gql,
-  { batch: { aggregationResults: { aggregateProperties: Properties }[] } }
-> = 'google.datastore.v1.Datastore/RunAggregationQuery';
+type QueryRequest = Partition & (Gql | { query: Query }) & { readOptions?: { readTime?: string } };
+type Aggregated = { batch: { aggregationResults: { aggregateProperties: Properties }[] } };
+
+/** AdHoc takes Datastore's messages. Where a composite index is missing, it filters and sorts in memory, and creates none. */
+const service = (adHoc: boolean) => (adHoc ? 'strata.queryapi.v1.AdHoc' : 'google.datastore.v1.Datastore');
+export const queryMethod = (adHoc: boolean): Method<QueryRequest, { batch: Batch; query?: Query }> =>
+  `${service(adHoc)}/RunQuery`;
+export const aggregationMethod = (adHoc: boolean): Method<Partition & Gql, Aggregated> =>
+  `${service(adHoc)}/RunAggregationQuery`;
+export const explainMethod = (
+  adHoc: boolean,
+  aggregates: boolean,
+): Method<Partition & Gql & { explainOptions: { analyze: boolean } }, Explained> =>
+  `${service(adHoc)}/${aggregates ? 'RunAggregationQuery' : 'RunQuery'}`;
+export const RunQuery = queryMethod(false);
+export const RunAggregation = aggregationMethod(false);
+
+/** The query for all that follows the first `taken` results of a batch, with what is left of its own LIMIT and OFFSET. */
+export function restOf(query: Query, batch: Batch, taken = Infinity): Query | undefined {
+  const { entityResults: found = [], skippedResults = 0, endCursor, moreResults } = batch;
+  if (found.length <= taken && moreResults !== 'NOT_FINISHED') return undefined;
+  return {
+    ...query,
+    startCursor: found.length > taken ? found[taken - 1].cursor : endCursor,
+    offset: (query.offset ?? 0) - skippedResults,
+    limit: query.limit && query.limit - Math.min(found.length, taken),
+  };
+}
 
 export type Mutation = { insert: Entity } | (({ update: Entity } | { delete: Key }) & { baseVersion: string });
 export const Lookup: Method<Database & { keys: Key[] }, { found?: Found[] }> = 'google.datastore.v1.Datastore/Lookup';

@@ -1,5 +1,5 @@
-// Creates a composite index: from a form, or from the error of a query that lacks it.
-import { Checkbox, Group, NativeSelect, Stack, TextInput } from '@mantine/core';
+// Creates a composite index: from a form, or for a query that lacks it.
+import { Button, Checkbox, Group, NativeSelect, Stack, TextInput } from '@mantine/core';
 import { useState } from 'react';
 import { call, Failure } from '@/api/client';
 import { type Database, LoadIndexes } from '@/api/datastore';
@@ -23,26 +23,52 @@ async function create({ projectId, databaseId }: Database, definition: string) {
   );
 }
 
-const Definition = ({ text }: { text: string }) => (
+export const Definition = ({ text }: { text: string }) => (
   <code className="verbatim" aria-label="Entry of index.yaml" role="note">
     {text}
   </code>
 );
 
+export const CreateIndex = ({
+  database,
+  definition,
+  small,
+}: {
+  database: Database;
+  definition: string;
+  small?: boolean;
+}) => (
+  <Action
+    small={small}
+    verb="Create index"
+    question="Create the index that this query needs?"
+    details={<Definition text={definition} />}
+    run={() => create(database, definition)}
+  >
+    {effect(database)}
+  </Action>
+);
+
 /** As in Google's service, the text of the error is the only place that has the definition. */
-export function MissingIndex({ database, error }: { database: Database; error?: Failure }) {
+export function MissingIndex({
+  database,
+  error,
+  onAdHoc,
+}: {
+  database: Database;
+  error?: Failure;
+  onAdHoc?: () => void;
+}) {
   const definition = error?.status === 'FAILED_PRECONDITION' && error.message.match(/^- kind: .*/ms)?.[0];
   return (
     definition && (
-      <Group>
-        <Action
-          verb="Create index"
-          question="Create the index that this query needs?"
-          details={<Definition text={definition} />}
-          run={() => create(database, definition)}
-        >
-          {effect(database)}
-        </Action>
+      <Group gap="xs">
+        <CreateIndex database={database} definition={definition} />
+        {onAdHoc && (
+          <Button variant="default" onClick={onAdHoc}>
+            Try without creating an index
+          </Button>
+        )}
       </Group>
     )
   );

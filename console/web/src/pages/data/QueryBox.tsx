@@ -1,6 +1,6 @@
 // A box for GQL, and filters that write into it. The query is not in the address: it may build an index, so no link may run one.
-import { Button, Group, NativeSelect, Textarea, TextInput } from '@mantine/core';
-import { getHotkeyHandler } from '@mantine/hooks';
+import { Button, Checkbox, Group, NativeSelect, Textarea, TextInput } from '@mantine/core';
+import { getHotkeyHandler, useSessionStorage } from '@mantine/hooks';
 import { useState } from 'react';
 import { useAsk } from '@/api/client';
 import { type Found, gql, gqlName, type Partition, type Properties, RunQuery } from '@/api/datastore';
@@ -8,10 +8,12 @@ import { Panel } from '@/parts/Page';
 import { type Draft, newDraft, valueOf, withType } from './drafts';
 import { AddButton, RemoveButton, TypeInput, ValueInput } from './Fields';
 import { clausesOf, gqlLiteral, withOrder } from './gql';
+import { Plan } from './Plan';
 import { Results } from './Results';
 import { typeOf } from './values';
 
 type Filter = Draft & { operator: string };
+type Mode = 'run' | 'explain' | 'analyze';
 
 const OPERATORS = ['=', '!=', '<', '<=', '>', '>='];
 const WITHOUT_LITERAL = ['array', 'entity', 'geoPoint'];
@@ -31,11 +33,14 @@ export function QueryBox({ partition, kind, onOpen }: Props) {
   const all = `SELECT * FROM ${gqlName(kind)}`;
   const [text, setText] = useState(all);
   const [filters, setFilters] = useState<Filter[]>([]);
-  const [ran, setRan] = useState({ text, times: 0 });
+  const [adHoc, setAdHoc] = useSessionStorage({ key: 'adHoc', defaultValue: false, getInitialValueInEffect: false });
+  const [ran, setRan] = useState({ text, adHoc, mode: 'run' as Mode, times: 0 });
   const sample = useAsk(RunQuery, filters.length ? { ...partition, ...gql(`${all} LIMIT 25`) } : null, 0);
   const types = typesOf(sample.data?.batch.entityResults?.map(({ entity }) => entity.properties) ?? []);
   const broken = filters.some(filter => conditionOf(filter).problem);
-  const run = (query = text) => setRan({ text: query.replace(/[;\s]+$/, ''), times: ran.times + 1 }); // GQL has no semicolon
+  // GQL has no semicolon.
+  const run = (mode: Mode = 'run', query = text) =>
+    setRan({ text: query.replace(/[;\s]+$/, ''), adHoc, mode, times: ran.times + 1 });
   const onKeyDown = getHotkeyHandler(['Enter', 'mod+Enter'].map(keys => [keys, () => broken || run()]));
 
   function filter(next: Filter[]) {
@@ -48,9 +53,15 @@ export function QueryBox({ partition, kind, onOpen }: Props) {
   function sort(property?: string, descending?: boolean) {
     const sorted = withOrder(text.replace(/[;\s]+$/, ''), property, descending);
     setText(sorted);
-    run(sorted);
+    run('run', sorted);
   }
 
+  function repeatAdHoc() {
+    setAdHoc(true);
+    setRan({ ...ran, adHoc: true, times: ran.times + 1 });
+  }
+
+  const sent = { partition, text: ran.text, adHoc: ran.adHoc, onAdHoc: ran.adHoc ? undefined : repeatAdHoc };
   return (
     <>
       <Panel
@@ -103,8 +114,30 @@ export function QueryBox({ partition, kind, onOpen }: Props) {
             Run
           </Button>
         </Group>
+        <Group justify="space-between" align="start" gap="xs">
+          <Checkbox
+            radius="sm"
+            size="xs"
+            label="Without creating an index"
+            description="If a composite index is missing, the server filters and sorts a limited number of entities in memory."
+            checked={adHoc}
+            onChange={() => setAdHoc(!adHoc)}
+          />
+          <Group gap="xs">
+            <Button variant="default" size="xs" disabled={broken} onClick={() => run('explain')}>
+              Explain
+            </Button>
+            <Button variant="default" size="xs" disabled={broken} onClick={() => run('analyze')}>
+              Explain and run
+            </Button>
+          </Group>
+        </Group>
       </Panel>
-      <Results key={ran.times} partition={partition} text={ran.text} onOpen={onOpen} onSort={sort} />
+      {ran.mode === 'run' ? (
+        <Results key={ran.times} {...sent} onOpen={onOpen} onSort={sort} />
+      ) : (
+        <Plan key={ran.times} {...sent} analyze={ran.mode === 'analyze'} />
+      )}
     </>
   );
 }

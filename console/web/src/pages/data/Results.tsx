@@ -1,78 +1,68 @@
 // The results of a query, page by page.
+import { Group } from '@mantine/core';
 import { useState } from 'react';
 import { useAsk } from '@/api/client';
 import {
-  type Batch,
+  aggregationMethod,
   type Found,
   gql,
   type Partition,
   type Query,
-  RunAggregation,
-  RunQuery,
+  queryMethod,
+  restOf,
   type Value,
 } from '@/api/datastore';
 import { distinct } from '@/format';
 import { Answer } from '@/parts/Answer';
 import { Panel } from '@/parts/Page';
 import { type Column, Pager, Rows } from '@/parts/Rows';
+import { useDownload } from './Download';
+import { isAggregation } from './gql';
 import { MissingIndex } from './NewIndex';
 import { PropertyRows } from './PropertyRows';
 import { cut, keyText, valueText } from './values';
 
-type Props = {
-  partition: Partition;
-  text: string;
+/** A query as it was sent. `onAdHoc` sends it again, without the index that it lacks. */
+export type Sent = { partition: Partition; text: string; adHoc: boolean; onAdHoc?: () => void };
+
+type Props = Sent & {
   onOpen: (found: Found) => void;
   onSort: (property?: string, descending?: boolean) => void;
 };
 
 const PAGE = 25;
 const PROPERTIES_MAX = 30;
-const AGGREGATES = /^\s*(aggregate\s|select\s+(count|count_up_to|sum|avg)\s*\()/i;
 
 const isSortable = (value: Value): boolean =>
   !value.excludeFromIndexes &&
   (value.arrayValue ? (value.arrayValue.values ?? []).some(isSortable) : !value.entityValue);
 
 export const Results = (props: Props) =>
-  AGGREGATES.test(props.text) ? <Aggregates {...props} /> : <Entities {...props} />;
+  isAggregation(props.text) ? <Aggregates {...props} /> : <Entities {...props} />;
 
-function Aggregates({ partition, text }: Props) {
-  const asked = useAsk(RunAggregation, { ...partition, ...gql(text) }, 0);
+function Aggregates({ partition, text, adHoc, onAdHoc }: Props) {
+  const asked = useAsk(aggregationMethod(adHoc), { ...partition, ...gql(text) }, 0);
   return (
     <Panel title="Results">
       <Answer to={asked}>
         {({ batch }) => <PropertyRows properties={batch.aggregationResults[0].aggregateProperties} home={partition} />}
       </Answer>
-      <MissingIndex database={partition} error={asked.error} />
+      <MissingIndex database={partition} error={asked.error} onAdHoc={onAdHoc} />
     </Panel>
   );
 }
 
-/** The query for all that follows this page, with what is left of its own LIMIT and OFFSET. */
-function restOf(
-  query: Query,
-  { entityResults: found = [], skippedResults = 0, endCursor, moreResults }: Batch,
-): Query | undefined {
-  if (found.length <= PAGE && moreResults !== 'NOT_FINISHED') return undefined;
-  return {
-    ...query,
-    startCursor: found.length > PAGE ? found[PAGE - 1].cursor : endCursor,
-    offset: (query.offset ?? 0) - skippedResults,
-    limit: query.limit && query.limit - Math.min(found.length, PAGE),
-  };
-}
-
-function Entities({ partition, text, onOpen, onSort }: Props) {
+function Entities({ partition, text, adHoc, onAdHoc, onOpen, onSort }: Props) {
   const [trail, setTrail] = useState<Query[]>([]);
   // The server answers GQL with the query as a message. Later pages use that, and ask for one entity more than they show.
   const rest = trail.at(-1);
   const page = useAsk(
-    RunQuery,
+    queryMethod(adHoc),
     { ...partition, ...(rest ? { query: { ...rest, limit: Math.min(rest.limit ?? Infinity, PAGE + 1) } } : gql(text)) },
     0,
   );
-  const next = page.data && restOf(rest ?? page.data.query ?? {}, page.data.batch);
+  const next = page.data && restOf(rest ?? page.data.query ?? {}, page.data.batch, PAGE);
+  const download = useDownload(partition, text, adHoc);
   const rows = page.data?.batch.entityResults?.slice(0, PAGE) ?? [];
   const names = distinct(rows.flatMap(({ entity }) => Object.keys(entity.properties ?? {}))).sort();
   const order = (rest ?? page.data?.query)?.order?.[0];
@@ -111,8 +101,14 @@ function Entities({ partition, text, onOpen, onSort }: Props) {
           ? 'Sorting leaves out the entities in which that property is missing or not indexed.'
           : `A click on a key opens the entity${names.length > PROPERTIES_MAX ? ' with all its properties' : ''}. A click on the head of an indexed column sorts.`
       }
-      tools={<Pager trail={trail} next={next} onChange={setTrail} />}
+      tools={
+        <Group gap="xs">
+          <Pager trail={trail} next={next} onChange={setTrail} />
+          {(rows.length > 0 || next || rest) && download.menu}
+        </Group>
+      }
     >
+      {download.notice}
       <Answer to={page} height={300}>
         {() => (
           <Rows
@@ -126,7 +122,7 @@ function Entities({ partition, text, onOpen, onSort }: Props) {
           />
         )}
       </Answer>
-      <MissingIndex database={partition} error={page.error} />
+      <MissingIndex database={partition} error={page.error} onAdHoc={onAdHoc} />
     </Panel>
   );
 }

@@ -1,4 +1,4 @@
-// Writes the parts of a GQL query.
+// Reads and writes the parts of a GQL query.
 import { gqlName, gqlQuoted, type Value } from '@/api/datastore';
 
 const string = (text: string) => gqlQuoted("'", text);
@@ -15,6 +15,9 @@ export function gqlLiteral(value: Value) {
     return `KEY(${keyValue.path.map(({ kind, id, name = '' }) => `${gqlName(kind)}, ${id ?? string(name)}`).join(', ')})`;
   return value.integerValue ?? String(value.booleanValue ?? null).toUpperCase();
 }
+
+export const isAggregation = (query: string) =>
+  /^\s*(aggregate\s|select\s+(count|count_up_to|sum|avg)\s*\()/i.test(query);
 
 /** A query as three texts: up to its ORDER BY, that clause, and its LIMIT and OFFSET. */
 export function clausesOf(query: string) {

@@ -40,7 +40,7 @@ export function indexingText({ excludeFromIndexes, arrayValue }: Value) {
 }
 
 /** Says where the key lies, unless that is `home`. */
-function referenceText(key: Key, home: Partition) {
+export function referenceText(key: Key, home: Partition) {
   const { projectId, databaseId = '', namespaceId = '' } = key.partitionId ?? {};
   const others = [
     projectId && projectId !== home.projectId && `project ${projectId}`,
