@@ -80,6 +80,7 @@ export type Span = {
   offsetNs?: number;
   pathNs?: number;
   mostly?: Share;
+  shape?: string;
 };
 export type TraceFilter = {
   seconds?: number;

@@ -87,7 +87,7 @@ export function Chart(props: Props) {
       <div ref={ref} style={{ height, overflow: 'hidden' }} aria-hidden />
       <div className="legend">
         {lines.map(({ name, href, values }, i) => (
-          <Link key={name} href={href}>
+          <Link key={i} href={href}>
             <Dot colour={colourOf(i)} /> {name} <b>{format(values.at(at ?? -1) ?? null)}</b>
           </Link>
         ))}

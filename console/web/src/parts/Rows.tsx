@@ -60,7 +60,7 @@ export function Rows<Row>({ rows = [], columns, empty, sort, first = 30, keyOf }
                 className={classOf(column)}
                 aria-sort={column.head === order ? 'descending' : column.sorting?.now}
               >
-                {column.value ? (
+                {column.value && !column.sorting ? (
                   <button className="plain" onClick={() => setOrder(column.head === order ? undefined : column.head)}>
                     {column.head === order && '↓ '}
                     {column.head}

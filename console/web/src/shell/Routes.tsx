@@ -15,7 +15,9 @@ import { MapPage } from '@/pages/map/MapPage';
 import { OperationsPage } from '@/pages/operations/OperationsPage';
 import { HeatPage } from '@/pages/performance/HeatPage';
 import { MetricPage } from '@/pages/performance/MetricPage';
+import { QueriesPage } from '@/pages/performance/QueriesPage';
 import { RequestsPage } from '@/pages/performance/RequestsPage';
+import { ShapePage } from '@/pages/performance/ShapePage';
 import { TracePage } from '@/pages/performance/TracePage';
 import { TracesPage } from '@/pages/performance/TracesPage';
 import { UsagePage } from '@/pages/usage/UsagePage';
@@ -27,7 +29,7 @@ export const SECTIONS = [
   { name: 'Health', path: '/health', has: /^\/health/, Icon: HeartPulse },
   { name: 'Map', path: '/map', has: /^\/map/, Icon: Waypoints },
   { name: 'Machines', path: '/machines', has: /^\/(machines|tasks)/, Icon: Server },
-  { name: 'Performance', path: '/performance', has: /^\/(performance|traces|metrics)/, Icon: Gauge },
+  { name: 'Performance', path: '/performance', has: /^\/(performance|traces|queries|metrics)/, Icon: Gauge },
   { name: 'Data', path: '/data', has: /^\/data/, Icon: Database },
   { name: 'Usage', path: '/usage', has: /^\/usage/, Icon: Receipt },
   { name: 'Operations', path: '/operations', has: /^\/operations/, Icon: Wrench },
@@ -54,6 +56,8 @@ export function Routes() {
         <Route path="/performance/heat" component={HeatPage} />
         <Route path="/traces" component={TracesPage} />
         <Route path="/traces/:id">{({ id }) => <TracePage id={id} />}</Route>
+        <Route path="/queries" component={QueriesPage} />
+        <Route path="/queries/:id">{({ id }) => <ShapePage id={id} />}</Route>
         <Route path="/metrics/:metric">{({ metric }) => <MetricPage metric={metric} />}</Route>
         <Route path="/data" component={EntitiesPage} />
         <Route path="/data/rows" component={RowsPage} />

@@ -10,21 +10,22 @@ import { AddButton, RemoveButton } from './Fields';
 const base64 = (text: string) =>
   btoa(Array.from(new TextEncoder().encode(text), byte => String.fromCharCode(byte)).join(''));
 const scalar = (text: string) => (/^[a-z_][\w.]*$/i.test(text) ? text : JSON.stringify(text));
-const effect = (database: Database) =>
-  `It is built from the entities in ${databaseName(database)}, and each later write keeps it up to date.`;
+const effect = (database: Database, subject = 'It') =>
+  `${subject} is built from the entities in ${databaseName(database)}, and each later write keeps it up to date.`;
 
-/** `definition` is an entry of index.yaml. Loading one that exists changes nothing. */
-async function create({ projectId, databaseId }: Database, definition: string) {
-  await call(LoadIndexes, { projectId, databaseId, yaml: base64(`indexes:\n${definition}\n`) }).catch(
-    (error: Failure) => {
-      if (error.status !== 'DEADLINE_EXCEEDED') throw error;
-      throw new Failure('The index is not ready yet. If the tab Indexes lists it, its build goes on.');
-    },
-  );
+/** Loading an index that exists changes nothing. */
+async function load({ projectId, databaseId }: Database, yaml: string) {
+  await call(LoadIndexes, { projectId, databaseId, yaml: base64(yaml) }).catch((error: Failure) => {
+    if (error.status !== 'DEADLINE_EXCEEDED') throw error;
+    throw new Failure('The index is not ready yet. If the tab Indexes lists it, its build goes on.');
+  });
 }
 
+/** `definition` is an entry of index.yaml. */
+const create = (database: Database, definition: string) => load(database, `indexes:\n${definition}\n`);
+
 export const Definition = ({ text }: { text: string }) => (
-  <code className="verbatim" aria-label="Entry of index.yaml" role="note">
+  <code className="verbatim" aria-label="Entry of index.yaml" role="note" data-plain="data">
     {text}
   </code>
 );
@@ -46,6 +47,19 @@ export const CreateIndex = ({
     run={() => create(database, definition)}
   >
     {effect(database)}
+  </Action>
+);
+
+/** `yaml` is a whole index.yaml. */
+export const CreateIndexes = ({ database, yaml, several }: { database: Database; yaml: string; several: boolean }) => (
+  <Action
+    small
+    verb={several ? 'Create indexes' : 'Create index'}
+    question={several ? 'Create these indexes?' : 'Create this index?'}
+    details={<Definition text={yaml} />}
+    run={() => load(database, yaml)}
+  >
+    {effect(database, several ? 'Each' : 'It')}
   </Action>
 );
 

@@ -3,10 +3,10 @@ import './performance.css';
 import type { ReactNode } from 'react';
 import { Page, TimeRange } from '@/parts/Page';
 
-const TABS = { Requests: '/performance', Traces: '/traces', 'Hot keys': '/performance/heat' };
+const TABS = { Requests: '/performance', Traces: '/traces', Queries: '/queries', 'Hot keys': '/performance/heat' };
 
-export const PerformancePage = ({ children }: { children: ReactNode }) => (
-  <Page title="Performance" tabs={TABS} tools={<TimeRange />}>
+export const PerformancePage = ({ tools = <TimeRange />, children }: { tools?: ReactNode; children: ReactNode }) => (
+  <Page title="Performance" tabs={TABS} tools={tools}>
     {children}
   </Page>
 );

@@ -1,4 +1,5 @@
 // One request on its way through the layers.
+import { Link } from 'wouter';
 import { useAsk } from '@/api/client';
 import { GetTrace, type Span, type Trace } from '@/api/console';
 import { bytes, count, distinct, duration, percent, plural, sum } from '@/format';
@@ -6,6 +7,8 @@ import { Answer, Silent } from '@/parts/Answer';
 import { Clock, Plain } from '@/parts/Figure';
 import { colourOf, Command, Dot, Facts, MachineLink, Meter, ProcessLink, Stat, Tag } from '@/parts/marks';
 import { Columns, Page, Panel } from '@/parts/Page';
+import { withQuery } from '@/paths';
+import { ShapeText } from './shapes';
 
 const jobOf = (span: Span) => span.process.split(/[/:]/)[0];
 
@@ -33,6 +36,7 @@ export function TracePage({ id }: { id: string }) {
 
 function Details({ spans, path = [], cpuNs, silent }: Trace) {
   const [root] = spans;
+  const query = spans.find(span => span.shape);
   const whole = sum(path, share => share.ns);
   return (
     <>
@@ -59,6 +63,14 @@ function Details({ spans, path = [], cpuNs, silent }: Trace) {
           note={`and ${bytes(root.bytesOut)} of reply`}
         />
       </Columns>
+      {query && (
+        <Panel
+          title="Query shape"
+          tools={<Link href={withQuery('/queries', { project: query.project })}>Query statistics →</Link>}
+        >
+          <ShapeText text={query.shape} />
+        </Panel>
+      )}
       <Waterfall spans={spans} />
       <Panel title="Where the time went" about="Along the longest path">
         <Columns>

@@ -12,10 +12,20 @@ import { Panel } from '@/parts/Page';
 import { type Column, numbers, Rows } from '@/parts/Rows';
 import { projectPath, useParameters } from '@/paths';
 import { PerformancePage } from './PerformancePage';
+import { ShapeText } from './shapes';
 
 const pathOf = (span: Span) => `/traces/${span.trace}`;
 const COLUMNS: Column<Span>[] = [
-  { head: 'Request', show: span => <Link href={pathOf(span)}>{span.name}</Link> },
+  {
+    head: 'Request',
+    wraps: true,
+    show: span => (
+      <div className="shape">
+        <Link href={pathOf(span)}>{span.name}</Link>
+        <ShapeText text={span.shape} />
+      </div>
+    ),
+  },
   numbers('Took', span => span.durationNs, duration, pathOf),
   {
     head: 'Mostly',

@@ -1,0 +1,49 @@
+// What the list of query shapes and the page of one shape share.
+import type { Database } from '@/api/datastore';
+import type { Place, Queries, Shape } from '@/api/queries';
+import { count, duration, period } from '@/format';
+import { Caveat, Silent } from '@/parts/Answer';
+import { Chart } from '@/parts/Chart';
+import { Panel } from '@/parts/Page';
+import { withQuery } from '@/paths';
+
+export const placeName = ({ project, database }: Place) => `${project} / ${database}`;
+export const databaseOf = ({ project, database }: Place): Database => ({
+  projectId: project,
+  databaseId: database === '(default)' ? '' : database,
+});
+export const shapePath = ({ id, project, database }: Shape) => withQuery(`/queries/${id}`, { project, database });
+
+export const ShapeText = ({ text }: { text?: string }) =>
+  text && (
+    <code className="verbatim" data-plain="data">
+      {text}
+    </code>
+  );
+
+/** Names the servers whose calls are not counted. */
+export const Gaps = ({ silent, outdated }: Queries) => (
+  <>
+    <Silent names={silent} />
+    <Caveat text={outdated && `Incomplete: ${outdated.join(', ')} must be upgraded to keep query statistics.`} />
+  </>
+);
+
+const PLOTS = {
+  stepNs: { title: 'Time in queries', format: duration },
+  stepCalls: { title: 'Calls', format: count },
+};
+
+type PlotProps = { of: keyof typeof PLOTS; reply: Queries; shapes: Shape[]; nameOf: (shape: Shape) => string };
+
+export function Plot({ of, reply: { times = [], stepSeconds }, shapes, nameOf }: PlotProps) {
+  const lines = shapes.map(shape => ({ name: nameOf(shape), href: shapePath(shape), values: shape[of] ?? [] }));
+  return (
+    <Panel
+      title={PLOTS[of].title}
+      about={<span data-plain="scale">In each step of {period(stepSeconds)}. The last step is still running.</span>}
+    >
+      <Chart times={times} lines={lines} format={PLOTS[of].format} height={170} />
+    </Panel>
+  );
+}
