@@ -14,7 +14,7 @@ const JSON_BYTES_MAX = 100 * 2 ** 20;
 const LIMIT = `${count(ENTITIES_MAX)} entities or ${bytes(JSON_BYTES_MAX)} of JSON`;
 
 const FORMATS = [
-  { name: 'CSV', ending: 'csv', about: 'Has no types for values inside arrays and entities.', linesOf: csvLines },
+  { name: 'CSV', ending: 'csv', about: 'Loses some types inside arrays and entities.', linesOf: csvLines },
   { name: 'JSON lines', ending: 'jsonl', about: 'Keeps all types.', linesOf: (all: Entity[]) => all.map(jsonLine) },
 ];
 
@@ -88,7 +88,7 @@ export function useDownload(partition: Partition, text: string, adHoc: boolean) 
   }
 
   const menu = (
-    <Menu position="bottom-end" width={290} withInitialFocusPlaceholder={false}>
+    <Menu position="bottom-end" width={350} shadow="md" withInitialFocusPlaceholder={false}>
       <Menu.Target>
         <Button variant="default" size="xs" leftSection={<Download size={14} />}>
           Download

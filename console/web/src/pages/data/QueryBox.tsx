@@ -117,7 +117,6 @@ export function QueryBox({ partition, kind, onOpen }: Props) {
         <Group justify="space-between" align="start" gap="xs">
           <Checkbox
             radius="sm"
-            size="xs"
             label="Without creating an index"
             description="If a composite index is missing, the server filters and sorts a limited number of entities in memory."
             checked={adHoc}

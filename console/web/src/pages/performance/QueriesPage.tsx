@@ -18,6 +18,7 @@ import { databaseOf, Gaps, placeName, Plot, shapePath, ShapeText } from './shape
 
 const LISTED_MAX = 100;
 const PLOTTED_MAX = 5;
+const STAGGER_SECONDS = 10; // servers that start together do so within this time
 
 /** By the names that the server sorts by. */
 const TOTALS: Record<string, Column<Shape>> = {
@@ -73,6 +74,7 @@ function useKept({ data, error }: Asked<Queries>): Asked<Queries> {
 const Largest = ({ reply, shapes }: { reply: Queries; shapes: Shape[] }) => (
   <Plot
     of="stepNs"
+    title="Time in the first shapes of the list"
     reply={reply}
     shapes={shapes.toSorted((a, b) => a.id.localeCompare(b.id))}
     nameOf={shape => `${shape.project}: ${cut(shape.shape, 90)}`}
@@ -131,8 +133,12 @@ function Shapes({ reply, sort, onSort }: { reply: Queries; sort: string; onSort:
           A shape is a query without its values. Each page of results is a call.{' '}
           {since && (
             <>
-              A server counts from its start: the first since <Clock at={since} />, and all since{' '}
-              <Clock at={completeSince} />.
+              The totals count from <Clock at={since} />.
+            </>
+          )}{' '}
+          {since && completeSince - since > STAGGER_SECONDS && (
+            <>
+              They lack some calls before <Clock at={completeSince} />, when the last server started.
             </>
           )}
         </>
@@ -159,7 +165,7 @@ function Missing({ suggestions }: { suggestions?: Suggestion[] }) {
   return (
     <Panel title="Missing indexes" about="Queries failed without them, or were answered in memory.">
       {suggestions?.map(suggestion => (
-        <Stack key={placeName(suggestion)} gap="xs" align="start">
+        <Stack key={placeName(suggestion)} gap="xs" align="start" className="suggestion">
           <Group justify="space-between" gap="xs" w="100%">
             <span>
               <Plain is="id">{placeName(suggestion)}</Plain>:{' '}
@@ -191,7 +197,7 @@ function Unused({ unused, unusedCaveats = [] }: Queries) {
   return (
     <Panel
       title="Unused indexes"
-      about="No query has read these composite indexes. Nothing is known of the time before, so a rare query may still need one."
+      about="No query has read these composite indexes since the time shown. Nothing is known of earlier queries."
     >
       {unusedCaveats.map(text => (
         <Caveat key={text} text={text} />

@@ -70,8 +70,8 @@ function Details({ reply, shape }: { reply: Queries; shape: Shape }) {
         </div>
       </Panel>
       <Columns>
-        <Plot of="stepNs" reply={reply} shapes={[shape]} nameOf={() => 'Time'} />
-        <Plot of="stepCalls" reply={reply} shapes={[shape]} nameOf={() => 'Calls'} />
+        <Plot title="Time" of="stepNs" reply={reply} shapes={[shape]} nameOf={() => 'Time'} />
+        <Plot title="Calls" of="stepCalls" reply={reply} shapes={[shape]} nameOf={() => 'Calls'} />
       </Columns>
       {missingIndex && (
         <Panel title="Missing index" about="As an entry of index.yaml">

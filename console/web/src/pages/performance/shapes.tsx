@@ -29,21 +29,22 @@ export const Gaps = ({ silent, outdated }: Queries) => (
   </>
 );
 
-const PLOTS = {
-  stepNs: { title: 'Time in queries', format: duration },
-  stepCalls: { title: 'Calls', format: count },
+type PlotProps = {
+  title: string;
+  of: 'stepNs' | 'stepCalls';
+  reply: Queries;
+  shapes: Shape[];
+  nameOf: (shape: Shape) => string;
 };
 
-type PlotProps = { of: keyof typeof PLOTS; reply: Queries; shapes: Shape[]; nameOf: (shape: Shape) => string };
-
-export function Plot({ of, reply: { times = [], stepSeconds }, shapes, nameOf }: PlotProps) {
+export function Plot({ title, of, reply: { times = [], stepSeconds }, shapes, nameOf }: PlotProps) {
   const lines = shapes.map(shape => ({ name: nameOf(shape), href: shapePath(shape), values: shape[of] ?? [] }));
   return (
     <Panel
-      title={PLOTS[of].title}
+      title={title}
       about={<span data-plain="scale">In each step of {period(stepSeconds)}. The last step is still running.</span>}
     >
-      <Chart times={times} lines={lines} format={PLOTS[of].format} height={170} />
+      <Chart times={times} lines={lines} format={of === 'stepNs' ? duration : count} height={170} />
     </Panel>
   );
 }
