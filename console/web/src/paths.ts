@@ -10,7 +10,7 @@ export const DATA_ONLY = (window as { dataOnly?: boolean }).dataOnly === true;
 /** Also set by /settings.js. The server then refuses every change. */
 export const READ_ONLY = (window as { readOnly?: boolean }).readOnly === true;
 export const HOME = DATA_ONLY ? '/data' : '/health';
-export const isServed = (path: string) => !DATA_ONLY || /^(#|\/data\b)/.test(path);
+export const isServed = (path: string) => !DATA_ONLY || /^(#|\/(data|queries)\b)/.test(path);
 
 export function withQuery(path: string, parameters: Parameters) {
   const query = new URLSearchParams(Object.entries(parameters).filter(([, value]) => value) as string[][]).toString();

@@ -81,6 +81,7 @@ export type Span = {
   pathNs?: number;
   mostly?: Share;
   shape?: string;
+  shapeId?: string;
 };
 export type TraceFilter = {
   seconds?: number;

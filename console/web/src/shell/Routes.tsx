@@ -23,7 +23,7 @@ import { TracesPage } from '@/pages/performance/TracesPage';
 import { UsagePage } from '@/pages/usage/UsagePage';
 import { Boundary } from '@/parts/Answer';
 import { Page } from '@/parts/Page';
-import { HOME, isServed } from '@/paths';
+import { DATA_ONLY, HOME, isServed } from '@/paths';
 
 export const SECTIONS = [
   { name: 'Health', path: '/health', has: /^\/health/, Icon: HeartPulse },
@@ -31,6 +31,8 @@ export const SECTIONS = [
   { name: 'Machines', path: '/machines', has: /^\/(machines|tasks)/, Icon: Server },
   { name: 'Performance', path: '/performance', has: /^\/(performance|traces|queries|metrics)/, Icon: Gauge },
   { name: 'Data', path: '/data', has: /^\/data/, Icon: Database },
+  // Otherwise it is a tab of Performance.
+  ...(DATA_ONLY ? [{ name: 'Queries', path: '/queries', has: /^\/queries/, Icon: Gauge }] : []),
   { name: 'Usage', path: '/usage', has: /^\/usage/, Icon: Receipt },
   { name: 'Operations', path: '/operations', has: /^\/operations/, Icon: Wrench },
   { name: 'Audit log', path: '/audit', has: /^\/audit/, Icon: ScrollText },

@@ -12,9 +12,9 @@ import { Clock, Figure, Plain } from '@/parts/Figure';
 import { Command, Tag } from '@/parts/marks';
 import { Columns, Panel } from '@/parts/Page';
 import { type Column, numbers, Rows } from '@/parts/Rows';
-import { useParameters, withQuery } from '@/paths';
+import { DATA_ONLY, useParameters, withQuery } from '@/paths';
 import { PerformancePage } from './PerformancePage';
-import { databaseOf, Gaps, placeName, Plot, shapePath, ShapeText } from './shapes';
+import { databaseOf, Gaps, placeName, Plot, shapePath, ShapeText, traceLink } from './shapes';
 
 const LISTED_MAX = 100;
 const PLOTTED_MAX = 5;
@@ -29,6 +29,8 @@ const TOTALS: Record<string, Column<Shape>> = {
   returned: numbers('Returned', shape => shape.rowsReturned, count, shapePath),
   errors: numbers('Errors', shape => shape.errors, count, shapePath),
 };
+
+const SLOW_TRACE: Column<Shape> = { head: 'Slow trace', show: traceLink };
 
 export function QueriesPage() {
   const [{ project, database, sort: wanted = '' }, set] = useParameters();
@@ -115,15 +117,7 @@ function Shapes({ reply, sort, onSort }: { reply: Queries; sort: string; onSort:
       sorting: { now: name === sort ? ('descending' as const) : undefined, next: () => onSort(name) },
     })),
     { head: 'Index used', show: Indexes, wraps: true, plain: 'data' },
-    {
-      head: 'Slow trace',
-      show: ({ trace, traceNs }) =>
-        trace && (
-          <Figure parts={`/traces/${trace}`} className="">
-            {duration(traceNs)}
-          </Figure>
-        ),
-    },
+    ...(DATA_ONLY ? [] : [SLOW_TRACE]),
   ];
   return (
     <Panel

@@ -6,11 +6,10 @@ import { ListQueries, type Queries, type Shape } from '@/api/queries';
 import { clock, count, duration } from '@/format';
 import { CreateIndex, Definition } from '@/pages/data/NewIndex';
 import { Answer, Empty } from '@/parts/Answer';
-import { Figure } from '@/parts/Figure';
 import { Facts } from '@/parts/marks';
 import { Columns, Page, Panel } from '@/parts/Page';
-import { useParameters } from '@/paths';
-import { databaseOf, Gaps, placeName, Plot, ShapeText } from './shapes';
+import { DATA_ONLY, useParameters } from '@/paths';
+import { databaseOf, Gaps, placeName, Plot, ShapeText, traceLink } from './shapes';
 
 const ALL = 2 ** 31;
 
@@ -42,7 +41,7 @@ export function ShapePage({ id }: { id: string }) {
 }
 
 function Details({ reply, shape }: { reply: Queries; shape: Shape }) {
-  const { calls = 1, totalNs = 0, errors, lastError, inMemoryCalls, trace, missingIndex } = shape;
+  const { calls = 1, totalNs = 0, errors, lastError, inMemoryCalls, missingIndex } = shape;
   const perCall = (total = 0, format = count) => `${format(total)}, or ${format(total / calls)} a call`;
   return (
     <>
@@ -60,11 +59,7 @@ function Details({ reply, shape }: { reply: Queries; shape: Shape }) {
               'Rows read': perCall(shape.rowsRead),
               'Rows returned': perCall(shape.rowsReturned),
               'Index used': shape.indexes?.map(name => <div key={name}>{name}</div>),
-              'Slowest kept trace': trace && (
-                <Figure parts={`/traces/${trace}`} className="">
-                  {duration(shape.traceNs)}
-                </Figure>
-              ),
+              'Slowest kept trace': !DATA_ONLY && traceLink(shape),
             }}
           />
         </div>

@@ -66,7 +66,9 @@ function Details({ spans, path = [], cpuNs, silent }: Trace) {
       {query && (
         <Panel
           title="Query shape"
-          tools={<Link href={withQuery('/queries', { project: query.project })}>Query statistics →</Link>}
+          tools={
+            <Link href={withQuery(`/queries/${query.shapeId}`, { project: query.project })}>Its statistics →</Link>
+          }
         >
           <ShapeText text={query.shape} />
         </Panel>

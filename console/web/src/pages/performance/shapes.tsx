@@ -1,4 +1,5 @@
 // What the list of query shapes and the page of one shape share.
+import { Link } from 'wouter';
 import type { Database } from '@/api/datastore';
 import type { Place, Queries, Shape } from '@/api/queries';
 import { count, duration, period } from '@/format';
@@ -13,6 +14,9 @@ export const databaseOf = ({ project, database }: Place): Database => ({
   databaseId: database === '(default)' ? '' : database,
 });
 export const shapePath = ({ id, project, database }: Shape) => withQuery(`/queries/${id}`, { project, database });
+
+export const traceLink = ({ trace, traceNs }: Shape) =>
+  trace && <Link href={`/traces/${trace}`}>{duration(traceNs)}</Link>;
 
 export const ShapeText = ({ text }: { text?: string }) =>
   text && (
