@@ -14,6 +14,14 @@ function address(front = 'console') {
   return `http://${host}:${fronts[front]}`;
 }
 
+// Calls a method of Datastore's REST API, which must succeed.
+async function rest(project, method, body) {
+  const reply = await fetch(`${address('datastore')}/v1/projects/${project}:${method}`,
+    { method: 'POST', headers: { 'content-type': 'application/json' }, body: JSON.stringify(body) });
+  if (!reply.ok) throw new Error(await reply.text());
+  return reply.json();
+}
+
 let browser;
 // Takes a route or a whole URL, and options of Playwright's newPage. page.errors collects what the browser's console complains of.
 async function open(route, options) {
@@ -39,4 +47,4 @@ async function close() {
   browser = undefined;
 }
 
-module.exports = { address, open, visit, close, strata };
+module.exports = { address, open, visit, close, rest, strata };

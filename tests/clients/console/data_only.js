@@ -23,12 +23,16 @@ module.exports = async () => {
     });
     await check('its pages open on the data, and neither ask for more nor link to more', async () => {
       await page.locator('#results tbody').waitFor();
-      assert.deepStrictEqual(await page.locator('a.section-link').allTextContents(), ['Data']);
-      for (const route of ['/data/indexes', '/data/rows', '/data/sql', '/data/tables', '/tasks/txserver/0']) {
+      assert.deepStrictEqual(await page.locator('a.section-link').allTextContents(), ['Data', 'Queries']);
+      for (const route of ['/data/indexes', '/data/rows', '/data/sql', '/data/tables', '/queries', '/tasks/txserver/0']) {
         await visit(page, route);
-        assert.deepStrictEqual(await page.locator('main a:not([href^="/data"], [href^="#"])').allTextContents(), [], route);
+        assert.deepStrictEqual(await page.locator('main a:not([href^="/data"], [href^="/queries"], [href^="#"])').allTextContents(), [], route);
       }
       assert.strictEqual(new URL(page.url()).pathname, '/data');
+      await visit(page, '/queries');
+      await page.locator('#query-shapes tbody a').first().click();
+      await page.locator('#totals').waitFor();
+      assert.deepStrictEqual(await page.locator('main a:not([href^="/queries"])').allTextContents(), []);
       assert.deepStrictEqual(page.errors, []);
     });
     await check('a cluster without queryservers says that it has no Datastore', async () => {

@@ -2,8 +2,8 @@
 const { assert } = require('../check');
 const { visit } = require('./browser');
 
-const PAGES = ['/health', '/map', '/machines', '/machines/*', '/tasks/*', '/performance', '/performance/heat', '/traces', '/traces/*', '/data',
-  '/data/indexes', '/data/rows', '/data/sql', '/data/tables', '/usage', '/usage/*', '/operations', '/audit'];
+const PAGES = ['/health', '/map', '/machines', '/machines/*', '/tasks/*', '/performance', '/performance/heat', '/traces', '/traces/*',
+  '/queries', '/queries/*', '/data', '/data/indexes', '/data/rows', '/data/sql', '/data/tables', '/usage', '/usage/*', '/operations', '/audit'];
 
 // Runs in the browser. A span's summary opens to its parts. The digits of "m2", "txserver/1" and "99.9th" are no number.
 function unlinked() {
@@ -23,7 +23,7 @@ async function check(page) {
 // Links are of one kind when they differ only in a name or in the values of their parameters.
 function kindOf(href) {
   const [path, query] = href.split('?');
-  return [path.replace(/^(\/machines|\/tasks|\/traces|\/usage|#projects)\/.*/, '$1/*'), ...new URLSearchParams(query).keys()].join(' ');
+  return [path.replace(/^(\/machines|\/tasks|\/traces|\/queries|\/usage|#projects)\/.*/, '$1/*'), ...new URLSearchParams(query).keys()].join(' ');
 }
 
 // Follows a link of each kind, from the page that is open and from those that it leads to.

@@ -1,7 +1,6 @@
 // A person must get true answers from every page: by mouse, keyboard or phone, in both themes, and while machines die. The script `pages` starts this one.
 const fs = require('fs');
 const { setTimeout: sleep } = require('timers/promises');
-const axe = require('axe-core');
 const { assert, check, finish } = require('../check');
 const checkBigtable = require('./bigtable');
 const { address, open, visit, close, strata } = require('./browser');
@@ -11,72 +10,19 @@ const checkEntities = require('./entities');
 const links = require('./links');
 const load = require('./load');
 const checkServer = require('./server');
+const { act, at, audit, button, openTab, panel, query, row, shows, withReplies } = require('./tab');
 
 const dir = process.env.STRATA_DIR;
 let page;
-const panel = name => page.locator(`section[aria-label^="${name}"]`);
-const button = (name, within = page) => within.getByRole('button', { name, exact: true });
-const shows = (name, text) => panel(name).filter({ hasText: text }).first().waitFor();
-const row = (name, text) => panel(name).locator('tr', { hasText: text }).first();
 const title = text => page.locator('h1', { hasText: text }).waitFor();
 async function until(condition) {
   for (const end = Date.now() + 60000; !await condition(); await sleep(100)) assert(Date.now() < end, `never true: ${condition}`);
-}
-
-async function act(verb, within) {
-  await button(`${verb}…`, within).click();
-  await button(verb).click();
-  await page.getByRole('dialog').waitFor({ state: 'hidden' });
 }
 
 async function deleteEntity() {
   await button('Delete…').click();
   await button('Delete').click();
   await until(async () => !await page.getByRole('dialog').count());
-}
-
-async function query(text) {
-  await page.getByLabel('GQL').fill(text);
-  await page.keyboard.press('Enter');
-}
-
-// What must hold for every page. The second theme changes only colours.
-async function audit() {
-  await links.check(page);
-  const violations = rules => page.evaluate(async runOnly => (await axe.run({ runOnly, resultTypes: ['violations'] })).violations
-    .map(({ id, nodes: [node] }) => `${id}: ${node.html} ${node.failureSummary}`).join().replaceAll('\n', ' '), rules);
-  for (const [colorScheme, width, rules] of [['dark', 360, ['color-contrast']], ['light', 1360, ['wcag2a', 'wcag2aa', 'wcag21a', 'wcag21aa']]]) {
-    await page.emulateMedia({ colorScheme });
-    await page.setViewportSize({ width, height: 860 });
-    await page.waitForFunction(scheme => document.documentElement.dataset.mantineColorScheme === scheme && !document.getAnimations().length, colorScheme);
-    const found = await violations(rules);
-    assert(!found, `${colorScheme}: ${found}`);
-    assert(await page.evaluate(() => document.documentElement.scrollWidth <= innerWidth), 'the page scrolls sideways');
-  }
-}
-
-// A check that begins at a route. The browser may complain of nothing but the failed calls that `expected` matches.
-const at = (route, what, work, expected = /^$/) => check(what, async () => {
-  page.errors.length = 0;
-  await visit(page, route);
-  await work();
-  assert.deepStrictEqual(page.errors.filter(error => !expected.test(error)), []);
-});
-
-// Runs `work` in a tab of its own. `change` may alter or hold back the replies of one method.
-async function withReplies(method, change, work) {
-  const tab = await open('nothing');
-  await tab.route(`**/${method}`, async route => {
-    const json = await (await route.fetch()).json();
-    await change(json, route.request().postData());
-    await route.fulfill({ json });
-  });
-  try {
-    await work(tab);
-  } finally {
-    await tab.unrouteAll({ behavior: 'ignoreErrors' });
-    await tab.close();
-  }
 }
 
 async function oddData() {
@@ -352,8 +298,7 @@ async function main() {
   await strata('backup', 'schedule', `${dir}/backups`);
   const stop = await load.start(2, 40);
   await checkServer();
-  page = await open('nothing');
-  await page.evaluate(axe.source);
+  page = await openTab();
   await data();
   await figures();
   await at('/health', 'every figure on every page is a link, and each kind of link leads to its parts', () => links.walk(page));
