@@ -30,17 +30,8 @@ export const Definition = ({ text }: { text: string }) => (
   </code>
 );
 
-export const CreateIndex = ({
-  database,
-  definition,
-  small,
-}: {
-  database: Database;
-  definition: string;
-  small?: boolean;
-}) => (
+export const CreateIndex = ({ database, definition }: { database: Database; definition: string }) => (
   <Action
-    small={small}
     verb="Create index"
     question="Create the index that this query needs?"
     details={<Definition text={definition} />}

@@ -1,5 +1,5 @@
 // Which indexes a query reads, and what it cost if it was run too.
-import { Group } from '@mantine/core';
+import { Stack } from '@mantine/core';
 import { useAsk } from '@/api/client';
 import { type Database, type ExecutionStats, explainMethod, gql, type IndexUsed } from '@/api/datastore';
 import { count, distinct, duration } from '@/format';
@@ -62,11 +62,9 @@ const Cost = ({ resultsReturned, executionDuration = '0s', debugStats }: Executi
 /** A query with OR may lack an index for each of its branches. */
 const Recommended = ({ database, indexes }: { database: Database; indexes: IndexUsed[] }) =>
   distinct(indexes.flatMap(index => index.recommended_index ?? [])).map(definition => (
-    <Group key={definition} align="end" gap="xs">
-      <div>
-        <p>This entry of index.yaml would spare the work in memory:</p>
-        <Definition text={definition} />
-      </div>
-      <CreateIndex small database={database} definition={definition} />
-    </Group>
+    <Stack key={definition} align="start" gap="xs">
+      <p>With this entry of index.yaml, the query would need no work in memory:</p>
+      <Definition text={definition} />
+      <CreateIndex database={database} definition={definition} />
+    </Stack>
   ));

@@ -29,6 +29,7 @@ const COLUMNS: Column<Span>[] = [
   numbers('Took', span => span.durationNs, duration, pathOf),
   {
     head: 'Mostly',
+    wraps: true,
     show: span =>
       span.mostly && (
         <Figure parts={pathOf(span)}>

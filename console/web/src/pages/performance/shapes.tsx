@@ -33,6 +33,8 @@ export const Gaps = ({ silent, outdated }: Queries) => (
   </>
 );
 
+const STEPS_MIN = 5;
+
 type PlotProps = {
   title: string;
   of: 'stepNs' | 'stepCalls';
@@ -41,14 +43,26 @@ type PlotProps = {
   nameOf: (shape: Shape) => string;
 };
 
-export function Plot({ title, of, reply: { times = [], stepSeconds }, shapes, nameOf }: PlotProps) {
-  const lines = shapes.map(shape => ({ name: nameOf(shape), href: shapePath(shape), values: shape[of] ?? [] }));
+export function Plot({ title, of, reply: { times = [], stepSeconds, since = 0 }, shapes, nameOf }: PlotProps) {
+  // Nothing is known of the steps before the first server started.
+  const first = Math.max(
+    0,
+    Math.min(
+      times.findIndex(end => end > since),
+      times.length - STEPS_MIN,
+    ),
+  );
+  const lines = shapes.map(shape => ({
+    name: nameOf(shape),
+    href: shapePath(shape),
+    values: times.map((end, i) => (end > since ? (shape[of]?.[i] ?? 0) : null)).slice(first),
+  }));
   return (
     <Panel
       title={title}
       about={<span data-plain="scale">In each step of {period(stepSeconds)}. The last step is still running.</span>}
     >
-      <Chart times={times} lines={lines} format={of === 'stepNs' ? duration : count} height={170} />
+      <Chart times={times.slice(first)} lines={lines} format={of === 'stepNs' ? duration : count} height={170} />
     </Panel>
   );
 }
