@@ -110,13 +110,14 @@ async function data() {
     await shows('strata / strata / txdata', /tabletserver\/\dm\d/);
     await audit();
   });
+  await until(async () => !(await strata('index', 'list', '--project', 'atlas')).includes('building')); // those of the sample's queries
   await strata('page', 'queryserver/0', 'faultz', 'queryapi.build=delay:2000');
   fs.writeFileSync(`${dir}/index.yaml`, 'indexes:\n- kind: City\n  properties:\n  - name: admin\n  - name: name\n');
   const built = strata('index', 'load', `${dir}/index.yaml`, '--project', 'atlas');
   await at('/data/indexes?database=atlas/', 'an index shows how far its build is, and can be deleted', async () => {
-    await audit();
-    await shows('Index builds', /City \(admin, name\) in atlas.*00 of about 4,000 entities/);
+    await shows('Index builds', /City \(admin, name\) in atlas.*[1-9][\d,]* of about 4,000 entities/);
     assert.match(await strata('operations'), /index \d+ on City in project atlas/);
+    await audit();
     await strata('page', 'queryserver/0', 'faultz', 'queryapi.build=off');
     await built;
     await act('Delete', row('Composite indexes', 'admin, name'));
