@@ -75,7 +75,7 @@ async function withoutIndex() {
   await strata('page', 'queryserver/0', 'configz', 'unindexed-entities=100');
   await on('box', 'past the limit of work in memory, only the index is offered', async () => {
     await choice().check();
-    await query(`${SORTED} LIMIT 1`);
+    await query(`${SORTED} OFFSET 200`);
     await page.getByRole('alert').filter({ hasText: /100.*recommended index is/s }).waitFor();
     await button('Create index…').waitFor();
     assert.strictEqual(await button('Try without creating an index').count(), 0);
