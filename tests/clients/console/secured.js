@@ -55,7 +55,7 @@ async function main() {
   });
   await check('an administrator on another computer gets every page, and may act', async () => {
     const pages = { health: 'Cluster prod is', map: 'p99', 'tasks/txserver/0': 'txserver listens', 'traces?job=queryserver': 'Datastore/Commit', 'performance/heat': 'Keys over time',
-      data: 'buy milk', 'data/tables': 'tabletserver/', usage: 'Writes', operations: 'in use' };
+      data: 'buy milk', 'data/tables': 'tabletserver/', usage: 'Writes', operations: 'in use', queries: 'SELECT * FROM' };
     for (const [route, text] of Object.entries(pages)) {
       await visit(page, `/${route}`);
       await page.locator('main', { hasText: text }).waitFor();
@@ -77,7 +77,7 @@ async function main() {
     await visit(looking, '/machines/m1');
     await looking.getByText('Read-only', { exact: true }).waitFor();
     assert(await looking.getByRole('button', { name: 'Cordon…' }).isDisabled());
-    for (const route of ['health', 'map', 'tasks/txserver/0', 'traces', 'performance/heat', 'data/tables', 'usage', 'operations']) await visit(looking, `/${route}`);
+    for (const route of ['health', 'map', 'tasks/txserver/0', 'traces', 'queries', 'performance/heat', 'data/tables', 'usage', 'operations']) await visit(looking, `/${route}`);
     assert.deepStrictEqual(looking.errors, []);
     await visit(looking, '/data');
     await looking.getByText("may not read users' data").first().waitFor();
