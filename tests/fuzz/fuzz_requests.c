@@ -114,6 +114,7 @@ static bool one_round(void)
         text.data[i] = text.data[i] == '\'' ? '"' : text.data[i];
     bool accepted = post(base_buf_bytes(&text));
     base_buf_free(&text);
+    ch_yield(); /* the simulator ends a fiber that holds the loop for long */
     return accepted;
 }
 
