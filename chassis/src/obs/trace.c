@@ -205,7 +205,8 @@ bool ch__trace_end(struct ch_env *env, const struct ch__served *served, struct b
     const struct ch_trace *trace = &ch_context_current()->trace;
     ch_time now = ch_now(env), took = now - served->start;
     bool tells = trace->inner && !served->gone && now < ch_context_deadline(CH_NEVER);
-    bool awaited = served->front || trace->inner || strncmp(served->path, "/google.", 8) == 0;
+    bool awaited = served->front || trace->inner || trace->shape.len ||
+                   strncmp(served->path, "/google.", 8) == 0;
     bool slow = awaited && took >= (tells ? WORTH_TELLING : tracer->settings->slow);
     bool failed = awaited && served->code != BASE_OK;
     if (!slow && !failed && !trace->sampled && !(tells && trace->shape.len))
