@@ -202,20 +202,10 @@ struct base_status qry_catalog_get(struct qry_request *request,
 
 /* ---- changes ---- */
 
-bool qry_catalog_may_grow(const struct qry_request *request, uint64_t timestamp)
+static bool has_stayed(const struct qry_definitions *old, const struct qry_definitions *new)
 {
-    struct qry_catalog_entry *entry;
-    HASH_FIND_STR(request->server->catalog.all, request->database, entry);
-    bool may = !entry || entry->definitions->version > timestamp;
-    for (size_t i = 0; !may && i < entry->definitions->count; i++)
-        may = entry->definitions->indexes[i].state == QRY_INDEX_BUILDING;
-    return may;
-}
-
-static bool has_grown(const struct qry_definitions *old, const struct qry_definitions *new)
-{
-    bool kept = old->version != new->version && !old->filling &&
-                !new->filling &&ch_proto_equal(&old->settings->base, &new->settings->base);
+    bool kept =
+        !old->filling && !new->filling &&ch_proto_equal(&old->settings->base, &new->settings->base);
     for (size_t i = 0; kept && i < old->count; i++) {
         const struct qry_index *index = &old->indexes[i];
         kept = index->state != QRY_INDEX_READY;
@@ -225,7 +215,7 @@ static bool has_grown(const struct qry_definitions *old, const struct qry_defini
     return kept;
 }
 
-bool qry_definitions_have_grown(struct qry_request *request, uint64_t from, uint64_t to)
+bool qry_definitions_have_stayed(struct qry_request *request, uint64_t from, uint64_t to)
 {
     struct txn_client *txn = request->server->txn;
     struct qry_definitions *old = NULL, *new = NULL;
@@ -233,10 +223,10 @@ bool qry_definitions_have_grown(struct qry_request *request, uint64_t from, uint
         qry_definitions_read(txn, request->database, from, request->deadline, &old);
     if (!base_failed(status))
         status = qry_definitions_read(txn, request->database, to, request->deadline, &new);
-    bool grown = base_status_drop(status) == BASE_OK && has_grown(old, new);
+    bool stayed = base_status_drop(status) == BASE_OK && has_stayed(old, new);
     qry_definitions_drop(old);
     qry_definitions_drop(new);
-    return grown;
+    return stayed;
 }
 
 struct base_status qry_write_check(const struct qry_request *request,

@@ -56,11 +56,9 @@ struct base_status qry_definitions_read(
     struct qry_definitions **definitions) CH_WAITS BASE_MUST_CHECK;
 void qry_definitions_drop(struct qry_definitions *definitions);
 
-/* Whether the cache suggests that an index was added or has become ready since `timestamp`. */
-bool qry_catalog_may_grow(const struct qry_request *request, uint64_t timestamp);
-/* Whether the definitions have changed between two timestamps, but have kept their settings and
- * every ready index. False if they cannot be read. */
-bool qry_definitions_have_grown(struct qry_request *request, uint64_t from, uint64_t to) CH_WAITS;
+/* Whether the definitions at `to` have the settings and every ready index of those at `from`. False
+ * if they cannot be read. */
+bool qry_definitions_have_stayed(struct qry_request *request, uint64_t from, uint64_t to) CH_WAITS;
 
 /* Whether the database's state allows a commit that has this version in its read set. */
 struct base_status qry_write_check(const struct qry_request *request,

@@ -3,6 +3,8 @@
 
 #include "chassis/log.h"
 
+enum { CHANGE_TRIES = 10 }; /* which take a second together */
+
 struct base_status qry_is_pessimistic(struct qry_request *request, bool *pessimistic)
 {
     struct qry_definitions *definitions;
@@ -28,11 +30,14 @@ struct base_status qry_lock_reads(struct qry_request *request, const struct qry_
     return txn_lock(request->server->txn, request->database, &lock, request->deadline, timestamp);
 }
 
-static CH_WAITS struct base_status refresh_reads(struct qry_request *request,
-                                                 const struct qry_hold *hold, bool with_version,
-                                                 uint64_t timestamp)
+enum checked { READS = 1, VERSION = 2 };
+
+/* Whether those rows are as at the transaction's timestamp. Writes in flight count. */
+static CH_WAITS struct base_status check(struct qry_request *request, const struct qry_hold *hold,
+                                         unsigned checked, uint64_t timestamp)
 {
-    const struct qry_reads *reads = qry_transaction_reads(hold);
+    static const struct qry_reads none;
+    const struct qry_reads *reads = checked & READS ? qry_transaction_reads(hold) : &none;
     struct txn_locker locker = qry_locker_of(hold->id, hold->since);
     struct txn_key *keys = BASE_NEW_ARRAY(request->arena, struct txn_key, reads->key_count + 1);
     for (size_t i = 0; i < reads->key_count; i++)
@@ -40,11 +45,19 @@ static CH_WAITS struct base_status refresh_reads(struct qry_request *request,
     keys[reads->key_count] = qry_version_key();
     struct txn_lock all = { .locker = &locker,
                             .keys = keys,
-                            .key_count = reads->key_count + with_version,
+                            .key_count = reads->key_count + (checked & VERSION ? 1 : 0),
                             .ranges = reads->ranges,
                             .range_count = reads->range_count };
     return txn_refresh(request->server->txn, request->database, &all, hold->timestamp, timestamp,
                        request->deadline);
+}
+
+/* The version row is asked about first, so that a conflict on other rows is not counted again. */
+static CH_WAITS bool only_version_changed(struct qry_request *request, const struct qry_hold *hold,
+                                          uint64_t timestamp)
+{
+    return base_status_drop(check(request, hold, VERSION, hold->timestamp)) == BASE_ABORTED &&
+           base_status_drop(check(request, hold, READS, timestamp)) == BASE_OK;
 }
 
 /* The version row counts as read: the range of an index that was dropped changes no more. But an
@@ -55,12 +68,11 @@ static CH_WAITS struct base_status check_reads(struct qry_request *request,
     const struct qry_reads *reads = qry_transaction_reads(hold);
     if (reads->key_count + reads->range_count == 0)
         return BASE_STATUS_OK;
-    struct base_status status = refresh_reads(request, hold, true, timestamp);
-    if (status.code != BASE_ABORTED || !qry_catalog_may_grow(request, hold->timestamp) ||
-        !qry_definitions_have_grown(request, hold->timestamp, timestamp))
-        return status;
-    base_status_free(&status);
-    return refresh_reads(request, hold, false, timestamp);
+    struct base_status status = check(request, hold, READS | VERSION, timestamp);
+    if (status.code == BASE_ABORTED && only_version_changed(request, hold, timestamp) &&
+        qry_definitions_have_stayed(request, hold->timestamp, timestamp))
+        base_status_free(&status);
+    return status;
 }
 
 struct base_status qry_refresh(struct qry_request *request, struct qry_hold *hold, bool in_commit,
@@ -71,6 +83,26 @@ struct base_status qry_refresh(struct qry_request *request, struct qry_hold *hol
     struct base_status status = later ? check_reads(request, hold, timestamp) : BASE_STATUS_OK;
     qry_transaction_fixed(hold, later && !base_failed(status) ? timestamp : hold->timestamp);
     return status;
+}
+
+/* A change that is in flight aborts commits before a read sees it. So this may have to wait. */
+bool qry_refresh_past_index(struct qry_request *request, struct qry_hold *hold)
+{
+    struct ch_env *env = request->server->env;
+    if (hold->may_have_committed || !only_version_changed(request, hold, hold->timestamp))
+        return false;
+    for (unsigned tries = 0; tries < CHANGE_TRIES; tries++) {
+        struct qry_definitions *now;
+        if (base_status_drop(qry_catalog_reload(request, &now)) != BASE_OK)
+            return false;
+        uint64_t timestamp = now->version > hold->timestamp ? now->read_at : 0;
+        qry_definitions_drop(now);
+        if (timestamp)
+            return base_status_drop(qry_refresh(request, hold, true, timestamp)) == BASE_OK;
+        if (ch_sleep_until(env, ch_in(env, CH_MS << tries)) == CH_CANCELLED)
+            return false;
+    }
+    return false;
 }
 
 static struct txn_range range_around(const struct txn_key *keys, size_t count,

@@ -20,6 +20,10 @@ struct base_status qry_lock_reads(struct qry_request *request, const struct qry_
  * something that it has read may have changed. */
 struct base_status qry_refresh(struct qry_request *request, struct qry_hold *hold, bool in_commit,
                                uint64_t timestamp) CH_WAITS BASE_MUST_CHECK;
+/* For a commit that was ABORTED. True: the reason was a new index, and the transaction's timestamp
+ * has advanced beyond it. Such an index may be built behind a query, at a time that no client
+ * knows. */
+bool qry_refresh_past_index(struct qry_request *request, struct qry_hold *hold) CH_WAITS;
 /* Locks rows for writing before they are read, and gives the timestamp to read at. Too many rows
  * are locked as one range. */
 struct base_status qry_lock_ahead(struct qry_request *request, const struct txn_locker *locker,

@@ -388,31 +388,17 @@ static CH_WAITS struct base_status recover(struct qry_committing *c, int conflic
     return BASE_STATUS_OK;
 }
 
-/* An index that is built behind a query changes the definitions at a time that no client knows. A
- * transaction that this has aborted tries again at a later timestamp, if its reads still hold. */
-static CH_WAITS void pass_new_index(struct qry_committing *c)
-{
-    struct qry_request *request = c->request;
-    struct qry_definitions *now;
-    if (!qry_catalog_may_grow(request, c->hold->timestamp) ||
-        base_status_drop(qry_catalog_reload(request, &now)) != BASE_OK)
-        return;
-    uint64_t timestamp = now->version > c->hold->timestamp ? now->read_at : 0;
-    qry_definitions_drop(now);
-    if (timestamp && base_status_drop(qry_refresh(request, c->hold, true, timestamp)) == BASE_OK) {
-        ch_sim_probe(request->server->env, "queryapi transaction passed a new index");
-        c->locked_at = timestamp;
-    }
-}
-
 struct base_status qry_attempt_all(struct qry_committing *c, int conflicts)
 {
     for (int tries = 1;; tries++) {
         if (conflicts && !c->locked_at)
             BASE_TRY(recover(c, conflicts));
         struct base_status status = attempt_patiently(c);
-        if (status.code == BASE_ABORTED && !c->locked_out && !c->locked_at && !may_repeat(c))
-            pass_new_index(c);
+        if (status.code == BASE_ABORTED && !c->locked_out && !c->locked_at && !may_repeat(c) &&
+            qry_refresh_past_index(c->request, c->hold)) {
+            ch_sim_probe(c->request->server->env, "queryapi transaction passed a new index");
+            c->locked_at = c->hold->timestamp;
+        }
         if (status.code != BASE_ABORTED || c->locked_out || tries == QRY_COMMIT_TRIES ||
             !(c->locked_at || may_repeat(c)))
             return status;
