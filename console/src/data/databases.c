@@ -41,7 +41,8 @@ struct base_status console_list_databases(struct console_cell *cell,
 
         if (!strchr(names[i], '/')) /* there, servers keep notes for each other */
             continue;
-        base_status_drop(txn_generation_get(client, names[i], 0, deadline, &generation));
+        if (!request->with_deleted)
+            base_status_drop(txn_generation_get(client, names[i], 0, deadline, &generation));
         if (!generation.deleted)
             (*reply)->databases[(*reply)->n_databases++] = ch_data_str(names[i]);
     }

@@ -180,6 +180,7 @@ static CH_WAITS void databases_find(struct inquiry *q)
     CONSOLE_PB(ListDatabasesReply) * all;
     size_t unique = 0;
 
+    request.with_deleted = true; /* those have no indexes */
     if (base_status_drop(console_list_databases(q->cell, &request, q->arena, &all)) != BASE_OK) {
         CAVEAT(q, "The databases could not be listed, so unused indexes may be missing here.");
         all = NULL;
