@@ -2,6 +2,7 @@
 // the index that it lacked. A flood of shapes costs neither the frequent shapes nor the knowledge of which indexes are used.
 const fs = require('fs');
 const { Bigtable } = require('@google-cloud/bigtable');
+const { Datastore } = require('@google-cloud/datastore');
 const { assert, check, parallel, range, script, strata } = require('./check');
 
 const json = async (...args) => JSON.parse(await strata(...args, '--json'));
@@ -52,6 +53,12 @@ async function datastore() {
     assert.strictEqual(after.stepCalls.reduce((sum, calls) => sum + calls), 2);
     assert(after.rowsRead >= after.rowsReturned && after.rowsReturned >= 3 && after.p99Ns > 0);
     assert.strictEqual((await json('trace', after.trace)).spans[0].shapeId, after.id);
+  });
+  await check('a query with OR gets the indexes of all its branches at once', async () => {
+    const either = 'SELECT * FROM Order WHERE a = 1 OR b = 2 ORDER BY created';
+    assert.strictEqual(await gql('either', either), 400);
+    await loadSuggestion('either');
+    assert.strictEqual(await gql('either', either), 200);
   });
   await check('traces name the shape, and nothing shows a value', async () => {
     for (const command of [['trace', TRACE], ['slow', '--project', 'shop'], ['queries']])
@@ -107,8 +114,24 @@ async function flood() {
   });
 }
 
+// The commit often meets the change that makes the index ready while that change is in flight, which the txlayer's double cannot show.
+async function transactions() {
+  await strata('page', 'queryserver/0', 'configz', 'create-indexes=true');
+  await check('a transaction commits right after a query whose index is built behind it', async () => {
+    const datastore = new Datastore({ projectId: 'behind' });
+    for (const i of range(40)) {
+      const transaction = datastore.transaction();
+      await transaction.run();
+      await transaction.runQuery(transaction.createQuery(`Kind${i}`).order('a').order('b'));
+      transaction.save({ key: datastore.key(['Written', i + 1]), data: {} });
+      await transaction.commit();
+    }
+  });
+}
+
 script(async () => {
   await datastore();
   await bigtable();
   await flood();
+  await transactions();
 });

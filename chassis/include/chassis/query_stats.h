@@ -13,7 +13,7 @@ enum { CH_SHAPE_MAX = 1024 }; /* bytes that are kept; longer shapes that differ 
 enum {
     CH_SHAPES_MAX = 2000,      /* in a process; then the least costly eighth is evicted */
     CH_SHAPE_INDEXES_MAX = 6,  /* the last that a shape has used */
-    CH_MISSING_MAX = 2048,     /* bytes of a missing index; a longer one is not suggested */
+    CH_MISSING_MAX = 2048,     /* bytes of a shape's missing indexes; more are not suggested */
     CH_INDEX_USES_MAX = 20000, /* composite indexes whose last use a process knows */
     CH_QUERY_STEPS = 60,       /* of a shape's time series */
     CH_QUERY_STEP_S = 60,
@@ -34,8 +34,8 @@ struct ch_query_call {
     struct base_bytes shape;              /* "SELECT * FROM Order WHERE customer = ?" */
     const struct ch_query_index *indexes; /* that it read, each once */
     size_t index_count;
-    struct base_bytes missing; /* the index that it lacked, as an entry of index.yaml; or empty */
-    bool in_memory;            /* it was answered without that index */
+    struct base_bytes missing; /* the indexes that it lacked, as entries of index.yaml; or empty */
+    bool in_memory;            /* it was answered without them */
     ch_time took;
     uint64_t rows_read, rows_returned;
     enum base_code code;

@@ -48,20 +48,33 @@ static struct index_set kept_indexes(const struct console__database *database,
     return set;
 }
 
-/* NULL: the text is not one entry. */
-static const struct qry_index *entry_parse(ProtobufCBinaryData entry, struct base_arena *arena)
+/* Empty if the text does not parse. */
+static struct index_set entries_parse(ProtobufCBinaryData entries, struct base_arena *arena)
 {
-    const char *yaml = base_arena_printf(arena, YAML_HEAD "%.*s\n", BASE_FMT(ch_bytes_of(entry)));
-    struct qry_index *indexes;
-    size_t count;
-    struct base_status status = qry_index_parse_yaml(base_bytes_str(yaml), arena, &indexes, &count);
-    return base_status_drop(status) == BASE_OK && count == 1 ? indexes : NULL;
+    const char *yaml = base_arena_printf(arena, YAML_HEAD "%.*s\n", BASE_FMT(ch_bytes_of(entries)));
+    struct index_set set;
+    struct base_status status =
+        qry_index_parse_yaml(base_bytes_str(yaml), arena, &set.at, &set.count);
+    return base_status_drop(status) == BASE_OK ? set : (struct index_set){ 0 };
 }
 
-static ProtobufCBinaryData escaped(struct base_bytes text, bool has_lines, struct base_arena *arena)
+/* The entries, one below the other. Their names are escaped. */
+static ProtobufCBinaryData entries_of(const char *head, const struct index_set *set,
+                                      const char *end, struct base_arena *arena)
 {
     struct base_buf out = { 0 };
-    base_escape(text, has_lines, &out);
+    for (size_t i = 0; i < set->count; i++) {
+        base_buf_put_str(&out, i ? "\n" : head);
+        qry_index_put_stanza(&out, &set->at[i]);
+    }
+    base_buf_put_str(&out, end);
+    return ch_data_of(base_buf_keep(arena, &out));
+}
+
+static ProtobufCBinaryData escaped(struct base_bytes text, struct base_arena *arena)
+{
+    struct base_buf out = { 0 };
+    base_escape(text, false, &out);
     return ch_data_of(base_buf_keep(arena, &out));
 }
 
@@ -70,7 +83,6 @@ void console__suggestion_add(const struct console__database *database, struct ba
 {
     CONSOLE_PB(IndexSuggestion) *out = CONSOLE_NEW(arena, IndexSuggestion, index_suggestion);
     struct index_set kept = kept_indexes(database, arena), suggested = { 0 };
-    struct base_buf yaml = { 0 };
 
     for (size_t i = 0; i < reply->n_shapes; i++) {
         CONSOLE_PB(QueryShape) *shape = reply->shapes[i];
@@ -78,25 +90,24 @@ void console__suggestion_add(const struct console__database *database, struct ba
             !base_bytes_eq(ch_bytes_of(shape->project), database->project) ||
             !base_bytes_eq(ch_bytes_of(shape->database), database->database))
             continue;
-        const struct qry_index *index = entry_parse(shape->missing_index, arena);
-        if (!index || set_serves(&kept, *index)) {
-            shape->missing_index.len = 0;
-            continue;
+        struct index_set lacked = entries_parse(shape->missing_index, arena), missing = { 0 };
+        for (size_t k = 0; k < lacked.count; k++) {
+            const struct qry_index *index = &lacked.at[k];
+            if (set_serves(&kept, *index))
+                continue;
+            set_add(&missing, index, arena);
+            if (kept.count + suggested.count < QRY_INDEXES_MAX && !set_serves(&suggested, *index))
+                set_add(&suggested, index, arena);
         }
-        shape->missing_index = escaped(ch_bytes_of(shape->missing_index), true, arena);
-        out->calls += shape->calls;
-        out->total_ns += shape->total_ns;
-        if (kept.count + suggested.count >= QRY_INDEXES_MAX || set_serves(&suggested, *index))
-            continue;
-        set_add(&suggested, index, arena);
-        base_buf_printf(&yaml, "%s%.*s\n", yaml.len ? "" : YAML_HEAD,
-                        BASE_FMT(ch_bytes_of(shape->missing_index)));
+        shape->missing_index = entries_of("", &missing, "", arena);
+        out->calls += missing.count ? shape->calls : 0;
+        out->total_ns += missing.count ? shape->total_ns : 0;
     }
     if (!suggested.count)
         return;
     out->project = ch_data_of(database->project);
     out->database = ch_data_of(database->database);
-    out->yaml = ch_data_of(base_buf_keep(arena, &yaml));
+    out->yaml = entries_of(YAML_HEAD, &suggested, "\n", arena);
     out->indexes = (uint32_t)suggested.count;
     BASE_GROW(arena, reply->suggestions, reply->n_suggestions);
     reply->suggestions[reply->n_suggestions++] = out;
@@ -150,10 +161,10 @@ void console__unused_add(const struct console__database *database, const struct 
         if (bsearch(&key, uses->keys, uses->count, sizeof(key), by_key))
             continue;
         CONSOLE_PB(UnusedIndex) *out = CONSOLE_NEW(arena, UnusedIndex, unused_index);
-        out->project = escaped(database->project, false, arena);
-        out->database = escaped(database->database, false, arena);
+        out->project = escaped(database->project, arena);
+        out->database = escaped(database->database, arena);
         out->id = ch_data_str(base_arena_printf(arena, "%" PRIu64, index.id));
-        out->name = escaped(base_buf_bytes(&name), false, arena);
+        out->name = escaped(base_buf_bytes(&name), arena);
         out->since = (double)MAX(uses->since_us, listed->ready_since_us) / 1e6;
         BASE_GROW(arena, reply->unused, reply->n_unused);
         reply->unused[reply->n_unused++] = out;

@@ -10,8 +10,8 @@ struct console__database {
     const Strata__Queryapi__V1__ListReply *indexes; /* NULL: they are not known */
 };
 
-/* Adds the database's suggestion, with the indexes in the order of the reply's shapes. Clears the
- * missing index of each shape for which it exists by now, or is being built. */
+/* Adds the database's suggestion, with the indexes in the order of the reply's shapes. A shape
+ * keeps only those of its missing indexes that neither exist by now nor are being built. */
 void console__suggestion_add(const struct console__database *database, struct base_arena *arena,
                              CONSOLE_PB(ListQueriesReply) * reply);
 

@@ -91,81 +91,92 @@ static const struct qry_index *defined_like(const struct qry_definitions *defini
     return NULL;
 }
 
-/* The missing indexes, each in the form in which it is defined already. *fresh: one is not. */
+/* The missing indexes, each in the form in which it is defined already. */
+struct wanted {
+    struct qry_index all[QRY_CONJUNCTIONS_MAX]; /* the fresh ones first */
+    size_t fresh;                               /* that are not defined yet */
+    bool failed, building;                      /* one of the others is so */
+    bool has_room;                              /* the database, for the fresh ones */
+};
+
 static CH_WAITS struct base_status list_wanted(const struct qry_missing *missing,
-                                               struct qry_request *request,
-                                               struct qry_index *wanted, size_t *count, bool *fresh)
+                                               struct qry_request *request, struct wanted *wanted)
 {
     struct qry_definitions *definitions;
+    size_t last = missing->count;
     BASE_TRY(qry_catalog_get(request, &definitions));
-    *count = 0;
-    *fresh = false;
     for (size_t i = 0; i < missing->count; i++) {
         const struct qry_index *defined = defined_like(definitions, *missing->indexes[i]);
-        if (!missing->needed && (defined || definitions->count + *count >= QRY_INDEXES_MAX))
-            continue;
-        struct qry_index *index = &wanted[(*count)++];
+        struct qry_index *index = &wanted->all[defined ? --last : wanted->fresh++];
         *index = *missing->indexes[i];
-        index->key_descending = (defined ? defined : index)->key_descending;
-        *fresh = *fresh || !defined;
+        if (!defined)
+            continue;
+        index->key_descending = defined->key_descending;
+        wanted->failed = wanted->failed || defined->state == QRY_INDEX_FAILED;
+        wanted->building = wanted->building || defined->state == QRY_INDEX_BUILDING;
     }
+    wanted->has_room = definitions->count + wanted->fresh <= QRY_INDEXES_MAX;
     qry_definitions_drop(definitions);
     return BASE_STATUS_OK;
 }
 
-/* Waits for the builds only if the query needs them. */
-static CH_WAITS struct base_status make(const struct qry_missing *missing,
-                                        struct qry_request *request)
+static void tell_fresh(const struct qry_request *request, const struct wanted *wanted)
 {
-    struct qry_index *wanted = BASE_NEW_ARRAY(request->arena, struct qry_index, missing->count);
-    size_t count;
-    bool fresh;
-    BASE_TRY(list_wanted(missing, request, wanted, &count, &fresh));
-    for (size_t i = 0; fresh && i < count; i++) {
+    for (size_t i = 0; i < wanted->fresh; i++) {
         struct base_buf stanza = { 0 };
-        qry_index_put_stanza(&stanza, &wanted[i]);
+        qry_index_put_stanza(&stanza, &wanted->all[i]);
         ch_info(request->server->env, "%s: a query needs an index, which is made now:\n%.*s",
                 request->database, BASE_FMT(base_buf_bytes(&stanza)));
         base_buf_free(&stanza);
     }
-    if (missing->needed)
-        return qry_indexes_ensure(request, wanted, count);
-    return count > 0 ? qry_indexes_begin(request, wanted, count) : BASE_STATUS_OK;
 }
 
-/* The query has its answer, so a failure here is only logged. The next such query tries again. */
-static CH_WAITS void make_behind(const struct qry_missing *missing, const struct qry_request *of)
+/* The query has its answer, so a failure here is only logged. The next such query tries again. A
+ * build that came with a restore or a clone may have no server yet. */
+static CH_WAITS void make_behind(const struct qry_request *of, const struct wanted *wanted)
 {
     struct qry_request request = *of;
+    struct base_status status = BASE_STATUS_OK;
     ch_time now = ch_now(of->server->env);
     request.deadline = now + MIN(ADD_S * CH_S, (of->deadline - now) / 2);
-    struct base_status status = make(missing, &request);
+    if (wanted->fresh > 0 && wanted->has_room) {
+        tell_fresh(of, wanted);
+        status = qry_indexes_begin(&request, wanted->all, wanted->fresh);
+    } else if (wanted->building) {
+        status = qry_builds_begin(of->server, of->database);
+    }
     if (base_failed(status))
         ch_warn(of->server->env, "%s: the index that a query lacks was not made: %s", of->database,
                 base_status_text(&status));
     base_status_free(&status);
 }
 
+/* A build that has failed is repeated while the query waits. Otherwise the program would never
+ * hear that its index cannot be built, and would be refused in production. */
 bool qry_missing_settle(struct qry_missing *missing, struct qry_request *request,
                         struct qry_read *read, struct base_status *status)
 {
     if (missing->count == 0 || !request->server->config->create_indexes || request->ad_hoc ||
-        read->at_given_time) /* a new index would not serve the past */
+        read->at_given_time || read->aborted || read->newer ||
+        (base_failed(*status) && !missing->needed) || missing->waits > QRY_CONJUNCTIONS_MAX)
         return true;
-    if (!base_failed(*status))
-        make_behind(missing, request);
-    if (!missing->needed || read->aborted || read->newer || missing->waits++ > QRY_CONJUNCTIONS_MAX)
+    struct wanted *wanted = BASE_NEW(request->arena, struct wanted);
+    if (base_status_drop(list_wanted(missing, request, wanted)) != BASE_OK)
         return true;
+    if (!missing->needed && !wanted->failed) {
+        make_behind(request, wanted);
+        return true;
+    }
+    missing->waits++;
+    tell_fresh(request, wanted);
     base_status_free(status);
-    *status = make(missing, request);
-    if (base_failed(*status))
-        return true;
-    if (read->in_transaction) {
+    *status = qry_indexes_ensure(request, wanted->all, missing->count);
+    if (!base_failed(*status) && read->in_transaction)
         *status =
             base_status_make(BASE_ABORTED, "An index was made for a query of this transaction; "
                                            "begin it again, and not at an earlier read_time.");
+    if (base_failed(*status))
         return true;
-    }
     read->timestamp = 0;
     return false;
 }

@@ -41,9 +41,10 @@ struct base_status qry_missing_read(struct qry_missing *missing, size_t bytes) B
 struct base_status qry_missing_hold(struct qry_missing *missing, size_t *held,
                                     size_t bytes) BASE_MUST_CHECK;
 
-/* Takes the outcome of a run, whose results are closed. True: *status is final. False: the indexes
- * were made, and the query must run again. A transaction has its time already, so it is ABORTED
- * instead, and the client begins anew. */
+/* Takes the outcome of a run, whose results are closed. A read at a given time makes no index,
+ * because that would not serve the past. True: *status is final. False: the indexes were made, and
+ * the query must run again. A transaction has its time already, so it is ABORTED instead, and
+ * the client begins anew. */
 bool qry_missing_settle(struct qry_missing *missing, struct qry_request *request,
                         struct qry_read *read, struct base_status *status) CH_WAITS BASE_MUST_CHECK;
 

@@ -28,17 +28,16 @@ static struct base_status plan_with(struct qry_results *r,
                                                r->read->timestamp, arena, &r->plans, &lacking);
     if (status.code != BASE_FAILED_PRECONDITION)
         return status;
+    bool planned = qry_plans_make_in_memory(r->query, definitions->indexes, definitions->count,
+                                            r->read->timestamp, arena, r->plans);
     qry_missing_note(r->missing, base_arena_memdup(arena, &lacking, sizeof(lacking)));
-    r->missing->needed =
-        !qry_missing_may_sort(r->request) ||
-        !qry_plans_make_in_memory(r->query, definitions->indexes, definitions->count,
-                                  r->read->timestamp, arena, r->plans);
+    for (size_t i = 0; planned && i < r->query->conjunction_count; i++)
+        if (r->plans[i].sources)
+            qry_missing_note(r->missing, &r->plans[i].sources->missing);
+    r->missing->needed = !planned || !qry_missing_may_sort(r->request);
     if (r->missing->needed)
         return status;
     base_status_free(&status);
-    for (size_t i = 0; i < r->query->conjunction_count; i++)
-        if (r->plans[i].sources)
-            qry_missing_note(r->missing, &r->plans[i].sources->missing);
     return BASE_STATUS_OK;
 }
 
@@ -105,6 +104,8 @@ static CH_WAITS struct base_status open_by_cache(struct qry_results *r, enum qry
                      ? qry_candidates_read_version(&r->parts->sorter->candidates, &version)
                      : qry_walk_read_version(&r->parts->walk, &version);
         right = !base_failed(status) && version == definitions->version;
+        if (status.code == BASE_DATA_LOSS) /* the index's id may be another index's by now */
+            base_status_free(&status);
         ch_sim_probe(r->request->server->env,
                      right ? "queryapi cached plan confirmed" : "queryapi cached plan given up");
     }

@@ -60,10 +60,13 @@ void qry_tally(const struct qry_explained *e, const qry_query_proto *query,
         return;
     qry_shape_put(&used.text, query, aggregation);
     call.shape = take_text(&used);
-    if (e->missing.count > 0) {
-        qry_index_put_stanza(&used.text, e->missing.indexes[0]);
-        call.missing = take_text(&used);
+    for (size_t i = 0; i < e->missing.count; i++) { /* as many whole entries as are kept */
+        size_t len = used.text.len;
+        base_buf_put_str(&used.text, len > 0 ? "\n" : "");
+        qry_index_put_stanza(&used.text, e->missing.indexes[i]);
+        used.text.len = len > 0 && used.text.len > CH_MISSING_MAX ? len : used.text.len;
     }
+    call.missing = take_text(&used);
     for (size_t i = 0; i < e->scan_count; i++)
         note_scan(&used, e->kind, e->scans[i].scan);
     call.indexes = used.indexes;

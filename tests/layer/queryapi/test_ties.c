@@ -84,6 +84,22 @@ BED_TEST(ties_in_a_join_of_both_forms)
     page_all_ways(t, "WHERE state = 0 AND customer = 0", 2);
 }
 
+/* The cached plan meets the rows of another index that has got the same id. */
+BED_TEST(ties_with_outdated_definitions)
+{
+    write_orders(t, PAGE, 1, 1);
+    load_indexes(t, BY("state", GOOGLES_FORM));
+    bed_second(t);
+    t->client = t->second;
+    bed_call(t, DELETE_INDEX, "{'id':'1'}");
+    while (((Strata__Queryapi__V1__ListReply *)bed_call(t, LIST_INDEXES, "{}"))->n_indexes > 0)
+        (void)ch_sleep_until(t->env, ch_in(t->env, CH_MS));
+    load_indexes(t, "{kind: Order, properties: [{name: state}, {name: customer}]}");
+    t->client = t->first;
+    bed_fails(t, RUN_QUERY, BASE_FAILED_PRECONDITION, "no matching index",
+              "{" GQL("SELECT * FROM Order WHERE state = 0 ORDER BY created DESC") "}");
+}
+
 /* An aggregation reads pages ahead. */
 BED_TEST(ties_in_a_long_walk)
 {

@@ -245,6 +245,20 @@ BED_TEST(nor_does_an_index_that_another_server_builds)
     t->client = t->first;
 }
 
+BED_TEST(nor_does_an_index_that_another_server_adds)
+{
+    start(t);
+    bed_second(t);
+    t->client = t->second;
+    const char *transaction = begin(t, "{}");
+    get(t, transaction, "a");
+    t->client = t->first;
+    load_indexes(t, "{kind: Order, properties: [{name: customer}, {name: created}]}");
+    t->client = t->second;
+    cr_assert_eq(outcome(t, transaction), BASE_OK);
+    t->client = t->first;
+}
+
 BED_TEST(a_transaction_that_passes_a_new_index_stays_serializable)
 {
     start(t);
@@ -340,6 +354,27 @@ BED_TEST(a_wait_that_is_too_long_names_the_build_and_its_progress)
     bed_fails(t, RUN_QUERY, BASE_DEADLINE_EXCEEDED,
               "index 2, Order (state, customer), which waits for the build of index 1",
               "{" GQL("SELECT * FROM Order ORDER BY state, customer") "}");
+}
+
+BED_TEST(the_next_query_hears_of_a_build_that_has_failed)
+{
+    struct base_buf values = { 0 };
+    start(t)->create_indexes = true;
+    for (int i = 0; i < 150; i++)
+        base_buf_printf(&values, "%s{'integerValue':'%d'}", i ? "," : "", 1000 + i);
+    const char *array =
+        TEXT("{'arrayValue':{'values':[%s]}}", base_buf_keep_str(&t->arena, &values));
+    bed_call(t, COMMIT,
+             "{'mode':'NON_TRANSACTIONAL','mutations':[{'upsert':{'key':{'path':[{'kind':'Order',"
+             "'id':'9000'}]},'properties':{'customer':%s,'created':%s}}}]}",
+             array, array);
+    is_of_one(bed_call(t, RUN_QUERY, "{" OF_ONE "}"));
+    await_builds(t);
+    bed_fails(t, RUN_QUERY, BASE_FAILED_PRECONDITION, "cannot be built", "{" OF_ONE "}");
+    change_order(t, 9000, 0, 0);
+    is_of_one(bed_call(t, RUN_QUERY, "{" OF_ONE "}"));
+    await_builds(t);
+    cr_assert(indexes(t)->n_indexes == 1 && indexes(t)->indexes[0]->ready);
 }
 
 BED_TEST(full_disks_do_not_stop_the_answer)
