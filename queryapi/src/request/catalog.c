@@ -7,6 +7,7 @@
 struct qry_catalog_entry {
     char *database;
     struct qry_definitions *definitions;
+    ch_time doubt_at; /* see qry_catalog_may_have_changed */
     UT_hash_handle hh;
 };
 
@@ -201,6 +202,21 @@ struct base_status qry_catalog_get(struct qry_request *request,
 }
 
 /* ---- changes ---- */
+
+bool qry_catalog_may_have_changed(const struct qry_request *request, uint64_t timestamp)
+{
+    enum { DOUBT_MS = 50 };
+    struct qry_catalog_entry *entry;
+    ch_time now = ch_now(request->server->env);
+    HASH_FIND_STR(request->server->catalog.all, request->database, entry);
+    bool may = !entry || entry->definitions->version > timestamp;
+    for (size_t i = 0; !may && i < entry->definitions->count; i++)
+        may = entry->definitions->indexes[i].state == QRY_INDEX_BUILDING;
+    if (may || now < entry->doubt_at)
+        return may;
+    entry->doubt_at = now + DOUBT_MS * CH_MS;
+    return true;
+}
 
 static bool has_stayed(const struct qry_definitions *old, const struct qry_definitions *new)
 {

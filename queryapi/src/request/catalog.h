@@ -56,6 +56,9 @@ struct base_status qry_definitions_read(
     struct qry_definitions **definitions) CH_WAITS BASE_MUST_CHECK;
 void qry_definitions_drop(struct qry_definitions *definitions);
 
+/* Whether the cache suggests that an index was added or has become ready since `timestamp`. It may
+ * not know of one that another server has added, so every 50 ms the answer is yes. */
+bool qry_catalog_may_have_changed(const struct qry_request *request, uint64_t timestamp);
 /* Whether the definitions at `to` have the settings and every ready index of those at `from`. False
  * if they cannot be read. */
 bool qry_definitions_have_stayed(struct qry_request *request, uint64_t from, uint64_t to) CH_WAITS;

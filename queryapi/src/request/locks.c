@@ -52,11 +52,13 @@ static CH_WAITS struct base_status check(struct qry_request *request, const stru
                        request->deadline);
 }
 
-/* The version row is asked about first, so that a conflict on other rows is not counted again. */
+/* The version row is asked about first, so that a conflict on other rows is not counted again.
+ * Asking at every conflict would take a sixth off the commits of a hot key. */
 static CH_WAITS bool only_version_changed(struct qry_request *request, const struct qry_hold *hold,
                                           uint64_t timestamp)
 {
-    return base_status_drop(check(request, hold, VERSION, hold->timestamp)) == BASE_ABORTED &&
+    return qry_catalog_may_have_changed(request, hold->timestamp) &&
+           base_status_drop(check(request, hold, VERSION, hold->timestamp)) == BASE_ABORTED &&
            base_status_drop(check(request, hold, READS, timestamp)) == BASE_OK;
 }
 
