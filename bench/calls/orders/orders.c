@@ -22,6 +22,7 @@ static const struct mix {
 } MIXES[] = {
     { "orders-load", EVERY_ORDER, ORDER_PUT },
     { "orders-warm", EVERY_BLOCK, ORDER_QUERY },
+    { "orders-warm-ranked", EVERY_BLOCK, ORDER_RANKED },
     { "orders-lookup", UNIFORM, ORDER_LOOKUP },
     { "orders-query", UNIFORM, ORDER_QUERY },
     { "orders-sort", UNIFORM, ORDER_RANKED },

@@ -59,6 +59,7 @@ async function measureSort(side) {
 
 async function measure(side, operation) {
   if (operation === 'sort') return measureSort(side);
+  if (operation === 'ranked') await execute(options.generator, generatorArguments(flagsOf(side, 'warm-ranked'))); // the new index is in no cache
   if (operation === 'export') return measureExport(side);
   if (operation !== 'index') return measureCalls(side, flagsOf(side, operation), defers(side, operation));
   const result = await measureCommand(side, () => side.buildIndex(), defers(side, operation));
