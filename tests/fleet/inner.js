@@ -84,7 +84,7 @@ const anyOf = (...patterns) => new RegExp(`(${patterns.join('|')})$`);
 const JOIN = 'Roster/Join';
 const CARRY = 'Carrier/Carry';
 const carried = (client, name) => expect('OK', client, CARRY, { path: named(name).path }).then(reply => grpc.status[reply.code ?? 0]);
-const FOR_MACHINES = anyOf(JOIN, CARRY, 'Roster/(Refresh|ListMasters)', 'History/Sum', ' (Names|BlockMaster|BlockServer|Compactor|Tabletserver|Tabletmaster|TxLayer|Placement|Indexes|Ledger|Meter|Datastore|Bigtable)/.*',
+const FOR_MACHINES = anyOf(JOIN, CARRY, 'Roster/(Refresh|ListMasters)', 'History/Sum', ' (Names|BlockMaster|BlockServer|Compactor|Tabletserver|Tabletmaster|TxLayer|Placement|AdHoc|Indexes|Ledger|Meter|Datastore|Bigtable)/.*',
   'Cell/(Report|WatchAssignments|ListMachines|ListTasks|Why)', 'Process/(ListTroubles|GetVersion)', 'Versions/ListVersions', 'Consensus/GetGroup',
   'Audit/(Append|Announce)', '(blockmaster|txserver) Consensus/(Deliver|Join)');
 
