@@ -36,7 +36,7 @@ function list(objects, query) {
 
 // Serves one bucket. Returns { port, objects, requests }. A PUT waits for s3.beforePut(name), if the test sets that.
 // s3.intercept({ request, url, name, body }) may return [code, text, headers] to answer in the server's place. `tls`: the options of an HTTPS server.
-module.exports = async function serve(bucket, secret, { tls, busy = true } = {}) {
+module.exports = async function serve(bucket, secret, { tls, busy = true, host = '127.0.0.1' } = {}) {
   const s3 = { objects: new Map(), requests: 0 };
   const server = (tls ? https : http).createServer(tls ?? {}, async (request, response) => {
     const parts = [];
@@ -62,7 +62,7 @@ module.exports = async function serve(bucket, secret, { tls, busy = true } = {})
     else return response.writeHead(200, { 'content-length': s3.objects.get(name).length }).end(s3.objects.get(name));
     answer(request.method === 'DELETE' ? 204 : 200);
   });
-  await new Promise(done => server.listen(0, '127.0.0.1', done));
+  await new Promise(done => server.listen(0, host, done));
   server.unref();
   s3.port = server.address().port;
   return s3;

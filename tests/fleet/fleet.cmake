@@ -4,5 +4,6 @@ if(TARGET strata AND TARGET queryserver)
     strata_check(fleet_${story} COMMAND ${CMAKE_CURRENT_LIST_DIR}/${story}.sh $<TARGET_FILE:strata> LABEL client SLOW TIMEOUT 1200)
   endforeach()
   strata_check(fleet_partial COMMAND node ${CMAKE_CURRENT_LIST_DIR}/partial.js $<TARGET_FILE:strata> LABEL client SLOW TIMEOUT 900)
+  strata_check(fleet_features COMMAND node ${CMAKE_CURRENT_LIST_DIR}/features/main.js $<TARGET_FILE:strata> LABEL client SLOW TIMEOUT 900)
   strata_check(fleet_read_only COMMAND node ${CMAKE_CURRENT_LIST_DIR}/read_only.js $<TARGET_FILE:strata> LABEL client SLOW TIMEOUT 600) # on loopback
 endif()

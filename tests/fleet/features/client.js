@@ -1,0 +1,77 @@
+// client.js: a user of a secured cluster's first host. Nothing here blocks, because the test also serves a bucket.
+'use strict';
+const assert = require('assert');
+const fs = require('fs');
+const https = require('https');
+const { json } = require('stream/consumers');
+const { execute } = require('../../../bench/calls/host');
+const { Channel, field } = require('../../../bench/failover/grpc');
+
+const PROJECT = 'shop', INSTANCE = `projects/${PROJECT}/instances/main`, DATASTORE_PORT = 8081, BIGTABLE_PORT = 8086;
+process.env.DATASTORE_PROJECT_ID = PROJECT;
+
+class Client {
+  constructor(cluster) {
+    Object.assign(this, { cluster, host: `${cluster.network}.1`, ca: fs.readFileSync(cluster.ca), token: cluster.token(PROJECT) });
+    this.bigtable = new Channel({ address: `${this.host}:${BIGTABLE_PORT}`, ca: this.ca, token: this.token, deadlineMs: 60000 });
+  }
+
+  strata(...args) {
+    return execute(...this.cluster.command(1, args)).then(({ stdout }) => stdout, error => assert.fail(error.message + error.stdout));
+  }
+
+  async json(...args) {
+    return JSON.parse(await this.strata(...args, '--json'));
+  }
+
+  async sql(query) {
+    return (await this.strata('sql', query, '--instance', 'main', '--json')).split('\n').filter(Boolean).map(line => JSON.parse(line));
+  }
+
+  async count(database, from) {
+    return Number((await this.strata('gql', `SELECT COUNT(*) AS n FROM ${from}`, '--database', database)).match(/\d+/)[0]);
+  }
+
+  file(name, text) {
+    fs.writeFileSync(`${this.cluster.dir}/${name}`, text);
+    return name;
+  }
+
+  request(port, method, path, body) {
+    const headers = { authorization: `Bearer ${this.token}`, 'content-type': 'application/json' };
+    return new Promise((resolve, reject) => https.request({ host: this.host, port, method, path, headers, ca: this.ca, agent: false }, resolve)
+      .on('error', reject).end(JSON.stringify(body)));
+  }
+
+  async rest(method, path, body) {
+    const response = await this.request(path.startsWith('/v2/') ? BIGTABLE_PORT : DATASTORE_PORT, method, path, body), reply = await json(response);
+    if (response.statusCode !== 200) throw Object.assign(new Error(), reply.error);
+    return reply;
+  }
+
+  datastore(method, databaseId, body) {
+    return this.rest('POST', `/v1/projects/${PROJECT}:${method}`, { databaseId, ...body });
+  }
+
+  async isReady() {
+    const ask = port => this.request(port, 'GET', '/readyz').then(response => response.resume().statusCode === 200, () => false);
+    return await ask(DATASTORE_PORT) && ask(BIGTABLE_PORT);
+  }
+
+  // `rows` has the value of the column f:q for each row key.
+  async createTable(tableId, rows) {
+    await this.rest('POST', `/v2/${INSTANCE}/tables`, { tableId, table: { columnFamilies: { f: {} } } });
+    for (const [key, value] of Object.entries(rows)) {
+      const setCell = field(1, field(1, 'f'), field(2, 'q'), field(4, value));
+      await this.bigtable.call('google.bigtable.v2.Bigtable/MutateRow', field(1, `${INSTANCE}/tables/${tableId}`), field(2, key), field(3, setCell));
+    }
+  }
+
+  // The flags of `strata copy` that make this cluster the side "from" or "to".
+  copyFlags(side, api) {
+    return [`--${side}`, `${this.host}:${api === 'bigtable' ? BIGTABLE_PORT : DATASTORE_PORT}`,
+      `--${side}-ca`, this.cluster.ca, `--${side}-key`, `${this.cluster.dir}/${PROJECT}.json`];
+  }
+}
+
+module.exports = { Client, INSTANCE, PROJECT };
