@@ -2,7 +2,7 @@
  * message is critical. No rule about speed or load is critical, because a busy cell is not ill. */
 #include "verdict.h"
 
-enum { OF_A_NAME_MAX = 5, MESSAGES_MAX = 34 * OF_A_NAME_MAX, CONSEQUENCES_MAX = 12 };
+enum { OF_A_NAME_MAX = 5, CONSEQUENCES_MAX = 12 };
 
 /* The first of these that has a message of such severity limits the cell. */
 static const struct {
@@ -100,7 +100,6 @@ CONSOLE_PB(Status) * console__judge(const struct console__evidence *seen, struct
     struct verdict verdict = { seen, arena, status }, *v = &verdict;
 
     status->cell = ch_data_str(seen->cell);
-    status->messages = BASE_NEW_ARRAY(arena, console__finding *, MESSAGES_MAX);
     if (seen->stopped) {
         SAY(v, "stopped", CRITICAL, seen->cell, "the cluster is not running",
             "none of its processes runs; strata up starts them", "strata up", "health");
@@ -155,7 +154,7 @@ void console__say(struct verdict *v, struct message message)
         if (is(status->messages[i]->name, message.name) && ++count == OF_A_NAME_MAX)
             under = status->messages[i];
     if (!under) {
-        BASE_ASSERT(status->n_messages < MESSAGES_MAX);
+        BASE_GROW(v->arena, status->messages, status->n_messages);
         status->messages[status->n_messages++] = finding_of(v, message);
         return;
     }
