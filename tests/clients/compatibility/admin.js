@@ -71,7 +71,7 @@ row('Operations.WaitOperation WaitOperationRequest.name WaitOperationRequest.tim
   assert((await wait(made)).done);
   assert((await call('WaitOperation', { name: made.name, timeout: { seconds: 1 } })).done);
 });
-row('Operations.ListOperations ListOperationsRequest.name ListOperationsResponse.operations ListOperationsRequest.page_size ListOperationsRequest.page_token ListOperationsResponse.next_page_token', 'Lists a project\'s exports and imports of the last week, and its running index operations.', async () => {
+row('Operations.ListOperations ListOperationsRequest.name ListOperationsResponse.operations ListOperationsRequest.page_size ListOperationsRequest.page_token ListOperationsResponse.next_page_token', 'Lists a project\'s exports, imports and bulk deletes of the last week, and its running index operations.', async () => {
   assert.deepStrictEqual((await call('ListOperations', { name: 'projects/nothing-here' })).operations || [], []);
   await commit(Array.from({ length: 3000 }, (_, i) => upsert(key('Listing', i + 1), { a: int(1), b: int(i) })));
   for (let listed, tries = 0; !listed; tries++) { // until one was quick enough to see the index being made
@@ -90,12 +90,12 @@ row('Operations.ListOperations ListOperationsRequest.name ListOperationsResponse
 row('ListOperationsRequest.filter ListOperationsRequest.return_partial_success', 'Ignored.', async () => {
   await call('ListOperations', { name: 'projects/nothing-here', filter: 'x', return_partial_success: true });
 }, 'filters');
-row('Operations.CancelOperation CancelOperationRequest.name', 'Cancels a running export or import. For an index it is UNIMPLEMENTED: delete the index instead.', async () => {
+row('Operations.CancelOperation CancelOperationRequest.name', 'Cancels a running export, import or bulk delete. For an index it is UNIMPLEMENTED: delete the index instead.', async () => {
   await refused('UNIMPLEMENTED', 'Only exports and imports can be cancelled', 'CancelOperation', { name: `projects/${PROJECT}/operations/create-index-1` });
   const done = await wait(await call('ExportEntities', { output_url_prefix: 'gs://b/cancelled', entity_filter: { kinds: ['Nothing'] } }));
   await call('CancelOperation', { name: done.name });
 }, 'also cancels index builds');
-row('Operations.DeleteOperation DeleteOperationRequest.name', 'Deletes the record of a finished export or import. It does nothing for an index operation.', async () => {
+row('Operations.DeleteOperation DeleteOperationRequest.name', 'Deletes the record of a finished export, import or bulk delete. It does nothing for an index operation.', async () => {
   const done = await wait(await call('ExportEntities', { output_url_prefix: 'gs://b/forgotten', entity_filter: { kinds: ['Nothing'] } }));
   await call('DeleteOperation', { name: done.name });
   await refused('NOT_FOUND', 'There is no operation', 'GetOperation', { name: done.name });
