@@ -26,7 +26,11 @@ struct order {
 static CH_WAITS struct base_status ask(const struct order *order, const struct ch_method *method,
                                        const void *request, void *reply)
 {
-    return cli_call(order->cli, order->master, method, request, PATIENCE_MS, reply);
+    struct base_status status =
+        cli_call(order->cli, order->master, method, request, PATIENCE_MS, reply);
+    return status.code == BASE_UNIMPLEMENTED
+               ? base_status_wrap(status, "this command needs a newer cluster")
+               : status;
 }
 
 static ProtobufCBinaryData row_parse(struct cli *cli, const char *text)

@@ -41,6 +41,7 @@ async function main() {
     await strata(...upgrade('back'));
     allRun(OLD);
   });
+  if (OLD.startsWith('1.2.')) await check('a new command says what it needs', async () => { await expect(true, /needs a newer cluster/, ['table', 'deleted']); });
   await underLoad('and forward for good', async () => {
     await strata(...upgrade(NEW_PACKAGE));
     const level = (await strata('upgrade', 'finish')).match(/feature level (\d+)/)[1];
