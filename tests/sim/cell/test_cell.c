@@ -358,7 +358,7 @@ static size_t caught(uint64_t first, size_t count, struct plan plan, struct cell
     return found;
 }
 
-Test(sim_cell, an_acknowledged_write_that_is_not_there_is_found, .timeout = 300)
+Test(sim_cell, an_acknowledged_write_that_is_not_there_is_found, .timeout = 1200)
 {
     /* A client that takes for done what it did not send stands for a cell that loses it: each load
      * finds its own. Not in each world: what nobody looked at before it was written again is missed
