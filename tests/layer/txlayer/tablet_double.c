@@ -228,13 +228,18 @@ static void run_mutate_rows(struct tablet_double *tablet, const void *message, u
     }
 }
 
-static bool adds(const Google__Bigtable__V2__MutateRowsRequest *request)
+/* Whether the request sets a cell whose value contains the text. */
+static bool adds(const Google__Bigtable__V2__MutateRowsRequest *request, const char *text)
 {
     for (size_t i = 0; i < request->n_entries; i++)
-        for (size_t m = 0; m < request->entries[i]->n_mutations; m++)
-            if (request->entries[i]->mutations[m]->mutation_case ==
-                GOOGLE__BIGTABLE__V2__MUTATION__MUTATION_SET_CELL)
+        for (size_t m = 0; m < request->entries[i]->n_mutations; m++) {
+            const Google__Bigtable__V2__Mutation *mutation = request->entries[i]->mutations[m];
+            if (mutation->mutation_case != GOOGLE__BIGTABLE__V2__MUTATION__MUTATION_SET_CELL)
+                continue;
+            ProtobufCBinaryData value = mutation->set_cell->value;
+            if (!*text || (value.len && memmem(value.data, value.len, text, strlen(text))))
                 return true;
+        }
     return false;
 }
 
@@ -247,7 +252,9 @@ struct base_status tab_mutate_rows(struct tab_client *client,
     BASE_ASSERT(request->n_entries && request->n_entries <= 100000);
     if (slow)
         ch_sleep_until(client->env, ch_in(client->env, slow));
-    if (client->tablet->faults.full && adds(request) &&
+    if (client->tablet->faults.stuck && adds(request, client->tablet->faults.stuck))
+        return base_status_make(BASE_UNAVAILABLE, "the row is stuck");
+    if (client->tablet->faults.full && adds(request, "") &&
         !base_bytes_eq_str(ch_bytes_of(request->app_profile_id), TAB_PROFILE_RESERVE))
         return base_status_wrap(base_status_because(base_status_make(BASE_RESOURCE_EXHAUSTED, "%s",
                                                                      client->tablet->faults.full),

@@ -15,6 +15,7 @@ struct tablet_double_faults {
     const char *full; /* the refusal of what adds data, unless the reserve is asked for; or NULL */
     struct base_bytes large; /* a scan takes large_row for each row with this prefix */
     ch_time large_row;
+    const char *stuck; /* MutateRows fails if a cell's value contains this; or NULL */
 };
 
 struct tablet_double;

@@ -299,6 +299,44 @@ Test(spread, a_zone_copies_what_any_owner_has_missed)
     run_zones(zone_returns, ch_sim_seed(1), 3, 3, two_and_a_witness);
 }
 
+/* Only the second zone is left to answer. */
+static CH_WAITS void second_zone_shows(const char *expected)
+{
+    struct txn_client *near = client;
+    struct ch_naming *naming = world_naming(world, 1);
+    rest(60 * CH_S);
+    ch_sim_crash(world->servers[0].node);
+    rest(40 * CH_S);
+    client = world_client(world, naming, 1);
+    SHOWS("a..z", 0, expected);
+    txn_client_free(client);
+    ch_naming_free(naming);
+    client = near;
+}
+
+static void former_owner_lags(void *arg)
+{
+    CH_FIBER_ENTRY();
+    spread_abc();
+    tablet_double_faults(world->zones[1].tablet,
+                         &(struct tablet_double_faults){ .stuck = "stuck" });
+    set("b=stuck b2=kept");
+    move("b", "c", 2);
+    ch_sim_crash(world->servers[1].node);
+    set("b=");
+    churn("c");
+    world_start(world, 1);
+    rest(40 * CH_S);
+    slow_table(1, 0);
+    second_zone_shows("b2=kept");
+}
+
+Test(spread, a_former_owner_revives_no_row_behind_a_copy)
+{
+    /* Z8. The zone has missed the new owner's delete, and gets the former owner's write late. */
+    run_zones(former_owner_lags, ch_sim_seed(1), 3, 3, two_and_a_witness);
+}
+
 static void crosswise(void *arg)
 {
     CH_FIBER_ENTRY();

@@ -79,7 +79,8 @@ void txn__balancer_survey(struct txn__lead *lead, struct base_bytes database,
             TXN__MESSAGE(arena, SurveyReply__Zone, survey_reply__zone);
         zone->name = ch_data_str(base_arena_strdup(arena, at->name));
         zone->complete = at->complete;
-        zone->written = mapped && at->written >= mapped->database->index;
+        zone->written =
+            mapped && (at->written >= mapped->database->index || at->written >= shard->batched);
         zone->since = at->since;
         survey->zones[survey->n_zones++] = zone;
     }

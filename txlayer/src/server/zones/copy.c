@@ -4,10 +4,13 @@
  * read of its own. Everything newer comes through the log. A row is written with the timestamp of
  * its commit, so it does not matter which of the two writes it first.
  *
- * A zone that was away still has rows whose deletes it has missed. So the delegate also reads each
- * page's range in its own table, and deletes what the page lacks (Z5).
+ * A zone that was away still has rows whose deletes it has missed. A new zone may have such rows
+ * from another owner of a spread database. So the delegate also reads each page's range in its own
+ * table, and deletes what the page lacks (Z5, and Z8 of SPREAD.md).
  *
  * The zone's data table keeps how far the copy has come, so that another delegate can go on. */
+#include <sys/param.h>
+
 #include "base/codec.h"
 #include "chassis/log.h"
 #include "chassis/trouble.h"
@@ -15,6 +18,8 @@
 
 enum {
     PAGE_MS = 10000,
+    /* A page may be written for so long after it was asked for. */
+    PAGE_FRESH_MS = PAGE_MS + TXN__TABLE_CALL_MS,
     LOOK_MS = 1000,    /* between two looks at whether the zone is complete */
     DATABASES_MAX = 64 /* of one answer */
 };
@@ -25,6 +30,7 @@ struct copy {
     bool inside;                     /* within the database */
     bool over;                       /* all is copied; the leader is to know */
     uint64_t missed;                 /* the zone's, when this copy began */
+    ch_time fresh_until;             /* of the present page */
 };
 
 /* The shard's first database behind *name. Empty: there is none. `owned`: it need not be the
@@ -133,12 +139,16 @@ static CH_WAITS struct base_status next_database(struct copy *copy, struct base_
     return BASE_STATUS_OK;
 }
 
-static CH_WAITS struct base_status put(struct txn__lead *lead, const struct txn__cell_write *cells,
+static CH_WAITS struct base_status put(struct copy *copy, const struct txn__cell_write *cells,
                                        size_t count)
 {
+    struct txn__lead *lead = copy->lead;
     for (size_t i = 0; i < count; i += TXN__MUTATIONS_MAX) {
         size_t left = count - i;
-        ch_time deadline = ch_in(lead->env, TXN__TABLE_CALL_MS * CH_MS);
+        ch_time deadline = MIN(ch_in(lead->env, TXN__TABLE_CALL_MS * CH_MS), copy->fresh_until);
+        if (ch_now(lead->env) >= deadline)
+            return base_status_make(BASE_DEADLINE_EXCEEDED,
+                                    "a page of the copy has taken too long");
         BASE_TRY(txn__lead_confirm(lead, deadline)); /* A3 */
         BASE_TRY(txn__data_put(lead->shard->tables, &cells[i],
                                left < TXN__MUTATIONS_MAX ? left : TXN__MUTATIONS_MAX, false,
@@ -187,17 +197,19 @@ static CH_WAITS struct base_status delete_others(struct copy *copy, struct txn_p
         page->more = true;
         page->next = txn__place(arena, key, false, true);
     }
-    return put(lead, cells, gone);
+    return put(copy, cells, gone);
 }
 
 static CH_WAITS struct base_status copy_page(struct copy *copy, struct base_arena *arena)
 {
     struct txn_scan scan = { .start = base_buf_bytes(&copy->start), .bulk = true };
     struct txn_page page;
+    copy->fresh_until = ch_in(copy->lead->env, PAGE_FRESH_MS * CH_MS);
     BASE_TRY(txn_scan(copy->lead->shard->client,
                       base_bytes_cstr(arena, base_buf_bytes(&copy->database)), 0, &scan,
                       ch_in(copy->lead->env, PAGE_MS * CH_MS), arena, &page));
-    if (copy->missed)
+    if (copy->missed ||
+        txn__agreed_mapped(&copy->lead->shard->agreed, base_buf_bytes(&copy->database)))
         BASE_TRY(delete_others(copy, &page, arena));
     struct txn__cell_write *cells = BASE_NEW_ARRAY(arena, struct txn__cell_write, page.count);
     struct txn__logged_write *writes = BASE_NEW_ARRAY(arena, struct txn__logged_write, page.count);
@@ -207,7 +219,7 @@ static CH_WAITS struct base_status copy_page(struct copy *copy, struct base_aren
         cells[i] = (struct txn__cell_write){ base_buf_bytes(&copy->database),
                                              page.rows[i].timestamp, &writes[i] };
     }
-    BASE_TRY(put(copy->lead, cells, page.count));
+    BASE_TRY(put(copy, cells, page.count));
     copy->lead->shard->copied_rows += page.count;
     for (size_t i = 0; i < page.count; i++)
         copy->lead->shard->copied_bytes += page.rows[i].key.len + page.rows[i].value.len;
@@ -231,13 +243,60 @@ static CH_WAITS struct base_status step(struct copy *copy)
     return status;
 }
 
-/* A row of a missed entry that came to the table behind its page would stay for ever. So the copy
- * waits for earlier delegates to lose their right to write (A3), and for this one's own rows. */
+/* Whether an owner may still apply rows from before the map to this zone's table. */
+static bool is_behind(const struct txn__shard *shard, const txn__map *map, const txn__survey *owner)
+{
+    for (size_t i = 0; i < owner->n_zones; i++)
+        if (base_bytes_eq_str(ch_bytes_of(owner->zones[i]->name), shard->zone))
+            return !owner->zones[i]->written || owner->map->version < map->version;
+    return false;
+}
+
+/* Fails while another owner of one of the shard's databases is behind. */
+static CH_WAITS struct base_status check_owners(struct txn__shard *shard, struct base_arena *arena,
+                                                bool *shared)
+{
+    struct {
+        const char *name;
+        const txn__map *map;
+    } *databases = NULL; /* copies, because the log goes on during the surveys */
+    size_t count = 0;
+    for (const struct txn__mapped *at = shard->agreed.mapped; at; at = at->hh.next) {
+        if (at->database->map->n_owners == 1 || !txn__map_has(at->database->map, shard->index))
+            continue;
+        BASE_GROW(arena, databases, count);
+        databases[count].name = base_bytes_cstr(arena, ch_bytes_of(at->database->name));
+        databases[count++].map = txn__map_copy(arena, at->database->map);
+    }
+    *shared = count > 0;
+    for (size_t d = 0; d < count; d++) {
+        txn__survey **owners;
+        size_t owner_count;
+        BASE_TRY(txn__survey_all(shard->client, databases[d].name, databases[d].map, NULL, 0,
+                                 ch_in(shard->env, PAGE_MS * CH_MS), arena, &owners, &owner_count));
+        for (size_t i = 0; i < owner_count; i++)
+            if (owners[i]->shard != shard->index && is_behind(shard, databases[d].map, owners[i]))
+                return base_status_make(
+                    BASE_UNAVAILABLE, "shard %u has yet to apply rows of database %s in this zone",
+                    owners[i]->shard, databases[d].name);
+    }
+    return BASE_STATUS_OK;
+}
+
+/* A row whose delete the zone has missed would stay for ever if it came to the table behind its
+ * page. So the copy waits for the other owners' rows and pages (Z8), for earlier delegates to lose
+ * their right to write (A3), and for this one's own rows. */
 static CH_WAITS struct base_status begin(struct copy *copy)
 {
     struct ch_env *env = copy->lead->env;
-    if (copy->missed) {
-        (void)!ch_sleep_until(env, ch_in(env, (TXN__FRESH_MS + TXN__TABLE_CALL_MS) * CH_MS));
+    struct base_arena arena = { 0 };
+    bool shared;
+    struct base_status status = check_owners(copy->lead->shard, &arena, &shared);
+    base_arena_free(&arena);
+    BASE_TRY(status);
+    if (copy->missed || shared) {
+        int64_t wait_ms = MAX(shared ? PAGE_FRESH_MS : 0, TXN__FRESH_MS + TXN__TABLE_CALL_MS);
+        (void)!ch_sleep_until(env, ch_in(env, wait_ms * CH_MS));
         BASE_TRY(txn__apply_await(copy->lead, UINT64_MAX, false, ch_in(env, PAGE_MS * CH_MS)));
     }
     return load_mark(copy);
