@@ -4,6 +4,7 @@
  *
  * No round crashes the server or leaves a call behind. In a round without damage the connection
  * stays open and every call gets its end, so a lost wake-up fails it too. */
+#define TEST_OWN_MAIN
 #include <arpa/inet.h>
 #include <errno.h>
 #include <netinet/tcp.h>

@@ -84,7 +84,12 @@ static inline void shim_fail(const char *file, int line, const char *what, const
 #define cr_assert(cond, ...) shim_check(cond, #cond, ##__VA_ARGS__)
 #define cr_expect cr_assert
 #define cr_expect_eq cr_assert_eq
+#define cr_expect_gt cr_assert_gt
 #define cr_expect_not cr_assert_not
+#define cr_expect_null cr_assert_null
+#define cr_expect_str_eq cr_assert_str_eq
+#define cr_expect_str_empty(a, ...) cr_assert_str_eq(a, "", ##__VA_ARGS__)
+#define cr_expect_str_not_empty(a, ...) cr_assert_str_neq(a, "", ##__VA_ARGS__)
 #define cr_assert_not(cond, ...) shim_check(!(cond), "not " #cond, ##__VA_ARGS__)
 #define cr_assert_eq(a, b, ...) shim_check((a) == (b), #a " == " #b, ##__VA_ARGS__)
 #define cr_assert_neq(a, b, ...) shim_check((a) != (b), #a " != " #b, ##__VA_ARGS__)
@@ -105,6 +110,7 @@ static inline void shim_fail(const char *file, int line, const char *what, const
 #define cr_log_info(...) fprintf(stderr, __VA_ARGS__)
 #define cr_skip_test(...) exit(0)
 
+#ifndef TEST_OWN_MAIN
 __attribute__((weak)) int main(int argc, char **argv)
 {
     int passed = 0, failed = 0;
@@ -138,6 +144,7 @@ __attribute__((weak)) int main(int argc, char **argv)
     printf("%d passed, %d failed\n", passed, failed);
     return failed != 0;
 }
+#endif
 #endif
 
 #endif

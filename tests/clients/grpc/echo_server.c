@@ -3,6 +3,7 @@
  *   x-echo-bin  comes back as a header and as a trailer
  *   x-counts    a trailer of that name has the server's counts, in JSON
  *   x-cut       cuts every other call */
+#define TEST_OWN_MAIN
 #include <signal.h>
 #include <stdio.h>
 #include <sys/prctl.h>

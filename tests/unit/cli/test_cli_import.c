@@ -1,10 +1,9 @@
 /* A number or time is read in each usual spelling and in no doubtful one, and duplicate keys are
  * found even when few of them fit in memory. */
-#include <criterion/criterion.h>
-
 #include "chassis/sim.h"
 #include "data/import/duplicates.h"
 #include "data/import/spelling.h"
+#include "test.h"
 
 /* `shown` NULL: the text is refused. */
 static void reads(enum cli_as type, bool decimal_comma, const char *text, const char *shown)
