@@ -102,10 +102,20 @@ class Postgres {
       fs.appendFileSync(`${dir}/primary/postgresql.conf`, ["listen_addresses = '127.0.0.1'", "unix_socket_directories = ''",
         "synchronous_standby_names = '*'", 'wal_sender_timeout = 0', 'wal_receiver_timeout = 0', ''].join('\n'));
     }
-    this.run('pg_ctl', ['start', '--pgdata=primary', '--log=primary.log', `--options=${flags}`]);
+    this.startServer('primary', flags);
     if (isNew) this.run('pg_basebackup', ['--pgdata=standby', '--write-recovery-conf', '--checkpoint=fast', '--create-slot', '--slot=standby']);
-    this.run('pg_ctl', ['start', '--pgdata=standby', '--log=standby.log',
-      `--options=${flags} -c listen_addresses= -c unix_socket_directories=. -c primary_conninfo=user=bench`]);
+    this.startServer('standby', `${flags} -c listen_addresses= -c unix_socket_directories=. -c primary_conninfo=user=bench`);
+  }
+
+  // Only the log says why a server has not started, and close() removes it.
+  startServer(name, flags) {
+    try {
+      this.run('pg_ctl', ['start', `--pgdata=${name}`, `--log=${name}.log`, `--options=${flags}`]);
+    } catch (error) {
+      const log = `${this.dir}/${name}.log`;
+      if (fs.existsSync(log)) error.message += fs.readFileSync(log, 'utf8').split('\n').slice(-10).join('\n');
+      throw error;
+    }
   }
 
   stop(mode = 'fast') {
