@@ -37,8 +37,9 @@ struct ch__guard {
     uint64_t slice;
     ch_time since, cpu_since, say_at;
     bool said;
-    /* Written by the signal handler, read after `answered`. */
-    uint64_t asked; /* the slice it asks about */
+    /* The slice that the guard's thread asks about, or 0. The thread that resets it to 0 writes the
+     * answer below. If that is the signal handler, it then posts `answered`. */
+    uint64_t asked;
     sem_t answered;
     char name[NAME_MAX_BYTES];
     void *frames[FRAMES_MAX];
@@ -56,12 +57,13 @@ static void note(int number, siginfo_t *info, void *where)
 {
     struct ch__guard *guard = info->si_code == SI_QUEUE ? info->si_value.sival_ptr : NULL;
     int error = errno;
-    if (!guard)
+    uint64_t asked = guard ? __atomic_exchange_n(&guard->asked, 0, __ATOMIC_ACQUIRE) : 0;
+    if (!asked)
         return;
     const struct ch_fiber *fiber = guard->loop->current;
     guard->name[0] = '\0';
     guard->depth = 0;
-    if (fiber && guard->loop->switches == __atomic_load_n(&guard->asked, __ATOMIC_RELAXED)) {
+    if (fiber && guard->loop->switches == asked) {
         size_t len = strnlen(fiber->name, NAME_MAX_BYTES - 1);
         memcpy(guard->name, fiber->name, len);
         guard->name[len] = '\0';
@@ -88,18 +90,19 @@ static void put_calls(const struct ch__guard *guard, struct base_buf *text)
 static bool ask(struct ch__guard *guard)
 {
     union sigval value = { .sival_ptr = guard };
-    while (sem_trywait(&guard->answered) == 0)
-        ; /* late answers */
-    __atomic_store_n(&guard->asked, guard->slice, __ATOMIC_RELAXED);
+    __atomic_store_n(&guard->asked, guard->slice, __ATOMIC_RELEASE);
     struct timespec until = clock_in(CLOCK_REALTIME, ANSWER_WITHIN);
     int rc = pthread_sigqueue(guard->watched, SIGURG, value);
     while (rc == 0 && (rc = sem_timedwait(&guard->answered, &until)) != 0 && errno == EINTR)
         rc = 0;
-    if (rc == 0)
-        return guard->name[0] != '\0';
-    snprintf(guard->name, sizeof(guard->name), "(inside a system call)");
-    guard->depth = 0;
-    return true;
+    if (rc != 0 && __atomic_exchange_n(&guard->asked, 0, __ATOMIC_RELAXED)) {
+        snprintf(guard->name, sizeof(guard->name), "(inside a system call)");
+        guard->depth = 0;
+        return true;
+    }
+    while (rc != 0) /* The handler has begun. */
+        rc = sem_wait(&guard->answered);
+    return guard->name[0] != '\0';
 }
 
 static void say_held(struct ch__guard *guard, ch_time held, ch_time cpu)

@@ -200,7 +200,10 @@ const char *ch__log_service(struct ch_env *env)
 
 void ch__log_to(struct ch_env *env, int fd)
 {
-    logger_of(env)->queue->fd = fd;
+    struct queue *queue = logger_of(env)->queue;
+    pthread_mutex_lock(&queue->mutex);
+    queue->fd = fd;
+    pthread_mutex_unlock(&queue->mutex);
 }
 
 void ch__log_flush(struct ch_env *env)

@@ -17,15 +17,19 @@ struct held {
     size_t len;
 };
 
+static bool log_has(struct held *held, const char *text)
+{
+    ssize_t n = read(held->log[0], held->text + held->len, sizeof(held->text) - 1 - held->len);
+    held->len += n > 0 ? (size_t)n : 0;
+    return strstr(held->text, text) != NULL;
+}
+
 /* Has the loop until the log tells so. */
 static void hold(void *arg)
 {
     CH_FIBER_ENTRY();
-    struct held *held = arg;
-    while (!strstr(held->text, "has held the loop")) {
-        ssize_t n = read(held->log[0], held->text + held->len, sizeof(held->text) - 1 - held->len);
-        held->len += n > 0 ? (size_t)n : 0;
-    }
+    while (!log_has(arg, "has held the loop"))
+        ;
 }
 
 static int holding_main(struct ch_env *env, void *arg)
@@ -48,6 +52,30 @@ Test(guard, a_fiber_that_holds_the_loop_is_named_while_it_does, .timeout = 60)
     ch_env_run(holding_main, &held);
     cr_assert_not_null(strstr(held.text, "fiber greedy has held the loop for"), "%s", held.text);
     cr_assert_not_null(strstr(held.text, "addr2line"), "%s", held.text);
+}
+
+/* A blocked signal stands in for a system call that no signal interrupts. */
+static int late_answer_main(struct ch_env *env, void *arg)
+{
+    CH_FIBER_ENTRY();
+    sigset_t urgent;
+    sigemptyset(&urgent);
+    sigaddset(&urgent, SIGURG);
+    pthread_sigmask(SIG_BLOCK, &urgent, NULL);
+    holding_main(env, arg);
+    pthread_sigmask(SIG_UNBLOCK, &urgent, NULL);
+    while (!log_has(arg, "released the loop"))
+        ;
+    return 0;
+}
+
+Test(guard, a_late_answer_does_not_change_the_report, .timeout = 60)
+{
+    struct held held = { .len = 0 };
+    cr_assert_eq(pipe(held.log), 0);
+    fcntl(held.log[0], F_SETFL, O_NONBLOCK);
+    ch_env_run(late_answer_main, &held);
+    cr_assert_not_null(strstr(held.text, "(inside a system call) released"), "%s", held.text);
 }
 
 static void say(void *self, const char *text)
