@@ -149,7 +149,7 @@ static CH_WAITS void each_caller(struct echo *t)
         for (size_t m = 0; m < 2; m++) {
             struct ch_method alias = methods[METHODS - 2 + m];
             alias.path = m ? "/strata.clustermgr.v1.Names/Set" : "/strata.clustermgr.v1.Names/List";
-            cr_expect_eq(try(t, ch_server_address(server), &alias),
+            cr_expect_eq((int)try(t, ch_server_address(server), &alias),
                          callers[i].codes[METHODS - 2 + m], "%s calls %s", callers[i].who,
                          alias.path);
         }
