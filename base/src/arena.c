@@ -1,6 +1,10 @@
 /* arena.c: see arena.h. Chunks double up to 1 MiB, so an arena needs few mallocs. An allocation
  * larger than half a chunk gets one of its own behind the newest, so that the free tail of the
- * newest stays in use. */
+ * newest stays in use.
+ *
+ * Under AddressSanitizer, a chunk has twice the size that it counts. Each allocation lies behind a
+ * redzone of its own size, and only the requested bytes are unpoisoned. The arena's fields do not
+ * count redzones, so memory limits are reached at the same point in every build. */
 #include "base/arena.h"
 
 #include <stdarg.h>
@@ -9,14 +13,32 @@
 #include <string.h>
 
 #include "base/arena_mark.h"
+#include "base/sanitizer.h"
 
-enum { CHUNK_MIN = 4096, CHUNK_MAX = 1 << 20, ALIGN = 16 };
+enum { CHUNK_MIN = 4096, CHUNK_MAX = 1 << 20, ALIGN = 16, SCALE = BASE_ASAN ? 2 : 1 };
 
 struct base_arena_chunk {
     struct base_arena_chunk *next;
     size_t size; /* of data */
     _Alignas(ALIGN) uint8_t data[];
 };
+
+/* The sanitizer takes two pointers with poison between them for unrelated ones. */
+static size_t distance(const uint8_t *from, const uint8_t *to)
+{
+    return (uintptr_t)to - (uintptr_t)from;
+}
+
+/* The real address of a position that the arena counts. */
+static uint8_t *address_of(struct base_arena_chunk *chunk, uint8_t *at)
+{
+    return BASE_ASAN ? chunk->data + SCALE * distance(chunk->data, at) : at;
+}
+
+static void poison(struct base_arena_chunk *chunk, uint8_t *from, const uint8_t *to)
+{
+    BASE_POISON(address_of(chunk, from), SCALE * distance(from, to));
+}
 
 static void free_chunks(struct base_arena_chunk *chunk, const struct base_arena_chunk *end)
 {
@@ -40,6 +62,7 @@ void base_arena_reset(struct base_arena *arena)
         return;
     free_chunks(keep->next, NULL);
     keep->next = NULL;
+    poison(keep, keep->data, arena->at);
     arena->at = keep->data;
     arena->end = keep->data + keep->size;
     arena->bytes = keep->size;
@@ -53,24 +76,27 @@ struct base_arena_mark base_arena_mark(const struct base_arena *arena)
 /* Later chunks lie before the mark's newest, and large allocations also right behind it. */
 void base_arena_rewind(struct base_arena *arena, struct base_arena_mark mark)
 {
+    const uint8_t *used = arena->chunks == mark.arena.chunks ? arena->at : mark.arena.end;
     free_chunks(arena->chunks, mark.arena.chunks);
     *arena = mark.arena;
     if (!arena->chunks)
         return;
     free_chunks(arena->chunks->next, mark.second);
     arena->chunks->next = mark.second;
+    poison(arena->chunks, arena->at, used);
 }
 
 static struct base_arena_chunk *new_chunk(struct base_arena *arena, size_t size)
 {
-    struct base_arena_chunk *chunk = base_malloc(sizeof(*chunk) + size);
+    struct base_arena_chunk *chunk = base_malloc(sizeof(*chunk) + SCALE * size);
+    BASE_POISON(chunk->data, SCALE * size);
     chunk->size = size;
     chunk->next = NULL;
     arena->bytes += size;
     return chunk;
 }
 
-static void *alloc_slow(struct base_arena *arena, size_t size)
+static uint8_t *alloc_slow(struct base_arena *arena, size_t size)
 {
     size_t next = arena->chunks ? arena->chunks->size * 2 : CHUNK_MIN;
     if (next > CHUNK_MAX)
@@ -91,14 +117,18 @@ static void *alloc_slow(struct base_arena *arena, size_t size)
 
 void *base_arena_alloc(struct base_arena *arena, size_t size)
 {
-    BASE_ASSERT(size < SIZE_MAX / 2);
-    size = (size + ALIGN - 1) & ~(size_t)(ALIGN - 1);
-    if (arena->at && size <= (size_t)(arena->end - arena->at)) {
-        void *result = arena->at;
-        arena->at += size;
-        return result;
+    BASE_ASSERT(size < SIZE_MAX / 2 / SCALE);
+    size_t padded = (size + ALIGN - 1) & ~(size_t)(ALIGN - 1);
+    uint8_t *result;
+    if (arena->at && padded <= distance(arena->at, arena->end)) {
+        result = address_of(arena->chunks, arena->at);
+        arena->at += padded;
+    } else {
+        result = alloc_slow(arena, padded);
     }
-    return alloc_slow(arena, size);
+    result += (SCALE - 1) * padded; /* the redzone */
+    BASE_UNPOISON(result, size);
+    return result;
 }
 
 void *base_arena_calloc(struct base_arena *arena, size_t count, size_t size)

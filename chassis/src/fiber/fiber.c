@@ -27,15 +27,9 @@
 #include <sys/mman.h>
 #include <unistd.h>
 
+#include "base/sanitizer.h"
 #include "env/env_int.h"
 
-#if defined(__SANITIZE_ADDRESS__)
-#define FIBER_ASAN 1
-#elif defined(__has_feature)
-#if __has_feature(address_sanitizer)
-#define FIBER_ASAN 1
-#endif
-#endif
 #if defined(__SANITIZE_THREAD__)
 #define FIBER_TSAN 1
 #elif defined(__has_feature)
@@ -44,10 +38,6 @@
 #endif
 #endif
 
-#ifdef FIBER_ASAN
-#include <sanitizer/asan_interface.h>
-#include <sanitizer/common_interface_defs.h>
-#endif
 #ifdef FIBER_TSAN
 void *__tsan_create_fiber(unsigned flags);
 void __tsan_destroy_fiber(void *fiber);
@@ -74,7 +64,7 @@ static void fiber_body(struct transfer transfer);
 
 static void switch_begin(void **save, const void *bottom, size_t size, void *tsan)
 {
-#ifdef FIBER_ASAN
+#if BASE_ASAN
     __sanitizer_start_switch_fiber(save, bottom, size);
 #endif
 #ifdef FIBER_TSAN
@@ -85,10 +75,25 @@ static void switch_begin(void **save, const void *bottom, size_t size, void *tsa
 
 static void switch_end(void *saved, const void **bottom, size_t *size)
 {
-#ifdef FIBER_ASAN
+#if BASE_ASAN
     __sanitizer_finish_switch_fiber(saved, bottom, size);
 #endif
     (void)saved, (void)bottom, (void)size;
+}
+
+/* ASan keeps a fiber's locals in a fake stack, which is costly to map, and so is pooled with the
+ * fiber. ASan frees only the current fake stack, so this pretends to switch there and to leave. */
+__attribute__((no_sanitize_address)) static void fake_stack_free(const struct ch_fiber *fiber)
+{
+#if BASE_ASAN
+    void *own;
+    const void *bottom;
+    size_t size;
+    __sanitizer_start_switch_fiber(&own, fiber->stack, CH_FIBER_STACK);
+    __sanitizer_finish_switch_fiber(fiber->fake_stack, &bottom, &size);
+    __sanitizer_start_switch_fiber(NULL, bottom, size);
+    __sanitizer_finish_switch_fiber(own, NULL, NULL);
+#endif
 }
 
 static void give_back(struct ch_loop *loop, struct ch_fiber *fiber);
@@ -124,8 +129,7 @@ static void slice_end(struct ch_loop *loop, struct ch_fiber *fiber)
 void ch_fiber_leave(struct ch_loop *loop, struct ch_fiber *fiber)
 {
     slice_end(loop, fiber);
-    switch_begin(fiber->finished ? NULL : &fiber->fake_stack, loop->main_stack,
-                 loop->main_stack_size, loop->main_tsan);
+    switch_begin(&fiber->fake_stack, loop->main_stack, loop->main_stack_size, loop->main_tsan);
     struct transfer back = jump_fcontext(loop->main_context, NULL);
     loop = ch_loop_current();
     switch_end(fiber->fake_stack, &loop->main_stack, &loop->main_stack_size);
@@ -238,6 +242,8 @@ static struct ch_fiber *take_fiber(struct ch_loop *loop)
 {
     struct ch_fiber *fiber = loop->pool;
     if (fiber) {
+        BASE_UNPOISON(fiber, sizeof(*fiber));
+        BASE_UNPOISON(fiber->stack, CH_FIBER_STACK);
         loop->pool = fiber->all_next;
         loop->pooled--;
         return fiber;
@@ -257,6 +263,8 @@ static struct ch_fiber *take_fiber(struct ch_loop *loop)
 
 static void free_fiber(struct ch_fiber *fiber)
 {
+    fake_stack_free(fiber);
+    BASE_UNPOISON(fiber->stack, CH_FIBER_STACK); /* The next mapping may get these addresses. */
     munmap((char *)fiber->stack - guard_bytes(), CH_FIBER_STACK + guard_bytes());
     free(fiber);
 }
@@ -273,9 +281,6 @@ static void give_back(struct ch_loop *loop, struct ch_fiber *fiber)
 #ifdef FIBER_TSAN
     __tsan_destroy_fiber(fiber->tsan);
 #endif
-#ifdef FIBER_ASAN
-    __asan_unpoison_memory_region(fiber->stack, CH_FIBER_STACK);
-#endif
     if (loop->pooled >= POOL_MAX) {
         free_fiber(fiber);
         return;
@@ -283,23 +288,24 @@ static void give_back(struct ch_loop *loop, struct ch_fiber *fiber)
     fiber->all_next = loop->pool;
     loop->pool = fiber;
     loop->pooled++;
+    BASE_POISON(fiber->stack, CH_FIBER_STACK);
+    BASE_POISON(fiber, sizeof(*fiber));
+    /* The leak checker follows no poisoned pointer. */
+    BASE_UNPOISON(&fiber->all_next, sizeof(fiber->all_next));
 }
 
 void ch_fiber_pool_free(struct ch_loop *loop)
 {
-    while (loop->pool) {
-        struct ch_fiber *fiber = loop->pool;
-        loop->pool = fiber->all_next;
-        free_fiber(fiber);
-    }
-    loop->pooled = 0;
+    while (loop->pool)
+        free_fiber(take_fiber(loop));
 }
 
-static void fiber_body(struct transfer transfer)
+/* It never returns, so a frame of it would stay in the fake stack. */
+__attribute__((no_sanitize_address)) static void fiber_body(struct transfer transfer)
 {
     struct ch_fiber *fiber = transfer.data;
     struct ch_loop *loop = ch_loop_current();
-    switch_end(NULL, &loop->main_stack, &loop->main_stack_size);
+    switch_end(fiber->fake_stack, &loop->main_stack, &loop->main_stack_size);
     loop->main_context = transfer.from;
     fiber->fn(fiber->arg);
     BASE_ASSERT(fiber->mutexes == 0 && fiber->no_wait == 0);
@@ -323,8 +329,12 @@ struct base_status ch_fiber_start(struct ch_gate *gate, const char *name, ch_fib
     if (!fiber)
         return base_status_make(BASE_RESOURCE_EXHAUSTED, "no memory for a fiber's stack");
     void *stack = fiber->stack;
-    *fiber =
-        (struct ch_fiber){ .stack = stack, .fn = fn, .arg = arg, .name = name, .env = gate->env };
+    *fiber = (struct ch_fiber){ .stack = stack,
+                                .fake_stack = fiber->fake_stack,
+                                .fn = fn,
+                                .arg = arg,
+                                .name = name,
+                                .env = gate->env };
     fiber->fcontext = make_fcontext((char *)stack + CH_FIBER_STACK, CH_FIBER_STACK, fiber_body);
     fiber->context = context ? ch_context_ref(context) : NULL;
 #ifdef FIBER_TSAN

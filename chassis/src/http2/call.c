@@ -1,6 +1,7 @@
 /* call.c: a call's memory and its end, and the table of the transport. */
 #include <stdlib.h>
 
+#include "base/sanitizer.h"
 #include "http2_int.h"
 
 enum { POOLED_MAX = 1024, KEPT_BYTES = 16 << 10 };
@@ -50,7 +51,8 @@ static void release(struct ch_tcall *call)
     if (--listener->call_count == 0 && connection->known)
         ch__poller_expect(ch__poller_of(listener->env));
     ch__h2_connection_release(connection);
-    if (listener->pooled == POOLED_MAX || call->arena.bytes + call->in.cap > KEPT_BYTES) {
+    if (BASE_ASAN || listener->pooled == POOLED_MAX ||
+        call->arena.bytes + call->in.cap > KEPT_BYTES) {
         memory_free(call);
         return;
     }

@@ -13,6 +13,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/sanitizer.h"
+
 enum { GIVEN_BYTES_MIN = 64 << 10 }; /* smaller messages are copied */
 
 static void grpc_state_free(void *ext)
@@ -84,7 +86,7 @@ static void tcall_recycle(struct ch_tcall *call)
     ch_env_release(grpc->env);
     base_arena_reset(&arena);
     initial.count = trailing.count = 0;
-    if (grpc->pooled >= CH__POOLED_CALLS_MAX) {
+    if (BASE_ASAN || grpc->pooled >= CH__POOLED_CALLS_MAX) {
         base_arena_free(&arena);
         grpc_metadata_array_destroy(&initial);
         grpc_metadata_array_destroy(&trailing);

@@ -12,6 +12,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/sanitizer.h"
 #include "chassis/log.h"
 #include "chassis/usage.h"
 #include "obs/trace_int.h"
@@ -74,7 +75,7 @@ static void call_free(struct ch_call *call)
         ch_wait_end(server->stopper, CH_OK);
     ch__party_hold(server, call->party, call->held_bytes, 0);
     ch__front_leave(call);
-    if (server->pooled >= CH__POOLED_SERVER_CALLS_MAX) {
+    if (BASE_ASAN || server->pooled >= CH__POOLED_SERVER_CALLS_MAX) {
         call_memory_free(call);
         return;
     }

@@ -15,6 +15,7 @@
 #include <string.h>
 
 #include "audit/audit_int.h"
+#include "base/sanitizer.h"
 #include "chassis/trace.h"
 #include "chassis/usage.h"
 #include "obs/trace_int.h"
@@ -86,7 +87,7 @@ struct base_buf ch__client_buf(struct ch_client *client)
 
 void ch__client_buf_back(struct ch_client *client, struct base_buf buf)
 {
-    if (client->pooled == CH__POOLED_BUFS_MAX || buf.cap > KEPT_BUF_BYTES) {
+    if (BASE_ASAN || client->pooled == CH__POOLED_BUFS_MAX || buf.cap > KEPT_BUF_BYTES) {
         base_buf_free(&buf);
         return;
     }

@@ -21,6 +21,7 @@
 #include <unistd.h>
 
 #include "base/codec.h"
+#include "base/sanitizer.h"
 #include "chassis/company.h"
 #include "real/socket_peer.h"
 
@@ -325,7 +326,7 @@ static void buffer_put(struct ch__tls_door *door, struct way *way)
 {
     if (way->at < way->len || !way->data)
         return;
-    if (door->spare)
+    if (BASE_ASAN || door->spare)
         free(way->data);
     else
         door->spare = way->data;

@@ -163,7 +163,7 @@ size_t tab_memtable_bytes_once(struct tab_memtable *memtable, uint64_t round)
 
 size_t tab_memtable_used(const struct tab_memtable *memtable)
 {
-    return memtable->arena.bytes - (size_t)(memtable->arena.end - memtable->arena.at);
+    return memtable->arena.bytes - ((uintptr_t)memtable->arena.end - (uintptr_t)memtable->arena.at);
 }
 
 uint64_t tab_memtable_entries(const struct tab_memtable *memtable)

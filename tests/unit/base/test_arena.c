@@ -38,7 +38,7 @@ Test(arena, reset_keeps_no_more_than_one_chunk)
     base_arena_free(&arena);
 }
 
-/* The sanitizer knows no bounds inside an arena, so a neighbour shows what was overrun. */
+/* Without a sanitizer, a neighbour shows what was overrun. */
 Test(arena, arrays_keep_their_items_while_they_grow)
 {
     struct base_arena arena = { 0 };
