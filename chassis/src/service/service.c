@@ -159,8 +159,7 @@ static struct base_status allowed_set(struct ch__service *service)
 static struct base_status config_changed(void *self, const struct ch_config_key *key)
 {
     struct ch__service *service = self;
-    bool common =
-        key >= common_keys && key < common_keys + sizeof(common_keys) / sizeof(common_keys[0]);
+    bool common = (uintptr_t)key - (uintptr_t)common_keys < sizeof(common_keys);
     struct base_buf value = { 0 };
     struct base_status status = BASE_STATUS_OK;
     if (strcmp(key->name, "trace-collector") == 0)

@@ -92,7 +92,8 @@ bool qry_declared_serve(struct qry_request *request, const struct qry_definition
     for (size_t i = 0; i < query->conjunction_count; i++)
         for (size_t k = 0; k < plans[i].scan_count; k++) {
             const struct qry_index *used = plans[i].scans[k].index;
-            if (used && used >= all + own && missing->count < QRY_CONJUNCTIONS_MAX)
+            /* The plan has a copy of the index. Only the database's own indexes have an id. */
+            if (used && used->id == 0 && missing->count < QRY_CONJUNCTIONS_MAX)
                 qry_missing_note(missing, used);
         }
     return missing->count > 0;

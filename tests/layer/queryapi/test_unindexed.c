@@ -1,8 +1,10 @@
 /* A query that lacks its composite index: who gets an answer, what it reads, what happens past the
  * limits, and how the index comes. test_unindexed_model.c checks the results. */
 #include "chassis/fault.h"
+#include "find/declared.h"
 #include "numbers.h"
 #include "orders.h"
+#include "queryapi/emulator.h"
 
 enum { ORDERS = 2000, CUSTOMERS = 200, LIMIT = 100 };
 
@@ -386,4 +388,24 @@ BED_TEST(full_disks_do_not_stop_the_answer)
     t->store.full = false;
     is_of_one(bed_call(t, RUN_QUERY, "{" OF_ONE "}"));
     cr_assert_eq(indexes(t)->n_indexes, 1U);
+}
+
+/* ---- an emulator's index file ---- */
+
+BED_TEST(a_declared_index_serves_wherever_its_copy_lies_in_memory)
+{
+    struct qry_config *config = start(t);
+    struct base_buf yaml = { 0 };
+    base_buf_put_str(&yaml, "indexes:\n");
+    for (int i = 0; i < 200; i++)
+        base_buf_printf(&yaml, "- {kind: K%d, properties: [{name: a}, {name: b}]}\n", i);
+    config->emulator_dir = "/emulator";
+    OK(ch_dir_make(t->server->env, config->emulator_dir));
+    OK(ch_file_write_all(t->server->env, "/emulator/" QRY_DECLARED_INDEXES,
+                         base_buf_keep(&t->arena, &yaml)));
+    OK(qry_declared_open(t->server));
+    for (int i = 0; i < 200; i++) /* Their plans have different sizes. */
+        bed_call(t, RUN_QUERY, "{" GQL("SELECT * FROM K%d WHERE a IN ARRAY(%.*s) ORDER BY b") "}",
+                 i, 1 + i % 10 * 2, "0,1,2,3,4,5,6,7,8,9");
+    bed_fails(t, RUN_QUERY, BASE_FAILED_PRECONDITION, RECOMMENDED, "{" OF_ONE "}");
 }
