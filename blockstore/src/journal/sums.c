@@ -14,7 +14,7 @@ void blk__sums_free(struct blk__sums *sums)
 
 size_t blk__sums_count(uint64_t length)
 {
-    return (length + BLK_CHUNK_BYTES - 1) / BLK_CHUNK_BYTES;
+    return length / BLK_CHUNK_BYTES + (length % BLK_CHUNK_BYTES != 0);
 }
 
 static void reserve(struct blk__sums *sums, size_t count)

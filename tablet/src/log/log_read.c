@@ -234,7 +234,7 @@ struct base_status tab_redo_read(struct ch_env *env, struct blk_client *blk, str
         base_arena_free(&arena);
         return status;
     }
-    char *at = strchr(base_bytes_cstr(&arena, redo), '#');
+    char *at = base_bytes_cstr(&arena, redo) + tab_redo_path(redo).len;
     status = blk_open_read(blk, path, deadline, &file);
     if (!base_failed(status)) {
         while (*at && !base_failed(status)) {

@@ -7,7 +7,8 @@
 #include "base/correct.h"
 #include "base/search.h"
 
-enum { SNAPPY = 1, CORRECTED_BYTES_MAX = 64 << 10 };
+enum { PLAIN, SNAPPY, CORRECTED_BYTES_MAX = 64 << 10 };
+enum { SNAPPY_RATIO_MAX = 22 }; /* It makes at most 64 bytes of 3. */
 static const uint32_t CRC_MASK = 0xa282ead8;
 static const uint64_t FOOTER_MAGIC = 0xdb4775248b80fb57;
 
@@ -22,7 +23,8 @@ static uint32_t crc_of(struct base_bytes stored)
 bool tab_block_is_whole(struct base_bytes stored)
 {
     return base_crc32c(0, stored.data, stored.len - 4) == crc_of(stored) &&
-           stored.data[stored.len - TAB_BLOCK_TRAILER] <= SNAPPY;
+           (stored.data[stored.len - TAB_BLOCK_TRAILER] == PLAIN ||
+            tab_block_unpacked_size(stored));
 }
 
 void tab_block_correct(uint8_t *stored, size_t len)
@@ -37,7 +39,7 @@ size_t tab_block_unpacked_size(struct base_bytes stored)
     size_t size, len = stored.len - TAB_BLOCK_TRAILER;
     bool packed = stored.data[len] == SNAPPY &&
                   snappy_uncompressed_length((const char *)stored.data, len, &size) == SNAPPY_OK;
-    return packed ? size : 0;
+    return packed && size <= SNAPPY_RATIO_MAX * len ? size : 0;
 }
 
 bool tab_block_unpack(struct base_bytes stored, uint8_t *out)
@@ -52,7 +54,8 @@ bool tab_block_unpack(struct base_bytes stored, uint8_t *out)
 void tab_entries_open(struct tab_entries *at, struct base_bytes contents)
 {
     size_t restarts = contents.len < 4 ? 0 : base_get_le32(contents.data + contents.len - 4);
-    at->malformed = restarts == 0 || restarts >= contents.len / 4;
+    at->malformed = restarts == 0 || restarts >= contents.len / 4 ||
+                    base_get_le32(contents.data + contents.len - 4 * (restarts + 1)) != 0;
     at->data = contents.data;
     at->restarts = at->malformed ? 1 : restarts;
     at->end = at->malformed ? 0 : contents.len - 4 * (restarts + 1);

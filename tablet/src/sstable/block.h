@@ -5,7 +5,7 @@
  * |---|---|
  * | table | data blocks, an unused block, the index block, the footer |
  * | stored block | contents, kind u8 (0: plain, 1: Snappy), masked CRC-32C of both u32 |
- * | contents | entries, the offset u32 of each restart, the number of restarts u32 |
+ * | contents | entries, the offset u32 of each restart (0 first), the number of restarts u32 |
  * | entry | three varints (key bytes shared with the last entry, other key bytes, value bytes),
  * |       | the other key bytes, the value. A restart is an entry that shares nothing. |
  * | handle | two varints: a block's offset, and its length without kind and checksum |
@@ -24,7 +24,7 @@ enum { TAB_BLOCK_TRAILER = 5, TAB_FOOTER_BYTES = 48 };
 bool tab_block_is_whole(struct base_bytes stored);
 /* Corrects one wrong byte, if it can. */
 void tab_block_correct(uint8_t *stored, size_t len);
-/* The size of its contents; 0: it is not compressed. */
+/* The size of its contents; 0: it is not compressed, or names an impossible size. */
 size_t tab_block_unpacked_size(struct base_bytes stored);
 /* Decompresses into `out`, which has that size. False: the block is malformed. */
 bool tab_block_unpack(struct base_bytes stored, uint8_t *out) BASE_MUST_CHECK;

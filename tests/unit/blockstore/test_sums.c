@@ -79,3 +79,10 @@ Test(sums, cut_and_go_through_bytes)
     blk__sums_free(&back);
     free(data);
 }
+
+Test(sums, the_greatest_length_does_not_pass_for_an_empty_one)
+{
+    struct blk__sums sums = { 0 };
+    struct base_bytes in = BASE_BYTES_LIT("");
+    cr_assert_not(blk__sums_take(&sums, UINT64_MAX, &in));
+}

@@ -113,6 +113,37 @@ Test(bridge, no_entry_reaches_beyond_a_malformed_block)
     free(copy);
 }
 
+Test(bridge, the_first_restart_is_the_first_entry)
+{
+    tab_entries_open(&at, BASE_BYTES_LIT("\0\1\0a\0\1\0b\4\0\0\0\1\0\0\0"));
+    cr_assert(at.malformed);
+}
+
+/* Whether a compressed block is whole that has the right checksum, and names this size. */
+static bool is_whole_with(uint64_t size)
+{
+    base_buf_clear(&file);
+    base_buf_put_varint(&file, size);
+    base_buf_put(&file, "\0x\1", 3);
+    uint32_t crc = base_crc32c(0, file.data, file.len);
+    base_buf_put_le32(&file, (crc >> 15 | crc << 17) + 0xa282ead8);
+    return tab_block_is_whole(base_buf_bytes(&file));
+}
+
+Test(bridge, a_compressed_block_has_a_possible_size)
+{
+    cr_assert(is_whole_with(1));
+    cr_assert(!is_whole_with(0) && !is_whole_with(UINT32_MAX) && !is_whole_with(UINT64_MAX));
+}
+
+Test(bridge, the_most_compressible_block_is_whole)
+{
+    static char key[4 << 20];
+    write_table((const char *[]){ memset(key, 'x', sizeof(key) - 1) }, 1, 8192);
+    enter(&table->blocks[0]);
+    cr_assert_gt(block->contents.len, 21 * (size_t)block->len);
+}
+
 Test(bridge, every_key_is_found_in_one_block)
 {
     static const char *const keys[] = { "a",      "aa",        "aaaa",      "ab",
