@@ -131,6 +131,11 @@ struct bak_restore {
     /* Called when all parts were found free, before anything is written. May be NULL. */
     struct base_status (*begins)(void *self) CH_WAITS_SLOT;
     void *self;
+    /* These may be NULL. The first two are those of struct qry_fill (queryapi/fill.h). */
+    struct base_status (*change)(void *self, const char *database, struct base_bytes key,
+                                 struct base_bytes *value, struct base_arena *arena);
+    bool (*comes_last)(struct base_bytes key);
+    void (*note)(void *self, const char *text); /* replaces options.note for resources (below) */
 };
 /* Writes a backup's parts into a cell. FAILED_PRECONDITION: one of them is there and not empty;
  * nothing was written. Until it has succeeded, backups leave them out, the databases refuse

@@ -31,6 +31,17 @@ static enum qry_action action_of(const struct bak_restore *restore)
     return restore->replace ? QRY_DO_REPLACE : restore->resume ? QRY_DO_RESUME : QRY_DO_FILL;
 }
 
+static struct qry_fill fill_of(struct qry_run *run, const char *database,
+                               const struct bak_restore *restore)
+{
+    return (struct qry_fill){ run,
+                              database,
+                              action_of(restore),
+                              .change = restore->change,
+                              .comes_last = restore->comes_last,
+                              .self = restore->self };
+}
+
 static void work_init(struct bak__work *work, struct ch_env *env, const struct bak_cell *cell,
                       const struct bak_restore *restore, const char *kind)
 {
@@ -216,8 +227,9 @@ static struct base_status choose(struct reading *r, const bak_manifest *manifest
         const char *database = bak_database(&run->arena, ch_bytes_of(part->name));
         if (database)
             qry_run_add(run, database);
-        r->fills[r->count] =
-            (struct qry_fill){ run, database, action_of(restore), r->what, restore->as != NULL };
+        r->fills[r->count] = fill_of(run, database, restore);
+        r->fills[r->count].work = r->what;
+        r->fills[r->count].moves = restore->as != NULL;
         r->parts[r->count++] = part;
     }
     return r->count ? BASE_STATUS_OK
@@ -350,8 +362,8 @@ static CH_WAITS struct base_status clone_database(struct qry_run *run,
 {
     const char *from = restore->options.database;
     uint64_t at = restore->options.at;
-    struct qry_fill fill = { run, bak_database(&run->arena, base_bytes_str(restore->as)),
-                             action_of(restore) };
+    struct qry_fill fill =
+        fill_of(run, bak_database(&run->arena, base_bytes_str(restore->as)), restore);
     fill.work.what = base_arena_printf(&run->arena, "the clone of %s at %s", from,
                                        bak_time_text(&run->arena, at));
     if (!restore->resume)

@@ -36,6 +36,16 @@ struct qry_fill {
     size_t last_count;
     struct txn_key *probes; /* invariant 5 */
     size_t probe_count;
+
+    /* ---- The caller may set these too. ---- */
+    /* Changes a row before it is written, and before `moves` does. `database` is the destination,
+     * as "projects/P/databases/D". The new value may be in `arena`. A resumed run must make the
+     * same change. */
+    struct base_status (*change)(void *self, const char *database, struct base_bytes key,
+                                 struct base_bytes *value, struct base_arena *arena);
+    /* Chooses a few rows for the last commit, beside the definitions. */
+    bool (*comes_last)(struct base_bytes key);
+    void *self;
 };
 
 /* Makes the run the owner. It fails as qry_database_ask does. QRY_DO_RESUME also gives

@@ -25,7 +25,7 @@ struct step {
 };
 
 static CH_WAITS struct base_status step_run(struct step s,
-                                            struct base_status (*try)(struct step *s) CH_WAITS_SLOT)
+                                            struct base_status (*try)(struct step *s))
 {
     struct base_arena arena = { 0 };
     struct base_status status;
@@ -210,18 +210,22 @@ struct base_status qry_fill_page(void *self, struct qry_page *page)
     const struct txn_row *rows = page->items;
     struct txn_write *writes = BASE_NEW_ARRAY(&page->arena, struct txn_write, page->count);
     size_t count = 0;
+    const char *resource = fill->change ? qry_database_resource(&page->arena, fill->database) : "";
     for (size_t i = 0; i < page->count; i++) {
-        struct txn_write write = { .key.key = rows[i].key, .value = rows[i].value };
-        if (base_bytes_cmp(write.key.key, QRY_FIRST_ROW) < 0) {
-            if (base_bytes_eq(write.key.key, RETENTION_ROW) && !is_staged(fill))
-                last_add(fill, &rows[i]);
-        } else if (write.key.key.data[0] == QRY_ROWS_META) {
-            last_add(fill, &rows[i]);
-        } else {
-            if (fill->moves && write.key.key.data[0] == QRY_ROWS_ENTITY)
-                BASE_TRY(entity_move(fill->database, &write.value, &page->arena));
-            writes[count++] = write;
+        struct txn_row row = rows[i];
+        if (base_bytes_cmp(row.key, QRY_FIRST_ROW) < 0) {
+            if (base_bytes_eq(row.key, RETENTION_ROW) && !is_staged(fill))
+                last_add(fill, &row);
+            continue;
         }
+        if (fill->change)
+            BASE_TRY(fill->change(fill->self, resource, row.key, &row.value, &page->arena));
+        if (fill->moves && row.key.data[0] == QRY_ROWS_ENTITY)
+            BASE_TRY(entity_move(fill->database, &row.value, &page->arena));
+        if (row.key.data[0] == QRY_ROWS_META || (fill->comes_last && fill->comes_last(row.key)))
+            last_add(fill, &row);
+        else
+            writes[count++] = (struct txn_write){ .key.key = row.key, .value = row.value };
         ch_yield_if_long();
     }
     if (!count)

@@ -619,3 +619,44 @@ Test(backup_faults, a_full_target_keeps_no_stray_chunks_and_is_freed_by_expiry)
 {
     tell(target_full, 1);
 }
+
+/* ---- the caller's hooks ---- */
+
+static struct base_status name_destination(void *text, const char *database, struct base_bytes key,
+                                           struct base_bytes *value, struct base_arena *scratch)
+{
+    *value = base_bytes_str(base_arena_printf(scratch, "%s %s", (char *)text, database));
+    return BASE_STATUS_OK;
+}
+
+static bool is_a(struct base_bytes key)
+{
+    return base_bytes_eq_str(key, "a");
+}
+
+static void hooks_change_and_order_rows(void *arg)
+{
+    CH_FIBER_ENTRY();
+    struct bak_restore restore = { .options.database = SHOP,
+                                   .as = COPY,
+                                   .change = name_destination,
+                                   .comes_last = is_a,
+                                   .self = "in" };
+    write_row(SHOP, "b", "before");
+    OK(bak_restore(store, &cell, back_up(SHOP), &restore));
+    restore.as = COPY "2";
+    restore.options.at = read_row(SHOP, "b").timestamp;
+    OK(bak_clone(env(), &cell, &restore));
+    for (int i = 0; i < 2; i++) {
+        struct txn_value a = read_row(i ? COPY "2" : COPY, "a"),
+                         b = read_row(i ? COPY "2" : COPY, "b");
+        cr_assert(base_bytes_eq_str(a.value, i ? "in " COPY "2" : "in " COPY));
+        cr_assert(base_bytes_eq(a.value, b.value));
+        cr_assert_gt(a.timestamp, b.timestamp);
+    }
+}
+
+Test(backup_faults, hooks_change_and_order_the_rows_of_a_restore_and_a_clone)
+{
+    tell(hooks_change_and_order_rows, 3);
+}
