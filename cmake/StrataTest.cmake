@@ -4,20 +4,25 @@
 #                from matching txlayer
 #   its speed    QUICK, or SLOW for one that only `./dev test --all` runs
 # The target quick_tests_<layer> builds what a layer's quick tests need, and quick_tests_all does so
-# for all layers. quick_unit_tests does so for the kind unit.
+# for all layers. quick_unit_tests and quick_layer_tests do so for those kinds.
 add_custom_target(quick_tests_all)
 add_custom_target(quick_unit_tests)
+add_custom_target(quick_layer_tests)
+if(CRITERION_FOUND AND NOT CMAKE_CROSSCOMPILING) # qemu-user has no subreapers.
+  add_executable(cpu_time ${CMAKE_SOURCE_DIR}/tests/support/cpu_time.c)
+endif()
 
-# strata_check(NAME COMMAND … [NEEDS targets…] [LABEL kind] [LAYER name] [SLOW] [WAITS] [TIMEOUT s]):
+# strata_check(NAME COMMAND … [NEEDS targets…] [LABEL kind] [LAYER name] [SLOW [BENCH]] [WAITS] [TIMEOUT s]):
 # a test that is any command. It is skipped when it exits with 77.
 #   LAYER   by default STRATA_TESTED_LAYER (tests/CMakeLists.txt), or else the directory at the top
+#   BENCH   a benchmark's smoke test, which CI leaves to `.ci/run --full`
 #   WAITS   a test with real daemons that mostly waits
 #
 # `./dev test` gives ctest four slots for each core. A test with real daemons takes three, and starts
 # early; any other takes two. So two cores run two clusters and one further test. Simulations have no
 # deadlines in real time, so they run at a lower priority, on the CPU that the clusters leave.
 function(strata_check name)
-  cmake_parse_arguments(PARSE_ARGV 1 A "SLOW;WAITS" "LABEL;LAYER;TIMEOUT" "COMMAND;NEEDS")
+  cmake_parse_arguments(PARSE_ARGV 1 A "SLOW;WAITS;BENCH" "LABEL;LAYER;TIMEOUT" "COMMAND;NEEDS")
   file(RELATIVE_PATH directory ${CMAKE_SOURCE_DIR} ${CMAKE_CURRENT_SOURCE_DIR})
   string(REGEX MATCH "[a-z]+" top "${directory}")
   set(label ${A_LABEL} unit)
@@ -42,6 +47,10 @@ function(strata_check name)
     math(EXPR timeout "${timeout} * 4")
     set(slots 4)
   endif()
+  if(TARGET cpu_time)
+    list(PREPEND A_COMMAND $<TARGET_FILE:cpu_time>)
+    list(APPEND A_NEEDS cpu_time)
+  endif()
   set(speed SLOW)
   if(NOT A_SLOW)
     set(speed QUICK)
@@ -51,13 +60,16 @@ function(strata_check name)
     endif()
     if(A_NEEDS)
       add_dependencies(quick_tests_${layer} ${A_NEEDS})
-      if(label STREQUAL "unit")
-        add_dependencies(quick_unit_tests ${A_NEEDS})
+      if(TARGET quick_${label}_tests)
+        add_dependencies(quick_${label}_tests ${A_NEEDS})
       endif()
     endif()
   endif()
   math(EXPR cost "${slots} * 100000 + ${timeout}") # ctest starts the costliest test that fits
   string(TOUPPER ${layer} layer)
+  if(A_BENCH)
+    list(APPEND speed BENCH)
+  endif()
   add_test(NAME ${name} COMMAND ${A_COMMAND})
   set_tests_properties(${name} PROPERTIES LABELS "${label};${layer};${speed}" TIMEOUT ${timeout} SKIP_RETURN_CODE 77
                        PROCESSORS ${slots} COST ${cost} ENVIRONMENT_MODIFICATION STRATA_BALLAST=set:0)
@@ -66,7 +78,7 @@ endfunction()
 # strata_test(NAME SOURCES … DEPS … [PRIVATE_OF dir…] [SLOW_CASES case…] [SEEDED case… [FEW_SEEDS n]] …):
 # one criterion program. The other arguments are those of strata_check.
 #   PRIVATE_OF  layers whose src/ the test may see
-#   SLOW_CASES  each becomes the slow test NAME.case, which ctest can run beside the others
+#   SLOW_CASES  each becomes the slow test NAME.case, which ctest can run beside the others; prefix_* names several
 #   SEEDED      the same, for cases that loop over many seeds (tests/support/seeds.h); * names all cases.
 #               The quick test NAME.few_seeds runs them with FEW_SEEDS other seeds, by default 2
 function(strata_test name)
@@ -107,7 +119,8 @@ function(strata_test name)
     string(JOIN "|" apart ${A_SLOW_CASES} ${A_SEEDED})
     strata_cases(${name} "!(${apart})" ${check})
     foreach(case IN LISTS A_SLOW_CASES A_SEEDED)
-      strata_cases(${name}.${case} ${case} SLOW ${check})
+      string(REPLACE "_*" "" suffix ${case})
+      strata_cases(${name}.${suffix} ${case} SLOW ${check})
     endforeach()
   endif()
   if(A_SEEDED AND NOT STRATA_SANITIZE) # which takes few seeds anyway
@@ -128,11 +141,13 @@ function(strata_cases name pattern)
   set_tests_properties(${name} PROPERTIES FAIL_REGULAR_EXPRESSION "Synthesis: Tested: 0 ")
 endfunction()
 
-# strata_fuzzer(NAME ROUNDS n DEPS …): tests/fuzz/NAME.c, which ctest runs for a few seconds; more by `NAME ROUNDS SEED`.
+# strata_fuzzer(NAME ROUNDS n DEPS … [PRIVATE_OF dir…]): tests/fuzz/NAME.c, which ctest runs for a few seconds; more by `NAME ROUNDS SEED`.
 function(strata_fuzzer name)
-  cmake_parse_arguments(A "" "ROUNDS" "DEPS" ${ARGN})
-  add_executable(${name} ${CMAKE_SOURCE_DIR}/tests/fuzz/${name}.c ${CMAKE_SOURCE_DIR}/tests/fuzz/fuzz.c)
-  target_include_directories(${name} PRIVATE ${CMAKE_SOURCE_DIR}/tests/fuzz ${CMAKE_SOURCE_DIR}/tests/support)
-  target_link_libraries(${name} PRIVATE ${A_DEPS})
+  cmake_parse_arguments(A "" "ROUNDS" "DEPS;PRIVATE_OF" ${ARGN})
+  add_executable(${name} ${CMAKE_SOURCE_DIR}/tests/fuzz/${name}.c)
+  foreach(dir IN LISTS A_PRIVATE_OF)
+    target_include_directories(${name} PRIVATE ${CMAKE_SOURCE_DIR}/${dir}/src)
+  endforeach()
+  target_link_libraries(${name} PRIVATE fuzz ${A_DEPS})
   strata_check(${name} COMMAND $<TARGET_FILE:${name}> ${A_ROUNDS} NEEDS ${name})
 endfunction()

@@ -8,14 +8,26 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "seeds.h"
+#include "base/codec.h"
+#include "driver.h"
 
-enum { INPUT_MAX = 10 << 20, SLOW_MS = 2000, EMPTY_ONE_IN = 64, TRIES_MAX = 16 };
+enum { SLOW_MS = 2000, EMPTY_ONE_IN = 64, TRIES_MAX = 16, JUDGED_ROUNDS_MIN = 100 };
 
+struct fuzz_driver fuzz_driver = { .text_max = 10 << 20 };
 static uint64_t rng = 1;
+
+void fuzz_seed(uint64_t seed, uint64_t round)
+{
+    fuzz_driver.round = round;
+    fuzz_driver.inputs = 0;
+    rng = (seed + 1) * 0x9e3779b97f4a7c15u ^ (round + 1) * 0xbf58476d1ce4e5b9u;
+}
 
 uint64_t fuzz_next(void)
 {
+    struct base_bytes choice;
+    if (base_take_bytes(&fuzz_driver.choices, 2, &choice))
+        return base_hash(choice.data, choice.len, 0);
     rng ^= rng << 13;
     rng ^= rng >> 7;
     rng ^= rng << 17;
@@ -71,12 +83,24 @@ static void damage_once(struct base_buf *buf)
     }
 }
 
-void fuzz_damage(struct base_buf *buf)
+static void damage(struct base_buf *buf)
 {
     if (fuzz_below(EMPTY_ONE_IN) == 0)
         base_buf_free(buf);
     for (size_t n = 1 + fuzz_below(4); n > 0 && buf->len > 0; n--)
         damage_once(buf);
+}
+
+static bool driver_replaces(struct base_buf *input)
+{
+    fuzz_driver.inputs++;
+    return fuzz_driver.replaces && fuzz_driver.replaces(input);
+}
+
+void fuzz_damage(struct base_buf *buf)
+{
+    if (!driver_replaces(buf))
+        damage(buf);
 }
 
 /* ---- texts ---- */
@@ -119,13 +143,13 @@ static void change_text(struct base_buf *out, const char *const *samples, const 
         base_buf_put_str(out, sample + fuzz_below(strlen(sample)));
         break;
     case 1:
-        fuzz_damage(out);
+        damage(out);
         break;
     case 2: /* the same thing very often */
         repeat = (size_t)1 << fuzz_below(fuzz_below(8) ? 8 : 20);
         /* fallthrough */
     default:
-        for (size_t i = 0; i < repeat && out->len + part.len < INPUT_MAX; i++)
+        for (size_t i = 0; i < repeat && out->len + part.len < fuzz_driver.text_max; i++)
             put_numbered(&part, piece, i);
         insert(out, at, base_buf_bytes(&part));
     }
@@ -139,13 +163,16 @@ void fuzz_text(struct base_buf *out, const char *const *samples, const char *con
     base_buf_put_str(out, samples[fuzz_below(count(samples))]);
     for (size_t n = fuzz_below(6); n > 0; n--)
         change_text(out, samples, pieces);
+    driver_replaces(out);
 }
 
 /* ---- checks ---- */
 
+static bool (*seen[TRIES_MAX])(struct base_bytes);
+static bool has_accepted[TRIES_MAX];
+
 bool fuzz_exact(struct base_bytes input, bool (*try)(struct base_bytes input))
 {
-    static bool (*seen[TRIES_MAX])(struct base_bytes);
     size_t i = 0;
     while (seen[i] && seen[i] != try)
         BASE_ASSERT(++i < TRIES_MAX);
@@ -155,6 +182,7 @@ bool fuzz_exact(struct base_bytes input, bool (*try)(struct base_bytes input))
     }
     uint8_t *exact = input.len ? memcpy(malloc(input.len), input.data, input.len) : NULL;
     bool accepted = try(base_bytes(exact, input.len));
+    has_accepted[i] |= accepted && input.len;
     free(exact);
     return accepted;
 }
@@ -167,6 +195,20 @@ bool fuzz_try_text(const char *const *samples, const char *const *pieces,
     bool accepted = fuzz_exact(base_buf_bytes(&text), try);
     base_buf_free(&text);
     return accepted;
+}
+
+bool fuzz_try_damaged(struct base_buf *buf, bool (*try)(struct base_bytes input))
+{
+    fuzz_damage(buf);
+    bool accepted = fuzz_exact(base_buf_bytes(buf), try);
+    base_buf_free(buf);
+    return accepted;
+}
+
+void fuzz_check_within(struct base_bytes part, struct base_bytes input)
+{
+    uintptr_t offset = (uintptr_t)part.data - (uintptr_t)input.data;
+    BASE_ASSERT(!part.len || (offset <= input.len && part.len <= input.len - offset));
 }
 
 const char *fuzz_file(struct base_bytes content)
@@ -195,14 +237,12 @@ static int64_t cpu_ms(void)
     return (int64_t)clock() * 1000 / CLOCKS_PER_SEC;
 }
 
-int fuzz_main(int argc, char **argv, bool (*round)(void))
+void fuzz_rounds(bool (*round)(void), uint64_t seed, uint64_t first, uint64_t rounds)
 {
-    uint64_t rounds = argc > 1 ? strtoull(argv[1], NULL, 10) : 20000;
-    uint64_t seed = argc > 2 ? strtoull(argv[2], NULL, 10) : seeds_first(1);
-    uint64_t first = argc > 3 ? strtoull(argv[3], NULL, 10) : 0, accepted = 0;
+    uint64_t accepted = 0;
     for (uint64_t i = first; i < first + rounds; i++) {
         int64_t before = cpu_ms();
-        rng = (seed + 1) * 0x9e3779b97f4a7c15u ^ (i + 1) * 0xbf58476d1ce4e5b9u;
+        fuzz_seed(seed, i);
         if (getenv("FUZZ_TRACE"))
             fprintf(stderr, "round %llu\n", (unsigned long long)i);
         accepted += round();
@@ -212,5 +252,11 @@ int fuzz_main(int argc, char **argv, bool (*round)(void))
     }
     printf("seed %llu: %llu rounds, %llu accepted\n", (unsigned long long)seed,
            (unsigned long long)rounds, (unsigned long long)accepted);
-    return 0;
+    bool vacuous = accepted == 0;
+    for (size_t i = 0; i < TRIES_MAX && seen[i]; i++)
+        vacuous |= !has_accepted[i];
+    if (vacuous && rounds >= JUDGED_ROUNDS_MIN) {
+        fprintf(stderr, "FAILED: a parser has accepted no input, so most of it was not tested\n");
+        exit(1);
+    }
 }

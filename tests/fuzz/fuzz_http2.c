@@ -193,7 +193,7 @@ static void frame_take(const uint8_t *frame)
 static void receive(void)
 {
     uint8_t piece[4 * FRAME_MAX];
-    ssize_t got = recv(peer.fd, piece, sizeof(piece), 0);
+    ssize_t got = TEMP_FAILURE_RETRY(recv(peer.fd, piece, sizeof(piece), 0));
     BASE_ASSERT(got >= 0 || errno != EAGAIN); /* the server stalls */
     peer.closed = got <= 0;
     base_buf_put(&peer.in, piece, got > 0 ? (size_t)got : 0);
@@ -292,10 +292,21 @@ struct arguments {
     char **all;
 };
 
+/* libFuzzer exits while the server runs, and the leak checker sees no waiting fiber's stack. */
+static bool serving;
+
+int __lsan_is_turned_off(void);
+int __lsan_is_turned_off(void)
+{
+    return serving;
+}
+
 static void rounds_run(void *arg)
 {
     const struct arguments *arguments = arg;
+    serving = true;
     fuzz_main(arguments->count, arguments->all, one_round);
+    serving = false;
 }
 
 static CH_WAITS void serve(struct echo *t)

@@ -1,10 +1,6 @@
 /* Bytes from anywhere into ch_proto_decode and ch_proto_from_json: nothing may crash, read outside
  * its bounds or run long, and whatever is accepted must come back the same when written and read
- * again, by us and by protobuf-c.
- *
- *   clang -fsanitize=fuzzer -DSTRATA_LIBFUZZER …   a libFuzzer target
- *   fuzz_proto_decode [ROUNDS [SEED]]              a plain program: random valid messages, randomly
- * damaged; a failure prints seed and round, and that command line repeats it */
+ * again, by us and by protobuf-c. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -114,23 +110,6 @@ static bool try_json(const ProtobufCMessageDescriptor *type, struct base_bytes t
     base_arena_free(&arena);
     return accepted;
 }
-
-#ifdef STRATA_LIBFUZZER
-
-int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
-int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
-{
-    if (size == 0)
-        return 0;
-    const ProtobufCMessageDescriptor *type = types[(data[0] & 0x7f) % TYPE_COUNT];
-    if (data[0] & 0x80)
-        try_json(type, base_bytes(data + 1, size - 1));
-    else
-        try_decode(type, base_bytes(data + 1, size - 1));
-    return 0;
-}
-
-#else
 
 /* ---- random valid messages, written straight in wire format ---- */
 
@@ -290,5 +269,3 @@ int main(int argc, char **argv)
     printf("damaged JSON accepted: %llu\n", (unsigned long long)accepted_json);
     return code;
 }
-
-#endif

@@ -155,6 +155,8 @@ static bool one_round(void)
     struct base_buf bytes = { 0 };
     ch_proto_encode(&random_query()->base, &bytes);
     base_arena_free(&arena);
+    if (fuzz_below(4) == 0)
+        fuzz_damage(&bytes);
     bool accepted = fuzz_exact(base_buf_bytes(&bytes), plan);
     base_buf_free(&bytes);
     return accepted;

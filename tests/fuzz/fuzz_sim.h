@@ -6,23 +6,29 @@
 #include "chassis/sim.h"
 #include "fuzz.h"
 
-struct fuzz_sim {
+static struct {
     int argc;
     char **argv;
     bool (*round)(void);
-};
+} fuzz_sim;
 
-static inline void fuzz_sim_fiber(void *arg)
+static inline bool fuzz_sim_round(void)
 {
-    const struct fuzz_sim *run = arg;
-    fuzz_main(run->argc, run->argv, run->round);
+    CH_FIBER_ENTRY();
+    ch_yield(); /* The simulator ends a fiber that holds the loop for long. */
+    return fuzz_sim.round();
+}
+
+static inline void fuzz_sim_fiber(void *unused)
+{
+    fuzz_main(fuzz_sim.argc, fuzz_sim.argv, fuzz_sim_round);
 }
 
 static inline int fuzz_sim_main(int argc, char **argv, bool (*round)(void))
 {
-    struct fuzz_sim run = { argc, argv, round };
+    fuzz_sim = (typeof(fuzz_sim)){ argc, argv, round };
     struct ch_sim *sim = ch_sim_new(1);
-    ch_sim_do(sim, fuzz_sim_fiber, &run, CH_NEVER);
+    ch_sim_do(sim, fuzz_sim_fiber, NULL, CH_NEVER);
     ch_sim_free(sim);
     return 0;
 }

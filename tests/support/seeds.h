@@ -1,9 +1,10 @@
 /* seeds.h: which seeds a test runs. Each test has seeds of its own, and the environment can name
  * others:
  *
- *   STRATA_SEED=n         only this one, to replay a failure
- *   STRATA_SEEDS_FROM=n   new ones, from n on (tools/soak)
- *   STRATA_SEEDS=n        so many of them */
+ *   STRATA_SEED=n           only this one, to replay a failure
+ *   STRATA_SEEDS_FROM=n     new ones, from n on (tools/soak)
+ *   STRATA_SEEDS=n          so many of them
+ *   STRATA_SEEDS_PERCENT=n  that share of its own, but at least six (.ci/run) */
 #ifndef SEEDS_H
 #define SEEDS_H
 
@@ -41,9 +42,17 @@ static inline uint64_t seeds_first(uint64_t own)
     return seeds_setting("STRATA_SEED", seeds_setting("STRATA_SEEDS_FROM", own));
 }
 
-static inline uint64_t seeds_count(uint64_t own)
+/* For a test in which each seed stands for another fault, so that none is a repetition. */
+static inline uint64_t seeds_count_all(uint64_t own)
 {
     return getenv("STRATA_SEED") ? 1 : seeds_setting("STRATA_SEEDS", rounds_count(own));
+}
+
+static inline uint64_t seeds_count(uint64_t own)
+{
+    enum { FEWEST = 6 };
+    uint64_t some = own * seeds_setting("STRATA_SEEDS_PERCENT", 100) / 100;
+    return seeds_count_all(some > FEWEST ? some : own < FEWEST ? own : FEWEST);
 }
 
 /* A loop over the seeds. It prints each one first, so that even a crash can be replayed. */

@@ -28,6 +28,5 @@ if(TARGET tablet_core AND TARGET chassis)
     SEEDED seeds FEW_SEEDS 20)
   strata_test(test_tablet_chaos SOURCES ${here}/test_tablet_chaos.c DEPS ${doubles} LABEL sim TIMEOUT 180)
 
-  strata_fuzzer(fuzz_copies ROUNDS 20000 DEPS tablet_core)
-  target_include_directories(fuzz_copies PRIVATE ${CMAKE_SOURCE_DIR}/tablet/src)
+  strata_fuzzer(fuzz_copies ROUNDS 20000 DEPS tablet_core PRIVATE_OF tablet)
 endif()

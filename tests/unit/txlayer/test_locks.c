@@ -269,7 +269,7 @@ static void check(struct party *me, enum txn__grant grant)
 {
     bool has_reason = false;
     cr_assert(grant == TXN__LOCK_LOST || !me->must_have_lost);
-    for (struct party *other = parties; other < parties + LOCKERS; other++) {
+    for (struct party *other = parties; other != parties + LOCKERS; other++) {
         for (size_t i = 0; other != me && other->waits && i < other->wish.count; i++)
             has_reason |= overlaps(&me->wish, other->spans[i]);
         for (size_t i = 0; other != me && i < other->held_count; i++) {
@@ -353,7 +353,7 @@ Test(locks, the_preceding_span_equals_that_of_a_list)
                                          base_bytes(start + 1 + roll(&dice, 3), 1),
                                          roll(&dice, 100) * STEPS + step };
         txn__spans_add(&spans, node);
-        for (struct txn__span_node *at = nodes; at < nodes + 50; at++)
+        for (struct txn__span_node *at = nodes; at != nodes + 50; at++)
             if (at->rank < node->rank && (!best || at->rank > best->rank) &&
                 base_bytes_cmp(at->start, node->end) < 0 &&
                 base_bytes_cmp(node->start, at->end) < 0)
