@@ -85,7 +85,8 @@ struct cell_options {
     const char *const *limits; /* "--key=value", instead of what the seed chooses; NULL: none */
     bool bursts;               /* of concurrent sums, whose reads share messages */
     enum { CELL_OPTIMISTIC, CELL_PESSIMISTIC, CELL_CHANGING } mode; /* of the default database */
-    bool patient; /* clients neither cancel calls nor vanish, and they expect no faults */
+    bool patient;  /* clients neither cancel calls nor vanish, and they expect no faults */
+    bool upgrades; /* it begins one feature level down, and cell_faults raises that */
 };
 
 struct cell {
@@ -135,8 +136,6 @@ struct ch_env *cell_env(void); /* the tester's */
 const char *cell_log_flag(void);
 struct ch_leader;
 void cell_jobs_submit(struct ch_leader *leader) CH_WAITS;
-/* Gives the machine's cell the feature level of its programs. */
-void cell_level_set(size_t machine) CH_WAITS;
 size_t cell_tasks_wanted(void); /* of one cell */
 uint64_t cell_below(uint64_t bound);
 void cell_rest(ch_time min, ch_time max) CH_WAITS;
@@ -305,6 +304,14 @@ void cell_clients_start(void);
 void cell_clients_stop(void) CH_WAITS;
 /* Every client gets through with every load, by then. */
 void cell_wait_served(ch_time bound) CH_WAITS;
+
+/* ---- cell_level.c ---- */
+/* Gives the machine's cell its first feature level. */
+void cell_level_set(size_t machine) CH_WAITS;
+/* Raises the zones' levels one after the other, within about that time. */
+void cell_level_raise(ch_time within) CH_WAITS;
+/* Every program MUST soon know the level of its build. */
+void cell_level_check(void) CH_WAITS;
 
 /* ---- cell_shards.c ---- */
 /* Moves entity groups between the shards, until the clients stop. */

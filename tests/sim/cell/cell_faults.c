@@ -347,6 +347,8 @@ void cell_faults(unsigned kinds, ch_time length, ch_time pause_max)
         MUST(base_status_drop(ch_gate_spawn(&cell.gate, "faults", faults_fiber, &faults)) ==
                  BASE_OK,
              "no faults");
+    if (cell.options.upgrades)
+        cell_level_raise(length);
     while (faults.running > 0 || ch_now(cell_env()) < faults.until)
         cell_rest(50 * CH_MS, 50 * CH_MS);
     heal();

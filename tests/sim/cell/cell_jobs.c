@@ -3,7 +3,6 @@
 #include "cell.h"
 #include "chassis/leader.h"
 #include "chassis/naming.h"
-#include "chassis/version.h"
 #include "clustermgr/job.h"
 #include "strata/clustermgr/v1/cell.strata.h"
 
@@ -163,21 +162,4 @@ void cell_jobs_submit(struct ch_leader *leader)
 {
     for (size_t i = 0; i < JOBS; i++)
         job_submit(leader, i);
-}
-
-const char *ch_stamp(void)
-{
-    return CH_STAMP_MARK "5 test";
-}
-
-void cell_level_set(size_t machine)
-{
-    struct ch_naming *naming = ch_naming_new(cell_env(), cell_masters(machine));
-    uint64_t version;
-    struct base_status status =
-        ch_name_set(naming, base_arena_printf(&cell.arena, CH_LEVEL_NAME, cell_name(machine)),
-                    BASE_BYTES_LIT("5"), -1, false, ch_in(cell_env(), 30 * CH_S), &version);
-
-    MUST(!base_failed(status), "%s", base_status_text(&status));
-    ch_naming_free(naming);
 }

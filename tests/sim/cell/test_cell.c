@@ -44,6 +44,8 @@ static void run(void *arg)
         fprintf(stderr, "seed %" PRIu64 ": every client through every load after %.1f s\n",
                 cell.seed, (double)(ch_now(cell_env()) - healed) / 1e9);
     cell_wait_healthy(HEALTHY_S * CH_S);
+    if (cell.options.upgrades)
+        cell_level_check();
     cell_clients_stop();
     cell_loads_check(&api);
     if (cell.options.aging)
@@ -76,6 +78,8 @@ static uint64_t run_seed(uint64_t seed, struct plan plan, struct cell_options op
     plan_change(&plan);
     options.loads = plan.loads;
     options.aging = plan.kinds & FAULT_CLOCK;
+    /* No other choice is made modulo 7, so upgrades meet all of them. */
+    options.upgrades = plan.kinds && seed % 7 < 2;
     cell_begin(seed, &options);
     ch_sim_do(cell.sim, run, &plan, RUN_S * CH_S);
     trace = ch_sim_trace(cell.sim);
@@ -134,7 +138,7 @@ static void one_kind(uint64_t seed)
 Test(sim_cell, one_kind_of_fault, .timeout = 3000)
 {
     /* Each kind of fault alone, so that a failing one says what the cell cannot bear. */
-    swarm(seeds_first(1), seeds_count(FAULT_KINDS), one_kind);
+    swarm(seeds_first(1), seeds_count_all(FAULT_KINDS), one_kind);
 }
 
 /* A few kinds a seed, so that a rare combination is not drowned by the rest; for a moment, for
@@ -164,6 +168,7 @@ Test(sim_cell, a_swarm_of_faults, .timeout = 30000)
 {
     /* Many kinds at once, of each seed its own. */
     swarm(seeds_first(1000), seeds_count(20), some_kinds);
+    cr_assert(seeds_count(20) < 7 || swarm_reached("level raised"));
 }
 
 static void some_kinds_large(uint64_t seed)

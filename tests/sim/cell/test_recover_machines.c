@@ -312,7 +312,7 @@ static void run_seed(uint64_t seed)
 static void run_seeds(size_t machines, const struct fault *faults, size_t count, uint64_t seeds)
 {
     world = (struct world){ .machines = machines, .faults = faults, .fault_count = count };
-    cr_assert_eq(swarm_run(seeds_first(1), seeds_count(seeds), run_seed), 0u);
+    cr_assert_eq(swarm_run(seeds_first(1), seeds_count_all(seeds), run_seed), 0u);
     cr_assert(excused_judge());
 }
 

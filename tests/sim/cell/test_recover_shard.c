@@ -638,7 +638,7 @@ static void run_seed(uint64_t seed)
 
 Test(sim_cell, shards_are_recovered, .timeout = 30000)
 {
-    uint64_t count = seeds_count(2 * FAILURES);
+    uint64_t count = seeds_count_all(2 * FAILURES);
 
     if (count == 1)
         run_seed(seeds_first(12000));
