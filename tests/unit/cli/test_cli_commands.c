@@ -1,4 +1,6 @@
-/* The real table of subcommands keeps the rules of command.h, and takes 1.1.0's command lines. */
+/* The real table of subcommands keeps the rules of command.h, and takes released command lines. */
+#include <glob.h>
+
 #include "commands.h"
 #include "parse.h"
 
@@ -32,9 +34,9 @@ static const char *outcome(const char *line)
     return command ? base_arena_printf(&arena, "help %s", command->name) : "help";
 }
 
-Test(commands, the_lines_of_1_1_0_keep_working)
+static void lines_check(const char *path)
 {
-    FILE *file = fopen(RELEASED_LINES, "re");
+    FILE *file = fopen(path, "re");
     char line[2 * WIDTH];
     int count = 0;
 
@@ -53,6 +55,16 @@ Test(commands, the_lines_of_1_1_0_keep_working)
     }
     fclose(file);
     cr_assert_gt(count, 200);
+}
+
+Test(commands, released_lines_keep_working)
+{
+    glob_t files;
+
+    cr_assert_eq(glob(RELEASED_LINES, 0, NULL, &files), 0);
+    for (size_t i = 0; i < files.gl_pathc; i++)
+        lines_check(files.gl_pathv[i]);
+    globfree(&files);
     cr_assert_eq(findings, 0);
 }
 
