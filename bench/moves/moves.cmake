@@ -5,5 +5,5 @@ endif()
 # A small size of it: every verb of `strata table` works, and no request fails meanwhile.
 if(TARGET strata AND TARGET bench_moves)
   strata_check(process_moves COMMAND ${CMAKE_CURRENT_LIST_DIR}/run ${CMAKE_BINARY_DIR} 2 1
-    NEEDS programs bench_moves LABEL process LAYER tablet TIMEOUT 200)
+    NEEDS programs bench_moves LABEL process LAYER tablet SLOW TIMEOUT 200)
 endif()

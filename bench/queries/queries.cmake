@@ -4,6 +4,6 @@ if(TARGET chassis AND TARGET proto_datastore_v1)
   target_link_libraries(bench_queries PRIVATE bench_common proto_datastore_v1)
   if(TARGET strata)
     strata_check(process_queries COMMAND ${CMAKE_CURRENT_LIST_DIR}/run ${CMAKE_BINARY_DIR} 2000
-      NEEDS programs bench_queries LABEL process LAYER queryapi TIMEOUT 300)
+      NEEDS programs bench_queries LABEL process LAYER queryapi SLOW BENCH TIMEOUT 300)
   endif()
 endif()

@@ -4,6 +4,6 @@ if(TARGET chassis AND TARGET proto_datastore_v1)
   target_link_libraries(bench_queue PRIVATE bench_common proto_datastore_v1)
   if(TARGET strata)
     strata_check(process_queue COMMAND ${CMAKE_CURRENT_LIST_DIR}/run ${CMAKE_BINARY_DIR} 1000 0 10000
-      NEEDS programs bench_queue LABEL process LAYER txlayer TIMEOUT 300)
+      NEEDS programs bench_queue LABEL process LAYER txlayer SLOW TIMEOUT 300)
   endif()
 endif()

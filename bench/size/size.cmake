@@ -5,5 +5,5 @@ endif()
 # A small size of it: no call fails, every byte comes back, and memory stays within what the jobs ask for (not with a sanitizer's own).
 if(TARGET strata AND TARGET bench_size AND NOT STRATA_SANITIZE)
   strata_check(process_size COMMAND ${CMAKE_CURRENT_LIST_DIR}/run ${CMAKE_BINARY_DIR} 200 2
-    LABEL process LAYER tablet SLOW TIMEOUT 300)
+    LABEL process LAYER tablet SLOW BENCH TIMEOUT 300)
 endif()

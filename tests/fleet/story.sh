@@ -26,10 +26,10 @@ fail() { echo "FAILED: $*" >&2; exit 1; }
 
 # eventually COMMAND…: it succeeds within two minutes.
 eventually() {
-  local until=$((SECONDS + 120)) text
+  local until=$((SECONDS + 120)) text tenths=0
   until text=$("$@" 2>&1); do
     [ $SECONDS -lt $until ] || fail "$*: $text"
-    sleep 0.3
+    sleep 0.$((tenths += tenths < 9)) # Each try starts processes.
   done
 }
 # says PATTERN COMMAND…, refused PATTERN COMMAND…: it succeeds, or fails, with such a text.

@@ -21,7 +21,7 @@ if(TARGET strata AND TARGET clustermaster)
   endforeach()
   strata_check(process_cli_recover_shard COMMAND ${CMAKE_CURRENT_LIST_DIR}/recover_shard.sh $<TARGET_FILE:strata>
     NEEDS programs LABEL client SLOW TIMEOUT 600)
-  cli_script(backups LAYER backup)
+  cli_script(backups LAYER backup SLOW)
   cli_script(restores LAYER backup WAITS)
   cli_script(encrypted_backups LAYER backup SLOW)
   strata_check(process_cli_help COMMAND ${CMAKE_CURRENT_LIST_DIR}/help.sh $<TARGET_FILE:strata> NEEDS strata LABEL process WAITS)

@@ -18,7 +18,7 @@ eventually() {
   local end=$((SECONDS + 90))
   until "$@" >"$dir/last" 2>&1; do
     ((SECONDS < end)) || { fail "never: $*: $(cat "$dir/last")"; exit 1; }
-    sleep 0.1
+    sleep 0.3
   done
 }
 must() { "$@" || { fail "$*"; exit 1; }; }

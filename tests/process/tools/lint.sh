@@ -47,6 +47,11 @@ new-node no-undef
 new.tsx no-explicit-any
 CASES
 
+printf 'int share(int n)\n{\n    return n ? 0 : 1 / n;\n}\n' >path.c
+STRATA_ANALYZER=OFF "$lint" "$build" HEAD || fail "the path analysis is not left out"
+STRATA_ANALYZER=ON "$lint" "$build" HEAD >/dev/null 2>&1 && fail "a pass without the path analysis counts as one with it"
+rm path.c
+
 records() { stat -c %i "$XDG_CACHE_HOME"/strata-tidy/*; }
 before=$(records)
 "$lint" "$build" HEAD >/dev/null
