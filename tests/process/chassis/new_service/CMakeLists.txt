@@ -19,6 +19,6 @@ target_include_directories(base INTERFACE ${CMAKE_SOURCE_DIR}/base/include)
 add_library(chassis INTERFACE)
 target_include_directories(chassis INTERFACE ${CMAKE_SOURCE_DIR}/chassis/include ${TREE}/proto-gen)
 target_link_libraries(chassis INTERFACE base -Wl,--start-group ${archives} -Wl,--end-group
-  PkgConfig::PROTOBUF_C PkgConfig::GRPC PkgConfig::ISAL PkgConfig::JANSSON PkgConfig::YAML PkgConfig::MICROHTTPD PkgConfig::NGHTTP2
+  PkgConfig::PROTOBUF_C PkgConfig::GRPC PkgConfig::OPENSSL PkgConfig::ABSL PkgConfig::ISAL PkgConfig::JANSSON PkgConfig::YAML PkgConfig::MICROHTTPD PkgConfig::NGHTTP2
   ZLIB::ZLIB Threads::Threads boost_context m stdc++)
 add_subdirectory(${SERVICE} service)
