@@ -47,7 +47,7 @@ new-node no-undef
 new.tsx no-explicit-any
 CASES
 
-printf 'int share(int n)\n{\n    return n ? 0 : 1 / n;\n}\n' >path.c
+printf 'int share(int n);\nint share(int n)\n{\n    return n ? 0 : 1 / n;\n}\n' >path.c
 STRATA_ANALYZER=OFF "$lint" "$build" HEAD || fail "the path analysis is not left out"
 STRATA_ANALYZER=ON "$lint" "$build" HEAD >/dev/null 2>&1 && fail "a pass without the path analysis counts as one with it"
 rm path.c
