@@ -11,4 +11,5 @@ if(TARGET strata)
   target_compile_definitions(test_cli_commands PRIVATE RELEASED_LINES="${CMAKE_CURRENT_LIST_DIR}/lines-*.txt")
   add_executable(command_lines ${CMAKE_CURRENT_LIST_DIR}/command_lines.c ${table})
   target_link_libraries(command_lines PRIVATE cli_parts)
+  target_include_directories(command_lines PRIVATE ${CMAKE_SOURCE_DIR}/tests/support) # clang-tidy reads parse.h with these flags.
 endif()
