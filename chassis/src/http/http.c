@@ -54,12 +54,14 @@ static void server_free(struct ch_http_server *server)
 struct base_status ch_http_start(struct ch_env *env, const char *address,
                                  const struct ch_http_handler *handler, struct ch_http_server **out)
 {
-    int listen_fd = -1;
+    struct ch_net_sockets port = { .fds = { -1 } };
     char bound[128] = "";
     if (env->simulated)
         return base_status_make(BASE_UNIMPLEMENTED, "there is no HTTP in a simulated env");
     if (address)
-        BASE_TRY(ch__listen(env, address, bound, &listen_fd));
+        BASE_TRY(ch__listen(env, address, bound, &port));
+    while (port.count > 1) /* MHD takes one socket */
+        close(port.fds[--port.count]);
     struct ch_http_server *server = base_calloc(1, sizeof(*server));
     pthread_condattr_t monotonic;
     server->env = env;
@@ -79,10 +81,9 @@ struct base_status ch_http_start(struct ch_env *env, const char *address,
     pthread_cond_init(&server->idle, &monotonic);
     pthread_condattr_destroy(&monotonic);
     pthread_mutex_init(&server->mutex, NULL);
-    struct base_status status = daemon_start(server, listen_fd);
+    struct base_status status = daemon_start(server, port.fds[0]);
     if (base_failed(status)) {
-        if (listen_fd >= 0)
-            close(listen_fd);
+        ch_net_close(&port);
         server_free(server);
         return status;
     }

@@ -1,14 +1,15 @@
-/* listen.h (private to chassis): a listening TCP socket of "host:port" or "[v6]:port". */
+/* listen.h (private to chassis): the listening TCP sockets of "host:port". */
 #ifndef CHASSIS_LISTEN_H
 #define CHASSIS_LISTEN_H
 
 #include "chassis/env.h"
+#include "chassis/net.h"
 
-/* Returns a non-blocking descriptor. `bound` gets the address with its real port. INVALID_ARGUMENT:
- * it is no address; UNAVAILABLE: it is in use, or not this machine's. */
+/* `bound` gets the first of the host's addresses, with the real port.
+ * INVALID_ARGUMENT: it is no address; UNAVAILABLE: it is in use, or not this machine's. */
 struct base_status ch__listen(struct ch_env *env, const char *address, char bound[128],
-                              int *fd) CH_WAITS BASE_MUST_CHECK;
-/* Writes the numeric address that a socket is bound to. */
-void ch__listen_address(int fd, char text[128]);
+                              struct ch_net_sockets *port) CH_WAITS BASE_MUST_CHECK;
+/* Writes the numeric address of the first socket. */
+void ch__listen_address(const struct ch_net_sockets *port, char text[128]);
 
 #endif

@@ -1,7 +1,6 @@
 /* dial.c: ch_dial (chassis/degraded.h) for the real env. It runs on a helper thread, because a name
  * lookup blocks. */
 #include <errno.h>
-#include <netdb.h>
 #include <poll.h>
 #include <stdlib.h>
 #include <string.h>
@@ -9,6 +8,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "chassis/net.h"
 #include "env_real.h"
 
 struct request {
@@ -22,23 +22,6 @@ struct attempt {
     int fd;
 };
 
-/* NULL: the name is unknown. */
-static struct addrinfo *resolve(const char *address)
-{
-    const struct addrinfo hints = { .ai_socktype = SOCK_STREAM, .ai_flags = AI_NUMERICSERV };
-    const char *colon = strrchr(address, ':');
-    struct addrinfo *found = NULL;
-
-    if (!colon)
-        return NULL;
-    int bracket = *address == '[';
-    char *host = base_printf("%.*s", (int)(colon - address) - 2 * bracket, address + bracket);
-    int err = getaddrinfo(host, colon + 1, &hints, &found);
-
-    free(host);
-    return err ? NULL : found;
-}
-
 static void outcome_count(struct ch_dial *dial, int err)
 {
     if (err == EADDRNOTAVAIL || err == ENOBUFS || err == ENOMEM || err == EAGAIN)
@@ -49,15 +32,15 @@ static void outcome_count(struct ch_dial *dial, int err)
 }
 
 /* Returns the socket while the outcome is open, or -1. */
-static int attempt_begin(struct ch_dial *dial, const struct addrinfo *to)
+static int attempt_begin(struct ch_dial *dial, const union ch_net_address *to)
 {
     static const struct linger reset = { .l_onoff = 1 }; /* so no TIME_WAIT remains */
-    int fd = socket(to->ai_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
+    int fd = socket(to->any.sa_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
 
     if (fd < 0)
         return -1;
     setsockopt(fd, SOL_SOCKET, SO_LINGER, &reset, sizeof(reset));
-    if (connect(fd, to->ai_addr, to->ai_addrlen) == 0 || errno == EINPROGRESS)
+    if (connect(fd, &to->any, sizeof(*to)) == 0 || errno == EINPROGRESS)
         return fd;
     outcome_count(dial, errno);
     close(fd);
@@ -85,31 +68,48 @@ static void attempt_end(struct attempt attempt, ch_time deadline)
     close(attempt.fd);
 }
 
+/* Calls go to the first of a name's addresses that takes a connection, so that one counts. Without
+ * such an address, a refusal tells more than a missing route. */
+static int rank(const struct ch_dial *dial)
+{
+    return dial->failed < dial->attempts ? 3 : dial->refused ? 2 : dial->attempts > 0;
+}
+
 static void do_dial(void *arg)
 {
     const struct request *request = arg;
+    struct ch_dial(*results)[CH_NET_ADDRESSES_MAX] = base_calloc(request->count, sizeof(*results));
     struct attempt *attempts = NULL;
     size_t count = 0, cap = 0;
 
-    for (struct ch_dial *dial = request->dials; dial < request->dials + request->count; dial++) {
-        struct addrinfo *to = resolve(dial->address);
-        uint32_t wanted = dial->attempts;
+    for (size_t i = 0; i < request->count; i++) {
+        struct ch_net_addresses to;
 
-        dial->attempts = 0;
-        if (!to)
-            continue;
-        while (wanted-- > 0) {
+        base_status_drop(ch_net_resolve(request->dials[i].address, &to));
+        for (size_t n = 0; n < to.count * request->dials[i].attempts; n++) {
+            struct ch_dial *result = &results[i][n % to.count];
+
             BASE_RESERVE(attempts, cap, count + 1);
-            attempts[count] = (struct attempt){ dial, attempt_begin(dial, to) };
+            attempts[count] =
+                (struct attempt){ result, attempt_begin(result, &to.all[n % to.count]) };
             count += attempts[count].fd >= 0;
         }
-        freeaddrinfo(to);
     }
     ch_time deadline = monotonic() + request->timeout;
 
     for (size_t i = 0; i < count; i++)
         attempt_end(attempts[i], deadline);
+    for (size_t i = 0; i < request->count; i++) {
+        struct ch_dial best = { 0 };
+
+        for (size_t k = 0; k < CH_NET_ADDRESSES_MAX; k++)
+            if (rank(&results[i][k]) > rank(&best))
+                best = results[i][k];
+        best.address = request->dials[i].address;
+        request->dials[i] = best;
+    }
     free(attempts);
+    free(results);
 }
 
 void ch__real_dial(struct ch_env *env, struct ch_dial *dials, size_t count, ch_time timeout)

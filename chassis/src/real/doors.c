@@ -1,70 +1,50 @@
 /* doors.c: see doors.h. */
 #include "doors.h"
 
-#include <arpa/inet.h>
+#include <ctype.h>
 #include <errno.h>
-#include <netinet/in.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/socket.h>
 #include <unistd.h>
 
-/* "127.0.0.1:80" or "[::1]:80". False: it has another form, such as a name. */
-static bool address_parse(const char *text, struct sockaddr_storage *address, socklen_t *len)
-{
-    struct sockaddr_in *v4 = (struct sockaddr_in *)address;
-    struct sockaddr_in6 *v6 = (struct sockaddr_in6 *)address;
-    const char *colon = strrchr(text, ':');
-    char host[64];
-    bool bracket = *text == '[';
-    size_t host_len = colon ? (size_t)(colon - text) : 0;
-    if (host_len < 2 || host_len >= sizeof(host))
-        return false;
-    snprintf(host, sizeof(host), "%.*s", (int)(host_len - (bracket ? 2 : 0)), text + bracket);
-    memset(address, 0, sizeof(*address));
-    uint16_t port = htons((uint16_t)atoi(colon + 1));
-    if (inet_pton(AF_INET, host, &v4->sin_addr) == 1) {
-        v4->sin_family = AF_INET;
-        v4->sin_port = port;
-        *len = sizeof(*v4);
-        return true;
-    }
-    v6->sin6_family = AF_INET6;
-    v6->sin6_port = port;
-    *len = sizeof(*v6);
-    return inet_pton(AF_INET6, host, &v6->sin6_addr) == 1;
-}
+#include "chassis/net.h"
 
-/* Only an address of this host can be bound. */
-static bool is_here(struct sockaddr_storage address, socklen_t len)
-{
-    int fd = socket(address.ss_family, SOCK_STREAM | SOCK_CLOEXEC, 0);
-    if (address.ss_family == AF_INET)
-        ((struct sockaddr_in *)&address)->sin_port = 0;
-    else
-        ((struct sockaddr_in6 *)&address)->sin6_port = 0;
-    bool here = fd >= 0 && bind(fd, (struct sockaddr *)&address, len) == 0;
-    if (fd >= 0)
-        close(fd);
-    return here;
-}
-
-/* A name is not looked up, because that could block the loop. */
-static bool is_own_name(const char *address)
+/* A server and its clients must agree on this, so only the text decides. The kernel's answer could
+ * change, and with net.ipv4.ip_nonlocal_bind it lets a process bind any address. */
+static bool is_here(const char *address)
 {
     const char *host = getenv("STRATA_HOST");
-    return host && strncmp(address, host, strlen(host)) == 0 && address[strlen(host)] == ':';
+    union ch_net_address parsed;
+    return (host && strncmp(address, host, strlen(host)) == 0 && address[strlen(host)] == ':') ||
+           (ch_net_parse(address, &parsed) && ch_net_is_loopback(&parsed));
 }
 
 bool ch__door_socket(const char *address, char path[CH__SOCKET_PATH_MAX])
 {
     const char *folder = getenv("STRATA_SOCKETS");
-    struct sockaddr_storage parsed;
-    socklen_t len;
-    return folder && *folder &&
-           (address_parse(address, &parsed, &len) ? is_here(parsed, len) : is_own_name(address)) &&
+    return folder && *folder && is_here(address) &&
            snprintf(path, CH__SOCKET_PATH_MAX, "%s/%s", folder, address) < CH__SOCKET_PATH_MAX;
+}
+
+bool ch__door_uri(const char *address, char uri[CH__SOCKET_URI_MAX])
+{
+    char path[CH__SOCKET_PATH_MAX];
+    if (!ch__door_socket(address, path))
+        return false;
+    uri = stpcpy(uri, "unix:");
+    for (size_t i = 0; path[i]; i++) {
+        unsigned char c = (unsigned char)path[i];
+        bool plain = isalnum(c) || strchr("-_.:", c) || (c == '/' && i != 1); /* not "//host" */
+        uri += sprintf(uri, plain ? "%c" : "%%%02X", c);
+    }
+    return true;
+}
+
+void ch__door_with_port(const char *address, const char *bound, char text[128])
+{
+    snprintf(text, 128, "%.*s%s", (int)(strrchr(address, ':') - address), address,
+             strrchr(bound, ':'));
 }
 
 /* Old connections may still be in TIME_WAIT at the port: for a minute only a socket with
@@ -86,29 +66,23 @@ static bool port_take(int fd, const struct sockaddr *address, socklen_t len)
 
 struct base_status ch__door_reserve(const char *address, char bound[128], int *fd)
 {
-    struct sockaddr_storage parsed;
-    socklen_t len;
-    if (!address_parse(address, &parsed, &len))
+    union ch_net_address parsed;
+    char numeric[CH_NET_TEXT_MAX];
+    if (!ch_net_parse(address, &parsed))
         return base_status_make(BASE_INVALID_ARGUMENT, "listen %s: must be HOST:PORT", address);
-    *fd = socket(parsed.ss_family, SOCK_STREAM | SOCK_CLOEXEC, 0);
-    if (*fd < 0 || !port_take(*fd, (struct sockaddr *)&parsed, len) ||
-        getsockname(*fd, (struct sockaddr *)&parsed, &len) != 0) {
+    *fd = socket(parsed.any.sa_family, SOCK_STREAM | SOCK_CLOEXEC, 0);
+    if (*fd < 0 || !port_take(*fd, &parsed.any, sizeof(parsed))) {
         struct base_status status =
             base_status_make(BASE_UNAVAILABLE, "listen %s: %s", address, strerror(errno));
         if (*fd >= 0)
             close(*fd);
+        *fd = -1;
         return status;
     }
-    uint16_t port = parsed.ss_family == AF_INET ? ((struct sockaddr_in *)&parsed)->sin_port
-                                                : ((struct sockaddr_in6 *)&parsed)->sin6_port;
-    snprintf(bound, 128, "%.*s:%u", (int)(strrchr(address, ':') - address), address, ntohs(port));
+    parsed = ch_net_bound_address(*fd);
+    ch_net_text(&parsed, numeric);
+    ch__door_with_port(address, numeric, bound);
     return BASE_STATUS_OK;
-}
-
-bool ch__door_is_loopback(const char *address)
-{
-    return strncmp(address, "127.", 4) == 0 || strncmp(address, "[::1]", 5) == 0 ||
-           strncmp(address, "localhost:", 10) == 0;
 }
 
 bool ch__door_is_unix(const char *address)

@@ -30,6 +30,9 @@ extern "C" void ch__grpc_start(void)
     if (!getenv("GRPC_TRACE"))
         gpr_set_log_function(log_little);
 #endif
+    /* gRPC's default, c-ares, ignores nsswitch.conf and asks DNS for what /etc/hosts lacks of a
+     * name. The choice has no other interface. */
+    setenv("GRPC_DNS_RESOLVER", "native", 0);
     grpc_init();
 }
 

@@ -4,7 +4,6 @@
 
 #include <arpa/inet.h>
 #include <inttypes.h>
-#include <netdb.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/random.h>
@@ -13,6 +12,7 @@
 #include <unistd.h>
 
 #include "base/codec.h"
+#include "chassis/net.h"
 
 static bool name_read(const struct sockaddr_un *name, char *text, size_t size)
 {
@@ -27,15 +27,13 @@ bool ch__socket_peer(int fd, char *text, size_t size)
 {
     struct sockaddr_storage name = { 0 };
     socklen_t len = sizeof(name);
-    char host[64], port[16];
+    char numeric[CH_NET_TEXT_MAX];
     if (getpeername(fd, (struct sockaddr *)&name, &len) != 0)
         return false;
     if (name.ss_family == AF_UNIX)
         return name_read((struct sockaddr_un *)&name, text, size);
-    if (getnameinfo((struct sockaddr *)&name, len, host, sizeof(host), port, sizeof(port),
-                    NI_NUMERICHOST | NI_NUMERICSERV) != 0)
-        return false;
-    snprintf(text, size, name.ss_family == AF_INET6 ? "[%s]:%s" : "%s:%s", host, port);
+    ch_net_text((union ch_net_address *)&name, numeric);
+    snprintf(text, size, "%s", numeric);
     return true;
 }
 

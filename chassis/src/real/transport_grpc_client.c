@@ -91,12 +91,10 @@ static grpc_arg arg_text(const char *key, const char *value)
  * there needs no TLS. */
 static bool target_text(const char *address, bool outside, char target[TARGET_BYTES_MAX])
 {
-    char path[CH__SOCKET_PATH_MAX];
-    if (!outside && ch__door_socket(address, path)) {
-        snprintf(target, TARGET_BYTES_MAX, "unix:%s", path);
+    if (!outside && ch__door_uri(address, target))
         return true;
-    }
-    const char *scheme = strncmp(address, "unix", 4) == 0                     ? ""
+    bool is_uri = ch__door_is_unix(address) || strncmp(address, "unix-abstract:", 14) == 0;
+    const char *scheme = is_uri                                               ? ""
                          : *address == '['                                    ? "ipv6:"
                          : strspn(address, "0123456789.:") == strlen(address) ? "ipv4:"
                                                                               : "dns:///";

@@ -2,9 +2,7 @@
  * in the directory that only the cluster's user can enter (real/doors.h). */
 #include "handoff_int.h"
 
-#include <arpa/inet.h>
 #include <errno.h>
-#include <netdb.h>
 #include <poll.h>
 #include <pthread.h>
 #include <stdio.h>
@@ -16,13 +14,13 @@
 #include <unistd.h>
 
 #include "base/arena.h"
+#include "chassis/net.h"
 #include "real/doors.h"
 
-enum { ADDRESSES_MAX = 8, BACKLOG = 511, RETRY_MS = 10 };
+enum { RETRY_MS = 10 };
 
 struct ch_handoff {
-    int ports[ADDRESSES_MAX];
-    size_t count;
+    struct ch_net_sockets port;
     int number;
     bool is_public;
     char local[sizeof("unix://") + sizeof(struct sockaddr_un)];
@@ -33,35 +31,30 @@ struct ch_handoff {
     pthread_t thread;
 };
 
-union address {
-    struct sockaddr any;
-    struct sockaddr_in v4;
-    struct sockaddr_in6 v6;
-};
-
 /* ---- one descriptor in a datagram ---- */
 
 struct parcel {
     struct msghdr message;
     struct iovec data;
-    char byte;
+    uint8_t more;
     _Alignas(struct cmsghdr) char control[CMSG_SPACE(sizeof(int))];
 };
 
 static void parcel_init(struct parcel *parcel)
 {
-    *parcel = (struct parcel){ .data = { &parcel->byte, 1 } };
+    *parcel = (struct parcel){ .data = { &parcel->more, 1 } };
     parcel->message = (struct msghdr){ .msg_iov = &parcel->data,
                                        .msg_iovlen = 1,
                                        .msg_control = parcel->control,
                                        .msg_controllen = sizeof(parcel->control) };
 }
 
-bool ch__handoff_give(int outbox, struct sockaddr_un *inbox, socklen_t len, int fd)
+bool ch__handoff_give(int outbox, struct sockaddr_un *inbox, socklen_t len, int fd, bool more)
 {
     struct parcel parcel;
 
     parcel_init(&parcel);
+    parcel.more = more;
     parcel.message.msg_name = inbox;
     parcel.message.msg_namelen = len;
     struct cmsghdr *header = CMSG_FIRSTHDR(&parcel.message);
@@ -103,7 +96,7 @@ struct base_status ch__handoff_inbox(const char *endpoint, int *inbox)
     return status;
 }
 
-int ch__handoff_take(int inbox)
+int ch__handoff_take(int inbox, bool *more)
 {
     struct parcel parcel;
     int fd = -1;
@@ -114,101 +107,34 @@ int ch__handoff_take(int inbox)
     const struct cmsghdr *header = CMSG_FIRSTHDR(&parcel.message);
     if (header && header->cmsg_type == SCM_RIGHTS && header->cmsg_len >= CMSG_LEN(sizeof(fd)))
         memcpy(&fd, CMSG_DATA(header), sizeof(fd));
+    if (more)
+        *more = parcel.more;
     return fd;
 }
 
 /* ---- the owner's side: binding ---- */
 
-static int reuse_set(int fd, int reuse)
+static void address_note(struct ch_handoff *handoff, union ch_net_address bound)
 {
-    return setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &reuse, sizeof(reuse));
-}
-
-static void address_note(struct ch_handoff *handoff, const union address *bound)
-{
-    bool v4 = bound->any.sa_family == AF_INET;
-    bool wildcard = v4 ? bound->v4.sin_addr.s_addr == htonl(INADDR_ANY)
-                       : IN6_IS_ADDR_UNSPECIFIED(&bound->v6.sin6_addr);
-    bool loopback = v4 ? ntohl(bound->v4.sin_addr.s_addr) >> IN_CLASSA_NSHIFT == IN_LOOPBACKNET
-                       : IN6_IS_ADDR_LOOPBACK(&bound->v6.sin6_addr);
-    char host[INET6_ADDRSTRLEN] = "127.0.0.1";
-
-    handoff->number = ntohs(v4 ? bound->v4.sin_port : bound->v6.sin6_port);
-    handoff->is_public |= !loopback;
-    if (!wildcard)
-        inet_ntop(bound->any.sa_family,
-                  v4 ? (const void *)&bound->v4.sin_addr : (const void *)&bound->v6.sin6_addr, host,
-                  sizeof(host));
-    if (v4 || !*handoff->local)
-        snprintf(handoff->local, sizeof(handoff->local), strchr(host, ':') ? "[%s]:%d" : "%s:%d",
-                 host, handoff->number);
-}
-
-/* Returns 0 or an errno. SO_REUSEADDR lets it pass the closed connections of an earlier server. The
- * option is then turned off, because it would let another socket take a port that does not listen
- * yet. */
-static int address_bind(struct ch_handoff *handoff, const struct addrinfo *found)
-{
-    union address address = { 0 };
-    socklen_t len = found->ai_addrlen;
-    int fd = socket(found->ai_family, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0), off = 0;
-
-    if (fd < 0)
-        return errno;
-    memcpy(&address, found->ai_addr, len);
-    if (found->ai_family == AF_INET) {
-        address.v4.sin_port = htons((uint16_t)handoff->number);
-    } else {
-        address.v6.sin6_port = htons((uint16_t)handoff->number);
-        setsockopt(fd, IPPROTO_IPV6, IPV6_V6ONLY, &off, sizeof(off));
-    }
-    if (reuse_set(fd, handoff->number != 0) != 0 || bind(fd, &address.any, len) != 0 ||
-        reuse_set(fd, 0) != 0 || getsockname(fd, &address.any, &len) != 0) {
-        int err = errno;
-
-        close(fd);
-        return err;
-    }
-    handoff->ports[handoff->count++] = fd;
-    address_note(handoff, &address);
-    return 0;
-}
-
-/* A hosts file may name an address twice. */
-static bool is_repeated(const struct addrinfo *all, const struct addrinfo *one)
-{
-    for (; all != one; all = all->ai_next)
-        if (all->ai_addrlen == one->ai_addrlen &&
-            memcmp(all->ai_addr, one->ai_addr, one->ai_addrlen) == 0)
-            return true;
-    return false;
-}
-
-/* Returns 0 or an errno. A name may have addresses that this host lacks, such as ::1. */
-static int addresses_bind(struct ch_handoff *handoff, const struct addrinfo *all)
-{
-    int err = 0;
-
-    for (const struct addrinfo *at = all; at && handoff->count < ADDRESSES_MAX; at = at->ai_next) {
-        err = is_repeated(all, at) ? err : address_bind(handoff, at);
-        if (err && err != EADDRNOTAVAIL && err != EAFNOSUPPORT)
-            return err;
-    }
-    return handoff->count ? 0 : err;
+    handoff->number = ch_net_port(&bound);
+    handoff->is_public |= !ch_net_is_loopback(&bound);
+    if (ch_net_is_wildcard(&bound))
+        snprintf(handoff->local, sizeof(handoff->local), "127.0.0.1:%d", handoff->number);
+    else if (bound.any.sa_family == AF_INET || !*handoff->local)
+        ch_net_text(&bound, handoff->local);
 }
 
 struct base_status ch_handoff_bind(const char *host, int port, struct ch_handoff **handoff)
 {
-    struct addrinfo hints = { .ai_socktype = SOCK_STREAM }, *found;
-    int rc = getaddrinfo(host, NULL, &hints, &found);
+    struct ch_net_addresses found;
 
     *handoff = NULL;
-    if (rc != 0)
-        return base_status_make(BASE_INVALID_ARGUMENT, "host %s: %s", host, gai_strerror(rc));
+    BASE_TRY(base_status_wrap(ch_net_resolve_host(host, port, &found), "host %s", host));
     struct ch_handoff *made = base_calloc(1, sizeof(*made));
-    *made = (struct ch_handoff){ .number = port, .outbox = -1, .stop = -1 };
-    int err = addresses_bind(made, found);
-    freeaddrinfo(found);
+    *made = (struct ch_handoff){ .port.both_families = true, .outbox = -1, .stop = -1 };
+    int err = ch_net_bind(&found, &made->port);
+    for (size_t i = 0; i < made->port.count; i++)
+        address_note(made, ch_net_bound_address(made->port.fds[i]));
     if (!err) {
         *handoff = made;
         return BASE_STATUS_OK;
@@ -228,7 +154,7 @@ static struct base_status path_bind(struct ch_handoff *handoff)
     int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
 
     if (fd >= 0 && bind(fd, (struct sockaddr *)&handoff->path, sizeof(handoff->path)) == 0) {
-        handoff->ports[handoff->count++] = fd;
+        handoff->port.fds[handoff->port.count++] = fd;
         return BASE_STATUS_OK;
     }
     struct base_status status =
@@ -243,10 +169,9 @@ static struct base_status path_bind(struct ch_handoff *handoff)
 
 static void ports_close(struct ch_handoff *handoff)
 {
-    if (handoff->count && *handoff->path.sun_path)
+    if (handoff->port.count && *handoff->path.sun_path)
         unlink(handoff->path.sun_path);
-    while (handoff->count)
-        close(handoff->ports[--handoff->count]);
+    ch_net_close(&handoff->port);
 }
 
 struct base_status ch_handoff_bind_path(const char *path, struct ch_handoff **handoff)
@@ -292,7 +217,7 @@ static bool pause_briefly(const struct ch_handoff *handoff)
 /* Tries until the server takes it. Meanwhile further connections wait in the port's backlog. */
 static void pass_on(struct ch_handoff *handoff, int fd)
 {
-    while (!ch__handoff_give(handoff->outbox, &handoff->inbox, sizeof(handoff->inbox), fd) &&
+    while (!ch__handoff_give(handoff->outbox, &handoff->inbox, sizeof(handoff->inbox), fd, false) &&
            pause_briefly(handoff))
         continue;
     close(fd);
@@ -301,15 +226,15 @@ static void pass_on(struct ch_handoff *handoff, int fd)
 static void *accept_thread(void *arg)
 {
     struct ch_handoff *handoff = arg;
-    struct pollfd watched[ADDRESSES_MAX + 1] = { { handoff->stop, POLLIN } };
+    struct pollfd watched[CH_NET_ADDRESSES_MAX + 1] = { { handoff->stop, POLLIN } };
 
     pthread_setname_np(pthread_self(), "handoff");
-    for (size_t i = 0; i < handoff->count; i++)
-        watched[i + 1] = (struct pollfd){ handoff->ports[i], POLLIN };
+    for (size_t i = 0; i < handoff->port.count; i++)
+        watched[i + 1] = (struct pollfd){ handoff->port.fds[i], POLLIN };
     while (!watched[0].revents) {
-        if (poll(watched, handoff->count + 1, -1) < 0)
+        if (poll(watched, handoff->port.count + 1, -1) < 0)
             continue;
-        for (size_t i = 1; i <= handoff->count; i++) {
+        for (size_t i = 1; i <= handoff->port.count; i++) {
             if (!watched[i].revents)
                 continue;
             int fd = accept4(watched[i].fd, NULL, NULL, SOCK_NONBLOCK | SOCK_CLOEXEC);
@@ -328,10 +253,10 @@ struct base_status ch_handoff_open(struct ch_handoff *handoff, const char *endpo
     BASE_TRY(inbox_address(endpoint, &handoff->inbox));
     if (*handoff->path.sun_path)
         BASE_TRY(path_bind(handoff));
-    for (size_t i = 0; i < handoff->count; i++)
-        if (reuse_set(handoff->ports[i], 1) != 0 || listen(handoff->ports[i], BACKLOG) != 0)
-            return base_status_make(BASE_FAILED_PRECONDITION, "listen at port %d: %s",
-                                    handoff->number, strerror(errno));
+    int err = ch_net_listen(&handoff->port);
+    if (err)
+        return base_status_make(BASE_FAILED_PRECONDITION, "listen at port %d: %s", handoff->number,
+                                strerror(err));
     handoff->outbox = socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
     handoff->stop = eventfd(0, EFD_CLOEXEC);
     BASE_ASSERT(handoff->outbox >= 0 && handoff->stop >= 0);

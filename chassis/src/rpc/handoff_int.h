@@ -10,9 +10,10 @@
 /* Opens the non-blocking socket at which connections for `endpoint` arrive. Outside an emulator
  * there is none, and *inbox is -1. */
 struct base_status ch__handoff_inbox(const char *endpoint, int *inbox) BASE_MUST_CHECK;
-/* Returns the next descriptor, or -1. */
-int ch__handoff_take(int inbox);
-/* Sends a copy of `fd` from a datagram socket. False: the inbox is full or missing. */
-bool ch__handoff_give(int outbox, struct sockaddr_un *inbox, socklen_t len, int fd);
+/* Returns the next descriptor, or -1. `more` may be NULL. */
+int ch__handoff_take(int inbox, bool *more);
+/* Sends a copy of `fd` from a datagram socket, and says whether `more` belong with it.
+ * False: the inbox is full or missing. */
+bool ch__handoff_give(int outbox, struct sockaddr_un *inbox, socklen_t len, int fd, bool more);
 
 #endif

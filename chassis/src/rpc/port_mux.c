@@ -74,7 +74,7 @@ struct ch_mux {
     struct ch__tls_door *tls;    /* NULL: plain */
     pthread_t thread;
     int poll, wake;
-    int port;  /* -1: closed */
+    struct ch_net_sockets port;
     int inbox; /* of connections that an emulator has accepted; -1: none */
     struct ch__port_share sharing;
     size_t posts;
@@ -396,9 +396,9 @@ static void certificate_renew(struct ch_mux *mux)
 /* The kernel wakes one of the tasks that share the port: the one that has watched it longest. */
 static void port_watch(struct ch_mux *mux, bool on)
 {
-    if (mux->port >= 0)
-        watch_fd(mux, on ? EPOLL_CTL_ADD : EPOLL_CTL_DEL, mux->port, EPOLLIN | EPOLLEXCLUSIVE,
-                 &mux->port);
+    for (size_t i = 0; i < mux->port.count; i++)
+        watch_fd(mux, on ? EPOLL_CTL_ADD : EPOLL_CTL_DEL, mux->port.fds[i],
+                 EPOLLIN | EPOLLEXCLUSIVE, &mux->port);
 }
 
 static void conn_begin(struct ch_mux *mux, int fd, const struct sockaddr_storage *client)
@@ -417,11 +417,11 @@ static void conn_begin(struct ch_mux *mux, int fd, const struct sockaddr_storage
     look(mux, conn, false);
 }
 
-static void accept_one(struct ch_mux *mux)
+static void accept_one(struct ch_mux *mux, int listener)
 {
     struct sockaddr_storage client = { 0 };
     socklen_t len = sizeof(client);
-    int fd = accept4(mux->port, (struct sockaddr *)&client, &len, SOCK_NONBLOCK | SOCK_CLOEXEC);
+    int fd = accept4(listener, (struct sockaddr *)&client, &len, SOCK_NONBLOCK | SOCK_CLOEXEC);
     if (fd < 0) {
         if (errno == EMFILE || errno == ENFILE || errno == ENOMEM || errno == ENOBUFS) {
             port_watch(mux, false);
@@ -440,7 +440,7 @@ static void take_one(struct ch_mux *mux)
 {
     struct sockaddr_storage client = { 0 };
     socklen_t len = sizeof(client);
-    int fd = ch__handoff_take(mux->inbox);
+    int fd = ch__handoff_take(mux->inbox, NULL);
     if (fd >= 0 && getpeername(fd, (struct sockaddr *)&client, &len) == 0)
         conn_begin(mux, fd, &client);
     else if (fd >= 0)
@@ -453,11 +453,10 @@ static void port_close(struct ch_mux *mux)
 {
     port_watch(mux, false); /* a close would not end the watch while another task has the socket */
     ch__port_share_close(&mux->sharing);
-    if (mux->port >= 0)
-        close(mux->port);
+    ch_net_close(&mux->port);
     if (mux->inbox >= 0)
         close(mux->inbox);
-    mux->port = mux->inbox = -1;
+    mux->inbox = -1;
 }
 
 static void obey(struct ch_mux *mux)
@@ -522,11 +521,12 @@ static void *mux_thread(void *arg)
             if (!ptr)
                 obey(mux);
             else if (ptr == &mux->port)
-                accept_one(mux);
+                for (size_t k = 0; k < mux->port.count && !mux->resume_ms; k++)
+                    accept_one(mux, mux->port.fds[k]);
             else if (ptr == &mux->inbox)
                 take_one(mux);
             else if (ptr == &mux->sharing)
-                ch__port_share_answer(&mux->sharing, mux->port);
+                ch__port_share_answer(&mux->sharing, &mux->port);
             else if (((struct conn *)ptr)->fd >= 0)
                 conn_event(mux, ptr, events[i].events);
         }
@@ -579,7 +579,7 @@ struct base_status ch__mux_start(struct ch_env *env, const struct ch__mux_option
     mux->http = options->http;
     mux->tls = tls.tls;
     mux->posts = 1;
-    mux->port = mux->inbox = mux->sharing.offer = -1;
+    mux->inbox = mux->sharing.offer = -1;
     list_init(&mux->waited_for);
     list_init(&mux->open);
     list_init(&mux->over);

@@ -1,5 +1,6 @@
 /* port_share.c: see port_share.h. The only message is a datagram of one byte. Its receiver links
- * the endpoint's Unix socket to its own, and returns the descriptor to a sender with an address. */
+ * the endpoint's Unix socket to its own, and returns the descriptors to a sender with an address.
+ * Each has a datagram of its own, because a task of 1.3.0 takes only one. */
 #include "port_share.h"
 
 #include <dirent.h>
@@ -39,70 +40,81 @@ static int datagram_socket(void)
 
 /* ---- asking ---- */
 
-/* Returns the descriptor, or -1. Without `waits` no descriptor comes back. */
-static int offer_ask(const struct sockaddr_un *offer, bool waits)
+/* Takes all of a port's sockets, or none. */
+static void answer_take(int fd, struct ch_net_sockets *port)
+{
+    bool more;
+
+    while (port->count < CH_NET_ADDRESSES_MAX &&
+           poll(&(struct pollfd){ fd, POLLIN }, 1, ANSWER_MS) > 0 &&
+           (port->fds[port->count] = ch__handoff_take(fd, &more)) >= 0) {
+        port->count++;
+        if (!more)
+            return;
+    }
+    ch_net_close(port);
+}
+
+/* Without `port` no descriptor comes back. */
+static void offer_ask(const struct sockaddr_un *offer, struct ch_net_sockets *port)
 {
     const struct sockaddr_un any = { .sun_family = AF_UNIX }; /* the kernel chooses a name */
-    int fd = datagram_socket(), port = -1;
+    int fd = datagram_socket();
 
     if (fd < 0)
-        return -1;
+        return;
     /* A connected socket takes datagrams from its peer alone. */
     if (connect(fd, (const struct sockaddr *)offer, sizeof(*offer)) != 0) {
         if (errno == ECONNREFUSED) /* its task was killed */
             unlink(offer->sun_path);
-    } else if (!waits) {
+    } else if (!port) {
         send(fd, "", 1, 0);
     } else if (bind(fd, (const struct sockaddr *)&any, sizeof(any.sun_family)) == 0 &&
-               send(fd, "", 1, 0) == 1 && poll(&(struct pollfd){ fd, POLLIN }, 1, ANSWER_MS) > 0) {
-        port = ch__handoff_take(fd);
+               send(fd, "", 1, 0) == 1) {
+        answer_take(fd, port);
     }
     close(fd);
-    return port;
 }
 
-/* Asks the endpoint's tasks in turn, until one returns the descriptor. */
-static int offers_ask(uint32_t key, bool waits)
+/* Asks the endpoint's tasks in turn, until one returns the descriptors. */
+static void offers_ask(uint32_t key, struct ch_net_sockets *port)
 {
     DIR *sockets = opendir(directory());
     struct sockaddr_un offer = { .sun_family = AF_UNIX };
     char prefix[KEY_CHARS + 1];
-    int port = -1;
 
     snprintf(prefix, sizeof(prefix), "%08x=", key);
-    for (struct dirent *entry; sockets && port < 0 && (entry = readdir(sockets));)
+    for (struct dirent *entry; sockets && !(port && port->count) && (entry = readdir(sockets));)
         if (strncmp(entry->d_name, prefix, KEY_CHARS) == 0 &&
             snprintf(offer.sun_path, sizeof(offer.sun_path), "%s/%s", directory(), entry->d_name) <
                 (int)sizeof(offer.sun_path))
-            port = offer_ask(&offer, waits);
+            offer_ask(&offer, port);
     if (sockets)
         closedir(sockets);
-    return port;
 }
 
 struct search {
     uint32_t key;
-    int port;
+    struct ch_net_sockets *port;
 };
 
 static void search_run(void *arg)
 {
     struct search *search = arg;
 
-    search->port = offers_ask(search->key, true);
+    offers_ask(search->key, search->port);
 }
 
 /* Tasks that start together all find no offer, and only one of them can bind the port. */
 static CH_WAITS struct base_status port_get(struct ch_env *env, const char *address,
-                                            char bound[128], int *port)
+                                            char bound[128], struct ch_net_sockets *port)
 {
     for (int tries = 1;; tries++) {
-        struct search search = { key_of(address) };
+        struct search search = { key_of(address), port };
 
         ch_offload(env, search_run, &search);
-        if (search.port >= 0) {
-            *port = search.port;
-            ch__listen_address(*port, bound);
+        if (port->count) {
+            ch__listen_address(port, bound);
             return BASE_STATUS_OK;
         }
         struct base_status status = ch__listen(env, address, bound, port);
@@ -119,6 +131,8 @@ static void endpoint_link(const struct ch__port_share *share)
 {
     char temporary[CH__SOCKET_PATH_MAX + 1];
 
+    if (!*share->endpoint)
+        return;
     snprintf(temporary, sizeof(temporary), "%s+", share->inner);
     unlink(temporary);
     if (link(share->inner, temporary) != 0)
@@ -142,17 +156,22 @@ static bool offer_bind(struct ch__port_share *share)
 }
 
 struct base_status ch__port_share_open(struct ch_env *env, const char *address, const char *inner,
-                                       struct ch__port_share *share, char bound[128], int *port)
+                                       struct ch__port_share *share, char bound[128],
+                                       struct ch_net_sockets *port)
 {
-    struct stat file;
+    struct stat file = { 0 };
+    char endpoint[128];
 
     *share = (struct ch__port_share){ .offer = -1, .name.sun_family = AF_UNIX };
     BASE_TRY(port_get(env, address, bound, port));
-    if (!ch__door_socket(bound, share->endpoint) || !ch__door_socket(inner, share->inner) ||
-        stat(share->inner, &file) != 0)
+    if (!*directory())
         return BASE_STATUS_OK;
+    ch__door_with_port(address, bound, endpoint);
+    if (!ch__door_socket(endpoint, share->endpoint) || !ch__door_socket(inner, share->inner) ||
+        stat(share->inner, &file) != 0)
+        *share->endpoint = '\0';
     share->inner_inode = file.st_ino;
-    share->key = key_of(strcmp(strrchr(address, ':'), ":0") == 0 ? bound : address);
+    share->key = key_of(endpoint);
     share->offer = datagram_socket();
     endpoint_link(share);
     if (!offer_bind(share))
@@ -160,7 +179,7 @@ struct base_status ch__port_share_open(struct ch_env *env, const char *address, 
     return BASE_STATUS_OK;
 }
 
-void ch__port_share_answer(const struct ch__port_share *share, int port)
+void ch__port_share_answer(const struct ch__port_share *share, const struct ch_net_sockets *port)
 {
     struct sockaddr_un sender;
     socklen_t len = sizeof(sender);
@@ -169,8 +188,9 @@ void ch__port_share_answer(const struct ch__port_share *share, int port)
     if (recvfrom(share->offer, &byte, 1, 0, (struct sockaddr *)&sender, &len) < 0)
         return;
     endpoint_link(share);
-    if (len > sizeof(sender.sun_family))
-        ch__handoff_give(share->offer, &sender, len, port);
+    for (size_t i = 0; i < port->count && len > sizeof(sender.sun_family); i++)
+        if (!ch__handoff_give(share->offer, &sender, len, port->fds[i], i + 1 < port->count))
+            return;
 }
 
 void ch__port_share_close(struct ch__port_share *share)
@@ -184,5 +204,5 @@ void ch__port_share_close(struct ch__port_share *share)
     share->offer = -1;
     if (stat(share->endpoint, &file) == 0 && file.st_ino == share->inner_inode)
         unlink(share->endpoint);
-    offers_ask(share->key, false);
+    offers_ask(share->key, NULL);
 }

@@ -13,6 +13,7 @@
 #include <sys/un.h>
 
 #include "chassis/env.h"
+#include "chassis/net.h"
 #include "real/doors.h"
 
 struct ch__port_share {
@@ -20,18 +21,18 @@ struct ch__port_share {
     struct sockaddr_un name; /* The address of `offer`. */
     uint32_t key;            /* A hash of the endpoint, with which the offers' names begin. */
     /* The cluster's own tools call the endpoint at a Unix socket. That is a hard link to the inner
-     * socket of one of the tasks. */
+     * socket of one of the tasks. A host whose name is too long for a socket has none. */
     char endpoint[CH__SOCKET_PATH_MAX], inner[CH__SOCKET_PATH_MAX];
     ino_t inner_inode;
 };
 
-/* As ch__listen, but takes the socket of a task that listens at `address` already. `inner` is the
+/* As ch__listen, but takes the sockets of a task that listens at `address` already. `inner` is the
  * address at which the caller serves the cluster. */
 struct base_status ch__port_share_open(struct ch_env *env, const char *address, const char *inner,
                                        struct ch__port_share *share, char bound[128],
-                                       int *port) CH_WAITS BASE_MUST_CHECK;
+                                       struct ch_net_sockets *port) CH_WAITS BASE_MUST_CHECK;
 /* Answers one request at share->offer. Any thread may call it. */
-void ch__port_share_answer(const struct ch__port_share *share, int port);
+void ch__port_share_answer(const struct ch__port_share *share, const struct ch_net_sockets *port);
 /* Ends the offer, and leaves the endpoint's Unix socket to the other tasks. Again: nothing. */
 void ch__port_share_close(struct ch__port_share *share);
 

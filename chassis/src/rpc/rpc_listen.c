@@ -6,6 +6,7 @@
 
 #include "chassis/http.h"
 #include "chassis/log.h"
+#include "chassis/net.h"
 #include "http2/http2.h"
 #include "port_mux.h"
 #include "real/doors.h"
@@ -33,11 +34,8 @@ static CH_WAITS struct base_status listen_at(struct ch_server *server, const cha
 /* The cluster's own processes may call everything at a socket. */
 static CH_WAITS struct base_status listen_socket(struct ch_server *server, const char *address)
 {
-    char path[CH__SOCKET_PATH_MAX], uri[128], bound[128];
-    if (!ch__door_socket(address, path))
-        return BASE_STATUS_OK;
-    snprintf(uri, sizeof(uri), "unix:%s", path);
-    return listen_at(server, uri, false, bound);
+    char uri[CH__SOCKET_URI_MAX], bound[128];
+    return ch__door_uri(address, uri) ? listen_at(server, uri, false, bound) : BASE_STATUS_OK;
 }
 
 static CH_WAITS struct base_status listen_tcp(struct ch_server *server,
@@ -65,7 +63,6 @@ static CH_WAITS struct base_status listen_for_clients(struct ch_server *server, 
     return listen_tcp(server, options, front, bound);
 }
 
-/* The address keeps the name of its host, by which others know this machine. */
 static CH_WAITS struct base_status listen_inner_tcp(struct ch_server *server)
 {
     char certificate[PATH_MAX], key[PATH_MAX], authorities[PATH_MAX], numeric[128];
@@ -75,16 +72,14 @@ static CH_WAITS struct base_status listen_inner_tcp(struct ch_server *server)
         options.certificate = certificate;
         options.key = key;
         options.authorities = authorities;
-    } else if (!ch__door_is_loopback(server->address)) {
+    } else if (!ch_net_names_loopback(server->address)) {
         return base_status_make(BASE_FAILED_PRECONDITION,
                                 "listen %s: other hosts could control this cluster; that needs "
                                 "certificates, and STRATA_CREDENTIALS names no directory",
                                 server->address);
     }
     BASE_TRY(listen_tcp(server, options, false, numeric));
-    snprintf(server->bound, sizeof(server->bound), "%.*s%s",
-             (int)(strrchr(server->address, ':') - server->address), server->address,
-             strrchr(numeric, ':'));
+    ch__door_with_port(server->address, numeric, server->bound);
     return BASE_STATUS_OK;
 }
 
@@ -93,7 +88,6 @@ static CH_WAITS struct base_status listen_inner_tcp(struct ch_server *server)
  * reserved port. */
 static struct base_status port_reserve(struct ch_server *server)
 {
-    const char *colon = strrchr(server->address, ':');
     struct base_status status =
         ch__door_reserve(server->address, server->bound, &server->held_port);
     char any[128];
@@ -102,7 +96,7 @@ static struct base_status port_reserve(struct ch_server *server)
         return status;
     ch_info(server->env, "%s; this task takes another port", base_status_text(&status));
     base_status_free(&status);
-    snprintf(any, sizeof(any), "%.*s:0", (int)(colon - server->address), server->address);
+    ch__door_with_port(server->address, ":0", any);
     return ch__door_reserve(any, server->bound, &server->held_port);
 }
 

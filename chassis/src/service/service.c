@@ -11,7 +11,7 @@
  *    fiber, which must end the starting but not the stopping.
  * 3. All that a service needs is in struct ch__service in its env. So many can run in one process
  *    in the simulator, without signals, admin port or stderr. */
-#include "real/doors.h"
+#include "chassis/net.h"
 #include "rpc/rpc_server_int.h"
 #include "sampler.h"
 #include "query_report.h"
@@ -239,7 +239,7 @@ static CH_WAITS struct base_status tools_start(struct ch__service *service)
 
 static struct base_status front_check(const struct ch_service_config *common)
 {
-    if (!*common->front || ch__door_is_loopback(common->front) ||
+    if (!*common->front || ch_net_names_loopback(common->front) ||
         (*common->tls_certificate && common->client_keys))
         return BASE_STATUS_OK;
     return base_status_make(

@@ -238,17 +238,19 @@ static bool is_address(const char *host, int len)
 static bool hosts_add(const char *hosts, char *names, size_t size)
 {
     while (*hosts) {
-        int len = (int)strcspn(hosts, ",");
-        bool address =
-            strspn(hosts, "0123456789.") == (size_t)len || memchr(hosts, ':', (size_t)len);
+        int whole = (int)strcspn(hosts, ","), brackets = *hosts == '[' && hosts[whole - 1] == ']';
+        int len = whole - 2 * brackets;
+        const char *host = hosts + brackets;
+        bool v6 = memchr(host, ':', (size_t)len) != NULL;
+        bool address = v6 || strspn(host, "0123456789.") == (size_t)len;
         size_t at = strlen(names);
-        if (len == 0 || (address && !is_address(hosts, len)) ||
-            strspn(hosts, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ"
-                          "0123456789.:-") < (size_t)len ||
-            snprintf(names + at, size - at, ",%s:%.*s", address ? "IP" : "DNS", len, hosts) >=
+        if (len == 0 || (brackets && !v6) || (address && !is_address(host, len)) ||
+            strspn(host, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ"
+                         "0123456789.:-") < (size_t)len ||
+            snprintf(names + at, size - at, ",%s:%.*s", address ? "IP" : "DNS", len, host) >=
                 (int)(size - at))
             return false;
-        hosts += len + (hosts[len] == ',');
+        hosts += whole + (hosts[whole] == ',');
     }
     return true;
 }

@@ -1,7 +1,6 @@
 /* join.c: `strata cell init` begins a fleet on this computer. `strata machine token` invites
  * another computer, and `strata machine join` is the answer there. Administrators join in the same
  * way. */
-#include <netdb.h>
 #include <openssl/pem.h>
 #include <openssl/ssl.h>
 #include <stdlib.h>
@@ -9,6 +8,8 @@
 #include <unistd.h>
 
 #include "fleet.h"
+#include "advertise.h"
+#include "chassis/net.h"
 #include "chassis/version.h"
 #include "machine_settings.h"
 
@@ -36,14 +37,8 @@ static CH_WAITS struct base_status folder_begin(struct cli *cli, const char *hos
             !*host                  ? "delete that context, or give this one another name with --as"
             : *cli->cell.first_zone ? "strata up completes it"
                                     : "to begin anew, stop this machine and empty that directory");
-    if (strchr(host, ':') || strcmp(host, "0.0.0.0") == 0)
-        return base_status_make(BASE_INVALID_ARGUMENT,
-                                "--advertise %s: must be the IPv4 address or DNS name at which "
-                                "the other machines reach this one, without a port",
-                                host);
-    if (*host && !cli_port_any(host))
-        return base_status_make(BASE_INVALID_ARGUMENT,
-                                "--advertise %s: this host has no such address", host);
+    if (*host)
+        BASE_TRY(base_status_wrap(cli_advertised_host_check(host), "--advertise %s", host));
     return cli_private_dir_make(cli, cli->dir);
 }
 
@@ -85,6 +80,7 @@ static CH_WAITS struct base_status cell_make(struct cli *cli, const char *cell, 
 
     BASE_TRY(name_check(cli, cell));
     BASE_TRY(name_check(cli, machine));
+    address = cli_advertised_host(address, &cli->arena);
     BASE_TRY(folder_begin(cli, address));
     if (cli_is_loopback(address))
         fprintf(stderr, "note: %s is a loopback address, so no other host can join\n", address);
@@ -230,43 +226,56 @@ static struct base_status no_master(const char *address)
                             address);
 }
 
-/* Begins to connect to "HOST:PORT", since OpenSSL would spin until that is done. -1: no address. */
-static int connect_begin(struct cli *cli, const char *address)
+/* Begins to connect, since OpenSSL would spin until that is done. */
+static int connect_begin(const union ch_net_address *to)
 {
-    char *port = base_arena_strdup(&cli->arena, address), *host = strsep(&port, ":");
-    struct addrinfo hints = { .ai_family = AF_INET, .ai_socktype = SOCK_STREAM }, *found;
+    int fd = socket(to->any.sa_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
 
-    if (!port || getaddrinfo(host, port, &hints, &found) != 0)
-        return -1;
-    int fd = socket(AF_INET, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
-
-    (void)!connect(fd, found->ai_addr, found->ai_addrlen); /* the handshake finds a failure */
-    freeaddrinfo(found);
+    (void)!connect(fd, &to->any, sizeof(*to)); /* the handshake finds a failure */
     return fd;
 }
 
-static CH_WAITS struct base_status authority_fetch(struct cli *cli, const char *address,
-                                                   const char *fingerprint, struct base_buf *pem)
+/* UNAVAILABLE: no server answers. PERMISSION_DENIED: it lacks that authority. */
+static CH_WAITS enum base_code authority_fetch_at(struct cli *cli, const union ch_net_address *to,
+                                                  ch_time deadline, const char *fingerprint,
+                                                  struct base_buf *pem)
 {
-    ch_time deadline = ch_in(cli->env, FETCH_S * CH_S);
-    struct base_status status = BASE_STATUS_OK;
     SSL_CTX *context = SSL_CTX_new(TLS_client_method());
     SSL *ssl = SSL_new(context);
-    BIO *bio = BIO_new_socket(connect_begin(cli, address), BIO_CLOSE);
+    BIO *bio = BIO_new_socket(connect_begin(to), BIO_CLOSE);
 
     SSL_set_bio(ssl, bio, bio);
     SSL_set_alpn_protos(ssl, (const unsigned char *)"\x02h2", 3);
     while (SSL_connect(ssl) != 1 && BIO_should_retry(bio) && cli_poll(cli, 10, deadline))
         continue;
-    if (!SSL_is_init_finished(ssl))
-        status = no_master(address);
-    else if (!authority_pick(ssl, fingerprint, pem))
-        status = base_status_make(BASE_PERMISSION_DENIED,
-                                  "the server at %s is not of the cluster that the token is for",
-                                  address);
+    enum base_code code = !SSL_is_init_finished(ssl)              ? BASE_UNAVAILABLE
+                          : authority_pick(ssl, fingerprint, pem) ? BASE_OK
+                                                                  : BASE_PERMISSION_DENIED;
+
     SSL_free(ssl);
     SSL_CTX_free(context);
-    return status;
+    return code;
+}
+
+static CH_WAITS struct base_status authority_fetch(struct cli *cli, const char *address,
+                                                   const char *fingerprint, struct base_buf *pem)
+{
+    struct ch_net_addresses found;
+    struct base_status status = ch_net_resolve(address, &found);
+    enum base_code code = BASE_UNAVAILABLE;
+
+    if (base_failed(status)) {
+        status.code = BASE_UNAVAILABLE;
+        return base_status_wrap(status, "no clustermaster answers at %s", address);
+    }
+    for (size_t i = 0; i < found.count && code == BASE_UNAVAILABLE; i++)
+        code = authority_fetch_at(cli, &found.all[i],
+                                  ch_in(cli->env, FETCH_S * CH_S / (ch_time)found.count),
+                                  fingerprint, pem);
+    if (code == BASE_PERMISSION_DENIED)
+        return base_status_make(
+            code, "the server at %s is not of the cluster that the token is for", address);
+    return code == BASE_OK ? BASE_STATUS_OK : no_master(address);
 }
 
 /* Writes the cell's authority and a new key to the folder. */
@@ -322,10 +331,13 @@ struct base_status cli_join(struct cli *cli, const char *address, const struct c
                             const char *machine, const char *host, const char *settings)
 {
     const char *folder = cli_path(cli, *machine ? "credentials" : "admin");
-    const char *master = base_bytes_cstr(&cli->arena, base_bytes(address, strcspn(address, ":")));
+    const char *port = strrchr(address, ':');
+    const char *master =
+        port ? base_arena_printf(&cli->arena, "%.*s", (int)(port - address), address) : address;
     CLI_PB(JoinRequest) request = STRATA__CLUSTERMGR__V1__JOIN_REQUEST__INIT;
     CLI_PB(JoinReply) *reply = NULL;
 
+    host = cli_advertised_host(host, &cli->arena);
     if (*host && cli_is_loopback(host) && !cli_is_loopback(master))
         return base_status_make(
             BASE_INVALID_ARGUMENT,
@@ -347,6 +359,8 @@ struct base_status cli_join(struct cli *cli, const char *address, const struct c
     }
     cli->cell.cell = (char *)token->cell;
     cli->cell.self = machine;
+    if (*host)
+        cli->cell.host = (char *)host;
     cli->cell.founded = true;
     if (settings) /* first, because a waiting init starts the agent when it finds the cell */
         BASE_TRY(cli_machine_settings_write(cli, machine, settings));
@@ -383,7 +397,7 @@ const struct cli_command cli_join_commands[] = {
       CLI_THIS_HOST | CLI_TIMED,
       CLI_FLAGS({ "--machine", CLI_TEXT, "NAME", "This machine's name.", .required = true },
                 { "--advertise", CLI_TEXT, "ADDRESS",
-                  "The IPv4 address or DNS name at which other hosts reach this one.",
+                  "The IP address or DNS name at which other hosts reach this one.",
                   .required = true }),
       cli_machine_settings_flags },
     { 0 },

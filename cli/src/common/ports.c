@@ -2,53 +2,35 @@
  * Cells that start at the same time choose and bind one after the other (cli_ports_lock), because
  * clustermasters of two cells at one port would take each other for members. The lock of a
  * cluster's directory is here too. */
-#include <arpa/inet.h>
 #include <errno.h>
-#include <netdb.h>
-#include <netinet/in.h>
 #include <stdlib.h>
-#include <sys/socket.h>
 #include <unistd.h>
 
+#include "chassis/net.h"
 #include "common/cli.h"
 
 enum { LOCK_MS = 10000, LOOK_MS = 20, TRIES = 50 };
 /* Below the ports that the kernel hands out by itself: any new connection may take one of those. */
 enum { ANY_FIRST = 10000, ANY_COUNT = 7000 };
 
-static bool resolve(const char *host, struct in_addr *address)
-{
-    struct addrinfo hints = { .ai_family = AF_INET }, *found;
-
-    if (getaddrinfo(host, NULL, &hints, &found) != 0)
-        return false;
-    *address = ((struct sockaddr_in *)found->ai_addr)->sin_addr;
-    freeaddrinfo(found);
-    return true;
-}
-
-/* Binds the port (0: any) and frees it again. Returns its number, or 0 when it is taken. */
+/* Listens as a server would, and frees the port again. Returns 0 or an errno. */
 static int bind_try(const char *host, int port)
 {
-    struct sockaddr_in address = { .sin_family = AF_INET, .sin_port = htons((uint16_t)port) };
-    socklen_t len = sizeof(address);
-    int fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0), one = 1, bound = 0;
+    struct ch_net_addresses found;
+    struct ch_net_sockets sockets = { 0 };
 
-    if (fd < 0)
-        return 0;
-    setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &one,
-               sizeof(one)); /* as servers do: connections of an earlier server do not count */
-    if (resolve(host, &address.sin_addr) &&
-        bind(fd, (struct sockaddr *)&address, sizeof(address)) == 0 && listen(fd, 1) == 0 &&
-        getsockname(fd, (struct sockaddr *)&address, &len) == 0)
-        bound = ntohs(address.sin_port);
-    close(fd);
-    return bound;
+    base_status_drop(ch_net_resolve_host(host, port, &found));
+    int err = ch_net_bind(&found, &sockets);
+
+    if (!err)
+        err = ch_net_listen(&sockets);
+    ch_net_close(&sockets);
+    return err;
 }
 
 struct base_status cli_port_allowed(int port)
 {
-    if (port <= 0 || bind_try("127.0.0.1", port) == port || errno != EACCES)
+    if (port <= 0 || (bind_try("127.0.0.1", port) != EACCES && bind_try("::1", port) != EACCES))
         return BASE_STATUS_OK;
     return base_status_make(
         BASE_PERMISSION_DENIED,
@@ -60,23 +42,28 @@ struct base_status cli_port_allowed(int port)
 
 bool cli_is_loopback(const char *host)
 {
-    struct in_addr address;
+    struct ch_net_addresses found;
+    bool all = base_status_drop(ch_net_resolve_host(host, 0, &found)) == BASE_OK;
 
-    return resolve(host, &address) && ntohl(address.s_addr) >> IN_CLASSA_NSHIFT == IN_LOOPBACKNET;
+    for (size_t i = 0; i < found.count; i++)
+        all &= ch_net_is_loopback(&found.all[i]);
+    return all;
 }
 
 bool cli_port_free(const char *host, int port)
 {
-    return bind_try(host, port) == port;
+    return bind_try(host, port) == 0;
 }
 
 int cli_port_any(const char *host)
 {
-    int port = 0;
+    int port = 0, err = EADDRINUSE;
 
-    for (int tries = 0; tries < TRIES && !port; tries++)
-        port = bind_try(host, ANY_FIRST + (int)arc4random_uniform(ANY_COUNT));
-    return port;
+    for (int tries = 0; tries < TRIES && err == EADDRINUSE; tries++) {
+        port = ANY_FIRST + (int)arc4random_uniform(ANY_COUNT);
+        err = bind_try(host, port);
+    }
+    return err ? 0 : port;
 }
 
 struct ch_file *cli_ports_lock(struct cli *cli)

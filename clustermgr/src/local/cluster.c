@@ -54,7 +54,7 @@ static void roster_apply(struct clu_cluster *cluster)
         if (holder->identity.kind != CH_MACHINE ||
             strcmp(holder->identity.cell, cluster->cell) != 0)
             continue;
-        if (cluster->machine_count == 0 || strcmp(name, cluster->self) == 0)
+        if (*cluster->self ? strcmp(name, cluster->self) == 0 : cluster->machine_count == 0)
             cluster->host = holder->host;
         cluster->machines[cluster->machine_count++] =
             (struct clu_cluster_machine){ name, holder->host, cluster->cell, holder->seat };
