@@ -94,8 +94,10 @@ static bool dir_is_empty(const char *path)
     bool empty = true;
     if (!dir)
         return errno == ENOENT;
+    errno = 0;
     for (struct dirent *entry; empty && (entry = readdir(dir));)
         empty = strcmp(entry->d_name, ".") == 0 || strcmp(entry->d_name, "..") == 0;
+    empty &= errno == 0;
     closedir(dir);
     return empty;
 }
@@ -120,8 +122,10 @@ static bool file_write(const char *dir, const char *path_template, const char *f
 {
     char text_template[TEMPLATE_MAX] = "";
     FILE *in = fopen(from, "re");
+    bool whole = false;
     if (in) {
         text_template[fread(text_template, 1, sizeof(text_template) - 1, in)] = '\0';
+        whole = feof(in);
         fclose(in);
     }
     char *path = NULL;
@@ -132,7 +136,7 @@ static bool file_write(const char *dir, const char *path_template, const char *f
     fprintf(text, "%s/", dir);
     put_expanded(text, path_template, names);
     fclose(text);
-    FILE *out = in && parents_make(path) ? fopen(path, "wxe") : NULL;
+    FILE *out = whole && parents_make(path) ? fopen(path, "wxe") : NULL;
     bool written = out != NULL;
     if (out) {
         put_expanded(out, text_template, names);
@@ -156,6 +160,10 @@ static bool files_write(const char *dir, const struct names *names)
     size_t written = 0;
     bool good = tree != NULL;
     for (FTSENT *entry; good && (entry = fts_read(tree));) {
+        if (entry->fts_errno) {
+            fprintf(stderr, "strata: %s: %s\n", entry->fts_path, strerror(entry->fts_errno));
+            good = false;
+        }
         if (entry->fts_info != FTS_F)
             continue;
         char *path = strdup(entry->fts_path + strlen(root) + 1);

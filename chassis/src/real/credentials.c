@@ -67,7 +67,7 @@ void ch_credentials_repair(const char *folder)
     char certificate[PATH_MAX], key[PATH_MAX];
     snprintf(certificate, sizeof(certificate), "%s/next.pem", folder);
     snprintf(key, sizeof(key), "%s/next.key", folder);
-    if (access(certificate, F_OK) == 0 && access(key, F_OK) != 0)
+    if (access(certificate, F_OK) == 0 && access(key, F_OK) != 0 && errno == ENOENT)
         (void)file_rename(folder, "next.pem", "own.pem");
 }
 
@@ -79,7 +79,8 @@ static grpc_tls_credentials_options *tls_options(struct ch__credentials *credent
     if (!ch__credentials_path("cell.pem", authorities) ||
         !ch__credentials_path("own.pem", certificate) || !ch__credentials_path("own.key", key))
         return NULL;
-    bool joined = access(certificate, F_OK) == 0; /* a machine that joins has none of its own */
+    /* A machine that joins has no certificate of its own. */
+    bool joined = access(certificate, F_OK) == 0 || errno != ENOENT;
     const char *watched = joined ? certificate : authorities;
     if (!credentials->watched || strcmp(credentials->watched, watched) != 0) {
         ch__credentials_free(credentials);
@@ -151,10 +152,12 @@ bool ch__roster_file_look(struct ch__roster_file *file)
 {
     struct base_buf text = { 0 };
     struct stat now;
-    if (stat(file->path, &now) != 0 ||
-        (now.st_ino == file->seen.st_ino && now.st_size == file->seen.st_size &&
-         memcmp(&now.st_mtim, &file->seen.st_mtim, sizeof(now.st_mtim)) == 0))
+    bool found = stat(file->path, &now) == 0;
+    file->unreadable = !file->seen.st_ino && (found || errno != ENOENT);
+    if (!found || (now.st_ino == file->seen.st_ino && now.st_size == file->seen.st_size &&
+                   memcmp(&now.st_mtim, &file->seen.st_mtim, sizeof(now.st_mtim)) == 0))
         return false;
+    /* A file that cannot be read lets nobody new in, and is tried again. */
     bool good = base_status_drop(file_read(file->path, &text)) == BASE_OK;
     if (good) {
         base_arena_free(&file->before_arena);
@@ -162,9 +165,9 @@ bool ch__roster_file_look(struct ch__roster_file *file)
         file->before = file->roster;
         file->arena = (struct base_arena){ 0 };
         file->roster = ch_roster_parse(base_buf_bytes(&text), &file->arena);
+        file->seen = now;
+        file->unreadable = false;
     }
-    /* A file that cannot be read lets nobody new in, and is tried again. */
-    file->seen = good ? now : (struct stat){ .st_ino = now.st_ino };
     base_buf_free(&text);
     return good;
 }

@@ -33,7 +33,8 @@ struct base_status ch__credentials_own(struct ch_identity *own) BASE_MUST_CHECK;
 /* The roster as it was last read. It stays when its file goes. */
 struct ch__roster_file {
     char *path;
-    struct stat seen; /* st_ino 0: there has never been a file */
+    struct stat seen; /* st_ino 0: no file has ever been read */
+    bool unreadable;  /* There may be a file, but none has been read. So nobody is trusted. */
     struct base_arena arena, before_arena;
     struct ch_roster roster, before; /* before: until the last change */
 };

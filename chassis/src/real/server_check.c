@@ -43,7 +43,7 @@ static bool is_accepted(struct check *check, const struct ch_identity *server, c
     pthread_mutex_lock(&check->mutex);
     ch__roster_file_look(&check->roster);
     ch__roster_file_look(&check->vouched);
-    bool accepted = !check->roster.roster.checks_servers ||
+    bool accepted = (!check->roster.roster.checks_servers && !check->roster.unreadable) ||
                     is_listed(&check->roster.roster, *server, rest) ||
                     (access(check->vouched.path, F_OK) == 0 &&
                      is_listed(&check->vouched.roster, *server, rest));

@@ -116,7 +116,7 @@ static bool is_own(const struct ch_server *server, const struct ch_identity *cal
 /* Without a roster, every certificate of the authorities counts. */
 static bool has_roster(const struct ch_server *server)
 {
-    return server->roster.seen.st_ino != 0;
+    return server->roster.seen.st_ino != 0 || server->roster.unreadable;
 }
 
 static bool is_known(const struct ch_server *server, const struct ch_identity *caller)

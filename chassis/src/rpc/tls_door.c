@@ -160,7 +160,7 @@ static struct base_status load(struct ch__tls_door *door)
 {
     door->stamp = stamp_of(door); /* first: what changes while we read is read again */
     BASE_TRY(context_load(door, door->certificate, door->key, &door->context));
-    if (door->company_file && access(door->company_file, F_OK) == 0)
+    if (door->company_file && (access(door->company_file, F_OK) == 0 || errno != ENOENT))
         return context_load(door, door->company_file, door->company_file, &door->company);
     SSL_CTX_free(door->company);
     door->company = NULL;

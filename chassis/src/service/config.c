@@ -275,10 +275,13 @@ static struct base_status file_read(const struct parse *parse, const char *path)
         n = fread(base_buf_extend(&text, 4096), 1, 4096, file);
         text.len -= 4096 - n;
     }
+    int err = ferror(file) ? errno : 0;
     fclose(file);
     struct base_status status;
     yaml_parser_t yaml;
-    if (text.len > FILE_BYTES_MAX) {
+    if (err) {
+        status = base_status_make(BASE_INVALID_ARGUMENT, "--config: %s: %s", path, strerror(err));
+    } else if (text.len > FILE_BYTES_MAX) {
         status = base_status_make(BASE_INVALID_ARGUMENT, "--config: %s is larger than 1 MiB", path);
     } else if (!yaml_parser_initialize(&yaml)) {
         status = base_status_make(BASE_RESOURCE_EXHAUSTED, "--config: no memory");

@@ -1,5 +1,6 @@
 /* authority.c: certificates that are signed on this computer: the first ones of a new cell, and
  * with `strata authority` those of daemons that run without a cell, as in bench/failover. */
+#include <errno.h>
 #include <string.h>
 #include <unistd.h>
 
@@ -55,6 +56,8 @@ static CH_WAITS int authority_new(struct cli *cli, const struct cli_args *args)
 
     if (access(base_arena_printf(&cli->arena, "%s/authority.key", dir), F_OK) == 0)
         return cli_fail(cli, base_status_make(BASE_ALREADY_EXISTS, "%s has a CA already", dir));
+    if (errno != ENOENT)
+        return cli_fail(cli, base_status_errno(errno, dir));
     return cli_exit(cli, cli_authority_make(cli, dir, args->words[1]));
 }
 

@@ -27,8 +27,11 @@ static CH_WAITS int list(struct cli *cli, const struct cli_args *args)
     char **names = NULL;
     size_t count = 0;
 
-    base_status_drop(
-        ch_dir_list(cli->env, cli_config_path(cli, "contexts"), &cli->arena, &names, &count));
+    struct base_status status = base_status_unless(
+        ch_dir_list(cli->env, cli_config_path(cli, "contexts"), &cli->arena, &names, &count),
+        BASE_NOT_FOUND);
+    if (base_failed(status))
+        return cli_fail(cli, status);
     cli_table_init(&table, &cli->arena, 4,
                    (const char *[]){ "CONTEXT", "CELL", "CLUSTERMASTERS", "" });
     for (size_t i = 0; i < count; i++) {

@@ -31,7 +31,8 @@ static struct base_status name_check(struct cli *cli, const char *name)
 /* Makes DIR for a cell that is new on this computer. `host` is "" for an administrator. */
 static CH_WAITS struct base_status folder_begin(struct cli *cli, const char *host)
 {
-    if (base_status_drop(cli_cell_load(cli)) != BASE_NOT_FOUND)
+    BASE_TRY(base_status_unless(cli_cell_load(cli), BASE_NOT_FOUND));
+    if (cli->cell_there)
         return base_status_make(
             BASE_ALREADY_EXISTS, "%s has cluster %s already; %s", cli->dir, cli->cell.cell,
             !*host                  ? "delete that context, or give this one another name with --as"

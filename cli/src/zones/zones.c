@@ -36,7 +36,8 @@ bool cli_has_zones(const struct cli *cli)
     if (access(path, F_OK) == 0)
         return false;
     snprintf(path, sizeof(path), "%s/zones", cli->dir);
-    return access(path, F_OK) == 0;
+    /* After an I/O error, a new cluster must not be made in the place of the zones. */
+    return access(path, F_OK) == 0 || (errno != ENOENT && errno != ENOTDIR && errno != EACCES);
 }
 
 static CH_WAITS struct base_status system_load(struct cli *cli, struct system *system)

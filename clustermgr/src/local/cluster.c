@@ -4,6 +4,7 @@
  * zone of a system, `strata up --zones` writes one without machines first.
  *
  * On several hosts the roster says which machines and clustermasters there are, once it exists. */
+#include <errno.h>
 #include <jansson.h>
 #include <stdlib.h>
 #include <string.h>
@@ -28,20 +29,32 @@ static char *text_of(const struct clu_dir *dir, const json_t *object, const char
     return base_arena_strdup(dir->arena, text ? text : "");
 }
 
+/* Leaves *found as it is if there is no such file. */
+static struct base_status file_find(const struct clu_dir *dir, const char *name, struct stat *found)
+{
+    const char *path = clu_dir_path(dir, name);
+
+    return stat(path, found) == 0 || errno == ENOENT ? BASE_STATUS_OK
+                                                     : base_status_errno(errno, path);
+}
+
 /* The newer of the machine's roster and the administrator's. Empty: there is neither. */
-static CH_WAITS struct ch_roster roster_read(const struct clu_dir *dir)
+static CH_WAITS struct base_status roster_read(const struct clu_dir *dir, struct ch_roster *roster)
 {
     struct stat machine = { 0 }, admin = { 0 };
     struct base_bytes text = BASE_BYTES_EMPTY;
-    bool has_machine = stat(clu_dir_path(dir, "credentials/roster"), &machine) == 0;
-    bool has_admin = dir->admin && stat(clu_dir_path(dir, "admin/roster"), &admin) == 0;
 
-    if (has_machine || has_admin)
-        base_status_drop(clu_credentials_read(
-            dir->env,
-            clu_dir_path(dir, admin.st_mtime >= machine.st_mtime ? "admin" : "credentials"),
-            "roster", dir->arena, &text));
-    return ch_roster_parse(text, dir->arena);
+    BASE_TRY(file_find(dir, "credentials/roster", &machine));
+    if (dir->admin)
+        BASE_TRY(file_find(dir, "admin/roster", &admin));
+    bool by_admin = admin.st_mode && admin.st_mtime >= machine.st_mtime;
+
+    if (machine.st_mode || admin.st_mode)
+        BASE_TRY(clu_credentials_read(dir->env,
+                                      clu_dir_path(dir, by_admin ? "admin" : "credentials"),
+                                      "roster", dir->arena, &text));
+    *roster = ch_roster_parse(text, dir->arena);
+    return BASE_STATUS_OK;
 }
 
 static void roster_apply(struct clu_cluster *cluster)
@@ -66,18 +79,19 @@ static void roster_apply(struct clu_cluster *cluster)
 }
 
 /* A damaged file counts as none, so that the agent starts and gets it again. */
-static CH_WAITS void etcd_apply(const struct clu_dir *dir, struct clu_cluster *cluster)
+static CH_WAITS struct base_status etcd_apply(const struct clu_dir *dir,
+                                              struct clu_cluster *cluster)
 {
     clu_etcd_access *access;
 
-    base_status_drop(
-        clu_etcd_access_read(dir->env, clu_dir_path(dir, *cluster->self ? "credentials" : "admin"),
-                             dir->arena, &access));
+    struct base_status status = clu_etcd_access_read(
+        dir->env, clu_dir_path(dir, *cluster->self ? "credentials" : "admin"), dir->arena, &access);
     if (!access)
-        return;
+        return base_status_unless(status, BASE_DATA_LOSS);
     cluster->state = base_bytes_cstr(dir->arena, ch_bytes_of(access->state));
     cluster->state_owner = base_bytes_cstr(dir->arena, ch_bytes_of(access->owner));
     cluster->state_generation = access->generation;
+    return status;
 }
 
 static struct base_status cluster_read(const struct clu_dir *dir, const json_t *root,
@@ -137,10 +151,12 @@ struct base_status clu_cluster_load(const struct clu_dir *dir, struct clu_cluste
     struct base_buf text = { 0 };
     json_error_t error;
     json_t *root;
-    struct ch_roster roster = roster_read(dir);
+    struct ch_roster roster = { 0 };
     struct base_status status =
         ch_file_read_all(dir->env, clu_dir_path(dir, "cell.json"), 1 << 20, &text);
 
+    if (!base_failed(status))
+        status = roster_read(dir, &roster);
     *cluster = (struct clu_cluster){
         .cell = "local",
         .master_port = MASTER_PORT,
@@ -157,6 +173,7 @@ struct base_status clu_cluster_load(const struct clu_dir *dir, struct clu_cluste
     };
     memcpy(cluster->fronts, front_defaults, sizeof(front_defaults));
     if (base_failed(status)) {
+        base_buf_free(&text);
         clu_sockets_use(dir, cluster);
         return status;
     }
@@ -167,7 +184,8 @@ struct base_status clu_cluster_load(const struct clu_dir *dir, struct clu_cluste
                                 error.line, error.text);
     status = cluster_read(dir, root, cluster);
     json_decref(root);
-    etcd_apply(dir, cluster);
+    if (!base_failed(status))
+        status = etcd_apply(dir, cluster);
     clu_sockets_use(dir, cluster);
     return status;
 }

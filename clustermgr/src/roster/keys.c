@@ -6,13 +6,12 @@
 #include "clustermgr/credentials.h"
 #include "roster_int.h"
 
-/* Reads a private key and its fingerprint. False: there is none. */
-static CH_WAITS bool key_read(struct ch_env *env, const char *folder, const char *name,
-                              struct base_arena *arena, struct base_bytes *key,
-                              char fingerprint[CH_FINGERPRINT_MAX])
+/* A missing file is empty. Any other failure is an error, or the caller would replace the file. */
+static CH_WAITS struct base_status optional_read(struct ch_env *env, const char *folder,
+                                                 const char *name, struct base_arena *arena,
+                                                 struct base_bytes *data)
 {
-    return base_status_drop(clu_credentials_read(env, folder, name, arena, key)) == BASE_OK &&
-           ch_key_fingerprint(*key, fingerprint);
+    return base_status_unless(clu_credentials_read(env, folder, name, arena, data), BASE_NOT_FOUND);
 }
 
 struct base_status clu__own_read(struct ch_env *env, const char *folder, struct base_arena *arena,
@@ -25,7 +24,7 @@ struct base_status clu__own_read(struct ch_env *env, const char *folder, struct 
     BASE_TRY(ch_certificate_read(pem, &own->facts));
     BASE_TRY(clu_credentials_read(env, folder, "cell.pem", arena, &authorities));
     own->by_signing_ca = ch_certificate_is_signed_by(pem, authorities);
-    base_status_drop(clu_credentials_read(env, folder, "roster", arena, &text));
+    BASE_TRY(optional_read(env, folder, "roster", arena, &text));
     own->roster = ch_roster_parse(text, arena);
     own->line = ch_roster_find(&own->roster, &own->facts.identity);
     return BASE_STATUS_OK;
@@ -37,8 +36,8 @@ bool clu__next_key_is_due(struct ch_env *env, const char *folder, const struct c
     char next[CH_FINGERPRINT_MAX];
 
     return own->line && own->line->step == CH_KEY_OLD &&
-           key_read(env, folder, "next.key", arena, key, next) &&
-           strcmp(next, own->line->identity.key) == 0;
+           base_status_drop(clu_credentials_read(env, folder, "next.key", arena, key)) == BASE_OK &&
+           ch_key_fingerprint(*key, next) && strcmp(next, own->line->identity.key) == 0;
 }
 
 /* ---- a new key ---- */
@@ -57,9 +56,9 @@ static CH_WAITS struct base_status key_make(struct ch_env *env, const char *fold
     memcpy(out->next, next.key, sizeof(out->next));
     if (own.line && own.line->step >= CH_KEY_OLD && strcmp(own.line->identity.key, next.key) == 0)
         return BASE_STATUS_OK;
+    BASE_TRY(optional_read(env, folder, "next.key", arena, &key));
     /* A key that the roster lacks may have been on the disk since before a theft. */
-    if (key_read(env, folder, "next.key", arena, &key, next.key) &&
-        ch_roster_find(&own.roster, &next)) {
+    if (ch_key_fingerprint(key, next.key) && ch_roster_find(&own.roster, &next)) {
         memcpy(out->next, next.key, sizeof(out->next));
         return BASE_STATUS_OK;
     }
@@ -109,15 +108,16 @@ static CH_WAITS struct base_status chain_write(struct ch_env *env, const char *f
 
     ch_credentials_repair(folder);
     BASE_TRY(ch_certificate_read(base_buf_bytes(chain), &facts));
-    base_status_drop(clu_credentials_read(env, folder, "own.pem", arena, &before));
-    if (!key_read(env, folder, "own.key", arena, &key, current))
+    BASE_TRY(optional_read(env, folder, "own.pem", arena, &before));
+    BASE_TRY(optional_read(env, folder, "own.key", arena, &key));
+    if (!ch_key_fingerprint(key, current))
         return base_status_make(BASE_DATA_LOSS, "%s/own.key is missing or damaged", folder);
     if (strcmp(facts.identity.key, current) == 0) {
         endorsements_copy(before, current, CH_ENDORSEMENTS_MAX, chain);
         return clu_credentials_write(env, folder, "own.pem", base_buf_bytes(chain));
     }
-    if (!key_read(env, folder, "next.key", arena, &next_key, next) ||
-        strcmp(facts.identity.key, next) != 0)
+    BASE_TRY(optional_read(env, folder, "next.key", arena, &next_key));
+    if (!ch_key_fingerprint(next_key, next) || strcmp(facts.identity.key, next) != 0)
         return BASE_STATUS_OK; /* another command has changed the key since the request */
     if (facts.identity.kind == CH_MACHINE)
         BASE_TRY(ch_endorsement_make(key, next, ch_wall_us(env) / 1000000, chain));

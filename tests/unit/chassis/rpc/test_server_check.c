@@ -3,6 +3,7 @@
  * locks no caller out. */
 #include <stdio.h>
 #include <time.h>
+#include <unistd.h>
 
 #include "chassis/credentials.h"
 #include "chassis/roster.h"
@@ -105,6 +106,8 @@ static CH_WAITS void servers(struct echo *t)
     folder_write(t, "caller", &h[ADMIN]);
     folder_write(t, "server", &h[THIEF]);
     cr_assert(reaches(t), "a caller that joins has no roster");
+    cr_assert_eq(symlink("roster", path_of(t, "caller", "roster")), 0);
+    cr_assert(!reaches(t), "a roster that cannot be read is not a missing one");
     list(t, "roster", &h[FIRST], "");
     cr_assert(reaches(t), "a cluster below level 4");
     list(t, "roster", &h[FIRST], CH_ROSTER_CHECKS_SERVERS);

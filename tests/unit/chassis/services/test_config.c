@@ -132,6 +132,7 @@ Test(config, a_mistake_in_a_flag_is_named, .fini = cleanup)
     must_fail(PARSE("--wait=1h"), "must be 1ns to 10s");
     must_fail(PARSE("--on=yes"), "must be true or false");
     must_fail(PARSE("--config=/nowhere/at/all"), "/nowhere/at/all");
+    must_fail(PARSE("--config=/"), "Is a directory"); /* it opens, but cannot be read */
 }
 
 Test(config, a_mistake_in_the_file_is_named_with_its_line, .fini = cleanup)
