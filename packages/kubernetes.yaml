@@ -4,7 +4,7 @@
 #   kubectl exec strata-0 -- strata cluster init --advertise strata-0.strata-machines
 #   kubectl exec strata-0 -- strata machine token
 #   kubectl exec strata-1 -- strata machine join ADDRESS TOKEN --machine m2 --advertise strata-1.strata-machines
-# A pod is ready only with both endpoints. So with N machines, N above 3, run `strata job scale JOB N`
+# Every pod needs both client endpoints. So with N machines, N above 3, run `strata job scale JOB N`
 # for queryserver and tabletserver. Clients that dial the Service need `strata tls set` for its name.
 apiVersion: v1
 kind: Service
@@ -64,7 +64,7 @@ spec:
             - { name: bigtable, containerPort: 8086 }
           # There is no liveness probe. The clusteragent watches each task and restarts it alone; a probe would stop the whole machine.
           readinessProbe:
-            exec: { command: [strata-kubernetes, ready] }
+            exec: { command: [strata-kubernetes, ready, "8081"] } # Datastore's port; Bigtable's is 8086
             periodSeconds: 10
             timeoutSeconds: 5
           resources: { limits: { cpu: "2", memory: 4Gi } } # also reserved; the clusteragent stays within them

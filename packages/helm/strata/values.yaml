@@ -41,6 +41,8 @@ minReadySeconds: 30
 service:
   type: ClusterIP
   annotations: {}
+# The Service sends the clients of both APIs to the pods in which these endpoints are ready.
+readyWith: [datastore] # or [bigtable], or [datastore, bigtable]
 clusterDomain: cluster.local
 
 tls:

@@ -25,6 +25,9 @@ says '{"configMap":{"name":"c"},"name":"more"}' db "${extra[@]}" -s templates/ma
 [ "$(render db "${extra[@]}" | grep -c '"name":"more"')" = 3 ] ||
   fail "an extra volume is not mounted in just the two containers of a machine"
 says 'a volume data of its own' db --set 'extraVolumes[0].name=data'
+says '["strata-kubernetes","ready","8081"]' db --set readyWith=null
+says '"ready","8081","8086"]' db --set 'readyWith={datastore,bigtable}'
+says 'readyWith may list' db --set 'readyWith={spanner}'
 
 # Argo CD creates the hooks before all else, so their pod may need only what is an earlier hook.
 hooks=$(render db --set tls.secretName=own | awk -v RS='---\n' '/helm.sh\/hook/')

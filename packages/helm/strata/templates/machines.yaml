@@ -7,6 +7,11 @@
 {{- fail (printf "the chart has a volume %s of its own: choose another name in extraVolumes" .name) }}
 {{- end }}
 {{- end }}
+{{- $probe := list "strata-kubernetes" "ready" }}
+{{- range .Values.readyWith | default (list "datastore") }}
+{{- $port := get (dict "datastore" "8081" "bigtable" "8086") (toString .) }}
+{{- $probe = append $probe (required "readyWith may list datastore and bigtable" $port) }}
+{{- end }}
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
@@ -57,7 +62,7 @@ spec:
           # There is no liveness probe. The clusteragent restarts a task alone, whereas a probe
           # would stop the whole machine.
           readinessProbe:
-            exec: { command: [strata-kubernetes, ready] }
+            exec: { command: {{ toJson $probe }} }
             periodSeconds: 5
             timeoutSeconds: 5
             failureThreshold: 2
