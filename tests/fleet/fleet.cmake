@@ -1,6 +1,6 @@
 # Cells on several hosts, which are network namespaces. Skipped where those are not permitted. They need Google's Node clients.
 if(TARGET strata AND TARGET queryserver)
-  foreach(story life attacks zones names etcd rotation balancer)
+  foreach(story life attacks zones names ipv6 etcd rotation balancer)
     strata_check(fleet_${story} COMMAND ${CMAKE_CURRENT_LIST_DIR}/${story}.sh $<TARGET_FILE:strata> LABEL client SLOW TIMEOUT 1200)
   endforeach()
   strata_check(fleet_partial COMMAND node ${CMAKE_CURRENT_LIST_DIR}/partial.js $<TARGET_FILE:strata> LABEL client SLOW TIMEOUT 900)

@@ -15,6 +15,16 @@ hosts_make() {
     ip link set "$space$i" master "${space}b" up && ip -n "$space$i" addr add "$net.$i/24" dev eth0
     ip -n "$space$i" link set eth0 up && ip -n "$space$i" link set lo up
   done
+  # Host 2 may bind any address, as is usual beside keepalived.
+  [ "$hosts" = 1 ] || on 2 sh -c 'echo 1 | tee /proc/sys/net/ipv?/ip_nonlocal_bind' >/dev/null
+}
+
+# hosts_add_ipv6: host N also gets the address $net6::N.
+hosts_add_ipv6() {
+  local i
+  net6=$(printf 'fd57:%x:%x' $((1 + $$ / 60000)) $((1 + $$ % 60000)))
+  ip addr add "$net6::fe/64" dev "${space}b" nodad || return
+  for i in $(seq "$hosts"); do ip -n "$space$i" addr add "$net6::$i/64" dev eth0 nodad || return; done
 }
 
 # on HOST COMMAND…

@@ -13,6 +13,7 @@ struct ch_form {
     bool no_proxy;      /* ignore the proxy that the environment names */
     long timeout_s;
     size_t reply_bytes_max;
+    const char *proxy; /* with `no_proxy`: the URL of the proxy to use instead; may be NULL */
 };
 
 /* Appends the reply's body to `reply`. CURLE_OK means that there is a reply, whatever *http_code

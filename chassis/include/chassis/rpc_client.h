@@ -34,6 +34,12 @@ struct ch_resolver {
                    void *arg) CH_WAITS_SLOT;
 };
 
+/* An HTTP proxy, which is asked to CONNECT to a server. The proxy resolves the server's name. */
+struct ch_proxy {
+    const char *address;       /* "host:port" */
+    const char *authorization; /* the value of Proxy-Authorization; may be NULL */
+};
+
 struct ch_client_options {
     struct ch_resolver *resolver; /* needed for names; borrowed, outlives the client */
     size_t message_bytes_max;     /* received; 0: 64 MiB */
@@ -44,6 +50,8 @@ struct ch_client_options {
     bool carried;    /* frequent unary calls reuse streams, from feature level 4 on */
     const char *ca;  /* with `outside`: TLS, trusting these certificates (PEM); borrowed as `via` */
     const char *client_pem; /* with `ca`: a client certificate and its key; borrowed as `via` */
+    /* With `ca`; borrowed as `via`. No client uses the proxy that the environment names. */
+    const struct ch_proxy *proxy;
 };
 /* Does not fail when the target cannot be reached: the calls do. */
 struct ch_client *ch_client_new(struct ch_env *env, const char *target,

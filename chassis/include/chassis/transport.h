@@ -112,6 +112,12 @@ struct ch_transport {
     void (*reply)(struct ch_tcall *call, const struct base_bytes *message,
                   const struct base_status *status, const struct ch_metadata *trailers,
                   size_t trailer_count) CH_WAITS_SLOT;
+    /* ---- client again ---- */
+    /* As channel_new_tls, through a proxy, which outlives the channel. */
+    struct ch_tchannel *(*channel_new_proxied)(struct ch_env *env, const char *address,
+                                               const char *ca, const char *client_pem,
+                                               const struct ch_proxy *proxy,
+                                               size_t message_bytes_max);
 };
 
 /* The env's transport. */

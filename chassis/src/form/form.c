@@ -32,8 +32,10 @@ CH_WAITS CURLcode ch_form_post(struct ch_env *env, const struct ch_form *form,
     BASE_ASSERT(multi && easy);
     curl_easy_setopt(easy, CURLOPT_URL, form->url);
     curl_easy_setopt(easy, CURLOPT_PROTOCOLS_STR, "http,https");
-    if (form->no_proxy)
-        curl_easy_setopt(easy, CURLOPT_PROXY, "");
+    if (form->no_proxy) {
+        curl_easy_setopt(easy, CURLOPT_PROXY, form->proxy ? form->proxy : "");
+        curl_easy_setopt(easy, CURLOPT_NOPROXY, "");
+    }
     if (form->ca) {
         struct curl_blob ca = { (void *)form->ca, strlen(form->ca), CURL_BLOB_COPY };
 

@@ -68,11 +68,13 @@ static void attempt_end(struct attempt attempt, ch_time deadline)
     close(attempt.fd);
 }
 
-/* Calls go to the first of a name's addresses that takes a connection, so that one counts. Without
- * such an address, a refusal tells more than a missing route. */
-static int rank(const struct ch_dial *dial)
+/* Calls use each of a name's addresses that takes connections, so the worst of those counts.
+ * Without such an address, a refusal tells more than a missing route. */
+static uint32_t rank(const struct ch_dial *dial)
 {
-    return dial->failed < dial->attempts ? 3 : dial->refused ? 2 : dial->attempts > 0;
+    return dial->failed < dial->attempts ? 3 + dial->failed
+           : dial->refused               ? 2
+                                         : dial->attempts > 0;
 }
 
 static void do_dial(void *arg)

@@ -33,11 +33,10 @@ bool ch__door_uri(const char *address, char uri[CH__SOCKET_URI_MAX])
     if (!ch__door_socket(address, path))
         return false;
     uri = stpcpy(uri, "unix:");
-    for (size_t i = 0; path[i]; i++) {
-        unsigned char c = (unsigned char)path[i];
-        bool plain = isalnum(c) || strchr("-_.:", c) || (c == '/' && i != 1); /* not "//host" */
-        uri += sprintf(uri, plain ? "%c" : "%%%02X", c);
-    }
+    for (const char *c = path; *c; c++)
+        if (c[0] != '/' || c[1] != '/') /* "//" would begin a host's name */
+            uri += sprintf(uri, isalnum((uint8_t)*c) || strchr("/-_.:", *c) ? "%c" : "%%%02X",
+                           (uint8_t)*c);
     return true;
 }
 

@@ -380,6 +380,7 @@ static void grpc_free(struct ch_tcall *call)
 const struct ch_transport ch_transport_grpc = {
     .channel_new = ch__grpc_channel_new,
     .channel_new_tls = ch__grpc_channel_new_tls,
+    .channel_new_proxied = ch__grpc_channel_new_proxied,
     .channel_free = ch__grpc_channel_free,
     .roster_changed = ch__grpc_roster_changed,
     .unary = ch__grpc_unary,

@@ -1,6 +1,7 @@
 /* transport_grpc_client.c: the client's half of the gRPC transport: channels and calls.
  *
- * A channel is one TCP connection (or unix socket), made and remade by gRPC. Invariants:
+ * A channel is one TCP connection (or unix socket), made and remade by gRPC. To a machine whose name
+ * has several addresses, it has a connection for each that answers. Invariants:
  * 1. A connectivity watch is always outstanding on it, because gRPC reconnects a channel only while
  *    a queue that the channel knows is polled. (Measured: 0.16 s to reconnect, 2-7 s without the
  *    watch.)
@@ -42,7 +43,8 @@ struct ch_tchannel {
     struct ch_tag watch; /* first */
     struct ch__grpc *grpc;
     struct ch_tchannel *next, *prev; /* the env's channels, until they are freed */
-    char *address, *via;
+    char *address;
+    char *proxy, *proxy_header;  /* NULL: it connects directly */
     const char *ca, *client_pem; /* for an outside server with TLS */
     grpc_channel *channel;
     struct ch_tcall *calls;
@@ -59,7 +61,8 @@ static void channel_end_if_unused(struct ch_tchannel *channel)
         return;
     ch_env_release(channel->grpc->env);
     free(channel->address);
-    free(channel->via);
+    free(channel->proxy);
+    free(channel->proxy_header);
     free(channel);
 }
 
@@ -105,13 +108,14 @@ static bool target_text(const char *address, bool outside, char target[TARGET_BY
 /* Makes gRPC's channel, which connects at its first call. */
 static void channel_create(struct ch_tchannel *channel)
 {
-    const char *address = channel->address, *via = channel->via;
-    char target[TARGET_BYTES_MAX], proxy[128] = "", header[160];
-    snprintf(proxy, sizeof(proxy), "%s", via ? via : "");
-    char *name = proxy + strcspn(proxy, " ");
-    snprintf(header, sizeof(header), "x-strata-cell:%s", *name ? name + 1 : "");
-    *name = '\0';
+    const char *address = channel->address, *proxy = channel->proxy;
+    char target[TARGET_BYTES_MAX];
+    bool near = target_text(proxy ? proxy : address, channel->outside, target);
+    /* pick_first tries a name's addresses in turn, so one that drops packets would cost each new
+     * connection CONNECT_MS. That is longer than the deadlines of many calls in a cluster. */
+    bool all_at_once = !channel->outside && strncmp(target, "dns:", 4) == 0;
     grpc_arg args[] = {
+        arg_text(GRPC_ARG_LB_POLICY_NAME, all_at_once ? "round_robin" : "pick_first"),
         ch__grpc_arg(GRPC_ARG_MAX_RECEIVE_MESSAGE_LENGTH,
                      channel->bytes_max < INT32_MAX ? (int)channel->bytes_max : -1),
         ch__grpc_arg(GRPC_ARG_INITIAL_RECONNECT_BACKOFF_MS, BACKOFF_FIRST_MS),
@@ -131,15 +135,15 @@ static void channel_create(struct ch_tchannel *channel)
         ch__grpc_arg(GRPC_ARG_ENABLE_HTTP_PROXY, 0),
         ch__grpc_arg(GRPC_ARG_SERVICE_CONFIG_DISABLE_RESOLUTION, 1),
         ch__grpc_arg(GRPC_ARG_ENABLE_CHANNELZ, 0),
-        arg_text(GRPC_SSL_TARGET_NAME_OVERRIDE_ARG, CH_CERTIFICATE_HOST),
-        /* The rest is for `via`: gRPC connects to the proxy, and asks it to CONNECT. */
+        /* An outside server's certificate must have the server's name, and not a proxy's. */
+        channel->ca ? arg_text(GRPC_ARG_DEFAULT_AUTHORITY, address)
+                    : arg_text(GRPC_SSL_TARGET_NAME_OVERRIDE_ARG, CH_CERTIFICATE_HOST),
+        /* The rest is for a proxy: gRPC connects to it, and asks it to CONNECT. */
         arg_text("grpc.http_connect_server", address),
-        arg_text("grpc.http_connect_headers", header),
+        arg_text("grpc.http_connect_headers", channel->proxy_header),
     };
     size_t count = sizeof(args) / sizeof(args[0]);
-    bool near = target_text(via ? proxy : address, channel->outside, target);
-    /* An outside server's certificate must have the name that was dialled. */
-    grpc_channel_args all = { via ? count : count - (channel->ca ? 3 : 2), args };
+    grpc_channel_args all = { count - !proxy - !channel->proxy_header, args };
     grpc_channel_credentials *credentials =
         near ? NULL : ch__credentials_client(&channel->grpc->credentials);
     channel->tls = credentials != NULL;
@@ -162,18 +166,14 @@ static bool leads_to(const struct ch_tchannel *channel, const char *host)
            channel->address[len] == ':';
 }
 
-static struct ch_tchannel *channel_new(struct ch_env *env, const char *address, const char *via,
-                                       bool outside, const char *ca, const char *client_pem,
-                                       size_t message_bytes_max)
+/* The channel takes the texts about a proxy that `way` has. */
+static struct ch_tchannel *channel_new(struct ch_env *env, const char *address,
+                                       struct ch_tchannel way)
 {
-    struct ch_tchannel *channel = base_calloc(1, sizeof(*channel));
+    struct ch_tchannel *channel = base_malloc(sizeof(*channel));
+    *channel = way;
     struct ch__grpc *grpc = channel->grpc = ch__grpc_of(env);
     channel->address = base_strdup(address);
-    channel->via = via ? base_strdup(via) : NULL;
-    channel->outside = outside;
-    channel->ca = ca;
-    channel->client_pem = client_pem;
-    channel->bytes_max = message_bytes_max;
     channel->watch.run = watch_run;
     channel_create(channel);
     for (size_t i = 0; i < grpc->gone_count; i++)
@@ -190,14 +190,35 @@ static struct ch_tchannel *channel_new(struct ch_env *env, const char *address, 
 struct ch_tchannel *ch__grpc_channel_new(struct ch_env *env, const char *address, const char *via,
                                          bool outside, size_t message_bytes_max)
 {
-    return channel_new(env, address, via, outside, NULL, NULL, message_bytes_max);
+    struct ch_tchannel way = { .outside = outside, .bytes_max = message_bytes_max };
+    if (via) {
+        int len = (int)strcspn(via, " ");
+        way.proxy = base_printf("%.*s", len, via);
+        way.proxy_header = base_printf("x-strata-cell:%s", via + len + (via[len] == ' '));
+    }
+    return channel_new(env, address, way);
 }
 
 struct ch_tchannel *ch__grpc_channel_new_tls(struct ch_env *env, const char *address,
                                              const char *ca, const char *client_pem,
                                              size_t message_bytes_max)
 {
-    return channel_new(env, address, NULL, true, ca, client_pem, message_bytes_max);
+    return ch__grpc_channel_new_proxied(env, address, ca, client_pem, NULL, message_bytes_max);
+}
+
+struct ch_tchannel *ch__grpc_channel_new_proxied(struct ch_env *env, const char *address,
+                                                 const char *ca, const char *client_pem,
+                                                 const struct ch_proxy *proxy,
+                                                 size_t message_bytes_max)
+{
+    struct ch_tchannel way = {
+        .outside = true, .ca = ca, .client_pem = client_pem, .bytes_max = message_bytes_max
+    };
+    if (proxy)
+        way.proxy = base_strdup(proxy->address);
+    if (proxy && proxy->authorization)
+        way.proxy_header = base_printf("Proxy-Authorization:%s", proxy->authorization);
+    return channel_new(env, address, way);
 }
 
 void ch__grpc_channel_free(struct ch_tchannel *channel)
@@ -437,6 +458,7 @@ static grpc_op status_op(struct ch_tcall *call)
 static bool never_seen(const struct ch_tcall *call)
 {
     static const char *const texts[] = { "failed to connect to all addresses",
+                                         "connections to all backends failing",
                                          "DNS resolution failed" };
     if (call->barred)
         return true;

@@ -128,6 +128,10 @@ struct ch_tchannel *ch__grpc_channel_new(struct ch_env *env, const char *address
 struct ch_tchannel *ch__grpc_channel_new_tls(struct ch_env *env, const char *address,
                                              const char *ca, const char *client_pem,
                                              size_t message_bytes_max);
+struct ch_tchannel *ch__grpc_channel_new_proxied(struct ch_env *env, const char *address,
+                                                 const char *ca, const char *client_pem,
+                                                 const struct ch_proxy *proxy,
+                                                 size_t message_bytes_max);
 void ch__grpc_channel_free(struct ch_tchannel *channel);
 void ch__grpc_roster_changed(struct ch_env *env, const struct ch_roster *before,
                              const struct ch_roster *now);

@@ -35,6 +35,7 @@ struct ch_client *ch_client_new(struct ch_env *env, const char *target,
         options && options->message_bytes_max ? options->message_bytes_max : MESSAGE_BYTES_DEFAULT;
     client->no_retry = options && options->no_retry;
     client->resolver = options ? options->resolver : NULL;
+    client->proxy = options ? options->proxy : NULL;
     client->via = options ? options->via : NULL;
     client->outside = options && options->outside;
     client->ca = client->outside ? options->ca : NULL;

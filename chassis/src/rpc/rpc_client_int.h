@@ -31,6 +31,7 @@ struct ch_client {
     const char *via;
     size_t message_bytes_max;
     const char *ca, *client_pem;
+    const struct ch_proxy *proxy;
     bool no_retry, outside, carried, closed, resolved;
     struct ch_resolver *resolver;
     struct ch_balancer balancer;

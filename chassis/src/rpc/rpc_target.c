@@ -146,6 +146,10 @@ struct base_status ch__client_pick(struct ch_client *client, const struct ch_cal
     struct ch_endpoint *endpoint = choose(client, options ? options->near : NULL, avoid);
     if (!endpoint)
         return base_status_make(BASE_UNAVAILABLE, "%s: no server is registered", client->target);
+    if (!endpoint->channel && client->ca && client->proxy)
+        endpoint->channel = client->transport->channel_new_proxied(
+            client->env, endpoint->address, client->ca, client->client_pem, client->proxy,
+            client->message_bytes_max);
     if (!endpoint->channel && client->ca)
         endpoint->channel =
             client->transport->channel_new_tls(client->env, endpoint->address, client->ca,

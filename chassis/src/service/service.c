@@ -43,7 +43,8 @@ static const struct ch_config_key common_keys[] = {
     CH_CONFIG_LIVE(ch_service_config, allow_origin, "allow-origin", CH_CONFIG_STRING, "",
                    "origins (http://host:port) whose web pages may call the Datastore endpoint, "
                    "with commas between them"),
-    KEY(admin, "admin", CH_CONFIG_STRING, "127.0.0.1:0", "address of the admin pages; empty: none"),
+    KEY(admin, "admin", CH_CONFIG_STRING, "127.0.0.1:0",
+        "address of the admin pages, which take only the first address of a name; empty: none"),
     KEY(names, "names", CH_CONFIG_STRING, "",
         "the name service (clustermasters), host:port,...; empty: none"),
     KEY(cell, "cell", CH_CONFIG_STRING, "local", "name of the cluster"),

@@ -169,6 +169,7 @@ struct base_status copy_credentials_read(struct cli *cli, struct copy_credential
                                 "the token endpoint %s must be a URL with https, or with http on "
                                 "localhost",
                                 out->token_url);
+    out->token_proxy = copy_proxy_for_url(out->token_url, &cli->arena);
     return BASE_STATUS_OK;
 }
 
@@ -253,10 +254,12 @@ static CH_WAITS struct base_status token_fetch(struct ch_env *env,
     struct base_status status = BASE_STATUS_OK;
     struct base_buf text = { 0 };
     long http_code = 0;
+    const struct copy_proxy *proxy = credentials->token_proxy;
     const struct ch_form form = { .url = credentials->token_url,
                                   .fields = credentials->refresh_form,
                                   .ca = credentials->ca,
-                                  .no_proxy = true, /* like the gRPC calls */
+                                  .no_proxy = true,
+                                  .proxy = proxy ? proxy->url : NULL,
                                   .timeout_s = REFRESH_S,
                                   .reply_bytes_max = REFRESH_REPLY_BYTES_MAX };
     CURLcode result = ch_form_post(env, &form, &text, &http_code);
@@ -266,6 +269,8 @@ static CH_WAITS struct base_status token_fetch(struct ch_env *env,
 
     if (result != CURLE_OK) {
         status = base_status_make(BASE_UNAVAILABLE, "%s", curl_easy_strerror(result));
+        if (proxy)
+            status = base_status_wrap(status, "through the proxy %s", proxy->tunnel.address);
     } else if (http_code != 200 || !token || !fits_header(token)) {
         status = refusal_of(credentials, http_code, reply);
     } else {

@@ -8,6 +8,7 @@
 
 #include "chassis/sync.h"
 #include "common/cli.h"
+#include "proxy.h"
 
 /* The caller sets the first three fields, each of which may be NULL, and zeroes the rest. */
 struct copy_credentials {
@@ -18,6 +19,7 @@ struct copy_credentials {
     const char *refresh_form;  /* of a user: the body of a request for a token */
     const char *account, *key_id;
     struct evp_pkey_st *key;
+    const struct copy_proxy *token_proxy; /* may be NULL */
 };
 
 /* The token for one host. A zeroed one is due. */

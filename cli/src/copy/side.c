@@ -4,6 +4,7 @@
 #include <ctype.h>
 
 #include "base/backoff.h"
+#include "chassis/net.h"
 
 enum {
     REPLY_BYTES_MAX = 320 << 20, /* a row of 256 MiB may come in one message */
@@ -35,6 +36,20 @@ static const char *admin_address(const char *address)
     return address;
 }
 
+/* A proxy leads to the internet, and no_proxy seldom lists a new cluster. So a server that is not
+ * Google's is dialled directly, unless this host cannot resolve its name. */
+static const struct ch_proxy *proxy_of(const struct copy_side *side, const char *address)
+{
+    struct ch_net_addresses found;
+    const struct copy_proxy *proxy =
+        side->credentials.ca ? copy_proxy_for(address, &side->cli->arena) : NULL;
+
+    if (!proxy ||
+        (!side->is_google && base_status_drop(ch_net_resolve(address, &found)) == BASE_OK))
+        return NULL;
+    return &proxy->tunnel;
+}
+
 struct base_status copy_side_open(struct copy_side *side)
 {
     struct ch_client_options options = { .outside = true,
@@ -51,8 +66,10 @@ struct base_status copy_side_open(struct copy_side *side)
     side->admin_writes = (struct copy_pace){ ADMIN_WRITES_A_SECOND };
     side->hosts[COPY_DATA_HOST].address = side->address;
     side->hosts[COPY_ADMIN_HOST].address = admin;
-    for (int i = 0; i < COPY_HOSTS; i++)
+    for (int i = 0; i < COPY_HOSTS; i++) {
+        options.proxy = side->hosts[i].proxy = proxy_of(side, side->hosts[i].address);
         side->hosts[i].client = ch_client_new(side->cli->env, side->hosts[i].address, &options);
+    }
     return BASE_STATUS_OK;
 }
 
@@ -173,12 +190,15 @@ static struct base_status call_end(struct copy_side *side, const struct call *ca
 {
     const char *flag = side->is_source ? "--from" : "--to";
     struct copy_token *token = &call->host->token;
+    bool dialled = call->options.metadata != NULL; /* otherwise it got no token */
     bool refused = status.code == BASE_UNAUTHENTICATED;
 
     side->answered |=
         !refused && status.code != BASE_UNAVAILABLE && status.code != BASE_DEADLINE_EXCEEDED;
     if (refused && base_bytes_eq(call->authorization, base_buf_bytes(&token->authorization)))
         token->renewal_s = token->expiry_s = 0;
+    if (call->host->proxy && status.code == BASE_UNAVAILABLE && dialled)
+        status = base_status_wrap(status, "through the proxy %s", call->host->proxy->address);
     if (!side->answered && !side->credentials.key_path &&
         (status.code == BASE_UNAVAILABLE || refused))
         return base_status_wrap(status, "check %s, and for a server with TLS %s-key and %s-ca",

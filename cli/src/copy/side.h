@@ -21,6 +21,7 @@ struct copy_side {
     bool is_google;
     struct copy_host {
         const char *address;
+        const struct ch_proxy *proxy; /* may be NULL */
         struct ch_client *client;
         struct copy_token token;
     } hosts[COPY_HOSTS];

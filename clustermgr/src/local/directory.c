@@ -54,7 +54,8 @@ struct base_status clu_private_dir_make(struct ch_env *env, const char *path)
 
 /* ---- sockets ---- */
 
-/* A socket's path may have 107 bytes, and its name has up to 21. */
+/* A socket's path may have 107 bytes, and its name has up to 21. gRPC takes a path with a comma
+ * for a list, even if the comma is percent-encoded. */
 enum { SOCKETS_PATH_MAX = 85 };
 
 const char *clu_sockets_path(const struct clu_dir *dir, const struct clu_cluster *cluster)
@@ -65,7 +66,7 @@ const char *clu_sockets_path(const struct clu_dir *dir, const struct clu_cluster
                            ? cluster->sockets
                            : base_arena_printf(dir->arena, "%s/sockets", top);
 
-    if (strlen(path) <= SOCKETS_PATH_MAX)
+    if (strlen(path) <= SOCKETS_PATH_MAX && !strchr(path, ','))
         return path;
     return base_arena_printf(dir->arena, "/tmp/strata-%d-%016llx", (int)getuid(),
                              (unsigned long long)base_hash(top, strlen(top), 0));

@@ -12,7 +12,7 @@ const { dir, methods } = require('./sides');
 const CA = `${dir}/google.pem`, PRIVATE = `${dir}/google.key`, USER_FILE = `${dir}/user.json`;
 const USER = { type: 'authorized_user', client_id: 'id', client_secret: 'a&b=c', refresh_token: '1//x+y', quota_project_id: 'payer' };
 execFileSync('openssl', ['req', '-x509', '-newkey', 'ec', '-pkeyopt', 'ec_paramgen_curve:P-256', '-nodes', '-subj', '/CN=stand-in',
-  '-addext', 'subjectAltName=IP:127.0.0.1', '-keyout', PRIVATE, '-out', CA], { stdio: 'ignore' });
+  '-addext', 'subjectAltName=IP:127.0.0.1,DNS:*.stand-in.test', '-keyout', PRIVATE, '-out', CA], { stdio: 'ignore' });
 fs.writeFileSync(USER_FILE, JSON.stringify(USER));
 const TLS = { cert: fs.readFileSync(CA), key: fs.readFileSync(PRIVATE) };
 
