@@ -13,6 +13,7 @@
 #include "common/emulators.h"
 #include "zones/zones.h"
 
+/* NULL: errno says why there is no working directory. */
 static char *whole_path(const char *path)
 {
     char *cwd, *whole = NULL;
@@ -20,9 +21,8 @@ static char *whole_path(const char *path)
     if (path[0] == '/')
         return base_strdup(path);
     cwd = getcwd(NULL, 0);
-    if (!cwd ||
-        asprintf(&whole, "%s/%s", cwd, path[0] == '.' && path[1] == '/' ? path + 2 : path) < 0)
-        abort();
+    if (cwd)
+        whole = base_printf("%s/%s", cwd, path[0] == '.' && path[1] == '/' ? path + 2 : path);
     free(cwd);
     return whole;
 }
@@ -108,9 +108,14 @@ static int run(struct ch_env *env, void *arg)
         base_arena_free(&cli.arena);
         return CLI_USAGE;
     }
+    cli.dir = whole_path(dir);
+    if (!cli.dir) {
+        perror("strata: the working directory");
+        base_arena_free(&cli.arena);
+        return CLI_FAILED;
+    }
     self[len > 0 ? len : 0] = '\0';
     cli.bin_dir = base_strdup(dirname(self));
-    cli.dir = whole_path(dir);
     cli.given_dir = base_strdup(cli.dir);
     value = command_run(&cli, args);
     cli_disconnect(&cli);

@@ -2,12 +2,14 @@
  * token, because an agent with a wrong one would not start. */
 #include "machine_settings.h"
 
+#include <ctype.h>
 #include <errno.h>
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
+#include "base/codec.h"
 #include "base/units.h"
 #include "clustermgr/host.h"
 
@@ -33,6 +35,24 @@ static struct base_status disks_check(struct cli *cli, const char *text)
     return BASE_STATUS_OK;
 }
 
+/* Whether single quotes of YAML can hold the text. */
+static bool is_one_line(const char *text)
+{
+    for (const char *at = text; *at; at++)
+        if (iscntrl((unsigned char)*at) && *at != '\t')
+            return false;
+    return base_is_utf8(base_bytes_str(text));
+}
+
+static const char *quotes_doubled(struct cli *cli, const char *text)
+{
+    struct base_buf out = { 0 };
+
+    for (; *text; text++)
+        base_buf_printf(&out, *text == '\'' ? "'%c" : "%c", *text);
+    return base_bytes_cstr(&cli->arena, base_buf_keep(&cli->arena, &out));
+}
+
 static struct base_status settings_check(struct cli *cli, struct settings *settings)
 {
     static const struct base_unit cores[] = { { "", 1000 }, { "m", 1 }, { NULL, 0 } };
@@ -46,9 +66,10 @@ static struct base_status settings_check(struct cli *cli, struct settings *setti
                                 settings->cpu);
     if (strlen(settings->rack) > RACK_MAX)
         return base_status_make(BASE_INVALID_ARGUMENT, "--rack: at most %d bytes", RACK_MAX);
-    if (strpbrk(settings->rack, "'\n") || strpbrk(settings->disks, "'\n"))
-        return base_status_make(BASE_INVALID_ARGUMENT,
-                                "--rack and --disks may have neither ' nor a newline");
+    if (!is_one_line(settings->rack) || !is_one_line(settings->disks))
+        return base_status_make(
+            BASE_INVALID_ARGUMENT,
+            "--rack and --disks must be valid UTF-8 without control characters");
     if (!base_size_parse(settings->memory, &memory) || (memory && memory < 64 << 20) ||
         memory > 1ULL << 50)
         return base_status_make(BASE_INVALID_ARGUMENT,
@@ -89,8 +110,8 @@ const char *cli_machine_settings_of(struct cli *cli, const struct cli_args *args
         "# The agent reads this when it starts; clusteragent --help explains it. 0: detected.\n"
         "cpu-millis: %" PRId64
         "\nmemory: %s\ndisk: 0\ndisks: '%s'\nports: %s\nrack: '%s'\nlimits: %s\n",
-        settings.cpu_millis, settings.memory, settings.disks, settings.ports, settings.rack,
-        limits ? "true" : "false");
+        settings.cpu_millis, settings.memory, quotes_doubled(cli, settings.disks), settings.ports,
+        quotes_doubled(cli, settings.rack), limits ? "true" : "false");
 }
 
 const char *cli_machine_size_of(struct cli *cli, const struct cli_args *args)

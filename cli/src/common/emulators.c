@@ -118,7 +118,11 @@ static void variable_put(struct base_buf *out, const char *name, const char *val
 {
     base_buf_printf(out, "export %s=", name);
     for (const char *at = value; *at; at++)
-        base_buf_printf(out, strchr(" \"'\\$`&|;<>()*?[", *at) ? "\\%c" : "%c", *at);
+        base_buf_printf(out,
+                        *at == '\n'                             ? "'%c'"
+                        : strchr(" \t\"'\\$`&|;<>()*?[{~", *at) ? "\\%c"
+                                                                : "%c",
+                        *at);
     base_buf_put_u8(out, '\n');
 }
 

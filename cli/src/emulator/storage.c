@@ -173,7 +173,8 @@ struct base_status cli_storage_open(struct cli *cli, const char *data_dir,
         BASE_TRY(cluster_renew(cli));
     /* A volume of a container may not support sockets. */
     cli->cell.sockets = base_arena_printf(&cli->arena, "%s/sockets", storage->entry);
-    storage->sockets = clu_sockets_path(&dir, &cli->cell);
+    /* Commands come by a link, so they could not derive a shorter path themselves. */
+    storage->sockets = cli->cell.sockets = clu_sockets_path(&dir, &cli->cell);
     clu_sockets_use(&dir, &cli->cell);
     return BASE_STATUS_OK;
 }

@@ -10,6 +10,7 @@
 #include <string.h>
 #include <sys/stat.h>
 
+#include "base/codec.h"
 #include "clustermgr/credentials.h"
 #include "clustermgr/etcd_access.h"
 #include "clustermgr/local.h"
@@ -190,12 +191,25 @@ struct base_status clu_cluster_load(const struct clu_dir *dir, struct clu_cluste
     return status;
 }
 
+/* A new cluster's paths go into JSON and into its jobs' arguments, which are text. */
+static struct base_status path_check(const char *path)
+{
+    return base_is_utf8(base_bytes_str(path))
+               ? BASE_STATUS_OK
+               : base_status_make(BASE_INVALID_ARGUMENT,
+                                  "the path %s is not valid UTF-8; rename it", path);
+}
+
 struct base_status clu_cluster_save(const struct clu_dir *dir, const struct clu_cluster *cluster)
 {
     json_t *machines, *masters, *fronts, *root;
     struct base_status status;
     char *text;
 
+    if (!cluster->founded)
+        BASE_TRY(path_check(dir->path));
+    if (cluster->emulator)
+        BASE_TRY(path_check(cluster->sockets));
     BASE_TRY(clu_sockets_make(dir, cluster));
     machines = json_array();
     masters = json_array();
