@@ -29,7 +29,10 @@ struct base_status ch_objects_sync(struct ch_objects store,
 struct base_status ch_objects_names(struct ch_objects store, const char *dir,
                                     struct base_arena *arena, char ***names,
                                     size_t *count) CH_WAITS BASE_MUST_CHECK;
-/* As ch_s3_list. In the file system it goes CH_OBJECTS_DEPTH levels down, and all sizes are 0. */
+/* Whether file managers, file servers or file systems make entries of this name by themselves. */
+bool ch_objects_is_system_name(struct base_bytes name);
+/* As ch_s3_list, without what has a system name or lies below one. In the file system it goes
+ * CH_OBJECTS_DEPTH levels down, and all sizes are 0. */
 enum { CH_OBJECTS_DEPTH = 8 };
 struct base_status ch_objects_below(struct ch_objects store, const char *dir, size_t max,
                                     struct base_arena *arena, struct ch_s3_object **objects,

@@ -42,9 +42,12 @@ static CH_WAITS struct base_status parent_make(struct ch_objects store, const ch
     char *parent = base_arena_printf(&arena, "%.*s", slash ? (int)(slash - path) : 0, path),
          **names;
     size_t count;
-    bool missing = *parent && base_status_drop(ch_dir_list(store.env, parent, &arena, &names,
-                                                           &count)) == BASE_NOT_FOUND;
-    struct base_status status = missing ? ch_objects_make(store, parent) : BASE_STATUS_OK;
+    struct base_status status =
+        *parent ? ch_dir_list(store.env, parent, &arena, &names, &count) : BASE_STATUS_OK;
+    if (status.code == BASE_NOT_FOUND) {
+        base_status_free(&status);
+        status = ch_objects_make(store, parent);
+    }
     base_arena_free(&arena);
     return status;
 }
@@ -76,12 +79,39 @@ struct base_status ch_objects_names(struct ch_objects store, const char *dir,
     *count = 0;
     if (!store.bucket)
         return base_status_unless(ch_dir_list(store.env, dir, arena, names, count), BASE_NOT_FOUND);
-    struct base_status status = ch_s3_list(store.bucket, dir, SIZE_MAX, arena, &objects, count);
-    *names = BASE_NEW_ARRAY(arena, char *, *count + 1);
-    for (size_t i = 0; i < *count; i++)
-        (*names)[i] = strrchr(objects[i].url, '/') + 1;
+    size_t listed, len = strlen(dir);
+    struct base_status status = ch_s3_list(store.bucket, dir, SIZE_MAX, arena, &objects, &listed);
+    *names = BASE_NEW_ARRAY(arena, char *, listed + 1);
+    for (size_t i = 0; i < listed; i++) {
+        char *url = objects[i].url, *slash = strrchr(url, '/');
+        bool deeper = strncmp(url, dir, len) == 0 && slash > url + len;
+        if (!deeper)
+            (*names)[(*count)++] = slash + 1;
+    }
     qsort(*names, *count, sizeof(**names), by_name);
     return status;
+}
+
+bool ch_objects_is_system_name(struct base_bytes name)
+{
+    static const char *const prefixes[] = { "._", ".nfs", ".fuse_hidden", ".Trash" };
+    static const char *const names[] = { ".DS_Store",   ".AppleDouble", "__MACOSX", "Thumbs.db",
+                                         "desktop.ini", "$RECYCLE.BIN", "@eaDir",   "#recycle",
+                                         ".snapshot",   "lost+found" };
+    bool is = false;
+    for (size_t i = 0; i < sizeof(prefixes) / sizeof(*prefixes); i++)
+        is |= base_bytes_starts_with(name, base_bytes_str(prefixes[i]));
+    for (size_t i = 0; i < sizeof(names) / sizeof(*names); i++)
+        is |= base_bytes_eq_str(name, names[i]);
+    return is;
+}
+
+static bool has_system_name(const char *path)
+{
+    for (; (path = strchr(path, '/')); path++)
+        if (ch_objects_is_system_name(base_bytes(path + 1, strcspn(path + 1, "/"))))
+            return true;
+    return false;
 }
 
 struct walk {
@@ -91,13 +121,12 @@ struct walk {
     struct ch_s3_object *files;
 };
 
-/* It takes a path that it cannot list for a file. */
 static CH_WAITS struct base_status walk_down(struct walk *walk, char *path, int depth)
 {
     char **names;
     size_t count;
     struct base_status status = ch_dir_list(walk->env, path, walk->arena, &names, &count);
-    if (base_failed(status) && status.code != BASE_NOT_FOUND && depth > 0) {
+    if (status.code == BASE_FAILED_PRECONDITION && depth > 0) { /* it is a file */
         base_status_free(&status);
         if (walk->count == walk->max)
             return base_status_make(BASE_RESOURCE_EXHAUSTED, "%s and others: more than %zu files",
@@ -107,8 +136,9 @@ static CH_WAITS struct base_status walk_down(struct walk *walk, char *path, int 
         return BASE_STATUS_OK;
     }
     for (size_t i = 0; !base_failed(status) && i < count && depth < CH_OBJECTS_DEPTH; i++)
-        status =
-            walk_down(walk, base_arena_printf(walk->arena, "%s/%s", path, names[i]), depth + 1);
+        if (!ch_objects_is_system_name(base_bytes_str(names[i])))
+            status =
+                walk_down(walk, base_arena_printf(walk->arena, "%s/%s", path, names[i]), depth + 1);
     return status;
 }
 
@@ -117,11 +147,13 @@ struct base_status ch_objects_below(struct ch_objects store, const char *dir, si
                                     size_t *count)
 {
     struct walk walk = { store.env, arena, max };
-    if (store.bucket)
-        return ch_s3_list(store.bucket, dir, max, arena, objects, count);
-    BASE_TRY(walk_down(&walk, base_arena_strdup(arena, dir), 0));
+    BASE_TRY(store.bucket ? ch_s3_list(store.bucket, dir, max, arena, &walk.files, &walk.count)
+                          : walk_down(&walk, base_arena_strdup(arena, dir), 0));
     *objects = walk.files;
-    *count = walk.count;
+    *count = 0;
+    for (size_t i = 0; i < walk.count; i++)
+        if (!has_system_name(walk.files[i].url + strnlen(walk.files[i].url, strlen(dir))))
+            walk.files[(*count)++] = walk.files[i];
     return BASE_STATUS_OK;
 }
 

@@ -51,6 +51,9 @@ static struct real_file *real_of(struct ch_file *file)
 
 /* ---- on the helper thread ---- */
 
+/* The errno of a call, or 0. On SMB and FUSE any call can be interrupted, so it is repeated. */
+#define ERROR_OF(call) (TEMP_FAILURE_RETRY(call) < 0 ? errno : 0)
+
 static void do_open(void *arg)
 {
     struct request *r = arg;
@@ -60,8 +63,7 @@ static void do_open(void *arg)
     flags |= (r->flags & CH_FILE_CREATE) ? O_CREAT : 0;
     flags |= (r->flags & CH_FILE_EXCLUSIVE) ? O_EXCL : 0;
     flags |= (r->flags & CH_FILE_TRUNCATE) ? O_TRUNC : 0;
-    r->fd = open(r->path, flags, 0644);
-    r->err = r->fd < 0 ? errno : 0;
+    r->err = ERROR_OF(r->fd = open(r->path, flags, 0644));
 }
 
 static void do_read(void *arg)
@@ -112,14 +114,14 @@ static void do_write(void *arg)
         offset += (uint64_t)n;
         skip += (size_t)n;
     }
-    if (r->durable && fdatasync(r->fd) != 0)
-        r->err = errno;
+    if (r->durable)
+        r->err = ERROR_OF(fdatasync(r->fd));
 }
 
 static void do_sync(void *arg)
 {
     struct request *r = arg;
-    r->err = fdatasync(r->fd) ? errno : 0;
+    r->err = ERROR_OF(fdatasync(r->fd));
 }
 
 static void do_allocate(void *arg)
@@ -136,27 +138,27 @@ static void do_allocate(void *arg)
         else
             done += (uint64_t)n;
     }
-    if (!r->err && fsync(r->fd) != 0)
-        r->err = errno;
+    if (!r->err)
+        r->err = ERROR_OF(fsync(r->fd));
 }
 
 static void do_truncate(void *arg)
 {
     struct request *r = arg;
-    r->err = ftruncate(r->fd, (off_t)r->len) ? errno : 0;
+    r->err = ERROR_OF(ftruncate(r->fd, (off_t)r->len));
 }
 
 static void do_cut_front(void *arg)
 {
     struct request *r = arg;
-    r->err = fallocate(r->fd, FALLOC_FL_COLLAPSE_RANGE, 0, (off_t)r->len) ? errno : 0;
+    r->err = ERROR_OF(fallocate(r->fd, FALLOC_FL_COLLAPSE_RANGE, 0, (off_t)r->len));
 }
 
 static void do_size(void *arg)
 {
     struct request *r = arg;
     struct stat info;
-    r->err = fstat(r->fd, &info) ? errno : 0;
+    r->err = ERROR_OF(fstat(r->fd, &info));
     if (!r->err)
         r->len = (uint64_t)info.st_size;
 }
@@ -164,19 +166,24 @@ static void do_size(void *arg)
 static void do_lock(void *arg)
 {
     struct request *r = arg;
-    r->err = flock(r->fd, LOCK_EX | LOCK_NB) ? errno : 0;
+    r->err = ERROR_OF(flock(r->fd, LOCK_EX | LOCK_NB));
 }
 
+/* NFS reports a failed write at the next sync or close. Whoever relies on a write has synced it. */
 static void do_close(void *arg)
 {
     struct request *r = arg;
     close(r->fd);
 }
 
+/* A read-only or network mount may refuse the call before it sees that the directory exists. */
 static void do_mkdir(void *arg)
 {
     struct request *r = arg;
-    r->err = mkdir(r->path, 0755) != 0 && errno != EEXIST ? errno : 0;
+    struct stat info;
+    r->err = ERROR_OF(mkdir(r->path, 0755));
+    if (r->err == EEXIST || (r->err && stat(r->path, &info) == 0 && S_ISDIR(info.st_mode)))
+        r->err = 0;
 }
 
 static int by_name(const void *a, const void *b)
@@ -188,20 +195,29 @@ static int by_name(const void *a, const void *b)
 static void do_list(void *arg)
 {
     struct request *r = arg;
-    DIR *dir = opendir(r->path);
+    DIR *dir;
+    do
+        dir = opendir(r->path);
+    while (!dir && errno == EINTR);
     if (!dir) {
         r->err = errno;
         return;
     }
     size_t cap = 0;
-    struct dirent *entry;
-    while ((entry = readdir(dir))) {
-        if (strcmp(entry->d_name, ".") == 0 || strcmp(entry->d_name, "..") == 0)
+    for (;;) {
+        errno = 0; /* only errno tells an error from the end */
+        const struct dirent *entry = readdir(dir);
+        if (!entry && errno != EINTR)
+            break;
+        if (!entry || strcmp(entry->d_name, ".") == 0 || strcmp(entry->d_name, "..") == 0)
             continue;
         BASE_RESERVE(r->names, cap, r->name_count + 1);
         r->names[r->name_count++] = base_strdup(entry->d_name);
     }
+    r->err = errno;
     closedir(dir);
+    while (r->err && r->name_count)
+        free(r->names[--r->name_count]);
     if (r->name_count)
         qsort(r->names, r->name_count, sizeof(char *), by_name);
 }
@@ -209,29 +225,35 @@ static void do_list(void *arg)
 static void do_dir_sync(void *arg)
 {
     struct request *r = arg;
-    int fd = open(r->path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    r->err = fd < 0 || fsync(fd) != 0 ? errno : 0;
-    if (fd >= 0)
-        close(fd);
+    r->err = ERROR_OF(r->fd = open(r->path, O_RDONLY | O_DIRECTORY | O_CLOEXEC));
+    if (r->err)
+        return;
+    r->err = ERROR_OF(fsync(r->fd));
+    /* Some SMB and FUSE mounts cannot sync a directory. Their server decides when names last. */
+    if (r->err == EINVAL || r->err == EOPNOTSUPP || r->err == ENOSYS)
+        r->err = 0;
+    close(r->fd);
 }
 
 static void do_rename(void *arg)
 {
     struct request *r = arg;
-    r->err = rename(r->path, r->to) ? errno : 0;
+    r->err = ERROR_OF(rename(r->path, r->to));
 }
 
 static void do_remove(void *arg)
 {
     struct request *r = arg;
-    r->err = unlink(r->path) != 0 && (errno != EISDIR || rmdir(r->path) != 0) ? errno : 0;
+    r->err = ERROR_OF(unlink(r->path));
+    if (r->err == EISDIR)
+        r->err = ERROR_OF(rmdir(r->path));
 }
 
 static void do_space(void *arg)
 {
     struct request *r = arg;
     struct statvfs info;
-    r->err = statvfs(r->path, &info) ? errno : 0;
+    r->err = ERROR_OF(statvfs(r->path, &info));
     if (r->err)
         return;
     r->total = (uint64_t)info.f_blocks * info.f_frsize;
@@ -381,6 +403,8 @@ static CH_WAITS struct base_status dir_list(struct ch_env *env, const char *path
 {
     struct request r = { .path = path };
     struct base_status status = on_path(env, &r, do_list, "list");
+    if (base_failed(status) && r.err == ENOTDIR) /* callers tell a file from a failure by this */
+        status.code = BASE_FAILED_PRECONDITION;
     *count = r.name_count;
     *names = BASE_NEW_ARRAY(arena, char *, r.name_count);
     for (size_t i = 0; i < r.name_count; i++) {

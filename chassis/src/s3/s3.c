@@ -131,6 +131,10 @@ static struct base_status page_take(const struct ch_s3 *s3, struct ch__s3_xml xm
         if (strcmp(xml.elements[i].name, "Contents") != 0)
             continue;
         struct ch__s3_xml object = { xml.elements + first, i - first };
+        if (!*ch__s3_text_of(object, "Key"))
+            return base_status_make(BASE_FAILED_PRECONDITION,
+                                    "list %s%s: the answer is not a listing: an entry has no key",
+                                    s3->bucket, listing->prefix);
         BASE_GROW(listing->arena, listing->objects, listing->count);
         listing->objects[listing->count++] = (struct ch_s3_object){
             url_of(s3, ch__s3_text_of(object, "Key"), encoded, listing->arena),

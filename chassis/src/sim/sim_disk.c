@@ -348,9 +348,13 @@ static CH_WAITS struct base_status dir_list(struct ch_env *env, const char *path
 {
     char *clean;
     struct base_status status = begin(env, path, &clean);
-    return base_failed(status)
-               ? status
-               : end(env, list_dir(disk_of(env), clean, arena, names, count), path, clean);
+    if (base_failed(status))
+        return status;
+    int err = list_dir(disk_of(env), clean, arena, names, count);
+    status = end(env, err, path, clean);
+    if (base_failed(status) && err == ENOTDIR) /* as in file_real.c */
+        status.code = BASE_FAILED_PRECONDITION;
+    return status;
 }
 
 static CH_WAITS struct base_status dir_sync(struct ch_env *env, const char *path)

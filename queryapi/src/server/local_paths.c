@@ -75,11 +75,13 @@ static struct base_status confine(const struct check *check, const char *path, c
     return outside(check, path);
 }
 
-/* NULL: there is no further name. */
+/* NULL: there is no further name, or errno is not 0. Exports and imports ignore system names. */
 static const char *name_next(DIR *dir)
 {
+    errno = 0;
     for (const struct dirent *entry; (entry = readdir(dir));)
-        if (strcmp(entry->d_name, ".") != 0 && strcmp(entry->d_name, "..") != 0)
+        if (strcmp(entry->d_name, ".") != 0 && strcmp(entry->d_name, "..") != 0 &&
+            !ch_objects_is_system_name(base_bytes_str(entry->d_name)))
             return entry->d_name;
     return NULL;
 }
@@ -97,8 +99,11 @@ static struct base_status export_check(struct check *check)
                                 shown(check, check->path));
     DIR *dir = opendir(check->path);
     bool unused = dir ? !name_next(dir) : errno != ENOTDIR;
+    int err = errno;
     if (dir)
         closedir(dir);
+    if (unused && err && err != ENOENT)
+        return base_status_errno(err, shown(check, check->path));
     return unused ? BASE_STATUS_OK
                   : base_status_make(BASE_ALREADY_EXISTS,
                                      "\"%s\" already exists. An export overwrites nothing, so name "
@@ -118,9 +123,14 @@ static struct base_status tree_check(struct check *check, const char *path, int 
         return BAD(
             "There are more than %d files beside the export. Give it a directory of its own.",
             ENTRIES_MAX);
-    if (lstat(path, &file) == 0 && S_ISLNK(file.st_mode))
+    int err = lstat(path, &file) == 0 ? 0 : errno;
+    if (!err && S_ISLNK(file.st_mode)) {
         BASE_TRY(confine(check, path, &real));
-    if (stat(path, &file) != 0 || S_ISREG(file.st_mode) || S_ISSOCK(file.st_mode))
+        err = stat(path, &file) == 0 ? 0 : errno;
+    }
+    if (err && err != ENOENT && err != ENOTDIR)
+        return base_status_errno(err, shown(check, path));
+    if (err || S_ISREG(file.st_mode) || S_ISSOCK(file.st_mode))
         return BASE_STATUS_OK;
     if (!S_ISDIR(file.st_mode)) /* to open a pipe would block for ever */
         return BAD("\"%s\" is not a regular file.", shown(check, path));
@@ -131,6 +141,8 @@ static struct base_status tree_check(struct check *check, const char *path, int 
         return base_status_errno(errno, shown(check, path));
     for (const char *name; !base_failed(status) && (name = name_next(dir));)
         status = tree_check(check, base_arena_printf(check->arena, "%s/%s", path, name), depth + 1);
+    if (!base_failed(status) && errno)
+        status = base_status_errno(errno, path);
     closedir(dir);
     return status;
 }
@@ -157,6 +169,7 @@ static struct base_status import_check(struct check *check)
         return tree_check(check, check->path, 0);
     BASE_TRY(confine(check, dir, &dir));
     check->path = base_arena_printf(check->arena, "%s%s", dir, strrchr(check->path, '/'));
+    BASE_TRY(tree_check(check, check->path, 1)); /* it may have a system name */
     return tree_check(check, dir, 0);
 }
 
