@@ -56,16 +56,22 @@ async function refusals() {
     const name = await backUp(KEY), chunks = () => [...s3.objects.keys()].filter(key => key.includes('/chunks/')), before = chunks();
     const truncated = token => `<ListBucketResult><IsTruncated>true</IsTruncated>${token}</ListBucketResult>`;
     for (const text of [truncated(''), truncated('<NextContinuationToken>same</NextContinuationToken>'), '<html>Welcome</html>',
-      '<ListBucketResult><Contents></ListBucketResult>']) {
+      '<ListBucketResult><Contents></ListBucketResult>', '<ListBucketResult><Contents/></ListBucketResult>']) {
       s3.intercept = ({ url }) => url.searchParams.get('prefix') === 'prod/backups/' && [200, text];
       await assert.rejects(strata(KEY, 'backup', 'delete', TARGET, name), /is truncated|is not a listing/);
     }
+    s3.intercept = ({ url }) => url.searchParams.get('prefix') === 'prod/backups/' && [200, '<ListBucketResult/>'];
+    await assert.rejects(strata(KEY, 'backup', 'delete', TARGET, name), /is incomplete/);
     assert.deepStrictEqual(chunks(), before);
+    s3.intercept = null;
+    for (const other of ['notes.txt', 'old/2000-moved']) s3.objects.set(`prod/backups/${other}`, Buffer.from('mine'));
+    await list(KEY);
   });
   await check('any key can be listed, whether or not the service encodes keys', async () => {
     const target = 's3://vault/a b+%41&é';
     s3.intercept = null;
     await strata(KEY, 'export', target, '--project', 'shop');
+    s3.objects.set('a b+%41&é/@eaDir/output-0', Buffer.from('mine'));
     s3.intercept = ({ url }) => url.searchParams.delete('encoding-type');
     assert.match(await strata(KEY, 'import', target, '--project', 'plain'), /imported 1 /);
     s3.intercept = null;

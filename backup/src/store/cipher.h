@@ -17,6 +17,8 @@
 #include "backup/key.h"
 #include "store.h"
 
+enum { BAK__CIPHER_OVERHEAD = 32 + 16 }; /* the salt and the tag */
+
 /* Replaces a content's SHA-256 by the digest that names its chunk. */
 void bak__digest_keyed(const struct bak_key *key, uint8_t digest[BAK__DIGEST]);
 /* Appends the object to `out`. */

@@ -26,10 +26,7 @@ static CH_WAITS struct base_status survey_take(struct bak_store *top, struct bas
     for (size_t i = 0; i < count; i++)
         if (bak__is_hex(s->ids[i], BAK_KEY_ID_DIGITS))
             s->ids[s->id_count++] = s->ids[i];
-    BASE_TRY(bak__list(top, ENCRYPTED "/" BACKUPS, arena, &s->backups, &count));
-    for (size_t i = 0; i < count; i++)
-        if (base_status_drop(bak__name_check(s->backups[i])) == BASE_OK)
-            s->backups[s->backup_count++] = s->backups[i];
+    BASE_TRY(bak__backups_in(top, ENCRYPTED "/" BACKUPS, arena, &s->backups, &s->backup_count));
     char **plain;
     return bak_list(top, arena, &plain, &s->plain_count);
 }

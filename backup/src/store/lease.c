@@ -128,6 +128,11 @@ struct base_status bak__lease_others(struct bak_store *store, const char *kind, 
         found = 0;
         *others = false;
         status = bak__list(store, BAK__LEASES, &arena, &names, &count);
+        if (!base_failed(status) && !count && !until_gone)
+            status = base_status_make(BASE_UNAVAILABLE,
+                                      "the listing of %s/" BAK__LEASES
+                                      " is incomplete: it lacks this deletion's lease",
+                                      store->where);
         for (size_t i = 0; i < count && !base_failed(status) && !*others; i++) {
             size_t len = strlen(kind);
             if (strncmp(names[i], kind, len) != 0 || names[i][len] != '-' ||

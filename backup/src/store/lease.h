@@ -28,7 +28,7 @@ struct bak__lease {
 struct base_status bak__lease_take(struct bak__lease *lease, struct bak_store *store,
                                    const char *kind) CH_WAITS BASE_MUST_CHECK;
 /* Whether somebody has a lease of this kind. Waits until it knows, or, with `until_gone`, until
- * nobody has. */
+ * nobody has. The caller has a lease itself. */
 struct base_status bak__lease_others(struct bak_store *store, const char *kind, bool until_gone,
                                      bool *others) CH_WAITS BASE_MUST_CHECK;
 /* ABORTED: the lease may be lost. To be asked right before what it protects. */

@@ -1,7 +1,9 @@
 /* manifest.c: writes, finds and deletes backups. */
+#include <ctype.h>
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "cipher.h"
 #include "lease.h"
 #include "store.h"
 
@@ -37,16 +39,42 @@ struct base_status bak__manifest_write(struct bak_store *store, const char *name
     return base_status_wrap(status, "write the manifest");
 }
 
+/* A name like those that Strata gives is a backup, however damaged. Any other file is a renamed
+ * backup if it has the size of one, and else somebody's own, such as notes.txt. */
+static CH_WAITS struct base_status is_backup(struct bak_store *store, const char *dir,
+                                             const char *name, struct base_arena *arena, bool *is)
+{
+    uint64_t size = 0;
+    *is = base_status_drop(bak__name_check(name)) == BASE_OK &&
+          !ch_objects_is_system_name(base_bytes_str(name));
+    if (!*is || (isdigit(*name) && strchr(name, '-') && !strchr(name, '.')))
+        return BASE_STATUS_OK;
+    struct base_status status =
+        bak__size(store, base_arena_printf(arena, "%s/%s", dir, name), &size);
+    if (!base_failed(status)) /* otherwise it may be one, and its reader reports the error */
+        *is = size == 2 * BAK__DIGEST || size == 2 * BAK__DIGEST + BAK__CIPHER_OVERHEAD;
+    return base_status_unless(base_status_unless(status, BASE_NOT_FOUND), BASE_PERMISSION_DENIED);
+}
+
+struct base_status bak__backups_in(struct bak_store *store, const char *dir,
+                                   struct base_arena *arena, char ***names, size_t *count)
+{
+    size_t listed;
+    *count = 0;
+    BASE_TRY(bak__list(store, dir, arena, names, &listed));
+    for (size_t i = 0; i < listed; i++) {
+        bool is;
+        BASE_TRY(is_backup(store, dir, (*names)[i], arena, &is));
+        if (is)
+            (*names)[(*count)++] = (*names)[i];
+    }
+    return BASE_STATUS_OK;
+}
+
 struct base_status bak_list(struct bak_store *store, struct base_arena *arena, char ***names,
                             size_t *count)
 {
-    size_t kept = 0;
-    BASE_TRY(bak__list(store, BACKUPS, arena, names, count));
-    for (size_t i = 0; i < *count; i++) /* other programs leave files such as .DS_Store */
-        if (base_status_drop(bak__name_check((*names)[i])) == BASE_OK)
-            (*names)[kept++] = (*names)[i];
-    *count = kept;
-    return BASE_STATUS_OK;
+    return bak__backups_in(store, BACKUPS, arena, names, count);
 }
 
 static CH_WAITS struct base_status read_manifest(struct bak_store *store, const char *name,
@@ -165,18 +193,65 @@ static int by_digest(const void *a, const void *b)
     return memcmp(a, b, BAK__DIGEST);
 }
 
-/* The digests that some backup needs, sorted. */
-static CH_WAITS struct base_status find_needed(struct bak_store *store, struct base_buf *needed)
+struct listing {
+    struct base_arena arena;
+    char **names; /* sorted */
+    size_t count;
+};
+
+static int by_name(const void *a, const void *b)
 {
-    struct base_arena names_arena = { 0 }, arena = { 0 };
-    char **names;
-    size_t count = 0;
-    struct base_status status = bak_list(store, &names_arena, &names, &count);
-    for (size_t i = 0; i < count && !base_failed(status); i++) {
+    return strcmp(*(const char *const *)a, *(const char *const *)b);
+}
+
+/* Lists the backups. A network mount or a gateway can end a listing early without an error, so this
+ * fails if one of the `known` backups exists and is not listed. */
+static CH_WAITS struct base_status list_checked(struct bak_store *store, const char *const *known,
+                                                size_t count, struct listing *all)
+{
+    BASE_TRY(bak_list(store, &all->arena, &all->names, &all->count));
+    for (size_t i = 0; i < count; i++) {
+        bool lacks;
+        if (all->count && bsearch(&known[i], all->names, all->count, sizeof(*known), by_name))
+            continue;
+        BASE_TRY(is_backup(store, BACKUPS, known[i], &all->arena, &lacks));
+        if (lacks)
+            BASE_TRY(bak__has(store, object_of(&all->arena, known[i]), &lacks));
+        if (lacks)
+            return base_status_make(BASE_UNAVAILABLE,
+                                    "the listing of %s/" BACKUPS " is incomplete: it lacks %s",
+                                    store->where, known[i]);
+    }
+    return BASE_STATUS_OK;
+}
+
+/* A field that this version does not know may name chunks. */
+static bool is_newer(const bak_manifest *manifest)
+{
+    for (size_t i = 0; i < manifest->n_parts; i++)
+        if (manifest->parts[i]->base.n_unknown_fields)
+            return true;
+    return manifest->base.n_unknown_fields > 0;
+}
+
+/* The digests that some backup needs, sorted. */
+static CH_WAITS struct base_status find_needed(struct bak_store *store,
+                                               const struct listing *earlier,
+                                               struct base_buf *needed)
+{
+    struct base_arena arena = { 0 };
+    struct listing all = { 0 };
+    struct base_status status =
+        list_checked(store, (const char *const *)earlier->names, earlier->count, &all);
+    for (size_t i = 0; i < all.count && !base_failed(status); i++) {
         bak_manifest *manifest;
         uint8_t digest[BAK__DIGEST];
-        status = base_status_wrap(read_manifest(store, names[i], &arena, &manifest, digest),
-                                  "backup %s", names[i]);
+        status = base_status_wrap(read_manifest(store, all.names[i], &arena, &manifest, digest),
+                                  "backup %s", all.names[i]);
+        if (!base_failed(status) && is_newer(manifest))
+            status = base_status_make(BASE_FAILED_PRECONDITION,
+                                      "a newer version made backup %s, so delete with that version",
+                                      all.names[i]);
         if (base_failed(status))
             break;
         base_buf_put(needed, digest, BAK__DIGEST);
@@ -186,7 +261,7 @@ static CH_WAITS struct base_status find_needed(struct bak_store *store, struct b
     }
     if (needed->len)
         qsort(needed->data, needed->len / BAK__DIGEST, BAK__DIGEST, by_digest);
-    base_arena_free(&names_arena);
+    base_arena_free(&all.arena);
     base_arena_free(&arena);
     return status;
 }
@@ -216,10 +291,11 @@ static CH_WAITS struct base_status clean_folder(struct bak_store *store, const c
     return status;
 }
 
-static CH_WAITS struct base_status clean(struct bak_store *store, const struct bak__lease *lease)
+static CH_WAITS struct base_status clean(struct bak_store *store, const struct listing *earlier,
+                                         const struct bak__lease *lease)
 {
     struct base_buf needed = { 0 };
-    struct base_status status = find_needed(store, &needed);
+    struct base_status status = find_needed(store, earlier, &needed);
     for (unsigned i = 0; i < 256 && !base_failed(status); i++) {
         char folder[16];
         snprintf(folder, sizeof(folder), "chunks/%02x", i);
@@ -246,7 +322,8 @@ static CH_WAITS struct base_status remove_backup(struct bak_store *store, const 
     return status;
 }
 
-struct base_status bak__clean(struct bak_store *store, bool *kept)
+static CH_WAITS struct base_status clean_alone(struct bak_store *store,
+                                               const struct listing *earlier, bool *kept)
 {
     struct bak__lease lease;
     /* Or a power cut could bring a deleted backup back, without its chunks. */
@@ -254,7 +331,7 @@ struct base_status bak__clean(struct bak_store *store, bool *kept)
     BASE_TRY(bak__lease_take(&lease, store, "delete"));
     struct base_status status = bak__lease_others(store, "backup", false, kept);
     if (!base_failed(status) && !*kept)
-        status = clean(store, &lease);
+        status = clean(store, earlier, &lease);
     bak__lease_free(&lease);
     return status;
 }
@@ -262,10 +339,23 @@ struct base_status bak__clean(struct bak_store *store, bool *kept)
 struct base_status bak__delete_all(struct bak_store *store, const char *const *names, size_t count,
                                    bool *kept)
 {
-    for (size_t i = 0; i < count; i++)
-        BASE_TRY(base_status_wrap(remove_backup(store, names[i]), "delete backup %s", names[i]));
-    return base_status_wrap(bak__clean(store, kept),
-                            "delete backup %s: it is deleted, but chunks stay", names[count - 1]);
+    struct listing before = { 0 };
+    struct base_status status = list_checked(store, names, count, &before);
+    for (size_t i = 0; i < count && !base_failed(status); i++)
+        status = base_status_wrap(remove_backup(store, names[i]), "delete backup %s", names[i]);
+    if (!base_failed(status)) {
+        status = clean_alone(store, &before, kept);
+        if (count)
+            status = base_status_wrap(status, "delete backup %s: it is deleted, but chunks stay",
+                                      names[count - 1]);
+    }
+    base_arena_free(&before.arena);
+    return status;
+}
+
+struct base_status bak__clean(struct bak_store *store, bool *kept)
+{
+    return bak__delete_all(store, NULL, 0, kept);
 }
 
 struct base_status bak_delete(struct bak_store *store, const char *name, bool *kept)

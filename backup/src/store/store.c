@@ -75,12 +75,18 @@ struct base_status bak__get(struct bak_store *store, const char *name, struct ba
     return status;
 }
 
-struct base_status bak__has(struct bak_store *store, const char *name, bool *has)
+struct base_status bak__size(struct bak_store *store, const char *name, uint64_t *size)
 {
     struct base_arena arena = { 0 };
-    uint64_t size;
-    struct base_status status = ch_object_size(store->objects, path_of(store, &arena, name), &size);
+    struct base_status status = ch_object_size(store->objects, path_of(store, &arena, name), size);
     base_arena_free(&arena);
+    return status;
+}
+
+struct base_status bak__has(struct bak_store *store, const char *name, bool *has)
+{
+    uint64_t size;
+    struct base_status status = bak__size(store, name, &size);
     *has = !base_failed(status);
     return base_status_unless(status, BASE_NOT_FOUND);
 }
@@ -112,8 +118,9 @@ struct base_status bak__settle(struct bak_store *store)
     if (!base_failed(status))
         status = bak__list(store, "chunks", &arena, &names, &count);
     for (size_t i = 0; !base_failed(status) && i < count; i++)
-        status = ch_objects_sync(store->objects,
-                                 base_arena_printf(&arena, "%s/chunks/%s", store->where, names[i]));
+        if (bak__is_hex(names[i], 2))
+            status = ch_objects_sync(
+                store->objects, base_arena_printf(&arena, "%s/chunks/%s", store->where, names[i]));
     const char *const folders[] = { path_of(store, &arena, "chunks"),
                                     path_of(store, &arena, "backups"), store->where };
     for (size_t i = 0; i < 3 && !base_failed(status); i++)

@@ -33,6 +33,8 @@ struct base_status bak__put(struct bak_store *store, const char *name,
                             struct base_bytes bytes) CH_WAITS BASE_MUST_CHECK;
 struct base_status bak__get(struct bak_store *store, const char *name,
                             struct base_buf *out) CH_WAITS BASE_MUST_CHECK;
+struct base_status bak__size(struct bak_store *store, const char *name,
+                             uint64_t *size) CH_WAITS BASE_MUST_CHECK;
 struct base_status bak__has(struct bak_store *store, const char *name,
                             bool *has) CH_WAITS BASE_MUST_CHECK;
 struct base_status bak__remove(struct bak_store *store, const char *name) CH_WAITS BASE_MUST_CHECK;
@@ -66,6 +68,10 @@ void bak__chunk_name(const uint8_t digest[BAK__DIGEST], char name[BAK__NAME_MAX]
 bool bak__digest_parse(const char *hex, uint8_t digest[BAK__DIGEST]);
 
 /* ---- manifests (manifest.c) ---- */
+/* bak_list for any directory of the target. It needs no key. */
+struct base_status bak__backups_in(struct bak_store *store, const char *dir,
+                                   struct base_arena *arena, char ***names,
+                                   size_t *count) CH_WAITS BASE_MUST_CHECK;
 /* Makes the backup: from here on it exists. */
 struct base_status bak__manifest_write(struct bak_store *store, const char *name,
                                        const bak_manifest *manifest) CH_WAITS BASE_MUST_CHECK;

@@ -108,13 +108,13 @@ static struct qry_scope scope_of(struct base_arena *arena, const char *database)
                                .database = base_bytes_str(slash + 1) };
 }
 
-static CH_WAITS void warn_if_partial(struct backing *b)
+static CH_WAITS struct base_status warn_if_partial(struct backing *b)
 {
     struct base_status status = bak_check_complete(b->store, b->name);
 
     if (status.code == BASE_FAILED_PRECONDITION)
         fprintf(stderr, "strata: warning: %s\n", base_status_text(&status));
-    base_status_free(&status);
+    return base_status_unless(status, BASE_FAILED_PRECONDITION);
 }
 
 static void say(void *self, const char *text)
@@ -130,9 +130,9 @@ static CH_WAITS struct base_status restore(struct backing *b)
     const struct bak_options *options = &b->options.options;
     bak_manifest *manifest;
 
-    warn_if_partial(b);
-    BASE_TRY(bak_restore(b->store, &b->cell, b->name, &b->options));
+    BASE_TRY(warn_if_partial(b));
     BASE_TRY(bak_manifest_read(b->store, b->name, b->arena, &manifest));
+    BASE_TRY(bak_restore(b->store, &b->cell, b->name, &b->options));
     for (size_t i = 0; i < manifest->n_parts; i++) {
         const char *name = cli_str(b->cli, manifest->parts[i]->name);
 
@@ -204,7 +204,7 @@ static CH_WAITS struct base_status list(struct backing *b)
         }
         b->name = names[i];
         if (bak_is_damaged(manifest, NULL))
-            warn_if_partial(b);
+            BASE_TRY(warn_if_partial(b));
     }
     cli_table_print(&table, stdout);
     return unread ? base_status_make(BASE_DATA_LOSS, "%zu of %zu backups cannot be read", unread,
@@ -322,7 +322,7 @@ static CH_WAITS struct base_status newest(struct backing *b, const struct verb *
         return prefer_sound(b, options->table ? options->table : options->database);
     while (count && bak_is_partial(names[count - 1]))
         count--;
-    warn_if_partial(b);
+    BASE_TRY(warn_if_partial(b));
     return base_status_make(
         BASE_FAILED_PRECONDITION, "the newest backup is partial, so name the one to restore. %s%s",
         count ? "The newest complete one is " : "None is complete", count ? names[count - 1] : "");

@@ -395,3 +395,30 @@ Test(backup_store, damage_is_seen)
     ch_sim_do(sim, damage, ch_sim_tester_env(sim), 600 * CH_S);
     ch_sim_free(sim);
 }
+
+static void newer(void *env)
+{
+    CH_FIBER_ENTRY();
+    ProtobufCMessageUnknownField field = { 999, PROTOBUF_C_WIRE_TYPE_VARINT, 1, (uint8_t[]){ 1 } };
+    bak_manifest manifest = STRATA__BACKUP__V1__MANIFEST__INIT;
+    struct bak_store *store;
+    bool kept;
+    OK(make(env, &(struct maker){ .name = "a" }));
+    OK(bak_store_open(env, TARGET, NULL, &store));
+    manifest.base.unknown_fields = &field;
+    manifest.base.n_unknown_fields = 1;
+    OK(bak__manifest_write(store, "b", &manifest));
+    cr_assert_eq(base_status_drop(bak_delete(store, "a", &kept)), BASE_FAILED_PRECONDITION);
+    cr_assert_eq(chunks_on_disk(store), CHUNKS + 2);
+    OK(bak_delete(store, "b", &kept));
+    cr_assert_eq(chunks_on_disk(store), 0);
+    bak_store_close(store);
+}
+
+Test(backup_store, a_newer_manifest_keeps_all_chunks)
+{
+    /* A field that this version does not know may name any of them. */
+    struct ch_sim *sim = ch_sim_new(ch_sim_seed(1));
+    ch_sim_do(sim, newer, ch_sim_tester_env(sim), 600 * CH_S);
+    ch_sim_free(sim);
+}
