@@ -13,6 +13,7 @@
 #include "consensus/tasks.h"
 
 #include <inttypes.h>
+#include <limits.h>
 #include <stdio.h>
 
 #include "chassis/log.h"
@@ -28,7 +29,7 @@ struct token {
 static CH_WAITS BASE_MUST_CHECK struct base_status token_write(struct ch_env *env, const char *dir,
                                                                const struct token *token)
 {
-    char path[512], text[TOKEN_LEN + 8];
+    char path[PATH_MAX], text[TOKEN_LEN + 8];
 
     snprintf(path, sizeof path, "%s/founder", dir);
     snprintf(text, sizeof text, "%s%s\n", token->text, token->done ? " done" : "");
@@ -39,7 +40,7 @@ static CH_WAITS BASE_MUST_CHECK struct base_status token_write(struct ch_env *en
 static CH_WAITS BASE_MUST_CHECK struct base_status token_get(struct ch_env *env, const char *dir,
                                                              struct token *token)
 {
-    char path[512];
+    char path[PATH_MAX];
     struct base_buf known = { 0 };
     struct base_status status;
 

@@ -68,8 +68,8 @@ static CH_WAITS struct base_status roster_write(struct cli *cli, const struct cl
         base_buf_printf(&text, CH_ROSTER_CHECKS_SERVERS "\n");
     struct base_bytes kept = base_buf_keep(&cli->arena, &text);
 
-    return access(dir, F_OK) == 0 ? clu_credentials_write(cli->env, dir, "roster", kept)
-                                  : BASE_STATUS_OK;
+    return cli_recovery_is_missing(dir) ? BASE_STATUS_OK
+                                        : clu_credentials_write(cli->env, dir, "roster", kept);
 }
 
 static CH_WAITS struct base_status lost_forget(struct cli *cli, const struct cli_recovery *plan)

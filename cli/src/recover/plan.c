@@ -1,6 +1,7 @@
 /* plan.c: see plan.h. */
 #include "plan.h"
 
+#include <errno.h>
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
@@ -19,14 +20,24 @@
 
 enum { ASK_MS = 2000, NOTE_MAX = 1 << 20, FILES_SHOWN = 10 };
 
+bool cli_recovery_is_missing(const char *path)
+{
+    return access(path, F_OK) != 0 && errno == ENOENT;
+}
+
 /* ---- the note ---- */
 
 struct base_status cli_recovery_resume(struct cli *cli, struct cli_recovery *plan)
 {
-    bool stopped = access(cli_path(cli, CLI_RECOVERY_STOPPED), F_OK) == 0;
-    const char *path = cli_path(cli, stopped ? CLI_RECOVERY_STOPPED : CLI_RECOVERY_STARTED);
     struct base_buf text = { 0 };
-    struct base_status status = ch_file_read_all(cli->env, path, NOTE_MAX, &text);
+    struct base_status status =
+        ch_file_read_all(cli->env, cli_path(cli, CLI_RECOVERY_STOPPED), NOTE_MAX, &text);
+    bool stopped = status.code != BASE_NOT_FOUND;
+
+    if (!stopped) {
+        base_status_free(&status);
+        status = ch_file_read_all(cli->env, cli_path(cli, CLI_RECOVERY_STARTED), NOTE_MAX, &text);
+    }
     char *note = base_bytes_cstr(&cli->arena, base_buf_bytes(&text));
 
     base_buf_free(&text);
@@ -102,7 +113,7 @@ static CH_WAITS struct base_status machine_check(struct cli *cli, const struct c
                             "what is wrong",
                             name)
                    : BASE_STATUS_OK;
-    if (cli_machine_is_here(cli, name) ? access(cli_machine_dir(cli, name), F_OK) != 0
+    if (cli_machine_is_here(cli, name) ? cli_recovery_is_missing(cli_machine_dir(cli, name))
                                        : !cli_machine_answers(cli, machine))
         return REFUSE("machine %s is missing too: bring it back, or add it to --lost", name);
     return BASE_STATUS_OK;

@@ -36,6 +36,8 @@ struct base_status cli_recovery_plan(struct cli *cli,
 /* Whether the masters' logs are to be replaced. If not, only shards may need recovery. */
 bool cli_recovery_replaces(const struct cli_recovery *plan);
 bool cli_recovery_loses(const struct cli_recovery *plan, const char *machine);
+/* False also when an error hides whether the path exists. */
+bool cli_recovery_is_missing(const char *path);
 /* Says what survives and what may be lost. */
 void cli_recovery_print(struct cli *cli, const struct cli_recovery *plan);
 void cli_recovery_bound_print(struct cli *cli, const struct cli_recovery *plan);

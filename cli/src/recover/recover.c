@@ -37,7 +37,7 @@ static CH_WAITS const char *missing_find(struct cli *cli, bool leads)
         bool here = cli_machine_is_here(cli, machine->name);
         bool rests = stopped || (here && cli_is_fleet(cli)),
              answers = cli_machine_answers(cli, machine);
-        const char *why = here && access(cli_machine_dir(cli, machine->name), F_OK) != 0
+        const char *why = here && cli_recovery_is_missing(cli_machine_dir(cli, machine->name))
                               ? "has no directory"
                           : !answers && !rests ? "does not answer"
                           : !leads && has_no_log(cli, machine->name)

@@ -20,7 +20,8 @@
  * - shared-<id>: empty; the journal with this id may hold batches that the newest segment lacks.
  * - damaged-<n>/: a damaged store that was set aside.
  * - replaced-<n>/, REPLACING, INSTALLING: see recover.c.
- * - A name that ends in .new is being made, and is removed at load. */
+ * - One of these with .new at its end is being made, and is removed at load.
+ * Any other file is somebody else's, and is never read, moved or removed. */
 #include "store_local.h"
 
 #include <inttypes.h>
@@ -89,7 +90,9 @@ struct base_status con__store_lock(struct ch_env *env, const char *dir, struct c
     path = base_printf("%s/LOCK", dir);
     status = ch_file_open(env, path, CH_FILE_READ | CH_FILE_WRITE | CH_FILE_CREATE, lock);
     if (!base_failed(status)) {
-        status = base_status_wrap(ch_file_lock(*lock), "another process uses it");
+        status = ch_file_lock(*lock);
+        if (status.code == BASE_FAILED_PRECONDITION)
+            status = base_status_wrap(status, "another process uses it");
         if (base_failed(status)) {
             ch_file_close(*lock);
             *lock = NULL;
@@ -115,10 +118,26 @@ static bool has_prefix(const char *name, const char *prefix)
     return strncmp(name, prefix, strlen(prefix)) == 0;
 }
 
-static bool is_of_store(const char *name)
+static bool is_among(const char *name, const char *const *names, size_t count)
 {
-    return strcmp(name, "LOCK") != 0 && !has_prefix(name, CON_DAMAGED_PREFIX) &&
-           !has_prefix(name, CON_REPLACED_PREFIX);
+    while (count > 0 && strcmp(name, names[count - 1]) != 0)
+        count--;
+    return count > 0;
+}
+
+bool con__store_owns(const char *name)
+{
+    static const char *const whole[] = { CON_ID_NAME, (CON_ID_NAME ".new"), CON_REMOVED_NAME,
+                                         CON_REPLACING_NAME, CON_INSTALLING_NAME };
+    static const char *const ends[] = { "", ".new", ".save.new", ".receive.new" };
+
+    if (!has_prefix(name, CON_SEGMENT_PREFIX) && !has_prefix(name, CON_SNAPSHOT_PREFIX) &&
+        !has_prefix(name, CON_MARK_PREFIX) && !has_prefix(name, "journal-"))
+        return is_among(name, whole, sizeof(whole) / sizeof(*whole));
+    const char *number = strchr(name, '-') + 1;
+
+    return strspn(number, "0123456789") == 20 &&
+           is_among(number + 20, ends, sizeof(ends) / sizeof(*ends));
 }
 
 /* Invariant 3. */
@@ -133,7 +152,7 @@ static CH_WAITS struct base_status removal_finish(struct ch_env *env, const char
         status = ch_dir_list(env, dir, &arena, &names, &count);
     for (int last = 0; last < 2; last++) {
         for (size_t i = 0; i < count && !base_failed(status); i++)
-            if (is_of_store(names[i]) && (strcmp(names[i], CON_REMOVED_NAME) == 0) == last)
+            if (con__store_owns(names[i]) && (strcmp(names[i], CON_REMOVED_NAME) == 0) == last)
                 status = ch_file_remove(env, base_arena_printf(&arena, "%s/%s", dir, names[i]));
         if (!base_failed(status))
             status = ch_dir_sync(env, dir);
@@ -160,6 +179,9 @@ static CH_WAITS struct base_status folder_look(struct con__store_local *store,
     struct base_status status;
 
     status = ch_dir_list(store->env, store->dir, &arena, &names, &count);
+    /* After a listing that is wrongly empty, a new log would overwrite the old one. */
+    if (!base_failed(status) && !is_among("LOCK", (const char *const *)names, count))
+        status = base_status_make(BASE_UNAVAILABLE, "its listing is incomplete: it lacks LOCK");
     for (size_t i = 0; !base_failed(status) && i < count; i++) {
         if (strcmp(names[i], CON_ID_NAME) == 0)
             folder->id = true;
@@ -322,7 +344,7 @@ static CH_WAITS struct base_status names_move(struct ch_env *env, const char *di
     struct base_status status = BASE_STATUS_OK;
 
     for (size_t i = 0; i < count && !base_failed(status); i++) {
-        if (!is_of_store(names[i]) || strcmp(names[i], CON_REPLACING_NAME) == 0 ||
+        if (!con__store_owns(names[i]) || strcmp(names[i], CON_REPLACING_NAME) == 0 ||
             (strcmp(names[i], CON_ID_NAME) == 0) != ids)
             continue;
         status = ch_file_rename(env, base_arena_printf(arena, "%s/%s", dir, names[i]),
@@ -353,9 +375,10 @@ unsigned long con__aside_newest(char **names, size_t count, const char *prefix)
 
     for (size_t i = 0; i < count; i++)
         if (has_prefix(names[i], prefix)) {
-            unsigned long taken = strtoul(names[i] + strlen(prefix), NULL, 10);
+            char *end;
+            unsigned long taken = strtoul(names[i] + strlen(prefix), &end, 10);
 
-            newest = taken > newest ? taken : newest;
+            newest = !*end && taken > newest ? taken : newest;
         }
     return newest;
 }
@@ -404,7 +427,7 @@ bool con_store_local_exists(struct ch_env *env, const char *dir)
     bool exists = code != BASE_OK && code != BASE_NOT_FOUND;
 
     for (size_t i = 0; code == BASE_OK && i < count; i++)
-        exists |= is_of_store(names[i]);
+        exists |= con__store_owns(names[i]);
     base_arena_free(&arena);
     return exists;
 }
@@ -425,7 +448,7 @@ struct base_status con_store_local_remove(struct ch_env *env, const char *dir)
     if (!base_failed(status))
         status = ch_file_remove(env, base_arena_printf(&arena, "%s/LOCK", dir));
     if (!base_failed(status))
-        base_status_drop(ch_file_remove(env, dir)); /* fails when a damaged store lies there */
+        base_status_drop(ch_file_remove(env, dir)); /* fails when other files lie there */
     if (lock)
         ch_file_close(lock);
     base_arena_free(&arena);

@@ -90,6 +90,8 @@ struct con__store_local {
 char *con__store_path(const struct con__store_local *store, const char *prefix, uint64_t number,
                       const char *suffix);
 bool con__store_name_parse(const char *name, const char *prefix, uint64_t *number) BASE_MUST_CHECK;
+/* Whether a file of this name holds part of a store. LOCK does not. */
+bool con__store_owns(const char *name);
 /* `journal`: id of the journal that has been replayed; 0: none. */
 struct base_status con__store_open(struct ch_env *env, const char *dir, uint64_t journal,
                                    struct con_store *opened) CH_WAITS BASE_MUST_CHECK;

@@ -45,7 +45,7 @@ static bool is_unfinished(const char *name)
 {
     size_t len = strlen(name);
 
-    return len > 4 && strcmp(name + len - 4, ".new") == 0;
+    return con__store_owns(name) && len > 4 && strcmp(name + len - 4, ".new") == 0;
 }
 
 static CH_WAITS struct base_status folder_scan(struct loading *loading)

@@ -402,7 +402,8 @@ static bool is_empty(const struct con_survey *survey)
     return !survey->last && !survey->stranded_count && !survey->damage && !survey->config.count;
 }
 
-struct base_status con_survey(struct ch_env *env, const char *dir, struct con_survey *survey)
+static CH_WAITS struct base_status survey_take(struct ch_env *env, const char *dir,
+                                               struct con_survey *survey)
 {
     struct con_survey aside = { 0 };
     struct reading reading, unused;
@@ -421,6 +422,23 @@ struct base_status con_survey(struct ch_env *env, const char *dir, struct con_su
         con_survey_free(&aside);
     }
     return base_status_wrap(status, "survey %s", dir);
+}
+
+/* A read error may pass, and a recovery gives up what is damaged. So damage must show twice. */
+struct base_status con_survey(struct ch_env *env, const char *dir, struct con_survey *survey)
+{
+    struct con_survey again;
+
+    BASE_TRY(survey_take(env, dir, survey));
+    if (!survey->damage || survey->corrected)
+        return BASE_STATUS_OK;
+    struct base_status status = survey_take(env, dir, &again);
+    bool better = !base_failed(status) && (!again.damage || again.last > survey->last);
+
+    con_survey_free(better ? survey : &again);
+    if (better)
+        *survey = again;
+    return status;
 }
 
 void con_survey_replace(struct con_survey *survey, struct base_bytes state)

@@ -438,6 +438,36 @@ Test(sim_store_damage, set_aside_keeps_the_evidence_and_begins_anew)
     end();
 }
 
+static void live_among_other_files(struct ch_env *env)
+{
+    static const char *const others[] = { DIR "/.DS_Store", DIR "/notes.new", DIR "/@eaDir/ID",
+                                          DIR "/segment-00000000000000000001 (copy)",
+                                          DIR "/damaged-7.tar" };
+    struct base_buf bytes = { 0 };
+
+    OK(ch_dir_make(env, DIR "/@eaDir"));
+    for (size_t i = 0; i < sizeof(others) / sizeof(*others); i++)
+        OK(ch_file_write_all(env, others[i], BASE_BYTES_LIT("mine")));
+    open_it(env);
+    cr_assert(all_there());
+    set_aside(env);
+    OK(ch_file_read_all(env, DIR "/damaged-1/ID", 100, &bytes));
+    open_it(env);
+    OK(con_store_local_remove(env, DIR));
+    cr_assert(!con_store_local_exists(env, DIR));
+    for (size_t i = 0; i < sizeof(others) / sizeof(*others); i++)
+        OK(ch_file_read_all(env, others[i], 100, &bytes));
+    base_buf_free(&bytes);
+}
+
+Test(sim_store_damage, other_files_are_left_alone)
+{
+    /* They are neither moved nor removed with a store, and they do not count as one. */
+    begin(9);
+    on_node(live_among_other_files);
+    end();
+}
+
 static void set_aside_quietly(struct ch_env *env)
 {
     base_status_drop(con_store_local_set_aside(env, DIR));

@@ -4,6 +4,8 @@
  * README.md, invariants N1 to N4. */
 #include <inttypes.h>
 
+#include <limits.h>
+
 #include "chassis/log.h"
 #include "chassis/trouble.h"
 #include "server.h"
@@ -107,7 +109,7 @@ static CH_WAITS struct base_status member_open(struct txn__shard *shard)
 /* Takes several calls while requests still use the member. */
 static CH_WAITS struct base_status member_remove(struct txn__shard *shard)
 {
-    char dir[512];
+    char dir[PATH_MAX];
     ch_gate_stop(&shard->keeper);
     if (shard->users)
         return BASE_STATUS_OK;

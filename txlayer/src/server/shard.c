@@ -4,6 +4,7 @@
  * README.md, invariants L1 to L5. */
 #include "shard.h"
 
+#include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/param.h>
@@ -395,7 +396,7 @@ struct base_status txn__shard_open(struct txn__shard *shard, const struct con_lo
                                    .successor = txn__shard_successor,
                                    .self = shard };
     struct con_log_options own = *options;
-    char dir[512];
+    char dir[PATH_MAX];
     snprintf(shard->name, sizeof(shard->name), "shard-%u", shard->index);
     snprintf(dir, sizeof(dir), "%s/%s", data_dir, shard->name);
     ch_gauges_on_read(shard->env, txn__shard_gauges, shard);
