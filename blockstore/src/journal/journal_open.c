@@ -17,8 +17,10 @@ static CH_WAITS BASE_MUST_CHECK struct base_status segment_open(struct blk__jour
     struct blk__segment *s = &j->segments[j->segment_count];
     *s = (struct blk__segment){ 0 };
     s->path = base_printf("%s/%s", j->dir, name);
+    /* At the start, a segment that the listing has missed must not be taken for a new one. */
+    int creating = CH_FILE_CREATE | (j->active ? 0 : CH_FILE_EXCLUSIVE);
     struct base_status status = ch_file_open(
-        j->env, s->path, CH_FILE_READ | CH_FILE_WRITE | (create ? CH_FILE_CREATE : 0), &s->file);
+        j->env, s->path, CH_FILE_READ | CH_FILE_WRITE | (create ? creating : 0), &s->file);
     if (base_failed(status)) {
         free(s->path);
         return status;
@@ -112,6 +114,45 @@ static void keep_damaged(struct blk__journal *j)
             j->segments[i].seq = ++j->last_seq;
 }
 
+static bool is_segment_name(const char *name)
+{
+    size_t digits = strspn(name, "0123456789");
+    return digits >= 4 && strcmp(name + digits, ".journal") == 0;
+}
+
+static CH_WAITS BASE_MUST_CHECK struct base_status segment_add(struct blk__journal *j,
+                                                               const char *name)
+{
+    BASE_TRY(segment_open(j, name, false));
+    return segment_head(&j->segments[j->segment_count - 1]);
+}
+
+/* Releases up to 1.3.0 used every file of the directory as a segment. So a file of another name is
+ * one if it has records that are needed, and that no other segment has. */
+static CH_WAITS BASE_MUST_CHECK struct base_status other_add(struct blk__journal *j,
+                                                             const char *name,
+                                                             struct base_arena *arena)
+{
+    char **names;
+    size_t count, before = j->segment_count;
+    struct base_status status =
+        ch_dir_list(j->env, base_arena_printf(arena, "%s/%s", j->dir, name), arena, &names, &count);
+    if (status.code == BASE_FAILED_PRECONDITION) { /* it is a file */
+        base_status_free(&status);
+        status = segment_add(j, name);
+    }
+    if (j->segment_count == before)
+        return base_status_unless(base_status_unless(status, BASE_NOT_FOUND),
+                                  BASE_PERMISSION_DENIED);
+    uint64_t seq = j->segments[before].seq;
+    bool needed = seq > 0;
+    for (const struct blk__segment *s = j->segments; s < j->segments + before; s++)
+        needed = needed && (!s->seq || (seq != s->seq && seq >= s->head.oldest));
+    if (!needed)
+        segment_close(&j->segments[--j->segment_count]);
+    return status;
+}
+
 static CH_WAITS BASE_MUST_CHECK struct base_status find_segments(struct blk__journal *j)
 {
     struct base_arena arena = { 0 };
@@ -119,11 +160,12 @@ static CH_WAITS BASE_MUST_CHECK struct base_status find_segments(struct blk__jou
     size_t count;
     uint64_t oldest = 0;
     struct base_status status = ch_dir_list(j->env, j->dir, &arena, &names, &count);
-    for (size_t i = 0; i < count && !base_failed(status); i++) {
-        status = segment_open(j, names[i], false);
-        if (!base_failed(status))
-            status = segment_head(&j->segments[j->segment_count - 1]);
-    }
+    for (size_t i = 0; !base_failed(status) && i < count; i++)
+        if (is_segment_name(names[i]))
+            status = segment_add(j, names[i]);
+    for (size_t i = 0; !base_failed(status) && i < count; i++)
+        if (!is_segment_name(names[i]))
+            status = other_add(j, names[i], &arena);
     base_arena_free(&arena);
     for (size_t i = 0; i < j->segment_count; i++) {
         j->last_seq = j->segments[i].seq > j->last_seq ? j->segments[i].seq : j->last_seq;

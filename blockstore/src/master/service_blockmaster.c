@@ -1,6 +1,7 @@
 /* service_blockmaster.c: the blockmaster daemon: its flags, and the master that they configure. The
  * master is alone or a member of a group. It finds the others by name in a cell, and by --members
  * without one. */
+#include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -72,7 +73,7 @@ static CH_WAITS BASE_MUST_CHECK struct base_status start(const struct ch_service
                                                          void **self)
 {
     const struct config *config = s->config;
-    char dir[512];
+    char dir[PATH_MAX];
     if (!s->common->data_dir[0])
         return base_status_make(BASE_INVALID_ARGUMENT, "--data-dir must be given");
     if (config->block_bytes < 64 * 1024)

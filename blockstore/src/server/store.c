@@ -17,6 +17,7 @@
 #include "store_int.h"
 
 #include <inttypes.h>
+#include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -223,7 +224,7 @@ struct base_status blk__store_fits(const struct blk__store *store, uint64_t byte
 static CH_WAITS BASE_MUST_CHECK struct base_status ask_space(struct blk__store *store,
                                                              uint64_t *total)
 {
-    char path[512];
+    char path[PATH_MAX];
     snprintf(path, sizeof path, "%s/lock", store->dir);
     uint64_t available; /* appends go on during the call, and need the last answer */
     BASE_TRY(ch_disk_space(store->env, path, total, &available));
@@ -476,7 +477,7 @@ static CH_WAITS void store_free(struct blk__store *store)
 
 static CH_WAITS BASE_MUST_CHECK struct base_status open_dirs(struct blk__store *store)
 {
-    char path[512];
+    char path[PATH_MAX];
     struct base_status status = ch_dir_make_durable(store->env, store->dir);
     if (!base_failed(status))
         status = ch_dir_make_durable(store->env, store->blocks_dir);

@@ -1,6 +1,7 @@
 /* store_files.c: keeps a few of the replicas' files open. A file that nobody uses stays open until
  * another needs its place. The small files of the data directory are here too. */
 #include <inttypes.h>
+#include <limits.h>
 #include <stdio.h>
 
 #include "store_int.h"
@@ -101,7 +102,7 @@ void blk__replica_file_release(struct blk__store *store, struct blk__replica *r)
 struct base_status blk__number_read(struct ch_env *env, const char *dir, const char *name,
                                     uint64_t *number)
 {
-    char path[512];
+    char path[PATH_MAX];
     struct base_buf text = { 0 };
     snprintf(path, sizeof path, "%s/%s", dir, name);
     struct base_status status = ch_file_read_all(env, path, 64, &text);
@@ -114,7 +115,7 @@ struct base_status blk__number_read(struct ch_env *env, const char *dir, const c
 struct base_status blk__number_write(struct ch_env *env, const char *dir, const char *name,
                                      uint64_t number)
 {
-    char path[512], text[32];
+    char path[PATH_MAX], text[32];
     snprintf(path, sizeof path, "%s/%s", dir, name);
     snprintf(text, sizeof text, "%" PRIu64 "\n", number);
     return ch_file_write_all(env, path, base_bytes_str(text));

@@ -9,12 +9,14 @@
  *    If the damage may concern a block that this server has forgotten, it doubts every block that
  *    it does not know, up to the id the master gives.
  * 4. A file is deleted only when its replica was removed durably, when a finished one has replaced
- *    it, or when it is a .tmp file. Files that no record explains move to lost/. */
+ *    it, or when it is a copy's .tmp file. Block files that no record explains move to lost/. */
 #include <inttypes.h>
 #include <stdlib.h>
 
 #include "base/codec.h"
 #include "store_int.h"
+
+#define HEX "0123456789abcdef"
 
 enum { STATE_FENCED = 1, STATE_SEALED = 2, STATE_BAD = 4, STATE_DOUBTFUL = 8, STATE_TOMB = 16 };
 
@@ -249,7 +251,7 @@ static bool parse_name(const char *name, uint64_t *block, const char **suffix)
     char *end;
     *block = strtoull(name, &end, 16);
     *suffix = end;
-    return end == name + 16 && *end == '.';
+    return strspn(name, HEX) == 16 && *end == '.';
 }
 
 static CH_WAITS BASE_MUST_CHECK struct base_status read_folder(struct blk__store *store,
@@ -262,11 +264,12 @@ static CH_WAITS BASE_MUST_CHECK struct base_status read_folder(struct blk__store
     for (size_t i = 0; i < *count && !base_failed(status); i++) {
         uint64_t block;
         const char *suffix, *name = (*names)[i];
-        size_t len = strlen(name);
-        if (len > 4 && strcmp(name + len - 4, ".tmp") == 0)
+        if (!parse_name(name, &block, &suffix))
+            continue;
+        if (strcmp(suffix + 1 + strspn(suffix + 1, HEX), ".tmp") == 0)
             status = ch_file_remove(store->env,
                                     base_arena_printf(arena, "%s/%s", store->blocks_dir, name));
-        else if (parse_name(name, &block, &suffix) && strcmp(suffix, ".blk") == 0)
+        else if (strcmp(suffix, ".blk") == 0)
             status = read_finished(store, block);
     }
     return status;
