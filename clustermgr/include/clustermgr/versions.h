@@ -69,7 +69,10 @@ struct base_status clu_versions_install(
 struct base_status clu_versions_copy(const struct clu_versions *versions,
                                      struct clu_package *package) CH_WAITS BASE_MUST_CHECK;
 size_t clu_versions_list(const struct clu_versions *versions, char ***names) CH_WAITS;
-/* The path of a program. NULL: it is not installed. */
+/* Sets the path of a program, also after a failure. NOT_FOUND: it is not installed. */
+struct base_status clu_versions_find(const struct clu_versions *versions, const char *version,
+                                     const char *name, const char **path) CH_WAITS BASE_MUST_CHECK;
+/* The path of a program. NULL: it is not installed, or cannot be opened. */
 const char *clu_versions_program(const struct clu_versions *versions, const char *version,
                                  const char *name) CH_WAITS;
 /* Removes all programs but those of the versions in `keep`, which ends with NULL. */

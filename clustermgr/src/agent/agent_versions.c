@@ -51,8 +51,9 @@ const char *clu__agent_program(struct clu_agent_task *task, struct base_arena *a
         return name;
     if (!*task->version)
         snprintf(task->version, sizeof(task->version), "%s", ch_version());
-    path = clu_versions_program(&versions, task->version, name);
-    if (path)
+    /* After any other error the start fails and is repeated. It must not run another version. */
+    if (base_status_drop(clu_versions_find(&versions, task->version, name, &path)) !=
+        BASE_NOT_FOUND)
         return path;
     if (!task->replaced) /* by SwitchTask, during the wait */
         snprintf(task->version, sizeof(task->version), "%s", ch_version());
@@ -133,11 +134,13 @@ static CH_WAITS struct base_status install(struct clu_agent *agent,
 static CH_WAITS struct base_status installed_check(const struct clu_versions *versions,
                                                    ProtobufCBinaryData data)
 {
-    const char *version = clu_str(versions->arena, data);
+    const char *version = clu_str(versions->arena, data), *path;
 
     BASE_TRY(clu_version_check(ch_bytes_of(data)));
-    if (clu_versions_program(versions, version, "strata"))
-        return BASE_STATUS_OK;
+    struct base_status status = clu_versions_find(versions, version, "strata", &path);
+    if (status.code != BASE_NOT_FOUND)
+        return status;
+    base_status_free(&status);
     return base_status_make(
         BASE_NOT_FOUND, "the machine does not have version %s; strata upgrade PACKAGE brings it",
         version);

@@ -115,36 +115,50 @@ size_t clu_versions_list(const struct clu_versions *versions, char ***names)
             ch_dir_list(versions->env, versions->folder, versions->arena, names, &all)) != BASE_OK)
         return 0;
     for (size_t i = 0; i < all; i++)
-        if (base_status_drop(clu_version_check(base_bytes_str((*names)[i]))) == BASE_OK)
+        if (clu_versions_program(versions, (*names)[i], "strata"))
             (*names)[count++] = (*names)[i];
     return count;
+}
+
+struct base_status clu_versions_find(const struct clu_versions *versions, const char *version,
+                                     const char *name, const char **path)
+{
+    struct ch_file *file;
+
+    *path = below(versions, below(versions, versions->folder, version), name);
+    if (base_status_drop(clu_version_check(base_bytes_str(version))) != BASE_OK)
+        return base_status_make(BASE_NOT_FOUND, "there is no version of such a name");
+    BASE_TRY(ch_file_open(versions->env, *path, CH_FILE_READ, &file));
+    ch_file_close(file);
+    return BASE_STATUS_OK;
 }
 
 const char *clu_versions_program(const struct clu_versions *versions, const char *version,
                                  const char *name)
 {
-    const char *path = below(versions, below(versions, versions->folder, version), name);
-    struct ch_file *file;
+    const char *path;
 
-    if (base_status_drop(clu_version_check(base_bytes_str(version))) != BASE_OK ||
-        base_status_drop(ch_file_open(versions->env, path, CH_FILE_READ, &file)) != BASE_OK)
-        return NULL;
-    ch_file_close(file);
-    return path;
+    return base_status_drop(clu_versions_find(versions, version, name, &path)) == BASE_OK ? path
+                                                                                          : NULL;
 }
 
 /* ---- removing ---- */
 
+/* The directory stays if it has other files than programs. */
 static CH_WAITS struct base_status folder_remove(const struct clu_versions *versions,
                                                  const char *folder)
 {
     char **names;
     size_t count;
 
-    BASE_TRY(ch_dir_list(versions->env, folder, versions->arena, &names, &count));
+    struct base_status status = ch_dir_list(versions->env, folder, versions->arena, &names, &count);
+    if (base_failed(status))
+        return base_status_unless(status, BASE_FAILED_PRECONDITION); /* somebody's file */
     for (size_t i = 0; i < count; i++)
-        BASE_TRY(ch_file_remove(versions->env, below(versions, folder, names[i])));
-    return rmdir(folder) == 0 ? BASE_STATUS_OK : base_status_errno(errno, folder);
+        if (base_status_drop(clu_program_check(base_bytes_str(names[i]))) == BASE_OK)
+            BASE_TRY(ch_file_remove(versions->env, below(versions, folder, names[i])));
+    return rmdir(folder) == 0 || errno == ENOTEMPTY ? BASE_STATUS_OK
+                                                    : base_status_errno(errno, folder);
 }
 
 static bool among(const char *const *texts, const char *text)
@@ -163,7 +177,8 @@ struct base_status clu_versions_prune(const struct clu_versions *versions, const
         ch_dir_list(versions->env, versions->folder, versions->arena, &names, &count),
         BASE_NOT_FOUND));
     for (size_t i = 0; i < count; i++)
-        if (strncmp(names[i], PART, strlen(PART)) == 0)
+        if (strncmp(names[i], PART, strlen(PART)) == 0 &&
+            base_status_drop(clu_version_check(base_bytes_str(names[i] + strlen(PART)))) == BASE_OK)
             BASE_TRY(folder_remove(versions, below(versions, versions->folder, names[i])));
     count = clu_versions_list(versions, &names);
     for (size_t i = 0; i < count; i++) {

@@ -65,6 +65,17 @@ static int story(struct ch_env *env, void *dir)
     cr_assert_eq(install(&versions, "1.0", "strata", 2), BASE_OK, "again");
     cr_assert(!base_failed(clu_versions_prune(&versions, (const char *[]){ "1.0", NULL })));
     cr_assert_eq(access(clu_versions_program(&versions, "1.0", "strata"), X_OK), 0);
+
+    /* Other people's files are no versions, and stay. */
+    static const char *const others[] = { "1.0/notes.txt", "1.1.tar.gz", "part-1.txt" };
+    for (size_t i = 0; i < 3; i++)
+        cr_assert(!base_failed(clu_versions_write(&versions, others[i], "mine")));
+    cr_assert(!base_failed(clu_versions_prune(&versions, (const char *[]){ NULL })));
+    cr_assert_eq(clu_versions_list(&versions, &names), 0);
+    for (size_t i = 0; i < 3; i++)
+        cr_assert_eq(unlink(base_arena_printf(&arena, "%s/%s%s", versions.folder, i ? "" : "part-",
+                                              others[i])),
+                     0);
     cr_assert(!base_failed(clu_versions_prune(&versions, (const char *[]){ NULL })));
     cr_assert(rmdir(versions.folder) == 0 && rmdir(dir) == 0, "something is left");
     base_arena_free(&arena);
