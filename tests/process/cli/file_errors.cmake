@@ -1,0 +1,10 @@
+# A sanitizer's runtime must be the first library, and it wraps the same calls.
+if(TARGET strata AND TARGET clustermaster AND NOT STRATA_SANITIZE AND NOT CMAKE_CROSSCOMPILING)
+  add_library(failing_files MODULE ${CMAKE_CURRENT_LIST_DIR}/failing_files.c)
+  target_link_libraries(failing_files PRIVATE ${CMAKE_DL_LIBS})
+  foreach(story commands servers other_files)
+    strata_check(process_cli_file_errors_${story}
+      COMMAND ${CMAKE_CURRENT_LIST_DIR}/file_errors.sh $<TARGET_FILE:strata> $<TARGET_FILE:failing_files> ${story}
+      NEEDS programs failing_files LABEL process TIMEOUT 600 SLOW)
+  endforeach()
+endif()
