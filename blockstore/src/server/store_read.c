@@ -24,6 +24,18 @@ void blk__replica_bad(struct blk__store *store, struct blk__replica *r, uint64_t
     blk__replica_report(store, r);
 }
 
+/* An I/O error makes the replica bad, and it may be the only one. So the error must come twice. */
+static CH_WAITS BASE_MUST_CHECK struct base_status read_retrying(struct ch_file *file,
+                                                                 uint64_t offset, void *data,
+                                                                 size_t len, size_t *got)
+{
+    struct base_status status = ch_file_read(file, offset, data, len, got);
+    if (status.code != BASE_INTERNAL)
+        return status;
+    base_status_free(&status);
+    return ch_file_read(file, offset, data, len, got);
+}
+
 /* Loads the checksums of a finished block's file. */
 struct base_status blk__replica_sums(struct blk__store *store, struct blk__replica *r)
 {
@@ -35,9 +47,10 @@ struct base_status blk__replica_sums(struct blk__store *store, struct blk__repli
     uint8_t *bytes = base_malloc(len + BLK_TRAILER);
     struct blk__trailer trailer;
     struct blk__sums sums = { 0 };
-    struct base_status status = ch_file_read(file, r->length, bytes, len + BLK_TRAILER, &got);
+    struct base_status status = read_retrying(file, r->length, bytes, len + BLK_TRAILER, &got);
     blk__replica_file_release(store, r);
     if (status.code == BASE_INTERNAL) { /* EIO: the medium */
+        blk__replica_bad(store, r, r->length, base_status_text(&status));
         base_status_free(&status);
         got = 0;
     }
@@ -104,7 +117,7 @@ static CH_WAITS BASE_MUST_CHECK struct base_status read_file(struct blk__store *
     size_t got = 0;
     struct base_status status = blk__replica_file(store, r, false, &file);
     if (!base_failed(status)) {
-        status = ch_file_read(file, span.begin, bytes, span.end - span.begin, &got);
+        status = read_retrying(file, span.begin, bytes, span.end - span.begin, &got);
         blk__replica_file_release(store, r);
     }
     if (!base_failed(status)) {

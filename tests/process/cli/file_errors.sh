@@ -9,11 +9,12 @@ export STRATA_DIR=$dir/cluster STRATA_JOBS_DIR=$dir/jobs DATASTORE_PROJECT_ID=p 
 # shellcheck source=tests/process/cli/expect.sh
 . "$(dirname "$0")/expect.sh"
 target=$dir/target shop=projects/p/databases/shop cause='Input/output error' ports=(--datastore-port 0 --bigtable-port 0)
+blockserver=$STRATA_DIR/machines/m1/agent/tasks/blockserver/0
 export FAIL_PROGRAM=strata FAIL_BELOW=$target FAIL_NOTE=$dir/note FAIL_ERRNO=5 FAIL_CALL='' FAIL_AT=0
 fail() { echo "FAILED: $FAIL_PROGRAM, call $FAIL_AT, errno $FAIL_ERRNO, $(grep -s ^failed "$FAIL_NOTE"): $*"; exit 1; }
 replace() { rm -rf "$2" && cp -a "$1" "$2"; }
 crash() { shows '' down --kill; }
-has_orders() { shows 'n: 3 ' gql 'SELECT COUNT(*) AS n FROM `Order`' --database "$1"; }
+has_items() { shows 'n: 3 ' gql 'SELECT COUNT(*) AS n FROM Item' --database "$1"; }
 
 # sweep STEP EVERY [+]: runs the step with every so many calls failing in turn. With +, all later calls fail too.
 sweep() {
@@ -43,7 +44,7 @@ create() {
   replace "$dir/two" "$target"
   attempt backup create "$target" --database $shop || shows made backup create "$target" --database $shop
   shows restored backup restore "$target" --database $shop --as "projects/p/databases/copy$((++copies))"
-  has_orders "copy$copies"
+  has_items "copy$copies"
   diff -r "$dir/two" "$target" | grep -v "^Only in $target" && fail "an older backup has changed"
 }
 
@@ -56,7 +57,7 @@ delete() {
 restore() {
   local command=(backup restore "$target" --database "$shop" --as "projects/p/databases/copy$((++copies))")
   attempt "${command[@]}" || "$strata" "${command[@]}" >/dev/null 2>&1 || shows restored "${command[@]}" --resume
-  has_orders "copy$copies"
+  has_items "copy$copies"
 }
 
 export_files() {
@@ -65,7 +66,7 @@ export_files() {
 }
 
 import_files() {
-  attempt import "$target" --database "copy$((++copies))" && has_orders "copy$copies"
+  attempt import "$target" --database "copy$((++copies))" && has_items "copy$copies"
 }
 
 survey() {
@@ -131,11 +132,12 @@ start() {
     files=$(find "$STRATA_DIR" -type f -path "*/${own/init/m1}/*" ! -name '*.log' -exec cksum {} + | sort | cksum)
   fi
   crash
+  [[ $FAIL_AT != *+ ]] && grep -r --include='*.log' 'do not match their checksum' "$STRATA_DIR" && fail "one error has spoiled a replica"
   # Most failed starts leave the same files as the one before, which a clean run has checked.
   [[ -n $files && $files = "$checked" && -z $written ]] && return
   checked=$files
   shows 'is up' up "${ports[@]}"
-  has_orders shop
+  has_items shop
   [ -z "$written" ] || shows Note/1 get Note/1 --database shop
   shows 'nothing is wrong' check
   crash
@@ -151,6 +153,7 @@ servers() {
   for FAIL_PROGRAM; do
     sweep start "${stride[$FAIL_PROGRAM]}"
     [ -z "${STRATA_FAIL_EVERY:-}" ] || sweep start 1 +
+    [ "$FAIL_PROGRAM" != blockserver ] || FAIL_BELOW=$blockserver/blocks FAIL_CALL=pread sweep start 27
   done
 }
 
@@ -179,12 +182,11 @@ other_files() {
   mkdir "$target" && litter "$target"
   for place in "$STRATA_DIR" "$dir/three" "$dir/export"; do litter "$place"; done
   # Releases up to 1.3.0 wrote the blockserver's journal into any file of its directory.
-  journal=$STRATA_DIR/machines/m1/agent/tasks/blockserver/0/journal
-  for path in "$journal"/000[01].journal; do mv "$path" "$journal/.${path##*/}"; done
+  for path in "$blockserver"/journal/000[01].journal; do mv "$path" "${path%/*}/.${path##*/}"; done
   for _ in 1 2; do
     crash
     shows 'is up' up "${ports[@]}"
-    has_orders shop
+    has_items shop
   done
   shows 'nothing is wrong' check
   grep -r --include='*.log' 'is damaged' "$STRATA_DIR" && fail "a file was taken for damage"
@@ -193,7 +195,7 @@ other_files() {
   shows deleted backup delete "$dir/three" "$oldest"
   shows before-move.v2 backup list "$dir/three"
   shows restored backup restore "$dir/three" --database $shop --as projects/p/databases/restored
-  has_orders restored
+  has_items restored
   md5sum --quiet -c "$dir/sums" || fail "other people's files have changed"
 }
 
@@ -207,7 +209,7 @@ echo 'args: [--journal-segments=4, --journal-segment-bytes=2MiB]' >>"$dir/jobs/b
 shows 'is up' up --machines 1 "${ports[@]}"
 for id in 1 2 3; do
   ((id < 3)) || { shows '' down; shows 'is up' up "${ports[@]}"; replace "$dir/three" "$dir/two"; }
-  shows '' put Order/$id '{"state": "open"}' --database shop
+  shows '' put Item/$id '{"state": "open"}' --database shop
   shows made backup create "$dir/three"
 done
 names=("$dir"/three/backups/*)
