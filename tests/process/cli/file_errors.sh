@@ -81,14 +81,14 @@ commands() {
   shows '' export "$dir/export" --database shop
   find "$dir/export" -name '*export_metadata' -delete # Then only the listings say which files there are.
   mkdir "$dir/export/more" && touch "$dir/export/more/output-0"
-  for later in '' +; do
-    sweep create 13 $later
-    sweep delete 23 $later
-    sweep export_files 13 $later
+  for later in '' ${STRATA_FAIL_EVERY:++}; do
+    sweep create 13 "$later"
+    sweep delete 23 "$later"
+    sweep export_files 13 "$later"
     replace "$dir/three" "$target"
-    sweep restore 11 $later
+    sweep restore 11 "$later"
     replace "$dir/export" "$target"
-    sweep import_files 5 $later
+    sweep import_files 5 "$later"
   done
   # The listings of backups decide what is deleted. They fail, end early without an error, or find no directory.
   FAIL_BELOW=$target/backups FAIL_CALL=readdir sweep delete 1
@@ -144,17 +144,33 @@ start() {
   find "$STRATA_DIR" -name 'damaged-*' -o -name lost -o -name doubt | grep . && fail "the error was taken for damage"
 }
 
+start_failing_at() {
+  FAIL_AT=$1
+  rm -f "$FAIL_NOTE"
+  start
+  grep ^failed "$FAIL_NOTE" || fail "the start met no failure"
+}
+
+# A step takes seconds, so by default each server gets one, while it reads its state.
 servers() {
-  local -A stride=([clusterinit]=23 [clusteragent]=211 [clustermaster]=47 [blockmaster]=71 [blockserver]=67 [txserver]=127)
-  (($#)) || set -- "${!stride[@]}"
+  local -A sample=([clusterinit]=2 [clusteragent]=3 [clustermaster]=24 [blockmaster]=36 [blockserver]=34 [txserver]=64)
+  (($#)) || set -- "${!sample[@]}"
   crash
   replace "$STRATA_DIR" "$dir/crashed"
   FAIL_BELOW=$STRATA_DIR checked=
   for FAIL_PROGRAM; do
-    sweep start "${stride[$FAIL_PROGRAM]}"
-    [ -z "${STRATA_FAIL_EVERY:-}" ] || sweep start 1 +
-    [ "$FAIL_PROGRAM" != blockserver ] || FAIL_BELOW=$blockserver/blocks FAIL_CALL=pread sweep start 27
+    if [ -n "${STRATA_FAIL_EVERY:-}" ]; then
+      sweep start 1
+      sweep start 1 +
+    else
+      start_failing_at "${sample[$FAIL_PROGRAM]}"
+    fi
   done
+  FAIL_PROGRAM=blockserver FAIL_BELOW=$blockserver/blocks FAIL_CALL=pread start_failing_at 14
+  # No new log overwrites the old one after a listing that is wrongly empty.
+  FAIL_CALL=readdir FAIL_ERRNO=0
+  FAIL_PROGRAM=blockserver cause='File exists' start_failing_at 1+
+  FAIL_PROGRAM=clustermaster cause='is incomplete' start_failing_at 1+
 }
 
 # ---- other people's files ----
