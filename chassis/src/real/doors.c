@@ -6,6 +6,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/un.h>
 #include <unistd.h>
 
 #include "chassis/net.h"
@@ -38,6 +39,23 @@ bool ch__door_uri(const char *address, char uri[CH__SOCKET_URI_MAX])
             uri += sprintf(uri, isalnum((uint8_t)*c) || strchr("/-_.:", *c) ? "%c" : "%%%02X",
                            (uint8_t)*c);
     return true;
+}
+
+struct base_status ch__door_clear(const char *address)
+{
+    struct sockaddr_un name = { .sun_family = AF_UNIX };
+    BASE_ASSERT(ch__door_socket(address, name.sun_path));
+    int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
+    bool clear = fd >= 0 && (unlink(name.sun_path) == 0 || errno == ENOENT) &&
+                 bind(fd, (struct sockaddr *)&name, sizeof(name)) == 0 &&
+                 unlink(name.sun_path) == 0;
+    struct base_status status =
+        clear ? BASE_STATUS_OK
+              : base_status_make(BASE_UNAVAILABLE, "cannot make the Unix socket %s: %s",
+                                 name.sun_path, strerror(errno));
+    if (fd >= 0)
+        close(fd);
+    return status;
 }
 
 void ch__door_with_port(const char *address, const char *bound, char text[128])

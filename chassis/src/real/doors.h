@@ -23,6 +23,9 @@ enum { CH__SOCKET_PATH_MAX = 108, CH__SOCKET_URI_MAX = 5 + 3 * CH__SOCKET_PATH_M
 bool ch__door_socket(const char *address, char path[CH__SOCKET_PATH_MAX]);
 /* The same with the path as a percent-encoded URI, which is what gRPC reads. */
 bool ch__door_uri(const char *address, char uri[CH__SOCKET_URI_MAX]);
+/* Removes the socket of a dead server, and tries whether a new one can be made, because gRPC would
+ * not say why it cannot. The caller has the address's port. */
+struct base_status ch__door_clear(const char *address) BASE_MUST_CHECK;
 /* Writes the host of `address` with the port of `bound`. Others know a machine by that host. */
 void ch__door_with_port(const char *address, const char *bound, char text[128]);
 /* Takes a port for a socket: "127.0.0.2:0" becomes "127.0.0.2:40113" in `bound`. Nobody listens on

@@ -35,7 +35,10 @@ static CH_WAITS struct base_status listen_at(struct ch_server *server, const cha
 static CH_WAITS struct base_status listen_socket(struct ch_server *server, const char *address)
 {
     char uri[CH__SOCKET_URI_MAX], bound[128];
-    return ch__door_uri(address, uri) ? listen_at(server, uri, false, bound) : BASE_STATUS_OK;
+    if (!ch__door_uri(address, uri))
+        return BASE_STATUS_OK;
+    BASE_TRY(ch__door_clear(address));
+    return listen_at(server, uri, false, bound);
 }
 
 static CH_WAITS struct base_status listen_tcp(struct ch_server *server,

@@ -101,7 +101,8 @@ struct base_status cli_lock(struct cli *cli, struct ch_file **lock)
     if (base_failed(status)) {
         ch_file_close(*lock);
         *lock = NULL;
-        status = base_status_wrap(status, "another strata command is changing this cluster");
     }
+    if (status.code == BASE_FAILED_PRECONDITION)
+        return base_status_wrap(status, "another strata command is changing this cluster");
     return status;
 }

@@ -1,4 +1,5 @@
 /* children.c: the command lines of a machine's clusteragent and clustermaster. */
+#include <errno.h>
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
@@ -115,7 +116,7 @@ const char **clu__init_agent_argv(const struct clu_init *init)
     argv[n++] =
         base_arena_printf(init->dir.arena, "--listen=%s:%d", machine->address,
                           clu_dir_is_multi_host(&init->dir) ? init->cluster.master_port + 1 : 0);
-    if (access(settings, F_OK) == 0)
+    if (access(settings, F_OK) == 0 || errno != ENOENT)
         argv[n++] = base_arena_printf(init->dir.arena, "--config=%s", settings);
     if (init->cluster.emulator)
         argv[n++] = "--history-bytes=4MiB";

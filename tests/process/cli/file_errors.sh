@@ -127,8 +127,7 @@ start() {
   LD_PRELOAD=$library watched up "${ports[@]}" && watched put Note/1 '{}' --database shop && written=yes
   if has_ended; then
     grep -q '^exit [1-9]' "$FAIL_NOTE" || fail "it crashed, or reported success"
-    # gRPC removes the old socket itself, and drops the error.
-    is_logged || grep -q /sockets/ "$FAIL_NOTE" || fail "it ended without naming the error"
+    is_logged || fail "it ended without naming the error"
     files=$(find "$STRATA_DIR" -type f -path "*/${own/init/m1}/*" ! -name '*.log' -exec cksum {} + | sort | cksum)
   fi
   crash
@@ -167,6 +166,7 @@ servers() {
     fi
   done
   FAIL_PROGRAM=blockserver FAIL_BELOW=$blockserver/blocks FAIL_CALL=pread start_failing_at 14
+  FAIL_PROGRAM=clustermaster FAIL_BELOW=$STRATA_DIR/sockets start_failing_at 1
   # No new log overwrites the old one after a listing that is wrongly empty.
   FAIL_CALL=readdir FAIL_ERRNO=0
   FAIL_PROGRAM=blockserver cause='File exists' start_failing_at 1+

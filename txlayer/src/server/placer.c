@@ -3,7 +3,6 @@
  *
  * README.md, invariants N1 to N4. */
 #include <inttypes.h>
-
 #include <limits.h>
 
 #include "chassis/log.h"
