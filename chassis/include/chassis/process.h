@@ -26,10 +26,21 @@ struct base_status ch_process_adopt(struct ch_env *env, int64_t pid, uint64_t st
 int64_t ch_process_pid(const struct ch_process *process);
 uint64_t ch_process_start_time(const struct ch_process *process);
 struct base_status ch_process_signal(struct ch_process *process, int signal) BASE_MUST_CHECK;
-/* Waits for its end (pidfd). *exit_status is as waitpid's, or -1 for an adopted process. */
+/* Waits for its end. *exit_status is as waitpid's, or -1 for an adopted process. */
 enum ch_outcome ch_process_wait(struct ch_process *process, ch_time deadline,
                                 int *exit_status) CH_WAITS BASE_MUST_CHECK;
 /* The process runs on. */
 void ch_process_free(struct ch_process *process);
+
+/* ---- any process of this host. These read /proc on the calling thread ---- */
+
+/* Whether its last thread has ended, so that its ports and locks are free. False if /proc fails. */
+bool ch_process_has_ended(int64_t pid);
+/* Visits each other process whose environment the caller may read. `environment` is borrowed, and
+ * has a NUL after each variable. After an error, processes may have been left out. */
+typedef void ch_process_visit_fn(void *self, int64_t pid, const struct base_buf *environment);
+struct base_status ch_process_each(ch_process_visit_fn *visit, void *self) BASE_MUST_CHECK;
+/* The value of a variable in such an environment, or "". */
+const char *ch_process_variable(const struct base_buf *environment, const char *name);
 
 #endif

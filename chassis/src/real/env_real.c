@@ -13,15 +13,20 @@
  * (poller.h); one that takes SIGTERM, SIGINT and SIGHUP; one that watches the loop (guard.h). */
 #include "env_real.h"
 
+#include <errno.h>
 #include <grpc/grpc.h>
 #include <grpc/support/time.h>
+#include <linux/filter.h>
+#include <linux/seccomp.h>
 #include <malloc.h>
 #include <pthread.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/prctl.h>
 #include <sys/queue.h>
 #include <sys/random.h>
+#include <sys/syscall.h>
 #include <unistd.h>
 
 #include "chassis/trace.h"
@@ -449,6 +454,24 @@ static void queue_close(struct real_env *self)
     grpc_completion_queue_destroy(self->empty_cq);
 }
 
+/* A seccomp profile that is older than clone3 refuses it with EPERM, but glibc falls back to clone
+ * only after ENOSYS. So no thread could start. A further filter changes that error, for this
+ * process and its children. The call stays forbidden. */
+static void clone3_error_correct(void)
+{
+    struct sock_filter code[] = {
+        BPF_STMT(BPF_LD | BPF_W | BPF_ABS, offsetof(struct seccomp_data, nr)),
+        BPF_JUMP(BPF_JMP | BPF_JEQ, SYS_clone3, 0, 1),
+        BPF_STMT(BPF_RET, SECCOMP_RET_ERRNO | ENOSYS),
+        BPF_STMT(BPF_RET, SECCOMP_RET_ALLOW),
+    };
+    const struct sock_fprog filter = { sizeof(code) / sizeof(code[0]), code };
+    if (syscall(SYS_clone3, NULL, 0UL) < 0 && errno == EPERM &&
+        (prctl(PR_SET_NO_NEW_PRIVS, 1UL, 0UL, 0UL, 0UL) != 0 ||
+         prctl(PR_SET_SECCOMP, SECCOMP_MODE_FILTER, &filter) != 0))
+        perror("threads may not start, because a seccomp profile forbids clone3 and prctl");
+}
+
 int ch_env_run(ch_main_fn *main_fn, void *arg)
 {
     struct real_env *self = base_calloc(1, sizeof(*self));
@@ -457,6 +480,7 @@ int ch_env_run(ch_main_fn *main_fn, void *arg)
     pthread_sigmask(SIG_BLOCK, &blocked, &before);
     signal(SIGPIPE, SIG_IGN);
     mallopt(M_ARENA_MAX, 2); /* few heaps, so that threads can use what others have freed */
+    clone3_error_correct();
     clock_share();
     ch__grpc_start();
     ch_loop_init(&self->loop, monotonic, self);

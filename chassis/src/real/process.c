@@ -5,12 +5,15 @@
  * calls. When one fails, the child says so through a pipe, which a helper thread reads and the exec
  * closes. One thread of the env watches all pidfds with epoll and posts each end to the loop,
  * without SIGCHLD. Signals go through the pidfd, so none reaches a process that reuses the pid.
+ * Linux before 5.3 has no pidfds, and a seccomp profile may forbid them. Then a timer takes the
+ * pidfd's place: the process is polled at each tick, and its start time is checked before a signal.
  * 1. Waiting for a process needs its struct. Freeing the struct neither ends nor stops the process;
  *    the watcher reaps a child all the same.
  * 2. exit_status is written once, before `ended` is set on the loop.
  * 3. The child has no signal blocked or ignored, and no descriptor but 0 (/dev/null), 1 and 2. */
 #include "chassis/process.h"
 
+#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <pthread.h>
@@ -21,17 +24,22 @@
 #include <sys/eventfd.h>
 #include <sys/prctl.h>
 #include <sys/syscall.h>
+#include <sys/timerfd.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
 #include "env/env_int.h"
+#include "proc.h"
+
+enum { POLL_MS = 50 };
 
 struct ch_process {
     struct ch_post post; /* first: the watcher's message that it has ended */
     struct ch_env *env;
     struct watcher *watcher;        /* NULL: the env is going away */
     struct ch_process *next, *prev; /* of the watcher */
-    int pidfd;
+    int fd;                         /* a pidfd, or a timerfd if `polled` */
+    bool polled;
     int64_t pid;
     uint64_t start_time;
     bool child;  /* ours to reap */
@@ -52,7 +60,8 @@ struct watcher {
 
 static void process_destroy(struct ch_process *process)
 {
-    close(process->pidfd);
+    if (process->fd >= 0)
+        close(process->fd);
     free(process);
 }
 
@@ -80,15 +89,26 @@ static void process_ended(struct ch_post *post)
         ch_done_set(&process->ended);
 }
 
-static int reap(const struct ch_process *process)
+/* NOT_FOUND: the process has ended. */
+static struct base_status running_check(const struct ch_process *process)
 {
-    siginfo_t info = { 0 };
-    if (!process->child || waitid(P_PIDFD, (id_t)process->pidfd, &info, WEXITED | WNOHANG) != 0 ||
-        info.si_pid == 0)
-        return -1;
-    if (info.si_code == CLD_EXITED)
-        return (info.si_status & 0xff) << 8;
-    return (info.si_status & 0x7f) | (info.si_code == CLD_DUMPED ? 0x80 : 0);
+    struct ch__proc_stat stat;
+    BASE_TRY(ch__proc_stat(process->pid, &stat));
+    if (stat.ended || stat.start_time != process->start_time)
+        return base_status_make(BASE_NOT_FOUND, "process %lld has ended", (long long)process->pid);
+    return BASE_STATUS_OK;
+}
+
+/* Called when the descriptor is readable. Reaps a child that has ended. */
+static bool end_collect(struct ch_process *process)
+{
+    uint64_t ticks;
+    if (process->polled)
+        (void)!read(process->fd, &ticks, sizeof(ticks));
+    if (process->child && waitpid((pid_t)process->pid, &process->exit_status, WNOHANG) != 0)
+        return true;
+    return !process->polled ||
+           (!process->child && base_status_drop(running_check(process)) == BASE_NOT_FOUND);
 }
 
 static void *watcher_main(void *arg)
@@ -105,8 +125,9 @@ static void *watcher_main(void *arg)
         struct ch_process *process = event.data.ptr;
         if (!process)
             break; /* woken to stop */
-        epoll_ctl(watcher->epoll, EPOLL_CTL_DEL, process->pidfd, NULL);
-        process->exit_status = reap(process);
+        if (!end_collect(process))
+            continue;
+        epoll_ctl(watcher->epoll, EPOLL_CTL_DEL, process->fd, NULL);
         process->post.fn = process_ended;
         process->posted = true;
         ch_env_post(watcher->env, &process->post);
@@ -165,57 +186,41 @@ static struct base_status watcher_of(struct ch_env *env, struct watcher **out)
 
 /* ---- what the kernel knows about a process ---- */
 
-/* Reads field 3 (state) and field 22 (start time) of /proc/PID/stat. The name before them may hold
- * anything, so it counts from the ')'. */
-static bool stat_read(int64_t pid, char *state, uint64_t *start_time)
+static struct base_status descriptor_open(struct ch_process *process)
 {
-    char path[64], text[1024];
-    snprintf(path, sizeof(path), "/proc/%lld/stat", (long long)pid);
-    int fd = open(path, O_RDONLY | O_CLOEXEC);
-    if (fd < 0)
-        return false;
-    ssize_t len = read(fd, text, sizeof(text) - 1);
-    close(fd);
-    if (len <= 0)
-        return false;
-    text[len] = '\0';
-    char *at = strrchr(text, ')');
-    if (!at || at[1] != ' ')
-        return false;
-    *state = at[2];
-    unsigned long long value;
-    if (sscanf(at + 4,
-               "%*s %*s %*s %*s %*s %*s %*s %*s %*s %*s %*s %*s %*s %*s %*s %*s %*s %*s %llu",
-               &value) != 1)
-        return false;
-    *start_time = value;
-    return true;
+    const struct timespec period = { .tv_nsec = POLL_MS * CH_MS };
+    process->fd = (int)syscall(SYS_pidfd_open, (pid_t)process->pid, 0);
+    if (process->fd >= 0)
+        return BASE_STATUS_OK;
+    process->polled = true;
+    process->fd = timerfd_create(CLOCK_MONOTONIC, TFD_CLOEXEC | TFD_NONBLOCK);
+    if (process->fd < 0 ||
+        timerfd_settime(process->fd, 0, &(struct itimerspec){ period, period }, NULL) != 0)
+        return base_status_errno(errno, "watch a process");
+    return BASE_STATUS_OK;
 }
 
-/* Begins to watch a process, with its pidfd and start time. */
+/* Begins to watch a process, with its descriptor and start time. */
 static struct base_status process_take(struct ch_env *env, int64_t pid, bool child,
                                        struct ch_process **out)
 {
     struct watcher *watcher;
     BASE_TRY(watcher_of(env, &watcher));
-    int pidfd = (int)syscall(SYS_pidfd_open, (pid_t)pid, 0);
-    if (pidfd < 0)
-        return errno == ESRCH || errno == EINVAL
-                   ? base_status_make(BASE_NOT_FOUND, "there is no process %lld", (long long)pid)
-                   : base_status_errno(errno, "pidfd");
     struct ch_process *process = base_calloc(1, sizeof(*process));
-    char state;
-    *process = (struct ch_process){ .env = env,
-                                    .watcher = watcher,
-                                    .pidfd = pidfd,
-                                    .pid = pid,
-                                    .child = child,
-                                    .exit_status = -1 };
-    if (!stat_read(pid, &state, &process->start_time) ||
-        (!child && (state == 'Z' || state == 'X'))) {
+    struct ch__proc_stat stat = { 0 };
+    *process = (struct ch_process){
+        .env = env, .watcher = watcher, .pid = pid, .child = child, .exit_status = -1
+    };
+    struct base_status status = descriptor_open(process);
+    if (!base_failed(status))
+        status = ch__proc_stat(pid, &stat);
+    if (!base_failed(status) && !child && stat.ended)
+        status = base_status_make(BASE_NOT_FOUND, "process %lld has ended", (long long)pid);
+    if (base_failed(status)) {
         process_destroy(process);
-        return base_status_make(BASE_NOT_FOUND, "process %lld has ended", (long long)pid);
+        return status;
     }
+    process->start_time = stat.start_time;
     *out = process;
     return BASE_STATUS_OK;
 }
@@ -228,7 +233,7 @@ static struct base_status process_watch(struct ch_process *process)
     if (watcher->processes)
         watcher->processes->prev = process;
     watcher->processes = process;
-    if (epoll_ctl(watcher->epoll, EPOLL_CTL_ADD, process->pidfd, &event) == 0)
+    if (epoll_ctl(watcher->epoll, EPOLL_CTL_ADD, process->fd, &event) == 0)
         return BASE_STATUS_OK;
     struct base_status status = base_status_errno(errno, "watch a process");
     watcher_drop(process);
@@ -261,6 +266,24 @@ static void child_signals(void)
     sigprocmask(SIG_SETMASK, &none, NULL);
 }
 
+/* Has the exec close all descriptors but 0, 1 and 2. close_range can do that only from Linux 5.11,
+ * and a loop up to RLIMIT_NOFILE takes minutes in a container whose limit is 2^30. */
+static bool child_descriptors(void)
+{
+    _Alignas(struct dirent64) char entries[4096];
+    int dir = open("/proc/self/fd", O_RDONLY | O_DIRECTORY);
+    ssize_t len = -1;
+    while (dir >= 0 && (len = getdents64(dir, entries, sizeof(entries))) > 0)
+        for (ssize_t at = 0; at < len;) {
+            const struct dirent64 *entry = (const void *)(entries + at);
+            int fd = (int)strtol(entry->d_name, NULL, 10);
+            if (fd > STDERR_FILENO && fcntl(fd, F_SETFD, FD_CLOEXEC) != 0)
+                return false;
+            at += entry->d_reclen;
+        }
+    return len == 0;
+}
+
 /* Runs in the child. Makes only system calls, allocates no memory, does not return. */
 static void child_main(const struct ch_process_spec *spec, char **environment, pid_t parent,
                        int report)
@@ -281,8 +304,8 @@ static void child_main(const struct ch_process_spec *spec, char **environment, p
     }
     if (spec->directory && chdir(spec->directory) != 0)
         child_fail(report, "directory");
-    if (close_range(3, ~0U, CLOSE_RANGE_CLOEXEC) != 0)
-        child_fail(report, "close_range");
+    if (!child_descriptors())
+        child_fail(report, "/proc/self/fd");
     child_signals();
     execve(spec->argv[0], (char *const *)spec->argv, environment);
     child_fail(report, "program");
@@ -412,7 +435,10 @@ uint64_t ch_process_start_time(const struct ch_process *process)
 
 struct base_status ch_process_signal(struct ch_process *process, int number)
 {
-    if (syscall(SYS_pidfd_send_signal, process->pidfd, number, NULL, 0) == 0)
+    if (!process->polled && syscall(SYS_pidfd_send_signal, process->fd, number, NULL, 0) == 0)
+        return BASE_STATUS_OK;
+    BASE_TRY(running_check(process));
+    if (kill((pid_t)process->pid, number) == 0)
         return BASE_STATUS_OK;
     if (errno == ESRCH)
         return base_status_make(BASE_NOT_FOUND, "process %lld has ended", (long long)process->pid);

@@ -62,6 +62,7 @@ static struct base_status slot_take(const char *path)
     /* What the file says is void once nobody uses it: the host may have booted since. Zeros that
      * are written, unlike a hole, cannot fault when the disk is full. */
     static const struct page zeros;
+    errno = ENOSPC; /* a short write sets none */
     if (!others_own(0, SLOTS) && pwrite(own.fd, &zeros, sizeof(zeros), 0) != sizeof(zeros))
         return base_status_errno(errno, path);
     for (own.slot = 0; !lock(F_SETLK, F_WRLCK, own.slot);)

@@ -200,9 +200,9 @@ void clu__agent_orphans_kill(struct clu_agent *agent) CH_WAITS;
 /* A front door has one address. Kills the earlier processes of its task on this computer: other
  * agents started them before the task moved here, and may not hear of the move. */
 void clu__agent_rivals_kill(struct clu_agent_task *task) CH_WAITS;
-/* Whether the recorded pid still belongs to the recorded run. The environment says so; after a
- * reboot a pid may be anybody's. */
-bool clu__agent_run_is(struct clu_agent_task *task) CH_WAITS;
+/* NOT_FOUND: the recorded pid does not belong to the recorded run. The environment says so; after a
+ * reboot a pid may be anybody's. Any other error leaves that open. */
+struct base_status clu__agent_run_check(struct clu_agent_task *task) CH_WAITS BASE_MUST_CHECK;
 /* Reads how much CPU and memory the tasks' processes use. */
 void clu__agent_usage_read(struct clu_agent *agent) CH_WAITS;
 

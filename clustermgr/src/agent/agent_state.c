@@ -4,8 +4,6 @@
  * the new one (ch_file_write_all). Pid and start time together identify a process. An agent that is
  * killed right after it started a process has not recorded it. The next agent finds that process by
  * its environment, kills it, and starts the task again. */
-#include <dirent.h>
-#include <fcntl.h>
 #include <inttypes.h>
 #include <signal.h>
 #include <stdio.h>
@@ -16,7 +14,7 @@
 #include "chassis/log.h"
 #include "chassis/offload.h"
 
-enum { PROC_FILE_MAX = 64 << 10, KILLED_MS = 2000 };
+enum { PROC_PART_BYTES = 16 << 10, KILLED_MS = 2000 };
 
 static const char *state_path(const struct clu_agent *agent, struct base_arena *arena)
 {
@@ -115,27 +113,27 @@ struct base_status clu__agent_load(struct clu_agent *agent)
 
 /* ---- /proc ---- */
 
-/* Reads until the end, because files in /proc have no size. False when it cannot be read: the
- * process has ended. */
-static CH_WAITS bool proc_read(struct clu_agent *agent, const char *path, struct base_buf *out)
+/* Reads until the end, because files in /proc have no size. */
+static CH_WAITS struct base_status proc_read(struct clu_agent *agent, const char *path,
+                                             struct base_buf *out)
 {
     struct ch_file *file = NULL;
     size_t got = 1;
     struct base_status status = ch_file_open(agent->env, path, CH_FILE_READ, &file);
 
     base_buf_clear(out);
-    while (!base_failed(status) && got > 0 && out->len < PROC_FILE_MAX) {
+    while (!base_failed(status) && got > 0) {
         size_t before = out->len;
-        uint8_t *at = base_buf_extend(out, 4096);
+        uint8_t *at = base_buf_extend(out, PROC_PART_BYTES);
 
         got = 0;
-        status = ch_file_read(file, before, at, 4096, &got);
+        status = ch_file_read(file, before, at, PROC_PART_BYTES, &got);
         out->len = before + got;
     }
     if (file)
         ch_file_close(file);
     base_buf_put_u8(out, 0);
-    return base_status_drop(status) == BASE_OK;
+    return status;
 }
 
 /* Field `number` (from 3 on) of a stat file, counted from the bracket after the name, or 0. */
@@ -148,36 +146,26 @@ static uint64_t stat_field(const struct base_buf *stat, int number)
     return at ? strtoull(at + 1, NULL, 10) : 0;
 }
 
-/* The value of a variable, given as "NAME=", or NULL. */
-static const char *environ_value(const struct base_buf *environ_text, const char *name)
-{
-    const char *at = (const char *)environ_text->data, *end = at + environ_text->len;
-    size_t len = strlen(name);
-
-    for (; at < end; at += strlen(at) + 1)
-        if (strncmp(at, name, len) == 0)
-            return at + len;
-    return NULL;
-}
-
 static bool environ_is(const struct base_buf *environ_text, const char *name, const char *value)
 {
-    const char *found = environ_value(environ_text, name);
-
-    return found && strcmp(found, value) == 0;
+    return strcmp(ch_process_variable(environ_text, name), value) == 0;
 }
 
-bool clu__agent_run_is(struct clu_agent_task *task)
+struct base_status clu__agent_run_check(struct clu_agent_task *task)
 {
     struct base_buf text = { 0 };
     char path[64];
 
     snprintf(path, sizeof(path), "/proc/%" PRId64 "/environ", task->pid);
-    bool is =
-        proc_read(task->agent, path, &text) && environ_is(&text, "STRATA_RUN=", task->run_name);
+    struct base_status status = proc_read(task->agent, path, &text);
 
+    status = base_status_unless(status, BASE_PERMISSION_DENIED); /* another user's process */
+    if (!base_failed(status) &&
+        (!*task->run_name || !environ_is(&text, "STRATA_RUN", task->run_name)))
+        status =
+            base_status_make(BASE_NOT_FOUND, "pid %" PRId64 " is another process now", task->pid);
     base_buf_free(&text);
-    return is;
+    return status;
 }
 
 static bool known(const struct clu_agent *agent, int64_t pid, uint64_t start_time)
@@ -209,36 +197,24 @@ struct search {
     bool (*is_one)(const void *self, const struct base_buf *environ_text);
     const void *self;
     struct base_buf pids; /* an array of int64_t */
+    struct base_status status;
 };
+
+static void search_visit(void *arg, int64_t pid, const struct base_buf *environ_text)
+{
+    struct search *search = arg;
+
+    if (search->is_one(search->self, environ_text))
+        base_buf_put(&search->pids, &pid, sizeof(pid));
+}
 
 /* Runs on a helper thread. A host has hundreds of processes, and a trip to that thread for each
  * system call would delay the start of a task by tenths of a second. */
 static void search_run(void *arg)
 {
     struct search *search = arg;
-    struct base_buf text = { 0 };
-    DIR *proc = opendir("/proc");
 
-    for (struct dirent *entry; proc && (entry = readdir(proc));) {
-        int64_t pid = strtoll(entry->d_name, NULL, 10);
-        char path[64], part[4096];
-        ssize_t got;
-
-        snprintf(path, sizeof(path), "/proc/%" PRId64 "/environ", pid);
-        int fd = pid > 0 && pid != getpid() ? open(path, O_RDONLY | O_CLOEXEC) : -1;
-        if (fd < 0)
-            continue;
-        base_buf_clear(&text);
-        while (text.len < PROC_FILE_MAX && (got = read(fd, part, sizeof(part))) > 0)
-            memcpy(base_buf_extend(&text, (size_t)got), part, (size_t)got);
-        close(fd);
-        base_buf_put_u8(&text, 0);
-        if (search->is_one(search->self, &text))
-            memcpy(base_buf_extend(&search->pids, sizeof(pid)), &pid, sizeof(pid));
-    }
-    if (proc)
-        closedir(proc);
-    base_buf_free(&text);
+    search->status = ch_process_each(search_visit, search);
 }
 
 /* Kills each process whose environment `is_one` accepts, except those on record here. */
@@ -251,14 +227,17 @@ static CH_WAITS void hunt(struct clu_agent *agent,
     struct base_buf text = { 0 };
 
     ch_offload(agent->env, search_run, &search);
+    if (base_failed(search.status))
+        ch_warn(agent->env, "cannot look for %s: %s", why, base_status_text(&search.status));
+    base_status_free(&search.status);
     for (size_t i = 0; i < search.pids.len / sizeof(int64_t); i++) {
         int64_t pid = ((const int64_t *)search.pids.data)[i];
-        const char *dir = base_arena_printf(&arena, "/proc/%" PRId64, pid);
+        const char *environment = base_arena_printf(&arena, "/proc/%" PRId64 "/environ", pid);
+        const char *stat = base_arena_printf(&arena, "/proc/%" PRId64 "/stat", pid);
 
         /* Read again, because the pid may belong to another process by now. */
-        if (!proc_read(agent, base_arena_printf(&arena, "%s/environ", dir), &text) ||
-            !is_one(self, &text) ||
-            !proc_read(agent, base_arena_printf(&arena, "%s/stat", dir), &text))
+        if (base_status_drop(proc_read(agent, environment, &text)) != BASE_OK ||
+            !is_one(self, &text) || base_status_drop(proc_read(agent, stat, &text)) != BASE_OK)
             continue;
         if (!known(agent, pid, stat_field(&text, 22)))
             kill_surely(agent, pid, stat_field(&text, 22), why);
@@ -270,8 +249,8 @@ static CH_WAITS void hunt(struct clu_agent *agent,
 
 static bool is_orphan(const void *dir, const struct base_buf *environ_text)
 {
-    return environ_is(environ_text, "STRATA_AGENT_DIR=", dir) &&
-           environ_value(environ_text, "STRATA_TASK=");
+    return environ_is(environ_text, "STRATA_AGENT_DIR", dir) &&
+           *ch_process_variable(environ_text, "STRATA_TASK");
 }
 
 void clu__agent_orphans_kill(struct clu_agent *agent)
@@ -287,11 +266,11 @@ struct rival {
 static bool is_rival(const void *self, const struct base_buf *environ_text)
 {
     const struct rival *rival = self;
-    const char *incarnation = environ_value(environ_text, "STRATA_INCARNATION=");
+    const char *incarnation = ch_process_variable(environ_text, "STRATA_INCARNATION");
 
-    return incarnation && strtoull(incarnation, NULL, 10) < rival->incarnation &&
-           environ_is(environ_text, "STRATA_TASK=", rival->task) &&
-           environ_is(environ_text, "STRATA_CELL_ID=", rival->cell);
+    return *incarnation && strtoull(incarnation, NULL, 10) < rival->incarnation &&
+           environ_is(environ_text, "STRATA_TASK", rival->task) &&
+           environ_is(environ_text, "STRATA_CELL_ID", rival->cell);
 }
 
 void clu__agent_rivals_kill(struct clu_agent_task *task)
@@ -316,7 +295,7 @@ static CH_WAITS void usage_read(struct clu_agent *agent, int64_t pid, struct bas
 
     *ticks = *pages = 0;
     snprintf(path, sizeof(path), "/proc/%" PRId64 "/stat", pid);
-    if (!proc_read(agent, path, text))
+    if (base_status_drop(proc_read(agent, path, text)) != BASE_OK)
         return;
     *ticks = stat_field(text, 14) + stat_field(text, 15);
     *pages = stat_field(text, 24);

@@ -73,6 +73,28 @@ static void run_name_new(struct clu_agent_task *task)
     clu__str_set(&task->run_name, base_bytes_str(text));
 }
 
+/* Tries until /proc says whether the process runs, so that no second one starts beside it. */
+static CH_WAITS struct base_status process_adopt(struct clu_agent_task *task,
+                                                 struct ch_process **process)
+{
+    struct ch_env *env = task->agent->env;
+
+    for (;;) {
+        struct base_status status = ch_process_adopt(env, task->pid, task->start_time, process);
+
+        if (!base_failed(status))
+            status = clu__agent_run_check(task);
+        if (!base_failed(status) || status.code == BASE_NOT_FOUND || ch_cancelled())
+            return status;
+        ch_warn(env, "task " NAME_FMT ": cannot adopt it yet: %s", NAME_ARGS(task),
+                base_status_text(&status));
+        base_status_free(&status);
+        ch_process_free(*process);
+        *process = NULL;
+        ch_sleep_until(env, ch_in(env, CH_S));
+    }
+}
+
 /* Starts or adopts a process of the task, and a fiber that waits for its end. */
 static CH_WAITS struct base_status run_begin(struct life *life, bool adopt)
 {
@@ -84,13 +106,7 @@ static CH_WAITS struct base_status run_begin(struct life *life, bool adopt)
     run->task = task;
     life->began = ch_now(life->env); /* a start that fails must lengthen the backoff too */
     if (adopt) {
-        status = ch_process_adopt(agent->env, task->pid, task->start_time, &run->process);
-        if (!base_failed(status) && !clu__agent_run_is(task)) {
-            ch_process_free(run->process);
-            run->process = NULL;
-            status = base_status_make(BASE_NOT_FOUND, "pid %" PRId64 " is another process now",
-                                      task->pid);
-        }
+        status = process_adopt(task, &run->process);
         if (status.code == BASE_NOT_FOUND)
             clu__agent_run_ended(task);
     } else {

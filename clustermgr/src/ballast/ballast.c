@@ -71,6 +71,8 @@ static void measure(void *arg)
 
     if (stat(ballast->path, &found) == 0)
         ballast->held = (uint64_t)MIN(found.st_size, found.st_blocks * 512);
+    else if (errno != ENOENT)
+        ballast->error = errno;
 }
 
 /* It writes no bytes, so it is quick, and a file system cannot compress them away. */
@@ -97,6 +99,8 @@ static CH_WAITS struct base_status look(struct ch_env *env, const char *folder,
 {
     ballast->path = base_printf("%s/" CLU_BALLAST, folder);
     ch_offload(env, measure, ballast);
+    if (ballast->error)
+        return base_status_errno(ballast->error, ballast->path);
     disk->held = ballast->held;
     return ch_disk_space(env, folder, &disk->total, &disk->available);
 }

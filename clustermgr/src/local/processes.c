@@ -2,26 +2,23 @@
  * cluster's directory, STRATA_MACHINE the machine, STRATA_ROLE the process's role. No list of them
  * is kept anywhere. So the next command finds all that is left, however a command or an agent died.
  * A process without the mark is never touched. */
-#include <dirent.h>
-#include <fcntl.h>
-#include <limits.h>
-#include <poll.h>
 #include <signal.h>
-#include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
-#include <sys/syscall.h>
-#include <unistd.h>
 
+#include "chassis/log.h"
+#include "chassis/process.h"
 #include "clustermgr/host.h"
 #include "clustermgr/local.h"
 
-enum { ENVIRON_MAX = 128 << 10, POLL_MS = 20, LEFT_MS = 5000, KILL_MS = 5000, SWEEP_MS = 2000 };
+enum { POLL_MS = 20, LEFT_MS = 5000, KILL_MS = 5000, SWEEP_MS = 2000 };
 
-struct process {
-    int pid;
-    char role[16];
+struct listing {
+    const struct clu_dir *dir;
+    const char *machine, *role; /* of the processes that are wanted */
+    int *pids;
+    size_t count;
+    bool incomplete;
 };
 
 /* Sleeps between two looks. False: the deadline has passed, or the fiber is cancelled. */
@@ -29,34 +26,6 @@ static CH_WAITS bool poll_wait(const struct clu_dir *dir, int64_t ms, ch_time de
 {
     return ch_now(dir->env) < deadline &&
            ch_sleep_until(dir->env, ch_in(dir->env, ms * CH_MS)) == CH_TIMEOUT;
-}
-
-static size_t proc_read(const char *pid, const char *name, char *out, size_t size)
-{
-    char path[300];
-    size_t len = 0;
-    ssize_t got;
-    int fd;
-
-    snprintf(path, sizeof(path), "/proc/%s/%s", pid, name);
-    fd = open(path, O_RDONLY | O_CLOEXEC);
-    if (fd < 0)
-        return 0;
-    while (len < size - 1 && (got = read(fd, out + len, size - 1 - len)) > 0)
-        len += (size_t)got;
-    close(fd);
-    out[len] = '\0';
-    return len;
-}
-
-static const char *variable(const char *environ_text, size_t len, const char *name)
-{
-    size_t name_len = strlen(name);
-
-    for (const char *at = environ_text; at < environ_text + len; at += strlen(at) + 1)
-        if (strncmp(at, name, name_len) == 0 && at[name_len] == '=')
-            return at + name_len + 1;
-    return "";
 }
 
 /* One directory has many paths: by "..", or by a link. One that was deleted has only its path. */
@@ -69,80 +38,62 @@ static bool same_directory(const char *a, const char *b)
 }
 
 /* Whether the path leads the process to another directory than us, as it does in a container. */
-static bool sees_other_directory(const char *pid, const char *path)
+static bool sees_other_directory(int pid, const char *path, struct base_arena *arena)
 {
-    char theirs[PATH_MAX];
+    const char *theirs = base_arena_printf(arena, "/proc/%d/root%s", pid, path);
     struct stat x, y;
 
-    snprintf(theirs, sizeof(theirs), "/proc/%s/root%s", pid, path);
     return stat(theirs, &x) == 0 &&
            (stat(path, &y) != 0 || x.st_dev != y.st_dev || x.st_ino != y.st_ino);
 }
 
-/* Whether the process has ended and its parent has not waited for it yet. */
-static bool zombie(const char *pid)
+static void process_consider(void *self, int64_t pid, const struct base_buf *environment)
 {
-    char stat[512];
-    const char *bracket;
+    struct listing *list = self;
+    const char *path = ch_process_variable(environment, "STRATA_CELL_DIR");
+    const char *machine = ch_process_variable(environment, "STRATA_MACHINE");
+    const char *role = *ch_process_variable(environment, "STRATA_TASK")
+                           ? "task"
+                           : ch_process_variable(environment, "STRATA_ROLE");
 
-    if (proc_read(pid, "stat", stat, sizeof(stat)) == 0)
-        return true;
-    bracket = strrchr(stat, ')');
-    return bracket && (bracket[2] == 'Z' || bracket[2] == 'X');
+    if (!*role || (*list->role && strcmp(role, list->role) != 0) ||
+        (list->machine && strcmp(machine, list->machine) != 0) ||
+        !same_directory(path, list->dir->path) ||
+        sees_other_directory((int)pid, path, list->dir->arena))
+        return;
+    BASE_GROW(list->dir->arena, list->pids, list->count);
+    list->pids[list->count++] = (int)pid;
 }
 
-static struct process *processes_list(const struct clu_dir *dir, const char *machine, size_t *count)
+static struct listing processes_list(const struct clu_dir *dir, const char *machine,
+                                     const char *role)
 {
-    DIR *proc = opendir("/proc");
-    struct dirent *entry;
-    struct process *all = NULL;
-    char *text = base_malloc(ENVIRON_MAX);
+    struct listing list = { dir, machine, role };
+    struct base_status status = ch_process_each(process_consider, &list);
 
-    *count = 0;
-    while (proc && (entry = readdir(proc))) {
-        struct process process = { .pid = atoi(entry->d_name) };
-        size_t len;
-
-        if (process.pid <= 0 || process.pid == getpid())
-            continue;
-        len = proc_read(entry->d_name, "environ", text, ENVIRON_MAX);
-        const char *path = variable(text, len, "STRATA_CELL_DIR");
-        if (len == 0 || !same_directory(path, dir->path) ||
-            sees_other_directory(entry->d_name, path) || zombie(entry->d_name))
-            continue;
-        snprintf(process.role, sizeof(process.role), "%s",
-                 *variable(text, len, "STRATA_TASK") ? "task" : variable(text, len, "STRATA_ROLE"));
-        if (!*process.role ||
-            (machine && strcmp(machine, variable(text, len, "STRATA_MACHINE")) != 0))
-            continue;
-        BASE_GROW(dir->arena, all, *count);
-        all[(*count)++] = process;
-    }
-    if (proc)
-        closedir(proc);
-    free(text);
-    return all;
+    list.incomplete = base_failed(status);
+    if (list.incomplete)
+        ch_error(dir->env, "cannot list the cluster's processes: %s", base_status_text(&status));
+    base_status_free(&status);
+    return list;
 }
 
+/* An error counts as a process, because callers move or delete files when none runs. */
 size_t clu_processes_count(const struct clu_dir *dir, const char *machine, const char *role)
 {
-    size_t count, matching = 0;
-    const struct process *all = processes_list(dir, machine, &count);
+    struct listing list = processes_list(dir, machine, role);
 
-    for (size_t i = 0; i < count; i++)
-        matching += !*role || strcmp(all[i].role, role) == 0;
-    return matching;
+    return list.count + list.incomplete;
 }
 
 size_t clu_processes_signal(const struct clu_dir *dir, const char *machine, const char *role,
                             int signal)
 {
-    size_t count, signalled = 0;
-    const struct process *all = processes_list(dir, machine, &count);
+    struct listing list = processes_list(dir, machine, role);
+    size_t signalled = 0;
 
-    for (size_t i = 0; i < count; i++)
-        if (!*role || strcmp(all[i].role, role) == 0)
-            signalled += kill(all[i].pid, signal) == 0;
+    for (size_t i = 0; i < list.count; i++)
+        signalled += kill(list.pids[i], signal) == 0;
     return signalled;
 }
 
@@ -155,17 +106,6 @@ bool clu_processes_wait_gone(const struct clu_dir *dir, const char *machine, con
         if (!poll_wait(dir, POLL_MS, deadline))
             return false;
     return true;
-}
-
-/* A dying process loses its mark first, and its ports and locks with its last thread. */
-static bool has_ended(int pid)
-{
-    struct pollfd watch = { .fd = (int)syscall(SYS_pidfd_open, pid, 0), .events = POLLIN };
-    bool ended = watch.fd < 0 || poll(&watch, 1, 0) > 0;
-
-    if (watch.fd >= 0)
-        close(watch.fd);
-    return ended;
 }
 
 /* A killed process stays in its cgroup for a moment after it has left the list of processes. */
@@ -190,8 +130,8 @@ static CH_WAITS void cgroups_sweep(const struct clu_dir *dir, const char *machin
 bool clu_processes_end(const struct clu_dir *dir, const char *machine, bool at_once)
 {
     ch_time deadline;
-    size_t count, left;
-    const struct process *all = processes_list(dir, machine, &count);
+    size_t left;
+    struct listing list = processes_list(dir, machine, "");
 
     if (!at_once && clu_processes_signal(dir, machine, "", SIGTERM) > 0)
         clu_processes_wait_gone(dir, machine, "", LEFT_MS);
@@ -201,8 +141,9 @@ bool clu_processes_end(const struct clu_dir *dir, const char *machine, bool at_o
         clu_processes_signal(dir, machine, "", SIGKILL);
     } while (!clu_processes_wait_gone(dir, machine, "", 200) && ch_now(dir->env) < deadline &&
              !ch_cancelled());
-    for (size_t i = 0; i < count; i++)
-        while (!has_ended(all[i].pid) && poll_wait(dir, 10, deadline))
+    /* A dying process loses its mark first, and its ports and locks with its last thread. */
+    for (size_t i = 0; i < list.count; i++)
+        while (!ch_process_has_ended(list.pids[i]) && poll_wait(dir, 10, deadline))
             continue;
     left = clu_processes_count(dir, machine, "");
     cgroups_sweep(dir, machine);
