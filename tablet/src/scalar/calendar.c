@@ -131,8 +131,12 @@ struct sql_zone sql_zone(struct sql_work *work, struct base_bytes text)
     if (sql_zone_rules_find("Etc/UTC", strlen("Etc/UTC")))
         sql_fail(work, BASE_OUT_OF_RANGE,
                  "Invalid time zone: \"%s\". Give a name such as Europe/Berlin, or an offset such "
-                 "as -08:00",
-                 sql_show(work, text));
+                 "as -08:00%s",
+                 sql_show(work, text),
+                 sql_zone_rules_find("US/Pacific", strlen("US/Pacific"))
+                     ? ""
+                     : ". Older names such as US/Pacific need the package tzdata-legacy on the "
+                       "server's machine");
     else
         sql_fail(work, BASE_UNIMPLEMENTED,
                  "The time zone \"%s\" is unknown, because the server's machine has no time zone "

@@ -24,18 +24,24 @@ a-header   one   header   strata-header.h
 a-library  one   library  strata-library
 a-luxury   one?  command  strata-luxury
 a-shell    one   command  bash 3
+a-module   new   module   strata-module 2
 another    two   command  strata-other
 TABLE
 tool() { printf '#!/bin/sh\necho "tool %s"\n' "$2" >"own/$1" && chmod +x "own/$1"; }
-tool strata-old 3.9.1
 refuses 'the command strata-old 3.10 or later' tools/need one
 [ "$(awk '/^  the / {print $NF}' <<<"$output" | xargs)" = 'a-tool a-version a-module a-header a-library a-luxury' ] ||
   fail "the list is wrong: $output"
 
 tool strata-tool 1.0
-tool strata-old 3.10.0
 printf 'Name: m\nDescription: m\nVersion: 1\n' >own/strata-module.pc
 touch own/strata-header.h
 ar rc own/libstrata-library.a
+tool strata-old 3.9.1
+refuses "too old: $PWD/own/strata-old has version 3.9.1, and Strata needs 3.10 or later" tools/need one
+[[ ! $output =~ Install ]] || fail "it asks for a tool that is there: $output"
+output=$(tools/need 'one?' 2>&1) || fail "an optional tool may be old"
+[[ $output =~ 'too old' ]] || fail "an optional tool is too old in silence"
+refuses "too old: $PWD/own/strata-module.pc has version 1, and Strata needs 2 or later" tools/need new
+tool strata-old 3.10.0
 tools/need one 'two?' || fail "only optional things are missing"
 refuses 'strata-other' tools/need one two

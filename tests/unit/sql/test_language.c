@@ -2,6 +2,7 @@
  * takes more than its share of stack, memory or time. */
 #include <ctype.h>
 #include <stdlib.h>
+#include <unistd.h>
 
 #include "aggregate/aggregate.h"
 #include "bed.h"
@@ -51,6 +52,21 @@ Test(sql_language, a_server_without_tzdata_says_so)
         "UNIMPLEMENTED: The time zone \"Europe/Berlin\" is unknown, because the server's machine "
         "has no time zone data");
     expect("SELECT STRING(CURRENT_TIMESTAMP, '+01')", "'2023-11-14 23:13:20+01';");
+    bed_destroy(&bed);
+}
+
+Test(sql_language, a_server_without_the_older_zone_names_says_where_they_are)
+{
+    char zones[] = "/tmp/strata-zones-XXXXXX";
+    bed_init(&bed);
+    cr_assert(mkdtemp(zones));
+    const char *link = base_arena_printf(&bed.arena, "%s/Etc", zones);
+    cr_assert_eq(symlink("/usr/share/zoneinfo/Etc", link), 0);
+    setenv("TZDIR", zones, true);
+    cr_expect(strstr(bed_query(&bed, base_bytes_str("SELECT CURRENT_DATE('US/Pacific')")),
+                     "tzdata-legacy"));
+    unlink(link);
+    rmdir(zones);
     bed_destroy(&bed);
 }
 
