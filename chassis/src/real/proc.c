@@ -107,6 +107,19 @@ uint64_t ch__resident_bytes(void)
     return second_number("/proc/self/statm") * (uint64_t)sysconf(_SC_PAGESIZE);
 }
 
+uint64_t ch__cgroup_bytes(const char *stat_path)
+{
+    uint64_t bytes = 0;
+    char key[64], value[32];
+    FILE *file = fopen(stat_path, "re");
+    while (file && !bytes && fscanf(file, "%63s %31s", key, value) == 2)
+        if (strcmp(key, "anon") == 0 || strcmp(key, "total_rss") == 0)
+            bytes = strtoull(value, NULL, 10);
+    if (file)
+        fclose(file);
+    return bytes;
+}
+
 uint64_t ch__starved_ns(void)
 {
     return second_number("/proc/thread-self/schedstat");

@@ -14,6 +14,8 @@ struct base_status ch__proc_stat(int64_t pid, struct ch__proc_stat *stat) BASE_M
 /* ---- this process. Each gives 0 if the kernel does not say ---- */
 
 uint64_t ch__resident_bytes(void);
+/* What the processes of a cgroup of either version use, without the page cache. */
+uint64_t ch__cgroup_bytes(const char *stat_path);
 /* How long the calling thread has waited for a core. */
 uint64_t ch__starved_ns(void);
 

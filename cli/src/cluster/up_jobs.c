@@ -2,6 +2,7 @@
  * three commands resolve its variants alike. */
 #include "up_jobs.h"
 
+#include <errno.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
@@ -88,7 +89,7 @@ static const char *jobs_dir(struct cli *cli)
                             base_arena_printf(&cli->arena, "%s/jobs", cli->bin_dir) };
 
     for (size_t i = 0; i < sizeof(tries) / sizeof(tries[0]); i++)
-        if (tries[i] && *tries[i] && access(tries[i], R_OK) == 0)
+        if (tries[i] && *tries[i] && (access(tries[i], F_OK) == 0 || errno != ENOENT))
             return tries[i];
     return NULL;
 }
@@ -103,6 +104,8 @@ static CH_WAITS struct base_status job_load(struct cli *cli, const char *path,
     const char *command = cli_str(cli, spec->command);
     if (*command != '/' &&
         access(base_arena_printf(&cli->arena, "%s/%s", cli->bin_dir, command), X_OK) != 0) {
+        if (errno != ENOENT)
+            return base_status_wrap(base_status_errno(errno, command), "%s", cli->bin_dir);
         fprintf(stderr, "job %s is left out: there is no binary %s beside strata\n",
                 cli_str(cli, spec->name), command);
         return BASE_STATUS_OK;

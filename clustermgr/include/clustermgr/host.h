@@ -28,6 +28,8 @@ struct clu_host {
 };
 /* `proc` is "/proc/self", except in tests. The texts live in `arena`. */
 struct clu_host clu_host_detect(const char *proc, struct base_arena *arena);
+/* The directory of the cgroup whose limit memory_bytes is. NULL: it is the hardware's. */
+const char *clu_host_container(const struct clu_host *host, struct base_arena *arena);
 /* How much of memory_bytes is in use now. The page cache does not count. */
 uint64_t clu_host_memory_used(const struct clu_host *host, struct base_arena *arena);
 

@@ -76,6 +76,8 @@ struct clu_agent_task {
 
 /* The machine as agent_host.c found it at the start. */
 struct clu_agent_host {
+    uint64_t detected_bytes; /* memory of the host or container; 0: --memory overrides it */
+    const char *container;   /* the value of CH_CONTAINER */
     struct base_arena arena;
     uint64_t cpu_millis, memory_bytes, disk_bytes; /* that tasks may ask for */
     uint32_t port_first, port_last, port_next;     /* 0: tasks take any port */
@@ -182,7 +184,7 @@ const char *clu__agent_master_at(struct clu_agent *agent, const char *host,
                                  struct base_arena *arena);
 /* The most memory that the task can get, or that its job allows it. */
 uint64_t clu__agent_memory_limit(const struct clu_agent_task *task);
-/* The memory by which the task sizes its caches (chassis/config.h). 0: it is unknown. */
+/* The memory by which the task sizes its caches (chassis/config.h). */
 uint64_t clu__agent_memory_share(const struct clu_agent_task *task);
 /* Makes the task's cgroup. Returns `cgroups` for its ch_process_spec. */
 const char **clu__agent_limits_prepare(struct clu_agent_task *task, struct base_arena *arena);

@@ -16,6 +16,8 @@ enum {
     SYSTEM_SHARE =
         16,          /* one part in so many of the memory is for kernel, agent and clustermaster */
     LOCAL_TASKS = 3, /* of a job with caches, in a local cluster of the default size */
+    SMALL_HOST_MIB = 12 << 10,
+    USUAL_RESERVATION_MIB = 1024, /* the largest in jobs/ */
     DIAL_MS = 100,
     REMOVE_TRIES = 50,
     REMOVE_MS = 10
@@ -46,23 +48,50 @@ static void limits_open(struct clu_agent *agent, const struct clu_host *found)
     base_status_free(&status);
 }
 
+/* A local machine of the default size offers its memory only so that all tasks are placed. */
+static bool is_nominal(const struct clu_agent *agent)
+{
+    return !getenv("STRATA_CREDENTIALS") && agent->config->memory == (uint64_t)CLU_NOMINAL_GIB
+                                                                         << 30;
+}
+
+/* Of all machines of a local cluster together. 0: this is another kind of cluster. */
+static uint64_t local_memory(void)
+{
+    const char *text = getenv(CLU_LOCAL_MEMORY);
+
+    return text ? strtoull(text, NULL, 10) : 0;
+}
+
+static const char *container_text(const struct clu_host *found, struct base_arena *arena)
+{
+    const char *cgroup = clu_host_container(found, arena);
+
+    if (!cgroup || found->memory_bytes >> 20 > SMALL_HOST_MIB)
+        return "";
+    return base_arena_printf(arena, "%" PRIu64 ":%s/memory.stat", found->memory_bytes, cgroup);
+}
+
 struct base_status clu__agent_host_open(struct clu_agent *agent)
 {
     const struct clu_agent_config *config = agent->config;
     struct clu_agent_host *host = &agent->host;
     struct clu_host found = { 0 };
     const char **disks = NULL;
+    bool detects = !config->memory || is_nominal(agent);
 
     BASE_TRY(clu_disks_parse(config->disks, &host->arena, &disks));
     host->disks = disks;
     if (*config->ports)
         BASE_TRY(clu_ports_parse(config->ports, &host->port_first, &host->port_last));
     host->port_next = host->port_first;
-    if (config->cpu_millis <= 0 || !config->memory || config->limits)
+    if (config->cpu_millis <= 0 || detects || config->limits || local_memory())
         found = clu_host_detect("/proc/self", &host->arena);
     host->cpu_millis = config->cpu_millis > 0 ? (uint64_t)config->cpu_millis : found.cpu_millis;
     host->memory_bytes =
         config->memory ? config->memory : found.memory_bytes - found.memory_bytes / SYSTEM_SHARE;
+    host->container = container_text(&found, &host->arena);
+    host->detected_bytes = detects ? found.memory_bytes : 0;
     host->disk_bytes = config->disk ? config->disk : disk_size(agent, agent->dir);
     for (; !config->disk && *disks; disks++)
         host->disk_bytes += disk_size(agent, *disks);
@@ -193,32 +222,40 @@ static struct clu_limits limits_of(const struct clu_agent_task *task)
 /* A job's tasks divide three quarters of the host. Their caches take under half of that. */
 static uint64_t local_share(const struct clu_agent_task *task)
 {
-    const char *text = getenv(CLU_LOCAL_MEMORY);
-    uint64_t host = text ? strtoull(text, NULL, 10) : 0;
+    return local_memory() / 4 * 3 / MAX(LOCAL_TASKS, task->assignment->spec->tasks);
+}
 
-    return MIN(host / 4 * 3 / MAX(LOCAL_TASKS, task->assignment->spec->tasks),
-               clu__agent_memory_limit(task));
+/* A small host is full long before one task has the default limit. So tasks refuse load at this
+ * lower limit, which the kernel does not enforce. UINT64_MAX: the host is large, or an operator has
+ * sized the machine or the job. */
+static uint64_t small_host_limit(const struct clu_agent_task *task)
+{
+    uint64_t host = task->agent->host.detected_bytes;
+
+    if (!host || host >> 20 > SMALL_HOST_MIB || task->assignment->spec->memory_limit ||
+        limits_of(task).memory_bytes >> 20 > USUAL_RESERVATION_MIB)
+        return UINT64_MAX;
+    return local_memory() ? local_share(task) : host / 2;
 }
 
 /* Caches keep their size until the task restarts, so they leave room for the tasks that a higher
  * feature level will bring. A local machine of the default size goes by its host instead. */
 uint64_t clu__agent_memory_share(const struct clu_agent_task *task)
 {
-    const struct clu_agent *agent = task->agent;
-    bool nominal =
-        !getenv("STRATA_CREDENTIALS") && agent->config->memory == (uint64_t)CLU_NOMINAL_GIB << 30;
+    uint64_t share = limits_at(task, CLU_PER_MACHINE_LEVEL).memory_max;
 
-    if (nominal && !task->assignment->spec->memory_limit)
-        return local_share(task);
-    return MIN(limits_at(task, CLU_PER_MACHINE_LEVEL).memory_max, agent->host.memory_bytes);
+    if (is_nominal(task->agent) && !task->assignment->spec->memory_limit)
+        share = local_memory() ? local_share(task) : (uint64_t)CH_USUAL_SHARE_MIB << 20;
+    return MIN(share, clu__agent_memory_limit(task));
 }
 
 uint64_t clu__agent_memory_limit(const struct clu_agent_task *task)
 {
     const struct clu_agent *agent = task->agent;
     bool has_own = agent->host.limited || task->assignment->spec->memory_limit;
+    uint64_t most = MIN(agent->host.memory_bytes, small_host_limit(task));
 
-    return MIN(has_own ? limits_of(task).memory_max : UINT64_MAX, agent->host.memory_bytes);
+    return has_own ? MIN(limits_of(task).memory_max, most) : most;
 }
 
 const char **clu__agent_limits_prepare(struct clu_agent_task *task, struct base_arena *arena)
@@ -308,7 +345,8 @@ struct clu_agent_process *clu__agent_processes(struct clu_agent *agent, struct b
         next->job = clu_str(arena, task->assignment->spec->name);
         next->name = base_arena_printf(arena, "%s/%" PRIu32, next->job, task->assignment->index);
         next->address = base_arena_strdup(arena, task->endpoint);
-        next->memory_max = agent->host.limited ? limits_of(task).memory_max : UINT64_MAX;
+        next->memory_max =
+            agent->host.limited ? limits_of(task).memory_max : small_host_limit(task);
     }
     *count = (size_t)(next - all);
     return all;

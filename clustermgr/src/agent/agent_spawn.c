@@ -7,6 +7,7 @@
 #include "agent.h"
 #include "chassis/event.h"
 #include "chassis/handoff.h"
+#include "chassis/memory.h"
 
 struct places {
     const char *program, *disk, *data_dir, *port_file, *log;
@@ -98,7 +99,7 @@ static const char **argv_make(const struct clu_agent_task *task, const struct pl
 static const char **environment_make(const struct clu_agent_task *task, struct base_arena *arena)
 {
     const CLU_PB(JobSpec) *spec = task->assignment->spec;
-    const char **environment = BASE_NEW_ARRAY(arena, const char *, spec->n_environment + 10);
+    const char **environment = BASE_NEW_ARRAY(arena, const char *, spec->n_environment + 11);
     size_t n = 0;
 
     environment[n++] = base_arena_printf(arena, "STRATA_TASK=%s/%" PRIu32, job_of(task, arena),
@@ -115,6 +116,7 @@ static const char **environment_make(const struct clu_agent_task *task, struct b
         base_arena_printf(arena, "STRATA_MEMORY_LIMIT=%" PRIu64, clu__agent_memory_limit(task));
     environment[n++] =
         base_arena_printf(arena, CH_MEMORY_SHARE "=%" PRIu64, clu__agent_memory_share(task));
+    environment[n++] = base_arena_printf(arena, CH_CONTAINER "=%s", task->agent->host.container);
     for (size_t i = 0; i < spec->n_environment; i++)
         environment[n++] = clu_str(arena, spec->environment[i]);
     environment[n] = NULL;

@@ -121,9 +121,10 @@ bool clu_cgroups_sweep(const char *dir)
 
         *prefix++ = '\0';
         folder = opendir(line);
-        for (struct dirent *entry; folder && (entry = readdir(folder));)
+        for (struct dirent *entry; folder && (errno = 0, entry = readdir(folder));)
             if (strncmp(entry->d_name, prefix, strlen(prefix)) == 0)
                 gone &= unlinkat(dirfd(folder), entry->d_name, AT_REMOVEDIR) == 0 || errno != EBUSY;
+        gone &= errno == 0 || errno == ENOENT; /* of opendir or readdir */
         if (folder)
             closedir(folder);
     }

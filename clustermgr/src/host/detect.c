@@ -17,6 +17,8 @@ char *clu__host_read(const char *folder, const char *name, struct base_arena *ar
 
     for (int c; file && (c = getc(file)) != EOF;)
         base_buf_put_u8(&bytes, (uint8_t)(c ? c : '\n'));
+    if (file && ferror(file)) /* a part of a number would be another number */
+        base_buf_clear(&bytes);
     if (file)
         fclose(file);
     text = base_buf_keep_str(arena, &bytes);
@@ -39,6 +41,23 @@ static const char *path_find(const char *proc, const char *controller, struct ba
     return NULL;
 }
 
+/* Takes the next field of a line of mountinfo, in which "\040" stands for a space. */
+static const char *field_take(char **line)
+{
+    char *field = strsep(line, " "), *to = field;
+
+    if (!field)
+        return "";
+    for (const char *from = field; *from; to++) {
+        bool escaped = *from == '\\' && strspn(from + 1, "01234567") >= 3;
+
+        *to = (char)(escaped ? (from[1] & 3) << 6 | (from[2] & 7) << 3 | (from[3] & 7) : *from);
+        from += escaped ? 4 : 1;
+    }
+    *to = '\0';
+    return field;
+}
+
 /* A line of mountinfo is "ID PARENT DEVICE ROOT MOUNT ... - TYPE SOURCE OPTIONS". In a container
  * ROOT may be the container's own cgroup. */
 static void cgroup_find(struct clu_host *host, int which, const char *proc,
@@ -50,13 +69,14 @@ static void cgroup_find(struct clu_host *host, int which, const char *proc,
 
     while (path && (line = strsep(&rest, "\n"))) {
         const char *tail = strstr(line, v1 ? " - cgroup " : " - cgroup2 ");
-        char root[1024], mount[1024];
-        size_t len;
 
-        if (!tail || (v1 && !list_has(strrchr(tail, ' ') + 1, name, arena)) ||
-            sscanf(line, "%*s %*s %*s %1023s %1023s", root, mount) != 2)
+        if (!tail || (v1 && !list_has(strrchr(tail, ' ') + 1, name, arena)))
             continue;
-        len = root[1] ? strlen(root) : 0;
+        for (int skipped = 0; skipped < 3; skipped++)
+            field_take(&line);
+        const char *root = field_take(&line), *mount = field_take(&line);
+        size_t len = strcmp(root, "/") == 0 ? 0 : strlen(root);
+
         if (strncmp(path, root, len) != 0 || (path[len] && path[len] != '/'))
             continue;
         host->cgroups[which].mount = base_arena_strdup(arena, mount);
@@ -64,6 +84,15 @@ static void cgroup_find(struct clu_host *host, int which, const char *proc,
             base_arena_printf(arena, "%s%s", mount, path[1] ? path + len : "");
         host->cgroups[which].v2 = !v1;
     }
+}
+
+/* The number behind `key` at the start of a line; 0: there is none. */
+static uint64_t field_of(const char *text, const char *key, struct base_arena *arena)
+{
+    const char *line =
+        strstr(base_arena_printf(arena, "\n%s", text), base_arena_printf(arena, "\n%s", key));
+
+    return line ? strtoull(line + 1 + strlen(key), NULL, 10) : 0;
 }
 
 /* The limit of one cgroup. Not positive: it has none ("max", "-1"). */
@@ -95,41 +124,52 @@ static uint64_t least_limit(const struct clu_host *host, int which, uint64_t lea
     return least;
 }
 
+static uint64_t physical_bytes(void)
+{
+    return (uint64_t)sysconf(_SC_PHYS_PAGES) * (uint64_t)sysconf(_SC_PAGESIZE);
+}
+
 struct clu_host clu_host_detect(const char *proc, struct base_arena *arena)
 {
     struct clu_host host = { 0 };
     cpu_set_t set;
     long cores = sched_getaffinity(0, sizeof(set), &set) == 0 ? CPU_COUNT(&set)
                                                               : sysconf(_SC_NPROCESSORS_ONLN);
-    uint64_t memory = (uint64_t)sysconf(_SC_PHYS_PAGES) * (uint64_t)sysconf(_SC_PAGESIZE);
 
     cgroup_find(&host, CLU_CPU, proc, arena);
     cgroup_find(&host, CLU_MEMORY, proc, arena);
     host.cpu_millis = least_limit(&host, CLU_CPU, (uint64_t)cores * 1000, arena);
-    host.memory_bytes = least_limit(&host, CLU_MEMORY, memory, arena);
+    host.memory_bytes = least_limit(&host, CLU_MEMORY, physical_bytes(), arena);
+    if (host.cgroups[CLU_MEMORY].folder) { /* version 1 also tells of cgroups above the mount */
+        uint64_t memory =
+            field_of(clu__host_read(host.cgroups[CLU_MEMORY].folder, "memory.stat", arena),
+                     "hierarchical_memory_limit ", arena);
+        if (memory > 0 && memory < host.memory_bytes)
+            host.memory_bytes = memory;
+    }
     return host;
 }
 
-/* The number behind `key` at the start of a line; 0: there is none. */
-static uint64_t field_of(const char *text, const char *key, struct base_arena *arena)
+const char *clu_host_container(const struct clu_host *host, struct base_arena *arena)
 {
-    const char *line =
-        strstr(base_arena_printf(arena, "\n%s", text), base_arena_printf(arena, "\n%s", key));
+    if (!host->cgroups[CLU_MEMORY].folder || host->memory_bytes >= physical_bytes())
+        return NULL;
+    char *folder = base_arena_strdup(arena, host->cgroups[CLU_MEMORY].folder);
 
-    return line ? strtoull(line + 1 + strlen(key), NULL, 10) : 0;
+    while (strlen(folder) > strlen(host->cgroups[CLU_MEMORY].mount) &&
+           limit_read(CLU_MEMORY, host->cgroups[CLU_MEMORY].v2, folder, arena) !=
+               (long long)host->memory_bytes)
+        *strrchr(folder, '/') = '\0';
+    return folder;
 }
 
 uint64_t clu_host_memory_used(const struct clu_host *host, struct base_arena *arena)
 {
-    const char *own = host->cgroups[CLU_MEMORY].folder, *all;
-    bool v2 = host->cgroups[CLU_MEMORY].v2;
+    const char *container = clu_host_container(host, arena), *all;
 
-    for (char *folder = own ? base_arena_strdup(arena, own) : NULL;
-         folder && strlen(folder) >= strlen(host->cgroups[CLU_MEMORY].mount);
-         *strrchr(folder, '/') = '\0')
-        if (limit_read(CLU_MEMORY, v2, folder, arena) == (long long)host->memory_bytes)
-            return field_of(clu__host_read(folder, "memory.stat", arena),
-                            v2 ? "anon " : "total_rss ", arena);
+    if (container)
+        return field_of(clu__host_read(container, "memory.stat", arena),
+                        host->cgroups[CLU_MEMORY].v2 ? "anon " : "total_rss ", arena);
     all = clu__host_read("/proc", "meminfo", arena);
     return (field_of(all, "MemTotal:", arena) - field_of(all, "MemAvailable:", arena)) << 10;
 }

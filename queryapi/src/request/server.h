@@ -55,7 +55,8 @@ struct qry_server {
     struct ch_gate gate;      /* the sweeper, index builds */
     struct ch_naming *naming; /* NULL: none */
     struct ch_server *rpc;
-    struct ch_sem commit_bytes;        /* QRY_COMMITS_BYTES */
+    size_t commit_bytes_max;           /* QRY_COMMITS_BYTES, or less in a small task */
+    struct ch_sem commit_bytes;        /* of commit_bytes_max */
     struct ch_mutex commit_turns[256]; /* to wait for those, by a hash of the project */
     struct ch_sem large_reads;         /* QRY_LARGE_READS */
     size_t memory;                     /* the sum of the requests' */

@@ -323,8 +323,8 @@ struct base_status qry_commit(struct qry_request *request, void *message, void *
                                 .start = base_arena_mark(request->arena) };
     struct base_status status = check_request(c.in);
     bool with = c.in->transaction_selector_case == SELECTOR(TRANSACTION);
-    size_t bytes = bytes_needed(c.in);
-    bytes = bytes < QRY_COMMIT_SMALL ? 0 : bytes < QRY_COMMITS_BYTES ? bytes : QRY_COMMITS_BYTES;
+    size_t bytes = bytes_needed(c.in), most = request->server->commit_bytes_max;
+    bytes = bytes < QRY_COMMIT_SMALL ? 0 : bytes < most ? bytes : most;
     if (!base_failed(status) && bytes)
         status = ch_outcome_status(CH_TRACE_WAIT("memory for commits", take_bytes(request, bytes)),
                                    "wait for other large commits: nothing was done");

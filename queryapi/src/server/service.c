@@ -312,7 +312,8 @@ static void init(struct qry_server *server, const struct ch_service_start *start
     server->txn = txn_client_new(start->env, &options);
     qry_transactions_init(&server->transactions, start->env, task);
     ch_gate_init(&server->gate, start->env, "queryserver");
-    ch_sem_init(&server->commit_bytes, QRY_COMMITS_BYTES);
+    server->commit_bytes_max = ch_memory_share(start->env, 8, QRY_COMMITS_BYTES);
+    ch_sem_init(&server->commit_bytes, server->commit_bytes_max);
     ch_sem_init(&server->large_reads, QRY_LARGE_READS);
     server->entity_bytes = 4096;
     server->config = config;

@@ -3,6 +3,7 @@
 
 #include <stdlib.h>
 
+#include "chassis/memory.h"
 #include "chassis/usage.h"
 #include "chassis/version.h"
 #include "engine/rewrite.h"
@@ -63,7 +64,7 @@ static struct base_status start(const struct ch_service_start *how, void **self)
     struct compactor *compactor = *self = base_calloc(1, sizeof(*compactor));
     tab_shelf_init(&compactor->shelf, how->env, blk_client_new(how->env, &blk),
                    (struct tab_shelf_limits){ 0 });
-    compactor->shelf.ahead.bytes_max = AHEAD_BYTES;
+    compactor->shelf.ahead.bytes_max = ch_memory_share(how->env, 16, AHEAD_BYTES);
     compactor->rpc = how->server;
     compactor->jobs = ch_gauge(how->env, "strata_compactor_jobs", "", "Running compactions");
     ch_usage_serves_writers(how->env);

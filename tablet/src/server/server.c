@@ -487,8 +487,8 @@ static const struct ch_config_key keys[] = {
                    "auto", "cache for in-memory families", 128, 16),
     CH_CONFIG_AUTO(tab_server_config, shelf.index_bytes, "index-cache-bytes", CH_CONFIG_SIZE,
                    "auto", "cache for SSTable indexes and Bloom filters", 192, 16),
-    CH_CONFIG(tab_server_config, query_bytes, "query-bytes", CH_CONFIG_SIZE, "128MiB",
-              "memory of all SQL queries; beyond it a query is refused"),
+    CH_CONFIG_AUTO(tab_server_config, query_bytes, "query-bytes", CH_CONFIG_SIZE, "auto",
+                   "memory of all SQL queries; beyond it a query is refused", 512, 1, 128),
     { "compactions", CH_CONFIG_INT, offsetof(struct tab_server_config, compactions), "2",
       "concurrent compactions, plus one for a tablet with too many files", 1, 16 },
     CH_CONFIG_LIVE(tab_server_config, compaction_bytes_per_s, "compaction-bytes-per-second",
@@ -502,9 +502,10 @@ static const struct ch_config_key keys[] = {
               "32MiB", "size at which a METADATA tablet splits"),
     CH_CONFIG_LIVE(tab_server_config, busy_requests, "busy-requests-per-second", CH_CONFIG_INT, "0",
                    "request rate that counts as full load; 0: only CPU time counts"),
-    CH_CONFIG(
-        tab_server_config, large_rows_bytes, "large-rows-bytes", CH_CONFIG_SIZE, "128MiB",
-        "memory for rows over 1 MiB in replies; one row at a time may exceed it, by up to 256 MiB"),
+    CH_CONFIG_AUTO(
+        tab_server_config, large_rows_bytes, "large-rows-bytes", CH_CONFIG_SIZE, "auto",
+        "memory for rows over 1 MiB in replies; one row at a time may exceed it, by up to 256 MiB",
+        128, 1, 128),
 };
 
 const struct ch_service_def tab_tabletserver_def = {

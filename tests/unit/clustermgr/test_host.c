@@ -63,6 +63,18 @@ Test(host, version_1_in_a_container)
     cr_assert(host.cpu_millis == 250 && host.memory_bytes == 2000000);
 }
 
+Test(host, version_1_with_a_limit_above_a_mount_whose_path_is_escaped)
+{
+    shell("mkdir 'a b'; printf '%s\\n' '1:memory:/pod\\x2d1' >cgroup;"
+          "printf '1 2 0:4 %s %s ro - cgroup cgroup memory' '/pod\\134x2d1' $PWD/'a\\040b' "
+          ">mountinfo;"
+          "printf 'hierarchical_memory_limit 3000000\\ntotal_rss 7\\n' >'a b/memory.stat'");
+    struct clu_host host = clu_host_detect(dir, &arena);
+
+    cr_assert_eq(host.memory_bytes, 3000000);
+    cr_assert_eq(clu_host_memory_used(&host, &arena), 7);
+}
+
 Test(host, without_cgroups_the_hardware_counts)
 {
     struct clu_host host = clu_host_detect(dir, &arena);

@@ -214,8 +214,9 @@ static bool adds(const struct txn__logged *txn)
 /* Deletes too, when the data table has come to a stop, and memory is full of what it lacks. */
 static bool has_no_space(const struct txn__lead *lead, const struct txn__op *op)
 {
-    return base_failed(lead->full) && ((adds(&op->txn) && !op->request->frees) ||
-                                       txn__rows_unapplied(lead->rows) >= TXN__UNAPPLIED_BYTES_MAX);
+    return base_failed(lead->full) &&
+           ((adds(&op->txn) && !op->request->frees) ||
+            txn__rows_unapplied(lead->rows) >= txn__unapplied_max(lead->env));
 }
 
 static CH_WAITS void judge(struct txn__lead *lead, struct txn__flight *flight, struct txn__op *op,

@@ -19,7 +19,7 @@ void txn__shard_gauges(struct ch_env *env, void *self)
         ->value = lead ? (int64_t)txn__rows_unapplied(lead->rows) : 0;
     ch_gauge(env, "strata_txlayer_unapplied_limit_bytes", labels,
              "Size of rows not yet in the data table at which commits wait")
-        ->value = TXN__UNAPPLIED_BYTES_MAX;
+        ->value = (int64_t)txn__unapplied_max(env);
     ch_gauge(env, "strata_txlayer_cache_bytes", labels, "Memory that the row cache uses")->value =
         lead ? (int64_t)txn__rows_bytes(lead->rows) : 0;
     ch_gauge(env, "strata_txlayer_cache_limit_bytes", labels, "Capacity of the row cache")->value =

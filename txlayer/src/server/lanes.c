@@ -198,8 +198,9 @@ bool txn__lane_has_room(const struct txn__op *op)
 {
     const struct txn__lead *lead = op->lane->lead;
     size_t unapplied = txn__rows_unapplied(lead->rows);
-    return unapplied < TXN__UNAPPLIED_BYTES_MAX || base_failed(lead->full) ||
-           is_little(op->lane->unapplied_bytes + op->bytes, unapplied, TXN__UNAPPLIED_BYTES_MAX);
+    return unapplied < txn__unapplied_max(lead->env) || base_failed(lead->full) ||
+           is_little(op->lane->unapplied_bytes + op->bytes, unapplied,
+                     txn__unapplied_max(lead->env));
 }
 
 /* A commit with a timestamp waits for nothing, because reads wait for it. */

@@ -21,6 +21,7 @@
 #ifndef TXLAYER_LEAD_H
 #define TXLAYER_LEAD_H
 
+#include "chassis/memory.h"
 #include "bulk.h"
 #include "chassis/proto.h"
 #include "memory/changes.h"
@@ -55,6 +56,11 @@ enum {
         500000, /* a strong read's timestamp is not further behind the clock than this */
     TXN__SWEEP_ROWS = 2000, /* table rows a step */
 };
+
+static inline size_t txn__unapplied_max(const struct ch_env *env)
+{
+    return ch_memory_share(env, 24, TXN__UNAPPLIED_BYTES_MAX);
+}
 
 struct txn__claim;
 struct txn__flight;

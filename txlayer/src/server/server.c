@@ -6,6 +6,7 @@
 #include <stdlib.h>
 
 #include "chassis/log.h"
+#include "chassis/memory.h"
 #include "chassis/startup.h"
 #include "chassis/usage.h"
 #include "old_log.h"
@@ -25,9 +26,10 @@ static const struct ch_config_key keys[] = {
               "how far into the past reads may go, unless a database keeps its versions longer"),
     CH_CONFIG_AUTO(txn__config, cache_bytes, "cache-bytes", CH_CONFIG_SIZE, "auto",
                    "row cache of each member of a shard", 64, 64, 512),
-    CH_CONFIG(txn__config, conflict_bytes, "conflict-bytes", CH_CONFIG_SIZE, "128MiB",
-              "memory for conflict checks in each member of a shard; when it is full, long "
-              "transactions may abort"),
+    CH_CONFIG_AUTO(txn__config, conflict_bytes, "conflict-bytes", CH_CONFIG_SIZE, "auto",
+                   "memory for conflict checks in each member of a shard; when it is full, long "
+                   "transactions may abort",
+                   128, 1, 128),
     CH_CONFIG(txn__config, log_bytes, "log-bytes", CH_CONFIG_SIZE, "32MiB",
               "size of a shard's Raft log at which a member truncates it"),
     CH_CONFIG(txn__config, behind_bytes, "behind-bytes", CH_CONFIG_SIZE, "256MiB",
@@ -133,7 +135,8 @@ static CH_WAITS struct base_status start(const struct ch_service_start *how, voi
         &(struct txn_client_options){
             how->naming, base_arena_printf(&server->arena, "/%s/txserver", how->common->cell) });
     server->holds.naming = how->naming;
-    server->pages = txn__pages_new(TXN__PAGES_BYTES_MAX, ch_random(how->env));
+    server->pages =
+        txn__pages_new(ch_memory_share(how->env, 64, TXN__PAGES_BYTES_MAX), ch_random(how->env));
     status = open_shards(server, how);
     if (base_failed(status)) {
         stop(server);

@@ -9,6 +9,7 @@
 #include <stdlib.h>
 #include <sys/param.h>
 
+#include "chassis/memory.h"
 #include "chassis/sample.h"
 #include "chassis/service.h"
 #include "chassis/trouble.h"
@@ -95,7 +96,7 @@ void txn__shard_batch_written(struct txn__shard *shard)
     shard->kept_bytes += batch->body.len;
     base_arena_free(&batch->arena);
     shard->unwritten = TAILQ_NEXT(batch, link);
-    while (shard->kept_bytes > TXN__KEPT_BYTES_MAX)
+    while (shard->kept_bytes > ch_memory_share(shard->env, 64, TXN__KEPT_BYTES_MAX))
         forget_first(shard);
 }
 

@@ -1,8 +1,12 @@
 /* test_pressure.c: what a server does near its memory limit (rpc/pressure.c). The tests map memory
  * themselves, so that they do not depend on what malloc keeps. */
+#include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/mman.h>
+#include <unistd.h>
 
+#include "chassis/memory.h"
 #include "real/proc.h"
 #include "rpc/rpc_server_int.h"
 #include "rpc_echo.h"
@@ -95,6 +99,28 @@ RPC_TEST_REAL(clients_are_cut_whenever_memory_grows_near_the_limit)
     shrink();
     next_look(t);
     is_cut_at(t, 70, 78);
+}
+
+/* The file stands in for memory.stat, first of version 2 and then of version 1. */
+RPC_TEST_REAL(clients_are_cut_when_other_tasks_fill_the_container)
+{
+    int file = memfd_create("memory.stat", 0);
+    size_t limit = 4 * ch__resident_bytes();
+    const char *const keys[] = { "anon", "total_rss" };
+    setenv(CH_CONTAINER, base_arena_printf(&t->arena, "%zu:/proc/self/fd/%d", limit, file), 1);
+    serve(t);
+    t->client = ch_client_new(t->env, ch_server_front(t->server), NULL);
+    for (size_t i = 0; i < 2; i++) {
+        cr_assert(ftruncate(file, 0) == 0 && lseek(file, 0, SEEK_SET) == 0);
+        dprintf(file, "file %zu\ntotal_cache %zu\n", limit, limit);
+        struct ch_client_stream *stream = open_call(t, &public_chat, echo_request(t, "x"));
+        next_look(t);
+        cr_assert_eq(t->cancelled, i, "the page cache counts");
+        dprintf(file, "%s %zu\n", keys[i], limit / 10 * 9);
+        ECHO_AWAIT(t, t->cancelled > i);
+        ch_stream_free(stream);
+    }
+    close(file);
 }
 
 /* One server may read for a client of another. */

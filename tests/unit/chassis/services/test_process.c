@@ -3,6 +3,7 @@
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/resource.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -137,6 +138,45 @@ static int adopting(struct ch_env *env, void *arg)
 Test(process, one_started_by_another_is_found_by_pid_and_start_time, .timeout = 60)
 {
     ch_env_run(adopting, NULL);
+}
+
+static void marked_find(void *found, int64_t pid, const struct base_buf *environment)
+{
+    if (atoi(ch_process_variable(environment, "CHILD_OF")) == getpid())
+        *(int64_t *)found = pid;
+}
+
+/* With one free descriptor more each time, each call that needs one fails once. */
+static int without_descriptors(struct ch_env *env, void *arg)
+{
+    CH_FIBER_ENTRY();
+    struct ch_process *own = start(env, "CHILD_OF=$PPID exec sleep 100", NULL), *adopted = NULL;
+    int64_t pid = 0;
+    struct rlimit usual;
+    while (!pid)
+        OK(ch_process_each(marked_find, &pid));
+    cr_assert_eq(getrlimit(RLIMIT_NOFILE, &usual), 0);
+    for (rlim_t most = 0; !adopted; most++) {
+        int64_t found = 0;
+        cr_assert_eq(setrlimit(RLIMIT_NOFILE, &(struct rlimit){ most, usual.rlim_max }), 0);
+        bool ended = ch_process_has_ended(pid);
+        enum base_code listing = base_status_drop(ch_process_each(marked_find, &found));
+        enum base_code adoption =
+            base_status_drop(ch_process_adopt(env, pid, ch_process_start_time(own), &adopted));
+        cr_assert_eq(setrlimit(RLIMIT_NOFILE, &usual), 0);
+        cr_assert(!ended && (listing != BASE_OK || found == pid) && adoption != BASE_NOT_FOUND);
+    }
+    OK(ch_process_signal(own, SIGKILL));
+    wait_for(env, own);
+    cr_assert(ch_process_has_ended(pid));
+    ch_process_free(own);
+    ch_process_free(adopted);
+    return 0;
+}
+
+Test(process, an_error_of_proc_is_not_the_end_of_a_process, .timeout = 60)
+{
+    ch_env_run(without_descriptors, NULL);
 }
 
 static int freeing(struct ch_env *env, void *arg)
