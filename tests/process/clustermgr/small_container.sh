@@ -30,4 +30,5 @@ shows 'large-rows-bytes: 16MiB' page tabletserver/0 configz
 eval "$("$strata" env)"
 node "$(dirname "$0")/../../clients/overload.js" 60 1 || fail "the clients"
 ! grep '^oom_kill [1-9]' "$box/inner/memory.oom_control" || fail "the kernel has killed a process"
+! grep -E "killed by signal (6|11)" "$STRATA_DIR"/machines/*/agent.log || fail "a task has crashed"
 ((failed == 0))

@@ -269,10 +269,22 @@ static CH_WAITS void try_alone(struct txn__lead *lead, struct txn__get *get,
         run_trips(lead, own, n, budget_of(get), deadline, arena);
 }
 
+/* A small task answers less at once, unless a get must have all its values in this message. */
+static size_t message_budget(const struct txn__lead *lead, const struct txn__get *gets,
+                             size_t count)
+{
+    size_t share = ch_memory_share(lead->env, 32, TXN__GET_BYTES_MAX);
+    for (size_t i = 0; i < count; i++)
+        if (!gets[i].op->bytes_max)
+            return TXN__GET_BYTES_MAX;
+    return share > TXN_VALUE_MAX ? share : TXN_VALUE_MAX;
+}
+
 void txn__read_get(struct txn__lead *lead, struct txn__get *gets, size_t count, ch_time deadline,
                    struct base_arena *arena)
 {
-    size_t keys = 0, missing_count = 0, left = TXN__GET_BYTES_MAX, bytes = 0;
+    size_t most = message_budget(lead, gets, count);
+    size_t keys = 0, missing_count = 0, left = most, bytes = 0;
     for (size_t i = 0; i < count; i++)
         keys += gets[i].op->n_keys;
     settle_all(lead, gets, count, deadline);
@@ -285,7 +297,7 @@ void txn__read_get(struct txn__lead *lead, struct txn__get *gets, size_t count, 
         run_trips(lead, missing, missing_count, left, deadline, arena);
     for (size_t i = 0; i < count; i++)
         bytes += gets[i].bytes;
-    for (size_t i = 0; i < count && missing_count && bytes < TXN__GET_BYTES_MAX; i++)
+    for (size_t i = 0; i < count && missing_count && bytes < most; i++)
         if (!base_failed(gets[i].status) && !gets[i].read && gets[i].op->n_keys) {
             try_alone(lead, &gets[i], missing, missing_count, deadline, arena);
             bytes += gets[i].bytes;
@@ -298,8 +310,7 @@ void txn__read_get(struct txn__lead *lead, struct txn__get *gets, size_t count, 
         else if (gets[i].read != gets[i].op->n_keys && (!gets[i].read || !gets[i].op->bytes_max))
             gets[i].status = base_status_retry_in(
                 base_status_make(BASE_RESOURCE_EXHAUSTED,
-                                 "the values have more than %d bytes: ask for fewer",
-                                 TXN__GET_BYTES_MAX),
+                                 "the values have more than %zu bytes: ask for fewer", most),
                 count > 1 && gets[i].op->bytes_max ? CROWDED_RETRY_MS : 0);
     }
 }
