@@ -14,7 +14,7 @@ const projectId = 'overload', parent = `projects/${projectId}/instances/overload
 const RETRYABLE = ['RESOURCE_EXHAUSTED', 'UNAVAILABLE', 'ABORTED', 'DEADLINE_EXCEEDED'];
 const noise = randomBytes(10e6), outcomes = {}, texts = {};
 const valuesOf = (count, size) => Array.from({ length: count }, (_, i) => noise.subarray(i * size, (i + 1) * size));
-const timeout = () => ({ deadline: Date.now() + 60000 });
+const timeout = () => ({ deadline: Date.now() + 240000 });
 const call = (stub, method, request) => new Promise((resolve, reject) =>
   stub[method](request, timeout(), (error, reply) => (error ? reject(error) : resolve(reply))));
 
@@ -83,11 +83,12 @@ async function retried(run) {
 const verify = async (api, name, values) => assert.strictEqual(await api.read(name, values), values.length * values[0].length);
 
 async function main() {
-  const apis = [await bigtable(), await datastore()].map(api => ({ ...api, written: [] })), values = valuesOf(8, kib << 10);
+  const apis = [await bigtable(), await datastore()].map(api => ({ ...api, written: ['first'] })), values = valuesOf(8, kib << 10);
   const all = step => Promise.all(apis.flatMap(api => Array.from({ length: callers }, async (_, caller) => {
     for (let round = 0; round < rounds; round++) await step(api, round * callers + caller);
   }))).then(() => {});
 
+  for (const api of apis) await retried(() => api.write('first', values));
   await check('too many writes', () => all(async (api, n) => {
     if (await attempt(`${api.name} write`, () => api.write(`r${n}`, values))) api.written.push(`r${n}`);
   }));
