@@ -33,6 +33,7 @@ enum { CLU_SLOTS = 96, CLU_USAGE_MS = 10000, CLU_REPORT_MS = 500, CLU_ADDRESS_MA
 enum {
     CLU_PROBED_NEIGHBOURS = 2, /* machines that an agent probes without a suspicion */
     CLU_PROBED_LINKS_MAX = 16,
+    CLU_DISK_HANGS_MS = 5000,    /* for one sync */
     CLU_LINK_FAULT_MS = 1900,    /* five rounds of probes; a shorter failure degrades no machine */
     CLU_LINK_FAULT_PERCENT = 15, /* of probes; nor does a smaller loss */
 };

@@ -1,5 +1,8 @@
 /* status.c: the answers of console/health.h in words: strata status, events and hot. */
+#include <errno.h>
+
 #include "show.h"
+#include "common/disks.h"
 #include "console/health.h"
 #include "zones/zones.h"
 
@@ -19,6 +22,22 @@ struct verdicts {
     size_t count, printed;
 };
 
+struct probe {
+    struct cli *cli;
+    struct ch_done due;
+    struct cli_disk_fault fault;
+};
+
+/* It begins early if the cluster is slow to answer, so that the two timeouts do not add up. */
+static void probe_fiber(void *arg)
+{
+    CH_FIBER_ENTRY();
+    struct probe *probe = arg;
+
+    if (ch_done_wait(&probe->due, ch_in(probe->cli->env, CH_S)) != CH_CANCELLED)
+        probe->fault = cli_disks_probe(probe->cli);
+}
+
 static CH_WAITS void verdict_add(struct cli *cell, void *arg)
 {
     struct verdicts *verdicts = arg;
@@ -27,12 +46,26 @@ static CH_WAITS void verdict_add(struct cli *cell, void *arg)
     if (verdicts->count == CLI_ZONES_MAX)
         return;
     CONSOLE_PB(Status) **verdict = &verdicts->all[verdicts->count++];
+    struct probe probe = { cell };
+    struct ch_gate gate;
+
+    ch_gate_init(&gate, cell->env, "disk probe");
+    base_status_drop(ch_gate_spawn(&gate, "disk probe", probe_fiber, &probe));
     if (cell->cell_there && (cli_is_fleet(cell) || cli_init_alive(cell, NULL)))
         base_status_drop(
             console_get_status(cli_observed(cell), &request, verdicts->arena, verdict));
     else
         *verdict = console_status_of_stopped(cell->cell_there ? cell->cell.cell : cell->dir,
                                              verdicts->arena);
+    /* An emulator's agent does not probe. */
+    if (((*verdict)->healthy && !cell->cell.emulator) || console_status_names_fault(*verdict)) {
+        ch_gate_stop(&gate);
+        return;
+    }
+    ch_done_set(&probe.due);
+    ch_gate_join_always(&gate);
+    if (probe.fault.machine && probe.fault.error != ENOSPC && probe.fault.error != EDQUOT)
+        console_status_blame_disk(*verdict, probe.fault.machine, probe.fault.text, verdicts->arena);
 }
 
 static void message_print(const CONSOLE_PB(Finding) * message)
@@ -70,6 +103,7 @@ static CH_WAITS void verdict_print(struct cli *cell, void *arg)
     printf("%s%.*s\n", verdicts->count > 1 ? "\n" : "", BASE_FMT(verdict->summary));
     for (size_t i = 0; i < verdict->n_messages; i++)
         message_print(verdict->messages[i]);
+    fflush(stdout); /* what follows asks the cluster again */
     if (strcmp(limit, "stopped") == 0 || strcmp(limit, "no_clustermaster") == 0)
         return;
     printf("limited by: %.*s\n", BASE_FMT(verdict->limited_by->text));

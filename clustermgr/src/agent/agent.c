@@ -344,12 +344,28 @@ static ch_time usage_interval(const struct clu_agent *agent)
     return ms * CH_MS;
 }
 
+/* Reports must not wait for this, because a disk that hangs may hold all helper threads. */
+static void usage_fiber(void *arg)
+{
+    CH_FIBER_ENTRY();
+    struct clu_agent *agent = arg;
+    ch_time read_at = 0;
+
+    do {
+        if (ch_now(agent->env) >= read_at + usage_interval(agent)) {
+            clu__agent_usage_read(agent);
+            read_at = ch_now(agent->env);
+        }
+    } while (ch_sleep_until(agent->env, ch_next_tick(agent->env, CLU_REPORT_MS * CH_MS)) ==
+             CH_TIMEOUT);
+}
+
 static void reports_fiber(void *arg)
 {
     CH_FIBER_ENTRY();
     struct clu_agent *agent = arg;
     struct base_arena arena = { 0 };
-    ch_time heartbeat = 0, usage = 0;
+    ch_time heartbeat = 0;
     bool failing = false;
 
     while (!ch_cancelled()) {
@@ -362,10 +378,6 @@ static void reports_fiber(void *arg)
             if (ch_cond_wait(&agent->report, heartbeat) == CH_CANCELLED)
                 break;
             continue;
-        }
-        if (ch_now(agent->env) >= usage + usage_interval(agent)) {
-            clu__agent_usage_read(agent);
-            usage = ch_now(agent->env);
         }
         base_arena_reset(&arena);
         agent->dirty = false;
@@ -540,6 +552,7 @@ static CH_WAITS struct base_status agent_serve(void *self)
         ch_fiber_fn *fn;
     } fibers[] = { { "assignments", assignments_fiber },
                    { "doors", clu__agent_doors_fiber },
+                   { "usage", usage_fiber },
                    { "reports", reports_fiber },
                    { "credentials", clu__agent_credentials_fiber },
                    { "figures", clu__agent_figures_fiber },

@@ -1,6 +1,7 @@
 /* probes.c: what the probes exchange with the clustermaster and the tasks: see probes.h. */
 #include "agent.h"
 #include "chassis/degraded.h"
+#include "chassis/handoff.h"
 
 /* A machine that cannot report cannot learn that it is degraded, so it assumes that it is. This is
  * longer than the clustermasters' election. It takes the blame for lost packets later, because the
@@ -13,9 +14,10 @@ bool clu__probes_possible(const struct clu_agent *agent)
            strcmp(agent->address, "localhost") != 0;
 }
 
+/* An emulator's clock stands still while its disk is slow, so it could time nothing. */
 bool clu__probes_enabled(const struct clu_agent *agent)
 {
-    return agent->common->probe_machines && clu__probes_possible(agent);
+    return agent->common->probe_machines && !getenv(CH_EMULATOR);
 }
 
 CLU_PB(Probes) * clu__probes_report(struct clu_agent *agent, struct base_arena *arena)
@@ -36,7 +38,8 @@ void clu__probes_reported(struct clu_agent *agent, const CLU_PB(ReportReply) * r
     struct clu_agent_task *task;
 
     probes->reported_at = ch_now(agent->env);
-    clu__probe_links_assign(probes, reply);
+    if (clu__probes_possible(agent))
+        clu__probe_links_assign(probes, reply);
     if (probes->degraded == (bool)reply->degraded &&
         base_bytes_eq(base_buf_bytes(&probes->degraded_hosts), hosts))
         return;
@@ -57,7 +60,9 @@ void clu__probes_tell_task(struct clu_agent *agent, CLU_NAMES_PB(CheckHealthRequ
     struct base_buf hosts = { 0 };
     int64_t unheard_ms = (ch_now(agent->env) - probes->reported_at) / CH_MS / agent->slack;
 
-    request->degraded = probes->degraded || (unheard_ms > UNHEARD_MS && clu__probes_enabled(agent));
+    request->degraded =
+        probes->degraded ||
+        (unheard_ms > UNHEARD_MS && clu__probes_enabled(agent) && clu__probes_possible(agent));
     request->lossy = clu__probe_links_lossy(agent, probes->degraded || unheard_ms > TO_BLAME_MS);
     base_buf_put_bytes(&hosts, base_buf_bytes(&probes->degraded_hosts));
     if (request->degraded) /* the other end of its cut link is of no use to it either */
@@ -70,7 +75,7 @@ void clu__probes_hear_task(struct clu_agent_task *task,
 {
     if (!clu__probes_enabled(task->agent))
         return;
-    for (size_t i = 0; i < reply->n_unreached; i++)
+    for (size_t i = 0; i < reply->n_unreached && clu__probes_possible(task->agent); i++)
         clu__probe_links_suspect(task->agent, ch_bytes_of(reply->unreached[i]));
     if (reply->disk_us > 0 && reply->disk_us < INT64_MAX / CH_US)
         clu__probe_disk_hear(task, (ch_time)reply->disk_us * CH_US);

@@ -23,10 +23,11 @@ struct clu_probed_link {
 };
 
 struct clu_probed_disk {
-    char *path;         /* the directory that is being probed; NULL: none is */
-    ch_time slow_since; /* every sync since then was slow */
-    ch_time sync_began; /* 0: no probe is in progress */
-    ch_time sync_took;  /* the last probe, or else a task's last sync */
+    char *path;               /* the directory that is being probed; NULL: none is */
+    ch_time slow_since;       /* every sync since then was slow, or failed */
+    ch_time sync_began;       /* 0: no probe is in progress */
+    ch_time sync_took;        /* the last probe, or else a task's last sync */
+    struct base_status error; /* of the last probe */
     struct ch_cond suspected;
 };
 
@@ -40,7 +41,7 @@ struct clu_probes {
 };
 
 /* ---- probes.c ---- */
-/* Machines with loopback addresses share one host, and so have no links or disks of their own. */
+/* Machines with loopback addresses share one host, and so have no links to probe. */
 bool clu__probes_possible(const struct clu_agent *agent);
 bool clu__probes_enabled(const struct clu_agent *agent);
 /* For a report; NULL: this machine is not to be judged. Next: takes the reply. */

@@ -129,6 +129,7 @@ void clu__degraded_describe(struct clu_master *master, const struct clu_machine 
         (machine->probed.blamed ? machine->probed.blamed : machine->degraded) == CLU_FAULT_DISK;
     if (machine->probed.cause) {
         out->fault = clu_data(arena, machine->probed.cause);
+        out->disk_failed = out->disk_fault && clu__faults_disk_failed(&machine->probed);
     } else if (node) {
         const char *cause = strchr(base_bytes_cstr(arena, base_buf_bytes(&node->value)), ' ');
 

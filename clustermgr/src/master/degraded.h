@@ -33,6 +33,9 @@ void clu__faults_hear(struct clu_master *master, struct clu_machine *machine,
                       const CLU_PB(Probes) * probes, CLU_PB(ReportReply) * reply,
                       struct base_arena *arena);
 
+/* Whether the last report has a disk that hangs or gives errors. */
+bool clu__faults_disk_failed(const struct clu_probed *probed);
+
 /* The input of clu_blame, with what it was made from. Valid until the next wait. */
 struct clu_faults {
     struct clu_machine **machines; /* by name */

@@ -14,9 +14,9 @@ enum {
     STEADY_MS = 1500, /* by then a new round of probes has been reported */
     LATELY_MS = 30000,
     NEIGHBOURS_SKIPPED_MAX = 16,
-    DISK_HANGS_MS = 5000,
-    DISK_SLOW_MS = 15000, /* outlasts a burst of writes */
-    DISK_SLOWER = 10,     /* times the median machine */
+    DISK_STALLS_MS = 10000, /* a fault even if no other disk is faster */
+    DISK_SLOW_MS = 15000,   /* outlasts a burst of writes */
+    DISK_SLOWER = 10,       /* times the median machine */
     NAMED_MAX = 3,
 };
 
@@ -172,18 +172,29 @@ static uint64_t median_sync_us(const struct gathering *g)
     return all[count ? (count - 1) / 2 : 0];
 }
 
+bool clu__faults_disk_failed(const struct clu_probed *probed)
+{
+    return probed->failing && probed->failing->slow_for_ms &&
+           (probed->failing->disk_error.len || probed->sync_us / 1000 >= CLU_DISK_HANGS_MS);
+}
+
+static bool disk_stands_out(const struct clu_probed *probed, uint64_t usual_us)
+{
+    return probed->failing && probed->failing->slow_for_ms &&
+           (probed->failing->disk_error.len || probed->sync_us / DISK_SLOWER > usual_us ||
+            probed->sync_us / 1000 >= DISK_STALLS_MS);
+}
+
 /* When all disks were slow and recover, one of them is the last to report that. */
 static bool disk_judge(struct clu_master *master, struct clu_probed *probed, uint64_t usual_us)
 {
-    if (!probed->failing || !probed->failing->slow_for_ms ||
-        !is_within(master, probed->at, FRESH_MS) || probed->sync_us / DISK_SLOWER <= usual_us) {
+    if (!disk_stands_out(probed, usual_us) || !is_within(master, probed->at, FRESH_MS)) {
         probed->outlier_since = 0;
         return false;
     }
     if (!probed->outlier_since)
         probed->outlier_since = ch_now(master->env);
-    return (probed->sync_us / 1000 >= DISK_HANGS_MS ||
-            probed->failing->slow_for_ms >= DISK_SLOW_MS) &&
+    return (clu__faults_disk_failed(probed) || probed->failing->slow_for_ms >= DISK_SLOW_MS) &&
            !is_within(master, probed->outlier_since, STEADY_MS);
 }
 
@@ -299,8 +310,12 @@ const char *clu__faults_cause(const struct clu_faults *faults, size_t machine,
     const CLU_PB(Probes) *probes = faults->machines[machine]->probed.failing;
     uint64_t ms = probes->sync_us / 1000;
 
+    if (probes->disk_error.len)
+        return base_arena_printf(arena, "the disk of %.*s fails: %.*s",
+                                 BASE_FMT(ch_bytes_of(probes->slow_disk)),
+                                 BASE_FMT(ch_bytes_of(probes->disk_error)));
     return base_arena_printf(arena, "the disk of %.*s %s", BASE_FMT(ch_bytes_of(probes->slow_disk)),
-                             ms >= DISK_HANGS_MS
+                             ms >= CLU_DISK_HANGS_MS
                                  ? "hangs"
                                  : base_arena_printf(arena, "takes %" PRIu64 " ms for a sync", ms));
 }

@@ -16,6 +16,11 @@ struct base_status console_get_status(struct console_cell *cell,
                                       CONSOLE_PB(Status) * *reply) CH_WAITS;
 /* The verdict for a caller who knows that no process of the cell runs. */
 CONSOLE_PB(Status) * console_status_of_stopped(const char *name, struct base_arena *arena);
+/* Whether the verdict is not healthy, and begins with a fault of a machine's disk or network. */
+bool console_status_names_fault(const CONSOLE_PB(Status) * status);
+/* Puts a fault of a machine's disk, which the caller has found itself, first in a verdict. */
+void console_status_blame_disk(CONSOLE_PB(Status) * status, const char *machine, const char *fault,
+                               struct base_arena *arena);
 /* One verdict for the zones of a system. It borrows them. */
 CONSOLE_PB(Status) *
     console_status_of_zones(CONSOLE_PB(Status) * *zones, size_t count, struct base_arena *arena);

@@ -8,12 +8,13 @@ static void machine_judge(struct verdict *v, const Strata__Clustermgr__V1__Machi
 {
     const char *name = STR(v, machine->name), *fault = STR(v, machine->fault);
     const char *page = TEXT(v, "machines/%s", name);
-    CONSOLE_PB(Severity) severity = machine->disk_fault ? WARNING : CRITICAL;
+    CONSOLE_PB(Severity)
+    severity = machine->disk_fault && !machine->disk_failed ? WARNING : CRITICAL;
 
     if (!*fault || (machine->returns_in_ms && !machine->up))
         return;
     if (machine->returns_in_ms)
-        SAY(v, "machine_degraded", WARNING, name,
+        SAY(v, "machine_degraded", machine->disk_fault ? NOTE : WARNING, name,
             TEXT(v, "machine %s stays degraded for another %" PRIu32 " s", name,
                  howmany(machine->returns_in_ms, 1000)),
             TEXT(v, "no probe shows this fault any more: %s", fault), "strata events", page);
@@ -52,8 +53,10 @@ void console__judge_partial(struct verdict *v)
 {
     const struct console__evidence *seen = v->seen;
 
-    for (size_t i = 0; i < seen->census.machines->n_machines; i++)
-        machine_judge(v, seen->census.machines->machines[i]);
+    for (int ended = 0; ended < 2; ended++) /* a fault that lasts explains more */
+        for (size_t i = 0; i < seen->census.machines->n_machines; i++)
+            if ((seen->census.machines->machines[i]->returns_in_ms > 0) == ended)
+                machine_judge(v, seen->census.machines->machines[i]);
     for (size_t i = 0; i < seen->census.count; i++)
         for (size_t k = 0; seen->troubles[i] && k < seen->troubles[i]->n_troubles; k++)
             if (console__is_cut_link(seen->troubles[i]->troubles[k]))

@@ -127,6 +127,31 @@ CONSOLE_PB(Status) * console_status_of_stopped(const char *name, struct base_are
         &(struct console__evidence){ base_arena_strdup(arena, name), .stopped = true }, arena);
 }
 
+bool console_status_names_fault(const CONSOLE_PB(Status) * status)
+{
+    return !status->healthy && status->n_messages > 0 &&
+           is(status->messages[0]->name, "machine_degraded");
+}
+
+void console_status_blame_disk(CONSOLE_PB(Status) * status, const char *machine, const char *fault,
+                               struct base_arena *arena)
+{
+    struct console__evidence seen = { base_bytes_cstr(arena, ch_bytes_of(status->cell)) };
+    struct verdict verdict = { &seen, arena, status }, *v = &verdict;
+
+    BASE_GROW(arena, status->messages, status->n_messages);
+    for (size_t i = status->n_messages++; i > 0; i--)
+        status->messages[i] = status->messages[i - 1];
+    status->messages[0] =
+        finding_of(v, (struct message){ "machine_degraded", CRITICAL, TEXT(v, "%s", machine),
+                                        TEXT(v, "machine %s has a fault: %s", machine, fault),
+                                        "this command could not write a file there",
+                                        "strata machine list", TEXT(v, "machines/%s", machine) });
+    status->healthy = false;
+    status->limited_by = limit_of(v);
+    status->summary = ch_data_str(summary_of(v));
+}
+
 CONSOLE_PB(Status) *
     console_status_of_zones(CONSOLE_PB(Status) * *zones, size_t count, struct base_arena *arena)
 {
@@ -138,8 +163,12 @@ CONSOLE_PB(Status) *
     status->zones = zones;
     status->n_zones = count;
     status->healthy = count > 0 && healthy == count;
-    status->summary =
-        ch_data_str(base_arena_printf(arena, "%zu of %zu zones are healthy.", healthy, count));
+    const char *summary = base_arena_printf(arena, "%zu of %zu zones are healthy.", healthy, count);
+
+    for (size_t i = 0; i < count; i++)
+        if (console_status_names_fault(zones[i]))
+            summary = base_arena_printf(arena, "%s %.*s", summary, BASE_FMT(zones[i]->summary));
+    status->summary = ch_data_str(summary);
     return status;
 }
 
