@@ -14,6 +14,7 @@
 #include "access/fleet.h"
 #include "access/machine_settings.h"
 #include "clustermgr/ballast.h"
+#include "common/start.h"
 #include "common/web_access.h"
 #include "etcd.h"
 #include "old_cell.h"
@@ -24,7 +25,6 @@ enum {
     MASTERS_DEFAULT = 3, /* in a cell of at least as many machines; else 1 */
     WAIT_MS = 90000,
     EMULATOR_WAIT_S = 600, /* its host may be starved, and its harness has a timeout of its own */
-    QUIET_MS = 2000,
     POLL_MS = 50,
     ASK_MS = 1000,
     PORT_ANY = -1, /* what --…-port 0 asks for */
@@ -34,7 +34,8 @@ enum {
 
 struct up {
     struct cli *cli;
-    ch_time deadline, began, told;
+    struct cli_start start;
+    ch_time deadline;
     bool only_placed; /* it waits for no task that lacks a machine */
     struct cli_up_jobs jobs;
     int wanted_machines, wanted_masters; /* 0: not given */
@@ -49,20 +50,6 @@ struct up {
     bool founds;                       /* the cell is new, so it has no version to go back to */
     bool grows;                        /* machines join a cell, or make a new one */
 };
-
-/* ---- progress: silent at first, then a line now and then ---- */
-
-static void waiting(struct up *up, const char *for_what)
-{
-    static const ch_time again = 5 * CH_S;
-    ch_time now = ch_now(up->cli->env);
-
-    if (now - up->began < QUIET_MS * CH_MS || now - up->told < (up->told ? again : 0))
-        return;
-    up->told = now;
-    fprintf(stderr, "  %3.0f s: waiting for %s\n", (double)(now - up->began) / (double)CH_S,
-            for_what);
-}
 
 static CH_WAITS bool tick(struct up *up)
 {
@@ -294,56 +281,52 @@ static CH_WAITS struct base_status sizes_write(struct up *up)
     return BASE_STATUS_OK;
 }
 
+/* A machine that cannot be started does not keep the others from serving. */
 static CH_WAITS struct base_status machines_start(struct up *up)
 {
     struct cli *cli = up->cli;
-    struct base_status status = BASE_STATUS_OK;
+    struct base_status first = BASE_STATUS_OK;
 
-    for (size_t i = 0; i < cli->cell.machine_count && !base_failed(status); i++) {
+    for (size_t i = 0; i < cli->cell.machine_count; i++) {
         const struct clu_cluster_machine *machine = &cli->cell.machines[i];
+        bool ran = cli_init_alive(cli, machine->name);
+        struct base_status status = cli_start_machine(&up->start, machine);
 
-        if (!cli_init_alive(cli, machine->name))
-            status = cli_machine_start(cli, machine);
-        else if (cli_has_master(cli, machine->name) &&
-                 cli_wait_gone(cli, machine->name, "master", 0)) /* it has just been given one */
+        if (!base_failed(status) && ran && cli_has_master(cli, machine->name) &&
+            cli_wait_gone(cli, machine->name, "master", 0)) /* it has just been given one */
             status = cli_machine_renew(cli, machine);
+        if (base_failed(first))
+            base_status_free(&status);
+        else
+            first = status;
     }
-    return status;
+    return first;
 }
 
 static CH_WAITS struct base_status machines_wait(struct up *up)
 {
     struct cli *cli = up->cli;
-    struct base_status status = BASE_STATUS_OK;
+    const char *text;
 
     do {
         CLI_PB(ListMachinesReply) *reply = NULL;
         size_t ready = 0;
 
-        base_status_free(&status);
-        status = cli_machines_list(cli, ASK_MS, &reply);
-        if (base_failed(status)) {
-            waiting(up, "the clustermaster");
-            continue;
-        }
-        if (!cli->cell.founded) { /* nobody may found it again, whatever disk is lost */
+        text = cli_start_no_master(&up->start, cli_machines_list(cli, ASK_MS, &reply));
+        if (!text && !cli->cell.founded) { /* nobody may found it again, whatever disk is lost */
             up->founds = cli->cell.founded = true;
-            status = cli_cell_save(cli);
-            if (base_failed(status))
-                return status;
+            BASE_TRY(cli_cell_save(cli));
         }
-        for (size_t i = 0; i < reply->n_machines; i++)
+        for (size_t i = 0; !text && i < reply->n_machines; i++)
             ready += reply->machines[i]->up && reply->machines[i]->heard_ms_ago >= 0;
         if (ready >= cli->cell.machine_count)
             return BASE_STATUS_OK;
-        waiting(up, base_arena_printf(&cli->arena, "machines: %zu of %zu are up", ready,
-                                      cli->cell.machine_count));
+        if (!text)
+            text = base_arena_printf(&cli->arena, "machines: %zu of %zu are up", ready,
+                                     cli->cell.machine_count);
+        BASE_TRY(cli_start_waits(&up->start, text));
     } while (tick(up));
-    if (!base_failed(status))
-        status =
-            base_status_make(BASE_DEADLINE_EXCEEDED,
-                             "not all machines came up; see the logs in %s/machines", cli->dir);
-    return status;
+    return cli_start_timeout(&up->start, text);
 }
 
 /* ---- jobs ---- */
@@ -382,18 +365,11 @@ static const char *task_text(struct cli *cli, const CLI_PB(Task) * task)
 }
 
 /* What is not up yet, as a text; NULL: everything is up. */
-static CH_WAITS const char *missing(struct up *up, struct base_status *status)
+static CH_WAITS const char *missing(struct up *up, const CLI_PB(ListTasksReply) * reply)
 {
     struct cli *cli = up->cli;
-    CLI_PB(ListTasksRequest) request;
-    CLI_PB(ListTasksReply) *reply = NULL;
     const char *text = NULL;
 
-    strata__clustermgr__v1__list_tasks_request__init(&request);
-    *status =
-        cli_cell_call(cli, STRATA__CLUSTERMGR__V1__CELL__LIST_TASKS, &request, ASK_MS, &reply);
-    if (base_failed(*status))
-        return "the clustermaster";
     for (size_t i = 0; i < reply->n_tasks; i++) {
         const CLI_PB(Task) *task = reply->tasks[i];
 
@@ -417,19 +393,22 @@ static CH_WAITS const char *missing(struct up *up, struct base_status *status)
 
 static CH_WAITS struct base_status tasks_wait(struct up *up)
 {
-    struct base_status status = BASE_STATUS_OK;
+    CLI_PB(ListTasksRequest) request = STRATA__CLUSTERMGR__V1__LIST_TASKS_REQUEST__INIT;
     const char *text;
 
     do {
-        base_status_free(&status);
-        text = missing(up, &status);
-        if (!text)
+        CLI_PB(ListTasksReply) *reply = NULL;
+        struct base_status status = cli_cell_call(up->cli, STRATA__CLUSTERMGR__V1__CELL__LIST_TASKS,
+                                                  &request, ASK_MS, &reply);
+
+        text = cli_start_no_master(&up->start, status);
+        if (!text && !up->only_placed)
+            BASE_TRY(cli_start_check_tasks(&up->start, reply));
+        if (!text && !(text = missing(up, reply)))
             return BASE_STATUS_OK;
-        waiting(up, text);
+        BASE_TRY(cli_start_waits(&up->start, text));
     } while (tick(up));
-    if (!base_failed(status))
-        status = base_status_make(BASE_DEADLINE_EXCEEDED, "not everything came up: %s", text);
-    return status;
+    return cli_start_timeout(&up->start, text);
 }
 
 /* ---- the command ---- */
@@ -470,17 +449,18 @@ static CH_WAITS struct base_status up_steps(struct up *up)
         status = machines_wait(up);
     if (ports)
         ch_file_close(ports);
-    BASE_TRY(status);
-    if (cli_is_fleet(up->cli))
-        return fleet_begin(up);
-    BASE_TRY(jobs_submit(up));
-    return tasks_wait(up);
+    if (!base_failed(status))
+        status = cli_is_fleet(up->cli) ? fleet_begin(up) : jobs_submit(up);
+    if (!base_failed(status) && !cli_is_fleet(up->cli))
+        status = tasks_wait(up);
+    cli_start_close(&up->start);
+    return status;
 }
 
 static CH_WAITS void endpoints_print(struct up *up)
 {
     struct cli *cli = up->cli;
-    double seconds = (double)(ch_now(cli->env) - up->began) / (double)CH_S;
+    double seconds = (double)(ch_now(cli->env) - up->start.began) / (double)CH_S;
 
     printf("the cluster is up (%zu machines, %.1f s)\n", cli->cell.machine_count, seconds);
     for (size_t i = 0; i < CLI_FRONT_CONSOLE; i++) {
@@ -531,7 +511,7 @@ static CH_WAITS int up_run(struct up *up)
         ch_file_close(lock);
     if (base_failed(status)) {
         bool late = cli->cell.founded && !up->founds && status.code != BASE_CANCELLED &&
-                    (one_machine || ch_now(cli->env) >= up->deadline);
+                    (one_machine || up->start.error || ch_now(cli->env) >= up->deadline);
 
         cli_fail(cli, status);
         if (late)
@@ -548,7 +528,7 @@ static CH_WAITS int up_run(struct up *up)
 static struct up up_new(struct cli *cli, int64_t timeout_s)
 {
     return (struct up){ .cli = cli,
-                        .began = ch_now(cli->env),
+                        .start = { cli, ch_now(cli->env) },
                         .deadline = ch_in(cli->env, timeout_s * CH_S) };
 }
 
@@ -562,8 +542,10 @@ int cli_machines_up(struct cli *cli, size_t count)
 
 struct base_status cli_tasks_wait(struct cli *cli, ch_time deadline)
 {
-    return tasks_wait(&(struct up){
-        .cli = cli, .began = ch_now(cli->env), .deadline = deadline, .only_placed = true });
+    return tasks_wait(&(struct up){ .cli = cli,
+                                    .start = { cli, ch_now(cli->env) },
+                                    .deadline = deadline,
+                                    .only_placed = true });
 }
 
 struct base_status cli_up_for_emulator(struct cli *cli, const struct cli_args *args,

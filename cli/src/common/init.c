@@ -7,7 +7,7 @@
 
 #include "chassis/handoff.h"
 #include "chassis/process.h"
-#include "cli.h"
+#include "start.h"
 
 enum { RENEW_MS = 20000 };
 
@@ -23,7 +23,8 @@ static const char *init_path(struct cli *cli)
     return base_arena_printf(&cli->arena, "%s/clusterinit", cli->bin_dir);
 }
 
-struct base_status cli_machine_start(struct cli *cli, const struct clu_cluster_machine *machine)
+struct base_status cli_init_start(struct cli *cli, const struct clu_cluster_machine *machine,
+                                  struct ch_process **init)
 {
     const char *dir = cli_machine_dir(cli, machine->name);
     const char *argv[] = { init_path(cli), machine->name, "--dir", cli->dir, NULL };
@@ -38,10 +39,10 @@ struct base_status cli_machine_start(struct cli *cli, const struct clu_cluster_m
                                     base_arena_printf(&cli->arena, "%s/init.log", dir),
                                     .die_with_parent = cli->cell.emulator,
                                     .own_session = true };
-    struct ch_process *process = NULL;
     bool service_waits = cli_signal(cli, NULL, "service", 0) > 0;
     struct base_status status = ch_dir_make(cli->env, dir);
 
+    *init = NULL;
     if (!base_failed(status) && cli_is_fleet(cli)) {
         status = ch_file_write_all(
             cli->env, cli_path(cli, "machine"),
@@ -50,12 +51,17 @@ struct base_status cli_machine_start(struct cli *cli, const struct clu_cluster_m
             return status;
     }
     if (!base_failed(status))
-        status = ch_process_start(cli->env, &spec, &process);
-    if (cli->cell.emulator)
-        cli->emulator.init = process;
-    else
-        ch_process_free(process);
+        status = ch_process_start(cli->env, &spec, init);
     return base_status_wrap(status, "start machine %s", machine->name);
+}
+
+struct base_status cli_machine_start(struct cli *cli, const struct clu_cluster_machine *machine)
+{
+    struct ch_process *init;
+
+    BASE_TRY(cli_init_start(cli, machine, &init));
+    ch_process_free(init);
+    return BASE_STATUS_OK;
 }
 
 struct base_status cli_machine_renew(struct cli *cli, const struct clu_cluster_machine *machine)

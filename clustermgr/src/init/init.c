@@ -7,6 +7,7 @@
  * their mark (local/processes.c). When a service is told to stop, it stops its tasks itself. */
 #include "init.h"
 
+#include <errno.h>
 #include <inttypes.h>
 #include <signal.h>
 #include <stdio.h>
@@ -20,7 +21,9 @@
 #include "chassis/process.h"
 #include "chassis/tick.h"
 #include "clustermgr/ballast.h"
+#include "clustermgr/failure.h"
 #include "clustermgr/host.h"
+#include "tee.h"
 
 enum {
     BACKOFF_MIN_MS = 100,
@@ -37,8 +40,11 @@ struct child {
     struct clu_init *init;
     const char *role; /* "agent" or "master" */
     struct ch_process *process;
-    struct ch_gate gate; /* of its fiber */
-    uint64_t seat;       /* a clustermaster's; 0: none runs, or it is the agent */
+    struct ch_gate gate;        /* of its fiber */
+    uint64_t seat;              /* a clustermaster's; 0: none runs, or it is the agent */
+    struct clu_failure failure; /* the last one, unless a process has run for SETTLED_MS since */
+    bool has_settled;           /* some process of it has run for that long */
+    struct clu_tee *tee;        /* only for a process that follows a failure */
 };
 
 /* Reads a file's first line. */
@@ -57,6 +63,27 @@ static CH_WAITS struct base_status line_read(struct clu_init *init, const char *
     return status;
 }
 
+/* NULL: the child writes to the init's stderr. */
+static const char *log_path(const struct child *child)
+{
+    const struct clu_init *init = child->init;
+
+    return init->service
+               ? NULL
+               : base_arena_printf(init->dir.arena, "%s/%s.log",
+                                   clu_dir_machine(&init->dir, init->machine), child->role);
+}
+
+/* After a failure the init keeps the configuration that it had. */
+static CH_WAITS struct base_status cluster_reload(struct clu_init *init)
+{
+    struct clu_cluster cluster;
+
+    BASE_TRY(clu_cluster_load(&init->dir, &cluster));
+    init->cluster = cluster;
+    return BASE_STATUS_OK;
+}
+
 static CH_WAITS struct base_status child_start(struct child *child)
 {
     struct clu_init *init = child->init;
@@ -65,9 +92,9 @@ static CH_WAITS struct base_status child_start(struct child *child)
     const char *environment[] = { base_arena_printf(arena, "STRATA_ROLE=%s", child->role),
                                   base_arena_printf(arena, "STRATA_MEMORY_LIMIT=%" PRIu64, memory),
                                   NULL, NULL };
-    struct ch_process_spec spec = { NULL, environment, init->dir.path, NULL, true };
+    struct ch_process_spec spec = { NULL, environment, init->dir.path, log_path(child), true };
 
-    BASE_TRY(clu_cluster_load(&init->dir, &init->cluster));
+    BASE_TRY(cluster_reload(init));
     if (!clu_cluster_machine(&init->cluster, init->machine))
         return base_status_make(BASE_NOT_FOUND, "the cluster no longer has machine %s",
                                 init->machine);
@@ -79,9 +106,8 @@ static CH_WAITS struct base_status child_start(struct child *child)
         environment[2] = base_arena_printf(arena, CLU_LOCAL_MEMORY "=%" PRIu64,
                                            *init->cluster.zones ? host / LOCAL_ZONES : host);
     spec.argv = child->seat ? clu__init_master_argv(init, child->seat) : clu__init_agent_argv(init);
-    if (!init->service)
-        spec.log_path = base_arena_printf(arena, "%s/%s.log",
-                                          clu_dir_machine(&init->dir, init->machine), child->role);
+    if (child->failure.count > 0)
+        child->tee = clu__tee_open(&spec.log_path);
     return ch_process_start(init->dir.env, &spec, &child->process);
 }
 
@@ -89,6 +115,42 @@ static CH_WAITS struct base_status child_start(struct child *child)
 static CH_WAITS void child_stop(struct child *child)
 {
     base_status_drop(ch_process_signal(child->process, SIGTERM));
+}
+
+/* False: the fiber is cancelled. */
+static CH_WAITS bool child_wait(struct child *child, int *exit_status)
+{
+    const struct clu_init *init = child->init;
+    enum ch_outcome outcome =
+        ch_process_wait(child->process, ch_in(init->dir.env, SETTLED_MS * CH_MS), exit_status);
+
+    if (outcome != CH_TIMEOUT)
+        return outcome == CH_OK;
+    child->has_settled = true;
+    child->failure = (struct clu_failure){ 0 };
+    clu_failure_write(&init->dir, init->machine, child->role, child->failure);
+    return ch_process_wait(child->process, CH_NEVER, exit_status) == CH_OK;
+}
+
+static CH_WAITS void child_failed(struct child *child, const char *how)
+{
+    const struct clu_init *init = child->init;
+    struct base_arena arena = { 0 };
+    const char *error = clu_last_error(clu__tee_close(child->tee, &arena), &arena);
+
+    child->tee = NULL;
+    ch_process_free(child->process);
+    child->process = NULL;
+    child->failure.count++;
+    child->failure.text = base_arena_printf(
+        init->dir.arena, "the cluster%s of machine %s failed: %s%s (log: %s)", child->role,
+        init->machine, how, error,
+        init->service ? "journalctl -u strata, or the container's output" : log_path(child));
+    base_arena_free(&arena);
+    ch_error(init->dir.env, "%s", child->failure.text);
+    clu__init_child_failed(child->role);
+    if (!child->has_settled || child->failure.count > 1) /* the sync would delay a first restart */
+        clu_failure_write(&init->dir, init->machine, child->role, child->failure);
 }
 
 static void child_fiber(void *arg)
@@ -99,24 +161,18 @@ static void child_fiber(void *arg)
     int64_t backoff_ms = BACKOFF_MIN_MS;
 
     while (!ch_cancelled()) {
-        ch_time began = ch_now(env);
         int exit_status = 0;
         struct base_status status = child_start(child);
 
-        if (base_failed(status)) {
-            ch_error(env, "start %s: %s", child->role, base_status_text(&status));
-            base_status_free(&status);
-        } else if (ch_process_wait(child->process, CH_NEVER, &exit_status) == CH_CANCELLED) {
+        if (!base_failed(status) && !child_wait(child, &exit_status)) {
             child_stop(child); /* init_stop_fiber waits for it */
             return;
-        } else {
-            ch_error(env, "%s ended with wait status %d; it is started again", child->role,
-                     exit_status);
-            ch_process_free(child->process);
-            child->process = NULL;
         }
-        clu__init_child_failed(child->role);
-        if (ch_now(env) - began > SETTLED_MS * CH_MS)
+        child_failed(child, base_failed(status)
+                                ? base_status_text(&status)
+                                : clu_exit_text(exit_status, child->init->dir.arena));
+        base_status_free(&status);
+        if (child->failure.count == 1)
             backoff_ms = BACKOFF_MIN_MS;
         if (ch_sleep_until(env, ch_in(env, backoff_ms * CH_MS)) != CH_TIMEOUT)
             return;
@@ -136,6 +192,8 @@ static CH_WAITS void children_wait(struct child *children, size_t count)
             base_status_drop(ch_process_signal(children[i].process, SIGKILL));
         ch_process_free(children[i].process);
         children[i].process = NULL;
+        clu__tee_close(children[i].tee, children[i].init->dir.arena);
+        children[i].tee = NULL;
     }
 }
 
@@ -146,6 +204,7 @@ struct supervisor {
     struct child children[CHILDREN];
     struct timespec roster_time, etcd_time; /* of these files, when they were last read */
     uint64_t state_generation;              /* with which the clustermaster was started */
+    bool gave_up; /* the service exits, and leaves its tasks to the next one */
 };
 
 /* Whether a file of the credentials has another time than *seen, which it then sets. */
@@ -178,6 +237,7 @@ static CH_WAITS struct base_status seat_follow(struct supervisor *supervisor)
     children_wait(master, 1);
     ch_gate_init(&master->gate, init->dir.env, master->role);
     master->seat = clu__init_seat(init);
+    master->failure = (struct clu_failure){ 0 };
     supervisor->state_generation = init->cluster.state_generation;
     return master->seat ? ch_gate_spawn(&master->gate, master->role, child_fiber, master)
                         : BASE_STATUS_OK;
@@ -213,11 +273,12 @@ static void init_stop_fiber(void *arg)
     CH_FIBER_ENTRY();
     struct supervisor *supervisor = arg;
     struct clu_init *init = supervisor->init;
+    bool with_tasks = init->service && !supervisor->gave_up;
 
-    if (init->service)
+    if (with_tasks)
         tasks_stop(init);
     children_stop(supervisor);
-    if (init->service && !clu_processes_end(&init->dir, init->machine, false))
+    if (with_tasks && !clu_processes_end(&init->dir, init->machine, false))
         ch_error(init->dir.env, "some tasks did not stop");
 }
 
@@ -236,14 +297,14 @@ static CH_WAITS struct base_status service_become(struct clu_init *init)
     const char *path = clu_dir_path(&init->dir, "machine");
 
     setenv("STRATA_CELL_DIR", init->dir.path, 1);
-    if (access(path, F_OK) != 0 && !getenv("STRATA_ROLE")) {
+    if (access(path, F_OK) != 0 && errno == ENOENT && !getenv("STRATA_ROLE")) {
         fprintf(
             stderr,
             "this host is in no cluster: waiting for strata cluster init or strata machine join\n");
         setenv("STRATA_ROLE", "service", 1);
         return clu__init_again(init);
     }
-    while (access(path, F_OK) != 0)
+    while (access(path, F_OK) != 0 && errno == ENOENT)
         if (ch_sleep_until(init->dir.env, ch_in(init->dir.env, LOOK_MS * CH_MS)) != CH_TIMEOUT)
             return BASE_STATUS_OK;
     BASE_TRY(line_read(init, path, &init->machine));
@@ -254,6 +315,24 @@ static CH_WAITS struct base_status service_become(struct clu_init *init)
     setenv("STRATA_ROLE", "init", 1);
     init->service = true;
     return clu__init_again(init);
+}
+
+/* A service fails if its agent or the cluster's only clustermaster has never started. It tries once
+ * more than a waiting command needs, so that the command reads the note before the next service
+ * replaces it. Nothing would restart an init that is no service, so that one keeps trying. */
+static struct base_status start_check(struct supervisor *supervisor)
+{
+    const struct clu_init *init = supervisor->init;
+
+    for (size_t i = 0; init->service && i < CHILDREN; i++) {
+        const struct child *child = &supervisor->children[i];
+
+        supervisor->gave_up = !child->has_settled && child->failure.count > CLU_FAILURES_MAX &&
+                              (i == AGENT || init->cluster.master_count == 1);
+        if (supervisor->gave_up)
+            return base_status_make(BASE_FAILED_PRECONDITION, "%s", child->failure.text);
+    }
+    return BASE_STATUS_OK;
 }
 
 static CH_WAITS struct base_status supervise(struct clu_init *init)
@@ -272,6 +351,8 @@ static CH_WAITS struct base_status supervise(struct clu_init *init)
     while (!base_failed(status) && !ch_cancelled()) {
         status =
             clu__init_version_due(init) ? version_change(&supervisor) : seat_follow(&supervisor);
+        if (!base_failed(status))
+            status = start_check(&supervisor);
         if (!base_failed(status))
             (void)ch_sleep_until(env, ch_next_tick(env, LOOK_MS * CH_MS));
     }
