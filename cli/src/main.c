@@ -1,4 +1,5 @@
 /* main.c: strata, the command-line tool. commands.c has the table of its subcommands. */
+#include <errno.h>
 #include <libgen.h>
 #include <stdlib.h>
 #include <string.h>
@@ -39,7 +40,7 @@ static const char *dir_choose(struct cli *cli, const struct cli_args *args)
         return cli_text(args, "--dir", context);
     if (usual && *usual)
         return usual;
-    if (access(".strata", F_OK) == 0)
+    if (access(".strata", F_OK) == 0 || (errno != ENOENT && errno != EACCES))
         return ".strata";
     if (context && !runs_here)
         return context;
@@ -143,6 +144,8 @@ int main(int argc, char **argv)
     else
         value = ch_env_run(run, &args);
     cli_progress_clear();
+    if (value == CLI_OK && !cli_terminal_flush())
+        value = CLI_FAILED;
     base_arena_free(&arena);
     return value;
 }

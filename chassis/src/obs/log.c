@@ -12,6 +12,8 @@
  * The thread never touches the env. Any thread of a real env may log. */
 #include "log_int.h"
 
+#include <errno.h>
+#include <poll.h>
 #include <pthread.h>
 #include <stdarg.h>
 #include <stdio.h>
@@ -83,6 +85,10 @@ static void write_fully(int fd, struct base_bytes bytes)
 {
     while (bytes.len > 0) {
         ssize_t n = write(fd, bytes.data, bytes.len);
+        if (n < 0 && (errno == EINTR || errno == EAGAIN)) {
+            poll(&(struct pollfd){ fd, POLLOUT }, 1, -1);
+            continue;
+        }
         if (n <= 0)
             return; /* stderr is closed: nowhere to report it */
         bytes = base_bytes(bytes.data + n, bytes.len - (size_t)n);

@@ -9,6 +9,7 @@
 #include "base/search.h"
 #include "chassis/fiber.h"
 #include "common/origin.h"
+#include "common/paths.h"
 #include "console/cell.h"
 #include "queryapi/check.h"
 #include "findings.h"
@@ -312,8 +313,11 @@ static CH_WAITS int accept_run(struct cli *cli, const struct cli_args *args)
     struct tab_damage *list;
     size_t count;
     struct base_status status = damage_list(cli, &list, &count);
+    bool recovering = false;
 
-    if (!base_failed(status) && access(cli_path(cli, CLI_RECOVERY_STARTED), F_OK) == 0)
+    if (!base_failed(status))
+        status = cli_path_exists(cli_path(cli, CLI_RECOVERY_STARTED), &recovering);
+    if (recovering)
         status =
             base_status_make(BASE_FAILED_PRECONDITION,
                              "a recovery did not finish; complete it with strata recover cluster");

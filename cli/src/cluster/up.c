@@ -14,6 +14,7 @@
 #include "access/fleet.h"
 #include "access/machine_settings.h"
 #include "clustermgr/ballast.h"
+#include "common/paths.h"
 #include "common/start.h"
 #include "common/web_access.h"
 #include "etcd.h"
@@ -205,7 +206,8 @@ static struct base_status master_port_plan(struct up *up)
 {
     struct cli *cli = up->cli;
     bool fixed = cli->cell.founded && cli->cell.master_count > 1 && !*cli->cell.state;
-    bool fresh = !cli_is_fleet(cli) && access(cli_path(cli, "cell.json"), F_OK) != 0;
+    bool fresh =
+        !cli_is_fleet(cli) && access(cli_path(cli, "cell.json"), F_OK) != 0 && errno == ENOENT;
     const char *hosts[CLI_MASTERS_MAX];
     size_t count = 0;
 
@@ -478,6 +480,7 @@ static CH_WAITS int up_run(struct up *up)
 {
     struct cli *cli = up->cli;
     struct ch_file *lock = NULL;
+    bool recovering = false;
     struct base_status status;
 
     status = cli_is_fleet(cli) &&
@@ -500,7 +503,9 @@ static CH_WAITS int up_run(struct up *up)
         status = base_status_make(BASE_FAILED_PRECONDITION,
                                   "%s is an emulator's data; strata emulator --data-dir opens it",
                                   cli->dir);
-    if (!base_failed(status) && access(cli_path(cli, CLI_RECOVERY_STOPPED), F_OK) == 0)
+    if (!base_failed(status))
+        status = cli_path_exists(cli_path(cli, CLI_RECOVERY_STOPPED), &recovering);
+    if (recovering)
         status = base_status_make(BASE_FAILED_PRECONDITION,
                                   "a recovery did not finish; strata recover cluster completes it");
     bool one_machine = !base_failed(status) && cli_is_fleet(cli) && !*cli->cell.first_zone;

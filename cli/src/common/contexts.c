@@ -1,4 +1,5 @@
 /* contexts.c: where the contexts are (see access/context.c). */
+#include <errno.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
@@ -24,15 +25,27 @@ bool cli_context_name_is_good(const char *name)
     return *name && !strpbrk(name, "/.");
 }
 
+/* After runuser or sudo, $HOME may be closed to this user, who then has no contexts. */
+static bool means_none(int error)
+{
+    return error == ENOENT || error == ENOTDIR || error == EACCES || error == EINVAL;
+}
+
+/* After any other error it returns a path, so that the command never turns to another cluster. */
 const char *cli_context_dir(struct cli *cli, const char *name)
 {
+    const char *current = cli_config_path(cli, "current");
     char link[256] = "";
 
-    if (!name && readlink(cli_config_path(cli, "current"), link, sizeof(link) - 1) > 0)
-        name = basename(link);
-    if (!name || !cli_context_name_is_good(name) ||
-        access(base_arena_printf(&cli->arena, "%s/cell.json", cli_context_path(cli, name)), F_OK) !=
-            0)
+    if (!name && readlink(current, link, sizeof(link) - 1) < 0)
+        return means_none(errno) ? NULL : current;
+    name = name ? name : basename(link);
+    if (!cli_context_name_is_good(name))
         return NULL;
-    return cli_context_path(cli, name);
+    const char *dir = cli_context_path(cli, name);
+
+    return access(base_arena_printf(&cli->arena, "%s/cell.json", dir), F_OK) != 0 &&
+                   means_none(errno)
+               ? NULL
+               : dir;
 }

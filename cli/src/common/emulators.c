@@ -28,14 +28,23 @@ struct base_status cli_emulators_home(struct cli *cli, bool make, const char **p
     return BASE_STATUS_OK;
 }
 
-static bool is_locked(const char *entry)
+/* After an error an entry is neither running nor ended, because ended ones get deleted. */
+static bool is_in_state(const char *entry, bool running)
 {
-    int fd = open(entry, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    bool locked = fd >= 0 && flock(fd, LOCK_SH | LOCK_NB) != 0;
+    int fd = open(entry, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
 
-    if (fd >= 0)
-        close(fd);
-    return locked;
+    if (fd < 0)
+        return false;
+    bool is = flock(fd, LOCK_SH | LOCK_NB) == 0 ? !running : running && errno == EWOULDBLOCK;
+
+    close(fd);
+    return is;
+}
+
+/* An entry's name is the time in hexadecimal, and what mkdtemp adds. */
+static bool is_entry(const char *name)
+{
+    return strlen(name) == 17 && strspn(name, "0123456789abcdef") >= 11;
 }
 
 size_t cli_emulators_list(struct cli *cli, bool running, const char ***entries)
@@ -50,7 +59,7 @@ size_t cli_emulators_list(struct cli *cli, bool running, const char ***entries)
     for (int i = 0; i < found; i++) {
         const char *entry = base_arena_printf(&cli->arena, "%s/%s", home, names[i]->d_name);
 
-        if (names[i]->d_name[0] != '.' && is_locked(entry) == running) {
+        if (is_entry(names[i]->d_name) && is_in_state(entry, running)) {
             BASE_GROW(&cli->arena, all, count);
             all[count++] = entry;
         }

@@ -117,10 +117,11 @@ struct base_status cli_table_export(struct cli *cli, const tab_table_schema *tab
     struct exporting e = { .progress = { cli->env, "exporting", "rows" } };
     const char *unfinished = base_arena_printf(&cli->arena, "%s.unfinished", path);
     uint64_t sync[2] = { ch_random(cli->env), ch_random(cli->env) };
-    struct stat there;
+    struct stat there = { .st_mode = S_IFREG };
 
-    if (strstr(path, "://") || !*path || strcmp(path, "-") == 0 ||
-        (stat(path, &there) == 0 && !S_ISREG(there.st_mode)))
+    if (stat(path, &there) != 0 && errno != ENOENT)
+        return base_status_errno(errno, path);
+    if (strstr(path, "://") || !*path || strcmp(path, "-") == 0 || !S_ISREG(there.st_mode))
         return INVALID("\"%s\" is not a local file; name one such as rows.avro", path);
     BASE_TRY(ch_file_open(cli->env, unfinished, CH_FILE_WRITE | CH_FILE_CREATE | CH_FILE_TRUNCATE,
                           &e.file));
@@ -185,7 +186,9 @@ static struct base_status next_shard_check(struct base_arena *arena, const char 
                                           next < strtol(total, NULL, 10) ? next : 0,
                                           path + stem + strlen("-00000"));
 
-    return access(other, F_OK) == 0 ? BASE_STATUS_OK : INVALID("%s is missing", other);
+    return access(other, F_OK) == 0 ? BASE_STATUS_OK
+           : errno == ENOENT        ? INVALID("%s is missing", other)
+                                    : base_status_errno(errno, other);
 }
 
 static CH_WAITS struct base_status path_add(struct importing *im, const char *path)

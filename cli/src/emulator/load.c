@@ -8,6 +8,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "common/paths.h"
 #include "data/index_file.h"
 #include "data/transfer.h"
 #include "load_exports.h"
@@ -69,7 +70,7 @@ static CH_WAITS struct base_status export_add(struct plan *plan, const char *pat
     BASE_TRY(base_status_unless(ch_dir_list(plan->cli->env, others, arena, &names, &count),
                                 BASE_NOT_FOUND));
     for (size_t i = 0; i < count; i++) {
-        if (!strchr(names[i], '@'))
+        if (names[i][0] == '.' || !strchr(names[i], '@'))
             continue;
         struct file *file =
             file_add(plan, ENTITIES, base_arena_printf(arena, "%s/%s", others, names[i]));
@@ -118,7 +119,8 @@ static CH_WAITS struct base_status entry_add(struct plan *plan, const char *name
     const char *path = base_arena_printf(&plan->cli->arena, "%s/%s", plan->load->init_dir, name);
     struct stat file;
 
-    if (MATCHES(name, ".*", "README", "*.md", "*.txt", "*~", "lost+found"))
+    if (MATCHES(name, ".*", "README", "*.md", "*.txt", "*~", "lost+found", "Thumbs.db",
+                "desktop.ini", "__MACOSX"))
         return BASE_STATUS_OK;
     if (stat(path, &file) != 0)
         return base_status_errno(errno, path);
@@ -155,7 +157,7 @@ static CH_WAITS struct base_status init_add(struct plan *plan)
     BASE_TRY(base_status_wrap(
         ch_dir_list(cli->env, plan->load->init_dir, &cli->arena, &names, &count), "--init"));
     for (size_t i = 0; i < count; i++)
-        if (MATCHES(names[i], "*.overall_export_metadata"))
+        if (MATCHES(names[i], "[!.]*.overall_export_metadata"))
             return export_add(plan, plan->load->init_dir);
     for (int pass = 0; pass < 2; pass++) /* the schemas first: they say what a CSV file is */
         for (size_t i = 0; i < count; i++)
@@ -164,12 +166,13 @@ static CH_WAITS struct base_status init_add(struct plan *plan)
     return BASE_STATUS_OK;
 }
 
-static bool is_same_file(const char *a, const char *b)
+static struct base_status files_compare(const char *a, const char *b, bool *same)
 {
     struct stat one, other;
+    const char *failed = stat(a, &one) != 0 ? a : stat(b, &other) != 0 ? b : NULL;
 
-    return stat(a, &one) == 0 && stat(b, &other) == 0 && one.st_dev == other.st_dev &&
-           one.st_ino == other.st_ino;
+    *same = !failed && one.st_dev == other.st_dev && one.st_ino == other.st_ino;
+    return failed && errno != ENOENT ? base_status_errno(errno, failed) : BASE_STATUS_OK;
 }
 
 /* With one directory for --import-data and --export-on-exit, a run continues the last one. The
@@ -178,9 +181,11 @@ static bool is_same_file(const char *a, const char *b)
 static CH_WAITS struct base_status import_add(struct plan *plan)
 {
     const struct cli_load *load = plan->load;
-    bool continues = load->export_on_exit && is_same_file(load->import_data, load->export_on_exit);
+    bool continues = false;
     const char *export;
 
+    if (load->export_on_exit)
+        BASE_TRY(files_compare(load->import_data, load->export_on_exit, &continues));
     BASE_TRY(cli_exports_find(plan->cli, load->import_data, &export));
     if (!export)
         return continues ? BASE_STATUS_OK : BAD("there is no export in %s", load->import_data);
@@ -195,10 +200,13 @@ static CH_WAITS struct base_status import_add(struct plan *plan)
 static CH_WAITS struct base_status plan_make(struct plan *plan)
 {
     const struct cli_load *load = plan->load;
+    bool has_kept = false;
 
     if (load->index_file)
         file_add(plan, INDEXES, load->index_file);
-    if (load->kept_index_file && access(load->kept_index_file, F_OK) == 0)
+    if (load->kept_index_file)
+        BASE_TRY(cli_path_exists(load->kept_index_file, &has_kept));
+    if (has_kept)
         file_add(plan, INDEXES, load->kept_index_file)->is_kept = true;
     if (load->init_dir)
         BASE_TRY(init_add(plan));

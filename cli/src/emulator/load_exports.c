@@ -29,7 +29,7 @@ static CH_WAITS struct base_status list(struct cli *cli, const char *dir, struct
     *out = (struct listing){ 0 };
     BASE_TRY(ch_dir_list(cli->env, dir, &cli->arena, &names, &count));
     for (size_t i = 0; i < count; i++) {
-        out->has_visible |= names[i][0] != '.';
+        out->has_visible |= names[i][0] != '.' && strcmp(names[i], "lost+found") != 0;
         if (strncmp(names[i], PREFIX, strlen(PREFIX)) != 0)
             continue;
         const char *digits = names[i] + strlen(PREFIX);

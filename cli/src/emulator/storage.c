@@ -12,13 +12,14 @@
 #include <unistd.h>
 
 #include "common/emulators.h"
+#include "common/paths.h"
 
 /* In the cluster's directory from before its first start until it is ready. */
 static const char UNFINISHED[] = "unfinished";
 
 static int one_remove(const char *path, const struct stat *found, int kind, struct FTW *at)
 {
-    return remove(path);
+    return remove(path) == 0 || errno == ENOENT ? 0 : -1;
 }
 
 /* It follows no link. */
@@ -129,8 +130,11 @@ static CH_WAITS struct base_status cluster_open(struct cli *cli, struct cli_stor
         return base_status_make(BASE_FAILED_PRECONDITION,
                                 "%s holds a cluster of strata up; name another --data-dir",
                                 cli->dir);
-    storage->fresh = access(cli_path(cli, UNFINISHED), F_OK) == 0;
-    if (!cli->cell_there && !storage->fresh && access(cli_path(cli, "machines"), F_OK) == 0)
+    bool has_data;
+
+    BASE_TRY(cli_path_exists(cli_path(cli, UNFINISHED), &storage->fresh));
+    BASE_TRY(cli_path_exists(cli_path(cli, "machines"), &has_data));
+    if (!cli->cell_there && !storage->fresh && has_data)
         return base_status_make(BASE_DATA_LOSS, "%s has data, but its cell.json is missing",
                                 cli->dir);
     storage->fresh |= !cli->cell_there;
@@ -173,6 +177,7 @@ struct base_status cli_storage_open(struct cli *cli, const char *data_dir,
         BASE_TRY(cluster_renew(cli));
     /* A volume of a container may not support sockets. */
     cli->cell.sockets = base_arena_printf(&cli->arena, "%s/sockets", storage->entry);
+    BASE_TRY(clu_sockets_make(&dir, &cli->cell)); /* another user's must not be removed at exit */
     /* Commands come by a link, so they could not derive a shorter path themselves. */
     storage->sockets = cli->cell.sockets = clu_sockets_path(&dir, &cli->cell);
     clu_sockets_use(&dir, &cli->cell);

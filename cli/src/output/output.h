@@ -14,6 +14,8 @@
  * controls of text direction, as \uXXXX, and bytes that are not UTF-8 as \xNN. So no text of a user
  * can move the cursor or reorder a line. Inside a JSON string the escape means the same. */
 void cli_terminal_guard(void);
+/* False, with a message: some output was lost, and not because its reader has left. */
+bool cli_terminal_flush(void);
 /* Escapes a text in the same way, and its newlines and tabs too. */
 const char *cli_one_line(struct base_arena *arena, struct base_bytes text);
 

@@ -24,6 +24,8 @@ struct stream {
     size_t rest_len;
 };
 
+static int stdout_error; /* of the last write that failed */
+
 static ssize_t stream_write(void *cookie, const char *data, size_t size)
 {
     struct stream *stream = cookie;
@@ -47,6 +49,8 @@ static ssize_t stream_write(void *cookie, const char *data, size_t size)
     }
     bool whole = written == out.len;
 
+    if (!whole && stream->fd == STDOUT_FILENO)
+        stdout_error = errno;
     base_buf_free(&in);
     base_buf_free(&out);
     return whole ? (ssize_t)size : 0;
@@ -68,6 +72,15 @@ void cli_terminal_guard(void)
 
     stdout = stream_open(&out, isatty(STDOUT_FILENO) ? _IOLBF : _IOFBF);
     stderr = stream_open(&err, _IONBF);
+}
+
+bool cli_terminal_flush(void)
+{
+    fflush(stdout);
+    if (!stdout_error || stdout_error == EPIPE || stdout_error == EBADF)
+        return true;
+    fprintf(stderr, "strata: the output is incomplete: %s\n", strerror(stdout_error));
+    return false;
 }
 
 bool cli_agreed(bool yes, const char *fmt, ...)

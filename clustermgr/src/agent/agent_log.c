@@ -27,7 +27,7 @@ static CH_WAITS struct base_status copy_front(struct clu_agent *agent, struct ch
     struct base_status status = ch_file_read(file, 0, base_buf_extend(&front, bytes), bytes, &got);
 
     if (!base_failed(status))
-        status = ch_file_write_all(agent->env, older, base_buf_bytes(&front));
+        status = ch_file_write_all(agent->env, older, base_bytes(front.data, got));
     base_buf_free(&front);
     return status;
 }

@@ -31,9 +31,11 @@ const char *clu_dir_credentials(const struct clu_dir *dir)
     return clu_dir_path(dir, dir->admin ? "admin" : "credentials");
 }
 
+/* An error must not make a secured cluster run without its credentials. */
 bool clu_dir_is_multi_host(const struct clu_dir *dir)
 {
-    return access(clu_dir_credentials(dir), F_OK) == 0;
+    return access(clu_dir_credentials(dir), F_OK) == 0 ||
+           (errno != ENOENT && errno != ENOTDIR && errno != EACCES);
 }
 
 /* Files that root made there would lock the cluster's user out. */
@@ -43,7 +45,7 @@ struct base_status clu_private_dir_make(struct ch_env *env, const char *path)
 
     umask(077);
     if (stat(path, &found) != 0)
-        return ch_dir_make_durable(env, path);
+        return errno == ENOENT ? ch_dir_make_durable(env, path) : base_status_errno(errno, path);
     if (geteuid() == 0 && found.st_uid != 0)
         return base_status_make(
             BASE_PERMISSION_DENIED,

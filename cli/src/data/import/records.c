@@ -9,9 +9,11 @@
 
 enum { TITLE_ROWS_MAX = 20 };
 
+/* Unlike rewind, fseek keeps the error of a read. So the next read reports an error that a guess of
+ * the file's layout has taken for the end. */
 void cli_reader_rewind(struct cli_reader *reader)
 {
-    rewind(reader->file);
+    fseek(reader->file, 0, SEEK_SET);
     reader->line = reader->ended = 0;
     reader->separator = 0;
 }
@@ -133,6 +135,8 @@ static struct base_status object_take(struct cli_reader *reader)
                 break;
         }
     }
+    if (ferror(reader->file))
+        return base_status_errno(errno, "read");
     return cli_encoding_check(base_buf_bytes(&reader->text));
 }
 
