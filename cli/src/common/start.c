@@ -8,6 +8,7 @@
 #include "chassis/process.h"
 #include "clustermgr/failure.h"
 #include "disks.h"
+#include "group.h"
 
 enum { QUIET_MS = 2000, AGAIN_MS = 5000, LOOK_MS = 250, ASK_MS = 1000, LONG_BACKOFF_MS = 2000 };
 
@@ -128,9 +129,74 @@ static CH_WAITS struct base_status machines_check(struct cli_start *start)
     return role_check(start, "agent", count, count);
 }
 
+/* A clustermaster sets a damaged Raft log aside, and runs on to get a copy from a leader. Returns
+ * the machine of such a one if too few voters are left to elect a leader, or else NULL. */
+static const char *quorum_lost_at(const struct cli_group *group)
+{
+    const CON_PB(GetGroupReply) *newest = group->members[0].reply;
+    const char *machine = group->members[0].machine;
+    size_t voters = 0, lost = 0;
+
+    for (size_t i = 0; i < group->count; i++) {
+        const CON_PB(GetGroupReply) *reply = group->members[i].reply;
+
+        if (!reply || reply->leader.len > 0 || reply->joint)
+            return NULL;
+        newest = reply->last > newest->last ? reply : newest;
+    }
+    for (size_t k = 0; k < newest->n_members; k++) {
+        const CON_PB(Member) *member = newest->members[k]->member;
+
+        if (!member || !member->voter)
+            continue;
+        voters++;
+        for (size_t i = 0; i < group->count; i++)
+            if (group->members[i].reply->last == 0 &&
+                base_bytes_eq_str(ch_bytes_of(member->target), group->members[i].target)) {
+                machine = group->members[i].machine;
+                lost++;
+            }
+    }
+    return 2 * lost >= voters ? machine : NULL;
+}
+
+static CH_WAITS struct base_status quorum_check(struct cli_start *start)
+{
+    struct cli *cli = start->cli;
+
+    if (!start->call_error || !start->machine_count || !cli->cell.founded || *cli->cell.state)
+        return BASE_STATUS_OK;
+    struct cli_group *group = BASE_NEW(&cli->arena, struct cli_group);
+
+    group->name = "clustermaster";
+    for (size_t i = 0; i < cli->cell.master_count; i++) {
+        const char *address = cli_master_address(cli, cli->cell.masters[i]);
+
+        group->members[group->count++] =
+            (struct cli_member){ address, address, cli->cell.masters[i] };
+    }
+    cli_group_ask(cli, group);
+    const char *machine = group->count ? quorum_lost_at(group) : NULL;
+
+    if (!machine)
+        return BASE_STATUS_OK;
+    const char *log =
+        base_arena_printf(&cli->arena, "%s/master.log", cli_machine_dir(cli, machine));
+    struct base_bytes tail = tail_read(cli, log);
+
+    start->error = base_arena_printf(&cli->arena,
+                                     "the clustermaster of machine %s has lost its state, and no "
+                                     "majority has a copy%s (log: %s)",
+                                     machine, clu_logged_error(tail, &cli->arena),
+                                     tail.len ? log : "journalctl -u strata on that machine");
+    return base_status_make(BASE_FAILED_PRECONDITION, "%s", start->error);
+}
+
 /* ---- tasks ---- */
 
-static CH_WAITS const char *task_error(struct cli *cli, const char *name, const CLI_PB(Task) * task)
+/* Why the task has `ended`, or else the last error that it has logged. NULL: there is none. */
+static CH_WAITS const char *task_error(struct cli *cli, const char *name, const CLI_PB(Task) * task,
+                                       bool ended)
 {
     CLI_PB(ReadLogRequest) request = STRATA__CLUSTERMGR__V1__READ_LOG_REQUEST__INIT;
     CLI_PB(ReadLogReply) *reply = NULL;
@@ -143,11 +209,13 @@ static CH_WAITS const char *task_error(struct cli *cli, const char *name, const 
     if (base_status_drop(cli_agent_address(cli, ch_bytes_of(task->machine), &agent)) == BASE_OK &&
         base_status_drop(cli_agent_call(cli, agent, STRATA__CLUSTERMGR__V1__AGENT__READ_LOG,
                                         &request, ASK_MS, &reply)) == BASE_OK)
-        error = clu_last_error(ch_bytes_of(reply->data), &cli->arena);
+        error = (ended ? clu_last_error : clu_logged_error)(ch_bytes_of(reply->data), &cli->arena);
+    if (!ended && !*error)
+        return NULL;
     return base_arena_printf(
-        &cli->arena, "%s on machine %s failed: %s%s (log: %s/agent/logs/%s.%" PRIu32 ".log)", name,
-        machine, cli_str(cli, task->last_exit), error, cli_machine_dir(cli, machine),
-        cli_str(cli, task->job), task->index);
+        &cli->arena, "%s on machine %s %s%s%s (log: %s/agent/logs/%s.%" PRIu32 ".log)", name,
+        machine, ended ? "failed: " : "is not ready", ended ? cli_str(cli, task->last_exit) : "",
+        error, cli_machine_dir(cli, machine), cli_str(cli, task->job), task->index);
 }
 
 static struct cli_started_task *task_find(struct cli_start *start, const CLI_PB(Task) * task)
@@ -176,9 +244,11 @@ static CH_WAITS const char *task_follow(struct cli_start *start, const CLI_PB(Ta
     } else if (task->restarts > seen->restarts) {
         seen->failures += task->restarts - seen->restarts;
         seen->failed_at = now;
-        start->error = seen->error = task_error(start->cli, seen->name, task);
+        start->error = seen->error = task_error(start->cli, seen->name, task, true);
     }
     seen->restarts = task->restarts;
+    if (!start->error && start->told == start->looked && start->told && !task->healthy && task->pid)
+        start->error = task_error(start->cli, seen->name, task, false); /* after a progress line */
     if (seen->failures == 0 || task->state != CLI_TASK(BACKOFF))
         return NULL;
     bool long_backoff = now - seen->failed_at > LONG_BACKOFF_MS * CH_MS;
@@ -240,6 +310,7 @@ struct base_status cli_start_waits(struct cli_start *start, const char *for_what
     if (now < (start->told ? start->told + AGAIN_MS * CH_MS : start->began + QUIET_MS * CH_MS))
         return BASE_STATUS_OK;
     start->told = now;
+    BASE_TRY(quorum_check(start));
     fprintf(stderr, "  %3.0f s: waiting for %s\n", (double)(now - start->began) / (double)CH_S,
             with_error(start, for_what));
     return BASE_STATUS_OK;

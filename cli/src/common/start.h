@@ -2,7 +2,8 @@
  * waiting cannot help.
  *
  * A start has failed when an init has ended, or when at least half of the clustermasters, of this
- * host's agents or of a job's tasks exit again and again. With fewer, the cluster can serve. */
+ * host's agents or of a job's tasks exit again and again. With fewer, the cluster can serve.
+ * It has also failed when half of the clustermasters have lost their Raft logs. */
 #ifndef CLI_START_H
 #define CLI_START_H
 
@@ -25,11 +26,10 @@ struct base_status cli_start_machine(
     struct cli_start *start, const struct clu_cluster_machine *machine) CH_WAITS BASE_MUST_CHECK;
 /* Call these two in each round of waiting. FAILED_PRECONDITION: the start has failed. */
 struct base_status cli_start_check_tasks(struct cli_start *start,
-                                         const CLI_PB(ListTasksReply) *
-                                             tasks) CH_WAITS BASE_MUST_CHECK;
+                                         const CLI_PB(ListTasksReply) * tasks) CH_WAITS;
 struct base_status cli_start_waits(struct cli_start *start,
                                    const char *for_what) CH_WAITS BASE_MUST_CHECK;
-/* Frees the status of a call to the clustermaster. Returns what to wait for, or NULL if it is OK. */
+/* Frees the status of a call to the clustermaster. Returns what to wait for; NULL: it is OK. */
 const char *cli_start_no_master(struct cli_start *start, struct base_status status);
 /* The error for a start whose time is over, or that was interrupted. */
 struct base_status cli_start_timeout(struct cli_start *start, const char *for_what) BASE_MUST_CHECK;

@@ -20,6 +20,7 @@ struct verdicts {
     struct base_arena *arena;
     CONSOLE_PB(Status) * all[CLI_ZONES_MAX];
     size_t count, printed;
+    struct cli_disk_fault fault; /* found before the cluster was asked */
 };
 
 struct probe {
@@ -34,7 +35,8 @@ static void probe_fiber(void *arg)
     CH_FIBER_ENTRY();
     struct probe *probe = arg;
 
-    if (ch_done_wait(&probe->due, ch_in(probe->cli->env, CH_S)) != CH_CANCELLED)
+    if (!probe->fault.machine &&
+        ch_done_wait(&probe->due, ch_in(probe->cli->env, CH_S)) != CH_CANCELLED)
         probe->fault = cli_disks_probe(probe->cli);
 }
 
@@ -46,7 +48,7 @@ static CH_WAITS void verdict_add(struct cli *cell, void *arg)
     if (verdicts->count == CLI_ZONES_MAX)
         return;
     CONSOLE_PB(Status) **verdict = &verdicts->all[verdicts->count++];
-    struct probe probe = { cell };
+    struct probe probe = { cell, .fault = verdicts->fault };
     struct ch_gate gate;
 
     ch_gate_init(&gate, cell->env, "disk probe");
@@ -126,8 +128,13 @@ static CH_WAITS int status_show(struct cli *cli, const struct cli_args *args)
     bool json = cli_has(args, "--json"), zones = cli_has_zones(cli);
     struct verdicts verdicts = { &cli->arena };
 
-    if (!zones && !cli_cell_need(cli))
+    if (!zones && !cli_cell_need_here(cli))
         return CLI_USAGE;
+    if (!zones && cli_is_admin(cli)) { /* the check writes the roster, so it would hang too */
+        verdicts.fault = cli_disks_probe(cli);
+        if ((!verdicts.fault.machine || verdicts.fault.error) && !cli_admin_check(cli))
+            return CLI_USAGE;
+    }
     cli_each_cell(cli, verdict_add, &verdicts);
     if (verdicts.count == 0)
         return cli_fail(cli, base_status_make(BASE_DATA_LOSS,

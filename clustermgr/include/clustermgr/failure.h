@@ -27,6 +27,8 @@ struct clu_failure clu_failure_read(const struct clu_dir *dir, const char *machi
 
 /* The error with which a process's output ends, after ": ". Without one it returns "". */
 const char *clu_last_error(struct base_bytes output, struct base_arena *arena);
+/* The same for the last error that a process has logged, which may have run on. */
+const char *clu_logged_error(struct base_bytes output, struct base_arena *arena);
 /* "exit 1", "killed by signal 31 (Bad system call)" */
 const char *clu_exit_text(int wait_status, struct base_arena *arena);
 

@@ -41,25 +41,35 @@ struct clu_failure clu_failure_read(const struct clu_dir *dir, const char *machi
     return *text == ' ' ? (struct clu_failure){ count, text + 1 } : (struct clu_failure){ 0 };
 }
 
+const char *clu_logged_error(struct base_bytes output, struct base_arena *arena)
+{
+    char *rest = base_bytes_cstr(arena, output);
+    const char *last = "", *level, *message;
+
+    for (const char *line; (line = strsep(&rest, "\n"));) {
+        json_t *record = json_loads(line, 0, NULL);
+
+        if (json_unpack(record, "{ssss}", "level", &level, "message", &message) == 0 &&
+            strcmp(level, "error") == 0)
+            last = base_arena_printf(arena, ": %s", message);
+        json_decref(record);
+    }
+    return last;
+}
+
 /* A daemon logs lines of JSON, and prints the reason for its exit as plain text. So do the dynamic
  * linker and a failed assertion. Indented lines are details, such as the frames of a stack. */
 const char *clu_last_error(struct base_bytes output, struct base_arena *arena)
 {
     char *rest = base_bytes_cstr(arena, output);
-    const char *last = "", *level = "", *message = "";
+    const char *last = "";
 
     for (const char *line; (line = strsep(&rest, "\n"));)
         if (*line && *line != ' ' && *line != '\t')
             last = line;
     if (*last != '{')
         return *last ? base_arena_printf(arena, ": %s", last) : "";
-    json_t *record = json_loads(last, 0, NULL);
-    bool is_error = json_unpack(record, "{ssss}", "level", &level, "message", &message) == 0 &&
-                    strcmp(level, "error") == 0;
-
-    last = is_error ? base_arena_printf(arena, ": %s", message) : "";
-    json_decref(record);
-    return last;
+    return clu_logged_error(base_bytes_str(last), arena);
 }
 
 const char *clu_exit_text(int wait_status, struct base_arena *arena)
