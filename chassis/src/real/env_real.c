@@ -427,6 +427,26 @@ static void stop_threads(struct real_env *self)
     pthread_cond_destroy(&self->file_wake);
 }
 
+static void exit_failed(int number)
+{
+    _exit(EXIT_FAILURE);
+}
+
+/* gRPC's shutdown waits for a name lookup, and for ever for a thread that it could not create. A
+ * process that has failed must exit all the same, or its parent would not learn of the failure. */
+static void grpc_stop(int exit_value)
+{
+    enum { TIMEOUT_S = 3 };
+    if (exit_value == EXIT_FAILURE) {
+        fflush(stdout);
+        signal(SIGALRM, exit_failed);
+        alarm(TIMEOUT_S);
+    }
+    ch__grpc_shut_down();
+    if (exit_value == EXIT_FAILURE)
+        alarm(0);
+}
+
 static void queue_open(struct real_env *self)
 {
     self->cq = grpc_completion_queue_create_for_next(NULL);
@@ -506,7 +526,7 @@ int ch_env_run(ch_main_fn *main_fn, void *arg)
     stop_threads(self);
     queue_close(self);
     ch__poller_free(self->poller);
-    ch__grpc_shut_down();
+    grpc_stop(self->env.exit_value);
     ch_loop_destroy(&self->loop);
     pthread_sigmask(SIG_SETMASK, &before, NULL);
     int exit_value = self->env.exit_value;

@@ -11,6 +11,7 @@
 #include "advertise.h"
 #include "chassis/net.h"
 #include "chassis/version.h"
+#include "common/start.h"
 #include "machine_settings.h"
 
 enum { TOKEN_S = 3600, UP_MS = 30000, POLL_MS = 100, FETCH_S = 10 };
@@ -43,33 +44,47 @@ static CH_WAITS struct base_status folder_begin(struct cli *cli, const char *hos
     return cli_private_dir_make(cli, cli->dir);
 }
 
-struct base_status cli_fleet_start(struct cli *cli)
+static CH_WAITS struct base_status machine_wait(struct cli_start *start, const char *name)
 {
-    ch_time deadline = ch_in(cli->env, UP_MS * CH_MS);
-    const char *name = cli->cell.self;
+    enum { ASK_MS = 2000 };
+    struct cli *cli = start->cli;
+    const char *text;
 
-    if (!cli_machine_find(cli, name))
-        return base_status_make(BASE_FAILED_PRECONDITION, "this host is no machine of cluster %s",
-                                cli->cell.cell);
-    if (!cli_init_alive(cli, name))
-        BASE_TRY(cli_machine_start(cli, cli_machine_find(cli, name)));
     cli_act_as_machine(cli, true); /* its administrator may be locked out */
     do {
         CLI_PB(ListMachinesReply) *reply = NULL;
-        const CLI_PB(Machine) *machine =
-            base_status_drop(cli_machines_list(cli, CLI_CALL_MS, &reply)) == BASE_OK
-                ? cli_machine_of(reply, name)
-                : NULL;
 
-        if (machine && machine->up)
+        text = cli_start_no_master(start, cli_machines_list(cli, ASK_MS, &reply));
+        const CLI_PB(Machine) *machine = text ? NULL : cli_machine_of(reply, name);
+
+        /* A new leader takes a machine for up until its reports are overdue. */
+        if (machine && machine->up && cli_serving(cli, cli_str(cli, machine->agent)))
             return BASE_STATUS_OK;
-    } while (cli_poll(cli, POLL_MS, deadline));
-    return base_status_make(
-        BASE_DEADLINE_EXCEEDED,
+        text = text ? text : "this machine's agent";
+        BASE_TRY(cli_start_waits(start, text));
+    } while (cli_poll(cli, POLL_MS, start->began + UP_MS * CH_MS));
+    return base_status_wrap(
+        cli_start_timeout(start, text),
         "machine %s runs, but the cluster does not hear it; see strata logs agent:%s\n"
         "        Most clustermasters must run, and be reached from here (%s).\n"
-        "        A machine that was forgotten or replaced must join again, with an empty %s.",
+        "        A machine that was forgotten or replaced must join again, with an empty %s.\n"
+        "        Cause",
         name, name, cli_master_addresses(cli), cli->dir);
+}
+
+struct base_status cli_fleet_start(struct cli *cli)
+{
+    struct cli_start start = { cli, ch_now(cli->env) };
+    const struct clu_cluster_machine *machine = cli_machine_find(cli, cli->cell.self);
+
+    if (!machine)
+        return base_status_make(BASE_FAILED_PRECONDITION, "this host is no machine of cluster %s",
+                                cli->cell.cell);
+    BASE_TRY(cli_start_machine(&start, machine));
+    struct base_status status = machine_wait(&start, machine->name);
+
+    cli_start_close(&start);
+    return status;
 }
 
 /* ---- strata cell init ---- */

@@ -681,7 +681,7 @@ const struct cli_command cli_cluster_commands[] = {
     { "cluster init", NULL, "Create a cluster with TLS, with this host as its first machine",
       "cluster init --advertise 10.0.0.1", cluster_init, CLI_THIS_HOST,
       CLI_FLAGS({ "--advertise", CLI_TEXT, "ADDRESS",
-                  "The IPv4 address or DNS name at which other hosts reach this one.",
+                  "The IP address or DNS name at which other hosts reach this one.",
                   .required = true },
                 { "--name", CLI_TEXT, "NAME", "The cluster's name. The default is main." },
                 { "--machine", CLI_TEXT, "NAME", "This machine's name. The default is m1." },

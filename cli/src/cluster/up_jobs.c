@@ -94,6 +94,18 @@ static const char *jobs_dir(struct cli *cli)
     return NULL;
 }
 
+/* Whether the client endpoints cannot serve without this binary. */
+static bool is_essential(const char *command)
+{
+    static const char *const all[] = { "blockmaster",  "blockserver", "tabletmaster",
+                                       "tabletserver", "txserver",    "queryserver" };
+
+    for (size_t i = 0; i < sizeof(all) / sizeof(all[0]); i++)
+        if (strcmp(command, all[i]) == 0)
+            return true;
+    return false;
+}
+
 static CH_WAITS struct base_status job_load(struct cli *cli, const char *path,
                                             struct cli_up_jobs *jobs)
 {
@@ -104,8 +116,10 @@ static CH_WAITS struct base_status job_load(struct cli *cli, const char *path,
     const char *command = cli_str(cli, spec->command);
     if (*command != '/' &&
         access(base_arena_printf(&cli->arena, "%s/%s", cli->bin_dir, command), X_OK) != 0) {
-        if (errno != ENOENT)
-            return base_status_wrap(base_status_errno(errno, command), "%s", cli->bin_dir);
+        if (errno != ENOENT || is_essential(command))
+            return base_status_wrap(base_status_errno(errno, command),
+                                    "job %.*s cannot run from %s",
+                                    BASE_FMT(ch_bytes_of(spec->name)), cli->bin_dir);
         fprintf(stderr, "job %s is left out: there is no binary %s beside strata\n",
                 cli_str(cli, spec->name), command);
         return BASE_STATUS_OK;
@@ -131,7 +145,7 @@ struct base_status cli_up_jobs_load(struct cli *cli, const char *dir, struct cli
     for (size_t i = 0; i < count; i++) {
         size_t len = strlen(names[i]);
 
-        if (len > 5 && strcmp(names[i] + len - 5, ".yaml") == 0)
+        if (names[i][0] != '.' && len > 5 && strcmp(names[i] + len - 5, ".yaml") == 0)
             BASE_TRY(job_load(cli, base_arena_printf(&cli->arena, "%s/%s", dir, names[i]), jobs));
     }
     return BASE_STATUS_OK;

@@ -163,8 +163,7 @@ static void exit_describe(struct clu_agent_task *task)
     if (status == -1)
         snprintf(text, sizeof(text), "ended");
     else if (WIFSIGNALED(status))
-        snprintf(text, sizeof(text), "killed by signal %d (%s)", WTERMSIG(status),
-                 strsignal(WTERMSIG(status)));
+        snprintf(text, sizeof(text), "killed by signal %d", WTERMSIG(status));
     else
         snprintf(text, sizeof(text), "exit %d", WEXITSTATUS(status));
     clu__str_set(&task->last_exit, base_bytes_str(text));

@@ -31,11 +31,14 @@ const char *clu_dir_credentials(const struct clu_dir *dir)
     return clu_dir_path(dir, dir->admin ? "admin" : "credentials");
 }
 
-/* An error must not make a secured cluster run without its credentials. */
+/* A lasting error must not make a secured cluster run without its credentials, and a single one
+ * must not make a local cluster wait for some. */
 bool clu_dir_is_multi_host(const struct clu_dir *dir)
 {
-    return access(clu_dir_credentials(dir), F_OK) == 0 ||
-           (errno != ENOENT && errno != ENOTDIR && errno != EACCES);
+    for (int tries = 0; tries < 3 && access(clu_dir_credentials(dir), F_OK) != 0; tries++)
+        if (errno == ENOENT || errno == ENOTDIR || errno == EACCES)
+            return false;
+    return true;
 }
 
 /* Files that root made there would lock the cluster's user out. */

@@ -29,6 +29,10 @@ rm "$dir/bin/clustermaster"
 refuses "strata: the clustermaster of machine m1 failed: start $dir/bin/clustermaster" emulator bigtable --host-port 127.0.0.1:0
 restore clustermaster
 
+rm "$dir/bin/txserver"
+refuses "strata: job txserver cannot run from $dir/bin" "${up[@]}" --machines 1
+anew txserver
+
 breaks blockserver
 refuses "strata: blockserver/0 on machine m1 failed: exit 3: blockserver is broken (log: $m1/agent/logs/blockserver.0.log)" \
   "${up[@]}" --machines 1
