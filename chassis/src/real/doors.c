@@ -36,8 +36,9 @@ bool ch__door_uri(const char *address, char uri[CH__SOCKET_URI_MAX])
     uri = stpcpy(uri, "unix:");
     for (const char *c = path; *c; c++)
         if (c[0] != '/' || c[1] != '/') /* "//" would begin a host's name */
-            uri += sprintf(uri, isalnum((uint8_t)*c) || strchr("/-_.:", *c) ? "%c" : "%%%02X",
-                           (uint8_t)*c);
+            uri += snprintf(uri, sizeof("%FF"),
+                            isalnum((uint8_t)*c) || strchr("/-_.:", *c) ? "%c" : "%%%02X",
+                            (uint8_t)*c);
     return true;
 }
 

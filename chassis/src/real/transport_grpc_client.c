@@ -1,7 +1,7 @@
 /* transport_grpc_client.c: the client's half of the gRPC transport: channels and calls.
  *
- * A channel is one TCP connection (or unix socket), made and remade by gRPC. To a machine whose name
- * has several addresses, it has a connection for each that answers. Invariants:
+ * A channel is one TCP connection (or unix socket), made and remade by gRPC. To a machine whose
+ * name has several addresses, it has a connection for each that answers. Invariants:
  * 1. A connectivity watch is always outstanding on it, because gRPC reconnects a channel only while
  *    a queue that the channel knows is polled. (Measured: 0.16 s to reconnect, 2-7 s without the
  *    watch.)

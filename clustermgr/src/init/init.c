@@ -19,11 +19,11 @@
 #include "base/backoff.h"
 #include "chassis/log.h"
 #include "chassis/process.h"
+#include "chassis/tee.h"
 #include "chassis/tick.h"
 #include "clustermgr/ballast.h"
 #include "clustermgr/failure.h"
 #include "clustermgr/host.h"
-#include "tee.h"
 
 enum {
     BACKOFF_MIN_MS = 100,
@@ -44,7 +44,7 @@ struct child {
     uint64_t seat;              /* a clustermaster's; 0: none runs, or it is the agent */
     struct clu_failure failure; /* the last one, unless a process has run for SETTLED_MS since */
     bool has_settled;           /* some process of it has run for that long */
-    struct clu_tee *tee;        /* only for a process that follows a failure */
+    struct ch_tee *tee;         /* only for a process that follows a failure */
 };
 
 /* Reads a file's first line. */
@@ -107,7 +107,7 @@ static CH_WAITS struct base_status child_start(struct child *child)
                                            *init->cluster.zones ? host / LOCAL_ZONES : host);
     spec.argv = child->seat ? clu__init_master_argv(init, child->seat) : clu__init_agent_argv(init);
     if (child->failure.count > 0)
-        child->tee = clu__tee_open(&spec.log_path);
+        child->tee = ch_tee_open(&spec.log_path);
     return ch_process_start(init->dir.env, &spec, &child->process);
 }
 
@@ -136,7 +136,7 @@ static CH_WAITS void child_failed(struct child *child, const char *how)
 {
     const struct clu_init *init = child->init;
     struct base_arena arena = { 0 };
-    const char *error = clu_last_error(clu__tee_close(child->tee, &arena), &arena);
+    const char *error = clu_last_error(ch_tee_close(child->tee, &arena), &arena);
 
     child->tee = NULL;
     ch_process_free(child->process);
@@ -192,7 +192,7 @@ static CH_WAITS void children_wait(struct child *children, size_t count)
             base_status_drop(ch_process_signal(children[i].process, SIGKILL));
         ch_process_free(children[i].process);
         children[i].process = NULL;
-        clu__tee_close(children[i].tee, children[i].init->dir.arena);
+        ch_tee_close(children[i].tee, children[i].init->dir.arena);
         children[i].tee = NULL;
     }
 }

@@ -1,5 +1,5 @@
-/* tee.c: see tee.h. A thread does the copying, because a write to the log may block. */
-#include "tee.h"
+/* tee.c: see chassis/tee.h. A thread does the copying, because a write to the log may block. */
+#include "chassis/tee.h"
 
 #include <fcntl.h>
 #include <limits.h>
@@ -10,22 +10,20 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "clustermgr/failure.h"
+enum { LOOK_MS = 1000, TAIL_BYTES = 8192 };
 
-enum { LOOK_MS = 1000 };
-
-struct clu_tee {
+struct ch_tee {
     int log, pipe[2];
     char pipe_path[32];
     pthread_t thread;
     _Atomic bool closing; /* The pipe need not end, because a grandchild may hold it. */
-    char tail[CLU_OUTPUT_TAIL_BYTES + PIPE_BUF];
+    char tail[TAIL_BYTES + PIPE_BUF];
     size_t len;
 };
 
 static void *copy(void *arg)
 {
-    struct clu_tee *tee = arg;
+    struct ch_tee *tee = arg;
 
     for (;;) {
         if (poll(&(struct pollfd){ tee->pipe[0], POLLIN }, 1, LOOK_MS) <= 0) {
@@ -39,23 +37,23 @@ static void *copy(void *arg)
             return NULL;
         (void)!write(tee->log, tee->tail + tee->len, (size_t)got); /* a full log loses lines */
         tee->len += (size_t)got;
-        if (tee->len > CLU_OUTPUT_TAIL_BYTES) {
-            memmove(tee->tail, tee->tail + tee->len - CLU_OUTPUT_TAIL_BYTES, CLU_OUTPUT_TAIL_BYTES);
-            tee->len = CLU_OUTPUT_TAIL_BYTES;
+        if (tee->len > TAIL_BYTES) {
+            memmove(tee->tail, tee->tail + tee->len - TAIL_BYTES, TAIL_BYTES);
+            tee->len = TAIL_BYTES;
         }
     }
 }
 
-static void tee_free(struct clu_tee *tee)
+static void tee_free(struct ch_tee *tee)
 {
     close(tee->pipe[0]);
     close(tee->log);
     free(tee);
 }
 
-struct clu_tee *clu__tee_open(const char **log_path)
+struct ch_tee *ch_tee_open(const char **log_path)
 {
-    struct clu_tee *tee = base_calloc(1, sizeof(*tee));
+    struct ch_tee *tee = base_calloc(1, sizeof(*tee));
 
     tee->pipe[0] = tee->pipe[1] = -1;
     tee->log = *log_path ? open(*log_path, O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0644)
@@ -71,7 +69,7 @@ struct clu_tee *clu__tee_open(const char **log_path)
     return tee;
 }
 
-struct base_bytes clu__tee_close(struct clu_tee *tee, struct base_arena *arena)
+struct base_bytes ch_tee_close(struct ch_tee *tee, struct base_arena *arena)
 {
     if (!tee)
         return BASE_BYTES_EMPTY;
