@@ -9,6 +9,7 @@ join() { on "$1" "$strata" machine join "[$net6::1]:7340" "$("$strata" machine t
 
 for bad in :: fe80::1 "[$net6::2]:7340" "[$net.2]"; do refused 'must be the IP address' on 2 "$strata" cluster init --advertise "$bad"; done
 refused 'this host has no such address' on 2 "$strata" cluster init --advertise "$net6::1"
+refused '127.0.0.1: this host has no such address' on 1 "$strata" up --dir local
 
 step "the cluster forms, however its addresses are spelled"
 on 1 "$strata" cluster init --advertise "$net6::1"
@@ -19,6 +20,8 @@ eventually whole
 says "m3 .*\[$net6::3\]" "$strata" machine list
 [ "$(on 3 ss -Hltn | awk '{sub(/:[0-9]+$/, "", $4); print $4}' | sort -u)" = "[$net6::3]" ] || fail "m3 listens elsewhere: $(on 3 ss -ltn)"
 says "\[$net6::2\]:7339" curl -fsS --noproxy '*' --cacert h1/credentials/cell.pem -H "Authorization: Bearer $("$strata" monitor create m)" "https://[$net6::3]:7339/targets"
+on 1 "$strata" console >console.log 2>&1 &
+eventually grep -F 'http://[::1]:' console.log
 "$strata" credentials create --project shop web
 cp h1/credentials/cell.pem roots.pem
 load_start "[$net6::"{1,2,3}"]"

@@ -182,6 +182,8 @@ static struct base_status port_plan(struct up *up, const char *what, int asked,
         return BASE_STATUS_OK;
     }
     BASE_TRY(cli_port_allowed(wanted));
+    for (size_t i = 0; i < host_count; i++)
+        BASE_TRY(cli_host_allowed(hosts[i]));
     if (asked && !any)
         return base_status_make(
             BASE_FAILED_PRECONDITION,

@@ -211,6 +211,8 @@ struct base_status cli_job_update(struct cli *cli, CLI_PB(JobSpec) * spec) CH_WA
 /* ---- ports and locks (ports.c) ---- */
 /* PERMISSION_DENIED says how root lets this user listen at so low a port. */
 struct base_status cli_port_allowed(int port) BASE_MUST_CHECK;
+/* Says why no port of this host can be bound. */
+struct base_status cli_host_allowed(const char *host) BASE_MUST_CHECK;
 bool cli_is_loopback(const char *host);
 bool cli_port_free(const char *host, int port);
 int cli_port_any(const char *host); /* a free one; 0: none */

@@ -4,6 +4,7 @@
  * cluster's directory is here too. */
 #include <errno.h>
 #include <stdlib.h>
+#include <string.h>
 #include <unistd.h>
 
 #include "chassis/net.h"
@@ -38,6 +39,16 @@ struct base_status cli_port_allowed(int port)
         "    echo net.ipv4.ip_unprivileged_port_start=%d >/etc/sysctl.d/strata.conf\n"
         "    sysctl --system",
         port, port);
+}
+
+struct base_status cli_host_allowed(const char *host)
+{
+    int err = bind_try(host, 0);
+
+    if (!err)
+        return BASE_STATUS_OK;
+    return base_status_make(BASE_UNAVAILABLE, "cannot listen at %s: %s", host,
+                            err == EADDRNOTAVAIL ? "this host has no such address" : strerror(err));
 }
 
 bool cli_is_loopback(const char *host)

@@ -44,8 +44,9 @@ static CH_WAITS int console_show(struct cli *cli, const struct cli_args *args)
                                      .read_only =
                                          cli_has(args, "--read-only") || cli_is_viewer(cli) };
     struct ch_http_handler handler = console_server_handler(&server);
+    const char *host = cli_port_any("127.0.0.1") ? "127.0.0.1" : "[::1]";
     struct base_status status = ch_http_start(
-        cli->env, base_arena_printf(&cli->arena, "127.0.0.1:%d", port), &handler, &http);
+        cli->env, base_arena_printf(&cli->arena, "%s:%d", host, port), &handler, &http);
 
     if (base_failed(status)) {
         status.code = BASE_FAILED_PRECONDITION; /* the cell is not to blame */
