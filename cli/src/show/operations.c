@@ -34,6 +34,12 @@ static const char *progress_text(struct base_arena *arena, const qry_record *rec
                : done;
 }
 
+static const char *waiting_text(struct base_arena *arena, const qry_record *record)
+{
+    return base_arena_printf(arena, "waiting for %s",
+                             cli_one_line(arena, ch_bytes_of(record->waits_for)));
+}
+
 static void field_print(struct cli *cli, const char *name, const char *value)
 {
     if (*value)
@@ -67,6 +73,7 @@ static int record_print(struct cli *cli, const struct cli_args *args, const qry_
     field_print(cli, "begun", second_text(cli, record->begun_us));
     field_print(cli, "updated", second_text(cli, record->updated_us));
     field_print(cli, "progress", progress_text(&cli->arena, record));
+    field_print(cli, "waits for", cli_str(cli, record->waits_for));
     field_print(cli, "failure", cli_str(cli, record->failure));
     resume_print(cli, record);
     if (record->state == QRY_RECORD(CANCELLING) || record->state == QRY_RECORD(CANCELLED))
@@ -124,8 +131,13 @@ static CH_WAITS int list_run(struct cli *cli, const struct cli_args *args)
     cli_table_print(&table, stdout);
     if (list->more)
         puts("There are more. --limit shows them.");
-    for (size_t i = 0; i < list->n_operations; i++)
-        resume_print(cli, list->operations[i]);
+    for (size_t i = 0; i < list->n_operations; i++) {
+        const qry_record *record = list->operations[i];
+
+        if (record->waits_for.len)
+            printf("\n%s is %s.\n", cli_str(cli, record->id), waiting_text(&cli->arena, record));
+        resume_print(cli, record);
+    }
     builds_print(cli);
     return CLI_OK;
 }
@@ -162,7 +174,8 @@ static CH_WAITS struct base_status end_await(struct cli *cli, const char *id,
         if (total == 0 && (*record)->bytes) /* an estimate */
             total = done * (double)(*record)->total_bytes / (double)(*record)->bytes;
         bar.unit = bar.unit ? bar.unit : cli_str(cli, (*record)->unit);
-        cli_progress_update(&bar, done, total, NULL);
+        cli_progress_update(&bar, done, total,
+                            (*record)->waits_for.len ? waiting_text(arena, *record) : NULL);
     } while (cli_poll(cli, WATCH_MS, CH_NEVER));
     return base_status_make(BASE_CANCELLED, "stopped watching; the operation continues");
 }

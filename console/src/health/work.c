@@ -113,11 +113,16 @@ static void backups_judge(struct verdict *v)
 
 static void operation_judge(struct verdict *v, const qry_record *record)
 {
+    enum { WAITING_S = 180 };
     const char *id = STR(v, record->id);
 
     if (record->marks.len && record->resume.len)
         SAY(v, "restore_unfinished", WARNING, id, TEXT(v, "%s has stopped before its end", id),
             "its unfinished databases refuse clients' writes until you resume or abandon it",
+            TEXT(v, "strata operations show %s", id), "operations");
+    if (record->active_us && (double)record->active_us / 1e6 + WAITING_S < (double)v->seen->now_s)
+        SAY(v, "operation_waiting", WARNING, id, TEXT(v, "%s has made no progress for minutes", id),
+            TEXT(v, "it is waiting for %s", STR(v, record->waits_for)),
             TEXT(v, "strata operations show %s", id), "operations");
 }
 

@@ -17,8 +17,8 @@ struct qry_cluster {
 };
 
 enum {
-    QRY_RECORD_BEAT_S = 2,             /* how often a command writes its record */
-    QRY_RECORD_DEAD_S = 15,            /* without a write, it then counts as interrupted */
+    QRY_RECORD_BEAT_S = 2,             /* how often a run writes its record */
+    QRY_RECORD_DEAD_S = 15,            /* without a write, a command then counts as interrupted */
     QRY_RECORD_KEEP_S = 7 * 24 * 3600, /* after the last write */
 };
 
@@ -33,7 +33,8 @@ const char *qry_without_passwords(struct base_arena *arena, const char *text);
 /* Whether its state is RUNNING or CANCELLING. */
 bool qry_record_runs(const qry_record *record);
 /* Asks an operation to end, also if its process is stopped or gone. After this, a restore or clone
- * commits nothing more to a database. Other work ends within seconds. */
+ * commits nothing more to a database, and from feature level 6 on neither does an import or a bulk
+ * delete of the API. Other work ends within seconds. */
 struct base_status qry_operations_cancel(struct qry_cluster cluster, const qry_record *record,
                                          ch_time deadline) CH_WAITS BASE_MUST_CHECK;
 

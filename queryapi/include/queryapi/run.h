@@ -56,7 +56,9 @@ struct qry_run {
     struct txn_hold *hold;
     const char *held; /* the database of the snapshot; NULL: none, or all */
     uint64_t held_at;
-    ch_time next; /* when the rate allows more */
+    ch_time next;                    /* when the rate allows more */
+    ch_time counted, checked, asked; /* the last page, check, and look for a request to cancel */
+    const char *obstacle;            /* that it has met since the last page, or NULL */
 };
 
 /* Names a database in the record, by the txlayer's name. Call it before qry_run_begin for each
@@ -114,5 +116,15 @@ void qry_run_fail(struct qry_run *run, struct base_status status);
 /* Looks at once for a request to cancel: CANCELLED. */
 struct base_status qry_run_wanted(struct qry_run *run) CH_WAITS BASE_MUST_CHECK;
 void qry_run_note(struct qry_run *run, const char *format, ...) BASE_PRINTF(2, 3);
+
+/* ---- waiting ---- */
+/* What to wait for after a conflict, an outage or overload. NULL: waiting would not help. */
+const char *qry_obstacle_of(const struct base_status *status);
+/* Whether to repeat a step that has ended with *status. Then it has paused, and has freed the
+ * status. A cancellation meanwhile replaces the status. `repeatable`: the step may also be repeated
+ * after an unknown outcome. */
+bool qry_run_retries(struct qry_run *run, struct base_status *status, bool repeatable) CH_WAITS;
+/* As `waits_for` in qry_record. */
+const char *qry_run_waits_for(const struct qry_run *run);
 
 #endif

@@ -5,6 +5,8 @@
 #include "chassis/memory.h"
 #include "chassis/trace.h"
 #include "entity/rows.h"
+#include "queryapi/run.h"
+#include "run/fence.h"
 #include "server.h"
 
 struct base_status qry_request_open(struct qry_request *request, ProtobufCBinaryData project,
@@ -177,17 +179,24 @@ static CH_WAITS struct base_status mutate_at_once(struct qry_request request,
 {
     struct base_arena arena = { 0 };
     qry_commit_request *commit = DS_NEW(&arena, CommitRequest, commit_request);
-    void *reply;
+    void *reply = NULL;
     request.arena = &arena;
     commit->transaction_selector_case =
         GOOGLE__DATASTORE__V1__COMMIT_REQUEST__TRANSACTION_SELECTOR_SINGLE_USE_TRANSACTION;
     commit->single_use_transaction = DS_NEW(&arena, TransactionOptions, transaction_options);
     commit->mutations = mutations;
     commit->n_mutations = count;
+    if (request.run)
+        request.deadline = qry_run_database(request.run, request.database, &arena).deadline;
     struct base_status status =
-        request.server->commit(&request, ch_proto_copy(&commit->base, &arena), &reply);
+        request.fence ? qry_fence_create(request.fence, qry_database_of(&request)) : BASE_STATUS_OK;
+    if (!base_failed(status))
+        status = request.server->commit(&request, ch_proto_copy(&commit->base, &arena), &reply);
+    size_t before = *done;
     for (size_t i = 0; i < count && !base_failed(status); i++)
         *done += !((qry_commit_reply *)reply)->mutation_results[i]->conflict_detected;
+    if (request.fence)
+        request.fence->position.done += *done - before;
     base_arena_free(&arena);
     return status;
 }
@@ -195,11 +204,16 @@ static CH_WAITS struct base_status mutate_at_once(struct qry_request request,
 struct base_status qry_mutate(const struct qry_request *request, qry_mutation **mutations,
                               size_t count, size_t *done)
 {
+    struct base_status status;
+    bool splits;
     if (count == 0)
         return BASE_STATUS_OK;
-    struct base_status status = mutate_at_once(*request, mutations, count, done);
-    bool too_much = status.code == BASE_INVALID_ARGUMENT || status.code == BASE_RESOURCE_EXHAUSTED;
-    if (!too_much || count < 2)
+    do {
+        status = mutate_at_once(*request, mutations, count, done);
+        splits = count > 1 &&
+                 (status.code == BASE_INVALID_ARGUMENT || status.code == BASE_RESOURCE_EXHAUSTED);
+    } while (!splits && request->run && qry_run_retries(request->run, &status, false));
+    if (!splits)
         return status;
     base_status_free(&status);
     BASE_TRY(qry_mutate(request, mutations, count / 2, done));

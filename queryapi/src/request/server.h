@@ -61,14 +61,16 @@ struct qry_server {
     struct ch_sem large_reads;         /* QRY_LARGE_READS */
     size_t memory;                     /* the sum of the requests' */
     char cell[64], job[64];            /* this task: /cell/job/number */
-    struct ch_client_cache *peers;     /* the job's other tasks, as needed (pass.c) */
-    struct build *builds;              /* under way here (build.c) */
-    struct qry_changed *changed;       /* databases written to lately (upkeep.c) */
-    struct qry_declared *declared;     /* NULL, or an emulator's index files (declared.h) */
-    struct base_buf reset_mark;        /* of the list of databases that the last reset emptied */
-    struct qry_ledger *ledger;         /* NULL: this server keeps none */
-    struct ch_mutex ledger_turn;       /* held during a transaction on it (book.c) */
-    qry_method_fn *commit;             /* qry_commit, for parts below it */
+    const char *machine;               /* its name, or without one the address of this server */
+    ch_time started;
+    struct ch_client_cache *peers; /* the job's other tasks, as needed (pass.c) */
+    struct build *builds;          /* under way here (build.c) */
+    struct qry_changed *changed;   /* databases written to lately (upkeep.c) */
+    struct qry_declared *declared; /* NULL, or an emulator's index files (declared.h) */
+    struct base_buf reset_mark;    /* of the list of databases that the last reset emptied */
+    struct qry_ledger *ledger;     /* NULL: this server keeps none */
+    struct ch_mutex ledger_turn;   /* held during a transaction on it (book.c) */
+    qry_method_fn *commit;         /* qry_commit, for parts below it */
     const struct qry_config *config;
     uint64_t export_file_bytes; /* not 0: in place of the usual size, for tests */
     size_t bucket_exports;      /* that hold a file in memory (export.c) */
@@ -90,6 +92,8 @@ struct qry_request {
     size_t memory;        /* as last told to qry_memory_count */
     /* NULL, or the generation in which long work began. Its commits fail in any other. */
     const uint64_t *generation;
+    struct qry_run *run;     /* NULL, or the run in which qry_mutate waits out conflicts */
+    struct qry_fence *fence; /* NULL, or the row that each commit advances (run/fence.h) */
     bool patient; /* a client's commit waits for memory, where long work would send less at once */
     bool ad_hoc;  /* a query is answered without the index that it lacks, and makes none */
     bool frees;   /* it helps to free space, so full disks take its settings and its operation */

@@ -6,6 +6,7 @@
 #include "base/codec.h"
 #include "chassis/env.h"
 #include "chassis/rights.h"
+#include "fence.h"
 #include "queryapi/check.h"
 #include "records.h"
 #include "state/state.h"
@@ -79,6 +80,9 @@ static struct base_status api_record_read(struct listing *l, const struct txn_ro
     out->done = (uint64_t)in->progress_entities->work_completed;
     out->bytes = (uint64_t)in->progress_bytes->work_completed;
     out->total_bytes = (uint64_t)in->progress_bytes->work_estimated;
+    out->waits_for = row.waits_for;
+    if (row.waits_for.len)
+        out->active_us = row.checkpoint->listed ? row.checkpoint->active_us : out->updated_us;
     if (failed)
         out->failure = row.operation->error->message;
     return BASE_STATUS_OK;
@@ -149,8 +153,13 @@ static CH_WAITS struct base_status record_add(struct listing *l, qry_record *rec
     if (record->state != QRY_RECORD(SUCCEEDED))
         BASE_TRY(txn_get(l->cluster.txn, QRY_OPERATIONS, l->now, &key, 1, l->deadline, arena,
                          &cancel, NULL));
+    /* A process that only seems interrupted can write until it is fenced. */
+    bool may_write = qry_record_runs(record) ||
+                     (record->state == QRY_RECORD(INTERRUPTED) && cancel.value.len > 0);
+    if (!qry_record_runs(record))
+        record->waits_for.len = 0;
     if (cancel.found)
-        record->state = qry_record_runs(record) ? QRY_RECORD(CANCELLING) : QRY_RECORD(CANCELLED);
+        record->state = may_write ? QRY_RECORD(CANCELLING) : QRY_RECORD(CANCELLED);
     if (record->resume.len && !can_resume(l, record, arena))
         record->resume.len = 0;
     BASE_RESERVE(l->records, l->capacity, l->count + 1);
@@ -224,17 +233,30 @@ struct base_status qry_operations_list(struct qry_cluster cluster, const char *i
 
 /* A fill looks for the request after it has become the owner. So either it finds the request, or
  * the fence finds the fill. */
+static CH_WAITS struct base_status cancel(struct qry_cluster cluster, const qry_record *record,
+                                          ch_time deadline, struct base_arena *arena)
+{
+    const struct qry_database operations = { cluster.env, cluster.txn, QRY_OPERATIONS, deadline };
+    const struct txn_commit commit = { .frees = true };
+    const char *id = base_bytes_cstr(arena, ch_bytes_of(record->id));
+    struct base_bytes kind = base_bytes(id, strcspn(id, "-"));
+    bool has_fence = record->project.len &&
+                     (base_bytes_eq_str(kind, "import") || base_bytes_eq_str(kind, "delete"));
+    struct txn_write request = { cancel_key(arena, record), .value = BASE_BYTES_LIT("fencing") };
+    BASE_TRY(qry_database_write(operations, commit, &request, 1));
+    for (size_t i = 0; i < record->n_databases; i++) {
+        struct qry_database d = database_of(cluster, record->databases[i], deadline, arena);
+        BASE_TRY(has_fence ? qry_fence_delete(d, id) : qry_database_fence(d, id));
+    }
+    request.value = BASE_BYTES_EMPTY;
+    return qry_database_write(operations, commit, &request, 1);
+}
+
 struct base_status qry_operations_cancel(struct qry_cluster cluster, const qry_record *record,
                                          ch_time deadline)
 {
     struct base_arena arena = { 0 };
-    const char *id = base_bytes_cstr(&arena, ch_bytes_of(record->id));
-    struct base_status status = qry_database_write(
-        (struct qry_database){ cluster.env, cluster.txn, QRY_OPERATIONS, deadline },
-        (struct txn_commit){ .frees = true }, &(struct txn_write){ cancel_key(&arena, record) }, 1);
-    for (size_t i = 0; i < record->n_databases && !base_failed(status); i++)
-        status =
-            qry_database_fence(database_of(cluster, record->databases[i], deadline, &arena), id);
+    struct base_status status = cancel(cluster, record, deadline, &arena);
     base_arena_free(&arena);
     return status;
 }

@@ -2,6 +2,7 @@
 #include "records.h"
 
 #include <stdlib.h>
+#include <sys/param.h>
 
 #include "base/codec.h"
 #include "chassis/env.h"
@@ -45,10 +46,21 @@ struct base_status qry_api_row_read(struct base_arena *arena, struct base_bytes 
     BASE_TRY(ch_proto_decode(&google__longrunning__operation__descriptor, value, arena,
                              (ProtobufCMessage **)&row->operation));
     qry_operation *operation = row->operation;
-    uint64_t dead_s =
-        operation->base.n_unknown_fields ? QRY_TRANSFER_ORPHAN_S : QRY_TRANSFER_DEAD_S;
+    Strata__Queryapi__V1__ExportTrailer *trailer;
+    BASE_TRY(ch_proto_decode(&strata__queryapi__v1__export_trailer__descriptor, value, arena,
+                             (ProtobufCMessage **)&trailer));
+    const qry_checkpoint *checkpoint = row->checkpoint = trailer->checkpoint;
+    uint64_t silent_s = (read_at - MIN(read_at, written_at)) / US_A_SECOND;
     operation->base.n_unknown_fields = 0;
-    row->dead = !operation->done && read_at >= written_at + dead_s * US_A_SECOND;
+    row->dead =
+        !operation->done && (checkpoint ? !checkpoint->listed && silent_s >= QRY_TRANSFER_ORPHAN_S
+                                        : silent_s >= QRY_TRANSFER_DEAD_S);
+    if (!checkpoint || row->dead)
+        row->waits_for = ch_data_str("");
+    else if (silent_s >= QRY_RECORD_DEAD_S)
+        row->waits_for = ch_data_str("a queryserver that can reach its source and target");
+    else
+        row->waits_for = checkpoint->waits_for;
     return ch_proto_decode(&google__datastore__admin__v1__export_entities_metadata__descriptor,
                            operation->metadata ? ch_bytes_of(operation->metadata->value)
                                                : BASE_BYTES_EMPTY,
@@ -65,6 +77,11 @@ static struct qry_database operations_of(const struct qry_run *run, struct base_
     return operations;
 }
 
+struct base_status qry_cancellation(void)
+{
+    return base_status_make(BASE_CANCELLED, "The operation was cancelled.");
+}
+
 struct base_status qry_run_wanted(struct qry_run *run)
 {
     if (!run->keep && !run->may_be_recorded)
@@ -76,8 +93,9 @@ struct base_status qry_run_wanted(struct qry_run *run)
     struct base_status status =
         txn_get(d.txn, d.name, 0, &key, 1, d.deadline, &arena, &request, NULL);
     base_arena_free(&arena);
+    run->asked = ch_now(d.env);
     if (!base_failed(status) && request.found)
-        return base_status_make(BASE_CANCELLED, "The operation was cancelled.");
+        return qry_cancellation();
     if (!run->keep)
         base_status_free(&status);
     return status;
@@ -119,6 +137,7 @@ static CH_WAITS struct base_status record_write(struct qry_run *run, bool is_upd
     record.details = text_of(arena, run->origin.details);
     record.resume = text_of(arena, run->origin.resume);
     record.failure = text_of(arena, run->failure.text);
+    record.waits_for = ch_data_str(qry_run_waits_for(run));
     record.updated_us = ch_wall_us(run->cluster.env);
     record.done = run->done;
     record.total = run->total;

@@ -2,10 +2,13 @@
  *
  *   'O' project id   an operation of Google's API: the google.longrunning.Operation, as it is sent
  *                    to clients; then perhaps an ExportTrailer (server/transfers.h)
+ *   'A' project id   that operation is under way and resumable, from feature level 6 on. It is
+ *                    written with the 'O' row, and holds the worker's zone.
  *   'R' "" digits    a command's Record, from feature level 5 on. The digits of its id begin with
  *                    the time, so the oldest come first.
  *   'C' project id   somebody wants it cancelled; for a command, 'C' "" digits. This is a row of
- *                    its own, since the others belong to the process that does the work.
+ *                    its own, since the others belong to the process that does the work. Its
+ *                    value is empty once the work is fenced.
  *
  * The project is in the ordered form of base/codec.h. */
 #ifndef QUERYAPI_RECORDS_H
@@ -14,14 +17,17 @@
 #include "google/datastore/admin/v1/datastore_admin.pb-c.h"
 #include "google/longrunning/operations.pb-c.h"
 #include "queryapi/run.h"
+#include "strata/queryapi/v1/exports.pb-c.h"
 
 #define QRY_OPERATIONS "operations"
 
-enum { QRY_API_ROW = 'O', QRY_COMMAND_ROW = 'R', QRY_CANCEL_ROW = 'C' };
-/* Without a write, an operation of the API has failed after so long. */
+enum { QRY_API_ROW = 'O', QRY_ACTIVE_ROW = 'A', QRY_COMMAND_ROW = 'R', QRY_CANCEL_ROW = 'C' };
+/* Without a write, an operation of the API has failed after the first time, or with a checkpoint
+ * after the second. One with an 'A' row waits for a server to end it. */
 enum { QRY_TRANSFER_DEAD_S = 60, QRY_TRANSFER_ORPHAN_S = 3600 };
 
 typedef Google__Longrunning__Operation qry_operation;
+typedef Strata__Queryapi__V1__ExportCheckpoint qry_checkpoint;
 /* The metadata of imports have the same fields. */
 typedef Google__Datastore__Admin__V1__ExportEntitiesMetadata qry_transfer_metadata;
 
@@ -31,16 +37,20 @@ struct txn_key qry_record_key(struct base_arena *arena, char row, struct base_by
 struct base_status qry_records_expire(struct qry_database operations,
                                       const struct txn_page *page) CH_WAITS BASE_MUST_CHECK;
 
-/* An 'O' row without its trailer. */
+/* An 'O' row. */
 struct qry_api_row {
     qry_operation *operation;
     qry_transfer_metadata *metadata;
-    bool dead; /* it is not done, and its server has stopped */
+    qry_checkpoint *checkpoint;    /* or NULL */
+    ProtobufCBinaryData waits_for; /* as in qry_record */
+    bool dead;                     /* it is not done, and its server has stopped */
 };
 struct base_status qry_api_row_read(struct base_arena *arena, struct base_bytes value,
                                     uint64_t written_at, uint64_t read_at,
                                     struct qry_api_row *row) BASE_MUST_CHECK;
 
+/* The failure of a run that somebody has cancelled. */
+struct base_status qry_cancellation(void) BASE_MUST_CHECK;
 /* Keeps the record of a command's run, which is its argument, until that has ended. */
 void qry_heartbeat_fiber(void *arg);
 

@@ -32,6 +32,7 @@ void qry_run_begin(struct qry_run *run)
     if (!run->kind || !run->cluster.txn)
         return;
     run->record.state = QRY_RECORD(RUNNING);
+    run->asked = ch_now(env);
     run->record.begun_us = ch_wall_us(env);
     run->id =
         base_arena_printf(&run->arena, "%s-%08" PRIx32 "%08" PRIx32, run->kind,
@@ -148,6 +149,10 @@ void qry_run_fail(struct qry_run *run, struct base_status status)
 struct base_status qry_run_check(struct qry_run *run)
 {
     ch_yield_if_long();
+    run->checked = ch_now(run->cluster.env);
+    /* A command that was suspended may have been reported as cancelled. */
+    if (run->may_be_recorded && run->checked > run->asked + QRY_RECORD_DEAD_S * CH_S / 2)
+        qry_run_fail(run, qry_run_wanted(run));
     BASE_TRY(base_status_copy(&run->failure));
     if (run->keep)
         BASE_TRY(run->keep(run));
@@ -157,6 +162,8 @@ struct base_status qry_run_check(struct qry_run *run)
 void qry_run_count(struct qry_run *run, uint64_t count, uint64_t bytes)
 {
     ch_time now = ch_now(run->cluster.env);
+    run->counted = now;
+    run->obstacle = NULL;
     run->pages += count > 0;
     run->done += count;
     run->bytes += bytes;

@@ -9,12 +9,18 @@
 #include "outcome.h"
 #include "request/heat.h"
 #include "request/locks.h"
+#include "run/fence.h"
 
 /* An entity's rows do not grow beyond this, so that one commit can delete them. There each row also
  * has its group, which is shorter than its key. Indexes that are built later add 2 MiB. */
 enum { ROWS_BYTES_MAX = TXN_COMMIT_MAX / 8 * 3 };
 
 /* ---- the tries' steps ---- */
+
+static size_t key_count(const struct qry_committing *c)
+{
+    return c->changes.count + 1 + (c->request->fence != NULL);
+}
 
 struct base_status qry_attempts_prepare(struct qry_committing *c)
 {
@@ -24,8 +30,10 @@ struct base_status qry_attempts_prepare(struct qry_committing *c)
                                  c->transactional, c->seed, arena, &c->changes));
     for (size_t i = 0; i < c->changes.count; i++)
         qry_heat_count(c->request, c->changes.items[i].key, c->changes.items[i].row, true);
-    c->keys = BASE_NEW_ARRAY(arena, struct txn_key, c->changes.count + 1);
-    c->values = BASE_NEW_ARRAY(arena, struct txn_value, c->changes.count + 1);
+    c->keys = BASE_NEW_ARRAY(arena, struct txn_key, key_count(c));
+    c->values = BASE_NEW_ARRAY(arena, struct txn_value, key_count(c));
+    if (c->request->fence)
+        c->keys[key_count(c) - 1] = c->request->fence->key;
     return BASE_STATUS_OK;
 }
 
@@ -86,10 +94,10 @@ static CH_WAITS struct base_status read_old(struct qry_committing *c)
         for (size_t i = 0; i < c->changes.count; i++)
             c->keys[i] = c->changes.items[i].row;
         c->keys[c->changes.count] = qry_version_key();
-        struct base_status status =
-            c->has_values ? BASE_STATUS_OK
-                          : qry_get_all(request, timestamp, c->keys, c->changes.count + 1,
-                                        request->arena, c->values, &c->read_at);
+        struct base_status status = c->has_values
+                                        ? BASE_STATUS_OK
+                                        : qry_get_all(request, timestamp, c->keys, key_count(c),
+                                                      request->arena, c->values, &c->read_at);
         c->has_values = false;
         if (!base_failed(status))
             status = take_old(c, &again);
@@ -225,12 +233,13 @@ static CH_WAITS struct base_status send(struct qry_committing *c)
     bool repeated, settled = false;
     struct txn_commit commit = { .read_timestamp = c->read_at,
                                  .read_keys = c->keys,
-                                 .read_key_count = c->changes.count + 1,
+                                 .read_key_count = key_count(c),
                                  .writes = c->writes,
                                  .write_count = c->write_count,
                                  .idempotency_id = base_bytes(c->seed, sizeof(c->seed)),
                                  .id_was_used = c->hold && c->hold->may_have_committed,
                                  .repeated = &repeated,
+                                 .frees = request->fence && request->frees,
                                  .generation = request->generation,
                                  .guess = c->guess };
     if (reads && reads->key_count > 0) {
@@ -286,6 +295,16 @@ static CH_WAITS void sort_writes(struct qry_committing *c)
     }
 }
 
+static struct base_status add_fence(struct qry_committing *c)
+{
+    size_t done = 0;
+    for (size_t i = 0; i < c->in->n_mutations; i++)
+        done += !c->changes.conflicts[i];
+    reserve_writes(c, 1);
+    return qry_fence_advance(c->request->fence, &c->values[key_count(c) - 1], done,
+                             c->request->arena, &c->writes[c->write_count++]);
+}
+
 /* Reads, applies the mutations, and makes the writes. */
 static CH_WAITS struct base_status compute(struct qry_committing *c)
 {
@@ -309,7 +328,7 @@ static CH_WAITS struct base_status compute(struct qry_committing *c)
         if (!base_failed(status))
             status = qry_commit_pause(request);
     }
-    return status;
+    return !base_failed(status) && request->fence ? add_fence(c) : status;
 }
 
 /* One try. What was read is one snapshot, so without writes there is nothing to validate. */

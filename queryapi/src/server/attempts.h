@@ -27,7 +27,7 @@ struct qry_committing {
     uint64_t read_at, committed_at;
     size_t index_updates;
     int64_t grown;        /* bytes of rows that the database gains */
-    struct txn_key *keys; /* of the changes, then the version row */
+    struct txn_key *keys; /* of the changes, then the version row, then any fence */
     struct txn_value *values;
     bool has_values;         /* the next try need not read them */
     struct txn_guess *guess; /* NULL: they were read */

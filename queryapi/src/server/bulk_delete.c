@@ -4,8 +4,10 @@
 #include "google/firestore/admin/v1/operation.pb-c.h"
 
 #include "lifecycle.h"
+#include "resume.h"
 #include "settings.h"
 #include "upkeep/bulk.h"
+#include "worker.h"
 
 #define ADMIN(Type) Google__Firestore__Admin__V1__##Type
 
@@ -39,10 +41,15 @@ static CH_WAITS struct base_status run(struct qry_transfer *t)
                              .kind_count = filter->n_kinds,
                              .name_spaces = filter->namespace_ids,
                              .name_space_count = filter->n_namespace_ids,
-                             .written_until = t->read_at,
+                             .written_until = t->checkpoint.read_at,
                              .run = &t->run };
+    BASE_TRY(qry_transfer_fence(t));
+    t->run.done = t->fence.position.done;
     return qry_bulk_delete(&bulk);
 }
+
+const struct qry_transfer_kind qry_bulk_deletes = { QRY_BULK_DELETE, .work = run,
+                                                    qry_transfer_unfence };
 
 struct base_status qry_documents_delete(struct qry_request *request, void *message, void **reply)
 {
@@ -67,11 +74,11 @@ struct base_status qry_documents_delete(struct qry_request *request, void *messa
     filter.namespace_ids = in->namespace_ids;
     filter.n_namespace_ids = in->n_namespace_ids;
     BASE_TRY(txn_read_timestamp(request->server->txn, request->database, request->deadline, &now));
-    BASE_TRY(qry_transfer_new_inside(request, QRY_BULK_DELETE, &filter, &t));
-    t->read_at = now;
-    t->request.frees = true;
-    t->work = run;
-    struct base_status status = qry_transfer_begin(request, t, (qry_operation **)reply);
+    BASE_TRY(qry_transfer_new(request, &qry_bulk_deletes, &filter, 0, &t));
+    t->checkpoint.read_at = now;
+    struct base_status status = qry_resumable_begin(t);
+    if (!base_failed(status))
+        status = qry_transfer_begin(request, t, (qry_operation **)reply);
     if (!base_failed(status))
         return qry_transfer_translate(request, *reply);
     qry_transfer_free(t);

@@ -9,18 +9,17 @@
 #include "google/firestore/admin/v1/firestore_admin.strata.h"
 #include "google/firestore/admin/v1/operation.pb-c.h"
 
+#include "build/build.h"
 #include "chassis/rights.h"
+#include "fill/clone.h"
 #include "ledger/ledger.h"
 #include "lifecycle.h"
+#include "resume.h"
 #include "settings.h"
-#include "queryapi/fill.h"
+#include "upkeep/upkeep.h"
+#include "worker.h"
 
 #define ADMIN(Type) Google__Firestore__Admin__V1__##Type
-
-struct qry_clone {
-    struct qry_fill fill;
-    ADMIN(Database) wanted; /* the settings that the request has named */
-};
 
 struct base_status qry_clone_translate(struct qry_request *request, const qry_transfer_metadata *in,
                                        qry_operation *operation)
@@ -57,20 +56,104 @@ struct base_status qry_clone_translate(struct qry_request *request, const qry_tr
 
 /* ---- the work ---- */
 
+/* The settings come in the last commit, so no repeat can undo a client's change of them. */
+static CH_WAITS struct base_status settings_find(struct qry_transfer *t)
+{
+    struct qry_clone *clone = t->state;
+    ADMIN(Database) * wanted;
+    struct txn_value row;
+    if (!t->checkpoint.settings.len)
+        return BASE_STATUS_OK;
+    BASE_TRY(ch_proto_decode(&google__firestore__admin__v1__database__descriptor,
+                             ch_bytes_of(t->checkpoint.settings), &t->arena,
+                             (ProtobufCMessage **)&wanted));
+    BASE_TRY(txn_get(t->run.cluster.txn, t->source, t->checkpoint.read_at,
+                     &(struct txn_key){ .key = QRY_SETTINGS_ROW }, 1, t->request.deadline,
+                     &t->arena, &row, NULL));
+    clone->settings = row.found ? row.value : BASE_BYTES_EMPTY;
+    return qry_settings_merge(&clone->settings, wanted, &t->arena);
+}
+
+static struct base_status clone_open(struct qry_transfer *t)
+{
+    struct qry_clone *clone = t->state;
+    struct qry_request source = t->request;
+    struct ch_subject named = ch_resource_subject(ch_bytes_of(t->metadata->output_url_prefix));
+    BASE_TRY(qry_request_open(&source, ch_data_of(named.project), ch_data_of(named.database)));
+    t->source = source.database;
+    *clone = (struct qry_clone){ { &t->run, t->request.database, QRY_DO_CREATE,
+                                   .generation = t->checkpoint.staged },
+                                 t->source,
+                                 .position = &t->checkpoint.next_row };
+    return BASE_STATUS_OK;
+}
+
+/* The staged generation expires while the cluster is down for long. Then the clone starts over. */
+static CH_WAITS struct base_status staging_renew(struct qry_transfer *t, uint64_t generation)
+{
+    struct qry_clone *clone = t->state;
+    struct qry_database d = qry_database_of(&t->request);
+    if (generation != t->checkpoint.generation)
+        return base_status_make(BASE_NOT_FOUND, QRY_REPLACED);
+    struct base_status status =
+        txn_stage_write(d.txn, d.name, t->checkpoint.staged, NULL, 0, d.deadline);
+    int64_t age_us = ch_wall_us(d.env) - qry_time_us(t->metadata->common->start_time);
+    if (status.code != BASE_NOT_FOUND || age_us < TXN_STAGED_IDLE_S * INT64_C(1000000))
+        return status;
+    base_status_free(&status);
+    BASE_TRY(qry_transfer_save(t));
+    BASE_TRY(qry_fill_begin(&clone->fill));
+    t->checkpoint.staged = clone->fill.generation;
+    t->checkpoint.next_row.len = t->run.done = t->run.bytes = 0;
+    t->metadata->progress_entities->work_completed = t->metadata->progress_bytes->work_completed =
+        0;
+    return qry_transfer_save(t);
+}
+
 static CH_WAITS struct base_status run(struct qry_transfer *t)
 {
-    BASE_TRY(qry_fill_clone(&t->clone->fill, 1));
-    t->generation = t->clone->fill.generation;
-    BASE_TRY(qry_database_configure(&t->request, &t->clone->wanted, NULL));
-    return qry_ledger_outdate(t->request.server, t->request.database);
+    struct qry_clone *clone = t->state;
+    struct qry_state state;
+    if (t->loaded_at) {
+        BASE_TRY(qry_state_read(qry_database_of(&t->request), 0, &state));
+        if (state.generation == t->checkpoint.staged)
+            return BASE_STATUS_OK;
+        BASE_TRY(staging_renew(t, state.generation));
+        BASE_TRY(settings_find(t));
+    }
+    clone->at = t->checkpoint.read_at;
+    return qry_clone_continue(clone);
 }
+
+/* A clone whose database has appeared has succeeded, whatever came after that commit. */
+static CH_WAITS struct base_status release(struct qry_transfer *t, struct base_status *outcome)
+{
+    struct qry_database d = qry_database_of(&t->request);
+    struct qry_state state;
+    BASE_TRY(txn_unstage(d.txn, d.name, t->run.id, d.deadline));
+    BASE_TRY(qry_state_read(d, 0, &state));
+    if (state.generation != t->checkpoint.staged)
+        return BASE_STATUS_OK;
+    base_status_free(outcome);
+    BASE_TRY(qry_builds_note(d));
+    BASE_TRY(qry_upkeep_filled(d));
+    return qry_ledger_outdate(t->request.server, d.name);
+}
+
+static void clone_close(struct qry_transfer *t)
+{
+    base_buf_free(&((struct qry_clone *)t->state)->reached);
+}
+
+const struct qry_transfer_kind qry_clones = {
+    QRY_CLONE, sizeof(struct qry_clone), .has_snapshot = true, clone_open, run, release, clone_close
+};
 
 /* ---- the method ---- */
 
-static void wanted_set(struct base_arena *arena, const ADMIN(CloneDatabaseRequest) * request,
+static void wanted_set(struct base_arena *arena, const ADMIN(CloneDatabaseRequest) * in,
                        ADMIN(Database) * out)
 {
-    const ADMIN(CloneDatabaseRequest) *in = (void *)ch_proto_copy(&request->base, arena);
     const ADMIN(Database__EncryptionConfig) *encryption = in->encryption_config;
     google__firestore__admin__v1__database__init(out);
     out->tags = BASE_NEW_ARRAY(arena, ADMIN(Database__TagsEntry) *, in->n_tags);
@@ -94,34 +177,41 @@ static CH_WAITS struct base_status begin(struct qry_request *request, struct qry
                                          qry_operation **operation)
 {
     struct qry_request source = *request;
+    struct qry_clone *clone = t->state;
+    uint64_t *at = &t->checkpoint.read_at;
     if (!snapshot || !snapshot->snapshot_time || !qry_names_database(snapshot->database))
         return BAD("A clone needs a pitr_snapshot with a database and a snapshot_time.");
-    struct ch_subject named = ch_resource_subject(ch_bytes_of(snapshot->database));
-    BASE_TRY(qry_request_open(&source, ch_data_of(named.project), ch_data_of(named.database)));
-    BASE_TRY(qry_snapshot_check(&source, snapshot->snapshot_time, &t->read_at));
-    BASE_TRY(qry_run_snapshot(&t->run, source.database, QRY_DO_CLONE, &t->read_at));
-    BASE_TRY(qry_fill_begin(&t->clone->fill));
-    t->metadata->output_url_prefix = ch_data_str(qry_database_resource(&t->arena, source.database));
+    t->metadata->output_url_prefix = snapshot->database;
+    BASE_TRY(clone_open(t));
+    t->metadata->output_url_prefix = ch_data_str(qry_database_resource(&t->arena, t->source));
+    source.database = t->source;
+    BASE_TRY(qry_resumable_begin(t));
+    BASE_TRY(qry_snapshot_check(&source, snapshot->snapshot_time, at));
+    BASE_TRY(t->resumable ? qry_database_ask(qry_database_of(&source), QRY_DO_CLONE, *at, NULL)
+                          : qry_run_snapshot(&t->run, t->source, QRY_DO_CLONE, at));
+    BASE_TRY(settings_find(t));
+    BASE_TRY(qry_fill_begin(&clone->fill));
+    t->checkpoint.staged = clone->fill.generation;
     qry_transfer_label(t, ch_data_str("snapshot_us"),
-                       ch_data_str(base_arena_printf(request->arena, "%" PRIu64, t->read_at)));
+                       ch_data_str(base_arena_printf(request->arena, "%" PRIu64, *at)));
     return qry_transfer_begin(request, t, operation);
 }
 
 struct base_status qry_database_clone(struct qry_request *request, void *message, void **reply)
 {
     const ADMIN(CloneDatabaseRequest) *in = message;
+    ADMIN(Database) wanted;
     struct qry_transfer *t;
     if (in->database_id.len == 0)
         return BAD("The request has no database_id. That of the default database is (default).");
-    BASE_TRY(qry_transfer_new_inside(request, QRY_CLONE, NULL, &t));
-    t->clone = BASE_NEW(&t->arena, struct qry_clone);
-    t->clone->fill = (struct qry_fill){ &t->run, t->request.database, QRY_DO_CREATE };
-    wanted_set(&t->arena, in, &t->clone->wanted);
-    t->work = run;
+    BASE_TRY(qry_transfer_new(request, &qry_clones, NULL, 0, &t));
+    wanted_set(request->arena, in, &wanted);
+    t->checkpoint.settings = ch_data_of(ch_proto_bytes(&t->arena, &wanted.base));
     struct base_status status = begin(request, t, in->pitr_snapshot, (qry_operation **)reply);
     if (!base_failed(status))
         return qry_transfer_translate(request, *reply);
-    qry_fill_release(&t->clone->fill);
+    qry_fill_release(&((struct qry_clone *)t->state)->fill);
+    qry_resumable_end(t);
     qry_transfer_free(t);
     return status;
 }

@@ -8,24 +8,23 @@
 #include "entity/stored.h"
 #include "local_paths.h"
 #include "request/kind_walk.h"
-#include "request/stall.h"
 #include "resume.h"
 #include "settings.h"
 #include "transfer/location.h"
-#include "transfers.h"
+#include "worker.h"
 
 enum {
     KEYS = 500,
     VALUE_BYTES = 1 << 20,
-    BUCKET_EXPORTS = 4,    /* of a server at once, since each has a file in memory; others wait */
-    IDLE_ATTEMPTS_MAX = 20 /* so an export that stops its server does not stop all for ever */
+    BUCKET_EXPORTS = 4, /* of a server at once, since each has a file in memory; others wait */
 };
 
 struct exporting {
     struct qry_transfer *t;
     struct qry_exporter exporter;
+    struct qry_export files;
     bool put_failed;          /* so the scan has not */
-    bool has_files;           /* t->export is in its folder, and this attempt may remove it */
+    bool has_files;           /* they are in their folder, and this attempt may remove them */
     struct base_buf last_row; /* of the checkpoint */
     struct base_arena values; /* of some entities */
     struct base_arena saved;  /* the parts of the checkpoint */
@@ -47,25 +46,24 @@ static CH_WAITS struct base_status save(void *self, struct base_bytes row)
 {
     struct exporting *e = self;
     typedef Strata__Queryapi__V1__ExportCheckpoint__Part saved_part;
-    qry_checkpoint *checkpoint = e->t->checkpoint;
+    qry_checkpoint *checkpoint = &e->t->checkpoint;
     size_t i = e->exporter.begun;
     base_buf_set(&e->last_row, row);
-    if (!checkpoint)
+    if (!e->t->resumable)
         return BASE_STATUS_OK;
     base_arena_reset(&e->saved);
     checkpoint->last_row = ch_data_of(base_buf_bytes(&e->last_row));
     checkpoint->idle_attempts = 0;
     checkpoint->n_parts = e->exporter.begun;
     checkpoint->parts = BASE_NEW_ARRAY(&e->saved, saved_part *, e->exporter.begun);
-    for (const struct qry_export_part *part = e->t->export.parts; part; part = part->next) {
+    for (const struct qry_export_part *part = e->files.parts; part; part = part->next) {
         saved_part *saved = checkpoint->parts[--i] =
             CH_MESSAGE(&e->saved, saved_part, strata__queryapi__v1__export_checkpoint__part);
         saved->files = part->files;
         saved->entities = part->entities;
         saved->bytes = part->bytes;
     }
-    BASE_TRY(qry_transfer_save(e->t));
-    return qry_run_wanted(&e->t->run); /* these writes may leave no step a turn to look */
+    return qry_transfer_save(e->t);
 }
 
 /* `row` is the scanned key that has led to it. */
@@ -105,7 +103,7 @@ static CH_WAITS struct base_status export_page(void *self, struct qry_page *of)
         uint64_t read_at;
         status = qry_run_check(&e->t->run);
         if (!base_failed(status))
-            status = txn_get_some(request->server->txn, request->database, e->t->read_at,
+            status = txn_get_some(request->server->txn, request->database, e->t->checkpoint.read_at,
                                   page->keys + done, count, VALUE_BYTES, request->deadline, &arena,
                                   values, &read_at);
         for (; i < count && !base_failed(status) && !values[i].unread; i++)
@@ -130,7 +128,7 @@ static CH_WAITS struct base_status export_pair(struct exporting *e, struct base_
                                   .name_space = name_space,
                                   .kind = kind,
                                   .from = base_buf_bytes(&from),
-                                  .timestamp = t->read_at,
+                                  .timestamp = t->checkpoint.read_at,
                                   .limit = qry_page_rows(t->request.server, QRY_KIND_PAGE_ROWS) };
     struct base_status status =
         qry_kind_walk(&walk, (struct qry_stage){ export_page, e }, QRY_READ_AHEAD);
@@ -153,8 +151,8 @@ static CH_WAITS struct base_status export_everywhere(struct exporting *e,
         struct qry_request looking = e->t->request;
         looking.arena = &e->t->page;
         base_arena_reset(&e->t->page);
-        status = too_late(qry_next_name_space(&looking, e->t->read_at, QRY_ROWS_ENTITY, &from,
-                                              &name_space, &found));
+        status = too_late(qry_next_name_space(&looking, e->t->checkpoint.read_at, QRY_ROWS_ENTITY,
+                                              &from, &name_space, &found));
         if (!base_failed(status) && found)
             status = export_pair(e, base_buf_bytes(&name_space), kind);
     }
@@ -174,136 +172,110 @@ static CH_WAITS struct base_status export_part(void *self, const struct base_byt
 static CH_WAITS struct base_status put_all(struct exporting *e)
 {
     BASE_TRY(qry_exporter_read(&e->exporter));
-    if (e->t->checkpoint)
-        e->t->checkpoint->all_put = true;
+    e->t->checkpoint.all_put = true;
     return save(e, BASE_BYTES_EMPTY);
 }
 
-static CH_WAITS struct base_status export_all(struct exporting *e)
+static CH_WAITS struct base_status export_all(struct qry_transfer *t)
 {
-    struct qry_transfer *t = e->t;
+    struct exporting *e = t->state;
     struct qry_server *server = t->request.server;
     while (t->volume.bucket && server->bucket_exports == BUCKET_EXPORTS) {
+        t->run.obstacle = "other exports of its queryserver";
         BASE_TRY(qry_run_check(&t->run));
         if (ch_sleep_until(server->env, ch_in(server->env, CH_S)) == CH_CANCELLED)
             return ch_outcome_status(CH_CANCELLED, "wait for other exports");
     }
     server->bucket_exports += t->volume.bucket != NULL;
-    struct base_status status =
-        t->checkpoint && t->checkpoint->all_put ? BASE_STATUS_OK : put_all(e);
+    struct base_status status = t->checkpoint.all_put ? BASE_STATUS_OK : put_all(e);
     server->bucket_exports -= t->volume.bucket != NULL;
     return base_failed(status) ? status : qry_exporter_finish(&e->exporter);
 }
 
 /* ---- attempts ---- */
 
-/* Makes t->export what it was at the checkpoint. NOT_FOUND: this server does not see its files. */
-static CH_WAITS struct base_status reopen(struct exporting *e)
+static struct exporting *exporting_init(struct qry_transfer *t)
 {
-    struct qry_transfer *t = e->t;
-    const qry_checkpoint *checkpoint = t->checkpoint;
+    struct exporting *e = t->state;
+    e->t = t;
+    e->exporter = (struct qry_exporter){ &t->run,  qry_transfer_selection(t), e, export_part, save,
+                                         &e->files };
+    return e;
+}
+
+/* NOT_FOUND: this server does not see its files. */
+static CH_WAITS struct base_status reopen(struct qry_transfer *t)
+{
+    struct exporting *e = exporting_init(t);
+    const qry_checkpoint *checkpoint = &t->checkpoint;
     struct qry_export_plan plan = { checkpoint->id, checkpoint->file_bytes, checkpoint->begun_us,
                                     !checkpoint->array_meanings };
     struct base_bytes url = ch_bytes_of(checkpoint->output_url), file;
     const char *folder;
-    t->output_url = base_bytes_cstr(&t->arena, url);
-    t->read_at = checkpoint->read_at;
     base_buf_set(&e->last_row, ch_bytes_of(checkpoint->last_row));
     qry_cut(url, BASE_BYTES_LIT("/"), true, &url, &file);
     BASE_TRY(qry_location_of(t->buckets, url, &t->arena, &folder));
-    BASE_TRY(qry_export_reopen(&t->export, t->volume, folder, strrchr(folder, '/') + 1, plan,
+    BASE_TRY(qry_export_reopen(&e->files, t->volume, folder, strrchr(folder, '/') + 1, plan,
                                checkpoint->attempt, checkpoint->all_put));
     for (size_t i = 0; i < checkpoint->n_parts; i++) {
         BASE_TRY(qry_exporter_part(&e->exporter));
-        qry_export_skip(&t->export, checkpoint->parts[i]->files, checkpoint->parts[i]->entities,
+        qry_export_skip(&e->files, checkpoint->parts[i]->files, checkpoint->parts[i]->entities,
                         checkpoint->parts[i]->bytes);
     }
     e->has_files = true;
     return BASE_STATUS_OK;
 }
 
-static CH_WAITS struct base_status take_over(struct exporting *e)
+static CH_WAITS struct base_status release(struct qry_transfer *t, struct base_status *outcome)
 {
-    struct qry_transfer *t = e->t;
-    qry_checkpoint *checkpoint = t->checkpoint;
-    checkpoint->attempt++;
-    BASE_TRY(base_status_unless(reopen(e), BASE_NOT_FOUND));
-    if (checkpoint->failure_code)
-        return base_status_make((enum base_code)checkpoint->failure_code, "%.*s",
-                                BASE_FMT(ch_bytes_of(checkpoint->failure_text)));
-    BASE_TRY(qry_run_wanted(&t->run));
-    if (!e->has_files) /* a server on another host may have them */
-        return base_status_make(BASE_UNAVAILABLE, "this server does not see the export's files");
-    if (++checkpoint->idle_attempts > IDLE_ATTEMPTS_MAX)
-        return base_status_make(BASE_INTERNAL,
-                                "The export was interrupted %d times without progress. The logs of "
-                                "the queryservers say why.",
-                                IDLE_ATTEMPTS_MAX);
-    ch_info(t->request.server->env, "%s: going on, in attempt %u", t->run.id, checkpoint->attempt);
-    return qry_transfer_save(t);
+    struct exporting *e = t->state;
+    if (base_failed(*outcome) && e->has_files)
+        qry_export_abandon(&e->files);
+    return BASE_STATUS_OK;
 }
 
-/* Whether the failure is final. Then it is saved before any file is removed, so that no later
- * attempt goes on with what is left. */
-static CH_WAITS bool is_final(struct qry_transfer *t, const struct base_status *status)
+static CH_WAITS void export_close(struct qry_transfer *t)
 {
-    if (!t->checkpoint)
-        return true;
-    if (ch_cancelled() || qry_is_transient(status) || status->code == BASE_ABORTED)
-        return false;
-    t->checkpoint->failure_code = (int32_t)status->code;
-    t->checkpoint->failure_text =
-        ch_data_str(base_arena_strdup(&t->arena, base_status_text(status)));
-    return base_status_drop(qry_transfer_save(t)) == BASE_OK;
+    struct exporting *e = t->state;
+    qry_export_close(&e->files);
+    base_buf_free(&e->last_row);
+    base_arena_free(&e->values);
+    base_arena_free(&e->saved);
 }
 
-struct base_status qry_export_run(struct qry_transfer *t)
-{
-    struct exporting e = { .t = t, .has_files = t->export.folder != NULL };
-    e.exporter = (struct qry_exporter){ &t->run,   qry_transfer_selection(t), &e, export_part, save,
-                                        &t->export };
-    struct base_status status = e.has_files ? BASE_STATUS_OK : take_over(&e);
-    if (!base_failed(status))
-        status = export_all(&e);
-    status = qry_for_client(t->request.server, t->run.id, status);
-    t->interrupted = base_failed(status) && !is_final(t, &status);
-    if (t->interrupted && e.has_files)
-        ch_info(t->request.server->env, "%s is interrupted: %s", t->run.id,
-                base_status_text(&status));
-    if (base_failed(status) && !t->interrupted && e.has_files)
-        qry_export_abandon(&t->export);
-    qry_export_close(&t->export);
-    base_buf_free(&e.last_row);
-    base_arena_free(&e.values);
-    base_arena_free(&e.saved);
-    return status;
-}
+const struct qry_transfer_kind qry_exports = { "export",
+                                               sizeof(struct exporting),
+                                               .has_files = true,
+                                               .has_snapshot = true,
+                                               reopen,
+                                               export_all,
+                                               release,
+                                               export_close };
 
 /* ---- beginning ---- */
 
 static CH_WAITS struct base_status begin(struct qry_request *request, struct qry_transfer *t,
                                          qry_operation **operation)
 {
-    struct qry_export_plan *plan = &t->export.plan;
+    struct exporting *e = t->state;
+    struct qry_export_plan *plan = &e->files.plan;
+    qry_checkpoint *checkpoint = &t->checkpoint;
     if (request->server->export_file_bytes)
         plan->file_bytes = request->server->export_file_bytes;
     if (!t->is_local) /* the next start of the emulator may not allow its path */
-        BASE_TRY(qry_resumable_begin(t, request->deadline));
-    if (!t->checkpoint)
-        BASE_TRY(qry_run_snapshot(&t->run, request->database, QRY_DO_COPY, &t->read_at));
-    if (!t->read_at)
+        BASE_TRY(qry_resumable_begin(t));
+    if (!t->resumable)
+        BASE_TRY(qry_run_snapshot(&t->run, request->database, QRY_DO_COPY, &checkpoint->read_at));
+    if (!checkpoint->read_at)
         BASE_TRY(txn_read_timestamp(request->server->txn, request->database, request->deadline,
-                                    &t->read_at));
-    if (t->checkpoint) {
-        t->checkpoint->attempt = t->export.attempt = 1;
-        t->checkpoint->database_id = ch_data_of(t->request.scope.database);
-        t->checkpoint->output_url = ch_data_str(t->output_url);
-        t->checkpoint->read_at = t->read_at;
-        t->checkpoint->id = plan->id;
-        t->checkpoint->file_bytes = plan->file_bytes;
-        t->checkpoint->begun_us = plan->begun_us;
-        t->checkpoint->array_meanings = ch_cell_level(request->server->env) >= 5;
-        plan->as_level_4 = !t->checkpoint->array_meanings;
+                                    &checkpoint->read_at));
+    if (t->resumable) {
+        e->files.attempt = checkpoint->attempt;
+        checkpoint->id = plan->id;
+        checkpoint->file_bytes = plan->file_bytes;
+        checkpoint->begun_us = plan->begun_us;
+        checkpoint->array_meanings = ch_cell_level(request->server->env) >= 5;
+        plan->as_level_4 = !checkpoint->array_meanings;
     }
     return qry_transfer_begin(request, t, operation);
 }
@@ -333,7 +305,7 @@ struct base_status qry_export_begin(struct qry_request *request, struct qry_tran
                                     struct base_bytes url, qry_operation **operation)
 {
     struct qry_location location;
-    t->work = qry_export_run;
+    struct exporting *e = exporting_init(t);
     t->metadata->output_url_prefix = ch_data_of(base_bytes_dup(&t->arena, url));
     struct base_status status =
         qry_is_local_path(request->server, url)
@@ -341,14 +313,14 @@ struct base_status qry_export_begin(struct qry_request *request, struct qry_tran
             : qry_location_new(t->buckets, url, ch_wall_us(request->server->env), &t->arena,
                                &location);
     if (!base_failed(status))
-        status = qry_export_open(&t->export, t->volume, location.folder, location.name);
+        status = qry_export_open(&e->files, t->volume, location.folder, location.name);
     if (!base_failed(status)) {
-        t->output_url = location.url;
+        e->has_files = true;
+        t->checkpoint.output_url = ch_data_str(location.url);
         status = begin(request, t, operation);
         if (base_failed(status)) {
-            if (t->checkpoint)
-                qry_resumable_end(t);
-            qry_export_abandon(&t->export);
+            qry_resumable_end(t);
+            qry_export_abandon(&e->files);
         }
     }
     if (base_failed(status))
@@ -361,7 +333,7 @@ struct base_status qry_admin_export_entities(struct qry_request *request, void *
 {
     const Google__Datastore__Admin__V1__ExportEntitiesRequest *in = message;
     struct qry_transfer *t;
-    BASE_TRY(qry_transfer_new(request, false, in->entity_filter, in->n_labels, &t));
+    BASE_TRY(qry_transfer_new(request, &qry_exports, in->entity_filter, in->n_labels, &t));
     for (size_t i = 0; i < in->n_labels; i++)
         qry_transfer_label(t, in->labels[i]->key, in->labels[i]->value);
     return qry_export_begin(request, t, ch_bytes_of(in->output_url_prefix),

@@ -118,9 +118,9 @@ struct base_status qry_firestore_export(struct qry_request *request, void *messa
     uint64_t read_at = 0;
     if (in->snapshot_time)
         BASE_TRY(qry_snapshot_check(request, in->snapshot_time, &read_at));
-    BASE_TRY(qry_transfer_new(request, false, &filter, 0, &t));
+    BASE_TRY(qry_transfer_new(request, &qry_exports, &filter, 0, &t));
     t->parent = qry_database_name(&t->request);
-    t->read_at = read_at;
+    t->checkpoint.read_at = read_at;
     if (read_at) /* the only label, since clients can set none */
         qry_transfer_label(t, ch_data_str("snapshot_us"),
                            ch_data_str(base_arena_printf(request->arena, "%" PRIu64, read_at)));
@@ -134,7 +134,7 @@ struct base_status qry_firestore_import(struct qry_request *request, void *messa
     const ADMIN(ImportDocumentsRequest) *in = message;
     qry_entity_filter filter = FILTER_OF(in);
     struct qry_transfer *t;
-    BASE_TRY(qry_transfer_new(request, true, &filter, 0, &t));
+    BASE_TRY(qry_transfer_new(request, &qry_imports, &filter, 0, &t));
     t->parent = qry_database_name(&t->request);
     BASE_TRY(
         qry_import_begin(request, t, ch_bytes_of(in->input_uri_prefix), (qry_operation **)reply));

@@ -318,6 +318,8 @@ static void init(struct qry_server *server, const struct ch_service_start *start
     server->entity_bytes = 4096;
     server->config = config;
     server->rpc = start->server;
+    server->machine = *start->common->machine ? start->common->machine : start->common->listen;
+    server->started = ch_now(start->env);
     server->client_keys = start->common->client_keys;
     if (server->client_keys) {
         server->admitted_seed = ch_random(start->env);
@@ -366,7 +368,7 @@ static CH_WAITS struct base_status start_server(const struct ch_service_start *s
     if (!base_failed(status))
         status = ch_gate_spawn(&server->gate, "sweep locks", qry_build_locks_fiber, server);
     if (!base_failed(status))
-        status = ch_gate_spawn(&server->gate, "resume exports", qry_resume_fiber, server);
+        status = ch_gate_spawn(&server->gate, "adopt operations", qry_resume_fiber, server);
     if (!base_failed(status))
         status = qry_upkeep_start(server);
     if (!base_failed(status))

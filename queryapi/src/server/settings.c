@@ -384,6 +384,20 @@ static struct base_status set_database(qry_settings *settings, const void *arg,
     return BASE_STATUS_OK;
 }
 
+struct base_status qry_settings_merge(struct base_bytes *row, const ADMIN(Database) * database,
+                                      struct base_arena *arena)
+{
+    struct wanted_database wanted = { database };
+    qry_settings *settings;
+    for (size_t i = 0; i < SETTABLE; i++)
+        wanted.meant[i] = is_meant(&database->base, NULL, settable[i], arena);
+    BASE_TRY(ch_proto_decode(&strata__queryapi__v1__settings__descriptor, *row, arena,
+                             (ProtobufCMessage **)&settings));
+    BASE_TRY(set_database(settings, &wanted, arena));
+    *row = ch_proto_bytes(arena, &settings->base);
+    return kept_check(settings);
+}
+
 struct base_status qry_database_configure(struct qry_request *request,
                                           const ADMIN(Database) * database, const field_mask *mask)
 {

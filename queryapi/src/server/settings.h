@@ -34,8 +34,12 @@ struct base_status qry_settings_change(struct qry_request *request, qry_settings
 struct base_status qry_database_configure(
     struct qry_request *request, const Google__Firestore__Admin__V1__Database *wanted,
     const Google__Protobuf__FieldMask *mask) CH_WAITS BASE_MUST_CHECK;
+/* Gives a stored row of settings, which may be empty, the fields that are set in `wanted`. */
+struct base_status qry_settings_merge(struct base_bytes *row,
+                                      const Google__Firestore__Admin__V1__Database *wanted,
+                                      struct base_arena *arena) BASE_MUST_CHECK;
 
-/* The same database with all its settings, also if it was deleted. */
+/* The request's database with all its settings, also if it was deleted. */
 struct base_status qry_database_describe(struct qry_request *request,
                                          Google__Firestore__Admin__V1__Database **database) CH_WAITS
     BASE_MUST_CHECK;

@@ -5,26 +5,18 @@
 #include <stdlib.h>
 #include <sys/param.h>
 
-#include "chassis/background.h"
 #include "chassis/rights.h"
 #include "entity/rows.h"
 #include "resume.h"
 #include "settings.h"
+#include "worker.h"
 
 #define ADMIN(Type) Google__Datastore__Admin__V1__##Type
 #define STATE(name) GOOGLE__DATASTORE__ADMIN__V1__COMMON_METADATA__STATE__##name
+#define TYPE(name) GOOGLE__DATASTORE__ADMIN__V1__OPERATION_TYPE__##name
 #define RESULT(name) GOOGLE__LONGRUNNING__OPERATION__RESULT_##name
 
-enum { CALL_S = 30, PAGE_ROWS = 100, LIST_BYTES = 2 << 20 };
-
-static CH_WAITS struct base_status write_rows(struct qry_request *request,
-                                              const struct txn_write *writes, size_t count,
-                                              bool frees)
-{
-    struct txn_commit commit = { .writes = writes, .write_count = count, .frees = frees };
-    return base_status_wrap(qry_write(request->server, QRY_OPERATIONS, commit, request->deadline),
-                            "record the operation");
-}
+enum { US_A_SECOND = 1000000, PAGE_ROWS = 100, LIST_BYTES = 2 << 20 };
 
 /* ---- the message ---- */
 
@@ -40,23 +32,26 @@ static void fail(struct base_arena *arena, qry_operation *operation, int code, c
 }
 
 static void set_metadata(struct base_arena *arena, qry_operation *operation,
-                         const qry_transfer_metadata *metadata, bool is_import)
+                         const qry_transfer_metadata *metadata)
 {
     operation->metadata = ch_any_of(arena, &metadata->base);
-    if (is_import)
+    if (metadata->common->operation_type == TYPE(IMPORT_ENTITIES))
         operation->metadata->type_url =
             ch_data_str("type.googleapis.com/google.datastore.admin.v1.ImportEntitiesMetadata");
 }
 
-static qry_operation *operation_of(struct qry_transfer *t, struct base_arena *arena)
+static void label_add(struct base_arena *arena, ADMIN(CommonMetadata) * common,
+                      ProtobufCBinaryData key, ProtobufCBinaryData value)
 {
-    qry_operation *out = CH_MESSAGE(arena, qry_operation, google__longrunning__operation);
-    out->name = ch_data_str(base_arena_printf(arena, "%s/operations/%s", t->parent, t->run.id));
-    t->metadata->progress_entities->work_completed = (int64_t)t->run.done;
-    t->metadata->progress_bytes->work_completed = (int64_t)t->run.bytes;
-    t->metadata->progress_bytes->work_estimated = (int64_t)t->run.total_bytes;
-    set_metadata(arena, out, t->metadata, t->is_import);
-    return out;
+    typedef ADMIN(CommonMetadata__LabelsEntry) label;
+    label **labels = BASE_NEW_ARRAY(arena, label *, common->n_labels + 1);
+    for (size_t i = 0; i < common->n_labels; i++)
+        labels[i] = common->labels[i];
+    common->labels = labels;
+    label *added = labels[common->n_labels++] =
+        CH_MESSAGE(arena, label, google__datastore__admin__v1__common_metadata__labels_entry);
+    added->key = ch_data_of(base_bytes_dup(arena, ch_bytes_of(key)));
+    added->value = ch_data_of(base_bytes_dup(arena, ch_bytes_of(value)));
 }
 
 static void succeed(struct qry_transfer *t, struct base_arena *arena, qry_operation *operation)
@@ -66,19 +61,36 @@ static void succeed(struct qry_transfer *t, struct base_arena *arena, qry_operat
     response = GOOGLE__DATASTORE__ADMIN__V1__EXPORT_ENTITIES_RESPONSE__INIT;
     operation->done = true;
     operation->result_case = RESULT(RESPONSE);
-    response.output_url = ch_data_str(t->output_url ? t->output_url : "");
-    operation->response = ch_any_of(arena, t->is_import ? &nothing.base : &response.base);
+    response.output_url = t->checkpoint.output_url;
+    operation->response =
+        ch_any_of(arena, t->kind == &qry_exports ? &response.base : &nothing.base);
 }
 
-/* *checkpoint is NULL if the row has none. */
-static struct base_status read_checkpoint(struct base_arena *arena, struct base_bytes row,
-                                          qry_checkpoint **checkpoint)
+/* An adopter may count again from the start of a file, but the reported progress never falls. */
+qry_operation *qry_operation_of(struct qry_transfer *t, const struct base_status *outcome,
+                                struct base_arena *arena)
 {
-    ProtobufCMessage *trailer;
-    BASE_TRY(
-        ch_proto_decode(&strata__queryapi__v1__export_trailer__descriptor, row, arena, &trailer));
-    *checkpoint = ((Strata__Queryapi__V1__ExportTrailer *)trailer)->checkpoint;
-    return BASE_STATUS_OK;
+    qry_operation *out = CH_MESSAGE(arena, qry_operation, google__longrunning__operation);
+    qry_transfer_metadata metadata = *t->metadata;
+    ADMIN(CommonMetadata) common = *metadata.common;
+    ADMIN(Progress) *entities = metadata.progress_entities, *bytes = metadata.progress_bytes;
+    out->name = ch_data_str(base_arena_printf(arena, "%s/operations/%s", t->parent, t->run.id));
+    entities->work_completed = MAX(entities->work_completed, (int64_t)t->run.done);
+    bytes->work_completed = MAX(bytes->work_completed, (int64_t)t->run.bytes);
+    bytes->work_estimated = (int64_t)t->run.total_bytes;
+    if (outcome) {
+        metadata.common = &common;
+        common.end_time = qry_time_of(arena, (uint64_t)ch_wall_us(t->run.cluster.env));
+        common.state = outcome->code == BASE_CANCELLED ? STATE(CANCELLED)
+                       : base_failed(*outcome)         ? STATE(FAILED)
+                                                       : STATE(SUCCESSFUL);
+        if (base_failed(*outcome))
+            fail(arena, out, (int)outcome->code, base_status_text(outcome));
+        else
+            succeed(t, arena, out);
+    }
+    set_metadata(arena, out, &metadata);
+    return out;
 }
 
 /* A stored operation as it stands at `read_at`. */
@@ -89,16 +101,18 @@ static struct base_status read_operation(struct base_arena *arena, struct base_b
     BASE_TRY(qry_api_row_read(arena, bytes, written, read_at, &row));
     qry_operation *operation = *out = row.operation;
     qry_transfer_metadata *metadata = row.metadata;
+    if (!metadata->common)
+        return base_status_make(BASE_DATA_LOSS, "an operation lacks its metadata");
+    if (row.waits_for.len && !qry_names_database(operation->name)) { /* others have no labels */
+        label_add(arena, metadata->common, ch_data_str("strata-waits-for"), row.waits_for);
+        set_metadata(arena, operation, metadata);
+    }
     if (!row.dead)
         return BASE_STATUS_OK;
-    if (metadata->common) {
-        metadata->common->state = STATE(FAILED);
-        metadata->common->end_time = qry_time_of(arena, written);
-    }
-    bool is_import =
-        metadata->common && metadata->common->operation_type ==
-                                GOOGLE__DATASTORE__ADMIN__V1__OPERATION_TYPE__IMPORT_ENTITIES;
-    set_metadata(arena, operation, metadata, is_import);
+    metadata->common->state = STATE(FAILED);
+    metadata->common->end_time = qry_time_of(arena, written);
+    bool is_import = metadata->common->operation_type == TYPE(IMPORT_ENTITIES);
+    set_metadata(arena, operation, metadata);
     fail(arena, operation, BASE_UNAVAILABLE,
          is_import ? "The queryserver that did this has stopped. Begin the operation again."
                    : "The queryserver that did this has stopped. Begin the export again, in "
@@ -106,151 +120,12 @@ static struct base_status read_operation(struct base_arena *arena, struct base_b
     return BASE_STATUS_OK;
 }
 
-/* ---- the work ---- */
-
-/* Reads a row. *checkpoint is NULL unless it is of a resumable export that is under way. */
-static CH_WAITS struct base_status read_resumable(struct qry_request *request, struct txn_key key,
-                                                  struct base_arena *arena, uint64_t *read_at,
-                                                  qry_operation **operation,
-                                                  qry_checkpoint **checkpoint)
-{
-    struct txn_value row;
-    *checkpoint = NULL;
-    BASE_TRY(txn_get(request->server->txn, QRY_OPERATIONS, 0, &key, 1, request->deadline, arena,
-                     &row, read_at));
-    if (!row.found)
-        return BASE_STATUS_OK;
-    BASE_TRY(read_operation(arena, row.value, row.timestamp, *read_at, operation));
-    return (*operation)->done ? BASE_STATUS_OK : read_checkpoint(arena, row.value, checkpoint);
-}
-
-/* Invariant 5. */
-static bool passes_full_disks(const struct qry_transfer *t, const qry_operation *operation)
-{
-    return t->request.frees || operation->done || (t->checkpoint && t->checkpoint->failure_code);
-}
-
-/* Invariant 4. */
-static CH_WAITS struct base_status write_resumable(struct qry_transfer *t, struct txn_write write,
-                                                   const qry_operation *operation,
-                                                   struct base_arena *arena)
-{
-    Strata__Queryapi__V1__ExportTrailer trailer = STRATA__QUERYAPI__V1__EXPORT_TRAILER__INIT;
-    struct txn_commit commit = { .read_keys = &write.key,
-                                 .read_key_count = 1,
-                                 .writes = &write,
-                                 .write_count = 1,
-                                 .frees = passes_full_disks(t, operation) };
-    struct base_buf row = { 0 };
-    qry_operation *stored;
-    qry_checkpoint *checkpoint;
-    t->request.deadline = ch_in(t->request.server->env, QRY_TRANSFER_STEP_S * CH_S);
-    BASE_TRY(read_resumable(&t->request, write.key, arena, &commit.read_timestamp, &stored,
-                            &checkpoint));
-    if ((checkpoint ? checkpoint->attempt : 0) != t->stored_attempt)
-        return base_status_make(BASE_ABORTED, "The export has ended, or has another server.");
-    trailer.checkpoint = operation->done ? NULL : t->checkpoint;
-    base_buf_put_bytes(&row, write.value);
-    base_buf_put_bytes(&row, ch_proto_bytes(arena, &trailer.base));
-    write.value = base_buf_keep(arena, &row);
-    BASE_TRY(qry_write(t->request.server, QRY_OPERATIONS, commit, t->request.deadline));
-    t->stored_attempt = t->checkpoint->attempt;
-    return BASE_STATUS_OK;
-}
-
-static CH_WAITS struct base_status write_operation(struct qry_transfer *t,
-                                                   const qry_operation *operation,
-                                                   struct base_arena *arena)
-{
-    struct qry_request *request = &t->request;
-    ch_time now = ch_now(request->server->env);
-    struct txn_write write = { .key = qry_record_key(arena, QRY_API_ROW, request->scope.project,
-                                                     t->run.id),
-                               .value = ch_proto_bytes(arena, &operation->base) };
-    struct base_status status =
-        t->checkpoint ? write_resumable(t, write, operation, arena)
-                      : write_rows(request, &write, 1, passes_full_disks(t, operation));
-    if (!base_failed(status)) {
-        t->written_at = now;
-        t->request.deadline = now + QRY_TRANSFER_STEP_S * CH_S;
-    }
-    return status;
-}
-
-struct base_status qry_transfer_save(struct qry_transfer *t)
-{
-    struct base_arena arena = { 0 };
-    struct base_status status = write_operation(t, operation_of(t, &arena), &arena);
-    base_arena_free(&arena);
-    return status;
-}
-
-static CH_WAITS struct base_status keep(struct qry_run *run)
-{
-    struct qry_transfer *t = run->self;
-    struct ch_env *env = t->request.server->env;
-    if (t->lock && !ch_lock_held(t->lock))
-        return base_status_make(BASE_ABORTED, "The export's lock is lost.");
-    if (t->checkpoint) /* an upload may have taken any time */
-        t->request.deadline = ch_in(env, QRY_TRANSFER_STEP_S * CH_S);
-    if (ch_now(env) < t->written_at + QRY_TRANSFER_BEAT_S * CH_S)
-        return BASE_STATUS_OK;
-    BASE_TRY(qry_run_wanted(&t->run));
-    return qry_transfer_save(t);
-}
-
-/* Records how it ended. */
-static CH_WAITS struct base_status finish(struct qry_transfer *t, const struct base_status *outcome)
-{
-    struct base_arena arena = { 0 };
-    struct ch_env *env = t->request.server->env;
-    ADMIN(CommonMetadata) *common = t->metadata->common;
-    common->end_time = qry_time_of(&t->arena, (uint64_t)ch_wall_us(env));
-    common->state = outcome->code == BASE_CANCELLED ? STATE(CANCELLED)
-                    : base_failed(*outcome)         ? STATE(FAILED)
-                                                    : STATE(SUCCESSFUL);
-    qry_operation *operation = operation_of(t, &arena);
-    if (base_failed(*outcome)) {
-        fail(&arena, operation, (int)outcome->code, base_status_text(outcome));
-        t->request.deadline = ch_in(env, CALL_S * CH_S); /* a failure may come late */
-    } else {
-        succeed(t, &arena, operation);
-    }
-    struct base_status status = write_operation(t, operation, &arena);
-    base_arena_free(&arena);
-    return status;
-}
-
-static void run(void *arg)
-{
-    CH_FIBER_ENTRY();
-    struct qry_transfer *t = arg;
-    ch_background_begin();
-    ch_work_for(t->request.scope.project, t->request.scope.database);
-    struct ch_env *env = t->request.server->env;
-    struct base_status status = qry_for_client(t->request.server, t->run.id, t->work(t)),
-                       recorded = t->interrupted ? BASE_STATUS_OK : finish(t, &status);
-    if (t->checkpoint && !t->interrupted && !base_failed(recorded))
-        qry_resumable_end(t);
-    if (base_failed(status) && status.code != BASE_CANCELLED && !t->interrupted)
-        ch_warn(env, "%s: %s", t->run.id, base_status_text(&status));
-    if (base_failed(recorded) && !ch_cancelled())
-        ch_warn(env, "%s: %s", t->run.id, base_status_text(&recorded));
-    base_status_free(&status);
-    base_status_free(&recorded);
-    qry_transfer_free(t);
-}
-
-struct base_status qry_transfer_spawn(struct qry_transfer *t)
-{
-    return ch_gate_spawn(&t->request.server->gate, "export or import", run, t);
-}
-
 /* ---- beginning ---- */
 
-static struct base_status transfer_new(struct qry_request *request, const char *kind,
-                                       bool is_import, const qry_entity_filter *filter,
-                                       size_t labels, struct qry_transfer **out)
+static struct base_status transfer_new(struct qry_request *request,
+                                       const struct qry_transfer_kind *kind,
+                                       const qry_entity_filter *filter, size_t labels,
+                                       struct qry_transfer **out)
 {
     size_t kinds = filter && filter->n_kinds ? filter->n_kinds : 1,
            spaces = filter && filter->n_namespace_ids ? filter->n_namespace_ids : 1;
@@ -262,13 +137,16 @@ static struct base_status transfer_new(struct qry_request *request, const char *
         return BAD("There are more than %d labels.", QRY_TRANSFER_LABELS_MAX);
     struct qry_transfer *t = *out = base_calloc(1, sizeof(*t));
     struct base_arena *arena = &t->arena;
-    t->is_import = is_import;
+    t->kind = kind;
+    t->state = BASE_NEW_ARRAY(arena, uint8_t, kind->state_bytes);
+    strata__queryapi__v1__export_checkpoint__init(&t->checkpoint);
     t->run = (struct qry_run){ { request->server->env, request->server->txn },
-                               .self = t,
-                               .keep = keep,
                                .deadline = &t->request.deadline };
-    t->parent = base_arena_printf(arena, "projects/%.*s", BASE_FMT(request->scope.project));
-    t->run.id = base_arena_printf(arena, "%s-%016" PRIx64, kind, ch_random(request->server->env));
+    t->parent = kind->has_files
+                    ? base_arena_printf(arena, "projects/%.*s", BASE_FMT(request->scope.project))
+                    : qry_database_resource(arena, request->database);
+    t->run.id =
+        base_arena_printf(arena, "%s-%016" PRIx64, kind->name, ch_random(request->server->env));
     t->request = (struct qry_request){ .server = request->server,
                                        .arena = arena,
                                        .database = base_arena_strdup(arena, request->database) };
@@ -276,15 +154,17 @@ static struct base_status transfer_new(struct qry_request *request, const char *
         MIN(request->deadline, ch_in(request->server->env, QRY_DEADLINE_S * CH_S));
     t->run.project = t->request.scope.project = base_bytes_dup(arena, request->scope.project);
     t->request.scope.database = base_bytes_dup(arena, request->scope.database);
+    t->request.frees = kind == &qry_bulk_deletes;
+    t->source = t->request.database;
     qry_transfer_metadata *metadata = t->metadata = CH_MESSAGE(
         arena, qry_transfer_metadata, google__datastore__admin__v1__export_entities_metadata);
     metadata->common =
         CH_MESSAGE(arena, ADMIN(CommonMetadata), google__datastore__admin__v1__common_metadata);
     metadata->common->start_time = qry_time_of(arena, (uint64_t)ch_wall_us(request->server->env));
     metadata->common->state = STATE(PROCESSING);
+    /* Clones and bulk deletes are stored as imports, which have no response. */
     metadata->common->operation_type =
-        is_import ? GOOGLE__DATASTORE__ADMIN__V1__OPERATION_TYPE__IMPORT_ENTITIES
-                  : GOOGLE__DATASTORE__ADMIN__V1__OPERATION_TYPE__EXPORT_ENTITIES;
+        kind == &qry_exports ? TYPE(EXPORT_ENTITIES) : TYPE(IMPORT_ENTITIES);
     metadata->progress_entities =
         CH_MESSAGE(arena, ADMIN(Progress), google__datastore__admin__v1__progress);
     metadata->progress_bytes =
@@ -294,8 +174,8 @@ static struct base_status transfer_new(struct qry_request *request, const char *
     return BASE_STATUS_OK;
 }
 
-/* Finds the folder that gs:// means. Only an administrator chooses it, and its bucket's address. */
-static CH_WAITS struct base_status place(struct qry_transfer *t, ch_time deadline)
+/* Only an administrator chooses the folder, and its bucket's address. */
+struct base_status qry_transfer_place(struct qry_transfer *t)
 {
     struct qry_server *server = t->request.server;
     struct ch_name_entry name = { 0 };
@@ -305,7 +185,7 @@ static CH_WAITS struct base_status place(struct qry_transfer *t, ch_time deadlin
     if (server->naming)
         BASE_TRY(base_status_inner(base_status_unless(
             ch_name_get(server->naming, base_arena_printf(&t->arena, QRY_BUCKET_NAME, server->cell),
-                        deadline, &t->arena, &name),
+                        t->request.deadline, &t->arena, &name),
             BASE_NOT_FOUND)));
     if (name.value.len) {
         BASE_TRY(ch_proto_decode(&strata__queryapi__v1__export_bucket__descriptor, name.value,
@@ -316,7 +196,8 @@ static CH_WAITS struct base_status place(struct qry_transfer *t, ch_time deadlin
                                        .options = bucket->options };
         t->buckets = base_bytes_cstr(&t->arena, ch_bytes_of(bucket->url));
         BASE_TRY(ch_s3_open(server->env, t->buckets, access, &t->volume.bucket));
-        t->request.frees = !t->is_import; /* it takes no space here, and may precede a delete */
+        /* An export takes no space here, and may precede a delete. */
+        t->request.frees = t->kind == &qry_exports;
     }
     if (!t->buckets[0])
         return base_status_make(BASE_FAILED_PRECONDITION,
@@ -328,13 +209,13 @@ static CH_WAITS struct base_status place(struct qry_transfer *t, ch_time deadlin
     return BASE_STATUS_OK;
 }
 
-struct base_status qry_transfer_new(struct qry_request *request, bool is_import,
+struct base_status qry_transfer_new(struct qry_request *request,
+                                    const struct qry_transfer_kind *kind,
                                     const qry_entity_filter *filter, size_t labels,
                                     struct qry_transfer **out)
 {
-    BASE_TRY(
-        transfer_new(request, is_import ? "import" : "export", is_import, filter, labels, out));
-    struct base_status status = place(*out, request->deadline);
+    BASE_TRY(transfer_new(request, kind, filter, labels, out));
+    struct base_status status = kind->has_files ? qry_transfer_place(*out) : BASE_STATUS_OK;
     if (base_failed(status))
         qry_transfer_free(*out);
     return status;
@@ -347,60 +228,62 @@ void qry_transfer_make_local(struct qry_transfer *t)
     t->is_local = true;
 }
 
+static const struct qry_transfer_kind *kind_of(const char *id)
+{
+    static const struct qry_transfer_kind *const kinds[] = { &qry_exports, &qry_imports,
+                                                             &qry_clones, &qry_bulk_deletes, NULL };
+    size_t i = 0;
+    while (kinds[i] && !base_bytes_eq_str(base_bytes(id, strcspn(id, "-")), kinds[i]->name))
+        i++;
+    return kinds[i];
+}
+
 struct base_status qry_transfer_load(struct qry_request *request, const char *id,
                                      struct qry_transfer **out)
 {
     struct txn_key key = qry_record_key(request->arena, QRY_API_ROW, request->scope.project, id);
-    qry_operation *operation;
-    qry_checkpoint *checkpoint;
-    ProtobufCMessage *metadata;
-    struct qry_transfer *t;
+    struct txn_value stored;
+    struct qry_api_row row = { 0 };
     uint64_t read_at;
     *out = NULL;
-    BASE_TRY(read_resumable(request, key, request->arena, &read_at, &operation, &checkpoint));
-    if (!checkpoint)
+    BASE_TRY(txn_get(request->server->txn, QRY_OPERATIONS, 0, &key, 1, request->deadline,
+                     request->arena, &stored, &read_at));
+    if (stored.found)
+        BASE_TRY(qry_api_row_read(request->arena, stored.value, stored.timestamp, read_at, &row));
+    if (!row.checkpoint || row.dead)
         return BASE_STATUS_OK;
-    BASE_TRY(ch_proto_decode(&google__datastore__admin__v1__export_entities_metadata__descriptor,
-                             ch_bytes_of(operation->metadata->value), request->arena, &metadata));
+    const struct qry_transfer_kind *kind = kind_of(id);
+    if (!kind)
+        return base_status_make(BASE_UNIMPLEMENTED, "a newer version has begun %s", id);
     BASE_TRY(
-        qry_request_open(request, ch_data_of(request->scope.project), checkpoint->database_id));
-    BASE_TRY(qry_transfer_new(request, false, NULL, 0, &t));
+        qry_request_open(request, ch_data_of(request->scope.project), row.checkpoint->database_id));
+    BASE_TRY(transfer_new(request, kind, NULL, 0, out));
+    struct qry_transfer *t = *out;
     t->run.id = base_arena_strdup(&t->arena, id);
-    if (qry_names_database(operation->name))
+    if (qry_names_database(row.operation->name))
         t->parent = qry_database_name(&t->request);
-    t->metadata = (qry_transfer_metadata *)ch_proto_copy(metadata, &t->arena);
-    t->checkpoint = (qry_checkpoint *)ch_proto_copy(&checkpoint->base, &t->arena);
-    t->stored_attempt = checkpoint->attempt;
+    t->metadata = (qry_transfer_metadata *)ch_proto_copy(&row.metadata->base, &t->arena);
+    t->checkpoint = *(qry_checkpoint *)ch_proto_copy(&row.checkpoint->base, &t->arena);
+    t->resumable = true;
+    t->loaded_at = stored.timestamp;
+    t->silent_s = (read_at - stored.timestamp) / US_A_SECOND;
     t->run.done = (uint64_t)t->metadata->progress_entities->work_completed;
     t->run.bytes = (uint64_t)t->metadata->progress_bytes->work_completed;
-    t->request.deadline = request->deadline;
-    *out = t;
-    return BASE_STATUS_OK;
-}
-
-/* It is stored as an import, which has no response. */
-struct base_status qry_transfer_new_inside(struct qry_request *request, const char *kind,
-                                           const qry_entity_filter *filter,
-                                           struct qry_transfer **out)
-{
-    BASE_TRY(transfer_new(request, kind, true, filter, 0, out));
-    (*out)->parent = qry_database_name(&(*out)->request);
+    t->run.total_bytes = (uint64_t)t->metadata->progress_bytes->work_estimated;
+    if (t->checkpoint.waits_for.len)
+        t->run.obstacle = base_bytes_cstr(&t->arena, ch_bytes_of(t->checkpoint.waits_for));
     return BASE_STATUS_OK;
 }
 
 void qry_transfer_label(struct qry_transfer *t, ProtobufCBinaryData key, ProtobufCBinaryData value)
 {
-    typedef ADMIN(CommonMetadata__LabelsEntry) label;
-    ADMIN(CommonMetadata) *common = t->metadata->common;
-    BASE_GROW(&t->arena, common->labels, common->n_labels);
-    label *added = common->labels[common->n_labels++] =
-        CH_MESSAGE(&t->arena, label, google__datastore__admin__v1__common_metadata__labels_entry);
-    added->key = ch_data_of(base_bytes_dup(&t->arena, ch_bytes_of(key)));
-    added->value = ch_data_of(base_bytes_dup(&t->arena, ch_bytes_of(value)));
+    label_add(&t->arena, t->metadata->common, key, value);
 }
 
 void qry_transfer_free(struct qry_transfer *t)
 {
+    if (t->kind->close)
+        t->kind->close(t);
     qry_resumable_unlock(t->request.server, t->run.id, t->lock);
     base_status_drop(qry_run_end(&t->run, BASE_STATUS_OK));
     ch_objects_close(t->volume);
@@ -476,26 +359,15 @@ static CH_WAITS struct base_status make_room(struct qry_request *request, struct
 struct base_status qry_transfer_begin(struct qry_request *request, struct qry_transfer *t,
                                       qry_operation **operation)
 {
-    struct qry_state state = { 0 };
-    struct base_status status = make_room(request, t);
-    if (!base_failed(status))
-        status =
-            qry_database_ask(qry_database_of(request), t->is_import ? QRY_DO_WRITE : QRY_DO_COPY,
-                             t->is_import ? 0 : t->read_at, &state);
-    t->generation = state.generation;
-    t->request.generation = &t->generation;
+    struct qry_state state;
+    bool writes = t->kind != &qry_exports;
+    BASE_TRY(make_room(request, t));
+    BASE_TRY(qry_database_ask(qry_database_of(request), writes ? QRY_DO_WRITE : QRY_DO_COPY,
+                              writes ? 0 : t->checkpoint.read_at, &state));
+    t->checkpoint.generation = writes ? state.generation : 0;
     t->request.deadline = request->deadline;
-    *operation = operation_of(t, request->arena);
-    if (!base_failed(status))
-        status = write_operation(t, *operation, request->arena);
-    if (!base_failed(status)) {
-        status = qry_transfer_spawn(t);
-        if (base_failed(status)) {
-            struct base_status recorded = finish(t, &status);
-            base_status_free(&recorded);
-        }
-    }
-    return status;
+    *operation = qry_operation_of(t, NULL, request->arena);
+    return qry_worker_begin(t);
 }
 
 /* ---- for operations.c ---- */
@@ -569,7 +441,8 @@ struct base_status qry_transfer_forget(struct qry_request *request, const char *
         { .key = qry_record_key(request->arena, QRY_API_ROW, project, id), .is_delete = true },
         { .key = qry_record_key(request->arena, QRY_CANCEL_ROW, project, id), .is_delete = true },
     };
-    return write_rows(request, writes, 2, true);
+    return qry_write(request->server, QRY_OPERATIONS,
+                     (struct txn_commit){ .writes = writes, .write_count = 2 }, request->deadline);
 }
 
 /* ---- what is taken ---- */

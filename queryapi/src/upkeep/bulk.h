@@ -1,6 +1,6 @@
 /* bulk.h: deletes all entities of some kinds and namespaces. They go page by page and by ordinary
  * commits, with their index entries. So it takes little memory, and whoever reads or writes
- * meanwhile sees whole entities. */
+ * meanwhile sees whole entities. A request with a fence continues at that fence's position. */
 #ifndef QUERYAPI_BULK_H
 #define QUERYAPI_BULK_H
 

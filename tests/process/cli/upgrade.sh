@@ -22,7 +22,7 @@ soon() { # 'TEXT' PROGRAM…
 
 mkdir "$dir/jobs"
 "$strata" up --machines 1 --datastore-port 0 --bigtable-port 0 || { echo "no cell"; exit 1; }
-shows "version $old, feature level 5" status
+shows "version $old, feature level 6" status
 refuses 'no unfinished upgrade' back
 refuses 'No such file' "$dir/nothing"
 refuses 'has no binaries of Strata' "$0"

@@ -143,7 +143,7 @@ export type Upgrade = {
   processes?: { process: string; version?: string }[];
 };
 export type Operation = Record<'id' | 'kind' | 'state' | 'unit' | 'begunUs', string> &
-  Partial<Record<'details' | 'runner' | 'failure' | 'resume' | 'marks', string>> &
+  Partial<Record<'details' | 'runner' | 'failure' | 'resume' | 'marks' | 'waitsFor', string>> &
   Partial<Record<'done' | 'total' | 'bytes' | 'totalBytes', string>> & { databases?: string[] };
 type OperationList = { operations?: Operation[]; more?: boolean; incomplete?: string; nowUs: string };
 export const ListOperations: Method<{}, OperationList> = own('Operations/ListOperations');

@@ -39,7 +39,7 @@ export function Records({ backups = false }) {
 }
 
 function One({ one, nowUs }: { one: Operation; nowUs: string }) {
-  const { id, kind, databases = [], details, runner, failure, resume, marks } = one;
+  const { id, kind, databases = [], details, runner, failure, resume, marks, waitsFor } = one;
   const state = isPartial(one) ? 'partial' : one.state.toLowerCase();
   const share = one.total ? +(one.done ?? 0) / +one.total : +(one.bytes ?? 0) / +(one.totalBytes ?? NaN);
   const where = databases.length > 1 ? plural(databases.length, 'database') : databases[0];
@@ -70,6 +70,7 @@ function One({ one, nowUs }: { one: Operation; nowUs: string }) {
       {state === 'running' && share <= 1 && (
         <Progress value={Math.round(share * 100)} size={6} bg="var(--track)" aria-label={id} />
       )}
+      {waitsFor && <Caveat text={`It is waiting for ${waitsFor}.`} />}
       {state !== 'cancelled' && <Caveat text={failure} />}
       {resume && (
         <>
