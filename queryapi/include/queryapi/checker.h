@@ -7,8 +7,8 @@
  *    row the state that they demand then. It never writes an entity.
  * 3. Memory holds a page of rows, a batch of findings and a fixed number of checksums.
  *
- * No id needs a repair, because the ids of entities are random. The id of a lost index definition
- * is given again, so that index's rows count as stray. */
+ * No id needs a repair, because the ids of entities are random. The rows of an index without a
+ * definition count as stray. */
 #ifndef QUERYAPI_CHECKER_H
 #define QUERYAPI_CHECKER_H
 
@@ -42,6 +42,8 @@ struct qry_check {
     /* May be NULL. What it gets is valid until it returns. */
     void (*found)(void *self, const struct qry_finding *finding);
     void *self;
+    /* NULL, or the mark of the caller's own unfinished fill. NOT_FOUND: it is fenced. */
+    const char *mark;
 };
 /* Findings are no failure. After a failure, *totals has what was found until then. */
 struct base_status qry_check_database(const struct qry_check *check,

@@ -7,9 +7,12 @@
  *    queryservers for that, and those of 1.2.0 refuse no writes.
  * 3. The definitions come in the last commit. Queryservers cache them by their version, so they
  *    must appear together. And an index must not be built from only some of the entities.
+ *    A repair needs those of the indexes, which then also come in one commit after all pages.
  * 4. The destination keeps its own retention, because writing that row would end its history.
  * 5. A run can outlive a recovery, which loses acknowledged commits. So it looks up the first and
- *    the last row of each page before it finishes. */
+ *    the last row of each page before it finishes.
+ * 6. Removing the mark is the last step. The repair of indexes and the listing for background work
+ *    come before it, so a run that ends early leaves work that the next run finishes. */
 #ifndef QUERYAPI_FILL_H
 #define QUERYAPI_FILL_H
 
@@ -62,7 +65,8 @@ void qry_fill_release(struct qry_fill *fill) CH_WAITS;
 
 /* Fills from the run's snapshot, and finishes or releases the fill. */
 struct base_status qry_fill_clone(struct qry_fill *fill, size_t workers) CH_WAITS BASE_MUST_CHECK;
-/* Makes a half-filled database live, and begins the run to repair its indexes. */
+/* Begins the run, makes it the owner of a half-filled database, repairs the indexes, and makes the
+ * database live. NOT_FOUND: no fill is unfinished, or the run is fenced. */
 struct base_status qry_fill_abandon(struct qry_run *run,
                                     const char *database) CH_WAITS BASE_MUST_CHECK;
 

@@ -13,7 +13,9 @@
  *    one server at a time. The others wait for it, and then find nothing left to do, or go on.
  * 3. A build that is taken up goes on from its checkpoint. Entries that are there already are
  *    written once more, which changes nothing. A checkpoint writes the row again, so the row of a
- *    long build is removed only by the next look. */
+ *    long build is removed only by the next look.
+ * 4. A fill writes the row before its last commit. So the row stays, and the work waits, while a
+ *    fill owns the database. */
 #include <inttypes.h>
 #include <stdlib.h>
 
@@ -235,6 +237,8 @@ static CH_WAITS struct base_status do_all(struct build *b)
     BASE_TRY(read_note(&b->request, &note, &read_at));
     for (;;) {
         BASE_TRY(qry_build_reload(b));
+        if (b->definitions->filling)
+            return BASE_STATUS_OK;
         const struct qry_index *next = choose(b);
         b->progress.removing = next && next->state != QRY_INDEX_BUILDING;
         if (!next)

@@ -264,7 +264,9 @@ static CH_WAITS struct base_status try_repair(struct checker *c, struct suspect 
     struct qry_state state;
     /* A database that was deleted meanwhile demands no rows. */
     struct base_status status =
-        base_status_unless(qry_database_ask(d, QRY_DO_MAINTAIN, 0, &state), BASE_NOT_FOUND);
+        c->check->mark
+            ? qry_state_read_own(d, c->check->mark, &state)
+            : base_status_unless(qry_database_ask(d, QRY_DO_MAINTAIN, 0, &state), BASE_NOT_FOUND);
     if (!base_failed(status))
         status = qry_definitions_read(d.txn, d.name, state.read_at, d.deadline, &definitions);
     struct judging j = { definitions, &arena, rows, count, .snapshot = c->totals->timestamp };
@@ -431,8 +433,9 @@ static CH_WAITS struct base_status take_index_row(struct checker *c, const struc
 static CH_WAITS struct base_status run(struct checker *c)
 {
     struct qry_database d = database_of(c, &c->scratch);
+    enum qry_action action = c->check->mark ? QRY_DO_DESCRIBE : QRY_DO_MAINTAIN;
     struct base_status status =
-        qry_run_snapshot(c->check->run, d.name, QRY_DO_MAINTAIN, &c->totals->timestamp);
+        qry_run_snapshot(c->check->run, d.name, action, &c->totals->timestamp);
     c->totals->restoring = status.code == BASE_FAILED_PRECONDITION && !status.inner;
     c->totals->deleted = status.code == BASE_NOT_FOUND && !status.inner;
     if (c->totals->restoring || c->totals->deleted)

@@ -22,7 +22,17 @@ struct step {
     size_t count;
     struct qry_database database;
     struct qry_state state;
+    bool repaired;
 };
+
+/* Takes the status of a run that is fenced, and returns the cancellation if there is one. */
+static CH_WAITS struct base_status fence_explain(struct qry_run *run, struct base_status status)
+{
+    struct base_status wanted = qry_run_wanted(run);
+    bool cancelled = wanted.code == BASE_CANCELLED;
+    base_status_free(cancelled ? &status : &wanted);
+    return cancelled ? wanted : status;
+}
 
 static CH_WAITS struct base_status step_run(struct step s,
                                             struct base_status (*try)(struct step *s))
@@ -36,12 +46,7 @@ static CH_WAITS struct base_status step_run(struct step s,
         status = try(&s);
     } while (qry_try_again(&status, &tries));
     base_arena_free(&arena);
-    if (status.code != BASE_NOT_FOUND)
-        return status;
-    struct base_status wanted = qry_run_wanted(s.fill->run); /* which may explain the fence */
-    bool cancelled = wanted.code == BASE_CANCELLED;
-    base_status_free(cancelled ? &status : &wanted);
-    return cancelled ? wanted : status;
+    return status.code == BASE_NOT_FOUND ? fence_explain(s.fill->run, status) : status;
 }
 
 static bool is_staged(const struct qry_fill *fill)
@@ -51,11 +56,7 @@ static bool is_staged(const struct qry_fill *fill)
 
 static CH_WAITS struct base_status owner_check(struct step *s)
 {
-    BASE_TRY(qry_state_read(s->database, 0, &s->state));
-    if (strcmp(s->state.mark, s->fill->mark) == 0)
-        return BASE_STATUS_OK;
-    return base_status_make(BASE_NOT_FOUND, "The database was deleted or replaced meanwhile, or "
-                                            "this work was abandoned, or resumed elsewhere.");
+    return qry_state_read_own(s->database, s->fill->mark, &s->state);
 }
 
 /* Lists the database for all background work. What turns out to be none is forgotten. */
@@ -77,7 +78,9 @@ static CH_WAITS struct base_status try_begin(struct step *s)
         BASE_TRY(qry_upkeep_replaces(d));
         return txn_stage_for(d.txn, d.name, fill->run->id, d.deadline, &fill->generation);
     }
-    if (*s->state.mark && !qry_mark_is_of(d.arena, s->state.mark, fill->work))
+    if (fill->action == QRY_DO_ABANDON)
+        fill->mark = qry_mark_abandoned(&fill->run->arena, s->state.mark, fill->run->id);
+    else if (*s->state.mark && !qry_mark_is_of(d.arena, s->state.mark, fill->work))
         return base_status_make(BASE_ALREADY_EXISTS, "Another restore or clone is writing %s.",
                                 qry_database_resource(d.arena, d.name));
     const struct txn_write writes[] = {
@@ -86,12 +89,13 @@ static CH_WAITS struct base_status try_begin(struct step *s)
     };
     fill->was_unowned = s->state.phase == QRY_UNOWNED;
     s->state.commit.stays_deleted = true;
+    s->state.commit.frees = fill->action == QRY_DO_ABANDON;
     return qry_database_write(d, s->state.commit, writes, 2);
 }
 
 struct base_status qry_fill_begin(struct qry_fill *fill)
 {
-    if (!is_staged(fill))
+    if (!is_staged(fill) && fill->action != QRY_DO_ABANDON)
         fill->mark = qry_mark_of(&fill->run->arena, fill->work, fill->run->id);
     struct base_status status = step_run((struct step){ fill }, try_begin);
     /* An earlier run may have died right after its last commit. */
@@ -287,6 +291,24 @@ static CH_WAITS struct base_status unmark(struct step *s, bool has_definitions)
     return qry_database_write(d, s->state.commit, writes, count);
 }
 
+/* Writes the step's index definitions, for the repair and for the servers of 1.2.0, whose clients
+ * may write during it. The settings wait, or delete protection could forbid the ways out. */
+static CH_WAITS struct base_status indexes_define(struct step *s)
+{
+    struct txn_write *writes = BASE_NEW_ARRAY(s->database.arena, struct txn_write, s->count + 1);
+    size_t count = 0;
+    for (size_t i = 0; i < s->count; i++)
+        if (qry_defines_index(&s->rows[i]))
+            writes[count++] = s->rows[i];
+    if (!count)
+        return BASE_STATUS_OK;
+    writes[count++] =
+        (struct txn_write){ .key.key = QRY_VERSION_ROW, .value = QRY_VERSION_FILLING };
+    s->state.commit.frees = true;
+    return qry_database_write(s->database, s->state.commit, writes, count);
+}
+
+/* The fill stays open if its indexes must be repaired first. */
 static CH_WAITS struct base_status try_finish(struct step *s)
 {
     const struct txn_range definitions = { QRY_SETTINGS_ROW, QRY_DEFINITIONS_END };
@@ -297,26 +319,66 @@ static CH_WAITS struct base_status try_finish(struct step *s)
     if (is_staged(fill)) {
         s->state.commit.writes = s->rows;
         s->state.commit.write_count = s->count;
-        return txn_replace(d.txn, d.name, &(struct txn_replacement){ .staged = fill->generation },
-                           &s->state.commit, d.deadline);
+        BASE_TRY(txn_replace(d.txn, d.name, &(struct txn_replacement){ .staged = fill->generation },
+                             &s->state.commit, d.deadline));
+    } else {
+        BASE_TRY(qry_state_has_rows(d, &s->state, definitions, &has_definitions));
+        if (has_definitions && (fill->action == QRY_DO_FILL || fill->was_unowned))
+            fill->met_clients = true;
+        /* A resumed run does not meet the rows between its pages, or those written behind it. */
+        if (!s->repaired && (fill->met_clients || fill->action != QRY_DO_FILL))
+            return indexes_define(s);
+        BASE_TRY(unmark(s, has_definitions));
     }
-    BASE_TRY(qry_state_has_rows(d, &s->state, definitions, &has_definitions));
-    fill->met_clients = fill->met_clients || has_definitions;
-    return unmark(s, has_definitions);
+    fill->open = false;
+    return BASE_STATUS_OK;
 }
 
-/* The database is live whether or not this succeeds. */
-static CH_WAITS void indexes_repair(struct qry_fill *fill, struct qry_run *run)
+static struct base_status parent_check(struct qry_run *repair)
 {
-    struct qry_check check = { run, fill->database, .repair = true };
+    const struct qry_run *parent = repair->self;
+    return base_status_copy(&parent->failure);
+}
+
+/* A run that has copied rows keeps its progress and its snapshot, so its repair is another run. */
+static CH_WAITS struct base_status indexes_repair(struct qry_fill *fill)
+{
+    struct qry_run *run = fill->run;
+    struct qry_run own = { run->cluster, .rate = run->rate, .self = run, .keep = parent_check };
+    struct qry_check check = { fill->action == QRY_DO_ABANDON ? run : &own, fill->database,
+                               .repair = true, .mark = fill->mark };
     struct qry_check_totals totals;
-    struct base_status status = qry_check_database(&check, &totals);
-    if (base_failed(status) || totals.left)
-        qry_run_note(fill->run,
-                     "warning: indexes of %s may be wrong%s%s. Run strata check --repair",
-                     qry_database_resource(&run->arena, fill->database),
-                     base_failed(status) ? ": " : "", base_failed(status) ? status.text : "");
-    base_status_free(&status);
+    const char *name = qry_database_resource(&run->arena, fill->database);
+    if (fill->met_clients)
+        qry_run_note(run,
+                     "warning: clients have written to %s while it was unfinished. Its indexes are "
+                     "being repaired",
+                     name);
+    struct base_status status = qry_run_end(&own, qry_check_database(&check, &totals));
+    if (!base_failed(status) && totals.left > totals.found[QRY_FLAW_ENTITY])
+        status = base_status_make(BASE_ABORTED, "clients keep writing its entities");
+    /* No repetition would repair these, and only a live database lets clients replace them. */
+    if (!base_failed(status) && totals.left)
+        qry_run_note(run, "warning: %s has damaged entities. strata check names them", name);
+    if (status.code == BASE_NOT_FOUND)
+        return fence_explain(run, status);
+    return base_status_wrap(status,
+                            "%s stays unfinished until you %srepeat this command%s, or run strata "
+                            "database delete. The repair of its indexes has stopped",
+                            name,
+                            status.reason == BASE_REASON_NO_SPACE ? "free disk space and " : "",
+                            fill->action == QRY_DO_FILL ? " with --resume" : "");
+}
+
+/* A staged fill would lose all its rows by a failure of the listing. */
+static CH_WAITS struct base_status list_and_finish(struct qry_fill *fill, bool repaired)
+{
+    struct base_status listed = step_run((struct step){ fill }, work_list);
+    if (is_staged(fill))
+        base_status_free(&listed);
+    BASE_TRY(listed);
+    return step_run((struct step){ fill, fill->last, fill->last_count, .repaired = repaired },
+                    try_finish);
 }
 
 struct base_status qry_fill_finish(struct qry_fill *fill)
@@ -326,31 +388,29 @@ struct base_status qry_fill_finish(struct qry_fill *fill)
         if (fill->probe_count)
             BASE_TRY(qry_run_check(fill->run));
     }
-    BASE_TRY(step_run((struct step){ fill, fill->last, fill->last_count }, try_finish));
-    fill->open = false;
-    if (fill->met_clients)
-        qry_run_note(fill->run,
-                     "warning: clients have written to %s while it was unfinished. Its indexes are "
-                     "being repaired",
-                     qry_database_resource(&fill->run->arena, fill->database));
-    /* A resumed run does not meet the rows between its pages, or those written behind it. */
-    if (fill->met_clients || fill->action == QRY_DO_RESUME) {
-        struct qry_run repair = { fill->run->cluster, .rate = fill->run->rate };
-        indexes_repair(fill, &repair);
-        base_status_drop(qry_run_end(&repair, BASE_STATUS_OK));
+    BASE_TRY(list_and_finish(fill, false));
+    if (fill->open) {
+        BASE_TRY(indexes_repair(fill));
+        BASE_TRY(list_and_finish(fill, true));
     }
-    return base_status_wrap(step_run((struct step){ fill }, work_list),
+    /* A server that has looked since the listing has dropped it, if the fill was staged or the
+     * server is of 1.3.0. */
+    struct base_status listed = step_run((struct step){ fill }, work_list);
+    if (fill->action == QRY_DO_ABANDON) /* its last commit has brought no work */
+        base_status_free(&listed);
+    return base_status_wrap(listed,
                             "it is complete, but its expiry and index builds may not have started");
 }
 
 struct base_status qry_fill_abandon(struct qry_run *run, const char *database)
 {
     struct qry_fill fill = { run, database, QRY_DO_ABANDON };
-    BASE_TRY(step_run((struct step){ &fill }, try_finish));
+    /* A refusal leaves no record. */
+    BASE_TRY(qry_database_ask(qry_run_database(run, database, &run->arena), fill.action, 0, NULL));
     qry_run_add(run, database);
     qry_run_begin(run);
-    indexes_repair(&fill, run);
-    return BASE_STATUS_OK;
+    BASE_TRY(qry_fill_begin(&fill));
+    return qry_fill_finish(&fill);
 }
 
 static CH_WAITS struct base_status try_release(struct step *s)

@@ -263,6 +263,12 @@ static struct base_status check_loadable(const struct txn_write *write)
     return status;
 }
 
+bool qry_defines_index(const struct txn_write *row)
+{
+    return base_bytes_starts_with(row->key.key, base_bytes(index_rows, sizeof(index_rows))) &&
+           base_status_drop(check_loadable(row)) == BASE_OK;
+}
+
 /* Makes the definitions' next version: `writes` has room for the version row after its `count`. */
 static CH_WAITS struct base_status store(struct qry_request *request,
                                          const struct qry_definitions *definitions,

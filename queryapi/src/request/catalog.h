@@ -83,6 +83,9 @@ struct base_status qry_settings_store(struct qry_request *request,
 struct base_status qry_definitions_rewrite(struct qry_request *request,
                                            struct txn_commit *commit) CH_WAITS BASE_MUST_CHECK;
 
+/* Whether the row is the definition of an index, and can be loaded. */
+bool qry_defines_index(const struct txn_write *row);
+
 /* The version row's key, and the version its value means. */
 struct txn_key qry_version_key(void);
 uint64_t qry_version_of(const struct txn_value *value);

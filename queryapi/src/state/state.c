@@ -8,6 +8,7 @@
 
 #define OWNER " in operation "
 #define FENCED ", which was cancelled,"
+#define ABANDONED " and its repair" OWNER
 
 enum { MARK_SHOWN = 800 };
 
@@ -137,6 +138,16 @@ struct base_status qry_state_read(struct qry_database d, uint64_t timestamp,
     return BASE_STATUS_OK;
 }
 
+struct base_status qry_state_read_own(struct qry_database d, const char *mark,
+                                      struct qry_state *state)
+{
+    BASE_TRY(qry_state_read(d, 0, state));
+    if (strcmp(state->mark, mark) == 0)
+        return BASE_STATUS_OK;
+    return base_status_make(BASE_NOT_FOUND, "The database was deleted or replaced meanwhile, or "
+                                            "this work was abandoned, or resumed elsewhere.");
+}
+
 struct base_status qry_state_has_rows(struct qry_database d, struct qry_state *state,
                                       struct txn_range range, bool *has)
 {
@@ -182,6 +193,13 @@ const char *qry_mark_of(struct base_arena *arena, struct qry_work work, const ch
                              work.source ? work.source : "", operation);
 }
 
+const char *qry_mark_abandoned(struct base_arena *arena, const char *mark, const char *operation)
+{
+    const char *earlier = strstr(mark, ABANDONED);
+    int length = earlier ? (int)(earlier - mark) : (int)strlen(mark);
+    return base_arena_printf(arena, "%.*s" ABANDONED "%s", length, mark, operation);
+}
+
 bool qry_mark_is_of(struct base_arena *arena, const char *mark, struct qry_work work)
 {
     const char *start = qry_mark_of(arena, work, "");
@@ -190,6 +208,11 @@ bool qry_mark_is_of(struct base_arena *arena, const char *mark, struct qry_work 
 
 struct base_status qry_unfinished(const char *name, const char *mark)
 {
+    if (strstr(mark, ABANDONED))
+        return base_status_make(BASE_FAILED_PRECONDITION,
+                                "strata backup abandon has not finished repairing %s. If that "
+                                "command has ended, repeat it",
+                                name);
     struct base_arena arena = { 0 };
     struct base_status status =
         base_status_make(BASE_FAILED_PRECONDITION,

@@ -20,6 +20,12 @@
 /* The state now, or at a timestamp. It does not tell QRY_ABSENT from QRY_LIVE. */
 struct base_status qry_state_read(struct qry_database database, uint64_t timestamp,
                                   struct qry_state *state) CH_WAITS BASE_MUST_CHECK;
+/* The state now. NOT_FOUND: it lacks this mark, so the mark's run is fenced. */
+struct base_status qry_state_read_own(struct qry_database database, const char *mark,
+                                      struct qry_state *state) CH_WAITS BASE_MUST_CHECK;
+/* The mark that makes `operation` the owner of a fill in order to abandon it. It begins as `mark`
+ * does, so the fill can still be resumed, unless 1.2.0 has marked it. */
+const char *qry_mark_abandoned(struct base_arena *arena, const char *mark, const char *operation);
 /* Whether the range has a row other than the version. It joins the state's read set, in place of
  * any earlier range. */
 struct base_status qry_state_has_rows(struct qry_database database, struct qry_state *state,

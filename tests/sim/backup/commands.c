@@ -107,6 +107,7 @@ static CH_WAITS struct base_status repair(struct command *c)
     qry_run_add(&run, check.database);
     qry_run_begin(&run);
     BASE_TRY(qry_run_end(&run, qry_check_database(&check, &totals)));
+    DEMAND(!totals.left && !totals.repaired, "a live database has wrong index rows");
     return totals.restoring || totals.deleted
                ? base_status_make(BASE_FAILED_PRECONDITION, "it was not checked")
                : BASE_STATUS_OK;

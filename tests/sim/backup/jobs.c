@@ -83,8 +83,6 @@ void job_start(struct job *job, struct ch_gate *gate)
     job->source_expired = job->work.at && model_has_expired(job->work.from, job->work.at);
     for (int d = 0; d < DATABASES; d++)
         job->first[d] = model[d];
-    if (job->kind == REPAIR && !model[job->database]->fill.unfinished)
-        job->repairs[job->database] = model[job->database]->contents.flaw;
     if (job->kind == CANCEL || job->kind == API_CANCEL)
         job->other->harmed = true;
     OK(ch_gate_spawn(gate, "job", job_run, job));

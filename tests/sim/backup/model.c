@@ -2,7 +2,6 @@
 #include "simulation.h"
 
 struct state *model[DATABASES];
-static uint32_t flaws;
 
 const struct state *model_at(int database, uint64_t timestamp)
 {
@@ -57,7 +56,7 @@ const struct state *model_source(const struct job *job, int database)
 /* A mark of 1.2.0 does not say which part of a backup is being restored. */
 static bool continues(struct work work, const struct fill *fill)
 {
-    return work.backup == fill->work.backup && work.at == fill->work.at &&
+    return !fill->only_abandon && work.backup == fill->work.backup && work.at == fill->work.at &&
            (work.from == fill->work.from || (work.backup && fill->old_mark));
 }
 
@@ -80,7 +79,8 @@ bool model_allows(const struct job *job, int database, const struct state *s)
     case CREATE:
         return vacant;
     case OLD_MARK: /* with --resume, that command marks a live database too */
-        return s->fill.unfinished ? !s->fill.met_clients : !s->used || job->resume;
+        return s->fill.unfinished ? !s->fill.met_clients && !s->contents.index
+                                  : !s->used || job->resume;
     case ABANDON:
         return s->fill.unfinished;
     case REPAIR:
@@ -136,7 +136,6 @@ static void generation_switch(struct job *job, int d, const struct effect *e)
     if (s->deleted)
         return;
     s->contents = model_source(job, d)->contents;
-    s->contents.flaw = s->contents.flaw ? ++flaws : 0;
     for (int k = 0; k < KEYS; k++)
         s->written_at[k] = s->at;
 }
@@ -165,18 +164,44 @@ static void fill_begin(struct job *job, int d)
         probe("a resume takes over a mark of 1.2.0");
     s->fill.met_clients |= s->fill.unfinished && s->fill.work.from != work_of(job, d).from;
     s->fill.met_clients |= job->kind == OLD_MARK && job->resume;
+    if (job->resume && s->fill.owner && s->fill.owner->kind == ABANDON)
+        probe("a resume takes over from an abandon");
     s->fill.unfinished = true;
+    s->fill.only_abandon = false;
     s->fill.old_mark = job->kind == OLD_MARK;
     s->fill.owner = s->fill.old_mark ? NULL : job;
     s->fill.work = work_of(job, d);
-    s->contents.flaw = 0;
+}
+
+static void abandon_begin(struct job *job, int d)
+{
+    struct fill *fill = &model[d]->fill;
+    DEMAND(fill->unfinished, "a finished database is abandoned");
+    if (fill->owner && fill->owner->kind == ABANDON)
+        probe("an abandon takes over from another");
+    job->began[d] = true;
+    fill->only_abandon |= fill->old_mark;
+    fill->old_mark = false;
+    fill->owner = job;
+}
+
+static void entities_demand(const struct job *job, int d)
+{
+    const struct state *s = model[d], *source = model_source(job, d);
+    for (int k = 0; k < KEYS; k++)
+        DEMAND(s->contents.values[k] || !source->contents.values[k] || s->fill.touched[k],
+               "a fill defines indexes or finishes without all entities");
 }
 
 static void fill_page(struct job *job, int d, const struct effect *e)
 {
     struct state *s = model[d];
     owner_demand(job, s);
-    DEMAND(!e->settings && !e->index, "definitions come before the last commit");
+    DEMAND(!e->settings, "settings come before the last commit");
+    if (e->index) {
+        entities_demand(job, d);
+        s->contents.index = model_source(job, d)->contents.index;
+    }
     job->wrote = true;
     for (int k = 0; k < KEYS; k++) {
         if (!e->writes[k])
@@ -192,9 +217,7 @@ static void fill_finish(struct job *job, int d)
     struct state *s = model[d];
     const struct state *source = model_source(job, d);
     owner_demand(job, s);
-    for (int k = 0; k < KEYS; k++)
-        DEMAND(s->contents.values[k] || !source->contents.values[k] || s->fill.touched[k],
-               "a fill finishes without all entities");
+    entities_demand(job, d);
     if (source->contents.has_settings) {
         s->contents.has_settings = true;
         s->contents.protected = source->contents.protected;
@@ -205,12 +228,8 @@ static void fill_finish(struct job *job, int d)
         probe("a fill ends in a database with a history");
     else if (source->retained_since)
         s->retained_since = s->at;
-    if (source->contents.flaw) {
-        s->contents.flaw = ++flaws;
-    } else if (s->fill.met_clients) {
+    if (s->fill.met_clients)
         probe("a resume finishes beside clients' rows");
-        job->repairs[d] = s->contents.flaw = ++flaws;
-    }
     job->finished[d] = true;
 }
 
@@ -218,8 +237,7 @@ static void unmark(struct job *job, int d)
 {
     struct state *s = model[d];
     if (job->kind == ABANDON) {
-        DEMAND(s->fill.unfinished, "a finished database is abandoned");
-        job->repairs[d] = s->contents.flaw = ++flaws;
+        owner_demand(job, s);
         job->finished[d] = true;
     } else if (job->releasing) {
         DEMAND(s->fill.owner == job, "a run removes the mark of another");
@@ -289,6 +307,8 @@ static void job_commit(struct job *job, int d, const struct effect *e)
         generation_switch(job, d, e);
     } else if (job->kind == CANCEL || e->staging == REMOVED) {
         fence(job, s, e);
+    } else if (e->mark == SET && job->kind == ABANDON) {
+        abandon_begin(job, d);
     } else if (e->mark == SET || e->staging == SET) {
         fill_begin(job, d);
     } else if (e->mark == REMOVED) {
@@ -296,8 +316,9 @@ static void job_commit(struct job *job, int d, const struct effect *e)
     } else if (job_fills(job) && !job->finished[d]) {
         fill_page(job, d, e);
     } else if (job->kind < WRITE) {
-        DEMAND(!e->entities && !e->undeletes && !s->fill.unfinished,
-               "a repair changes more than the indexes of a finished database");
+        DEMAND(job->kind == ABANDON, "a database went live before its indexes were repaired");
+        DEMAND(!e->entities && !e->undeletes, "a repair changes more than indexes");
+        owner_demand(job, s);
         probe("a repair writes");
     } else if (job->kind == RETAIN && e->retention) {
         s->retained_since = job->on ? s->at : 0;
@@ -322,6 +343,8 @@ void model_commit(struct job *job, int d, const struct effect *e, uint64_t at)
     }
     DEMAND(job_concerns(job, d), "a job writes to another database");
     job_commit(job, d, e);
+    DEMAND(!job_fills(job) || !job->finished[d] || job->listed[d],
+           "a database goes live before it is listed for background work");
     DEMAND((e->retention != KEPT) == (s->retained_since != s->before->retained_since),
            "the retention is written unasked, or is not restored");
     DEMAND(!e->undeletes || rows || e->retention || job->finished[d] || job->kind == OLD_MARK,

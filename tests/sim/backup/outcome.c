@@ -64,7 +64,7 @@ static void entity_check(const struct job *job, int d, int key)
         DEMAND(!value || had_value(job, key, value), "an export or its import lacks an entity");
     } else if (job->kind == BULK_DELETE) {
         DEMAND(!model[d]->contents.values[key] || model[d]->written_at[key] > job->first[d]->at ||
-                   job->first[d]->contents.flaw || job->first[d]->fill.unfinished,
+                   job->first[d]->fill.unfinished,
                "a bulk delete leaves an entity");
     } else if ((job->kind == WRITE || job->kind == OLD_WRITE) && key == job->key) {
         DEMAND(had_value(job, key, job->value), "an acknowledged write was not committed");
@@ -99,13 +99,10 @@ static void success_check(struct job *job, int d)
         source_check(job, d);
     for (int k = 0; k < KEYS; k++)
         entity_check(job, d, k);
-    if (job->repairs[d] == model[d]->contents.flaw && (job->kind == REPAIR || !job->harmed))
-        model[d]->contents.flaw = 0;
 }
 
 /* ---- failure ---- */
 
-/* The model does not know whether a database without entities still has index rows. */
 static bool may_refuse(const struct job *job, int d)
 {
     const struct state *s = job->first[d];
@@ -115,11 +112,6 @@ static bool may_refuse(const struct job *job, int d)
                          (job_fills(job) && !model_is_occupied(model_source(job, d)))))
         return true;
     switch (job->kind) {
-    case RESTORE:
-    case CLONE:
-    case API_CLONE:
-    case CREATE:
-        return !job->replace && s->contents.flaw;
     case BACKUP:
         return s->fill.unfinished || !model_is_occupied(s);
     case DELETE:
@@ -142,7 +134,7 @@ static void failure_check(const struct job *job)
         excused = excused || (job_concerns(job, d) && may_refuse(job, d));
         DEMAND(!must_release || model[d]->stager != job, "a failed run leaves its staged rows");
         DEMAND(!must_release || model[d]->fill.owner != job || job->wrote || job->resume ||
-                   job->database == ALL || late,
+                   job->kind == ABANDON || job->database == ALL || late,
                "a run that has written nothing leaves its mark");
     }
     DEMAND(excused, "%s fails without a reason: %s", kind_names[job->kind], job->status.text);

@@ -172,7 +172,7 @@ static struct trap trap_choose(const struct job *job)
     if (job->kind == OLD_MARK || chance(job_fills(job) ? 25 : job->kind == WRITE ? 80 : 55))
         trap.step = NO_STEP;
     else if (job_fills(job) || job->kind == ABANDON)
-        trap.step = of_fills[job_fills(job) ? below(9) : 2 + below(7)];
+        trap.step = of_fills[below(9)];
     else if (job->kind == BACKUP || job->kind == EXPORT ||
              ((job->kind == REPAIR || job->kind == BULK_DELETE) && chance(50)))
         trap.step = AT_READ;
@@ -303,8 +303,9 @@ void plan_run(void)
     for (int i = 0; i < HOSTS; i++)
         host_clear(&hosts[i]);
     for (int d = 0; d < DATABASES; d++) {
-        if (model[d]->fill.unfinished || model[d]->contents.flaw)
-            plan_job((struct job){ model[d]->fill.unfinished ? ABANDON : REPAIR, d });
+        if (model[d]->fill.unfinished)
+            plan_job((struct job){ ABANDON, d });
+        plan_job((struct job){ REPAIR, d });
         reads_check(d);
     }
     ch_gate_stop(&plan.gate);

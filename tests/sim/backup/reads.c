@@ -64,7 +64,7 @@ static CH_WAITS void query_check(int d, const char *order)
     const struct state *s = model_at(d, (uint64_t)qry_time_us(reply->batch->read_time));
     uint32_t last = 0;
     size_t count = 0;
-    if (s->fill.unfinished || s->contents.flaw)
+    if (s->fill.unfinished)
         return;
     for (int k = 0; k < KEYS; k++)
         count += s->contents.values[k] != 0;
@@ -104,7 +104,7 @@ void reads_check(int d)
         past = past->before;
     if (past->at && model_is_readable(d, past->at))
         lookup_check(d, past->at);
-    if (model[d]->fill.unfinished || model[d]->contents.flaw)
+    if (model[d]->fill.unfinished)
         return;
     query_check(d, "");
     query_check(d, chance(50) ? "ORDER BY a" : "ORDER BY b");

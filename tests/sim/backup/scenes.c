@@ -42,6 +42,25 @@ static CH_WAITS void a_fill_begins_during_a_repair(struct scene s)
     host_clear(repair->host);
 }
 
+static CH_WAITS void an_abandon_stops(struct scene s)
+{
+    half_restore(s);
+    struct job *first =
+        RUN(ABANDON, s.here,
+            .trap = { (enum step)(AT_BEGIN + below(4)), 0, (enum fault)below(FAULTS) });
+    rest(50 * CH_MS); /* for its record */
+    if (first->id && chance(30))
+        RUN(CANCEL, s.here, .other = first);
+    else if (chance(50))
+        RUN(ABANDON, s.here);
+    else
+        RUN(RESTORE, s.here, s.work, .resume = true, .trap = { AT_END, below(2), KILL });
+    host_clear(first->host);
+    RUN(ABANDON, s.here);
+    RUN(INDEX, s.here);
+    RUN(REPAIR, s.here);
+}
+
 static CH_WAITS void a_clone_is_deleted_as_it_appears(struct scene s)
 {
     RUN(RESTORE, s.here, s.work);
@@ -105,6 +124,7 @@ void scene_play(const struct job *backup)
         old_servers_write_during_a_resume,
         clients_use_a_restore_of_the_old_command,
         a_fill_begins_during_a_repair,
+        an_abandon_stops,
         a_clone_is_deleted_as_it_appears,
         a_client_comes_first,
         a_run_is_cancelled,

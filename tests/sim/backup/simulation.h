@@ -32,7 +32,6 @@ struct contents {
     uint32_t values[KEYS]; /* of the entities; 0: there is none. Each write has a new value. */
     bool has_settings, protected;
     enum index_state { NO_INDEX, BUILDING, READY } index;
-    uint32_t flaw; /* not 0: a number for the event since which index rows may be wrong */
 };
 
 /* A database in the model, from one commit until the next. */
@@ -46,6 +45,7 @@ struct state {
     bool used; /* rows of any kind were written into this generation */
     struct fill {
         bool unfinished, old_mark;
+        bool only_abandon; /* an abandon has taken over from 1.2.0, so no resume can */
         struct work work;
         const struct job *owner; /* NULL: all runs are fenced */
         bool touched[KEYS], met_clients;
@@ -98,8 +98,8 @@ struct job {
     struct base_status status;
     const struct state *first[DATABASES]; /* when it began */
     const struct state *accepted;         /* when the API had returned its operation */
+    bool listed[DATABASES];               /* for index builds */
     bool began[DATABASES], finished[DATABASES];
-    uint32_t repairs[DATABASES]; /* the flaw that is gone if it succeeds */
     /* Of a backup: */
     const struct state *parts[DATABASES];
     struct file *files;

@@ -84,6 +84,8 @@ Test(operations, random_operations_agree_with_the_model)
         "a resume takes over from a run that lives",
         "a resume finishes beside clients' rows",
         "a resume takes over a mark of 1.2.0",
+        "a resume takes over from an abandon",
+        "an abandon takes over from another",
         "a fenced run wakes",
         "a cancelled run wakes",
         "a run begins after it was cancelled",
