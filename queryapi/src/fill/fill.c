@@ -336,7 +336,8 @@ static CH_WAITS struct base_status try_finish(struct step *s)
 
 static struct base_status parent_check(struct qry_run *repair)
 {
-    const struct qry_run *parent = repair->self;
+    struct qry_run *parent = repair->self;
+    parent->checked = repair->checked; /* or its record would say that it waits */
     return base_status_copy(&parent->failure);
 }
 

@@ -8,7 +8,10 @@ const char *const inner_names[] = { "p/d0", "p/d1", "p/d2" };
 const char *const resources[] = { "projects/p/databases/d0", "projects/p/databases/d1",
                                   "projects/p/databases/d2", [ALL] = NULL };
 
+enum { AWAY_S = 25 }; /* long enough for another server to adopt its operations */
+
 static struct ch_server *table_admin;
+static struct ch_gate supervisor;
 
 static struct base_status list_no_tables(void *self, struct ch_call *call, const void *request,
                                          void **reply)
@@ -48,14 +51,88 @@ static int server_main(struct ch_env *node, void *arg)
         node, &(struct ch_service_args){ &qry_service, sizeof(argv) / sizeof(*argv), argv });
 }
 
-void server_start(struct host *host)
+/* ---- restarts ---- */
+
+void server_harm(struct host *host, enum fault fault)
 {
-    if (host->client)
-        ch_client_free(host->client);
-    ch_sim_start(host->server, server_main, host);
-    rest(50 * CH_MS);
-    host->client = ch_client_new(env(), host->address, NULL);
+    struct job *job = host->job;
+    host->away_until = ch_in(env(), fault == PAUSE || chance(20) ? AWAY_S * CH_S : CH_S);
+    if (job && job->kind >= WRITE)
+        job->harmed = job->faulted = true;
+    ch_sim_pause(host->server, fault == PAUSE);
+    if (fault == KILL)
+        ch_sim_kill(host->server);
 }
+
+static void supervise(void *arg)
+{
+    CH_FIBER_ENTRY();
+    while (ch_sleep_until(env(), ch_in(env(), 200 * CH_MS)) == CH_TIMEOUT)
+        for (struct host *host = hosts; host < hosts + HOSTS; host++) {
+            if (!host->away_until || ch_now(env()) < host->away_until)
+                continue;
+            ch_sim_pause(host->server, false);
+            if (!ch_sim_running(host->server))
+                ch_sim_start(host->server, server_main, host);
+            else
+                host->away_until = 0;
+        }
+}
+
+void server_await(const struct host *host)
+{
+    while (host->away_until)
+        rest(50 * CH_MS);
+}
+
+void cluster_restart(void)
+{
+    bool below_them = chance(30);
+    tap_settle();
+    committing = true;
+    say("%s", below_them ? "the txserver restarts" : "the queryservers restart");
+    for (int i = 0; i < HOSTS; i++)
+        if (!below_them)
+            server_harm(&hosts[i], KILL);
+        else if (hosts[i].job && hosts[i].job->accepted)
+            probe("the txserver restarts during an operation");
+    if (below_them) {
+        ch_sim_crash(world->servers[0].node);
+        world_start(world, 0);
+        for (int d = 0; d < DATABASES; d++)
+            plan_snapshot(d);
+    }
+    committing = false;
+}
+
+static CH_WAITS size_t rows_count(const char *database, struct txn_scan scan)
+{
+    size_t count = 0;
+    for (struct txn_page page = { .more = true }; page.more; txn_scan_advance(&scan, &page)) {
+        OK(txn_scan(client, database, 0, &scan, soon(), &arena, &page));
+        count += page.count;
+    }
+    return count;
+}
+
+void leftovers_check(void)
+{
+    struct txn_lasting *holds;
+    size_t count = 1;
+    for (int second = 0; count; second++) {
+        DEMAND(second < 3 * AWAY_S, "a hold outlives its operation");
+        rest(second ? CH_S : 0);
+        OK(txn_lasting_list(client, soon(), &arena, &holds, &count));
+    }
+    DEMAND(!rows_count("operations", (struct txn_scan){ BASE_BYTES_LIT("A"), BASE_BYTES_LIT("B") }),
+           "an operation that has ended is listed as under way");
+    for (int d = 0; d < DATABASES; d++)
+        DEMAND(!rows_count(inner_names[d],
+                           (struct txn_scan){ BASE_BYTES_LIT("\0w"), BASE_BYTES_LIT("\0x") }),
+               "a fence outlives its operation");
+}
+
+/* ---- calls ---- */
 
 struct base_status server_call(struct host *host, const char *method, const char *json, void *reply)
 {
@@ -71,7 +148,12 @@ struct base_status server_call(struct host *host, const char *method, const char
     struct base_status status =
         ch_proto_from_json(found->request, base_bytes_str(text), &arena, &request);
     DEMAND(!base_failed(status), "%s: %s", text, status.text);
-    return ch_client_call(host->client, found, request, &options, &arena, reply);
+    struct ch_client *caller =
+        host->client ? host->client : ch_client_new(env(), host->address, NULL);
+    status = ch_client_call(caller, found, request, &options, &arena, reply);
+    if (!host->client)
+        ch_client_free(caller);
+    return status;
 }
 
 void cluster_start(void)
@@ -83,17 +165,20 @@ void cluster_start(void)
         hosts[i] = (struct host){ ch_sim_node(world->sim, TEXT("command %d", i), address),
                                   ch_sim_node(world->sim, TEXT("query %d", i), address),
                                   .address = TEXT("%s:8086", address) };
-        server_start(&hosts[i]);
+        ch_sim_start(hosts[i].server, server_main, &hosts[i]);
     }
     rest(5 * CH_S);
+    hosts[HOSTS].client = ch_client_new(env(), hosts[HOSTS].address, NULL);
+    ch_gate_init(&supervisor, env(), "supervisor");
+    OK(ch_gate_spawn(&supervisor, "supervisor", supervise, NULL));
 }
 
 void cluster_stop(void)
 {
+    ch_gate_stop(&supervisor);
     tap_settle();
     for (int i = 0; i <= HOSTS; i++)
         ch_sim_kill(hosts[i].server);
-    for (int i = 0; i <= HOSTS; i++)
-        ch_client_free(hosts[i].client);
+    ch_client_free(hosts[HOSTS].client);
     ch_server_stop(table_admin, soon());
 }

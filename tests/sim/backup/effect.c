@@ -12,6 +12,8 @@ static void note_add(struct effect *e, const struct txn_write *write, uint64_t g
     enum change change = write->is_delete ? REMOVED : SET;
     if (base_bytes_eq_str(name, "restoring")) {
         e->mark = change;
+    } else if (base_bytes_starts_with(name, BASE_BYTES_LIT("work "))) {
+        e->fence = change;
     } else if (base_bytes_eq_str(name, "retention")) {
         e->retention = change;
     } else if (base_bytes_eq_str(name, "generation staged")) {
@@ -75,6 +77,7 @@ const char *effect_text(const struct effect *e)
         const char *name;
     } parts[] = {
         { e->mark, "mark" },
+        { e->fence, "fence" },
         { e->staging, "staging" },
         { e->retention, "retention" },
         { e->switches, "generation" },

@@ -50,8 +50,6 @@ static void job_run(void *arg)
     say("job %d ends: %s", job->number, job->killed ? "killed" : base_status_text(&job->status));
     if (!job->killed)
         outcome_check(job);
-    else if (job->kind >= WRITE)
-        server_start(job->host);
     job->succeeded = !job->killed && !base_failed(job->status);
     base_status_free(&job->status);
     job->ended = true;
@@ -84,7 +82,7 @@ void job_start(struct job *job, struct ch_gate *gate)
     for (int d = 0; d < DATABASES; d++)
         job->first[d] = model[d];
     if (job->kind == CANCEL || job->kind == API_CANCEL)
-        job->other->harmed = true;
+        job->other->harmed = job->other->doomed = true;
     OK(ch_gate_spawn(gate, "job", job_run, job));
 }
 
@@ -96,7 +94,8 @@ void job_wake(struct job *job)
             model[d]->stager != job)
             probe(job->cancelled ? "a cancelled run wakes" : "a fenced run wakes");
     job->stopped = false;
-    ch_sim_pause(job_node(job), false);
+    if (job->kind < WRITE)
+        ch_sim_pause(job_node(job), false);
 }
 
 void job_await(const struct job *job)

@@ -136,6 +136,7 @@ static void generation_switch(struct job *job, int d, const struct effect *e)
     if (s->deleted)
         return;
     s->contents = model_source(job, d)->contents;
+    s->contents.has_settings |= job->kind == API_CLONE; /* its tags */
     for (int k = 0; k < KEYS; k++)
         s->written_at[k] = s->at;
 }
@@ -276,11 +277,19 @@ static void client_write(struct job *job, int d, const struct effect *e)
     DEMAND(is_writable(s) || job->kind == OLD_WRITE, "a client writes during a fill");
     DEMAND(!job->accepted || job->accepted->generation >= s->generation,
            "an operation writes to the successor of its database");
+    DEMAND(job->kind != API_CLONE, "a clone writes after its database has appeared");
+    DEMAND(job->kind < API_CLONE || !adopts || !(job->cancelled || job->ended),
+           "an operation commits after it was cancelled or has ended");
     s->fill.met_clients = s->fill.unfinished;
+    for (int k = 0; k < KEYS && job->kind == IMPORT && job->harmed; k++)
+        if (job->imported[k] && s->contents.values[k] != value_wanted(job, d, k))
+            probe("an import continues behind a client's write");
     for (int k = 0; k < KEYS; k++) {
         if (!e->writes[k])
             continue;
         DEMAND(e->values[k] == value_wanted(job, d, k), "an entity gets a wrong value");
+        DEMAND(job->kind != IMPORT || !job->imported[k], "an import repeats a page");
+        job->imported[k] = true;
         entity_set(s, k, e->values[k]);
         s->fill.touched[k] = s->fill.unfinished;
     }
@@ -305,6 +314,8 @@ static void job_commit(struct job *job, int d, const struct effect *e)
     struct state *s = model[d];
     if (e->switches) {
         generation_switch(job, d, e);
+    } else if (e->fence && !e->entities) {
+        DEMAND(!e->index_rows && !e->settings, "a fence comes with rows of no entity");
     } else if (job->kind == CANCEL || e->staging == REMOVED) {
         fence(job, s, e);
     } else if (e->mark == SET && job->kind == ABANDON) {

@@ -125,8 +125,36 @@ static bool may_refuse(const struct job *job, int d)
     }
 }
 
+/* Whether the source or the target of an operation of the API has been gone or invalid. */
+static bool has_lost_a_side(const struct job *job)
+{
+    FOR_STATES(s, job, job->database)
+    {
+        if (job->kind != EXPORT && (s->generation != job->first[job->database]->generation ||
+                                    !model_allows(job, job->database, s) ||
+                                    (job->kind == API_CLONE && s->stager && s->stager != job &&
+                                     s->stager != job->first[job->database]->stager)))
+            return true;
+    }
+    FOR_STATES(s, job, job->work.from)
+    {
+        if (job->work.at && s->before && s->before->retained_since != s->retained_since)
+            return true;
+    }
+    return !job->source_readable;
+}
+
 static void failure_check(const struct job *job)
 {
+    if (adopts && job->kind >= API_CLONE && job->name) {
+        DEMAND(job->doomed || has_lost_a_side(job), "job %d was not cancelled, and fails: %s",
+               job->number, job->status.text);
+        DEMAND(model[job->database]->stager != job, "a failed clone leaves its staged rows");
+        DEMAND(!job->finished[job->database] ||
+                   model[job->database]->generation != job->accepted->generation,
+               "a clone fails although its database has appeared");
+        return;
+    }
     bool late = ch_now(env()) > job->begun + PATIENCE_S * CH_S;
     bool excused = job->harmed || job->disturbed || late;
     bool must_release = !job->faulted;

@@ -168,7 +168,10 @@ static struct trap trap_choose(const struct job *job)
                                           AT_WRITE, AT_END,   AT_END,  AFTER_END };
     static const enum fault faults[] = { DELAY, DELAY, DELAY, DELAY, KILL,
                                          FAIL,  PAUSE, PAUSE, CTRL_C };
-    struct trap trap = { AT_WRITE, 0, faults[below(job->kind < WRITE ? 9 : 6)] };
+    struct trap trap = { AT_WRITE, 0,
+                         faults[below(job->kind < WRITE       ? 9
+                                      : job->kind < API_CLONE ? 6
+                                                              : 7)] };
     if (job->kind == OLD_MARK || chance(job_fills(job) ? 25 : job->kind == WRITE ? 80 : 55))
         trap.step = NO_STEP;
     else if (job_fills(job) || job->kind == ABANDON)
@@ -178,21 +181,26 @@ static struct trap trap_choose(const struct job *job)
         trap.step = AT_READ;
     if (trap.step == AT_READ || (job_fills(job) && (trap.step == AT_WRITE || job->database == ALL)))
         trap.skip = below(3);
+    if (job->kind > EXPORT && trap.step == AT_WRITE) {
+        trap.step = (enum step)(AT_WRITE + below(4));
+        trap.skip = trap.step == AT_END || trap.step == AFTER_END ? 0 : below(3);
+    }
     return trap;
 }
 
 /* ---- running ---- */
 
-static CH_WAITS struct job *launch(struct job planned)
+struct job *plan_launch(struct job planned)
 {
     struct job *job = BASE_NEW(&arena, struct job);
     *job = planned;
     for (int i = 0; i < HOSTS && !job->host; i++)
-        job->host = hosts[i].job ? NULL : &hosts[i];
+        job->host = hosts[i].job || hosts[i].away_until ? NULL : &hosts[i];
     if (!job->host) {
         job->host = &hosts[below(HOSTS)];
         host_clear(job->host);
     }
+    server_await(job->host);
     BASE_GROW(&arena, plan.jobs, plan.count);
     plan.jobs[plan.count++] = job;
     job->number = (int)plan.count;
@@ -202,9 +210,17 @@ static CH_WAITS struct job *launch(struct job planned)
 
 struct job *plan_job(struct job planned)
 {
-    struct job *job = launch(planned);
+    struct job *job = plan_launch(planned);
     job_await(job);
     return job;
+}
+
+struct job *plan_find(int number, const char *id)
+{
+    for (size_t i = 0; id && i < plan.count; i++)
+        if (plan.jobs[i]->id && strcmp(plan.jobs[i]->id, id) == 0)
+            return plan.jobs[i];
+    return number ? plan.jobs[number - 1] : NULL;
 }
 
 void plan_writes(enum kind kind, int database)
@@ -238,7 +254,7 @@ static CH_WAITS void job_add(void)
         planned = (struct job){ kind_choose(model[plan.focus]), plan.focus };
     while (!details_choose(&planned));
     planned.trap = trap_choose(&planned);
-    struct job *job = launch(planned);
+    struct job *job = plan_launch(planned);
     if (chance(20)) { /* it races with the next one */
         rest((ch_time)below(20 * CH_MS));
         return;
@@ -292,8 +308,10 @@ void plan_run(void)
     ch_gate_init(&plan.gate, env(), "jobs");
     populate();
     while (plan.count < JOBS) {
-        if (chance(3))
+        if (chance(4))
             scene_play(copy_choose(BACKUP));
+        else if (chance(1))
+            cluster_restart();
         else
             job_add();
         changes_check();
@@ -308,5 +326,6 @@ void plan_run(void)
         plan_job((struct job){ REPAIR, d });
         reads_check(d);
     }
+    leftovers_check();
     ch_gate_stop(&plan.gate);
 }

@@ -22,9 +22,11 @@ static struct request write_of(const struct job *job)
 static struct request update_of(const struct job *job, const char *field, const char *value)
 {
     return (struct request){ "UpdateDatabase",
-                             TEXT("{'database':{'name':'%s','%s':'%s_%s'},'updateMask':'%s'}",
+                             TEXT("{'database':{'name':'%s','%s':'%s_%s',"
+                                  "'concurrencyMode':'PESSIMISTIC'},'updateMask':'%s%s'}",
                                   resources[job->database], field, value,
-                                  job->on ? "ENABLED" : "DISABLED", field) };
+                                  job->on ? "ENABLED" : "DISABLED", field,
+                                  job->locks ? ",concurrencyMode" : "") };
 }
 
 static struct request request_of(const struct job *job)
@@ -77,18 +79,19 @@ struct base_status request_run(struct job *job)
 {
     struct request request = request_of(job);
     Google__Longrunning__Operation *operation;
-    BASE_TRY(server_call(job->host, request.method, request.json, &operation));
-    if (job->kind < API_CLONE)
-        return BASE_STATUS_OK;
-    tap_settle();
-    job->accepted = model[job->database];
-    job->name = base_bytes_cstr(&arena, ch_bytes_of(operation->name));
-    job->id = strrchr(job->name, '/') + 1;
-    while (!operation->done) {
-        rest(30 * CH_MS);
+    struct base_status status = server_call(job->host, request.method, request.json, &operation);
+    if (!job->name)
+        return status;
+    DEMAND(!base_failed(status) || job->harmed, "an operation is recorded and refused");
+    base_status_free(&status);
+    ch_time pause = 30 * CH_MS, waited = 0;
+    for (operation = NULL; !operation || !operation->done;) {
+        rest(pause + waited / 8);
+        waited = job->stopped ? 0 : waited + pause + waited / 8;
+        DEMAND(waited < 600 * CH_S, "job %d does not end", job->number);
         if (!job->stopped)
-            BASE_TRY(server_call(job->host, "GetOperation", TEXT("{'name':'%s'}", job->name),
-                                 &operation));
+            OK(server_call(&hosts[HOSTS], "GetOperation", TEXT("{'name':'%s'}", job->name),
+                           &operation));
     }
     if (operation->result_case != GOOGLE__LONGRUNNING__OPERATION__RESULT_ERROR)
         return BASE_STATUS_OK;

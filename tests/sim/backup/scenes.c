@@ -1,5 +1,8 @@
 /* scenes.c: overlaps that need too many steps to come by chance. A scene has no checks of its own.
  * It begins in whatever state the random jobs have left, and they go on with its stopped jobs. */
+#include "google/protobuf/wrappers.pb-c.h"
+#include "queryapi/operations.h"
+#include "request/server.h"
 #include "simulation.h"
 
 struct scene {
@@ -118,6 +121,78 @@ static CH_WAITS void all_is_restored(struct scene s)
         .trap = { AT_WRITE, below(8), (enum fault)below(FAULTS) });
 }
 
+/* Makes a database with entities, and plans an import or a bulk delete that changes them. */
+static CH_WAITS struct job change_plan(struct scene s)
+{
+    RUN(RESTORE, s.here, s.work);
+    struct job *export = RUN(EXPORT, s.here, plan_snapshot(s.here));
+    plan_writes(WRITE, s.here);
+    return export->succeeded && chance(60)
+               ? (struct job){ IMPORT, s.here, .other = export, .host = export->host }
+               : (struct job){ BULK_DELETE, s.here };
+}
+
+static CH_WAITS void clients_write_between_two_workers(struct scene s)
+{
+    static const enum fault faults[] = { KILL, PAUSE, FAIL, DELAY };
+    struct job planned = change_plan(s);
+    planned.trap = (struct trap){ chance(50) ? AT_WRITE : AFTER_WRITE, below(4), faults[below(4)] };
+    struct job *job = plan_job(planned);
+    plan_writes(WRITE, s.here);
+    if (job->name && chance(25))
+        RUN(API_CANCEL, s.here, .other = job);
+    else if (chance(50))
+        cluster_restart();
+    host_clear(job->host);
+}
+
+/* The clone waits for long enough to store its checkpoint. */
+static CH_WAITS void servers_restart_during_a_clone(struct scene s)
+{
+    RUN(RESTORE, s.here, s.work);
+    struct job *job =
+        RUN(API_CLONE, s.there, plan_snapshot(s.here), .trap = { AT_WRITE, below(4) });
+    plan_writes(WRITE, s.here);
+    rest(CH_S * (QRY_RECORD_BEAT_S + 1));
+    cluster_restart();
+    host_clear(job->host);
+}
+
+/* The transaction keeps reading, or its locks would expire. */
+static CH_WAITS void a_transaction_blocks_an_operation(struct scene s)
+{
+    Google__Datastore__V1__BeginTransactionResponse *begun;
+    Google__Protobuf__BytesValue token = GOOGLE__PROTOBUF__BYTES_VALUE__INIT;
+    const char *scope = TEXT("'projectId':'p','databaseId':'d%d'", s.here);
+    struct job planned = change_plan(s), *job = NULL;
+    struct base_buf json = { 0 };
+    qry_record **records;
+    size_t count = 0;
+    void *reply;
+    RUN(PROTECT, s.here, .locks = true);
+    OK(server_call(&hosts[HOSTS], "BeginTransaction", TEXT("{%s}", scope), &begun));
+    token.value = begun->transaction;
+    OK(ch_proto_to_json(&token.base, false, &json));
+    const char *transaction = TEXT("'transaction':%s", base_buf_keep_str(&arena, &json));
+    for (int second = 0; second < 6; second++) {
+        base_status_drop(server_call(&hosts[HOSTS], "RunQuery",
+                                     TEXT("{%s,'query':{},'readOptions':{%s}}", scope, transaction),
+                                     &reply));
+        job = job ? job : plan_launch(planned);
+        rest(CH_S);
+    }
+    if (job->name)
+        OK(qry_operations_list((struct qry_cluster){ env(), client }, job->id, 1, soon(), &arena,
+                               &records, &count));
+    if (count &&
+        strstr(base_bytes_cstr(&arena, ch_bytes_of(records[0]->waits_for)), "transactions"))
+        probe("an operation waits for a transaction");
+    base_status_drop(
+        server_call(&hosts[HOSTS], "Rollback", TEXT("{%s,%s}", scope, transaction), &reply));
+    job_await(job);
+    RUN(DELETE, s.here); /* or the locks of stopped jobs would fail others */
+}
+
 void scene_play(const struct job *backup)
 {
     static void (*const scenes[])(struct scene) CH_WAITS_SLOT = {
@@ -130,6 +205,10 @@ void scene_play(const struct job *backup)
         a_run_is_cancelled,
         a_snapshot_grows_old,
         all_is_restored,
+        clients_write_between_two_workers,
+        clients_write_between_two_workers,
+        servers_restart_during_a_clone,
+        a_transaction_blocks_an_operation,
     };
     struct scene s = { (int)below(DATABASES), .work.backup = backup };
     s.there = (s.here + 1) % DATABASES;

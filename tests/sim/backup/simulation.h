@@ -3,7 +3,8 @@
  * A *job* is one command or one request of the API, with the operation that it begins. Each job has
  * a host to itself, so the test knows whose commit it sees. A *trap* stops a job at a chosen step,
  * and other jobs run meanwhile. The model follows the commits in their order, and decides by rules
- * of its own whether that job could make that commit then. */
+ * of its own whether that job could make that commit then. An operation of the API may move to
+ * any host, so its workers carry the number of its job. */
 #ifndef TESTS_BACKUP_SIMULATION_H
 #define TESTS_BACKUP_SIMULATION_H
 
@@ -63,7 +64,7 @@ enum kind {
     API_CLONE, EXPORT, IMPORT, BULK_DELETE, KINDS
 };
 // clang-format on
-enum step { NO_STEP, AT_BEGIN, AT_READ, AT_WRITE, AT_END, AFTER_END };
+enum step { NO_STEP, AT_BEGIN, AT_READ, AT_WRITE, AT_END, AFTER_END, AFTER_WRITE };
 /* DELAY holds back the job's calls. PAUSE stops its whole process, which loses its locks.
  * FAIL makes one call fail. */
 enum fault { DELAY, PAUSE, KILL, CTRL_C, FAIL, FAULTS };
@@ -74,6 +75,7 @@ struct job {
     int database; /* or ALL */
     struct work work;
     bool resume, replace, on;
+    bool locks; /* PROTECT also makes the database pessimistic */
     int key;
     uint32_t value;
     struct job *other; /* what it cancels or imports */
@@ -93,11 +95,13 @@ struct job {
     bool harmed;    /* by a fault other than a delay, or by an attempt to cancel it */
     bool disturbed; /* another job has committed to its database */
     bool cancelled; /* and that was acknowledged */
+    bool doomed;    /* by a failure that no waiting cures, or by an attempt to cancel it */
+    bool imported[KEYS];
     bool releasing, wrote;
     bool source_readable, source_expired; /* when it began; near the limit neither is set */
     struct base_status status;
     const struct state *first[DATABASES]; /* when it began */
-    const struct state *accepted;         /* when the API had returned its operation */
+    const struct state *accepted;         /* when the API had recorded its operation */
     bool listed[DATABASES];               /* for index builds */
     bool began[DATABASES], finished[DATABASES];
     /* Of a backup: */
@@ -107,12 +111,14 @@ struct job {
 
 struct host {
     struct ch_sim_node *command, *server;
-    struct ch_client *client; /* of its queryserver */
+    struct ch_client *client; /* of its queryserver, or NULL */
+    ch_time away_until;       /* not 0: its queryserver is stopped or paused */
     const char *address;
     struct job *job; /* NULL: it is free */
 };
 
 /* ---- test_operations.c ---- */
+extern bool adopts;             /* the feature level is 6, and not 5 */
 extern struct base_arena arena; /* until the seed ends */
 #define TEXT(...) base_arena_printf(&arena, __VA_ARGS__)
 uint64_t below(uint64_t limit);
@@ -128,7 +134,13 @@ extern struct host hosts[HOSTS + 1]; /* the last one serves reads.c */
 extern const char *const inner_names[DATABASES], *const resources[DATABASES + 1];
 void cluster_start(void) CH_WAITS;
 void cluster_stop(void) CH_WAITS;
-void server_start(struct host *host) CH_WAITS;
+/* Kills or pauses a queryserver. It returns by itself. No commit may be under way. */
+void server_harm(struct host *host, enum fault fault);
+void server_await(const struct host *host) CH_WAITS;
+/* Restarts all queryservers that take jobs, or the txserver. */
+void cluster_restart(void) CH_WAITS;
+/* No hold, fence or record of unfinished work outlives its operation. */
+void leftovers_check(void) CH_WAITS;
 /* Calls a method of the host's queryserver. The request is JSON with ' for ". */
 struct base_status server_call(struct host *host, const char *method, const char *json,
                                void *reply) CH_WAITS;
@@ -137,6 +149,8 @@ struct base_status server_call(struct host *host, const char *method, const char
 void plan_run(void) CH_WAITS;
 /* Runs a job until it has ended or its trap has stopped it. */
 struct job *plan_job(struct job planned) CH_WAITS;
+struct job *plan_launch(struct job planned) CH_WAITS; /* the same without waiting for it */
+struct job *plan_find(int number, const char *id);    /* by either; NULL: there is none */
 void plan_writes(enum kind kind, int database) CH_WAITS;
 struct work plan_snapshot(int from) CH_WAITS;
 void scene_play(const struct job *backup) CH_WAITS;
@@ -157,7 +171,7 @@ struct base_status request_run(struct job *job) CH_WAITS;
 /* ---- effect.c: what a commit writes ---- */
 enum change { KEPT, SET, REMOVED };
 struct effect {
-    enum change mark, staging, retention;
+    enum change mark, staging, retention, fence;
     bool switches, undeletes;
     uint64_t generation; /* to which it switches */
     bool staged_rows;
@@ -174,6 +188,7 @@ const char *effect_text(const struct effect *effect);
 /* ---- tap.c ---- */
 /* Waits until the model has all commits that a read may have seen. */
 void tap_settle(void) CH_WAITS;
+extern bool committing; /* while it is set, no other commit begins and no trap springs */
 
 /* ---- model.c ---- */
 extern struct state *model[DATABASES]; /* the present */

@@ -3,10 +3,12 @@
  *
  * One commit is under way at a time, and no fault strikes during it, so its outcome is always
  * known. A delay between a job's reads and its commit gives the same orders as a slow network. */
+#include "chassis/context.h"
 #include "client/stored.h"
 #include "copy/rows.h"
 #include "queryapi/fill.h"
-#include "request/server.h"
+#include "server/resume.h"
+#include "server/worker.h"
 #include "simulation.h"
 
 #define TAP(function)                                                  \
@@ -19,15 +21,32 @@ TAP(txn_client_label);
 TAP(qry_fill_release);
 TAP(qry_write_check);
 TAP(bak__ends_chunk);
+TAP(qry_page_rows);
+TAP(qry_worker_begin);
+TAP(qry_resumable_reopen);
+TAP(qry_run_check);
+TAP(qry_resume_fiber);
 
-enum { PAGE_ROWS = 7 };
+enum { PAGE_ROWS = 7, PAGE_ENTITIES = 2 };
 
-static bool committing;
+bool committing;
+
+static struct host *server_here(void)
+{
+    struct host *host = hosts;
+    while (host->server != ch_sim_node_of(ch_fiber_env()))
+        host++;
+    return host;
+}
 
 static struct job *job_here(void)
 {
+    const struct ch_context *context = ch_context_current();
+    if (context && context->background.on && context->trace.shape_id)
+        return plan_find((int)context->trace.shape_id, NULL);
     for (int i = 0; i < HOSTS; i++)
-        if (hosts[i].job && job_node(hosts[i].job) == ch_sim_node_of(ch_fiber_env()))
+        if (hosts[i].job && (hosts[i].job->kind < WRITE || !hosts[i].job->name) &&
+            job_node(hosts[i].job) == ch_sim_node_of(ch_fiber_env()))
             return hosts[i].job;
     return NULL;
 }
@@ -55,6 +74,22 @@ void tap_settle(void)
     turn_await(NULL);
 }
 
+/* The job counts as stopped, so other jobs come between this worker and the next. */
+static CH_WAITS struct base_status operation_harm(struct job *job, enum fault fault, bool cleans_up)
+{
+    static const enum base_code codes[] = { BASE_INTERNAL, BASE_UNAVAILABLE,
+                                            BASE_DEADLINE_EXCEEDED };
+    enum base_code code = codes[cleans_up ? 1 : below(3)];
+    job->stopped = true;
+    job->doomed |= fault == FAIL && code == BASE_INTERNAL;
+    if (fault == FAIL)
+        return base_status_make(code, "an injected failure");
+    if (fault != DELAY)
+        server_harm(server_here(), fault);
+    turn_await(job);
+    return BASE_STATUS_OK;
+}
+
 static CH_WAITS struct base_status step_take(struct job *job, enum step step)
 {
     static const char *const faults[] = { "delayed", "paused", "killed", "interrupted", "refused" };
@@ -63,7 +98,8 @@ static CH_WAITS struct base_status step_take(struct job *job, enum step step)
                                          "before a read",
                                          "before a write",
                                          "before its last commit",
-                                         "after its last commit" };
+                                         "after its last commit",
+                                         "after a write" };
     turn_await(job);
     if (!job || ch_cancelled() || job->trap.step != step || job->trap.skip-- > 0)
         return BASE_STATUS_OK;
@@ -72,12 +108,16 @@ static CH_WAITS struct base_status step_take(struct job *job, enum step step)
     job->trap.step = NO_STEP;
     job->harmed |= fault != DELAY;
     job->faulted |= fault != DELAY || job->releasing;
+    if (job->kind >= API_CLONE && job->name)
+        return operation_harm(job, fault, step == AT_END);
     job->stopped = fault == DELAY || fault == PAUSE;
     job->killed = fault == KILL;
     job->was_paused |= fault == PAUSE;
-    if (fault == PAUSE)
+    if (job->kind >= WRITE && (fault == KILL || fault == PAUSE))
+        server_harm(job->host, fault);
+    else if (fault == PAUSE)
         ch_sim_pause(job_node(job), true);
-    if (fault == KILL)
+    else if (fault == KILL)
         ch_sim_kill(job_node(job));
     if (fault == CTRL_C) {
         committing = true; /* until the signal has reached all fibers */
@@ -98,7 +138,7 @@ static struct job *author_of(int database, const struct effect *e)
     if (!job || job->kind < WRITE)
         return job;
     return e->entities || e->settings || e->switches || e->staged_rows || e->staging || e->mark ||
-                   e->retention ||
+                   e->retention || e->fence ||
                    (job->kind == INDEX && job->database == database && e->index == BUILDING)
                ? job
                : NULL;
@@ -106,6 +146,8 @@ static struct job *author_of(int database, const struct effect *e)
 
 static enum step step_of(const struct job *job, const struct effect *e)
 {
+    if (job && job->kind >= API_CLONE && e->fence == REMOVED)
+        return AT_END;
     if (!job || (!job_fills(job) && job->kind != ABANDON))
         return AT_WRITE;
     if (e->switches || e->mark == REMOVED)
@@ -142,6 +184,8 @@ CH_WAITS struct base_status tap_txn__stored_commit(struct txn_client *txn, const
     BASE_TRY(status);
     e = effect_of(commit, model[d]->generation);
     model_commit(job, d, &e, *at);
+    if (step == AT_WRITE && job && job->trap.step == AFTER_WRITE)
+        return step_take(job, AFTER_WRITE);
     return step == AT_END ? step_take(job, AFTER_END) : BASE_STATUS_OK;
 }
 
@@ -170,6 +214,11 @@ CH_WAITS struct base_status tap_txn_scan(struct txn_client *txn, const char *dat
     return base_status_unless(status, BASE_INVALID_ARGUMENT);
 }
 
+size_t tap_qry_page_rows(const struct qry_server *server, size_t rows)
+{
+    return job_here() && job_here()->kind >= API_CLONE ? PAGE_ENTITIES : rows;
+}
+
 bool tap_bak__ends_chunk(struct base_bytes key, size_t value_bytes)
 {
     return base_hash(key.data, key.len, (uint64_t)job_here()->number) % PAGE_ROWS == 0;
@@ -189,6 +238,53 @@ CH_WAITS void tap_qry_fill_release(struct qry_fill *fill)
     if (job_here())
         job_here()->releasing = true;
     real_qry_fill_release(fill);
+}
+
+/* ---- operations of the API ---- */
+
+CH_WAITS struct base_status tap_qry_worker_begin(struct qry_transfer *t)
+{
+    struct job *job = job_here();
+    tap_settle();
+    if (ch_cancelled())
+        return ch_outcome_status(CH_CANCELLED, "record");
+    committing = true;
+    job->id = TEXT("%s", t->run.id);
+    struct base_status status = real_qry_worker_begin(t);
+    committing = false;
+    BASE_TRY(status);
+    job->name = TEXT("%s/operations/%s", resources[job->database], job->id);
+    job->accepted = model[job->database];
+    return BASE_STATUS_OK;
+}
+
+/* A worker's fibers share their context, and run no query that would use this field. */
+static void worker_mark(const struct qry_run *run)
+{
+    if (run->project.len)
+        ch_context_current()->trace.shape_id = (uint64_t)plan_find(0, run->id)->number;
+}
+
+CH_WAITS struct base_status tap_qry_run_check(struct qry_run *run)
+{
+    worker_mark(run);
+    return real_qry_run_check(run);
+}
+
+CH_WAITS struct base_status tap_qry_resumable_reopen(struct qry_transfer *t)
+{
+    worker_mark(&t->run);
+    BASE_TRY(real_qry_resumable_reopen(t));
+    say("job %d is adopted by host %td", job_here()->number, server_here() - hosts);
+    probe(TEXT("%s is adopted", kind_names[job_here()->kind]));
+    return BASE_STATUS_OK;
+}
+
+/* The server of reads.c must stay up, so no trap may spring there. */
+void tap_qry_resume_fiber(void *server)
+{
+    if (server_here() != &hosts[HOSTS])
+        real_qry_resume_fiber(server);
 }
 
 /* ---- release 1.2.0 ---- */

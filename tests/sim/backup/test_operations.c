@@ -1,7 +1,8 @@
 /* test_operations.c: restores, clones, exports, imports, repairs and deletes may overlap, be
  * interrupted and be resumed in any order, beside clients and backups. No acknowledged write
  * vanishes unless a command was told to remove it. No half-filled database is copied. What reports
- * success is complete, and queries agree with lookups. simulation.h says how this is checked. */
+ * success is complete, and queries agree with lookups. Operations of the API outlast restarts and
+ * blocking transactions. simulation.h says how this is checked. */
 #include <stdarg.h>
 #include <unistd.h>
 
@@ -12,6 +13,7 @@
 
 enum { SEEDS = 80 };
 
+bool adopts;
 struct base_arena arena;
 static struct base_buf story;
 static uint64_t current_seed, trace;
@@ -70,7 +72,8 @@ static void seed_run(uint64_t seed)
                                   "--log-level=error",
                                   NULL };
     current_seed = seed;
-    world_stamp = CH_STAMP_MARK "5 test"; /* so that commands have records */
+    adopts = seed % 8 != 0;
+    world_stamp = adopts ? CH_STAMP_MARK "6 test" : CH_STAMP_MARK "5 test";
     run_seed(simulate, seed, 1, flags);
     if (getenv("STRATA_VERBOSE"))
         fprintf(stderr, "%.*s", BASE_FMT(base_buf_bytes(&story)));
@@ -96,6 +99,13 @@ Test(operations, random_operations_agree_with_the_model)
         "a clone outlives the retention",
         "a scan finds its snapshot collected",
         "a repair writes",
+        "export is adopted",
+        "import is adopted",
+        "bulk delete is adopted",
+        "CloneDatabase is adopted",
+        "an import continues behind a client's write",
+        "an operation waits for a transaction",
+        "the txserver restarts during an operation",
         "a read sees an earlier generation",
     };
     uint64_t count = seeds_count(SEEDS);
