@@ -2,12 +2,13 @@
  * one commit with the version row, and every later commit maintains its entries. Longer work
  * happens in the background (builds.c), and Load waits for it.
  *
- * An id is never used for two definitions at a time. An index that is loaded again after it failed,
- * or while it is being deleted, gets a new id. */
+ * An id is not given while it has a definition or may have rows. An index that is loaded again
+ * after it failed, or while it is being deleted, gets a new id. */
 #include <inttypes.h>
 
 #include "base/backoff.h"
 #include "build.h"
+#include "entity/rows.h"
 #include "request/server.h"
 
 typedef Strata__Queryapi__V1__LoadRequest load_request;
@@ -37,6 +38,26 @@ static size_t name_bytes(const struct qry_index *index)
     return bytes;
 }
 
+/* Raises *id until it surely has no rows. Damage, or a restore that 1.3.0 has abandoned, leaves
+ * rows without a definition. It reads one page for each id, because a deleted index may have left
+ * millions of tombstones. Whoever adds rows after `read_at` changes the version first. */
+static CH_WAITS struct base_status skip_used_ids(struct qry_request *request, uint64_t read_at,
+                                                 uint64_t *id)
+{
+    for (;; ++*id) {
+        uint8_t prefix[9] = { QRY_ROWS_COMPOSITE };
+        base_put_be64(prefix + 1, *id);
+        struct txn_scan scan = { base_bytes(prefix, sizeof(prefix)), .keys_only = true,
+                                 .limit = 1 };
+        struct txn_page page;
+        scan.end = qry_prefix_end(request->arena, scan.start);
+        BASE_TRY(txn_scan(request->server->txn, request->database, read_at, &scan,
+                          request->deadline, request->arena, &page));
+        if (page.count == 0 && !page.more)
+            return BASE_STATUS_OK;
+    }
+}
+
 /* Stores the wanted indexes that are missing. Tries once: ABORTED when another request changes the
  * definitions meanwhile. An index that has failed makes room for a new one. */
 static CH_WAITS struct base_status add_missing(struct qry_request *request,
@@ -63,7 +84,7 @@ static CH_WAITS struct base_status add_missing(struct qry_request *request,
             stored[stored_count++].state = QRY_INDEX_DELETING;
         }
         stored[stored_count] = wanted[i];
-        stored[stored_count].id = next++;
+        stored[stored_count].id = 0;
         stored[stored_count++].state = QRY_INDEX_BUILDING;
         bytes += name_bytes(&wanted[i]);
         added++;
@@ -73,7 +94,13 @@ static CH_WAITS struct base_status add_missing(struct qry_request *request,
     else if (added > 0 && bytes > QRY_INDEX_NAMES_MAX)
         status = BAD("the names in a database's composite indexes cannot have more than %d MiB",
                      QRY_INDEX_NAMES_MAX >> 20);
-    else if (added > 0)
+    for (size_t i = 0; i < stored_count && !base_failed(status); i++) {
+        if (stored[i].id != 0)
+            continue;
+        status = skip_used_ids(request, definitions->read_at, &next);
+        stored[i].id = next++;
+    }
+    if (added > 0 && !base_failed(status))
         status = qry_definitions_store(request, definitions, stored, stored_count);
     qry_definitions_drop(definitions);
     return status;
@@ -174,7 +201,13 @@ struct base_status qry_indexes_load(struct qry_request *request, void *message, 
     size_t count;
     *reply = CH_MESSAGE(request->arena, load_reply, strata__queryapi__v1__load_reply);
     BASE_TRY(qry_index_parse_yaml(ch_bytes_of(in->yaml), request->arena, &wanted, &count));
-    return load(request, wanted, count, *reply);
+    load_reply *out = *reply;
+    BASE_TRY(load(request, wanted, count, out));
+    if (out->n_added + out->n_present < count)
+        return base_status_make(BASE_FAILED_PRECONDITION,
+                                "an index or its database was deleted during the build. Load the "
+                                "indexes again");
+    return BASE_STATUS_OK;
 }
 
 struct base_status qry_indexes_begin(struct qry_request *request, const struct qry_index *indexes,

@@ -1,8 +1,10 @@
 /* The checker finds each planted fault and nothing else, and a repair leaves exactly the rows that
  * commits would have written, also while clients write and indexes come and go. */
 #include "bed.h"
+#include "build/build.h"
 #include "chassis/version.h"
 #include "queryapi/checker.h"
+#include "queryapi/fill.h"
 #include "queryapi/key_text.h"
 #include "entity/rows.h"
 #include "entity/stored.h"
@@ -264,6 +266,89 @@ BED_TEST(an_unfinished_restore_is_skipped)
     plant(t, entity_row(t, 1), NULL);
     plant(t, BASE_BYTES_LIT("\0restoring"), &BASE_BYTES_LIT("the restore"));
     cr_assert(found(t, true) == 0 && totals.restoring);
+}
+
+/* ---- the end of a fill ---- */
+
+static CH_WAITS void definitions_lose(struct bed *t)
+{
+    struct txn_page rows = rows_of(t, "MV", "MY");
+    for (size_t i = 0; i < rows.count; i++)
+        plant(t, rows.rows[i].key, NULL);
+}
+
+/* The rows of index 2 are left, so the new indexes get the ids 1 and 3. */
+BED_TEST(a_new_index_inherits_no_rows)
+{
+    fill(t, 1);
+    definitions_lose(t);
+    plant(t, rows_of(t, "C", "D").rows[0].key, NULL);
+    cr_assert_eq(load(t, BOTH), 1u);
+    cr_assert(found(t, true) == 8 && totals.found[QRY_FLAW_STRAY] == 8);
+    definitions_lose(t);
+    ((struct qry_config *)t->server->config)->create_indexes = true;
+    bed_call(t, RUN_QUERY, "{'gqlQuery':{'queryString':'SELECT * FROM A ORDER BY w, v'}}");
+    cr_assert_eq(load(t, INDEX("no", "v", "desc")), 4u, "the query has taken 2");
+}
+
+static CH_WAITS struct base_status abandon(struct bed *t)
+{
+    struct qry_run run = { { t->env, t->server->txn }, .id = "repair-1" };
+    return qry_run_end(&run, qry_fill_abandon(&run, "p/"));
+}
+
+BED_TEST(an_abandon_needs_space_only_for_missing_rows_and_passes_damaged_entities)
+{
+    fill(t, 2);
+    definitions_lose(t);
+    plant(t, rows_of(t, "K", "L").rows[0].key, NULL);
+    plant(t, entity_row(t, 2), &BASE_BYTES_LIT("x"));
+    plant(t, QRY_MARK_ROW, &BASE_BYTES_LIT("the restore"));
+    t->store.full = true;
+    FAILS_WITH(BASE_RESOURCE_EXHAUSTED, "free disk space and repeat", abandon(t));
+    t->store.full = false;
+    bed_fails(t, COMMIT, BASE_FAILED_PRECONDITION, "abandon has not finished",
+              MUTATE("'delete':" KEY), 1);
+    OK(abandon(t));
+    cr_assert(found(t, false) == 1 && totals.found[QRY_FLAW_ENTITY] == 1);
+
+    plant(t, entity_row(t, 2), NULL);
+    plant(t, QRY_MARK_ROW, &BASE_BYTES_LIT("the restore"));
+    t->store.full = true;
+    OK(abandon(t));
+    cr_assert(found(t, false) == 0 && !totals.restoring);
+}
+
+BED_TEST(a_database_stays_listed_for_builds_while_it_is_filled)
+{
+    plant(t, QRY_VERSION_ROW, &QRY_VERSION_FILLING);
+    OK(qry_builds_note((struct qry_database){ t->env, t->server->txn, "p/", soon(t), &t->arena }));
+    ch_sleep_until(t->env, soon(t));
+    cr_assert_eq(double_count(&t->store, "builds", BASE_BYTES_LIT("p/")), 1u);
+    plant(t, QRY_VERSION_ROW, &QRY_VERSION_PLAIN);
+    ch_sleep_until(t->env, soon(t));
+    cr_assert_eq(double_count(&t->store, "builds", BASE_BYTES_LIT("p/")), 0u);
+}
+
+static void delete_first_index(void *arg)
+{
+    CH_FIBER_ENTRY();
+    struct bed *t = arg;
+    while (!double_count(&t->store, "p/", BASE_BYTES_LIT("MX")))
+        ch_sleep_until(t->env, ch_in(t->env, CH_MS));
+    bed_call(t, DELETE_INDEX, "{'id':'1'}");
+}
+
+BED_TEST(a_load_fails_if_its_index_is_deleted_meanwhile)
+{
+    struct ch_gate gate;
+    put(t, 1, 1);
+    t->store.scan_us = 50000;
+    ch_gate_init(&gate, t->env, "delete");
+    OK(ch_gate_spawn(&gate, "delete", delete_first_index, t));
+    bed_fails(t, LOAD_INDEXES, BASE_FAILED_PRECONDITION, "deleted during the build",
+              "{'yaml':'%s'}", bed_base64(t, ch_data_str("indexes:\n" BOTH)));
+    ch_gate_join_always(&gate);
 }
 
 /* ---- beside other work ---- */
