@@ -53,10 +53,23 @@ refuses 'no such restore' backup restore "$vault" --database $shop --resume
 refuses 'no such clone' backup clone --database $shop --at "$moment" --as projects/p/databases/new --resume
 "$strata" backup restore "$vault" --rate 1 &
 soon Order gql 'SELECT __key__' --database shop
+soon Order gql 'SELECT __key__' --database blog
 kill -9 $!
 wait $! 2>/dev/null
 refuses 'no such restore' backup restore "$vault" --database projects/p/databases/blog --as $shop --resume
 shows restored backup restore "$vault" --database $shop --resume
 shows '' put Order/4 '{}' --database shop
 refuses 'has not finished' put Order/4 '{}' --database blog
+
+# An abandon that is stopped during its repair fails, and leaves the database unfinished.
+blog=projects/p/databases/blog
+"$strata" backup abandon --database $blog --rate 1 --yes &
+soon 'abandon has not finished' put Order/4 '{}' --database blog
+kill $!
+wait $! && fail 'an interrupted abandon succeeds'
+soon '^repair-[^ ]+ interrupted' operations
+refuses 'abandon has not finished' backup create "$dir/none" --database $blog
+shows again backup abandon --database $blog --yes
+shows '' put Order/4 '{}' --database blog
+shows 'nothing is wrong' check
 exit "$failed"
