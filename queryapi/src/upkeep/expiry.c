@@ -337,6 +337,10 @@ struct base_status qry_expire(struct qry_round *round)
     struct qry_definitions *definitions;
     struct expiry x = { .round = round };
     BASE_TRY(qry_catalog_reload(&round->request, &definitions));
+    if (definitions->filling) { /* the fill's last commit may bring policies */
+        qry_definitions_drop(definitions);
+        return BASE_STATUS_OK;
+    }
     x.definitions = definitions;
     round->over = definitions->settings->n_times_to_live == 0;
     struct base_status status = BASE_STATUS_OK;

@@ -410,3 +410,35 @@ BED_TEST(shutdown_stops_writes_but_not_reads)
     qry_run_query_reply *all = bed_call(t, RUN_QUERY, "{'query':{'kind':[{'name':'A'}]}}");
     cr_assert_eq(all->batch->n_entity_results, 2);
 }
+
+/* ---- fills that die right after their last commit ---- */
+
+static CH_WAITS void row_write(struct bed *t, const char *database, struct txn_write write)
+{
+    OK(qry_write(t->server, database, (struct txn_commit){ .writes = &write, .write_count = 1 },
+                 ch_in(t->env, CH_S)));
+}
+
+static struct qry_database database_of(struct bed *t)
+{
+    return (struct qry_database){ t->env, t->server->txn, "p/", ch_in(t->env, CH_S), &t->arena };
+}
+
+BED_TEST(a_database_stays_listed_for_expiry_while_it_is_filled)
+{
+    row_write(t, "p/", (struct txn_write){ qry_version_key(), .value = QRY_VERSION_FILLING });
+    OK(qry_upkeep_filled(database_of(t)));
+    config_of(t)->ttl_every = CH_S;
+    pass(t, 30);
+    cr_assert_eq(double_count(&t->store, "upkeep", BASE_BYTES_LIT("T")), 1u);
+}
+
+BED_TEST(a_replaced_database_is_listed_for_expiry_again)
+{
+    expire(t, ",'ttlConfig':{}");
+    row_write(t, "upkeep",
+              (struct txn_write){ { BASE_BYTES_LIT("U"), BASE_BYTES_LIT("Tp/") }, true });
+    put(t, "", "old", INDEXED(-10));
+    OK(qry_upkeep_replaces(database_of(t)));
+    wait_for(t, 0);
+}
