@@ -158,6 +158,19 @@ async function viewed() {
   return (await table.instance.executeQuery({ preparedStatement }))[0].map(row => row.values);
 }
 
+// Level 6: a bulk delete with its fence. A transaction blocks its second page for some seconds, within which the cluster is killed.
+async function makeUnfinished() {
+  const api = async (name, body, method = 'POST') => (await fetch(`http://${process.env.DATASTORE_EMULATOR_HOST}/v1/projects/bulk${name}`,
+    { method, headers: { 'content-type': 'application/json' }, body: JSON.stringify(body) })).json();
+  const keys = Array.from({ length: 100 }, (_, i) => ({ path: [{ kind: 'Old', id: i + 1 }] }));
+  await api(':commit', { mode: 'NON_TRANSACTIONAL', mutations: keys.map(key => ({ upsert: { key } })) });
+  await api('/databases/(default)?updateMask=concurrencyMode', { concurrencyMode: 'PESSIMISTIC' }, 'PATCH');
+  await api(':lookup', { keys: keys.slice(-1), readOptions: { newTransaction: {} } });
+  await api('/databases/(default):bulkDeleteDocuments', { collectionIds: ['Old'] });
+  await until('half are deleted', () => undeleted() === 'n: 50');
+}
+const undeleted = () => strata('gql', 'SELECT COUNT(*) AS n FROM Old', '--project', 'bulk').trim();
+
 // An archive has the answers of its release. So a question may be added here, but not changed.
 async function answers() {
   const cities = () => datastore.createQuery('City'), entities = async query => (await query.run())[0].map(found => [found[datastore.KEY].path, found]);
@@ -221,6 +234,7 @@ async function write(folder) {
   groups('move', 'Account/b', 'Account/c', '0');
   await transfer(2);
   fs.writeFileSync(`${folder}/answers.json`, JSON.stringify(await answers()));
+  await makeUnfinished();
   strata('down', '--kill');
   run('find', folder, '-type', 'f', '-size', '+64k', '-exec', 'fallocate', '--dig-holes', '{}', ';');
   fs.mkdirSync(released, { recursive: true });
@@ -247,6 +261,7 @@ async function compare(folder, archive) {
   if (then.counts) await count(3);
   if (then.copies) await compareCopies(then, Math.floor(fs.statSync(`${folder}/answers.json`).mtimeMs / 1000));
   if (then.deleted) await compareDeleted(fs.statSync(`${folder}/answers.json`).mtimeMs / 1000);
+  await until('an unfinished bulk delete has ended', () => undeleted() === 'n: 0');
   if (then.accounts) await compareAccounts(then);
   const later = await answers();
   assert.strictEqual(later.entities.length, then.entities.length + 29);

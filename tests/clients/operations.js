@@ -15,6 +15,8 @@ const list = async () => JSON.parse(await strata('operations', 'list', '--json')
 const show = async id => JSON.parse(await strata('operations', 'show', id, '--json'));
 const count = async name => Number((await strata('gql', '--database', name, 'SELECT COUNT(*) AS n FROM Item')).match(/\d+/)[0]);
 const warned = async () => (JSON.parse(await strata('status', '--json')).messages ?? []).filter(({ name }) => name === 'restore_unfinished').map(({ subject }) => subject);
+const api = (name, body, method = body ? 'POST' : 'GET') => fetch(`http://${process.env.DATASTORE_EMULATOR_HOST}/v1/${name}`,
+  { method, headers: { 'content-type': 'application/json' }, body: JSON.stringify(body) }).then(reply => reply.json());
 
 const children = [];
 process.on('exit', () => children.forEach(child => child.kill('SIGKILL')));
@@ -58,6 +60,44 @@ async function restores() {
   return killed.id;
 }
 
+// Keeps a transaction reading Item/ID, so that nobody writes it until the returned function is called or the queryserver stops.
+async function block(databaseId, id) {
+  await api(`${database(databaseId)}?updateMask=concurrencyMode`, { concurrencyMode: 'PESSIMISTIC' }, 'PATCH');
+  const read = readOptions => api('projects/shop:lookup', { databaseId, keys: [{ path: [{ kind: 'Item', id }] }], readOptions });
+  const { transaction } = await read({ newTransaction: {} });
+  const timer = setInterval(() => read({ transaction }).catch(() => {}), 300);
+  return () => clearInterval(timer);
+}
+
+async function restarts() {
+  const waiting = (...ids) => until(async () => (await Promise.all(ids.map(show))).every(one => /transactions/.test(one.waitsFor)));
+  const begin = async (...request) => path.basename((await api(...request)).name);
+  fs.writeFileSync(`${dir}/small.csv`, `__key__,n\n${range(1000).map(i => `${i + 1},1\n`).join('')}`);
+  await check('an import of the command waits for a transaction', async () => {
+    const unblock = await block('small', 900), ended = start('import', 'small.csv', '--kind', 'Item', '--database', 'small');
+    await until(async () => /import-\w+ is waiting for transactions/.test(await strata('operations')));
+    unblock();
+    await ended;
+  });
+  await check('an import, a clone and a bulk delete finish across a restart of the queryserver', async () => {
+    await strata('operations', 'watch', await begin(`${database('small')}:exportDocuments`, { outputUriPrefix: 'gs://b/small' }));
+    const unblocks = [await block('small', 900), await block('imported', 900)];
+    const pid = Number((await strata('ps', 'queryserver/0')).split('\n')[1].split(/ +/)[2]);
+    const command = start('delete', '--kinds', 'Item', '--database', 'small', '--yes');
+    const imported = await begin(`${database('imported')}:importDocuments`, { inputUriPrefix: 'gs://b/small' });
+    await waiting(imported, (await until(async () => (await list()).find(({ kind }) => kind === 'delete'))).id);
+    await strata('delete', 'Item/1', '--database', 'imported');
+    await strata('put', 'Item/1000', '{}', '--database', 'small');
+    const { readTime } = await api('projects/shop:lookup', { databaseId: 'main', keys: [{ path: [{ kind: 'None', id: 1 }] }] });
+    const clone = await begin('projects/shop/databases:clone', { databaseId: 'cloned', pitrSnapshot: { database: database('main'), snapshotTime: readTime } });
+    process.kill(pid, 'SIGKILL');
+    unblocks.forEach(unblock => unblock());
+    assert.match((await command).stdout, /deleted 999 entities/);
+    for (const id of [imported, clone]) await strata('operations', 'watch', id);
+    assert.deepStrictEqual([await count('small'), await count('imported'), await count('cloned')], [1, 999, COUNT]);
+  });
+}
+
 async function bucket() {
   const s3 = await serveS3('vault', 'PLANTED-KEY', { busy: false });
   Object.assign(process.env, { AWS_ACCESS_KEY_ID: 'PLANTED-ID', AWS_SECRET_ACCESS_KEY: 'PLANTED-KEY', AWS_ENDPOINT_URL: `http://me:PLANTED@127.0.0.1:${s3.port}` });
@@ -66,8 +106,7 @@ async function bucket() {
     let release;
     const held = new Promise(done => { release = done; });
     s3.beforePut = name => name.endsWith('output-0') && held;
-    const api = (name, options) => fetch(`http://${process.env.DATASTORE_EMULATOR_HOST}/v1/${name}`, options).then(reply => reply.json());
-    const { name } = await api(`${database('main')}:exportDocuments`, { method: 'POST', headers: { 'content-type': 'application/json' }, body: '{"outputUriPrefix": "gs://b/night"}' });
+    const { name } = await api(`${database('main')}:exportDocuments`, { outputUriPrefix: 'gs://b/night' });
     const id = path.basename(name);
     assert.match(await strata('operations'), new RegExp(`${id} +running .* ${database('main')}`));
     await strata('operations', 'cancel', id);
@@ -102,6 +141,7 @@ async function main() {
     for (const verb of ['show', 'watch', 'cancel']) await assert.rejects(strata('operations', verb, ''), /there is no operation/);
   });
   const id = await restores();
+  await restarts();
   await bucket();
   await check('the printed command finishes a killed restore, from any directory', async () => {
     await assert.rejects(strata('operations', 'watch', id), { code: 1, stdout: /state +interrupted/ });

@@ -160,6 +160,23 @@ const ONLY_IN_CLUSTER = [{
     const { found } = await client.datastore('lookup', 'imported', { keys: [key('imported', 'Point', 'p')] });
     assert.deepStrictEqual(found[0].entity.properties, this.properties);
   },
+}, {
+  name: 'a bulk delete that a transaction blocks halfway',
+  async use(client) {
+    await client.strata('import', client.file('names.csv', `__key__\n${range(ORDERS).map(i => `n${i}\n`).join('')}`), '--kind', 'Old', '--database', 'blocked');
+    await client.rest('PATCH', `/v1/${database('blocked')}?updateMask=concurrencyMode`, { concurrencyMode: 'PESSIMISTIC' });
+    const read = readOptions => client.datastore('lookup', 'blocked', { keys: [key('blocked', 'Old', 'n99')], readOptions });
+    const { transaction } = await read({ newTransaction: {} });
+    this.timer = setInterval(() => read({ transaction }).catch(() => clearInterval(this.timer)), 500).unref();
+    this.id = (await client.rest('POST', `/v1/${database('blocked')}:bulkDeleteDocuments`, { collectionIds: ['Old'] })).name.split('/').at(-1);
+    await client.strata('put', 'Old/young', '{}', '--database', 'blocked');
+    await until('it has deleted some', async () => await client.count('blocked', 'Old') < ORDERS);
+  },
+  async verify(client) {
+    clearInterval(this.timer);
+    await client.strata('operations', 'watch', this.id);
+    assert.strictEqual(await client.count('blocked', 'Old'), 1);
+  },
 }];
 
 module.exports = { IN_BACKUPS, ONLY_IN_CLUSTER };

@@ -99,8 +99,10 @@ void cluster_restart(void)
     if (below_them) {
         ch_sim_crash(world->servers[0].node);
         world_start(world, 0);
+        /* A new leader's timestamps are ahead of the clock, by which the model judges ages. */
         for (int d = 0; d < DATABASES; d++)
-            plan_snapshot(d);
+            for (uint64_t at = plan_snapshot(d).at; at > (uint64_t)ch_wall_us(env());)
+                rest(100 * CH_MS);
     }
     committing = false;
 }
