@@ -35,9 +35,10 @@ static size_t least(size_t a, size_t b)
     return a < b ? a : b;
 }
 
-/* The optimal string alignment distance: insertions, deletions, substitutions and swaps. */
-static size_t edit_distance(const char *a, const char *b)
+size_t cli_edit_distance(const char *a, const char *b)
 {
+    for (; *a && *a == *b; a++) /* long names may differ only near their ends */
+        b++;
     size_t n = strnlen(a, NAME_MAX_LEN), m = strnlen(b, NAME_MAX_LEN);
     size_t d[NAME_MAX_LEN + 1][NAME_MAX_LEN + 1];
 
@@ -61,7 +62,7 @@ static void suggestion_offer(struct suggestion *s, const char *name, const char 
     if (!name)
         return;
     const char *typed = s->typed + strspn(s->typed, "-"), *bare = name + strspn(name, "-");
-    size_t len = strlen(typed), distance = edit_distance(typed, bare);
+    size_t len = strlen(typed), distance = cli_edit_distance(typed, bare);
 
     if (len >= 3 && strncmp(typed, bare, len) == 0)
         distance = least(distance, 1);

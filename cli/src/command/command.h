@@ -121,6 +121,8 @@ int64_t cli_number(const struct cli_args *args, const char *name, int64_t fallba
 
 /* Parses a positional argument as `flag` says. Returns false after a message on stderr. */
 bool cli_value_parse(const struct cli_flag *flag, const char *text, int64_t *number);
+/* The optimal string alignment distance: insertions, deletions, substitutions and swaps. */
+size_t cli_edit_distance(const char *a, const char *b);
 
 /* ---- table.c: walking the table ---- */
 
