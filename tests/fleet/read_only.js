@@ -76,6 +76,11 @@ async function main() {
     assert.match(viewer('backup schedule').text, /target +s3:\/\/vault\/prod\nmachine +any\n.*\nkeep +9 ?d/);
     assert.strictEqual(viewer('tls').text, admin('tls'));
   });
+  await check('it is told of a missing project or database', () => {
+    assert.match(viewer('usage --project shpo').text, /project shpo does not exist.*Existing projects: shop\n/);
+    assert.match(viewer('index list --project shop --database other').text, /other does not exist.*Existing databases: \(default\)\n/);
+    assert.doesNotMatch(viewer('index list --project shop').text, /note:/);
+  });
   await check('each change is refused', () => {
     // The refusal comes before the other reasons to keep m1: it has the only copies of sealed blocks, and a job is bound to it.
     admin(`backup create ${dir}/flushed`);

@@ -4,6 +4,7 @@
 #include <unistd.h>
 
 #include "chassis/token.h"
+#include "common/missing.h"
 #include "fleet.h"
 
 static const char *key_path(struct cli *cli, const char *id)
@@ -96,6 +97,8 @@ static CH_WAITS int create(struct cli *cli, const struct cli_args *args)
         status = ch_key_make(name, token_uri, &key, &cli->arena, &file);
     if (!base_failed(status))
         status = print ? store(cli, &key) : write_and_store(cli, name, &key, &file);
+    if (!base_failed(status))
+        cli_new_project_note(cli, project);
     if (!base_failed(status) && print)
         fwrite(file.data, 1, file.len, stdout);
     base_buf_free(&file);

@@ -8,6 +8,7 @@
 #include "backups.h"
 #include "base/codec.h"
 #include "base/units.h"
+#include "common/missing.h"
 #include "common/origin.h"
 #include "console/cell.h"
 #include "queryapi/check.h"
@@ -108,6 +109,31 @@ static struct qry_scope scope_of(struct base_arena *arena, const char *database)
                                .database = base_bytes_str(slash + 1) };
 }
 
+/* `part` has passed check_part, or is NULL. For a table, the note is about its project. */
+static CH_WAITS void missing_note(struct backing *b, const char *part)
+{
+    if (!part)
+        return;
+    char *rest = base_arena_strdup(b->arena, part + strlen("projects/"));
+
+    cli_missing_note(b->cli, strsep(&rest, "/"),
+                     b->options.options.table ? NULL : strrchr(part, '/') + 1);
+}
+
+/* Names the backup's databases or tables, if it lacks the one to restore. */
+static void parts_note(struct backing *b, const bak_manifest *manifest)
+{
+    const struct bak_options *options = &b->options.options;
+    struct cli_nearest parts = { options->table ? options->table : options->database };
+
+    for (size_t i = 0; parts.typed && i < manifest->n_parts; i++)
+        if (!manifest->parts[i]->table == !options->table)
+            cli_nearest_offer(&parts, cli_str(b->cli, manifest->parts[i]->name));
+    if (parts.count && strcmp(parts.names[0], parts.typed) != 0)
+        fprintf(stderr, "note: the backup has no %s. It has %s\n", parts.typed,
+                cli_nearest_text(&parts, b->arena));
+}
+
 static CH_WAITS struct base_status warn_if_partial(struct backing *b)
 {
     struct base_status status = bak_check_complete(b->store, b->name);
@@ -132,7 +158,11 @@ static CH_WAITS struct base_status restore(struct backing *b)
 
     BASE_TRY(warn_if_partial(b));
     BASE_TRY(bak_manifest_read(b->store, b->name, b->arena, &manifest));
-    BASE_TRY(bak_restore(b->store, &b->cell, b->name, &b->options));
+    struct base_status status = bak_restore(b->store, &b->cell, b->name, &b->options);
+
+    if (status.code == BASE_NOT_FOUND)
+        parts_note(b, manifest);
+    BASE_TRY(status);
     for (size_t i = 0; i < manifest->n_parts; i++) {
         const char *name = cli_str(b->cli, manifest->parts[i]->name);
 
@@ -256,6 +286,7 @@ static CH_WAITS struct base_status history(struct backing *b)
     bool on = b->turn && strcmp(b->turn, "on") == 0;
     struct txn_history kept;
 
+    missing_note(b, database);
     if (b->turn && !on &&
         !cli_agreed(b->yes, "%s loses its old versions, except those of the last hour", database))
         return base_status_make(BASE_CANCELLED, "the history stays as it is");
@@ -355,6 +386,7 @@ static CH_WAITS struct base_status replacement_confirm(void *self)
     struct backing *b = self;
     const char *name = b->options.as ? b->options.as : b->options.options.database;
 
+    missing_note(b, name);
     if (!cli_agreed(b->yes, "%s loses its present entities, indexes and settings", name))
         return base_status_make(BASE_CANCELLED, "nothing has changed");
     return BASE_STATUS_OK;
@@ -493,6 +525,11 @@ static CH_WAITS int verb_run(struct cli *cli, const struct cli_args *args, const
                          b.options.as ? "--as" : verb->name);
     struct base_status status = run(&b, verb, args);
 
+    /* A missing database has no history, so --at may be out of its range. */
+    if (b.cell.txn && verb->run != restore &&
+        (status.code == BASE_NOT_FOUND || status.code == BASE_OUT_OF_RANGE ||
+         (verb->run == create && !base_failed(status) && !b.progress.rows)))
+        missing_note(&b, options->table ? options->table : options->database);
     if (!base_failed(status) && verb->done)
         done(&b, verb->done);
     if (!base_failed(status) && verb->run == create && bak_is_partial(b.name))

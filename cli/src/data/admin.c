@@ -3,6 +3,7 @@
 
 #include <inttypes.h>
 
+#include "common/missing.h"
 #include "google/firestore/admin/v1/firestore_admin.strata.h"
 #include "google/firestore/admin/v1/operation.pb-c.h"
 #include "google/longrunning/operations.strata.h"
@@ -39,6 +40,8 @@ static CH_WAITS struct base_status list(struct cli_db *db)
 
     request.parent = ch_data_str(project_name(db));
     BASE_TRY(cli_db_call(db, METHOD(LIST_DATABASES), &request, &reply));
+    if (reply->n_databases <= 1) /* the default one is listed in any project */
+        cli_missing_note(db->cli, db->project, NULL);
     cli_table_init(&table, &db->cli->arena, 4, heads);
     for (size_t i = 0; i < reply->n_databases; i++) {
         const ADMIN(Database) *database = reply->databases[i];
@@ -71,6 +74,7 @@ static CH_WAITS struct base_status create(struct cli_db *db, const struct cli_ar
     database.type = DATABASE(DATABASE_TYPE__DATASTORE_MODE);
     if (cli_has(args, "--delete-protection"))
         database.delete_protection_state = PROTECTION(ENABLED);
+    cli_new_project_note(db->cli, db->project);
     BASE_TRY(cli_db_call(db, METHOD(CREATE_DATABASE), &request, &reply));
     printf("created %s\n", database_name(db, args->words[0]));
     return BASE_STATUS_OK;
@@ -87,6 +91,7 @@ static CH_WAITS struct base_status protect(struct cli_db *db, const struct cli_a
     request.database = &database;
     database.name = ch_data_str(database_name(db, args->words[0]));
     database.delete_protection_state = off ? PROTECTION(DISABLED) : PROTECTION(ENABLED);
+    cli_missing_note(db->cli, db->project, args->words[0]);
     BASE_TRY(cli_db_call(db, METHOD(UPDATE_DATABASE), &request, &reply));
     printf("%s %s be deleted\n", database_name(db, args->words[0]), off ? "can" : "cannot");
     return BASE_STATUS_OK;
@@ -99,6 +104,7 @@ static CH_WAITS struct base_status delete_database(struct cli_db *db, const stru
     const char *name = database_name(db, args->words[0]);
     void *reply;
 
+    cli_missing_note(db->cli, db->project, args->words[0]);
     if (!cli_agreed(cli_has(args, "--yes"), "%s loses all its entities, indexes and settings",
                     name))
         return base_status_make(BASE_CANCELLED, "nothing has changed");
@@ -207,6 +213,7 @@ struct base_status cli_bulk_delete(struct cli_db *db, const struct cli_args *arg
         request.n_namespace_ids = 1;
         spaces = *db->name_space ? db->name_space : "(default)";
     }
+    cli_missing_note(db->cli, db->project, db->database);
     if (!cli_agreed(cli_has(args, "--yes"), "%s loses the entities of %s%s in %s%s",
                     cli_str(db->cli, request.name), kinds ? "the kinds " : "all kinds",
                     kinds ? kinds : "", spaces ? "the namespaces " : "all namespaces",

@@ -1,5 +1,6 @@
 /* data.c: strata gql, get, put and delete: looking at the data of a database, and small changes. */
 #include "admin.h"
+#include "common/missing.h"
 
 /* ---- gql ---- */
 
@@ -50,6 +51,8 @@ static CH_WAITS struct base_status query(struct cli_db *db, const char *text)
         for (size_t i = 0; db->json && i < batch->n_entity_results; i++)
             puts(cli_entity_show(&db->page, batch->entity_results[i]->entity));
     }
+    if (!results)
+        cli_missing_note(db->cli, db->project, db->database);
     if (!db->json)
         printf("%zu result%s%s\n", results,
                results == 1 ? ""
@@ -59,11 +62,27 @@ static CH_WAITS struct base_status query(struct cli_db *db, const char *text)
     return BASE_STATUS_OK;
 }
 
+/* Over no entities, a count and a sum are 0, and an average is null. */
+static bool may_be_of_nothing(const qry_entity *numbers)
+{
+    for (size_t i = 0; i < numbers->n_properties; i++) {
+        const qry_value *value = numbers->properties[i]->value;
+
+        if (value->value_type_case == VALUE(INTEGER_VALUE)
+                ? value->integer_value != 0
+                : value->value_type_case != VALUE(NULL_VALUE))
+            return false;
+    }
+    return true;
+}
+
 static CH_WAITS struct base_status aggregate(struct cli_db *db, const char *text)
 {
     qry_entity *numbers;
 
     BASE_TRY(cli_db_aggregate(db, text, &numbers));
+    if (may_be_of_nothing(numbers))
+        cli_missing_note(db->cli, db->project, db->database);
     if (db->json)
         puts(cli_entity_show(&db->page, numbers));
     for (size_t i = 0; !db->json && i < numbers->n_properties; i++)
@@ -106,6 +125,9 @@ static CH_WAITS struct base_status explain(struct cli_db *db, const char *text)
     bool more;
 
     BASE_TRY(cli_db_explain(db, text, &metrics, &more));
+    if (base_bytes_eq_str(text_in(metrics->execution_stats->debug_stats, "index_entries_scanned"),
+                          "0"))
+        cli_missing_note(db->cli, db->project, db->database);
     if (db->json) {
         struct base_buf json = { 0 };
         struct base_status status = ch_proto_to_json(&metrics->base, false, &json);
@@ -148,6 +170,7 @@ static CH_WAITS struct base_status get(struct cli_db *db, size_t count, char **k
     DS_PB(LookupRequest) request = GOOGLE__DATASTORE__V1__LOOKUP_REQUEST__INIT;
     DS_PB(LookupResponse) * reply;
     struct base_arena *arena = &db->cli->arena;
+    size_t found = 0;
     const char *missing = NULL;
 
     request.project_id = ch_data_str(db->project);
@@ -164,9 +187,12 @@ static CH_WAITS struct base_status get(struct cli_db *db, size_t count, char **k
             missing =
                 base_arena_printf(arena, "%s%s%s", missing ? missing : "", missing ? ", " : "",
                                   qry_key_to_text(arena, reply->missing[i]->entity->key));
+        found += reply->n_found;
         request.keys = reply->deferred;
         request.n_keys = reply->n_deferred;
     }
+    if (!found)
+        cli_missing_note(db->cli, db->project, db->database);
     return missing ? base_status_make(BASE_NOT_FOUND, "there is no %s %s",
                                       cli_one_line(arena, base_bytes_str(missing)), where(db))
                    : BASE_STATUS_OK;
@@ -211,6 +237,8 @@ static CH_WAITS struct base_status delete_each(struct cli_db *db, char **keys)
         BASE_TRY(qry_key_from_text(&db->cli->arena, *keys, db->name_space, &mutation->delete_));
         BASE_TRY(cli_db_commit(db, &mutation, 1));
     }
+    if (!db->indexes_changed)
+        cli_missing_note(db->cli, db->project, db->database);
     return BASE_STATUS_OK;
 }
 

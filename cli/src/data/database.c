@@ -104,7 +104,7 @@ struct base_status cli_db_commit(struct cli_db *db, qry_mutation **mutations, si
 {
     DS_PB(CommitRequest) request = GOOGLE__DATASTORE__V1__COMMIT_REQUEST__INIT;
     DS_PB(TransactionOptions) once = GOOGLE__DATASTORE__V1__TRANSACTION_OPTIONS__INIT;
-    void *reply;
+    DS_PB(CommitResponse) * reply;
 
     request.project_id = ch_data_str(db->project);
     request.database_id = ch_data_str(db->database);
@@ -117,7 +117,9 @@ struct base_status cli_db_commit(struct cli_db *db, qry_mutation **mutations, si
     }
     request.mutations = mutations;
     request.n_mutations = count;
-    return cli_db_call(db, CLI_DATASTORE(COMMIT), &request, &reply);
+    BASE_TRY(cli_db_call(db, CLI_DATASTORE(COMMIT), &request, &reply));
+    db->indexes_changed |= reply->index_updates > 0;
+    return BASE_STATUS_OK;
 }
 
 /* ---- queries ---- */

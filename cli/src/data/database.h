@@ -17,6 +17,7 @@ struct cli_db {
     ch_time patience;     /* with one call */
     struct ch_client *client;
     struct base_arena page; /* has the last reply */
+    bool indexes_changed;   /* by a commit, so the database exists */
 };
 
 /* --project, --database and --namespace. */

@@ -2,6 +2,7 @@
  * what is written is a snapshot. */
 #include <inttypes.h>
 
+#include "common/missing.h"
 #include "common/origin.h"
 #include "count.h"
 #include "csv.h"
@@ -354,6 +355,8 @@ static CH_WAITS int export_run(struct cli *cli, const struct cli_args *args)
     struct base_status status = export(&e, args);
 
     cli_count_stop(&e.count);
+    if (!base_failed(status) && !e.t.entities)
+        cli_missing_note(cli, e.t.db.project, e.t.db.database);
     return cli_transfer_close(&e.t, status, "exported");
 }
 

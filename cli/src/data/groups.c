@@ -2,6 +2,7 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
+#include "common/missing.h"
 #include "console/cell.h"
 #include "database.h"
 #include "queryapi/path.h"
@@ -12,6 +13,7 @@ enum { PATIENCE_S = 20 };
 struct order {
     struct cli *cli;
     struct txn_client *txn;
+    const struct cli_db *db;
     const char *database, *name_space;
     ch_time deadline;
 };
@@ -63,11 +65,12 @@ static CH_WAITS struct base_status move(const struct order *order, char **words)
     if (end.len && base_bytes_cmp(start, end) >= 0)
         return base_status_make(BASE_INVALID_ARGUMENT, "%s does not come before %s", words[0],
                                 words[1]);
+    cli_missing_note(order->cli, order->db->project, order->db->database);
     return txn_move(order->txn, order->database, start, end, (uint32_t)atoi(digits),
                     order->deadline);
 }
 
-static CH_WAITS struct base_status show(const struct order *order)
+static CH_WAITS struct base_status show(const struct order *order, bool moved)
 {
     struct base_arena *arena = &order->cli->arena;
     struct txn_placed *ranges;
@@ -75,6 +78,8 @@ static CH_WAITS struct base_status show(const struct order *order)
     size_t count;
 
     BASE_TRY(txn_placement(order->txn, order->database, order->deadline, arena, &ranges, &count));
+    if (!moved && count == 1) /* any name has one range */
+        cli_missing_note(order->cli, order->db->project, order->db->database);
     cli_table_init(&table, arena, 4,
                    (const char *[]){ "SHARD", "LEADER", "ITS COMMITS/S", "GROUPS FROM" });
     for (size_t i = 0; i < count; i++)
@@ -97,13 +102,14 @@ static CH_WAITS int groups_run(struct cli *cli, const struct cli_args *args)
     };
     struct order order = { .cli = cli,
                            .txn = txn_client_new(cli->env, &options),
+                           .db = &db,
                            .database =
                                base_arena_printf(&cli->arena, "%s/%s", db.project, db.database),
                            .name_space = db.name_space,
                            .deadline = ch_in(cli->env, PATIENCE_S * CH_S) };
     struct base_status status = args->count ? move(&order, args->words) : BASE_STATUS_OK;
     if (!base_failed(status))
-        status = show(&order);
+        status = show(&order, args->count > 0);
     txn_client_free(order.txn);
     return cli_exit(cli, status);
 }

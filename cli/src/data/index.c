@@ -3,6 +3,7 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
+#include "common/missing.h"
 #include "count.h"
 #include "index_file.h"
 #include "index_xml.h"
@@ -163,6 +164,7 @@ static CH_WAITS struct base_status load(struct cli_db *db, const char *path)
     Strata__Queryapi__V1__LoadReply *reply;
     struct cli_table table;
     struct ch_gate watching;
+    cli_missing_note(db->cli, db->project, db->database);
     ch_gate_init(&watching, db->cli->env, "builds");
     base_status_drop(ch_gate_spawn(&watching, "builds", builds_watch, db));
     struct base_status status = cli_index_load(db, path, &reply);
@@ -227,6 +229,8 @@ static CH_WAITS struct base_status list(struct cli_db *db, bool yaml)
     request.project_id = ch_data_str(db->project);
     request.database_id = ch_data_str(db->database);
     BASE_TRY(cli_db_call(db, INDEXES(LIST), &request, &reply));
+    if (!reply->n_indexes)
+        cli_missing_note(db->cli, db->project, db->database);
     cli_table_init(&table, &db->page, COLUMNS, heads);
     add_rows(db->cli, &table, reply->indexes, reply->n_indexes, "");
     if (yaml)
@@ -246,6 +250,7 @@ static CH_WAITS struct base_status delete_one(struct cli_db *db, const char *id)
     request.id = strtoull(id, &end, 10);
     if (*end || !request.id)
         return BAD("%s is not the id of an index; strata index list shows the ids", id);
+    cli_missing_note(db->cli, db->project, db->database);
     return cli_db_call(db, INDEXES(DELETE), &request, &reply);
 }
 

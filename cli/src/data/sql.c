@@ -2,6 +2,7 @@
 #include <errno.h>
 
 #include "common/cli.h"
+#include "common/missing.h"
 #include "console/bigtable.h"
 
 enum { VALUE_SHOWN = 200, INSTANCES_SHOWN = 5 };
@@ -152,6 +153,8 @@ static CH_WAITS struct base_status query(struct cli *cli, const struct cli_args 
     struct base_status status = console_sql_stream(
         cli_observed(cli), name, base_bytes_str(args->words[0]), CH_NEVER, batch_print, &output);
 
+    if (status.code == BASE_NOT_FOUND || status.code == BASE_INVALID_ARGUMENT)
+        cli_missing_note(cli, cli_text(args, "--project", ""), NULL);
     if (status.code == BASE_UNAVAILABLE && output.rows > 0) {
         base_status_free(&status);
         status = base_status_make(BASE_ABORTED, "its tabletserver stopped answering; run it again");

@@ -1,5 +1,6 @@
 /* queries.c: strata queries shows the statistics of each shape of query, and which indexes are
  * missing or unused. */
+#include "common/missing.h"
 #include "console/queries.h"
 
 #include "chassis/query_stats.h"
@@ -189,6 +190,8 @@ static CH_WAITS int queries_show(struct cli *cli, const struct cli_args *args)
         console_list_queries(cli_observed(cli), &request, &cli->arena, &reply);
     if (base_failed(status))
         return cli_fail(cli, status);
+    if (!reply->n_shapes)
+        cli_missing_note(cli, cli_str(cli, request.project), cli_text(args, "--database", NULL));
     if (cli_has(args, "--json"))
         return cli_json_print(cli, reply);
     if (cli_has(args, "--index-yaml"))

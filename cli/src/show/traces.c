@@ -1,6 +1,7 @@
 /* traces.c: strata slow lists the slowest requests, and strata trace shows one. */
 #include "console/traces.h"
 
+#include "common/missing.h"
 #include "show.h"
 
 enum { BAR_WIDTH = 24, USUAL_S = 3600 };
@@ -60,6 +61,8 @@ static CH_WAITS int slow_show(struct cli *cli, const struct cli_args *args)
         console_list_traces(cli_observed(cli), &request, &cli->arena, &reply);
     if (base_failed(status))
         return cli_fail(cli, status);
+    if (!reply->n_spans)
+        cli_missing_note(cli, cli_str(cli, request.project), NULL);
     if (json)
         return cli_json_print(cli, reply);
     list_print(cli, reply);

@@ -1,6 +1,7 @@
 /* bill.c: `strata usage` prints what each project has used, as a table, CSV or JSON. */
 #include <ctype.h>
 
+#include "common/missing.h"
 #include "usage.h"
 
 enum { NAMES = 3 }; /* columns before the amounts */
@@ -94,6 +95,8 @@ static CH_WAITS int usage_run(struct cli *cli, const struct cli_args *args)
     if (usage->incomplete.len)
         fprintf(stderr, "strata: some of the newest usage is missing: %s\n",
                 cli_str(cli, usage->incomplete));
+    if (!usage->n_rows)
+        cli_missing_note(cli, cli_str(cli, request.project), NULL);
     if (json)
         return cli_json_print(cli, usage);
     if (csv)

@@ -3,6 +3,7 @@
 #include <inttypes.h>
 
 #include "chassis/quota.h"
+#include "common/missing.h"
 #include "usage.h"
 #include "zones/zones.h"
 
@@ -124,9 +125,12 @@ static CH_WAITS int quota_set(struct cli *cli, const struct cli_args *args)
     change.limits[CH_READ_RATE] = (uint64_t)reads;
     change.limits[CH_WRITE_RATE] = (uint64_t)writes;
     change.limits[CH_STORAGE] = (uint64_t)bytes;
-    if (change_all(cli, &change))
-        printf("the quota of project %s is set\n", change.project);
-    return change.exit_value;
+    if (!change_all(cli, &change))
+        return change.exit_value;
+    if (one_cell_need(cli))
+        cli_missing_note(cli, change.project, NULL);
+    printf("the quota of project %s is set\n", change.project);
+    return CLI_OK;
 }
 
 static CH_WAITS int quota_delete(struct cli *cli, const struct cli_args *args)
@@ -139,6 +143,8 @@ static CH_WAITS int quota_delete(struct cli *cli, const struct cli_args *args)
         change.deletes[i] = !quota || strcmp(quota, ch_quota_names[i]) == 0;
     if (!change_all(cli, &change))
         return change.exit_value;
+    if (!change.found && one_cell_need(cli))
+        cli_missing_note(cli, change.project, NULL);
     if (!change.found)
         return cli_fail(
             cli, base_status_make(BASE_NOT_FOUND,

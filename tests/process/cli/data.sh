@@ -11,6 +11,7 @@ for path in "$dir/cell/" "$dir/cell/../cell" "$dir/a link"; do shows queryserver
 [ "$(eval "$("$strata" env --dir "$dir/a link")" && echo "$STRATA_DIR")" = "$dir/a link" ] || fail "env with a space"
 shows --project help gql
 refuses 'is not a task' why txserver/4294967296
+[ -z "$("$strata" gql 'SELECT * FROM City' 2>&1 >/dev/null)" ] || fail "the first query of a new cluster has a note"
 "$strata" put City/Basel '{"people": 178000, "tags": ["Rhine", "old"], "founded": null}' || fail put
 "$strata" put City/Bern '{"people": 134000, "tags": ["Aare"], "lat": 46.9}' || fail put
 "$strata" put City/Bern/Street/7 '{"name": "Marktgasse"}' || fail "put with an ancestor"
@@ -181,6 +182,7 @@ shows 'B/1 1 result' gql 'SELECT __key__' --database gone
 shows deleted database delete gone --yes
 shows restored backup restore "$dir/vault" --database "$gone"
 shows 'B/1 1 result' gql 'SELECT __key__' --database gone
+. "$(dirname "$0")/missing.sh"
 "$strata" down --kill
 refuses 'is not running' events
 exit $failed

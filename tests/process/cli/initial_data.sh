@@ -32,6 +32,7 @@ said 'orders.csv: 2 rows in projects/p/instances/main/tables/orders'
 shows 'Task/taxes Task/milk' gql 'SELECT __key__ FROM Task WHERE done = false ORDER BY priority DESC'
 shows 2024-05-01T09:00:00Z get User/ada
 shows order-5 table tablets orders
+shows 'Existing projects: p' index list --project q
 shows '"item": {"name": "cup, large"}, "totals": {"count": 6}' sql 'SELECT * FROM orders' --json
 "$strata" delete Task/milk || fail delete
 "$strata" put Note/1 '{"text": "elsewhere"}' --project q --database other --namespace n || fail put
