@@ -10,7 +10,7 @@
 
 #define DEFAULT_ID "(default)"
 
-enum { LOOKUP_MS = 3000, PAGES_MAX = 4 /* of a shard */, TABLES_MAX = 1000 };
+enum { LOOKUP_MS = 3000, PAUSE_MS = 50, PAGES_MAX = 4 /* of a shard */, TABLES_MAX = 1000 };
 
 /* ---- the nearest names ---- */
 
@@ -68,13 +68,14 @@ struct lookup {
 static CH_WAITS bool call(struct lookup *l, const char *target, const struct ch_method *method,
                           const void *request, void *reply)
 {
-    ch_time timeout = l->deadline - ch_now(l->cli->env);
-    bool answered =
-        timeout > 0 && base_status_drop(console_call(cli_observed(l->cli), target, method, request,
-                                                     timeout, l->arena, reply)) == BASE_OK;
+    enum base_code code;
 
-    l->unsure |= !answered;
-    return answered;
+    do
+        code = base_status_drop(console_call(cli_observed(l->cli), target, method, request,
+                                             l->deadline - ch_now(l->cli->env), l->arena, reply));
+    while (code == BASE_UNAVAILABLE && cli_poll(l->cli, PAUSE_MS, l->deadline));
+    l->unsure |= code != BASE_OK;
+    return code == BASE_OK;
 }
 
 static CH_WAITS bool has_job(struct lookup *l, const char *job)
@@ -144,12 +145,14 @@ static CH_WAITS Strata__Txlayer__V1__ListDatabasesReply *page_read(struct lookup
         call(l, target, &methods[STRATA__TXLAYER__V1__TX_LAYER__LIST_DATABASES], &request, &page)) {
         if (!page->outcome || page->outcome->code == BASE_OK)
             return page;
-        if (!page->outcome->leader.len) {
-            l->unsure |= page->outcome->code != BASE_OUT_OF_RANGE;
+        if (page->outcome->code == BASE_OUT_OF_RANGE)
+            return NULL;
+        if (page->outcome->leader.len)
+            target = cli_str(l->cli, page->outcome->leader);
+        else if (!cli_poll(l->cli, PAUSE_MS, l->deadline))
             break;
-        }
-        target = cli_str(l->cli, page->outcome->leader);
     }
+    l->unsure = true;
     return NULL;
 }
 
@@ -262,7 +265,6 @@ static CH_WAITS void look(struct lookup *l, const char *id, bool only_if_similar
     const char *project = l->projects.typed, *emulated = l->cli->emulator.project;
     const char *name = base_arena_printf(l->arena, "%s/%s", project, id);
     struct qry_database database = { l->cli->env, l->txn, name, l->deadline, l->arena };
-    size_t id_at = strlen(project) + 1;
 
     l->datastore = has_job(l, "txserver");
     l->reads = l->datastore && l->databases.typed && !cli_is_viewer(l->cli);
@@ -271,19 +273,16 @@ static CH_WAITS void look(struct lookup *l, const char *id, bool only_if_similar
                                                                     NULL)) == BASE_ALREADY_EXISTS))
         return;
     l->project_found = emulated && strcmp(emulated, project) == 0;
-    bool all = databases_offer(l, name, id_at);
-
-    if (!all && *id)
-        databases_offer(l, name, strlen(name));
-    if (!l->project_found && !l->unsure) {
+    databases_offer(l, name, strlen(name));
+    if (l->unsure || l->found)
+        return;
+    if (*id)
+        neighbors_offer(l, name, strlen(project) + 1);
+    if (!l->project_found) {
         l->bigtable = has_job(l, "tabletserver");
         tables_offer(l, project);
     }
-    if (l->unsure || l->found)
-        return;
-    if (!all && *id)
-        neighbors_offer(l, name, id_at);
-    if (!l->project_found)
+    if (!l->project_found && !l->unsure)
         project_note(l, only_if_similar);
     else if (l->databases.typed)
         database_note(l);
