@@ -8,6 +8,7 @@
 #include "base/codec.h"
 #include "base/search.h"
 #include "chassis/fiber.h"
+#include "common/missing.h"
 #include "common/origin.h"
 #include "common/paths.h"
 #include "console/cell.h"
@@ -275,6 +276,8 @@ int cli_check(struct cli *cli, const struct cli_check_options *options)
                               .self = &c };
     qry_run_begin(&c.run);
     check_all(&c);
+    if (options->project && !c.database_count)
+        cli_missing_note(cli, options->project, options->database);
     base_status_drop(qry_run_end(&c.run, c.findings.left
                                              ? base_status_make(BASE_DATA_LOSS, "problems remain")
                                              : BASE_STATUS_OK));

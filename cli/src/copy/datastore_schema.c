@@ -1,5 +1,6 @@
 /* datastore_schema.c: composite indexes, times to live and the concurrency mode. See datastore.h.
  * Google's emulators lack the service, so UNIMPLEMENTED only leads to a note. */
+#include "common/missing.h"
 #include "datastore.h"
 #include "google/firestore/admin/v1/firestore_admin.strata.h"
 
@@ -251,6 +252,22 @@ static CH_WAITS struct base_status schema_read(struct copy *copy, struct copy_si
 
 /* ---- the survey ---- */
 
+/* The source has listed only what its credentials may see. */
+static void missing_note(struct copy *copy, const PB(ListDatabasesResponse) * reply)
+{
+    struct cli_nearest others = { *copy->database ? copy->database : "(default)" };
+
+    for (size_t i = 0; i < reply->n_databases; i++) {
+        const char *slash = strrchr(cli_str(copy->cli, reply->databases[i]->name), '/');
+
+        if (slash)
+            cli_nearest_offer(&others, slash + 1);
+    }
+    if (others.count && !reply->n_unreachable && strcmp(others.names[0], others.typed) != 0)
+        fprintf(stderr, "note: database %s does not exist in the source. Existing databases: %s\n",
+                others.typed, cli_nearest_text(&others, &copy->pass));
+}
+
 static CH_WAITS struct base_status other_databases_note(struct copy *copy)
 {
     PB(ListDatabasesRequest) request = NAME(LIST_DATABASES_REQUEST__INIT);
@@ -260,6 +277,8 @@ static CH_WAITS struct base_status other_databases_note(struct copy *copy)
     struct base_status status =
         copy_call(&copy->source, METHOD(LIST_DATABASES), &request, &copy->pass, &reply);
 
+    if (!base_failed(status))
+        missing_note(copy, reply);
     for (size_t i = 0; !base_failed(status) && i < reply->n_databases; i++)
         if (!base_bytes_eq_str(ch_bytes_of(reply->databases[i]->name), database_name(copy)))
             copy_omit(copy, cli_one_line(&copy->pass, ch_bytes_of(reply->databases[i]->name)),

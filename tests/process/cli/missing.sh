@@ -29,6 +29,10 @@ notes 0 "$note" delete --kinds T --yes "${typo[@]}"
 notes 0 "$note" index list "${typo[@]}"
 notes 1 "$note" index delete 1 "${typo[@]}"
 notes 0 "$note" entity-groups "${typo[@]}"
+notes 1 "$note" check "${typo[@]}"
+datastore=$(eval "$("$strata" env)" && echo "$DATASTORE_EMULATOR_HOST")
+notes 1 'database ordrs does not exist in the source.*: orders, .*' \
+  copy datastore --from "$datastore" --to "localhost:${datastore##*:}" --check "${typo[@]}"
 notes 1 "$note" database delete ordrs --project shop
 notes 1 "$note" backup create "$dir/shop" --database $shop/ordrs
 notes 1 "$note" backup clone --database $shop/ordrs --at 0s --as $shop/new
