@@ -5,12 +5,12 @@
 #include "google/bigtable/admin/v2/bigtable_table_admin.strata.h"
 #include "origin.h"
 #include "queryapi/check.h"
-#include "strata/txlayer/v1/txlayer.strata.h"
 #include "tablet/tablet.h"
+#include "txlayer/listing.h"
 
 #define DEFAULT_ID "(default)"
 
-enum { LOOKUP_MS = 3000, PAUSE_MS = 50, PAGES_MAX = 4 /* of a shard */, TABLES_MAX = 1000 };
+enum { LOOKUP_MS = 3000, PAUSE_MS = 50, NAMES_MAX = 200 /* of a shard */, TABLES_MAX = 1000 };
 
 /* ---- the nearest names ---- */
 
@@ -129,62 +129,19 @@ static CH_WAITS void database_offer(struct lookup *l, const char *name)
     l->found |= strcmp(id, with.typed) == 0;
 }
 
-/* Asks the shard's leader. NULL: there is no such shard, or the lookup has become unsure. */
-static CH_WAITS Strata__Txlayer__V1__ListDatabasesReply *page_read(struct lookup *l, uint32_t shard,
-                                                                   const char *after)
-{
-    const struct ch_method *methods = strata__txlayer__v1__tx_layer__service.methods;
-    const char *target = base_arena_printf(l->arena, "/%s/txserver", l->cli->cell.cell);
-    Strata__Txlayer__V1__ListDatabasesRequest request =
-        STRATA__TXLAYER__V1__LIST_DATABASES_REQUEST__INIT;
-    Strata__Txlayer__V1__ListDatabasesReply *page;
-
-    request.shard = shard;
-    request.after = ch_data_str(after);
-    while (
-        call(l, target, &methods[STRATA__TXLAYER__V1__TX_LAYER__LIST_DATABASES], &request, &page)) {
-        if (!page->outcome || page->outcome->code == BASE_OK)
-            return page;
-        if (page->outcome->code == BASE_OUT_OF_RANGE)
-            return NULL;
-        if (page->outcome->leader.len)
-            target = cli_str(l->cli, page->outcome->leader);
-        else if (!cli_poll(l->cli, PAUSE_MS, l->deadline))
-            break;
-    }
-    l->unsure = true;
-    return NULL;
-}
-
 /* Offers the first databases whose names, "PROJECT/ID", begin with `len` bytes of `name`. Returns
- * whether those were all. txn_databases would cost a read for each database of the cluster. */
+ * whether those were surely all. */
 static CH_WAITS bool databases_offer(struct lookup *l, const char *name, size_t len)
 {
-    /* Names are printable ASCII, so none lies between this one and the prefix. */
-    const char *before =
-        len ? base_arena_printf(l->arena, "%.*s%c\x7f", (int)len - 1, name, name[len - 1] - 1) : "";
-    bool all = true;
+    struct txn_listing listing = { 0 };
 
-    for (uint32_t shard = 0; l->datastore && !l->found; shard++) {
-        const char *after = before;
-        bool more = true;
-
-        for (int pages = 0; more && pages < PAGES_MAX; pages++) {
-            const Strata__Txlayer__V1__ListDatabasesReply *page = page_read(l, shard, after);
-
-            if (!page)
-                return all && !l->unsure;
-            more = page->n_databases > 0;
-            for (size_t i = 0; more && i < page->n_databases; i++) {
-                after = cli_str(l->cli, page->databases[i]);
-                more = strncmp(after, name, len) == 0;
-                if (more)
-                    database_offer(l, after);
-            }
-        }
-        all &= !more;
-    }
-    return all;
+    if (l->datastore && !l->found)
+        l->unsure |= base_status_drop(txn_databases_named(
+                         l->txn, base_bytes_cstr(l->arena, base_bytes(name, len)), NAMES_MAX,
+                         l->deadline, l->arena, &listing)) != BASE_OK;
+    for (size_t i = 0; i < listing.count; i++)
+        database_offer(l, listing.names[i]);
+    return listing.count < NAMES_MAX && !l->unsure;
 }
 
 /* Searches among the names that share most of `name`, then half of it, then only its first `fixed`

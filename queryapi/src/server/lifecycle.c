@@ -9,6 +9,7 @@
 #include "ledger/ledger.h"
 #include "request/databases.h"
 #include "settings.h"
+#include "txlayer/listing.h"
 #include "upkeep/upkeep.h"
 
 #define ADMIN(Type) Google__Firestore__Admin__V1__##Type
@@ -71,17 +72,16 @@ struct base_status qry_database_create(struct qry_request *request, void *messag
 /* A mistyped name must not seem to be deleted. */
 static CH_WAITS struct base_status use_check(struct qry_request *request)
 {
-    const char **names;
-    size_t count;
+    struct txn_listing found;
     if (request->scope.database.len == 0)
         return BASE_STATUS_OK;
     struct base_status status = qry_database_ask(qry_database_of(request), QRY_DO_CREATE, 0, NULL);
     if (base_failed(status))
         return base_status_unless(status, BASE_ALREADY_EXISTS);
-    BASE_TRY(
-        txn_databases(request->server->txn, request->deadline, request->arena, &names, &count));
-    for (size_t i = 0; i < count; i++)
-        if (strcmp(names[i], request->database) == 0)
+    BASE_TRY(txn_databases_named(request->server->txn, request->database, 1, request->deadline,
+                                 request->arena, &found));
+    for (size_t i = 0; i < found.count; i++)
+        if (strcmp(found.names[i], request->database) == 0)
             return BASE_STATUS_OK;
     return base_status_make(BASE_NOT_FOUND, "There is no database %s.", qry_database_name(request));
 }

@@ -13,6 +13,7 @@
 #include "google/longrunning/operations.strata.h"
 
 #include "base/codec.h"
+#include "txlayer/listing.h"
 #include "upkeep/upkeep.h"
 
 #define ADMIN(Type) Google__Firestore__Admin__V1__##Type
@@ -348,14 +349,14 @@ struct base_status qry_databases_list(struct qry_request *request, void *message
     const char *project = base_arena_printf(arena, "%.*s/", BASE_FMT(request->scope.project));
     databases *out =
         CH_MESSAGE(arena, databases, google__firestore__admin__v1__list_databases_response);
-    const char **names;
-    size_t count;
+    struct txn_listing found;
     (void)message; /* its parent is the request's scope */
     BASE_TRY(add_database(request, project, out));
-    BASE_TRY(txn_databases(request->server->txn, request->deadline, arena, &names, &count));
-    for (size_t i = 0; i < count; i++)
-        if (strncmp(names[i], project, strlen(project)) == 0 && names[i][strlen(project)])
-            BASE_TRY(add_database(request, names[i], out));
+    BASE_TRY(txn_databases_named(request->server->txn, project, SIZE_MAX, request->deadline, arena,
+                                 &found));
+    for (size_t i = 0; i < found.count; i++)
+        if (found.names[i][strlen(project)])
+            BASE_TRY(add_database(request, found.names[i], out));
     *reply = out;
     return BASE_STATUS_OK;
 }

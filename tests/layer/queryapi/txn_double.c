@@ -675,6 +675,19 @@ struct base_status txn_databases(struct txn_client *client, ch_time deadline,
     return BASE_STATUS_OK;
 }
 
+struct base_status txn_databases_named(struct txn_client *client, const char *prefix,
+                                       size_t most_each, ch_time deadline, struct base_arena *arena,
+                                       struct txn_listing *listing)
+{
+    size_t all;
+    BASE_TRY(txn_databases(client, deadline, arena, &listing->names, &all));
+    listing->count = 0;
+    for (size_t i = 0; i < all && listing->count < most_each; i++)
+        if (strncmp(listing->names[i], prefix, strlen(prefix)) == 0)
+            listing->names[listing->count++] = listing->names[i];
+    return BASE_STATUS_OK;
+}
+
 struct base_status txn_databases_changed(struct txn_client *client, struct base_bytes *mark,
                                          ch_time deadline, struct base_arena *arena,
                                          struct txn_listing *listing)

@@ -403,7 +403,13 @@ static void others(void *arg)
     OK(txn_databases(client, soon(), &arena, &names, &count));
     cr_assert(count == 1 && strcmp(names[0], "db") == 0);
     struct base_bytes mark = BASE_BYTES_EMPTY;
-    struct txn_listing changed;
+    struct txn_listing changed, named;
+    for (const char *const *prefix =
+             (const char *const[]){ "d", "db", "c", "da", "dbx", "e", NULL };
+         *prefix; prefix++) {
+        OK(txn_databases_named(client, *prefix, 5, soon(), &arena, &named));
+        cr_assert_eq(named.count, strncmp("db", *prefix, strlen(*prefix)) == 0, "%s", *prefix);
+    }
     OK(txn_databases_changed(client, &mark, soon(), &arena, &changed));
     for (const char *const *write = (const char *const[]){ "a=1", "c=1", NULL }; *write; write++) {
         set(*write);

@@ -1,5 +1,5 @@
 /* txlayer/listing.h: lists the databases while some shards are unavailable, or only those that
- * have changed. */
+ * have changed or have a prefix. */
 #ifndef TXLAYER_LISTING_H
 #define TXLAYER_LISTING_H
 
@@ -16,6 +16,12 @@ struct txn_listing {
     struct txn_skipped *skipped; /* the databases that began on these shards are not in `names` */
     size_t skipped_count;
 };
+
+/* Like txn_databases, but only the names that begin with `prefix`, which is printable ASCII, and
+ * only the first `most_each` of each shard. Other names cost at most one page of each shard. */
+struct base_status txn_databases_named(struct txn_client *client, const char *prefix,
+                                       size_t most_each, ch_time deadline, struct base_arena *arena,
+                                       struct txn_listing *listing) CH_WAITS BASE_MUST_CHECK;
 
 /* Like txn_databases, but it skips a shard that does not answer within `timeout`. *listing is
  * zeroed, or is the result of an earlier call: then its skipped shards are not asked again, and its

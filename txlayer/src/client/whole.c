@@ -49,18 +49,22 @@ static CH_WAITS struct base_status ask_leader(struct txn_client *client,
     }
 }
 
-/* Appends the databases that began on a shard, but no more than `most`. OUT_OF_RANGE: none begins
+/* Appends the databases that began on a shard and have the prefix, but no more than `most`. OUT_OF_RANGE: none begins
  * on this shard or a later one. `mark` is NULL, or that of an earlier list. It is then replaced. */
 static CH_WAITS struct base_status list_shard(struct txn_client *client, uint32_t shard,
-                                              size_t most, Strata__Txlayer__V1__ListMark *mark,
-                                              ch_time deadline, struct base_arena *arena,
-                                              struct txn_listing *listing)
+                                              const char *prefix, size_t most,
+                                              Strata__Txlayer__V1__ListMark *mark, ch_time deadline,
+                                              struct base_arena *arena, struct txn_listing *listing)
 {
     Strata__Txlayer__V1__ListDatabasesRequest request =
         STRATA__TXLAYER__V1__LIST_DATABASES_REQUEST__INIT;
     Strata__Txlayer__V1__ListDatabasesReply *page;
     request.shard = shard;
     request.since = mark;
+    int len = (int)strlen(prefix);
+    if (len) /* no name of ASCII lies between this one and the prefix */
+        request.after = ch_data_str(
+            base_arena_printf(arena, "%.*s%c\x7f", len - 1, prefix, prefix[len - 1] - 1));
     do {
         BASE_TRY(ask_leader(client, &request, deadline, arena, &page));
         if (request.since && page->mark)
@@ -68,6 +72,10 @@ static CH_WAITS struct base_status list_shard(struct txn_client *client, uint32_
         request.since = NULL; /* the mark must be older than every page */
         for (size_t i = 0; i < page->n_databases && most; i++, most--) {
             request.after = page->databases[i];
+            if (base_bytes_cmp(ch_bytes_of(request.after), base_bytes_str(prefix)) < 0)
+                continue;
+            if (!base_bytes_starts_with(ch_bytes_of(request.after), base_bytes_str(prefix)))
+                return BASE_STATUS_OK;
             BASE_GROW(arena, listing->names, listing->count);
             listing->names[listing->count++] = base_bytes_cstr(arena, ch_bytes_of(request.after));
         }
@@ -81,16 +89,26 @@ static struct base_status listing_end(struct base_status status)
         base_status_wrap(base_status_unless(status, BASE_OUT_OF_RANGE), "list the databases"));
 }
 
+struct base_status txn_databases_named(struct txn_client *client, const char *prefix,
+                                       size_t most_each, ch_time deadline, struct base_arena *arena,
+                                       struct txn_listing *listing)
+{
+    struct base_status status = BASE_STATUS_OK;
+    *listing = (struct txn_listing){ 0 };
+    for (uint32_t shard = 0; !base_failed(status); shard++)
+        status = list_shard(client, shard, prefix, most_each, NULL, deadline, arena, listing);
+    return listing_end(status);
+}
+
 struct base_status txn_databases(struct txn_client *client, ch_time deadline,
                                  struct base_arena *arena, const char ***names, size_t *count)
 {
-    struct txn_listing listing = { 0 };
-    struct base_status status = BASE_STATUS_OK;
-    for (uint32_t shard = 0; !base_failed(status); shard++)
-        status = list_shard(client, shard, SIZE_MAX, NULL, deadline, arena, &listing);
+    struct txn_listing listing;
+    struct base_status status =
+        txn_databases_named(client, "", SIZE_MAX, deadline, arena, &listing);
     *names = listing.names;
     *count = listing.count;
-    return listing_end(status);
+    return status;
 }
 
 /* A mark has two numbers for each shard. */
@@ -106,7 +124,7 @@ struct base_status txn_databases_changed(struct txn_client *client, struct base_
         Strata__Txlayer__V1__ListMark since = STRATA__TXLAYER__V1__LIST_MARK__INIT;
         if (!base_take_be64(&earlier, &since.lead) || !base_take_be64(&earlier, &since.commit))
             since.lead = 0;
-        status = list_shard(client, shard, SIZE_MAX, &since, deadline, arena, listing);
+        status = list_shard(client, shard, "", SIZE_MAX, &since, deadline, arena, listing);
         base_buf_put_be64(&next, since.lead);
         base_buf_put_be64(&next, since.commit);
     }
@@ -136,13 +154,13 @@ static CH_WAITS struct base_status list_available(struct txn_client *client, siz
             continue;
         size_t before = listing->count;
         struct base_status status =
-            list_shard(client, shard, most_each, NULL, MIN(ch_in(client->env, timeout), deadline),
-                       arena, listing);
+            list_shard(client, shard, "", most_each, NULL,
+                       MIN(ch_in(client->env, timeout), deadline), arena, listing);
         if (!base_failed(status))
             continue;
         bool corrupt = status.code == BASE_DATA_LOSS;
         if (!(corrupt || is_unavailable(&status)) ||
-            base_status_drop(list_shard(client, UINT32_MAX, 0, NULL,
+            base_status_drop(list_shard(client, UINT32_MAX, "", 0, NULL,
                                         MIN(ch_in(client->env, timeout), deadline), arena,
                                         listing)) != BASE_OUT_OF_RANGE)
             return listing_end(status);
