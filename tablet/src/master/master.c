@@ -203,6 +203,20 @@ static void watch_damage(void *arg)
     ch_name_watch_free(watch);
 }
 
+/* A table that has become whole may be due for an automated backup. */
+static void watch_marks(void *arg)
+{
+    CH_FIBER_ENTRY();
+    struct tab_master *master = arg;
+    char path[160];
+    snprintf(path, sizeof(path), TAB_MARKS, master->cell);
+    struct ch_name_watch *watch = ch_name_watch(master->naming, path);
+    uint64_t generation = 0;
+    while (ch_name_watch_wait(watch, &generation, CH_NEVER) == CH_OK)
+        tab_backup_worker_wake(master);
+    ch_name_watch_free(watch);
+}
+
 static void lead(void *arg)
 {
     CH_FIBER_ENTRY();
@@ -235,6 +249,8 @@ static void lead(void *arg)
         status = ch_gate_spawn(&master->gate, "damage", watch_damage, master);
     if (!base_failed(status))
         status = ch_gate_spawn(&master->gate, "backups", tab_backup_worker_fiber, master);
+    if (!base_failed(status))
+        status = ch_gate_spawn(&master->gate, "marks", watch_marks, master);
     if (!base_failed(status) && ch_lock_wait_lost(master->lock, CH_NEVER) == CH_CLOSED)
         status = base_status_make(BASE_UNAVAILABLE, "tabletmaster lost its lock");
     master->leading = false;

@@ -212,9 +212,11 @@ struct base_status tab_master_tables(struct tab_master *master, const char *pref
 /* FAILED_PRECONDITION: the table has something that the cell's feature level does not allow yet. */
 struct base_status tab_master_check_level(
     const struct tab_master *master, const Strata__Tablet__V1__TableMeta *table) BASE_MUST_CHECK;
-/* Gives a new table its number, and creates its record. ALREADY_EXISTS: its name is taken. */
+/* Gives a new table its number, and creates its record. Unless `mark` is empty, the table is
+ * unfinished (tablet/mark.h). ALREADY_EXISTS: its name is taken. */
 struct base_status tab_master_put_table(struct tab_master *master,
                                         Strata__Tablet__V1__TableMeta *table,
+                                        struct base_bytes mark,
                                         ch_time deadline) CH_WAITS BASE_MUST_CHECK;
 /* Reads a table's record, has `change` alter it, and writes it. If the record was changed in
  * between, as by a pass that completes the table, all of that is repeated. Nothing is written if

@@ -7,6 +7,7 @@
 #include "master.h"
 #include "master/admin/master_admin.h"
 #include "master/admin/master_quota.h"
+#include "master/backup/backup.h"
 #include "metadata/schema.h"
 #include "strata/tablet/v1/tablet.strata.h"
 
@@ -139,13 +140,32 @@ static CH_WAITS struct base_status free_name(struct tab_master *master, const ta
     return tab_master_tell_servers(master, &earlier, deadline);
 }
 
+/* A master that was deposed after the check cannot overwrite its successor's mark. */
+static CH_WAITS struct base_status put_mark(struct tab_admin *admin, table_meta *table,
+                                            struct base_bytes text)
+{
+    struct tab_mark old;
+    BASE_TRY(tab_marks_of(tab_admin_marking(admin), &table, 1, &old));
+    BASE_TRY(tab_master_check(admin->master));
+    return tab_mark_write(
+        tab_admin_marking(admin), ch_bytes_of(table->name),
+        tab_mark_for(admin->arena, base_bytes_cstr(admin->arena, text), table->id), old.version);
+}
+
 struct base_status tab_master_put_table(struct tab_master *master, table_meta *table,
-                                        ch_time deadline)
+                                        struct base_bytes mark, ch_time deadline)
 {
     struct base_buf key = { 0 };
     BASE_TRY(check_no_view(master, ch_bytes_of(table->name), deadline));
     BASE_TRY(new_number(master, deadline, &table->id));
     BASE_TRY(free_name(master, table, deadline));
+    if (mark.len) {
+        struct base_arena arena = { 0 };
+        struct base_status marked =
+            put_mark(&(struct tab_admin){ master, deadline, &arena }, table, mark);
+        base_arena_free(&arena);
+        BASE_TRY(marked);
+    }
     tab_meta_schema_key(&key, 't', ch_bytes_of(table->name));
     struct tab_meta_row row = { .key = base_buf_bytes(&key) };
     struct base_status status = write_table(master, table, &row, true, deadline);
@@ -311,6 +331,8 @@ struct base_status tab_master_make_tablets(struct tab_master *master, const tabl
     if (!base_failed(status))
         status = tab_master_change_table(master, ch_bytes_of(table->name), complete,
                                          (void *)&table->id, deadline, &arena, &now);
+    if (table->backup_policy)
+        tab_backup_worker_wake(master);
     base_arena_free(&arena);
     return status;
 }

@@ -25,6 +25,7 @@ static struct base_status check_size(const ProtobufCMessage *change)
     size_t bytes = protobuf_c_message_get_packed_size(change);
     if (bytes <= TAB_CHANGE_BYTES_MAX ||
         change->descriptor == &google__bigtable__admin__v2__create_table_request__descriptor ||
+        change->descriptor == &strata__tablet__v1__create_unfinished_table_request__descriptor ||
         change->descriptor ==
             &google__bigtable__admin__v2__modify_column_families_request__descriptor)
         return BASE_STATUS_OK;
@@ -67,6 +68,13 @@ void tab_admin_free(struct tab_master *master)
         master->admin_entries = entry->next;
         free(entry);
     }
+}
+
+struct tab_marking tab_admin_marking(const struct tab_admin *admin)
+{
+    const struct tab_master *master = admin->master;
+    return (struct tab_marking){ master->env, master->naming, master->cell, admin->deadline,
+                                 admin->arena };
 }
 
 /* ---- names ---- */

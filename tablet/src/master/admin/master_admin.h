@@ -7,6 +7,7 @@
 #include "google/bigtable/admin/v2/bigtable_table_admin.pb-c.h"
 #include "google/longrunning/operations.pb-c.h"
 #include "master/master.h"
+#include "tablet/mark.h"
 
 enum {
     TAB_TABLE_ID_MAX = 50,
@@ -35,6 +36,7 @@ void tab_admin_handle(struct tab_master *master, const struct ch_service *servic
                       const struct tab_admin_method *methods, size_t count);
 
 ch_time tab_admin_deadline(struct tab_master *master, const struct ch_call *call);
+struct tab_marking tab_admin_marking(const struct tab_admin *admin);
 
 /* ---- names; nothing here waits ---- */
 /* [_a-zA-Z0-9][-_.a-zA-Z0-9]*, at most `max` bytes. */

@@ -89,13 +89,13 @@ static struct base_status plan_table(const Google__Bigtable__Admin__V2__CreateTa
     return BASE_STATUS_OK;
 }
 
-static CH_WAITS struct base_status create_table(struct tab_admin *admin, const void *message,
-                                                void **reply)
+static CH_WAITS struct base_status create(
+    struct tab_admin *admin, const Google__Bigtable__Admin__V2__CreateTableRequest *request,
+    struct base_bytes mark, void **reply)
 {
     struct tab_master *master = admin->master;
-    const Google__Bigtable__Admin__V2__CreateTableRequest *request = message;
     table_meta table;
-    BASE_TRY(plan_table(message, admin->arena, &table));
+    BASE_TRY(plan_table(request, admin->arena, &table));
     BASE_TRY(tab_master_check_level(master, &table));
     if (table.n_splits)
         table.presplit_us = ch_wall_us(master->env);
@@ -103,9 +103,7 @@ static CH_WAITS struct base_status create_table(struct tab_admin *admin, const v
         BASE_TRY(tab_set_stream(admin, &table, request->table->change_stream_config));
     BASE_TRY(tab_quota_splits(master, table.n_splits, admin->deadline, admin->arena));
     BASE_TRY(tab_set_cluster(admin, &table));
-    if (table.backup_policy)
-        tab_backup_worker_wake(master);
-    BASE_TRY(tab_master_put_table(master, &table, admin->deadline));
+    BASE_TRY(tab_master_put_table(master, &table, mark, admin->deadline));
     struct base_status status = tab_master_make_tablets(master, &table, admin->deadline);
     if (base_failed(status))
         tab_master_poke(master); /* a pass completes the table */
@@ -114,7 +112,33 @@ static CH_WAITS struct base_status create_table(struct tab_admin *admin, const v
     return status;
 }
 
+static CH_WAITS struct base_status create_table(struct tab_admin *admin, const void *message,
+                                                void **reply)
+{
+    return create(admin, message, BASE_BYTES_EMPTY, reply);
+}
+
+static CH_WAITS struct base_status create_unfinished(struct tab_admin *admin, const void *message,
+                                                     void **reply)
+{
+    const Strata__Tablet__V1__CreateUnfinishedTableRequest *request = message;
+    Google__Bigtable__Admin__V2__CreateTableRequest same =
+        GOOGLE__BIGTABLE__ADMIN__V2__CREATE_TABLE_REQUEST__INIT;
+    same.parent = request->parent;
+    same.table_id = request->table_id;
+    same.table = request->table;
+    return create(admin, &same, ch_bytes_of(request->mark), reply);
+}
+
 /* ---- reading ---- */
+
+/* This is how a client learns that a table is unfinished. */
+static void show_mark(Google__Bigtable__Admin__V2__Table *shown, const struct tab_mark *mark)
+{
+    for (size_t i = 0; i < shown->n_cluster_states && *mark->text; i++)
+        shown->cluster_states[i]->value->replication_state =
+            GOOGLE__BIGTABLE__ADMIN__V2__TABLE__CLUSTER_STATE__REPLICATION_STATE__INITIALIZING;
+}
 
 /* The clusters of a table's instance, when the view shows them. */
 static CH_WAITS struct base_status clusters_for(struct tab_admin *admin, int view,
@@ -140,7 +164,11 @@ static CH_WAITS struct base_status get_table(struct tab_admin *admin, const void
     size_t count = 0;
     BASE_TRY(tab_admin_table(admin, ch_bytes_of(request->name), &table));
     BASE_TRY(clusters_for(admin, view, ch_bytes_of(request->name), &clusters, &count));
+    struct tab_mark mark = { .text = "" };
+    if (count)
+        BASE_TRY(tab_marks_of(tab_admin_marking(admin), &table, 1, &mark));
     *reply = tab_table_reply(table, view, clusters, count, admin->arena);
+    show_mark(*reply, &mark);
     return BASE_STATUS_OK;
 }
 
@@ -160,6 +188,9 @@ static CH_WAITS struct base_status list_tables(struct tab_admin *admin, const vo
     BASE_TRY(tab_master_tables(admin->master, tab_list_prefix(parent, "tables", admin->arena),
                                admin->deadline, admin->arena, &tables, &count));
     BASE_TRY(clusters_for(admin, view, parent, &clusters, &cluster_count));
+    struct tab_mark *marks = BASE_NEW_ARRAY(admin->arena, struct tab_mark, count);
+    if (cluster_count)
+        BASE_TRY(tab_marks_of(tab_admin_marking(admin), tables, count, marks));
     Google__Bigtable__Admin__V2__ListTablesResponse *response =
         CH_MESSAGE(admin->arena, Google__Bigtable__Admin__V2__ListTablesResponse,
                    google__bigtable__admin__v2__list_tables_response);
@@ -173,6 +204,7 @@ static CH_WAITS struct base_status list_tables(struct tab_admin *admin, const vo
         }
         response->tables[response->n_tables++] =
             tab_table_reply(tables[i], view, clusters, cluster_count, admin->arena);
+        show_mark(response->tables[response->n_tables - 1], &marks[i]);
     }
     *reply = response;
     return BASE_STATUS_OK;
@@ -218,8 +250,12 @@ struct base_status tab_delete_table(struct tab_admin *admin, table_meta *known)
     struct base_bytes name = ch_bytes_of(known->name);
     struct tab_master *master = admin->master;
     table_meta *table;
+    struct tab_mark mark;
+    BASE_TRY(tab_marks_of(tab_admin_marking(admin), &known, 1, &mark));
     BASE_TRY(tab_master_change_table(master, name, mark_deleted, known, admin->deadline,
                                      admin->arena, &table));
+    if (*mark.text) /* older commands would take it for the mark of the next table */
+        base_status_drop(tab_mark_write(tab_admin_marking(admin), name, NULL, mark.version));
     base_status_drop(tab_master_tell_servers(master, table, admin->deadline));
     drop_tablets(master, table->id, admin->deadline, admin->arena);
     tab_master_poke(master);
@@ -450,6 +486,10 @@ void tab_register_table_admin(struct tab_master *master)
         { METHOD(CHECK_CONSISTENCY), check_consistency, false },
     };
 #undef METHOD
+    static const struct tab_admin_method own = {
+        STRATA__TABLET__V1__TABLETMASTER__CREATE_UNFINISHED_TABLE, create_unfinished, true
+    };
+    tab_admin_handle(master, &strata__tablet__v1__tabletmaster__service, &own, 1);
     const struct ch_service *service = &google__bigtable__admin__v2__bigtable_table_admin__service;
     ch_server_add_service(master->rpc, service);
     tab_admin_handle(master, service, methods, sizeof(methods) / sizeof(methods[0]));

@@ -1,5 +1,5 @@
-/* automated.c: a table's automated backup policy (backup.h). It makes an ordinary backup at once,
- * and then one a day. All clusters share their data, so one of them gets the backup. */
+/* automated.c: a table's automated backup policy (backup.h). It makes an ordinary backup as soon as
+ * the table is whole, and then one a day. All clusters share their data, so one of them gets it. */
 #include <inttypes.h>
 #include <time.h>
 
@@ -98,6 +98,10 @@ struct base_status tab_backup_begin_due(struct tab_admin *admin, struct base_byt
     struct base_status status = tab_admin_table(admin, name, &table);
     if (base_failed(status) || tab_backup_due_us(table) > now_us)
         return base_status_unless(status, BASE_NOT_FOUND);
+    struct tab_mark mark;
+    BASE_TRY(tab_marks_of(tab_admin_marking(admin), &table, 1, &mark));
+    if (*mark.text)
+        return BASE_STATUS_OK;
     status = begin(admin, table, now_us);
     if (status.code == BASE_RESOURCE_EXHAUSTED) {
         ch_event(admin->master->env, CH_LOG_WARN, "%.*s gets no automated backup: %s",

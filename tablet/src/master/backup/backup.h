@@ -10,7 +10,8 @@
  * directory.
  * 3. A directory is deleted when no record names it: as its own, or as the source of a copy or a
  *    restore. That one rule cleans up after deletion, expiry and every crash.
- * 4. A restored tablet serves only under names of its own for its files. */
+ * 4. A restored tablet serves only under names of its own for its files.
+ * 5. An unfinished table (tablet/mark.h) gets no backup. Its deletion's copy keeps the mark. */
 #ifndef TAB_BACKUP_H
 #define TAB_BACKUP_H
 

@@ -102,6 +102,9 @@ static CH_WAITS struct base_status make_copy(struct tab_admin *admin, table_meta
     struct ch_env *env = admin->master->env;
     tab_backup backup = STRATA__TABLET__V1__BACKUP_META__INIT;
     struct tab_resource record;
+    struct tab_mark mark; /* read before the rows, of which a restore may write more */
+    BASE_TRY(tab_marks_of(tab_admin_marking(admin), &table, 1, &mark));
+    backup.description = ch_data_str(mark.text);
     if (table->closed)
         BASE_TRY(tab_master_tell_servers(admin->master, table, admin->deadline));
     BASE_TRY(complete_tablets(admin, table));

@@ -203,6 +203,12 @@ struct base_status tab_backup_begin(struct tab_admin *admin, tab_backup *backup,
     BASE_TRY(tab_admin_table(admin, table, &backup->table));
     if (backup->table->creating || (backup->table->restore && backup->table->restore->source))
         return REFUSED("Table %.*s is still being created", BASE_FMT(table));
+    struct tab_mark mark;
+    BASE_TRY(tab_marks_of(tab_admin_marking(admin), &backup->table, 1, &mark));
+    if (*mark.text)
+        return REFUSED("Table %.*s is still being restored. Wait for that, or ask an administrator "
+                       "to resume or abandon the restore",
+                       BASE_FMT(table));
     BASE_TRY(tab_metadata_spans(admin->master->metadata, backup->table->id, (struct tab_span){ 0 },
                                 admin->deadline, admin->arena, &spans, &count));
     backup->tablets = count;
@@ -284,7 +290,9 @@ struct base_status tab_backup_restore(struct tab_admin *admin, const tab_backup 
     table->closed = false;
     BASE_TRY(tab_set_cluster(admin, table));
     tab_backup_worker_wake(admin->master);
-    BASE_TRY(tab_master_put_table(admin->master, table, admin->deadline));
+    struct base_bytes mark =
+        table->restore->undelete ? ch_bytes_of(backup->description) : BASE_BYTES_EMPTY;
+    BASE_TRY(tab_master_put_table(admin->master, table, mark, admin->deadline));
     *reply = tab_restore_operation(admin, table);
     return BASE_STATUS_OK;
 }

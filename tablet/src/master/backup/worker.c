@@ -36,6 +36,7 @@ struct round {
     struct tab_master *master;
     struct tab_resource *backups, *deleted;
     table_meta **tables;
+    struct tab_mark *marks; /* of each table */
     size_t backup_count, deleted_count, table_count;
     int64_t next_us; /* of the next round */
     bool failed, failed_before;
@@ -218,6 +219,9 @@ static CH_WAITS struct base_status read_and_expire(struct tab_admin *admin, void
         round->next_us = MIN(round->next_us, look_us);
     BASE_TRY(tab_master_tables(admin->master, "", admin->deadline, admin->arena, &round->tables,
                                &round->table_count));
+    round->marks = BASE_NEW_ARRAY(admin->arena, struct tab_mark, round->table_count);
+    BASE_TRY(
+        tab_marks_of(tab_admin_marking(admin), round->tables, round->table_count, round->marks));
     return tab_master_check(admin->master); /* so no other master has changed them meanwhile */
 }
 
@@ -303,6 +307,8 @@ static CH_WAITS void run_round(struct round *round)
                 run_job(round, backup->shown->name, make, &round->backups[i]);
         }
         for (size_t i = 0; i < round->table_count; i++) {
+            if (*round->marks[i].text) /* the mark's deletion wakes the worker */
+                continue;
             int64_t due_us = tab_backup_due_us(round->tables[i]);
             round->next_us = MIN(round->next_us, due_us);
             if (due_us <= ch_expiry_us(round->master->env))
