@@ -16,7 +16,6 @@
 #include "resources.h"
 #include "rows.h"
 #include "store/lease.h"
-#include "unfinished.h"
 #include "work.h"
 
 enum { CALL_S = 60 };
@@ -32,7 +31,8 @@ struct pieces {
     struct piece *all;
     size_t count, cap;
     uint64_t rows, bytes;
-    bool deleted; /* somebody deleted the table while the backup ran */
+    uint64_t table; /* the id of the table that is read; 0: not known yet */
+    bool deleted;   /* somebody deleted the table while the backup ran */
     bool left_out;
     struct bak__gaps gaps; /* known once a read has met one */
 };
@@ -198,47 +198,62 @@ static CH_WAITS struct base_status read_rows(struct span *span, const bak_part *
             c->pieces[span->part].gaps.count = 0;
         status = read_around_gaps(span, part);
     }
-    if (status.code == BASE_NOT_FOUND && part->table) {
-        bool deleted = false;
-        base_status_drop(bak__table_is_free(c->work.env, c->cell, part, &deleted));
-        c->pieces[span->part].deleted |= deleted;
-        if (deleted)
-            base_status_free(&status);
-    }
     return status;
 }
 
-static CH_WAITS struct base_status check_finished(struct creating *c, const bak_part *part)
+/* Rows are read by the table's name. They are of one whole table if it had no mark before the
+ * first read, and has the same id after the last. The listed schema may be an earlier table's. */
+static CH_WAITS struct base_status check_table(struct creating *c, bak_part *part,
+                                               struct pieces *pieces)
 {
-    struct base_bytes name = ch_bytes_of(part->name);
+    struct tab_mark mark;
+    BASE_TRY(tab_mark_read(bak__marking(c->work.env, c->cell, &c->work.run.arena),
+                           ch_bytes_of(part->name), &mark));
+    pieces->deleted |= !mark.table;
+    if (pieces->deleted)
+        return BASE_STATUS_OK;
+    if (*mark.text)
+        return qry_unfinished("it", mark.text);
+    if (pieces->table)
+        return pieces->table == mark.table
+                   ? BASE_STATUS_OK
+                   : base_status_make(BASE_FAILED_PRECONDITION,
+                                      "it was deleted and created again during the backup");
+    pieces->table = mark.table;
+    return bak__table_describe(c->work.env, c->cell, part, c->contents.arena);
+}
+
+static CH_WAITS struct base_status check_database(struct creating *c, const bak_part *part)
+{
     struct base_arena *arena = &c->work.run.arena;
-    const char *mark;
-    if (!part->table)
-        return qry_database_ask((struct qry_database){ c->work.env, c->cell->txn,
-                                                       bak_database(arena, name),
-                                                       ch_in(c->work.env, CALL_S * CH_S), arena },
-                                QRY_DO_COPY, part->timestamp, NULL);
-    BASE_TRY(bak__table_mark_read(c->work.env, c->cell, name, arena, &mark));
-    return *mark ? qry_unfinished("it", mark) : BASE_STATUS_OK;
+    return qry_database_ask((struct qry_database){ c->work.env, c->cell->txn,
+                                                   bak_database(arena, ch_bytes_of(part->name)),
+                                                   ch_in(c->work.env, CALL_S * CH_S), arena },
+                            QRY_DO_COPY, part->timestamp, NULL);
 }
 
 static CH_WAITS void read_span(struct span *span)
 {
     struct creating *c = span->creating;
-    const bak_part *part = c->contents.parts[span->part];
+    bak_part *part = c->contents.parts[span->part];
     struct pieces *pieces = &c->pieces[span->part];
-    struct base_status status = check_finished(c, part);
+    struct base_status status =
+        part->table ? check_table(c, part, pieces) : check_database(c, part);
     bool unfinished = status.code == BASE_FAILED_PRECONDITION;
-    if (!base_failed(status))
+    if (!base_failed(status) && !pieces->deleted)
         status = read_rows(span, part);
     if (status.code == BASE_DATA_LOSS) {
         bak__note_gap(&c->contents, part,
                       (struct txn_range){ base_buf_bytes(&span->at), base_buf_bytes(&span->end) });
         base_status_free(&status);
     }
-    if (!base_failed(status) && part->table) { /* a restore may have replaced it meanwhile */
-        status = check_finished(c, part);
-        unfinished = status.code == BASE_FAILED_PRECONDITION;
+    if (part->table && (!base_failed(status) || status.code == BASE_NOT_FOUND)) {
+        struct base_status after = check_table(c, part, pieces);
+        unfinished = after.code == BASE_FAILED_PRECONDITION;
+        if (base_failed(after) || pieces->deleted) {
+            base_status_free(&status);
+            status = after;
+        }
     }
     if (unfinished || bak__is_unavailable(&status)) {
         if (!pieces->left_out)

@@ -7,6 +7,7 @@
 #include "work.h"
 #include "google/bigtable/admin/v2/bigtable_table_admin.strata.h"
 #include "rows.h"
+#include "strata/tablet/v1/tablet.strata.h"
 #include "tablet/writer.h"
 
 #define ADMIN_METHOD(NAME)                                       \
@@ -303,27 +304,70 @@ struct base_status bak__tables_find(struct ch_env *env, const struct bak_cell *c
     return BASE_STATUS_OK;
 }
 
-/* ---- before a restore ---- */
+struct tab_marking bak__marking(struct ch_env *env, const struct bak_cell *cell,
+                                struct base_arena *arena)
+{
+    return (struct tab_marking){ env, cell->naming, cell->name, ch_in(env, PAGE_S * CH_S), arena };
+}
+
+struct base_status bak__table_describe(struct ch_env *env, const struct bak_cell *cell,
+                                       bak_part *part, struct base_arena *arena)
+{
+    Google__Bigtable__Admin__V2__GetTableRequest request =
+        GOOGLE__BIGTABLE__ADMIN__V2__GET_TABLE_REQUEST__INIT;
+    bt_table *schema;
+    request.name = part->name;
+    BASE_TRY(call_admin(env, cell, ADMIN_METHOD(GET_TABLE), &request, arena, &schema));
+    part->table = schema;
+    return BASE_STATUS_OK;
+}
+
+/* ---- for a restore ---- */
 
 struct base_status bak__table_is_free(struct ch_env *env, const struct bak_cell *cell,
                                       const bak_part *part, bool *free)
 {
     struct base_arena arena = { 0 };
-    Google__Bigtable__Admin__V2__GetTableRequest request =
-        GOOGLE__BIGTABLE__ADMIN__V2__GET_TABLE_REQUEST__INIT;
-    void *reply;
-    request.name = part->name;
-    request.view = GOOGLE__BIGTABLE__ADMIN__V2__TABLE__VIEW__NAME_ONLY;
-    struct base_status status =
-        call_admin(env, cell, ADMIN_METHOD(GET_TABLE), &request, &arena, &reply);
+    bak_part present = *part;
+    struct base_status status = bak__table_describe(env, cell, &present, &arena);
     *free = status.code == BASE_NOT_FOUND;
     base_arena_free(&arena);
     return base_status_unless(status, BASE_NOT_FOUND);
 }
 
-struct base_status bak__table_make(struct ch_env *env, const struct bak_cell *cell,
-                                   const bak_part *part)
+struct base_status bak__table_add_policy(struct ch_env *env, const struct bak_cell *cell,
+                                         const bak_part *part, struct base_arena *arena)
 {
+    Google__Bigtable__Admin__V2__UpdateTableRequest request =
+        GOOGLE__BIGTABLE__ADMIN__V2__UPDATE_TABLE_REQUEST__INIT;
+    Google__Protobuf__FieldMask mask = GOOGLE__PROTOBUF__FIELD_MASK__INIT;
+    ProtobufCBinaryData path = ch_data_str("automated_backup_policy");
+    bt_table wanted = GOOGLE__BIGTABLE__ADMIN__V2__TABLE__INIT;
+    bak_part present = *part;
+    void *reply;
+    if (!part->table->automated_backup_config_case)
+        return BASE_STATUS_OK;
+    BASE_TRY(bak__table_describe(env, cell, &present, arena));
+    if (present.table->automated_backup_config_case)
+        return BASE_STATUS_OK;
+    wanted.name = part->name;
+    wanted.automated_backup_config_case = part->table->automated_backup_config_case;
+    wanted.automated_backup_policy = part->table->automated_backup_policy;
+    mask.paths = &path;
+    mask.n_paths = 1;
+    request.table = &wanted;
+    request.update_mask = &mask;
+    return call_admin(env, cell, ADMIN_METHOD(UPDATE_TABLE), &request, arena, &reply);
+}
+
+struct base_status bak__table_make(struct ch_env *env, const struct bak_cell *cell,
+                                   const bak_part *part, const char *mark)
+{
+    const struct ch_method *create_unfinished =
+        &strata__tablet__v1__tabletmaster__service
+             .methods[STRATA__TABLET__V1__TABLETMASTER__CREATE_UNFINISHED_TABLE];
+    Strata__Tablet__V1__CreateUnfinishedTableRequest marked =
+        STRATA__TABLET__V1__CREATE_UNFINISHED_TABLE_REQUEST__INIT;
     struct base_arena arena = { 0 };
     Google__Bigtable__Admin__V2__CreateTableRequest request =
         GOOGLE__BIGTABLE__ADMIN__V2__CREATE_TABLE_REQUEST__INIT;
@@ -336,12 +380,18 @@ struct base_status bak__table_make(struct ch_env *env, const struct bak_cell *ce
             !tab_is_aggregate(schema.column_families[i]->value))
             schema.column_families[i]->value->value_type = NULL;
     schema.name = (ProtobufCBinaryData){ 0 };
-    request.parent = ch_data_of(base_bytes(name, (size_t)(id - name) - strlen("/tables/")));
-    request.table_id = ch_data_str(id);
-    request.table = &schema;
+    marked.parent = request.parent =
+        ch_data_of(base_bytes(name, (size_t)(id - name) - strlen("/tables/")));
+    marked.table_id = request.table_id = ch_data_str(id);
+    marked.table = request.table = &schema;
+    if (mark)
+        marked.mark = ch_data_str(mark);
+    else
+        schema.automated_backup_config_case = 0;
     struct base_status status =
-        call_admin(env, cell, ADMIN_METHOD(CREATE_TABLE), &request, &arena, &reply);
-    if (status.code == BASE_ALREADY_EXISTS) /* of a restore that is resumed */
+        mark ? call_admin(env, cell, create_unfinished, &marked, &arena, &reply)
+             : call_admin(env, cell, ADMIN_METHOD(CREATE_TABLE), &request, &arena, &reply);
+    if (status.code == BASE_ALREADY_EXISTS) /* its mark says whose it is */
         base_status_free(&status);
     base_arena_free(&arena);
     return status;

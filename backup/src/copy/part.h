@@ -4,6 +4,7 @@
 #define BACKUP_PART_H
 
 #include "store/store.h"
+#include "tablet/mark.h"
 
 /* Called for each row in the order of keys. False ends the read. May wait. */
 typedef bool bak__row_fn(void *self, struct base_bytes key, struct base_bytes value);
@@ -23,12 +24,25 @@ struct base_status bak__tables_find(struct ch_env *env, const struct bak_cell *c
                                     struct base_arena *arena, bak_part ***parts,
                                     size_t *count) CH_WAITS BASE_MUST_CHECK;
 
+/* For one step that reads or writes a table's mark. */
+struct tab_marking bak__marking(struct ch_env *env, const struct bak_cell *cell,
+                                struct base_arena *arena);
+/* Sets part->table to the table's present schema, in `arena`. */
+struct base_status bak__table_describe(struct ch_env *env, const struct bak_cell *cell,
+                                       bak_part *part,
+                                       struct base_arena *arena) CH_WAITS BASE_MUST_CHECK;
 /* Whether there is no such table. */
 struct base_status bak__table_is_free(struct ch_env *env, const struct bak_cell *cell,
                                       const bak_part *part, bool *free) CH_WAITS BASE_MUST_CHECK;
-/* Makes the table, unless it is there. The name has passed bak_part_check. */
+/* Makes the table with this mark, unless it is there. The name has passed bak_part_check.
+ * UNIMPLEMENTED: a server knows no marks. With a NULL `mark` the table gets no automated backup
+ * policy, because such a server would back it up at once. */
 struct base_status bak__table_make(struct ch_env *env, const struct bak_cell *cell,
-                                   const bak_part *part) CH_WAITS BASE_MUST_CHECK;
+                                   const bak_part *part, const char *mark) CH_WAITS BASE_MUST_CHECK;
+/* Gives the table the part's automated backup policy, unless it has one. */
+struct base_status bak__table_add_policy(struct ch_env *env, const struct bak_cell *cell,
+                                         const bak_part *part,
+                                         struct base_arena *arena) CH_WAITS BASE_MUST_CHECK;
 /* Writes the rows of a chunk, the last one after all others. DATA_LOSS: a value does not decode. */
 struct base_status bak__table_write(struct ch_env *env, const struct bak_cell *cell,
                                     const bak_part *part, const struct txn_row *rows, size_t count,

@@ -1,17 +1,14 @@
 /* restore.c: reads a backup's chunks, to write them into a cell, or only to see that they are
  * whole. Each chunk is a page of the run, and any order is good. A database's pages go to a fill
- * (queryapi/fill.h). A table has a mark too, which is checked before each of its pages. */
-#include <inttypes.h>
-
+ * (queryapi/fill.h). A table's go to table_fill.h. */
 #include "part.h"
 #include "queryapi/fill.h"
 #include "resources.h"
 #include "rows.h"
-#include "tablet/locality.h"
-#include "unfinished.h"
+#include "table_fill.h"
 #include "work.h"
 
-enum { CLONE_WORKERS = 2, CALL_S = 60 };
+enum { CLONE_WORKERS = 2 };
 
 struct reading {
     struct bak__work work;
@@ -22,7 +19,8 @@ struct reading {
     const struct bak_cell *cell;
     const struct bak_restore *restore;
     struct qry_work what;
-    struct qry_fill *fills; /* of each part that is a database */
+    struct qry_fill *fills;         /* of each part that is a database */
+    struct bak__table_fill *tables; /* of each other part */
 };
 
 static enum qry_action action_of(const struct bak_restore *restore)
@@ -47,80 +45,7 @@ static void work_init(struct bak__work *work, struct ch_env *env, const struct b
 {
     bak__work_init(work, env, cell, &restore->options, kind);
     if (!restore->replace)
-        work->run.marks = base_arena_printf(&work->run.arena, BAK__MARKS, cell->name);
-}
-
-/* ---- tables ---- */
-
-/* A mark outlives its table. So it names the table's id as soon as there is one, and does not pass
- * for the mark of a table that a client has created since. */
-struct table_state {
-    uint64_t id;
-    const char *mark, *own; /* `own`: the mark if this run is the owner */
-    struct qry_work work;
-};
-
-static CH_WAITS struct base_status table_read(struct reading *r, const bak_part *part,
-                                              struct base_arena *arena, struct table_state *table)
-{
-    struct base_bytes name = ch_bytes_of(part->name);
-    BASE_TRY(tab_table_id_read(r->work.env, r->cell->naming, r->cell->name, name,
-                               ch_in(r->work.env, CALL_S * CH_S), &table->id));
-    table->work = r->what;
-    if (table->id)
-        table->work.what =
-            base_arena_printf(arena, "%s into table %" PRIu64, r->what.what, table->id);
-    table->own = qry_mark_of(arena, table->work, r->work.run.id);
-    return bak__table_mark_read(r->work.env, r->cell, name, arena, &table->mark);
-}
-
-/* ALREADY_EXISTS: the table is not this restore's. */
-static CH_WAITS struct base_status table_begin(struct reading *r, const bak_part *part)
-{
-    struct base_arena *arena = &r->work.run.arena;
-    struct base_bytes name = ch_bytes_of(part->name);
-    struct table_state table;
-    BASE_TRY(table_read(r, part, arena, &table));
-    if (!table.id) {
-        BASE_TRY(bak__table_mark(r->work.env, r->cell, name, table.own));
-        BASE_TRY(bak__table_make(r->work.env, r->cell, part));
-        BASE_TRY(table_read(r, part, arena, &table));
-    } else if (!r->restore->resume || !(qry_mark_is_of(arena, table.mark, table.work) ||
-                                        qry_mark_is_of(arena, table.mark, r->what))) {
-        return base_status_make(BASE_ALREADY_EXISTS, "%.*s is there already", BASE_FMT(name));
-    }
-    return bak__table_mark(r->work.env, r->cell, name, table.own);
-}
-
-static CH_WAITS struct base_status table_owner_check(struct reading *r, const bak_part *part,
-                                                     struct base_arena *arena)
-{
-    struct table_state table;
-    BASE_TRY(table_read(r, part, arena, &table));
-    return strcmp(table.mark, table.own) == 0
-               ? BASE_STATUS_OK
-               : base_status_make(BASE_NOT_FOUND, "it was deleted meanwhile, or its restore was "
-                                                  "abandoned, or resumed elsewhere");
-}
-
-static CH_WAITS struct base_status table_write(struct reading *r, const bak_part *part,
-                                               struct qry_page *page)
-{
-    bool there = false;
-    if (r->restore->resume)
-        BASE_TRY(bak__table_has(r->work.env, r->cell, part, page->items, page->count, &there));
-    if (there)
-        return BASE_STATUS_OK;
-    BASE_TRY(table_owner_check(r, part, &page->arena));
-    r->work.run.new_pages++;
-    return bak__table_write(r->work.env, r->cell, part, page->items, page->count, &page->arena);
-}
-
-static CH_WAITS struct base_status table_finish(struct reading *r, const bak_part *part)
-{
-    BASE_TRY(table_owner_check(r, part, &r->work.run.arena));
-    return base_status_unless(bak__table_mark(r->work.env, r->cell, ch_bytes_of(part->name), NULL),
-                              BASE_NOT_FOUND);
+        work->run.marks = base_arena_printf(&work->run.arena, TAB_MARKS, cell->name);
 }
 
 /* ---- chunks ---- */
@@ -157,7 +82,7 @@ static CH_WAITS struct base_status rows_take(struct reading *r, size_t index,
     for (size_t i = 0; i < page->count; i++)
         bak__row_take(&bytes, &rows[i].key, &rows[i].value);
     if (r->parts[index]->table)
-        return r->cell ? table_write(r, r->parts[index], page) : BASE_STATUS_OK;
+        return r->cell ? bak__table_page(&r->tables[index], page) : BASE_STATUS_OK;
     BASE_TRY(qry_fill_page_check(page));
     return r->cell ? qry_fill_page(&r->fills[index], page) : BASE_STATUS_OK;
 }
@@ -294,11 +219,15 @@ static CH_WAITS struct base_status all_begin(struct reading *r)
 {
     size_t all = r->count;
     r->count = 0;
+    r->tables = BASE_NEW_ARRAY(&r->work.run.arena, struct bak__table_fill, all);
     for (size_t i = 0; i < all; i++) {
         const bak_part *part = r->parts[r->count] = r->parts[i];
+        struct bak__table_fill *table = &r->tables[r->count];
         struct qry_fill *fill = &r->fills[r->count++];
+        *table =
+            (struct bak__table_fill){ &r->work.run, r->cell, part, r->what, r->restore->resume };
         *fill = r->fills[i];
-        struct base_status status = part->table ? table_begin(r, part) : qry_fill_begin(fill);
+        struct base_status status = part->table ? bak__table_begin(table) : qry_fill_begin(fill);
         if (status.code != BASE_ALREADY_EXISTS || !r->restore->resume) {
             BASE_TRY(status);
             continue;
@@ -323,10 +252,15 @@ static CH_WAITS struct base_status restore_all(struct reading *r, const bak_mani
     size_t wanted = r->count;
     BASE_TRY(all_begin(r));
     /* These come before the rows, which then go to their locality groups. */
-    BASE_TRY(bak__resources_write(r->work.env, r->cell, r->restore, manifest, r->parts, r->count));
+    struct base_status status;
+    do
+        status =
+            bak__resources_write(r->work.env, r->cell, r->restore, manifest, r->parts, r->count);
+    while (qry_run_retries(&r->work.run, &status, true));
+    BASE_TRY(status);
     BASE_TRY(read_parts(r));
     for (size_t i = 0; i < r->count; i++)
-        BASE_TRY(base_status_wrap(r->parts[i]->table ? table_finish(r, r->parts[i])
+        BASE_TRY(base_status_wrap(r->parts[i]->table ? bak__table_finish(&r->tables[i])
                                                      : qry_fill_finish(&r->fills[i]),
                                   "%.*s", BASE_FMT(ch_bytes_of(r->parts[i]->name))));
     for (size_t i = 0; i < r->count && r->count < wanted; i++)
