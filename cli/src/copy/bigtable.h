@@ -16,6 +16,7 @@ struct copy_table {
 
 /* ---- bigtable_schema.c ---- */
 struct base_status copy_bigtable_survey(struct copy *copy) CH_WAITS BASE_MUST_CHECK;
+struct base_status copy_bigtable_source_check(struct copy *copy) CH_WAITS BASE_MUST_CHECK;
 struct base_status copy_bigtable_schema(struct copy *copy) CH_WAITS BASE_MUST_CHECK;
 
 /* "projects/P/instances/I", in the pass's arena. */

@@ -120,8 +120,61 @@ static CH_WAITS void table_note(struct copy *copy, const struct copy_set *set)
         copy_note(copy, "%s is copied without its %s", set->label, lost[i]);
         copy_omit(copy, base_arena_printf(&copy->pass, "the %s of %s", lost[i], set->label), NULL);
     }
+    if (table->target && table->target->automated_backup_config_case)
+        copy_note(copy, "the target's automated backups of %s lack rows until the copy is complete",
+                  set->label);
     if (!set->changes_kept)
         copy_note(copy, "%s has no change stream, so catching up reads all of it", set->label);
+}
+
+/* One new cluster may be INITIALIZING while the others have all rows. */
+static struct base_status whole_check(struct copy_set *set, const PB(Table) * table)
+{
+    bool whole = !table || !table->n_cluster_states;
+
+    for (size_t i = 0; !whole && i < table->n_cluster_states; i++)
+        whole = !table->cluster_states[i]->value ||
+                table->cluster_states[i]->value->replication_state !=
+                    NAME(TABLE__CLUSTER_STATE__REPLICATION_STATE__INITIALIZING);
+    if (whole)
+        return BASE_STATUS_OK;
+    copy_set_clear(set); /* The ranges that are done may lack rows. */
+    set->since_us = 0;
+    return base_status_make(
+        BASE_FAILED_PRECONDITION,
+        "the source is still restoring the table %s; wait for that, or choose others with --tables",
+        set->label);
+}
+
+/* Only Strata marks tables. Google is not asked again, to spare its quota. */
+struct base_status copy_bigtable_source_check(struct copy *copy)
+{
+    struct listing source = { 0 };
+    struct base_status status = BASE_STATUS_OK;
+
+    if (copy->source.is_google)
+        return status;
+    if (!copy->name_count)
+        BASE_TRY(tables_list(copy, &copy->source, &source));
+    for (struct copy_set *set = copy->sets; set; set = set->hh.next) {
+        const struct copy_table *table = set->schema;
+        struct listed named = { set->name };
+        PB(Table) * now;
+
+        if (!set->listed || !table->source->n_cluster_states)
+            continue;
+        struct base_status one = table_get(
+            copy, &copy->source, copy->name_count ? &named : listed_find(&source, set->name),
+            table->name, &now);
+
+        if (!base_failed(one))
+            one = whole_check(set, now);
+        if (base_failed(status)) /* It goes on, because each unfinished set must be cleared. */
+            base_status_free(&one);
+        else
+            status = one;
+    }
+    return status;
 }
 
 /* `target` is NULL if the target is known to lack the table. */
@@ -147,7 +200,7 @@ static CH_WAITS struct base_status table_survey(struct copy *copy, const struct 
     }
     if (!copy->surveyed)
         table_note(copy, set);
-    return BASE_STATUS_OK;
+    return copy_obstacle(copy, whole_check(set, table->source));
 }
 
 /* The public API does not tell Strata's limit. */

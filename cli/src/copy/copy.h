@@ -87,6 +87,8 @@ struct copy_api {
     bool changes_have_deletions;
     /* Lists the sets, and names what does not carry over. It changes nothing. */
     struct base_status (*survey)(struct copy *copy) CH_WAITS_SLOT;
+    /* After a pass: fails if a restore has begun to fill a set of the source. It may be NULL. */
+    struct base_status (*source_check)(struct copy *copy) CH_WAITS_SLOT;
     /* Offers copy_schema_step each change that the target's schema needs. */
     struct base_status (*schema)(struct copy *copy) CH_WAITS_SLOT;
     /* For --check: asks the target whether it would take writes, and changes nothing. */

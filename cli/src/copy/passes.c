@@ -226,6 +226,8 @@ static CH_WAITS struct base_status sets_compare(struct copy *copy)
         BASE_TRY(copy_state_save(copy));
     struct base_status status = crew_run(copy, false);
 
+    if (saves && !base_failed(status) && copy->api->source_check)
+        status = copy->api->source_check(copy);
     if (saves && base_failed(status))
         base_status_drop(copy_state_save(copy));
     return status;

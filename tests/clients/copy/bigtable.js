@@ -1,7 +1,7 @@
 // `strata copy bigtable` must leave the target equal to the source, also after kills, under a writer and across splits. It must never add to an
 // aggregate twice. The source is a local cluster, and the target a secured one.
 const { assert, check, range } = require('../check');
-const { copier, differences, instanceOf, killAfterSaves, mutate, setCell, tableOf, writer } = require('./sides');
+const { copier, differences, dir, instanceOf, killAfterSaves, mutate, program, setCell, start, tableOf, writer } = require('./sides');
 
 const SUM = { valueType: { aggregateType: { inputType: { int64Type: { encoding: { bigEndianBytes: {} } } }, sum: {} } } };
 const SKETCH = { valueType: { aggregateType: { inputType: { int64Type: { encoding: { bigEndianBytes: {} } } }, hllppUniqueCount: {} } } };
@@ -81,7 +81,30 @@ async function catchingUp(from, to) {
   });
 }
 
+async function unfinishedSource(from, to) {
+  const copy = copier('bigtable', from, to, 'back'), name = tableOf('back', 'orders'), restore = ['backup', 'restore', `${dir}/vault`, '--table', name];
+  await from.call('CreateTable', { parent: instanceOf('back'), tableId: 'orders', table: { columnFamilies: { cf: {} } } });
+  await mutate(from, name, range(300).map(i => [rowKey(i), setCell('cf', 'a', 'b')]));
+  await from.strata('backup', 'create', `${dir}/vault`, '--table', name);
+  await check('a table is not copied while a restore fills it, even if the copy began first', async () => {
+    const first = copy.begin('--rate', '100');
+    await first.says(/copying the table/);
+    first.child.kill('SIGSTOP');
+    await from.call('DeleteTable', { name });
+    const slow = start([program, ...restore, '--rate', '1', '--dir', from.home]);
+    while (!(await from.call('ListTables', { parent: instanceOf('back') })).tables) assert.strictEqual(slow.child.exitCode, null, slow.log);
+    slow.child.kill('SIGKILL');
+    first.child.kill('SIGCONT');
+    assert.strictEqual(await first.ended, 1, first.log);
+    for (const flags of [[], ['--check'], ['--verify', '--tables', 'orders']]) assert.match(await copy.run(1, ...flags), /still restoring the table orders/);
+    await from.strata(...restore, '--resume');
+    await copy.run(0);
+    assert.match(await copy.run(0, '--verify'), /equal: 300 rows/);
+  });
+}
+
 module.exports = async (from, to) => {
   await schemaAndCells(from, to);
   await catchingUp(from, to);
+  await unfinishedSource(from, to);
 };
