@@ -11,6 +11,8 @@
 
 #include "avro.h"
 #include "console/cell.h"
+#include "queryapi/database.h"
+#include "tablet/mark.h"
 
 #define INVALID(...) base_status_make(BASE_INVALID_ARGUMENT, __VA_ARGS__)
 
@@ -110,6 +112,22 @@ static CH_WAITS struct base_status read_all(struct exporting *e, struct cli *cli
     return e->status;
 }
 
+/* *id is 0 before the rows are read, and must be the same afterwards. */
+static CH_WAITS struct base_status whole_check(struct cli *cli, ProtobufCBinaryData table,
+                                               uint64_t *id)
+{
+    const char *name = base_bytes_cstr(&cli->arena, ch_bytes_of(table));
+    struct tab_marking marking = { cli->env, cli_observed(cli)->naming, cli->cell.cell,
+                                   ch_in(cli->env, STREAM_S * CH_S), &cli->arena };
+    struct tab_mark mark;
+
+    BASE_TRY(tab_mark_read(marking, ch_bytes_of(table), &mark));
+    if (!mark.table || (*id && *id != mark.table))
+        return base_status_make(BASE_NOT_FOUND, "%s was deleted during the export", name);
+    *id = mark.table;
+    return *mark.text ? qry_unfinished(name, mark.text) : BASE_STATUS_OK;
+}
+
 /* The file is whole, or it is as it was. */
 struct base_status cli_table_export(struct cli *cli, const tab_table_schema *table,
                                     const char *path)
@@ -118,11 +136,13 @@ struct base_status cli_table_export(struct cli *cli, const tab_table_schema *tab
     const char *unfinished = base_arena_printf(&cli->arena, "%s.unfinished", path);
     uint64_t sync[2] = { ch_random(cli->env), ch_random(cli->env) };
     struct stat there = { .st_mode = S_IFREG };
+    uint64_t id = 0;
 
     if (stat(path, &there) != 0 && errno != ENOENT)
         return base_status_errno(errno, path);
     if (strstr(path, "://") || !*path || strcmp(path, "-") == 0 || !S_ISREG(there.st_mode))
         return INVALID("\"%s\" is not a local file; name one such as rows.avro", path);
+    BASE_TRY(whole_check(cli, table->name, &id));
     BASE_TRY(ch_file_open(cli->env, unfinished, CH_FILE_WRITE | CH_FILE_CREATE | CH_FILE_TRUNCATE,
                           &e.file));
     memcpy(e.avro.sync, sync, sizeof(sync));
@@ -130,6 +150,8 @@ struct base_status cli_table_export(struct cli *cli, const tab_table_schema *tab
     struct base_status status = read_all(&e, cli, table->name);
 
     cli_avro_end(&e.avro);
+    if (!base_failed(status))
+        status = whole_check(cli, table->name, &id);
     if (!base_failed(status))
         status = write_out(&e, true);
     ch_file_close(e.file);

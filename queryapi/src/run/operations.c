@@ -231,6 +231,31 @@ struct base_status qry_operations_list(struct qry_cluster cluster, const char *i
 
 /* ---- cancelling ---- */
 
+/* A restore deletes a table's mark only by compare-and-set, so it cannot make that table whole. */
+static CH_WAITS struct base_status tables_fence(struct qry_cluster cluster, const char *marks,
+                                                const char *id, ch_time deadline,
+                                                struct base_arena *arena)
+{
+    for (bool again = *marks; again;) {
+        struct ch_name_entry *all;
+        size_t count;
+        again = false;
+        BASE_TRY(ch_name_list(cluster.naming, marks, deadline, arena, &all, &count));
+        for (size_t i = 0; i < count; i++) {
+            const char *mark = base_bytes_cstr(arena, all[i].value), *owner = strrchr(mark, ' ');
+            if (!owner || strcmp(owner + 1, id) != 0)
+                continue;
+            mark = base_arena_printf(arena, "%s, which was cancelled,", mark);
+            struct base_status status =
+                ch_name_set(cluster.naming, all[i].path, base_bytes_str(mark),
+                            (int64_t)all[i].version, false, deadline, NULL);
+            again |= base_failed(status);
+            BASE_TRY(base_status_unless(status, BASE_FAILED_PRECONDITION));
+        }
+    }
+    return BASE_STATUS_OK;
+}
+
 /* A fill looks for the request after it has become the owner. So either it finds the request, or
  * the fence finds the fill. */
 static CH_WAITS struct base_status cancel(struct qry_cluster cluster, const qry_record *record,
@@ -248,6 +273,8 @@ static CH_WAITS struct base_status cancel(struct qry_cluster cluster, const qry_
         struct qry_database d = database_of(cluster, record->databases[i], deadline, arena);
         BASE_TRY(has_fence ? qry_fence_delete(d, id) : qry_database_fence(d, id));
     }
+    BASE_TRY(tables_fence(cluster, base_bytes_cstr(arena, ch_bytes_of(record->marks)), id, deadline,
+                          arena));
     request.value = BASE_BYTES_EMPTY;
     return qry_database_write(operations, commit, &request, 1);
 }

@@ -97,6 +97,7 @@ async function unfinishedSource(from, to) {
     first.child.kill('SIGCONT');
     assert.strictEqual(await first.ended, 1, first.log);
     for (const flags of [[], ['--check'], ['--verify', '--tables', 'orders']]) assert.match(await copy.run(1, ...flags), /still restoring the table orders/);
+    await assert.rejects(from.strata('table', 'export', name, `${dir}/orders.avro`), /has not finished writing/);
     await from.strata(...restore, '--resume');
     await copy.run(0);
     assert.match(await copy.run(0, '--verify'), /equal: 300 rows/);

@@ -9,7 +9,6 @@
 #include "chassis/trouble.h"
 #include "client/shards.h"
 #include "copy/part.h"
-#include "copy/unfinished.h"
 #include "google/bigtable/admin/v2/bigtable_table_admin.strata.h"
 #include "memory/database.h"
 #include "store/lease.h"
