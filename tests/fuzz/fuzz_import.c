@@ -67,6 +67,12 @@ int cli_transfer_close(struct cli_transfer *t, struct base_status status, const 
     return (int)base_status_drop(qry_run_end(&t->run, status));
 }
 
+bool cli_db_retries(struct cli_db *db, struct qry_run *run, struct base_status *status,
+                    bool repeatable)
+{
+    return false;
+}
+
 struct base_status cli_db_commit(struct cli_db *db, qry_mutation **mutations, size_t count)
 {
     struct base_arena arena = { 0 };

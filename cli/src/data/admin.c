@@ -170,12 +170,17 @@ static CH_WAITS struct base_status deletion_follow(struct cli_db *db,
         cli_progress_update(&bar, (double)deleted, 0, NULL);
         if (ch_sleep_until(db->cli->env, ch_in(db->cli->env, POLL_MS * CH_MS)) == CH_CANCELLED)
             return base_status_make(BASE_CANCELLED, "the deletion goes on in the server");
-        BASE_TRY(base_status_wrap(
-            cli_db_call(db,
-                        &google__longrunning__operations__service
-                             .methods[GOOGLE__LONGRUNNING__OPERATIONS__GET_OPERATION],
-                        &request, &operation),
-            "the deletion may be unfinished (see strata operations)"));
+        struct qry_run polling = { { db->cli->env } };
+        struct base_status status;
+
+        do
+            status = cli_db_call(db,
+                                 &google__longrunning__operations__service
+                                      .methods[GOOGLE__LONGRUNNING__OPERATIONS__GET_OPERATION],
+                                 &request, &operation);
+        while (cli_db_retries(db, &polling, &status, true));
+        BASE_TRY(
+            base_status_wrap(status, "the deletion may be unfinished (see strata operations)"));
     }
     bool failed = operation->result_case == GOOGLE__LONGRUNNING__OPERATION__RESULT_ERROR;
     /* A queryserver that has died could not record its last steps. */

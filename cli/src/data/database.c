@@ -59,13 +59,15 @@ struct base_status cli_db_connect(struct cli_db *db)
     const char *address;
 
     BASE_TRY(door_find(db->cli, &address));
-    db->client = ch_client_new(db->cli->env, address, NULL);
+    if (!db->clients)
+        db->clients = ch_client_cache_new(db->cli->env, NULL);
+    db->client = ch_client_cache_get(db->clients, base_bytes_str(address));
     return BASE_STATUS_OK;
 }
 
 void cli_db_disconnect(struct cli_db *db)
 {
-    ch_client_free(db->client);
+    ch_client_cache_free(db->clients);
     base_arena_free(&db->page);
 }
 
@@ -98,6 +100,15 @@ struct base_status cli_db_call(struct cli_db *db, const struct ch_method *method
     base_arena_free(&db->page);
     db->page = page;
     return console_plainly(status);
+}
+
+bool cli_db_retries(struct cli_db *db, struct qry_run *run, struct base_status *status,
+                    bool repeatable)
+{
+    if (!qry_run_retries(run, status, repeatable))
+        return false;
+    base_status_drop(cli_db_connect(db));
+    return true;
 }
 
 struct base_status cli_db_commit(struct cli_db *db, qry_mutation **mutations, size_t count)

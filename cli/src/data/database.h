@@ -3,6 +3,7 @@
 #define CLI_DATABASE_H
 
 #include "entity.h"
+#include "queryapi/run.h"
 
 #define CLI_DATASTORE(NAME) \
     &google__datastore__v1__datastore__service.methods[GOOGLE__DATASTORE__V1__DATASTORE__##NAME]
@@ -16,8 +17,9 @@ struct cli_db {
     bool in_transactions; /* a commit is whole or not at all, and may have a key twice */
     ch_time patience;     /* with one call */
     struct ch_client *client;
-    struct base_arena page; /* has the last reply */
-    bool indexes_changed;   /* by a commit, so the database exists */
+    struct ch_client_cache *clients; /* owns it, and those of earlier queryservers */
+    struct base_arena page;          /* has the last reply */
+    bool indexes_changed;            /* by a commit, so the database exists */
 };
 
 /* --project, --database and --namespace. */
@@ -42,6 +44,9 @@ int cli_db_close(struct cli_db *db, struct base_status status) CH_WAITS;
 /* The reply lives until the next call returns, so that call's request may point into it. */
 struct base_status cli_db_call(struct cli_db *db, const struct ch_method *method,
                                const void *request, void *reply) CH_WAITS BASE_MUST_CHECK;
+/* As qry_run_retries, for a call of long work. It also looks for a queryserver that is healthy. */
+bool cli_db_retries(struct cli_db *db, struct qry_run *run, struct base_status *status,
+                    bool repeatable) CH_WAITS;
 /* Several fibers may commit at a time. */
 struct base_status cli_db_commit(struct cli_db *db, qry_mutation **mutations,
                                  size_t count) CH_WAITS BASE_MUST_CHECK;

@@ -11,7 +11,7 @@
 
 typedef Strata__Queryapi__V1__EncodedResults encoded_results;
 
-enum { STATE_S = 5, OUTAGE_S = 180, PAUSE_MS = 500, ENTITIES_A_TURN = 128 };
+enum { STATE_S = 5, ENTITIES_A_TURN = 128 };
 
 struct exporting {
     struct cli_transfer t;
@@ -54,26 +54,15 @@ static CH_WAITS struct base_status page_ask(struct exporting *e, struct qry_page
     return BASE_STATUS_OK;
 }
 
-/* The command repeats the call for some minutes while no queryserver answers. */
 static CH_WAITS struct base_status page_read(void *self, struct qry_page *page)
 {
     struct exporting *e = self;
-    struct cli_db *db = &e->t.db;
-    ch_time until = ch_in(db->cli->env, OUTAGE_S * CH_S);
+    struct base_status status;
 
-    for (;;) {
-        struct base_status status = page_ask(e, page);
-        struct ch_client *old = db->client;
-
-        if ((status.code != BASE_UNAVAILABLE && status.code != BASE_DEADLINE_EXCEEDED) ||
-            !e->t.run.kind || !cli_poll(db->cli, PAUSE_MS, until))
-            return status;
-        base_status_free(&status);
-        BASE_TRY(base_status_copy(&e->t.run.failure));
-        cli_count_stop(&e->count); /* it uses the old client */
-        if (base_status_drop(cli_db_connect(db)) == BASE_OK)
-            ch_client_free(old);
-    }
+    do
+        status = page_ask(e, page);
+    while (e->t.run.kind && cli_db_retries(&e->t.db, &e->t.run, &status, true));
+    return status;
 }
 
 static CH_WAITS struct base_status page_put(void *self, struct qry_page *page)

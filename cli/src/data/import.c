@@ -87,7 +87,12 @@ static CH_WAITS struct base_status commit(void *self, qry_mutation **upserts, si
     struct base_status status = qry_run_check(&im->t.run);
 
     if (!base_failed(status)) {
-        status = cli_db_commit(&im->t.db, upserts, count);
+        /* A commit that happened twice would make more ids, or might overtake a duplicate. */
+        bool repeatable = !im->makes_ids && !im->duplicates.count;
+
+        do
+            status = cli_db_commit(&im->t.db, upserts, count);
+        while (im->t.run.kind && cli_db_retries(&im->t.db, &im->t.run, &status, repeatable));
         if (base_failed(status) && status.code != BASE_INVALID_ARGUMENT &&
             status.code != BASE_PERMISSION_DENIED && status.code != BASE_FAILED_PRECONDITION)
             im->unsure += count;

@@ -58,6 +58,7 @@ struct qry_run {
     uint64_t held_at;
     ch_time next;                    /* when the rate allows more */
     ch_time counted, checked, asked; /* the last page, check, and look for a request to cancel */
+    ch_time gives_up;                /* not 0: its steps get no answer */
     const char *obstacle;            /* that it has met since the last page, or NULL */
 };
 
@@ -122,7 +123,7 @@ void qry_run_note(struct qry_run *run, const char *format, ...) BASE_PRINTF(2, 3
 const char *qry_obstacle_of(const struct base_status *status);
 /* Whether to repeat a step that has ended with *status. Then it has paused, and has freed the
  * status. A cancellation meanwhile replaces the status. `repeatable`: the step may also be repeated
- * after an unknown outcome. */
+ * after an unknown outcome, for up to three minutes without any answer. */
 bool qry_run_retries(struct qry_run *run, struct base_status *status, bool repeatable) CH_WAITS;
 /* As `waits_for` in qry_record. */
 const char *qry_run_waits_for(const struct qry_run *run);

@@ -6,7 +6,7 @@
 
 #define NO_ANSWER "its source or target, which does not answer"
 
-enum { PAUSE_MIN_MS = 100, PAUSE_MAX_MS = 2000, SILENT_S = 10 };
+enum { PAUSE_MIN_MS = 100, PAUSE_MAX_MS = 2000, SILENT_S = 10, OUTAGE_S = 180 };
 
 /* Full disks and storage quotas name no retry delay. They need an operator. */
 const char *qry_obstacle_of(const struct base_status *status)
@@ -30,7 +30,11 @@ bool qry_run_retries(struct qry_run *run, struct base_status *status, bool repea
     struct ch_env *env = run->cluster.env;
     const char *obstacle = qry_obstacle_of(status);
     bool refused = status->code == BASE_ABORTED || status->code == BASE_RESOURCE_EXHAUSTED;
-    if (!obstacle || !(refused || repeatable))
+    if (!obstacle || refused)
+        run->gives_up = 0;
+    else if (!run->gives_up)
+        run->gives_up = ch_in(env, OUTAGE_S * CH_S);
+    if (!obstacle || !(refused || (repeatable && ch_now(env) < run->gives_up)))
         return false;
     ch_time pause = MAX((ch_now(env) - run->counted) / 2, PAUSE_MIN_MS * CH_MS);
     pause = MAX(MIN(pause, PAUSE_MAX_MS * CH_MS), status->retry_ms * CH_MS);
