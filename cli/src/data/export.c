@@ -311,17 +311,11 @@ static CH_WAITS struct base_status export_file(struct exporting *e)
 
 /* ---- the command ---- */
 
-static void note_show(const struct qry_run *run, const char *text)
-{
-    fprintf(stderr, "note: %s\n", text);
-}
-
 static CH_WAITS struct base_status export(struct exporting *e, const struct cli_args *args)
 {
     struct qry_state state = { .mark = "" };
 
     BASE_TRY(snapshot_find(e, &state));
-    e->t.run.note = note_show;
     /* The files of an interrupted export are in the way of a second one into that directory. */
     cli_transfer_begin(&e->t, "export", e->t.format == CLI_FOLDER ? NULL : args);
     BASE_TRY(

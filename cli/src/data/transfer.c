@@ -61,6 +61,12 @@ const char *cli_transfer_database(const struct cli_transfer *t)
     return base_arena_printf(&t->db.cli->arena, "%s/%s", t->db.project, t->db.database);
 }
 
+static void note_show(const struct qry_run *run, const char *text)
+{
+    cli_progress_clear();
+    fprintf(stderr, "note: %s\n", text);
+}
+
 void cli_transfer_begin(struct cli_transfer *t, const char *kind, const struct cli_args *again)
 {
     struct cli *cli = t->db.cli;
@@ -71,6 +77,7 @@ void cli_transfer_begin(struct cli_transfer *t, const char *kind, const struct c
         project = base_arena_printf(&cli->arena, " --project %s",
                                     cli_shell_word(&cli->arena, t->db.project));
     t->run.kind = kind;
+    t->run.note = note_show;
     t->run.unit = "entities";
     t->run.origin = cli_origin(cli, again, t->path, project);
     if (base_status_drop(qry_check_scope(&scope)) == BASE_OK)

@@ -1,6 +1,6 @@
 // `strata copy bigtable` must leave the target equal to the source, also after kills, under a writer and across splits. It must never add to an
 // aggregate twice. The source is a local cluster, and the target a secured one.
-const { assert, check, range } = require('../check');
+const { assert, check, range, until } = require('../check');
 const { copier, differences, dir, instanceOf, killAfterSaves, mutate, program, setCell, start, tableOf, writer } = require('./sides');
 
 const SUM = { valueType: { aggregateType: { inputType: { int64Type: { encoding: { bigEndianBytes: {} } } }, sum: {} } } };
@@ -93,11 +93,13 @@ async function unfinishedSource(from, to) {
     await from.call('DeleteTable', { name });
     const slow = start([program, ...restore, '--rate', '1', '--dir', from.home]);
     while (!(await from.call('ListTables', { parent: instanceOf('back') })).tables) assert.strictEqual(slow.child.exitCode, null, slow.log);
+    const [id] = await until(async () => JSON.stringify(await from.strata('operations')).match(/restore-\w+/));
     slow.child.kill('SIGKILL');
+    await from.strata('operations', 'cancel', id);
     first.child.kill('SIGCONT');
     assert.strictEqual(await first.ended, 1, first.log);
     for (const flags of [[], ['--check'], ['--verify', '--tables', 'orders']]) assert.match(await copy.run(1, ...flags), /still restoring the table orders/);
-    await assert.rejects(from.strata('table', 'export', name, `${dir}/orders.avro`), /has not finished writing/);
+    await assert.rejects(from.strata('table', 'export', name, `${dir}/orders.avro`), /which was cancelled, has not finished writing/);
     await from.strata(...restore, '--resume');
     await copy.run(0);
     assert.match(await copy.run(0, '--verify'), /equal: 300 rows/);

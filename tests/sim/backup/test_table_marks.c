@@ -178,18 +178,36 @@ Test(table_marks, a_cancelled_restore_stays_unfinished_even_if_undeleted)
     play(cancelled);
 }
 
-static CH_WAITS void outage(void)
+static CH_WAITS void outage(ch_time time)
 {
     restore_begin();
     for (size_t i = 0; i < SERVERS; i++)
         ch_sim_crash(cell->servers[i].node);
     ch_sim_crash(cell->masters[0].node);
-    pass_time(400 * CH_S);
+    pass_time(time);
     revive();
+}
+
+static CH_WAITS void short_outage(void)
+{
+    outage(150 * CH_S);
     restore_ends(BASE_OK);
+}
+
+static CH_WAITS void long_outage(void)
+{
+    outage(600 * CH_S);
+    cr_assert_neq(outcome, BASE_OK);
+    ch_gate_join_always(&slow);
+    resume();
 }
 
 Test(table_marks, a_restore_outlasts_the_timeouts_of_its_calls)
 {
-    play(outage);
+    play(short_outage);
+}
+
+Test(table_marks, a_restore_does_not_wait_for_ever)
+{
+    play(long_outage);
 }
