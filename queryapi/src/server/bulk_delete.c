@@ -44,7 +44,6 @@ static CH_WAITS struct base_status run(struct qry_transfer *t)
                              .written_until = t->checkpoint.read_at,
                              .run = &t->run };
     BASE_TRY(qry_transfer_fence(t));
-    t->run.done = t->fence.position.done;
     return qry_bulk_delete(&bulk);
 }
 

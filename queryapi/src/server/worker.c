@@ -146,9 +146,12 @@ struct base_status qry_transfer_fence(struct qry_transfer *t)
     t->request.fence = &t->fence;
     BASE_TRY(qry_fence_read(&t->fence, qry_database_of(&t->request), t->run.id));
     BASE_TRY(qry_state_read(qry_database_of(&t->request), 0, &state));
-    return state.generation == t->checkpoint.generation
-               ? BASE_STATUS_OK
-               : base_status_make(BASE_NOT_FOUND, QRY_REPLACED);
+    if (state.generation != t->checkpoint.generation)
+        return base_status_make(BASE_NOT_FOUND, QRY_REPLACED);
+    /* An attempt that died before its first heartbeat may have made progress too. */
+    bool advanced = t->fence.position.done > t->run.done;
+    t->run.done = t->fence.position.done;
+    return advanced ? qry_transfer_save(t) : BASE_STATUS_OK;
 }
 
 struct base_status qry_transfer_unfence(struct qry_transfer *t, struct base_status *outcome)

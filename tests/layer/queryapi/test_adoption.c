@@ -167,8 +167,8 @@ BED_TEST(an_import_stores_each_entity_once)
     int restarts = 0;
     for (; stored < ALL - 100; restarts++) {
         struct txn_page page;
-        while (!entities(t, "q/"))
-            pass(t, CH_MS);
+        for (ch_time end = ch_in(t->env, 60 * CH_S); !entities(t, "q/"); pass(t, CH_MS))
+            cr_assert_lt(ch_now(t->env), end, "%s", state_of(t, o));
         outage(t, 0);
         OK(txn_scan(txn, d.name, 0, &(struct txn_scan){ BASE_BYTES_LIT("E"), BASE_BYTES_LIT("F") },
                     d.deadline, &t->arena, &page));

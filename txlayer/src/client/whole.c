@@ -49,8 +49,9 @@ static CH_WAITS struct base_status ask_leader(struct txn_client *client,
     }
 }
 
-/* Appends the databases that began on a shard and have the prefix, but no more than `most`. OUT_OF_RANGE: none begins
- * on this shard or a later one. `mark` is NULL, or that of an earlier list. It is then replaced. */
+/* Appends the databases that began on a shard and have the prefix, but no more than `most`.
+ * OUT_OF_RANGE: none begins on this shard or a later one. `mark` is NULL, or that of an earlier
+ * list. It is then replaced. */
 static CH_WAITS struct base_status list_shard(struct txn_client *client, uint32_t shard,
                                               const char *prefix, size_t most,
                                               Strata__Txlayer__V1__ListMark *mark, ch_time deadline,
