@@ -198,7 +198,8 @@ async function main() {
     running.kill('SIGCONT');
     assert.strictEqual((await ended)[0], 0);
     await strata('backup', 'restore', busy, '--table', table.name, '--as', `${table.name}-later`);
-    assert.deepStrictEqual((await instance.table('events-later').getRows())[0].map(row => [row.id, row.data]), before.rows);
+    const [rows] = await instance.table('events-later').getRows(); // with 'z', unless the backup had reached the table before that
+    assert.deepStrictEqual(rows.filter(row => row.id !== 'z').map(row => [row.id, row.data]), before.rows);
     return (await strata('backup', 'list', busy)).includes('tables/again') ? 'the tables were read first' : 'the table is left out';
   });
   const { call } = require('./bigtable/api'); // only now: it connects to the new cell

@@ -63,14 +63,33 @@ struct base_status qry_fence_advance(const struct qry_fence *fence, const struct
                                      struct txn_write *write)
 {
     qry_position *position, next = fence->position;
-    if (!stored->found)
-        return base_status_make(BASE_NOT_FOUND, QRY_REPLACED);
     BASE_TRY(position_decode(stored, arena, &position));
+    if (!stored->found || position->closed)
+        return base_status_make(BASE_NOT_FOUND, QRY_REPLACED);
     if (position->done != next.done)
         return overtaken();
     next.done += count;
     *write = (struct txn_write){ fence->key, .value = ch_proto_bytes(arena, &next.base) };
     return BASE_STATUS_OK;
+}
+
+/* A conflict shows that the worker lives. That one knows its count, and could win every retry. */
+struct base_status qry_fence_close(struct qry_database d, const char *operation)
+{
+    struct txn_write write = { key_of(d.arena, operation) };
+    struct txn_commit commit = {
+        .read_keys = &write.key, .read_key_count = 1, .frees = true, .stays_deleted = true
+    };
+    struct txn_value row;
+    qry_position *position;
+    BASE_TRY(txn_get(d.txn, d.name, 0, &write.key, 1, d.deadline, d.arena, &row,
+                     &commit.read_timestamp));
+    BASE_TRY(position_decode(&row, d.arena, &position));
+    position->closed = true;
+    write.value = ch_proto_bytes(d.arena, &position->base);
+    if (row.found && base_status_drop(qry_database_write(d, commit, &write, 1)) == BASE_OK)
+        return BASE_STATUS_OK;
+    return qry_fence_delete(d, operation);
 }
 
 struct base_status qry_fence_delete(struct qry_database d, const char *operation)

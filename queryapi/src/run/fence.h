@@ -5,8 +5,8 @@
  * position that its worker knows, and stores the next one. So of two workers only one commits a
  * page, and an adopter learns whether a commit with an unknown outcome has happened.
  *
- * No page commits without the row. Cancelling deletes it, and so does the end of the operation or
- * of the database's generation. Restores and clones copy no such notes. */
+ * No page commits without the row. The end of the operation or of the database's generation
+ * deletes it. Restores and clones copy no such notes. */
 #ifndef QUERYAPI_FENCE_H
 #define QUERYAPI_FENCE_H
 
@@ -35,10 +35,13 @@ struct base_status qry_fence_read(struct qry_fence *fence, struct qry_database d
 struct base_status qry_fence_create(struct qry_fence *fence,
                                     struct qry_database database) CH_WAITS BASE_MUST_CHECK;
 /* The write for a commit of `count` entities, which has read the row as `stored`. NOT_FOUND: the
- * row is gone. UNAVAILABLE: another worker has advanced it. */
+ * row is gone or closed. UNAVAILABLE: another worker has advanced it. */
 struct base_status qry_fence_advance(const struct qry_fence *fence, const struct txn_value *stored,
                                      size_t count, struct base_arena *arena,
                                      struct txn_write *write) BASE_MUST_CHECK;
+/* No page commits afterwards. If it can, it leaves the position for the operation's last count. */
+struct base_status qry_fence_close(struct qry_database database,
+                                   const char *operation) CH_WAITS BASE_MUST_CHECK;
 /* It commits even if there is no row, so that a creation that was confirmed earlier conflicts. */
 struct base_status qry_fence_delete(struct qry_database database,
                                     const char *operation) CH_WAITS BASE_MUST_CHECK;

@@ -271,7 +271,7 @@ static CH_WAITS struct base_status cancel(struct qry_cluster cluster, const qry_
     BASE_TRY(qry_database_write(operations, commit, &request, 1));
     for (size_t i = 0; i < record->n_databases; i++) {
         struct qry_database d = database_of(cluster, record->databases[i], deadline, arena);
-        BASE_TRY(has_fence ? qry_fence_delete(d, id) : qry_database_fence(d, id));
+        BASE_TRY(has_fence ? qry_fence_close(d, id) : qry_database_fence(d, id));
     }
     BASE_TRY(tables_fence(cluster, base_bytes_cstr(arena, ch_bytes_of(record->marks)), id, deadline,
                           arena));

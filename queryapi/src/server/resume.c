@@ -106,12 +106,17 @@ struct base_status qry_resumable_reopen(struct qry_transfer *t)
 }
 
 /* After the whole cluster was down, the right server may start a little later than this one. */
-bool qry_resumable_elsewhere(struct qry_transfer *t)
+bool qry_resumable_gives_up(const struct qry_transfer *t, int64_t waited_s)
 {
     const struct qry_server *server = t->request.server;
+    return waited_s >= QRY_TRANSFER_ORPHAN_S &&
+           ch_now(server->env) >= server->started + STARTING_S * CH_S;
+}
+
+bool qry_resumable_elsewhere(struct qry_transfer *t)
+{
     return !base_bytes_eq_str(ch_bytes_of(t->checkpoint.home), home_of(t)) &&
-           (t->silent_s < QRY_TRANSFER_ORPHAN_S ||
-            ch_now(server->env) < server->started + STARTING_S * CH_S);
+           !qry_resumable_gives_up(t, (int64_t)t->silent_s);
 }
 
 void qry_resumable_end(struct qry_transfer *t)

@@ -21,6 +21,8 @@ struct base_status qry_resumable_begin(struct qry_transfer *transfer) CH_WAITS B
 struct base_status qry_resumable_reopen(struct qry_transfer *transfer) CH_WAITS BASE_MUST_CHECK;
 /* After that has failed: whether to wait for a server on another host or in another zone. */
 bool qry_resumable_elsewhere(struct qry_transfer *transfer);
+/* Whether files that no server has reached for so long count as gone. */
+bool qry_resumable_gives_up(const struct qry_transfer *transfer, int64_t waited_s);
 /* Ends the hold, if there is one. If that fails, a later look does it. */
 void qry_resumable_end(struct qry_transfer *transfer) CH_WAITS;
 /* `lock` may be NULL. */

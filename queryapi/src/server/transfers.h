@@ -58,7 +58,8 @@ struct qry_transfer {
     uint64_t loaded_at, silent_s; /* the timestamp and the age of a loaded row; 0: it is new */
     /* ---- worker.c ---- */
     struct ch_mutex writing;
-    ch_time written_at; /* 0: this attempt has not written the row */
+    ch_time written_at;  /* 0: this attempt has not written the row */
+    ch_time waits_until; /* without progress, the last attempt's obstacle stands for so long */
     struct qry_fence fence;
 };
 

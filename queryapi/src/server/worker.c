@@ -1,9 +1,13 @@
 /* worker.c: see worker.h. */
 #include "worker.h"
 
+#include <stdlib.h>
+#include <sys/param.h>
+
 #include "chassis/background.h"
 #include "resume.h"
 
+enum { US_A_SECOND = 1000000 };
 enum { IDLE_ATTEMPTS_MAX = 20 }; /* so work that crashes its server does not crash all for ever */
 
 /* ---- the row ---- */
@@ -38,9 +42,11 @@ static struct base_bytes row_of(struct qry_transfer *t, const struct base_status
     qry_checkpoint *checkpoint = &t->checkpoint;
     struct base_buf row = { 0 };
     if (t->run.done > (uint64_t)t->metadata->progress_entities->work_completed)
-        checkpoint->idle_attempts = 0;
+        t->waits_until = checkpoint->idle_attempts = 0;
     if (checkpoint->listed) {
-        checkpoint->waits_for = ch_data_str(qry_run_waits_for(&t->run));
+        const char *waits_for = qry_run_waits_for(&t->run);
+        if (*waits_for || ch_now(t->run.cluster.env) >= t->waits_until)
+            checkpoint->waits_for = ch_data_str(waits_for);
         if (!checkpoint->waits_for.len)
             checkpoint->active_us = ch_wall_us(t->run.cluster.env);
     }
@@ -135,6 +141,28 @@ static CH_WAITS struct base_status fence_confirm(void *self)
     return qry_transfer_save(t);
 }
 
+/* A recovery may keep the fence and lose a part of the pages before it. Nothing tells a lost entity
+ * from one that a client has deleted, so the work cannot make up for that. */
+static CH_WAITS struct base_status recovery_check(struct qry_transfer *t)
+{
+    struct qry_server *server = t->request.server;
+    struct ch_name_entry *shards;
+    size_t count;
+    uint64_t sum = 0;
+    BASE_TRY(base_status_inner(
+        ch_name_list(server->naming, base_arena_printf(&t->arena, TXN_RECOVERED_NAME, server->cell),
+                     t->request.deadline, &t->arena, &shards, &count)));
+    for (size_t i = 0; i < count; i++)
+        sum += strtoull(base_bytes_cstr(&t->arena, shards[i].value), NULL, 10);
+    if (!t->checkpoint.has_fence && !t->fence.exists)
+        t->checkpoint.recoveries = sum;
+    return sum <= t->checkpoint.recoveries
+               ? BASE_STATUS_OK
+               : base_status_make(BASE_DATA_LOSS,
+                                  "An administrator has recovered the cluster, so a part of this "
+                                  "work may be lost. Begin it again.");
+}
+
 struct base_status qry_transfer_fence(struct qry_transfer *t)
 {
     struct qry_state state;
@@ -148,6 +176,7 @@ struct base_status qry_transfer_fence(struct qry_transfer *t)
     BASE_TRY(qry_state_read(qry_database_of(&t->request), 0, &state));
     if (state.generation != t->checkpoint.generation)
         return base_status_make(BASE_NOT_FOUND, QRY_REPLACED);
+    BASE_TRY(recovery_check(t));
     /* An attempt that died before its first heartbeat may have made progress too. */
     bool advanced = t->fence.position.done > t->run.done;
     t->run.done = t->fence.position.done;
@@ -156,16 +185,32 @@ struct base_status qry_transfer_fence(struct qry_transfer *t)
 
 struct base_status qry_transfer_unfence(struct qry_transfer *t, struct base_status *outcome)
 {
-    return t->checkpoint.has_fence ? qry_fence_delete(qry_database_of(&t->request), t->run.id)
-                                   : BASE_STATUS_OK;
+    if (!t->checkpoint.has_fence && !t->fence.exists)
+        return BASE_STATUS_OK;
+    if (base_failed(*outcome)) { /* the row lags, but the client must learn how much was done */
+        t->run.done = MAX(t->run.done, t->fence.position.done);
+        base_status_drop(qry_fence_read(&t->fence, qry_database_of(&t->request), t->run.id));
+        t->run.done = MAX(t->run.done, t->fence.position.done);
+    }
+    return qry_fence_delete(qry_database_of(&t->request), t->run.id);
 }
 
 /* ---- the end of an attempt ---- */
+
+/* A bucket's client ends its own retries with ABORTED. qry_mutate has waited out all conflicts. */
+static bool lacks_bucket(const struct qry_transfer *t, const struct base_status *status)
+{
+    return t->volume.bucket && status->code == BASE_ABORTED;
+}
 
 /* A worker that has lost its lock may fail only because an adopter has cleaned up after it. */
 static bool is_interruption(const struct qry_transfer *t, const struct base_status *status)
 {
     if (!t->resumable || !base_failed(*status))
+        return false;
+    int64_t waited_us = ch_wall_us(t->run.cluster.env) - t->checkpoint.active_us;
+    if (lacks_bucket(t, status) && t->checkpoint.listed &&
+        qry_resumable_gives_up(t, waited_us / US_A_SECOND))
         return false;
     return ch_cancelled() || qry_obstacle_of(status) || (t->lock && !ch_lock_held(t->lock)) ||
            ch_now(t->run.cluster.env) >= t->request.deadline;
@@ -174,8 +219,11 @@ static bool is_interruption(const struct qry_transfer *t, const struct base_stat
 static CH_WAITS void interruption_record(struct qry_transfer *t, const struct base_status *status)
 {
     ch_info(t->run.cluster.env, "%s is interrupted: %s", t->run.id, base_status_text(status));
-    t->run.obstacle = qry_obstacle_of(status);
-    t->checkpoint.idle_attempts = 0;
+    t->run.obstacle =
+        lacks_bucket(t, status) ? "its bucket, which does not answer" : qry_obstacle_of(status);
+    t->run.checked = ch_now(t->run.cluster.env);
+    if (t->checkpoint.listed)
+        t->checkpoint.idle_attempts = 0;
     if (!ch_cancelled())
         base_status_drop(row_write(t, NULL));
 }
@@ -236,7 +284,11 @@ static CH_WAITS void attempt(struct qry_transfer *t, struct base_status status)
     if (!has_outcome(t)) {
         if (!base_failed(status))
             status = qry_run_check(&t->run);
-        status = outcome_store(t, base_failed(status) ? status : t->kind->work(t));
+        if (!base_failed(status))
+            status = t->kind->work(t);
+        if (!base_failed(status) && t->fence.exists)
+            status = recovery_check(t);
+        status = outcome_store(t, status);
     } else if (t->written_at) {
         base_status_free(&status);
     }
@@ -255,6 +307,7 @@ static CH_WAITS bool take_over(struct qry_transfer *t, struct base_status *statu
     checkpoint->attempt++;
     *status = qry_resumable_reopen(t);
     t->request.deadline = ch_in(t->run.cluster.env, QRY_TRANSFER_STEP_S * CH_S);
+    t->waits_until = t->request.deadline;
     if (base_failed(*status) && !has_outcome(t) && qry_resumable_elsewhere(t) &&
         base_status_drop(qry_run_wanted(&t->run)) != BASE_CANCELLED) {
         base_status_free(status);
@@ -262,7 +315,7 @@ static CH_WAITS bool take_over(struct qry_transfer *t, struct base_status *statu
     }
     if (!base_failed(*status) && ++checkpoint->idle_attempts > IDLE_ATTEMPTS_MAX)
         *status = base_status_make(BASE_INTERNAL,
-                                   "The operation's queryserver has stopped %d times without "
+                                   "The operation was interrupted %d times without "
                                    "progress. The logs of the queryservers say why.",
                                    IDLE_ATTEMPTS_MAX);
     ch_info(t->run.cluster.env, "%s: going on, in attempt %u", t->run.id, checkpoint->attempt);

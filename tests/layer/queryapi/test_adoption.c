@@ -202,6 +202,25 @@ BED_TEST(an_import_fails_with_other_files)
     ends_with(t, o, "files have changed");
 }
 
+BED_TEST(an_import_fails_after_a_recovery)
+{
+    qry_operation *o = import_begin(t);
+    names_double_publish(t->names, "/local/groups/recovered/shard-3", "4294967300", true);
+    ends_with(t, o, "has recovered the cluster");
+    ends_with(t, bed_call(t, IMPORT, "{'projectId':'q','inputUrl':'gs://b/x'}"), "SUCCESSFUL");
+}
+
+BED_TEST(a_cancelled_import_counts_what_its_dead_worker_has_stored)
+{
+    qry_operation *o = import_begin(t);
+    outage(t, 0);
+    start(t);
+    bed_call(t, CANCEL_OPERATION, "{'name':'%.*s'}", BASE_FMT(o->name));
+    ends_with(
+        t, o,
+        TEXT("CANCELLED\"},\"progressEntities\":{\"workCompleted\":\"%zu\"", entities(t, "q/")));
+}
+
 BED_TEST(an_import_fails_on_full_disks)
 {
     qry_operation *o = import_begin(t);

@@ -48,7 +48,7 @@ shows 'machine m2 runs 9.1.0' upgrade "$new" --watch 0
 "$strata" machine stop m2 -9
 refuses 'its version is not known' finish
 "$strata" machine start m2
-soon 'clusteragent m2 9.1.0 5 of 90' "$strata" upgrade status
+soon 'clusteragent m2 9.1.0 6 of 90' "$strata" upgrade status
 
 shows 'version 9.1.0, feature level 90' upgrade finish
 for process in 'clusteragent m2' 'clustermaster m1'; do soon "$process 9.1.0 90 of 90" "$strata" upgrade status; done

@@ -170,6 +170,7 @@ static CH_WAITS void a_transaction_blocks_an_operation(struct scene s)
     size_t count = 0;
     void *reply;
     RUN(PROTECT, s.here, .locks = true);
+    reads_check(s.here); /* so the server below learns the setting */
     OK(server_call(&hosts[HOSTS], "BeginTransaction", TEXT("{%s}", scope), &begun));
     token.value = begun->transaction;
     OK(ch_proto_to_json(&token.base, false, &json));

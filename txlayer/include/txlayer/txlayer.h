@@ -280,6 +280,10 @@ struct base_status txn_unlock(struct txn_client *client, const char *database,
                               const struct txn_locker *locker,
                               ch_time deadline) CH_WAITS BASE_MUST_CHECK;
 
+/* A recovery may lose acknowledged commits. This directory of the name service has a node for each
+ * recovered shard, with a decimal number that each further recovery raises. %s is the cell. */
+#define TXN_RECOVERED_NAME "/%s/groups/recovered"
+
 /* ---- shards ----
  * A database begins on one shard. Its leader spreads the groups over more when it is busy, and
  * takes them back afterwards. None of the calls above notice, but for their speed. */

@@ -228,7 +228,8 @@ struct base_status txn_replace(struct txn_client *client, const char *database,
 {
     struct state s = { client, database, deadline };
     struct base_status status;
-    BASE_TRY(txn__zones_level_needed(client, database, LEVEL, deadline));
+    if (!replacement->staged) /* staging has checked it, and a zone may have failed since */
+        BASE_TRY(txn__zones_level_needed(client, database, LEVEL, deadline));
     do
         status = replace(&s, replacement, commit);
     while (!commit->read_timestamp && conflicted(&s, &status));

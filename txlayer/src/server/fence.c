@@ -9,8 +9,6 @@
 #include "consensus/recover.h"
 #include "server.h"
 
-#define RECOVERED_NAME "/%s/groups/recovered" /* %s is the cell */
-
 enum { NAMES_MS = 2000, NAME_MAX_BYTES = 128 };
 
 /* Old members may also have run all the time, cut off from the others. */
@@ -28,7 +26,7 @@ static void run_fence(void *arg)
 struct base_status txn__fence_open(struct txn__server *server, const char *cell)
 {
     uint64_t generation = 0;
-    server->recovered_name = base_arena_printf(&server->arena, RECOVERED_NAME, cell);
+    server->recovered_name = base_arena_printf(&server->arena, TXN_RECOVERED_NAME, cell);
     server->recovered = ch_name_watch(server->holds.naming, server->recovered_name);
     BASE_TRY(ch_outcome_status(ch_name_watch_wait(server->recovered, &generation, CH_NEVER),
                                "read which shards were recovered"));
