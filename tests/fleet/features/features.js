@@ -174,8 +174,11 @@ const ONLY_IN_CLUSTER = [{
   },
   async verify(client) {
     clearInterval(this.timer);
-    await client.strata('operations', 'watch', this.id);
-    assert.strictEqual(await client.count('blocked', 'Old'), 1);
+    // It succeeds only if the transaction had lost its lock before the recovery.
+    await client.strata('operations', 'watch', this.id).then(
+      async () => assert.strictEqual(await client.count('blocked', 'Old'), 1),
+      async () => assert.match(await client.strata('operations', 'show', this.id), /state +failed[^]*has recovered the cluster/));
+    await client.strata('get', 'Old/young', '--database', 'blocked');
   },
 }];
 

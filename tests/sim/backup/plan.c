@@ -124,7 +124,7 @@ static bool victim_choose(struct job *job)
     if (!job->other || !job->other->id)
         return false;
     job->database = job->other->database;
-    return job->kind == CANCEL || job->other->kind >= API_CLONE;
+    return job->kind == CANCEL || (job->other->kind >= API_CLONE && job->other->name);
 }
 
 static CH_WAITS bool details_choose(struct job *job)
