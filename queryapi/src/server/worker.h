@@ -23,8 +23,8 @@ void qry_worker_adopt(struct qry_transfer *transfer) CH_WAITS;
 /* ---- for the work ---- */
 /* Writes the row now. It fails if the operation was cancelled or has another worker. */
 struct base_status qry_transfer_save(struct qry_transfer *transfer) CH_WAITS BASE_MUST_CHECK;
-/* Prepares the transfer's request for qry_mutate. If it is resumable, this reads fence.position, and
- * the run's count from that. */
+/* Prepares the transfer's request for qry_mutate. If it is resumable, this also reads
+ * fence.position, and takes the run's count from that. */
 struct base_status qry_transfer_fence(struct qry_transfer *transfer) CH_WAITS BASE_MUST_CHECK;
 /* The `release` of work that has called qry_transfer_fence. */
 struct base_status qry_transfer_unfence(struct qry_transfer *transfer,

@@ -89,6 +89,28 @@ static CH_WAITS void ends_with(struct bed *t, const qry_operation *o, const char
         cr_assert_eq(t->store.holds[i].at, 0u);
 }
 
+static struct base_status confirm(void *self)
+{
+    return BASE_STATUS_OK;
+}
+
+BED_TEST(of_two_workers_only_one_commits_a_page)
+{
+    qry_commit_request *page = bed_request(
+        t, COMMIT, "{'mutations':[{'upsert':{'key':{'path':[{'kind':'A','id':'1'}]}}}]}");
+    struct qry_fence first = { .confirm = confirm }, second;
+    struct qry_request request = { t->server, &t->arena, ch_in(t->env, 60 * CH_S),
+                                   .fence = &first };
+    size_t done = 0;
+    OK(qry_request_open(&request, ch_data_str("p"), ch_data_str("")));
+    OK(qry_fence_read(&first, qry_database_of(&request), "import-1"));
+    OK(qry_fence_create(&first, qry_database_of(&request)));
+    second = first;
+    OK(qry_mutate(&request, page->mutations, 1, &done));
+    request.fence = &second;
+    FAILS_WITH(BASE_UNAVAILABLE, "Another worker", qry_mutate(&request, page->mutations, 1, &done));
+}
+
 /* ---- bulk deletes ---- */
 
 /* Returns when half of the entities are left. */

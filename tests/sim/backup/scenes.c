@@ -143,6 +143,8 @@ static CH_WAITS void clients_write_between_two_workers(struct scene s)
         RUN(API_CANCEL, s.here, .other = job);
     else if (chance(50))
         cluster_restart();
+    else /* a paused worker then races with its successor */
+        server_await(job->host);
     host_clear(job->host);
 }
 
