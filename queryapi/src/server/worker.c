@@ -163,9 +163,18 @@ static CH_WAITS struct base_status recovery_check(struct qry_transfer *t)
                                   "work may be lost. Begin it again.");
 }
 
-struct base_status qry_transfer_fence(struct qry_transfer *t)
+/* A bulk delete finds nothing to commit in a new generation, so its fence would not tell. */
+static CH_WAITS struct base_status target_check(struct qry_transfer *t)
 {
     struct qry_state state;
+    BASE_TRY(qry_state_read(qry_database_of(&t->request), 0, &state));
+    if (state.generation != t->checkpoint.generation)
+        return base_status_make(BASE_NOT_FOUND, QRY_REPLACED);
+    return recovery_check(t);
+}
+
+struct base_status qry_transfer_fence(struct qry_transfer *t)
+{
     t->request.run = &t->run;
     t->request.generation = &t->checkpoint.generation;
     if (!t->resumable)
@@ -173,10 +182,7 @@ struct base_status qry_transfer_fence(struct qry_transfer *t)
     t->fence = (struct qry_fence){ .confirm = fence_confirm, .self = t };
     t->request.fence = &t->fence;
     BASE_TRY(qry_fence_read(&t->fence, qry_database_of(&t->request), t->run.id));
-    BASE_TRY(qry_state_read(qry_database_of(&t->request), 0, &state));
-    if (state.generation != t->checkpoint.generation)
-        return base_status_make(BASE_NOT_FOUND, QRY_REPLACED);
-    BASE_TRY(recovery_check(t));
+    BASE_TRY(target_check(t));
     /* An attempt that died before its first heartbeat may have made progress too. */
     bool advanced = t->fence.position.done > t->run.done;
     t->run.done = t->fence.position.done;
@@ -286,8 +292,8 @@ static CH_WAITS void attempt(struct qry_transfer *t, struct base_status status)
             status = qry_run_check(&t->run);
         if (!base_failed(status))
             status = t->kind->work(t);
-        if (!base_failed(status) && t->fence.exists)
-            status = recovery_check(t);
+        if (!base_failed(status) && t->request.fence)
+            status = target_check(t);
         status = outcome_store(t, status);
     } else if (t->written_at) {
         base_status_free(&status);

@@ -152,6 +152,17 @@ BED_TEST(a_delete_of_namespaces_continues)
     delete_check(t, "'namespaceIds':['n','m','']");
 }
 
+BED_TEST(a_delete_fails_if_its_database_is_deleted)
+{
+    populate(t);
+    t->store.scan_us = 1000000;
+    qry_operation *o =
+        bed_call(t, bed_method(qry_documents_delete),
+                 "{'name':'projects/p/databases/(default)','collectionIds':['None']}");
+    bed_call(t, bed_method(qry_database_delete), "{'name':'projects/p/databases/(default)'}");
+    ends_with(t, o, "deleted or replaced");
+}
+
 BED_TEST(a_delete_continues_on_full_disks)
 {
     populate(t);
