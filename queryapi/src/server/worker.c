@@ -7,7 +7,7 @@
 #include "chassis/background.h"
 #include "resume.h"
 
-enum { US_A_SECOND = 1000000 };
+enum { US_A_SECOND = 1000000, RELEASE_TRIES = 3 };
 enum { IDLE_ATTEMPTS_MAX = 20 }; /* so work that crashes its server does not crash all for ever */
 
 /* ---- the row ---- */
@@ -265,6 +265,10 @@ static CH_WAITS struct base_status finish(struct qry_transfer *t)
         outcome = base_status_make((enum base_code)t->checkpoint.failure_code, "%.*s",
                                    BASE_FMT(ch_bytes_of(t->checkpoint.failure_text)));
     struct base_status status = t->kind->release(t, &outcome);
+    for (int i = 1; i < RELEASE_TRIES && base_failed(status) && !qry_obstacle_of(&status); i++) {
+        base_status_free(&status);
+        status = t->kind->release(t, &outcome);
+    }
     if (!is_interruption(t, &status)) {
         if (base_failed(status) && !ch_cancelled())
             ch_warn(env, "%s: clean up: %s", t->run.id, base_status_text(&status));
