@@ -371,10 +371,14 @@ static CH_WAITS void inquire(struct inquiry *q)
 /* Reading the operations' records would wake an idle shard, and would wait for a broken one. */
 static bool records_are_due(struct inquiry *q)
 {
-    for (size_t i = 0; q->restores && i < q->seen.census.count; i++)
+    bool wanted = q->restores > 0;
+
+    for (size_t i = 0; q->seen.builds && i < q->seen.census.count; i++)
+        wanted |= q->seen.builds[i] && q->seen.builds[i]->operations;
+    for (size_t i = 0; wanted && i < q->seen.census.count; i++)
         if (!q->seen.troubles[i])
             return false;
-    return q->restores && console__judge(&q->seen, q->arena)->healthy;
+    return wanted && console__judge(&q->seen, q->arena)->healthy;
 }
 
 struct base_status console_get_status(struct console_cell *cell,

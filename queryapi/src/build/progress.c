@@ -92,6 +92,7 @@ struct base_status qry_builds_list(void *self, struct ch_call *call, const void 
         request.database = databases[i];
         database_add(&request, out);
     }
+    out->operations = server->sees_operations;
     *reply = out;
     return BASE_STATUS_OK;
 }

@@ -63,6 +63,7 @@ struct qry_server {
     char cell[64], job[64];            /* this task: /cell/job/number */
     const char *machine;               /* its name, or without one the address of this server */
     ch_time started;
+    bool sees_operations;          /* unfinished ones, at its last look (resume.h) */
     struct ch_client_cache *peers; /* the job's other tasks, as needed (pass.c) */
     struct build *builds;          /* under way here (build.c) */
     struct qry_changed *changed;   /* databases written to lately (upkeep.c) */

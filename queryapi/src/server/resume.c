@@ -267,6 +267,7 @@ static CH_WAITS struct base_status look(struct qry_server *server, struct base_a
         BASE_TRY(rows_find(&l));
     BASE_TRY(holds_find(&l));
     *count = l.count;
+    server->sees_operations = l.count > 0;
     if (l.count)
         BASE_TRY(locks_find(&l));
     for (size_t i = 0; i < l.count; i++) {

@@ -272,7 +272,9 @@ BED_TEST(an_import_waits_an_hour_for_the_host_with_its_files)
     start(t);
     pass(t, 3550 * CH_S);
     cr_assert(strstr(state_of(t, o), "\"strata-waits-for\":\"a queryserver"), "%s", state_of(t, o));
+    cr_assert(t->server->sees_operations, "so that strata status reads its record");
     ends_with(t, o, "FAILED");
+    cr_assert(!t->server->sees_operations);
 }
 
 BED_TEST(an_import_outlasts_hours_without_servers)

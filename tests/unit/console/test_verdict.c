@@ -366,3 +366,17 @@ Test(verdict, a_build_is_stuck_when_no_server_advances_it)
     seen.builds[2]->builds[0]->stalled_ms = 5;
     EXPECT(WELL " index_building");
 }
+
+Test(verdict, an_operation_that_waits_for_minutes_is_a_warning)
+{
+    qry_record *record =
+        PARSE(queryapi__v1__record, "{'id':'import-1','waitsFor':'its bucket','activeUs':%d}", 1);
+    well_cell(3);
+    seen.operations = &record;
+    seen.operation_count = 1;
+    seen.now_s = 170;
+    EXPECT(WELL);
+    seen.now_s = 190;
+    EXPECT(WELL " operation_waiting");
+    cr_assert(is(status->messages[0]->cause, "it is waiting for its bucket"));
+}
