@@ -127,7 +127,8 @@ static void heartbeat(void *arg)
 static struct base_status keep(struct qry_run *run)
 {
     BASE_TRY(base_status_copy(&run->failure));
-    return ch_now(run->cluster.env) < *run->deadline
+    run->checked = ch_now(run->cluster.env); /* an export's last steps call only this */
+    return run->checked < *run->deadline
                ? BASE_STATUS_OK
                : base_status_make(BASE_UNAVAILABLE, "The operation's record cannot be written.");
 }
