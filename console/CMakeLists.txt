@@ -25,3 +25,15 @@ endif()
 
 # Link-time optimization would separate the assembler's labels for embedded files from the code that uses them.
 set_property(SOURCE src/server/files.c src/usage/usage.c PROPERTY COMPILE_OPTIONS -fno-lto)
+
+# ccache does not see the files that the assembler embeds, and would reuse an object with old ones. So their hashes go into a harmless option.
+foreach(source src/server/files.c src/usage/usage.c)
+  get_property(embedded SOURCE ${source} PROPERTY OBJECT_DEPENDS)
+  set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${embedded})
+  set(hashes "")
+  foreach(path IN LISTS embedded)
+    file(MD5 ${path} hash)
+    string(APPEND hashes ${hash})
+  endforeach()
+  set_property(SOURCE ${source} APPEND PROPERTY COMPILE_OPTIONS -frandom-seed=${hashes})
+endforeach()
