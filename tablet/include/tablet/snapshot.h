@@ -19,6 +19,10 @@ struct tab_snapshot_read {
     size_t rows_max; /* of a range; 0: all */
     size_t bytes;    /* that the caller expects to take, and so the size of a page; 0: not known */
     bool bulk;       /* part of a long walk: it shares no call, and evicts no cached blocks */
+    /* In a versioned table (tablet/versions.h), older tombstones may be left out. That lets a read
+     * within one prefix skip history files. A row that is asked for by its key comes without them
+     * only if it has other cells. */
+    int64_t tombstones_from_us;
 };
 struct base_status tab_snapshot_rows(struct tab_client *client,
                                      const struct tab_snapshot_read *read, ch_time deadline,

@@ -92,6 +92,7 @@ static page_read page_read_of(const struct tab_snapshot_read *read)
     op.before_us = read->before_us;
     op.bytes_max = read->bytes ? MIN(read->bytes, most) : most;
     op.bulk = read->bulk;
+    op.tombstones_from_us = read->tombstones_from_us;
     if (!read->key_count) {
         op.start = ch_data_of(read->start);
         op.end = ch_data_of(read->end);

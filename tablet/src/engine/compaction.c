@@ -35,7 +35,7 @@ static bool many_deletions(const struct tab_pick_file *files, size_t count)
 {
     uint64_t entries = 0, deletions = 0;
     for (size_t i = 0; i < count; i++) {
-        entries += files[i].entries;
+        entries += files[i].history ? 0 : files[i].entries;
         deletions += files[i].deletions;
     }
     return deletions > 0 && deletions * 4 > entries;
@@ -80,11 +80,15 @@ struct tab_pick tab_compaction_pick(const struct tab_pick_file *files, size_t co
 {
     struct tab_pick pick = { 0 };
     bool major = mode == TAB_PICK_MAJOR || many_deletions(files, count);
+    size_t all = count;
+    for (size_t i = 0; i < all; i++)
+        count -= files[i].history;
     if (count == 0 || (mode == TAB_PICK_LAZY && !major && count < TAB_PICK_FILES_MAX))
         return pick;
     struct sized *sorted = base_malloc(count * sizeof(*sorted));
-    for (size_t i = 0; i < count; i++)
-        sorted[i] = (struct sized){ files[i].bytes, i, files[i].group, files[i].closed };
+    for (size_t i = 0, at = 0; i < all; i++)
+        if (!files[i].history)
+            sorted[at++] = (struct sized){ files[i].bytes, i, files[i].group, files[i].closed };
     qsort(sorted, count, sizeof(*sorted), by_size);
     if (major)
         pick = take(sorted, 0, count, count, picked);
@@ -123,7 +127,10 @@ struct tab_shape tab_compaction_shape(const struct tab_pick_file *files, size_t 
 {
     struct tab_shape shape = { 0 };
     for (size_t i = 0; i < count; i++) {
-        add_group(&shape, files, count, i);
+        if (files[i].history)
+            shape.base_bytes += files[i].bytes;
+        else
+            add_group(&shape, files, count, i);
         shape.bytes += files[i].bytes + files[i].foreign;
     }
     return shape;

@@ -12,10 +12,11 @@ struct tab_pick_file {
     uint64_t foreign;                   /* bytes of rows that a split gave to another tablet */
     uint32_t group;                     /* of locality */
     bool closed;                        /* it is left to expire (tidy.h) */
+    bool history;                       /* it is left to history.h, and adds no depth */
 };
 struct tab_pick {
     size_t count; /* 0: nothing to do */
-    bool major;   /* all files: deletions go too */
+    bool major;   /* all files but history: deletions go too */
     bool expired; /* they are deleted unread */
 };
 enum {

@@ -37,6 +37,7 @@ struct tab_memtable {
     uint32_t refs;
     uint64_t entries, seq_max, segment, round;
     uint64_t newest; /* the greatest number in a key */
+    tab_marks marks;
 };
 
 static struct base_bytes node_key(const struct node *node)
@@ -57,6 +58,8 @@ struct tab_memtable *tab_memtable_new(void)
         memtable->finger[level] = memtable->head;
     memtable->height = 1;
     memtable->refs = 1;
+    strata__tablet__v1__marks__init(&memtable->marks);
+    memtable->marks.in_memory = true;
     memtable->segment = UINT64_MAX;
     return memtable;
 }
@@ -156,6 +159,21 @@ void tab_memtable_put(struct tab_memtable *memtable, struct base_bytes key, stru
     for (int level = 1; level < memtable->height; level++)
         NEWEST(finger[level], level) = memtable->newest;
     memtable->entries++;
+}
+
+void tab_memtable_mark(struct tab_memtable *memtable, struct base_bytes key)
+{
+    tab_mark mark = { .prefix = ch_data_of(tab_key_prefix(key)) };
+    struct tab_key parsed;
+    if (!mark.prefix.len || !tab_key_parse(key, &parsed) || parsed.kind != TAB_CELL)
+        return;
+    mark.unmerged_us = MAX(parsed.timestamp_us, 1);
+    tab_marks_add(&memtable->marks, &mark, &memtable->arena);
+}
+
+const tab_marks *tab_memtable_marks(const struct tab_memtable *memtable)
+{
+    return &memtable->marks;
 }
 
 void tab_memtable_note(struct tab_memtable *memtable, uint64_t seq, uint64_t segment)

@@ -6,6 +6,7 @@
 #include "garbage.h"
 #include "metadata/metadata_key.h"
 #include "rowread.h"
+#include "versions.h"
 
 enum {
     WRITE_TIMEOUT_S = 60,
@@ -14,10 +15,15 @@ enum {
 
 typedef Strata__Tablet__V1__SstableMeta file_meta;
 
-struct output {
+struct place {
     uint32_t group;
     bool in_memory;
+};
+
+struct output {
+    struct place place;
     struct tab_sstable_writer *writer;
+    struct tab_marking marking;
 };
 
 struct work {
@@ -28,6 +34,7 @@ struct work {
     struct output outputs[TAB_GROUPS_MAX];
     size_t output_count;
     uint64_t written;
+    struct tab_versions versions; /* if the job has them */
     struct base_bytes start, end; /* the job's rows, encoded */
     ch_time deadline;             /* of this step */
 };
@@ -40,21 +47,31 @@ static ch_time step_deadline(const struct tab_shelf *shelf, const struct tab_rew
 
 /* `family` NULL: deletions of rows, and tokens. Every read needs those deletions, so they get a
  * small file of their own. */
-static struct output place_of(const struct tab_schema *schema, const struct tab_family *family)
+static struct place place_of(const struct tab_schema *schema, const struct tab_family *family)
 {
     if (!family)
-        return (struct output){ schema->has_groups ? TAB_ROW_DELETIONS : 0 };
-    return (struct output){ family->locality == TAB_SHARED ? 0 : family->id + 1,
-                            family->locality == TAB_IN_MEMORY };
+        return (struct place){ schema->has_groups ? TAB_ROW_DELETIONS : 0 };
+    return (struct place){ family->locality == TAB_SHARED ? 0 : family->id + 1,
+                           family->locality == TAB_IN_MEMORY };
+}
+
+bool tab_job_has_file(const Strata__Tablet__V1__Rewrite *job, const file_meta *file)
+{
+    for (size_t i = 0; i < job->n_files; i++)
+        if (job->files[i] == file)
+            return true;
+    return false;
 }
 
 bool tab_file_is_misplaced(const file_meta *file, const struct tab_schema *schema)
 {
+    if (tab_is_history(file))
+        return false;
     for (size_t i = 0; i < file->n_families; i++) {
         const struct tab_family *family = tab_schema_family_by_id(schema, file->families[i]);
         if (!family && file->families[i] != TAB_ROW_DELETIONS)
             continue;
-        struct output place = place_of(schema, family);
+        struct place place = place_of(schema, family);
         if (place.group != file->group || place.in_memory != (bool)file->in_memory)
             return true;
     }
@@ -72,21 +89,27 @@ static CH_WAITS struct base_status put_entry(struct work *work, const struct tab
                                              const struct tab_key *key)
 {
     bool of_row = key->kind == TAB_ROW_DELETE || !work->schema->has_groups;
-    struct output place =
+    struct place place =
         place_of(work->schema, of_row ? NULL : tab_schema_family(work->schema, key->family));
-    if (tab_key_is_change(at->key))
-        place = (struct output){ TAB_CHANGES };
+    uint32_t history = 0;
+    if (work->job->versions && !tab_versions_take(&work->versions, at, key, &history))
+        return BASE_STATUS_OK;
+    if (history || tab_key_is_change(at->key))
+        place = (struct place){ history ? history : TAB_CHANGES };
     size_t i = 0;
-    while (i < work->output_count && work->outputs[i].group != place.group)
+    while (i < work->output_count && work->outputs[i].place.group != place.group)
         i++;
     if (i == TAB_GROUPS_MAX)
         return base_status_make(BASE_INVALID_ARGUMENT, "the table has too many locality groups");
     if (i == work->output_count) {
         BASE_TRY(tab_sstable_create(work->shelf->env, work->shelf->blk,
                                     path_of(work->job, i, work->arena), work->job->fence,
-                                    work->deadline, &place.writer));
-        work->outputs[work->output_count++] = place;
+                                    work->deadline, &work->outputs[i].writer));
+        work->outputs[work->output_count++].place = place;
+        work->outputs[i].marking.marks.history = history != 0;
     }
+    if (work->job->versions)
+        tab_marking_add(&work->outputs[i].marking, &work->versions, at->key.len + at->value.len);
     work->written += at->key.len + at->value.len;
     return tab_sstable_add(work->outputs[i].writer, at, key, work->deadline);
 }
@@ -187,9 +210,12 @@ static CH_WAITS struct base_status finish(struct work *work, const struct tab_re
         meta->written_us = work->job->now_us;
         if (meta->deletions && meta->n_contents) /* both need feature level 6 */
             meta->deleted_us = deleted_us(work->job);
-        meta->group = work->outputs[i].group;
-        meta->in_memory = work->outputs[i].in_memory;
+        meta->group = work->outputs[i].place.group;
+        meta->in_memory = work->outputs[i].place.in_memory;
+        if (work->job->versions)
+            meta->marks = tab_marking_finish(&work->outputs[i].marking, work->arena);
     }
+    done->collected_rows = work->versions.dropped_rows;
     return BASE_STATUS_OK;
 }
 
@@ -199,6 +225,8 @@ static struct tab_merge *sources_merge(struct work *work, struct tab_iter **memt
         BASE_NEW_ARRAY(work->arena, struct tab_iter *, count + work->job->n_files);
     for (size_t i = 0; i < count; i++)
         sources[i] = memtables[i];
+    if (work->job->versions)
+        tab_versions_init(&work->versions, work->job, sources + count, work->arena);
     for (size_t i = 0; i < work->job->n_files; i++) {
         struct tab_sstable *file = tab_sstable_new(work->shelf, work->job->files[i]);
         file->meta->in_memory = false;
@@ -239,6 +267,7 @@ struct base_status tab_rewrite(struct tab_shelf *shelf, const Strata__Tablet__V1
         status = finish(&work, pace, done);
     for (size_t i = 0; i < work.output_count; i++)
         tab_sstable_writer_free(work.outputs[i].writer);
+    tab_versions_destroy(&work.versions);
     tab_row_reader_destroy(&keep.reader);
     tab_schema_unref(work.schema);
     return status;

@@ -28,6 +28,9 @@ struct base_status tab_rewrite(struct tab_shelf *shelf, const Strata__Tablet__V1
                                Strata__Tablet__V1__Rewritten **done) CH_WAITS BASE_MUST_CHECK;
 void tab_rewrite_undo(struct tab_shelf *shelf, const Strata__Tablet__V1__Rewrite *job) CH_WAITS;
 
+/* Whether this very record is one of the job's. */
+bool tab_job_has_file(const Strata__Tablet__V1__Rewrite *job,
+                      const Strata__Tablet__V1__SstableMeta *file);
 /* Whether a rewrite would put some of the file's entries elsewhere. */
 bool tab_file_is_misplaced(const Strata__Tablet__V1__SstableMeta *file,
                            const struct tab_schema *schema);

@@ -46,6 +46,10 @@ struct tab_read_hint {
     void *self;
     bool costly; /* the caller may work long on a cell, so other fibers get a turn before each */
     bool bulk;   /* part of a long walk, which must not evict the blocks that others use */
+    /* All rows have this prefix (tablet/versions.h), and the caller needs nothing that died before
+     * that time. Empty: it needs all. */
+    struct base_bytes prefix;
+    int64_t dead_before_us;
     /* These only choose what is fetched. */
     const uint32_t *unwanted; /* ids of families whose cells the caller drops */
     size_t unwanted_count;

@@ -3,6 +3,7 @@
 
 #include <sys/param.h>
 
+#include "marks.h"
 #include "rewrite.h"
 #include "sstable/contents.h"
 
@@ -73,6 +74,7 @@ void tab_tidy_find_closed(const struct tab_tidy *tidy, bool *closed)
         for (size_t o = 0; o < tidy->count && closed[i]; o++)
             closed[i] = o == i || tidy->files[o].meta->group != file->group ||
                         expiries[o].all_us <= own.from_us || expiries[o].all_us > own.all_us;
+        closed[i] |= tab_is_history(file);
     }
 }
 

@@ -58,7 +58,7 @@ struct tab_tidy_plan tab_tidy_plan(const struct tab_tidy *tidy);
 /* A *closed* file holds a time window of a series: its cells expire within a sixth to a half of its
  * life, and no other file of its group ends in that window. It is left to expire whole, as in
  * Cassandra's time-window compaction. Under a rule that counts versions, other files must have
- * hardly any of its rows. Fills in a flag for each file. */
+ * hardly any of its rows. History files are closed too. Fills in a flag for each file. */
 void tab_tidy_find_closed(const struct tab_tidy *tidy, bool *closed);
 
 #endif

@@ -7,6 +7,7 @@
 #include "times.h"
 
 #include "base/search.h"
+#include "tablet/tablet.h"
 
 bool tab_gc_drops(const struct tab_gc *gc, uint64_t index, int64_t timestamp_us, int64_t now_us)
 {
@@ -144,6 +145,8 @@ struct tab_schema *tab_schema_new(const Strata__Tablet__V1__TableMeta *meta)
     schema->table = meta->id;
     schema->version = meta->version;
     schema->name = base_bytes_cstr(&schema->arena, ch_bytes_of(meta->name));
+    schema->versioned =
+        base_bytes_starts_with(ch_bytes_of(meta->name), BASE_BYTES_LIT(TAB_OWN_INSTANCE "/"));
     for (size_t i = 0; i < meta->n_families; i++) {
         struct tab_family *family = &schema->families[i];
         family->name = base_bytes_dup(&schema->arena, ch_bytes_of(meta->families[i]->name));

@@ -39,10 +39,10 @@ static inline bool tab_aggregate_is_sketch(enum tab_aggregate kind)
     return kind == TAB_AGGREGATE_HLL_INTEGERS || kind == TAB_AGGREGATE_HLL_BYTES;
 }
 
-/* As Locality in tablet.proto. More groups hold the shared families, deletions of rows, and
- * changes. */
+/* As Locality in tablet.proto. More groups hold the shared families, deletions of rows,
+ * changes, and two kinds of history. */
 enum tab_locality { TAB_SHARED, TAB_OWN_FILES, TAB_IN_MEMORY };
-enum { TAB_OWN_GROUPS_MAX = 6, TAB_GROUPS_MAX = TAB_OWN_GROUPS_MAX + 3 };
+enum { TAB_OWN_GROUPS_MAX = 6, TAB_GROUPS_MAX = TAB_OWN_GROUPS_MAX + 5 };
 
 struct tab_family {
     struct base_bytes name;
@@ -58,6 +58,7 @@ struct tab_schema {
     struct tab_family *families; /* sorted by name */
     size_t family_count;
     bool has_groups;                              /* some family has files of its own */
+    bool versioned;                               /* see tablet/versions.h */
     const Strata__Tablet__V1__TableMeta *meta;    /* NULL for METADATA */
     const Strata__Tablet__V1__StreamMeta *stream; /* NULL: changes are not recorded */
     struct base_arena arena;

@@ -465,6 +465,7 @@ void tab_register_internal(struct tab_server *server)
         ON(LOCATE) = on_locate,
         ON(READ_ROW) = tab_on_read_row,
         ON(READ_PAGES) = tab_on_read_pages,
+        ON(SET_HORIZON) = tab_on_set_horizon,
         ON(REPORT) = tab_on_report,
         ON(SORT_LOG) = tab_on_sort_log,
         ON(META_SCAN) = on_meta_scan,

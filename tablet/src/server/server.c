@@ -22,6 +22,7 @@
 #include "strata/tablet/v1/tablet.strata.h"
 #include "tablet/tablet.h"
 #include "server/api/statistics.h"
+#include "server/store/horizons.h"
 #include "upkeep.h"
 
 enum { LOCK_TIMEOUT_S = 600, LOCK_AGAIN_MS = 1000, SCHEMAS_MAX = 10000 };
@@ -448,6 +449,7 @@ static CH_WAITS void server_free(struct tab_server *server)
     tab_metadata_free(server->store.metadata);
     tab_space_free(&server->store.space);
     blk_client_free(server->blk);
+    tab_horizons_free(&server->store);
     tab_rowlocks_destroy(&server->store.rowlocks);
     while (server->schema_count)
         forget_schema(server, 0);

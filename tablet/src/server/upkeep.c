@@ -7,11 +7,13 @@
 
 #include "chassis/tick.h"
 #include "server/api/billing.h"
+#include "server/store/horizons.h"
 #include "server/store/loan.h"
 #include "server/store/pace.h"
 #include "chassis/log.h"
 #include "chassis/trouble.h"
 #include "engine/compaction.h"
+#include "engine/history.h"
 
 enum {
     SPACE_S = 10,
@@ -417,6 +419,8 @@ static void keeper(void *arg)
         tidy(server);
         if (second % TAB_SETTLED_S == 0)
             flush_settled(server);
+        for (size_t i = 0; second % TAB_HISTORY_FLUSH_S == 0 && i < server->tablet_count; i++)
+            server->tablets[i]->want_flush |= tab_tablet_history_needs_flush(server->tablets[i]);
         if (second % METADATA_FLUSH_S == 0)
             flush_metadata(server);
         bool full = server->store.space.full;

@@ -31,6 +31,7 @@ struct rebuild {
     struct tab_runs runs;
     uint64_t exact_seq, last_seq; /* before the first gap, and the greatest that was given out */
     uint64_t replay_after;
+    bool lost_history, lost_current; /* entries of history files (ADR 0050), and other writes */
     struct tab_record_file redo;
 };
 
@@ -193,6 +194,16 @@ static CH_WAITS struct base_status copy_record(void *self, const struct tab_reco
 
 /* ---- what lies behind a gap ---- */
 
+static bool is_history(const sstable_meta *file)
+{
+    return file->marks && file->marks->history;
+}
+
+static void note_loss(struct rebuild *r, const sstable_meta *file)
+{
+    *(is_history(file) ? &r->lost_history : &r->lost_current) = true;
+}
+
 static CH_WAITS struct base_status note_lost(struct rebuild *r, const sstable_meta *file,
                                              struct tab_span rows)
 {
@@ -222,10 +233,12 @@ static CH_WAITS struct base_status add_later_files(struct rebuild *r)
             continue;
         }
         lost = file;
+        note_loss(r, file);
         if (files_explain)
             BASE_TRY(note_lost(r, file, rows));
     }
     add_ranges(r, r->old, r->exact_seq);
+    r->lost_current |= !files_explain;
     if (files_explain)
         return BASE_STATUS_OK;
     return lost ? note_lost(r, lost, all)
@@ -240,6 +253,8 @@ static CH_WAITS struct base_status replace_corrupt(struct rebuild *r, sstable_me
     const sstable_meta old = *file;
     struct tab_span rows;
     BASE_TRY(tab__copy_readable(r->s, file, path));
+    file->marks = old.marks;
+    note_loss(r, file);
     if (!rows_of(r, &old, &rows))
         return BASE_STATUS_OK;
     return tab__salvage_damage(r->s, rows.start, rows.end,
@@ -267,6 +282,35 @@ static CH_WAITS struct base_status link_files(struct rebuild *r, const char *nam
         file->path = ch_data_str(path);
         if (readable || file->entries > 0)
             r->meta->files[count++] = file;
+    }
+    r->meta->n_files = count;
+    return BASE_STATUS_OK;
+}
+
+/* Marks are true only of a whole set of files. With them, reads would hide a version whose
+ * successor is lost, and a later merge would bring it back, after the range has been repaired. */
+static void forget_marks(tablet_meta *meta)
+{
+    for (size_t i = 0; i < meta->n_files; i++) {
+        sstable_meta *file = meta->files[i];
+        if (is_history(file))
+            file->group = 0;
+        file->marks = NULL;
+    }
+}
+
+/* A lost tombstone would bring back its row from another history file. Without any of them, only
+ * reads in the past suffer. */
+static CH_WAITS struct base_status drop_history(struct rebuild *r)
+{
+    size_t count = 0;
+    for (size_t i = 0; i < r->meta->n_files; i++) {
+        sstable_meta *file = r->meta->files[i];
+        struct tab_span rows;
+        if (!is_history(file))
+            r->meta->files[count++] = file;
+        else if (rows_of(r, file, &rows))
+            BASE_TRY(tab__salvage_damage(r->s, rows.start, rows.end, "old versions are lost"));
     }
     r->meta->n_files = count;
     return BASE_STATUS_OK;
@@ -308,6 +352,10 @@ static CH_WAITS struct base_status rebuild(struct rebuild *r)
     if (r->exact_seq < r->last_seq)
         BASE_TRY(add_later_files(r));
     BASE_TRY(link_files(r, name));
+    if (r->lost_current)
+        forget_marks(r->meta);
+    else if (r->lost_history)
+        BASE_TRY(drop_history(r));
     if (!r->directory)
         return write_redo(r, name);
     r->meta->borrowed = r->meta->n_files > 0;

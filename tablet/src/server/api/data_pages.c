@@ -42,6 +42,15 @@ struct page {
 
 /* ---- rows ---- */
 
+/* The prefix (tablet/versions.h) of all rows of a range. Empty: they have no common one. */
+static struct base_bytes prefix_of_range(struct base_bytes start, struct base_bytes end)
+{
+    struct base_bytes prefix = tab_row_prefix(start);
+    bool at_end = prefix.len && end.len == prefix.len && end.data[end.len - 1] == 1 &&
+                  memcmp(end.data, prefix.data, end.len - 1) == 0;
+    return at_end || base_bytes_starts_with(end, prefix) ? prefix : BASE_BYTES_EMPTY;
+}
+
 /* Opens a cursor on the tablet that holds `row`. False: it is not served here. */
 static bool open_at(struct page *page, struct base_bytes row, bool point, struct tab_cursor *cursor)
 {
@@ -56,6 +65,11 @@ static bool open_at(struct page *page, struct base_bytes row, bool point, struct
         hint.rows = page->read->rows_max;
         hint.end = ch_bytes_of(page->read->end);
     }
+    hint.dead_before_us = MIN(page->read->before_us, page->read->tombstones_from_us);
+    if (hint.dead_before_us > 0)
+        hint.prefix = page->read->keys.len ? tab_row_prefix(row)
+                                           : prefix_of_range(ch_bytes_of(page->read->start),
+                                                             ch_bytes_of(page->read->end));
     tab_load_count(&tablet->load, row, true);
     tablet->reads++;
     tab_cursor_open(cursor, tablet, point ? &row : NULL, hint);
@@ -91,13 +105,14 @@ static CH_WAITS void note_progress(struct page *page, const struct tab_cursor *c
 }
 
 /* Takes the row at which the cursor stands. False: it cannot, and the page is as before. */
-static CH_WAITS bool take_row(struct page *page, struct tab_cursor *cursor, struct base_bytes row)
+static CH_WAITS bool take_cells(struct page *page, struct tab_cursor *cursor, struct base_bytes row)
 {
     struct tab_cell_view cell;
     size_t before = page->rows.len;
     uint64_t cells = 0;
     bool fits = true;
     while (fits && tab_row_reader_next_cell(&cursor->reader, &cell)) {
+        tab_cursor_note_cell(cursor, &cell);
         if (page->read->count) {
             cells += base_bytes_cmp(cell.value, ch_bytes_of(page->read->value_min)) >= 0;
             continue;
@@ -116,8 +131,15 @@ static CH_WAITS bool take_row(struct page *page, struct tab_cursor *cursor, stru
     }
     page->out->cells += cells;
     page->taken += cells > 0;
-    note_progress(page, cursor);
     return true;
+}
+
+static CH_WAITS bool take_row(struct page *page, struct tab_cursor *cursor, struct base_bytes row)
+{
+    bool taken = take_cells(page, cursor, row);
+    if (taken)
+        note_progress(page, cursor);
+    return taken;
 }
 
 /* ---- ranges ---- */
@@ -183,32 +205,54 @@ static void next_key(struct page *page)
         page->key = BASE_BYTES_EMPTY;
 }
 
-/* Answers the next key. The cursor stands at `row`, its first one that is not below that key, or
- * at its end if `row` is empty. */
-static CH_WAITS void take_key(struct page *page, struct tab_cursor *cursor, struct base_bytes row)
-{
-    bool found = base_bytes_eq(row, page->key);
-    if (found ? !take_row(page, cursor, row) : !is_sound(cursor)) {
-        page->over = true;
-        return;
-    }
-    if (!found)
-        note_progress(page, cursor);
-    page->out->keys_read++;
-    next_key(page);
-}
-
 static CH_WAITS struct base_bytes step(struct tab_cursor *cursor)
 {
     struct base_bytes row;
     return tab_row_reader_next_row(&cursor->reader, &row) ? row : BASE_BYTES_EMPTY;
 }
 
+/* The cursor stands at `row`, its first one that is not below the next key, or at its end if `row`
+ * is empty. False: as for take_cells. */
+static CH_WAITS bool take_if_key(struct page *page, struct tab_cursor *cursor,
+                                 struct base_bytes row)
+{
+    return base_bytes_eq(row, page->key) ? take_cells(page, cursor, row) : is_sound(cursor);
+}
+
+/* A caller learns from a tombstone when its row was deleted. Bloom filters spare most files. */
+static CH_WAITS bool take_from_history(struct page *page, const struct tab_cursor *current)
+{
+    struct tab_read_hint hint = current->reader.hint;
+    struct tab_cursor cursor;
+    hint.dead_before_us = 0;
+    tab_cursor_open(&cursor, current->tablet, &page->key, hint);
+    cursor.claim.impatient = true;
+    tab_row_reader_seek(&cursor.reader, page->key);
+    bool taken = take_if_key(page, &cursor, step(&cursor));
+    close_cursor(&cursor);
+    return taken;
+}
+
+/* Answers the next key, with a cursor as for take_if_key. */
+static CH_WAITS void take_key(struct page *page, struct tab_cursor *cursor, struct base_bytes row)
+{
+    uint64_t taken = page->taken;
+    if (!take_if_key(page, cursor, row) ||
+        (page->taken == taken && cursor->skips_history && !take_from_history(page, cursor))) {
+        page->over = true;
+        return;
+    }
+    note_progress(page, cursor);
+    page->out->keys_read++;
+    next_key(page);
+}
+
 /* Moves *row as take_key needs it. False: the page is over, or that takes more than `steps`. */
 static CH_WAITS bool reach_key(const struct page *page, struct tab_cursor *cursor, int steps,
                                struct base_bytes *row)
 {
-    if (page->over || !page->key.len || !tab_tablet_holds(cursor->tablet, page->key))
+    if (page->over || !page->key.len || !tab_tablet_holds(cursor->tablet, page->key) ||
+        !base_bytes_starts_with(page->key, cursor->reader.hint.prefix))
         return false;
     for (; row->len && base_bytes_cmp(*row, page->key) < 0; steps--) {
         if (!steps)

@@ -49,12 +49,24 @@ static void warm_fiber(void *arg)
     ch_cond_broadcast(&warming->tablet->changed);
 }
 
+static size_t current_files(struct tab_sstable *const *files, size_t count,
+                            struct tab_sstable **current)
+{
+    size_t found = 0;
+    for (size_t i = 0; i < count; i++)
+        if (!tab_is_history(files[i]->meta))
+            current[found++] = files[i];
+    return found;
+}
+
 struct tab_handover *tab_pace_warm(struct tab_tablet *tablet, const struct tab_file_change *change)
 {
+    struct tab_sstable *added[TAB_GROUPS_MAX];
+    size_t added_count = current_files(change->added, change->done->n_files, added);
     if (change->removed_count == 0)
         return NULL;
     struct warming warming = { tablet, tab_handover_new(change->removed, change->removed_count,
-                                                        change->added, change->done->n_files) };
+                                                        added, added_count) };
     ch_time begun = ch_now(tablet->store->env);
     struct ch_gate gate;
     ch_gate_init(&gate, tablet->store->env, "cache warming");

@@ -71,7 +71,9 @@ struct tab_store {
     struct tab_rowlocks rowlocks;
     struct tab_shelf shelf;
     struct tab_compactions compactions;
-    struct ch_lock *lock; /* the server's; borrowed */
+    struct tab_table_horizons *horizons; /* horizons.h */
+    uint64_t collected_rows;             /* since the last reply to SetHorizon */
+    struct ch_lock *lock;                /* the server's; borrowed */
     uint64_t fence;
     char server[TAB_SERVER_BYTES]; /* "name@epoch" */
     char address[TAB_ADDRESS_BYTES];
@@ -144,6 +146,7 @@ struct tab_tablet {
     struct ch_mutex commit; /* for one change of the METADATA row at a time */
     uint64_t merge_deletes; /* that it had when its last merge began */
     bool flushing, compacting, want_flush, want_major, splitting, is_root;
+    bool with_history; /* the next major compaction takes the history files too */
     uint8_t version[TAB_META_VERSION_BYTES];
     uint64_t root_version; /* of the root tablet: naming's version */
     char **redo;           /* files to delete once flushed */
@@ -262,6 +265,8 @@ struct tab_cursor {
     struct tab_schema *schema;
     struct tab_row_reader reader;
     struct tab_claim claim; /* the caller may change its kind before the reader moves */
+    int64_t floor_us;       /* a merge would take older tombstones out of its way */
+    bool skips_history;     /* it leaves out a file with versions of its prefix */
 };
 /* Opens a cursor on the tablet's current state, and stays with it. A cursor that stands in a row
  * has passed the place where later writes go, so with a later snapshot it would show half of them.
@@ -271,6 +276,9 @@ void tab_cursor_open(struct tab_cursor *cursor, struct tab_tablet *tablet,
 /* The same, and moves into that row. False: it has no entries, or the read failed. */
 bool tab_cursor_open_row(struct tab_cursor *cursor, struct tab_tablet *tablet,
                          struct base_bytes row, struct tab_read_hint hint) CH_WAITS;
+/* Counts the cell that the reader has just returned as dead, if it is a tombstone below the
+ * floor. */
+void tab_cursor_note_cell(struct tab_cursor *cursor, const struct tab_cell_view *cell);
 /* Whether the tablet has a newer view. If so, read what follows with a new cursor. */
 bool tab_cursor_stale(const struct tab_cursor *cursor);
 /* Returns the caller's `status` if that has failed, else the reader's. */

@@ -8,7 +8,9 @@
 
 #include "chassis/clock.h"
 #include "chassis/log.h"
+#include "chassis/sim.h"
 #include "engine/compaction.h"
+#include "horizons.h"
 #include "pace.h"
 #include "strata/tablet/v1/tablet.strata.h"
 #include "tablet.h"
@@ -29,8 +31,12 @@ static size_t pick_files(const struct tab_tablet *tablet, struct tab_pick_file *
     for (size_t i = 0; i < view->file_count; i++) {
         const Strata__Tablet__V1__SstableMeta *meta = view->files[i]->meta;
         uint64_t own = tab__own_bytes(tablet, view->files[i]);
-        files[i] = (struct tab_pick_file){ own, meta->entries, meta->deletions, meta->length - own,
-                                           meta->group };
+        files[i] = (struct tab_pick_file){ own,
+                                           meta->entries,
+                                           meta->deletions,
+                                           meta->length - own,
+                                           meta->group,
+                                           .history = tab_is_history(meta) };
     }
     return view->file_count;
 }
@@ -67,6 +73,8 @@ void tab_tablet_watch_ingest(struct tab_tablet *tablet)
     if (ingested == 0 || store->space.full || tab_tablet_shape(tablet).depth < 2)
         return;
     for (size_t i = 0; i < tablet->view->file_count; i++) {
+        if (tab_is_history(tablet->view->files[i]->meta))
+            continue;
         rows += tablet->view->files[i]->meta->rows;
         entries += tablet->view->files[i]->meta->entries;
     }
@@ -118,6 +126,13 @@ static void mark_closed(const struct tab_tablet *tablet, struct tab_pick_file *f
         files[i].closed = closed[i];
 }
 
+static struct tab_pick pick_all(const struct tab_view *view, size_t *picked)
+{
+    for (size_t i = 0; i < view->file_count; i++)
+        picked[i] = i;
+    return (struct tab_pick){ view->file_count, true };
+}
+
 /* What to merge now; count 0: nothing. */
 static struct tab_pick pick(const struct tab_tablet *tablet, size_t *picked)
 {
@@ -131,6 +146,8 @@ static struct tab_pick pick(const struct tab_tablet *tablet, size_t *picked)
     size_t count = pick_files(tablet, files);
     struct tab_pick chosen =
         tab_compaction_pick(files, count, tablet->want_major ? TAB_PICK_MAJOR : mode, picked);
+    if (tablet->want_major && (tablet->with_history || !chosen.count))
+        return pick_all(tablet->view, picked);
     if (chosen.count && !tablet->want_major) { /* most tablets are spared this work */
         mark_closed(tablet, files);
         chosen = tab_compaction_pick(files, count, mode, picked);
@@ -145,7 +162,7 @@ size_t tab_tablet_merge_need(const struct tab_tablet *tablet)
 {
     size_t picked[TAB_FILES_MAX];
     bool due = (tablet->tidying.wanted && tab__may_compact(tablet)) || pick(tablet, picked).count;
-    return due ? tab_tablet_shape(tablet).depth : 0;
+    return due ? MAX(tab_tablet_shape(tablet).depth, 1U) : 0;
 }
 
 /* ---- one attempt ---- */
@@ -297,9 +314,7 @@ static void note_other_files(const struct tab_view *view, Strata__Tablet__V1__Re
     job->major = true;
     for (size_t i = 0; i < view->file_count; i++) {
         const Strata__Tablet__V1__SstableMeta *other = view->files[i]->meta;
-        bool taken = false;
-        for (size_t f = 0; f < job->n_files; f++)
-            taken |= job->files[f] == other;
+        bool taken = tab_job_has_file(job, other);
         for (size_t f = 0; f < job->n_files && !taken; f++) {
             job->gaps |= tab_file_may_hide(other, job->files[f]);
             job->major &= !tab_file_may_hide(job->files[f], other);
@@ -320,6 +335,7 @@ static CH_WAITS struct base_status merge_files(struct tab_tablet *tablet,
         bytes += tab__own_bytes(tablet, files[i]);
     }
     note_other_files(tablet->view, attempt.job);
+    tab_job_add_versions(tablet, attempt.job, arena);
     BASE_TRY(rewrite(&attempt, bytes));
     if (!attempt.done)
         return BASE_STATUS_OK;
@@ -327,6 +343,12 @@ static CH_WAITS struct base_status merge_files(struct tab_tablet *tablet,
     BASE_TRY(tab__commit_files(tablet, &change, ch_in(store->env, COMMIT_PATIENCE)));
     ch_count(store->compactions.done[attempt.remote], 1);
     ch_count(store->bytes_compacted, bytes);
+    store->collected_rows += attempt.done->collected_rows;
+    for (size_t i = 0; i < attempt.done->n_files; i++)
+        if (tab_is_history(attempt.done->files[i]))
+            ch_sim_probe(store->env, "tablet history file written");
+    if (attempt.done->collected_rows)
+        ch_sim_probe(store->env, "tablet versions dropped in a merge");
     return BASE_STATUS_OK;
 }
 
@@ -343,16 +365,39 @@ struct base_status tab_tablet_compact(struct tab_tablet *tablet)
     return chosen.count ? tab__compact_files(tablet, chosen, picked) : BASE_STATUS_OK;
 }
 
+/* Only a merge of all files can tell whether a version from a history file is dead. And only with
+ * those files can a major compaction drop its deletions (H5). */
+static bool needs_all_files(const struct tab_view *view, struct tab_pick chosen,
+                            const size_t *picked)
+{
+    size_t history = 0;
+    for (size_t i = 0; i < chosen.count; i++) {
+        const Strata__Tablet__V1__SstableMeta *file = view->files[picked[i]]->meta;
+        history += tab_is_history(file);
+        for (size_t o = 0; chosen.major && o < view->file_count; o++)
+            if (tab_is_history(view->files[o]->meta) &&
+                tab_file_may_hide(file, view->files[o]->meta))
+                return true;
+    }
+    return history > 0 && history < chosen.count;
+}
+
 struct base_status tab__compact_files(struct tab_tablet *tablet, struct tab_pick chosen,
                                       const size_t *picked)
 {
     struct tab_sstable *files[TAB_FILES_MAX];
     struct base_arena arena = { 0 };
+    size_t all[TAB_FILES_MAX];
+    if (!chosen.expired && needs_all_files(tablet->view, chosen, picked)) {
+        chosen = pick_all(tablet->view, all);
+        picked = all;
+        ch_sim_probe(tablet->store->env, "tablet history merged with current files");
+    }
     for (size_t i = 0; i < chosen.count; i++)
         files[i] = tab_sstable_ref(tablet->view->files[picked[i]]);
     tablet->compacting = true;
     if (chosen.major)
-        tablet->want_major = false;
+        tablet->want_major = tablet->with_history = false;
     struct base_status status = chosen.expired ? tab__drop_files(tablet, files, chosen.count)
                                                : merge_files(tablet, files, chosen, &arena);
     for (size_t i = 0; i < chosen.count; i++)

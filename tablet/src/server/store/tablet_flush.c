@@ -12,6 +12,7 @@
 #include "chassis/clock.h"
 #include "chassis/fault.h"
 #include "chassis/version.h"
+#include "horizons.h"
 #include "log/record_file.h"
 #include "pace.h"
 
@@ -259,6 +260,7 @@ static CH_WAITS struct base_status flush_oldest(struct tab_tablet *tablet, size_
     uint64_t bytes = 0;
     tab__file_path(store, path, sizeof(path));
     job->path = ch_data_str(path);
+    tab_job_add_versions(tablet, job, &arena);
     for (size_t i = 0; i < memtables; i++) {
         struct tab_memtable *memtable =
             tablet->view->memtables[tablet->view->memtable_count - 1 - i];

@@ -45,6 +45,7 @@ static CH_WAITS struct base_status make_fit(struct tab_tablet *tablet, ch_time d
     while (!is_fit(tablet)) {
         BASE_TRY(check_free(tablet));
         tablet->want_major |= !tablet->compacting;
+        tablet->with_history = tablet->want_major;
         ch_cond_broadcast(&tablet->store->work);
         BASE_TRY(ch_outcome_status(ch_cond_wait(&tablet->changed, deadline),
                                    "waiting for the compaction that comes before a merge"));

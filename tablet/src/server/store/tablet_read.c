@@ -2,6 +2,8 @@
 #include <sys/param.h>
 
 #include "chassis/clock.h"
+#include "chassis/sim.h"
+#include "horizons.h"
 #include "sstable/bloom.h"
 #include "sstable/quantiles.h"
 #include "tablet.h"
@@ -38,10 +40,36 @@ static uint64_t rows_of(const struct tab_view *view)
 {
     uint64_t rows = 0;
     for (size_t i = 0; i < view->file_count; i++)
-        if (view->files[i]->meta->group != TAB_CHANGES)
+        if (view->files[i]->meta->group != TAB_CHANGES && !tab_is_history(view->files[i]->meta))
             rows += view->files[i]->meta->rows ? view->files[i]->meta->rows
                                                : view->files[i]->meta->entries;
     return rows;
+}
+
+/* *skip_us is worked out at the first history file, and is negative until then. */
+static bool skips_history(struct tab_cursor *cursor, const struct tab_sstable *file,
+                          const struct tab_read_hint *hint, int64_t *skip_us)
+{
+    if (!hint->prefix.len || !tab_is_history(file->meta))
+        return false;
+    int64_t last_us = tab_mark_find(file->meta->marks, hint->prefix)->last_death_us;
+    if (!last_us)
+        return true;
+    if (*skip_us < 0)
+        *skip_us = tab_view_skip_before(cursor->tablet->view, hint->prefix, hint->dead_before_us);
+    bool skips = last_us < *skip_us;
+    cursor->skips_history |= skips;
+    cursor->floor_us = skips ? cursor->floor_us : 0;
+    ch_sim_probe(cursor->tablet->store->env,
+                 skips ? "tablet history skipped" : "tablet history read");
+    return skips;
+}
+
+static int64_t floor_for(const struct tab_tablet *tablet, const struct tab_read_hint *hint)
+{
+    const Strata__Tablet__V1__Horizon *told =
+        hint->prefix.len ? tab_horizon_find(tab_horizons_of(tablet), hint->prefix) : NULL;
+    return told && told->floor_us <= hint->dead_before_us ? told->floor_us : 0;
 }
 
 void tab_cursor_open(struct tab_cursor *cursor, struct tab_tablet *tablet,
@@ -65,9 +93,14 @@ void tab_cursor_open(struct tab_cursor *cursor, struct tab_tablet *tablet,
     bool limited = tablet->table != TAB_TABLE_METADATA;
     cursor->claim = (struct tab_claim){ limited ? &tablet->store->shelf.large : NULL };
     ch_count(tablet->store->cursors, 1);
+    cursor->floor_us = row ? 0 : floor_for(tablet, &hint);
+    cursor->tablet = tab_tablet_ref(tablet);
+    cursor->skips_history = false;
+    int64_t skip_us = -1;
     for (size_t i = 0; i < view->file_count; i++) {
         struct tab_sstable *file = view->files[i];
-        if ((row && !tab_sstable_may_hold(file, *row, hash)) || !is_wanted(file, &hint))
+        if (skips_history(cursor, file, &hint, &skip_us) ||
+            (row && !tab_sstable_may_hold(file, *row, hash)) || !is_wanted(file, &hint))
             continue;
         ch_count(tablet->store->cursor_files, 1);
         tablet->ingest.files_read++;
@@ -84,7 +117,6 @@ void tab_cursor_open(struct tab_cursor *cursor, struct tab_tablet *tablet,
         else if (!row && hint.end.len)
             tab_sstable_expect(sources[count - 1], RANGE_AHEAD_BYTES);
     }
-    cursor->tablet = tab_tablet_ref(tablet);
     cursor->view = view;
     view->refs++;
     cursor->schema = tab_schema_ref(tablet->schema);
@@ -120,16 +152,28 @@ enum {
     FILE_STEPS = 50000, /* to make a file and to name it in METADATA */
     ENTRY_STEPS = 4,    /* to rewrite an entry */
     STEP_BYTES = 32,
+    TOMBSTONE_STEPS = 8,    /* because it is also sent to the client */
     SLOW_READ_STEPS = 10000 /* one such read is worth a flush */
 };
 static const ch_time FLUSH_BEFORE_MERGE_MAX = 5 * CH_S;
 
 static uint64_t merge_steps(const struct tab_tablet *tablet)
 {
-    uint64_t steps = FILE_STEPS + tab_tablet_file_bytes(tablet) / STEP_BYTES;
-    for (size_t i = 0; i < tablet->view->file_count; i++)
-        steps += ENTRY_STEPS * tablet->view->files[i]->meta->entries;
+    uint64_t steps = FILE_STEPS;
+    for (size_t i = 0; i < tablet->view->file_count; i++) {
+        const struct tab_sstable *file = tablet->view->files[i];
+        if (!tab_is_history(file->meta))
+            steps += tab__own_bytes(tablet, file) / STEP_BYTES + ENTRY_STEPS * file->meta->entries;
+    }
     return steps;
+}
+
+void tab_cursor_note_cell(struct tab_cursor *cursor, const struct tab_cell_view *cell)
+{
+    if (!tab_is_tombstone(cell->value) || cell->timestamp_us >= cursor->floor_us)
+        return;
+    cursor->reader.live--;
+    cursor->reader.dead_in_files += TOMBSTONE_STEPS;
 }
 
 static void note_dead(struct tab_tablet *tablet, const struct tab_row_reader *reader)

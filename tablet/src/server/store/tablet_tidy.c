@@ -5,6 +5,8 @@
 #include <sys/param.h>
 
 #include "chassis/clock.h"
+#include "chassis/sim.h"
+#include "horizons.h"
 #include "server/api/billing.h"
 #include "tablet.h"
 
@@ -40,7 +42,8 @@ static struct tab_tidy_plan plan_of(const struct tab_tablet *tablet)
 {
     struct tab_tidy tidy;
     tab__tidy_describe(tablet, &tidy);
-    return tab_tidy_plan(&tidy);
+    struct tab_tidy_plan plan = tab_tablet_history_plan(tablet, &tidy);
+    return plan.count ? plan : tab_tidy_plan(&tidy);
 }
 
 /* ---- the survey ---- */
@@ -179,6 +182,13 @@ struct base_status tab__drop_files(struct tab_tablet *tablet, struct tab_sstable
     ch_count(ch_counter(env, "strata_tablet_files_expired_total", "",
                         "SSTables deleted without a compaction, because all in them had expired"),
              count);
+    for (size_t i = 0; i < count; i++) {
+        const tab_marks *marks = tab_marks_of(files[i]->meta);
+        for (size_t m = 0; m < marks->n_named; m++)
+            tablet->store->collected_rows += marks->named[m]->dead_rows;
+        if (marks->history)
+            ch_sim_probe(env, "tablet history file expired");
+    }
     return BASE_STATUS_OK;
 }
 

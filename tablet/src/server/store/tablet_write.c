@@ -112,6 +112,8 @@ void tab__replay(struct tab_tablet *tablet, uint64_t seq, uint8_t kind, struct b
                 tab_changes_apply(tablet, key, base_bytes(body.data, at));
             else
                 tab_memtable_put(memtable, key, value);
+            if (tablet->schema->versioned)
+                tab_memtable_mark(memtable, key);
             last = tab_key_seq(key) > last ? tab_key_seq(key) : last;
         }
     }
